@@ -16,7 +16,7 @@ def test_quick(build_dir, tmp_path):
     for load in ("writes, one at a time", "writes, 32 in flight", "reads, one at a time", "reads, 32 in flight"):
         assert q[load]["ops_per_s"] > 0 and q[load]["cpu_us_per_op"] > 0 and q[load]["errors"] == 0
     assert len(q["failover"]["all_ms"]) == 1 and q["failover"]["worst_ms"] > 0
-    assert len(q["handover"]["all_ms"]) == 1 and q["handover"]["wait_worst_ms"] > 0
+    assert len(q["handover"]["all_ms"]) == 1 and q["handover"]["wait_worst_ms"] > 0 and q["handover"]["sessions_lost"] == 0
     assert q["join"]["seconds"] > 0 and q["join"]["before_p999_us"] > 0 and q["join"]["meanwhile_p999_us"] > 0
     assert len(q["memory"]["rss_mb"]) == 3
     assert "failover, median" in done.stdout
