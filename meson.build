@@ -73,6 +73,6 @@ endif
 if get_option('tests') or get_option('fuzz')
   subdir('tests/fuzz')
 endif
-if get_option('bench')
+if get_option('bench') or get_option('tests') # with the tests, or nobody sees that they no longer compile
   subdir('bench')
 endif

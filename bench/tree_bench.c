@@ -187,8 +187,8 @@ int main(int argc, char **argv)
     watch_remove_all(wt, &watcher);
     watch_table_free(wt);
     tree_free(t);
-    arena_free(&a);
-    wr_free(&b.w);
-    VEC_FREE(&b.ends);
+    arena_done(&a);
+    wr_done(&b.w);
+    VEC_DONE(&b.ends);
     return 0;
 }
