@@ -99,6 +99,7 @@ test-packages: deb build
 
 bench: build
 	@bench/run
+	@bench/size
 	@bench/dns
 	@bench/ensemble
 
