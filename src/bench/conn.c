@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "load.h"
 
-enum { READ_ROOM = 64 << 10, HELLO_TIMEOUT_US = 2000000, LOOK_US = 500000 };
+enum { READ_ROOM = 64 << 10, HELLO_TIMEOUT_US = 2000000, LOOK_US = 500000, HANDSHAKES_AT_ONCE = 16 };
 
 static void wake_at(struct bconn *c, int64_t at_us)
 {
@@ -341,16 +341,27 @@ static void attempt(struct bconn *c)
     wake_at(c, l->now_us + HELLO_TIMEOUT_US);
 }
 
+/* Hundreds of TLS handshakes that begin together end together, later than HELLO_TIMEOUT_US, and
+ * would all begin again for ever. So the first connections are made a few at a time. */
+static bool waits_its_turn(const struct bconn *c)
+{
+    const struct load *l = c->l;
+
+    return l->tls && !c->was_ready && c - l->conns >= (ptrdiff_t)l->ready + HANDSHAKES_AT_ONCE;
+}
+
 void bconn_look_after(struct bconn *c)
 {
     struct load *l = c->l;
 
     switch (c->state) {
     case CONN_DOWN:
-        if (l->stage < STAGE_CLOSE)
-            attempt(c);
-        else
+        if (l->stage >= STAGE_CLOSE)
             c->wake_us = INT64_MAX;
+        else if (waits_its_turn(c))
+            wake_at(c, l->now_us + l->opt->reconnect_ms * 1000);
+        else
+            attempt(c);
         return;
     case CONN_CONNECTING:
     case CONN_HELLO:

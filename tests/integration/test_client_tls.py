@@ -3,6 +3,7 @@ import contextlib
 import json
 import re
 import shutil
+import signal
 import socket
 import ssl
 import subprocess
@@ -278,6 +279,36 @@ def test_43_44_new_certificates_under_writing_clients(build_dir, pki, tmp_path):
         writer.join(WAIT_S)
         assert not problems and zk.client_id == session
         close(zk)
+
+
+def test_new_certificates_under_500_writing_clients(build_dir, pki, tmp_path):
+    store = tmp_path / "server.pem"
+    shutil.copy(pki.dir / "server-both.pem", store)
+    with TlsServer(build_dir, pki, ssl_keyStore_location=store, maxClientCnxns=0) as s:
+        def all_write():
+            """Each connection is answered more often than it had been."""
+            def answers():
+                return {sid: int(n) for n, sid in re.findall(r"sent=(\d+),sid=(\w+)", s.four_letter("cons"))}
+            before = answers()
+            eventually(lambda: all(n > before.get(sid, 0) + 1 for sid, n in answers().items()), what="writes of all")
+
+        load = subprocess.Popen([build_dir / "quoll", "bench", "--zk", s.secure, "--tls-ca", pki.ca, "--tls-cert", pki.dir / "client.crt", "--mix", "set", "-c", "500",
+                                 "--rate", "2500", "-d", "600", "--warm-up", "0", "--timeout", "60000", "--session-timeout", "40000", "-o", "json"], stdout=subprocess.PIPE)
+        try:
+            eventually(lambda: s.four_letter("cons").count("lop=SETD") == 500, what="500 writers")
+            for name in "third", "fourth":
+                pki.key(name)
+                shutil.copy(pki.dir / f"{name}-both.pem", tmp_path / "new")
+                (tmp_path / "new").rename(store)
+                with wrapped(pki, s.secure_port) as t:
+                    assert (("commonName", name),) in t.getpeercert()["subject"]
+                all_write()
+            load.send_signal(signal.SIGINT)
+            seen = json.loads(load.communicate(timeout=WAIT_S)[0])
+        finally:
+            load.kill()
+            load.wait()
+        assert seen["ok"] >= 2000 and [seen[k] for k in ("errors", "lost", "unknown", "reconnects")] == [0, 0, 0, 0], seen
 
 
 def expiration(server):
