@@ -10,6 +10,7 @@ import pytest
 
 from apache import ApacheServer
 from clients import close, connect
+from prometheus import Prometheus
 from quollens import Ensemble, QuollMember
 from quollproc import QuollProcess, QuollUp
 from skipping import need_apache
@@ -168,7 +169,7 @@ def test_commands_of_an_ensemble(build_dir):
 CHECKS = {
     "official image": "curl -f http://localhost:{port}/commands/ruok",
     "Bitnami's chart": "curl -s -m 2 http://localhost:{port}/commands/ruok | grep ruok",
-    "compose files": "curl -s -m 2 http://localhost:{port}/commands/ruok | grep error | grep null",
+    "SigNoz": "curl -s -m 2 http://localhost:{port}/commands/ruok | grep error | grep null",
     "a role": "curl -s localhost:{port}/commands/srvr -m 10 | grep -E '\"server_state\" : \"(leader|follower|standalone)\"'",
     "a load balancer": "curl -fsI http://localhost:{port}/commands/ruok | grep 'HTTP/1.1 200'",
 }
@@ -237,7 +238,7 @@ def make_private(client):
 
 # ---- what a zoo.cfg says ----
 
-def test_keys_of_the_file(build_dir):
+def test_keys_of_the_file(build_dir, tmp_path):
     port, metrics = free_port(), free_port()
     props = {**OPEN, "admin.serverAddress": "localhost", "admin.serverPort": port, "admin.commandURL": "/zk/commands",
              "DigestAuthenticationProvider.superDigest": "super:hash", "metricsProvider.httpPort": metrics, "metricsProvider.httpHost": "127.0.0.1",
@@ -252,6 +253,9 @@ def test_keys_of_the_file(build_dir):
             assert "super:hash" not in text and "(not shown)" in text and str(metrics) in text
         check_prometheus(metrics, s)
         assert fetch(metrics, "/commands/ruok")[0] == 404
+        with Prometheus(tmp_path, {"job_name": "zk", "scrape_interval": "1s", "static_configs": [{"targets": [f"127.0.0.1:{metrics}"]}]}) as prometheus:
+            scraped = eventually(lambda: prometheus.ask("query", query="znode_count")["result"], what="a scrape")
+            assert scraped[0]["value"][1] == s.mntr()["zk_znode_count"]
 
 
 def check_prometheus(port, server):
