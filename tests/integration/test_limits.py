@@ -91,6 +91,7 @@ def test_clients_get_in_one_by_one(build_dir, kind):
             return True
 
         started = time.monotonic()
-        for _ in range(6):
+        for _ in range(7):
             eventually(get_in, what=server.log_tail)
-        assert time.monotonic() - started >= 1.0
+        # One token is there, and the next may be due at any moment: five whole periods are certain, less the clocks' rounding.
+        assert time.monotonic() - started >= 0.99
