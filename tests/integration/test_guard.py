@@ -333,11 +333,15 @@ def test_the_guard_is_killed_before_there_is_a_command(guarded):
 LISTENER = """
 import os, signal, sys
 def on_int(*_):
-    print('INT', flush=True)
+    os.write(1, b'INT' + os.linesep.encode())
 signal.signal(signal.SIGINT, on_int)
+# Python handles a signal that comes just before read() only when that returns: so it is interrupted now and then.
+signal.signal(signal.SIGALRM, lambda *_: None)
+signal.setitimer(signal.ITIMER_REAL, 0.1, 0.1)
 print('started', flush=True)
 for line in sys.stdin:
     print('read ' + line, end='', flush=True)
+signal.setitimer(signal.ITIMER_REAL, 0)
 """
 
 
