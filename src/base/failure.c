@@ -1,6 +1,8 @@
 /* failure.c - why something failed, in one line. */
 #include "base/failure.h"
 
+#include "base/escape.h"
+
 #define SIZE (sizeof((struct failure *)0)->text)
 
 int failure_vset(struct failure *f, int rc, const char *fmt, va_list ap)
@@ -9,7 +11,12 @@ int failure_vset(struct failure *f, int rc, const char *fmt, va_list ap)
 
     if (!f)
         return rc;
-    char *text = x_vasprintf(fmt, ap); /* apart from f, whose text may be an argument */
+    char *raw = x_vasprintf(fmt, ap); /* apart from f, whose text may be an argument */
+    for (char *p = raw; *p; p++)
+        if (strchr("\t\n\r", *p))
+            *p = ' ';
+    char *text = escape_line_dup(buf_str(raw));
+    free(raw);
     size_t n = strlen(text), head = (SIZE - sizeof(gap)) / 2, tail = SIZE - sizeof(gap) - head;
     if (n < SIZE) {
         memcpy(f->text, text, n + 1);
@@ -19,9 +26,6 @@ int failure_vset(struct failure *f, int rc, const char *fmt, va_list ap)
         memcpy(f->text + SIZE - 1 - tail, text + n - tail, tail + 1);
     }
     free(text);
-    for (char *p = f->text; *p; p++)
-        if ((unsigned char)*p < ' ')
-            *p = strchr("\t\n\r", *p) ? ' ' : '?';
     return rc;
 }
 

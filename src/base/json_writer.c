@@ -3,6 +3,9 @@
 
 #include <inttypes.h>
 
+#include "base/escape.h"
+#include "base/utf8.h"
+
 static void jsonw_line(struct jsonw *j)
 {
     wr_u8(j->w, '\n');
@@ -10,55 +13,28 @@ static void jsonw_line(struct jsonw *j)
         wr_text(j->w, "  ");
 }
 
-/* How many bytes the first character has; 0: they are none of UTF-8 (RFC 3629, section 4). */
-static size_t utf8_length(const uint8_t *p, size_t n)
+static void jsonw_character(struct wr *w, uint32_t c)
 {
-    static const struct {
-        uint8_t first, last, second_min, second_max, length;
-    } forms[] = {
-        { 0x00, 0x7F, 0, 0, 1 },       { 0xC2, 0xDF, 0x80, 0xBF, 2 }, { 0xE0, 0xE0, 0xA0, 0xBF, 3 },
-        { 0xE1, 0xEC, 0x80, 0xBF, 3 }, { 0xED, 0xED, 0x80, 0x9F, 3 }, { 0xEE, 0xEF, 0x80, 0xBF, 3 },
-        { 0xF0, 0xF0, 0x90, 0xBF, 4 }, { 0xF1, 0xF3, 0x80, 0xBF, 4 }, { 0xF4, 0xF4, 0x80, 0x8F, 4 },
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(forms); i++) {
-        size_t length = forms[i].length;
-
-        if (p[0] < forms[i].first || p[0] > forms[i].last)
-            continue;
-        if (length > n || (length > 1 && (p[1] < forms[i].second_min || p[1] > forms[i].second_max)))
-            return 0;
-        for (size_t k = 2; k < length; k++)
-            if ((p[k] & 0xC0) != 0x80)
-                return 0;
-        return length;
-    }
-    return 0;
-}
-
-static void jsonw_character(struct wr *w, const uint8_t *p, size_t n)
-{
-    if (n == 0)
-        wr_text(w, "\xEF\xBF\xBD");
-    else if (*p == '"' || *p == '\\')
-        wr_printf(w, "\\%c", *p);
-    else if (*p == '\n')
+    if (c == '"' || c == '\\')
+        wr_printf(w, "\\%c", (int)c);
+    else if (c == '\n')
         wr_text(w, "\\n");
-    else if (*p == '\t')
+    else if (c == '\t')
         wr_text(w, "\\t");
-    else if (*p < 0x20)
-        wr_printf(w, "\\u%04X", *p);
+    else if (escape_is_control(c))
+        wr_printf(w, "\\u%04X", c);
     else
-        wr_bytes(w, p, n);
+        wr_utf8(w, c);
 }
 
 void json_quote(struct wr *w, struct buf text)
 {
     wr_u8(w, '"');
     for (size_t i = 0; i < text.n;) {
-        size_t n = utf8_length(text.p + i, text.n - i);
+        uint32_t c = UTF8_REPLACEMENT;
+        size_t n = utf8_decode(text.p + i, text.n - i, &c);
 
-        jsonw_character(w, text.p + i, n);
+        jsonw_character(w, c);
         i += MAX(n, (size_t)1);
     }
     wr_u8(w, '"');

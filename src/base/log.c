@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/json_writer.h"
 
 #define LINE_MAX_BYTES 4096
@@ -145,13 +146,12 @@ void log_line(enum log_level level, const char *component, const char *fmt, ...)
     va_end(ap);
     if (n < 0)
         return;
-    size_t len = MIN((size_t)n, sizeof(text) - 1); /* a log line may be cut; nothing else may */
-    for (size_t i = 0; i < len; i++)
-        if ((unsigned char)text[i] < 0x20 || text[i] == 0x7f)
-            text[i] = '?'; /* outside text must not forge lines or drive the terminal */
+    size_t len = MIN((size_t)n, sizeof(text) - 1);   /* a log line may be cut; nothing else may */
+    char *line = escape_line_dup(buf_of(text, len)); /* outside text must not forge lines or drive the terminal */
     log_now(at);
     if (log_as_json)
-        write_json(at, level, component, buf_of(text, len), false);
+        write_json(at, level, component, buf_str(line), false);
     else
-        write_plain(at, level, component, buf_of(text, len));
+        write_plain(at, level, component, buf_str(line));
+    free(line);
 }

@@ -1,11 +1,13 @@
 /* textgrid.c - aligned columns. */
 #include "base/textgrid.h"
 
+#include "base/escape.h"
+
 void textgrid_row(struct textgrid *g, const char *const *cells)
 {
     size_t n = 0;
     for (; cells[n]; n++)
-        VEC_PUSH(&g->cells, x_strdup(cells[n][0] ? cells[n] : "-"));
+        VEC_PUSH(&g->cells, escape_line_dup(buf_str(cells[n][0] ? cells[n] : "-")));
     if (g->columns == 0)
         g->columns = n;
     ASSERT(n == g->columns);

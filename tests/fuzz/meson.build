@@ -21,6 +21,7 @@ fuzz_targets = {
   'server_core': ['core', []],
   'server_roles': ['core', []],
   'template': ['template', [lua_dep]],
+  'textfile': ['base', []],
   'tree': ['tree', []],
   'sasl': ['secure', []],
   'key_store': ['secure', [ssl_dep, tls_dep]],

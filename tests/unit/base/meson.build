@@ -1,3 +1,3 @@
-foreach name : ['base', 'json_writer', 'prometheus', 'slab']
+foreach name : ['base', 'escape', 'json_writer', 'prometheus', 'slab', 'textfile']
   test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'base')
 endforeach

@@ -345,7 +345,7 @@ static void test_failure(void **state)
 
     assert_int_equal(failure_set(NULL, RC_IO, "%s", "nobody listens"), RC_IO);
     assert_int_equal(failure_set(&f, RC_IO, "two\nlines\x1b%d", 7), RC_IO);
-    assert_string_equal(f.text, "two lines?7");
+    assert_string_equal(f.text, "two lines\\x1b7");
     assert_int_equal(failure_set(&f, RC_INVAL, "/etc/x: %s", f.text), RC_INVAL);
     assert_string_equal(f.text, "/etc/x: two lines?7");
     memset(path + 5, 'x', sizeof(path) - 6);

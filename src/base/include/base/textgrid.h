@@ -13,8 +13,7 @@ struct textgrid {
 };
 
 /* Adds one row of g->columns texts; the first call sets how many: `cells` ends with NULL. "" is
- * shown as "-".
- * */
+ * shown as "-". Control characters are escaped (escape.h). */
 void textgrid_row(struct textgrid *g, const char *const *cells);
 void textgrid_write(struct textgrid *g, struct wr *out); /* and frees g */
 
