@@ -43,7 +43,7 @@ public_dep = declare_dependency(include_directories: 'include') # quoll/quoll.h,
 # uses only types, and must not be able to call. The order is the order of the layers.
 all_headers = [include_directories('include')]
 pure = ['-include', meson.current_source_dir() / 'src/pure.h'] # no threads, sockets, files or clock
-foreach module : ['base', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'qnet', 'peer', 'server',
+foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'qnet', 'peer', 'server',
                   'client', 'recipes', 'registry', 'discovery', 'libquoll', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy', 'bench', 'sim',
                   'cli']
   folder = 'src' / module
@@ -68,7 +68,7 @@ subdir('examples/c')
 subdir('examples/shop')
 if get_option('tests')
   subdir('tests/unit')
-  subdir('tests/integration')
+  subdir('tests/drivers')
 endif
 if get_option('tests') or get_option('fuzz')
   subdir('tests/fuzz')

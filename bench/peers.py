@@ -4,7 +4,7 @@ import pathlib
 import re
 import subprocess
 
-from zkserver import ZkServer
+from harness.zkserver import ZkServer
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 

@@ -1,7 +1,78 @@
-# One file per subcommand, and what they share. The executable is made at the top so that it is build/quoll.
-sources = files('admin.c', 'apache_ports.c', 'backup.c', 'banner.c', 'bench_report.c', 'cmd_bench.c', 'cmd_config.c', 'cmd_config_get.c', 'cmd_config_put.c', 'cmd_config_render.c', 'cmd_config_run.c', 'cmd_config_status.c', 'cmd_config_watch.c', 'cmd_create.c', 'cmd_dns.c', 'cmd_elect.c',
-  'cmd_ensemble.c', 'cmd_get.c', 'cmd_lock.c', 'cmd_ls.c', 'cmd_member.c', 'cmd_proxy.c', 'cmd_publish.c', 'cmd_resolve.c', 'cmd_rm.c', 'cmd_server.c', 'cmd_services.c', 'cmd_set.c',
-  'cmd_sim.c', 'cmd_snapshot.c', 'cmd_stat.c', 'cmd_sync.c', 'cmd_txnlog.c', 'cmd_up.c', 'config_format.c', 'config_reader.c', 'config_release.c', 'config_zk.c', 'daemon.c', 'flags.c', 'follow.c', 'guard.c', 'handover.c', 'hold.c', 'hook.c', 'kubernetes.c', 'lock_list.c', 'lookup.c', 'member_list.c', 'members.c', 'outage.c', 'outfile.c',
-  'program.c', 'proxy_status.c', 'remove.c', 'services_page.c', 'sim_apart.c', 'sim_shrink.c', 'sim_swarm.c', 'sim_timeline.c', 'subprocess.c', 'txn_text.c', 'walk.c', 'zk.c')
-uses = [base_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, secure_dep, public_dep, server_dep, client_dep, recipes_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, statefulset_dep, sync_dep, publish_dep, dns_dep, proxy_dep, http_dep, bench_dep, sim_dep, yaml_dep, jansson_dep, curl_dep]
+# Parses the command line and prints. Each family of commands has a folder, and no family includes another.
+# The executable is made at the top so that it is build/quoll.
+sources = files(
+  'admin.c',
+  'apache_ports.c',
+  'banner.c',
+  'child.c',
+  'daemon.c',
+  'flags.c',
+  'handover.c',
+  'kubernetes.c',
+  'members.c',
+  'outage.c',
+  'outfile.c',
+  'services_page.c',
+  'zk.c',
+)
+sources += files(
+  'admin/backup.c',
+  'admin/cmd_ensemble.c',
+  'admin/cmd_snapshot.c',
+  'admin/cmd_txnlog.c',
+  'admin/txn_text.c',
+)
+sources += files(
+  'config/cmd_config.c',
+  'config/cmd_config_get.c',
+  'config/cmd_config_put.c',
+  'config/cmd_config_render.c',
+  'config/cmd_config_run.c',
+  'config/cmd_config_status.c',
+  'config/cmd_config_watch.c',
+  'config/config_format.c',
+  'config/config_reader.c',
+  'config/config_release.c',
+  'config/config_zk.c',
+  'config/follow.c',
+  'config/program.c',
+)
+sources += files(
+  'lock/cmd_elect.c',
+  'lock/cmd_lock.c',
+  'lock/cmd_member.c',
+  'lock/hold.c',
+  'lock/lock_list.c',
+  'lock/member_list.c',
+)
+sources += files(
+  'serve/cmd_dns.c',
+  'serve/cmd_proxy.c',
+  'serve/cmd_publish.c',
+  'serve/cmd_server.c',
+  'serve/cmd_sync.c',
+  'serve/cmd_up.c',
+  'serve/proxy_status.c',
+)
+sources += files(
+  'services/cmd_resolve.c',
+  'services/cmd_services.c',
+  'services/lookup.c',
+)
+sources += files(
+  'testing/bench_report.c',
+  'testing/cmd_bench.c',
+  'testing/cmd_sim.c',
+)
+sources += files(
+  'znode/cmd_create.c',
+  'znode/cmd_get.c',
+  'znode/cmd_ls.c',
+  'znode/cmd_rm.c',
+  'znode/cmd_set.c',
+  'znode/cmd_stat.c',
+  'znode/remove.c',
+  'znode/walk.c',
+)
+uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, secure_dep, public_dep, server_dep, client_dep, recipes_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, statefulset_dep, sync_dep, publish_dep, dns_dep, proxy_dep, http_dep, bench_dep, sim_dep, yaml_dep, jansson_dep, curl_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

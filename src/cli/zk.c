@@ -10,7 +10,7 @@
 #include "base/str.h"
 #include "client/inside.h"
 #include "jute/proto.h"
-#include "subprocess.h"
+#include "child.h"
 
 #define VALUE_MAX     (64u << 20)
 #define SESSION_MS    10000  /* libquoll's default */

@@ -12,12 +12,12 @@ import tempfile
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "integration")]
-import javaclient  # noqa: E402
+sys.path[:0] = [str(HERE), str(HERE.parent)]
+from harness import javaclient  # noqa: E402
 import linear  # noqa: E402
-import rawzk  # noqa: E402
-import zkjute  # noqa: E402
-from apache import ApacheServer  # noqa: E402
+from harness import rawzk  # noqa: E402
+from harness import zkjute  # noqa: E402
+from harness.apache import ApacheServer  # noqa: E402
 from kazoo.client import KazooClient  # noqa: E402
 
 TICK_MS = 500

@@ -17,11 +17,11 @@ import time
 
 import chaos
 import netns
-from clients import connect
+from harness.clients import connect
 from kazoo.exceptions import LockTimeout
 from kazoo.protocol.states import KazooState
 from kazoo.retry import KazooRetry
-from locking import Contest, Curator, QuollLock, curators_locks
+from harness.locking import Contest, Curator, QuollLock, curators_locks
 
 CURATORS = ("mutex", "selector", "latch", "read", "write", "semaphore")
 FLAGS = {"read": ["-s"], "write": ["-s"], "ReadLock": ["-s"], "semaphore": ["--holders", "2"]}

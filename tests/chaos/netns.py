@@ -23,13 +23,13 @@ import threading
 import time
 
 import chaos
-import javaclient
-import rawzk
-from clients import close, connect, create_at_last
+from harness import javaclient
+from harness import rawzk
+from harness.clients import close, connect, create_at_last
 from kazoo.exceptions import NotReadOnlyCallError
 from kazoo.protocol.states import KeeperState
-from quollens import Ensemble
-from zkserver import eventually
+from harness.quollens import Ensemble
+from harness.zkserver import eventually
 
 CLONE_NEWNET = 0x40000000
 NOTREADONLY = -119
@@ -412,7 +412,7 @@ def onlooker(folder):
     if why := javaclient.missing():
         print(f"{why}: nobody looks on from Java", file=sys.stderr)
         return None
-    return javaclient.command(chaos.HERE.parent / "integration" / "java" / "ReadOnlyClient.java", folder / "onlooker")
+    return javaclient.command(chaos.HERE.parent / "drivers" / "java" / "ReadOnlyClient.java", folder / "onlooker")
 
 
 def run(build_dir, net, seconds, seed, folder, shapes=Cuts.SHAPES, loud=True, **clients):

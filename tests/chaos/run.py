@@ -11,7 +11,7 @@ import random
 import time
 
 import chaos
-from quollens import Ensemble
+from harness.quollens import Ensemble
 
 STOPS = ((0.55, 0.05, 1.5), (0.38, 2.2, 5.0), (0.07, 10.5, 13.0))  # share, seconds: below syncLimit; above it; above the sessions' timeouts
 

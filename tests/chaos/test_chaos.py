@@ -3,8 +3,8 @@ import os
 import shutil
 
 import chaos
-import deadline
-import javaclient
+from harness import deadline
+from harness import javaclient
 import run
 
 SECONDS = float(os.environ.get("QUOLL_CHAOS_SECONDS", "25"))

@@ -4,7 +4,7 @@ import os
 import pathlib
 import subprocess
 
-from skipping import skip_loudly
+from harness.skipping import skip_loudly
 
 HERE = pathlib.Path(__file__).resolve().parent
 SEED = os.environ.get("QUOLL_CHAOS_SEED")

@@ -15,8 +15,8 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
-import rawzk  # noqa: E402
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+from harness import rawzk  # noqa: E402
 from kazoo import exceptions as ke  # noqa: E402
 from kazoo.client import KazooClient, KazooState  # noqa: E402
 from kazoo.handlers.threading import KazooTimeoutError  # noqa: E402

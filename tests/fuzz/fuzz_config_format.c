@@ -1,6 +1,6 @@
 /* Any text as a configuration: what is accepted can be written again in its format, and is the same then. The text as a
  * value: every format gives it back. */
-#include "config_format.h"
+#include "config/config_format.h"
 #include "jute/proto.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -19,7 +19,7 @@ import tempfile
 import yaml
 
 from conftest import ControlPlane
-from quollproc import QuollUp, quoll
+from harness.quollproc import QuollUp, quoll
 
 HERE = pathlib.Path(__file__).resolve().parent
 BUILD = pathlib.Path(os.environ.get("QUOLL_BUILD", HERE.parent.parent / "build")).resolve()

@@ -13,20 +13,15 @@ import urllib.request
 import pytest
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "integration"))
+sys.path.insert(0, str(HERE.parent))
 
-import clients  # noqa: E402
-import netlab  # noqa: E402
-from skipping import skip_loudly  # noqa: E402
+from harness import clients  # noqa: E402
+from harness import netlab  # noqa: E402
+from harness.skipping import skip_loudly  # noqa: E402
 from statefulset import Ensemble  # noqa: E402
-from zkserver import free_port  # noqa: E402
+from harness.zkserver import free_port  # noqa: E402
 
 CACHE = pathlib.Path(os.environ.get("QUOLL_KUBE_CACHE", pathlib.Path.home() / ".cache" / "quoll-kube"))
-
-
-@pytest.fixture(scope="session")
-def build_dir():
-    return pathlib.Path(os.environ.get("QUOLL_BUILD", HERE.parent.parent / "build")).resolve()
 
 
 class ControlPlane:

@@ -17,9 +17,9 @@ import subprocess
 import threading
 import time
 
-from gate import Gate
-from netlab import Host, run
-from zkserver import eventually
+from harness.gate import Gate
+from harness.netlab import Host, run
+from harness.zkserver import eventually
 
 SWITCH = "10.67.0.1"
 

@@ -5,7 +5,7 @@ import re
 import shutil
 import urllib.error
 
-from clients import close, connect
+from harness.clients import close, connect
 from kubelet import Nodes
 
 DEPLOY = pathlib.Path(__file__).resolve().parents[2] / "deploy" / "kubernetes"

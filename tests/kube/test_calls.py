@@ -9,14 +9,14 @@ import threading
 
 import pytest
 
-import javaclient
-import netlab
-from gate import Gate
-from prometheus import Prometheus
-from quollproc import QuollProcess
-from quollsrv import QuollServer
-from skipping import need_curator, skip_loudly
-from zkserver import eventually
+from harness import javaclient
+from harness import netlab
+from harness.gate import Gate
+from harness.prometheus import Prometheus
+from harness.quollproc import QuollProcess
+from harness.quollsrv import QuollServer
+from harness.skipping import need_curator, skip_loudly
+from harness.zkserver import eventually
 
 CALLER = pathlib.Path(__file__).parent / "Caller.java"
 ZK = "127.0.0.1:2181"  # for programs on the lab's client

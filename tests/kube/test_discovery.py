@@ -5,8 +5,8 @@ import shutil
 
 import pytest
 
-from quollproc import QuollUp, dig
-from zkserver import eventually
+from harness.quollproc import QuollUp, dig
+from harness.zkserver import eventually
 
 DEPLOY = pathlib.Path(__file__).resolve().parents[2] / "deploy" / "kubernetes"
 

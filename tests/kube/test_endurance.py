@@ -10,7 +10,7 @@ import statistics
 import threading
 import time
 
-from clients import Load
+from harness.clients import Load
 from statefulset import check_writer, written
 
 SECONDS = float(os.environ.get("KUBE_SECONDS", "120"))

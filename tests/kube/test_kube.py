@@ -4,8 +4,8 @@ import shutil
 
 import pytest
 
-from quollproc import QuollUp, dig, quoll, rcode
-from zkserver import eventually
+from harness.quollproc import QuollUp, dig, quoll, rcode
+from harness.zkserver import eventually
 
 
 @pytest.fixture

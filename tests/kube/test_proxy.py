@@ -13,10 +13,10 @@ import time
 
 import pytest
 
-import netlab
-from quollproc import QuollProcess, QuollUp
-from skipping import skip_loudly
-from zkserver import WAIT_S, eventually, free_port
+from harness import netlab
+from harness.quollproc import QuollProcess, QuollUp
+from harness.skipping import skip_loudly
+from harness.zkserver import WAIT_S, eventually, free_port
 
 ROUNDS = 20
 PODS = "10.244.9"  # the API server takes no Pods at loopback addresses

@@ -8,11 +8,11 @@ import time
 
 import pytest
 
-import clients
-from quollproc import QuollProcess, quoll
-from quollsrv import QuollServer
+from harness import clients
+from harness.quollproc import QuollProcess, quoll
+from harness.quollsrv import QuollServer
 from statefulset import DEPLOY
-from zkserver import eventually
+from harness.zkserver import eventually
 
 REST_S = float(os.environ.get("KUBE_SECONDS", "10"))
 SPRING = "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance"

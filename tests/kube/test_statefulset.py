@@ -7,7 +7,7 @@ import re
 import subprocess
 
 import pytest
-from clients import Load, close, connect
+from harness.clients import Load, close, connect
 from statefulset import check_writer, written
 
 

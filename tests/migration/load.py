@@ -9,14 +9,14 @@ import struct
 import threading
 import time
 
-import rawzk
+from harness import rawzk
 from kazoo.client import KazooClient
 from kazoo.exceptions import BadVersionError, ConnectionClosedError, ConnectionLoss, NoNodeError, OperationTimeoutError
 from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.protocol.states import KazooState
 from kazoo.recipe.lock import Lock
 from kazoo.retry import KazooRetry
-from zkserver import eventually
+from harness.zkserver import eventually
 
 BROKEN = (ConnectionLoss, ConnectionClosedError, OperationTimeoutError, KazooTimeoutError)
 SESSION_MS = 12000

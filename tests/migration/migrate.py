@@ -16,13 +16,13 @@ import tempfile
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "integration")]
+sys.path[:0] = [str(HERE), str(HERE.parent)]
 
 # pylint: disable=wrong-import-position
-import apache  # noqa: E402
+from harness import apache  # noqa: E402
 from load import Load, connect  # noqa: E402
-from quollens import LEARNED, Said, assert_digests_agree, dump, ephemerals_and_sessions, last_way  # noqa: E402
-from zkserver import ZkServer, eventually, free_port  # noqa: E402
+from harness.quollens import LEARNED, Said, assert_digests_agree, dump, ephemerals_and_sessions, last_way  # noqa: E402
+from harness.zkserver import ZkServer, eventually, free_port  # noqa: E402
 
 APACHE, QUOLL = "Apache", "Quoll"
 PASSES = [(QUOLL, "last"), (APACHE, "first"), (QUOLL, "first"), (APACHE, "last")]  # to which kind; when the leader's turn comes

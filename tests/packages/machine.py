@@ -2,7 +2,7 @@
 import os
 import subprocess
 
-from zkserver import eventually
+from harness.zkserver import eventually
 
 # In a group of its own: systemd takes the whole tree of control groups that it sees.
 BOOT = """

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 import machine
-from skipping import skip_loudly
+from harness.skipping import skip_loudly
 
 
 @pytest.fixture(scope="module")

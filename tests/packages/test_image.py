@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from skipping import skip_loudly
-from zkserver import eventually
+from harness.skipping import skip_loudly
+from harness.zkserver import eventually
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 

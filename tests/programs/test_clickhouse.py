@@ -4,9 +4,9 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from skipping import skip_loudly
+from harness.skipping import skip_loudly
 from trouble import Writer, kill_in_turn, servers
-from zkserver import eventually, free_port, running
+from harness.zkserver import eventually, free_port, running
 
 PROGRAM = pathlib.Path("/usr/sbin/clickhouse-server")
 

@@ -7,11 +7,11 @@ import subprocess
 
 import pytest
 
-from either import server_of_each_kind
-from locking import STEPS, QuollLock
-from quollproc import quoll
-from skipping import skip_loudly
-from zkserver import eventually
+from harness.either import server_of_each_kind
+from harness.locking import STEPS, QuollLock
+from harness.quollproc import quoll
+from harness.skipping import skip_loudly
+from harness.zkserver import eventually
 
 fixture_server = server_of_each_kind()
 

@@ -9,9 +9,9 @@ import threading
 import time
 
 import yaml
-from skipping import skip_loudly
+from harness.skipping import skip_loudly
 from trouble import Writer, kill_in_turn, servers
-from zkserver import eventually, free_port, running
+from harness.zkserver import eventually, free_port, running
 
 try:
     import psycopg2

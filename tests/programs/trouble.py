@@ -2,8 +2,8 @@
 import threading
 import time
 
-from quollens import Ensemble
-from zkserver import eventually
+from harness.quollens import Ensemble
+from harness.zkserver import eventually
 
 
 class Writer(threading.Thread):

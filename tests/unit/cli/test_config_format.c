@@ -1,7 +1,7 @@
 /* Configurations as texts: each format reads what it has written, and what people and Java write. */
 #include "unit.h"
 
-#include "config_format.h"
+#include "config/config_format.h"
 
 static struct values values_of(const char *const pairs[][2], size_t count)
 {

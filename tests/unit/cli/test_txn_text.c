@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "txn_text.h"
+#include "admin/txn_text.h"
 
 static struct txn_op with_path(int32_t type, const char *path, int64_t owner)
 {

@@ -1,6 +1,6 @@
 /* The tree cache against a scripted server: the fallback for servers without addWatch, races of
  * events and reads, and that unchanged data are not read again. What real servers show is in
- * tests/integration/test_client.py. */
+ * tests/integration/client/test_client.py. */
 #include "fake.h"
 
 static quoll_cache *cache;

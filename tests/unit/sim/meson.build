@@ -6,6 +6,6 @@ foreach name : ['check', 'linear', 'watches']
   test('sim_' + name, executable('test_sim_' + name, 'test_' + name + '.c', 'story.c', dependencies: unit), suite: 'sim')
 endforeach
 # The world.
-foreach name : ['vdisk', 'vnet', 'world']
+foreach name : ['vdisk', 'vnet', 'world', 'search']
   test('sim_' + name, executable('test_sim_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'sim')
 endforeach

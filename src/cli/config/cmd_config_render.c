@@ -1,0 +1,343 @@
+/* cmd_config_render.c - quoll config render: files made from templates, which follow what is in ZooKeeper.
+ *
+ * A round makes all texts from one state, and only then writes files. What does not succeed leaves the files as
+ * they are, and is tried again: after the next change, and after a while. */
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "config_parts.h"
+#include "daemon.h"
+#include "discovery/table.h"
+#include "process/hook.h"
+#include "outfile.h"
+#include "program.h"
+#include "template/template.h"
+
+enum { ASK_MORE = -1 }; /* beside the exit codes */
+
+static struct strs specs;
+static char *check, *reload, *root;
+static bool once, prints;
+
+static const struct flag flags[] = {
+    { "template", 't', FLAG_LIST1, "SRC:DST",
+      "make the file DST from the template SRC, and keep it up to date; repeats. SRC alone: print the text, and end",
+      &specs, 0, 0 },
+    { "root", 0, FLAG_TEXT, "PATH", "where keys are that do not begin with a slash", &root, 0, 0 },
+    { "check", 0, FLAG_TEXT, "CMD",
+      "run by the shell before a file is replaced, with the new text in the file $QUOLL_FILE; if it fails, the old one stays",
+      &check, 0, 0 },
+    { "reload", 0, FLAG_TEXT, "CMD", "run by the shell after files have changed, once for all of them", &reload, 0, 0 },
+    { "once", 0, FLAG_BOOL, NULL, "write the files once, and end; wait no longer than --timeout for what is missing",
+      &once, 0, 0 },
+    PROGRAM_FLAG_ON_CHANGE,
+    { 0 },
+};
+static const struct flag *const groups[] = { registry_flags, zk_flags, tls_flags, wait_flags, log_flags, NULL };
+
+enum { CHECK_MS = 60000 };
+
+struct target {
+    struct template *template;
+    struct outfile file; /* its path is NULL: standard output */
+    struct wr text;
+    bool secret;
+    bool told_open; /* that everybody can read it, secret as it is */
+};
+
+struct renderer {
+    struct follower f; /* its roots are what templates have asked for */
+    struct program program;
+    bool changed; /* files, since it was told */
+    struct target *targets;
+    size_t count;
+    struct svc_table *services; /* NULL: nobody has asked */
+    struct table_listener listener;
+};
+
+/* ---- what ZooKeeper has ---- */
+
+static void on_services(struct svc_table *t, void *data)
+{
+    (void)t;
+    follower_calm(&((struct renderer *)data)->f);
+}
+
+/* After a failure, templates ask again for the paths that they still need: one of them may be wrong. */
+static int read_znodes(struct renderer *r)
+{
+    int code = follower_read(&r->f);
+
+    if (code == EXIT_FAILED)
+        follower_forget_roots(&r->f);
+    return code;
+}
+
+/* Waits until the registry is complete, also after an outage: endpoints would seem to be gone. */
+static int wait_for_registry(struct renderer *r)
+{
+    while (r->services && table_stale_ms(r->services) != 0 && !follower_is_over(&r->f))
+        uv_run(&r->f.z.loop, UV_RUN_ONCE);
+    return follower_is_over(&r->f) ? EXIT_UNREACHABLE : EXIT_OK;
+}
+
+static int attach_services(struct renderer *r)
+{
+    const char *top = daemon_options.root ? daemon_options.root : REGISTRY_ROOT_DEFAULT;
+    const char *cluster = daemon_options.cluster ? daemon_options.cluster : REGISTRY_CLUSTER_DEFAULT;
+
+    r->services = table_new();
+    r->listener = (struct table_listener){ .fn = on_services, .data = r };
+    table_listen(r->services, &r->listener);
+    int rc = table_attach(r->services, r->f.z.client, top, cluster);
+    return rc < 0 ? follower_say(&r->f, EXIT_USAGE, "--registry-root, --cluster: %s", rc_str(rc)) : ASK_MORE;
+}
+
+/* ---- a round ---- */
+
+/* Makes the text of one file, from what was read. ASK_MORE: it needs what was not. */
+static int make_text(struct renderer *r, struct target *t)
+{
+    const struct template_data data = { .root = root,
+                                        .znodes = &r->f.trees.znodes,
+                                        .known = (const char *const *)r->f.roots.items,
+                                        .known_count = r->f.roots.len,
+                                        .services = r->services };
+
+    wr_reset(&t->text);
+    enum template_outcome outcome = template_render(t->template, &data, &t->text);
+    const char *text = wr_cstr(&t->text);
+    t->secret = outcome == TEMPLATE_SECRET;
+    switch (outcome) {
+    case TEMPLATE_DONE:
+    case TEMPLATE_SECRET:
+        return EXIT_OK;
+    case TEMPLATE_WANTS_PATH:
+        strs_add(&r->f.roots, text);
+        return ASK_MORE;
+    case TEMPLATE_WANTS_SERVICES:
+        return attach_services(r);
+    case TEMPLATE_WAITS:
+        return follower_say(&r->f, EXIT_NOT_FOUND, "%s", text);
+    case TEMPLATE_FAILED:
+        break;
+    }
+    return follower_say(&r->f, EXIT_FAILED, "%s", text);
+}
+
+/* All from one state: what a template asks for is read together with all else, and all texts are made again. */
+static int make_texts(struct renderer *r)
+{
+    int code;
+
+    do {
+        code = read_znodes(r);
+        if (code == EXIT_OK)
+            code = wait_for_registry(r);
+        for (size_t i = 0; code == EXIT_OK && i < r->count; i++)
+            code = make_text(r, &r->targets[i]);
+    } while (code == ASK_MORE);
+    return code;
+}
+
+static int prepare_file(struct renderer *r, struct target *t)
+{
+    struct failure err = { "" };
+
+    if (outfile_write(&t->file, buf_of(t->text.p, t->text.n), t->secret, &err) < 0)
+        return follower_say(&r->f, EXIT_ACCESS, "%s", err.text);
+    int status = t->file.fresh && check ? hook_run(&r->f.z.loop, check, t->file.fresh, CHECK_MS, NULL) : 0;
+    return status ? follower_say(&r->f, EXIT_FAILED, "%s stays as it is: --check ended with %d", t->file.path, status)
+                  : EXIT_OK;
+}
+
+static int publish_file(struct renderer *r, struct target *t)
+{
+    struct failure err = { "" };
+
+    if (!t->file.fresh)
+        return EXIT_OK;
+    if (outfile_publish(&t->file, reload != NULL, &err) < 0)
+        return follower_say(&r->f, EXIT_ACCESS, "%s", err.text);
+    log_info("render", "%s is written", t->file.path);
+    r->changed = true;
+    return EXIT_OK;
+}
+
+/* Its mode stays: somebody may have chosen it. But it can be older than the first secret in the file. */
+static void tell_if_open(struct target *t)
+{
+    struct stat st;
+
+    if (!t->secret || t->told_open || stat(t->file.path, &st) < 0 || !(st.st_mode & S_IROTH))
+        return;
+    log_warn("render",
+             "%s has a value that not everybody may read, and everybody can read the file: chmod o= closes it",
+             t->file.path);
+    t->told_open = true;
+}
+
+/* All files or none: they belong to one program. */
+static int write_targets(struct renderer *r)
+{
+    int code = EXIT_OK;
+
+    for (size_t i = 0; code == EXIT_OK && i < r->count; i++)
+        code = prepare_file(r, &r->targets[i]);
+    for (size_t i = 0; code == EXIT_OK && i < r->count; i++) {
+        code = publish_file(r, &r->targets[i]);
+        tell_if_open(&r->targets[i]);
+    }
+    for (size_t i = 0; code == EXIT_OK && i < r->count; i++)
+        outfile_complete(r->targets[i].file.path);
+    for (size_t i = 0; i < r->count; i++)
+        outfile_drop(&r->targets[i].file);
+    return code;
+}
+
+/* Also for files that were written before a crash, but never while some are new and others old. A reload has no time
+ * limit, since one that was ended early would only be run again; hook_run ends it when we have to end. */
+static int reload_if_due(struct renderer *r)
+{
+    enum outfile_note note = OUTFILE_WELL;
+
+    for (size_t i = 0; i < r->count; i++)
+        note = MAX(note, outfile_note(r->targets[i].file.path));
+    if (!reload || note != OUTFILE_RELOAD)
+        return EXIT_OK;
+    int status = hook_run(&r->f.z.loop, reload, NULL, 0, &r->f.stopped);
+    if (status)
+        return follower_say(&r->f, EXIT_FAILED, "--reload ended with %d, and is tried again%s", status,
+                            once ? " by the next call" : "");
+    for (size_t i = 0; i < r->count; i++)
+        outfile_reload_done(r->targets[i].file.path);
+    return EXIT_OK;
+}
+
+static int print_texts(const struct renderer *r)
+{
+    for (size_t i = 0; i < r->count; i++)
+        fwrite(r->targets[i].text.p, 1, r->targets[i].text.n, stdout);
+    return EXIT_OK;
+}
+
+static int make_round(struct renderer *r)
+{
+    int code = make_texts(r);
+
+    if (prints)
+        return code == EXIT_OK ? print_texts(r) : code;
+    if (code == EXIT_OK)
+        code = write_targets(r);
+    int reloaded = reload_if_due(r); /* also if new texts have to wait */
+    if (code == EXIT_OK)
+        code = reloaded;
+    if (code == EXIT_OK) {
+        r->f.said.text[0] = '\0';
+        program_update(&r->program, r->changed);
+        r->changed = false;
+    } else {
+        follower_within(&r->f, FOLLOW_AGAIN_MS);
+    }
+    return code;
+}
+
+/* ---- the whole ---- */
+
+/* What is missing may still come; a mistake stays one. */
+static bool may_pass(int code)
+{
+    return code == EXIT_NOT_FOUND || code == EXIT_UNREACHABLE;
+}
+
+static int follow(struct renderer *r)
+{
+    int code = make_round(r);
+
+    while (!follower_is_over(&r->f) && !(once && !may_pass(code))) {
+        uv_run(&r->f.z.loop, UV_RUN_ONCE);
+        if (r->f.due && !follower_is_over(&r->f)) {
+            r->f.due = false;
+            code = make_round(r);
+        }
+    }
+    return once ? code : r->program.sub.guard ? r->program.code : EXIT_OK;
+}
+
+static int render_with_zookeeper(struct renderer *r)
+{
+    int code = follower_open(&r->f, once);
+
+    if (code != EXIT_OK)
+        return r->program.sub.guard ? subprocess_not_begun(code) : code;
+    program_open(&r->program);
+    if (root && !once)
+        follower_add_config(&r->f, root);
+    code = follow(r);
+    if (r->services)
+        table_detach(r->services);
+    follower_close(&r->f);
+    program_close(&r->program);
+    zk_close(&r->f.z);
+    return code;
+}
+
+/* SRC:DST, or SRC alone. */
+static int open_target(struct target *t, char *spec)
+{
+    struct failure err = { "" };
+    char *colon = strchr(spec, ':');
+
+    if (colon)
+        *colon = '\0';
+    t->file.path = colon ? colon + 1 : NULL;
+    prints |= !colon;
+    return template_open(spec, &t->template, &err) < 0 ? complain(EXIT_USAGE, "%s", err.text) : EXIT_OK;
+}
+
+static int config_render_run(int argc, char **argv)
+{
+    static struct renderer r;
+    int code = root ? zk_check_path(root) : EXIT_OK;
+
+    if (specs.len == 0)
+        return complain(EXIT_USAGE, "-t SRC:DST names a template and its file");
+    r.count = specs.len;
+    r.targets = x_calloc(r.count, sizeof(*r.targets));
+    for (size_t i = 0; code == EXIT_OK && i < r.count; i++)
+        code = open_target(&r.targets[i], specs.items[i]);
+    if (code == EXIT_OK && prints && r.count > 1)
+        code = complain(EXIT_USAGE, "a template without :DST is printed, and stands alone");
+    once |= prints;
+    if (code == EXIT_OK && once && argc > 0)
+        code = complain(EXIT_USAGE, "COMMAND is for files that are kept up to date: without --once, and with SRC:DST");
+    if (code == EXIT_OK)
+        code = program_prepare(&r.program, &r.f, argc, argv);
+    if (code == EXIT_OK)
+        code = render_with_zookeeper(&r);
+    program_done(&r.program);
+    return code; /* the process ends next */
+}
+
+const struct command cmd_config_render = {
+    .name = "config render",
+    .args = "-t SRC:DST... [-- COMMAND...]",
+    .summary = "make files from templates, and keep them up to date",
+    .text =
+        "Makes files from templates with values of ZooKeeper and endpoints of Services in them, and makes them again when these change. A file "
+        "is replaced at once, and only if its text differs. While something is missing, all files stay as they are.\n\n"
+        "  quoll config render -t app.tmpl                         print it, to try a template\n"
+        "  quoll config render -t nginx.tmpl:/etc/nginx/conf.d/shop.conf --reload 'nginx -s reload'\n"
+        "  quoll config render -t haproxy.tmpl:/etc/haproxy/haproxy.cfg --check 'haproxy -c -f \"$QUOLL_FILE\"' \\\n"
+        "    --reload 'systemctl reload haproxy'\n\n"
+        "  quoll config render -t app.tmpl:/run/app.conf -- app -c /run/app.conf\n\n"
+        "COMMAND begins when all files are there, and again when they have changed. Its exit status is ours, as of 'quoll lock'.\n\n"
+        "In a template, {{ key \"/config/shop/port\" }} is a value, and\n\n"
+        "  {% for e in service \"web.shop\" do %}server {{ e }};{% end %}\n\n"
+        "writes a line for each ready endpoint of a Service. docs/templates.md has the rest.",
+    .flags = flags,
+    .groups = groups,
+    .min_args = 0,
+    .max_args = -1,
+    .run = config_render_run,
+};

@@ -1,0 +1,231 @@
+/* cmd_member.c - quoll member: a machine is seen as part of a group for as long as a command runs. */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "process/hook.h"
+#include "member_list.h"
+#include "recipes/member.h"
+#include "child.h"
+#include "zk.h"
+
+enum {
+    CHECK_EVERY_MS = 2000,
+    CHECK_MOST_MS = 5000, /* then it has failed */
+    CHECK_FAILURES = 3,   /* in a row */
+};
+
+static bool list;
+static char *id, *value, *check, *output;
+static int64_t wait_ms = -1, expected;
+
+static const struct flag flags[] = {
+    { "id", 0, FLAG_TEXT, "ID", "the member's name in the group (default: the host's)", &id, 0, 0 },
+    { "data", 0, FLAG_TEXT, "VALUE", "what others read about it; - is standard input, @FILE a file (default: nothing)",
+      &value, 0, 0 },
+    { "check", 0, FLAG_TEXT, "CMD",
+      "is run every 2 s. It is a member once CMD has succeeded, and none any more when it has failed three times in a row, or taken longer than 5 s",
+      &check, 0, 0 },
+    { "list", 'l', FLAG_BOOL, NULL, "show the members, and do nothing else", &list, 0, 0 },
+    { "expect", 0, FLAG_INT, "N", "with --list: wait until there are so many", &expected, 0, INT32_MAX },
+    { "wait", 'w', FLAG_TIME, "TIME",
+      "wait no longer than this, for N members or for an ID that is taken; then exit with 122 (default: for ever)",
+      &wait_ms, 0, INT32_MAX },
+    { "output", 'o', FLAG_TEXT, "FORMAT", "with --list: table or json (default: table)", &output, 0, 0 },
+    { 0 },
+};
+static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
+
+struct member_command {
+    struct zk z;
+    struct subprocess sub;
+    struct member *member;
+    uv_timer_t patience, next_check;
+    char *node; /* its path */
+    uint8_t *data;
+    size_t len;
+    bool begun;           /* COMMAND was started, or the path printed */
+    bool check_due, sick; /* sick: by --check, it should be no member */
+    int failures;         /* of --check, in a row */
+    bool told;            /* that somebody else has the id */
+    int code;             /* -1: it goes on */
+};
+
+static void member_finish(struct member_command *m, int code)
+{
+    if (m->code < 0)
+        m->code = code; /* the end of the session removes the znode */
+}
+
+/* ---- what becomes of the znode ---- */
+
+static void member_begins(struct member_command *m)
+{
+    static const char *const no_env[] = { NULL };
+    m->told = false;
+    if (m->begun)
+        return;
+    m->begun = true;
+    uv_timer_stop(&m->patience);
+    if (!m->sub.guard) {
+        puts(m->node);
+        fflush(stdout);
+        return;
+    }
+    guard_allow(m->sub.guard, INT64_MAX, INT64_MAX);
+    int code = child_launch(&m->sub, no_env);
+    if (code != EXIT_OK)
+        member_finish(m, code);
+}
+
+static void member_is_taken(struct member_command *m)
+{
+    if (wait_ms == 0 && !m->begun)
+        member_finish(m, complain(EXIT_BUSY, "%s: somebody else has this id", m->node));
+    else if (!m->told)
+        complain(0, "%s: somebody else has this id; waiting", m->node);
+    m->told = true;
+}
+
+/* An error that no other try can change ends the command, unless it was a member before: then COMMAND goes on. */
+static void member_has_failed(struct member_command *m, int err)
+{
+    bool for_good = err != QUOLL_CONNECTION_LOSS && err != QUOLL_SESSION_EXPIRED && err != QUOLL_THROTTLED;
+
+    if (!m->begun && for_good)
+        member_finish(m, complain(EXIT_BROKEN, "%s: %s", m->node, quoll_strerror(err)));
+}
+
+static void member_on_news(enum member_news news, int err, void *data)
+{
+    struct member_command *m = data;
+
+    if (m->code >= 0)
+        return;                                                        /* COMMAND must not begin now */
+    if (news == MEMBER_THERE || (news == MEMBER_AWAY && m->sub.guard)) /* --check may need COMMAND to succeed */
+        member_begins(m);
+    else if (news == MEMBER_TAKEN)
+        member_is_taken(m);
+    else if (news == MEMBER_FAILED)
+        member_has_failed(m, err);
+}
+
+/* ---- --check ---- */
+
+static void member_on_check_due(uv_timer_t *t)
+{
+    ((struct member_command *)t->data)->check_due = true;
+}
+
+static void member_check(struct member_command *m)
+{
+    bool well = hook_run(&m->z.loop, check, NULL, CHECK_MOST_MS, NULL) == 0;
+
+    m->failures = well ? 0 : m->failures + 1;
+    if (well == m->sick && (well || m->failures >= CHECK_FAILURES)) {
+        m->sick = !well;
+        complain(0, "%s: %s", m->node, well ? "--check succeeds: joins" : "--check fails: leaves until it succeeds");
+        member_stay_away(m->member, m->sick);
+    }
+    m->check_due = false;
+    uv_timer_start(&m->next_check, member_on_check_due, CHECK_EVERY_MS, 0);
+}
+
+/* ---- the whole ---- */
+
+static void member_on_end(void *data, int status, bool overdue)
+{
+    (void)overdue;
+    member_finish(data, status);
+}
+
+static void member_on_signal(void *data, int number)
+{
+    member_finish(data, 128 + number);
+}
+
+static void member_no_patience(uv_timer_t *t)
+{
+    member_finish(t->data, EXIT_BUSY);
+}
+
+static int member_join(struct member_command *m)
+{
+    int code = zk_open(&m->z);
+
+    if (code != EXIT_OK)
+        return subprocess_not_begun(code);
+    m->z.runs = &m->sub.runs;
+    zk_tell_outages(&m->z);
+    uv_timer_init(&m->z.loop, &m->patience);
+    uv_timer_init(&m->z.loop, &m->next_check);
+    m->patience.data = m->next_check.data = m;
+    m->check_due = m->sick = check != NULL;
+    if (wait_ms > 0)
+        uv_timer_start(&m->patience, member_no_patience, (uint64_t)wait_ms, 0);
+    subprocess_open(&m->sub, &m->z.loop);
+    m->member = member_open(m->z.client, m->node, m->data, m->len, member_on_news, m);
+    if (m->sick)
+        member_stay_away(m->member, true);
+    while (m->code < 0 || m->sub.runs) {
+        uv_run(&m->z.loop, UV_RUN_ONCE);
+        if (m->check_due)
+            member_check(m);
+    }
+    zk_end_client(&m->z); /* what it still tells us may need the timers */
+    uv_close((uv_handle_t *)&m->patience, NULL);
+    uv_close((uv_handle_t *)&m->next_check, NULL);
+    subprocess_close(&m->sub);
+    zk_close(&m->z);
+    return m->code;
+}
+
+static int member_run(int argc, char **argv)
+{
+    struct member_command m = { .code = -1 };
+    const char *group = argv[0];
+    char host[256] = "";
+    int code = zk_check_path(group);
+
+    if (code != EXIT_OK)
+        return code;
+    if (list && argc > 1)
+        return complain(EXIT_USAGE, "--list takes no COMMAND");
+    if (list)
+        return member_list(group, (size_t)expected, wait_ms, output);
+    (void)gethostname(host, sizeof(host) - 1);
+    const char *name = id ? id : host;
+    if (strchr(name, '/'))
+        return complain(EXIT_USAGE, "--id: %s has a slash, which ends the name of a znode", name);
+    m.node = x_asprintf("%s/%s", strcmp(group, "/") == 0 ? "" : group, name);
+    m.sub = (struct subprocess){ .on_end = member_on_end, .on_signal = member_on_signal, .data = &m };
+    code = zk_check_path(m.node);
+    if (code == EXIT_OK)
+        code = zk_value(value ? value : "", &m.data, &m.len);
+    if (code == EXIT_OK)
+        code = child_prepare(&m.sub, argc - 1, argv + 1);
+    if (code == EXIT_OK)
+        code = member_join(&m);
+    subprocess_done(&m.sub);
+    free(m.data);
+    free(m.node);
+    return code;
+}
+
+const struct command cmd_member = {
+    .name = "member",
+    .args = "PATH [-- COMMAND...]",
+    .summary = "be seen in a group while a command runs; list a group",
+    .text =
+        "Makes this machine a member of the group PATH, which others see and read, and runs COMMAND; without one, until a signal comes. "
+        "When ZooKeeper is away, COMMAND goes on. A machine that fails is no member any more some seconds later.\n\n"
+        "  quoll member /groups/workers --data 10.0.0.7:8080 -- ./worker\n"
+        "  quoll member /groups/web --check 'curl -fs localhost:8080/health' -- ./web\n"
+        "  quoll member /groups/workers --list\n"
+        "  quoll member /groups/workers --list --expect 3 --wait 5m && ./begin\n\n"
+        "Curator's GroupMember has the same groups. Exit status: COMMAND's, and as of 'quoll lock'.",
+    .flags = flags,
+    .groups = groups,
+    .min_args = 1,
+    .max_args = -1,
+    .run = member_run,
+};

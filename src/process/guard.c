@@ -1,0 +1,550 @@
+/* guard.c - see guard.h. */
+#include "process/guard.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/timerfd.h>
+#include <sys/uio.h>
+#include <sys/wait.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/failure.h"
+#include "base/str.h"
+#include "report.h"
+
+enum {
+    /* How often the guard looks after what no signal tells it: a group without its first process, and a
+     * terminal that has become free. */
+    LOOK_AGAIN_MS = 100,
+    CANNOT_EXECUTE = 126,
+    DOES_NOT_EXIST = 127,
+};
+
+/* From us to the guard, which answers with a struct guard_report whenever that has changed. */
+struct guard_order {
+    enum { ORDER_RUN, ORDER_ALLOW, ORDER_FREEZE, ORDER_SIGNAL } kind; /* the environment follows ORDER_RUN */
+    int32_t sig;
+    int64_t term_ms, kill_ms;
+};
+
+struct guard {
+    int fd;
+    pid_t pid;
+    struct guard_report last;
+};
+
+/* What the guard knows. */
+struct keeper {
+    int fd; /* -1: nobody is there who could allow more */
+    int timer;
+    char *const *argv;
+    sigset_t mask; /* of the command */
+    pid_t home;    /* the process group of who called us */
+    int terminal;
+    struct termios modes; /* of the terminal, before the command changed them */
+    pid_t group;          /* of the command; 0: there is none */
+    bool stopped;         /* by the terminal */
+    int64_t term_ms, kill_ms;
+    int64_t freeze_ms;
+    bool frozen;
+    int64_t end_ms; /* KILL after a signal from outside */
+    struct guard_report now, told;
+    char env[GUARD_ENV_MAX];
+};
+
+/* ---- the terminal ---- */
+
+/* Gives the terminal to the command, if it is ours to give. */
+static bool keeper_lend_terminal(const struct keeper *k, pid_t group)
+{
+    pid_t front = tcgetpgrp(k->terminal);
+
+    /* 0: a group outside of our PID namespace */
+    return front >= 0 && (front == group || (front == k->home && tcsetpgrp(k->terminal, group) == 0));
+}
+
+static void keeper_return_terminal(const struct keeper *k)
+{
+    pid_t front = tcgetpgrp(k->terminal);
+
+    /* A shell that was killed may have left it to a job that is gone. */
+    if (front < 0 || (front != k->group && (kill(-front, 0) == 0 || errno != ESRCH)))
+        return;
+    if (k->now.status > 128) /* a killed editor could not clean up */
+        (void)tcsetattr(k->terminal, TCSANOW, &k->modes);
+    (void)tcsetpgrp(k->terminal, k->home); /* fails if the caller is gone: then its shell takes it */
+}
+
+/* ---- all that runs ---- */
+
+struct process {
+    pid_t pid, parent, group;
+    bool zombie;
+};
+struct processes VEC(struct process);
+
+static bool process_read(pid_t pid, struct process *ret)
+{
+    char path[32], text[512], state;
+    struct process p = { .pid = pid };
+
+    (void)snprintf(path, sizeof(path), "/proc/%d/stat", pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    ssize_t n = read(fd, text, sizeof(text) - 1);
+    close(fd);
+    text[MAX(n, 0)] = '\0';
+    const char *behind_name = strrchr(text, ')'); /* the name may hold anything */
+    if (!behind_name || sscanf(behind_name + 1, " %c %d %d", &state, &p.parent, &p.group) != 3)
+        return false;
+    p.zombie = state == 'Z' || state == 'X';
+    *ret = p;
+    return true;
+}
+
+/* Those of the guard's session, and so of the command's. */
+static struct processes session_read(void)
+{
+    struct processes session = { 0 };
+    struct process p;
+    DIR *dir = opendir("/proc");
+
+    for (struct dirent *e; dir && (e = readdir(dir));) {
+        pid_t pid = atoi(e->d_name);
+        if (pid > 0 && getsid(pid) == getsid(0) && process_read(pid, &p))
+            VEC_PUSH(&session, p);
+    }
+    if (dir)
+        closedir(dir);
+    return session;
+}
+
+/* Signals the descendants of that process which are not in the command's group. How many are there? */
+static size_t keeper_signal_below(const struct keeper *k, struct processes *all, pid_t parent, int sig)
+{
+    size_t found = 0;
+
+    for (size_t i = 0; i < all->len; i++) {
+        struct process *p = &all->items[i];
+        if (p->parent != parent)
+            continue;
+        p->parent = 0; /* once only: the list was not made in one moment, and might have circles */
+        if (p->group != k->group) {
+            (void)kill(p->pid, sig);
+            found += !p->zombie || parent == getpid(); /* ours are reaped soon, others perhaps never */
+        }
+        found += keeper_signal_below(k, all, p->pid, sig);
+    }
+    return found;
+}
+
+/* Signals those who left the command's group but not its session: timeout(1) and what it runs, and the jobs
+ * of a shell. They descend from the guard, since orphans come to it. How many are there? */
+static size_t keeper_signal_others(const struct keeper *k, int sig)
+{
+    struct processes session = session_read();
+    size_t found = keeper_signal_below(k, &session, getpid(), sig);
+
+    VEC_DONE(&session);
+    return found;
+}
+
+static void keeper_signal(const struct keeper *k, int sig)
+{
+    if (sig == SIGCONT && k->frozen)
+        return;
+    (void)kill(-k->group, sig); /* in one step: no process of it can fork and escape */
+    (void)keeper_signal_others(k, sig);
+    if (sig == SIGTERM) /* who is stopped would not see it */
+        keeper_signal(k, SIGCONT);
+}
+
+static void keeper_freeze(struct keeper *k, bool freeze)
+{
+    bool thaw = k->frozen && !freeze;
+
+    k->frozen = freeze;
+    if (freeze) /* again and again: one of the others may have forked at that moment */
+        keeper_signal(k, SIGSTOP);
+    else if (thaw)
+        keeper_signal(k, SIGCONT);
+}
+
+/* A zombie counts only if it is ours, and reaped soon: its parent, perhaps a daemon, may never take it. */
+static bool keeper_group_gone(const struct keeper *k)
+{
+    size_t living = 0, zombies = 0;
+
+    if (kill(-k->group, 0) < 0)
+        return errno == ESRCH;
+    struct processes session = session_read();
+    for (size_t i = 0; i < session.len; i++) {
+        const struct process *p = &session.items[i];
+        bool dead = p->zombie && p->parent != getpid();
+        zombies += p->group == k->group && dead;
+        living += p->group == k->group && !dead;
+    }
+    VEC_DONE(&session);
+    return zombies > 0 && living == 0;
+}
+
+static bool keeper_all_gone(const struct keeper *k)
+{
+    return keeper_group_gone(k) && keeper_signal_others(k, 0) == 0;
+}
+
+/* ---- the command ---- */
+
+static _Noreturn void keeper_exec(struct keeper *k, pid_t guard, size_t env_len)
+{
+    struct stat out;
+
+    (void)setpgid(0, 0);
+    if (isatty(STDIN_FILENO) && !(fstat(STDOUT_FILENO, &out) == 0 && S_ISFIFO(out.st_mode)))
+        (void)keeper_lend_terminal(k, getpid());
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() != guard)
+        _exit(CANNOT_EXECUTE);
+    for (char *e = k->env; e < k->env + env_len; e += strlen(e) + 1)
+        (void)putenv(e);
+    signal(SIGPIPE, SIG_DFL); /* which main() ignores */
+    (void)sigprocmask(SIG_SETMASK, &k->mask, NULL);
+    execvp(k->argv[0], k->argv);
+    _exit(process_report_not_run(errno == ENOENT ? DOES_NOT_EXIST : CANNOT_EXECUTE, k->argv[0], strerror(errno)));
+}
+
+static void keeper_run(struct keeper *k, size_t env_len)
+{
+    pid_t guard = getpid();
+
+    k->stopped = k->frozen = false;
+    k->end_ms = INT64_MAX;
+    k->told = (struct guard_report){ 0 }; /* it may end as the one before */
+    if (clock_boot_ms() >= MIN(MIN(k->term_ms, k->kill_ms), k->freeze_ms)) {
+        k->now = (struct guard_report){ .state = GUARD_GONE, .status = 128 + SIGTERM, .overdue = 1 };
+        return;
+    }
+    (void)tcgetattr(k->terminal, &k->modes);
+    pid_t pid = fork();
+    if (pid == 0)
+        keeper_exec(k, guard, env_len);
+    if (pid < 0) {
+        int status = process_report_not_run(CANNOT_EXECUTE, k->argv[0], strerror(errno));
+        k->now = (struct guard_report){ .state = GUARD_GONE, .status = status };
+        return;
+    }
+    (void)setpgid(pid, pid); /* here too: a signal to the group may come before the child does it */
+    k->group = pid;
+    k->now = (struct guard_report){ .state = GUARD_RUNNING, .group = pid };
+}
+
+/* Takes the dead from the group, also those whose parents died before them. */
+static void keeper_reap(struct keeper *k)
+{
+    int status;
+
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
+        if (pid != k->group)
+            continue;
+        if (WIFSTOPPED(status)) {
+            k->stopped = WSTOPSIG(status) != SIGSTOP;
+            continue;
+        }
+        k->now.state = GUARD_ENDED;
+        k->now.status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+        k->stopped = false;
+    }
+    if (k->now.state != GUARD_ENDED)
+        return;
+    bool gone = keeper_all_gone(k);
+    keeper_return_terminal(k);
+    if (gone) {
+        k->now.state = GUARD_GONE;
+        k->group = 0;
+    }
+}
+
+/* Sends the signals that are due, and sets the timer for the next ones. */
+static void keeper_enforce(struct keeper *k)
+{
+    int64_t now = clock_boot_ms(), next = INT64_MAX, end_ms = MIN(k->kill_ms, k->end_ms);
+
+    if (k->group) {
+        if (k->stopped && !k->frozen && keeper_lend_terminal(k, k->group)) {
+            (void)kill(-k->group, SIGCONT);
+            k->stopped = false;
+        }
+        k->now.overdue |= now >= MIN(k->term_ms, k->kill_ms);
+        if (now >= k->term_ms) {
+            keeper_signal(k, SIGTERM);
+            k->term_ms = INT64_MAX;
+        }
+        if (now >= end_ms)
+            keeper_signal(k, SIGKILL);
+        keeper_freeze(k, now >= k->freeze_ms);
+        next = now >= end_ms ? INT64_MAX : MIN(k->term_ms, end_ms);
+        next = MIN(next, k->frozen ? now + LOOK_AGAIN_MS : k->freeze_ms);
+        if (k->stopped || k->now.state == GUARD_ENDED || now >= end_ms)
+            next = MIN(next, now + LOOK_AGAIN_MS);
+    }
+    struct itimerspec at = { 0 };
+    if (next < INT64_MAX)
+        at.it_value = (struct timespec){ .tv_sec = next / 1000, .tv_nsec = next % 1000 * 1000000 };
+    (void)timerfd_settime(k->timer, TFD_TIMER_ABSTIME, &at, NULL);
+}
+
+/* ---- the guard ---- */
+
+/* Carries out one order. False: there is none now. */
+static bool keeper_obey(struct keeper *k)
+{
+    struct guard_order o;
+    struct iovec parts[] = { { &o, sizeof(o) }, { k->env, sizeof(k->env) } };
+    struct msghdr m = { .msg_iov = parts, .msg_iovlen = ARRAY_LEN(parts) };
+    ssize_t n = k->fd < 0 ? -1 : recvmsg(k->fd, &m, MSG_DONTWAIT);
+
+    if (n == 0) {
+        close(k->fd);
+        k->fd = -1;
+        k->kill_ms = MIN(k->kill_ms, k->freeze_ms); /* nobody could let it go on */
+        k->freeze_ms = INT64_MAX;
+    }
+    if (n < (ssize_t)sizeof(o))
+        return k->fd >= 0 && errno == ECONNRESET; /* comes once, before the last orders */
+    switch (o.kind) {
+    case ORDER_RUN:
+        keeper_run(k, (size_t)n - sizeof(o));
+        break;
+    case ORDER_ALLOW:
+        k->term_ms = o.term_ms;
+        k->kill_ms = o.kill_ms;
+        k->freeze_ms = INT64_MAX;
+        break;
+    case ORDER_FREEZE:
+        k->term_ms = k->kill_ms = INT64_MAX;
+        k->freeze_ms = o.kill_ms;
+        break;
+    case ORDER_SIGNAL:
+        /* KILL is repeated until all are gone: one of the others may have forked at that moment. */
+        k->end_ms = o.sig == SIGKILL ? 0 : MIN(k->end_ms, o.kill_ms);
+        if (k->group)
+            keeper_signal(k, o.sig);
+        break;
+    }
+    return true;
+}
+
+static void on_child(int sig)
+{
+    /* interrupts ppoll */
+}
+
+static _Noreturn void keeper_main(struct keeper *k)
+{
+    sigset_t others;
+    struct pollfd fds[] = { { .fd = k->fd, .events = POLLIN }, { .fd = k->timer, .events = POLLIN } };
+
+    sigfillset(&others);
+    sigdelset(&others, SIGCHLD);
+    while (k->fd >= 0 || k->group) {
+        fds[0].fd = k->fd;
+        (void)ppoll(fds, ARRAY_LEN(fds), NULL, &others);
+        while (keeper_obey(k))
+            ;
+        keeper_reap(k);
+        keeper_enforce(k);
+        if (k->fd >= 0 && memcmp(&k->now, &k->told, sizeof(k->now)) != 0 &&
+            send(k->fd, &k->now, sizeof(k->now), MSG_DONTWAIT | MSG_NOSIGNAL) >= 0)
+            k->told = k->now;
+    }
+    _exit(0);
+}
+
+/* What is typed or sent to the caller's group is not for us, and orphans of the command come to us. */
+static void keeper_stand_alone(void)
+{
+    (void)setpgid(0, 0);
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+}
+
+/* The guard's parent. If the guard is killed, all that the command has started comes here, and is killed. */
+static _Noreturn void keeper_stand_by(const struct keeper *k, pid_t guard)
+{
+    (void)waitpid(guard, NULL, 0);
+    while (keeper_signal_others(k, SIGKILL) > 0) /* again: one of them may have forked at that moment */
+        (void)waitpid(-1, NULL, 0);
+    _exit(0);
+}
+
+/* 'pkill -f' finds a process by its arguments. A guard with those of quoll would be killed together with quoll, and
+ * nobody could end the command in time. */
+static void keeper_hide_arguments(struct keeper *k)
+{
+    uint8_t *all;
+    size_t n, count = 0;
+
+    if (file_read("/proc/self/cmdline", SIZE_MAX, &all, &n) < 0)
+        return;
+    free(all);
+    while (k->argv[count])
+        count++;
+    char **argv = x_calloc(count + 1, sizeof(*argv));
+    for (size_t i = 0; i < count; i++)
+        argv[i] = x_strdup(k->argv[i]);
+    k->argv = argv;
+    memset(program_invocation_name, 0, n); /* the first of them; the others follow */
+    (void)snprintf(program_invocation_name, n, "guard of process %d", getppid()); /* may be cut */
+}
+
+/* ---- our side ---- */
+
+int guard_new(char *const *argv, struct guard **ret, struct failure *err)
+{
+    static struct keeper k; /* in the guard */
+    static const int stops[] = { SIGTSTP, SIGTTIN, SIGTTOU };
+    int fds[2];
+    sigset_t all, mask;
+
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds) < 0)
+        return failure_set(err, RC_IO, "a socket cannot be opened: %s", strerror(errno));
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, &mask);
+    pid_t home = getpgrp(), pid = fork();
+    if (pid == 0) {
+        close(fds[0]);
+        k = (struct keeper){ .fd = fds[1], .argv = argv, .mask = mask, .home = home };
+        (void)prctl(PR_SET_NAME, "guard"); /* not for what 'killall quoll' sends */
+        keeper_hide_arguments(&k);
+        keeper_stand_alone();
+        pid = fork();
+        if (pid > 0)
+            keeper_stand_by(&k, pid);
+        keeper_stand_alone();
+        k.timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
+        k.terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
+        if (pid < 0 || k.timer < 0)
+            _exit(process_report_not_run(EXIT_FAILURE, "the command's guard process", strerror(errno)));
+        signal(SIGCHLD, on_child);
+        keeper_main(&k);
+    }
+    int error = errno;
+    close(fds[1]);
+    for (size_t i = 0; pid > 0 && i < ARRAY_LEN(stops); i++)
+        signal(stops[i], SIG_IGN);
+    sigprocmask(SIG_SETMASK, &mask, NULL);
+    if (pid < 0) {
+        close(fds[0]);
+        return failure_set(err, RC_IO, "a process cannot be started: %s", strerror(error));
+    }
+    struct guard *g = x_calloc(1, sizeof(*g));
+    *g = (struct guard){ .fd = fds[0], .pid = pid };
+    *ret = g;
+    return 0;
+}
+
+/* Never waits: we have a session to keep. Orders that do not fit any more are lost only when the guard has
+ * been stopped for minutes. It acts on the older ones then, which allow less. */
+static ssize_t guard_send(struct guard *g, struct iovec *parts, size_t n)
+{
+    struct msghdr m = { .msg_iov = parts, .msg_iovlen = n };
+
+    return sendmsg(g->fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+int guard_run(struct guard *g, const char *const *env, struct failure *err)
+{
+    struct guard_order o = { .kind = ORDER_RUN };
+    struct wr text = wr_init(GUARD_ENV_MAX);
+    int rc = 0;
+
+    ASSERT(g->last.state == GUARD_IDLE || g->last.state == GUARD_GONE);
+    for (; *env; env++)
+        wr_bytes(&text, *env, strlen(*env) + 1);
+    struct iovec parts[] = { { &o, sizeof(o) }, { text.p, text.n } };
+    if (text.rc < 0)
+        rc = failure_set(err, RC_TOOBIG, "the command's environment would be too large");
+    else if (guard_send(g, parts, ARRAY_LEN(parts)) < 0)
+        rc = failure_set(err, RC_IO, "the process that guards the command does not answer: %s", strerror(errno));
+    else
+        g->last = (struct guard_report){ .state = GUARD_RUNNING };
+    wr_done(&text);
+    return rc;
+}
+
+void guard_allow(struct guard *g, int64_t term_ms, int64_t kill_ms)
+{
+    struct guard_order o = { .kind = ORDER_ALLOW, .term_ms = term_ms, .kill_ms = kill_ms };
+
+    (void)guard_send(g, &(struct iovec){ &o, sizeof(o) }, 1);
+}
+
+void guard_allow_or_freeze(struct guard *g, int64_t freeze_ms)
+{
+    struct guard_order o = { .kind = ORDER_FREEZE, .kill_ms = freeze_ms };
+
+    (void)guard_send(g, &(struct iovec){ &o, sizeof(o) }, 1);
+}
+
+void guard_signal(struct guard *g, int sig, int64_t kill_ms)
+{
+    struct guard_order o = { .kind = ORDER_SIGNAL, .sig = sig, .kill_ms = kill_ms };
+
+    (void)guard_send(g, &(struct iovec){ &o, sizeof(o) }, 1);
+}
+
+int guard_fd(const struct guard *g)
+{
+    return g->fd;
+}
+
+/* The guard was killed, and the command with it. If the process that stood by was killed too, the rest of the command's
+ * group is left to us. */
+static void guard_replace(struct guard *g)
+{
+    pid_t group = g->last.group;
+
+    if (g->last.state == GUARD_GONE)
+        return;
+    if (g->last.state != GUARD_ENDED)
+        g->last.status = 128 + SIGKILL;
+    while (group && waitpid(-group, NULL, WNOHANG) > 0)
+        ; /* as process 1 we inherit them */
+    g->last.state = group && kill(-group, SIGKILL) == 0 ? GUARD_ENDED : GUARD_GONE;
+}
+
+struct guard_report guard_poll(struct guard *g)
+{
+    struct guard_report r;
+
+    for (;;) {
+        ssize_t n = recv(g->fd, &r, sizeof(r), MSG_DONTWAIT);
+        if (n == sizeof(r)) {
+            g->last = r;
+        } else if (n == 0) {
+            guard_replace(g);
+            return g->last;
+        } else if (errno != EINTR && errno != ECONNRESET) {
+            return g->last;
+        }
+    }
+}
+
+void guard_free(struct guard *g)
+{
+    if (!g)
+        return;
+    close(g->fd);
+    if (g->last.state == GUARD_IDLE || g->last.state == GUARD_GONE)
+        (void)waitpid(g->pid, NULL, 0); /* it ends now */
+    free(g);
+}

@@ -1,0 +1,65 @@
+/* guard.h - runs a command that may go on only until a given time, and ends it then even if we cannot.
+ *
+ * The guard is a process of its own between us and the command. It has no threads and no connections, so
+ * it keeps the time when we hang, are stopped or are killed. If the guard itself is killed, a second process,
+ * which does nothing else, kills the command and all that it has started; GUARD_GONE comes then, even if nothing
+ * was started.
+ *
+ * The command leads a process group of its own. Signals go to that group, and to other processes that the
+ * command started in its session: timeout(1) and the jobs of a shell have their own groups. A daemon, which
+ * has its own session, is left alone. What runs as another user, as below sudo, gets no signal of ours, unless
+ * we are root: GUARD_GONE comes when it ends by itself.
+ *
+ * On a terminal the group is in the foreground, so that ctrl-C reaches it alone. The exception is a command
+ * that writes to a pipe: the reader of the pipe, perhaps a pager, may need the terminal. Ctrl-C reaches us
+ * then, and we pass it on. Ctrl-Z does not stop the command.
+ *
+ * Threading  one thread.
+ * Units      *_ms are times of clock_boot_ms(), which goes on while the machine is suspended. */
+#ifndef PROCESS_GUARD_H
+#define PROCESS_GUARD_H
+
+#include <stdint.h>
+
+struct failure;
+struct guard;
+
+enum { GUARD_ENV_MAX = 64 << 10 }; /* bytes that guard_run can add to an environment */
+
+enum guard_state {
+    GUARD_IDLE,    /* nothing was started yet */
+    GUARD_RUNNING, /* the command runs */
+    GUARD_ENDED,   /* the command has ended, but not all that it started */
+    GUARD_GONE,    /* the last process is gone */
+};
+
+struct guard_report {
+    int32_t state;   /* enum guard_state */
+    int32_t status;  /* once the command has ended: its exit status, or 128 + N if signal N ended it. 126: it
+                        cannot be executed, 127: it does not exist; stderr says so */
+    int32_t overdue; /* 1: the time of guard_allow was over before all were gone */
+    int32_t group;   /* its process group; 0: not known yet, or nothing was started */
+};
+
+/* Starts the guard of a command, which is found as execvp does. What we are at this moment is what the
+ * command gets: descriptors, ignored signals, environment. So call it before there are threads, connections
+ * and handlers of signals, and once only. From then on we ignore the signals by which a terminal stops us. */
+int guard_new(char *const *argv, struct guard **ret, struct failure *err);
+/* Starts the command with `env` ("NAME=value", ended by NULL) added to its environment. In GUARD_GONE
+ * this may be done again. */
+int guard_run(struct guard *g, const char *const *env, struct failure *err);
+/* The command gets TERM at term_ms and KILL at kill_ms; INT64_MAX: never. Each call replaces the times of the
+ * one before. Without a call nothing may run. */
+void guard_allow(struct guard *g, int64_t term_ms, int64_t kill_ms);
+/* In place of guard_allow: at that time the command is stopped as by SIGSTOP, and once a later time is given, it goes
+ * on. If we are gone by then, it gets KILL. */
+void guard_allow_or_freeze(struct guard *g, int64_t freeze_ms);
+/* The command gets the signal now, and KILL at kill_ms, whatever guard_allow says; INT64_MAX: never. */
+void guard_signal(struct guard *g, int sig, int64_t kill_ms);
+/* Readable when guard_poll has something new. */
+int guard_fd(const struct guard *g);
+struct guard_report guard_poll(struct guard *g);
+/* What still runs goes on, for as long as it was allowed to. */
+void guard_free(struct guard *g);
+
+#endif

@@ -1,0 +1,28 @@
+"""Set-up of every test.
+
+QUOLL_BUILD         the build directory (default: ./build of the source tree)
+QUOLL_TEST_SECONDS  how long one test may take (harness/deadline.py)
+"""
+import os
+import pathlib
+import signal
+
+import pytest
+
+from harness.paths import TOP
+
+
+def pytest_configure(config):
+    config.pluginmanager.import_plugin("harness.deadline")
+    # A background job or nohup ignores these signals, and programs under test would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGQUIT, signal.SIG_DFL)
+    signal.signal(signal.SIGHUP, signal.SIG_DFL)
+
+
+@pytest.fixture(scope="session")
+def build_dir():
+    path = pathlib.Path(os.environ.get("QUOLL_BUILD", TOP / "build")).resolve()
+    if not path.is_dir():
+        pytest.fail(f"{path} is not a build directory: set QUOLL_BUILD")
+    return path

@@ -1,0 +1,193 @@
+"""quoll publish and a made-up API server. tests/kube has the tests with a real one."""
+import json
+import shutil
+
+import pytest
+from kazoo.security import make_digest_acl
+
+from harness import clients
+from harness.kube_api import ApiServer, list_of, status, write_kubeconfig
+from harness.quollproc import QuollProcess, quoll
+from harness.quollsrv import QuollServer
+from harness.zkserver import eventually
+
+SERVICES = 60
+KINDS = {"services": "Service", "endpointslices": "EndpointSlice"}
+PROGRAM = {"address": "10.0.0.1", "port": 80}
+REGISTERED = {
+    "/services/web/1": PROGRAM,
+    "/serversets/web/member_0000000001": {"serviceEndpoint": {"host": "10.0.0.2", "port": 80}, "additionalEndpoints": {}, "status": "ALIVE"},
+    "/nerve/services/web/i-1_0000000001": {"host": "10.0.0.3", "port": 80, "name": "i-1"},
+}
+
+
+def merged(old, patch):
+    """RFC 7396, without removals."""
+    return {**old, **{k: merged(old.get(k, {}), v) if isinstance(v, dict) else v for k, v in patch.items()}}
+
+
+class Cluster(ApiServer):
+    """Has a namespace "default", and keeps what is made in it."""
+
+    def __init__(self):
+        super().__init__()
+        self.objects = {resource: {} for resource in KINDS}
+        self.refusals = 0  # of what is to be made next
+        self.before = self.keep
+
+    def keep(self, request):
+        words = request.path.split("/")
+        resource = next((r for r in KINDS if r in words), None)
+        if not resource or request.watch:
+            return False
+        objects, made = self.objects[resource], json.loads(request.body or "{}")
+        if request.method == "GET":
+            request.answer(list_of(KINDS[resource], list(objects.values()), 1))
+        elif request.method == "DELETE":
+            request.answer(objects.pop(words[-1]))
+        elif self.refusals > 0:
+            self.refusals -= 1
+            request.answer(status(429, "TooManyRequests"), 429)
+        elif request.method == "PATCH":
+            objects[words[-1]] = merged(objects[words[-1]], made)
+            request.answer(objects[words[-1]])
+        else:
+            made["metadata"].update(uid=made["metadata"]["name"], resourceVersion="1")
+            objects[made["metadata"]["name"]] = made
+            request.answer(made, 201)
+        return True
+
+    def names(self):
+        """As a dry run has them."""
+        return {f"{KINDS[resource]} default/{name}" for resource, objects in self.objects.items() for name in objects}
+
+
+@pytest.fixture(name="cluster")
+def cluster_fixture():
+    cluster = Cluster()
+    yield cluster
+    cluster.stop()
+
+
+@pytest.fixture(name="flags")
+def flags_fixture(cluster, tmp_path):
+    return "--kubeconfig", write_kubeconfig(tmp_path / "config", cluster.url), "--to", "default"
+
+
+@pytest.fixture(name="publish")
+def publish_fixture(build_dir, server, flags):
+    """From a tree of this test alone."""
+    return lambda tree: QuollProcess(build_dir, "publish", "--zk", server.address, *flags, "--from", f"curator={tree}")
+
+
+@pytest.fixture(name="once")
+def once_fixture(build_dir, server, flags):
+    return lambda *more, chroot="": quoll(build_dir, "publish", "--zk", server.address + chroot, *flags, *more, check=False)
+
+
+def rests(p):
+    eventually(lambda: p.metric("quoll_publish_in_step") == 1, what=p.log_tail)
+
+
+def register(zk, path, data):
+    zk.create(path, json.dumps(data).encode(), makepath=True)
+
+
+@pytest.mark.parametrize("form, address", (("curator", "10.0.0.1"), ("serverset", "10.0.0.2"), ("nerve", "10.0.0.3")))
+def test_forms_of_registration(zk, once, form, address):
+    for path, data in REGISTERED.items():
+        register(zk, f"/{form}{path}", data)
+    plan = once("--dry-run", "--from", form, chroot=f"/{form}")
+    assert plan.stdout == f"+ Service default/web\n+ EndpointSlice default/web-1 +{address}\n"
+
+
+def test_69_server_that_has_too_much_to_do(zk, cluster, publish):
+    """It is asked less, and has everything in the end."""
+    for i in range(SERVICES):
+        register(zk, f"/69/web-{i}/1", PROGRAM)
+    cluster.refusals = 2
+    with publish("/69") as p:
+        rests(p)
+        assert (p.metric("quoll_publish_writes_total"), p.metric("quoll_publish_errors_total")) == (2 * SERVICES, 2)
+    assert len(cluster.names()) == 2 * SERVICES
+    times = [r.time for r in cluster.requests if r.method == "POST"]
+    assert times[1] - times[0] >= 1 and times[2] - times[1] >= 2
+    assert len(times[2:]) <= 50 + 20 * (times[-1] - times[2] + 2), "20 a second, and 50 that were saved up"
+
+
+def test_70_dry_run(zk, cluster, publish, once):
+    """A real run writes exactly what it says, and there is nothing to say then."""
+    for name in "abc":
+        register(zk, f"/70/{name}/1", PROGRAM)
+    plan = once("--dry-run", "--from", "curator=/70")
+    assert plan.returncode == 1 and not cluster.names()
+    with publish("/70") as p:
+        rests(p)
+    assert {" ".join(line.split()[1:3]) for line in plan.stdout.splitlines()} == cluster.names()
+    plan = once("--dry-run", "--from", "curator=/70")
+    assert (plan.returncode, plan.stdout) == (0, "")
+
+
+def test_namespace_that_may_not_be_seen(cluster, once):
+    """Then it is not known what to change, even if all else is."""
+    def refuse(request):
+        for resource in KINDS:
+            cluster.wait_requests(1, resource, watch=True)
+        request.answer(status(403, "Forbidden"), 403)
+
+    cluster.on("namespaces", refuse)
+    plan = once("--dry-run")
+    assert plan.returncode == 3 and "may not list and watch" in plan.stderr and "there is no namespace" not in plan.stderr
+
+
+def test_registrations_that_may_not_be_read(zk, publish, once):
+    """They are not gone. A dry run would remove at once what a publisher removes later."""
+    tree, somebody = "/unread", make_digest_acl("somebody", "else", all=True)
+    for name in "ab":
+        register(zk, f"{tree}/{name}/1", PROGRAM)
+    with publish(tree) as p:
+        rests(p)
+    for path, returncode in (f"{tree}/a/1", 0), (f"{tree}/a", 0), (tree, 3):
+        zk.set_acls(path, [somebody])
+        plan = once("--dry-run", "--from", f"curator={tree}")
+        assert (plan.returncode, plan.stdout) == (returncode, "") and "read" in plan.stderr
+
+
+def test_71_purge_leaves_another_registry_alone(zk, cluster, publish, once):
+    register(zk, "/71/web/1", PROGRAM)
+    register(zk, "/others/app/1", PROGRAM)
+    others = "Service default/app", "EndpointSlice default/app-1"
+    for tree in "/71", "/others":
+        with publish(tree) as p:
+            rests(p)
+    assert cluster.names() > set(others)
+    said = "- Service default/web\n- EndpointSlice default/web-1 -10.0.0.1\n"
+    plan, done = once("--purge", "--dry-run", "--from", "curator=/71"), once("--purge", "--from", "curator=/71")
+    assert (plan.returncode, plan.stdout, done.returncode, done.stdout) == (1, said, 0, said)
+    assert cluster.names() == set(others)
+
+
+def test_zookeeper_is_set_up_anew_under_a_publisher(build_dir, cluster, flags):
+    """What was published is found again after a restart, however much later."""
+    def registry():
+        return cluster.objects["services"]["web"]["metadata"]["labels"]["quoll.dev/registry"]
+
+    with QuollServer(build_dir) as server, QuollProcess(build_dir, "publish", "--zk", server.address, *flags) as p:
+        zk = clients.connect(server.address)
+        register(zk, "/services/web/1", PROGRAM)
+        eventually(lambda: len(cluster.names()) == 2, what=p.log_tail)
+        before = registry()
+        clients.close(zk)
+        server.kill9()
+        shutil.rmtree(server.datadir / "data")
+        server.start()
+        zk = clients.connect(server.address)
+        for i in range(50):  # clients that have seen a higher zxid are not let in
+            register(zk, f"/services/web/{i}", PROGRAM)
+        eventually(lambda: registry() != before, what=p.log_tail)
+        rests(p)
+        p.end()
+        p.start()
+        rests(p)
+        assert p.metric("quoll_publish_writes_total") == 0 and "--adopt" not in p.log_tail()
+        clients.close(zk)

@@ -1,0 +1,191 @@
+"""Pods of `quoll server --kubernetes` without a cluster: what can go wrong with the API server and with volumes. tests/kube has the real controllers."""
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+from harness import apache
+import pytest
+from harness.clients import close, connect
+from harness.kube_api import ApiServer, write_kubeconfig
+from harness.ownhosts import OwnHosts
+from harness.quollproc import quoll
+from harness.skipping import skip_loudly
+from harness.adminhttp import fetch
+from harness.zkserver import ZkServer, eventually, free_port
+
+
+class ClusterApi(ApiServer):
+    """A StatefulSet, and the ConfigMap that its servers make."""
+
+    def __init__(self):
+        super().__init__()
+        self.replicas, self.maps, self.away = 1, {}, False
+        self.before = self.serve
+
+    def serve(self, r):
+        if self.away:
+            r.answer({"message": "etcdserver: leader changed"}, 503)
+        elif r.resource == "quoll":
+            r.answer({"spec": {"replicas": self.replicas}})
+        elif r.method == "GET":
+            r.answer(self.maps.get("map", {}), 200 if self.maps else 404)
+        elif r.method == "POST":
+            made = json.loads(r.body)
+            r.answer(made, 201 if self.maps.setdefault("map", made) is made else 409)
+        else:
+            self.maps["map"] = json.loads(r.body)
+            r.answer(self.maps["map"])
+        return True
+
+
+class Pod(ZkServer):
+    """It has an address of its own, and there the ports at which pods find each other."""
+
+    def __init__(self, cluster, ordinal):
+        super().__init__(cluster.dir / f"quoll-{ordinal}")
+        self.cluster, self.name, self.args = cluster, f"quoll-{ordinal}", []
+        self.host = f"127.1.{self.port >> 8}.{self.port & 255}"
+
+    def command(self):
+        args = [self.cluster.program, "server", "--kubernetes", "--data", self.datadir / "data", "--client-listen", self.address, "--http-listen", "off",
+                "--set", "quorumListenOnAllIPs=false", *self.args]
+        return self.cluster.hosts.command(args, self.name), self.cluster.env
+
+
+class Cluster:
+    def __init__(self, build_dir, directory):
+        self.program, self.dir, self.hosts, self.api = build_dir / "quoll", directory, OwnHosts(directory), ClusterApi()
+        self.env = {**os.environ, "KUBECONFIG": str(write_kubeconfig(directory / "kubeconfig", self.api.url))}
+        self.pods = [Pod(self, i) for i in range(3)]
+        self.name_pods("zookeeper")
+
+    def name_pods(self, namespace):
+        self.hosts.tell({f"{p.name}.quoll-peers.{namespace}.svc.cluster.local": p.host for p in self.pods})
+
+    def start(self, replicas):
+        self.api.replicas = replicas
+        for p in self.pods[:replicas]:
+            p.start(wait=False)
+        for p in self.pods[:replicas]:
+            p.wait_ready()
+        eventually(lambda: self.api.maps["map"]["data"]["state"] == "founded", what="the end of the founding")
+
+    def close(self):
+        for p in self.pods:
+            p.close()
+        self.api.stop()
+
+
+@pytest.fixture
+def cluster(build_dir, tmp_path):
+    if reason := OwnHosts.missing():
+        skip_loudly(reason)
+    c = Cluster(build_dir, tmp_path)
+    yield c
+    c.close()
+
+
+def refusal(pod):
+    """What a pod says that does not start."""
+    pod.start(wait=False)
+    assert pod.process.wait(timeout=60) == 2, pod.log_tail()
+    pod.process = None
+    return pod.log_tail(1)
+
+
+def write(server, path):
+    client = connect(server.address)
+    client.create(path)
+    close(client)
+
+
+def assert_kept(server):
+    client = connect(server.address)
+    assert client.exists("/kept")
+    close(client)
+
+
+def restore(cluster, data, script, *old):
+    """As docs/kubernetes.md says: a script puts what there is into the folder old of the new volume."""
+    subprocess.run(["sh", "-ec", script, data, *old], check=True)
+    quoll(cluster.program.parent, "snapshot", "restore", data / "old", data)
+    cluster.api.maps.clear()
+    cluster.start(1)
+
+
+def test_api_fails_while_pods_are_to_end(cluster):
+    """From three servers to one, while the API server cannot say so: the last one must not be left with a list of three."""
+    cluster.start(3)
+    first, *leaving = cluster.pods
+    cluster.api.away = True
+    for p in leaving:
+        p.process.send_signal(signal.SIGTERM)
+    eventually(lambda: all(p.process.poll() is not None or "cannot serve without this server" in p.log_tail() for p in leaving),
+               what="one that has ended, and one that has to wait")
+    cluster.api.replicas, cluster.api.away = 1, False
+    for p in leaving:
+        p.process.wait(timeout=60)
+    write(first, "/alone")
+
+    removed = next(p for p in leaving if p.name not in (p.datadir / "data" / "members").read_text())
+    refused = quoll(cluster.program.parent, "ensemble", "recover", removed.datadir / "data", check=False)
+    assert refused.returncode == 2 and "quoll snapshot restore" in refused.stderr
+
+
+def test_port_of_the_probes(cluster):
+    """The whole cluster reaches it: it takes no commands, by which anybody could close all connections, unless it is told to."""
+    def shed():
+        return fetch(port, "/commands/shed_connections", "POST", b'{"percentage": 100}', {"Authorization": "ip"})[0]
+
+    pod, port = cluster.pods[0], free_port()
+    pod.args = ["--http-listen", f"127.0.0.1:{port}"]
+    cluster.start(1)
+    assert fetch(port, "/healthz")[0] == 200
+    assert shed() == 405
+    pod.stop()
+    pod.args += ["--set", "admin.enableServer=true"]
+    cluster.start(1)
+    assert shed() == 200
+
+
+def test_volume_under_another_name(cluster):
+    """A copy in another namespace would find the servers that it is a copy of, and take part in their ensemble. It can begin one of its own."""
+    cluster.start(1)
+    pod = cluster.pods[0]
+    write(pod, "/kept")
+    pod.kill9()
+    pod.start()
+    pod.kill9()
+    cluster.name_pods("staging")
+    said = refusal(pod)
+    assert "quoll-0.quoll-peers.zookeeper.svc.cluster.local" in said and "quoll snapshot restore" in said
+
+    restore(cluster, pod.datadir / "data", "mkdir $0/old && mv $0/version-2 $0/members $0/old")
+    assert_kept(pod)
+
+
+def test_volume_of_apache_without_its_log(cluster):
+    """Apache's image has snapshots and logs on two volumes. With the first alone, what was written since the last snapshot would be gone."""
+    if reason := apache.available():
+        skip_loudly(reason)
+    pod, logs, aside = cluster.pods[0], cluster.dir / "datalog", cluster.dir / "aside"
+    data = pod.datadir / "data"
+    with apache.ensemble(1, datadir=pod.datadir, props={"standaloneEnabled": "false", "dataLogDir": logs})[0] as old:
+        write(old, "/kept")
+        old.stop()
+    assert "dataLogDir" in refusal(pod)
+
+    data.rename(aside)
+    data.mkdir()
+    restore(cluster, data, "mkdir $0/old && cp -r $1/version-2 $2/version-2 $0/old", aside, logs)
+    assert_kept(pod)
+
+    pod.kill9()
+    shutil.rmtree(data)
+    aside.rename(data)
+    cluster.api.maps.clear()
+    pod.args = ["--set", f"dataLogDir={logs}"]
+    cluster.start(1)
+    assert_kept(pod)

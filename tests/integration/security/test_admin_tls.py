@@ -1,0 +1,158 @@
+"""The AdminServer by TLS, with the same keys at Apache's server and ours, asked by curl and openssl."""
+import json
+import re
+import shutil
+import socket
+import subprocess
+
+import pytest
+
+from harness.clients import close, connect
+from harness.either import either_server
+from harness.pki import Pki
+from harness.quollens import QuollMember
+from harness.quollproc import quoll
+from harness.adminhttp import OPEN
+from harness.zkserver import WAIT_S, eventually, free_port
+
+RUOK = {"command": "ruok", "error": None}
+
+
+@pytest.fixture(scope="module", name="pki")
+def fixture_pki(tmp_path_factory):
+    made = Pki(tmp_path_factory.mktemp("pki"), "authority")
+    for name in ("server", "client"):
+        made.key(name)
+    return made
+
+
+def keys(pki, **more):
+    return {**OPEN, "admin.serverPort": free_port(), "ssl.quorum.keyStore.location": pki.dir / "server-both.pem", "ssl.quorum.trustStore.location": pki.ca,
+            **{k.replace("_", "."): v for k, v in more.items()}}
+
+
+def curl(pki, port, *args, scheme="https", path="ruok"):
+    return subprocess.run(["curl", "-sS", "--cacert", pki.ca, "-m", str(WAIT_S), *map(str, args), f"{scheme}://127.0.0.1:{port}/commands/{path}"],
+                          capture_output=True, check=False)
+
+
+def answers(pki, port, *args, **kwargs):
+    done = curl(pki, port, *args, **kwargs)
+    return done.returncode == 0 and json.loads(done.stdout) == RUOK
+
+
+def ready(pki, port, *args):
+    """The client port is open a moment before the AdminServer has more to say than that it does not serve."""
+    eventually(lambda: answers(pki, port, *args), what="the AdminServer")
+
+
+@pytest.mark.parametrize("kind", ("quoll", "apache"))
+def test_both_at_one_port(build_dir, pki, kind):
+    props = keys(pki, admin_portUnification="true")
+    with either_server(build_dir, kind, **props):
+        ready(pki, props["admin.serverPort"])
+        for scheme in ("https", "http"):
+            assert answers(pki, props["admin.serverPort"], scheme=scheme), scheme
+
+
+@pytest.mark.parametrize("kind", ("quoll", "apache"))
+def test_tls_alone(build_dir, pki, kind):
+    props = keys(pki, admin_forceHttps="true")
+    with either_server(build_dir, kind, **props):
+        ready(pki, props["admin.serverPort"])
+        assert curl(pki, props["admin.serverPort"], scheme="http").returncode != 0
+
+
+def test_only_with_a_certificate(build_dir, pki):
+    """Which is said on both sides."""
+    props = keys(pki, admin_forceHttps="true", admin_needClientAuth="true")
+    port = props["admin.serverPort"]
+    with QuollMember(build_dir, 0, props) as s:
+        ready(pki, port, "--cert", pki.dir / "client.crt", "--key", pki.dir / "client.key")
+        told = [curl(pki, port).stderr for _ in range(10)]
+        assert all(b"certificate required" in t for t in told), told
+        assert "refused: TLS: it has no certificate to show" in s.log_path.read_text()
+
+
+def test_no_keys(build_dir):
+    """As with Apache's: the server serves, and its AdminServer stays closed."""
+    port = free_port()
+    with QuollMember(build_dir, 0, {**OPEN, "admin.serverPort": port, "admin.portUnification": "true"}) as s:
+        assert "the AdminServer stays closed: ssl.quorum.keyStore.location: not set" in s.log_path.read_text()
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection(("127.0.0.1", port))
+
+
+def test_new_certificate(build_dir, pki, tmp_path):
+    """Used from the next connection on, while the one before goes on with the old one."""
+    store = tmp_path / "both.pem"
+    pki.key("second")
+    shutil.copy(pki.dir / "server-both.pem", store)
+    props = keys(pki, admin_forceHttps="true", ssl_quorum_keyStore_location=store)
+
+    def subject():
+        args = ["openssl", "s_client", "-connect", f"127.0.0.1:{props['admin.serverPort']}", "-CAfile", pki.ca, "-verify_return_error", "-ign_eof"]
+        done = subprocess.run(args, input=b"GET /commands/ruok HTTP/1.0\r\n\r\n", capture_output=True, check=True, timeout=WAIT_S).stdout.decode()
+        assert '"ruok"' in done
+        return re.search(r"subject=CN = (\w+)", done)[1]
+
+    with QuollMember(build_dir, 0, props):
+        assert subject() == "server"
+        shutil.copy(pki.dir / "second-both.pem", tmp_path / "new")
+        (tmp_path / "new").rename(store)
+        assert subject() == "second"
+
+
+def test_large_answers(build_dir, pki, tmp_path):
+    """Snapshots for slow readers, of whom one goes away in between."""
+    props = keys(pki, admin_portUnification="true")
+    port = props["admin.serverPort"]
+    with QuollMember(build_dir, 0, props) as s:
+        zk = connect(s.address)
+        for made in [zk.create_async(f"/{n}", bytes(500000)) for n in range(20)]:
+            made.get(timeout=WAIT_S)
+        readers = []
+        for n, (scheme, rate) in enumerate((("https", "1k"), ("https", "10M"), ("http", "10M"))):
+            readers.append(subprocess.Popen(["curl", "-sSf", "--cacert", pki.ca, "-H", "Authorization: digest a:b", "--limit-rate", rate, "-o",
+                                             tmp_path / f"{n}", f"{scheme}://127.0.0.1:{port}/commands/snapshot"]))
+            eventually((tmp_path / f"{n}").exists, what="the first bytes")  # the server writes one snapshot at a time
+        readers[0].kill()
+        assert [r.wait(WAIT_S) for r in readers[1:]] == [0, 0]
+        readers[0].wait()
+        assert (tmp_path / "1").stat().st_size > 20 * 500000
+        assert (tmp_path / "1").read_bytes() == (tmp_path / "2").read_bytes()
+        close(zk)
+
+
+def test_backup(build_dir, pki, tmp_path):
+    """`quoll snapshot save`, which shows and trusts certificates from key stores of any kind."""
+    Pki(tmp_path, "wrong")
+    props = keys(pki, admin_forceHttps="true", admin_needClientAuth="true")
+
+    def save(ca, **kwargs):
+        return quoll(build_dir, "snapshot", "save", tmp_path / "backup", "--http", f"https://127.0.0.1:{props['admin.serverPort']}", "--auth", "digest:a:b",
+                     "--tls-ca", ca, "--tls-cert", pki.dir / "client.crt", **kwargs)
+
+    with QuollMember(build_dir, 0, props):
+        ready(pki, props["admin.serverPort"], "--cert", pki.dir / "client.crt", "--key", pki.dir / "client.key")
+        assert "znodes at zxid" in save(pki.ca).stdout
+        refused = save(tmp_path / "wrong.pem", check=False)
+        assert refused.returncode == 5 and "certificate" in refused.stderr
+        refused = save(tmp_path / "none.pem", check=False)
+        assert refused.returncode == 2 and f"{tmp_path}/none.pem: No such file" in refused.stderr
+
+
+def test_idle_connections(build_dir, pki):
+    """Neither those that say nothing nor those that begin TLS and stop keep a probe out."""
+    props = keys(pki, admin_portUnification="true")
+    address = "127.0.0.1", props["admin.serverPort"]
+    with QuollMember(build_dir, 0, props):
+        ready(pki, address[1])
+        idle = [socket.create_connection(address, timeout=WAIT_S) for _ in range(300)]
+        for s in idle[::2]:
+            s.sendall(bytes([0x16, 3, 1, 2]))
+        for scheme in ("https", "http"):
+            assert answers(pki, address[1], scheme=scheme), scheme
+        assert idle[0].recv(1) == b""
+        for s in idle:
+            s.close()

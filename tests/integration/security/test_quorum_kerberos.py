@@ -1,0 +1,73 @@
+"""Kerberos between servers: ours, Apache's among ours, who is refused, and a KDC that does not answer."""
+import pytest
+
+from harness import apache
+from harness import kdc as realm
+from harness.clients import close, connect
+from harness.quollens import Ensemble, started
+from harness.skipping import need_apache, need_kdc
+from harness.kerberos_login import put_into_realm, section
+from harness.quorum_sasl import ON, authenticated_by_apache, outsider_is_refused
+from harness.quorum_tls import write_through_leader_change
+
+HOST = "127.0.0.1"
+PROPS = {**ON, "quorum.auth.kerberos.servicePrincipal": "zkquorum/_HOST"}
+
+
+@pytest.fixture(scope="module", name="kdc")
+def running_kdc(tmp_path_factory):
+    need_kdc()
+    with realm.Kdc(tmp_path_factory.mktemp("kdc")) as k:
+        server = section("QuorumServer", k.keytab(f"zkquorum/{HOST}"), f"zkquorum/{HOST}@{realm.REALM}")
+        for name in f"learner/{HOST}", "learner/elsewhere", "learner":
+            (k.dir / f"{name.replace('/', '-')}.conf").write_text(server + section("QuorumLearner", k.keytab(name), f"{name}@{realm.REALM}"))
+        yield k
+
+
+@pytest.fixture(autouse=True)
+def in_the_realm(kdc, monkeypatch):
+    for key, value in kdc.env.items():
+        monkeypatch.setenv(key, value)
+
+
+def ensemble(build_dir, kinds, kdc):
+    ens = Ensemble(build_dir, kinds, PROPS)
+    for s in ens.servers:
+        put_into_realm(s, kdc, f"learner-{HOST}.conf")
+    return ens
+
+
+@pytest.mark.parametrize("kinds", ("qqq", "qqa", "aaq", "qaqQ"))
+def test_ensemble(build_dir, kdc, kinds):
+    if "a" in kinds:
+        need_apache()
+    with ensemble(build_dir, kinds, kdc) as ens:
+        write_through_leader_change(ens)
+        ours = [s for s in ens.servers if not isinstance(s, apache.ApacheServer)]
+        assert any(f"authenticated as learner/{HOST}@{realm.REALM}" in s.log_path.read_text() for s in ours) or \
+            any(authenticated_by_apache(s) for s in ens.servers), ens.logs()
+
+
+@pytest.mark.parametrize("name", ("learner-elsewhere", "learner"))
+def test_not_of_the_ensemble(build_dir, kdc, name):
+    """Whoever has a principal in the realm is not yet a server."""
+    ens = ensemble(build_dir, "qqq", kdc)
+    put_into_realm(ens.servers[2], kdc, f"{name}.conf")
+    outsider_is_refused(ens, ens.servers[2], "names no host of the ensemble", ens.servers[:2])
+
+
+def test_a_kdc_that_does_not_answer(build_dir, kdc):
+    """Those that are connected go on serving while one that comes cannot be greeted; once the KDC is there, it joins."""
+    with ensemble(build_dir, "qqq", kdc) as ens:
+        last = ens.servers[2]
+        last.stop()
+        kdc.process.send_signal(19)
+        try:
+            started(last)
+            zk = connect([s.address for s in ens.servers[:2]])
+            for i in range(300):
+                zk.create(f"/{i}")
+            close(zk)
+        finally:
+            kdc.process.send_signal(18)
+        last.wait_ready()

@@ -1,0 +1,26 @@
+"""The health pages answer whatever the disk does, and a signal is heard."""
+import os
+
+import pytest
+
+from harness.quollproc import QuollProcess
+from harness.zkserver import eventually, free_port
+
+
+@pytest.mark.parametrize("command", ["server", "up"])
+def test_38_while_the_data_is_read(build_dir, tmp_path, command):
+    """A log file that is a pipe without a writer: the recovery waits for it as for a disk that hangs."""
+    args = [command, "--data", tmp_path / "data", "--client-listen", f"127.0.0.1:{free_port()}"]
+    if command == "up":
+        args += ["--dns-listen", f"127.0.0.1:{free_port()}"]
+    with QuollProcess(build_dir, *args) as first:
+        assert first.end() == 0
+    os.mkfifo(tmp_path / "data" / "version-2" / "log.7fffffff")
+    p = QuollProcess(build_dir, *args)
+    with p.start(ready=False):
+        eventually(lambda: p.http("/healthz") == (200, "ok\n"), what="/healthz")
+        status, text = p.http("/readyz")
+        assert status == 503 and "server   not ready: reading its data" in text
+        assert p.metric("quoll_uptime_seconds") > 0
+        assert p.end() == 0
+        assert "stopped before all data was read" in p.log_tail()

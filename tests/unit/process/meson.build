@@ -1,0 +1,3 @@
+foreach name : ['hook']
+  test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: [unit, uv_dep]), suite: 'process')
+endforeach
