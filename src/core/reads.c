@@ -134,13 +134,24 @@ static int32_t take_watcher_type(struct read_request *q, enum zk_watcher_type *t
     return ZK_OK;
 }
 
+/* A change uses up a one-shot watch even if its event is withheld. So a client without READ is never told
+ * that such a watch is gone: it could poll for changes that way. */
+static int32_t no_watcher(const struct read_request *q, enum zk_watcher_type type)
+{
+    struct zk_stat stat;
+
+    if (type == ZK_WATCHER_PERSISTENT || type == ZK_WATCHER_PERSISTENT_RECURSIVE)
+        return ZK_NOWATCHER;
+    return tree_exists(q->ctx->tree, q->path, q->ctx->ids, q->ctx->skip_acl, &stat) == ZK_NOAUTH ? ZK_OK : ZK_NOWATCHER;
+}
+
 static int32_t read_check_watches(struct read_request *q)
 {
     enum zk_watcher_type type;
     int32_t err = take_watcher_type(q, &type);
     if (err)
         return err;
-    return watch_has(q->ctx->watches, q->ctx->watcher, q->path, type) ? ZK_OK : ZK_NOWATCHER;
+    return watch_has(q->ctx->watches, q->ctx->watcher, q->path, type) ? ZK_OK : no_watcher(q, type);
 }
 
 static int32_t read_remove_watches(struct read_request *q)
@@ -149,7 +160,7 @@ static int32_t read_remove_watches(struct read_request *q)
     int32_t err = take_watcher_type(q, &type);
     if (err)
         return err;
-    return watch_remove(q->ctx->watches, q->ctx->watcher, q->path, type) ? ZK_OK : ZK_NOWATCHER;
+    return watch_remove(q->ctx->watches, q->ctx->watcher, q->path, type) ? ZK_OK : no_watcher(q, type);
 }
 
 static int32_t read_add_watch(struct read_request *q)
@@ -181,8 +192,7 @@ static int32_t set_watches(struct read_request *q, const struct set_watches2 *v)
     if (q->r->rc != 0 || has_null(v->data) || has_null(v->exist) || has_null(v->child) || has_null(v->persistent) ||
         has_null(v->recursive))
         return ZK_MARSHALLINGERROR;
-    tree_set_watches(q->ctx->tree, q->ctx->watches, q->ctx->watcher, v, catch_up, q->events);
-    return ZK_OK;
+    return tree_set_watches(q->ctx->tree, q->ctx->watches, q->ctx->watcher, v, catch_up, q->events);
 }
 
 static int32_t read_set_watches(struct read_request *q)
@@ -206,8 +216,8 @@ static int32_t read_get_ephemerals(struct read_request *q)
     path_only_read(q->r, q->a, &v);
     if (q->r->rc != 0)
         return ZK_MARSHALLINGERROR;
-    tree_get_ephemerals(q->ctx->tree, q->ctx->session_id, v.path, q->w); /* a null prefix means all */
-    return ZK_OK;
+    /* a null prefix means all */
+    return tree_get_ephemerals(q->ctx->tree, q->ctx->session_id, v.path, q->ctx->ids, q->ctx->skip_acl, q->w);
 }
 
 static int32_t read_count_descendants(struct read_request *q)

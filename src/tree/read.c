@@ -8,6 +8,40 @@ static bool allowed(const struct tree *t, const struct znode *n, const struct au
     return skip_acl || acl_allows(tree_acl(t, n), ids, perm);
 }
 
+/* Checks READ on many nodes for one client. Each distinct ACL is compared once. */
+struct read_check {
+    const struct tree *t;
+    const struct auth_ids *ids;
+    bool skip_acl;
+    struct u64map verdicts; /* ACL slot -> bool */
+    uint64_t work;
+};
+
+/* False from the point where the request has needed more than ACL_WORK_MAX. */
+static bool read_check_passes(struct read_check *r, const struct znode *n)
+{
+    static bool verdicts[] = { false, true };
+
+    if (r->skip_acl)
+        return true;
+    bool *known = u64map_get(&r->verdicts, n->acl);
+    if (known)
+        return *known;
+    if (r->work > ACL_WORK_MAX)
+        return false;
+    r->work += acl_work(tree_acl(r->t, n), r->ids);
+    known = &verdicts[acl_allows(tree_acl(r->t, n), r->ids, ZK_PERM_READ)];
+    u64map_set(&r->verdicts, n->acl, known);
+    return *known;
+}
+
+/* The error of the request. */
+static int32_t read_check_done(struct read_check *r)
+{
+    u64map_done(&r->verdicts, NULL);
+    return r->work > ACL_WORK_MAX ? ZK_MARSHALLINGERROR : ZK_OK;
+}
+
 /* Finds the node and checks READ. */
 static int32_t readable(const struct tree *t, struct jstr path, const struct auth_ids *ids, bool skip_acl, int32_t perm,
                         const struct znode **ret)
@@ -108,8 +142,10 @@ int32_t tree_count_descendants(const struct tree *t, struct jstr path, const str
     return ZK_OK;
 }
 
-void tree_get_ephemerals(const struct tree *t, int64_t session, struct jstr prefix, struct wr *w)
+int32_t tree_get_ephemerals(const struct tree *t, int64_t session, struct jstr prefix, const struct auth_ids *ids,
+                            bool skip_acl, struct wr *w)
 {
+    struct read_check r = { .t = t, .ids = ids, .skip_acl = skip_acl };
     const struct tree_session *s = session_get(t, session);
     bool blank = true; /* null, empty, blanks only */
     for (int32_t i = 0; i < prefix.n; i++)
@@ -121,11 +157,13 @@ void tree_get_ephemerals(const struct tree *t, int64_t session, struct jstr pref
         LIST_EACH(it, &s->ephemerals)
         {
             const struct znode *n = CONTAINER_OF(it, struct znode_ext, owned)->node;
+            if (!read_check_passes(&r, n->parent) && !read_check_passes(&r, n))
+                continue;
             size_t len = node_path_len(n), start = w->n;
             wr_i32(w, (int32_t)len);
             char *p = (char *)wr_room(w, len);
             if (!p)
-                return;
+                return read_check_done(&r);
             node_path_write(n, p + len);
             if (blank || (len >= (size_t)prefix.n && memcmp(p, prefix.p, (size_t)prefix.n) == 0))
                 count++;
@@ -133,6 +171,7 @@ void tree_get_ephemerals(const struct tree *t, int64_t session, struct jstr pref
                 w->n = start;
         }
     wr_patch_u32(w, at, count);
+    return read_check_done(&r);
 }
 
 /* What one path of setWatches leads to: an event for what was missed, or ZK_EVENT_NONE: register
@@ -150,9 +189,11 @@ static enum zk_event_type missed(const struct znode *n, enum rewatch what, int64
     return node_pzxid(n) > since ? ZK_EVENT_CHILDREN_CHANGED : ZK_EVENT_NONE;
 }
 
-void tree_set_watches(const struct tree *t, struct watch_table *wt, struct watcher *w, const struct set_watches2 *req,
-                      void (*emit)(void *data, enum zk_event_type type, struct jstr path), void *data)
+int32_t tree_set_watches(const struct tree *t, struct watch_table *wt, struct watcher *w,
+                         const struct set_watches2 *req,
+                         void (*emit)(void *data, enum zk_event_type type, struct jstr path), void *data)
 {
+    struct read_check r = { .t = t, .ids = w->ids, .skip_acl = t->opt.skip_acl };
     const struct jstrs *lists[] = {
         [REWATCH_DATA] = &req->data, [REWATCH_EXIST] = &req->exist, [REWATCH_CHILD] = &req->child
     };
@@ -161,8 +202,10 @@ void tree_set_watches(const struct tree *t, struct watch_table *wt, struct watch
             struct jstr path = lists[what]->v[i];
             if (!path.p)
                 continue; /* names nothing that could be watched */
-            enum zk_event_type type = missed(tree_find(t, path), what, req->relative_zxid);
-            if (type != ZK_EVENT_NONE)
+            const struct znode *n = tree_find(t, path);
+            enum zk_event_type type = missed(n, what, req->relative_zxid);
+            /* A deleted node has no ACL left to check, and `exists` tells anybody that it is absent. */
+            if (type != ZK_EVENT_NONE && (!n || read_check_passes(&r, n)))
                 emit(data, type, path);
             else
                 watch_add(wt, w, path, what == REWATCH_CHILD ? WATCH_CHILD : WATCH_DATA, WATCH_STANDARD);
@@ -174,4 +217,5 @@ void tree_set_watches(const struct tree *t, struct watch_table *wt, struct watch
     for (int32_t i = 0; i < req->recursive.n; i++)
         if (req->recursive.v[i].p)
             watch_add_persistent(wt, w, req->recursive.v[i], ZK_WATCH_PERSISTENT_RECURSIVE);
+    return read_check_done(&r);
 }

@@ -420,7 +420,7 @@ static void write_ephemeral(void *data, const struct znode *n)
 static void write_ephemerals(const struct tree *t, int64_t session, struct wr *w)
 {
     struct wr count = wr_init(0);
-    tree_get_ephemerals(t, session, jstr_of(NULL), &count);
+    tree_get_ephemerals(t, session, jstr_of(NULL), NULL, true, &count);
     wr_bytes(w, count.p, 4);
     wr_done(&count);
     tree_each_ephemeral(t, session, write_ephemeral, w);

@@ -449,7 +449,7 @@ static void test_ephemerals(void **state)
     } cases[] = { { NULL, 3 }, { "", 3 }, { "  ", 3 }, { "/", 3 }, { "/a", 2 }, { "/ab", 1 }, { "/c", 0 } };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         wr_reset(&w);
-        tree_get_ephemerals(t, 5, jstr_of(cases[i].prefix), &w);
+        tree_get_ephemerals(t, 5, jstr_of(cases[i].prefix), NULL, false, &w);
         struct rd r = rd_init(w.p, w.n);
         assert_int_equal(jute_read_strs(&r, &a).n, cases[i].n);
         assert_int_equal(r.rc, 0);

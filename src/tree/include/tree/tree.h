@@ -69,12 +69,17 @@ int32_t tree_get_acl(const struct tree *t, struct jstr path, const struct auth_i
                      struct zk_stat *stat);
 int32_t tree_count_descendants(const struct tree *t, struct jstr path, const struct auth_ids *ids, bool skip_acl,
                                int32_t *ret);
-/* Appends vector<ustring>. */
-void tree_get_ephemerals(const struct tree *t, int64_t session, struct jstr prefix, struct wr *w);
+/* Appends vector<ustring>: the session's ephemerals on which, or on whose parent, `ids` has READ. Owning
+ * the session is not enough, because a session's password can be computed from its id.
+ * ZK_MARSHALLINGERROR beyond ACL_WORK_MAX. */
+int32_t tree_get_ephemerals(const struct tree *t, int64_t session, struct jstr prefix, const struct auth_ids *ids,
+                            bool skip_acl, struct wr *w);
 /* setWatches/setWatches2: registers or calls `emit` for what was missed, in the order of the lists
- * (spec 4.6). */
-void tree_set_watches(const struct tree *t, struct watch_table *wt, struct watcher *w, const struct set_watches2 *req,
-                      void (*emit)(void *data, enum zk_event_type type, struct jstr path), void *data);
+ * (spec 4.6). A watcher without READ on a node gets no event for it, and its watch is registered: it may
+ * authenticate later. ZK_MARSHALLINGERROR beyond ACL_WORK_MAX. */
+int32_t tree_set_watches(const struct tree *t, struct watch_table *wt, struct watcher *w,
+                         const struct set_watches2 *req,
+                         void (*emit)(void *data, enum zk_event_type type, struct jstr path), void *data);
 
 /* ---- applying ---- */
 struct tree_result {
