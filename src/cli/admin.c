@@ -8,6 +8,7 @@
 #include "base/addr.h"
 #include "base/clock.h"
 #include "base/fds.h"
+#include "base/json_writer.h"
 #include "base/prometheus.h"
 #include "discovery/table.h"
 #include "dns/dns.h"
@@ -167,15 +168,12 @@ static void add_kernel_status(const struct netfilter *nf, struct wr *page)
 /* As Apache's AdminServer has it. */
 void admin_refuse(struct http_response *res, int status, const char *why)
 {
-    json_t *error = json_pack("{s:s}", "error", why);
-    char *text = json_dumps(error, 0);
-
     res->status = status;
     res->content_type = "application/json";
     wr_reset(&res->body);
-    wr_printf(&res->body, "%s\n", text);
-    free(text);
-    json_decref(error);
+    wr_text(&res->body, "{\"error\": ");
+    json_quote(&res->body, buf_str(why)); /* it may quote a URL that is not UTF-8 */
+    wr_text(&res->body, "}\n");
 }
 
 static void page_proxy(void *data, const struct http_request *req, struct http_response *res)

@@ -21,7 +21,11 @@
 #define ACCEPT_BATCH    32
 #define ACCEPT_PAUSE_MS 100
 #define IDLE_TIMEOUT_S  30
-#define STOPPING        "this process is stopping\n"
+#define HEAD_MAX        ((size_t)32 << 10) /* request line and headers: libmicrohttpd answers 414 or 431 */
+/* So much of a body that is too large is read before the answer: a client that is still sending would lose it. */
+#define DRAIN_MAX ((size_t)1 << 20)
+#define STOPPING  "this process is stopping\n"
+#define TOO_LARGE "request body too large: the limit is 64 KiB\n"
 
 struct http_server {
     struct MHD_Daemon *mhd;
@@ -52,6 +56,7 @@ struct http_exchange {
     struct http_request req;
     struct http_response res;
     struct wr body; /* what came with it */
+    size_t uploaded;
     bool answered;
     struct list waiting; /* while it is */
     uv_work_t work;
@@ -121,7 +126,7 @@ static void http_answer(struct http_exchange *x, const char *method)
                strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         http_refuse(res, MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are answered here\n");
     } else if (x->body.rc < 0) {
-        http_refuse(res, MHD_HTTP_CONTENT_TOO_LARGE, "the body of the request is too long\n");
+        http_refuse(res, MHD_HTTP_CONTENT_TOO_LARGE, TOO_LARGE);
     } else if (x->route) {
         x->req.body = buf_of(x->body.p, x->body.n);
         x->route->handle(x->route->data, &x->req, res);
@@ -188,6 +193,16 @@ static void http_on_completed(void *cls, struct MHD_Connection *conn, void **sta
     *state = NULL;
 }
 
+static enum MHD_Result check_declared_length(struct http_exchange *x)
+{
+    const char *length = header_value(&x->req, MHD_HTTP_HEADER_CONTENT_LENGTH);
+
+    if (!length || strtoull(length, NULL, 10) <= DRAIN_MAX)
+        return MHD_YES;
+    http_refuse(&x->res, MHD_HTTP_CONTENT_TOO_LARGE, TOO_LARGE);
+    return respond(x);
+}
+
 /* libmicrohttpd calls this for the headers, for each part of the body, for its end, and once more
  * when a connection that waited goes on. */
 static enum MHD_Result http_on_request(void *cls, struct MHD_Connection *conn, const char *url, const char *method,
@@ -198,12 +213,13 @@ static enum MHD_Result http_on_request(void *cls, struct MHD_Connection *conn, c
     struct http_exchange *x = *state;
     if (!x) {
         *state = exchange_new(s, conn, url);
-        return MHD_YES;
+        return check_declared_length(*state);
     }
     if (*upload_size) { /* beyond the limit it is read and dropped */
         wr_bytes(&x->body, upload, *upload_size);
+        x->uploaded += *upload_size;
         *upload_size = 0;
-        return MHD_YES;
+        return x->uploaded <= DRAIN_MAX ? MHD_YES : MHD_NO;
     }
     if (x->answered)
         return respond(x);
@@ -363,11 +379,11 @@ int http_server_new(uv_loop_t *loop, const struct sockaddr *addr, socklen_t addr
     s->listen_fd = fd;
     /* libmicrohttpd's own limit is higher than ours: it still counts connections that we told to
      * close. */
-    s->mhd =
-        MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL,
-                         http_on_request, s, MHD_OPTION_CONNECTION_LIMIT, (unsigned)(2 * CONNECTIONS_MAX),
-                         MHD_OPTION_NOTIFY_CONNECTION, http_on_connection, s, MHD_OPTION_NOTIFY_COMPLETED,
-                         http_on_completed, s, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_TIMEOUT_S, MHD_OPTION_END);
+    s->mhd = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL,
+                              http_on_request, s, MHD_OPTION_CONNECTION_LIMIT, (unsigned)(2 * CONNECTIONS_MAX),
+                              MHD_OPTION_NOTIFY_CONNECTION, http_on_connection, s, MHD_OPTION_NOTIFY_COMPLETED,
+                              http_on_completed, s, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_TIMEOUT_S,
+                              MHD_OPTION_CONNECTION_MEMORY_LIMIT, HEAD_MAX, MHD_OPTION_END);
     if (!s->mhd) {
         close(fd);
         free(s);
