@@ -6,9 +6,11 @@
 #include "storage_internal.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 #include "base/log.h"
 #include "base/str.h"
+#include "base/textfile.h"
 
 #define TEXT_MAX 64
 
@@ -29,7 +31,12 @@ static int epoch_read_text(const struct vfs *vfs, const char *path, char ret[TEX
     vfs->close(f);
     if (got < 0)
         return storage_fail_io(err, (int)got, "read", path);
+    struct textfile decoded; /* myid is written by people, with any editor */
     ret[got] = 0;
+    if (textfile_decode(buf_of(ret, (size_t)got), 0, &decoded, NULL) == 0) {
+        (void)snprintf(ret, TEXT_MAX + 1, "%s", decoded.text); /* a number fits */
+        free(decoded.text);
+    }
     return 0;
 }
 

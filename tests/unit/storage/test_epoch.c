@@ -187,6 +187,9 @@ static void test_myid(void **state)
         { "1", 0, 1 },
         { "255\n", 0, 255 },
         { " 3 \r\nmore\n", 0, 3 },
+        { "\xef\xbb\xbf"
+          "7\r\n",
+          0, 7 },
         { "0", 0, 0 },
         { "256", RC_CORRUPT, 0 },
         { "-1", RC_CORRUPT, 0 },
