@@ -123,10 +123,14 @@ void log_audit(struct buf line)
     char at[32];
 
     log_now(at);
-    if (log_as_json)
+    if (log_as_json) {
         write_json(at, LOG_INFO, "audit", line, true);
-    else
-        write_plain(at, LOG_INFO, "audit", line);
+        return;
+    }
+    struct wr safe = wr_init(0);
+    escape_lines(&safe, line); /* tabs separate the fields */
+    write_plain(at, LOG_INFO, "audit", buf_of(safe.p, safe.n));
+    wr_done(&safe);
 }
 
 void log_line(enum log_level level, const char *component, const char *fmt, ...)

@@ -1,6 +1,7 @@
 /* prometheus.c - the text format of Prometheus, version 0.0.4. */
 #include "base/prometheus.h"
 
+#include <math.h>
 #include <stdio.h>
 
 /* 0.1 is to be read as 0.1, which needs 15 digits. Some values need 17 to be told from others. */
@@ -9,7 +10,9 @@ static void prom_number(struct wr *w, double value)
     char text[32];
 
     (void)snprintf(text, sizeof(text), "%.15g", value);
-    if (strtod(text, NULL) == value)
+    if (isnan(value))
+        wr_text(w, "NaN");
+    else if (strtod(text, NULL) == value)
         wr_text(w, text);
     else
         wr_printf(w, "%.17g", value);

@@ -38,7 +38,6 @@
 
 #define CLIENT_LISTEN_DEFAULT "127.0.0.1:2181"
 #define DNS_LISTEN_DEFAULT    "127.0.0.1:1053"
-#define FOUR_LETTER_DEFAULT   "ruok,srvr,stat,mntr,conf,cons,isro,envi,wchs,dump"
 
 enum {
     SERVICES_MS = 3000, /* how long the first words wait for Services */
@@ -266,9 +265,7 @@ static int server_configure(struct server_config *cfg)
             return complain(exit_code_of(rc), "%s", err.text);
     } else {
         cfg->data_dir = x_strdup(O.data ? O.data : "quoll-data");
-        rc = server_config_set(cfg, "4lw.commands.whitelist", FOUR_LETTER_DEFAULT, &err);
-        ASSERT(rc == 0);
-        cfg->admin_server = true; /* at --http-listen, which others cannot reach unless told so */
+        server_config_without_file(cfg);
     }
     if (O.kubernetes) {
         int code = kubernetes_configure(cfg);

@@ -11,10 +11,14 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/log.h"
+#include "base/map.h"
 #include "base/properties.h"
 #include "base/str.h"
+#include "base/textfile.h"
+#include "base/utf8.h"
 #include "jvmflags.h"
 #include "zab/quorum.h"
 
@@ -475,14 +479,19 @@ static int set_member(struct server_config *cfg, const char *key, const char *va
     return 0;
 }
 
-static void set_line(struct config_lines *lines, const char *key, const char *value)
+static int set_line(struct config_lines *lines, const char *key, const char *value, struct failure *err)
 {
+    enum { LINES_MAX = 256 };
+
     for (size_t i = 0; i < lines->len; i++)
         if (strcmp(lines->items[i].key, key) == 0) {
             set_str(&lines->items[i].value, value);
-            return;
+            return 0;
         }
+    if (lines->len == LINES_MAX)
+        return failure_set(err, RC_TOOBIG, "%s: too many keys of this kind, the limit is %d", key, LINES_MAX);
     VEC_PUSH(lines, ((struct config_line){ x_strdup(key), *value ? x_strdup(value) : NULL }));
+    return 0;
 }
 
 static int set_bool(bool *field, const char *key, const char *value, struct failure *err)
@@ -544,8 +553,7 @@ static int set_key(struct server_config *cfg, const struct config_key *k, const 
     case K_MEMBER:
         return set_member(cfg, key, value, err);
     case K_LINE:
-        set_line(field, plain_key(key), value);
-        return 0;
+        return set_line(field, plain_key(key), value, err);
     case K_PROVIDER:
         if (matters(k, value))
             return config_fail(err, RC_UNSUPPORTED, key, k->say, NULL);
@@ -576,10 +584,68 @@ int server_config_set(struct server_config *cfg, const char *key, const char *va
     rc = set_key(cfg, k, key, value, err);
     if (rc == 0 && cfg->client_port >= 0 && str_has_prefix(k->name, "clientPort"))
         set_listen(cfg);
+    if (strcmp(k->name, "4lw.commands.whitelist") == 0)
+        cfg->four_letter_loopback = false;
     return rc;
 }
 
 /* ---- the file ---- */
+
+/* The value as UTF-8. Java reads the file as Latin-1, but most files are saved as UTF-8. Each value is judged
+ * by itself, so that one Latin-1 comment cannot change a UTF-8 dataDir. Bytes that name an existing file stay. */
+static char *value_text(struct wr *value)
+{
+    struct wr text = wr_init(0);
+
+    if (utf8_valid(buf_of(value->p, value->n)) || access(wr_cstr(value), F_OK) == 0)
+        return x_strdup(wr_cstr(value));
+    for (size_t at = 0; at < value->n;) {
+        uint32_t c;
+        size_t len = utf8_decode(value->p + at, value->n - at, &c); /* \u escapes are UTF-8 already */
+
+        wr_utf8(&text, len > 0 ? c : value->p[at]);
+        at += MAX(len, (size_t)1);
+    }
+    return wr_take(&text);
+}
+
+/* Java takes "\ " at the end of a line for an escaped space, and so for the end of the value. */
+static bool has_broken_continuation(const struct properties *in)
+{
+    const char *end = in->p;
+    size_t backslashes = 0;
+
+    while (end > in->raw && (end[-1] == '\n' || end[-1] == '\r'))
+        end--;
+    const char *line_end = end;
+    while (end > in->raw && (end[-1] == ' ' || end[-1] == '\t'))
+        end--;
+    for (const char *p = end; p > in->raw && p[-1] == '\\'; p--)
+        backslashes++;
+    return end < line_end && backslashes % 2 == 1;
+}
+
+static void free_string(char **s)
+{
+    if (*s)
+        explicit_bzero(*s, strlen(*s));
+    free(*s);
+    *s = NULL;
+}
+
+static int set_pair(struct server_config *cfg, const char *path, struct properties *in, struct failure *err)
+{
+    if (strlen(wr_cstr(&in->key)) != in->key.n || strlen(wr_cstr(&in->value)) != in->value.n)
+        return failure_set(err, RC_MALFORMED, "%s: invalid escape \\u0000", wr_cstr(&in->key));
+    if (has_broken_continuation(in))
+        log_warn("config",
+                 "trailing space after a backslash: %s:%d: %s does not continue on the next line; remove the space",
+                 path, in->key_line, wr_cstr(&in->key));
+    char *value = value_text(&in->value);
+    int rc = server_config_set(cfg, wr_cstr(&in->key), value, err);
+    free_string(&value);
+    return rc;
+}
 
 int server_config_parse(struct server_config *cfg, const char *path, const char *text, size_t n, struct failure *err)
 {
@@ -589,7 +655,7 @@ int server_config_parse(struct server_config *cfg, const char *path, const char 
     while (rc == 0 && (more = properties_next(&in)) != 0)
         rc = more < 0 ? failure_set(err, more, "%.*s: malformed \\u escape", (int)in.key.n,
                                     in.key.n ? (const char *)in.key.p : "")
-                      : server_config_set(cfg, wr_cstr(&in.key), wr_cstr(&in.value), err);
+                      : set_pair(cfg, path, &in, err);
     if (rc < 0)
         failure_set(err, rc, "%s:%d: %s", path, in.key_line, err->text);
     properties_done(&in);
@@ -659,15 +725,17 @@ static int config_check(const struct server_config *cfg, const char *path, struc
 
 /* ---- what stood beside the file ---- */
 
-static bool is_in_file(const struct server_config *cfg, const struct config_key *k)
+static void mark_keys_in_file(const struct server_config *cfg, bool ret[ARRAY_LEN(keys)])
 {
     struct properties in = properties_init(cfg->config_text, strlen(cfg->config_text));
-    bool found = false;
 
-    while (!found && properties_next(&in) > 0)
-        found = key_find(wr_cstr(&in.key)) == k;
+    while (properties_next(&in) > 0) {
+        const struct config_key *k = key_find(wr_cstr(&in.key));
+
+        if (k)
+            ret[k - keys] = true;
+    }
     properties_done(&in);
-    return found;
 }
 
 static bool is_secret(const char *name)
@@ -680,31 +748,32 @@ void server_config_each(const struct server_config *cfg, void (*fn)(void *data, 
 {
     const char *text = cfg->config_text ? cfg->config_text : "";
     struct properties in = properties_init(text, strlen(text));
+    struct strmap last_line = { 0 }; /* key -> the number of its last line, which takes precedence */
 
-    while (properties_next(&in) > 0) {
-        struct properties rest = properties_init(in.p, (size_t)(in.end - in.p));
-        bool again = false; /* the last line of a key counts */
-
-        while (!again && properties_next(&rest) > 0)
-            again = strcmp(wr_cstr(&rest.key), wr_cstr(&in.key)) == 0;
-        properties_done(&rest);
-        if (!again)
-            fn(data, wr_cstr(&in.key), is_secret(wr_cstr(&in.key)) ? "(not shown)" : wr_cstr(&in.value));
-    }
+    while (properties_next(&in) > 0)
+        strmap_set_s(&last_line, wr_cstr(&in.key), (void *)(uintptr_t)in.key_line);
     properties_done(&in);
+    in = properties_init(text, strlen(text));
+    while (properties_next(&in) > 0)
+        if ((uintptr_t)strmap_get_s(&last_line, wr_cstr(&in.key)) == (uintptr_t)in.key_line)
+            fn(data, wr_cstr(&in.key), is_secret(wr_cstr(&in.key)) ? "(not shown)" : wr_cstr(&in.value));
+    properties_done(&in);
+    strmap_done(&last_line, NULL);
 }
 
 /* An operator who changes the program expects what the JVM was told to go on. It does not, so the
  * line that does it is named. */
 static void report_jvm_flags(const struct server_config *cfg, const char *where, const char *text)
 {
+    bool in_file[ARRAY_LEN(keys)] = { false };
     struct jvm_flag f;
 
+    mark_keys_in_file(cfg, in_file);
     while (jvm_flag_next(&text, &f)) {
         const struct config_key *k = key_find(f.name);
         const char *name = plain_key(f.name);
 
-        if (!k || k->kind == K_IGNORED || is_in_file(cfg, k))
+        if (!k || k->kind == K_IGNORED || in_file[k - keys])
             continue;
         if (k->kind != K_WARNED && k->kind != K_REFUSED)
             log_warn("config", "%s: -D%s is not read by this server. To keep it, put this line into %s: %s=%s", where,
@@ -722,12 +791,15 @@ static void report_lost_settings(const struct server_config *cfg)
 
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
         char *path = x_asprintf("%.*s%s", slash ? (int)(slash + 1 - cfg->path) : 0, cfg->path, files[i]);
-        uint8_t *text = NULL;
-        size_t n;
+        struct textfile file = { 0 };
+        struct failure err;
+        int rc = textfile_read("JVM settings", path, TEXTFILE_MAX, TEXTFILE_KEEP_BYTES, &file, &err);
 
-        if (file_read(path, 1 << 20, &text, &n) == 0) /* most have none */
-            report_jvm_flags(cfg, path, (const char *)text);
-        free(text);
+        if (rc == 0)
+            report_jvm_flags(cfg, path, file.text);
+        else if (rc != RC_NOTFOUND) /* most have none */
+            log_warn("config", "%s; check by hand that its -D options are also in %s", err.text, cfg->path);
+        free_string(&file.text);
         free(path);
     }
     for (size_t i = 0; i < ARRAY_LEN(variables); i++)
@@ -737,17 +809,17 @@ static void report_lost_settings(const struct server_config *cfg)
 
 int server_config_read(struct server_config *cfg, const char *path, struct failure *err)
 {
-    uint8_t *text = NULL;
-    size_t n = 0;
-    int rc = file_read(path, 1 << 20, &text, &n);
+    struct textfile file;
+    int rc =
+        textfile_read("server configuration", path, TEXTFILE_MAX, TEXTFILE_KEEP_BYTES | TEXTFILE_KEEP_CR, &file, err);
 
     if (rc < 0)
-        return failure_set(err, rc, "%s: %s", path, errno ? strerror(errno) : rc_str(rc));
-    rc = server_config_parse(cfg, path, (const char *)text, n, err);
+        return rc;
+    rc = server_config_parse(cfg, path, file.text, file.len, err);
     if (rc == 0)
         rc = config_check(cfg, path, err);
     free(cfg->config_text);
-    cfg->config_text = (char *)text;
+    cfg->config_text = file.text;
     set_str(&cfg->path, path);
     if (rc == 0)
         report_lost_settings(cfg);
@@ -818,14 +890,6 @@ int server_config_members(struct server_config *cfg, struct failure *err)
 static char **string_at(struct server_config *cfg, const struct config_key *k)
 {
     return k->kind == K_STR || k->kind == K_COMPRESSION ? (char **)(void *)((char *)cfg + k->offset) : NULL;
-}
-
-static void free_string(char **s)
-{
-    if (*s)
-        explicit_bzero(*s, strlen(*s));
-    free(*s);
-    *s = NULL;
 }
 
 static struct config_lines copy_lines(const struct config_lines *from)

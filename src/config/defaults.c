@@ -3,6 +3,8 @@
  * once had a default of its own, and reported behaviour that no server has. */
 #include "config/defaults.h"
 
+enum { NEVER_USED_DEFAULT_MS = 300000 };
+
 void server_config_init(struct server_config *cfg)
 {
     *cfg = (struct server_config){
@@ -29,7 +31,7 @@ void server_config_init(struct server_config *cfg)
         .admin_snapshot = true,
         .container_check_ms = 60000,
         .container_max_per_minute = 10000,
-        .container_max_never_used_ms = 300000,
+        .container_max_never_used_ms = -1,
         .sessionless_timeout_ms = 10000,
         .global_outstanding_limit = 1000,
         .connect_fill_ms = 1,
@@ -51,6 +53,14 @@ void server_config_init(struct server_config *cfg)
         .admin_port = -1,
         .metrics_port = -1,
     };
+}
+
+void server_config_without_file(struct server_config *cfg)
+{
+    free(cfg->four_letter_whitelist);
+    cfg->four_letter_whitelist = x_strdup("ruok,srvr,stat,mntr,conf,isro,envi,wchs");
+    cfg->four_letter_loopback = true;
+    cfg->admin_server = true; /* at --http-listen, which others cannot reach unless told so */
 }
 
 void server_config_for_ensemble(struct server_config *cfg)
@@ -122,7 +132,9 @@ struct core_config server_core_config(const struct server_config *cfg)
         .snap_size_bytes = cfg->snap_size_limit_kb > 0 ? cfg->snap_size_limit_kb * 1024 : -1,
         .container_check_ms = cfg->container_check_ms,
         .container_max_per_minute = cfg->container_max_per_minute,
-        .container_max_never_used_ms = cfg->container_max_never_used_ms,
+        .container_max_never_used_ms =
+            cfg->container_max_never_used_ms < 0 ? NEVER_USED_DEFAULT_MS : cfg->container_max_never_used_ms,
+        .container_keep_data = cfg->container_max_never_used_ms < 0,
         .memory_max = tree_memory_max(cfg),
         .max_txn = (uint32_t)MIN((int64_t)cfg->max_buffer + cfg->extra_size, INT32_MAX),
     };

@@ -30,14 +30,7 @@ void reaper_restart(struct core *c)
     reaper_init(c);
 }
 
-static void reaper_collect(void *data, const struct znode *n)
-{
-    struct core *c = data;
-    struct jstr path = znode_path(n, &c->prep_arena);
-    VEC_PUSH(&c->reaper.queue, x_strndup(path.p, (size_t)path.n));
-}
-
-/* As tree_each_reapable, over what is under way. */
+/* As tree_each_reapable, over what is under way, and with container_keep_data. */
 static bool still_due(const struct core *c, const struct view *v)
 {
     int64_t ttl_ms = 0, age_ms = c->wall_ms - v->stat.mtime;
@@ -47,12 +40,25 @@ static bool still_due(const struct core *c, const struct view *v)
     case ZNODE_CONTAINER:
         if (v->stat.cversion > 0)
             return true;
+        if (c->cfg.container_keep_data && view_data(c, v).n > 0)
+            return false;
         return c->cfg.container_max_never_used_ms > 0 && age_ms > c->cfg.container_max_never_used_ms;
     case ZNODE_TTL:
         return age_ms > ttl_ms;
     default:
         return false;
     }
+}
+
+/* Containers that are kept must not use up the rate of deletions. */
+static void reaper_collect(void *data, const struct znode *n)
+{
+    struct core *c = data;
+    struct jstr path = znode_path(n, &c->prep_arena);
+    struct view v;
+
+    if (view_find(c, path, &v) && still_due(c, &v))
+        VEC_PUSH(&c->reaper.queue, x_strndup(path.p, (size_t)path.n));
 }
 
 static void reap_path(struct core *c, struct jstr path)

@@ -25,6 +25,7 @@ enum command_how {
     ALWAYS = 8,      /* also while the server does not serve */
     POSTED = 16,     /* by POST only, with a percentage */
     RESTRICTED = 32, /* to those with all permissions on "/" */
+    REVEALS = 64,    /* paths or session ids: on loopback only, unless its four-letter word is in the whitelist */
 };
 struct admin_command {
     const char *names[3]; /* the first is told in the answer */

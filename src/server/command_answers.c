@@ -558,9 +558,9 @@ static void command_obsr(struct command_call *c)
 const struct admin_command admin_commands[COMMAND_COUNT] = {
     { { "configuration", "conf", "config" }, command_conf, AT_ONCE },
     { { "connection_stat_reset", "crst" }, command_crst, 0 },
-    { { "connections", "cons" }, command_cons, 0 },
+    { { "connections", "cons" }, command_cons, REVEALS },
     { { "dirs" }, command_dirs, BY_DISK | SHOWS_SIZES },
-    { { "dump" }, command_dump, 0 },
+    { { "dump" }, command_dump, REVEALS },
     { { "environment", "env", "envi" }, command_envi, BY_DISK | ALWAYS },
     { { "hash" }, command_hash, 0 },
     { { "initial_configuration", "icfg" }, command_icfg, AT_ONCE },
@@ -578,7 +578,7 @@ const struct admin_command admin_commands[COMMAND_COUNT] = {
     { { "system_properties", "sysp" }, command_sysp, BY_DISK | ALWAYS },
     { { "voting_view" }, command_voting_view, 0 },
     { { "watch_summary", "wchs" }, command_wchs, 0 },
-    { { "watches", "wchc" }, command_wchc, 0 },
-    { { "watches_by_path", "wchp" }, command_wchp, 0 },
+    { { "watches", "wchc" }, command_wchc, REVEALS },
+    { { "watches_by_path", "wchp" }, command_wchp, REVEALS },
     { { "zabstate" }, command_zabstate, ALWAYS },
 };

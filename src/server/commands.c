@@ -152,6 +152,14 @@ static const char *read_identity(const struct server *s, const struct command_re
     return *ret ? NULL : "Not authenticated";
 }
 
+static bool may_reveal(const struct command_call *c, const char *ip)
+{
+    const char *word = c->command->names[c->command->names[1] ? 1 : 0];
+
+    return ip_is_loopback(ip) ||
+           four_letter_allowed(c->s->cfg->four_letter_whitelist, four_letter_find((const uint8_t *)word));
+}
+
 /* All that can be said without the core thread: whether the request is one of the command. */
 static const char *command_read(struct command_call *c, const struct command_request *q)
 {
@@ -160,6 +168,11 @@ static const char *command_read(struct command_call *c, const struct command_req
     if (q->post != !!(c->command->how & POSTED)) {
         c->status = 405;
         return q->post ? "This command takes GET" : "This command takes POST";
+    }
+    if (c->command->how & REVEALS && !may_reveal(c, q->ip)) {
+        c->status = 403;
+        return "Command allowed on loopback only: it reveals paths or session ids. To allow it from other hosts, add "
+               "its four-letter word (cons, dump, wchc or wchp) to 4lw.commands.whitelist";
     }
     error = c->command->how & RESTRICTED ? read_identity(c->s, q, &c->ids) : NULL;
     if (error) {

@@ -402,8 +402,10 @@ void *core_main(void *arg)
         struct msg_batch *list = inbox_take(&s->inbox, holds_clients(s), &calls);
 
         stats_catch_up(&s->core_stats, atomic_load_explicit(&s->generation, RELAXED));
-        core_tick(s->core, clock_mono_ms(), clock_wall_ms());
-        fullness_look(s, clock_mono_ms());
+        int64_t now_ms = clock_mono_ms();
+        core_tick(s->core, now_ms, clock_wall_ms());
+        fullness_look(s, now_ms);
+        windows_tick(s, now_ms);
         round_settle(&r);
         if (s->peer)
             peer_poll(s->peer);

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/escape.h"
 #include "base/str.h"
 #include "inspect.h"
 
@@ -41,6 +42,20 @@ bool four_letter_allowed(const char *whitelist, int word)
         allowed = strcmp(parts[i], "*") == 0 || strcmp(parts[i], names[word]) == 0;
     str_split_free(parts);
     return allowed;
+}
+
+bool ip_is_loopback(const char *ip)
+{
+    return str_has_prefix(ip, "127.") || strcmp(ip, "::1") == 0;
+}
+
+bool four_letter_permitted(const struct server_config *cfg, int word, const char *ip)
+{
+    if (word == FOUR_isro && cfg->read_only_mode)
+        return true; /* its clients poll for a way out */
+    if ((word == FOUR_cons || word == FOUR_dump) && cfg->four_letter_loopback && ip_is_loopback(ip))
+        return true;
+    return four_letter_allowed(cfg->four_letter_whitelist, word);
 }
 
 bool four_letter_local(int word)
@@ -128,10 +143,10 @@ static void word_conf(struct server *s, struct wr *w)
         return;
     struct peer_info info;
     peer_info(s->peer, &info);
-    wr_printf(
-        w, "initLimit=%d\nsyncLimit=%d\nelectionAlg=3\nelectionPort=%d\nquorumPort=%d\npeerType=%d\nmembership: \n%s",
-        cfg->init_limit, cfg->sync_limit, info.election_port, info.quorum_port, info.observer ? 1 : 0,
-        info.config_text);
+    wr_printf(w,
+              "initLimit=%d\nsyncLimit=%d\nelectionAlg=3\nelectionPort=%d\nquorumPort=%d\npeerType=%d\nmembership: \n",
+              cfg->init_limit, cfg->sync_limit, info.election_port, info.quorum_port, info.observer ? 1 : 0);
+    escape_lines(w, buf_str(info.config_text));
 }
 
 static void envi_line(void *data, const char *key, const char *value)
@@ -178,6 +193,14 @@ static void dump_expiries(struct wr *w, struct expiries *x, const char *title, b
     VEC_DONE(&x->list);
 }
 
+/* A client can set a watch on any text, also on one that is no valid path. */
+static void put_path_line(struct wr *w, const char *indent, struct buf path)
+{
+    wr_text(w, indent);
+    escape_line(w, path);
+    wr_u8(w, '\n');
+}
+
 struct dump_ephemerals {
     struct server *s;
     struct wr *w;
@@ -195,7 +218,7 @@ static void dump_path(void *data, const struct znode *n)
     struct dump_ephemerals *d = data;
     struct jstr path = znode_path(n, &d->arena);
 
-    wr_printf(d->w, "\t%.*s\n", (int)path.n, path.p);
+    put_path_line(d->w, "\t", buf_of(path.p, (size_t)path.n));
     arena_reset(&d->arena);
 }
 
@@ -292,7 +315,7 @@ static void word_wchs(struct server *s, struct wr *w)
 static void watch_line(struct wr *w, const char *indent, const struct watch_pair *p, bool path)
 {
     if (path)
-        wr_printf(w, "%s%s\n", indent, p->path);
+        put_path_line(w, indent, buf_str(p->path));
     else
         wr_printf(w, "%s0x%" PRIx64 "\n", indent, (uint64_t)p->session_id);
 }

@@ -47,9 +47,32 @@ static void add_response_sizes(const struct server *s, struct figures *f)
     }
 }
 
-void figures_collect(struct server *s, struct figures *f)
+static void add_threads(const struct server *s, struct figures *f)
 {
     uint32_t generation = atomic_load(&s->generation);
+
+    for (uint32_t i = 0; i < s->net_count; i++)
+        figures_add(f, &s->nets[i].stats, generation);
+    figures_add(f, &s->core_stats, generation);
+    figures_add(f, &s->logger.stats, generation);
+    figures_add(f, &s->snapper.stats, generation);
+}
+
+void windows_tick(struct server *s, int64_t now_ms)
+{
+    if (LIKELY(now_ms - s->windows.advanced_ms < WINDOW_STEP_MS))
+        return;
+    struct figures *f = x_calloc(1, sizeof(*f));
+    s->windows.advanced_ms = now_ms;
+    add_threads(s, f);
+    for (unsigned i = 0; i < SUM_COUNT; i++)
+        window_advance(&s->windows.own[i], &f->summary[i]);
+    peer_advance_windows(s);
+    free(f);
+}
+
+void figures_collect(struct server *s, struct figures *f)
+{
     struct watch_summary watches;
     struct tree_stats tree;
     struct rlimit limit = { 0 };
@@ -59,11 +82,7 @@ void figures_collect(struct server *s, struct figures *f)
     f->open_file_descriptor_count = count_open_fds();
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
         f->max_file_descriptor_count = (int64_t)limit.rlim_cur;
-    for (uint32_t i = 0; i < s->net_count; i++)
-        figures_add(f, &s->nets[i].stats, generation);
-    figures_add(f, &s->core_stats, generation);
-    figures_add(f, &s->logger.stats, generation);
-    figures_add(f, &s->snapper.stats, generation);
+    add_threads(s, f);
     add_response_sizes(s, f);
     f->num_alive_connections = atomic_load(&s->connections);
     f->outstanding_requests = atomic_load(&s->outstanding);
@@ -169,7 +188,9 @@ void inspect_environment(const struct server *s, void (*fn)(void *data, const ch
 
 void stats_reset(struct server *s)
 {
+    ASSERT(server_thread == s);
     atomic_fetch_add(&s->generation, 1);
+    memset(s->windows.own, 0, sizeof(s->windows.own));
     for (uint32_t i = 0; i < s->net_count; i++) { /* its owner may just be writing one: then that one survives */
         atomic_store_explicit(&s->nets[i].last_response_us, 0, RELAXED);
         atomic_store_explicit(&s->nets[i].min_response_size, 0, RELAXED);

@@ -2,6 +2,7 @@
 #include "metrics.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 
 #include "base/prometheus.h"
@@ -233,9 +234,12 @@ void figure_prometheus(const struct figure_summary *s, const char *name, const c
                        struct wr *w)
 {
     struct prom_quantile quantiles[] = { { 0.5 }, { 0.9 }, { 0.95 }, { 0.99 }, { 0.999 } };
+    bool any = false;
 
+    for (unsigned i = 0; i < SUMMARY_BUCKETS; i++)
+        any = any || s->bucket[i] > 0;
     for (size_t i = 0; i < ARRAY_LEN(quantiles); i++)
-        quantiles[i].value = (double)summary_quantile(s, quantiles[i].share) / unit;
+        quantiles[i].value = any ? (double)summary_quantile(s, quantiles[i].share) / unit : (double)NAN;
     prom_summary(w, name, help, quantiles, detailed ? ARRAY_LEN(quantiles) : 1, s->count, (double)s->sum / unit);
 }
 

@@ -490,8 +490,7 @@ static void net_four_letters(struct net *n)
         if (c->state != CONN_FOUR)
             continue;
         wr_reset(&w);
-        bool asked_for = word == FOUR_isro && n->s->cfg->read_only_mode; /* its clients poll for a way out */
-        if (!asked_for && !four_letter_allowed(n->s->cfg->four_letter_whitelist, word))
+        if (!four_letter_permitted(n->s->cfg, word, c->peer_ip))
             wr_printf(&w, "%s is not executed because it is not in the whitelist.\n", four_letter_name(word));
         else if (four_letter_local(word))
             four_letter_answer(n->s, word, &w);

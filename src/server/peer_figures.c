@@ -56,13 +56,12 @@ struct named_span {
     const struct figure_summary *span;
     bool detailed;
 };
-#define SPANS 10
 
-static void spans_of(const struct peer_info *info, struct named_span out[SPANS])
+static void spans_of(const struct peer_info *info, struct named_span out[PEER_SPANS])
 {
     static const struct figure_summary none;
     const struct peer_counts *c = &info->counts;
-    const struct named_span all[SPANS] = {
+    const struct named_span all[PEER_SPANS] = {
         { "election_time", "From looking for a leader to its election", &c->election, false },
         { "follower_sync_time", "From the choice of a leader to serving as its follower",
           info->observer ? &none : &c->sync, false },
@@ -100,13 +99,13 @@ static void learner_monitor(const struct monitor *m, const struct peer_learner *
 
 void peer_monitor(const struct peer *p, const struct peer_info *info, const struct monitor *m)
 {
-    struct named_span spans[SPANS];
+    struct named_span spans[PEER_SPANS];
     struct peer_learner learners[LEARNERS_SHOWN];
     size_t n = MIN(peer_learners(p, learners, LEARNERS_SHOWN), LEARNERS_SHOWN);
 
     put_figures(info, m, NULL);
     spans_of(info, spans);
-    for (size_t i = 0; i < SPANS; i++)
+    for (size_t i = 0; i < PEER_SPANS; i++)
         figure_monitor(spans[i].span, spans[i].name, 1, spans[i].detailed, m);
     for (size_t i = 0; i < n; i++)
         learner_monitor(m, &learners[i]);
@@ -141,7 +140,7 @@ static void put_learners(const struct peer *p, struct wr *w)
 
 void peer_prometheus(const struct server *s, struct wr *w)
 {
-    struct named_span spans[SPANS];
+    struct named_span spans[PEER_SPANS];
     struct peer_info info;
 
     if (!s->peer)
@@ -149,7 +148,25 @@ void peer_prometheus(const struct server *s, struct wr *w)
     peer_info(s->peer, &info);
     put_figures(&info, NULL, w);
     spans_of(&info, spans);
-    for (size_t i = 0; i < SPANS; i++)
-        figure_prometheus(spans[i].span, spans[i].name, spans[i].help, 1, spans[i].detailed, w);
+    for (size_t i = 0; i < PEER_SPANS; i++) {
+        struct figure_summary recent = *spans[i].span;
+
+        if (recent.count > 0) /* else the window may be of this server's former role, follower or observer */
+            window_narrow(&s->windows.peer[i], &recent);
+        figure_prometheus(&recent, spans[i].name, spans[i].help, 1, spans[i].detailed, w);
+    }
     put_learners(s->peer, w);
+}
+
+void peer_advance_windows(struct server *s)
+{
+    struct named_span spans[PEER_SPANS];
+    struct peer_info info;
+
+    if (!s->peer)
+        return;
+    peer_info(s->peer, &info);
+    spans_of(&info, spans);
+    for (size_t i = 0; i < PEER_SPANS; i++)
+        window_advance(&s->windows.peer[i], spans[i].span);
 }

@@ -329,7 +329,7 @@ int server_start(const struct server_config *cfg, struct server **ret, struct fa
     s->clients_max = (int64_t)s->cfg->memory_mb << 17; /* an eighth */
     s->fullness.max = core_cfg.memory_max;
     s->core = core_new(&core_cfg, s->tree, clock_mono_ms(), clock_wall_ms());
-    s->started_ms = clock_mono_ms();
+    s->started_ms = s->windows.advanced_ms = clock_mono_ms();
     for (size_t i = 0; i < s->listeners.len; i++) /* from here on net thread 0 may move them */
         if (s->listeners.items[i].fd >= 0)
             log_info("server", "%s %s%s", s->peer ? "clients connect to" : "serving clients on",
@@ -415,6 +415,8 @@ static void call_prometheus(struct server *s, void *data)
     struct figures *f = x_malloc(sizeof(*f));
 
     figures_collect(s, f);
+    for (unsigned i = 0; i < SUM_COUNT; i++)
+        window_narrow(&s->windows.own[i], &f->summary[i]);
     figures_prometheus(f, data);
     peer_prometheus(s, data);
     free(f);

@@ -28,6 +28,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "metrics.h"
+#include "window.h"
 #include "core/clientwire.h"
 #include "config/dynconf.h"
 #include "peer/peer.h"
@@ -338,6 +339,13 @@ struct figures_page {
     struct wr shown; /* the last one there was */
 };
 
+/* Of the quantiles on the metrics page. Core thread. */
+enum { PEER_SPANS = 10 };
+struct windows {
+    int64_t advanced_ms;
+    struct quantile_window own[SUM_COUNT], peer[PEER_SPANS];
+};
+
 /* How near the tree is to the memory that it may take, as the operator was told. Core thread. */
 struct fullness {
     uint64_t max; /* core_config.memory_max */
@@ -395,6 +403,7 @@ struct server {
     _Atomic uint32_t generation;      /* of the figures */
     int64_t started_ms;
     struct figures_page page;
+    struct windows windows;
     pthread_mutex_t ip_mutex;
     struct strmap ip_counts; /* address -> count, as a pointer-sized number */
     void (*fatal)(void *data, const char *text);
@@ -549,13 +558,18 @@ enum four_letter {
 int four_letter_find(const uint8_t word[4]); /* -1: none */
 const char *four_letter_name(int word);
 bool four_letter_allowed(const char *whitelist, int word);
+/* ip: the client's, as addr_format_ip writes it. */
+bool ip_is_loopback(const char *ip);
+bool four_letter_permitted(const struct server_config *cfg, int word, const char *ip);
 bool four_letter_local(int word);                                  /* answered by any thread, without the core thread */
 void four_letter_answer(struct server *s, int word, struct wr *w); /* others: core thread, no lock held */
 /* peer_figures.c. Core thread, no lock held. Figures of an ensemble for mntr and for the metrics
  * page; the latter nothing when standalone. */
 void peer_monitor(const struct peer *p, const struct peer_info *info, const struct monitor *m);
 void peer_prometheus(const struct server *s, struct wr *w);
+void peer_advance_windows(struct server *s);
 /* Core thread, no lock held. */
 void figures_collect(struct server *s, struct figures *f);
+void windows_tick(struct server *s, int64_t now_ms);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/str.h"
+#include "config/defaults.h"
 #include "jvmflags.h"
 #include "server/server.h"
 #include "zab/quorum.h"
@@ -52,6 +53,12 @@ static void test_syntax(void **state)
         { "escaped separator in the key", "data\\u0044ir=/d\n", "/d" },
         { "the last one wins", "dataDir=/a\ndataDir=/b\n", "/b" },
         { "the -D spelling", "zookeeper.dataDir=/d\n", "/d" },
+        { "byte order mark",
+          "\xef\xbb\xbf"
+          "dataDir=/d\n",
+          "/d" },
+        { "Latin-1", "dataDir=/caf\xe9\\u20ac\n", "/caf\xc3\xa9\xe2\x82\xac" },
+        { "UTF-8 after a Latin-1 comment", "# caf\xe9\ndataDir=/caf\xc3\xa9\n", "/caf\xc3\xa9" },
         { "backslash at the end of the file", "dataDir=/d\\", "/d" },
     };
 
@@ -84,6 +91,7 @@ static void test_errors(void **state)
         { "autopurge.purgeInterval=1w\n", RC_INVAL, 1, "autopurge.purgeInterval" },
         { "autopurge.purgeInterval=ms\n", RC_INVAL, 1, "autopurge.purgeInterval" },
         { "dataDir=\\u12\n", RC_MALFORMED, 1, "dataDir" },
+        { "dataDir=/d\\u0000/e\n", RC_MALFORMED, 1, "dataDir" },
         { "dataDir=\\u12g4\n", RC_MALFORMED, 1, "dataDir" },
         { "server.1=a:2888:3888\nserver.2=b:2888:2888\n", RC_INVAL, 2, "server.2" },
         { "server.x=a:2888:3888\n", RC_INVAL, 1, "1: server.x: 'x' is not a server id" },
@@ -242,7 +250,7 @@ static void test_missing_file(void **state)
 
     server_config_init(&cfg);
     assert_int_equal(server_config_read(&cfg, "/nonexistent/zoo.cfg", &err), RC_NOTFOUND);
-    assert_string_equal(err.text, "/nonexistent/zoo.cfg: No such file or directory");
+    assert_string_equal(err.text, "cannot read server configuration /nonexistent/zoo.cfg: No such file or directory");
     server_config_done(&cfg);
 }
 
@@ -416,6 +424,30 @@ static void test_defaults(void **state)
     server_config_done(&cfg);
 }
 
+static void test_unused_containers_keep_their_data_unless_the_key_is_set(void **state)
+{
+    static const struct {
+        const char *text;
+        int64_t ms;
+        bool keep_data;
+    } cases[] = {
+        { "dataDir=/d\n", 300000, true },
+        { "dataDir=/d\nznode.container.maxNeverUsedIntervalMs=soon\n", 300000, true },
+        { "dataDir=/d\nznode.container.maxNeverUsedIntervalMs=300000\n", 300000, false },
+        { "dataDir=/d\nznode.container.maxNeverUsedIntervalMs=0\n", 0, false },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct server_config cfg;
+        struct failure err;
+
+        assert_int_equal(read_text(&cfg, cases[i].text, &err), 0);
+        assert_int_equal(server_core_config(&cfg).container_max_never_used_ms, cases[i].ms);
+        assert_int_equal(server_core_config(&cfg).container_keep_data, cases[i].keep_data);
+        server_config_done(&cfg);
+    }
+}
+
 /* What server lines make: an ensemble, a server alone, or an error. */
 static void test_members(void **state)
 {
@@ -521,6 +553,7 @@ int main(void)
         cmocka_unit_test(test_ensemble_values),
         cmocka_unit_test(test_forgiven_values),
         cmocka_unit_test(test_jvm_flags),
+        cmocka_unit_test(test_unused_containers_keep_their_data_unless_the_key_is_set),
     };
     int fd = mkstemp(path);
 

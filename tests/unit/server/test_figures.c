@@ -140,6 +140,47 @@ static void test_reset(void **state)
     free(f);
 }
 
+static bool window_shows(const struct quantile_window *window, struct figure_summary s, const char *line)
+{
+    struct wr w = wr_init(0);
+
+    window_narrow(window, &s);
+    figure_prometheus(&s, "t", NULL, 1, true, &w);
+    bool found = has_line(&w, line);
+    wr_done(&w);
+    return found;
+}
+
+static void test_quantiles_forget_and_totals_do_not(void **state)
+{
+    struct quantile_window window = { 0 };
+    struct figure_summary s = { 0 };
+
+    for (int i = 0; i < 100000; i++)
+        summary_record(&s, 1);
+    for (int i = 0; i < WINDOW_MARKS; i++) {
+        assert_true(window_shows(&window, s, "t{quantile=\"0.99\"} 1"));
+        window_advance(&window, &s);
+    }
+    assert_true(window_shows(&window, s, "t{quantile=\"0.99\"} NaN"));
+    summary_record(&s, 900);
+    assert_true(window_shows(&window, s, "t{quantile=\"0.5\"} 900"));
+    assert_true(window_shows(&window, s, "t_count 100001"));
+    assert_true(window_shows(&window, s, "t_sum 100900"));
+}
+
+static void test_window_survives_a_bucket_that_wraps(void **state)
+{
+    struct quantile_window window = { 0 };
+    struct figure_summary s = { .bucket = { [1] = UINT32_MAX } };
+
+    for (int i = 0; i < WINDOW_MARKS; i++)
+        window_advance(&window, &s);
+    s.bucket[1] = 2;
+    window_narrow(&window, &s);
+    assert_int_equal(s.bucket[1], 3);
+}
+
 static void test_whitelist(void **state)
 {
     static const struct {
@@ -183,10 +224,15 @@ static void test_frames(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_decimal), cmocka_unit_test(test_plain_summary),
-        cmocka_unit_test(test_summary), cmocka_unit_test(test_quantiles_are_close),
-        cmocka_unit_test(test_reset),   cmocka_unit_test(test_whitelist),
+        cmocka_unit_test(test_decimal),
+        cmocka_unit_test(test_plain_summary),
+        cmocka_unit_test(test_summary),
+        cmocka_unit_test(test_quantiles_are_close),
+        cmocka_unit_test(test_reset),
+        cmocka_unit_test(test_whitelist),
         cmocka_unit_test(test_frames),
+        cmocka_unit_test(test_quantiles_forget_and_totals_do_not),
+        cmocka_unit_test(test_window_survives_a_bucket_that_wraps),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

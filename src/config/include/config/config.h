@@ -38,6 +38,7 @@ struct server_config {
     int64_t purge_interval_ms; /* 0 or less: off */
     char *snapshot_compression;
     char *four_letter_whitelist; /* "srvr" */
+    bool four_letter_loopback;   /* cons and dump are answered on loopback too. Setting the whitelist ends that */
     char *super_digest;
     char *super_name; /* in the super user's certificate, "CN=admin,O=Shop" */
     char *jaas_file;  /* java.security.auth.login.config: accounts for clients and servers */
@@ -53,7 +54,8 @@ struct server_config {
     bool force_sync, skip_acl, enforce_quota, extended_types, digest_enabled, trust_empty, tcp_keepalive,
         dir_autocreate, db_autocreate, last_zxid_section;
     bool emulate_353; /* emulate353TTLNodes: owners below 0 are TTLs, as 3.5.3 wrote them */
-    int64_t container_check_ms, container_max_never_used_ms;
+    int64_t container_check_ms;
+    int64_t container_max_never_used_ms; /* -1: not set, so five minutes, for containers without data only */
     int32_t container_max_per_minute;
     int32_t sessionless_timeout_ms;
     int32_t global_outstanding_limit;
@@ -112,6 +114,9 @@ struct server_config {
 };
 
 void server_config_init(struct server_config *cfg); /* defaults */
+/* Defaults for a server that has no zoo.cfg: more four-letter words, and the AdminServer's commands. Before any
+ * key is set. */
+void server_config_without_file(struct server_config *cfg);
 /* Defaults for a member that needs no zoo.cfg: the times of Apache's zoo_sample.cfg, and old files are
  * purged. Before any key is set. */
 void server_config_for_ensemble(struct server_config *cfg);
