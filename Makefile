@@ -115,8 +115,9 @@ lint:
 format:
 	@git ls-files '*.c' '*.h' | xargs clang-format -i
 
+# PREFIX: where the files are used (default: /usr/local). DESTDIR: a staging directory in front of it.
 install: build
-	@meson install -C $(BUILD)
+	@scripts/install '$(BUILD)' '$(or $(PREFIX),$(prefix))' '$(DESTDIR)'
 
 clean:
 	rm -rf build build-asan build-tsan build-fuzz build-lint
