@@ -11,7 +11,8 @@ enum phase {
     PHASE_LOOK,   /* who is before us? */
     PHASE_WATCH,  /* the last of those */
     PHASE_WAIT,   /* until it is gone */
-    PHASE_ROOM,   /* nobody is: how many have leases? */
+    PHASE_RIVALS, /* nobody is: is the path in use the other way, as a semaphore or as a lock? */
+    PHASE_ROOM,   /* it is not: how many have leases? */
     PHASE_LEASES, /* their directory is missing */
     PHASE_LEASE,
     PHASE_CLAIM, /* nobody is: is our node still there? */
@@ -26,6 +27,7 @@ enum phase {
 struct contender {
     char *path;
     char *leases; /* NULL: it is no semaphore */
+    char *rivals; /* of a lock: the leases of a semaphore at its path. Of a semaphore: the lock's directory */
     bool leased;  /* there is a lease, or may be one; then none of our nodes is at path */
     uint32_t holders;
     char uuid[CONTENDER_UUID_LEN + 1], plain[33]; /* plain: without dashes, as kazoo's */
@@ -41,7 +43,7 @@ struct contender {
     size_t node_count;
     int32_t number; /* of the first of them */
     int64_t fence;
-    char *blocker; /* a name */
+    char *blocker; /* a path */
     int32_t timeout_ms;
     int64_t asked_ms, confirmed_ms, pause_until_ms;
 };
@@ -53,7 +55,12 @@ enum {
 
 static const char *const exclusive[] = { "_c_%s-lock-", "_c_%s-latch-", "_c_%s-__WRIT__", "q%s__lock__" };
 static const char *const sharing[] = { "_c_%s-__READ__", "q%s__rlock__" };
-static const char *const lease = "_c_%s-lease-";
+#define LIMIT_MARK "-holders" /* in the name of a lease, before its holder's limit */
+
+static char *contender_child(const char *directory, const char *name)
+{
+    return x_asprintf("%s/%s", strcmp(directory, "/") == 0 ? "" : directory, name);
+}
 
 struct contender *contender_new(const char *path, const char *uuid, bool shared, uint32_t holders)
 {
@@ -61,8 +68,9 @@ struct contender *contender_new(const char *path, const char *uuid, bool shared,
     size_t n = 0;
 
     ASSERT(strlen(uuid) == CONTENDER_UUID_LEN);
-    c->path = holders > 1 ? x_asprintf("%s/locks", path) : x_strdup(path);
-    c->leases = holders > 1 ? x_asprintf("%s/leases", path) : NULL;
+    c->path = holders > 1 ? contender_child(path, "locks") : x_strdup(path);
+    c->leases = holders > 1 ? contender_child(path, "leases") : NULL;
+    c->rivals = holders > 1 ? x_strdup(path) : contender_child(path, "leases");
     c->holders = holders;
     c->shared = shared;
     c->asked_in = PHASE_DONE;
@@ -98,6 +106,7 @@ void contender_free(struct contender *c)
     free(c->blocker);
     free(c->path);
     free(c->leases);
+    free(c->rivals);
     free(c);
 }
 
@@ -134,9 +143,34 @@ static bool bears_mark(const struct contender *c, const char *name)
     return strstr(name, c->uuid) || strstr(name, c->plain);
 }
 
+bool contender_name_is_lease(const char *name)
+{
+    return strstr(name, "-lease-") != NULL;
+}
+
 bool contender_name_shares(const char *name)
 {
-    return strstr(name, "-__READ__") || strstr(name, "__rlock__") || strstr(name, "-lease-");
+    return strstr(name, "-__READ__") || strstr(name, "__rlock__") || contender_name_is_lease(name);
+}
+
+/* Other sequential znodes may live beside a semaphore's directories. */
+static bool name_is_of_lock(const char *name)
+{
+    static const char *const parts[] = { "lock-", "lock__", "-latch-", "-__READ__", "-__WRIT__" };
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+        if (strstr(name, parts[i]))
+            return true;
+    return false;
+}
+
+/* The smaller of `limit` and the number of holders that this lease allows. Curator's leases state none. */
+static size_t lease_limit(const char *name, size_t limit)
+{
+    const char *mark = strstr(name, LIMIT_MARK);
+    size_t theirs = mark ? strtoul(mark + strlen(LIMIT_MARK), NULL, 10) : 0;
+
+    return theirs > 0 ? MIN(theirs, limit) : limit;
 }
 
 /* Of our nodes. */
@@ -147,9 +181,7 @@ static const char *own_directory(const struct contender *c)
 
 static char *own_path(const struct contender *c, const char *name)
 {
-    const char *directory = own_directory(c);
-
-    return x_asprintf("%s/%s", strcmp(directory, "/") == 0 ? "" : directory, name);
+    return contender_child(own_directory(c), name);
 }
 
 /* ---- steps ---- */
@@ -247,7 +279,7 @@ static void ask_for_lease(struct contender *c)
 {
     VEC_PUSH(&c->paths, x_strdup(c->nodes[0]));
     c->leased = true;
-    ask_for_node(c, lease);
+    VEC_PUSH(&c->paths, x_asprintf("%s/_c_%s" LIMIT_MARK "%u-lease-", c->leases, c->uuid, c->holders));
 }
 
 struct contender_request contender_next(struct contender *c, int64_t now_ms)
@@ -257,6 +289,7 @@ struct contender_request contender_next(struct contender *c, int64_t now_ms)
         [PHASE_WATCH] = ASK_WATCH,   [PHASE_CLAIM] = ASK_CHECK,     [PHASE_HOLD] = ASK_CHECK,
         [PHASE_DELETE] = ASK_DELETE, [PHASE_FIND] = ASK_SYNC,       [PHASE_SWEEP] = ASK_DELETE,
         [PHASE_ROOM] = ASK_ROOM,     [PHASE_LEASES] = ASK_PARENTS,  [PHASE_LEASE] = ASK_LEASE,
+        [PHASE_RIVALS] = ASK_LIST,
     };
 
     if (now_ms < contender_wake_ms(c))
@@ -274,7 +307,9 @@ struct contender_request contender_next(struct contender *c, int64_t now_ms)
     else if (c->phase == PHASE_ROOM || c->phase == PHASE_LEASES)
         VEC_PUSH(&c->paths, x_strdup(c->leases));
     else if (c->phase == PHASE_WATCH)
-        VEC_PUSH(&c->paths, own_path(c, c->blocker));
+        VEC_PUSH(&c->paths, x_strdup(c->blocker));
+    else if (c->phase == PHASE_RIVALS)
+        VEC_PUSH(&c->paths, x_strdup(c->rivals));
     else if (c->phase == PHASE_PARENTS || c->phase == PHASE_LOOK || c->phase == PHASE_FIND)
         VEC_PUSH(&c->paths, x_strdup(own_directory(c)));
     else if (c->phase == PHASE_DELETE || c->phase == PHASE_CLAIM || c->phase == PHASE_HOLD)
@@ -318,42 +353,75 @@ static bool is_own_node(const struct contender *c, const char *name)
     return false;
 }
 
+static void contender_wait_for(struct contender *c, const char *directory, const char *name)
+{
+    free(c->blocker);
+    c->blocker = contender_child(directory, name);
+    go(c, PHASE_WATCH);
+}
+
 static void looked(struct contender *c, const struct contender_answer *a)
 {
     int32_t highest = 0, number;
-    size_t known = 0, ours = 0, earlier = 0;
+    size_t known = 0, ours = 0, earlier = 0, limit = c->holders;
+    const char *last = NULL;
+    bool has_leases = false;
 
-    free(c->blocker);
-    c->blocker = NULL;
     for (size_t i = 0; i < a->count; i++) {
         const char *name = a->names[i];
 
         known += is_own_node(c, name);
         ours += bears_mark(c, name);
+        has_leases |= strcmp(name, "leases") == 0;
         if (!contender_number(name, &number) || !contender_number_is_earlier(number, c->number) ||
             (c->shared && contender_name_shares(name)))
             continue;
         earlier++;
-        if (c->blocker && contender_number_is_earlier(number, highest))
+        limit = lease_limit(name, limit);
+        if (last && contender_number_is_earlier(number, highest))
             continue;
         highest = number;
-        free(c->blocker);
-        c->blocker = x_strdup(name);
+        last = name;
     }
     if (known != c->node_count || ours != known)
         go(c, PHASE_FIND); /* somebody has removed one, or a create happened that seemed lost: begin again */
     else if (c->leased)
-        go(c, earlier < c->holders ? PHASE_CLAIM : PHASE_FIND);
+        go(c, earlier < limit ? PHASE_RIVALS : PHASE_FIND);
+    else if (last)
+        contender_wait_for(c, c->path, last);
     else
-        go(c, c->blocker ? PHASE_WATCH : c->leases ? PHASE_ROOM : PHASE_CLAIM);
+        go(c, c->leases || has_leases ? PHASE_RIVALS : PHASE_CLAIM);
+}
+
+/* Each side creates its node before it reads the other side's directory, so at least one sees the other. The
+ * semaphore yields: it gives up a lease that it has not claimed yet, while a lock waits for the leases to go. */
+static void rivals_seen(struct contender *c, const struct contender_answer *a)
+{
+    const char *rival = NULL;
+    int32_t number;
+
+    for (size_t i = 0; i < a->count && !rival; i++)
+        if (contender_number(a->names[i], &number) &&
+            (c->leases ? name_is_of_lock(a->names[i]) : contender_name_is_lease(a->names[i])))
+            rival = a->names[i];
+    if (!rival)
+        go(c, c->leases && !c->leased ? PHASE_ROOM : PHASE_CLAIM);
+    else if (c->leased)
+        go(c, PHASE_FIND);
+    else
+        contender_wait_for(c, c->rivals, rival);
 }
 
 static void room_seen(struct contender *c, const struct contender_answer *a)
 {
+    size_t limit = c->holders;
+
+    for (size_t i = 0; i < a->count; i++)
+        limit = lease_limit(a->names[i], limit);
     if (a->err == QUOLL_NO_NODE)
         go(c, PHASE_LEASES);
     else
-        go(c, a->count < c->holders ? PHASE_LEASE : PHASE_WAIT);
+        go(c, a->count < limit ? PHASE_LEASE : PHASE_WAIT);
 }
 
 /* What bears our mark is deleted, before we create nodes again or are gone. */
@@ -401,6 +469,9 @@ static void settle(struct contender *c, const struct contender_answer *a, int64_
     case PHASE_CREATE:
     case PHASE_LEASE:
         created(c, a);
+        break;
+    case PHASE_RIVALS:
+        rivals_seen(c, a);
         break;
     case PHASE_ROOM:
         room_seen(c, a);

@@ -127,17 +127,24 @@ void lock_unwatch(struct lock *l)
         client_forget_watch(l->client, l->watched, on_event, l);
 }
 
-static int ask_watch(struct lock *l, const char *path)
+/* At most one watch is set at a time, so that lock_unwatch leaves none behind. */
+static void lock_will_watch(struct lock *l, const char *path)
 {
+    if (l->watched && strcmp(l->watched, path) != 0)
+        lock_unwatch(l);
     free(l->watched);
     l->watched = x_strdup(path);
+}
+
+static int ask_watch(struct lock *l, const char *path)
+{
+    lock_will_watch(l, path);
     return quoll_get(l->client, path, on_event, l, on_answer, l);
 }
 
 static int ask_room(struct lock *l, const char *path)
 {
-    free(l->watched);
-    l->watched = x_strdup(path);
+    lock_will_watch(l, path);
     return quoll_get_children(l->client, path, on_event, l, on_answer, l);
 }
 

@@ -122,6 +122,7 @@ static void test_holder_is_refused(void **state)
 
 static const char *const lease[] = { "/lock/leases/_c_" OWN "-lease-0000000003" };
 static const char *const leases[] = { "_c_x-lease-0000000001", "_c_" OWN "-lease-0000000003", "_c_y-lease-0000000002" };
+static const char *const directories[] = { "locks", "leases", "job-0000000001", "_c_z-lock-0000000002" };
 
 /* A semaphore for two: nobody is before us, and one has a lease. */
 static void come_to_the_door(struct contender *c)
@@ -131,6 +132,7 @@ static void come_to_the_door(struct contender *c)
 
     answer(c, ASK_CREATE, made, 1);
     answer(c, ASK_LIST, &there, 1);
+    answer(c, ASK_LIST, directories, 2);
     answer(c, ASK_ROOM, leases, 1);
 }
 
@@ -154,6 +156,7 @@ static void test_14_lease_without_answer(void **state)
     come_to_the_door(c);
     answer(c, ASK_LEASE, lease, 1);
     answer(c, ASK_LIST, leases, 2);
+    answer(c, ASK_LIST, directories, 3);
     answer(c, ASK_CHECK, NULL, 0);
     assert_int_equal(contender_state(c), CONTENDER_HOLDS);
     assert_string_equal(contender_node(c), lease[0]);
@@ -174,6 +177,69 @@ static void test_14_no_room_after_all(void **state)
     contender_free(c);
 }
 
+/* A contender for the lock at the same path arrives just before the lease is created. */
+static void test_semaphore_yields_to_a_lock(void **state)
+{
+    static const char *const made[] = { "/lock/locks/_c_" OWN "-lock-0000000006" };
+    const char *there = strrchr(made[0], '/') + 1;
+    struct contender *c = contender_new("/lock", OWN, false, 2);
+
+    contender_session(c, 4000);
+    come_to_the_door(c);
+    answer(c, ASK_LEASE, lease, 1);
+    answer(c, ASK_LIST, leases, 2);
+    answer(c, ASK_LIST, directories, 4);
+    answer(c, ASK_SYNC, leases, 2);
+    answer(c, ASK_DELETE, NULL, 0);
+    answer(c, ASK_SYNC, leases, 1);
+    answer(c, ASK_SYNC, NULL, 0);
+    answer(c, ASK_CREATE, made, 1);
+    answer(c, ASK_LIST, &there, 1);
+    answer(c, ASK_LIST, directories, 4);
+    assert_true(contender_is_behind(c));
+    assert_string_equal(contender_next(c, 1000).paths[0], "/lock/_c_z-lock-0000000002");
+    contender_free(c);
+}
+
+static void test_lock_waits_for_leases(void **state)
+{
+    static const char *const made[] = { "/lock/_c_" OWN "-lock-0000000002" };
+    const char *there[] = { strrchr(made[0], '/') + 1, "leases" };
+
+    for (int shared = 0; shared < 2; shared++) {
+        struct contender *c = contender_new("/lock", OWN, shared, 1);
+
+        contender_session(c, 4000);
+        answer(c, ASK_CREATE, made, 1);
+        answer(c, ASK_LIST, there, 2);
+        answer(c, ASK_LIST, leases, 1);
+        assert_string_equal(contender_next(c, 1000).paths[0], "/lock/leases/_c_x-lease-0000000001");
+        contender_answer(c, &(struct contender_answer){ 0 }, 1000);
+        assert_true(contender_is_behind(c));
+        contender_changed(c);
+        answer(c, ASK_LIST, there, 2);
+        answer(c, ASK_LIST, directories + 2, 2); /* another lock, whose path happens to be /lock/leases */
+        answer(c, ASK_CHECK, NULL, 0);
+        assert_int_equal(contender_state(c), CONTENDER_HOLDS);
+        contender_free(c);
+    }
+}
+
+/* Ours is 5, but one of two earlier leases allows only 2. */
+static void test_smallest_limit_applies(void **state)
+{
+    const char *there[] = { "_c_x-holders2-lease-0000000001", leases[1], leases[2] };
+    struct contender *c = contender_new("/lock", OWN, false, 5);
+
+    contender_session(c, 4000);
+    come_to_the_door(c);
+    assert_string_equal(contender_next(c, 1000).paths[1], "/lock/leases/_c_" OWN "-holders5-lease-");
+    contender_answer(c, &(struct contender_answer){ .names = lease, .count = 1 }, 1000);
+    answer(c, ASK_LIST, there, 3);
+    assert_int_equal(contender_next(c, 1000).ask, ASK_SYNC);
+    contender_free(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(test_16_17_numbers),
@@ -181,7 +247,10 @@ int main(void)
                                         cmocka_unit_test(test_25_26_28_29_31_deadlines),
                                         cmocka_unit_test(test_holder_is_refused),
                                         cmocka_unit_test(test_14_lease_without_answer),
-                                        cmocka_unit_test(test_14_no_room_after_all) };
+                                        cmocka_unit_test(test_14_no_room_after_all),
+                                        cmocka_unit_test(test_semaphore_yields_to_a_lock),
+                                        cmocka_unit_test(test_lock_waits_for_leases),
+                                        cmocka_unit_test(test_smallest_limit_applies) };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,9 +16,11 @@
  * Semaphore  Curator's InterProcessSemaphoreV2, for several holders. Who is first at PATH/locks waits for room among
  *            PATH/leases. Then one multi removes his node there and makes his lease. He holds the semaphore if not too
  *            many leases are older: that is certain even if others do not keep to this.
+ *            A lease's name states its holder's limit, and the smallest limit applies.
+ * Mixed use  A lock waits until PATH/leases is empty, and a semaphore while PATH has contenders for the lock.
  * Fence      Grows from holder to holder, as long as the ensemble keeps its history.
  * Units      ms of one clock, which goes on while the machine sleeps (CLOCK_BOOTTIME).
- * Source     docs/recipes.md; names of the nodes: Curator's LockInternals, LeaderLatch and
+ * Source     docs/locks.md; names of the nodes: Curator's LockInternals, LeaderLatch and
  *            InterProcessReadWriteLock, kazoo's recipe/lock.py. */
 #ifndef RECIPES_CONTENDER_H
 #define RECIPES_CONTENDER_H
@@ -106,5 +108,6 @@ bool contender_number(const char *name, int32_t *ret);
 /* Was a made before b? */
 bool contender_number_is_earlier(int32_t a, int32_t b);
 bool contender_name_shares(const char *name);
+bool contender_name_is_lease(const char *name);
 
 #endif
