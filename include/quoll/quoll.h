@@ -22,7 +22,9 @@
  *            session, and sends credentials and watches again. An expired session is reported once.
  *            Then the client makes a new session, unless options.no_new_session is set. The old
  *            session's ephemerals and pending operations are gone. Its one-shot watches have been
- *            told (event QUOLL_EVENT_SESSION). Its persistent watches are set again. */
+ *            told (event QUOLL_EVENT_SESSION). Its persistent watches are set again.
+ * Versions   Programs built with an earlier version of this header keep working. Structs that begin
+ *            with `size` grow only at their end; all others never change (docs/library.md). */
 #ifndef QUOLL_QUOLL_H
 #define QUOLL_QUOLL_H
 
@@ -161,7 +163,9 @@ struct quoll_result {
 typedef void (*quoll_done_fn)(quoll_client *c, const struct quoll_result *res, void *data);
 
 struct quoll_options {
-    size_t size; /* sizeof(struct quoll_options): fields that a program's header did not have yet are 0 */
+#ifndef QUOLL_UNSIZED_OPTIONS /* for old source that initializes this struct by position, starting with `servers` */
+    size_t size;              /* sizeof(struct quoll_options), or 0 for the same */
+#endif
     /* "host:port,host2,[::1]:2181/chroot"; the port defaults to 2181. Host names are resolved again
      * at every attempt. Each address of a name counts as a server. */
     const char *servers;
@@ -175,12 +179,14 @@ struct quoll_options {
     uint32_t max_buffer;    /* largest reply in bytes; 0: any. A larger one gives QUOLL_MARSHALLING_ERROR */
     /* largest request in bytes, refused with QUOLL_BAD_ARGUMENTS; 0: 1048575, the servers' default */
     uint32_t max_request;
+#ifndef QUOLL_UNSIZED_OPTIONS
     /* Paths of files, in PEM, or PKCS12 and JKS without a password. One of the first two is enough
      * for TLS. A server's certificate has to name it as `servers` does. Changed files are used from
      * the next connection on. */
     const char *tls_ca;   /* whom to trust; NULL: the system's authorities */
     const char *tls_cert; /* the client's certificate and those above it; NULL: it shows none */
     const char *tls_key;  /* its key; NULL: in tls_cert, or beside it: tls.key for tls.crt */
+#endif
     /* Session events: connected, connecting, expired... May be NULL. */
     void (*on_state)(quoll_client *c, enum quoll_state state, void *data);
     /* One line for people about connection trouble ("127.0.0.1:2181: connection refused"); may be
@@ -193,6 +199,9 @@ struct quoll_options {
  * for TLS that cannot be used; *ret_error (may be NULL) is then a line for people, which the caller
  * owns. */
 QUOLL_API int quoll_open(const struct quoll_options *opt, quoll_client **ret, char **ret_error);
+/* quoll_open for a header whose struct quoll_options has this size. C and C++ call it through the macro. */
+QUOLL_API int quoll_open_sized(size_t size, const struct quoll_options *opt, quoll_client **ret, char **ret_error);
+#define quoll_open(...) quoll_open_sized(sizeof(struct quoll_options), __VA_ARGS__)
 /* Closes the session, fails pending operations with QUOLL_CLOSING and frees the client. If the
  * connection is lost, it first looks for a server, since the session's ephemerals would stay until its
  * timeout. All this takes 2 s at most. A client with its own thread: the call blocks until all is done. A
@@ -344,7 +353,7 @@ QUOLL_API int quoll_resolve_sync(quoll_client *c, const char *name, const struct
 /* ---- locks ---- */
 
 /* Excludes `quoll lock`, and the locks of Curator, kazoo and go-zookeeper at the same path
- * (docs/recipes.md). For clients with their own thread. While a client holds a lock, it leaves a server
+ * (docs/locks.md). For clients with their own thread. While a client holds a lock, it leaves a server
  * that does not answer for another one early, and its other requests there fail with
  * QUOLL_CONNECTION_LOSS. */
 typedef struct quoll_lock quoll_lock;
@@ -356,7 +365,7 @@ struct quoll_lock_options {
     bool shared;      /* together with others who say so, too */
     bool tries;       /* does not wait for others */
     /* For a semaphore: so many may have it at a time, up to 10000, and Curator's InterProcessSemaphoreV2 with so many
-     * leases counts with them. All have to name the same number. 0 and 1: a lock. Not with shared or tries. */
+     * leases counts with them. The smallest number among the holders applies. 0 and 1: a lock. Not with shared or tries. */
     size_t holders;
 };
 /* Begins to wait for the lock, and returns at once. */
@@ -365,8 +374,9 @@ QUOLL_API int quoll_lock_open(quoll_client *c, const struct quoll_lock_options *
  * be called again, and our turn comes as if it had not returned. QUOLL_NODE_EXISTS: others hold it, with
  * options.tries. All other errors, too, are final. */
 QUOLL_API int quoll_lock_wait(quoll_lock *lock, int32_t timeout_ms);
-/* Gives it back, or waits no longer. Returns at once; the client does the rest. Close a lock before its
- * client, or at any time after. NULL is fine. */
+/* Releases the lock, or stops waiting for it. Returns when ZooKeeper has confirmed that, so the lock is free.
+ * Without an answer it returns after 5 s (1 s if the lock was not acquired), and from a callback at once; the
+ * client then completes the release. Close a lock before its client, or at any time after. NULL is fine. */
 QUOLL_API void quoll_lock_close(quoll_lock *lock);
 /* For how long the lock is certain to be ours, in ms. It grows again whenever a quorum of servers confirms
  * the lock. Look at it before each step that must not be done by two: at 0, the lock may be somebody
@@ -406,7 +416,7 @@ QUOLL_API int quoll_config_put(quoll_client *c, const char *root, const struct q
 /* ---- groups ---- */
 
 /* Who is there, for programs that share work or look for each other, as `quoll member` and Curator's GroupMember have it
- * (docs/recipes.md). For clients with their own thread. */
+ * (docs/locks.md). For clients with their own thread. */
 typedef struct quoll_group quoll_group;
 
 struct quoll_group_options {
@@ -426,8 +436,8 @@ QUOLL_API int quoll_group_open(quoll_client *c, const struct quoll_group_options
 QUOLL_API int quoll_group_wait(quoll_group *group, int32_t timeout_ms, struct quoll_result **ret);
 /* Changes what others read about us. Returns at once. */
 QUOLL_API int quoll_group_set(quoll_group *group, const void *value, size_t len);
-/* Leaves, and returns at once; the client does the rest. Close a group before its client, or at any time after. NULL is
- * fine. */
+/* Leaves the group, and waits for ZooKeeper's confirmation as quoll_lock_close does. Close a group before its client,
+ * or at any time after. NULL is fine. */
 QUOLL_API void quoll_group_close(quoll_group *group);
 
 /* ---- tree cache ---- */

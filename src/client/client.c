@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "client/elsewhere.h"
 #include "ops.h"
+#include "options.h"
 
 #define TIMEOUT_DEFAULT_MS 10000
 
@@ -237,33 +238,18 @@ uv_loop_t *client_loop(quoll_client *c)
     return c->loop;
 }
 
-int client_take_options(const void *theirs, void *ours, size_t size)
-{
-    size_t their_size;
-
-    memcpy(&their_size, theirs, sizeof(their_size)); /* all options begin with it */
-    if (their_size < sizeof(their_size))
-        return QUOLL_BAD_ARGUMENTS;
-    for (size_t i = size; i < their_size; i++) /* a newer header's: what we do not know must not be asked for */
-        if (((const uint8_t *)theirs)[i] != 0)
-            return QUOLL_BAD_ARGUMENTS;
-    memset(ours, 0, size);
-    memcpy(ours, theirs, MIN(their_size, size));
-    return 0;
-}
-
-int quoll_open(const struct quoll_options *options, quoll_client **ret, char **ret_error)
+static int client_open(const void *options, size_t header_size, bool short_results, quoll_client **ret,
+                       char **ret_error)
 {
     quoll_client *c = NULL;
     struct quoll_options opt;
     struct failure why = { "" };
     uint64_t seed = (uint64_t)clock_mono_us() ^ hash_u64((uint64_t)(uintptr_t)&seed) ^ hash_bytes("client", 6);
-    int err = client_take_options(options, &opt, sizeof(opt));
-    if (err != 0)
-        failure_set(&why, err,
-                    "options.size is not sizeof(struct quoll_options), or of a newer libquoll than " QUOLL_VERSION);
-    else
+    int err = options_read(options, header_size, &opt, &why);
+    if (err == 0)
         err = client_new(&opt, seed, clock_mono_ms(), &c, &why);
+    if (err == 0)
+        c->session.cfg.short_results = short_results;
     if (err == 0 && opt.loop) {
         shell_start(c, opt.loop);
     } else if (err == 0 && (err = thread_start(c)) != 0) {
@@ -275,6 +261,19 @@ int quoll_open(const struct quoll_options *options, quoll_client **ret, char **r
     if (err == 0)
         *ret = c;
     return err;
+}
+
+int quoll_open_sized(size_t size, const struct quoll_options *opt, quoll_client **ret, char **ret_error)
+{
+    return client_open(opt, size, false, ret, ret_error);
+}
+
+#undef quoll_open
+int quoll_open(const struct quoll_options *opt, quoll_client **ret, char **ret_error)
+{
+    size_t size = options_guess_size(opt);
+
+    return client_open(opt, size, options_are_unsized(size), ret, ret_error);
 }
 
 static void close_client(quoll_client *c, bool detach, void (*closed)(void *data), void *data)

@@ -2,6 +2,7 @@
 #include "session_internal.h"
 
 #include "ops.h"
+#include "options.h"
 #include "secure/client_login.h"
 
 /* Offsets in a request frame. */
@@ -629,6 +630,8 @@ static void exchange_on_reply(struct client_session *s, struct request *r, struc
         session_drop(s, "malformed reply");
         return;
     }
+    if (s->cfg.short_results)
+        options_shorten_results(&res, &s->arena);
     register_watch(s, r, h->err);
     if (r->type == ZK_OP_REMOVE_WATCHES && r->path)
         res.err = finish_remove(s, r, h->err);
