@@ -15,6 +15,7 @@ struct quoll_group {
     quoll_config *members;
     _Atomic int references;
     _Atomic bool over; /* we are no member, and the client may be gone */
+    struct latch left; /* opens with `over` */
     char *node;        /* the path of our member; NULL: we only see the others */
 
     /* Of the client's thread. */
@@ -33,6 +34,7 @@ static void group_unref(quoll_group *g)
 {
     if (atomic_fetch_sub(&g->references, 1) > 1)
         return;
+    latch_done(&g->left);
     free(g->node);
     free(g);
 }
@@ -46,6 +48,7 @@ static void group_on_news(enum member_news news, int err, void *data)
 
     if (news == MEMBER_ENDED) {
         g->over = true;
+        latch_open(&g->left);
         group_unref(g);
         return;
     }
@@ -115,6 +118,7 @@ int quoll_group_open(quoll_client *c, const struct quoll_group_options *options,
     if (!opt.path || (opt.id && strchr(opt.id, '/')))
         return QUOLL_BAD_ARGUMENTS;
     quoll_group *g = x_calloc(1, sizeof(*g));
+    latch_init(&g->left);
     g->client = c;
     g->references = 1;
     if (opt.id)
@@ -147,6 +151,12 @@ void quoll_group_close(quoll_group *g)
     if (!g)
         return;
     quoll_config_close(g->members);
-    if (!g->node || g->over || client_call(g->client, group_leave, g) != 0)
-        group_unref(g); /* there is no member, or it has ended with the client */
+    bool is_member = g->node && !g->over, may_wait = is_member && client_may_wait(g->client) == 0;
+
+    atomic_fetch_add(&g->references, 1); /* group_leave's */
+    if (!is_member || client_call(g->client, group_leave, g) != 0)
+        atomic_fetch_sub(&g->references, 1); /* there is no member, or it has ended with the client */
+    else if (may_wait)
+        (void)latch_wait(&g->left, LATCH_LEAVE_MS);
+    group_unref(g);
 }

@@ -13,7 +13,10 @@
 #include "client/inside.h"
 #include "result.h"
 
-enum { HOLDERS_MAX = 10000 };
+enum {
+    HOLDERS_MAX = 10000,
+    GIVE_UP_MS = 1000, /* as LATCH_LEAVE_MS, for a caller whose own time limit has just run out */
+};
 
 struct quoll_lock {
     quoll_client *client;
@@ -28,10 +31,10 @@ struct quoll_lock {
     uv_timer_t wake;
     bool tries; /* does not wait for others */
 
-    /* Whether it was got: fixed once `settled` is true. */
-    uv_mutex_t mutex;
-    uv_cond_t news;
-    bool settled;
+    struct latch gone; /* opens with `over` */
+
+    /* Whether it was acquired: fixed once `settled` is open. */
+    struct latch settled;
     int err;
     int64_t fence;
     char *node;
@@ -41,8 +44,8 @@ static void lock_unref(quoll_lock *l)
 {
     if (atomic_fetch_sub(&l->references, 1) > 1)
         return;
-    uv_cond_destroy(&l->news);
-    uv_mutex_destroy(&l->mutex);
+    latch_done(&l->settled);
+    latch_done(&l->gone);
     free((char *)l->options.path);
     free((char *)l->options.id);
     free(l->node);
@@ -53,17 +56,14 @@ static void lock_unref(quoll_lock *l)
 
 static void lock_settle(quoll_lock *l, int err)
 {
-    if (l->settled)
+    if (l->settled.open) /* only this thread opens it */
         return;
-    uv_mutex_lock(&l->mutex);
-    l->settled = true;
     l->err = err;
     if (err == 0) {
         l->fence = lock_fence(l->lock);
         l->node = x_strdup(lock_node(l->lock));
     }
-    uv_cond_broadcast(&l->news);
-    uv_mutex_unlock(&l->mutex);
+    latch_open(&l->settled);
 }
 
 static void lock_on_closed(uv_handle_t *h)
@@ -82,6 +82,7 @@ static void lock_end(quoll_lock *l, int err)
     l->over = true;
     l->valid_until_ms = 0;
     lock_settle(l, err);
+    latch_open(&l->gone);
     lock_unwatch(l->lock);
     list_remove(&l->listener.link);
     uv_close((uv_handle_t *)&l->wake, lock_on_closed);
@@ -174,8 +175,8 @@ int quoll_lock_open(quoll_client *c, const struct quoll_lock_options *options, q
     l->options.holders = (uint32_t)opt.holders; /* a size_t there, behind the padding of old programs */
     l->tries = opt.tries;
     l->references = 2;
-    uv_mutex_init(&l->mutex);
-    uv_cond_init(&l->news);
+    latch_init(&l->settled);
+    latch_init(&l->gone);
     err = client_call(c, lock_begin, l);
     if (err == 0) {
         *ret = l;
@@ -188,20 +189,21 @@ int quoll_lock_open(quoll_client *c, const struct quoll_lock_options *options, q
 
 int quoll_lock_wait(quoll_lock *l, int32_t timeout_ms)
 {
-    int64_t until = timeout_ms < 0 ? INT64_MAX : clock_mono_ms() + timeout_ms;
-
-    uv_mutex_lock(&l->mutex);
-    for (int64_t left; !l->settled && (left = until - clock_mono_ms()) > 0;)
-        (void)uv_cond_timedwait(&l->news, &l->mutex, (uint64_t)MIN(left, 3600000) * 1000000);
-    int err = l->settled ? l->err : QUOLL_OPERATION_TIMEOUT;
-    uv_mutex_unlock(&l->mutex);
-    return err;
+    return latch_wait(&l->settled, timeout_ms) ? l->err : QUOLL_OPERATION_TIMEOUT;
 }
 
 void quoll_lock_close(quoll_lock *l)
 {
-    if (l && (l->over || client_call(l->client, lock_leave, l) != 0))
-        lock_unref(l); /* the client has ended, and the lock with it */
+    if (!l)
+        return;
+    bool may_wait = !l->over && client_may_wait(l->client) == 0, held = l->valid_until_ms != 0;
+
+    atomic_fetch_add(&l->references, 1); /* lock_leave's */
+    if (l->over || client_call(l->client, lock_leave, l) != 0)
+        atomic_fetch_sub(&l->references, 1); /* the client has ended, and the lock with it */
+    else if (may_wait)
+        (void)latch_wait(&l->gone, held ? LATCH_LEAVE_MS : GIVE_UP_MS);
+    lock_unref(l);
 }
 
 int32_t quoll_lock_valid_ms(const quoll_lock *l)

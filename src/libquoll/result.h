@@ -2,10 +2,24 @@
 #ifndef LIBQUOLL_RESULT_H
 #define LIBQUOLL_RESULT_H
 
+#include <uv.h>
+
 #include "quoll/quoll.h"
 
 /* A copy with all that it points to, but without ACLs. quoll_result_free frees it. */
 struct quoll_result *result_copy(const struct quoll_result *res);
+
+/* Lets one thread wait until another has finished something. */
+struct latch {
+    uv_mutex_t mutex;
+    uv_cond_t changed;
+    bool open;
+};
+enum { LATCH_LEAVE_MS = 5000 }; /* the longest wait for ZooKeeper to remove the znodes of a lock or a member */
+void latch_init(struct latch *l);
+void latch_done(struct latch *l);
+void latch_open(struct latch *l);
+bool latch_wait(struct latch *l, int32_t timeout_ms); /* -1: no limit. False: it is still closed */
 
 int ensure_path_sync(quoll_client *c, const char *path);
 int client_end_error(enum quoll_state state); /* why a client that is over refuses all requests */

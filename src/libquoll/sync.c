@@ -2,6 +2,7 @@
 #include <pthread.h>
 
 #include "base/arena.h"
+#include "base/clock.h"
 #include "client/inside.h"
 #include "result.h"
 
@@ -67,6 +68,39 @@ void quoll_result_free(struct quoll_result *res)
 }
 
 /* ---- waiting ---- */
+
+void latch_init(struct latch *l)
+{
+    uv_mutex_init(&l->mutex);
+    uv_cond_init(&l->changed);
+    l->open = false;
+}
+
+void latch_done(struct latch *l)
+{
+    uv_cond_destroy(&l->changed);
+    uv_mutex_destroy(&l->mutex);
+}
+
+void latch_open(struct latch *l)
+{
+    uv_mutex_lock(&l->mutex);
+    l->open = true;
+    uv_cond_broadcast(&l->changed);
+    uv_mutex_unlock(&l->mutex);
+}
+
+bool latch_wait(struct latch *l, int32_t timeout_ms)
+{
+    int64_t until = timeout_ms < 0 ? INT64_MAX : clock_mono_ms() + timeout_ms;
+
+    uv_mutex_lock(&l->mutex);
+    for (int64_t left; !l->open && (left = until - clock_mono_ms()) > 0;)
+        (void)uv_cond_timedwait(&l->changed, &l->mutex, (uint64_t)MIN(left, 3600000) * 1000000);
+    bool open = l->open;
+    uv_mutex_unlock(&l->mutex);
+    return open;
+}
 
 struct waiter {
     int refused; /* by client_may_wait: no call is made */

@@ -15,6 +15,7 @@ import pathlib
 import threading
 import time
 import types
+import typing
 import weakref
 
 import cffi
@@ -48,7 +49,12 @@ class Timeout(Error):
     """No answer in time, or not our turn to have the lock."""
 
 
-_ERRORS = {lib.QUOLL_NO_NODE: NoNode, lib.QUOLL_NODE_EXISTS: NodeExists, lib.QUOLL_BAD_VERSION: BadVersion, lib.QUOLL_OPERATION_TIMEOUT: Timeout}
+class BadArguments(Error, ValueError):
+    """An argument is invalid, such as a path with a NUL character. Nothing was changed."""
+
+
+_ERRORS = {lib.QUOLL_NO_NODE: NoNode, lib.QUOLL_NODE_EXISTS: NodeExists, lib.QUOLL_BAD_VERSION: BadVersion,
+           lib.QUOLL_OPERATION_TIMEOUT: Timeout, lib.QUOLL_BAD_ARGUMENTS: BadArguments}
 
 ANSWER_S = 10  # the longest wait for ZooKeeper of a lock that waits for nobody else
 
@@ -64,15 +70,54 @@ def _check(code, what):
         raise _ERRORS.get(code, Error)(code, what)
 
 
+def _c_string(text: str) -> bytes:
+    """Encodes text for C, where a NUL character would cut it short."""
+    if not isinstance(text, str):
+        raise TypeError(f"expected str, not {type(text).__name__}")
+    if "\0" in text:
+        raise BadArguments(lib.QUOLL_BAD_ARGUMENTS, f"NUL character in {text!r}")
+    return text.encode()
+
+
+def _bytes(value: typing.Any) -> bytes:
+    """All bytes of a bytes-like object; len() of an array would count its items."""
+    if isinstance(value, ffi.CData):
+        return bytes(ffi.buffer(value))
+    try:
+        return value if isinstance(value, bytes) else memoryview(value).tobytes()
+    except TypeError:
+        raise TypeError(f"expected a bytes-like value, not {type(value).__name__}") from None
+
+
+def _ms(seconds: float) -> int:
+    """Rounds up, because 0 ms means no deadline to the library."""
+    return math.ceil(seconds * 1000)
+
+
+def _slice_ms(until: float) -> int:
+    """The length of the next wait in C. Python handles ctrl-C between two."""
+    return _ms(max(min(until - time.monotonic(), 0.2), 0))
+
+
+def _field(value: typing.Any) -> typing.Any:
+    if isinstance(value, os.PathLike):
+        value = os.fspath(value)
+    return ffi.NULL if value is None else ffi.new("char[]", _c_string(value)) if isinstance(value, str) else value
+
+
 def _struct(kind, **fields):
     """A struct of options, and the texts that it points to, which have to live as long."""
-    texts = [ffi.new("char[]", v.encode()) if isinstance(v, str) else v for v in fields.values()]
+    texts = [_field(v) for v in fields.values()]
     return ffi.new(f"struct {kind} *", {"size": ffi.sizeof(f"struct {kind}"), **dict(zip(fields, texts))}), texts
 
 
 def _stat(res):
     """With the fields of struct quoll_stat; None: the server did not say."""
     return types.SimpleNamespace(**{name: getattr(res.stat, name) for name, _ in ffi.typeof("struct quoll_stat").fields}) if res.stat else None
+
+
+def _close_client(client: typing.Any, _fields: list[typing.Any]) -> None:
+    lib.quoll_close(client, ffi.NULL, ffi.NULL)
 
 
 class Client:
@@ -84,16 +129,22 @@ class Client:
 
     def __init__(self, servers=None, auth=None, timeout=10, **options):
         servers = servers or os.environ.get("QUOLL_ZK") or "127.0.0.1:2181"
-        opt, _texts = _struct("quoll_options", servers=servers, operation_timeout_ms=int(timeout * 1000), **options)
+        # The library calls on_state and on_log until it is closed, so `fields` has to live that long.
+        opt, fields = _struct("quoll_options", servers=servers, operation_timeout_ms=_ms(timeout), **options)
         client, why = ffi.new("quoll_client **"), ffi.new("char **")
         if lib.quoll_open(opt, client, why):
             raise ValueError(_text(ffi.gc(why[0], lib.quoll_free)))
         self._c = client[0]
-        self.close = weakref.finalize(self, lib.quoll_close, self._c, ffi.NULL, ffi.NULL)  # at the latest when the program ends
-        if auth:
-            scheme, _, identity = auth.partition(":")
-            _check(lib.quoll_add_auth(self.c, scheme.encode(), identity.encode(), len(identity.encode()), ffi.NULL, ffi.NULL), "auth")
-        _check(lib.quoll_wait_connected(self.c, int(timeout * 1000)), servers)
+        self.close = weakref.finalize(self, _close_client, self._c, fields)  # at the latest when the program ends
+        try:
+            if auth:
+                scheme, _, identity = auth.partition(":")
+                cert = identity.encode()
+                _check(lib.quoll_add_auth(self.c, _c_string(scheme), cert, len(cert), ffi.NULL, ffi.NULL), "auth")
+            _check(lib.quoll_wait_connected(self.c, _ms(timeout)), servers)
+        except BaseException:
+            self.close()
+            raise
 
     def __enter__(self):
         return self
@@ -117,32 +168,34 @@ class Client:
 
     def get(self, path):
         """The data and the stat: data, stat = client.get("/a"); stat.version"""
-        res = self._call(lib.quoll_get_sync, path.encode())
+        res = self._call(lib.quoll_get_sync, _c_string(path))
         return ffi.buffer(res.data, res.data_len)[:] if res.data else b"", _stat(res)
 
     def set(self, path, value, version=-1):
         """The new stat."""
-        return _stat(self._call(lib.quoll_set_sync, path.encode(), value, len(value), version))
+        value = _bytes(value)
+        return _stat(self._call(lib.quoll_set_sync, _c_string(path), value, len(value), version))
 
     def create(self, path, value=b"", ephemeral=False, sequence=False):
         """The path, which ends in a number if it is one of a sequence."""
+        value = _bytes(value)
         mode = (lib.QUOLL_EPHEMERAL if ephemeral else 0) + (lib.QUOLL_PERSISTENT_SEQUENTIAL if sequence else 0)
-        res = self._call(lib.quoll_create_sync, path.encode(), value, len(value), mode)
+        res = self._call(lib.quoll_create_sync, _c_string(path), value, len(value), mode)
         return _text(res.path)  # which is freed with res
 
     def delete(self, path, version=-1):
-        self._call(lib.quoll_delete_sync, path.encode(), version)
+        self._call(lib.quoll_delete_sync, _c_string(path), version)
 
     def exists(self, path):
         """The stat, or None."""
         try:
-            return _stat(self._call(lib.quoll_exists_sync, path.encode()))
+            return _stat(self._call(lib.quoll_exists_sync, _c_string(path)))
         except NoNode:
             return None
 
     def children(self, path):
         """Their names, sorted."""
-        res = self._call(lib.quoll_get_children_sync, path.encode())
+        res = self._call(lib.quoll_get_children_sync, _c_string(path))
         return sorted(_text(res.children[i]) for i in range(res.child_count))
 
     def multi(self, *ops):
@@ -152,14 +205,15 @@ class Client:
     def resolve(self, name, **options):
         """As quoll.resolve."""
         opt, _texts = _struct("quoll_resolve_options", **options)
-        res = self._call(lib.quoll_resolve_sync, name.encode(), opt)
+        res = self._call(lib.quoll_resolve_sync, _c_string(name), opt)
         found = (res.addresses[i] for i in range(res.address_count))
         return [Address(_text(a.host), a.port, _text(a.port_name), _text(a.protocol)) for a in found]
 
 
 def op(kind, path, value=b"", version=-1):
     """A step of Client.multi: "create", "set", "delete" or "check"."""
-    return {"type": getattr(lib, f"QUOLL_OP_{kind.upper()}"), "path": ffi.new("char[]", path.encode()),
+    value = _bytes(value)
+    return {"type": getattr(lib, f"QUOLL_OP_{kind.upper()}"), "path": ffi.new("char[]", _c_string(path)),
             "value": ffi.new("char[]", value), "len": len(value), "version": version}
 
 
@@ -215,14 +269,16 @@ class Lock:
     def _wait(self, until):
         code = lib.QUOLL_OPERATION_TIMEOUT
         while code == lib.QUOLL_OPERATION_TIMEOUT and time.monotonic() < until:
-            code = lib.quoll_lock_wait(self._lock, int(min(until - time.monotonic(), 0.2) * 1000) + 1)  # between two, Python sees ctrl-C
+            code = lib.quoll_lock_wait(self._lock, _slice_ms(until))
         _check(lib.QUOLL_OPERATION_TIMEOUT if code == lib.QUOLL_NODE_EXISTS else code, self.path)
 
     def __exit__(self, *exc):
         with self._use:
-            lib.quoll_lock_close(self._lock)
-            self._lock = ffi.NULL
-        self._turn.release()
+            lock, self._lock = self._lock, ffi.NULL
+        try:
+            lib.quoll_lock_close(lock)  # waits until the lock is free
+        finally:
+            self._turn.release()
 
     def _ask(self, question):
         with self._use:
@@ -272,7 +328,7 @@ class _Followed:
         until = math.inf if timeout is None else time.monotonic() + timeout
         ret = ffi.new("struct quoll_result **")
         while self.close.alive:
-            code = self._wait(self._handle, int(max(min(until - time.monotonic(), 0.2), 0) * 1000), ret)  # between two, Python sees ctrl-C
+            code = self._wait(self._handle, _slice_ms(until), ret)
             res = ffi.gc(ret[0], lib.quoll_result_free)
             if code != lib.QUOLL_OPERATION_TIMEOUT:
                 _check(code, self._path)
@@ -282,6 +338,14 @@ class _Followed:
             if time.monotonic() >= until:
                 return False
         raise Error(lib.QUOLL_CLOSING, self._path)
+
+
+def _config_change(key: str, value: typing.Union[str, bytes, None]) -> typing.Any:
+    if value is None:
+        return op("delete", key)
+    if not isinstance(value, (str, bytes)):
+        raise TypeError(f"value of {key!r}: expected str, bytes or None, not {type(value).__name__}")
+    return op("set", key, value if isinstance(value, bytes) else value.encode("utf-8", "surrogateescape"))
 
 
 class Config(_Followed):
@@ -297,7 +361,7 @@ class Config(_Followed):
 
     def __init__(self, root, client=None):
         self.root, self.values = root, {}
-        super().__init__(root, client, lambda c, ret: lib.quoll_config_open(c, root.encode(), ret), lib.quoll_config_wait, lib.quoll_config_close)
+        super().__init__(root, client, lambda c, ret: lib.quoll_config_open(c, _c_string(root), ret), lib.quoll_config_wait, lib.quoll_config_close)
 
     def __getitem__(self, key):
         return self.values[key]
@@ -306,10 +370,13 @@ class Config(_Followed):
         self.values = {key: value.decode("utf-8", "surrogateescape") for key, value in values.items()}
 
     def put(self, changes, message=None):
-        """Makes a release of them: config.put({"db/pool": "20", "db/old": None}, "more connections"). None deletes."""
-        ops = [op("delete" if value is None else "set", key, (value or "").encode("utf-8", "surrogateescape")) for key, value in changes.items()]
-        _check(lib.quoll_config_put(self.client.c, self.root.encode(), ffi.new("struct quoll_op[]", ops), len(ops),
-                                    ffi.NULL if message is None else ffi.new("char[]", message.encode())), self.root)
+        """Makes a release of them: config.put({"db/pool": "20", "db/old": None}, "more connections").
+
+        Values are str or bytes, and None deletes the key. Other types raise TypeError: format numbers yourself.
+        """
+        ops = [_config_change(key, value) for key, value in changes.items()]
+        _check(lib.quoll_config_put(self.client.c, _c_string(self.root), ffi.new("struct quoll_op[]", ops), len(ops),
+                                    ffi.NULL if message is None else ffi.new("char[]", _c_string(message))), self.root)
 
 
 class Group(_Followed):
@@ -325,8 +392,8 @@ class Group(_Followed):
     """
 
     def __init__(self, path, id=None, value=b"", client=None):  # pylint: disable=redefined-builtin
-        self.members = {}
-        opt, _texts = _struct("quoll_group_options", path=path, id=ffi.NULL if id is None else id, value=ffi.from_buffer(value), len=len(value))
+        self.members, value = {}, _bytes(value)
+        opt, _texts = _struct("quoll_group_options", path=path, id=id, value=ffi.from_buffer(value), len=len(value))
         super().__init__(path, client, lambda c, ret: lib.quoll_group_open(c, opt, ret), lib.quoll_group_wait, lib.quoll_group_close)
 
     def _take(self, values):
@@ -336,4 +403,5 @@ class Group(_Followed):
         """Changes what others read about us."""
         if not self.close.alive:
             raise Error(lib.QUOLL_CLOSING, self._path)
+        value = _bytes(value)
         _check(lib.quoll_group_set(self._handle, value, len(value)), self._path)
