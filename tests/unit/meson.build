@@ -7,3 +7,4 @@ foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', '
           declare_dependency(include_directories: ['../../src' / module, '../support'])]
   subdir(module)
 endforeach
+subdir('datadir')

@@ -1,0 +1,269 @@
+/* What a member concludes about its data directory at a start, for every combination of facts.
+ *
+ * Each combination is laid out on a disk in memory and goes through the same calls as in a server. The
+ * first row of the table that matches it says what must come out. */
+#include "unit.h"
+
+#include <stdio.h>
+
+#include "base/log.h"
+#include "faultfs.h"
+#include "peer_internal.h"
+
+enum fact {
+    /* What the file `members` says: exactly one of these. */
+    NO_FILE = 1 << MEMORY_UNKNOWN,
+    JOINING = 1 << MEMORY_JOINING,
+    IMPORTED = 1 << MEMORY_IMPORTED,
+    WHOLE = 1 << MEMORY_WHOLE,
+    ACCEPTED = 1 << MEMORY_ACCEPTED,
+    ANY_FILE = JOINING | IMPORTED | WHOLE | ACCEPTED,
+    ANY = ANY_FILE | NO_FILE,
+    /* Any of these. */
+    OTHER_ID = 1 << 5,    /* `members` names another server than myid */
+    NO_LOG_COPY = 1 << 6, /* dataLogDir lacks its copy of `members` */
+    MARKER = 1 << 7,      /* the file `initialize` */
+    CREATED = 1 << 8,     /* there was no snapshot and no log */
+    CUT_SHORT = 1 << 9,   /* the data ends before reachedZxid */
+    CHOSEN = (1 << 10) - 1,
+    /* These follow from the last zxid, the epoch files and reachedZxid. */
+    EMPTY = 1 << 10,    /* the last zxid is 0 */
+    NO_EPOCH = 1 << 11, /* no epoch was ever accepted */
+    RESTORED = 1 << 12, /* data without epoch files, that begins an epoch or is ahead of dataDir/reachedZxid */
+    APACHE = 1 << 13,   /* epoch files, and no reachedZxid beside them */
+};
+
+enum outcome {
+    REWRITE = 1,      /* `members` is written at once */
+    CONFIRM = 2,      /* a quorum of the voters in `members` must confirm the data before it is served */
+    LOGS_MISSING = 4, /* `members` stays as it is, since the logs may be back at the next start */
+};
+
+static const struct row {
+    unsigned file, with, without;
+    enum memory_state state;
+    unsigned outcome;
+} table[] = {
+    { ANY, MARKER | EMPTY, 0, MEMORY_ACCEPTED, REWRITE },
+    { ACCEPTED, 0, OTHER_ID | CREATED, MEMORY_ACCEPTED, REWRITE },
+    { JOINING | WHOLE | ACCEPTED, RESTORED | CUT_SHORT, 0, MEMORY_IMPORTED, REWRITE | CONFIRM },
+    { ANY, RESTORED, 0, MEMORY_IMPORTED, REWRITE },
+    { NO_FILE, EMPTY | NO_EPOCH, 0, MEMORY_JOINING, REWRITE },
+    { NO_FILE, APACHE, 0, MEMORY_ACCEPTED, REWRITE },
+    { NO_FILE, 0, 0, MEMORY_IMPORTED, REWRITE },
+    { IMPORTED, 0, CREATED, MEMORY_IMPORTED, REWRITE },
+    { WHOLE, CUT_SHORT, OTHER_ID | CREATED | NO_EPOCH, MEMORY_JOINING, LOGS_MISSING | CONFIRM },
+    { WHOLE, NO_LOG_COPY, OTHER_ID | CREATED | NO_EPOCH, MEMORY_JOINING, LOGS_MISSING },
+    { WHOLE, 0, OTHER_ID | CREATED | NO_EPOCH, MEMORY_WHOLE, CONFIRM },
+    { ANY_FILE, CUT_SHORT, 0, MEMORY_JOINING, REWRITE | CONFIRM },
+    { ANY_FILE, 0, 0, MEMORY_JOINING, REWRITE },
+};
+
+#define EPOCH 5
+enum epoch_files { EPOCHS_NONE, EPOCHS_ZERO, EPOCHS_SET, EPOCHS_KINDS };
+enum notes { NOTES_NONE, NOTES_EQUAL, NOTES_INNER_AHEAD, NOTES_KINDS }; /* the two files reachedZxid */
+
+/* Nothing; a standalone server's writes; a restored backup; an ensemble's writes. */
+static const int64_t last_zxids[] = { 0, 7, (int64_t)EPOCH << 32, (int64_t)EPOCH << 32 | 7 };
+
+struct directory {
+    unsigned facts; /* of CHOSEN */
+    int64_t last_zxid;
+    enum epoch_files epochs;
+    enum notes notes;
+};
+
+static bool is_possible(const struct directory *d)
+{
+    unsigned file = d->facts & ANY;
+
+    if (file == 0 || (file & (file - 1)) || (file == NO_FILE && (d->facts & OTHER_ID)))
+        return false;
+    if ((d->facts & CREATED) && d->last_zxid != 0)
+        return false;
+    return d->epochs != EPOCHS_ZERO || zxid_epoch(d->last_zxid) == 0; /* else the epoch files stop the start */
+}
+
+static unsigned all_facts(const struct directory *d)
+{
+    bool no_files = d->epochs == EPOCHS_NONE;
+    unsigned facts = d->facts;
+
+    if (d->last_zxid == 0)
+        facts |= EMPTY;
+    if (d->epochs == EPOCHS_ZERO || (no_files && zxid_epoch(d->last_zxid) == 0))
+        facts |= NO_EPOCH;
+    if (no_files && d->last_zxid != 0 && (zxid_counter(d->last_zxid) == 0 || d->notes == NOTES_INNER_AHEAD))
+        facts |= RESTORED;
+    if (!no_files && d->notes == NOTES_NONE)
+        facts |= APACHE;
+    return facts;
+}
+
+static size_t row_of(const struct directory *d)
+{
+    unsigned facts = all_facts(d);
+    size_t i = 0;
+
+    while (i < ARRAY_LEN(table) &&
+           !((table[i].file & facts) && (table[i].with & facts) == table[i].with && !(table[i].without & facts)))
+        i++;
+    assert_true(i < ARRAY_LEN(table));
+    return i;
+}
+
+/* ---- a start ---- */
+
+struct machine {
+    struct faultfs *fs;
+    struct storage_config disk;
+    struct server_config cfg;
+    bool rewritten;
+};
+
+struct result {
+    enum memory_state state;
+    unsigned outcome;
+};
+
+static void put_number(struct machine *m, const char *path, int64_t number)
+{
+    char *text = x_asprintf("%lld", (long long)number);
+
+    faultfs_put(m->fs, path, text, strlen(text));
+    free(text);
+}
+
+static void machine_init(struct machine *m, const struct directory *d)
+{
+    struct failure err = { "" };
+
+    *m = (struct machine){ .fs = faultfs_new(1) };
+    m->disk = (struct storage_config){
+        .vfs = faultfs_vfs(m->fs), .data_dir = "/data", .log_dir = "/logs", .keep_orphans = true
+    };
+    server_config_init(&m->cfg);
+    assert_int_equal(quorum_config_parse(buf_str("server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2"),
+                                         &(struct quorum_options){ 0 }, &m->cfg.members, NULL),
+                     0);
+    assert_int_equal(m->disk.vfs->mkdir(m->disk.vfs->ctx, "/data/version-2"), 0);
+    assert_int_equal(m->disk.vfs->mkdir(m->disk.vfs->ctx, "/logs/version-2"), 0);
+    if (!(d->facts & NO_FILE)) {
+        enum memory_state recorded = (enum memory_state)__builtin_ctz(d->facts & ANY);
+
+        assert_int_equal(dynconf_remember(&m->disk, d->facts & OTHER_ID ? 2 : 1, recorded, m->cfg.members,
+                                          &(struct dynconf_known){ 0 }, &err),
+                         0);
+    }
+    if (!(d->facts & NO_FILE) && (d->facts & NO_LOG_COPY))
+        faultfs_delete(m->fs, "/logs/members");
+    if (d->epochs != EPOCHS_NONE) {
+        put_number(m, "/data/version-2/acceptedEpoch", d->epochs == EPOCHS_SET ? EPOCH : 0);
+        put_number(m, "/data/version-2/currentEpoch", d->epochs == EPOCHS_SET ? EPOCH : 0);
+    }
+    if (d->notes != NOTES_NONE) {
+        put_number(m, "/data/version-2/reachedZxid", zxid_of(EPOCH, 1));
+        put_number(m, "/data/reachedZxid", zxid_of(d->notes == NOTES_EQUAL ? EPOCH : EPOCH - 1, 1));
+    }
+}
+
+static void machine_done(struct machine *m)
+{
+    server_config_done(&m->cfg);
+    faultfs_free(m->fs);
+}
+
+static int64_t no_time(void *data)
+{
+    (void)data;
+    return 0;
+}
+
+static void remember(void *data, enum memory_state state, const struct quorum_config *members,
+                     const struct dynconf_known *known)
+{
+    struct machine *m = data;
+    struct failure err = { "" };
+
+    m->rewritten = dynconf_remember(&m->disk, 1, state, members, known, &err) == 0;
+}
+
+/* False: the disk has failed. */
+static bool start(struct machine *m, const struct directory *d, struct result *ret)
+{
+    struct peer_host host = {
+        .data = m, .cfg = &m->cfg, .storage = &m->disk, .my_sid = 1, .now_ms = no_time, .remember = remember
+    };
+    struct storage_recovered found = { .tree = tree_new(&m->disk.tree),
+                                       .last_zxid = d->last_zxid,
+                                       .created = d->facts & CREATED,
+                                       .cut_short = d->facts & CUT_SHORT,
+                                       .marked = d->facts & MARKER };
+    struct failure err = { "" };
+    struct peer *p = NULL;
+
+    m->rewritten = false;
+    tree_set_last_zxid(found.tree, d->last_zxid);
+    assert_int_equal(dynconf_recall(&m->disk, 1, &host.memory, &err), 0);
+    dynconf_recovered(&host.memory, &found);
+    bool started = peer_new(&host, found.tree, &p, &err) == 0;
+    if (started) {
+        ret->state = p->imported    ? MEMORY_IMPORTED
+                     : p->newcomer  ? MEMORY_JOINING
+                     : m->rewritten ? MEMORY_ACCEPTED
+                                    : MEMORY_WHOLE;
+        ret->outcome =
+            (m->rewritten ? REWRITE : 0) | (p->vouchers ? CONFIRM : 0) | (p->logs_missing ? LOGS_MISSING : 0);
+    }
+    peer_free(p);
+    dynconf_memory_done(&host.memory);
+    tree_free(found.tree);
+    return started;
+}
+
+static void each_directory(void (*check)(const struct directory *d, void *data), void *data)
+{
+    for (unsigned facts = 0; facts <= CHOSEN; facts++)
+        for (size_t last = 0; last < ARRAY_LEN(last_zxids); last++)
+            for (int files = 0; files < EPOCHS_KINDS * NOTES_KINDS; files++) {
+                struct directory d = { facts, last_zxids[last], (enum epoch_files)(files / NOTES_KINDS),
+                                       (enum notes)(files % NOTES_KINDS) };
+
+                if (is_possible(&d))
+                    check(&d, data);
+            }
+}
+
+/* ---- tests ---- */
+
+static void check_row(const struct directory *d, void *data)
+{
+    size_t *uses = data, i = row_of(d);
+    struct machine m;
+    struct result got = { 0 };
+
+    machine_init(&m, d);
+    assert_true(start(&m, d, &got));
+    machine_done(&m);
+    if (got.state != table[i].state || got.outcome != table[i].outcome)
+        fail_msg("facts 0x%x, row %zu: state %d, outcome %u", all_facts(d), i, got.state, got.outcome);
+    uses[i]++;
+}
+
+static void test_every_combination_has_its_verdict(void **state)
+{
+    size_t uses[ARRAY_LEN(table)] = { 0 };
+
+    each_directory(check_row, uses);
+    for (size_t i = 0; i < ARRAY_LEN(table); i++)
+        if (uses[i] == 0)
+            fail_msg("row %zu matches nothing", i);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = { cmocka_unit_test(test_every_combination_has_its_verdict) };
+
+    log_set_level(LOG_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
