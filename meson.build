@@ -43,7 +43,7 @@ public_dep = declare_dependency(include_directories: 'include') # quoll/quoll.h,
 # uses only types, and must not be able to call. The order is the order of the layers.
 all_headers = [include_directories('include')]
 pure = ['-include', meson.current_source_dir() / 'src/pure.h'] # no threads, sockets, files or clock
-foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'qnet', 'peer', 'server',
+foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server',
                   'client', 'recipes', 'registry', 'discovery', 'libquoll', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy', 'bench', 'sim',
                   'cli']
   folder = 'src' / module

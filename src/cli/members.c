@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/resolver.h"
 #include "base/str.h"
-#include "config/dynconf.h"
+#include "datadir/members_file.h"
 #include "daemon.h"
 #include "storage/vfs.h"
 

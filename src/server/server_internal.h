@@ -31,6 +31,7 @@
 #include "window.h"
 #include "core/clientwire.h"
 #include "config/dynconf.h"
+#include "datadir/members_file.h"
 #include "peer/peer.h"
 #include "secure/login.h"
 #include "server/server.h"

@@ -21,6 +21,7 @@
 #include "front.h"
 #include "history.h"
 #include "config/dynconf.h"
+#include "datadir/members_file.h"
 #include "peer/peer_host.h"
 #include "peer/peer.h"
 #include "zab/window.h"

@@ -6,5 +6,5 @@ sources = files('check.c', 'check_acknowledged.c', 'check_ephemerals.c', 'check_
   'vclient_load.c', 'vclient_lock.c', 'vclient_reconf.c', 'vdisk.c', 'vnet.c', 'vquorum.c', 'world.c')
 # Running many seeds in child processes, and minimizing a failure.
 sources += files('search/child.c', 'search/jobs.c', 'search/minimize.c', 'search/timeline.c')
-uses = [base_dep, jute_dep, tree_dep, storage_dep, zab_dep, core_dep, config_dep, peer_dep, secure_headers, qnet_headers, recipes_dep, public_dep, xxhash_dep]
+uses = [base_dep, jute_dep, tree_dep, storage_dep, zab_dep, core_dep, config_dep, datadir_dep, peer_dep, secure_headers, qnet_headers, recipes_dep, public_dep, xxhash_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

@@ -14,6 +14,7 @@
 #include "base/str.h"
 #include "config/defaults.h"
 #include "config/dynconf.h"
+#include "datadir/members_file.h"
 #include "founding.h"
 #include "kube/call.h"
 #include "kube/kube.h"

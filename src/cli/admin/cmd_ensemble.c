@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "datadir/force_recover.h"
 #include "server/server.h"
 #include "zk.h"
 

@@ -147,11 +147,6 @@ char **server_config_enforced(const struct server_config *cfg);
  * server_start do it themselves. RC_INVAL. */
 int server_config_check(const struct server_config *cfg, struct failure *err);
 
-/* After a quorum has lost its data: one line into report about what a server has. path: its zoo.cfg,
- * or its data directory. accepted: its next start takes that for the whole history, and the file's
- * list for the members; by its data directory, it is the only member until others join. Its zxids go
- * on above all that clients can have seen. RC_BUSY: the server runs. RC_NOTFOUND: a member that has nothing. */
-int server_accept_history(const char *path, bool accepted, struct wr *report, struct failure *err);
 /* server_config_read without the file. */
 int server_config_parse(struct server_config *cfg, const char *path, const char *text, size_t n, struct failure *err);
 

@@ -11,7 +11,7 @@
 #define PEER_HOST_H
 
 #include "core/core.h"
-#include "config/dynconf.h"
+#include "datadir/members_file.h"
 #include "qnet/qnet.h"
 #include "config/config.h"
 

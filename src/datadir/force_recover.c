@@ -1,5 +1,7 @@
-/* accept.c - an operator takes what one server has for the whole history, after the others have
+/* force_recover.c - an operator takes what one server has for the whole history, after the others have
  * lost theirs. */
+#include "datadir/force_recover.h"
+
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -7,7 +9,7 @@
 #include "base/clock.h"
 #include "config/defaults.h"
 #include "config/config.h"
-#include "config/dynconf.h"
+#include "datadir/members_file.h"
 #include "storage/inspect.h"
 #include "zab/quorum.h"
 #include "zab/window.h"

@@ -1,0 +1,14 @@
+/* force_recover.h - `quoll ensemble recover`. */
+#ifndef DATADIR_FORCE_RECOVER_H
+#define DATADIR_FORCE_RECOVER_H
+
+#include "base/bytes.h"
+#include "base/failure.h"
+
+/* After a quorum has lost its data: one line into report about what a server has. path: its zoo.cfg,
+ * or its data directory. accepted: its next start takes that for the whole history, and the file's
+ * list for the members; by its data directory, it is the only member until others join. Its zxids go
+ * on above all that clients can have seen. RC_BUSY: the server runs. RC_NOTFOUND: a member that has nothing. */
+int server_accept_history(const char *path, bool accepted, struct wr *report, struct failure *err);
+
+#endif

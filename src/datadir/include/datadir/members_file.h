@@ -1,0 +1,80 @@
+/* members_file.h - what a data directory knows of its ensemble. All of it goes through a vfs.
+ *
+ * <dataDir>/members            what this server remembers of the ensemble; see struct
+ *                              dynconf_memory. Decides at a start. Also in dataLogDir, if that is
+ *                              another directory: if it is missing there, the logs were lost
+ * <dataDir>/members.dynamic.next  a list that was proposed, with a version line; gone when nothing
+ *                                 is proposed */
+#ifndef DATADIR_MEMBERS_FILE_H
+#define DATADIR_MEMBERS_FILE_H
+
+#include "storage/storage.h"
+#include "zab/quorum.h"
+
+/* What may be concluded from the history in a data directory. */
+enum memory_state {
+    MEMORY_UNKNOWN, /* no file: an empty directory, or one that this server has not used in an ensemble */
+    /* the history is not whole, or another server made it: it proves nothing about what was
+     * committed */
+    MEMORY_JOINING,
+    /* no ensemble has served with the history: it is a backup's, or a server's that was alone. It
+     * counts only if no other voter has one */
+    MEMORY_IMPORTED,
+    MEMORY_WHOLE,    /* this server has served with it */
+    MEMORY_ACCEPTED, /* an operator takes it for whole, or takes the empty directory for right */
+};
+/* What the members have told each other; see peer_trust.c. */
+struct dynconf_known {
+    uint64_t ensemble;    /* the number of the ensemble; 0: none yet */
+    int64_t reached[256]; /* by id: a committed zxid that this member had on its disk; 0: unknown */
+};
+struct dynconf_memory {
+    enum memory_state state;
+    bool cut_short; /* the newest log is missing. The members that served it have to vouch for what is left */
+    /* The state is JOINING only because logs are missing. The file still says WHOLE: they may be back at
+     * the next start */
+    bool logs_missing;
+    bool marked; /* the file `initialize` was there at this start */
+    /* the list under which the history was last served; a reference, NULL when UNKNOWN */
+    struct quorum_config *members;
+    bool overrules; /* zoo.cfg has an older list, which does not count */
+    struct dynconf_known known;
+};
+void dynconf_memory_done(struct dynconf_memory *m);
+
+/* Reads the memory of the server my_sid; that of another one (a copied disk) is JOINING. RC_INVAL:
+ * the file is damaged. */
+int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dynconf_memory *ret, struct failure *err);
+/* For a voter, or a server alone. RC_INVAL: the directory is that of a member of Apache's ensemble, whose logs are elsewhere. */
+int dynconf_check_logs(const struct storage_config *disk, const struct dynconf_memory *m, struct failure *err);
+/* Corrects the memory after the recovery. An empty directory that should hold a history becomes
+ * JOINING, and so does one without its newest log. With the file `initialize` an empty directory
+ * becomes ACCEPTED. A history counts no more by it: other servers may have a better one. */
+void dynconf_recovered(struct dynconf_memory *m, const struct storage_recovered *r);
+/* Durable on return. */
+int dynconf_remember(const struct storage_config *disk, int64_t my_sid, enum memory_state state,
+                     const struct quorum_config *members, const struct dynconf_known *known, struct failure *err);
+/* False: the file is gone, or its copy in dataLogDir. */
+bool dynconf_is_remembered(const struct storage_config *disk);
+/* The directory belongs to no ensemble any more. The copy in dataLogDir stays; alone it means
+ * nothing. */
+int dynconf_forget(const struct storage_config *disk, struct failure *err);
+/* The lists that count at a start. *members and *next come in as the files beside zoo.cfg have
+ * them. A newer list in the data directory replaces them. A server that the newer list leaves out
+ * keeps the files' list and is an observer in it. So it may ask to be taken in again, and has no
+ * vote until then. RC_INVAL: the files name no other voter either. m->members becomes the files'
+ * list if that list was committed and is newer, as after a crash before the data directory had it.
+ * Since that commit the voters of this list vouch for the history. */
+int dynconf_settle(const struct storage_config *disk, int64_t my_sid, struct dynconf_memory *m,
+                   struct quorum_config **members, struct quorum_config **next, struct failure *err);
+
+/* What a running server keeps: config_seen and config_active of peer_host.h. */
+struct dynconf_keeper {
+    const struct storage_config *disk; /* borrowed, as the next */
+    const char *cfg_path;              /* NULL: nothing is written beside zoo.cfg */
+    int64_t my_sid;
+};
+void dynconf_seen(const struct dynconf_keeper *k, const struct quorum_config *c);
+void dynconf_active(const struct dynconf_keeper *k, const struct quorum_config *c);
+
+#endif

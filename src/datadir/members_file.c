@@ -1,0 +1,342 @@
+/* members_file.c - the file `members`: what a data directory knows of its ensemble. */
+#include "datadir/members_file.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "base/properties.h"
+#include "base/str.h"
+#include "config/dynconf.h"
+#include "zab/window.h"
+
+/* ---- what the data directory remembers ---- */
+
+static const char *const memory_names[] = {
+    [MEMORY_JOINING] = "joining",
+    [MEMORY_IMPORTED] = "imported",
+    [MEMORY_WHOLE] = "whole",
+    [MEMORY_ACCEPTED] = "accepted",
+};
+
+void dynconf_memory_done(struct dynconf_memory *m)
+{
+    quorum_config_unref(m->members);
+    *m = (struct dynconf_memory){ 0 };
+}
+
+static char *memory_path(const char *data_dir)
+{
+    return x_asprintf("%s/members", data_dir);
+}
+
+/* NULL: the logs are where everything else is. */
+static const char *other_dir(const struct storage_config *disk)
+{
+    return disk->log_dir && strcmp(disk->log_dir, disk->data_dir) != 0 ? disk->log_dir : NULL;
+}
+
+static void known_text(struct wr *w, const struct dynconf_known *known)
+{
+    if (known->ensemble)
+        wr_printf(w, "ensemble=%016llx\n", (unsigned long long)known->ensemble);
+    for (size_t sid = 0; sid < ARRAY_LEN(known->reached); sid++)
+        if (known->reached[sid] > 0)
+            wr_printf(w, "reached.%zu=%llx\n", sid, (unsigned long long)known->reached[sid]);
+}
+
+int dynconf_remember(const struct storage_config *disk, int64_t my_sid, enum memory_state state,
+                     const struct quorum_config *members, const struct dynconf_known *known, struct failure *err)
+{
+    const char *dirs[] = { other_dir(disk),
+                           disk->data_dir }; /* what is in the second one counts once it is in the first */
+    struct wr w = wr_init(0);
+    int rc = 0;
+
+    ASSERT(state != MEMORY_UNKNOWN);
+    wr_printf(
+        &w,
+        "# Kept by the server. What it knows of its ensemble; newer than zoo.cfg after members have changed.\nme=%lld\nhistory=%s\n",
+        (long long)my_sid, memory_names[state]);
+    known_text(&w, known);
+    dynconf_text(&w, members, true);
+    wr_text(&w, "\n");
+    for (size_t i = 0; i < ARRAY_LEN(dirs) && rc == 0; i++) {
+        char *path = dirs[i] ? memory_path(dirs[i]) : NULL;
+        if (path)
+            rc = dynconf_replace(disk->vfs, path, NULL, buf_of(w.p, w.n), err);
+        free(path);
+    }
+    wr_done(&w);
+    return rc;
+}
+
+int dynconf_forget(const struct storage_config *disk, struct failure *err)
+{
+    char *path = memory_path(disk->data_dir);
+
+    errno = 0;
+    int rc = disk->vfs->remove(disk->vfs->ctx, path);
+    if (rc == 0)
+        rc = disk->vfs->sync_dir(disk->vfs->ctx, disk->data_dir);
+    rc = rc < 0 && rc != RC_NOTFOUND ? dynconf_fail(err, rc, "remove", path) : 0;
+    free(path);
+    return rc;
+}
+
+/* What the data directory has was written by this server, maybe under other settings. */
+static const struct quorum_options kept_lists = { .multi_address = true };
+
+/* Reads a line that is no list. RC_NOTFOUND: it is none of those. */
+static int memory_set(struct dynconf_memory *m, int64_t *ret_sid, const char *key, const char *value)
+{
+    int64_t sid;
+
+    if (strcmp(key, "me") == 0)
+        return str_to_i64(value, 0, 255, ret_sid);
+    if (strcmp(key, "history") == 0) {
+        for (size_t i = MEMORY_JOINING; i < ARRAY_LEN(memory_names); i++)
+            if (strcmp(value, memory_names[i]) == 0)
+                m->state = (enum memory_state)i;
+    } else if (strcmp(key, "ensemble") == 0) {
+        m->known.ensemble = strtoull(value, NULL, 16);
+    } else if (str_has_prefix(key, "reached.") && str_to_i64(key + strlen("reached."), 0, 255, &sid) == 0) {
+        m->known.reached[sid] = (int64_t)strtoull(value, NULL, 16);
+    } else {
+        return RC_NOTFOUND;
+    }
+    return 0;
+}
+
+static int memory_parse(struct buf text, int64_t my_sid, struct dynconf_memory *ret)
+{
+    struct properties in = properties_init((const char *)text.p, text.n);
+    struct quorum_builder *b = quorum_builder_new(&kept_lists);
+    int64_t sid = -1;
+    int rc = 0;
+
+    ret->state = MEMORY_UNKNOWN;
+    while (rc == 0 && (rc = properties_next(&in)) > 0) {
+        const char *key = wr_cstr(&in.key), *value = wr_cstr(&in.value);
+
+        rc = memory_set(ret, &sid, key, value);
+        if (rc == RC_NOTFOUND)
+            rc = quorum_builder_set(b, key, value, NULL);
+        if (rc == RC_NOTFOUND)
+            rc = 0; /* a later version wrote it */
+    }
+    if (rc == 0)
+        rc = quorum_builder_build(b, &ret->members, NULL);
+    if (rc == 0 && (sid < 0 || ret->state == MEMORY_UNKNOWN))
+        rc = RC_INVAL;
+    if (rc == 0 && sid != my_sid) {
+        log_warn("config",
+                 "this data directory was server %lld's, and this is server %lld: its history proves nothing until "
+                 "it has been compared with the others'. If several were exchanged, nobody may serve: put them back, "
+                 "and change one at a time",
+                 (long long)sid, (long long)my_sid);
+        if (ret->state != MEMORY_IMPORTED) /* which counts less: a backup's epoch would win the election */
+            ret->state = MEMORY_JOINING;
+    }
+    quorum_builder_free(b);
+    properties_done(&in);
+    return rc;
+}
+
+/* dir: NULL has none to lose. */
+static bool memory_is_lost(const struct vfs *vfs, const char *dir)
+{
+    char *path = dir ? memory_path(dir) : NULL;
+    struct vfs_file *f = NULL;
+    bool lost = path && vfs->open(vfs->ctx, path, VFS_READ, &f) == RC_NOTFOUND;
+
+    if (f)
+        vfs->close(f);
+    free(path);
+    return lost;
+}
+
+bool dynconf_is_remembered(const struct storage_config *disk)
+{
+    return !memory_is_lost(disk->vfs, disk->data_dir) && !memory_is_lost(disk->vfs, other_dir(disk));
+}
+
+static bool logs_are_lost(const struct storage_config *disk)
+{
+    bool lost = memory_is_lost(disk->vfs, other_dir(disk));
+
+    if (lost)
+        log_warn("config",
+                 "%s is not the directory that this server's logs were in: what is left proves nothing until it has "
+                 "been compared with the others'",
+                 disk->log_dir);
+    return lost;
+}
+
+void dynconf_recovered(struct dynconf_memory *m, const struct storage_recovered *r)
+{
+    bool was_whole = m->state == MEMORY_WHOLE || m->logs_missing;
+
+    m->marked = r->marked;
+    if (r->marked && r->last_zxid == 0)
+        m->state = MEMORY_ACCEPTED;
+    else if (r->created && m->state != MEMORY_UNKNOWN)
+        m->state = MEMORY_JOINING;
+    m->cut_short = r->cut_short && (m->state == MEMORY_WHOLE || m->state == MEMORY_JOINING);
+    if (m->cut_short)
+        m->state = MEMORY_JOINING;
+    m->logs_missing = was_whole && m->state == MEMORY_JOINING && !r->created;
+}
+
+int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dynconf_memory *ret, struct failure *err)
+{
+    char *path = memory_path(disk->data_dir);
+    struct wr w = wr_init(0);
+    int rc = read_whole(disk->vfs, path, QUORUM_TEXT_MAX, &w, err);
+
+    *ret = (struct dynconf_memory){ 0 };
+    if (rc == 0 && memory_parse(buf_of(w.p, w.n), my_sid, ret) < 0) {
+        dynconf_memory_done(ret);
+        rc = dynconf_invalid(err, path, "damaged");
+    } else if (rc == RC_NOTFOUND) {
+        rc = 0;
+    }
+    if (ret->state == MEMORY_WHOLE && logs_are_lost(disk)) {
+        ret->state = MEMORY_JOINING;
+        ret->logs_missing = true;
+    }
+    wr_done(&w);
+    free(path);
+    return rc;
+}
+
+int dynconf_check_logs(const struct storage_config *disk, const struct dynconf_memory *m, struct failure *err)
+{
+    if (m->state != MEMORY_UNKNOWN || !storage_lacks_apaches_logs(disk))
+        return 0;
+    return failure_set(err, RC_INVAL,
+                       "%s has a snapshot of Apache's server, and no transaction log: the newest writes are in its "
+                       "dataLogDir, which has to be set here, too. If there are no logs: begin with an empty "
+                       "directory and the same myid, and the other servers send what it had",
+                       disk->data_dir);
+}
+
+/* The same list with this server as an observer. */
+static int without_vote(const struct quorum_config *c, int64_t my_sid, struct quorum_config **ret, struct failure *why)
+{
+    char *own = x_asprintf("server.%lld=", (long long)my_sid), **lines = str_split((const char *)c->text.p, "\n", NULL);
+    struct wr w = wr_init(0);
+
+    for (char **line = lines; *line; line++) {
+        char *role = str_has_prefix(*line, own) ? strstr(*line, ":participant") : NULL;
+        if (role)
+            wr_printf(&w, "%.*s:observer%s\n", (int)(role - *line), *line, role + strlen(":participant"));
+        else
+            wr_printf(&w, "%s\n", *line);
+    }
+    struct quorum_config *same = NULL;
+    int rc = quorum_config_parse(buf_of(w.p, w.n), &kept_lists, &same, why);
+    if (rc == 0)
+        *ret = quorum_config_with_version(same, 0); /* it is no version of anything */
+    quorum_config_unref(same);
+    str_split_free(lines);
+    wr_done(&w);
+    free(own);
+    return rc;
+}
+
+static int dynconf_settle_members(const char *data_dir, int64_t my_sid, struct quorum_config *kept,
+                                  struct quorum_config **members, struct failure *err)
+{
+    struct quorum_config *observing = NULL;
+
+    if (quorum_config_member(kept, my_sid)) {
+        if (!quorum_config_same_members(kept, *members))
+            log_warn(
+                "config",
+                "the members were changed while the ensemble ran: going by version %llx in %s/members; what zoo.cfg "
+                "says of them is older, version %llx",
+                (unsigned long long)kept->version, data_dir, (unsigned long long)(*members)->version);
+        quorum_config_unref(*members);
+        *members = quorum_config_ref(kept);
+        return 0;
+    }
+    if (!quorum_config_is_voter(*members, my_sid))
+        return 0; /* it asks to be taken in, as it should */
+    log_warn(
+        "config",
+        "server %lld was removed from the ensemble, by version %llx: it follows without a vote until it is added again",
+        (long long)my_sid, (unsigned long long)kept->version);
+    if (without_vote(*members, my_sid, &observing, err) < 0)
+        return failure_set(err, RC_INVAL,
+                           "server %lld was removed from its ensemble, and zoo.cfg names no other voter to join: %s",
+                           (long long)my_sid, err->text);
+    quorum_config_unref(*members);
+    *members = observing;
+    return 0;
+}
+
+int dynconf_settle(const struct storage_config *disk, int64_t my_sid, struct dynconf_memory *m,
+                   struct quorum_config **members, struct quorum_config **next, struct failure *err)
+{
+    struct quorum_config *proposed = NULL;
+    char *base = memory_path(disk->data_dir);
+    int rc = 0;
+
+    /* The first version of all is what the files said. If they say something else now, somebody has
+     * edited them. */
+    if (m->members && quorum_version_agreed(m->members->version) &&
+        quorum_version_newer(m->members->version, (*members)->version))
+        rc = dynconf_settle_members(disk->data_dir, my_sid, m->members, members, err);
+    else if (m->members && quorum_version_agreed((*members)->version) &&
+             quorum_version_newer((*members)->version, m->members->version)) {
+        quorum_config_unref(m->members);
+        m->members = quorum_config_ref(*members);
+    }
+    if (rc == 0)
+        rc = dynconf_read_next(disk->vfs, base, &kept_lists, *members, &proposed, err);
+    if (*next && ((*next)->version <= (*members)->version || (proposed && proposed->version > (*next)->version))) {
+        quorum_config_unref(*next);
+        *next = NULL;
+    }
+    if (*next)
+        quorum_config_unref(proposed);
+    else
+        *next = proposed;
+    free(base);
+    return rc;
+}
+
+/* ---- what a running server keeps ---- */
+
+/* Beside zoo.cfg it is for others, and often not ours to write. */
+static void not_shown(const char *why)
+{
+    log_info("quorum", "the list of members is kept in the data directory only: %s", why);
+}
+
+void dynconf_seen(const struct dynconf_keeper *k, const struct quorum_config *c)
+{
+    struct failure err = { "" };
+    char *base = memory_path(k->disk->data_dir);
+
+    if (!c) {
+        dynconf_drop_next(k->disk->vfs, base);
+        if (k->cfg_path)
+            dynconf_drop_next(k->disk->vfs, k->cfg_path);
+    } else {
+        if (dynconf_write_next(k->disk->vfs, base, c, &err) < 0)
+            log_error("quorum", "the proposed list of members is not kept: %s", err.text); /* the log has it, too */
+        if (k->cfg_path && dynconf_write_next(k->disk->vfs, k->cfg_path, c, &err) < 0)
+            not_shown(err.text);
+    }
+    free(base);
+}
+
+void dynconf_active(const struct dynconf_keeper *k, const struct quorum_config *c)
+{
+    struct failure err = { "" };
+
+    if (k->cfg_path && dynconf_commit(k->disk->vfs, k->cfg_path, c, k->my_sid, &err) < 0)
+        not_shown(err.text);
+}
