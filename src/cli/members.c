@@ -269,8 +269,7 @@ static int check_directory(const struct self_search *s, const struct storage_con
     struct dynconf_memory memory;
     int rc = dynconf_recall(disk, sid, &memory, err);
     /* A list that has never served may be corrected. */
-    bool has_served = memory.state == MEMORY_WHOLE || memory.state == MEMORY_ACCEPTED;
-    const struct quorum_config *served = has_served ? memory.members : NULL;
+    const struct quorum_config *served = datadir_has_served(&memory.facts) ? memory.members : NULL;
 
     if (rc == 0)
         rc = check_positions(s->list, served, disk->data_dir, err);

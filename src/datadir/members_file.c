@@ -97,7 +97,7 @@ static int memory_set(struct dynconf_memory *m, int64_t *ret_sid, const char *ke
     if (strcmp(key, "history") == 0) {
         for (size_t i = MEMORY_JOINING; i < ARRAY_LEN(memory_names); i++)
             if (strcmp(value, memory_names[i]) == 0)
-                m->state = (enum memory_state)i;
+                m->facts.recorded = (enum memory_state)i;
     } else if (strcmp(key, "ensemble") == 0) {
         m->known.ensemble = strtoull(value, NULL, 16);
     } else if (str_has_prefix(key, "reached.") && str_to_i64(key + strlen("reached."), 0, 255, &sid) == 0) {
@@ -115,7 +115,6 @@ static int memory_parse(struct buf text, int64_t my_sid, struct dynconf_memory *
     int64_t sid = -1;
     int rc = 0;
 
-    ret->state = MEMORY_UNKNOWN;
     while (rc == 0 && (rc = properties_next(&in)) > 0) {
         const char *key = wr_cstr(&in.key), *value = wr_cstr(&in.value);
 
@@ -127,17 +126,9 @@ static int memory_parse(struct buf text, int64_t my_sid, struct dynconf_memory *
     }
     if (rc == 0)
         rc = quorum_builder_build(b, &ret->members, NULL);
-    if (rc == 0 && (sid < 0 || ret->state == MEMORY_UNKNOWN))
+    if (rc == 0 && (sid < 0 || ret->facts.recorded == MEMORY_UNKNOWN))
         rc = RC_INVAL;
-    if (rc == 0 && sid != my_sid) {
-        log_warn("config",
-                 "this data directory was server %lld's, and this is server %lld: its history proves nothing until "
-                 "it has been compared with the others'. If several were exchanged, nobody may serve: put them back, "
-                 "and change one at a time",
-                 (long long)sid, (long long)my_sid);
-        if (ret->state != MEMORY_IMPORTED) /* which counts less: a backup's epoch would win the election */
-            ret->state = MEMORY_JOINING;
-    }
+    ret->facts.other_id = sid != my_sid;
     quorum_builder_free(b);
     properties_done(&in);
     return rc;
@@ -161,31 +152,12 @@ bool dynconf_is_remembered(const struct storage_config *disk)
     return !memory_is_lost(disk->vfs, disk->data_dir) && !memory_is_lost(disk->vfs, other_dir(disk));
 }
 
-static bool logs_are_lost(const struct storage_config *disk)
-{
-    bool lost = memory_is_lost(disk->vfs, other_dir(disk));
-
-    if (lost)
-        log_warn("config",
-                 "%s is not the directory that this server's logs were in: what is left proves nothing until it has "
-                 "been compared with the others'",
-                 disk->log_dir);
-    return lost;
-}
-
 void dynconf_recovered(struct dynconf_memory *m, const struct storage_recovered *r)
 {
-    bool was_whole = m->state == MEMORY_WHOLE || m->logs_missing;
-
-    m->marked = r->marked;
-    if (r->marked && r->last_zxid == 0)
-        m->state = MEMORY_ACCEPTED;
-    else if (r->created && m->state != MEMORY_UNKNOWN)
-        m->state = MEMORY_JOINING;
-    m->cut_short = r->cut_short && (m->state == MEMORY_WHOLE || m->state == MEMORY_JOINING);
-    if (m->cut_short)
-        m->state = MEMORY_JOINING;
-    m->logs_missing = was_whole && m->state == MEMORY_JOINING && !r->created;
+    m->facts.marked = r->marked;
+    m->facts.created = r->created;
+    m->facts.cut_short = r->cut_short;
+    m->facts.last_zxid = r->last_zxid;
 }
 
 int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dynconf_memory *ret, struct failure *err)
@@ -201,10 +173,7 @@ int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dyn
     } else if (rc == RC_NOTFOUND) {
         rc = 0;
     }
-    if (ret->state == MEMORY_WHOLE && logs_are_lost(disk)) {
-        ret->state = MEMORY_JOINING;
-        ret->logs_missing = true;
-    }
+    ret->facts.no_log_copy = ret->members && memory_is_lost(disk->vfs, other_dir(disk));
     wr_done(&w);
     free(path);
     return rc;
@@ -212,7 +181,7 @@ int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dyn
 
 int dynconf_check_logs(const struct storage_config *disk, const struct dynconf_memory *m, struct failure *err)
 {
-    if (m->state != MEMORY_UNKNOWN || !storage_lacks_apaches_logs(disk))
+    if (m->facts.recorded != MEMORY_UNKNOWN || !storage_lacks_apaches_logs(disk))
         return 0;
     return failure_set(err, RC_INVAL,
                        "%s has a snapshot of Apache's server, and no transaction log: the newest writes are in its "

@@ -44,68 +44,6 @@ struct qnet_events peer_net_events(struct peer *p)
     };
 }
 
-/* What may be concluded from a directory about which this server remembers nothing. */
-static enum memory_state judge_unknown(const struct peer *p)
-{
-    if (tree_last_zxid(p->tree) == 0 && p->epochs.accepted == 0)
-        return MEMORY_JOINING;
-    /* Apache's members keep no such memory. It is written at once: with our reachedZxid in it, the next
-     * start would take the directory for one of ours that has lost the file. */
-    if (p->epochs.apaches)
-        return MEMORY_ACCEPTED;
-    if (p->epochs.used)
-        log_warn("quorum",
-                 "%s/members is missing, though a member of an ensemble has used this directory: without that file its "
-                 "history proves nothing. If the directory was moved, stop this server and move the file, too",
-                 p->host.storage->data_dir);
-    return MEMORY_IMPORTED;
-}
-
-/* A restored backup ends with the beginning of an epoch, and comes without epoch files. Somebody may have
- * put it in the place of a member's version-2, perhaps after trying it in a server alone. */
-static bool is_restored(const struct peer *p)
-{
-    int64_t last = tree_last_zxid(p->tree);
-
-    return !p->epochs.used && last > 0 && (zxid_counter(last) == 0 || p->epochs.foreign);
-}
-
-/* An empty disk may be new, or its data may be lost, with transactions that this server had
- * acknowledged. So the server starts as a newcomer. A restored backup must not replace what the
- * other members have. This is written to disk before the history changes there: after a crash, half
- * a synchronisation must not be taken for a whole history. */
-static void settle_memory(struct peer *p)
-{
-    const struct dynconf_memory *m = &p->host.memory;
-    enum memory_state state = m->state == MEMORY_UNKNOWN ? judge_unknown(p) : m->state;
-    /* Whoever has served has accepted an epoch. An earlier start, which ended before it came here, may
-     * have found the directory empty. */
-    bool emptied = p->epochs.accepted == 0 || is_restored(p);
-
-    if (state != MEMORY_ACCEPTED && is_restored(p))
-        state = MEMORY_IMPORTED;
-    if (state == MEMORY_WHOLE && emptied)
-        state = MEMORY_JOINING;
-    p->known = m->known;
-    p->overrules = m->overrules;
-    p->marked = m->marked;
-    p->logs_missing = m->logs_missing && !emptied;
-    p->imported = state == MEMORY_IMPORTED;
-    p->newcomer = p->imported || state == MEMORY_JOINING;
-    if (state == MEMORY_WHOLE || (m->cut_short && m->members))
-        p->vouchers = quorum_config_ref(m->members);
-    if ((p->newcomer && !p->logs_missing) || state == MEMORY_ACCEPTED)
-        peer_remember(p, state, p->committed);
-    p->host.memory = (struct dynconf_memory){ 0 };
-}
-
-enum election_standing peer_standing(const struct peer *p)
-{
-    if (!p->newcomer)
-        return ELECTION_MEMBER;
-    return p->imported ? ELECTION_IMPORTED : p->host.cfg->db_autocreate ? ELECTION_NEWCOMER : ELECTION_GUEST;
-}
-
 int peer_new(const struct peer_host *host, struct tree *tree, struct peer **ret, struct failure *err)
 {
     const struct server_config *cfg = host->cfg;
@@ -128,20 +66,12 @@ int peer_new(const struct peer_host *host, struct tree *tree, struct peer **ret,
     p->rng = host->seed;
     int rc = config_recover(p, err);
     if (rc == 0)
-        rc = storage_epochs_load(p->host.storage, tree_last_zxid(tree), &p->epochs, err);
+        rc = peer_datadir_start(p, err);
     if (rc < 0) {
         peer_free(p);
         return rc;
     }
     peer_fill_window(p);
-    settle_memory(p);
-    /* From now on, only this shows that the logs of a directory of Apache's are missing. */
-    if (host->memory.state == MEMORY_UNKNOWN && !p->newcomer)
-        rc = storage_reached_set(p->host.storage, tree_last_zxid(tree), err);
-    if (rc < 0) {
-        peer_free(p);
-        return rc;
-    }
     p->election = election_new(&(struct election_options){ .my_sid = p->my_sid,
                                                            .role = me ? me->role : MEMBER_PARTICIPANT,
                                                            .quorum = { cfg->multi_address, cfg->standalone_enabled },
@@ -149,7 +79,7 @@ int peer_new(const struct peer_host *host, struct tree *tree, struct peer **ret,
                                                            .max_interval_ms = cfg->election_max_ms,
                                                            .finalize_ms = FINALIZE_MS,
                                                            .standing = peer_standing(p),
-                                                           .may_begin = p->marked,
+                                                           .may_begin = p->datadir.marked,
                                                            .reconfig_enabled = cfg->reconfig_enabled },
                                p->committed, p->seen);
     *ret = p;
@@ -470,13 +400,13 @@ void peer_flush(struct peer *p)
 
 void peer_memory_gone(struct peer *p)
 {
-    if (!p->vouchers || p->logs_missing)
+    if (!p->vouchers || p->datadir.logs_missing)
         return;
     log_warn("quorum",
              "%s/members is gone, without which this server's history would prove nothing after a restart: writing it "
              "again",
              p->host.storage->data_dir);
-    config_remember(p, p->vouchers);
+    peer_datadir_event(p, DATADIR_ON_SAVE, p->vouchers);
 }
 
 void peer_end(struct peer *p)

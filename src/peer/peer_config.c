@@ -286,45 +286,19 @@ void config_seen(struct peer *p, struct quorum_config *c)
     election_set_configs(p->election, p->committed, p->seen);
 }
 
-void peer_remember(struct peer *p, enum memory_state state, const struct quorum_config *served)
-{
-    p->logs_missing = false;
-    p->host.remember(p->host.data, state, served, &p->known);
-}
-
-void config_remember(struct peer *p, struct quorum_config *served)
-{
-    struct quorum_config *vouchers = p->newcomer ? NULL : quorum_config_ref(served);
-
-    peer_remember(p, !p->newcomer ? MEMORY_WHOLE : p->imported ? MEMORY_IMPORTED : MEMORY_JOINING, served);
-    quorum_config_unref(p->vouchers);
-    p->vouchers = vouchers;
-}
-
 void config_served(struct peer *p, struct quorum_config *leaders)
 {
     struct quorum_config *served = in_force(p, leaders);
 
-    if (!p->newcomer && p->vouchers && buf_eq(p->vouchers->text, served->text))
+    if (!peer_is_newcomer(p) && p->vouchers && buf_eq(p->vouchers->text, served->text))
         return;
-    p->imported = false;
-    p->newcomer = p->unlogged; /* the disk of an observer without a log has nothing */
-    config_remember(p, served);
-    if (!p->newcomer)
-        election_set_standing(p->election, ELECTION_MEMBER);
+    peer_datadir_event(p, p->unlogged ? DATADIR_ON_SERVED_UNLOGGED : DATADIR_ON_SERVED, served);
 }
 
-/* From here on the leader may count on this server, and may fail before anybody serves. If this
- * server stayed a newcomer, too few servers would be left to vouch for what that leader began. */
 void config_caught_up(struct peer *p)
 {
-    if (!p->newcomer || p->unlogged)
-        return;
-    peer_remember(p, MEMORY_ACCEPTED, p->committed);
-    quorum_config_unref(p->vouchers); /* else config_served would take the new history for written down */
-    p->vouchers = NULL;
-    p->newcomer = p->imported = false;
-    election_set_standing(p->election, ELECTION_MEMBER);
+    if (!p->unlogged)
+        peer_datadir_event(p, DATADIR_ON_CAUGHT_UP, p->committed);
 }
 
 /* What every newly committed configuration does. */
@@ -333,7 +307,7 @@ static void install(struct peer *p, struct quorum_config *c)
     log_info("quorum", "configuration: version %llx, %zu voters and %zu observers", (unsigned long long)c->version,
              c->voters.len, c->observers.len);
     set_configs(p, c, p->seen && p->seen->version > c->version ? p->seen : NULL);
-    config_remember(p, c);
+    peer_datadir_event(p, DATADIR_ON_SAVE, c);
     if (p->host.config_active)
         p->host.config_active(p->host.data, c);
     if (p->host.config_seen && !p->seen)

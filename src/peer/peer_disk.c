@@ -47,11 +47,9 @@ void peer_announce(struct peer *p, int64_t zxid)
 
 /* ---- the log ---- */
 
-/* Logs that come back after this would not fit the rest any more. */
 static void history_changes(struct peer *p)
 {
-    if (p->logs_missing)
-        peer_remember(p, MEMORY_JOINING, p->committed);
+    peer_datadir_event(p, DATADIR_ON_DATA_CHANGE, p->committed);
 }
 
 void peer_push_log(struct peer *p)
@@ -227,9 +225,7 @@ static bool keep_imported(struct peer *p)
              disk->data_dir, name, logs);
     free(logs);
     free(name);
-    p->imported = false;
-    election_set_standing(p->election, peer_standing(p));
-    peer_remember(p, MEMORY_JOINING, p->committed);
+    peer_datadir_event(p, DATADIR_ON_MOVED_ASIDE, p->committed);
     return true;
 }
 
@@ -241,7 +237,7 @@ void peer_store_snapshot(struct peer *p, int64_t zxid)
     ASSERT(tree_last_zxid(p->tree) == zxid);
     close_log_file(p);
     history_changes(p);
-    if (p->imported && !keep_imported(p))
+    if (peer_is_imported(p) && !keep_imported(p))
         return;
     peer_announce(p, zxid);
     p->host.tree_lock(p->host.data);

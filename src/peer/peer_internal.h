@@ -5,6 +5,7 @@
  * peer_lead.c    a leader's effects: snapshots and logs for learners
  * peer_learn.c   a learner's effects: synchronisation, transactions
  * peer_config.c  configurations: requests, activation
+ * peer_datadir.c the verdict on the data directory
  * peer_disk.c    epochs, log, window, recovery
  * peer_handover.c  another server takes over as planned
  * peer_trust.c   other ensembles, and disks that are older than they were
@@ -72,13 +73,10 @@ struct peer {
     struct quorum_config *committed, *seen; /* references; seen: NULL when nothing is proposed */
     struct quorum_config *asked;            /* a reference: what the last reconfig request made */
     struct quorum_config *vouchers;         /* a reference: who last served our history; NULL: see struct zab_start */
-    bool newcomer;                          /* our history proves nothing until we have served with it */
-    bool imported;                          /* a newcomer with a history that no ensemble has served */
-    bool marked;                            /* the file `initialize` was there at the start */
-    bool logs_missing;                      /* a newcomer only until they are back; see struct dynconf_memory */
+    struct datadir_verdict datadir;         /* changes only in peer_datadir_event */
     bool overrules;                         /* the list of dataDir/members; see struct dynconf_memory */
     bool reassigned;              /* a configuration changed the leader or our role: we go there without an election */
-    struct dynconf_known known;   /* on disk as of the last peer_remember */
+    struct dynconf_known known;   /* on disk as of the last rewrite of `members` */
     struct said said[256];        /* by id */
     struct storage_epochs epochs; /* as on disk */
     int64_t announced;            /* epoch that currentEpoch.tmp names */
@@ -148,6 +146,14 @@ static inline void peer_done(struct peer *p, struct done d)
 {
     VEC_PUSH(&p->done, d);
 }
+static inline bool peer_is_newcomer(const struct peer *p)
+{
+    return datadir_is_newcomer(&p->datadir);
+}
+static inline bool peer_is_imported(const struct peer *p)
+{
+    return p->datadir.state == MEMORY_IMPORTED;
+}
 static inline struct quorum_view peer_view(const struct peer *p)
 {
     return (struct quorum_view){ p->committed, p->seen };
@@ -159,9 +165,16 @@ void peer_replay(struct peer *p, struct buf txn);
 bool peer_common_effect(struct peer *p, const struct zab_effect *e);
 void peer_die(struct peer *p, int exit_code, const char *text);
 void peer_set_tree(struct peer *p, struct tree *t); /* takes it */
-enum election_standing peer_standing(const struct peer *p);
 /* Why nobody is served, when that will not end by itself; "" once it has. */
 void peer_explain(struct peer *p, const char *why);
+
+/* peer_datadir.c */
+/* Loads the epochs and reaches the verdict. RC_CORRUPT, RC_IO. */
+int peer_datadir_start(struct peer *p, struct failure *err);
+/* If the event changes the verdict, `members` is written with that list, durably. If members agreed on the
+ * list, the next start uses it, whatever zoo.cfg says then. In any case its quorums vouch for the history. */
+void peer_datadir_event(struct peer *p, enum datadir_event event, struct quorum_config *served);
+enum election_standing peer_standing(const struct peer *p);
 
 /* peer_role.c */
 struct zab_start peer_start(struct peer *p);
@@ -191,11 +204,6 @@ void config_seen(struct peer *p, struct quorum_config *c);
 void config_activate(struct peer *p, struct quorum_config *c, int64_t designated);
 void config_adopt(struct peer *p,
                   struct quorum_config *c); /* a peer said that it is committed, while we look for a leader */
-/* Writes to the data directory what our history is worth, and who serves it. */
-void peer_remember(struct peer *p, enum memory_state state, const struct quorum_config *served);
-/* Writes the list to the data directory, with what our history is worth. If members agreed on the list,
- * the next start uses it, whatever zoo.cfg says then. In any case its quorums vouch for the history. */
-void config_remember(struct peer *p, struct quorum_config *served);
 /* This server has the whole history and goes on with it. leaders: the list of the leader that we
  * follow; NULL: the leader did not say, or we lead. */
 void config_served(struct peer *p, struct quorum_config *leaders);

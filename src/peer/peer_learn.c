@@ -17,7 +17,7 @@ static bool vote_covers_us(const struct peer *p)
  * hold, where a new log, which notes only its beginning, would not. */
 static bool needs_snapshot(const struct peer *p)
 {
-    return (p->imported || p->logs_missing) && tree_last_zxid(p->tree) > 0;
+    return (peer_is_imported(p) || p->datadir.logs_missing) && tree_last_zxid(p->tree) > 0;
 }
 
 void learn_begin(struct peer *p, bool observer, int64_t leader_sid)

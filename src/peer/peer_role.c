@@ -116,9 +116,9 @@ static void say_whom_we_wait_for(struct peer *p)
     struct wr w = wr_init(0);
 
     election_unheard(p->election, &unheard);
-    wr_text(&w, p->imported ? "no ensemble has served the data of this server, so it does not vote before "
-                            : "this server has no data yet, or lost it, so it does not vote before ");
-    if (p->host.cfg->db_autocreate || p->imported) {
+    wr_text(&w, peer_is_imported(p) ? "no ensemble has served the data of this server, so it does not vote before "
+                                    : "this server has no data yet, or lost it, so it does not vote before ");
+    if (p->host.cfg->db_autocreate || peer_is_imported(p)) {
         wr_text(&w, "it has heard from all other voters, which may have some. Missing: ");
         sid_set_print(&unheard, "server ", &w);
         wr_text(&w, ". If no server of this ensemble ever had data, and it is to begin without them");
@@ -194,7 +194,7 @@ enum { READ_ONLY_DELAY_MS = 2000 };
 static int64_t read_only_due_ms(const struct peer *p)
 {
     /* A newcomer has nothing to show: "no node" would be a wrong answer. */
-    if (!p->host.cfg->read_only_mode || p->newcomer || p->read_only || p->ending || p->state != ZAB_LOOKING)
+    if (!p->host.cfg->read_only_mode || peer_is_newcomer(p) || p->read_only || p->ending || p->state != ZAB_LOOKING)
         return INT64_MAX;
     return p->looking_ms + MAX(READ_ONLY_DELAY_MS, p->host.cfg->tick_ms);
 }
@@ -317,10 +317,10 @@ struct zab_start peer_start(struct peer *p)
         .last_seen = p->seen,
         .vouchers = p->vouchers,
         .leaving = p->leaving,
-        .newcomer = p->newcomer,
-        .imported = p->imported,
-        .may_begin = p->imported && p->marked,
-        .uncounted = p->newcomer && !election_may_vote(p->election),
+        .newcomer = peer_is_newcomer(p),
+        .imported = peer_is_imported(p),
+        .may_begin = peer_is_imported(p) && p->datadir.marked,
+        .uncounted = peer_is_newcomer(p) && !election_may_vote(p->election),
         .quorum = { cfg->multi_address, cfg->standalone_enabled },
         .reconfig_enabled = cfg->reconfig_enabled,
         .window = p->window,

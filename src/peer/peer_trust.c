@@ -55,8 +55,8 @@ void trust_keep(struct peer *p)
 {
     /* Else the memory says what an operator decided, or that the history is not whole, or that it
      * will be once the logs are back. */
-    if (p->vouchers && !p->logs_missing)
-        config_remember(p, p->vouchers);
+    if (p->vouchers && !p->datadir.logs_missing)
+        peer_datadir_event(p, DATADIR_ON_SAVE, p->vouchers);
 }
 
 /* ---- ensembles ---- */
@@ -131,16 +131,14 @@ static void warn_of_foreigner(const struct peer *p, int64_t sid, uint64_t ensemb
 
 static void compare_disk(struct peer *p, int64_t sid, int64_t had)
 {
-    if (had <= with_epoch(p, tree_last_zxid(p->tree)) || p->newcomer || !p->vouchers ||
+    if (had <= with_epoch(p, tree_last_zxid(p->tree)) || peer_is_newcomer(p) || !p->vouchers ||
         election_state(p->election) != ZAB_LOOKING)
         return;
     log_warn("quorum",
              "server %lld knows that this one had zxid 0x%llx, and its disk is older than that: the history proves "
              "nothing until it has been compared with the others'",
              (long long)sid, (unsigned long long)had);
-    p->newcomer = true;
-    config_remember(p, p->committed);
-    election_set_standing(p->election, peer_standing(p));
+    peer_datadir_event(p, DATADIR_ON_ROLLED_BACK, p->committed);
     if (p->look_due_ms == 0)
         role_look(p);
 }

@@ -71,7 +71,7 @@ int host_check_alone(struct server *s, struct failure *err)
     int rc = dynconf_recall(&s->storage, sid, &m, err);
     if (rc == 0)
         rc = dynconf_check_logs(&s->storage, &m, err);
-    if (rc == 0 && m.members && (m.members->voters.len > 1 || m.state == MEMORY_ACCEPTED))
+    if (rc == 0 && m.members && (m.members->voters.len > 1 || m.facts.recorded == MEMORY_ACCEPTED))
         rc = failure_set(err, RC_INVAL,
                          "%s belongs to server %lld of an ensemble, and the configuration names no other server. If it "
                          "is to go on alone, with what it has: 'quoll ensemble recover' with this configuration",
@@ -84,8 +84,7 @@ static int settle_members(struct server *s, struct failure *err)
 {
     struct server_config *cfg = &s->own_cfg;
     int rc = dynconf_recall(&s->storage, s->my_sid, &s->memory, err);
-    bool whole = s->memory.state == MEMORY_WHOLE || s->memory.state == MEMORY_ACCEPTED;
-    const struct quorum_config *served = whole ? s->memory.members : NULL;
+    const struct quorum_config *served = datadir_has_served(&s->memory.facts) ? s->memory.members : NULL;
 
     atomic_store(&s->listed, served && quorum_config_member(served, s->my_sid));
     if (rc == 0 && quorum_config_is_voter(cfg->members, s->my_sid))

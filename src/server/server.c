@@ -113,7 +113,7 @@ static bool has_only_copy(const struct server *s)
 {
     const struct dynconf_memory *m = &s->memory;
 
-    return m->state == MEMORY_UNKNOWN || m->state == MEMORY_IMPORTED || m->state == MEMORY_ACCEPTED ||
+    return datadir_may_be_only_copy(&m->facts) ||
            (m->members->voters.len == 1 && quorum_config_is_voter(m->members, s->my_sid));
 }
 

@@ -112,7 +112,7 @@ static int look_at_volume(struct membership *m, struct failure *err)
     int rc = storage_claim(&disk, me, err);
     if (rc == 0)
         rc = dynconf_recall(&disk, me, &memory, err);
-    if (rc == 0 && (memory.state == MEMORY_WHOLE || memory.state == MEMORY_ACCEPTED))
+    if (rc == 0 && datadir_has_served(&memory.facts))
         rc = begin_if_ours(m, &memory, me, err);
     if (rc == 0)
         rc = dynconf_check_logs(&disk, &memory, err);

@@ -913,7 +913,7 @@ def test_moved_without_members(build_dir):
             (s.datadir / "data" / "members").rename(s.datadir / "members")
         assert_quiet(*started(*e.servers))
         for s in moved:
-            assert f"{s.datadir}/data/members is missing" in s.log_path.read_text(), s.log_tail()
+            assert f"members file missing in data directory: {s.datadir}/data" in s.log_path.read_text(), s.log_tail()
             s.stop()
             (s.datadir / "members").replace(s.datadir / "data" / "members")
             s.start(wait=False)

@@ -134,7 +134,7 @@ static void test_settle(void **state)
             quorum_config_unref(proposed);
         }
         assert_int_equal(dynconf_recall(&disk, cases[i].me, &m, &err), 0);
-        assert_int_equal(m.state, cases[i].kept ? MEMORY_WHOLE : MEMORY_UNKNOWN);
+        assert_int_equal(m.facts.recorded, cases[i].kept ? MEMORY_WHOLE : MEMORY_UNKNOWN);
         int rc = dynconf_settle(&disk, cases[i].me, &m, &members, &next, &err);
         assert_int_equal(rc, cases[i].members ? 0 : RC_INVAL);
         if (cases[i].members) {
@@ -170,12 +170,12 @@ static void test_memory(void **state)
     for (int s = MEMORY_JOINING; s <= MEMORY_ACCEPTED; s++) {
         assert_int_equal(dynconf_remember(&disk, 2, (enum memory_state)s, c, &known, &err), 0);
         assert_int_equal(dynconf_recall(&disk, 2, &m, &err), 0);
-        assert_int_equal(m.state, s);
+        assert_int_equal(m.facts.recorded, s);
         assert_memory_equal(&m.known, &known, sizeof(known));
         assert_true(buf_eq(m.members->text, c->text));
         dynconf_memory_done(&m);
         assert_int_equal(dynconf_recall(&disk, 1, &m, &err), 0);
-        assert_int_equal(m.state, s == MEMORY_IMPORTED ? s : MEMORY_JOINING); /* a copied disk */
+        assert_true(m.facts.other_id); /* a copied disk */
         dynconf_memory_done(&m);
     }
     char *path = x_asprintf("%s/members", dirs.data);

@@ -208,12 +208,9 @@ static bool start(struct machine *m, const struct directory *d, struct result *r
     dynconf_recovered(&host.memory, &found);
     bool started = peer_new(&host, found.tree, &p, &err) == 0;
     if (started) {
-        ret->state = p->imported    ? MEMORY_IMPORTED
-                     : p->newcomer  ? MEMORY_JOINING
-                     : m->rewritten ? MEMORY_ACCEPTED
-                                    : MEMORY_WHOLE;
+        ret->state = p->datadir.state;
         ret->outcome =
-            (m->rewritten ? REWRITE : 0) | (p->vouchers ? CONFIRM : 0) | (p->logs_missing ? LOGS_MISSING : 0);
+            (m->rewritten ? REWRITE : 0) | (p->vouchers ? CONFIRM : 0) | (p->datadir.logs_missing ? LOGS_MISSING : 0);
     }
     peer_free(p);
     dynconf_memory_done(&host.memory);

@@ -8,48 +8,28 @@
 #ifndef DATADIR_MEMBERS_FILE_H
 #define DATADIR_MEMBERS_FILE_H
 
-#include "storage/storage.h"
+#include "datadir/state.h"
 #include "zab/quorum.h"
 
-/* What may be concluded from the history in a data directory. */
-enum memory_state {
-    MEMORY_UNKNOWN, /* no file: an empty directory, or one that this server has not used in an ensemble */
-    /* the history is not whole, or another server made it: it proves nothing about what was
-     * committed */
-    MEMORY_JOINING,
-    /* no ensemble has served with the history: it is a backup's, or a server's that was alone. It
-     * counts only if no other voter has one */
-    MEMORY_IMPORTED,
-    MEMORY_WHOLE,    /* this server has served with it */
-    MEMORY_ACCEPTED, /* an operator takes it for whole, or takes the empty directory for right */
-};
 /* What the members have told each other; see peer_trust.c. */
 struct dynconf_known {
     uint64_t ensemble;    /* the number of the ensemble; 0: none yet */
     int64_t reached[256]; /* by id: a committed zxid that this member had on its disk; 0: unknown */
 };
 struct dynconf_memory {
-    enum memory_state state;
-    bool cut_short; /* the newest log is missing. The members that served it have to vouch for what is left */
-    /* The state is JOINING only because logs are missing. The file still says WHOLE: they may be back at
-     * the next start */
-    bool logs_missing;
-    bool marked; /* the file `initialize` was there at this start */
-    /* the list under which the history was last served; a reference, NULL when UNKNOWN */
+    struct datadir_facts facts; /* for datadir_judge; the peer adds the epochs */
+    /* the list under which the history was last served; a reference, NULL without a file */
     struct quorum_config *members;
     bool overrules; /* zoo.cfg has an older list, which does not count */
     struct dynconf_known known;
 };
 void dynconf_memory_done(struct dynconf_memory *m);
 
-/* Reads the memory of the server my_sid; that of another one (a copied disk) is JOINING. RC_INVAL:
- * the file is damaged. */
+/* Reads the memory of the server my_sid. RC_INVAL: the file is damaged. */
 int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dynconf_memory *ret, struct failure *err);
 /* For a voter, or a server alone. RC_INVAL: the directory is that of a member of Apache's ensemble, whose logs are elsewhere. */
 int dynconf_check_logs(const struct storage_config *disk, const struct dynconf_memory *m, struct failure *err);
-/* Corrects the memory after the recovery. An empty directory that should hold a history becomes
- * JOINING, and so does one without its newest log. With the file `initialize` an empty directory
- * becomes ACCEPTED. A history counts no more by it: other servers may have a better one. */
+/* Adds what the recovery found to the facts. */
 void dynconf_recovered(struct dynconf_memory *m, const struct storage_recovered *r);
 /* Durable on return. */
 int dynconf_remember(const struct storage_config *disk, int64_t my_sid, enum memory_state state,

@@ -1,0 +1,49 @@
+/* peer_datadir.c - carries out the verdict on the data directory (datadir/state.h): in the file `members`,
+ * in the election, and in who has to vouch for the history. */
+#include "datadir/explain.h"
+#include "peer_internal.h"
+
+enum election_standing peer_standing(const struct peer *p)
+{
+    if (!peer_is_newcomer(p))
+        return ELECTION_MEMBER;
+    return peer_is_imported(p) ? ELECTION_IMPORTED : p->host.cfg->db_autocreate ? ELECTION_NEWCOMER : ELECTION_GUEST;
+}
+
+int peer_datadir_start(struct peer *p, struct failure *err)
+{
+    const struct storage_config *disk = p->host.storage;
+    const struct dynconf_memory *m = &p->host.memory;
+    struct datadir_facts facts = m->facts;
+    int rc = storage_epochs_load(disk, facts.last_zxid, &p->epochs, err);
+
+    if (rc < 0)
+        return rc;
+    facts.epochs = p->epochs;
+    p->datadir = datadir_judge(&facts);
+    datadir_explain(&p->datadir, disk->data_dir);
+    p->known = m->known;
+    p->overrules = m->overrules;
+    if (p->datadir.confirm)
+        p->vouchers = quorum_config_ref(m->members);
+    if (p->datadir.rewrite)
+        p->host.remember(p->host.data, p->datadir.state, p->committed, &p->known);
+    p->host.memory = (struct dynconf_memory){ 0 };
+    /* From now on, only this shows that the logs of a directory of Apache's are missing. */
+    if (p->datadir.reason == DATADIR_FROM_APACHE)
+        rc = storage_reached_set(disk, facts.last_zxid, err);
+    return rc;
+}
+
+void peer_datadir_event(struct peer *p, enum datadir_event event, struct quorum_config *served)
+{
+    struct quorum_config *before = p->vouchers; /* which may be `served` */
+
+    p->datadir = datadir_after(p->datadir, event);
+    if (!p->datadir.rewrite)
+        return;
+    p->host.remember(p->host.data, p->datadir.state, served, &p->known);
+    p->vouchers = p->datadir.confirm ? quorum_config_ref(peer_is_newcomer(p) ? before : served) : NULL;
+    quorum_config_unref(before);
+    election_set_standing(p->election, peer_standing(p));
+}
