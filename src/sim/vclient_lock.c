@@ -43,7 +43,7 @@ static void vlock_begin(struct vclient *v, int64_t now_ms)
     (void)snprintf(uuid, sizeof(uuid), "%08x-0000-4000-8000-%012x", v->cfg.id, ++l->contenders);
     contender_free(l->c);
     l->shared = v->cfg.holders == 1 && random_below(&v->rng, 3) == 0;
-    l->c = contender_new(v->cfg.holders == 1 ? "/lock" : "", uuid, l->shared, v->cfg.holders);
+    l->c = contender_new(v->cfg.holders == 1 ? "/lock" : "/", uuid, l->shared, v->cfg.holders);
     l->tired_ms = random_below(&v->rng, 8) == 0 ? now_ms + (int64_t)random_below(&v->rng, 10000) : INT64_MAX;
     l->command = COMMAND_NONE;
     if (v->session != 0)
