@@ -5,6 +5,7 @@
 #include "base/base.h"
 #include "base/failure.h"
 #include "base/log.h"
+#include "base/strs.h"
 
 /* Exit codes, the same for every subcommand; shown by --help. */
 enum exit_code {
@@ -14,11 +15,6 @@ enum exit_code {
     EXIT_ACCESS = 3,      /* a file, a directory, or a port cannot be had */
     EXIT_NOT_FOUND = 4,   /* no such znode, service or name */
     EXIT_UNREACHABLE = 5, /* ZooKeeper did not answer in time */
-};
-
-struct strs {
-    char **items; /* owned */
-    size_t len, cap;
 };
 
 enum flag_type {
@@ -95,9 +91,6 @@ void progress(const char *fmt, ...) PRINTF_LIKE(1, 2);
 void progress_end(void);
 /* An exit code for one of our result codes. */
 int exit_code_of(int rc);
-
-void strs_add(struct strs *l, const char *s);
-void strs_done(struct strs *l); /* leaves it empty */
 
 /* --output: index into a NULL-ended list of names, or -1 after a complaint. text NULL: the first of them. */
 int output_format(const char *text, const char *const *names);

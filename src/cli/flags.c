@@ -31,18 +31,6 @@ const struct flag log_flags[] = {
     { 0 },
 };
 
-void strs_add(struct strs *l, const char *s)
-{
-    VEC_PUSH(l, x_strdup(s));
-}
-
-void strs_done(struct strs *l)
-{
-    for (size_t i = 0; i < l->len; i++)
-        free(l->items[i]);
-    VEC_DONE(l);
-}
-
 static bool progress_shown;
 
 void progress(const char *fmt, ...)

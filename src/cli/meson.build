@@ -1,18 +1,10 @@
 # Parses the command line and prints. Each family of commands has a folder, and no family includes another.
 # The executable is made at the top so that it is build/quoll.
 sources = files(
-  'admin.c',
-  'apache_ports.c',
-  'banner.c',
   'child.c',
-  'daemon.c',
   'flags.c',
-  'handover.c',
-  'kubernetes.c',
-  'members.c',
-  'outage.c',
   'outfile.c',
-  'services_page.c',
+  'registry_flags.c',
   'zk.c',
 )
 sources += files(
@@ -53,6 +45,7 @@ sources += files(
   'serve/cmd_sync.c',
   'serve/cmd_up.c',
   'serve/proxy_status.c',
+  'serve/serve.c',
 )
 sources += files(
   'services/cmd_resolve.c',
@@ -74,5 +67,5 @@ sources += files(
   'znode/remove.c',
   'znode/walk.c',
 )
-uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, recipes_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, statefulset_dep, sync_dep, publish_dep, dns_dep, proxy_dep, http_dep, bench_dep, sim_dep, yaml_dep, jansson_dep, curl_dep]
+uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, recipes_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, yaml_dep, jansson_dep, curl_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

@@ -67,33 +67,18 @@ const char *zk_connect_string(void)
     return wr_cstr(&text);
 }
 
-int zk_client_open(struct quoll_options *opt, quoll_client **ret)
+struct client_settings zk_settings(void)
 {
-    char *error = NULL;
-    opt->size = sizeof(*opt);
-    opt->servers = zk_connect_string();
-    opt->tls_ca = zk_tls.ca;
-    opt->tls_cert = zk_tls.cert;
-    opt->tls_key = zk_tls.key;
-    int rc = quoll_open(opt, ret, &error);
-    if (rc != 0)
-        complain(0, "--zk: %s", error ? error : quoll_strerror(rc));
-    free(error);
-    return rc == 0 ? EXIT_OK : EXIT_USAGE;
+    return (struct client_settings){ .servers = zk_connect_string(),
+                                     .tls_ca = zk_tls.ca,
+                                     .tls_cert = zk_tls.cert,
+                                     .tls_key = zk_tls.key,
+                                     .auth = &auth_flag };
 }
 
 const char *zk_chroot(void)
 {
-    const char *slash = strchr(zk_connect_string(), '/');
-    return slash && slash[1] ? slash : NULL;
-}
-
-const char *zk_reason(const char *last_problem)
-{
-    const char *servers = zk_connect_string();
-    size_t n = strcspn(servers, "/");
-    bool alone = strncmp(last_problem, servers, n) == 0 && last_problem[n] == ':' && last_problem[n + 1] == ' ';
-    return alone ? last_problem + n + 2 : last_problem;
+    return client_settings_chroot(zk_connect_string());
 }
 
 void zk_result_done(struct zk_result *a)
@@ -181,16 +166,14 @@ static void zk_on_state(quoll_client *c, enum quoll_state state, void *data)
         z->on_state(z->data, state);
 }
 
-int zk_add_auth(quoll_client *client, struct zk *z)
+static int zk_add_auth(quoll_client *client, struct zk *z)
 {
     for (size_t i = 0; i < auth_flag.len; i++) {
-        const char *text = auth_flag.items[i], *colon = strchr(text, ':');
-        if (!colon)
-            return complain(EXIT_USAGE, "--auth: SCHEME:CREDENTIALS is expected, e.g. digest:user:password");
-        char *scheme = x_strndup(text, (size_t)(colon - text));
         struct zk_result a = { 0 };
-        int rc = quoll_add_auth(client, scheme, colon + 1, strlen(colon + 1), z ? zk_answer : NULL, z ? &a : NULL);
-        free(scheme);
+        struct failure err;
+        int rc = client_settings_add_auth(client, auth_flag.items[i], z ? zk_answer : NULL, z ? &a : NULL, &err);
+        if (rc < 0)
+            return complain(exit_code_of(rc), "%s", err.text);
         if (z)
             rc = zk_wait(z, rc, &a);
         zk_result_done(&a);
@@ -226,7 +209,9 @@ static int zk_begin(struct zk *z)
                                  .on_state = zk_on_state,
                                  .on_log = on_trouble,
                                  .data = z };
-    return zk_client_open(&opt, &z->client);
+    const struct client_settings settings = zk_settings();
+    struct failure err;
+    return client_settings_open(&settings, &opt, &z->client, &err) < 0 ? complain(EXIT_USAGE, "%s", err.text) : EXIT_OK;
 }
 
 /* Waits for the first connection. */
@@ -248,7 +233,7 @@ static int zk_meet(struct zk *z)
         *z->last_problem = 0; /* of a server that is not needed now */
         return zk_add_auth(z->client, z);
     }
-    const char *reason = *z->last_problem           ? zk_reason(z->last_problem)
+    const char *reason = *z->last_problem           ? outage_cause(zk_connect_string(), z->last_problem)
                          : *quoll_server(z->client) ? "connected, but nothing was answered"
                                                     : "nothing answers the attempt to connect";
     return complain(EXIT_UNREACHABLE, "no ZooKeeper server answered at %s within %.1f s: %s (--zk names another)",
@@ -304,7 +289,7 @@ void zk_close(struct zk *z)
 
 void zk_tell_outages(struct zk *z)
 {
-    outage_init(&z->outage, &z->loop);
+    outage_init(&z->outage, &z->loop, zk_connect_string());
     outage_state(&z->outage, quoll_client_state(z->client));
     z->tells_outages = true;
 }

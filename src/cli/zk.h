@@ -6,7 +6,8 @@
 #include <uv.h>
 
 #include "cli.h"
-#include "outage.h"
+#include "client/outage.h"
+#include "client/settings.h"
 #include "quoll/quoll.h"
 
 /* --zk and --auth, and --tls-*, of every command that is a client; --timeout, of those that end. */
@@ -50,14 +51,10 @@ struct zk {
 };
 /* "127.0.0.1:2181" or what --zk says; owned by the flags. */
 const char *zk_connect_string(void);
-/* quoll_open with these flags: they say where servers are and how to speak with them. EXIT_OK, or
- * EXIT_USAGE after a complaint. */
-int zk_client_open(struct quoll_options *opt, quoll_client **ret);
 /* The chroot in it, "/a/b"; NULL: none. */
 const char *zk_chroot(void);
-/* Why there is no connection: the client's last line about it, without the address when that is all
- * of --zk anyway; "" if there is none. */
-const char *zk_reason(const char *last_problem);
+/* What --zk, --tls-* and --auth say; owned by the flags. */
+struct client_settings zk_settings(void);
 /* Connects within --timeout. EXIT_OK, or an exit code after a complaint that says what to do. */
 int zk_open(struct zk *z);
 /* The same; but with EXIT_UNREACHABLE the client is there, and goes on trying. */
@@ -85,8 +82,6 @@ const char *zk_missing_chroot(struct zk *z);
 int zk_complain(struct zk *z, int err, const char *path);
 /* The same of a write that carried len bytes. */
 int zk_complain_write(struct zk *z, int err, const char *path, size_t len);
-/* Adds --auth's identity to a client. EXIT_OK, or a complaint's code. */
-int zk_add_auth(quoll_client *client, struct zk *z);
 /* The first of --auth as an AdminServer takes it, "Authorization: digest user:password"; without one, the
  * address counts. Owned. */
 char *zk_auth_header(void);

@@ -9,7 +9,7 @@
 #include "base/str.h"
 #include "cli.h"
 #include "client/stat.h"
-#include "daemon.h"
+#include "daemon/daemon.h"
 #include "storage/inspect.h"
 #include "tree/survey.h"
 #include "txn_text.h"

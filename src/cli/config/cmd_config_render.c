@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "config_parts.h"
-#include "daemon.h"
+#include "registry_flags.h"
 #include "discovery/table.h"
 #include "process/hook.h"
 #include "outfile.h"
@@ -83,8 +83,8 @@ static int wait_for_registry(struct renderer *r)
 
 static int attach_services(struct renderer *r)
 {
-    const char *top = daemon_options.root ? daemon_options.root : REGISTRY_ROOT_DEFAULT;
-    const char *cluster = daemon_options.cluster ? daemon_options.cluster : REGISTRY_CLUSTER_DEFAULT;
+    const char *top = registry_root_flag ? registry_root_flag : REGISTRY_ROOT_DEFAULT;
+    const char *cluster = registry_cluster_flag ? registry_cluster_flag : REGISTRY_CLUSTER_DEFAULT;
 
     r->services = table_new();
     r->listener = (struct table_listener){ .fn = on_services, .data = r };

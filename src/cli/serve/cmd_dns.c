@@ -1,5 +1,5 @@
 /* cmd_dns.c - quoll dns: the DNS server. */
-#include "daemon.h"
+#include "serve.h"
 #include "zk.h"
 
 static const struct flag *const groups[] = { dns_flags,      loopback_flags, pods_flags,
@@ -9,7 +9,7 @@ static const struct flag *const groups[] = { dns_flags,      loopback_flags, pod
 static int dns_run(int argc, char **argv)
 {
     (void)argc, (void)argv;
-    return daemon_run(PART_DNS);
+    return serve_run(PART_DNS);
 }
 
 const struct command cmd_dns = {

@@ -1,5 +1,5 @@
 /* cmd_proxy.c - quoll proxy: services as ports, or as addresses in the kernel. */
-#include "daemon.h"
+#include "serve.h"
 #include "netfilter/netfilter.h"
 #include "proxy_status.h"
 #include "zk.h"
@@ -41,7 +41,7 @@ static int proxy_run(int argc, char **argv)
     if (daemon_options.maps.len == 0 && !daemon_options.node_ports && !daemon_options.kernel)
         return complain(EXIT_USAGE, "nothing to serve: name a port and a service, e.g. --map 15432=db.shop, or give "
                                     "--node-ports or --kernel");
-    return daemon_run(PART_PROXY);
+    return serve_run(PART_PROXY);
 }
 
 const struct command cmd_proxy = {

@@ -1,9 +1,7 @@
 /* cmd_publish.c - quoll publish: what is registered in ZooKeeper, into Kubernetes. */
 #include <stdio.h>
 
-#include "daemon.h"
-#include "handover.h"
-#include "parts.h"
+#include "serve.h"
 #include "publish/publish.h"
 #include "sync/sync.h"
 #include "zk.h"
@@ -44,15 +42,6 @@ static struct publish_options publish_settings(void)
                                      .adopt = adopt,
                                      .purge = purge,
                                      .dry_run = dry_run };
-}
-
-int publish_begin(struct daemon *d)
-{
-    struct parts *p = daemon_parts(d);
-    const struct publish_options opt = publish_settings();
-    struct failure err = { "" };
-    int rc = publish_open(daemon_loop(d), p->client, &opt, &p->publish, &err);
-    return rc < 0 ? complain(exit_code_of(rc), "%s", err.text) : EXIT_OK;
 }
 
 struct progress {
@@ -111,7 +100,10 @@ static int publish_once(void)
 static int publish_run(int argc, char **argv)
 {
     (void)argc, (void)argv;
-    return dry_run || purge ? publish_once() : daemon_run(PART_PUBLISH);
+    static struct publish_options opt;
+    opt = publish_settings();
+    daemon_options.publish = &opt;
+    return dry_run || purge ? publish_once() : serve_run(PART_PUBLISH);
 }
 
 const struct command cmd_publish = {

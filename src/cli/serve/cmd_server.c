@@ -1,12 +1,12 @@
 /* cmd_server.c - quoll server: the coordination server. */
-#include "daemon.h"
+#include "serve.h"
 
 static const struct flag *const groups[] = { server_flags, membership_flags, http_flags, log_flags, NULL };
 
 static int server_run(int argc, char **argv)
 {
     daemon_options.zoo_cfg = argc ? argv[0] : NULL;
-    return daemon_run(PART_SERVER);
+    return serve_run(PART_SERVER);
 }
 
 const struct command cmd_server = {

@@ -1,5 +1,5 @@
 /* cmd_sync.c - quoll sync: Kubernetes into the registry. */
-#include "daemon.h"
+#include "serve.h"
 #include "zk.h"
 
 static const struct flag *const groups[] = { sync_flags,     kubeconfig_flags, pods_flags,
@@ -9,7 +9,7 @@ static const struct flag *const groups[] = { sync_flags,     kubeconfig_flags, p
 static int sync_run(int argc, char **argv)
 {
     (void)argc, (void)argv;
-    return daemon_run(PART_SYNC);
+    return serve_run(PART_SYNC);
 }
 
 const struct command cmd_sync = {

@@ -1,5 +1,5 @@
 /* cmd_up.c - quoll up: all of it in one process. */
-#include "daemon.h"
+#include "serve.h"
 
 static const struct flag *const groups[] = {
     server_flags, sync_flags,     kubeconfig_flags, dns_flags, pods_flags, loopback_flags,
@@ -9,7 +9,7 @@ static const struct flag *const groups[] = {
 static int up_run(int argc, char **argv)
 {
     (void)argc, (void)argv;
-    return daemon_run(PART_SERVER | PART_SYNC | PART_DNS | PART_PROXY);
+    return serve_run(PART_SERVER | PART_SYNC | PART_DNS | PART_PROXY);
 }
 
 const struct command cmd_up = {

@@ -1,7 +1,7 @@
 /* cmd_resolve.c - quoll resolve: a name to addresses and ports. */
 #include <stdio.h>
 
-#include "daemon.h"
+#include "registry_flags.h"
 #include "discovery/resolve.h"
 #include "lookup.h"
 
@@ -20,9 +20,9 @@ static const struct flag flags[] = {
     { "all", 'a', FLAG_BOOL, NULL, "endpoints that are not ready too", &all, 0, 0 },
     { 0 },
 };
+static struct strs zones;
 static const struct flag zone_flags[] = {
-    { "zone", 0, FLAG_LIST, "NAME", "a zone that names may end in; repeats (default: cluster.local)",
-      &daemon_options.zones, 0, 0 },
+    { "zone", 0, FLAG_LIST, "NAME", "a zone that names may end in; repeats (default: cluster.local)", &zones, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zone_flags, registry_flags, zk_flags, tls_flags,
@@ -35,14 +35,14 @@ static int resolve_run(int argc, char **argv)
     if (list_format_parse(output ? output : "table", &format) < 0)
         return complain(EXIT_USAGE, "--output: %s is not one of table, json, plain, env", output);
     struct lookup l;
-    int code = lookup_open(&l, daemon_options.root, daemon_options.cluster);
+    int code = lookup_open(&l, registry_root_flag, registry_cluster_flag);
     if (code != EXIT_OK)
         return code;
     const struct resolve_query q = {
         .name = argv[0],
         .ns = ns,
-        .zones = (const char *const *)daemon_options.zones.items,
-        .zone_count = daemon_options.zones.len,
+        .zones = (const char *const *)zones.items,
+        .zone_count = zones.len,
         .endpoints = endpoints,
         .outside = outside,
         .all = all,
@@ -56,7 +56,7 @@ static int resolve_run(int argc, char **argv)
                                            : EXIT_USAGE,
                         "%s", why.text);
         if (rc == RC_NOTFOUND)
-            lookup_explain_empty(&l, daemon_options.root, daemon_options.cluster);
+            lookup_explain_empty(&l, registry_root_flag, registry_cluster_flag);
     } else {
         struct wr w = wr_init(0);
         resolve_format(&res, format, &w);

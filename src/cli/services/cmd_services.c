@@ -1,7 +1,7 @@
 /* cmd_services.c - quoll services: the services that there are, once or as they change. */
 #include <stdio.h>
 
-#include "daemon.h"
+#include "registry_flags.h"
 #include "discovery/resolve.h"
 #include "lookup.h"
 
@@ -61,7 +61,7 @@ static int services_run(int argc, char **argv)
     struct watching w = { .stop = false };
     if (list_format_parse(output ? output : "table", &w.format) < 0)
         return complain(EXIT_USAGE, "--output: %s is not one of table, json, plain, env", output);
-    int code = lookup_open(&w.lookup, daemon_options.root, daemon_options.cluster);
+    int code = lookup_open(&w.lookup, registry_root_flag, registry_cluster_flag);
     if (code != EXIT_OK)
         return code;
     if (ns && !table_namespace_exists(w.lookup.table, buf_str(ns)) && !watch)
@@ -69,7 +69,7 @@ static int services_run(int argc, char **argv)
     else
         services_show(&w);
     if (!watch)
-        lookup_explain_empty(&w.lookup, daemon_options.root, daemon_options.cluster);
+        lookup_explain_empty(&w.lookup, registry_root_flag, registry_cluster_flag);
     if (watch && code == EXIT_OK)
         watch_until_signal(&w);
     wr_done(&w.shown);

@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "base/str.h"
 #include "cli.h"
-#include "daemon.h"
+#include "serve/serve.h"
 
 static int64_t version, wait_ms;
 static bool recursive;

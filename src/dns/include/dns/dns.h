@@ -59,5 +59,7 @@ int dns_server_listen(struct dns_server *s, const struct sockaddr *addr, int *re
 void dns_server_stats(const struct dns_server *s, struct dns_stats *ret);
 /* Stops at once; `closed` (may be NULL) when the loop has freed all. */
 void dns_server_close(struct dns_server *s, void (*closed)(void *data), void *data);
+/* Appends the metrics in the text format of Prometheus. */
+void dns_metrics(const struct dns_server *dns, const struct svc_table *table, struct wr *w);
 
 #endif

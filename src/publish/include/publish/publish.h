@@ -9,6 +9,7 @@
 
 #include <uv.h>
 
+#include "base/bytes.h"
 #include "base/failure.h"
 #include "quoll/quoll.h"
 
@@ -45,5 +46,7 @@ void publish_stats(const struct publish *p, struct publish_stats *ret);
 /* Stops publishing and leaves the election. What was published stays. Later the loop frees p and
  * calls `closed`, which must not be NULL. Keep the client open until then. */
 void publish_close(struct publish *p, void (*closed)(void *data), void *data);
+/* Appends the metrics in the text format of Prometheus. */
+void publish_metrics(const struct publish *publish, struct wr *w);
 
 #endif

@@ -9,6 +9,7 @@
 
 #include <uv.h>
 
+#include "base/bytes.h"
 #include "base/failure.h"
 #include "kube/kube.h"
 #include "quoll/quoll.h"
@@ -67,5 +68,7 @@ void sync_stats(const struct sync *s, struct sync_stats *ret);
 /* Lets another writer take over and stops: no callback after the return; `closed` (may be NULL)
  * when all is freed. */
 void sync_close(struct sync *s, void (*closed)(void *data), void *data);
+/* Appends the metrics in the text format of Prometheus. source may be NULL. */
+void sync_metrics(const struct sync *sync, const struct kube_source *source, struct wr *w);
 
 #endif

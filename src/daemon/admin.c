@@ -189,85 +189,6 @@ static void page_proxy(void *data, const struct http_request *req, struct http_r
         admin_refuse(res, 404, "no port is mapped by this process");
 }
 
-static void metrics_publish(const struct parts *p, struct wr *w)
-{
-    struct publish_stats s;
-
-    publish_stats(p->publish, &s);
-    prom_gauge(w, "quoll_publish_leading", "1 while this process is the elected writer.", s.active);
-    prom_gauge(w, "quoll_publish_in_step", "1 when everything registered is published.", s.in_step);
-    prom_gauge(w, "quoll_publish_holding",
-               "1 while nothing is removed: ZooKeeper was away, or nobody is registered there.", s.holding);
-    prom_counter(w, "quoll_publish_writes_total", "Objects written to Kubernetes or removed there.", s.writes);
-    prom_counter(w, "quoll_publish_errors_total", "Such requests that failed.", s.errors);
-}
-
-static void metrics_sync(const struct parts *p, struct wr *w)
-{
-    struct sync_stats s;
-    struct kube_stats k = { 0 };
-    sync_stats(p->sync, &s);
-    if (p->source)
-        kube_source_stats(p->source, &k);
-    prom_gauge(w, "quoll_sync_leading", "1 while this process is the elected writer.", s.active);
-    prom_gauge(w, "quoll_sync_epoch", "Epoch of the writer; 0 if it never led.", s.epoch);
-    prom_gauge(w, "quoll_sync_in_step", "1 when everything wanted is written.", s.in_step);
-    prom_gauge(w, "quoll_sync_services", "Services wanted in the registry.", s.wanted_services);
-    prom_gauge(w, "quoll_sync_endpointslices", "EndpointSlices wanted in the registry.", s.wanted_slices);
-    prom_gauge(w, "quoll_sync_namespaces", "Namespaces wanted in the registry.", s.wanted_namespaces);
-    prom_gauge(w, "quoll_sync_pods", "Pods wanted in the registry.", s.wanted_pods);
-    prom_counter(w, "quoll_sync_writes_total", "Znodes written or removed.", s.writes);
-    prom_counter(w, "quoll_sync_batches_total", "Multi requests sent.", s.batches);
-    prom_counter(w, "quoll_sync_write_errors_total", "Multi requests that failed.", s.write_errors);
-    prom_gauge(w, "quoll_sync_skipped_objects", "Objects left out: malformed, too large, or not ours to write.",
-               s.skipped_objects);
-    prom_gauge(w, "quoll_sync_name_collisions", "Services left out of a --format because another one has their name.",
-               s.name_collisions);
-    prom_gauge(w, "quoll_sync_last_lag_seconds", "From the last change's arrival to its commit.",
-               (double)s.last_lag_ms / 1000);
-    prom_gauge(w, "quoll_sync_max_lag_seconds", "The longest of these.", (double)s.max_lag_ms / 1000);
-    prom_counter(w, "quoll_kube_lists_total", "List requests to the API server.", k.lists);
-    prom_counter(w, "quoll_kube_watches_total", "Watch requests to the API server.", k.watches);
-    prom_counter(w, "quoll_kube_events_total", "Objects and events received.", k.events);
-    prom_counter(w, "quoll_kube_errors_total", "Failed requests and malformed objects.", k.errors);
-    prom_gauge(w, "quoll_kube_unreadable", "Files, documents and objects of manifests that cannot be used now.",
-               k.unreadable);
-    prom_counter(w, "quoll_kube_relists_gone_total", "Lists made again after 410 Gone.", k.relists_gone);
-    prom_counter(w, "quoll_kube_unauthorized_total", "Answers 401.", k.unauthorized);
-    prom_gauge(w, "quoll_kube_seconds_since_contact", "Since the last good list, event or bookmark; -1 if never.",
-               k.last_contact_ms ? (double)(clock_mono_ms() - k.last_contact_ms) / 1000 : -1);
-}
-
-static void metrics_discovery(const struct parts *p, struct wr *w)
-{
-    struct dns_stats d;
-    dns_server_stats(p->dns, &d);
-    int64_t stale = table_stale_ms(p->table);
-    prom_gauge(w, "quoll_table_services", "Services in the in-memory table.", table_service_count(p->table));
-    prom_gauge(w, "quoll_table_pods", "Pods in the in-memory table.", table_pod_count(p->table));
-    prom_gauge(w, "quoll_table_synced", "1 once the table has been complete.", table_synced(p->table));
-    prom_gauge(w, "quoll_table_stale_seconds", "How long the table may have been behind; -1 if never complete.",
-               stale < 0 ? -1 : (double)stale / 1000);
-    prom_counter(w, "quoll_table_bad_nodes_total", "Registry znodes that could not be decoded.",
-                 table_bad_nodes(p->table));
-    prom_counter(w, "quoll_table_generation", "Changes of the table.", table_generation(p->table));
-    prom_counter(w, "quoll_dns_truncated_total", "Replies with the TC bit.", d.truncated);
-    prom_counter(w, "quoll_dns_malformed_total", "Queries that were no queries.", d.malformed);
-    prom_counter(w, "quoll_dns_forwarded_total", "Questions sent upstream.", d.forwarded);
-    prom_counter(w, "quoll_dns_forward_failed_total", "Questions no upstream answered.", d.forward_failed);
-    prom_counter(w, "quoll_dns_cache_hits_total", "Forwarded names answered from the cache.", d.cache_hits);
-    prom_counter(w, "quoll_dns_cache_misses_total", "Forwarded names not in the cache.", d.cache_misses);
-    prom_describe(w, "quoll_dns_queries_total", "counter", "Queries received.");
-    prom_sample(w, "quoll_dns_queries_total", PROM_LABELS({ "proto", "udp" }), d.queries_udp);
-    prom_sample(w, "quoll_dns_queries_total", PROM_LABELS({ "proto", "tcp" }), d.queries_tcp);
-    static const char *const rcodes[16] = { "NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED" };
-    prom_describe(w, "quoll_dns_replies_total", "counter", "Replies sent, by rcode.");
-    for (size_t i = 0; i < ARRAY_LEN(rcodes); i++)
-        if (rcodes[i] || d.replies[i])
-            prom_sample(w, "quoll_dns_replies_total", PROM_LABELS({ "rcode", rcodes[i] ? rcodes[i] : "OTHER" }),
-                        d.replies[i]);
-}
-
 static void page_metrics(void *data, const struct http_request *req, struct http_response *res)
 {
     (void)req;
@@ -284,11 +205,11 @@ static void page_metrics(void *data, const struct http_request *req, struct http
     if (p->server)
         server_metrics_prometheus(p->server, w);
     if (p->sync)
-        metrics_sync(p, w);
+        sync_metrics(p->sync, p->source, w);
     if (p->publish)
-        metrics_publish(p, w);
+        publish_metrics(p->publish, w);
     if (p->dns)
-        metrics_discovery(p, w);
+        dns_metrics(p->dns, p->table, w);
     if (p->netfilter)
         netfilter_metrics(p->netfilter, w);
     if (p->proxy)

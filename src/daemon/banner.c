@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/str.h"
-#include "daemon.h"
 #include "discovery/select.h"
 #include "proxy/proxy.h"
 #include "server/server.h"
@@ -47,7 +46,7 @@ static int banner_compare(const void *a, const void *b)
     return order ? order : strcmp(x->address, y->address);
 }
 
-static void banner_print_maps(const struct banner_maps *maps)
+static void banner_print_maps(const char *program_path, const struct banner_maps *maps)
 {
     size_t n = MIN(maps->len, (size_t)BANNER_MAPS_MAX), width = BANNER_WIDTH;
 
@@ -137,9 +136,9 @@ static void banner_try_service(const struct svc_entry *e, void *data)
 
 /* ---- all of it ---- */
 
-static void banner_print_first_steps(const struct parts *p, const struct banner_maps *maps)
+static void banner_print_first_steps(const struct parts *p, const char *program_path, const struct banner_maps *maps)
 {
-    const char *zone = daemon_options.zones.len ? daemon_options.zones.items[0] : "cluster.local";
+    const char *zone = p->zones->len ? p->zones->items[0] : "cluster.local";
     int zk_port = server_port(p->server, 0);
     char *zk = zk_port == 2181 ? x_strdup("") : x_asprintf(" --zk 127.0.0.1:%d", zk_port);
     struct banner_example ex = { .maps = maps };
@@ -158,7 +157,7 @@ static void banner_print_first_steps(const struct parts *p, const struct banner_
     free(zk);
 }
 
-void banner_print(const struct parts *p, char *const *lines, size_t count)
+void banner_print(const struct parts *p, const char *program_path, char *const *lines, size_t count)
 {
     struct banner_maps maps = { 0 };
 
@@ -169,9 +168,9 @@ void banner_print(const struct parts *p, char *const *lines, size_t count)
     printf("quoll " QUOLL_VERSION " is running:\n");
     for (size_t i = 0; i < count; i++)
         printf("  %s\n", lines[i]);
-    banner_print_maps(&maps);
+    banner_print_maps(program_path, &maps);
     if (p->server && p->dns)
-        banner_print_first_steps(p, &maps);
+        banner_print_first_steps(p, program_path, &maps);
     printf("Ctrl-C stops it.\n");
     fflush(stdout);
     for (size_t i = 0; i < maps.len; i++)

@@ -1,7 +1,7 @@
 /* outage.h - says when a long-running command has no ZooKeeper: soon, with the reason, then now and
  * then. */
-#ifndef CLI_OUTAGE_H
-#define CLI_OUTAGE_H
+#ifndef CLIENT_OUTAGE_H
+#define CLIENT_OUTAGE_H
 
 #include <uv.h>
 
@@ -9,14 +9,18 @@
 
 struct outage {
     uv_timer_t timer; /* runs while there is no connection */
+    char *servers;    /* the connect string; owned */
     char reason[256]; /* the client's last line about it */
 };
 
 /* For a client that was just opened, on this loop. */
-void outage_init(struct outage *o, uv_loop_t *loop);
+void outage_init(struct outage *o, uv_loop_t *loop, const char *servers);
 /* To be called from the client's on_state and on_log. */
 void outage_state(struct outage *o, enum quoll_state state);
 void outage_reason(struct outage *o, const char *text);
 void outage_done(struct outage *o);
+/* Why there is no connection: the client's last line about it, without the address when that is all
+ * of the connect string anyway; "" if there is none. */
+const char *outage_cause(const char *servers, const char *last_problem);
 
 #endif

@@ -1,5 +1,8 @@
-/* members.c - see members.h. */
-#include "members.h"
+/* static_members.c - quoll server --members: an ensemble whose servers all have the same command line.
+ *
+ * A server's number is its position in the list, from 1. From there on, the list is one of server.N
+ * lines: it founds an ensemble and grows as these do (docs/configuration.md). */
+#include "daemon_internal.h"
 
 #include <ifaddrs.h>
 #include <poll.h>
@@ -10,7 +13,6 @@
 #include "base/resolver.h"
 #include "base/str.h"
 #include "datadir/members_file.h"
-#include "daemon.h"
 #include "storage/vfs.h"
 
 enum {
@@ -22,6 +24,7 @@ enum {
 enum { SIGN_HOST_NAME = 1, SIGN_ADDRESS = 2, SIGN_CLIENT_LISTEN = 4 };
 
 struct self_search {
+    const struct strs *client_listen;
     const struct quorum_config *list;
     char host_name[256];
     unsigned signs[ENTRIES_MAX + 1]; /* by number */
@@ -88,7 +91,7 @@ static int check_entries(const struct quorum_config *list, struct failure *err)
     return 0;
 }
 
-static int make_member_list(struct server_config *cfg, struct failure *err)
+static int make_member_list(const struct strs *members, struct server_config *cfg, struct failure *err)
 {
     int rc = 0;
 
@@ -99,8 +102,8 @@ static int make_member_list(struct server_config *cfg, struct failure *err)
         return failure_set(err, RC_INVAL,
                            "with reconfigEnabled=true, clients could overrule this list: use server.N lines for that");
     cfg->standalone_enabled = false; /* one server is an ensemble, too: others can be appended */
-    for (size_t i = 0; i < daemon_options.members.len && rc == 0; i++)
-        rc = add_entries(cfg, daemon_options.members.items[i], err);
+    for (size_t i = 0; i < members->len && rc == 0; i++)
+        rc = add_entries(cfg, members->items[i], err);
     if (rc == 0)
         rc = server_config_members(cfg, err);
     return rc < 0 ? rc : check_entries(cfg->members, err);
@@ -126,7 +129,8 @@ static bool is_same_ip(const char *ip, const struct sockaddr *sa)
     return strcmp(ip, other) == 0;
 }
 
-static unsigned signs_of_address(const struct sockaddr_storage *sa, const struct ifaddrs *interfaces)
+static unsigned signs_of_address(const struct strs *client_listen, const struct sockaddr_storage *sa,
+                                 const struct ifaddrs *interfaces)
 {
     char ip[ADDR_TEXT_MAX];
 
@@ -134,10 +138,10 @@ static unsigned signs_of_address(const struct sockaddr_storage *sa, const struct
     bool ours = str_has_prefix(ip, "127."); /* all of them are, though only the first is listed */
     for (const struct ifaddrs *i = interfaces; i && !ours; i = i->ifa_next)
         ours = is_same_ip(ip, i->ifa_addr);
-    for (size_t i = 0; i < daemon_options.client_listen.len && ours; i++) {
+    for (size_t i = 0; i < client_listen->len && ours; i++) {
         struct sockaddr_storage at;
         socklen_t len;
-        if (addr_parse(daemon_options.client_listen.items[i], &at, &len) == 0 && is_same_ip(ip, (struct sockaddr *)&at))
+        if (addr_parse(client_listen->items[i], &at, &len) == 0 && is_same_ip(ip, (struct sockaddr *)&at))
             return SIGN_ADDRESS | SIGN_CLIENT_LISTEN;
     }
     return ours ? SIGN_ADDRESS : 0;
@@ -168,7 +172,8 @@ static void weigh_addresses(struct self_search *s, struct resolver *r)
     (void)getifaddrs(&interfaces); /* none, when it fails: the other signs remain */
     for (size_t answers = 0; answers < s->list->members_len && await_addresses(r, until_ms, &a); answers++) {
         for (size_t i = 0; i < a.n; i++)
-            s->signs[addr_port((struct sockaddr *)&a.addrs[i])] |= signs_of_address(&a.addrs[i], interfaces);
+            s->signs[addr_port((struct sockaddr *)&a.addrs[i])] |=
+                signs_of_address(s->client_listen, &a.addrs[i], interfaces);
         free(a.addrs);
     }
     if (interfaces)
@@ -279,10 +284,11 @@ static int check_directory(const struct self_search *s, const struct storage_con
     return rc;
 }
 
-static int find_own_number(const struct server_config *cfg, int64_t *ret, struct failure *err)
+static int find_own_number(const struct strs *client_listen, const struct server_config *cfg, int64_t *ret,
+                           struct failure *err)
 {
     const struct storage_config disk = { .vfs = vfs_posix(), .data_dir = cfg->data_dir };
-    struct self_search s = { .list = cfg->members };
+    struct self_search s = { .client_listen = client_listen, .list = cfg->members };
 
     weigh_entries(&s);
     int rc = storage_myid(&disk, ret, err);
@@ -295,28 +301,27 @@ static int find_own_number(const struct server_config *cfg, int64_t *ret, struct
 }
 
 /* An ensemble is there for other machines, unless its own servers are at loopback addresses. */
-static void listen_by_default(const char *host)
+static void listen_by_default(struct strs *client_listen, const char *host)
 {
     bool loopback = str_has_prefix(host, "127.") || strcmp(host, "localhost") == 0;
     char *at = strcmp(host, "::1") == 0 ? x_strdup("[::1]:2181") : x_asprintf("%s:2181", loopback ? host : "");
 
-    strs_add(&daemon_options.client_listen, at);
+    strs_add(client_listen, at);
     free(at);
 }
 
-int members_configure(struct server_config *cfg)
+int members_configure(struct daemon *d, struct server_config *cfg)
 {
-    struct failure err = { "" };
     int64_t sid = 0;
-    int rc = make_member_list(cfg, &err);
+    int rc = make_member_list(&d->opt->members, cfg, &d->err);
 
     if (rc == 0)
-        rc = find_own_number(cfg, &sid, &err);
+        rc = find_own_number(&d->opt->client_listen, cfg, &sid, &d->err);
     if (rc < 0)
-        return complain(exit_code_of(rc), "--members: %s", err.text);
+        return failure_set(&d->err, rc, "--members: %s", d->err.text);
     const char *host = quorum_config_member(cfg->members, sid)->addrs[0].host;
     log_info("config", "this is server %lld of %zu, %s", (long long)sid, cfg->members->members_len, host);
-    if (daemon_options.client_listen.len == 0 && cfg->listen_count == 0 && cfg->secure_port <= 0)
-        listen_by_default(host);
-    return EXIT_OK;
+    if (d->opt->client_listen.len == 0 && cfg->listen_count == 0 && cfg->secure_port <= 0)
+        listen_by_default(&d->opt->client_listen, host);
+    return 0;
 }

@@ -1,17 +1,21 @@
 /* daemon.h - the long-running subcommands: which components run, on one loop, until a signal. */
-#ifndef CLI_DAEMON_H
-#define CLI_DAEMON_H
+#ifndef DAEMON_DAEMON_H
+#define DAEMON_DAEMON_H
 
-#include "cli.h"
+#include "base/failure.h"
+#include "base/strs.h"
+#include "client/settings.h"
 
-#define HTTP_LISTEN_DEFAULT "127.0.0.1:8080"
+#define CLIENT_LISTEN_DEFAULT "127.0.0.1:2181"
+#define DNS_LISTEN_DEFAULT    "127.0.0.1:1053"
+#define HTTP_LISTEN_DEFAULT   "127.0.0.1:8080"
 
 /* Which components a subcommand has. */
 enum daemon_part { PART_SERVER = 1, PART_SYNC = 2, PART_DNS = 4, PART_PROXY = 8, PART_PUBLISH = 16 };
 
-struct daemon;
+struct publish_options;
 
-/* Everything the flags below set. */
+/* Most fields hold the flag of the same name. */
 struct daemon_options {
     /* server */
     char *data;
@@ -44,17 +48,18 @@ struct daemon_options {
     char *proxy_name;
     /* admin */
     char *http_listen;
+    /* publish */
+    const struct publish_options *publish;
+    /* the ZooKeeper client of all parts but the server */
+    struct client_settings client;
+    /* The program and its arguments, ended by NULL: for a hot restart, and for the examples in the banner. */
+    char **command_line;
+    /* Called at SIGHUP. It reads maps, map_options and node_ports again, or changes nothing and returns non-zero. */
+    int (*reload)(void);
 };
-extern struct daemon_options daemon_options;
 
-extern const struct flag server_flags[], membership_flags[], sync_flags[], kubeconfig_flags[], registry_flags[],
-    pods_flags[], dns_flags[], loopback_flags[], proxy_flags[], kernel_flags[], http_flags[];
-extern const struct flag adopt_flags[]; /* of one start: for the command's `flags` */
-
-/* Starts the parts, prints what is listening, runs until SIGINT or SIGTERM, stops in order. An exit
- * code. */
-int daemon_run(unsigned parts);
-/* Of cmd_publish.c: starts the part. */
-int publish_begin(struct daemon *d);
+/* Starts the parts, prints what is listening, runs until SIGINT or SIGTERM, stops in order. Once in a process.
+ * It fills in the defaults of opt. Returns 0, or a negative enum rc with the cause in err. */
+int daemon_run(unsigned parts, struct daemon_options *opt, struct failure *err);
 
 #endif

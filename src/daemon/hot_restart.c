@@ -1,5 +1,5 @@
-/* handover.c - see handover.h. */
-#include "handover.h"
+/* hot_restart.c - see hot_restart.h. */
+#include "hot_restart.h"
 
 #include <signal.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "base/spare.h"
-#include "daemon.h"
+#include "daemon_internal.h"
 #include "discovery/table.h"
 #include "http/http.h"
 #include "proxy/proxy.h"
@@ -56,17 +56,19 @@ static void on_reload(uv_signal_t *s, int number)
     }
     if (h.until_ms)
         return;
-    if (flags_reload() == 0 && daemon_reload_maps(h.daemon) == EXIT_OK)
-        log_info("main", "the maps were read again");
-    else
+    if (h.daemon->opt->reload() != 0)
         log_error("main", "the maps could not be read again: the old ones stay");
+    else if (daemon_reload_maps(h.daemon) < 0)
+        log_error("main", "the maps could not be read again: the old ones stay: %s", h.daemon->err.text);
+    else
+        log_info("main", "the maps were read again");
 }
 
 /* ---- SIGUSR1 ---- */
 
 static void on_check(uv_timer_t *t)
 {
-    const struct parts *p = daemon_parts(h.daemon);
+    const struct parts *p = &h.daemon->parts;
     bool over = true;
     uint32_t open = p->proxy ? proxy_connections(p->proxy, &over) : 0;
 
@@ -79,11 +81,11 @@ static void on_check(uv_timer_t *t)
 
 static void on_drain(uv_signal_t *s, int number)
 {
-    struct parts *p = daemon_parts(h.daemon);
+    struct parts *p = &h.daemon->parts;
 
     if (h.until_ms)
         return;
-    h.until_ms = clock_mono_ms() + daemon_options.drain_ms;
+    h.until_ms = clock_mono_ms() + h.daemon->opt->drain_ms;
     if (h.next_runs) {
         char *text = x_asprintf("MAINPID=%d", h.next.pid);
         supervisor_tell(text);
@@ -94,13 +96,13 @@ static void on_drain(uv_signal_t *s, int number)
     if (p->proxy)
         proxy_drain(p->proxy, h.next_runs);
     log_info("main", "no new connections here; this process ends when the open ones have, after %lld s at most",
-             (long long)daemon_options.drain_ms / 1000);
+             (long long)h.daemon->opt->drain_ms / 1000);
     uv_timer_start(&h.check, on_check, 0, CHECK_MS);
 }
 
 bool handover_drains(void)
 {
-    if (getpid() != 1 || !h.daemon || h.until_ms || daemon_options.relay)
+    if (getpid() != 1 || !h.daemon || h.until_ms || h.daemon->opt->relay)
         return false;
     on_drain(&h.drain, SIGTERM);
     return true;
@@ -117,16 +119,15 @@ static void on_next_closed(uv_handle_t *handle)
 static void next_failed(void)
 {
     uv_close((uv_handle_t *)&h.next, on_next_closed);
-    if (daemon_options.kernel && !h.until_ms && !daemon_is_stopping(h.daemon) &&
-        daemon_start_kernel(h.daemon) != EXIT_OK)
-        log_error("main", "the kernel's rules stay as they are from now on");
+    if (h.daemon->opt->kernel && !h.until_ms && !h.daemon->stopping && daemon_start_kernel(h.daemon) != 0)
+        log_error("main", "the kernel's rules stay as they are from now on: %s", h.daemon->err.text);
 }
 
 static void on_next_exit(uv_process_t *process, int64_t status, int signal_number)
 {
     log_error("main", "process %d, which was to replace this one, has ended (%s %d)%s", process->pid,
               signal_number ? "signal" : "status", signal_number ? signal_number : (int)status,
-              h.until_ms || daemon_is_stopping(h.daemon) ? "" : "; this one goes on");
+              h.until_ms || h.daemon->stopping ? "" : "; this one goes on");
     next_failed();
 }
 
@@ -158,10 +159,10 @@ static char **next_environment(size_t sockets)
 
 static void next_start(void *data)
 {
-    const struct parts *p = daemon_parts(h.daemon);
+    const struct parts *p = &h.daemon->parts;
     struct sockets sockets = { 0 };
 
-    if (daemon_is_stopping(h.daemon))
+    if (h.daemon->stopping)
         return;
     for (int fd = 0; fd <= STDERR_FILENO; fd++)
         pass_on(&sockets, fd);
@@ -169,14 +170,14 @@ static void next_start(void *data)
         proxy_each_socket(p->proxy, pass_on, &sockets);
     if (p->http)
         pass_on(&sockets, http_server_socket(p->http));
-    char **env = next_environment(sockets.len - 3), **args = flags_command_line();
+    char **env = next_environment(sockets.len - 3), **args = h.daemon->opt->command_line;
     uv_process_options_t o = { .file = args[0],
                                .args = args,
                                .env = env,
                                .stdio = sockets.items,
                                .stdio_count = (int)sockets.len,
                                .exit_cb = on_next_exit };
-    int rc = uv_spawn(daemon_loop(h.daemon), &h.next, &o);
+    int rc = uv_spawn(&h.daemon->loop, &h.next, &o);
     uv_unref((uv_handle_t *)&h.next);
     if (rc == 0) {
         log_info("main", "process %d starts, and replaces this one when it can serve", h.next.pid);
@@ -187,7 +188,6 @@ static void next_start(void *data)
     free(env[0]);
     free(env[1]);
     free(env);
-    free(args);
     VEC_DONE(&sockets);
 }
 
@@ -198,7 +198,7 @@ static void on_upgrade(uv_signal_t *s, int number)
         return;
     }
     h.next_runs = true;
-    if (daemon_parts(h.daemon)->netfilter) /* two processes would take each other's rules for damage */
+    if (h.daemon->parts.netfilter) /* two processes would take each other's rules for damage */
         daemon_close_kernel(h.daemon, next_start, NULL);
     else
         next_start(NULL);
@@ -225,34 +225,34 @@ bool handover_replaces(void)
 
 static void handover_listen(uv_signal_t *s, uv_signal_cb fn, int number)
 {
-    uv_signal_init(daemon_loop(h.daemon), s);
+    uv_signal_init(&h.daemon->loop, s);
     uv_signal_start(s, fn, number);
     uv_unref((uv_handle_t *)s); /* it must not keep a process that wants to end */
 }
 
 int handover_begin(struct daemon *d)
 {
-    const struct parts *p = daemon_parts(d);
+    const struct parts *p = &d->parts;
 
     h.daemon = d;
     h.terminal = isatty(STDIN_FILENO) ? STDIN_FILENO : isatty(STDERR_FILENO) ? STDERR_FILENO : -1;
     handover_listen(&h.reload, on_reload, SIGHUP);
     handover_listen(&h.upgrade, on_upgrade, SIGUSR2);
     handover_listen(&h.drain, on_drain, SIGUSR1);
-    uv_timer_init(daemon_loop(d), &h.check);
+    uv_timer_init(&d->loop, &h.check);
     uv_unref((uv_handle_t *)&h.check);
     if (!h.replaces)
-        return EXIT_OK;
-    while (!daemon_is_stopping(d) && !table_synced(p->table))
-        uv_run(daemon_loop(d), UV_RUN_ONCE);
-    if (daemon_is_stopping(d))
-        return EXIT_OK;
-    int code = daemon_start_http(d);
-    if (code != EXIT_OK)
-        return code;
+        return 0;
+    while (!d->stopping && !table_synced(p->table))
+        uv_run(&d->loop, UV_RUN_ONCE);
+    if (d->stopping)
+        return 0;
+    int rc = daemon_start_http(d);
+    if (rc != 0)
+        return rc;
     spare_close();
     if (getppid() == h.replaces)
         (void)kill(h.replaces, SIGUSR1); /* it may have ended this moment */
     log_info("main", "this process serves now, instead of process %d", (int)h.replaces);
-    return EXIT_OK;
+    return 0;
 }

@@ -1,9 +1,11 @@
 /* parts.h - the components that this process runs, as the admin pages see them. NULL: not here. */
-#ifndef CLI_PARTS_H
-#define CLI_PARTS_H
+#ifndef DAEMON_PARTS_H
+#define DAEMON_PARTS_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "base/strs.h"
 
 struct parts {
     struct server *server;
@@ -17,6 +19,7 @@ struct parts {
     struct svc_table *table;
     struct dns_server *dns;
     int dns_port;
+    const struct strs *zones; /* of --zone */
     struct netfilter *netfilter;
     struct proxy *proxy;
     struct http_server *http;

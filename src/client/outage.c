@@ -1,23 +1,30 @@
 /* outage.c - says when a long-running command has no ZooKeeper. */
-#include "outage.h"
+#include "client/outage.h"
 
 #include <stdio.h>
 
-#include "zk.h"
+#include "base/log.h"
 
 #define FIRST_MS 3000 /* an election or a restart is over by then */
 #define AGAIN_MS 60000
 
+const char *outage_cause(const char *servers, const char *last_problem)
+{
+    size_t n = strcspn(servers, "/");
+    bool alone = strncmp(last_problem, servers, n) == 0 && last_problem[n] == ':' && last_problem[n + 1] == ' ';
+    return alone ? last_problem + n + 2 : last_problem;
+}
+
 static void on_outage(uv_timer_t *t)
 {
     struct outage *o = t->data;
-    log_warn("client", "no ZooKeeper server answers at %s: %s; still trying", zk_connect_string(),
-             *o->reason ? zk_reason(o->reason) : "nothing was heard yet");
+    log_warn("client", "no ZooKeeper server answers at %s: %s; still trying", o->servers,
+             *o->reason ? outage_cause(o->servers, o->reason) : "nothing was heard yet");
 }
 
-void outage_init(struct outage *o, uv_loop_t *loop)
+void outage_init(struct outage *o, uv_loop_t *loop, const char *servers)
 {
-    *o = (struct outage){ 0 };
+    *o = (struct outage){ .servers = x_strdup(servers) };
     uv_timer_init(loop, &o->timer);
     o->timer.data = o;
     outage_state(o, QUOLL_STATE_CONNECTING);
@@ -40,4 +47,6 @@ void outage_done(struct outage *o)
 {
     if (o->timer.data)
         uv_close((uv_handle_t *)&o->timer, NULL);
+    free(o->servers);
+    o->servers = NULL;
 }

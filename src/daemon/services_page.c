@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "admin.h"
-#include "daemon.h"
 #include "discovery/resolve.h"
 
 /* ?output=FORMAT, as --output; JSON if it is not said. */
@@ -37,13 +36,13 @@ static void answer_all(const struct svc_table *t, const struct http_request *req
         services_format(t, NULL, format, &res->body);
 }
 
-static void answer_one(const struct svc_table *t, const char *name, const struct http_request *req,
+static void answer_one(const struct parts *p, const char *name, const struct http_request *req,
                        struct http_response *res)
 {
     const struct resolve_query q = {
         .name = name,
-        .zones = (const char *const *)daemon_options.zones.items,
-        .zone_count = daemon_options.zones.len,
+        .zones = (const char *const *)p->zones->items,
+        .zone_count = p->zones->len,
         .endpoints = asks_for(req, "endpoints"),
         .outside = asks_for(req, "outside"),
     };
@@ -53,7 +52,7 @@ static void answer_one(const struct svc_table *t, const char *name, const struct
 
     if (!choose_format(req, res, &format))
         return;
-    int rc = resolve(t, &q, &found, &why);
+    int rc = resolve(p->table, &q, &found, &why);
     if (rc < 0) {
         admin_refuse(res, rc == RC_NOTFOUND ? 404 : rc == RC_UNAVAIL ? 503 : 400, why.text);
         return;
@@ -70,7 +69,7 @@ void page_services(void *data, const struct http_request *req, struct http_respo
     if (!p->table)
         admin_refuse(res, 404, "this process does not read the registry: ask one with DNS or port mapping");
     else if (name[0] == '/' && name[1])
-        answer_one(p->table, name + 1, req, res);
+        answer_one(p, name + 1, req, res);
     else if (!name[0] || name[0] == '/')
         answer_all(p->table, req, res);
     else

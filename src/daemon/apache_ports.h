@@ -1,8 +1,8 @@
 /* apache_ports.h - what a zoo.cfg says about HTTP: Apache's AdminServer, and its page for Prometheus.
  *
  * A port that cannot be had is a line in the log: the ensemble needs its member more than the page. */
-#ifndef CLI_APACHE_PORTS_H
-#define CLI_APACHE_PORTS_H
+#ifndef DAEMON_APACHE_PORTS_H
+#define DAEMON_APACHE_PORTS_H
 
 #include "config/config.h"
 #include "http/http.h"

@@ -1,6 +1,6 @@
 /* admin.h - the pages of the admin HTTP endpoint. */
-#ifndef CLI_ADMIN_H
-#define CLI_ADMIN_H
+#ifndef DAEMON_ADMIN_H
+#define DAEMON_ADMIN_H
 
 #include "http/http.h"
 #include "parts.h"

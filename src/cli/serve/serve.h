@@ -1,0 +1,18 @@
+/* serve.h - the flags of the long-running commands, and running the daemon with them. */
+#ifndef CLI_SERVE_H
+#define CLI_SERVE_H
+
+#include "daemon/daemon.h"
+#include "registry_flags.h"
+
+/* Where the flags below store their values. */
+extern struct daemon_options daemon_options;
+
+extern const struct flag server_flags[], membership_flags[], sync_flags[], kubeconfig_flags[], pods_flags[],
+    dns_flags[], loopback_flags[], proxy_flags[], kernel_flags[], http_flags[];
+extern const struct flag adopt_flags[]; /* of one start: for the command's `flags` */
+
+/* Runs these parts (enum daemon_part) until a signal. Returns the exit status. */
+int serve_run(unsigned parts);
+
+#endif

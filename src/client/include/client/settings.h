@@ -1,0 +1,25 @@
+/* settings.h - where a command's ZooKeeper client connects, and as whom: --zk, --tls-* and --auth. */
+#ifndef CLIENT_SETTINGS_H
+#define CLIENT_SETTINGS_H
+
+#include "base/failure.h"
+#include "base/strs.h"
+#include "quoll/quoll.h"
+
+/* Everything is borrowed. */
+struct client_settings {
+    const char *servers;                     /* a connect string, with an optional chroot */
+    const char *tls_ca, *tls_cert, *tls_key; /* files; NULL if not given */
+    const struct strs *auth;                 /* each SCHEME:CREDENTIALS; NULL for none */
+};
+
+/* quoll_open with the servers and TLS files of the settings. 0 or RC_INVAL. */
+int client_settings_open(const struct client_settings *s, struct quoll_options *opt, quoll_client **ret,
+                         struct failure *err);
+/* quoll_add_auth for one SCHEME:CREDENTIALS. RC_INVAL: it has another form. RC_UNAVAIL: the client refuses it. */
+int client_settings_add_auth(quoll_client *client, const char *identity, quoll_done_fn done, void *data,
+                             struct failure *err);
+/* The chroot of the connect string, "/a/b"; NULL if it has none. */
+const char *client_settings_chroot(const char *servers);
+
+#endif

@@ -1,0 +1,78 @@
+/* client.c - the ZooKeeper client that sync, publish, DNS and the proxy share. */
+#include "daemon_internal.h"
+
+static void on_client_state(quoll_client *c, enum quoll_state state, void *data)
+{
+    struct daemon *d = data;
+    outage_state(&d->outage, state);
+    if (state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY)
+        log_info("client", "connected to ZooKeeper at %s, session 0x%llx", quoll_server(c),
+                 (unsigned long long)quoll_session_id(c));
+    else if (state == QUOLL_STATE_CONNECTING)
+        log_warn("client", "ZooKeeper is away; trying %s", d->opt->client.servers);
+    else if (state == QUOLL_STATE_EXPIRED)
+        log_warn("client", "the session expired; a new one follows");
+    else if (state == QUOLL_STATE_AUTH_FAILED)
+        log_error("client", "ZooKeeper refused the identity of --auth: nothing more is asked until a restart");
+    d->parts.zk_connected = state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY;
+}
+
+static void on_client_log(quoll_client *c, const char *text, void *data)
+{
+    (void)c;
+    struct daemon *d = data;
+    outage_reason(&d->outage, text);
+    if (d->parts.zk_connected)
+        log_warn("client", "%s", text); /* what ends the connection, or cannot be read */
+    else
+        log_debug("client", "%s", text); /* an attempt in vain: there are many, and the outage is told of */
+}
+
+/* ---- the chroot of --zk: whoever writes makes it, whoever reads only says that it is missing ---- */
+
+static const char *daemon_chroot(const struct daemon *d)
+{
+    return client_settings_chroot(d->opt->client.servers);
+}
+
+static void on_chroot_seen(quoll_client *c, const struct quoll_result *res, void *data);
+
+static void look_at_chroot(struct daemon *d)
+{
+    if (!daemon_chroot(d))
+        return;
+    /* Asked before anything else, so that what sync writes finds it. A refusal means that the
+     * client is closing. */
+    if (d->writes)
+        (void)quoll_ensure_path(d->parts.client, "/", on_chroot_seen, d);
+    else
+        (void)quoll_exists(d->parts.client, "/", NULL, NULL, on_chroot_seen, d);
+}
+
+static void on_chroot_seen(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    (void)c;
+    struct daemon *d = data;
+    if (res->err == QUOLL_CONNECTION_LOSS || res->err == QUOLL_SESSION_EXPIRED)
+        look_at_chroot(d);
+    else if (res->err == QUOLL_NO_NODE && !d->writes)
+        log_warn("client", "%s, the chroot of --zk, does not exist: nothing is published there yet", daemon_chroot(d));
+    else if (res->err != 0 && res->err != QUOLL_CLOSING)
+        log_warn("client", "%s, for the chroot of --zk, cannot be made: %s", res->path ? res->path : daemon_chroot(d),
+                 quoll_strerror(res->err));
+}
+
+int daemon_start_client(struct daemon *d)
+{
+    struct quoll_options opt = { .loop = &d->loop, .on_state = on_client_state, .on_log = on_client_log, .data = d };
+    int rc = client_settings_open(&d->opt->client, &opt, &d->parts.client, &d->err);
+    if (rc != 0)
+        return rc;
+    outage_init(&d->outage, &d->loop, d->opt->client.servers);
+    const struct strs *auth = d->opt->client.auth;
+    for (size_t i = 0; auth && i < auth->len && rc == 0; i++)
+        rc = client_settings_add_auth(d->parts.client, auth->items[i], NULL, NULL, &d->err);
+    if (rc == 0)
+        look_at_chroot(d);
+    return rc;
+}

@@ -1,0 +1,86 @@
+/* daemon_internal.h - the state of the process, and the steps that start its parts.
+ *
+ * Functions that return int return 0, or a negative enum rc with the cause in the daemon's err. */
+#ifndef DAEMON_INTERNAL_H
+#define DAEMON_INTERNAL_H
+
+#include <uv.h>
+
+#include "apache_ports.h"
+#include "base/log.h"
+#include "client/outage.h"
+#include "daemon/daemon.h"
+#include "parts.h"
+#include "server/server.h"
+
+struct daemon {
+    struct daemon_options *opt; /* borrowed */
+    struct failure err;         /* why the last function that failed did */
+    uv_loop_t loop;
+    uv_signal_t sigint, sigterm;
+    uv_timer_t settling;
+    bool settled; /* the table has been complete, and the same, for SETTLED_MS */
+    uint64_t seen_generation;
+    bool stopping;
+    bool leaving; /* the members have been told that this server stops */
+    bool writes;  /* the registry */
+    struct parts parts;
+    struct loopback *loopback; /* NULL: DNS answers with the cluster's addresses */
+    struct svc_table *first;   /* of several clusters, alone; NULL: there is one */
+    struct server_config server_cfg;
+    bool configured;
+    struct outage outage;
+    struct health_checks *health_checks;
+    struct http_route *routes;
+    struct apache_ports apache_ports;
+    int http_port;
+    bool standalone;              /* the server is here, and no other one */
+    char *own_server;             /* its address for the other parts; owned */
+    char *http_at;                /* address and port; NULL: there is none */
+    struct VEC(char *) listening; /* lines of the banner */
+    int closing;                  /* components whose close is under way */
+};
+
+/* daemon.c */
+void daemon_stop(struct daemon *d);
+void daemon_part_closed(void *data); /* the callback of every close that `closing` counts */
+char *daemon_bound_address(const char *listen, int port);
+int daemon_start_http(struct daemon *d);
+
+/* server.c */
+int daemon_configure_server(struct daemon *d, struct server_config *cfg);
+int daemon_start_server(struct daemon *d);
+void daemon_use_own_server(struct daemon *d);
+
+/* static_members.c: --members. Call it after all keys are set. It names the members in cfg, finds out which
+ * of them this server is, and writes myid. It waits for DNS, some seconds at most. */
+int members_configure(struct daemon *d, struct server_config *cfg);
+
+/* kubernetes.c: --kubernetes. Call the first before --set is read, which may override its keys.
+ * The second waits until the members are known, and names them in cfg. */
+int kubernetes_configure(struct daemon *d, struct server_config *cfg);
+int kubernetes_begin(struct daemon *d, struct server_config *cfg);
+
+/* client.c */
+int daemon_start_client(struct daemon *d);
+
+/* discovery.c */
+int daemon_check_pods(struct daemon *d);
+int daemon_check_clusters(struct daemon *d, unsigned which);
+bool daemon_has_several_clusters(const struct daemon *d);
+int daemon_start_sync(struct daemon *d, bool required);
+int publish_begin(struct daemon *d);
+int daemon_start_first_table(struct daemon *d);
+int daemon_start_table(struct daemon *d);
+void daemon_close_table(struct svc_table *t);
+int daemon_start_dns(struct daemon *d);
+
+/* proxy.c */
+bool daemon_has_node_ports(const struct daemon *d);
+uint16_t daemon_relay_port(const struct daemon *d);
+int daemon_start_proxy(struct daemon *d);
+int daemon_start_kernel(struct daemon *d);
+void daemon_close_kernel(struct daemon *d, void (*closed)(void *data), void *data);
+int daemon_reload_maps(struct daemon *d); /* serves the maps of the options, and no others */
+
+#endif

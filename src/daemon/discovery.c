@@ -1,0 +1,164 @@
+/* discovery.c - starts sync, publish, the table of Services and DNS. */
+#include "daemon_internal.h"
+
+#include "base/addr.h"
+#include "discovery/table.h"
+#include "dns/dns.h"
+#include "kube/kube.h"
+#include "publish/publish.h"
+#include "sync/sync.h"
+
+/* ---- sync ---- */
+
+static enum dns_pods pods_mode(const struct daemon *d)
+{
+    enum dns_pods mode = DNS_PODS_DISABLED;
+    for (int i = 0; d->opt->pods && dns_pods_names[i]; i++)
+        if (strcmp(d->opt->pods, dns_pods_names[i]) == 0)
+            mode = (enum dns_pods)i;
+    return mode;
+}
+
+/* Before anything is started: a wrong word must not leave a half-made data directory behind. */
+int daemon_check_pods(struct daemon *d)
+{
+    if (!d->opt->pods || strcmp(d->opt->pods, dns_pods_names[pods_mode(d)]) == 0)
+        return 0;
+    return failure_set(&d->err, RC_INVAL, "--pods: %s is not one of disabled, insecure, verified", d->opt->pods);
+}
+
+bool daemon_has_several_clusters(const struct daemon *d)
+{
+    return d->opt->cluster && strchr(d->opt->cluster, ',');
+}
+
+/* A writer has a cluster of its own, and so have cluster IPs and node ports. */
+int daemon_check_clusters(struct daemon *d, unsigned which)
+{
+    bool ports = d->opt->node_ports && strcmp(d->opt->node_ports, "on") == 0;
+    if (!daemon_has_several_clusters(d) ||
+        !(which & PART_SYNC || d->opt->kernel || d->opt->loopback_addresses || ports))
+        return 0;
+    return failure_set(
+        &d->err, RC_INVAL,
+        "--cluster %s: only one can be named to quoll sync and quoll up, and with --kernel, --node-ports or "
+        "--loopback-addresses",
+        d->opt->cluster);
+}
+
+static bool have_api(const struct daemon *d)
+{
+    return d->opt->kubeconfig || getenv("KUBECONFIG") || getenv("KUBERNETES_SERVICE_HOST");
+}
+
+int daemon_start_sync(struct daemon *d, bool required)
+{
+    if (!required && !d->opt->manifests && !have_api(d)) {
+        log_warn("sync", "nothing to publish: neither --manifests nor --kubeconfig is given");
+        return 0;
+    }
+    if (d->opt->manifests && d->opt->kubeconfig)
+        return failure_set(&d->err, RC_INVAL, "--manifests and --kubeconfig: one source at a time");
+    bool pods = pods_mode(d) == DNS_PODS_VERIFIED;
+    /* A standalone server is the registry's only server. So this process decides what the registry
+     * holds, and no other process can be the writer. */
+    struct sync_options opt = { .root = d->opt->root,
+                                .cluster = d->opt->cluster,
+                                .pods = pods,
+                                .formats = (const char *const *)d->opt->formats.items,
+                                .format_count = d->opt->formats.len,
+                                .manifests = d->opt->manifests,
+                                .adopt = d->opt->adopt || d->standalone,
+                                .instance = d->standalone ? "embedded" : NULL };
+    int rc = sync_open(&d->loop, d->parts.client, &opt, &d->parts.sync);
+    if (rc < 0)
+        return failure_set(&d->err, RC_UNAVAIL, "sync: %s", rc_str(rc));
+    if (d->opt->manifests) {
+        rc = kube_manifests_open(&d->loop, d->opt->manifests, sync_handler(d->parts.sync), &d->parts.source, &d->err);
+    } else {
+        struct kube_api_options api = { .kubeconfig = d->opt->kubeconfig, .context = d->opt->context, .pods = pods };
+        rc = kube_api_open(&d->loop, &api, sync_handler(d->parts.sync), &d->parts.source, &d->err);
+    }
+    if (rc < 0) {
+        bool asked = d->opt->manifests || d->opt->kubeconfig || have_api(d);
+        return failure_set(&d->err, rc, "%s%s", d->err.text,
+                           asked ? "" : "; --kubeconfig names a cluster, --manifests files to take Services from");
+    }
+    VEC_PUSH(&d->listening, x_asprintf("Services from       %s", kube_source_text(d->parts.source)));
+    return 0;
+}
+
+int publish_begin(struct daemon *d)
+{
+    return publish_open(&d->loop, d->parts.client, d->opt->publish, &d->parts.publish, &d->err);
+}
+
+/* ---- the table of services, and what reads it ---- */
+
+static int open_table(struct daemon *d, const char *clusters, struct svc_table **ret)
+{
+    *ret = table_new();
+    int rc = table_attach(*ret, d->parts.client, d->opt->root ? d->opt->root : REGISTRY_ROOT_DEFAULT, clusters);
+    return rc < 0 ? failure_set(&d->err, RC_INVAL, "--registry-root, --cluster: %s", rc_str(rc)) : 0;
+}
+
+void daemon_close_table(struct svc_table *t)
+{
+    if (t)
+        table_detach(t);
+    table_free(t);
+}
+
+int daemon_start_table(struct daemon *d)
+{
+    d->loopback = d->opt->loopback_addresses ? loopback_new() : NULL;
+    return open_table(d, d->opt->cluster ? d->opt->cluster : REGISTRY_CLUSTER_DEFAULT, &d->parts.table);
+}
+
+/* The first cluster's own Services, for names in cluster.local. Before the table of all, which is then never
+ * complete without this one: both are read in the same order, over one connection. */
+int daemon_start_first_table(struct daemon *d)
+{
+    char *first = x_strndup(d->opt->cluster, strcspn(d->opt->cluster, ","));
+    int rc = open_table(d, first, &d->first);
+    free(first);
+    return rc;
+}
+
+int daemon_start_dns(struct daemon *d)
+{
+    struct dns_config cfg = {
+        .zones = (const char *const *)d->opt->zones.items,
+        .zone_count = d->opt->zones.len,
+        .ttl_s = (uint32_t)d->opt->ttl_s,
+        .namespaces = (const char *const *)d->opt->namespaces.items,
+        .namespace_count = d->opt->namespaces.len,
+        .pods = pods_mode(d),
+        .ignore_empty = d->opt->ignore_empty,
+        .forward = (const char *const *)d->opt->forward.items,
+        .forward_count = d->opt->forward.len,
+        .loopback = d->loopback,
+        .clusters = d->first ? d->parts.table : NULL,
+    };
+    int rc = dns_server_new(&d->loop, &cfg, d->first ? d->first : d->parts.table, &d->parts.dns, &d->err);
+    if (rc < 0)
+        return rc;
+    if (d->opt->dns_listen.len == 0)
+        strs_add(&d->opt->dns_listen, DNS_LISTEN_DEFAULT);
+    for (size_t i = 0; i < d->opt->dns_listen.len; i++) {
+        const char *text = d->opt->dns_listen.items[i];
+        struct sockaddr_storage sa;
+        socklen_t len;
+        int port = 0;
+        if (addr_parse(text, &sa, &len) < 0)
+            return failure_set(&d->err, RC_INVAL, "--dns-listen: %s is not ADDR:PORT", text);
+        rc = dns_server_listen(d->parts.dns, (struct sockaddr *)&sa, &port);
+        if (rc < 0)
+            return failure_set(&d->err, rc, "--dns-listen %s: %s", text, rc_str(rc));
+        d->parts.dns_port = port;
+        char *at = daemon_bound_address(text, port);
+        VEC_PUSH(&d->listening, x_asprintf("DNS (UDP, TCP)      %s", at));
+        free(at);
+    }
+    return 0;
+}

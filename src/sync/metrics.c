@@ -1,0 +1,41 @@
+/* metrics.c - the Prometheus metrics of sync. */
+#include "sync/sync.h"
+
+#include "base/clock.h"
+#include "base/prometheus.h"
+
+void sync_metrics(const struct sync *sync, const struct kube_source *source, struct wr *w)
+{
+    struct sync_stats s;
+    struct kube_stats k = { 0 };
+    sync_stats(sync, &s);
+    if (source)
+        kube_source_stats(source, &k);
+    prom_gauge(w, "quoll_sync_leading", "1 while this process is the elected writer.", s.active);
+    prom_gauge(w, "quoll_sync_epoch", "Epoch of the writer; 0 if it never led.", s.epoch);
+    prom_gauge(w, "quoll_sync_in_step", "1 when everything wanted is written.", s.in_step);
+    prom_gauge(w, "quoll_sync_services", "Services wanted in the registry.", s.wanted_services);
+    prom_gauge(w, "quoll_sync_endpointslices", "EndpointSlices wanted in the registry.", s.wanted_slices);
+    prom_gauge(w, "quoll_sync_namespaces", "Namespaces wanted in the registry.", s.wanted_namespaces);
+    prom_gauge(w, "quoll_sync_pods", "Pods wanted in the registry.", s.wanted_pods);
+    prom_counter(w, "quoll_sync_writes_total", "Znodes written or removed.", s.writes);
+    prom_counter(w, "quoll_sync_batches_total", "Multi requests sent.", s.batches);
+    prom_counter(w, "quoll_sync_write_errors_total", "Multi requests that failed.", s.write_errors);
+    prom_gauge(w, "quoll_sync_skipped_objects", "Objects left out: malformed, too large, or not ours to write.",
+               s.skipped_objects);
+    prom_gauge(w, "quoll_sync_name_collisions", "Services left out of a --format because another one has their name.",
+               s.name_collisions);
+    prom_gauge(w, "quoll_sync_last_lag_seconds", "From the last change's arrival to its commit.",
+               (double)s.last_lag_ms / 1000);
+    prom_gauge(w, "quoll_sync_max_lag_seconds", "The longest of these.", (double)s.max_lag_ms / 1000);
+    prom_counter(w, "quoll_kube_lists_total", "List requests to the API server.", k.lists);
+    prom_counter(w, "quoll_kube_watches_total", "Watch requests to the API server.", k.watches);
+    prom_counter(w, "quoll_kube_events_total", "Objects and events received.", k.events);
+    prom_counter(w, "quoll_kube_errors_total", "Failed requests and malformed objects.", k.errors);
+    prom_gauge(w, "quoll_kube_unreadable", "Files, documents and objects of manifests that cannot be used now.",
+               k.unreadable);
+    prom_counter(w, "quoll_kube_relists_gone_total", "Lists made again after 410 Gone.", k.relists_gone);
+    prom_counter(w, "quoll_kube_unauthorized_total", "Answers 401.", k.unauthorized);
+    prom_gauge(w, "quoll_kube_seconds_since_contact", "Since the last good list, event or bookmark; -1 if never.",
+               k.last_contact_ms ? (double)(clock_mono_ms() - k.last_contact_ms) / 1000 : -1);
+}
