@@ -53,9 +53,9 @@ static void count_refused(void)
     if (now < due || !atomic_compare_exchange_strong(&warn_again_ms, &due, now + WARN_EVERY_MS))
         return;
     log_warn("main",
-             "connections are refused, %llu so far: all but the last descriptors are in use, which are kept for "
-             "files and other servers. The limit is %lld: raise it (ulimit -Hn, LimitNOFILE=), or look for clients "
-             "that connect without end",
+             "out of file descriptors: %llu connections refused so far, the limit is %lld (a reserve is kept "
+             "for files and other servers). Raise the limit (ulimit -Hn, LimitNOFILE=) or look for clients "
+             "that leak connections",
              (unsigned long long)n, (long long)limit_now());
 }
 

@@ -43,7 +43,7 @@ void spare_add(int fd)
     int flags = fcntl(fd, F_GETFL);
 
     if (flags < 0 || fcntl(fd, F_SETFD, FD_CLOEXEC) < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) < 0)
-        log_warn("main", "descriptor %d, which was to be a listening socket, is not open", fd);
+        log_warn("main", "inherited listening socket is not open: file descriptor %d", fd);
     else
         VEC_PUSH(&spare, fd);
 }

@@ -64,11 +64,12 @@ struct config_key {
 
 #define F(field)              offsetof(struct server_config, field)
 #define SAY(kind, when, text) kind, 0, 0, 0, text, when, NULL
-#define NO_REVOCATION         "revoked certificates are not looked for. Without this line the server starts, and takes them"
+#define NO_REVOCATION \
+    "unsupported: revocation is not checked. Remove this line to start; revoked certificates are then accepted"
 #define NO_SUPPLIER(prefix) \
-    "a Java class cannot be loaded. Without this line " prefix "keyStore.location and trustStore.location count"
+    "unsupported: Java classes cannot be loaded. Remove this line and set " prefix "keyStore.location instead"
 #define SASL_LINE      "the line authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
-#define WRITE_AS(name) "has no effect, with Apache's server neither; the key is " name
+#define WRITE_AS(name) "has no effect, as in Apache ZooKeeper; the correct key is " name
 
 static const struct config_key keys[] = {
     { "dataDir", K_STR, F(data_dir) },
@@ -218,41 +219,40 @@ static const struct config_key keys[] = {
     { "enforce.auth.enabled", K_FLAG, F(enforce_auth) },
     { "enforce.auth.schemes", K_STR, F(enforce_schemes) },
 
-    { "oraclePath",
-      SAY(K_REFUSED, ALWAYS,
-          "there is no oracle. Without this line the server starts, and two servers serve only while both are there") },
+    { "oraclePath", SAY(K_REFUSED, ALWAYS,
+                        "unsupported: there is no quorum oracle. Remove this line to start; an ensemble of two servers "
+                        "then needs both") },
     { "ssl.x509.clientCertIdType", K_REFUSED, 0, 0, 0,
-      "clients are known by the subject of their certificate only. Without this line the server starts, and ACLs with "
-      "other names let nobody in",
+      "unsupported: a client's identity is always its certificate's subject. Remove this line to start; "
+      "ACLs with other names then match no client",
       UNLESS_LISTED, "SDN,DN" },
     { "authProvider*", K_PROVIDER, F(sasl_acls), 0, 0,
-      "this Java class cannot be loaded. Without this line the server starts; clients log in by digest or SASL, or are "
-      "known by their address",
+      "unsupported: custom Java classes cannot be loaded. Remove this line to start; the schemes "
+      "digest, sasl, x509 and ip are built in",
       UNLESS_LISTED,
       "DigestAuthenticationProvider,IPAuthenticationProvider,WorldAuthenticationProvider,X509AuthenticationProvider,"
       "SASLAuthenticationProvider" },
     { "DigestAuthenticationProvider.enabled",
-      SAY(K_REFUSED, IF_FALSE, "login by digest is always there. Without this line the server starts with it") },
+      SAY(K_REFUSED, IF_FALSE, "unsupported: digest authentication cannot be disabled. Remove this line to start") },
     { "DigestAuthenticationProvider.digestAlg", K_REFUSED, 0, 0, 0,
-      "passwords are hashed by SHA1 only. Without this line the server starts, and ACLs with other hashes let nobody "
-      "in",
+      "unsupported: digest passwords are always hashed with SHA1. Remove this line to start; ACLs with "
+      "other hashes then match no client",
       UNLESS_LISTED, "SHA1,SHA-1,SHA" },
 
     { "observerMasterPort",
       SAY(K_WARNED, IF_POSITIVE,
-          "has no effect: observers follow the leader. Take the line out of the observers that are Apache's, too") },
+          "has no effect: observers connect to the leader. Remove this line from Apache ZooKeeper observers too") },
     { "metricsProvider.httpsPort",
       SAY(K_WARNED, IF_POSITIVE,
-          "has no effect: metrics are not served by TLS; metricsProvider.httpPort serves them") },
+          "has no effect: use metricsProvider.httpPort, or the AdminServer with admin.forceHttps=true") },
     { "requireClientAuthScheme",
       SAY(K_WARNED, ALWAYS,
-          "has no effect, with Apache's server neither; sessionRequireClientSASLAuth=true makes all clients log in") },
+          "has no effect, as in Apache ZooKeeper; set sessionRequireClientSASLAuth=true to require SASL") },
     { "largeRequestThreshold",
-      SAY(K_WARNED, IF_POSITIVE, "has no effect; a connection has at most 8 MiB of writes under way") },
-    { "throttled_op_wait_time",
-      SAY(K_WARNED, IF_POSITIVE, "has no effect: requests are not given up for having waited") },
+      SAY(K_WARNED, IF_POSITIVE, "has no effect: each connection is limited to 8 MiB of writes in flight") },
+    { "throttled_op_wait_time", SAY(K_WARNED, IF_POSITIVE, "has no effect: queued requests are never dropped") },
     { "txnLogSizeLimitInKb",
-      SAY(K_WARNED, IF_POSITIVE, "has no effect; snapSizeLimitInKb bounds the size of a log file") },
+      SAY(K_WARNED, IF_POSITIVE, "has no effect: snapSizeLimitInKb limits the size of a log file") },
     { "maxConcurrentSnapSyncs", SAY(K_WARNED, ALWAYS, WRITE_AS("leader.maxConcurrentSnapSyncs")) },
     { "maxConcurrentDiffSyncs", SAY(K_WARNED, ALWAYS, WRITE_AS("leader.maxConcurrentDiffSyncs")) },
     { "maxTimeToWaitForEpoch", SAY(K_WARNED, ALWAYS, WRITE_AS("leader.maxTimeToWaitForEpoch")) },
@@ -331,10 +331,7 @@ static const struct config_key *key_find(const char *name)
 
 static int config_fail(struct failure *err, int rc, const char *key, const char *why, const char *value)
 {
-    return failure_set(err, rc, "%s: %s%s%s", key, why, value ? ": " : "",
-                       !value   ? ""
-                       : *value ? value
-                                : "it is empty");
+    return failure_set(err, rc, "%s: %s%s%s", key, why, value ? ": " : "", !value ? "" : *value ? value : "(empty)");
 }
 
 static void set_str(char **field, const char *value)
@@ -349,7 +346,8 @@ static int set_number(const struct config_key *k, int32_t *field, const char *ke
     int64_t v;
 
     if (str_to_i64(value, k->min, k->max, &v) < 0) {
-        failure_set(err, RC_INVAL, "not a whole number from %lld to %lld", (long long)k->min, (long long)k->max);
+        failure_set(err, RC_INVAL, "invalid value, expected an integer from %lld to %lld", (long long)k->min,
+                    (long long)k->max);
         return config_fail(err, RC_INVAL, key, err->text, value);
     }
     *field = (int32_t)v;
@@ -376,12 +374,12 @@ static void set_property(const struct config_key *k, void *field, const char *ke
     int64_t v, fits;
 
     if (!decode_number(value, &v)) {
-        log_warn("config", "%s: not a whole number: %s; the default counts", key, value);
+        log_warn("config", "invalid value of %s: '%s' is not an integer; using the default", key, value);
         return;
     }
     fits = MAX(k->min, MIN(v, k->max));
     if (fits != v)
-        log_warn("config", "%s: %s is not possible here; %lld counts", key, value, (long long)fits);
+        log_warn("config", "out-of-range value of %s: %s; using %lld", key, value, (long long)fits);
     if (k->kind == K_P64)
         *(int64_t *)field = fits;
     else if (k->kind == K_PU32)
@@ -407,7 +405,7 @@ static int set_interval(int64_t *field_ms, const char *key, const char *value, s
         *field_ms = v * units[i].ms;
         return 0;
     }
-    return config_fail(err, RC_INVAL, key, "not a number of hours, nor one with ms, s, m, h or d behind it", value);
+    return config_fail(err, RC_INVAL, key, "invalid value, expected hours or a number with ms, s, m, h or d", value);
 }
 
 static void set_compression(char **field, const char *key, const char *value)
@@ -420,7 +418,7 @@ static void set_compression(char **field, const char *key, const char *value)
             return;
         }
     }
-    log_warn("config", "%s: neither gz nor snappy: %s; snapshots are not compressed", key, value);
+    log_warn("config", "invalid value of %s: '%s' is neither gz nor snappy; snapshots are not compressed", key, value);
 }
 
 /* Is one of the words the value, or the last name of the Java class that it is? */
@@ -462,7 +460,7 @@ static const char *member_problem(const char *key, const char *text)
 
     if (str_has_prefix(text, key) && str_has_prefix(text + n, ": "))
         text += n + 2;
-    return *text ? text : "not a line of an ensemble";
+    return *text ? text : "invalid server, group or weight line";
 }
 
 /* Kept as text until all is read: what a line means depends on other keys. What is wrong with it in
@@ -497,7 +495,7 @@ static int set_line(struct config_lines *lines, const char *key, const char *val
 static int set_bool(bool *field, const char *key, const char *value, struct failure *err)
 {
     if (!str_ieq(value, "true") && !str_ieq(value, "false"))
-        return config_fail(err, RC_INVAL, key, "neither true nor false", value);
+        return config_fail(err, RC_INVAL, key, "invalid value, expected true or false", value);
     *field = str_ieq(value, "true");
     return 0;
 }
@@ -560,7 +558,7 @@ static int set_key(struct server_config *cfg, const struct config_key *k, const 
         *(bool *)field = *(bool *)field || is_listed("SASLAuthenticationProvider", value);
         return 0;
     case K_IGNORED:
-        log_info("config", "%s: has no effect on this server", key);
+        log_info("config", "ignoring key %s: Quoll does not need it", key);
         return 0;
     case K_WARNED:
         if (matters(k, value))
@@ -578,7 +576,7 @@ int server_config_set(struct server_config *cfg, const char *key, const char *va
     int rc;
 
     if (!k) {
-        log_warn("config", "%s: unknown key, without effect", key);
+        log_warn("config", "ignoring unknown key %s", key);
         return 0;
     }
     rc = set_key(cfg, k, key, value, err);
@@ -686,7 +684,7 @@ static const char *enforced_problem(const struct server_config *cfg)
                                     : "enforce.auth.schemes: sasl needs " SASL_LINE;
         else if (strcmp(*p, "sasl") != 0 && strcmp(*p, "digest") != 0 && strcmp(*p, "x509") != 0 &&
                  strcmp(*p, "ip") != 0)
-            why = "enforce.auth.schemes: there are only digest, sasl, x509 and ip";
+            why = "enforce.auth.schemes: invalid scheme, expected digest, sasl, x509 or ip";
     }
     str_split_free(schemes);
     return why;
@@ -708,11 +706,11 @@ static int config_check(const struct server_config *cfg, const char *path, struc
     else if (cfg->secure_addr && cfg->secure_port <= 0)
         why = "secureClientPortAddress: set without secureClientPort";
     else if (cfg->election_alg != 3)
-        why = "electionAlg: only 3 exists";
+        why = "electionAlg: invalid value, only 3 is supported";
     else if (cfg->dynamic_file && cfg->member_lines.len > 0)
-        why = "dynamicConfigFile: server, group and weight lines belong into that file, all of them";
+        why = "dynamicConfigFile: cannot be combined with server, group or weight lines; move them into that file";
     else if (cfg->peer_type && !str_ieq(cfg->peer_type, "participant") && !str_ieq(cfg->peer_type, "observer"))
-        why = "peerType: neither participant nor observer";
+        why = "peerType: invalid value, expected participant or observer";
     else if (cfg->quorum_sasl.learner_require && !cfg->quorum_sasl.enabled)
         why = "quorum.auth.learnerRequireSasl: needs quorum.auth.enableSasl";
     else if (cfg->quorum_sasl.server_require && !cfg->quorum_sasl.learner_require)
@@ -776,10 +774,10 @@ static void report_jvm_flags(const struct server_config *cfg, const char *where,
         if (!k || k->kind == K_IGNORED || in_file[k - keys])
             continue;
         if (k->kind != K_WARNED && k->kind != K_REFUSED)
-            log_warn("config", "%s: -D%s is not read by this server. To keep it, put this line into %s: %s=%s", where,
-                     f.name, cfg->path, name, is_secret(name) ? "(the value there)" : f.value);
+            log_warn("config", "JVM option ignored: %s has -D%s. To keep the setting, add this line to %s: %s=%s",
+                     where, f.name, cfg->path, name, is_secret(name) ? "(the same value)" : f.value);
         else if (matters(k, f.value))
-            log_warn("config", "%s: -D%s is not read by this server: %s", where, f.name, k->say);
+            log_warn("config", "JVM option ignored: %s has -D%s: %s", where, f.name, k->say);
     }
 }
 
@@ -862,7 +860,7 @@ int server_config_members(struct server_config *cfg, struct failure *err)
     if (rc < 0)
         return rc;
     if (c->voters.len <= 1 && cfg->standalone_enabled) {
-        log_info("config", "one server: standalone");
+        log_info("config", "running standalone: the configuration lists only one voting server");
         if (cfg->secure_port <= 0 && c->members[0].secure_port != 0) {
             set_str(&cfg->secure_addr, c->members[0].secure_host);
             cfg->secure_port = c->members[0].secure_port;

@@ -124,7 +124,7 @@ static void http_answer(struct http_exchange *x, const char *method)
         http_refuse(res, MHD_HTTP_SERVICE_UNAVAILABLE, STOPPING);
     } else if (!(x->req.post && x->route && x->route->posts) && strcmp(method, MHD_HTTP_METHOD_GET) != 0 &&
                strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
-        http_refuse(res, MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are answered here\n");
+        http_refuse(res, MHD_HTTP_METHOD_NOT_ALLOWED, "method not allowed: use GET or HEAD\n");
     } else if (x->body.rc < 0) {
         http_refuse(res, MHD_HTTP_CONTENT_TOO_LARGE, TOO_LARGE);
     } else if (x->route) {
@@ -132,7 +132,7 @@ static void http_answer(struct http_exchange *x, const char *method)
         x->route->handle(x->route->data, &x->req, res);
     } else {
         res->status = strcmp(path, "/") == 0 ? 200 : MHD_HTTP_NOT_FOUND;
-        wr_text(&res->body, res->status == 200 ? "quoll " QUOLL_VERSION "\n" : "no such page; there is\n");
+        wr_text(&res->body, res->status == 200 ? "quoll " QUOLL_VERSION "\n" : "page not found; available pages:\n");
         for (const struct http_route *r = x->server->routes; r->path; r++)
             wr_printf(&res->body, "  %s\n", r->path);
     }

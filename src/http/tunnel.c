@@ -159,7 +159,7 @@ static void tunnel_run(struct tunnel *t)
     flow_run(&t->answers, &t->server, &t->client);
     if (t->requests.ended && !had_ended) {
         if (t->client.tls && !tls_has_shaken_hands(t->client.tls))
-            log_info("http", "%s: refused: %s", t->from, tls_why(t->client.tls));
+            log_info("http", "TLS handshake failed: client %s refused: %s", t->from, tls_why(t->client.tls));
         (void)shutdown(t->server.fd, SHUT_WR); /* libmicrohttpd ends it, after an answer that is under way */
     }
     if (t->answers.ended) {

@@ -414,8 +414,9 @@ static void command_snap(struct command_call *c)
     if (c->saves)
         return;
     c->status = 403;
-    c->error = r.all ? "Not authorized: clients have to log in or to use TLS here; the superuser may"
-                     : "Not authorized: not every znode may be read; the superuser may";
+    c->error = r.all ? "Not authorized: this server requires authentication or TLS from clients; authenticate as the "
+                       "superuser"
+                     : "Not authorized: this identity cannot read every znode; authenticate as the superuser";
 }
 
 /* ---- the ensemble ---- */

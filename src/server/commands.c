@@ -277,7 +277,8 @@ int server_command(struct server *s, const struct command_request *q, struct wr 
     if (error)
         (void)command_bare(&c->page, c->status, command->names[0], error);
     else if (!command_run(c))
-        return command_bare(page, 503, command->names[0], "The server does not answer: its disk may hang");
+        return command_bare(page, 503, command->names[0],
+                            "The server did not respond in time; its disk may be stalled");
     int status = c->status;
     bool saves = c->saves;
     if (!saves)

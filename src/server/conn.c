@@ -79,7 +79,7 @@ void conn_free(struct net *n, struct conn *c)
 {
     ASSERT(c->state == CONN_DEAD);
     if (c->close_reason)
-        log_info("server", "%s: closed: %s", c->peer, c->close_reason);
+        log_info("server", "client connection closed: %s: %s", c->peer, c->close_reason);
     transport_end(c);
     login_free(c->login);
     close(c->fd);
@@ -303,14 +303,16 @@ static void conn_connect(struct net *n, struct conn *c, struct buf frame)
     stats_add(&n->stats, CTR_CONNECTION_REQUESTS, 1);
     stats_add_op(&n->stats, ZK_OP_CREATE_SESSION);
     if (req.last_zxid_seen > atomic_load(&n->s->applied_zxid)) {
-        conn_close(n, c, "the client has seen a later zxid than this server");
+        conn_close(n, c,
+                   "the client has seen a newer zxid than this server. If the data was reset or restored, restart "
+                   "the client");
         return;
     }
     if (req.session_id != 0)
         stats_add(&n->stats, CTR_REVALIDATIONS, 1);
     if (!may_connect(n->s, n->now_us)) {
         stats_add(&n->stats, CTR_CONNECTIONS_REJECTED, 1);
-        conn_close(n, c, "too many clients come at once (connection_throttle_tokens)");
+        conn_close(n, c, "connection rate limit reached (connection_throttle_tokens)");
         return;
     }
     struct core_msg *m = net_message(n, MSG_CONNECT, c);
@@ -421,11 +423,12 @@ static int32_t conn_sasl(struct net *n, struct conn *c, const struct client_requ
     treelock_read_lock(n->s->lock, n->index);
     if (result == LOGIN_FAILED) {
         s.failed = true;
-        log_warn("server", "%s: refused by SASL: %s", c->peer, login_why(c->login));
+        log_warn("server", "SASL authentication failed: client %s: %s", c->peer, login_why(c->login));
     } else if (result == LOGIN_DONE) {
         s.user = login_user(c->login);
         s.is_super = is_sasl_super(cfg, s.user);
-        log_info("server", "%s: logged in by SASL as %s%s", c->peer, s.user, s.is_super ? ", a super user" : "");
+        log_info("server", "SASL authentication succeeded: client %s is %s%s", c->peer, s.user,
+                 s.is_super ? " (superuser)" : "");
     }
     int32_t err = client_sasl_answer(&c->out, q, &s, n->s->enforced, cfg->keep_sasl_failed, &c->watcher.ids);
     if (result != LOGIN_MORE)
@@ -457,7 +460,10 @@ static void conn_refuse_stranger(struct net *n, struct conn *c, const struct cli
     client_refuse_stranger(&c->out, q);
     conn_note_reply(n, c, c->out.n - at, 0, 0);
     stats_add(&n->stats, CTR_AUTH_FAILED, 1);
-    log_warn("server", "%s: refused: it has not logged in, which is required", c->peer);
+    log_warn("server",
+             "authentication required: client %s sent a request before it authenticated (enforce.auth.enabled, "
+             "sessionRequireClientSASLAuth)",
+             c->peer);
     conn_close_after_flush(n, c);
 }
 
@@ -490,7 +496,7 @@ static bool conn_request(struct net *n, struct conn *c, struct buf frame)
     struct client_request q;
 
     if (client_request_read(frame, n->s->net_role, &q) < 0) {
-        conn_close(n, c, "a packet too short for a request header");
+        conn_close(n, c, "packet too short for a request header");
         return true;
     }
     if (!client_may_go_on(&q, &(struct client_load){ c->outstanding, c->outstanding_bytes, conn_unsent(c),
@@ -517,17 +523,17 @@ static void conn_refuse_length(struct net *n, struct conn *c)
 
     if (c->state == CONN_NEW && !c->tls && tls_begins(c->view[0])) {
         conn_close(n, c,
-                   "it speaks TLS, and this port does not: secureClientPort or client.portUnification is for that");
+                   "the client uses TLS on a plaintext port. Connect to secureClientPort, or set "
+                   "client.portUnification=true");
         return;
     }
     stats_add(&n->stats, CTR_LARGE_REQUESTS, 1);
     if (c->state == CONN_OPEN && len <= INT32_MAX)
         log_warn("server",
-                 "%s: a packet of %u bytes, but jute.maxbuffer is %u: the connection is closed, and the request "
-                 "lost. If it is meant, set jute.maxbuffer=%u or more in zoo.cfg of all servers, and for the clients "
-                 "that read it",
+                 "request too large: client %s sent %u bytes, jute.maxbuffer is %u; closing the connection. To "
+                 "allow it, set jute.maxbuffer=%u or more on all servers and on the clients that read the data",
                  c->peer, len, max, len);
-    conn_close(n, c, "a packet longer than jute.maxbuffer, or of negative length");
+    conn_close(n, c, "invalid packet length: negative or above jute.maxbuffer");
 }
 
 void conn_execute(struct net *n, struct conn *c)
@@ -636,7 +642,7 @@ static void conn_event(struct net *n, struct conn *c, const struct outbox_item *
         return;
     if (conn_unsent(c) > CONN_OUT_HARD) {
         stats_add(&n->stats, CTR_SLOW_CLIENTS, 1);
-        conn_close(n, c, "it does not read its watch events");
+        conn_close(n, c, "the client does not read its watch events");
         return;
     }
     wr_bytes(&c->out, bytes, it->len);

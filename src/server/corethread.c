@@ -221,7 +221,8 @@ int64_t shed_conns(struct server *s, int percentage)
         }
     }
     treelock_write_unlock(s->lock);
-    log_info("server", "closing %lld client connections, %d in 100, as an operator wants", (long long)shed, percentage);
+    log_info("server", "shedding client connections: closing %lld (%d%% requested by shed_connections)",
+             (long long)shed, percentage);
     return shed;
 }
 
@@ -356,7 +357,8 @@ static bool may_stop(struct round *r)
         return true;
     if (now - r->stop_ms < STOP_TIMEOUT_MS)
         return false;
-    log_warn("server", "stopping although %llu writes are under way", (unsigned long long)core_outstanding(s->core));
+    log_warn("server", "shutdown timed out: stopping with %llu writes still in flight",
+             (unsigned long long)core_outstanding(s->core));
     return true;
 }
 

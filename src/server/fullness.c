@@ -6,8 +6,9 @@
 
 enum { REPEAT_MS = 60000, QUOTA_REPEAT_MS = 10000, NEAR_PERCENT = 80, FAR_PERCENT = 70 };
 
-static const char help[] = "Delete nodes that nobody needs, or give this server more memory, and the others of its "
-                           "ensemble (quoll.memoryInMb, if it is not the machine's or the control group's that counts)";
+static const char help[] =
+    "Delete unused znodes, or give every server more memory (the container limit, or quoll.memoryInMb "
+    "if it is set)";
 
 /* As the reference writes it. */
 static void look_at_quotas(struct server *s, int64_t now_ms)
@@ -35,20 +36,20 @@ void fullness_look(struct server *s, int64_t now_ms)
 
     if (refused != f->refused && now_ms >= f->repeat_ms) {
         log_warn("server",
-                 "writes are refused, %llu so far: the data takes all that it may of this server's %llu MiB of memory, "
-                 "%llu of %llu MiB. Only what makes it grow is refused. %s",
+                 "data size limit reached: %llu writes refused so far; server memory is %llu MiB, the data uses "
+                 "%llu of %llu MiB. Only writes that add data are refused. %s",
                  (unsigned long long)refused, all_mb, used_mb, max_mb, help);
         f->refused = refused;
         f->near = true;
         f->repeat_ms = now_ms + REPEAT_MS;
     } else if (!f->near && used > f->max / 100 * NEAR_PERCENT) {
         log_warn("server",
-                 "the data takes %llu of the %llu MiB that it may of this server's %llu MiB of memory. Beyond that, "
-                 "writes that make it grow are refused. %s",
+                 "data size is near its limit: %llu of %llu MiB used, server memory is %llu MiB. At the limit, "
+                 "writes that add data are refused. %s",
                  used_mb, max_mb, all_mb, help);
         f->near = true;
     } else if (f->near && used < f->max / 100 * FAR_PERCENT) {
-        log_info("server", "the data takes %llu of the %llu MiB that it may: enough is free again", used_mb, max_mb);
+        log_info("server", "data size is back to normal: %llu of %llu MiB used", used_mb, max_mb);
         f->near = false;
     }
 }

@@ -56,7 +56,7 @@ static void backup(struct server *s)
     if (!cfg->reconfig_enabled || cfg->dynamic_file || !cfg->path || !cfg->config_text)
         return;
     if (dynconf_backup(s->storage.vfs, cfg->path, cfg->config_text, &err) < 0)
-        log_warn("config", "no copy of the configuration file: %s", err.text);
+        log_warn("config", "cannot back up the configuration file: %s", err.text);
 }
 
 /* Refuses to serve alone when zoo.cfg names no other server but the data directory belongs to an
@@ -72,10 +72,12 @@ int host_check_alone(struct server *s, struct failure *err)
     if (rc == 0)
         rc = dynconf_check_logs(&s->storage, &m, err);
     if (rc == 0 && m.members && (m.members->voters.len > 1 || m.facts.recorded == MEMORY_ACCEPTED))
-        rc = failure_set(err, RC_INVAL,
-                         "%s belongs to server %lld of an ensemble, and the configuration names no other server. If it "
-                         "is to go on alone, with what it has: 'quoll ensemble recover' with this configuration",
-                         s->cfg->data_dir, (long long)sid);
+        rc = failure_set(
+            err, RC_INVAL,
+            "cannot start standalone: %s belongs to server %lld of an ensemble, but the configuration lists "
+            "no other server. Add the members to it, or run 'quoll ensemble recover' with this configuration "
+            "to continue with this server's data only",
+            s->cfg->data_dir, (long long)sid);
     dynconf_memory_done(&m);
     return rc;
 }
@@ -109,13 +111,16 @@ int host_settle_config(struct server *s, struct failure *err)
     if (!me && cfg->members_next)
         me = quorum_config_member(cfg->members_next, s->my_sid);
     if (!me)
-        return failure_set(err, RC_INVAL, "myid says %lld, which is not in the list of servers", (long long)s->my_sid);
+        return failure_set(err, RC_INVAL, "unknown server ID: myid is %lld, but no server.N line has that number",
+                           (long long)s->my_sid);
     if (cfg->peer_type && str_ieq(cfg->peer_type, "observer") != (me->role == MEMBER_OBSERVER))
-        log_warn("config", "peerType: %s, but the list of servers says otherwise, and wins", cfg->peer_type);
+        log_warn("config", "ignoring peerType=%s: the role in the server.N line takes precedence", cfg->peer_type);
     if (!outdated && cfg->client_port >= 0 && me->client_port != 0 && !same_clients(cfg, me))
-        return failure_set(err, RC_INVAL,
-                           "clientPort: %d, but the list of servers says that clients of server %lld connect to %s:%d",
-                           cfg->client_port, (long long)s->my_sid, me->client_host, me->client_port);
+        return failure_set(
+            err, RC_INVAL,
+            "client port mismatch: clientPort is %d, but server.%lld has the client address %s:%d. Remove one "
+            "of them",
+            cfg->client_port, (long long)s->my_sid, me->client_host, me->client_port);
     settle_listen(s, me);
     backup(s);
     return 0;
@@ -137,7 +142,7 @@ static void host_fatal(void *data, int exit_code, const char *text)
         server_fatal(s, text);
         return;
     }
-    log_error("quorum", "cannot go on: %s", text);
+    log_error("quorum", "fatal: %s", text);
     _exit(exit_code); /* the reference's code, which supervisors know */
 }
 
@@ -308,7 +313,8 @@ void server_want_members(struct server *s, const char *lines)
 
     w->call = (struct core_call){ .fn = wish_carry_out, .data = w };
     if (!s->peer || quorum_config_parse(buf_str(lines), &opt, &w->members, &err) < 0) {
-        log_error("quorum", "the wanted list of members cannot be used: %s", s->peer ? err.text : "a server alone");
+        log_error("quorum", "cannot apply the requested membership: %s",
+                  s->peer ? err.text : "this server is standalone");
         wish_free(&w->call);
         return;
     }
@@ -470,7 +476,7 @@ int host_peer_new(struct server *s, struct failure *err)
     struct qnet_options opt = net_options(s);
     if (qnet_new(&opt, &events, &s->qnet) == 0 && qnet_wake_by(s->qnet, s->core_waker.fd) == 0)
         return 0;
-    return failure_set(err, RC_IO, "no descriptors for the quorum's sockets");
+    return failure_set(err, RC_IO, "out of file descriptors: cannot create the quorum sockets");
 }
 
 void host_peer_done(struct server *s)

@@ -18,11 +18,11 @@ enum { BACKLOG_DEFAULT = 1024 };
 
 /* ---- opening ---- */
 
-static int listen_fail(struct failure *err, const char *text, const char *what)
+static int listen_fail(struct failure *err, const char *text)
 {
     int rc = errno == EADDRINUSE ? RC_INUSE : errno == EACCES || errno == EPERM ? RC_DENIED : RC_IO;
 
-    return failure_set(err, rc, "%s: %s: %s", text, what, strerror(errno));
+    return failure_set(err, rc, "cannot listen on %s: %s", text, strerror(errno));
 }
 
 /* A host name and a port, where text is none of addr_parse's addresses. */
@@ -39,7 +39,7 @@ static bool host_name_parse(const char *text, struct net_name *ret)
 
 static int not_an_address(struct failure *err, const char *text)
 {
-    return failure_set(err, RC_INVAL, "%s: not an address to listen on", text);
+    return failure_set(err, RC_INVAL, "invalid listen address '%s': expected HOST:PORT", text);
 }
 
 /* Is IPv4's part of any address at this port asked for by itself? Then "[::]:PORT" beside it is
@@ -68,15 +68,15 @@ static int open_at(const struct server *s, const char *text, const struct sockad
 
     l.fd = addr_socket(&sa, &len, SOCK_STREAM);
     if (l.fd < 0)
-        return listen_fail(err, text, "socket");
+        return listen_fail(err, text);
     if (addr_is_any6((struct sockaddr *)&sa) && has_v4_beside(s->cfg, addr_port((struct sockaddr *)&sa)))
         (void)setsockopt(l.fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)); /* bind tells if it mattered */
     if (bind(l.fd, (struct sockaddr *)&sa, len) < 0)
-        rc = listen_fail(err, text, "cannot listen");
+        rc = listen_fail(err, text);
     else if (listen(l.fd, s->cfg->backlog > 0 ? s->cfg->backlog : BACKLOG_DEFAULT) < 0)
-        rc = listen_fail(err, text, "cannot listen");
+        rc = listen_fail(err, text);
     else if (len = sizeof(sa), getsockname(l.fd, (struct sockaddr *)&sa, &len) < 0)
-        rc = listen_fail(err, text, "getsockname");
+        rc = listen_fail(err, text);
     if (rc < 0) {
         close(l.fd);
         return rc;
@@ -102,7 +102,7 @@ static int listener_open(const struct server *s, const char *text, struct listen
     int rc = getaddrinfo(name.host, strrchr(text, ':') + 1, &hints, &list);
     free(name.host);
     if (rc != 0) /* no mistake in the settings, as far as we know: name servers start late after a power cut */
-        return failure_set(err, RC_IO, "%s: cannot listen: %s", text, gai_strerror(rc));
+        return failure_set(err, RC_IO, "cannot listen on %s: %s", text, gai_strerror(rc));
     memcpy(&sa, list->ai_addr, list->ai_addrlen);
     freeaddrinfo(list);
     return open_at(s, text, &sa, ret, err);
@@ -134,7 +134,8 @@ int listen_all(struct server *s, struct failure *err)
     int rc = 0;
 
     if (cfg->listen_count == 0 && cfg->secure_port <= 0)
-        return failure_set(err, RC_INVAL, "no address to listen on (clientPort)");
+        return failure_set(err, RC_INVAL,
+                           "no client port configured: set clientPort, secureClientPort or --client-listen");
     for (size_t i = 0; i < cfg->listen_count && rc == 0; i++)
         rc = listen_one(s, cfg->listen[i], false, err);
     if (cfg->listen_count == 0)
@@ -180,20 +181,20 @@ static void move_to(struct net *n, const char *text, const struct sockaddr_stora
         if (rc < 0) {
             struct failure again = { "" };
 
-            log_error("server", "client port: %s", err.text);
+            log_error("server", "cannot move the client port: %s", err.text);
             rc = listener_open(n->s, l->text, &next, &again); /* an address: no name to be resolved */
             err = again;
         }
     }
     if (rc < 0) {
-        log_error("server", "client port: %s", err.text);
+        log_error("server", "cannot move the client port: %s", err.text);
         return;
     }
     listener_close(l);
     l->fd = next.fd;
     atomic_store(&l->port, next.port);
     memcpy(l->text, next.text, sizeof(l->text));
-    log_info("server", "clients connect to %s", l->text);
+    log_info("server", "listening for clients on %s", l->text);
     net_listen(n);
 }
 
@@ -211,7 +212,7 @@ static void ask_for(struct net *n, const struct net_name *name)
     if (s->move_names)
         s->move_job = resolver_ask(s->move_names, name, 1);
     else
-        log_error("server", "client port: no descriptors for resolving %s", name->host);
+        log_error("server", "cannot move the client port: out of file descriptors for resolving %s", name->host);
 }
 
 void listen_take_move(struct net *n)
@@ -243,7 +244,7 @@ void listen_take_move(struct net *n)
         free(name.host);
     } else {
         (void)not_an_address(&err, address);
-        log_error("server", "client port: %s", err.text);
+        log_error("server", "cannot move the client port: %s", err.text);
     }
 }
 
@@ -258,7 +259,7 @@ void listen_move_resolved(struct net *n)
             if (a.n > 0)
                 move_to(n, s->moving_to, &a.addrs[0]);
             else
-                log_error("server", "client port: %s: the name has no address", s->moving_to);
+                log_error("server", "cannot move the client port: cannot resolve %s", s->moving_to);
         }
         free(a.addrs);
     }

@@ -45,7 +45,9 @@ static void logger_commit(struct server *s)
     stats_record(&l->stats, SUM_QUEUE_FLUSH_TIME, (uint64_t)MAX(start + took - l->current.oldest_us, 0));
     if (took / 1000 > s->cfg->fsync_warn_ms) {
         stats_add(&l->stats, CTR_FSYNC_SLOW, 1);
-        log_warn("server", "syncing the transaction log took %lld ms, which delays every write",
+        log_warn("server",
+                 "slow fsync: syncing the transaction log took %lld ms, which delays every write. Check the disk "
+                 "of dataLogDir",
                  (long long)(took / 1000));
     }
     ASSERT(last == 0 || last > atomic_load(&l->persisted));

@@ -56,7 +56,7 @@
     X(CONNECTIONS_DROPPED, "connection_drop_count", "Connections closed for a malformed or refused packet")       \
     X(SESSIONLESS_EXPIRED, "sessionless_connections_expired", "Connections closed for lack of a session")         \
     X(STALE_SESSIONS, "stale_sessions_expired", "Connections closed because their session ended")                 \
-    X(SLOW_CLIENTS, "slow_clients_closed", "Connections closed because they make the server hold too much")       \
+    X(SLOW_CLIENTS, "slow_clients_closed", "Connections closed at the client memory limit")                       \
     X(LARGE_REQUESTS, "large_requests_rejected", "Packets longer than jute.maxbuffer or negative")                \
     X(AUTH_FAILED, "auth_failed_count", "Auth packets refused")                                                   \
     X(FAILED_HANDSHAKES, "unsuccessful_handshake", "TLS handshakes of clients that failed")                       \
@@ -130,29 +130,29 @@ void stats_record_n(struct thread_stats *st, enum summary_id id, uint64_t value,
 void stats_catch_up(struct thread_stats *st, uint32_t generation);
 
 /* What the figures are made from. Gauges are filled by the core thread; the rest is summed. */
-#define GAUGES(X)                                                                                            \
-    X(num_alive_connections, "Open client connections")                                                      \
-    X(outstanding_requests, "Writes under way")                                                              \
-    X(znode_count, "Nodes in the tree")                                                                      \
-    X(watch_count, "Watches set")                                                                            \
-    X(ephemerals_count, "Ephemeral nodes")                                                                   \
-    X(container_count, "Container nodes")                                                                    \
-    X(ttl_count, "TTL nodes")                                                                                \
-    X(ttl_node_created_count, "TTL nodes created since the start")                                           \
-    X(ttl_node_deleted_count, "TTL nodes deleted since the start, expired or by clients")                    \
-    X(approximate_data_size, "Bytes of paths and data in the tree")                                          \
-    X(tree_memory_bytes, "Bytes of memory that the tree takes")                                              \
-    X(tree_memory_limit_bytes, "Bytes that it may take: writes that need more are refused")                  \
-    X(client_memory_bytes, "Bytes that clients make the server hold: unread output, requests, watches")      \
-    X(memory_refused_count, "Writes refused because the tree may not take more memory")                      \
-    X(global_sessions, "Live sessions that every server knows")                                              \
-    X(local_sessions, "Live local sessions")                                                                 \
-    X(open_file_descriptor_count, "Open file descriptors")                                                   \
-    X(max_file_descriptor_count, "Limit of open file descriptors")                                           \
-    X(uptime, "Milliseconds since the server serves")                                                        \
-    X(digest_mismatches_count, "Applied transactions whose digest was not the one written with them: a bug") \
-    X(last_client_response_size, "Bytes of the last reply; -1: none yet")                                    \
-    X(max_client_response_size, "Bytes of the largest reply; -1: none yet")                                  \
+#define GAUGES(X)                                                                                 \
+    X(num_alive_connections, "Open client connections")                                           \
+    X(outstanding_requests, "Writes in flight")                                                   \
+    X(znode_count, "Nodes in the tree")                                                           \
+    X(watch_count, "Watches set")                                                                 \
+    X(ephemerals_count, "Ephemeral nodes")                                                        \
+    X(container_count, "Container nodes")                                                         \
+    X(ttl_count, "TTL nodes")                                                                     \
+    X(ttl_node_created_count, "TTL nodes created since the start")                                \
+    X(ttl_node_deleted_count, "TTL nodes deleted since the start, expired or by clients")         \
+    X(approximate_data_size, "Bytes of paths and data in the tree")                               \
+    X(tree_memory_bytes, "Bytes of memory that the tree takes")                                   \
+    X(tree_memory_limit_bytes, "Memory limit of the tree in bytes; writes beyond it are refused") \
+    X(client_memory_bytes, "Bytes held for clients: unread responses, requests and watches")      \
+    X(memory_refused_count, "Writes refused at the tree's memory limit")                          \
+    X(global_sessions, "Live global sessions")                                                    \
+    X(local_sessions, "Live local sessions")                                                      \
+    X(open_file_descriptor_count, "Open file descriptors")                                        \
+    X(max_file_descriptor_count, "Limit of open file descriptors")                                \
+    X(uptime, "Milliseconds since the server started")                                            \
+    X(digest_mismatches_count, "Transactions whose tree digest differed from the logged one")     \
+    X(last_client_response_size, "Bytes of the last reply; -1: none yet")                         \
+    X(max_client_response_size, "Bytes of the largest reply; -1: none yet")                       \
     X(min_client_response_size, "Bytes of the smallest reply; -1: none yet")
 
 struct figures {

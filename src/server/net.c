@@ -101,11 +101,11 @@ static const char *admit(struct server *s, const struct accepted *a)
     char ip[ADDR_TEXT_MAX];
 
     if (s->cfg->max_cnxns > 0 && atomic_load(&s->connections) >= s->cfg->max_cnxns)
-        return "too many connections (maxCnxns)";
+        return "too many connections in total; the limit is maxCnxns";
     addr_format_ip((const struct sockaddr *)&a->addr, ip);
     if (ip_count(s, ip, 1) > (uint32_t)s->cfg->max_client_cnxns && s->cfg->max_client_cnxns > 0) {
         (void)ip_count(s, ip, -1);
-        return "too many connections from this address (maxClientCnxns)";
+        return "too many connections from this address; the limit is maxClientCnxns";
     }
     atomic_fetch_add(&s->connections, 1);
     return NULL;
@@ -135,7 +135,7 @@ static void net_accept(struct net *n, struct listener *l)
         if (a.fd < 0) {
             if (errno != EAGAIN) { /* out of descriptors: pause, or the level-triggered listener would spin */
                 if (!fds_ran_out(errno))
-                    log_warn("server", "accept on %s: %s", l->text, strerror(errno));
+                    log_warn("server", "cannot accept a connection on %s: %s", l->text, strerror(errno));
                 n->accept_again_ms = n->now_us / 1000 + ACCEPT_PAUSE_MS;
                 (void)epoll_ctl(n->epfd, EPOLL_CTL_DEL, l->fd, NULL); /* it is registered: cannot fail */
             }
@@ -151,7 +151,7 @@ static void net_accept(struct net *n, struct listener *l)
             char peer[ADDR_TEXT_MAX];
 
             addr_format((const struct sockaddr *)&a.addr, peer);
-            log_warn("server", "%s: refused: %s", peer, refused);
+            log_warn("server", "client connection refused: %s: %s", peer, refused);
             stats_add(&n->stats, CTR_CONNECTIONS_REJECTED, 1);
             close(a.fd);
             continue;
@@ -167,7 +167,7 @@ void net_listen(struct net *n)
 
         if (n->s->listeners.items[i].fd >= 0 &&
             epoll_ctl(n->epfd, EPOLL_CTL_ADD, n->s->listeners.items[i].fd, &ev) < 0 && errno != EEXIST)
-            log_error("server", "epoll: listener: %s", strerror(errno));
+            log_error("server", "cannot watch the client port (epoll): %s", strerror(errno));
     }
     n->accept_again_ms = 0;
 }
@@ -200,7 +200,7 @@ static void net_add(struct net *n, const struct accepted *a)
     n->slots.items[slot] = c;
     struct epoll_event ev = { .events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.u64 = c->id };
     if (epoll_ctl(n->epfd, EPOLL_CTL_ADD, a->fd, &ev) < 0)
-        conn_close(n, c, "epoll refuses it");
+        conn_close(n, c, "cannot watch the socket (epoll)");
 }
 
 static void net_take_fds(struct net *n)
@@ -323,8 +323,8 @@ static void net_shed(struct net *n)
         if (!worst)
             return;
         log_warn("server",
-                 "%s: closed, session 0x%llx: of all clients, it makes the server hold the most: %zu KiB that it does "
-                 "not read, %zu KiB of requests, %zu KiB of watches. Together they may have %lld MiB",
+                 "client memory limit reached: closing %s (session 0x%llx), which uses the most: %zu KiB of unread "
+                 "responses, %zu KiB of requests, %zu KiB of watches. The limit for all clients is %lld MiB",
                  worst->peer, (unsigned long long)worst->session_id, worst->out.cap >> 10,
                  (worst->in.cap + worst->outstanding_bytes) >> 10, worst->held_watches >> 10,
                  (long long)n->s->clients_max >> 20);

@@ -67,18 +67,19 @@ static void spans_of(const struct peer_info *info, struct named_span out[PEER_SP
           info->observer ? &none : &c->sync, false },
         { "observer_sync_time", "From the choice of a leader to serving as its observer",
           info->observer ? &c->sync : &none, false },
-        { "unavailable_time", "Without service, until it followed again", &c->unavailable, false },
-        { "leader_unavailable_time", "Without service, until it led again", &c->leader_unavailable, false },
+        { "unavailable_time", "Time without service before following again, in ms", &c->unavailable, false },
+        { "leader_unavailable_time", "Time without service before leading again, in ms", &c->leader_unavailable,
+          false },
         { "quorum_ack_latency", "At the leader, from a proposal to the acknowledgement of a quorum", &c->quorum_ack,
           true },
-        { "propagation_latency", "From a transaction's making by the leader to its being applied here", &c->propagation,
+        { "propagation_latency", "Time from proposal at the leader to apply on this server, in ms", &c->propagation,
           true },
-        { "proposal_latency", "From a transaction's making by the leader to its proposal's arrival at this follower",
-          &c->proposal, true },
-        { "proposal_ack_creation_latency",
-          "From a transaction's making by the leader to its being in this follower's log", &c->ack, true },
+        { "proposal_latency", "Time from proposal at the leader to its arrival at this follower, in ms", &c->proposal,
+          true },
+        { "proposal_ack_creation_latency", "Time from proposal at the leader to the sync of this follower's log, in ms",
+          &c->ack, true },
         { "commit_propagation_latency",
-          "From a transaction's making by the leader to its commit's arrival at this follower", &c->commit, true },
+          "Time from proposal at the leader to the arrival of its commit at this follower, in ms", &c->commit, true },
     };
 
     memcpy(out, all, sizeof(all));
@@ -133,7 +134,7 @@ static void put_learners(const struct peer *p, struct wr *w)
     prom_describe(w, "learner_silent_ms", "gauge", "Time since a learner was heard from");
     for (size_t i = 0; i < n; i++)
         put_learner(w, "learner_silent_ms", &l[i], l[i].silent_ms);
-    prom_describe(w, "learner_synced", "gauge", "Whether a learner follows");
+    prom_describe(w, "learner_synced", "gauge", "1 if the follower or observer is in sync");
     for (size_t i = 0; i < n; i++)
         put_learner(w, "learner_synced", &l[i], l[i].synced);
 }

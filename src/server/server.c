@@ -33,7 +33,7 @@ void server_fatal(struct server *s, const char *text)
         s->fatal(s->fatal_data, text);
         return;
     }
-    log_error("server", "cannot go on: %s", text);
+    log_error("server", "fatal: %s", text);
     _exit(3); /* no destructors: nothing more may reach the disk */
 }
 
@@ -88,7 +88,8 @@ static int check_dirs(const struct server_config *cfg, struct failure *err)
     for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
         if (cfg->dir_autocreate || cfg->vfs || !dirs[i] || (stat(dirs[i], &st) == 0 && S_ISDIR(st.st_mode)))
             continue;
-        return failure_set(err, RC_NOTFOUND, "%s: no such directory, and datadir.autocreate is false", dirs[i]);
+        return failure_set(err, RC_NOTFOUND, "data directory not found: %s. Create it, or set datadir.autocreate=true",
+                           dirs[i]);
     }
     return 0;
 }
@@ -103,9 +104,9 @@ static void purge_if_full(struct server *s)
         return;
     int removed = storage_purge(&s->storage, MAX(3, s->cfg->snap_retain_count), &err);
     if (removed < 0)
-        log_warn("server", "the disk is full, and purging old snapshots and logs failed: %s", err.text);
+        log_warn("server", "disk full: cannot purge old snapshots and logs: %s", err.text);
     else
-        log_warn("server", "the disk is full: purged %d old snapshot and log files", removed);
+        log_warn("server", "disk full: purged %d old snapshot and log files", removed);
 }
 
 /* Empty servers would take what is left of such a history for all of it. */
@@ -152,8 +153,8 @@ static int server_recover(struct server *s, struct failure *err)
     tree_stats(s->tree, &st);
     if (st.ttls > 0 && !s->cfg->extended_types)
         log_warn("server",
-                 "%llu TTL nodes are here, but extendedTypesEnabled is not set: they stay and expire as usual, new "
-                 "ones are refused. Put extendedTypesEnabled=true into zoo.cfg if clients make TTL nodes",
+                 "TTL znodes found without extendedTypesEnabled: %llu exist and will expire as usual, but new ones "
+                 "are refused. Set extendedTypesEnabled=true if clients create TTL znodes",
                  (unsigned long long)st.ttls);
     atomic_store(&s->applied_zxid, tree_last_zxid(s->tree));
     atomic_store(&s->logger.persisted, tree_last_zxid(s->tree));
@@ -267,9 +268,9 @@ static int make_logins(struct server *s, struct failure *err)
 
     s->enforced = server_config_enforced(s->cfg);
     if (rc == 0 && s->cfg->sasl_acls && !s->logins)
-        log_warn("server", "no client can log in by SASL: %s",
+        log_warn("server", "SASL authentication is unavailable: %s",
                  s->cfg->jaas_file ? "the JAAS file has no section Server"
-                                   : "java.security.auth.login.config has to name a JAAS file, in zoo.cfg");
+                                   : "set java.security.auth.login.config in zoo.cfg to a JAAS file");
     return rc;
 }
 
@@ -279,10 +280,10 @@ static int make_threads_ready(struct server *s, struct failure *err)
     for (uint32_t i = 0; i < s->net_count; i++)
         s->nets[i].epfd = s->nets[i].waker.fd = -1;
     if (waker_init(&s->core_waker) < 0)
-        return failure_set(err, RC_IO, "eventfd: %s", strerror(errno));
+        return failure_set(err, RC_IO, "cannot start the server threads: eventfd: %s", strerror(errno));
     for (uint32_t i = 0; i < s->net_count; i++) {
         if (net_init(&s->nets[i], s, i) < 0)
-            return failure_set(err, RC_IO, "epoll: %s", strerror(errno));
+            return failure_set(err, RC_IO, "cannot start the server threads: epoll: %s", strerror(errno));
         tree_attach_watches(s->tree, s->nets[i].watches);
     }
     return 0;
@@ -332,8 +333,8 @@ int server_start(const struct server_config *cfg, struct server **ret, struct fa
     s->started_ms = s->windows.advanced_ms = clock_mono_ms();
     for (size_t i = 0; i < s->listeners.len; i++) /* from here on net thread 0 may move them */
         if (s->listeners.items[i].fd >= 0)
-            log_info("server", "%s %s%s", s->peer ? "clients connect to" : "serving clients on",
-                     s->listeners.items[i].text, s->listeners.items[i].tls ? ", by TLS" : "");
+            log_info("server", "%s %s%s", s->peer ? "listening for clients on" : "serving clients on",
+                     s->listeners.items[i].text, s->listeners.items[i].tls ? " (TLS)" : "");
     logger_start(s);
     snapper_start(s);
     rc = pthread_create(&s->core_thread, NULL, core_main, s);
@@ -355,9 +356,11 @@ static void save_what_was_deleted(struct server *s)
     if (atomic_load(&s->dead) || txnlog_is_whole(s->logger.log, atomic_load(&s->logger.persisted)))
         return;
     if (snapshot_write(&s->storage, s->tree, NULL, &zxid, &bytes, &err) < 0)
-        log_error("server", "log files are missing that were there, and a snapshot cannot be written: %s", err.text);
+        log_error("server", "possible data loss: transaction log files were deleted, and writing a snapshot failed: %s",
+                  err.text);
     else
-        log_warn("server", "log files were deleted while the server ran: wrote a snapshot, which has it all");
+        log_warn("server",
+                 "transaction log files were deleted while the server ran: wrote a snapshot, so no data is lost");
 }
 
 void server_stop(struct server *s)
@@ -430,7 +433,7 @@ static void show_certificates(const struct server *s, struct wr *w)
     int64_t quorum = s->quorum_tls ? tls_context_expires(s->quorum_tls) : 0;
 
     if (client != 0 || quorum != 0)
-        prom_describe(w, name, "gauge", "When this server's certificate ends, in seconds since 1970.");
+        prom_describe(w, name, "gauge", "Expiry of this server's certificate, as Unix time in seconds.");
     if (client != 0)
         prom_sample(w, name, PROM_LABELS({ "for", "clients" }), (double)client);
     if (quorum != 0)
@@ -460,7 +463,6 @@ void server_metrics_prometheus(struct server *s, struct wr *w)
     wr_bytes(w, p->shown.p, p->shown.n);
     show_certificates(s, w);
     prom_gauge(w, "quoll_stale_figures",
-               "1 when the server did not answer in time, as with a disk that hangs: its figures are the last known "
-               "ones.",
+               "1 if the server did not respond in time (a stalled disk) and its metrics are the last known values.",
                p->late || p->call.refused);
 }

@@ -46,10 +46,11 @@ static void snapper_write(struct server *s)
 
     stats_catch_up(&s->snapper.stats, atomic_load_explicit(&s->generation, RELAXED));
     if (rc == RC_CANCELLED) {
-        log_info("server", "snapshot given up after %lld ms: the server's role has ended", (long long)(took / 1000));
+        log_info("server", "snapshot cancelled after %lld ms: the server's role in the ensemble changed",
+                 (long long)(took / 1000));
     } else if (rc < 0) {
         stats_add(&s->snapper.stats, CTR_SNAPSHOT_ERRORS, 1);
-        log_error("server", "snapshot failed, the log is kept instead: %s", err.text);
+        log_error("server", "snapshot failed: %s. The transaction log still has all data", err.text);
     } else {
         stats_add(&s->snapper.stats, CTR_SNAPSHOTS, 1);
         stats_record(&s->snapper.stats, SUM_SNAPSHOT_TIME, (uint64_t)took);
@@ -69,7 +70,7 @@ static bool saving_cancelled(void *arg)
     return atomic_load(&s->snapper.held) || atomic_load(&s->snapper.saves_no_more);
 }
 
-#define ROLE_ENDED "the server's role in the ensemble has ended; ask again"
+#define ROLE_ENDED "the server's role in the ensemble changed; try again"
 
 static void saving_end(struct snapper *sn, struct saving result)
 {
@@ -91,7 +92,7 @@ static void snapper_write_exact(struct server *s, struct saving job)
         log_info("server", "snapshot for a backup at zxid 0x%llx: %lld bytes in %lld ms", (unsigned long long)job.zxid,
                  (long long)job.bytes, (long long)(clock_mono_ms() - start));
     else
-        log_warn("server", "no snapshot for a backup: %s", job.err.text);
+        log_warn("server", "backup snapshot failed: %s", job.err.text);
     pthread_mutex_lock(&s->snapper.mutex);
     saving_end(&s->snapper, job);
     pthread_mutex_unlock(&s->snapper.mutex);
@@ -143,7 +144,7 @@ static void snapper_purge(struct server *s)
     int removed = storage_purge(&s->storage, MAX(3, s->cfg->snap_retain_count), &err);
 
     if (removed < 0)
-        log_warn("server", "purging old snapshots and logs: %s", err.text);
+        log_warn("server", "cannot purge old snapshots and logs: %s", err.text);
     else if (removed > 0)
         log_info("server", "purged %d old snapshot and log files", removed);
 }
@@ -154,7 +155,7 @@ static void look_for_files(struct server *s)
     if (atomic_load(&s->dead))
         return;
     if (!txnlog_is_whole(s->logger.log, atomic_load(&s->logger.persisted))) {
-        log_warn("server", "log or snapshot files are gone that a restart needs: writing a snapshot, which has it all");
+        log_warn("server", "log or snapshot files needed for a restart were deleted: writing a new snapshot");
         atomic_store(&s->snapper.files_gone, true);
     } else if (s->peer && !dynconf_is_remembered(&s->storage)) {
         atomic_store(&s->snapper.memory_gone, true);

@@ -44,7 +44,7 @@ static ssize_t transport_choose(struct net *n, struct conn *c)
     if (tls_begins(first)) {
         c->tls = tls_accept(n->s->client_tls, c->fd, NULL, 0, c->peer_ip);
     } else if (c->speaks == SPEAKS_TLS) {
-        log_info("server", "%s: refused: it does not speak TLS, and this port is for that", c->peer);
+        log_info("server", "client connection refused: %s: plaintext client on the TLS port", c->peer);
         wr_bytes(&c->out, alert, sizeof(alert));
         return RC_IO;
     } else {
@@ -95,7 +95,7 @@ static ssize_t transport_decrypt(struct net *n, struct conn *c, uint8_t *p, size
         return (ssize_t)got; /* an end or an error comes again */
     if (r == RC_IO && !tls_has_shaken_hands(c->tls)) {
         stats_add(&n->stats, CTR_FAILED_HANDSHAKES, 1);
-        log_info("server", "%s: refused: %s", c->peer, tls_why(c->tls));
+        log_info("server", "TLS handshake failed: client %s refused: %s", c->peer, tls_why(c->tls));
     }
     return r;
 }

@@ -180,7 +180,7 @@ def test_client_port_by_name(build_dir):
         others = ",".join(o.address for o in e.servers if o is not s)
         port = free_port()
         s.host, old = "localhost", s.port
-        for name, told in (("localhost", f"clients connect to .*:{port}\n"), ("nobody.invalid", "nobody.invalid:[0-9]*: the name has no address")):
+        for name, told in (("localhost", f"listening for clients on .*:{port}\n"), ("nobody.invalid", "cannot resolve nobody.invalid:[0-9]*")):
             s.port = port
             line = e.lines[s.myid].split(";")[0] + f";{name}:{port if name == 'localhost' else old}"
             assert line in e.reconfig(joining=f"server.{s.myid}={line}", hosts=others)

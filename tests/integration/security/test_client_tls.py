@@ -206,14 +206,14 @@ def test_plain_text_at_a_port_for_tls(server):
         s.sendall(b"ruok")
         assert s.recv(10) == bytes([0x15, 3, 3, 0, 2, 2, 70])  # TLS's word for it
         assert s.recv(10) == b""
-    server.says("it does not speak TLS, and this port is for that")
+    server.says("plaintext client on the TLS port")
 
 
 def test_tls_at_a_plain_port(build_dir, pki):
     with QuollServer(build_dir) as s:
         with pytest.raises((ssl.SSLError, ConnectionError)):
             wrapped(pki, s.port)
-        eventually(lambda: "it speaks TLS, and this port does not" in s.log_path.read_text(), what=s.log_tail)
+        eventually(lambda: "the client uses TLS on a plaintext port" in s.log_path.read_text(), what=s.log_tail)
 
 
 def test_wrong_host(build_dir, pki):

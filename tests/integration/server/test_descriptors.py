@@ -99,6 +99,6 @@ def test_idle_connections_to_each_port_stop_nothing(everything):
     assert writer.done == WRITES and len(logs) > 10, logs
     writer.client.close()
     text, refused = e.err.read_text(), e.metric("quoll_connections_refused_total")
-    assert (text.count("connections are refused") in (1, 2) and "ulimit -Hn" in text) == (refused > 0)  # told, but not for each
+    assert (text.count("out of file descriptors") in (1, 2) and "ulimit -Hn" in text) == (refused > 0)  # told, but not for each
     assert "Too many open files" not in text
     assert e.end() == 0

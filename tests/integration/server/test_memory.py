@@ -71,7 +71,7 @@ def test_a_full_server_refuses_growth_and_nothing_else(build_dir):
         close(kazoo)
 
         log = server.log_path.read_text()
-        assert log.index("Beyond that, writes that make it grow are refused") < log.index("writes are refused, "), log
+        assert log.index("data size is near its limit") < log.index("data size limit reached"), log
         good.finish()
         assert_below(server)
         server.stop()
@@ -148,7 +148,7 @@ def test_the_worst_clients_go(small, attack):
         crowd.append(session(small))
         attack(small, crowd[-1])
     assert figure(small, "client_memory_bytes") < (CLIENTS_MB + 20) * MB
-    assert "it makes the server hold the most" in said.text()
+    assert "client memory limit reached" in said.text()
     good.finish()
     for link in crowd:
         link.socket.close()

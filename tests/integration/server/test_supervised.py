@@ -55,4 +55,4 @@ def test_names_are_known_later(build_dir):
     with contextlib.closing(QuollMember(build_dir, 0, {"clientPortAddress": "nobody.invalid"})) as s:
         s.start(wait=False)
         assert s.process.wait(WAIT_S) == 3
-        assert f"nobody.invalid:{s.port}: cannot listen: " in s.log_tail()
+        assert f"cannot listen on nobody.invalid:{s.port}: " in s.log_tail()

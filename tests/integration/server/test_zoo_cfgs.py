@@ -30,10 +30,10 @@ def test_settings_of_the_jvm_are_named(build_dir):
     (s.datadir / "environment").write_text('JAVA_OPTS="-Dzookeeper.preAllocSize=4096"\n')
     with s:
         log = s.log()
-    assert f"{s.datadir}/environment: -Dzookeeper.preAllocSize is not read" in log
-    assert f"{s.datadir}/java.env: -Djute.maxbuffer is not read" in log
-    assert f"put this line into {s.path}: jute.maxbuffer=4194304" in log
-    assert "SERVER_JVMFLAGS: -Dzookeeper.forceSync" in log
+    assert f"{s.datadir}/environment has -Dzookeeper.preAllocSize" in log
+    assert f"{s.datadir}/java.env has -Djute.maxbuffer" in log
+    assert f"add this line to {s.path}: jute.maxbuffer=4194304" in log
+    assert "SERVER_JVMFLAGS has -Dzookeeper.forceSync" in log
     assert "superDigest" in log and "super:secret" not in log
     assert "snapCount" not in log and "skipACL" not in log  # the file has its own; a comment
 
@@ -43,9 +43,9 @@ def test_a_packet_above_the_limit_is_named(build_dir):
         zk = connect([s.address])
         with pytest.raises((ConnectionLoss, KazooException)):
             zk.create("/big", b"x" * 70000)
-        eventually(lambda: "but jute.maxbuffer is 65536" in s.log(), what=s.log_tail)
+        eventually(lambda: "jute.maxbuffer is 65536" in s.log(), what=s.log_tail)
         line = next(line for line in s.log().splitlines() if "jute.maxbuffer is" in line)
-        assert "WARN" in line and "a packet of 700" in line and "set jute.maxbuffer=" in line
+        assert "WARN" in line and "sent 700" in line and "set jute.maxbuffer=" in line
         close(zk)
 
 
@@ -60,7 +60,7 @@ def test_ttl_nodes_stay_without_their_switch(build_dir):
             s.stop()
             s.write("tickTime=2000")
             s.start()
-            assert "TTL nodes are here, but extendedTypesEnabled is not set" in s.log()
+            assert "TTL znodes found without extendedTypesEnabled" in s.log()
             session = Session(s)
             assert session.call(j.GET_DATA, j.path_flag("/ttl/child", 0))[0] == 0
             assert session.call(j.CREATE_TTL, j.create_ttl("/new", b"", OPEN, 5, 1000))[0] == -6

@@ -139,14 +139,14 @@ def test_who_may(build_dir, alone, tmp_path):
     client.create("/secret", b"", acl=[make_digest_acl("u", "p", all=True)])  # "/" is as open as before
     close(client)
     assert status("ip") == 403 and status("digest u:p") == 200
-    assert "not every znode may be read" in refusal() and "--auth says who asks" in refusal({"QUOLL_AUTH": "digest:u:wrong"})
+    assert "cannot read every znode" in refusal() and "--auth says who asks" in refusal({"QUOLL_AUTH": "digest:u:wrong"})
     save(build_dir, alone, tmp_path / "backup", env=AS_SUPER)
     assert (tmp_path / "backup").stat().st_mode & 0o777 == 0o600
     (tmp_path / "backup").unlink()
     alone.stop()
     alone.props.update({"enforce.auth.enabled": "true", "enforce.auth.schemes": "digest"})  # the AdminServer is no way around
     serving(alone.start())
-    assert "clients have to log in" in refusal({"QUOLL_AUTH": "digest:u:p"})
+    assert "requires authentication or TLS" in refusal({"QUOLL_AUTH": "digest:u:p"})
     save(build_dir, alone, tmp_path / "backup", env=AS_SUPER)
     (tmp_path / "backup").unlink()
     alone.stop()

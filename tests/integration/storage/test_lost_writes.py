@@ -495,7 +495,7 @@ def test_files_deleted_while_servers_run(build_dir, deleted, end):
         for s in everybody:
             make_room(s.datadir / "data", deleted)
         for s in everybody if end == "kill9" else ():
-            eventually(lambda s=s: re.search("which has it all\n.* snapshot at zxid", s.log_path.read_text(), re.S),
+            eventually(lambda s=s: re.search("writing a new snapshot\n.* snapshot at zxid", s.log_path.read_text(), re.S),
                        what=lambda s=s: f"a new snapshot\n{s.log_tail()}")
         acked |= write(e.hosts, "last")
         for s in everybody:

@@ -112,7 +112,7 @@ static void test_errors(void **state)
         { "ssl.x509.clientCertIdType=SAN\n", RC_UNSUPPORTED, 1, "ssl.x509.clientCertIdType" },
         { "zookeeper.authProvider.1=x.Y\n", RC_UNSUPPORTED, 1, "authProvider.1" },
         { "authProvider.1=IPAuthenticationProviderOfOurs\n", RC_UNSUPPORTED, 1, "authProvider.1" },
-        { "DigestAuthenticationProvider.digestAlg=SHA-256\n", RC_UNSUPPORTED, 1, "Without this line" },
+        { "DigestAuthenticationProvider.digestAlg=SHA-256\n", RC_UNSUPPORTED, 1, "Remove this line" },
         { "dataDir=/d\nenforce.auth.enabled=true\n", RC_INVAL, 0, "enforce.auth.enabled" },
         { "dataDir=/d\nenforce.auth.enabled=true\nenforce.auth.schemes=digest, sasl\n", RC_INVAL, 0, "authProvider" },
         { "dataDir=/d\nenforce.auth.enabled=true\nenforce.auth.schemes=world\n", RC_INVAL, 0, "enforce.auth.schemes" },

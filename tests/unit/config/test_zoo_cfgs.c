@@ -63,7 +63,7 @@ static void check_one(char *title, const char *text, size_t n)
     if (refused) {
         assert_non_null(strstr(err.text, refused + 2));
         /* what an operator wants to know next */
-        assert_true(rc != RC_UNSUPPORTED || strstr(err.text, "Without this line"));
+        assert_true(rc != RC_UNSUPPORTED || strstr(err.text, "Remove this line"));
     } else {
         assert_true(same_words(wr_cstr(&warned), warns ? warns + 2 : ""));
     }

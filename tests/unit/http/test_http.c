@@ -144,7 +144,7 @@ static void test_pages(void **state)
         { "file", "GET /file HTTP/1.0\r\n\r\n", "last_zxid: 0x5", "\r\n\r\nnot all" },
         { "waits", "GET /slow?who=me HTTP/1.0\r\n\r\n", " 200 ", "hello me\n" },
         { "waits, without a body", "HEAD /slow HTTP/1.0\r\n\r\n", " 200 ", "Content-Length: 13" },
-        { "method", "POST /hello HTTP/1.0\r\nContent-Length: 3\r\n\r\nabc", " 405 ", "only GET" },
+        { "method", "POST /hello HTTP/1.0\r\nContent-Length: 3\r\n\r\nabc", " 405 ", "use GET" },
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         print_message("case: %s\n", cases[i].name);
