@@ -94,19 +94,10 @@ static int settle_members(struct server *s, struct failure *err)
     return rc < 0 ? rc : dynconf_settle(&s->storage, s->my_sid, &s->memory, &cfg->members, &cfg->members_next, err);
 }
 
-int host_settle_config(struct server *s, struct failure *err)
+/* outdated: the data directory has a newer membership than zoo.cfg. */
+static int settle_own_line(struct server *s, bool outdated, struct failure *err)
 {
-    struct server_config *cfg = &s->own_cfg;
-    struct quorum_config *listed = cfg->members;
-    int rc = storage_myid(&s->storage, &s->my_sid, err);
-
-    if (rc == 0)
-        rc = settle_members(s, err);
-    if (rc < 0)
-        return rc;
-    /* zoo.cfg is older than the list that counts, in what it says of client ports, too */
-    bool outdated = cfg->members != listed;
-    s->memory.overrules = outdated;
+    const struct server_config *cfg = s->cfg;
     const struct quorum_member *me = quorum_config_member(cfg->members, s->my_sid);
     if (!me && cfg->members_next)
         me = quorum_config_member(cfg->members_next, s->my_sid);
@@ -122,7 +113,35 @@ int host_settle_config(struct server *s, struct failure *err)
             "of them",
             cfg->client_port, (long long)s->my_sid, me->client_host, me->client_port);
     settle_listen(s, me);
-    backup(s);
+    return 0;
+}
+
+int host_settle_config(struct server *s, struct failure *err)
+{
+    struct server_config *cfg = &s->own_cfg;
+    struct quorum_config *listed = cfg->members;
+    int rc = storage_myid(&s->storage, &s->my_sid, err);
+
+    if (rc == 0)
+        rc = settle_members(s, err);
+    if (rc < 0)
+        return rc;
+    /* zoo.cfg is older than the list that counts, in what it says of client ports, too */
+    bool outdated = cfg->members != listed;
+    s->memory.overrules = outdated;
+    rc = settle_own_line(s, outdated, err);
+    if (rc == 0)
+        backup(s);
+    return rc;
+}
+
+int host_check_id(struct server *s, struct failure *err)
+{
+    int rc = storage_myid(&s->storage, &s->my_sid, err);
+
+    if (rc != RC_NOTFOUND)
+        return rc < 0 ? rc : settle_own_line(s, false, err);
+    log_warn("config", "server ID not checked: %s/myid does not exist. A member needs it to start", s->cfg->data_dir);
     return 0;
 }
 
@@ -428,6 +447,17 @@ static struct qnet_options net_options(const struct server *s)
     };
 }
 
+int host_load_credentials(struct server *s, struct failure *err)
+{
+    int rc = 0;
+
+    if (s->cfg->ssl_quorum || s->cfg->port_unification)
+        rc = tls_context_new(&s->cfg->quorum_tls, &s->quorum_tls, err);
+    if (rc == 0 && s->cfg->quorum_sasl.enabled)
+        rc = qsasl_new(&s->cfg->quorum_sasl, s->cfg->jaas_file, &s->quorum_sasl, err);
+    return rc;
+}
+
 int host_peer_new(struct server *s, struct failure *err)
 {
     struct peer_host host = {
@@ -460,13 +490,9 @@ int host_peer_new(struct server *s, struct failure *err)
         .hand_over = host_hand_over,
         .serving = host_serving,
     };
-    int rc = 0;
+    int rc = host_load_credentials(s, err);
 
     s->keeper = (struct dynconf_keeper){ &s->storage, s->cfg->reconfig_enabled ? s->cfg->path : NULL, s->my_sid };
-    if (s->cfg->ssl_quorum || s->cfg->port_unification)
-        rc = tls_context_new(&s->cfg->quorum_tls, &s->quorum_tls, err);
-    if (rc == 0 && s->cfg->quorum_sasl.enabled)
-        rc = qsasl_new(&s->cfg->quorum_sasl, s->cfg->jaas_file, &s->quorum_sasl, err);
     if (rc == 0)
         rc = peer_new(&host, s->tree, &s->peer, err);
 

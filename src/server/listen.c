@@ -127,6 +127,22 @@ static int listen_one(struct server *s, const char *text, bool tls, struct failu
     return 0;
 }
 
+int listen_check(const struct server_config *cfg, struct failure *err)
+{
+    for (size_t i = 0; i < cfg->listen_count; i++) {
+        struct sockaddr_storage sa;
+        struct net_name name;
+        socklen_t len;
+
+        if (addr_parse(cfg->listen[i], &sa, &len) == 0)
+            continue;
+        if (!host_name_parse(cfg->listen[i], &name))
+            return not_an_address(err, cfg->listen[i]);
+        free(name.host);
+    }
+    return 0;
+}
+
 int listen_all(struct server *s, struct failure *err)
 {
     static const struct listener closed = { .fd = -1, .port = -1 };

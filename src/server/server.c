@@ -274,6 +274,35 @@ static int make_logins(struct server *s, struct failure *err)
     return rc;
 }
 
+static int load_client_credentials(struct server *s, struct failure *err)
+{
+    int rc = 0;
+
+    if (s->cfg->secure_port > 0 || s->cfg->client_unification)
+        rc = tls_context_new(&s->cfg->client_tls, &s->client_tls, err);
+    return rc < 0 ? rc : make_logins(s, err);
+}
+
+int server_check(const struct server_config *cfg, bool with_id, struct failure *err)
+{
+    int rc = server_config_check(cfg, err);
+
+    if (rc < 0)
+        return rc;
+    struct server *s = server_new(cfg);
+    rc = server_config_members(&s->own_cfg, err);
+    if (rc == 0 && s->cfg->members && with_id)
+        rc = host_check_id(s, err);
+    if (rc == 0)
+        rc = listen_check(s->cfg, err);
+    if (rc == 0)
+        rc = load_client_credentials(s, err);
+    if (rc == 0 && s->cfg->members)
+        rc = host_load_credentials(s, err);
+    server_free(s);
+    return rc;
+}
+
 static int make_threads_ready(struct server *s, struct failure *err)
 {
     s->nets = x_calloc(s->net_count, sizeof(*s->nets));
@@ -302,10 +331,8 @@ int server_start(const struct server_config *cfg, struct server **ret, struct fa
         rc = check_dirs(s->cfg, err);
     if (rc == 0)
         rc = s->cfg->members ? host_settle_config(s, err) : host_check_alone(s, err);
-    if (rc == 0 && (s->cfg->secure_port > 0 || s->cfg->client_unification))
-        rc = tls_context_new(&s->cfg->client_tls, &s->client_tls, err);
     if (rc == 0)
-        rc = make_logins(s, err);
+        rc = load_client_credentials(s, err);
     if (rc == 0)
         rc = listen_all(s, err); /* before the recovery: a port in use is told at once. Nothing is accepted yet */
     if (rc == 0)

@@ -445,7 +445,8 @@ void net_wake(struct net *n);
 void net_listen(struct net *n);             /* accepts (again) on every listener */
 bool net_watch_move(struct net *n, int fd); /* listen_move_resolved when it is readable */
 /* listen.c */
-int listen_all(struct server *s, struct failure *err); /* RC_INUSE, RC_DENIED, RC_IO, RC_INVAL */
+int listen_check(const struct server_config *cfg, struct failure *err); /* the syntax of the addresses */
+int listen_all(struct server *s, struct failure *err);                  /* RC_INUSE, RC_DENIED, RC_IO, RC_INVAL */
 /* "ADDR:PORT"; ":PORT" for every address. host may be NULL. Owned. */
 char *listen_text(const char *host, int port);
 /* Any thread. Moves the first client port to "ADDR:PORT", or to "NAME:PORT" once the name is
@@ -533,6 +534,10 @@ void audit_tell(struct server *s, const char *operation, const char *result); /*
  * opened. It reads myid. If no client address was set, it takes the one from this server's own line
  * in the list of members. */
 int host_settle_config(struct server *s, struct failure *err);
+/* For server_check: compares myid, if there is one, with the configured members. */
+int host_check_id(struct server *s, struct failure *err);
+/* Key stores and JAAS sections for the connections between servers. host_peer_new calls it. */
+int host_load_credentials(struct server *s, struct failure *err);
 int host_check_alone(struct server *s,
                      struct failure *err); /* may this data directory be served by a server alone? RC_INVAL */
 int host_peer_new(struct server *s, struct failure *err);

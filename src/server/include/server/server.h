@@ -14,6 +14,9 @@ struct server;
 /* Opens the directory, recovers, binds, starts the threads. RC_INUSE (port), RC_BUSY (data
  * directory locked), RC_CORRUPT, RC_IO, RC_DENIED, with one line in err. */
 int server_start(const struct server_config *cfg, struct server **ret, struct failure *err);
+/* Loads everything that the configuration names, as server_start would, but writes no file, binds no port and
+ * reads no data. with_id: myid is compared with the members. */
+int server_check(const struct server_config *cfg, bool with_id, struct failure *err);
 /* Orderly: stops accepting, finishes what is proposed, syncs, closes. Frees the server. */
 void server_stop(struct server *s);
 int server_port(const struct server *s, size_t listen_index); /* the bound one, for port 0; -1: none */

@@ -1,0 +1,60 @@
+"""The limits of requests to the HTTP port, as docs/limits.md states them."""
+import contextlib
+import json
+import socket
+
+import pytest
+
+from harness.quollproc import QuollUp
+
+
+@pytest.fixture(name="up", scope="module")
+def running_up(build_dir, tmp_path_factory):
+    with QuollUp(build_dir, "--manifests", tmp_path_factory.mktemp("manifests")) as up:
+        yield up
+
+
+def status_of(up, request):
+    with socket.create_connection(("127.0.0.1", up.http_port), timeout=10) as s:
+        s.sendall(request)
+        return int(s.makefile("rb").readline().split()[1])
+
+
+def post(length, body=b""):
+    return b"POST /commands/shed HTTP/1.1\r\nHost: a\r\nAuthorization: ip\r\nContent-Length: %d\r\n\r\n%s" % (length, body)
+
+
+CASES = {
+    "body at the limit": (post(65536, b'{"percentage": 0}'.ljust(65536)), 200),
+    "body over the limit": (post(65537, bytes(65537)), 413),
+    "huge body, before it is sent": (post(1 << 40), 413),
+    "deep JSON": (post(60000, b"[" * 60000), 400),
+    "long header": (b"GET /healthz HTTP/1.0\r\nX: " + b"x" * 16000 + b"\r\n\r\n", 200),
+    "header over the limit": (b"GET /healthz HTTP/1.0\r\nX: " + b"x" * 33000, 431),
+    "URL over the limit": (b"GET /" + b"x" * 33000, 414),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_status_of_a_large_request(up, name):
+    request, status = CASES[name]
+    assert status_of(up, request) == status
+
+
+def test_an_endless_body_is_cut_off(up):
+    with socket.create_connection(("127.0.0.1", up.http_port), timeout=10) as s:
+        s.sendall(b"POST /commands/shed HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n")
+        with contextlib.suppress(ConnectionError):
+            for _ in range(4000):
+                s.sendall(b"10000\r\n" + bytes(0x10000) + b"\r\n")
+            pytest.fail("the server read 250 MiB of one request")
+    assert up.http("/healthz")[0] == 200
+
+
+def test_an_error_about_a_url_that_is_not_utf8_is_json(up):
+    status, body = up.http("/v1/services/caf%E9.shop")
+    assert status == 400 and "caf" in json.loads(body)["error"]
+
+
+def test_quantiles_without_recent_samples_are_not_numbers(up):
+    assert 'snapshottime{quantile="0.5"} NaN\nsnapshottime_count 0\n' in up.http("/metrics")[1]
