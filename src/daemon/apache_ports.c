@@ -66,6 +66,17 @@ static int admin_use_tls(struct apache_ports *a, const struct server_config *cfg
     return tls_context_new(&a->admin_tls, &a->admin.tls, err);
 }
 
+int apache_ports_check(const struct server_config *cfg, struct failure *err)
+{
+    struct apache_ports a = { 0 };
+
+    if (!cfg->admin_server || !(cfg->admin_https || cfg->admin_unification))
+        return 0;
+    int rc = admin_use_tls(&a, cfg, err);
+    tls_context_free(a.admin.tls);
+    return rc < 0 ? failure_set(err, rc, "invalid TLS settings for the AdminServer: %s", err->text) : 0;
+}
+
 static void admin_open(struct apache_ports *a, uv_loop_t *loop, const struct server_config *cfg)
 {
     struct failure err;

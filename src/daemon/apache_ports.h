@@ -26,6 +26,8 @@ struct apache_ports {
 /* Opens what the configuration asks for, which is borrowed, as the parts are. Sets where the parts
  * have the AdminServer's commands: before admin_routes is called elsewhere. */
 void apache_ports_open(struct apache_ports *a, uv_loop_t *loop, const struct server_config *cfg, struct parts *p);
+/* Loads the AdminServer's key stores, if it uses TLS, and opens nothing. */
+int apache_ports_check(const struct server_config *cfg, struct failure *err);
 /* "AdminServer  http://0.0.0.0:8080/commands", owned; NULL if it is closed. */
 char *apache_port_line(const struct apache_port *port);
 /* Returns how often `closed` will be called. Then apache_ports_done. */

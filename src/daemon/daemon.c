@@ -280,6 +280,8 @@ int daemon_run(unsigned which, struct daemon_options *opt, struct failure *err)
 {
     static struct daemon d;
     d.opt = opt;
+    if (opt->check)
+        return daemon_check_server(&d, err);
     d.parts.zones = &opt->zones;
     if (opt->loopback_addresses)
         which |= PART_PROXY;

@@ -49,6 +49,7 @@ int daemon_start_http(struct daemon *d);
 
 /* server.c */
 int daemon_configure_server(struct daemon *d, struct server_config *cfg);
+int daemon_check_server(struct daemon *d, struct failure *err); /* --check */
 int daemon_start_server(struct daemon *d);
 void daemon_use_own_server(struct daemon *d);
 

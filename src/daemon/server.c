@@ -73,6 +73,20 @@ int daemon_configure_server(struct daemon *d, struct server_config *cfg)
     return rc;
 }
 
+int daemon_check_server(struct daemon *d, struct failure *err)
+{
+    struct server_config *cfg = &d->server_cfg;
+    int rc = daemon_configure_server(d, cfg);
+
+    if (rc == 0)
+        rc = server_check(cfg, d->opt->members.len == 0, &d->err);
+    if (rc == 0)
+        rc = apache_ports_check(cfg, &d->err);
+    server_config_done(cfg);
+    *err = d->err;
+    return rc;
+}
+
 struct starting {
     const struct server_config *cfg;
     uv_async_t over;

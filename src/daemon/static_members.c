@@ -315,6 +315,8 @@ int members_configure(struct daemon *d, struct server_config *cfg)
     int64_t sid = 0;
     int rc = make_member_list(&d->opt->members, cfg, &d->err);
 
+    if (rc == 0 && d->opt->check)
+        return 0; /* the check may run on any machine, and must not write myid */
     if (rc == 0)
         rc = find_own_number(&d->opt->client_listen, cfg, &sid, &d->err);
     if (rc < 0)

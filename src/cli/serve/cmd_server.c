@@ -1,12 +1,23 @@
 /* cmd_server.c - quoll server: the coordination server. */
+#include <stdio.h>
+
 #include "serve.h"
 
+static const struct flag flags[] = {
+    { "check", 0, FLAG_BOOL, NULL,
+      "validate the configuration, including key stores and the JAAS file, and exit; writes no file and opens no port",
+      &daemon_options.check, 0, 0 },
+    { 0 },
+};
 static const struct flag *const groups[] = { server_flags, membership_flags, http_flags, log_flags, NULL };
 
 static int server_run(int argc, char **argv)
 {
     daemon_options.zoo_cfg = argc ? argv[0] : NULL;
-    return serve_run(PART_SERVER);
+    int code = serve_run(PART_SERVER);
+    if (code == EXIT_OK && daemon_options.check)
+        puts("configuration is valid");
+    return code;
 }
 
 const struct command cmd_server = {
@@ -24,6 +35,7 @@ const struct command cmd_server = {
         "With --kubernetes it is a pod of a StatefulSet. It finds the others by their names, and the members of the ensemble\n"
         "follow the number of pods:\n\n"
         "  quoll server --kubernetes --data /data",
+    .flags = flags,
     .groups = groups,
     .max_args = 1,
     .run = server_run,

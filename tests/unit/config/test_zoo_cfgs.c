@@ -16,6 +16,11 @@ static struct wr warned; /* " KEY" each */
 static void on_log(void *data, enum log_level level, const char *component, const char *text)
 {
     (void)data, (void)component;
+    static const char *const phrases[] = { "ignoring unknown key ", "invalid value of ", "out-of-range value of " };
+
+    for (size_t i = 0; i < ARRAY_LEN(phrases); i++) /* the key follows them */
+        if (str_has_prefix(text, phrases[i]))
+            text += strlen(phrases[i]);
     if (level <= LOG_WARN) {
         wr_text(&warned, " ");
         wr_bytes(&warned, text, strcspn(text, ": "));

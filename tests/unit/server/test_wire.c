@@ -372,7 +372,7 @@ static void test_second_server(void **state)
 
     server_config_init(&cfg);
     snprintf(port, sizeof(port), "%d", server_port(server, 0));
-    snprintf(address, sizeof(address), "127.0.0.1:%s: ", port);
+    snprintf(address, sizeof(address), "cannot listen on 127.0.0.1:%s: ", port);
     cfg.client_addr = x_strdup("127.0.0.1");
     assert_int_equal(server_config_set(&cfg, "dataDir", dir, &err), 0);
     assert_int_equal(server_config_set(&cfg, "clientPort", port, &err), 0);

@@ -24,6 +24,7 @@ struct daemon_options {
     const char *zoo_cfg; /* positional of quoll server; NULL: flags only */
     struct strs members; /* each may hold several, apart by commas */
     bool kubernetes;
+    bool check; /* validate the server's configuration, and start nothing */
     /* sync */
     char *manifests, *kubeconfig, *context;
     struct strs formats;
