@@ -110,7 +110,9 @@ fuzz:
 	@scripts/fuzz $${FUZZ_SECONDS:-60}
 
 lint:
-	@scripts/lint
+	@scripts/deps test
+	@scripts/build $(BUILD) -Dtests=true quoll
+	@BUILD=$(BUILD) scripts/lint
 
 format:
 	@git ls-files '*.c' '*.h' | xargs clang-format -i

@@ -5,7 +5,7 @@ lib = static_library(module, sources, include_directories: headers, dependencies
 
 # All of the client and of this module, and what they need of the others. It exports what is marked QUOLL_API and nothing else.
 libquoll_shared = shared_library('quoll', link_whole: [lib, client_lib],
-  version: '0.1.0', soversion: '0', install: true)
+  version: meson.project_version(), soversion: '0', install: true)
 
 # The archive holds one object in which all other symbols are local, so that it collides with nobody's names.
 ld = find_program('ld')

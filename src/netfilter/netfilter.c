@@ -312,7 +312,7 @@ static struct cidrs cidrs_copy(const struct cidrs *c)
     return (struct cidrs){ x_memdup(c->items, c->len * sizeof(*c->items)), c->len, c->len };
 }
 
-static struct netfilter_options options_copy(const struct netfilter_options *o)
+static struct netfilter_options netfilter_options_copy(const struct netfilter_options *o)
 {
     struct netfilter_options c = *o;
     c.node_port_ranges = cidrs_copy(&o->node_port_ranges);
@@ -362,7 +362,7 @@ int netfilter_open(uv_loop_t *loop, struct svc_table *table, const struct netfil
     struct netfilter *nf = x_calloc(1, sizeof(*nf));
     nf->loop = loop;
     nf->table = table;
-    nf->options = options_copy(o);
+    nf->options = netfilter_options_copy(o);
     nf->ipv6 = ipv6;
     nf->nft = nft;
     nf->unknown = true;

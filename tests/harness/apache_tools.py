@@ -6,5 +6,16 @@ from harness import apache
 
 
 def java(cls, *args):
-    return subprocess.run(["java", "-Xmx128m", "-cp", f"/etc/zookeeper/conf:{apache.JAR}", f"org.apache.zookeeper.server.{cls}",
-                           *map(str, args)], capture_output=True, text=True, timeout=60)
+    return subprocess.run(
+        [
+            "java",
+            "-Xmx128m",
+            "-cp",
+            f"/etc/zookeeper/conf:{apache.JAR}",
+            f"org.apache.zookeeper.server.{cls}",
+            *map(str, args),
+        ],
+        capture_output=True,
+        text=True,
+        timeout=60,
+    )

@@ -13,7 +13,7 @@ from harness.skipping import need_apache
 from harness.quorum_sasl import set_jaas
 
 SASL, PROVIDER = 102, {"authProvider.sasl": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"}
-PASSWORDS = {"joe": "joe's \\\"secret\\\"", "ann": "ann's secret", "super": "super's secret", "root": "root's secret"}
+PASSWORDS = {"joe": 'joe\'s \\"secret\\"', "ann": "ann's secret", "super": "super's secret", "root": "root's secret"}
 MODULE = "org.apache.zookeeper.server.auth.DigestLoginModule"
 KINDS = pytest.mark.parametrize("kind", ("q", "a"), ids=("quoll", "apache"))
 
@@ -45,7 +45,9 @@ def acl(scheme, name):
 
 def exchange(client, user, password):
     """The (error, token) of every answer."""
-    sasl = puresasl.client.SASLClient("zk-sasl-md5", service="zookeeper", mechanism="DIGEST-MD5", username=user, password=password)
+    sasl = puresasl.client.SASLClient(
+        "zk-sasl-md5", service="zookeeper", mechanism="DIGEST-MD5", username=user, password=password
+    )
     answers, token = [], b"ignored"  # the server begins
     for _ in range(2):
         answers.append(send(client, token))
@@ -70,7 +72,23 @@ def is_closed(client):
 def java_cli(address, jaas, *words, system=None):
     """A command of Apache's own client."""
     properties = {"java.security.auth.login.config": jaas, **(system or {})}
-    made = subprocess.run(["java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", *(f"-D{k}={v}" for k, v in properties.items()),
-                           "-cp", ":".join(map(str, [apache.JAR, apache.LOGGER, apache.JAR.with_name("commons-cli.jar")])),
-                           "org.apache.zookeeper.ZooKeeperMain", "-server", address, *words], capture_output=True, text=True, timeout=120, check=False)
+    made = subprocess.run(
+        [
+            "java",
+            "-Xmx128m",
+            "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1",
+            *(f"-D{k}={v}" for k, v in properties.items()),
+            "-cp",
+            ":".join(map(str, [apache.JAR, apache.LOGGER, apache.JAR.with_name("commons-cli.jar")])),
+            "org.apache.zookeeper.ZooKeeperMain",
+            "-server",
+            address,
+            *words,
+        ],
+        capture_output=True,
+        text=True,
+        timeout=120,
+        check=False,
+    )
     return made.stdout + made.stderr

@@ -64,8 +64,9 @@ class GoodClient:
         self.zk.stop()
         self.zk.close()
         assert self.problem is None and same, f"the good client suffered: {self.problem!r}"
-        assert self.rounds > rounds and self.slowest < SLOWEST_S + self.machine_s, \
-            f"{self.rounds} rounds, the slowest {self.slowest:.1f} s; the machine stood still for {self.machine_s:.1f} s"
+        assert (
+            self.rounds > rounds and self.slowest < SLOWEST_S + self.machine_s
+        ), f"{self.rounds} rounds, the slowest {self.slowest:.1f} s; the machine stood still for {self.machine_s:.1f} s"
 
 
 def session(server):
@@ -106,9 +107,9 @@ STRANGERS = {
     "half a length": b"\0\0",
     "half a connect": j.connect()[:20],
     "negative length": struct.pack(">i", -1) + b"x" * 100,
-    "largest length": struct.pack(">i", 0x7fffffff) + b"x" * 100,
+    "largest length": struct.pack(">i", 0x7FFFFFFF) + b"x" * 100,
     "zero lengths": bytes(4000),
-    "password of 2 GB": struct.pack(">iiqiqi", 44, 0, 0, 1000, 0, 0x7fffffff) + bytes(16),
+    "password of 2 GB": struct.pack(">iiqiqi", 44, 0, 0, 1000, 0, 0x7FFFFFFF) + bytes(16),
     "telnet interrupt": bytes.fromhex("fff4fffd06"),
     "a word and rubbish": b"ruok" + os.urandom(5000),
     "connect, then rubbish": j.connect() + os.urandom(5000),

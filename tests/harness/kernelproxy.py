@@ -21,10 +21,22 @@ class Network(netlab.Lab):
         super().__init__()
         self.build_dir = build_dir
         self.server = subprocess.Popen(
-            self.node.command(build_dir / "quoll", "server", "--data", data, "--client-listen", "127.0.0.1:2181", "--http-listen", "off"),
-            stdout=subprocess.DEVNULL)
+            self.node.command(
+                build_dir / "quoll",
+                "server",
+                "--data",
+                data,
+                "--client-listen",
+                "127.0.0.1:2181",
+                "--http-listen",
+                "off",
+            ),
+            stdout=subprocess.DEVNULL,
+        )
         retry = KazooRetry(max_tries=-1, delay=0.01, backoff=1, max_jitter=0.01)
-        self.zk = KazooClient("127.0.0.1:2181", timeout=WAIT_S, connection_retry=retry)  # for all tests, unlike those of clients.py
+        self.zk = KazooClient(
+            "127.0.0.1:2181", timeout=WAIT_S, connection_retry=retry
+        )  # for all tests, unlike those of clients.py
         with self.node.inside():
             self.zk.start(timeout=WAIT_S)
 
@@ -56,8 +68,10 @@ class Network(netlab.Lab):
             for i in range(first, min(first + 500, services)):
                 at = [{"address": f"10.{100 + k}.{i // 250}.{i % 250 + 1}"} for k in range(endpoints)]
                 ports = [{"name": "http", "port": 80}]
-                for path, value in ((f"s{i}", {"clusterIPs": [f"10.97.{i // 250}.{i % 250 + 1}"], "ports": ports}),
-                                    (f"s{i}/a", {"addressType": "IPv4", "ports": ports, "endpoints": at})):
+                for path, value in (
+                    (f"s{i}", {"clusterIPs": [f"10.97.{i // 250}.{i % 250 + 1}"], "ports": ports}),
+                    (f"s{i}/a", {"addressType": "IPv4", "ports": ports, "endpoints": at}),
+                ):
                     t.create(f"{root}/{path}", json.dumps({"schema": 1, **value}).encode())
             assert all(isinstance(result, str) for result in t.commit())
 

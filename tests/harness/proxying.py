@@ -25,12 +25,15 @@ def say_who(s):
 
 
 class Backend:
-    """A server that calls serve(connection) for each connection, in a thread of its own. By default it says its address and ends."""
+    """A server that calls serve(connection) for each connection, in a thread of its own. By default it says its address
+    and ends."""
 
     def __init__(self, address, port, serve=say_who):
         self.address, self.port, self.serve = address, port, serve
         self.served = 0
-        self.listener = socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET, backlog=4096)
+        self.listener = socket.create_server(
+            (address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET, backlog=4096
+        )
         threading.Thread(target=self.run, daemon=True).start()
 
     def run(self):
@@ -75,7 +78,9 @@ class Registry:
     def serve(self, name, port, *endpoints, piece="a"):
         """The Service has these endpoints from now on: addresses, or objects with more than that."""
         at = [{"address": e} if isinstance(e, str) else e for e in endpoints]
-        self.put(f"shop/{name}/{piece}", {"addressType": "IPv4", "ports": [{"name": "tcp", "port": port}], "endpoints": at})
+        self.put(
+            f"shop/{name}/{piece}", {"addressType": "IPv4", "ports": [{"name": "tcp", "port": port}], "endpoints": at}
+        )
 
     def remove(self, name):
         self.zk.delete(f"/quoll/registry/default/shop/{name}", recursive=True)
@@ -108,8 +113,10 @@ class Proxy(QuollProcess):
 
     def knows(self, *addresses, i=0):
         """Once connections go to these endpoints and no others."""
-        eventually(lambda: sorted(a for a, e in self.endpoints(i).items() if e["state"] == "used") == sorted(addresses),
-                   what=lambda: f"{addresses} in use; there are {self.endpoints(i)}")
+        eventually(
+            lambda: sorted(a for a, e in self.endpoints(i).items() if e["state"] == "used") == sorted(addresses),
+            what=lambda: f"{addresses} in use; there are {self.endpoints(i)}",
+        )
 
     def ticks(self):
         """Processor time, in seconds."""
@@ -119,7 +126,10 @@ class Proxy(QuollProcess):
     def memory(self):
         """Bytes of its own."""
         text = pathlib.Path(f"/proc/{self.process.pid}/smaps_rollup").read_text()
-        return sum(int(line.split()[1]) for line in text.splitlines() if line.startswith(("Private_Dirty", "Swap:"))) * 1024
+        return (
+            sum(int(line.split()[1]) for line in text.splitlines() if line.startswith(("Private_Dirty", "Swap:")))
+            * 1024
+        )
 
 
 def connect(port, host="127.0.0.1"):

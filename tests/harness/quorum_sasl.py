@@ -5,15 +5,21 @@ import re
 from harness import apache
 from harness.quorum_tls import logs_say, start_without, try_one
 
-SECRET = "between servers, \\\"quoted\\\""
+SECRET = 'between servers, \\"quoted\\"'
 MODULE = "org.apache.zookeeper.server.auth.DigestLoginModule"
-ON = {"quorum.auth.enableSasl": "true", "quorum.auth.learnerRequireSasl": "true", "quorum.auth.serverRequireSasl": "true"}
+ON = {
+    "quorum.auth.enableSasl": "true",
+    "quorum.auth.learnerRequireSasl": "true",
+    "quorum.auth.serverRequireSasl": "true",
+}
 
 
 def jaas(where, name="jaas.conf", user="quorum", learner=SECRET, server=SECRET, module=MODULE):
     path = where / name
-    path.write_text(f'// between servers\nQuorumServer {{\n  {module} required\n  user_{user}="{server}";\n}};\n'
-                    f'QuorumLearner {{\n  {module} required\n  username="{user}"\n  password="{learner}";\n}};\n')
+    path.write_text(
+        f'// between servers\nQuorumServer {{\n  {module} required\n  user_{user}="{server}";\n}};\n'
+        f'QuorumLearner {{\n  {module} required\n  username="{user}"\n  password="{learner}";\n}};\n'
+    )
     return path
 
 
@@ -36,7 +42,10 @@ def authenticated(server, port):
 
 def authenticated_by_apache(server):
     """Somebody, on the election port."""
-    return re.search(r"QuorumConnectionThread.*Successfully completed the authentication using SASL. learner addr", server.log_path.read_text())
+    return re.search(
+        r"QuorumConnectionThread.*Successfully completed the authentication using SASL. learner addr",
+        server.log_path.read_text(),
+    )
 
 
 def outsider_is_refused(ens, outsider, told, where):

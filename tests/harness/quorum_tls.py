@@ -8,8 +8,11 @@ from harness.zkserver import WAIT_S, eventually
 
 
 def tls_props(pki, keys, p12=False):
-    key = ({"ssl.quorum.keyStore.location": keys[1], "ssl.quorum.keyStore.password": PASSWORD} if p12 else
-           {"ssl.quorum.keyStore.location": keys[0]})
+    key = (
+        {"ssl.quorum.keyStore.location": keys[1], "ssl.quorum.keyStore.password": PASSWORD}
+        if p12
+        else {"ssl.quorum.keyStore.location": keys[0]}
+    )
     return {"sslQuorum": "true", **key, "ssl.quorum.trustStore.location": pki.ca}
 
 
@@ -42,7 +45,10 @@ def start_without(ens, outsider):
 
 
 def logs_say(servers, told):
-    eventually(lambda: any(told in s.log_path.read_text() for s in servers), what=lambda: f"{told}: {[s.log_tail() for s in servers]}")
+    eventually(
+        lambda: any(told in s.log_path.read_text() for s in servers),
+        what=lambda: f"{told}: {[s.log_tail() for s in servers]}",
+    )
 
 
 def end_by_itself(server):

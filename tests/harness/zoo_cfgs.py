@@ -20,7 +20,11 @@ class CfgServer(ZkServer):
     def write(self, text):
         lines = [line for line in text.splitlines() if not line.startswith(("dataDir", "dataLogDir", "clientPort"))]
         lines = [line.replace(";2181", f";{self.port}") for line in lines]
-        self.path.write_text("\n".join([*lines, f"dataDir={self.datadir}/data", f"clientPort={self.port}", "4lw.commands.whitelist=*", ""]))
+        self.path.write_text(
+            "\n".join(
+                [*lines, f"dataDir={self.datadir}/data", f"clientPort={self.port}", "4lw.commands.whitelist=*", ""]
+            )
+        )
 
     def command(self):
         return [str(self.program), "server", str(self.path), "--http-listen", "off"], {**os.environ, **self.env}
