@@ -295,8 +295,8 @@ int daemon_run(unsigned which, struct daemon_options *opt, struct failure *err)
     uv_signal_start(&d.sigint, daemon_on_signal, SIGINT);
     uv_signal_start(&d.sigterm, daemon_on_signal, SIGTERM);
     int rc = start_all(&d, which);
-    if (rc == 0 && which == PART_PROXY)
-        rc = handover_begin(&d);
+    if (rc == 0)
+        rc = handover_begin(&d, which);
     if (rc == 0 && !handover_replaces())
         daemon_greet(&d);
     while (rc == 0 && !d.stopping)

@@ -17,6 +17,7 @@ enum { CHECK_MS = 100 };
 
 static struct {
     struct daemon *daemon;
+    bool restarts;  /* this is `quoll proxy`, the only command with a hot restart */
     pid_t replaces; /* the process that serves until this one is ready; 0: none */
     int terminal;   /* a descriptor of the terminal that this process was started at; -1: none */
     uv_signal_t reload, upgrade, drain;
@@ -95,14 +96,14 @@ static void on_drain(uv_signal_t *s, int number)
     }
     if (p->proxy)
         proxy_drain(p->proxy, h.next_runs);
-    log_info("main", "no new connections here; this process ends when the open ones have, after %lld s at most",
+    log_info("main", "draining: not accepting new connections; exiting when the open ones close, or after %lld s",
              (long long)h.daemon->opt->drain_ms / 1000);
     uv_timer_start(&h.check, on_check, 0, CHECK_MS);
 }
 
 bool handover_drains(void)
 {
-    if (getpid() != 1 || !h.daemon || h.until_ms || h.daemon->opt->relay)
+    if (getpid() != 1 || !h.restarts || h.until_ms || h.daemon->opt->relay)
         return false;
     on_drain(&h.drain, SIGTERM);
     return true;
@@ -230,18 +231,28 @@ static void handover_listen(uv_signal_t *s, uv_signal_cb fn, int number)
     uv_unref((uv_handle_t *)s); /* it must not keep a process that wants to end */
 }
 
-int handover_begin(struct daemon *d)
+static void on_unsupported_signal(uv_signal_t *s, int number)
+{
+    if (number == SIGUSR1)
+        log_warn("main", "ignoring SIGUSR1: this process has no port mappings to drain");
+    else
+        log_warn("main", "ignoring SIGUSR2: only quoll proxy supports a hot restart");
+}
+
+int handover_begin(struct daemon *d, unsigned parts)
 {
     const struct parts *p = &d->parts;
 
     h.daemon = d;
     h.terminal = isatty(STDIN_FILENO) ? STDIN_FILENO : isatty(STDERR_FILENO) ? STDERR_FILENO : -1;
-    handover_listen(&h.reload, on_reload, SIGHUP);
-    handover_listen(&h.upgrade, on_upgrade, SIGUSR2);
-    handover_listen(&h.drain, on_drain, SIGUSR1);
+    h.restarts = parts == PART_PROXY;
+    if (h.restarts)
+        handover_listen(&h.reload, on_reload, SIGHUP);
+    handover_listen(&h.upgrade, h.restarts ? on_upgrade : on_unsupported_signal, SIGUSR2);
+    handover_listen(&h.drain, parts & PART_PROXY ? on_drain : on_unsupported_signal, SIGUSR1);
     uv_timer_init(&d->loop, &h.check);
     uv_unref((uv_handle_t *)&h.check);
-    if (!h.replaces)
+    if (!h.restarts || !h.replaces)
         return 0;
     while (!d->stopping && !table_synced(p->table))
         uv_run(&d->loop, UV_RUN_ONCE);

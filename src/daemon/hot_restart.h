@@ -3,7 +3,9 @@
  * SIGHUP     reads the maps again.
  * SIGUSR2    starts the program again, with the same arguments and the same listening sockets. The new
  *            process sends SIGUSR1 to the old one when it can serve. If it fails, the old one goes on.
- * SIGUSR1    accepts no more, and ends when all connections have, at most --drain later. */
+ * SIGUSR1    accepts no more, and ends when all connections have, at most --drain later.
+ *
+ * `quoll up` and `quoll dns --loopback-addresses` drain, too. Otherwise SIGUSR1 and SIGUSR2 are logged and ignored. */
 #ifndef DAEMON_HOT_RESTART_H
 #define DAEMON_HOT_RESTART_H
 
@@ -16,7 +18,7 @@ void handover_inherit(void);
 /* Another process serves until this one is ready. */
 bool handover_replaces(void);
 /* Listens to the signals above. Where this process replaces another one, waits until it can. */
-int handover_begin(struct daemon *d);
+int handover_begin(struct daemon *d, unsigned parts);
 /* What SIGTERM does, unless this returns false: the process is to end at once then. Containers are stopped by
  * sending it to their first process, so there the first SIGTERM means SIGUSR1. Not with --relay: the kernel's
  * rules lead to this process alone, and a restart is shorter than a drain. */
