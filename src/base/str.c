@@ -173,7 +173,9 @@ int fd_write_all(int fd, struct buf b)
 {
     while (b.n > 0) {
         ssize_t n = write(fd, b.p, b.n);
-        if (n < 0 && errno != EINTR)
+        if (n < 0 && errno == EAGAIN) /* a pipe that its creator left non-blocking */
+            (void)poll(&(struct pollfd){ .fd = fd, .events = POLLOUT }, 1, -1);
+        else if (n < 0 && errno != EINTR)
             return RC_IO;
         if (n > 0)
             b = buf_of(b.p + n, b.n - (size_t)n);

@@ -3,7 +3,6 @@
 sources = files(
   'child.c',
   'flags.c',
-  'outfile.c',
   'registry_flags.c',
   'zk.c',
 )
@@ -28,6 +27,7 @@ sources += files(
   'config/config_zk.c',
   'config/follow.c',
   'config/program.c',
+  'config/reload_note.c',
 )
 sources += files(
   'lock/cmd_elect.c',

@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <unistd.h>
 
+#include "base/atomic_file.h"
 #include "base/log.h"
 #include "base/spare.h"
 #include "proxy_internal.h"
@@ -211,9 +212,11 @@ static int open_log(const char *path, int *ret, struct failure *ret_failure)
     *ret = -1;
     if (!path)
         return 0;
-    *ret = strcmp(path, "-") == 0 ? fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0)
-                                  : open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
-    return *ret >= 0 ? 0 : failure_set(ret_failure, RC_IO, "access log %s: %s", path, strerror(errno));
+    int fd = atomic_file_append(path, ret_failure);
+    if (fd < 0)
+        return ret_failure ? failure_set(ret_failure, RC_IO, "access log: %s", ret_failure->text) : RC_IO;
+    *ret = fd;
+    return 0;
 }
 
 static void proxy_free(struct proxy *p)

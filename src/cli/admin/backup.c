@@ -1,18 +1,19 @@
 /* backup.c - a running server's data as a file; see backup.h.
  *
- * What comes goes to PATH.part, which only its owner can read: a backup holds every secret. A lock
- * keeps two of us from writing there at once, and what a killed one left is overwritten. */
+ * The snapshot is checked before anything receives it. It waits in the new file, which only its owner can read since
+ * a backup holds every secret. For a stream it waits in memory: the check loads the whole tree anyway, and a container
+ * may have no writable directory. */
 #include "backup.h"
 
 #include <curl/curl.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
-#include <sys/file.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/atomic_file.h"
 #include "base/clock.h"
 #include "base/str.h"
 #include "secure/tls.h"
@@ -28,9 +29,8 @@ enum {
 
 struct backup {
     CURL *curl;
-    const char *path;
-    char *part;
-    int fd;
+    struct atomic_file file;
+    int fd;             /* receives the snapshot */
     int64_t zxid, size; /* as the server says; -1: it sends no snapshot */
     int64_t got, last_ms;
     int write_errno;
@@ -77,7 +77,7 @@ static int backup_on_progress(void *data, curl_off_t total, curl_off_t now, curl
 
     (void)total, (void)now, (void)up_total, (void)up_now;
     if (b->got == 0) {
-        progress("the server writes a snapshot");
+        progress("waiting for the server to write a snapshot");
         return 0;
     }
     progress("%" PRId64 " of %" PRId64 " MiB", b->got >> 20, b->size >> 20);
@@ -92,11 +92,11 @@ static int backup_complain_refused(const struct backup *b, const char *address, 
     int code;
 
     if (status == 404)
-        code = complain(EXIT_FAILED, "%s has no AdminServer: admin.enableServer=true in zoo.cfg opens it", address);
+        code = complain(EXIT_FAILED, "no AdminServer at %s: set admin.enableServer=true in its zoo.cfg", address);
     else
-        code =
-            complain(EXIT_FAILED, "%s gives no snapshot: %s (status %ld)%s", address, error ? error : "no reason said",
-                     status, status == 401 || status == 403 ? "; --auth says who asks" : "");
+        code = complain(EXIT_FAILED, "snapshot refused by %s: %s (HTTP status %ld)%s", address,
+                        error ? for_terminal(error, strlen(error)).text : "no reason given", status,
+                        status == 401 || status == 403 ? "; authenticate with --auth or QUOLL_AUTH" : "");
     json_decref(answer);
     return code;
 }
@@ -111,10 +111,18 @@ static CURLcode backup_on_tls(CURL *curl, void *ssl_ctx, void *data)
     return tls_load_files(ssl_ctx, &opt, &b->tls) < 0 ? CURLE_SSL_CERTPROBLEM : CURLE_OK;
 }
 
+static char *backup_url(const char *address)
+{
+    int n = (int)strlen(address);
+
+    while (n > 0 && address[n - 1] == '/')
+        n--;
+    return x_asprintf("%s%.*s/commands/snapshot", strstr(address, "://") ? "" : "http://", n, address);
+}
+
 static int backup_receive(struct backup *b, const char *address)
 {
-    const char *scheme = str_has_prefix(address, "https://") ? "" : "http://";
-    char *url = x_asprintf("%s%s/commands/snapshot", scheme, address), *identity = zk_auth_header();
+    char *url = backup_url(address), *identity = zk_auth_header();
     struct curl_slist *headers = curl_slist_append(NULL, identity);
     long status = 0;
 
@@ -145,15 +153,15 @@ static int backup_receive(struct backup *b, const char *address)
     free(identity);
     free(url);
     if (b->write_errno)
-        return complain(EXIT_ACCESS, "cannot write %s: %s", b->part, strerror(b->write_errno));
+        return complain(EXIT_ACCESS, "cannot write %s: %s", b->file.path, strerror(b->write_errno));
     if (rc != CURLE_OK && b->got > 0)
-        return complain(EXIT_UNREACHABLE, "%s broke off after %" PRId64 " of %" PRId64 " bytes: %s", address, b->got,
-                        b->size, curl_easy_strerror(rc));
+        return complain(EXIT_UNREACHABLE, "download from %s interrupted after %" PRId64 " of %" PRId64 " bytes: %s",
+                        address, b->got, b->size, curl_easy_strerror(rc));
     if (b->tls.text[0])
         return complain(EXIT_USAGE, "%s", b->tls.text);
     if (rc != CURLE_OK)
         return complain(EXIT_UNREACHABLE,
-                        "no server answers at %s (%s); --http ADDR:PORT is where its AdminServer or --http-listen is",
+                        "cannot reach %s: %s; set --http to the address of a server's AdminServer or --http-listen",
                         address, curl_easy_strerror(rc));
     return b->zxid < 0 || status != 200 ? backup_complain_refused(b, address, status) : EXIT_OK;
 }
@@ -166,79 +174,105 @@ static void backup_tell(void *data, const char *text)
     progress("checking: %s", text);
 }
 
-/* Reads the file again, as a restore would. */
-static int backup_check(const struct backup *b)
+/* A read-only vfs in which every path is the received snapshot, which has no name yet. */
+static int received_open(void *backup, const char *path, int flags, struct vfs_file **ret)
 {
-    const struct storage_config cfg = { .vfs = vfs_posix(), .keep_orphans = true, .tree.extended_types = true };
+    (void)path, (void)flags;
+    *ret = backup;
+    return 0;
+}
+
+static int64_t received_read(struct vfs_file *f, void *p, size_t n, int64_t at)
+{
+    ssize_t got = pread(((const struct backup *)f)->fd, p, n, at);
+    return got < 0 ? RC_IO : got;
+}
+
+static int64_t received_size(struct vfs_file *f)
+{
+    return ((const struct backup *)f)->got;
+}
+
+static void received_close(struct vfs_file *f)
+{
+    (void)f;
+}
+
+/* Reads the snapshot as a restore would. */
+static int backup_check(struct backup *b, struct tree_stats *ret)
+{
+    const struct vfs vfs = {
+        .ctx = b, .open = received_open, .read_at = received_read, .size = received_size, .close = received_close
+    };
+    const struct storage_config cfg = { .vfs = &vfs, .keep_orphans = true, .tree.extended_types = true };
     struct snapshot_facts facts;
     struct failure err = { "" };
     struct tree *t;
-    struct tree_stats stats;
-    int rc = snapshot_look(&cfg, b->part, (struct storage_teller){ backup_tell, NULL }, &t, &facts, &err);
+    int rc = snapshot_look(&cfg, "the download", (struct storage_teller){ backup_tell, NULL }, &t, &facts, &err);
 
     progress_end();
     if (rc < 0)
-        return complain(exit_code_of(rc), "what came is no good: %s", err.text);
-    tree_stats(t, &stats);
+        return complain(exit_code_of(rc), "invalid snapshot received: %s", err.text);
+    tree_stats(t, ret);
     tree_free(t);
     if (facts.digest == SNAPSHOT_DIGEST_WRONG)
-        return complain(EXIT_FAILED, "what came is no good: its digest differs");
+        return complain(EXIT_FAILED, "invalid snapshot received: digest mismatch");
     if (facts.digest == SNAPSHOT_DIGEST_FUZZY || facts.zxid != b->zxid)
-        return complain(
-            EXIT_FAILED,
-            "what came holds parts of later changes, as a snapshot of Apache's server does that was written to "
-            "meanwhile: try again when nobody writes, or ask a Quoll server");
-    printf("%s: %" PRIu64 " znodes at zxid 0x%" PRIx64 ", %" PRId64 " bytes\n", b->path, stats.nodes, (uint64_t)b->zxid,
-           b->got);
+        return complain(EXIT_FAILED, "invalid snapshot received: it contains parts of later changes. Apache ZooKeeper "
+                                     "sends such snapshots while clients write: retry without writes, or use a Quoll "
+                                     "server");
     return EXIT_OK;
 }
 
-static int backup_open(struct backup *b)
+static int backup_open(struct backup *b, const char *path)
 {
-    b->fd = open(b->part, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (b->fd < 0)
-        return complain(EXIT_ACCESS, "cannot write %s: %s", b->part, strerror(errno));
-    if (flock(b->fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
-        return complain(EXIT_ACCESS, "%s is being written by another quoll", b->part);
-    if (ftruncate(b->fd, 0) < 0)
-        return complain(EXIT_ACCESS, "cannot write %s: %s", b->part, strerror(errno));
-    return EXIT_OK;
+    struct failure err = { "" };
+
+    if (atomic_file_locate(&b->file, path, ATOMIC_FILE_PRIVATE | ATOMIC_FILE_STREAM, &err) < 0 ||
+        atomic_file_begin(&b->file, &err) < 0)
+        return complain(EXIT_ACCESS, "%s", err.text);
+    if (isatty(b->file.fd))
+        return complain(EXIT_USAGE, "refusing to write a backup to a terminal: name a file, or redirect the output");
+    b->fd = b->file.stream ? memfd_create("quoll snapshot", MFD_CLOEXEC) : b->file.fd;
+    return b->fd < 0 ? complain(EXIT_ACCESS, "cannot buffer the snapshot: %s", strerror(errno)) : EXIT_OK;
 }
 
-/* The name appears when the content is on the disk. */
-static int backup_publish(const struct backup *b)
+static int backup_publish(struct backup *b)
 {
-    const struct vfs *vfs = vfs_posix();
-    const char *slash = strrchr(b->path, '/');
-    char *dir = slash == b->path ? x_strdup("/")
-                : slash          ? x_strndup(b->path, (size_t)(slash - b->path))
-                                 : x_strdup(".");
-    int rc = rename(b->part, b->path) < 0 ? RC_IO : vfs->sync_dir(vfs->ctx, dir);
+    struct failure err = { "" };
+    int rc = 0;
 
-    free(dir);
-    return rc < 0 ? complain(EXIT_ACCESS, "cannot write %s: %s", b->path, strerror(errno)) : EXIT_OK;
+    if (b->file.stream) {
+        void *all = mmap(NULL, (size_t)b->got, PROT_READ, MAP_SHARED, b->fd, 0);
+        if (all == MAP_FAILED)
+            return complain(EXIT_ACCESS, "cannot buffer the snapshot: %s", strerror(errno));
+        rc = atomic_file_add(&b->file, buf_of(all, (size_t)b->got), &err);
+        munmap(all, (size_t)b->got);
+    }
+    return rc < 0 || atomic_file_commit(&b->file, &err) < 0 ? complain(EXIT_ACCESS, "%s", err.text) : EXIT_OK;
 }
 
 int backup_save(const char *address, const char *path)
 {
-    struct backup b = { .path = path, .part = x_asprintf("%s.part", path), .fd = -1, .zxid = -1 };
-    int code = backup_open(&b);
-    bool ours = code == EXIT_OK;
+    struct backup b = { .fd = -1, .zxid = -1, .answer = wr_init(ANSWER_MAX) };
+    struct tree_stats stats = { 0 };
 
-    b.answer = wr_init(ANSWER_MAX);
+    if (strstr(address, "://") && strncasecmp(address, "http://", 7) != 0 && strncasecmp(address, "https://", 8) != 0)
+        return complain(EXIT_USAGE, "invalid --http '%s': expected HOST:PORT, http://HOST:PORT or https://HOST:PORT",
+                        address);
+    int code = backup_open(&b, path);
     if (code == EXIT_OK)
         code = backup_receive(&b, address);
-    if (code == EXIT_OK && fsync(b.fd) < 0)
-        code = complain(EXIT_ACCESS, "cannot write %s: %s", b.part, strerror(errno));
     if (code == EXIT_OK)
-        code = backup_check(&b);
+        code = backup_check(&b, &stats);
     if (code == EXIT_OK)
         code = backup_publish(&b);
-    if (code != EXIT_OK && ours)
-        (void)unlink(b.part);
-    if (b.fd >= 0)
+    if (code == EXIT_OK) /* standard output may be the stream */
+        fprintf(b.file.stream ? stderr : stdout, "%s: %" PRIu64 " znodes at zxid 0x%" PRIx64 ", %" PRId64 " bytes\n",
+                path, stats.nodes, (uint64_t)b.zxid, b.got);
+    if (b.file.stream && b.fd >= 0)
         close(b.fd);
+    atomic_file_done(&b.file);
     wr_done(&b.answer);
-    free(b.part);
     return code;
 }

@@ -1,8 +1,12 @@
 /* cmd_config_put.c - quoll config put, import, rollback and edit: releases of a configuration. */
 #include <errno.h>
+#include <ftw.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/atomic_file.h"
+#include "base/escape.h"
 #include "config_parts.h"
 #include "config_release.h"
 #include "config_zk.h"
@@ -184,18 +188,37 @@ const struct command cmd_config_rollback = {
 
 /* ---- edit ---- */
 
-static int write_for_editor(const struct values *now, char *path)
+/* The file is in a directory for this user alone: editors replace it, and leave copies beside it. */
+static int make_editor_path(char **ret)
+{
+    const char *top = getenv("TMPDIR");
+    char *dir = x_asprintf("%s/quoll-XXXXXX", top && *top ? top : "/tmp");
+    int code = mkdtemp(dir) ? EXIT_OK : complain(EXIT_ACCESS, "cannot create %s: %s; set TMPDIR", dir, strerror(errno));
+
+    *ret = code == EXIT_OK ? x_asprintf("%s/config.yaml", dir) : NULL;
+    free(dir);
+    return code;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+    (void)st, (void)type, (void)at;
+    return remove(path);
+}
+
+static void remove_editor_directory(char *path)
+{
+    (void)nftw(dirname(path), remove_entry, 4, FTW_DEPTH | FTW_PHYS);
+}
+
+static int write_for_editor(const struct values *now, const char *path)
 {
     struct wr text = wr_init(0);
     struct failure why = { "" };
     int code = config_write(now, CONFIG_YAML, &text, &why) < 0 ? complain(EXIT_FAILED, "%s", why.text) : EXIT_OK;
-    int fd = code == EXIT_OK ? mkstemps(path, (int)strlen(".yaml")) : -1; /* readable for its owner alone */
-    FILE *f = fd >= 0 ? fdopen(fd, "w") : NULL;
 
-    if (code == EXIT_OK && (!f || fwrite(text.p, 1, text.n, f) != text.n || fflush(f) != 0))
-        code = complain(EXIT_ACCESS, "%s: %s", path, strerror(errno));
-    if (f)
-        fclose(f);
+    if (code == EXIT_OK && atomic_file_write(path, ATOMIC_FILE_PRIVATE, buf_of(text.p, text.n), &why) < 0)
+        code = complain(EXIT_ACCESS, "%s", why.text);
     wr_done(&text);
     return code;
 }
@@ -203,10 +226,12 @@ static int write_for_editor(const struct values *now, char *path)
 static int run_editor(const char *path)
 {
     const char *editor = getenv("VISUAL") ? getenv("VISUAL") : getenv("EDITOR");
-    char *line = x_asprintf("%s %s", editor ? editor : "vi", path);
-    int status = system(line); /* not interrupted by what is typed there */
+    struct wr line = wr_init(0);
 
-    free(line);
+    wr_printf(&line, "%s ", editor && *editor ? editor : "vi");
+    escape_shell(&line, buf_str(path));
+    int status = system(wr_cstr(&line)); /* not interrupted by what is typed there */
+    wr_done(&line);
     return status == 0 ? EXIT_OK : complain(EXIT_FAILED, "the editor ended with an error; nothing was written");
 }
 
@@ -226,7 +251,7 @@ static int config_edit_run(int argc, char **argv)
 {
     struct release_state base = { 0 };
     struct values wanted = { 0 };
-    char path[] = "/tmp/quoll-XXXXXX.yaml";
+    char *path = NULL;
     struct zk z;
     int code = config_check_root(argv[0]);
 
@@ -236,15 +261,18 @@ static int config_edit_run(int argc, char **argv)
     code = config_read(&z, argv[0], &base);
     zk_close(&z);
     if (code == EXIT_OK)
+        code = make_editor_path(&path);
+    if (code == EXIT_OK)
         code = edit_values(&base.values, path, &wanted);
     if (code == EXIT_OK && (code = zk_open(&z)) == EXIT_OK) {
         code = config_release(&z, argv[0], &base, &wanted, "edit");
         zk_close(&z);
     }
-    if (code == EXIT_OK)
-        unlink(path);
-    else if (access(path, F_OK) == 0)
-        complain(0, "what you wrote is in %s; 'quoll config import --prune' takes it", path);
+    if (path && code != EXIT_OK && access(path, F_OK) == 0)
+        complain(0, "your changes are saved in %s; apply them with 'quoll config import --prune'", path);
+    else if (path)
+        remove_editor_directory(path);
+    free(path);
     values_done(&wanted);
     release_state_done(&base);
     return code;

@@ -9,8 +9,8 @@
 #include "registry_flags.h"
 #include "discovery/table.h"
 #include "process/hook.h"
-#include "outfile.h"
 #include "program.h"
+#include "reload_note.h"
 #include "template/template.h"
 
 enum { ASK_MORE = -1 }; /* beside the exit codes */
@@ -39,7 +39,8 @@ enum { CHECK_MS = 60000 };
 
 struct target {
     struct template *template;
-    struct outfile file; /* its path is NULL: standard output */
+    const char *path; /* NULL: standard output */
+    struct atomic_file file;
     struct wr text;
     bool secret;
     bool told_open; /* that everybody can read it, secret as it is */
@@ -140,14 +141,28 @@ static int make_texts(struct renderer *r)
     return code;
 }
 
+/* Stages nothing if the file has the text already. */
+static int stage_text(struct target *t, struct failure *err)
+{
+    struct buf text = buf_of(t->text.p, t->text.n);
+    int rc = atomic_file_locate(&t->file, t->path, t->secret ? ATOMIC_FILE_SECRET : ATOMIC_FILE_PUBLIC, err);
+
+    if (rc < 0 || atomic_file_holds(&t->file, text))
+        return rc;
+    rc = atomic_file_begin(&t->file, err);
+    if (rc == 0)
+        rc = atomic_file_add(&t->file, text, err);
+    return rc < 0 ? rc : atomic_file_stage(&t->file, err);
+}
+
 static int prepare_file(struct renderer *r, struct target *t)
 {
     struct failure err = { "" };
 
-    if (outfile_write(&t->file, buf_of(t->text.p, t->text.n), t->secret, &err) < 0)
+    if (stage_text(t, &err) < 0)
         return follower_say(&r->f, EXIT_ACCESS, "%s", err.text);
-    int status = t->file.fresh && check ? hook_run(&r->f.z.loop, check, t->file.fresh, CHECK_MS, NULL) : 0;
-    return status ? follower_say(&r->f, EXIT_FAILED, "%s stays as it is: --check ended with %d", t->file.path, status)
+    int status = t->file.staged && check ? hook_run(&r->f.z.loop, check, t->file.staged, CHECK_MS, NULL) : 0;
+    return status ? follower_say(&r->f, EXIT_FAILED, "%s stays as it is: --check ended with %d", t->path, status)
                   : EXIT_OK;
 }
 
@@ -155,11 +170,11 @@ static int publish_file(struct renderer *r, struct target *t)
 {
     struct failure err = { "" };
 
-    if (!t->file.fresh)
+    if (!t->file.staged)
         return EXIT_OK;
-    if (outfile_publish(&t->file, reload != NULL, &err) < 0)
+    if ((reload && reload_note_begin(&t->file, &err) < 0) || atomic_file_commit(&t->file, &err) < 0)
         return follower_say(&r->f, EXIT_ACCESS, "%s", err.text);
-    log_info("render", "%s is written", t->file.path);
+    log_info("render", "%s is written", t->path);
     r->changed = true;
     return EXIT_OK;
 }
@@ -169,17 +184,18 @@ static void tell_if_open(struct target *t)
 {
     struct stat st;
 
-    if (!t->secret || t->told_open || stat(t->file.path, &st) < 0 || !(st.st_mode & S_IROTH))
+    if (!t->secret || t->told_open || stat(t->path, &st) < 0 || !(st.st_mode & S_IROTH))
         return;
     log_warn("render",
              "%s has a value that not everybody may read, and everybody can read the file: chmod o= closes it",
-             t->file.path);
+             t->path);
     t->told_open = true;
 }
 
 /* All files or none: they belong to one program. */
 static int write_targets(struct renderer *r)
 {
+    struct failure err = { "" };
     int code = EXIT_OK;
 
     for (size_t i = 0; code == EXIT_OK && i < r->count; i++)
@@ -189,9 +205,10 @@ static int write_targets(struct renderer *r)
         tell_if_open(&r->targets[i]);
     }
     for (size_t i = 0; code == EXIT_OK && i < r->count; i++)
-        outfile_complete(r->targets[i].file.path);
+        if (reload_note_complete(&r->targets[i].file, &err) < 0)
+            code = follower_say(&r->f, EXIT_ACCESS, "%s", err.text);
     for (size_t i = 0; i < r->count; i++)
-        outfile_drop(&r->targets[i].file);
+        atomic_file_done(&r->targets[i].file);
     return code;
 }
 
@@ -199,18 +216,18 @@ static int write_targets(struct renderer *r)
  * limit, since one that was ended early would only be run again; hook_run ends it when we have to end. */
 static int reload_if_due(struct renderer *r)
 {
-    enum outfile_note note = OUTFILE_WELL;
+    enum reload_note note = RELOAD_NOTE_NONE;
 
     for (size_t i = 0; i < r->count; i++)
-        note = MAX(note, outfile_note(r->targets[i].file.path));
-    if (!reload || note != OUTFILE_RELOAD)
+        note = MAX(note, reload_note_of(r->targets[i].path));
+    if (!reload || note != RELOAD_NOTE_DUE)
         return EXIT_OK;
     int status = hook_run(&r->f.z.loop, reload, NULL, 0, &r->f.stopped);
     if (status)
         return follower_say(&r->f, EXIT_FAILED, "--reload ended with %d, and is tried again%s", status,
                             once ? " by the next call" : "");
     for (size_t i = 0; i < r->count; i++)
-        outfile_reload_done(r->targets[i].file.path);
+        reload_note_remove(r->targets[i].path);
     return EXIT_OK;
 }
 
@@ -290,7 +307,7 @@ static int open_target(struct target *t, char *spec)
 
     if (colon)
         *colon = '\0';
-    t->file.path = colon ? colon + 1 : NULL;
+    t->path = colon ? colon + 1 : NULL;
     prints |= !colon;
     return template_open(spec, &t->template, &err) < 0 ? complain(EXIT_USAGE, "%s", err.text) : EXIT_OK;
 }

@@ -3,11 +3,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/atomic_file.h"
 #include "base/clock.h"
 #include "base/str.h"
 #include "config_parts.h"
 #include "config_zk.h"
-#include "outfile.h"
 #include "program.h"
 
 static char *cache;
@@ -30,14 +30,12 @@ struct runner {
 static void cache_write(struct runner *r, const struct values *values)
 {
     enum config_format format = (enum config_format)MAX(config_format_of(cache), CONFIG_YAML);
-    struct outfile file = { .path = cache };
     struct wr text = wr_init(0);
     struct failure why = { "" };
 
-    if (config_write(values, format, &text, &why) < 0 || outfile_write(&file, buf_of(text.p, text.n), true, &why) < 0 ||
-        (file.fresh && outfile_publish(&file, false, &why) < 0))
+    if (config_write(values, format, &text, &why) < 0 ||
+        atomic_file_write(cache, ATOMIC_FILE_PRIVATE, buf_of(text.p, text.n), &why) < 0)
         follower_say(&r->f, 0, "--cache: %s", why.text);
-    outfile_drop(&file);
     wr_done(&text);
 }
 
@@ -140,9 +138,16 @@ static void runner_round(struct runner *r)
 static void read_cache(struct runner *r)
 {
     struct values values = { 0 };
+    struct atomic_file file;
+    struct failure why = { "" };
 
-    r->f.patient = config_read_file(cache, &values, &values) == EXIT_OK &&
-                   make_environment(r, &values, &r->program.env) == EXIT_OK;
+    /* Values that another user has planted would become the environment of COMMAND. */
+    if (atomic_file_locate(&file, cache, ATOMIC_FILE_SECRET, &why) < 0)
+        complain(0, "ignoring --cache: %s", why.text);
+    else
+        r->f.patient = config_read_file(cache, &values, &values) == EXIT_OK &&
+                       make_environment(r, &values, &r->program.env) == EXIT_OK;
+    atomic_file_done(&file);
     values_done(&values);
 }
 

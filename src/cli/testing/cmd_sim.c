@@ -472,8 +472,10 @@ static json_t *summary_json(const struct search *s, const struct swarm_stats *t)
 
 static int write_timeline(const struct replay *rp, const struct apart_result *r)
 {
-    if (timeline_write(timeline, r, rp->title) < 0)
-        return complain(EXIT_ACCESS, "%s: %m", timeline);
+    struct failure err = { "" };
+
+    if (timeline_write(timeline, r, rp->title, &err) < 0)
+        return complain(EXIT_ACCESS, "%s", err.text);
     return EXIT_OK;
 }
 

@@ -2,6 +2,7 @@
  * SVG. */
 #include "sim/search/timeline.h"
 
+#include "base/atomic_file.h"
 #include "base/str.h"
 
 enum { SERVERS_MAX = 16, SVG_ROWS_MAX = 1200, EACH_SERVER = 4 };
@@ -346,16 +347,22 @@ void timeline_svg(FILE *out, const struct apart_result *r, const char *title)
     free(c.items);
 }
 
-int timeline_write(const char *path, const struct apart_result *r, const char *title)
+int timeline_write(const char *path, const struct apart_result *r, const char *title, struct failure *err)
 {
-    FILE *out = fopen(path, "we");
+    char *text = NULL;
+    size_t len = 0;
+    FILE *out = open_memstream(&text, &len);
 
     if (!out)
-        return RC_IO;
+        x_out_of_memory(BUFSIZ);
     if (str_has_suffix(path, ".svg"))
         timeline_svg(out, r, title);
     else
         timeline_text(out, r, 0, true, (struct timeline_style){ .unicode = true });
-    bool bad = ferror(out);
-    return fclose(out) != 0 || bad ? RC_IO : 0;
+    if (fclose(out) != 0)
+        x_out_of_memory(len);
+    (void)fflush(stdout); /* the path may lead there */
+    int rc = atomic_file_write(path, ATOMIC_FILE_PUBLIC | ATOMIC_FILE_STREAM, buf_of(text, len), err);
+    free(text);
+    return rc;
 }

@@ -50,9 +50,10 @@ def editor(tmp_path, build_dir, *lines):
 
 def kept_text(said):
     """What `edit` has kept for its user, and told where."""
-    path = pathlib.Path(said.split("what you wrote is in ")[1].split(";")[0])
+    path = pathlib.Path(said.split("your changes are saved in ")[1].split(";")[0])
     text = path.read_text(encoding="utf-8")
     path.unlink()
+    path.parent.rmdir()
     return text
 
 

@@ -139,7 +139,7 @@ def test_who_may(build_dir, alone, tmp_path):
     client.create("/secret", b"", acl=[make_digest_acl("u", "p", all=True)])  # "/" is as open as before
     close(client)
     assert status("ip") == 403 and status("digest u:p") == 200
-    assert "cannot read every znode" in refusal() and "--auth says who asks" in refusal({"QUOLL_AUTH": "digest:u:wrong"})
+    assert "cannot read every znode" in refusal() and "authenticate with --auth" in refusal({"QUOLL_AUTH": "digest:u:wrong"})
     save(build_dir, alone, tmp_path / "backup", env=AS_SUPER)
     assert (tmp_path / "backup").stat().st_mode & 0o777 == 0o600
     (tmp_path / "backup").unlink()
@@ -252,7 +252,7 @@ def test_damage(build_dir, alone, tmp_path):
 
     with http.server.HTTPServer(("127.0.0.1", 0), Spoiled) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        for server.answer, why in (((cut, len(whole), zxid), "broke off after 50000 of"), ((cut, len(cut), zxid), "damaged at offset"),
+        for server.answer, why in (((cut, len(whole), zxid), "interrupted after 50000 of"), ((cut, len(cut), zxid), "damaged at offset"),
                                    ((changed, len(whole), zxid), "damaged at offset"), ((whole, len(whole), zxid - 1), "later changes")):
             done = quoll(build_dir, "snapshot", "save", good, "--http", f"127.0.0.1:{server.server_port}", check=False)
             assert done.returncode in (1, 5) and why in done.stderr, done

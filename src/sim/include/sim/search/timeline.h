@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/failure.h"
 #include "sim/search/child.h"
 
 struct timeline_style {
@@ -16,7 +17,7 @@ struct timeline_style {
 void timeline_text(FILE *out, const struct apart_result *r, size_t total, bool messages, struct timeline_style style);
 /* A self-contained picture. title: "seed 4711, ..." */
 void timeline_svg(FILE *out, const struct apart_result *r, const char *title);
-/* By the file's name: .svg is a picture, anything else text. 0, or RC_IO with errno. */
-int timeline_write(const char *path, const struct apart_result *r, const char *title);
+/* By the file's name: .svg is a picture, anything else text. Errors as for atomic_file_write. */
+int timeline_write(const char *path, const struct apart_result *r, const char *title, struct failure *err);
 
 #endif
