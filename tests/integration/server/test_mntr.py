@@ -24,7 +24,7 @@ def figure(key):
 
 def figures_left_out():
     """The names in the section of the documentation that lists them."""
-    section = DOCS.read_text().split("### Figures that Quoll does not have", 1)[1].split("\n#", 1)[0]
+    section = DOCS.read_text().split("### Missing metrics", 1)[1].split("\n#", 1)[0]
     rows = [line for line in section.splitlines() if line.startswith("| `")]
     return {name for row in rows for name in re.findall(r"`([^`]+)`", row.split("|")[1])}
 
