@@ -29,6 +29,8 @@ static bool logical_line(struct properties *r)
         if (r->p < r->end && (*r->p == '#' || *r->p == '!'))
             while (r->p < r->end && *r->p != '\n' && *r->p != '\r')
                 r->p++;
+        if (r->end - r->p >= 2 && r->p[0] == '\\' && (r->p[1] == '\n' || r->p[1] == '\r'))
+            r->p++; /* Java treats an empty line that is continued as blank: a comment may follow */
         if (r->p < r->end && (*r->p == '\n' || *r->p == '\r')) {
             skip_newline(r);
             r->raw = r->p;

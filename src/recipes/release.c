@@ -35,6 +35,12 @@ char *release_path(const char *root, int64_t number)
     return x_asprintf(LOG_ROOT "%s/%010lld", root, (long long)number);
 }
 
+int release_too_many_keys(struct failure *why)
+{
+    return failure_set(why, RC_TOOBIG, "too many keys: a configuration can have %d keys; split it into several ROOTs",
+                       RELEASE_ZNODES_MAX);
+}
+
 /* ---- what was released ---- */
 
 int release_read_head(struct buf data, int64_t *ret_last)
@@ -205,7 +211,8 @@ static int check_whole_acls(const struct values *l, struct failure *why)
         for (size_t k = 0; k < l->items[i].acl_count; k++)
             if (client_acl_is_hidden(&l->items[i].acls[k]))
                 return failure_set(why, RC_DENIED,
-                                   "%s: the record needs the same ACL, which is shown only to who may change it",
+                                   "cannot copy the ACL of '%s' into the release: the server hides its digest from "
+                                   "clients without the ADMIN permission",
                                    l->items[i].key);
     return 0;
 }
@@ -227,37 +234,6 @@ static bool is_kept(const struct values *now, const struct value *v)
     return v->len == 0 && !value_equal_acls(v, znode_above(now, v->key));
 }
 
-static void future_put(struct values *ret, const struct value *v)
-{
-    for (const char *slash = strchr(v->key, '/'); slash; slash = strchr(slash + 1, '/')) {
-        char *above = x_strndup(v->key, (size_t)(slash - v->key));
-        if (!values_znode(ret, above))
-            values_put_text(ret, above, NULL, 0);
-        free(above);
-    }
-    values_put(ret, v);
-}
-
-/* Every znode that there will be, with its ACL: its own, the one that it had in an earlier release, or its parent's. */
-static void future_znodes(const struct values *now, const struct values *wanted, struct values *ret)
-{
-    values_put(ret, values_znode(now, ""));
-    for (size_t i = 1; i < now->len; i++)
-        if (is_kept(now, &now->items[i]))
-            future_put(ret, &now->items[i]);
-    for (size_t i = 0; i < wanted->len; i++)
-        if (!wanted->items[i].inner)
-            future_put(ret, &wanted->items[i]);
-    for (size_t i = 1; i < ret->len; i++) { /* parents come first */
-        struct value *v = &ret->items[i], *above = znode_above(ret, v->key);
-        const struct value *old = values_znode(now, v->key), *like = old ? old : v->acls ? v : above;
-        if (like != v)
-            value_set_acls(ret, v, like->acls, like->acl_count);
-        v->inner = false;
-        above->inner |= above->len == 0; /* as subtrees_read will find them */
-    }
-}
-
 /* Of the request with which subtrees_read gets them. */
 static size_t bytes_to_ask(const struct values *l, const char *root)
 {
@@ -268,17 +244,69 @@ static size_t bytes_to_ask(const struct values *l, const char *root)
     return bytes;
 }
 
-/* One that others have made too large may still become smaller. */
-static int check_growth(const struct values *now, const struct values *future, const char *root, struct failure *why)
-{
-    size_t bytes = bytes_to_ask(future, root);
+/* The znodes that there will be. The limits are checked as they are added, since one deep key stands for many. */
+struct future {
+    struct values *znodes;
+    size_t root_len, count_max, bytes, bytes_max;
+};
 
-    if (future->len > RELEASE_ZNODES_MAX + 1 && future->len > now->len) /* with the root */
-        return failure_set(why, RC_TOOBIG, "more than %d keys, which is too much for one configuration",
-                           RELEASE_ZNODES_MAX);
-    if (bytes > RELEASE_ASK_MAX && bytes > bytes_to_ask(now, root))
-        return failure_set(why, RC_TOOBIG, "%zu keys with such long names could not be read at once; shorter ones can",
-                           future->len - 1);
+static int future_add(struct future *f, const struct value *v, struct failure *why)
+{
+    if (!values_znode(f->znodes, v->key))
+        f->bytes += subtrees_question_bytes(f->root_len + 1 + strlen(v->key));
+    values_put(f->znodes, v);
+    if (f->znodes->len > f->count_max)
+        return release_too_many_keys(why);
+    if (f->bytes > f->bytes_max)
+        return failure_set(why, RC_TOOBIG,
+                           "keys too long: reading all of them needs a request of more than %d bytes; use shorter "
+                           "names, fewer levels or several ROOTs",
+                           RELEASE_ASK_MAX);
+    return 0;
+}
+
+static int future_put(struct future *f, const struct value *v, struct failure *why)
+{
+    char *above = x_strdup(v->key);
+    int rc = 0;
+
+    for (char *slash; rc == 0 && (slash = strrchr(above, '/')) != NULL;) {
+        *slash = '\0';
+        if (values_znode(f->znodes, above))
+            break;
+        rc = future_add(f, &(struct value){ .key = above }, why);
+    }
+    free(above);
+    return rc < 0 ? rc : future_add(f, v, why);
+}
+
+/* Every znode that there will be, with its ACL: its own, the one that it had in an earlier release, or its parent's.
+ * A configuration that others have made too large may still become smaller. */
+static int future_znodes(const struct values *now, const struct values *wanted, const char *root, struct values *ret,
+                         struct failure *why)
+{
+    struct future f = { .znodes = ret,
+                        .root_len = strlen(root),
+                        .count_max = MAX(now->len, (size_t)RELEASE_ZNODES_MAX + 1), /* with the root */
+                        .bytes_max = MAX(bytes_to_ask(now, root), (size_t)RELEASE_ASK_MAX) };
+    int rc = future_add(&f, values_znode(now, ""), why);
+
+    for (size_t i = 1; i < now->len && rc == 0; i++)
+        if (is_kept(now, &now->items[i]))
+            rc = future_put(&f, &now->items[i], why);
+    for (size_t i = 0; i < wanted->len && rc == 0; i++)
+        if (!wanted->items[i].inner)
+            rc = future_put(&f, &wanted->items[i], why);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 1; i < ret->len; i++) { /* parents come first */
+        struct value *v = &ret->items[i], *above = znode_above(ret, v->key);
+        const struct value *old = values_znode(now, v->key), *like = old ? old : v->acls ? v : above;
+        if (like != v)
+            value_set_acls(ret, v, like->acls, like->acl_count);
+        v->inner = false;
+        above->inner |= above->len == 0; /* as subtrees_read will find them */
+    }
     return 0;
 }
 
@@ -369,38 +397,36 @@ static void plan_head(struct release_plan *p, const char *root, const struct rel
         plan_set(p, path, data, now->head_version);
 }
 
-/* The same property for Spring. */
-static bool is_same_property(const char *a, const char *b)
-{
-    for (; *a && *b; a++, b++)
-        if (*a != *b && !((*a == '.' && *b == '/') || (*a == '/' && *b == '.')))
-            return false;
-    return *a == *b;
-}
-
-static int check_new_key(const struct values *wanted, const char *key, struct failure *why)
+static int check_key_path(const char *key, struct failure *why)
 {
     char *path = x_asprintf("/%s", key);
     const char *problem = zk_path_problem(path, (int32_t)strlen(path));
 
     free(path);
-    if (problem)
-        return failure_set(why, RC_INVAL, "%s: %s", key, problem);
-    for (size_t i = 0; i < wanted->len; i++)
-        if (!wanted->items[i].inner && strcmp(wanted->items[i].key, key) != 0 &&
-            is_same_property(wanted->items[i].key, key))
-            return failure_set(why, RC_INVAL, "%s and %s would be the same property for Spring", wanted->items[i].key,
-                               key);
-    return 0;
+    return problem ? failure_set(why, RC_INVAL, "invalid key '%s': %s", key, problem) : 0;
 }
 
+/* Two keys that Spring cannot tell apart may stay if both exist already. */
 static int check_new_keys(const struct values *now, const struct values *wanted, struct failure *why)
 {
+    struct strmap properties = { 0 };
     int rc = 0;
 
-    for (size_t i = 0; i < wanted->len && rc == 0; i++)
-        if (!wanted->items[i].inner && !values_find(now, wanted->items[i].key))
-            rc = check_new_key(wanted, wanted->items[i].key, why);
+    for (size_t i = 0; i < wanted->len && rc == 0; i++) {
+        struct value *v = &wanted->items[i];
+        if (v->inner)
+            continue;
+        char *name = value_property_name(v->key);
+        const struct value *twin = strmap_set_s(&properties, name, v);
+        bool is_new = !values_find(now, v->key);
+        if (is_new)
+            rc = check_key_path(v->key, why);
+        if (rc == 0 && twin && (is_new || !values_find(now, twin->key)))
+            rc = failure_set(why, RC_INVAL, "conflicting keys: Spring reads %s and %s as one property; keep one",
+                             twin->key, v->key);
+        free(name);
+    }
+    strmap_done(&properties, NULL);
     return rc;
 }
 
@@ -423,7 +449,7 @@ static int check_message(const char *text, struct failure *why)
     json_t *j = text ? json_string(text) : json_null();
 
     json_decref(j);
-    return j ? 0 : failure_set(why, RC_INVAL, "the message is not UTF-8");
+    return j ? 0 : failure_set(why, RC_INVAL, "invalid message: not UTF-8");
 }
 
 int release_plan(const struct release_state *now, const struct values *wanted, const char *root,
@@ -435,16 +461,15 @@ int release_plan(const struct release_state *now, const struct values *wanted, c
     int rc = check_message(note->message, why);
     if (rc == 0)
         rc = check_new_keys(&now->values, wanted, why);
+    if (rc == 0)
+        rc = future_znodes(&now->values, wanted, root, &ret->future, why);
     if (rc < 0)
         return rc;
-    future_znodes(&now->values, wanted, &ret->future);
     note_keys(&what, &ret->memory, &now->values, &ret->future);
     note_keys(&found, &ret->memory, &now->released, &now->values);
     if (what.key_count == 0)
         return 0;
-    rc = check_growth(&now->values, &ret->future, root, why);
-    if (rc == 0)
-        rc = check_whole_acls(&now->values, why);
+    rc = check_whole_acls(&now->values, why);
     if (rc == 0)
         rc = check_whole_acls(&ret->future, why);
     if (rc < 0)

@@ -5,7 +5,8 @@
 enum { SUSPECT_BYTES = 100000, SUSPECT_LOSSES = 3 };
 
 const char subtrees_too_large[] =
-    "too much to be read at once: more than 10000 znodes, or a request beyond the servers' jute.maxbuffer";
+    "subtree too large to read in one request: it has more than 10000 znodes, or their paths exceed the servers' "
+    "jute.maxbuffer";
 
 struct subtrees {
     quoll_client *client;

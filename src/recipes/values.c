@@ -1,6 +1,7 @@
 /* values.c - see values.h. */
 #include "recipes/values.h"
 
+#include "base/map.h"
 #include "client/inside.h"
 
 void values_done(struct values *l)
@@ -10,8 +11,7 @@ void values_done(struct values *l)
     *l = (struct values){ 0 };
 }
 
-/* Where the key is, or belongs. */
-static size_t values_place(const struct values *l, const char *key)
+size_t values_place(const struct values *l, const char *key)
 {
     size_t from = 0, to = l->len;
 
@@ -96,6 +96,72 @@ void values_add(struct values *l, const struct values *more)
 {
     for (size_t i = 0; i < more->len; i++)
         values_put(l, &more->items[i]);
+}
+
+enum { LISTS_NESTED_MAX = 256 }; /* in one key; each one costs a hash of the key */
+
+/* The next "[N]" in a key that ends a name; NULL: there is none. */
+static const char *next_list_index(const char *from)
+{
+    for (const char *p = strchr(from, '['); p; p = strchr(p + 1, '[')) {
+        size_t digits = strspn(p + 1, "0123456789");
+        if (digits > 0 && p[digits + 1] == ']' && (!p[digits + 2] || strchr("/.[", p[digits + 2])))
+            return p;
+    }
+    return NULL;
+}
+
+static void note_replaced_names(struct strmap *names, const char *key)
+{
+    const char *p = next_list_index(key);
+
+    strmap_set_s(names, key, names);
+    for (int i = 0; p && i < LISTS_NESTED_MAX; i++, p = next_list_index(p + 1))
+        if (str_has_prefix(p, "[0]"))
+            strmap_set(names, buf_of(key, (size_t)(p - key)), names);
+}
+
+static bool is_replaced(const struct strmap *names, const struct value *v)
+{
+    const char *p = next_list_index(v->key);
+
+    for (int i = 0; p && i < LISTS_NESTED_MAX; i++, p = next_list_index(p + 1))
+        if (strmap_get(names, buf_of(v->key, (size_t)(p - v->key))))
+            return true;
+    return strmap_get_s(names, v->key) != NULL;
+}
+
+void values_overlay(struct values *l, const struct values *later)
+{
+    struct strmap names = { 0 };
+    struct values merged = { 0 };
+
+    for (size_t i = 0; i < later->len; i++)
+        if (!later->items[i].inner)
+            note_replaced_names(&names, later->items[i].key);
+    for (size_t i = 0, k = 0; i < l->len || k < later->len;) {
+        if (k == later->len || (i < l->len && strcmp(l->items[i].key, later->items[k].key) <= 0)) {
+            if (!is_replaced(&names, &l->items[i]))
+                values_put(&merged, &l->items[i]);
+            i++;
+        } else {
+            if (!values_znode(&merged, later->items[k].key)) /* an inner znode leaves a value alone */
+                values_put(&merged, &later->items[k]);
+            k++;
+        }
+    }
+    strmap_done(&names, NULL);
+    values_done(l);
+    *l = merged;
+}
+
+char *value_property_name(const char *key)
+{
+    char *name = x_strdup(key);
+
+    for (char *p = strchr(name, '/'); p; p = strchr(p, '/'))
+        *p = '.';
+    return name;
 }
 
 void values_remove(struct values *l, const char *key)

@@ -33,8 +33,10 @@ static void check_round(const struct values *l, enum config_format format)
     int differences = 0;
 
     if (config_write(l, format, &text, &why) == 0) {
-        int rc = config_parse((const char *)text.p, text.n, format, l, &again, &why);
+        int rc = config_parse((const char *)text.p, text.n, format, &again, &why);
         ASSERT(rc == 0);
+        if (format == CONFIG_PROPERTIES)
+            config_match_properties(&again, l);
         values_compare(l, &again, count, &differences);
         ASSERT(differences == 0);
     } else {
@@ -46,14 +48,12 @@ static void check_round(const struct values *l, enum config_format format)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct values none;
-
     if (size == 0)
         return 0;
     for (enum config_format f = CONFIG_YAML; f <= CONFIG_PROPERTIES; f++) {
         struct values l = { 0 };
         struct failure why = { "" };
-        if (config_parse((const char *)data, size, f, &none, &l, &why) < 0)
+        if (config_parse((const char *)data, size, f, &l, &why) < 0)
             ASSERT(why.text[0]);
         else if (has_good_keys(&l))
             check_round(&l, f);

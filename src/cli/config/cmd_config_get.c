@@ -53,7 +53,7 @@ static int load_profiles(struct zk *z, const char *root, struct values *ret)
     add_contexts(&contexts, common);
     code = config_read_trees(z, (const char *const *)contexts.items, contexts.len, &all);
     for (size_t i = contexts.len; i-- > 0;) {
-        values_add_below(ret, &all, contexts.items[i]);
+        config_overlay_root(ret, &all, contexts.items[i]);
         free(contexts.items[i]);
     }
     VEC_DONE(&contexts);
@@ -75,7 +75,7 @@ static int choose_keys(const struct values *all, char **keys, size_t count, stru
 
 static void print_value(const struct value *v)
 {
-    fwrite(v->data, 1, v->len, stdout);
+    config_print(buf_of(v->data, v->len));
     if (isatty(STDOUT_FILENO) && (v->len == 0 || v->data[v->len - 1] != '\n'))
         putchar('\n');
 }
@@ -87,7 +87,7 @@ static int print_values(const struct values *l, enum config_format format)
     int code = config_write(l, format, &text, &why) < 0 ? complain(EXIT_FAILED, "%s", why.text) : EXIT_OK;
 
     if (code == EXIT_OK)
-        fwrite(text.p, 1, text.n, stdout);
+        config_print(buf_of(text.p, text.n));
     wr_done(&text);
     return code;
 }
@@ -135,7 +135,12 @@ const struct command cmd_config_get = {
 
 static int load_side(struct zk *z, const char *name, const struct values *other, struct values *ret)
 {
-    return config_format_of(name) < 0 ? config_load(z, name, ret) : config_read_file(name, other, ret);
+    int format = config_format_of(name);
+    int code = format < 0 ? config_load(z, name, ret) : config_read_file(name, ret);
+
+    if (format == CONFIG_PROPERTIES)
+        config_match_properties(ret, other);
+    return code;
 }
 
 static int config_diff_run(int argc, char **argv)
@@ -190,14 +195,12 @@ static void add_note(struct textgrid *g, const struct release_note *note)
 {
     struct wr keys = wr_init(0);
     char number[24], when[21];
-    struct failure by = for_terminal(note->by, strlen(note->by));
-    struct failure message = for_terminal(note->message, strlen(note->message));
 
     for (size_t i = 0; i < note->key_count; i++)
         add_key(&keys, note->keys[i]);
     snprintf(number, sizeof(number), "%lld", (long long)note->number);
     clock_rfc3339(note->time_ms, when);
-    textgrid_row(g, (const char *[]){ number, when, by.text, note->op, wr_cstr(&keys), message.text, NULL });
+    textgrid_row(g, (const char *[]){ number, when, note->by, note->op, wr_cstr(&keys), note->message, NULL });
     wr_done(&keys);
 }
 
@@ -237,7 +240,7 @@ static int config_log_run(int argc, char **argv)
     add_unreleased(&g, &now);
     textgrid_write(&g, &text);
     if (code == EXIT_OK)
-        fwrite(text.p, 1, text.n, stdout);
+        config_print(buf_of(text.p, text.n));
     wr_done(&text);
     VEC_DONE(&notes);
     arena_done(&memory);

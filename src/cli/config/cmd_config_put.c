@@ -120,19 +120,31 @@ const struct command cmd_config_put = {
 
 /* ---- import ---- */
 
+static struct values imported;
+
 static int config_import_change(struct zk *z, char **args, size_t count, const struct values *now,
                                 struct values *wanted)
 {
     (void)z;
     (void)count;
+    if (config_format_of(args[0]) == CONFIG_PROPERTIES)
+        config_match_properties(&imported, now);
     if (!prune)
         values_add(wanted, now);
-    return config_read_file(args[0], now, wanted);
+    values_overlay(wanted, &imported);
+    return EXIT_OK;
 }
 
 static int config_import_run(int argc, char **argv)
 {
-    return change_values(argc, argv, "import", config_import_change);
+    int code = config_check_root(argv[0]);
+
+    if (code == EXIT_OK)
+        code = config_read_file(argv[1], &imported);
+    if (code == EXIT_OK)
+        code = change_values(argc, argv, "import", config_import_change);
+    values_done(&imported);
+    return code;
 }
 
 const struct command cmd_config_import = {
@@ -243,7 +255,7 @@ static int edit_values(const struct values *now, char *path, struct values *want
     if (code == EXIT_OK)
         code = run_editor(path);
     if (code == EXIT_OK)
-        code = config_read_file(path, now, wanted);
+        code = config_read_file(path, wanted);
     return code;
 }
 

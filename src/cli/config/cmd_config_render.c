@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "config_parts.h"
+#include "config_zk.h"
 #include "registry_flags.h"
 #include "discovery/table.h"
 #include "process/hook.h"
@@ -234,7 +235,7 @@ static int reload_if_due(struct renderer *r)
 static int print_texts(const struct renderer *r)
 {
     for (size_t i = 0; i < r->count; i++)
-        fwrite(r->targets[i].text.p, 1, r->targets[i].text.n, stdout);
+        config_print(buf_of(r->targets[i].text.p, r->targets[i].text.n));
     return EXIT_OK;
 }
 

@@ -44,7 +44,8 @@ static void cache_write(struct runner *r, const struct values *values)
 /* Who may write values should not choose, by mistake or otherwise, which programs and libraries are loaded. */
 static bool is_reserved(const char *name)
 {
-    static const char *const patterns[] = { "PATH", "IFS", "ENV", "BASH_ENV", "LD_*", "*LIBRARY_PATH", "QUOLL_*" };
+    static const char *const patterns[] = { "PATH", "IFS",        "ENV",  "BASH_ENV",      "SHELLOPTS", "BASHOPTS",
+                                            "PS4",  "GCONV_PATH", "LD_*", "*LIBRARY_PATH", "QUOLL_*" };
 
     for (size_t i = 0; i < ARRAY_LEN(patterns); i++)
         if (fnmatch(patterns[i], name, 0) == 0)
@@ -81,7 +82,7 @@ static int read_values(struct runner *r, struct values *ret)
         const char *root = r->f.roots.items[i];
         if (!values_znode(&r->f.trees.znodes, root))
             code = follower_say(&r->f, EXIT_NOT_FOUND, "%s: no such znode; waiting for it", root);
-        values_add_below(ret, &r->f.trees.znodes, root);
+        config_overlay_root(ret, &r->f.trees.znodes, root);
     }
     return code;
 }
@@ -145,8 +146,8 @@ static void read_cache(struct runner *r)
     if (atomic_file_locate(&file, cache, ATOMIC_FILE_SECRET, &why) < 0)
         complain(0, "ignoring --cache: %s", why.text);
     else
-        r->f.patient = config_read_file(cache, &values, &values) == EXIT_OK &&
-                       make_environment(r, &values, &r->program.env) == EXIT_OK;
+        r->f.patient =
+            config_read_file(cache, &values) == EXIT_OK && make_environment(r, &values, &r->program.env) == EXIT_OK;
     atomic_file_done(&file);
     values_done(&values);
 }

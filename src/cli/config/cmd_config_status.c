@@ -4,8 +4,8 @@
 #include "base/clock.h"
 #include "base/textgrid.h"
 #include "config_parts.h"
-#include "config_reader.h"
 #include "config_zk.h"
+#include "recipes/config_reader.h"
 
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
 
@@ -22,9 +22,8 @@ static void add_reader(const char *path, const struct zk_result *a, void *rows)
     if (release_read_head(data, &release) == 0) /* else there was none yet */
         snprintf(number, sizeof(number), "%lld", (long long)release);
     if (release_read_note(data, &memory, &note) == 0) {
-        struct failure who = for_terminal(note.by, strlen(note.by));
         clock_rfc3339(a->stat.mtime, since);
-        textgrid_row(rows, (const char *[]){ number, since, who.text, NULL });
+        textgrid_row(rows, (const char *[]){ number, since, note.by, NULL });
     }
     arena_done(&memory);
 }

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/escape.h"
 #include "config_parts.h"
 #include "config_zk.h"
 #include "follow.h"
@@ -42,13 +43,19 @@ static void tell_change(const struct value *a, const struct value *b, void *data
     (void)data;
     clock_rfc3339(clock_wall_ms(), now);
     if (!json) {
-        printf("%s %s %s\n", now, what, key);
+        char *shown = escape_line_dup(buf_str(key));
+        printf("%s %s %s\n", now, what, shown);
+        free(shown);
         return;
     }
     json_t *line = json_pack("{s:s, s:s, s:s}", "time", now, "change", what, "key", key);
     if (b && !b->secret)
         json_object_set_new(line, "value", zk_data_json(b->data, b->len));
-    print_json_line(line);
+    char *text = json_dumps(line, JSON_COMPACT);
+    config_print(buf_str(text));
+    putchar('\n');
+    free(text);
+    json_decref(line);
 }
 
 static bool tell_changes(struct config_watch *w, const struct values *now)

@@ -3,13 +3,12 @@
 
 #include <ctype.h>
 #include <jansson.h>
-#include <math.h>
 #include <stdio.h>
 #include <yaml.h>
 
-#include "base/properties.h"
+#include "base/escape.h"
+#include "base/map.h"
 #include "base/str.h"
-#include "kube/yaml_doc.h"
 
 const char *const config_formats[] = { "yaml", "json", "properties", "env", NULL };
 
@@ -138,21 +137,17 @@ static void write_json_map(json_t *map, struct wr *out)
 
 /* ---- properties and env: written ---- */
 
-static char *config_spring_name(const char *key)
-{
-    char *name = x_strdup(key);
-
-    for (char *p = name; *p; p++)
-        *p = *p == '/' ? '.' : *p;
-    return name;
-}
-
+/* ASCII in every locale: a shell runs an assignment to any other name as a command. */
 static char *env_name(const char *key)
 {
-    char *name = x_asprintf("%s%s", isdigit((unsigned char)*key) ? "_" : "", key);
+    char *name = x_asprintf("%s%s", !*key || isdigit((unsigned char)*key) ? "_" : "", key);
 
-    for (char *p = name; *p; p++)
-        *p = isalnum((unsigned char)*p) ? (char)toupper((unsigned char)*p) : '_';
+    for (char *p = name; *p; p++) {
+        if (*p >= 'a' && *p <= 'z')
+            *p = (char)(*p - 'a' + 'A');
+        else if ((*p < 'A' || *p > 'Z') && !isdigit((unsigned char)*p))
+            *p = '_';
+    }
     return name;
 }
 
@@ -187,12 +182,10 @@ static void write_property(struct wr *out, const char *name, const char *value)
 
 static void write_variable(struct wr *out, const char *name, const char *value)
 {
-    bool safe = value[strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@%")] == 0;
-
-    wr_printf(out, safe ? "%s=%s" : "%s='", name, value);
-    for (const char *p = value; *p && !safe; p++)
-        wr_printf(out, *p == '\'' ? "'\\''" : "%c", *p);
-    wr_text(out, safe ? "\n" : "'\n");
+    wr_printf(out, "%s=", name);
+    if (*value)
+        escape_shell(out, buf_str(value));
+    wr_u8(out, '\n');
 }
 
 static void write_environment(struct wr *out, const char *name, const char *value)
@@ -207,22 +200,34 @@ static int write_lines(const struct values *l, char *(*name_of)(const char *key)
                        void (*write)(struct wr *out, const char *name, const char *value), struct wr *out,
                        struct failure *why)
 {
-    struct values names = { 0 }; /* and whose they are */
+    struct strmap names = { 0 }; /* and whose they are */
     int rc = 0;
 
     for (size_t i = 0; i < l->len && rc == 0; i++) {
-        const struct value *v = &l->items[i], *other;
+        struct value *v = &l->items[i];
+        const struct value *other;
         if (v->inner)
             continue;
         char *name = name_of(v->key);
-        if ((other = values_find(&names, name)) != NULL)
-            rc = failure_set(why, RC_INVAL, "%s and %s are both called %s", other->data, v->key, name);
-        values_put_text(&names, name, v->key, strlen(v->key));
+        if ((other = strmap_set_s(&names, name, v)) != NULL)
+            rc = failure_set(why, RC_INVAL, "conflicting keys: %s and %s are both called %s; rename one", other->key,
+                             v->key, name);
         write(out, name, (const char *)v->data);
         free(name);
     }
-    values_done(&names);
+    strmap_done(&names, NULL);
     return rc;
+}
+
+enum { LEVELS_MAX = 1000 }; /* more than subtrees_read can return; the writers of maps recurse */
+
+static size_t count_levels(const char *key)
+{
+    size_t levels = 1;
+
+    for (; *key; key++)
+        levels += *key == '/';
+    return levels;
 }
 
 int config_write(const struct values *l, enum config_format format, struct wr *out, struct failure *why)
@@ -234,8 +239,11 @@ int config_write(const struct values *l, enum config_format format, struct wr *o
         const struct value *v = &l->items[i];
         json_t *text = memchr(v->data, 0, v->len) ? NULL : json_stringn((const char *)v->data, v->len);
         if (!text)
-            rc = failure_set(why, RC_INVAL, "%s is no text, and can only be had alone", v->key);
-        else if (v->inner)
+            rc = failure_set(why, RC_INVAL,
+                             "binary value: %s is not UTF-8 text; read it with 'quoll config get ROOT KEY'", v->key);
+        else if (count_levels(v->key) > LEVELS_MAX)
+            rc = failure_set(why, RC_INVAL, "invalid key '%s': more than %d levels", v->key, LEVELS_MAX);
+        if (rc < 0 || v->inner)
             json_decref(text);
         else
             nest(map, v->key, text);
@@ -245,121 +253,9 @@ int config_write(const struct values *l, enum config_format format, struct wr *o
     else if (rc == 0 && format == CONFIG_JSON)
         write_json_map(map, out);
     else if (rc == 0 && format == CONFIG_PROPERTIES)
-        rc = write_lines(l, config_spring_name, write_property, out, why);
+        rc = write_lines(l, value_property_name, write_property, out, why);
     else if (rc == 0)
         rc = write_lines(l, env_name, format == CONFIG_ENV ? write_variable : write_environment, out, why);
     json_decref(map);
     return rc;
-}
-
-/* ---- read ---- */
-
-/* As short as it can be without being another number: "0.1". */
-static char *number_text(const json_t *j)
-{
-    char *text = NULL;
-
-    for (size_t digits = 15; digits <= 17; digits++) {
-        free(text);
-        text = json_dumps(j, JSON_ENCODE_ANY | JSON_REAL_PRECISION(digits));
-        if (!json_is_real(j) || strtod(text, NULL) == json_real_value(j))
-            break;
-    }
-    return text;
-}
-
-static void take_json(struct values *ret, const char *key, json_t *j)
-{
-    const char *name;
-    json_t *v;
-    size_t i;
-
-    if (json_is_object(j)) {
-        json_object_foreach(j, name, v)
-        {
-            char *below = x_asprintf("%s%s%s", key, *key && *name ? "/" : "", name);
-            take_json(ret, below, v);
-            free(below);
-        }
-    } else if (json_is_array(j)) {
-        json_array_foreach(j, i, v)
-        {
-            char *item = x_asprintf("%s[%zu]", key, i);
-            take_json(ret, item, v);
-            free(item);
-        }
-    } else {
-        char *text = json_is_string(j) ? x_strdup(json_string_value(j)) : number_text(j);
-        values_put_text(ret, key, text, strlen(text));
-        free(text);
-    }
-}
-
-static int parse_documents(const char *text, size_t n, bool json, struct values *ret, struct failure *why)
-{
-    struct yaml_docs docs;
-    int rc = 0;
-
-    yaml_load(text, n, json ? YAML_JSON : YAML_TEXTS, &docs);
-    for (size_t i = 0; i < docs.len && rc == 0; i++) {
-        const struct yaml_doc *d = &docs.items[i];
-        if (d->error)
-            rc = failure_set(why, RC_MALFORMED, "line %u: %s", d->line, d->error);
-        else if (d->repeated)
-            rc = failure_set(why, RC_MALFORMED, "line %u: %s is there twice", d->repeated_line, d->repeated);
-        else if (!json_is_object(d->json))
-            rc = failure_set(why, RC_MALFORMED, "line %u: a map of names and values is expected", d->line);
-        else if (i > 0)
-            rc = failure_set(why, RC_MALFORMED, "line %u: another document begins, and only one can be taken", d->line);
-        else
-            take_json(ret, "", d->json);
-    }
-    yaml_docs_done(&docs);
-    return rc;
-}
-
-/* The key that has this name already, or the one that it would get. */
-static char *key_of_property(const struct values *known, const char *name)
-{
-    char *key = NULL;
-
-    for (size_t i = 0; i < known->len && !key; i++) {
-        char *its_name = config_spring_name(known->items[i].key);
-        if (!known->items[i].inner && strcmp(its_name, name) == 0)
-            key = x_strdup(known->items[i].key);
-        free(its_name);
-    }
-    if (key)
-        return key;
-    key = x_strdup(name);
-    for (char *p = key; *p; p++)
-        *p = *p == '.' ? '/' : *p;
-    return key;
-}
-
-static int parse_properties(const char *text, size_t n, const struct values *known, struct values *ret,
-                            struct failure *why)
-{
-    struct properties in = properties_init(text, n);
-    int more;
-
-    in.keep_blanks = true;
-    while ((more = properties_next(&in)) > 0) {
-        char *key = key_of_property(known, wr_cstr(&in.key));
-        values_put_text(ret, key, in.value.p, in.value.n);
-        free(key);
-    }
-    if (more < 0)
-        failure_set(why, more, "line %d: \\u without four hexadecimal digits", in.key_line);
-    properties_done(&in);
-    return more;
-}
-
-int config_parse(const char *text, size_t n, enum config_format format, const struct values *known, struct values *ret,
-                 struct failure *why)
-{
-    if (format == CONFIG_ENV)
-        return failure_set(why, RC_INVAL, "env can only be written");
-    return format == CONFIG_PROPERTIES ? parse_properties(text, n, known, ret, why)
-                                       : parse_documents(text, n, format == CONFIG_JSON, ret, why);
 }

@@ -1,7 +1,7 @@
 /* config_format.h - configurations as texts.
  *
- * yaml        read: maps become paths, lists key[0], key[1]; scalars keep their text, "010". Written: quoted where
- *             another reader would take a text for something else.
+ * yaml        read: maps become paths, lists key[0], key[1]; scalars keep their text, "010"; null and an
+ *             empty list are empty text. Written: quoted where another reader would take a text for something else.
  * json        the same; everything is written as a string
  * properties  db.url=... for db/url, as Spring names it
  * env         DB_URL=... for db/url, for shells; only written
@@ -25,8 +25,14 @@ extern const char *const config_formats[]; /* their names, for output_format */
 int config_format_of(const char *file); /* by its suffix; -1: none of them */
 /* RC_INVAL: what cannot be said in that format. */
 int config_write(const struct values *l, enum config_format format, struct wr *out, struct failure *why);
-/* RC_MALFORMED. A name of properties that means one of `known` keeps its key: "a.b" may be one znode. */
-int config_parse(const char *text, size_t n, enum config_format format, const struct values *known, struct values *ret,
-                 struct failure *why);
+
+#define CONFIG_FILE_MAX  ((size_t)16 << 20) /* bytes of a file, and of its values with aliases expanded */
+#define CONFIG_DEPTH_MAX 256                /* nested maps and lists */
+#define CONFIG_NODES_MAX 100000             /* scalars, maps and lists, with aliases expanded */
+
+/* Fills the empty list from UTF-8 text. RC_MALFORMED; RC_TOOBIG. */
+int config_parse(const char *text, size_t n, enum config_format format, struct values *ret, struct failure *why);
+/* For values from properties: a name that means one of `known` gets that key, since "a.b" may be one znode. */
+void config_match_properties(struct values *l, const struct values *known);
 
 #endif

@@ -13,7 +13,7 @@ struct config_release_options config_release_options = { .only_after = -1 };
 int config_check_message(const char *text, struct failure *ret_failure)
 {
     json_t *j = json_string(text);
-    int rc = j ? 0 : failure_set(ret_failure, RC_INVAL, "the text is not UTF-8");
+    int rc = j ? 0 : failure_set(ret_failure, RC_INVAL, "not UTF-8");
 
     json_decref(j);
     return rc;
@@ -43,10 +43,11 @@ static int complain_changed(struct zk *z, const char *root, const char *key, int
     if (code == EXIT_OK && its) {
         char when[21];
         clock_rfc3339(its->time_ms, when);
-        code = complain(EXIT_FAILED, "%s: changed by %s at %s, in release %lld; nothing was written", key, its->by,
-                        when, (long long)its->number);
+        code = complain(EXIT_FAILED, "write conflict on %s: changed by %s at %s in release %lld; nothing was written",
+                        key, its->by, when, (long long)its->number);
     } else if (code == EXIT_OK) {
-        code = complain(EXIT_FAILED, "%s: changed meanwhile, without a release; nothing was written", key);
+        code = complain(EXIT_FAILED,
+                        "write conflict on %s: changed by another client without a release; nothing was written", key);
     }
     VEC_DONE(&notes);
     arena_done(&memory);
@@ -54,121 +55,40 @@ static int complain_changed(struct zk *z, const char *root, const char *key, int
 }
 
 struct release_try {
-    struct zk *z;
-    const char *root;
     const struct release_state *base;
     const struct values *wanted;
     struct release_note note;
-    struct release_tries tries;
-    bool again; /* somebody else was faster, or the answer was lost */
+    const char *conflict; /* a key that another writer has changed in another way */
+    struct failure refusal;
 };
 
-static int ensure_parent(struct zk *z, char *owned_path)
+static bool try_release(struct release_run *r)
 {
-    struct zk_result a = { 0 };
-    char *slash = strrchr(owned_path, '/');
-    int code = EXIT_OK;
-
-    *slash = 0;
-    if (slash != owned_path)
-        code = zk_complain(z, zk_wait(z, quoll_ensure_path(z->client, owned_path, zk_answer, &a), &a),
-                           a.path ? a.path : owned_path);
-    zk_result_done(&a);
-    free(owned_path);
-    return code;
-}
-
-static int send_release(struct release_try *t, const struct release_state *now, const struct release_plan *plan)
-{
-    struct zk *z = t->z;
-    struct zk_result a = { 0 };
-    int code = now->head_version < 0 ? ensure_parent(z, release_head_path(t->root)) : EXIT_OK;
-
-    if (code == EXIT_OK && now->values.items[0].mzxid == 0)
-        code = ensure_parent(z, x_strdup(t->root));
-    if (code != EXIT_OK)
-        return code;
-    int err = zk_wait(z, quoll_multi(z->client, plan->ops.items, plan->ops.len, zk_answer, &a), &a);
-    t->again = release_try_again(&t->tries, plan, err);
-    if (err && !t->again)
-        code = zk_complain_write(z, err, a.failed_step < plan->ops.len ? plan->ops.items[a.failed_step].path : t->root,
-                                 plan->bytes);
-    zk_result_done(&a);
-    return code;
-}
-
-static bool is_too_late(int64_t last)
-{
-    int64_t only_after = config_release_options.only_after;
-
-    return only_after >= 0 && last != only_after;
-}
-
-static int try_release(struct release_try *t, const struct release_state *now)
-{
+    struct release_try *t = ((struct config_waiter *)r->data)->data;
+    const int64_t only_after = config_release_options.only_after;
     struct values merged = { 0 };
-    struct release_plan plan = { 0 };
-    struct failure why = { "" };
-    const bool dry_run = config_release_options.dry_run;
-    const char *changed = release_merge(&t->base->values, t->wanted, &now->values, &merged);
-    int code = EXIT_OK;
 
-    if (changed)
-        code = complain_changed(t->z, t->root, changed, t->base->last, now->last);
-    else if (release_plan(now, &merged, t->root, &t->note, &plan, &why) < 0)
-        code = complain(EXIT_FAILED, "%s", why.text);
-    else if (is_too_late(now->last))
-        code = complain(EXIT_FAILED, "%s: the last release is %lld, not %lld; nothing was written", t->root,
-                        (long long)now->last, (long long)config_release_options.only_after);
-    else if (plan.ops.len > 0 && !dry_run)
-        code = send_release(t, now, &plan);
-    if (code == EXIT_OK && !t->again) {
-        if (plan.ops.len == 0)
-            puts("nothing to change");
-        else
-            config_print_differences(&now->values, &plan.future); /* which knows what will be secret */
-        if (plan.ops.len > 0 && !dry_run)
-            printf("release %lld\n", (long long)plan.number);
-    }
-    release_plan_done(&plan);
+    t->conflict = release_merge(&t->base->values, t->wanted, &r->now.values, &merged);
+    int rc = t->conflict ? RC_BUSY : release_plan(&r->now, &merged, r->root, &t->note, &r->plan, &t->refusal);
+    if (rc == 0 && only_after >= 0 && r->now.last != only_after)
+        rc = failure_set(&t->refusal, RC_BUSY,
+                         "--if-release mismatch: the last release of %s is %lld, not %lld; nothing was written",
+                         r->root, (long long)r->now.last, (long long)only_after);
     values_done(&merged);
-    return code;
+    return rc == 0 && !config_release_options.dry_run;
 }
 
-/* Whether the release was made whose answer was lost. */
-static int look_for_release(struct release_try *t, bool *ret)
+static void print_release(const struct release_run *r)
 {
-    char *path = release_path(t->root, t->tries.unanswered);
-    struct zk_result a = { 0 };
-    int err = zk_wait(t->z, quoll_get(t->z->client, path, NULL, NULL, zk_answer, &a), &a);
-    int code = err == QUOLL_NO_NODE ? EXIT_OK : zk_complain(t->z, err, path);
-
-    *ret = err == 0 && release_was_made(&t->tries, buf_of(a.data, a.data_len));
-    zk_result_done(&a);
-    free(path);
-    return code;
-}
-
-static int look_and_release(struct release_try *t)
-{
-    struct release_state now = { 0 };
-    struct zk_result synced = { 0 }; /* our server may be behind, and show what was there before */
-    bool made = false;
-    int code = zk_complain(t->z, zk_wait(t->z, quoll_sync(t->z->client, "/", zk_answer, &synced), &synced), t->root);
-
-    t->again = false;
-    if (code == EXIT_OK && t->tries.unanswered)
-        code = look_for_release(t, &made);
-    if (made) {
+    if (r->recovered) {
         puts("released; only the answer was lost");
-    } else if (code == EXIT_OK) {
-        code = config_read(t->z, t->root, &now);
-        if (code == EXIT_OK)
-            code = try_release(t, &now);
-        release_state_done(&now);
+    } else if (r->plan.ops.len == 0) {
+        puts("nothing to change");
+    } else {
+        config_print_differences(&r->now.values, &r->plan.future); /* which knows what will be secret */
+        if (!config_release_options.dry_run)
+            printf("release %lld\n", (long long)r->plan.number);
     }
-    zk_result_done(&synced);
-    return code;
 }
 
 int config_release(struct zk *z, const char *root, const struct release_state *base, const struct values *wanted,
@@ -176,17 +96,20 @@ int config_release(struct zk *z, const char *root, const struct release_state *b
 {
     char *by = user_at_host();
     struct release_try t = {
-        z,
-        root,
-        base,
-        wanted,
-        .again = true,
+        .base = base,
+        .wanted = wanted,
         .note = { .time_ms = clock_wall_ms(), .by = by, .op = op, .message = config_release_options.message },
     };
-    int code = EXIT_OK;
+    struct release_run run = { .root = root, .prepare = try_release };
+    int code = config_run_release(z, &run, &t);
 
-    while (t.again && code == EXIT_OK)
-        code = look_and_release(&t);
+    if (code == EXIT_OK && t.conflict)
+        code = complain_changed(z, root, t.conflict, base->last, run.now.last);
+    else if (code == EXIT_OK && t.refusal.text[0])
+        code = complain(EXIT_FAILED, "%s", t.refusal.text);
+    else if (code == EXIT_OK)
+        print_release(&run);
+    release_run_done(&run);
     free(by);
     return code;
 }

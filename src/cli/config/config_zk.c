@@ -2,40 +2,54 @@
 #include "config_zk.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
+#include "base/escape.h"
 #include "base/json_writer.h"
 #include "base/str.h"
+#include "base/textfile.h"
 #include "recipes/subtrees.h"
 
 int config_check_root(const char *root)
 {
     int code = zk_check_path(root);
     return code == EXIT_OK && root[1] == 0
-               ? complain(EXIT_USAGE, "/: the znode of one configuration is expected, as /config/orders")
+               ? complain(EXIT_USAGE,
+                          "invalid ROOT '/': expected the znode of one configuration, such as /config/orders")
                : code;
 }
 
-int config_read_file(const char *file, const struct values *known, struct values *ret)
+/* /dev/stdin cannot be opened when it is a socket. */
+static int read_config_bytes(const char *file, uint8_t **ret, size_t *ret_len, struct failure *why)
+{
+    if (strcmp(file, "-") != 0 && strcmp(file, "/dev/stdin") != 0)
+        return textfile_read_raw("configuration", file, CONFIG_FILE_MAX, ret, ret_len, why);
+    int rc = fd_read_all(STDIN_FILENO, CONFIG_FILE_MAX, ret, ret_len);
+    return rc < 0 ? textfile_failed(rc, "configuration", "from standard input", CONFIG_FILE_MAX, why) : 0;
+}
+
+int config_read_file(const char *file, struct values *ret)
 {
     enum config_format format = (enum config_format)MAX(config_format_of(file), CONFIG_YAML);
-    struct values found = { 0 };
     struct failure why = { "" };
-    uint8_t *text;
-    size_t len;
+    struct textfile text = { 0 };
+    uint8_t *raw = NULL;
+    size_t len = 0;
+    int rc = read_config_bytes(file, &raw, &len, &why);
 
-    char *arg = strcmp(file, "-") == 0 ? x_strdup(file) : x_asprintf("@%s", file);
-    int code = zk_value(arg, &text, &len);
-    free(arg);
-    if (code != EXIT_OK)
-        return code;
-    if (config_parse((const char *)text, len, format, known, &found, &why) < 0)
-        code = complain(EXIT_USAGE, "%s: %s", file, why.text);
-    else if (found.len == 0) /* as when the program that should have written it has failed */
-        code = complain(EXIT_USAGE, "%s: no values in it", file);
-    values_add(ret, &found);
-    values_done(&found);
-    free(text);
-    return code;
+    if (rc < 0)
+        return complain(rc == RC_TOOBIG ? EXIT_FAILED : EXIT_ACCESS, "%s", why.text);
+    rc = textfile_decode(buf_of(raw, len), format == CONFIG_PROPERTIES ? TEXTFILE_LATIN1 : 0, &text, &why);
+    free(raw);
+    if (rc == 0)
+        rc = config_parse(text.text, text.len, format, ret, &why);
+    if (rc == 0 && ret->len == 0) /* as when the program that should have written it has failed */
+        rc = failure_set(&why, RC_MALFORMED, "it has no values");
+    free(text.text);
+    if (rc == 0)
+        return EXIT_OK;
+    return complain(rc == RC_TOOBIG ? EXIT_FAILED : EXIT_USAGE, "invalid configuration %s: %s",
+                    strcmp(file, "-") == 0 ? "on standard input" : file, why.text);
 }
 
 /* ---- reading ---- */
@@ -76,72 +90,49 @@ int config_read_trees(struct zk *z, const char *const *roots, size_t count, stru
     return code;
 }
 
-static int read_head(struct zk *z, const char *root, struct release_state *ret)
+static void waiter_on_response(struct release_run *r)
 {
-    char *path = release_head_path(root);
-    struct zk_result a = { 0 };
-    int err = zk_wait(z, quoll_get(z->client, path, NULL, NULL, zk_answer, &a), &a);
-    int code = EXIT_OK;
+    struct zk *z = ((struct config_waiter *)r->data)->z;
 
-    ret->head_version = err == QUOLL_NO_NODE ? -1 : a.stat.version;
-    if (err && err != QUOLL_NO_NODE)
-        code = zk_complain(z, err, path);
-    else if (a.data_len > 0 && release_read_head(buf_of(a.data, a.data_len), &ret->last) < 0)
-        code = complain(EXIT_FAILED, "%s: does not say which release is the last one", path);
-    zk_result_done(&a);
-    free(path);
-    return code;
+    if (!z->expired)
+        zk_heard(z);
 }
 
-static void on_acl(quoll_client *c, const struct quoll_result *res, void *data)
+static void waiter_on_done(struct release_run *r)
 {
-    struct config_answer *a = data;
-
-    (void)c;
-    a->done = true;
-    a->err = res->err;
-    if (res->err == 0)
-        value_set_acls(a->values, &a->values->items[0], res->acls, res->acl_count);
+    ((struct config_waiter *)r->data)->done = true;
 }
 
-/* A root that is still to be made: it gets the ACL of what is above it. */
-static int foresee_root(struct zk *z, const char *root, struct values *ret)
+int config_run_release(struct zk *z, struct release_run *r, void *data)
 {
-    static const struct quoll_acl open = { QUOLL_PERM_ALL, "world", "anyone" };
-    struct config_answer a = { .values = ret, .err = QUOLL_NO_NODE };
-    char *path = x_strdup(root);
+    struct config_waiter waiter = { .z = z, .data = data };
 
-    values_put(ret, &(struct value){ .key = "", .inner = true, .acls = &open, .acl_count = 1 });
-    while (a.err == QUOLL_NO_NODE && path[1]) {
-        char *slash = strrchr(path, '/');
-        slash[slash == path] = 0;
-        a.done = false;
-        a.err = quoll_get_acl(z->client, path, on_acl, &a);
-        if (a.err == 0 && !zk_await(z, &a.done))
-            a.err = QUOLL_OPERATION_TIMEOUT;
-    }
-    int code = a.err == QUOLL_NO_NODE ? EXIT_OK : zk_complain(z, a.err, path);
-    free(path);
-    return code;
+    r->client = z->client;
+    r->may_create_root = true;
+    r->on_response = waiter_on_response;
+    r->done = waiter_on_done;
+    r->data = &waiter;
+    release_run_start(r);
+    int err = zk_await(z, &waiter.done) ? r->err : QUOLL_OPERATION_TIMEOUT;
+    const char *path = r->path ? r->path : r->root;
+    r->data = NULL;
+    if (r->wrote)
+        return zk_complain_write(z, err, path, r->plan.bytes);
+    if (err == QUOLL_MARSHALLING_ERROR)
+        return complain(EXIT_FAILED, "corrupt release log %s: expected {\"last\": N} as its data", path);
+    if (err == QUOLL_BAD_ARGUMENTS)
+        return complain(EXIT_FAILED, "%s: %s", r->root, subtrees_too_large);
+    return zk_complain(z, err, path);
 }
 
 int config_read(struct zk *z, const char *root, struct release_state *ret)
 {
-    *ret = (struct release_state){ 0 };
-    int code = read_head(z, root, ret);
-    if (code != EXIT_OK)
-        return code;
-    char *trees[RELEASE_TREES];
-    struct values all = { 0 };
+    struct release_run run = { .root = root };
+    int code = config_run_release(z, &run, NULL);
 
-    release_state_trees(ret, root, trees);
-    code = config_read_trees(z, (const char *const *)trees, RELEASE_TREES, &all);
-    release_state_take(ret, trees, &all);
-    if (code == EXIT_OK && ret->values.len == 0)
-        code = foresee_root(z, root, &ret->values);
-    values_done(&all);
-    for (size_t i = 0; i < RELEASE_TREES; i++)
-        free(trees[i]);
+    *ret = run.now;
+    run.now = (struct release_state){ 0 };
+    release_run_done(&run);
     return code;
 }
 
@@ -152,10 +143,11 @@ static int load_release(struct zk *z, const char *root, int64_t number, struct v
     int code = config_read_trees(z, (const char *const *)&path, 1, &all);
 
     if (code == EXIT_OK && all.len == 0)
-        code = complain(EXIT_NOT_FOUND, "%s has no release %lld; 'quoll config log' shows those that it has", root,
-                        (long long)number);
+        code = complain(EXIT_NOT_FOUND, "no such release: %s@%lld; 'quoll config log' lists the releases that are kept",
+                        root, (long long)number);
     else if (code == EXIT_OK && release_read_values(&all, path, ret) < 0)
-        code = complain(EXIT_FAILED, "%s: cannot be read as a release", path);
+        code =
+            complain(EXIT_FAILED, "corrupt release record %s: expected JSON objects of keys and values below it", path);
     values_done(&all);
     free(path);
     return code;
@@ -170,7 +162,7 @@ int config_load(struct zk *z, const char *name, struct values *ret)
     int code;
 
     if (at && str_to_i64(at + 1, 1, INT64_MAX, &number) < 0)
-        code = complain(EXIT_USAGE, "%s: behind the @, the number of a release is expected", name);
+        code = complain(EXIT_USAGE, "invalid release '%s': expected ROOT@N with a release number of 1 or more", name);
     else
         code = config_check_root(root);
     if (code == EXIT_OK && at)
@@ -183,6 +175,15 @@ int config_load(struct zk *z, const char *name, struct values *ret)
     values_done(&all);
     free(root);
     return code;
+}
+
+void config_overlay_root(struct values *l, const struct values *all, const char *root)
+{
+    struct values layer = { 0 };
+
+    values_add_below(&layer, all, root);
+    values_overlay(l, &layer);
+    values_done(&layer);
 }
 
 int config_get_all(struct zk *z, const struct strs *paths,
@@ -238,7 +239,20 @@ int config_read_notes(struct zk *z, const char *root, int64_t from, int64_t to, 
     return code;
 }
 
-/* ---- differences ---- */
+/* ---- printing ---- */
+
+void config_print(struct buf text)
+{
+    struct wr escaped = wr_init(0);
+
+    if (isatty(STDOUT_FILENO)) {
+        escape_lines(&escaped, text);
+        text = buf_of(escaped.p, escaped.n);
+    }
+    if (text.n > 0)
+        fwrite(text.p, 1, text.n, stdout);
+    wr_done(&escaped);
+}
 
 struct differences {
     struct wr text;
@@ -249,12 +263,15 @@ static void add_side(struct wr *w, char sign, const struct value *v, bool secret
 {
     if (!v)
         return;
-    wr_printf(w, "%c %s: ", sign, v->key);
+    struct wr line = wr_init(0);
+    wr_printf(&line, "%c %s: ", sign, v->key);
     if (secret)
-        wr_text(w, "(secret)");
+        wr_text(&line, "(secret)");
     else
-        json_quote(w, buf_of(v->data, v->len)); /* which keeps control characters from the terminal */
+        json_quote(&line, buf_of(v->data, v->len));
+    escape_line(w, buf_of(line.p, line.n));
     wr_u8(w, '\n');
+    wr_done(&line);
 }
 
 static void add_difference(const struct value *a, const struct value *b, void *data)
@@ -272,7 +289,7 @@ size_t config_print_differences(const struct values *before, const struct values
     struct differences d = { 0 };
 
     values_compare(before, after, add_difference, &d);
-    fwrite(d.text.p, 1, d.text.n, stdout);
+    config_print(buf_of(d.text.p, d.text.n));
     wr_done(&d.text);
     return d.count;
 }

@@ -3,7 +3,7 @@
 #define CLI_CONFIG_ZK_H
 
 #include "config_format.h"
-#include "recipes/release.h"
+#include "recipes/release_run.h"
 #include "zk.h"
 
 /* All functions give EXIT_OK, or an exit code after a complaint; z may have no client then. */
@@ -21,11 +21,23 @@ int config_get_all(struct zk *z, const struct strs *paths,
 struct config_notes VEC(struct release_note);
 int config_read_notes(struct zk *z, const char *root, int64_t from, int64_t to, struct arena *memory,
                       struct config_notes *ret);
+/* Lays the configuration at root, which `all` holds with whole paths, over l: see values_overlay. */
+void config_overlay_root(struct values *l, const struct values *all, const char *root);
 int config_check_root(const char *root);
-/* Adds what is in a file, or in standard input, "-": YAML, or JSON, unless its suffix says something else. known: see
- * config_parse. A file without any values is refused. */
-int config_read_file(const char *file, const struct values *known, struct values *ret);
+/* Fills the empty list from a file, or from standard input for "-": YAML, unless the suffix names another format. A
+ * file without any values is refused. */
+int config_read_file(const char *file, struct values *ret);
 
+/* Runs r, of which the caller has set root and prepare, to its end. Meanwhile r->data is a config_waiter. */
+struct config_waiter {
+    struct zk *z;
+    bool done;
+    void *data; /* the caller's */
+};
+int config_run_release(struct zk *z, struct release_run *r, void *data);
+
+/* To standard output: unchanged for a program, with control characters escaped for a terminal. */
+void config_print(struct buf text);
 /* One line for each value that differs; those that not everybody may read are not shown. How many there are. */
 size_t config_print_differences(const struct values *before, const struct values *after);
 

@@ -5,7 +5,7 @@
 #ifndef CLI_FOLLOW_H
 #define CLI_FOLLOW_H
 
-#include "config_reader.h"
+#include "recipes/config_reader.h"
 #include "recipes/followed.h"
 #include "zk.h"
 

@@ -109,7 +109,7 @@ def test_50_51_writers_of_one_key(config, root, build_dir, tmp_path, server):
     for faster, told in ((f"quoll config put {root} a=2", "release 2"), (f"quoll set {root}/a 3", "without a release")):
         env = {**editor(tmp_path, build_dir, faster, 'echo "a: mine" > "$1"'), "QUOLL_ZK": server.address}
         said = config("edit", root, fails=1, env=env)
-        assert "a: changed" in said and told in said
+        assert "write conflict on a" in said and told in said
         assert kept_text(said) == "a: mine\n"
     assert config("get", root, "a") == "3"
     assert "2, not 1" in config("put", root, "b=2", "--if-release", "1", fails=1)
@@ -202,7 +202,7 @@ def test_52_53_rollback(config, root):
     assert config("get", root) == "a: 1\n"
     config("rollback", root, "3")
     assert config("get", root) == after_3 == config("get", f"{root}@3")
-    assert "no release 9" in config("rollback", root, "9", fails=4)
+    assert f"no such release: {root}@9" in config("rollback", root, "9", fails=4)
 
 
 def test_54_changed_elsewhere(config, root, zk):
@@ -238,7 +238,7 @@ def test_55_export_and_import(config, root, zk, tmp_path, form):
 def test_55_zero_byte(config, root, zk, form):
     """No format can hold it: the value is refused by its name, not cut."""
     zk.create(f"{root}/a", b"x\0y", makepath=True)
-    assert "a is no text" in config("get", root, "-o", form, fails=1)
+    assert "binary value: a " in config("get", root, "-o", form, fails=1)
     assert config("get", root, "a") == "x\0y"
 
 
@@ -322,7 +322,7 @@ def test_hidden_acl(config, root, server):
     owner.create(root, b"", makepath=True)
     owner.create(f"{root}/a", b"1", acl=[make_digest_acl("u", "p", read=True, write=True, create=True, delete=True)])
     said = config("put", root, "b=2", env={"QUOLL_AUTH": "digest:u:p"}, fails=1)
-    assert said.startswith("quoll config put: a: ") and not owner.exists(f"{root}/b")
+    assert "cannot copy the ACL of 'a'" in said and not owner.exists(f"{root}/b")
     clients.close(owner)
 
 

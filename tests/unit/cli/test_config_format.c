@@ -53,11 +53,11 @@ static void test_written(void **state)
         int rc = config_write(&l, cases[i].format, &text, &why);
         if (cases[i].format == CONFIG_ENV) {
             assert_int_equal(rc, RC_INVAL);
-            assert_string_equal(why.text, "b-c and b/c are both called B_C");
+            assert_string_equal(why.text, "conflicting keys: b-c and b/c are both called B_C; rename one");
         } else {
             assert_int_equal(rc, 0);
             assert_string_equal(wr_cstr(&text), cases[i].text);
-            assert_int_equal(config_parse((char *)text.p, text.n, cases[i].format, &again, &again, &why), 0);
+            assert_int_equal(config_parse((char *)text.p, text.n, cases[i].format, &again, &why), 0);
             assert_same(&l, &again);
         }
         wr_done(&text);
@@ -73,23 +73,45 @@ static void test_read(void **state)
         const char *text, *json; /* what it means; or what is wrong */
     } cases[] = {
         { CONFIG_YAML, "v: 010\non: yes\nn: 1.0\nempty:\nnull: ~\n",
-          "{\"empty\":\"\",\"n\":\"1.0\",\"null\":\"~\",\"on\":\"yes\",\"v\":\"010\"}" },
+          "{\"empty\":\"\",\"n\":\"1.0\",\"null\":\"\",\"on\":\"yes\",\"v\":\"010\"}" },
         { CONFIG_YAML, "a: &x {b: 1, c: 2}\nd:\n  <<: *x\n  c: 3\n",
           "{\"a\":{\"b\":\"1\",\"c\":\"2\"},\"d\":{\"b\":\"1\",\"c\":\"3\"}}" },
         { CONFIG_YAML, "a: [x, {b: y}]\n", "{\"a[0]\":\"x\",\"a[1]\":{\"b\":\"y\"}}" },
         { CONFIG_YAML, "a/b: 1\n", "{\"a\":{\"b\":\"1\"}}" },
         { CONFIG_YAML, "{\"a\":\t0.1, \"b\": true}", "{\"a\":\"0.1\",\"b\":\"true\"}" },
         { CONFIG_YAML, "", "{}" },
-        { CONFIG_YAML, "a: 1\n---\nb: 2\n", "line 3: another document begins, and only one can be taken" },
-        { CONFIG_YAML, "a: 1\na: 2\n", "line 2: a is there twice" },
-        { CONFIG_YAML, "text", "line 1: a map of names and values is expected" },
+        { CONFIG_YAML, "a: 1\n---\nb: 2\n",
+          "line 3: a second document begins; import each document from a file of its own" },
+        { CONFIG_YAML, "a: 1\na: 2\n", "line 2: duplicate key a" },
+        { CONFIG_YAML, "text", "line 1: expected a map of names and values" },
         { CONFIG_JSON, "{\"a\": 3.141592653589793, \"b\": null, \"c\": 12345678901}",
-          "{\"a\":\"3.141592653589793\",\"b\":\"null\",\"c\":\"12345678901\"}" },
+          "{\"a\":\"3.141592653589793\",\"b\":\"\",\"c\":\"12345678901\"}" },
         { CONFIG_JSON, "{\"a\": }", "line 1: unexpected token near '}'" },
         { CONFIG_PROPERTIES, "# c\na.b = 1 \\\n  2\nx:\\u00fc\\uD83D\\uDE00\n",
           "{\"a\":{\"b\":\"1 2\"},\"x\":\"ü😀\"}" },
         { CONFIG_PROPERTIES, "known.name=2\n", "{\"known.name\":\"2\"}" },
-        { CONFIG_PROPERTIES, "a=\\u12", "line 1: \\u without four hexadecimal digits" },
+        { CONFIG_PROPERTIES, "a=\\u12", "line 1: \\u needs four hexadecimal digits; write a backslash as \\\\" },
+        { CONFIG_YAML, "a: []\nb: {}\nc: 'null'\nd: !!str ~\n", "{\"a\":\"\",\"c\":\"null\",\"d\":\"~\"}" },
+        { CONFIG_YAML, "---\na: 1\n---\n", "{\"a\":\"1\"}" },
+        { CONFIG_YAML, "a/b: 1\na: {b: 2}\n", "duplicate key a/b" },
+        { CONFIG_YAML, "<<: {x: 1}\na: 1\na: 2\n", "line 3: duplicate key a" },
+        { CONFIG_YAML, "a: !vault x\n", "line 1: unsupported tag !vault" },
+        { CONFIG_YAML, "a: &x [*x]\n", "line 1: unknown or recursive alias *x" },
+        { CONFIG_YAML, "<<: text\n", "line 1: expected a map or a list of maps after <<" },
+        { CONFIG_YAML, "a: {{ b }}\n", "line 1: a key must be text; quote a value that begins with { or [" },
+        { CONFIG_YAML, "a: \"\\0\"\n", "the value of a has a NUL or an unpaired surrogate" },
+        { CONFIG_JSON, "{\"a\": 1.10, \"b\": [1e3, -0, 123456789012345678901234567890]}",
+          "{\"a\":\"1.10\",\"b\":[\"1e3\",\"-0\",\"123456789012345678901234567890\"]}" },
+        { CONFIG_JSON, "{1: 2}", "line 1: string or '}' expected near '1'" },
+        { CONFIG_JSON, "{\"a\": 01}", "line 1: invalid token near '0'" },
+        { CONFIG_PROPERTIES, "a=\\ud83d", "line 1: the value of a has a NUL or an unpaired surrogate" },
+        { CONFIG_PROPERTIES, "=1", "line 1: a value has an empty name" },
+        { CONFIG_PROPERTIES, "a=1\n!--- \n\na=2\n",
+          "line 4: a second document begins after #---; import each profile into its own ROOT,PROFILE" },
+        { CONFIG_PROPERTIES, "#---\na=1\n#---\n# title\n#---\nb=2\n#----\nc=3\n #---\nd=\\\n#---\n#---\n",
+          "{\"a\":\"1\",\"b\":\"2\",\"c\":\"3\",\"d\":\"#---\"}" },
+        { CONFIG_PROPERTIES, "m[a/b]=1",
+          "line 1: the name m[a/b] has a slash, which Spring would read back from ZooKeeper as a dot; rename it" },
     };
     static const char *const known_pairs[][2] = { { "known.name", "1" } };
 
@@ -98,11 +120,13 @@ static void test_read(void **state)
         struct values known = values_of(known_pairs, 1), got = { 0 }, wanted = { 0 };
         struct failure why = { "" };
         print_message("%s\n", cases[i].text);
-        int rc = config_parse(cases[i].text, strlen(cases[i].text), cases[i].format, &known, &got, &why);
+        int rc = config_parse(cases[i].text, strlen(cases[i].text), cases[i].format, &got, &why);
+        if (cases[i].format == CONFIG_PROPERTIES)
+            config_match_properties(&got, &known);
         if (rc < 0) {
             assert_string_equal(why.text, cases[i].json);
         } else {
-            assert_int_equal(config_parse(cases[i].json, strlen(cases[i].json), CONFIG_JSON, &known, &wanted, &why), 0);
+            assert_int_equal(config_parse(cases[i].json, strlen(cases[i].json), CONFIG_JSON, &wanted, &why), 0);
             assert_same(&wanted, &got);
         }
         values_done(&known);
@@ -120,7 +144,7 @@ static void test_no_text(void **state)
     (void)state;
     values_put_text(&l, "key", "\xff", 1);
     assert_int_equal(config_write(&l, CONFIG_JSON, &text, &why), RC_INVAL);
-    assert_string_equal(why.text, "key is no text, and can only be had alone");
+    assert_string_equal(why.text, "binary value: key is not UTF-8 text; read it with 'quoll config get ROOT KEY'");
     values_done(&l);
     wr_done(&text);
 }

@@ -78,6 +78,7 @@ const char *release_merge(const struct values *base, const struct values *wanted
  * another; a message that is not UTF-8. */
 int release_plan(const struct release_state *now, const struct values *wanted, const char *root,
                  const struct release_note *note, struct release_plan *ret, struct failure *why);
+int release_too_many_keys(struct failure *why); /* describes that limit; returns RC_TOOBIG */
 void release_plan_done(struct release_plan *p);
 /* After err of the plan's transaction: whether to look at the present state and try again. */
 bool release_try_again(struct release_tries *t, const struct release_plan *p, int err);

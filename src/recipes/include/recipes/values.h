@@ -33,10 +33,14 @@ void values_done(struct values *l);
 struct value *values_put(struct values *l, const struct value *v);
 void values_put_text(struct values *l, const char *key, const void *data, size_t len);
 void values_add(struct values *l, const struct values *more); /* puts each of them */
+/* As values_add, but a list is one value, as in Spring Boot: "k[0]" or "k" in `later` replaces "k" and every "k[N]" of
+ * l, with all below them. Other elements without "k[0]" change only themselves. */
+void values_overlay(struct values *l, const struct values *later);
 void values_remove(struct values *l, const char *key);
 /* NULL: there is none. values_find leaves inner ones out. */
 const struct value *values_find(const struct values *l, const char *key);
 struct value *values_znode(const struct values *l, const char *key);
+size_t values_place(const struct values *l, const char *key); /* the index at which the key is, or belongs */
 /* Adds what is below root, under relative keys, and root itself as "", which is no value. What is there already stays
  * if it has a value, and the other has none. */
 void values_add_below(struct values *l, const struct values *from, const char *root);
@@ -45,6 +49,7 @@ void values_add_below(struct values *l, const struct values *from, const char *r
 void values_compare(const struct values *before, const struct values *after,
                     void (*fn)(const struct value *a, const struct value *b, void *data), void *data);
 bool value_equal(const struct value *a, const struct value *b); /* by data; NULL: no value */
+char *value_property_name(const char *key);                     /* as Spring names it: "db.url" for "db/url". Owned */
 bool value_equal_acls(const struct value *a, const struct value *b);
 void value_set_acls(struct values *l, struct value *v, const struct quoll_acl *acls, size_t count);
 

@@ -2,8 +2,8 @@
  *
  * Layout     /quoll/config-readers<ROOT>/<session>    ephemeral: {"last": 12, "by": "web1:4711"}
  * Writes     One for each release that the process takes, and one for each session. Nobody waits for them. */
-#ifndef CLI_CONFIG_READER_H
-#define CLI_CONFIG_READER_H
+#ifndef RECIPES_CONFIG_READER_H
+#define RECIPES_CONFIG_READER_H
 
 #include "quoll/quoll.h"
 

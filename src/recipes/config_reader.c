@@ -1,5 +1,5 @@
 /* config_reader.c - see config_reader.h. */
-#include "config_reader.h"
+#include "recipes/config_reader.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -31,7 +31,7 @@ static void reader_on_directory(quoll_client *c, const struct quoll_result *res,
     if (res->err == 0)
         config_reader_tell(data, c);
     else
-        log_debug("config", "'quoll config status' does not show us: %s: %s", res->path, quoll_strerror(res->err));
+        log_debug("config", "cannot register for 'quoll config status': %s: %s", res->path, quoll_strerror(res->err));
 }
 
 static void reader_on_told(quoll_client *c, const struct quoll_result *res, void *data)

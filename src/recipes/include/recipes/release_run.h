@@ -1,0 +1,37 @@
+/* release_run.h - makes one release of a configuration: reads its state, writes the plan, and starts again when another
+ * writer was faster or the connection was lost. A release whose response was lost is never made twice.
+ *
+ * Threading  The client's loop, which also runs the callbacks. */
+#ifndef RECIPES_RELEASE_RUN_H
+#define RECIPES_RELEASE_RUN_H
+
+#include "recipes/release.h"
+
+struct release_run {
+    quoll_client *client;
+    const char *root;
+    bool may_create_root; /* otherwise a missing root is QUOLL_NO_NODE */
+    /* Called for each attempt: fills `plan` from `now`. False ends the run without a write. NULL: only `now` is read. */
+    bool (*prepare)(struct release_run *r);
+    void (*on_response)(struct release_run *r); /* the server is responding; may be NULL */
+    void (*done)(struct release_run *r);        /* called once, possibly before release_run_start returns */
+    void *data;
+
+    /* Results: */
+    int err;        /* QUOLL_MARSHALLING_ERROR: the head is corrupt. Others as subtrees_read and quoll_multi */
+    char *path;     /* the znode that err is about; NULL: the whole configuration */
+    bool wrote;     /* err is the result of the plan's transaction */
+    bool recovered; /* an attempt whose response was lost had succeeded; `now` and `plan` are empty */
+    struct release_state now;
+    struct release_plan plan;
+
+    /* private: */
+    struct release_tries tries;
+    char *trees[RELEASE_TREES];
+};
+
+/* r must live until done was called. */
+void release_run_start(struct release_run *r);
+void release_run_done(struct release_run *r);
+
+#endif
