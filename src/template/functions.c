@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/str.h"
+#include "base/textfile.h"
 #include "discovery/resolve.h"
 #include "discovery/select.h"
 
@@ -43,7 +44,7 @@ static const char *path_argument(lua_State *L)
     const char *key = luaL_checkstring(L, 1), *path = key;
 
     if (key[0] != '/' && !d->root)
-        luaL_error(L, "%s: without --root, a key begins with a slash", key);
+        luaL_error(L, "relative key '%s' needs --root", key);
     if (key[0] != '/')
         path = lua_pushfstring(L, "%s%s%s", d->root, key[0] && strcmp(d->root, "/") != 0 ? "/" : "", key);
     for (size_t i = 0; i < d->known_count; i++)
@@ -71,7 +72,7 @@ static int lua_key(lua_State *L)
     } else if (!lua_isnil(L, 2)) {
         lua_pushvalue(L, 2);
     } else {
-        lua_pushfstring(L, "there is no key %s", path);
+        lua_pushfstring(L, "waiting for missing key %s", path);
         return wait_for_it(L);
     }
     return 1;
@@ -90,12 +91,13 @@ static int lua_below(lua_State *L)
     bool deep = lua_toboolean(L, 2);
     const char *path = path_argument(L);
     size_t n = strcmp(path, "/") == 0 ? 0 : strlen(path);
+    const char *prefix = lua_pushfstring(L, "%s/", n > 0 ? path : "");
     lua_Integer count = 0;
 
     lua_newtable(L);
-    for (size_t i = 0; i < all->len; i++) {
+    for (size_t i = values_place(all, prefix); i < all->len && str_has_prefix(all->items[i].key, prefix); i++) {
         const struct value *v = &all->items[i];
-        if (!path_is_within(v->key, path) || !v->key[n] || !v->key[n + 1])
+        if (!v->key[n + 1])
             continue;
         if (deep ? v->inner : strchr(v->key + n + 1, '/') != NULL)
             continue;
@@ -149,7 +151,7 @@ static int lua_endpoints(lua_State *L)
         return wait_for_it(L);
     }
     if (rc == 0 && found.entry->svc->type == SVC_EXTERNAL_NAME) {
-        lua_pushfstring(L, "%s is an ExternalName, which has no endpoints", q.name);
+        lua_pushfstring(L, "waiting for endpoints: %s is an ExternalName Service, which has none", q.name);
         return wait_for_it(L);
     }
     uint8_t family = rc == 0 ? select_family(found.entry) : 0;
@@ -160,13 +162,13 @@ static int lua_endpoints(lua_State *L)
         if (family && item->ip.family != family)
             continue;
         if (strcmp(item->port_name, found.items[0].port_name) != 0 || item->proto != found.items[0].proto)
-            return luaL_error(L, "%s has several ports: say which, as in _%s._%s.%s", q.name, found.items[0].port_name,
-                              svc_proto_label(found.items[0].proto), q.name);
+            return luaL_error(L, "ambiguous port: %s has several; name one, such as _%s._%s.%s", q.name,
+                              found.items[0].port_name, svc_proto_label(found.items[0].proto), q.name);
         push_endpoint(L, item);
         lua_rawseti(L, -2, ++count);
     }
     if (count < min) {
-        lua_pushfstring(L, "%s has %d ready endpoints, and needs %d", q.name, (int)count, (int)min);
+        lua_pushfstring(L, "waiting for endpoints: %s has %d ready, min is %d", q.name, (int)count, (int)min);
         return wait_for_it(L);
     }
     resolve_done(&found);
@@ -175,21 +177,39 @@ static int lua_endpoints(lua_State *L)
 
 /* ---- this machine ---- */
 
+/* Text loses its byte order mark and becomes UTF-8. A binary file stays as it is. */
+static int read_template_file(const char *path, struct textfile *ret, struct failure *err)
+{
+    uint8_t *raw = NULL;
+    size_t len = 0;
+    int rc = textfile_read_raw("file", path, FILE_MAX, &raw, &len, err);
+
+    if (rc < 0)
+        return rc;
+    const char *start = (const char *)raw;
+    bool marked =
+        str_has_prefix(start, "\xef\xbb\xbf") || str_has_prefix(start, "\xfe\xff") || str_has_prefix(start, "\xff\xfe");
+    if (marked && textfile_decode(buf_of(raw, len), TEXTFILE_KEEP_BYTES | TEXTFILE_KEEP_CR, ret, NULL) == 0)
+        free(raw);
+    else
+        *ret = (struct textfile){ (char *)raw, len };
+    return 0;
+}
+
 /* file(path): its content. The text counts as secret unless everybody may read the file. */
 static int lua_file(lua_State *L)
 {
     const char *path = luaL_checkstring(L, 1);
-    uint8_t *data;
-    size_t len;
+    struct textfile file;
+    struct failure err = { "" };
     struct stat st;
-    int rc = file_read(path, FILE_MAX, &data, &len);
 
-    if (rc < 0)
-        return luaL_error(L, "%s: %s", path, rc_str(rc));
+    if (read_template_file(path, &file, &err) < 0)
+        return luaL_error(L, "%s", err.text);
     if (stat(path, &st) < 0 || !(st.st_mode & S_IROTH))
         rendering_of(L)->outcome = TEMPLATE_SECRET;
-    lua_pushlstring(L, (const char *)data, len);
-    free(data);
+    lua_pushlstring(L, file.text, file.len);
+    free(file.text);
     return 1;
 }
 
@@ -212,11 +232,12 @@ static int lua_write_out(lua_State *L)
     size_t len;
 
     if (type != LUA_TSTRING && type != LUA_TNUMBER && type != LUA_TBOOLEAN && !luaL_getmetafield(L, 1, "__tostring"))
-        return luaL_error(L, "%s cannot be written%s", lua_typename(L, type),
-                          type == LUA_TTABLE ? ": join and tojson make a text of it" : "");
+        return luaL_error(L, "cannot write a %s value%s", lua_typename(L, type),
+                          type == LUA_TTABLE ? "; convert it with join or tojson" : "");
+    json_keep_digits(L, 1);
     const char *text = luaL_tolstring(L, 1, &len);
     wr_bytes(&r->text, text, len);
-    return r->text.rc ? luaL_error(L, "the text is too long") : 0;
+    return r->text.rc ? luaL_error(L, "output too large: the text exceeds %d MiB", RENDERING_TEXT_MAX >> 20) : 0;
 }
 
 /* A list can be called as what `for` calls: for e in ls "x" do. Its items are tables, so each is told from all others. */
@@ -232,6 +253,32 @@ static const char in_lua[] = "local endpoint = { __tostring = function(e)\n"
                              "        return after[item]\n"
                              "    end })\n"
                              "end\n"
+                             "function pairs(t)\n"
+                             "    if type(t) ~= 'table' then error('pairs needs a table, not ' .. type(t)) end\n"
+                             "    local keys, i = sorted_keys(t), 0\n"
+                             "    return function()\n"
+                             "        repeat i = i + 1 until keys[i] == nil or t[keys[i]] ~= nil\n"
+                             "        if keys[i] ~= nil then return keys[i], t[keys[i]] end\n"
+                             "    end, t, nil\n"
+                             "end\n"
+                             "local orders = setmetatable({}, { __mode = 'k' })\n"
+                             "function next(t, key)\n"
+                             "    if type(t) ~= 'table' then error('next needs a table, not ' .. type(t)) end\n"
+                             "    if key == nil or not (orders[t] and orders[t].index[key]) then\n"
+                             "        orders[t] = { keys = sorted_keys(t), index = {} }\n"
+                             "        for i, k in ipairs(orders[t].keys) do orders[t].index[k] = i end\n"
+                             "    end\n"
+                             "    local keys, i = orders[t].keys, key == nil and 0 or orders[t].index[key]\n"
+                             "    if not i then error 'invalid key to next' end\n"
+                             "    repeat i = i + 1 until keys[i] == nil or t[keys[i]] ~= nil\n"
+                             "    if keys[i] == nil then return nil end\n"
+                             "    return keys[i], t[keys[i]]\n"
+                             "end\n"
+                             "local plain_ipairs = ipairs\n"
+                             "function ipairs(t)\n"
+                             "    if not (getmetatable(t) or {}).last_null then return plain_ipairs(t) end\n"
+                             "    return function(_, i) if i < #t then return i + 1, t[i + 1] end end, t, 0\n"
+                             "end\n"
                              "function ls(path) return list(below(path, false)) end\n"
                              "function tree(path) return list(below(path, true)) end\n"
                              "function service(name, options)\n"
@@ -241,10 +288,14 @@ static const char in_lua[] = "local endpoint = { __tostring = function(e)\n"
                              "end\n"
                              "function join(items, separator)\n"
                              "    local texts = {}\n"
-                             "    for i, item in ipairs(items) do texts[i] = tostring(item) end\n"
+                             "    for i, item in ipairs(items) do\n"
+                             "        if item == nil then error('cannot join a list with null at index ' .. i) end\n"
+                             "        texts[i] = tostring(item)\n"
+                             "    end\n"
                              "    return table.concat(texts, separator)\n"
                              "end\n"
                              "function split(text, separator)\n"
+                             "    if separator == '' then error 'split needs a separator that is not empty' end\n"
                              "    local parts, from = {}, 1\n"
                              "    repeat\n"
                              "        local first, last = text:find(separator, from, true)\n"
@@ -253,7 +304,10 @@ static const char in_lua[] = "local endpoint = { __tostring = function(e)\n"
                              "    until not from\n"
                              "    return parts\n"
                              "end\n"
-                             "function trim(text) return text:match '^%s*(.-)%s*$' end\n"
+                             "function trim(text)\n"
+                             "    local from = text:find '%S'\n"
+                             "    return from and text:match('.*%S', from) or ''\n"
+                             "end\n"
                              "function indent(text, n) return (text:gsub('[^\\n]+', (' '):rep(n) .. '%0')) end\n";
 
 void functions_open(lua_State *L, struct rendering *r)
@@ -272,6 +326,7 @@ void functions_open(lua_State *L, struct rendering *r)
                                           { "json", json_to_lua },
                                           { "tojson", json_from_lua },
                                           { "write_out", lua_write_out },
+                                          { "sorted_keys", order_sorted_keys },
                                           { NULL, NULL } };
     static const char *const kept[] = { "assert",   "error",   "ipairs", "next",  "pairs",  "select",    "tonumber",
                                         "tostring", "type",    "string", "table", "math",   "utf8",      "key",
@@ -283,6 +338,9 @@ void functions_open(lua_State *L, struct rendering *r)
         luaL_requiref(L, libraries[i].name, libraries[i].func, 1);
         lua_pop(L, 1);
     }
+    lua_getglobal(L, LUA_TABLIBNAME);
+    lua_getfield(L, -1, "sort");
+    lua_setfield(L, LUA_REGISTRYINDEX, ORDER_SORT);
     lua_pushglobaltable(L);
     luaL_setfuncs(L, functions, 0);
     /* Without a name, so that functions_locate leaves its lines out. */

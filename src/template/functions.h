@@ -6,6 +6,8 @@
 
 #include "template/template.h"
 
+enum { RENDERING_TEXT_MAX = 64 << 20 };
+
 /* One rendering, in its process. */
 struct rendering {
     const struct template_data *data;
@@ -20,5 +22,12 @@ int functions_locate(lua_State *L);
 /* json and tojson. */
 int json_to_lua(lua_State *L);
 int json_from_lua(lua_State *L);
+/* Replaces a number that json() has read by its text, if Lua's 14 digits would round it. May push values. */
+void json_keep_digits(lua_State *L, int at);
+
+#define ORDER_SORT "quoll.sort" /* in the registry: table.sort, which a template may overwrite */
+/* Pushes the sorted list of the keys of the table at this absolute index, and returns their number. */
+lua_Integer order_push_keys(lua_State *L, int at);
+int order_sorted_keys(lua_State *L); /* the same for Lua */
 
 #endif

@@ -1,7 +1,9 @@
 /* render.c - runs the program of a template in a process of its own. */
 #include <errno.h>
 #include <fcntl.h>
+#include <jansson.h>
 #include <lua5.4/lauxlib.h>
+#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/resource.h>
@@ -10,12 +12,12 @@
 #include <unistd.h>
 
 #include "base/str.h"
+#include "base/textfile.h"
 #include "functions.h"
 #include "translate.h"
 
 enum {
     TEMPLATE_MAX = 4 << 20,
-    TEXT_MAX = 64 << 20,
     MEMORY_MAX = 256 << 20,
     CPU_S = 2,       /* a hundred thousand lines take less */
     STEPS = 1 << 20, /* of Lua, between two looks at the clock */
@@ -35,16 +37,15 @@ static int program_load(lua_State *L, const struct template *t)
 
 int template_open(const char *path, struct template **ret, struct failure *err)
 {
-    uint8_t *text;
-    size_t len;
-    int rc = file_read(path, TEMPLATE_MAX, &text, &len);
+    struct textfile file;
+    int rc = textfile_read("template", path, TEMPLATE_MAX, TEXTFILE_KEEP_BYTES | TEXTFILE_KEEP_CR, &file, err);
 
     if (rc < 0)
-        return failure_set(err, rc, "%s: %s", path, rc_str(rc));
+        return rc;
     struct template *t = x_calloc(1, sizeof(*t));
     t->name = x_asprintf("@%s", path);
-    rc = template_translate(path, buf_of(text, len), &t->program, err);
-    free(text);
+    rc = template_translate(path, buf_of(file.text, file.len), &t->program, err);
+    free(file.text);
     lua_State *L = luaL_newstate();
     if (rc == 0 && program_load(L, t) != LUA_OK)
         rc = failure_set(err, RC_MALFORMED, "%s", lua_tostring(L, -1));
@@ -67,21 +68,53 @@ void template_free(struct template *t)
 
 /* ---- in the new process ---- */
 
-/* Memory for Lua, which gets "not enough memory" when all is used. */
-static void *lua_memory(void *data, void *old, size_t old_len, size_t len)
-{
-    size_t *left = data;
+/* One budget for Lua and jansson, whose allocator has no context. This process runs one template and ends. */
+static struct {
+    size_t left;
+    const char *name; /* of the template */
+    int out;
+} budget;
 
-    if (!old)
-        old_len = 0; /* it is another number then */
-    if (len > old_len && len - old_len > *left)
-        return NULL;
-    *left += old_len - len;
+static _Noreturn void budget_exceeded(void)
+{
+    (void)dprintf(budget.out, "%s: not enough memory: a template may use %d MiB", budget.name, MEMORY_MAX >> 20);
+    _exit(TEMPLATE_FAILED);
+}
+
+/* NULL: the budget is used up. Lua then collects garbage and asks again. */
+static void *budget_realloc(void *old, size_t len)
+{
+    size_t old_len = malloc_usable_size(old);
+
     if (len == 0) {
         free(old);
+        budget.left += old_len;
         return NULL;
     }
-    return x_realloc(old, len);
+    void *p = len > budget.left + old_len ? NULL : realloc(old, len);
+    if (p)
+        budget.left -= MIN(malloc_usable_size(p), budget.left + old_len) - old_len;
+    return p;
+}
+
+static void *lua_memory(void *data, void *old, size_t old_len, size_t len)
+{
+    (void)data, (void)old_len;
+    return budget_realloc(old, len);
+}
+
+static void *jansson_allocate(size_t len)
+{
+    void *p = budget_realloc(NULL, len);
+
+    if (!p)
+        budget_exceeded();
+    return p;
+}
+
+static void jansson_release(void *p)
+{
+    (void)budget_realloc(p, 0);
 }
 
 /* Called now and then while the program runs: the error names the line that it has come to. */
@@ -89,20 +122,23 @@ static void limit_time(lua_State *L, lua_Debug *at)
 {
     (void)at;
     if (clock() > CPU_S * CLOCKS_PER_SEC)
-        luaL_error(L, "this takes more than %d s", CPU_S);
+        luaL_error(L, "time limit exceeded: a template may use %d s of CPU time", CPU_S);
 }
 
 /* What cannot be written is for a process that has gone. */
 static _Noreturn void run_program(const struct template *t, const struct template_data *data, int out)
 {
-    size_t memory = MEMORY_MAX;
-    struct rendering r = { .data = data, .text = wr_init(TEXT_MAX), .outcome = TEMPLATE_DONE };
+    struct rendering r = { .data = data, .text = wr_init(RENDERING_TEXT_MAX), .outcome = TEMPLATE_DONE };
 
     for (int sig = 1; sig < NSIG; sig++)
         (void)signal(sig, SIG_DFL); /* the parent's handlers would tell the parent */
     /* For what limit_time does not see: a search for a pattern may take years within one step. */
     (void)setrlimit(RLIMIT_CPU, &(struct rlimit){ CPU_S + 1, CPU_S + 1 });
-    lua_State *L = lua_newstate(lua_memory, &memory);
+    budget.left = MEMORY_MAX;
+    budget.name = t->name + 1;
+    budget.out = out;
+    json_set_alloc_funcs(jansson_allocate, jansson_release);
+    lua_State *L = lua_newstate(lua_memory, NULL);
     lua_sethook(L, limit_time, LUA_MASKCOUNT, STEPS);
     functions_open(L, &r);
     lua_pushcfunction(L, functions_locate);
@@ -111,10 +147,8 @@ static _Noreturn void run_program(const struct template *t, const struct templat
         rc = lua_pcall(L, 0, 0, 1);
     if (rc != LUA_OK && r.outcome <= TEMPLATE_SECRET)
         r.outcome = TEMPLATE_FAILED;
-    if (rc == LUA_ERRMEM) { /* which calls no handler */
-        (void)fd_write_all(out, buf_str(t->name + 1));
-        (void)fd_write_all(out, buf_str(": "));
-    }
+    if (rc == LUA_ERRMEM) /* which calls no handler */
+        budget_exceeded();
     if (r.outcome >= TEMPLATE_WAITS)
         (void)fd_write_all(out, buf_str(lua_tostring(L, -1)));
     else
@@ -175,7 +209,7 @@ enum template_outcome template_render(const struct template *t, const struct tem
         errno = error;
     }
     if (pid < 0) {
-        wr_printf(text, "no process can be started: %s", strerror(errno));
+        wr_printf(text, "cannot start a process for the template: %s", strerror(errno));
         return TEMPLATE_FAILED;
     }
     if (!read_to_end(fds[0], pid, text))
@@ -186,6 +220,10 @@ enum template_outcome template_render(const struct template *t, const struct tem
     if (WIFEXITED(status))
         return (enum template_outcome)WEXITSTATUS(status);
     text->n = before;
-    wr_printf(text, "%s: this takes too long", t->name + 1);
+    if (WTERMSIG(status) == SIGKILL || WTERMSIG(status) == SIGXCPU)
+        wr_printf(text, "%s: time limit exceeded: a template may use %d s of CPU time, and wait %d s for a file",
+                  t->name + 1, CPU_S, IDLE_MS / 1000);
+    else
+        wr_printf(text, "%s: the template's process was killed by signal %d", t->name + 1, WTERMSIG(status));
     return TEMPLATE_FAILED;
 }

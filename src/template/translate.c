@@ -135,7 +135,7 @@ int template_translate(const char *name, struct buf text, struct wr *program, st
             break;
         p = write_tag(program, tag + 2 + dash, end, tag[1]);
         if (p == end)
-            return failure_set(err, RC_MALFORMED, "%s:%d: %.2s is never closed", name, tag_line(start, tag), tag);
+            return failure_set(err, RC_MALFORMED, "%s:%d: unclosed tag %.2s", name, tag_line(start, tag), tag);
         trim = *p == '-';
         p += tag_end(p, end, tag[1]);
     }

@@ -258,7 +258,7 @@ def test_status_of_run_and_render(follower):
     follower.status("2")
     follower.put("--delete", "a")
     follower.put("b=4")
-    eventually(lambda: "there is no key" in follower.read("err"))
+    eventually(lambda: "waiting for missing key" in follower.read("err"))
     follower.status("2")
     follower.put("a=5")
     follower.status("5")

@@ -105,7 +105,7 @@ def test_69_bounds(render, key):
     render.template('{% while key "/config/web/x" == "for ever" do end %}{{ ("x"):rep(key "/config/web/x") }}')
     render.start()
     render.has("x")
-    for value, told in (("for ever", "this takes more than 2 s"), ("1e9", "not enough memory")):
+    for value, told in (("for ever", "time limit exceeded"), ("1e9", "not enough memory")):
         key(x=value)
         render.says(told)
         assert render.read() == "x"
@@ -205,7 +205,7 @@ def test_79_fewer_endpoints(render, registry):
     render.has("10.0.0.1:80 10.0.0.2:80 10.0.0.3:80", "10.0.0.1:80 10.0.0.2:80")
     for left in (["10.0.0.1"], []):
         registry.serve("web", 80, *left)
-        render.says(f"web.shop has {len(left)} ready endpoints, and needs 2")
+        render.says(f"web.shop has {len(left)} ready, min is 2")
     assert render.read() == "10.0.0.1:80 10.0.0.2:80"
 
 
@@ -214,11 +214,11 @@ def test_80_missing_key(render, key):
     (render.dir / "a").write_text("old")
     render.template('\n{{ key "x" }}')
     done = render.once_answered("-t", "a.tmpl:a", "--root", "/config/web")
-    assert done.returncode == 4 and "a.tmpl:2: there is no key /config/web/x" in done.stderr
+    assert done.returncode == 4 and "a.tmpl:2: waiting for missing key /config/web/x" in done.stderr
     assert render.read() == "old"
     render.template('{{ key "/config/web/x" }}')
     render.start()
-    render.says("there is no key")
+    render.says("waiting for missing key")
     key(x="1")
     render.has("1")
 
@@ -241,7 +241,7 @@ def test_82_command(render, key, on_change, second):
     render.template('{{ key "/config/web/x" }}')
     render.start("--on-change", on_change, "--", "sh", "-c", "trap 'echo told of $(cat a) >> runs' USR1; echo begun with $(cat a) >> runs; "
                  "until [ -e stop ]; do sleep 0.1; done; exit 3")
-    render.says("there is no key")
+    render.says("waiting for missing key")
     assert render.read("runs") is None
     for value, line in (("1", "begun with 1"), ("2", second)):
         key(x=value)
@@ -286,7 +286,7 @@ def test_usage(render, key):
     assert render.once().returncode == 2
     render.template("{{ nothing }}")
     done = render.once("-t", "a.tmpl")
-    assert done.returncode == 1 and "a.tmpl:1: nil" in done.stderr and done.stdout == ""
+    assert done.returncode == 1 and "a.tmpl:1: cannot write a nil value" in done.stderr and done.stdout == ""
     render.template("text")
     assert render.once("-t", "a.tmpl").stdout == "text"
     assert render.once("-t", "a.tmpl:none/a").returncode == 3

@@ -133,6 +133,19 @@ static void test_67_texts(void **state)
         { "{{ indent(\"a\\n\\n b\\n\", 2) }}{{ trim \" a b\\n\" }}", "  a\n\n   b\na b" },
         { "{{ env \"NO_SUCH\" or \"none\" }}{{ (\"a\"):upper() }}{{ 10 // 2 }}{{ true }}", "noneA5true" },
         { "a{% if true then return end %}b", "a" },
+        { "\xef\xbb\xbf"
+          "caf\xe9",
+          "caf\xe9" },
+        { "{{ tojson(json '{\"a\":{},\"b\":[],\"c\":null,\"d\":[null,false,null],\"e\":[0.1,1.0,1e+300]}') }}",
+          "{\"a\":{},\"b\":[],\"c\":null,\"d\":[null,false,null],\"e\":[0.1,1.0,1e+300]}" },
+        { "{% x = json '{\"a\":null,\"b\":null}' %}{{ x.a or 'none' }}{% x.a = 1 %}{{ tojson(x) }}",
+          "none{\"a\":1,\"b\":null}" },
+        { "{% x = json '[1,null,3]' x[#x + 1] = 4 for _, v in ipairs(x) do %}{{ v or '-' }}{% end %}", "1-34" },
+        { "{{ json '1234567890.123456' }} {{ 0.1 + 0.2 }}", "1234567890.123456 0.3" },
+        { "{% for k in pairs {d = 1, b = 1, [10] = 1, a = 1, [false] = 1, [9] = 1, B = 1, c = 1} do %}{{ k }} {% end %}",
+          "9 10 B a b c d false " },
+        { "{% t = {e = 1, d = 1, b = 1, a = 1, c = 1} for k in next, t do t[k], t.d = nil %}{{ k }}{% end %}{{ next(t) == nil }}",
+          "abcetrue" },
     };
     char got[512];
 
@@ -144,7 +157,7 @@ static void test_67_texts(void **state)
     }
 }
 
-#define MIXED "1: a table with other keys than texts or 1, 2, 3... is no JSON"
+#define MIXED "1: tojson cannot encode a table whose keys are neither all strings nor 1, 2, 3..."
 
 static void test_68_errors(void **state)
 {
@@ -154,31 +167,41 @@ static void test_68_errors(void **state)
         enum template_outcome outcome;
     } cases[] = {
         { "a\n{% for i = 1, 2 do %}\nb", "3: 'end' expected (to close 'for' at line 2) near <eof>", TEMPLATE_FAILED },
-        { "a\n{{ x.y\n}} {{ \"", "3: {{ is never closed", TEMPLATE_FAILED },
-        { "\n\n{%-\nlocal x\n-%}\n\n{# \n #}{{ x }}", "8: nil cannot be written", TEMPLATE_FAILED },
+        { "a\n{{ x.y\n}} {{ \"", "3: unclosed tag {{", TEMPLATE_FAILED },
+        { "\n\n{%-\nlocal x\n-%}\n\n{# \n #}{{ x }}", "8: cannot write a nil value", TEMPLATE_FAILED },
         { "\r\n{{ nofunction() }}", "2: attempt to call a nil value (global 'nofunction')", TEMPLATE_FAILED },
-        { "\n{{ service \"web.shop\" }}", "2: table cannot be written: join and tojson make a text of it",
+        { "\n{{ service \"web.shop\" }}", "2: cannot write a table value; convert it with join or tojson",
           TEMPLATE_FAILED },
         { "\n{{ join(1) }}", "2: attempt to index a number value", TEMPLATE_FAILED },
-        { "\n{{ #service \"six.shop\" }}", "2: six.shop has several ports: say which, as in _pg._tcp.six.shop",
-          TEMPLATE_FAILED },
+        { "\n{{ #service \"six.shop\" }}",
+          "2: ambiguous port: six.shop has several; name one, such as _pg._tcp.six.shop", TEMPLATE_FAILED },
         { "{{ error \"no\" }}", "1: no", TEMPLATE_FAILED },
-        { "{{ json \"[1,secret]\" }}", "1: no JSON: line 1, column 9", TEMPLATE_FAILED },
-        { "{% t = {} t[1] = t %}{{ tojson(t) }}", "1: this table is no JSON", TEMPLATE_FAILED },
+        { "{{ json \"[1,secret]\" }}", "1: invalid JSON at line 1, column 9", TEMPLATE_FAILED },
+        { "{% t = {} t[1] = t %}{{ tojson(t) }}",
+          "1: tojson cannot encode a table that contains itself or is nested more than 100 levels deep",
+          TEMPLATE_FAILED },
         { "{{ tojson {1, x = 2} }}", MIXED, TEMPLATE_FAILED },
-        { "{{ tojson(json \"[1,null,2]\") }}", MIXED, TEMPLATE_FAILED },
-        { "\n{{ key \"none\" }}", "2: there is no key /config/web/none", TEMPLATE_WAITS },
-        { "{{ #service(\"web.shop\", {min = 3}) }}", "1: web.shop has 2 ready endpoints, and needs 3", TEMPLATE_WAITS },
-        { "{{ #service(\"dual.shop\", {min = 2}) }}", "1: dual.shop has 1 ready endpoints, and needs 2",
+        { "{{ tojson {1, nil, 2} }}", MIXED, TEMPLATE_FAILED },
+        { "{{ tojson {['\\xff'] = 1} }}", "1: tojson cannot encode a string that is not UTF-8", TEMPLATE_FAILED },
+        { "{{ join(json '[1,null,2]') }}", "1: cannot join a list with null at index 2", TEMPLATE_FAILED },
+        { "{{ json '12345678901234567890' }}",
+          "1: invalid JSON at line 1, column 20: the number exceeds 64 bits; store it as a string", TEMPLATE_FAILED },
+        { "{{ file '/dev/zero' }}", "1: cannot read file /dev/zero: the file is too large, the limit is 16 MiB",
+          TEMPLATE_FAILED },
+        { "\n{{ key \"none\" }}", "2: waiting for missing key /config/web/none", TEMPLATE_WAITS },
+        { "{{ #service(\"web.shop\", {min = 3}) }}", "1: waiting for endpoints: web.shop has 2 ready, min is 3",
+          TEMPLATE_WAITS },
+        { "{{ #service(\"dual.shop\", {min = 2}) }}", "1: waiting for endpoints: dual.shop has 1 ready, min is 2",
           TEMPLATE_WAITS },
         { "{{ #service \"_http._tcp.six.shop\" }}", "1: _http._tcp.six.shop: six.shop has no port http/tcp",
           TEMPLATE_WAITS },
-        { "{{ #service \"pay.shop\" }}", "1: pay.shop is an ExternalName, which has no endpoints", TEMPLATE_WAITS },
-        { "{{ key \"/config\" }}", "1: there is no key /config", TEMPLATE_WAITS },
+        { "{{ #service \"pay.shop\" }}",
+          "1: waiting for endpoints: pay.shop is an ExternalName Service, which has none", TEMPLATE_WAITS },
+        { "{{ key \"/config\" }}", "1: waiting for missing key /config", TEMPLATE_WAITS },
         { "text {{ key \"/configuration\" }}", "/configuration", TEMPLATE_WANTS_PATH },
         { "{{ key \"/config/password\" }}", "x", TEMPLATE_SECRET },
         { "{{ env \"QUOLL_TEST_PASSWORD\" }}", "x", TEMPLATE_SECRET },
-        { "{{ file \"/none\" }}", "1: /none: not found", TEMPLATE_FAILED },
+        { "{{ file \"/none\" }}", "1: cannot read file /none: No such file or directory", TEMPLATE_FAILED },
     };
     char got[512];
 
@@ -204,17 +227,22 @@ static void test_asked_for(void **state)
     assert_int_equal(render(&data, "{{ #service \"web.shop\" }}", got, sizeof(got)), TEMPLATE_WANTS_SERVICES);
     data.root = NULL;
     assert_int_equal(render(&data, "{{ key \"port\" }}", got, sizeof(got)), TEMPLATE_FAILED);
-    assert_string_equal(got, "1: port: without --root, a key begins with a slash");
+    assert_string_equal(got, "1: relative key 'port' needs --root");
 }
 
 static void test_69_bounds(void **state)
 {
     const struct world *w = *state;
     static const char *const cases[][2] = {
-        { "\n{% while true do end %}", "2: this takes more than 2 s" },
-        { "{% x = (\"a\"):rep(40) x = x:find((\"a?\"):rep(40) .. x) %}", " this takes too long" },
-        { "{% x = (\"x\"):rep(1e9) %}", " not enough memory" },
-        { "{% x = \"x\" while true do x = x .. x end %}", " not enough memory" },
+        { "\n{% while true do end %}", "2: time limit exceeded: a template may use 2 s of CPU time" },
+        { "{% x = (\"a\"):rep(40) x = x:find((\"a?\"):rep(40) .. x) %}",
+          " time limit exceeded: a template may use 2 s of CPU time, and wait 5 s for a file" },
+        { "{% x = (\"x\"):rep(1e9) %}", " not enough memory: a template may use 256 MiB" },
+        { "{% x = \"x\" while true do x = x .. x end %}", " not enough memory: a template may use 256 MiB" },
+        { "{% x = {('x'):rep(1e6)} for i = 1, 20 do x = {x, x} end x = tojson(x) %}",
+          "1: output too large: the result of tojson exceeds 64 MiB" },
+        { "{% x = ('x'):rep(1e8) y = json('[' .. ('{},'):rep(1e6) .. '1]') %}",
+          " not enough memory: a template may use 256 MiB" },
     };
     static const char *const missing[] = { "pcall",  "xpcall",       "coroutine",      "load",  "loadfile",
                                            "dofile", "require",      "rawset",         "debug", "io",
@@ -242,7 +270,7 @@ static void test_a_file_that_nobody_writes(void **state)
 
     assert_int_equal(mkfifo(fifo, 0600), 0);
     assert_int_equal(render(&w->data, source, got, sizeof(got)), TEMPLATE_FAILED);
-    assert_string_equal(got, " this takes too long");
+    assert_string_equal(got, " time limit exceeded: a template may use 2 s of CPU time, and wait 5 s for a file");
     assert_int_equal(unlink(fifo) + rmdir(dir), 0);
     free(source);
     free(fifo);
@@ -263,7 +291,7 @@ static void test_no_process(void **state)
         int before = dup(0);
         bool good = setrlimit(RLIMIT_NPROC, &(struct rlimit){ 0, 0 }) == 0 && setresuid(65533, 65533, 65533) == 0 &&
                     render(&w->data, "text", got, sizeof(got)) == TEMPLATE_FAILED &&
-                    strstr(got, "no process can be started") && dup(0) == before + 1;
+                    strstr(got, "cannot start a process") && dup(0) == before + 1;
         _exit(good ? 0 : 1);
     }
     int status;

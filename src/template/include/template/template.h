@@ -13,7 +13,7 @@
 
 struct template;
 
-/* Reads the file. RC_MALFORMED: it is no template; the failure names the line. Others as file_read. */
+/* Reads the file. RC_MALFORMED: it is no template; the failure names the line. Others as textfile_read. */
 int template_open(const char *path, struct template **ret, struct failure *err);
 void template_free(struct template *t);
 
