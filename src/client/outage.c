@@ -18,8 +18,8 @@ const char *outage_cause(const char *servers, const char *last_problem)
 static void on_outage(uv_timer_t *t)
 {
     struct outage *o = t->data;
-    log_warn("client", "no ZooKeeper server answers at %s: %s; still trying", o->servers,
-             *o->reason ? outage_cause(o->servers, o->reason) : "nothing was heard yet");
+    log_warn("client", "ZooKeeper is unreachable at %s: %s; retrying", o->servers,
+             *o->reason ? outage_cause(o->servers, o->reason) : "no response yet");
 }
 
 void outage_init(struct outage *o, uv_loop_t *loop, const char *servers)

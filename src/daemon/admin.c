@@ -45,7 +45,7 @@ static char *unknown_text(const struct kube_source *source)
     if (!k.first_unreadable)
         return x_strdup("");
     char *more = k.unreadable > 1 ? x_asprintf(" (and %llu more)", (unsigned long long)k.unreadable - 1) : x_strdup("");
-    char *text = x_asprintf("; not everything is known: %s%s", k.first_unreadable, more);
+    char *text = x_asprintf("; some manifests are unreadable: %s%s", k.first_unreadable, more);
     free(more);
     return text;
 }
@@ -62,9 +62,8 @@ static char *waiting_text(const struct kube_source *source, const struct sync_st
             wr_printf(&kinds, "%s%ss", kinds.n ? ", " : "", kube_kind_name((enum kube_kind)i));
     char *text = NULL;
     if (kinds.n > 0)
-        text =
-            x_asprintf("%sKubernetes refuses the list of %s: the role needs list and watch for them, in all namespaces",
-                       st->identified || st->active ? "" : "nothing is written, since ", wr_cstr(&kinds));
+        text = x_asprintf("%saccess to %s is forbidden: grant the verbs list and watch on them in all namespaces",
+                          st->identified || st->active ? "" : "not writing: ", wr_cstr(&kinds));
     else if (!st->kinds_synced)
         text = x_strdup("waiting for the first complete list of objects");
     wr_done(&kinds);
@@ -82,7 +81,7 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
     }
     if (p->recovering_ms) {
         char text[96];
-        (void)snprintf(text, sizeof(text), "reading its data, for %lld s so far",
+        (void)snprintf(text, sizeof(text), "loading data, for %lld s so far",
                        (long long)(clock_mono_ms() - p->recovering_ms) / 1000);
         ready_line(res, "server", false, text);
     }
@@ -97,18 +96,17 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
         char *waiting = waiting_text(p->source, &st);
         /* A standby is of use as soon as it knows what it would write. */
         bool ready = !waiting && (st.in_step || st.standing_by) && p->zk_connected;
-        const char *state = st.owner
-                                ? "nothing is written, since the registry belongs to another cluster: give this one "
-                                  "another --cluster, or start it once with --adopt"
-                            : waiting          ? waiting
-                            : !p->zk_connected ? "ZooKeeper is away"
-                            : !st.identified && !st.active
-                                ? "nothing is written, since Kubernetes lists no Namespace kube-system, whose uid "
-                                  "tells which cluster this is"
-                            : st.standing_by ? "standing by"
-                            : !st.active     ? "electing a writer"
-                            : st.in_step     ? "writing"
-                                             : "behind";
+        const char *state =
+            st.owner           ? "not writing: the registry belongs to another cluster; use a different --cluster, or "
+                                 "start once with --adopt"
+            : waiting          ? waiting
+            : !p->zk_connected ? "ZooKeeper is unreachable"
+            : !st.identified && !st.active
+                ? "not writing: the Namespace kube-system, whose UID identifies the cluster, was not found"
+            : st.standing_by ? "standing by"
+            : !st.active     ? "electing a leader"
+            : st.in_step     ? "writing"
+                             : "behind";
         char *unknown = unknown_text(p->source), *text = x_asprintf("%s%s", state, unknown);
         ready_line(res, "sync", ready, text);
         free(waiting);
@@ -119,10 +117,10 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
         struct publish_stats st;
         publish_stats(p->publish, &st);
         ready_line(res, "publish", st.known && (st.active || st.standing_by) && p->zk_connected,
-                   !p->zk_connected ? "ZooKeeper is away"
-                   : !st.known      ? "waiting for the registrations, or for Kubernetes"
+                   !p->zk_connected ? "ZooKeeper is unreachable"
+                   : !st.known      ? "waiting for the first complete read of ZooKeeper and Kubernetes"
                    : st.standing_by ? "standing by"
-                   : !st.active     ? "electing a writer"
+                   : !st.active     ? "electing a leader"
                    : st.in_step     ? "publishing"
                                     : "behind");
     }
@@ -133,7 +131,8 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
             (void)snprintf(text, sizeof(text), "waiting for the registry");
         else if (stale > 0)
             (void)snprintf(text, sizeof(text), "answering from memory, %s for %lld s",
-                           p->zk_connected ? "the registry not read" : "ZooKeeper away", (long long)(stale / 1000));
+                           p->zk_connected ? "registry not up to date" : "ZooKeeper unreachable",
+                           (long long)(stale / 1000));
         ready_line(res, "dns", stale >= 0, text);
     }
     if (p->netfilter) {
@@ -186,7 +185,7 @@ static void page_proxy(void *data, const struct http_request *req, struct http_r
     if (p->netfilter)
         add_kernel_status(p->netfilter, &res->body);
     if (!p->proxy && !p->netfilter)
-        admin_refuse(res, 404, "no port is mapped by this process");
+        admin_refuse(res, 404, "this process has no port mappings");
 }
 
 static void page_metrics(void *data, const struct http_request *req, struct http_response *res)
@@ -197,11 +196,12 @@ static void page_metrics(void *data, const struct http_request *req, struct http
     struct wr *w = &res->body;
     prom_describe(w, "quoll_info", "gauge", "Version of the program.");
     prom_sample(w, "quoll_info", PROM_LABELS({ "version", QUOLL_VERSION }), 1);
-    prom_gauge(w, "quoll_uptime_seconds", "Since the start.", (double)(clock_mono_ms() - p->started_ms) / 1000);
+    prom_gauge(w, "quoll_uptime_seconds", "Seconds since the process started.",
+               (double)(clock_mono_ms() - p->started_ms) / 1000);
     prom_counter(w, "quoll_connections_refused_total",
-                 "Connections to any port that found no descriptor free for them.", fds_refused());
+                 "Connections to any port that were refused for lack of file descriptors.", fds_refused());
     if (p->client)
-        prom_gauge(w, "quoll_zookeeper_connected", "1 while connected.", p->zk_connected);
+        prom_gauge(w, "quoll_zookeeper_connected", "1 while connected to ZooKeeper.", p->zk_connected);
     if (p->server)
         server_metrics_prometheus(p->server, w);
     if (p->sync)

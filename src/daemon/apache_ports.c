@@ -39,7 +39,8 @@ static void apache_port_open(struct apache_port *p, uv_loop_t *loop)
     if (rc == 0 && p->tls)
         http_server_use_tls(p->server, p->tls, p->plain_too);
     if (rc < 0)
-        log_warn("http", "%s: %s:%d: %s; the server goes on without it", p->key, p->host, p->port, rc_str(rc));
+        log_warn("http", "cannot listen on %s %s:%d: %s; continuing without that port", p->key, p->host, p->port,
+                 rc_str(rc));
 }
 
 char *apache_port_line(const struct apache_port *p)
@@ -82,7 +83,7 @@ static void admin_open(struct apache_ports *a, uv_loop_t *loop, const struct ser
     struct failure err;
 
     if ((cfg->admin_https || cfg->admin_unification) && admin_use_tls(a, cfg, &err) < 0)
-        log_warn("http", "the AdminServer stays closed: %s", err.text);
+        log_warn("http", "AdminServer disabled: %s", err.text);
     else
         apache_port_open(&a->admin, loop);
 }
@@ -94,7 +95,8 @@ static void admin_open_if_asked(struct apache_ports *a, uv_loop_t *loop, const s
     if (cfg->admin_server && asked)
         admin_open(a, loop, cfg);
     else if (cfg->admin_port > 0)
-        log_info("http", "admin.serverPort: closed without admin.enableServer=true, as in Apache's 3.10");
+        log_info("http", "AdminServer disabled: admin.serverPort needs admin.enableServer=true, as in Apache "
+                         "ZooKeeper 3.10");
 }
 
 static void set_commands_url(struct parts *p, const struct server_config *cfg)
@@ -128,7 +130,8 @@ void apache_ports_open(struct apache_ports *a, uv_loop_t *loop, const struct ser
     if (cfg->metrics_port >= 0)
         apache_port_open(&a->metrics, loop);
     else
-        log_warn("http", "metricsProvider.httpPort: not set, so that Prometheus finds no port; until 3.9 it was 7000");
+        log_warn("http", "Prometheus port disabled: set metricsProvider.httpPort (its default was 7000 up to "
+                         "Apache ZooKeeper 3.9)");
 }
 
 /* ---- the end ---- */

@@ -9,11 +9,12 @@ static void on_client_state(quoll_client *c, enum quoll_state state, void *data)
         log_info("client", "connected to ZooKeeper at %s, session 0x%llx", quoll_server(c),
                  (unsigned long long)quoll_session_id(c));
     else if (state == QUOLL_STATE_CONNECTING)
-        log_warn("client", "ZooKeeper is away; trying %s", d->opt->client.servers);
+        log_warn("client", "connection to ZooKeeper lost; reconnecting to %s", d->opt->client.servers);
     else if (state == QUOLL_STATE_EXPIRED)
-        log_warn("client", "the session expired; a new one follows");
+        log_warn("client", "ZooKeeper session expired; creating a new session");
     else if (state == QUOLL_STATE_AUTH_FAILED)
-        log_error("client", "ZooKeeper refused the identity of --auth: nothing more is asked until a restart");
+        log_error("client", "authentication failed: ZooKeeper rejected the credentials of --auth; correct them "
+                            "and restart");
     d->parts.zk_connected = state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY;
 }
 
@@ -56,9 +57,10 @@ static void on_chroot_seen(quoll_client *c, const struct quoll_result *res, void
     if (res->err == QUOLL_CONNECTION_LOSS || res->err == QUOLL_SESSION_EXPIRED)
         look_at_chroot(d);
     else if (res->err == QUOLL_NO_NODE && !d->writes)
-        log_warn("client", "%s, the chroot of --zk, does not exist: nothing is published there yet", daemon_chroot(d));
+        log_warn("client", "chroot not found: %s of --zk does not exist, so no Services are published there yet",
+                 daemon_chroot(d));
     else if (res->err != 0 && res->err != QUOLL_CLOSING)
-        log_warn("client", "%s, for the chroot of --zk, cannot be made: %s", res->path ? res->path : daemon_chroot(d),
+        log_warn("client", "cannot create the chroot of --zk: %s: %s", res->path ? res->path : daemon_chroot(d),
                  quoll_strerror(res->err));
 }
 

@@ -52,18 +52,19 @@ int daemon_start_http(struct daemon *d)
     struct sockaddr_storage sa;
     socklen_t len;
     if (addr_parse(text, &sa, &len) < 0)
-        return failure_set(&d->err, RC_INVAL, "--http-listen: %s is not ADDR:PORT", text);
+        return failure_set(&d->err, RC_INVAL, "invalid --http-listen '%s': expected ADDR:PORT or off", text);
     d->routes = admin_routes(&d->parts);
     int rc = http_server_new(&d->loop, (struct sockaddr *)&sa, len, d->routes, &d->parts.http, &d->http_port);
     if (rc < 0 && !d->opt->http_listen) {
         /* Several parts on one machine are common, and nobody asked for this port. The AdminServer has
          * the same one by default, and all that is here. */
         if (!d->apache_ports.admin.server)
-            log_warn("http", "%s: %s; no admin HTTP here, --http-listen names another port", text, rc_str(rc));
+            log_warn("http", "admin HTTP disabled: cannot listen on %s: %s; choose another port with --http-listen",
+                     text, rc_str(rc));
         return 0;
     }
     if (rc < 0)
-        return failure_set(&d->err, rc, "--http-listen %s: %s", text, rc_str(rc));
+        return failure_set(&d->err, rc, "cannot listen on --http-listen %s: %s", text, rc_str(rc));
     d->http_at = daemon_bound_address(text, d->http_port);
     return 0;
 }
@@ -165,7 +166,7 @@ static void daemon_on_signal(uv_signal_t *s, int number)
     struct daemon *d = s->data;
     if (number == SIGTERM && handover_drains())
         return;
-    log_info("main", "%s: stopping", number == SIGINT ? "interrupted" : "terminated");
+    log_info("main", "stopping: received %s", number == SIGINT ? "SIGINT" : "SIGTERM");
     supervisor_tell("STOPPING=1");
     if (d->parts.membership && d->parts.server && !d->leaving) {
         d->leaving = true; /* a second signal does not wait */

@@ -24,7 +24,7 @@ int daemon_check_pods(struct daemon *d)
 {
     if (!d->opt->pods || strcmp(d->opt->pods, dns_pods_names[pods_mode(d)]) == 0)
         return 0;
-    return failure_set(&d->err, RC_INVAL, "--pods: %s is not one of disabled, insecure, verified", d->opt->pods);
+    return failure_set(&d->err, RC_INVAL, "invalid --pods '%s': expected disabled, insecure or verified", d->opt->pods);
 }
 
 bool daemon_has_several_clusters(const struct daemon *d)
@@ -39,11 +39,10 @@ int daemon_check_clusters(struct daemon *d, unsigned which)
     if (!daemon_has_several_clusters(d) ||
         !(which & PART_SYNC || d->opt->kernel || d->opt->loopback_addresses || ports))
         return 0;
-    return failure_set(
-        &d->err, RC_INVAL,
-        "--cluster %s: only one can be named to quoll sync and quoll up, and with --kernel, --node-ports or "
-        "--loopback-addresses",
-        d->opt->cluster);
+    return failure_set(&d->err, RC_INVAL,
+                       "invalid --cluster '%s': quoll sync, quoll up, --kernel, --node-ports and "
+                       "--loopback-addresses take only one cluster",
+                       d->opt->cluster);
 }
 
 static bool have_api(const struct daemon *d)
@@ -54,11 +53,11 @@ static bool have_api(const struct daemon *d)
 int daemon_start_sync(struct daemon *d, bool required)
 {
     if (!required && !d->opt->manifests && !have_api(d)) {
-        log_warn("sync", "nothing to publish: neither --manifests nor --kubeconfig is given");
+        log_warn("sync", "sync disabled: give --manifests or --kubeconfig to publish Services");
         return 0;
     }
     if (d->opt->manifests && d->opt->kubeconfig)
-        return failure_set(&d->err, RC_INVAL, "--manifests and --kubeconfig: one source at a time");
+        return failure_set(&d->err, RC_INVAL, "conflicting flags: use either --manifests or --kubeconfig");
     bool pods = pods_mode(d) == DNS_PODS_VERIFIED;
     /* A standalone server is the registry's only server. So this process decides what the registry
      * holds, and no other process can be the writer. */
@@ -72,7 +71,7 @@ int daemon_start_sync(struct daemon *d, bool required)
                                 .instance = d->standalone ? "embedded" : NULL };
     int rc = sync_open(&d->loop, d->parts.client, &opt, &d->parts.sync);
     if (rc < 0)
-        return failure_set(&d->err, RC_UNAVAIL, "sync: %s", rc_str(rc));
+        return failure_set(&d->err, RC_UNAVAIL, "cannot start sync: %s", rc_str(rc));
     if (d->opt->manifests) {
         rc = kube_manifests_open(&d->loop, d->opt->manifests, sync_handler(d->parts.sync), &d->parts.source, &d->err);
     } else {
@@ -82,7 +81,7 @@ int daemon_start_sync(struct daemon *d, bool required)
     if (rc < 0) {
         bool asked = d->opt->manifests || d->opt->kubeconfig || have_api(d);
         return failure_set(&d->err, rc, "%s%s", d->err.text,
-                           asked ? "" : "; --kubeconfig names a cluster, --manifests files to take Services from");
+                           asked ? "" : "; use --kubeconfig to read a cluster, or --manifests to read files");
     }
     VEC_PUSH(&d->listening, x_asprintf("Services from       %s", kube_source_text(d->parts.source)));
     return 0;
@@ -99,7 +98,7 @@ static int open_table(struct daemon *d, const char *clusters, struct svc_table *
 {
     *ret = table_new();
     int rc = table_attach(*ret, d->parts.client, d->opt->root ? d->opt->root : REGISTRY_ROOT_DEFAULT, clusters);
-    return rc < 0 ? failure_set(&d->err, RC_INVAL, "--registry-root, --cluster: %s", rc_str(rc)) : 0;
+    return rc < 0 ? failure_set(&d->err, RC_INVAL, "invalid --registry-root or --cluster: %s", rc_str(rc)) : 0;
 }
 
 void daemon_close_table(struct svc_table *t)
@@ -151,10 +150,10 @@ int daemon_start_dns(struct daemon *d)
         socklen_t len;
         int port = 0;
         if (addr_parse(text, &sa, &len) < 0)
-            return failure_set(&d->err, RC_INVAL, "--dns-listen: %s is not ADDR:PORT", text);
+            return failure_set(&d->err, RC_INVAL, "invalid --dns-listen '%s': expected ADDR:PORT", text);
         rc = dns_server_listen(d->parts.dns, (struct sockaddr *)&sa, &port);
         if (rc < 0)
-            return failure_set(&d->err, rc, "--dns-listen %s: %s", text, rc_str(rc));
+            return failure_set(&d->err, rc, "cannot listen on --dns-listen %s: %s", text, rc_str(rc));
         d->parts.dns_port = port;
         char *at = daemon_bound_address(text, port);
         VEC_PUSH(&d->listening, x_asprintf("DNS (UDP, TCP)      %s", at));

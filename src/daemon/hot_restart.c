@@ -41,7 +41,7 @@ void supervisor_tell(const char *text)
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || sendto(fd, text, strlen(text), MSG_NOSIGNAL, (struct sockaddr *)&to,
                          (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n)) < 0)
-        log_warn("main", "%s cannot be told to the supervisor: %s", text, strerror(errno));
+        log_warn("main", "cannot notify systemd of %s: %s", text, strerror(errno));
     if (fd >= 0)
         close(fd);
 }
@@ -51,18 +51,18 @@ void supervisor_tell(const char *text)
 static void on_reload(uv_signal_t *s, int number)
 {
     if (h.terminal >= 0 && !isatty(h.terminal)) {
-        log_info("main", "the terminal was closed: stopping");
+        log_info("main", "stopping: the terminal was closed");
         daemon_stop(h.daemon);
         return;
     }
     if (h.until_ms)
         return;
     if (h.daemon->opt->reload() != 0)
-        log_error("main", "the maps could not be read again: the old ones stay");
+        log_error("main", "reload failed, keeping the current port mappings");
     else if (daemon_reload_maps(h.daemon) < 0)
-        log_error("main", "the maps could not be read again: the old ones stay: %s", h.daemon->err.text);
+        log_error("main", "reload failed, keeping the current port mappings: %s", h.daemon->err.text);
     else
-        log_info("main", "the maps were read again");
+        log_info("main", "port mappings reloaded");
 }
 
 /* ---- SIGUSR1 ---- */
@@ -76,7 +76,7 @@ static void on_check(uv_timer_t *t)
     if (!over && clock_mono_ms() < h.until_ms)
         return;
     if (!over)
-        log_warn("main", "%u connections are reset: the time of --drain is over", open);
+        log_warn("main", "drain timeout reached: resetting %u connections; --drain sets the timeout", open);
     daemon_stop(h.daemon);
 }
 
@@ -121,14 +121,14 @@ static void next_failed(void)
 {
     uv_close((uv_handle_t *)&h.next, on_next_closed);
     if (h.daemon->opt->kernel && !h.until_ms && !h.daemon->stopping && daemon_start_kernel(h.daemon) != 0)
-        log_error("main", "the kernel's rules stay as they are from now on: %s", h.daemon->err.text);
+        log_error("main", "nftables rules are not being updated: %s; restart the proxy", h.daemon->err.text);
 }
 
 static void on_next_exit(uv_process_t *process, int64_t status, int signal_number)
 {
-    log_error("main", "process %d, which was to replace this one, has ended (%s %d)%s", process->pid,
+    log_error("main", "hot restart failed: new process %d exited (%s %d)%s", process->pid,
               signal_number ? "signal" : "status", signal_number ? signal_number : (int)status,
-              h.until_ms || h.daemon->stopping ? "" : "; this one goes on");
+              h.until_ms || h.daemon->stopping ? "" : "; this process keeps serving");
     next_failed();
 }
 
@@ -181,9 +181,10 @@ static void next_start(void *data)
     int rc = uv_spawn(&h.daemon->loop, &h.next, &o);
     uv_unref((uv_handle_t *)&h.next);
     if (rc == 0) {
-        log_info("main", "process %d starts, and replaces this one when it can serve", h.next.pid);
+        log_info("main", "hot restart: started process %d, which takes over when it is ready", h.next.pid);
     } else {
-        log_error("main", "%s cannot be started: %s; this process goes on", args[0], uv_strerror(rc));
+        log_error("main", "hot restart failed: cannot start %s: %s; this process keeps serving", args[0],
+                  uv_strerror(rc));
         next_failed();
     }
     free(env[0]);
@@ -195,7 +196,7 @@ static void next_start(void *data)
 static void on_upgrade(uv_signal_t *s, int number)
 {
     if (h.until_ms || h.next_runs) {
-        log_warn("main", "this process is being replaced already");
+        log_warn("main", "ignoring SIGUSR2: a hot restart or drain is already in progress");
         return;
     }
     h.next_runs = true;
@@ -264,6 +265,6 @@ int handover_begin(struct daemon *d, unsigned parts)
     spare_close();
     if (getppid() == h.replaces)
         (void)kill(h.replaces, SIGUSR1); /* it may have ended this moment */
-    log_info("main", "this process serves now, instead of process %d", (int)h.replaces);
+    log_info("main", "hot restart complete: took over from process %d", (int)h.replaces);
     return 0;
 }

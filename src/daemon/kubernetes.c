@@ -15,7 +15,8 @@ int kubernetes_configure(struct daemon *d, struct server_config *cfg)
     };
 
     if (d->opt->zoo_cfg)
-        return failure_set(&d->err, RC_INVAL, "--kubernetes takes no ZOO.CFG: --set gives single keys of it");
+        return failure_set(&d->err, RC_INVAL,
+                           "--kubernetes cannot be combined with a zoo.cfg file: give its keys with --set");
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
         int rc = server_config_set(cfg, settings[i][0], settings[i][1], &d->err);
         ASSERT(rc == 0);
@@ -37,7 +38,7 @@ int kubernetes_begin(struct daemon *d, struct server_config *cfg)
     while (!membership_knows(p->membership) && !d->stopping)
         uv_run(&d->loop, UV_RUN_ONCE);
     if (d->stopping) {
-        log_info("main", "stopped before this server knew the members");
+        log_info("main", "stopped while waiting for the members of the StatefulSet");
         _exit(0); /* there is nothing to close in order yet */
     }
     return 0;

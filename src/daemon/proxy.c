@@ -25,7 +25,7 @@ static int read_ranges(struct daemon *d, const char *flag, const struct strs *te
     for (size_t i = 0; i < texts->len; i++) {
         struct cidr c;
         if (cidr_parse(texts->items[i], &c) < 0)
-            return failure_set(&d->err, RC_INVAL, "--%s: %s is no range of addresses, as 10.0.0.0/8", flag,
+            return failure_set(&d->err, RC_INVAL, "invalid --%s '%s': expected a CIDR range such as 10.0.0.0/8", flag,
                                texts->items[i]);
         VEC_PUSH(ret, c);
     }

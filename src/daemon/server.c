@@ -32,8 +32,7 @@ int daemon_configure_server(struct daemon *d, struct server_config *cfg)
     server_config_init(cfg);
     int rc = 0;
     if (d->opt->kubernetes && d->opt->members.len)
-        return failure_set(&d->err, RC_INVAL,
-                           "--members and --kubernetes: only one of them can say who the members are");
+        return failure_set(&d->err, RC_INVAL, "conflicting flags: use either --members or --kubernetes");
     if (d->opt->kubernetes || d->opt->members.len)
         server_config_for_ensemble(cfg);
     if (d->opt->zoo_cfg) {
@@ -57,7 +56,7 @@ int daemon_configure_server(struct daemon *d, struct server_config *cfg)
         char *key = x_strdup(d->opt->set.items[i]), *eq = strchr(key, '=');
         if (!eq) {
             free(key);
-            return failure_set(&d->err, RC_INVAL, "--set %s: KEY=VALUE is expected", d->opt->set.items[i]);
+            return failure_set(&d->err, RC_INVAL, "invalid --set '%s': expected KEY=VALUE", d->opt->set.items[i]);
         }
         *eq = 0;
         rc = server_config_set(cfg, key, eq + 1, &d->err);
@@ -136,7 +135,7 @@ int daemon_start_server(struct daemon *d)
     if (d->stopping) {
         /* What is on the disk is as good as after a power cut at this point, and nobody was
          * promised more. */
-        log_info("main", "stopped before all data was read");
+        log_info("main", "stopped while loading data; the data directory is intact");
         _exit(0);
     }
     uv_thread_join(&thread);

@@ -11,7 +11,7 @@ static bool choose_format(const struct http_request *req, struct http_response *
     const char *text = req->query(req, "output");
 
     if (list_format_parse(text ? text : "json", ret) < 0) {
-        admin_refuse(res, 400, "output is one of table, json, plain, env");
+        admin_refuse(res, 400, "invalid output: expected table, json, plain or env");
         return false;
     }
     if (*ret == LIST_JSON)
@@ -67,7 +67,7 @@ void page_services(void *data, const struct http_request *req, struct http_respo
     const char *name = req->path + strlen(SERVICES_URL);
 
     if (!p->table)
-        admin_refuse(res, 404, "this process does not read the registry: ask one with DNS or port mapping");
+        admin_refuse(res, 404, "this process does not read the registry: query quoll dns, quoll proxy or quoll up");
     else if (name[0] == '/' && name[1])
         answer_one(p, name + 1, req, res);
     else if (!name[0] || name[0] == '/')

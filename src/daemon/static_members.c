@@ -41,8 +41,8 @@ static int add_entry(struct server_config *cfg, const char *entry, struct failur
         colons += *p == ':';
     if ((colons != 0 && colons != 2) || strpbrk(entry, ";| ") || (!bracket && strstr(entry, "::")))
         return failure_set(err, RC_INVAL,
-                           "%s is neither HOST nor HOST:PEERPORT:ELECTIONPORT, as zk1:2888:3888 or [fd00::1]. The port "
-                           "for clients is set by --client-listen",
+                           "invalid entry '%s': expected HOST or HOST:PEERPORT:ELECTIONPORT, such as "
+                           "zk1:2888:3888 or [fd00::1]. Set the client port with --client-listen",
                            entry);
     if (cfg->member_lines.len == ENTRIES_MAX)
         return failure_set(err, RC_INVAL, "an ensemble has at most %d servers", ENTRIES_MAX);
@@ -84,10 +84,12 @@ static int check_entries(const struct quorum_config *list, struct failure *err)
     const struct quorum_member *m = quorum_config_unreachable(list);
 
     if (m)
-        return failure_set(err, RC_INVAL, "%s is no address by which the other servers reach one", m->addrs[0].host);
+        return failure_set(err, RC_INVAL, "invalid entry '%s': other servers cannot connect to a wildcard address",
+                           m->addrs[0].host);
     for (m = list->members; m < list->members + list->members_len; m++)
         if (entry_like(list, m) != m)
-            return failure_set(err, RC_INVAL, "%s is named twice, with the same peer port", m->addrs[0].host);
+            return failure_set(err, RC_INVAL, "duplicate entry: %s is listed twice with the same peer port",
+                               m->addrs[0].host);
     return 0;
 }
 
@@ -96,11 +98,12 @@ static int make_member_list(const struct strs *members, struct server_config *cf
     int rc = 0;
 
     if (cfg->member_lines.len > 0 || cfg->dynamic_file)
-        return failure_set(err, RC_INVAL, "%s says who the members are, too: take one of the two away",
+        return failure_set(err, RC_INVAL, "conflicting settings: %s also defines the members; remove it or the flag",
                            cfg->dynamic_file ? "dynamicConfigFile" : cfg->member_lines.items[0].key);
     if (cfg->reconfig_enabled)
         return failure_set(err, RC_INVAL,
-                           "with reconfigEnabled=true, clients could overrule this list: use server.N lines for that");
+                           "conflicting settings: reconfigEnabled=true lets clients change the members; use "
+                           "server.N lines for dynamic reconfiguration");
     cfg->standalone_enabled = false; /* one server is an ensemble, too: others can be appended */
     for (size_t i = 0; i < members->len && rc == 0; i++)
         rc = add_entries(cfg, members->items[i], err);
@@ -214,15 +217,16 @@ static int choose_number(const struct self_search *s, const char *dir, int64_t *
 
     if (!best)
         return failure_set(err, RC_INVAL,
-                           "no entry is this machine's name, %s, or has one of its addresses. Correct the list, or "
-                           "write this server's position in it, from 1, into %s/myid",
+                           "this machine is not in the list: no entry matches its host name %s or its addresses."
+                           " Correct the list, or write this server's position (starting at 1) into %s/myid",
                            s->host_name, dir);
     if (second && s->signs[second->sid] == s->signs[best->sid])
-        return failure_set(
-            err, RC_INVAL,
-            "entries %lld (%s) and %lld (%s) are both this machine. Give --client-listen an address that "
-            "only one of them has, or write this server's position, from 1, into %s/myid",
-            (long long)best->sid, best->addrs[0].host, (long long)second->sid, second->addrs[0].host, dir);
+        return failure_set(err, RC_INVAL,
+                           "ambiguous list: entries %lld (%s) and %lld (%s) are both this machine. Set "
+                           "--client-listen to the address of one of them, or write this server's position "
+                           "(starting at 1) into %s/myid",
+                           (long long)best->sid, best->addrs[0].host, (long long)second->sid, second->addrs[0].host,
+                           dir);
     *ret = best->sid;
     return 0;
 }
@@ -234,11 +238,11 @@ static int check_positions(const struct quorum_config *list, const struct quorum
     for (size_t i = 0; served && i < served->members_len; i++) {
         const struct quorum_member *was = &served->members[i], *is = entry_like(list, was);
         if (is && is->sid != was->sid)
-            return failure_set(err, RC_INVAL,
-                               "%s:%d is entry %lld now, and was server %lld (see %s/members). Keep every server at "
-                               "its position, and add new ones at the end",
-                               was->addrs[0].host, was->addrs[0].quorum_port, (long long)is->sid, (long long)was->sid,
-                               dir);
+            return failure_set(
+                err, RC_INVAL,
+                "the order has changed: %s:%d is entry %lld now, but was server %lld (see %s/members). Keep every server at "
+                "its position, and add new ones at the end",
+                was->addrs[0].host, was->addrs[0].quorum_port, (long long)is->sid, (long long)was->sid, dir);
     }
     return 0;
 }
@@ -251,19 +255,20 @@ static int check_number(const struct self_search *s, const struct quorum_config 
     const struct quorum_member *was = served ? quorum_config_member(served, sid) : NULL;
 
     if (!me)
-        return failure_set(err, RC_INVAL, "%s/myid says %lld, and the list has no such entry: it ends with number %zu",
+        return failure_set(err, RC_INVAL, "server ID mismatch: %s/myid says %lld, but the list has only %zu entries",
                            dir, (long long)sid, s->list->members_len);
     if (s->signs[sid])
         return 0;
     if (likeliest)
         return failure_set(err, RC_INVAL,
-                           "%s/myid says %lld, which is %s, and this machine is entry %lld, %s. Correct the list. If "
-                           "the directory is a copy of another server's, begin with an empty one",
+                           "server ID mismatch: %s/myid says %lld, which is %s, but this machine is entry %lld, "
+                           "%s. Correct the list. If the directory is a copy of another server's, start with an "
+                           "empty one",
                            dir, (long long)sid, me->addrs[0].host, (long long)likeliest->sid, likeliest->addrs[0].host);
     if (was && !quorum_member_same_addr(was, me))
         return failure_set(err, RC_INVAL,
-                           "%s has the data of %s, and entry %lld is %s now, which is neither this machine's name nor "
-                           "has one of its addresses",
+                           "server ID mismatch: %s has the data of %s, but entry %lld is now %s, which does not "
+                           "match this machine's host name or addresses. Correct the list",
                            dir, was->addrs[0].host, (long long)sid, me->addrs[0].host);
     return 0;
 }

@@ -52,10 +52,10 @@ class Upstream:
     def answer(self, query):
         labels, at = [], 12
         while query[at]:
-            labels.append(query[at + 1 : at + 1 + query[at]].decode())
+            labels.append(query[at + 1:at + 1 + query[at]].decode())
             at += 1 + query[at]
-        name, kind = ".".join(labels), struct.unpack("!H", query[at + 1 : at + 3])[0]
-        question = query[12 : at + 5]
+        name, kind = ".".join(labels), struct.unpack("!H", query[at + 1:at + 3])[0]
+        question = query[12:at + 5]
         self.asked.append((name, kind))
         flags, answer, authority = 0x8180, b"", b""
         if name == "www.example.net" and kind in (1, 28):

@@ -8,7 +8,8 @@ HOST, MODULE = "zookeeper/127.0.0.1", "com.sun.security.auth.module.Krb5LoginMod
 
 
 def section(name, keytab, principal):
-    return f'{name} {{\n  {MODULE} required\n  useKeyTab=true storeKey=true useTicketCache=false\n  keyTab="{keytab}"\n  principal="{principal}";\n}};\n'
+    return (f'{name} {{\n  {MODULE} required\n  useKeyTab=true storeKey=true useTicketCache=false\n'
+            f'  keyTab="{keytab}"\n  principal="{principal}";\n}};\n')
 
 
 def put_into_realm(made, kdc, jaas="jaas.conf"):

@@ -108,7 +108,7 @@ def test_no_server_from_the_start(build_dir, tmp_path):
     dns = QuollProcess(build_dir, "dns", "--dns-listen", f"127.0.0.1:{free_port()}", "--zk", nowhere)
     with sync.start(ready=False), dns.start(ready=False):
         for p in (sync, dns):
-            eventually(lambda p=p: f"answers at {nowhere}: connection refused" in p.err.read_text(), what="a warning")
+            eventually(lambda p=p: f"unreachable at {nowhere}: connection refused" in p.err.read_text(), what="a warning")
 
 
 @pytest.mark.parametrize("timeout, session", [(5000, 10000), (40000, 40000)])
@@ -129,7 +129,7 @@ def test_chroot_of_the_registry(build_dir, server, tmp_path):
     chroot = server.address + "/clusters/one"
     (tmp_path / "s.yaml").write_text("apiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec: {clusterIP: 10.0.0.1, ports: [{port: 80}]}\n")
     with QuollProcess(build_dir, "dns", "--dns-listen", f"127.0.0.1:{free_port()}", "--zk", chroot).start() as dns:
-        eventually(lambda: "/clusters/one, the chroot of --zk, does not exist" in dns.err.read_text())
+        eventually(lambda: "chroot not found: /clusters/one" in dns.err.read_text())
         with QuollProcess(build_dir, "sync", "--manifests", tmp_path, "--zk", chroot).start() as sync:
             eventually(lambda: dns.metric("quoll_table_services") == 1)
             assert "WARN" not in sync.err.read_text()

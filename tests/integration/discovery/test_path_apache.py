@@ -37,7 +37,7 @@ def test_discovery_on_apache(apache, build_dir, tmp_path):
         file.write_text(file.read_text().replace("10.96.100.1", "10.96.100.9"))
         asked = 0
         while asked <= 50 or dns.metric("quoll_table_stale_seconds") <= 10 or \
-                not all("the session expired" in p.err.read_text() for p in (sync, dns)):
+                not all("session expired" in p.err.read_text() for p in (sync, dns)):
             assert dig(dns_port, NAME) == ["10.96.100.1"], "answers go on from memory"
             asked += 1
         assert dns.http("/readyz")[0] == 200 and "from memory" in dns.http("/readyz")[1]

@@ -195,7 +195,7 @@ def test_a_registry_that_may_no_longer_be_read(build_dir, server, tmp_path):
         eventually(lambda: f"{BASE} cannot be read" in reader.log_tail(), what="the refusal")
         assert dig(port, name) == ["10.96.0.9"]
         status_code, text = reader.http("/readyz")
-        assert status_code == 200 and "from memory, the registry not read for" in text
+        assert status_code == 200 and "from memory, registry not up to date for" in text
     with QuollProcess(build_dir, *command).start(ready=False) as reader:
         eventually(lambda: f"{BASE} cannot be read" in reader.log_tail(), what="the refusal")
         assert rcode(port, name) == "SERVFAIL" and reader.http("/readyz")[0] == 503
@@ -250,7 +250,7 @@ def test_nothing_is_written_for_a_cluster_that_is_not_known(build_dir, server, t
         with QuollUp(build_dir, "--kubeconfig", config, data=tmp_path / "data").start(ready=False) as up:
             eventually(lambda: dig(up.dns_port, "my-service.default.svc.cluster.local"), what="the Services of the only writer")
         with Sync(build_dir, server, "--kubeconfig", config).start(ready=False) as sync:
-            sync.says("nothing is written, since Kubernetes refuses the list of Namespaces: the role needs list and watch")
+            sync.says("not writing: access to Namespaces is forbidden: grant the verbs list and watch")
             assert "list namespaces: 403 Forbidden: namespaces is forbidden" in sync.log_tail()
             assert quoll(build_dir, "ls", "/", "--zk", server.address).stdout.split() == ["zookeeper"]
             api.on("namespaces", lambda r: r.answer(fixture("namespaces.list.json")))
@@ -271,7 +271,7 @@ def test_a_right_that_is_taken_away_is_told(build_dir, server, tmp_path):
             api.on("services?watch", refuse)
             api.on("services", refuse)
             api.wait_requests(1, "services", watch=True)[0].cut()
-            sync.says("not ready: Kubernetes refuses the list of Services: the role needs list and watch")
+            sync.says("not ready: access to Services is forbidden: grant the verbs list and watch")
             assert sync.http("/healthz")[0] == 200
             api.on("services", lambda r: r.answer(fixture("services.list.json")))
             sync.says(" ready: writing")

@@ -202,14 +202,14 @@ def test_what_cannot_be_read_withdraws_nothing(build_dir, tmp_path):
     save("a.yaml", ("one", "10.96.1.11"), text="kind: Service\nmetadata: {name: two\n")
     with QuollUp(build_dir, "--manifests", manifests, data=data) as u:
         status, text = u.http("/readyz")
-        assert status == 200 and re.search(r"not everything is known: \S+/a\.yaml:\d+: ", text), text
+        assert status == 200 and re.search(r"some manifests are unreadable: \S+/a\.yaml:\d+: ", text), text
         assert u.metric("quoll_kube_unreadable") == 1
         save("b.yaml", ("four", "10.96.1.4"))  # changes and additions go on
         eventually(lambda: address(u, "four") == ["10.96.1.4"] and address(u, "one") == ["10.96.1.11"], what="what is new")
         assert (address(u, "two"), address(u, "three")) == (["10.96.1.2"], ["10.96.1.3"])
         save("a.yaml", ("one", "10.96.1.11"), ("two", "10.96.1.2"))
         eventually(lambda: not address(u, "three"), what="the removal of what is known to be gone")
-        assert "not everything" not in u.http("/readyz")[1]
+        assert "unreadable" not in u.http("/readyz")[1]
         assert address(u, "two") == ["10.96.1.2"]
         assert u.end() == 0
 
@@ -274,7 +274,7 @@ def test_bad_input(build_dir, tmp_path):
     refused(build_dir, ["up", "--ttl", "7000"], 2, "--ttl", "3600")
     refused(build_dir, ["dns", "--config", file], 2, "q.yaml:1", "ttl")
     for command in ("up", "dns", "sync"):
-        refused(build_dir, [command, "--pods", "maybe"], 2, "--pods: maybe", "disabled, insecure, verified")
+        refused(build_dir, [command, "--pods", "maybe"], 2, "invalid --pods 'maybe'", "disabled, insecure or verified")
     refused(build_dir, ["up", "--pods", "--ttl", "7000"], 2, "--ttl", "3600")
     refused(build_dir, ["server", cfg], 2, "zoo.cfg:2", "tickTime")
     refused(build_dir, ["server", tmp_path / "missing.cfg"], 3, "missing.cfg")

@@ -78,10 +78,10 @@ def test_founding_and_wrong_lists(machines, tmp_path):
     assert [(tmp_path / str(n) / "myid").read_text().strip() for n in three] == ["1", "2", "3"]
     machines.stop(1, 2, 3)
 
-    assert "is entry 2 now, and was server 1" in machines.refusal(1, [2, 1, 3])
-    assert "is entry 2 now, and was server 1" in machines.refusal(3, [2, 1, 3]), "though its own position is the same"
-    assert "is entry 2 now, and was server 3" in machines.refusal(1, [1, 3])
-    assert "myid says 3, and the list has no such entry" in machines.refusal(3, [1, 2])
+    assert "is entry 2 now, but was server 1" in machines.refusal(1, [2, 1, 3])
+    assert "is entry 2 now, but was server 1" in machines.refusal(3, [2, 1, 3]), "though its own position is the same"
+    assert "is entry 2 now, but was server 3" in machines.refusal(1, [1, 3])
+    assert "myid says 3, but the list has only 2 entries" in machines.refusal(3, [1, 2])
 
     machines.start([1], [1])  # what the other two have written without it would be lost
     eventually(lambda: "recover" in machines.running[1].http("/readyz")[1], what=lambda: machines.running[1].http("/readyz"))
@@ -145,9 +145,9 @@ def test_a_server_finds_itself(build_dir, tmp_path):
     hosts.tell({})  # the name server is late
     assert "this is server 2 of 3" in first_words("vm", "by-address")
     assert "this is server 3 of 3" in first_words("zk3", "by-name")
-    assert "no entry is this machine's name, zk," in first_words("zk", "nobody")
+    assert "no entry matches its host name zk " in first_words("zk", "nobody")
     assert not (tmp_path / "nobody").exists()
-    assert "myid says 2, which is zk2.test, and this machine is entry 3" in first_words("zk3", "by-address")
+    assert "myid says 2, which is zk2.test, but this machine is entry 3" in first_words("zk3", "by-address")
     assert "ZooKeeper clients   127.0.0.1:2181" in first_words("vm", "loopback", "127.0.0.1")
 
 
@@ -156,21 +156,21 @@ def test_own_entry_changes(machines, build_dir, tmp_path):
     machines.write(1, "/a")
     machines.stop(1)
     done = quoll(build_dir, "server", "--members", "192.0.2.1", "--data", tmp_path / "1", "--http-listen", "off", check=False)
-    assert done.returncode == 2 and "has the data of 127.0.0.1, and entry 1 is 192.0.2.1 now" in done.stderr
+    assert done.returncode == 2 and "has the data of 127.0.0.1, but entry 1 is now 192.0.2.1" in done.stderr
     machines.start([1], [2])  # another address of the same machine
     machines.all_have("a")
 
 
 @pytest.mark.parametrize("flags, why", [
     (["127.0.0.1,127.0.0.2"], "entries 1 (127.0.0.1) and 2 (127.0.0.2) are both this machine"),
-    (["zk1:2181,zk2:2181"], "zk1:2181 is neither HOST nor HOST:PEERPORT:ELECTIONPORT"),
+    (["zk1:2181,zk2:2181"], "invalid entry 'zk1:2181': expected HOST or HOST:PEERPORT:ELECTIONPORT"),
     (["2001::1"], "or [fd00::1]"),
     (["zk1:2888:port"], "server.1"),
     (["zk1,,zk3"], "has an empty entry"),
-    (["zk1,zk2,zk1"], "zk1 is named twice"),
-    (["0.0.0.0,zk2"], "0.0.0.0 is no address by which"),
-    (["zk1", "--kubernetes"], "only one of them"),
-    (["zk1", "--set", "server.2=zk2:2888:3888"], "server.2 says who the members are, too"),
+    (["zk1,zk2,zk1"], "zk1 is listed twice"),
+    (["0.0.0.0,zk2"], "'0.0.0.0': other servers cannot connect"),
+    (["zk1", "--kubernetes"], "use either --members or --kubernetes"),
+    (["zk1", "--set", "server.2=zk2:2888:3888"], "server.2 also defines the members"),
     (["zk1", "--set", "reconfigEnabled=true"], "use server.N lines"),
 ])
 def test_refused(build_dir, tmp_path, flags, why):

@@ -90,14 +90,14 @@ class Proxy(QuollProcess):
 
     def upgrade(self):
         os.kill(self.pid, signal.SIGUSR2)
-        self.hears(rf"serves now, instead of process {self.pid}\n")
-        self.serves(int(self.said(r"process (\d+) starts")[-1]))
+        self.hears(rf"took over from process {self.pid}\n")
+        self.serves(int(self.said(r"started process (\d+)")[-1]))
 
     def reload(self):
         """Returns once it says how it went."""
-        said = len(self.said("read again"))
+        said = len(self.said("(?:reloaded|reload failed).*"))
         os.kill(self.pid, signal.SIGHUP)
-        self.hears("read again.*", said + 1)
+        self.hears("(?:reloaded|reload failed).*", said + 1)
 
     def maps(self):
         return {m["map"]: m for m in json.loads(self.http("/proxy")[1])["maps"]}
@@ -301,11 +301,11 @@ def test_an_upgrade_to_a_broken_program_changes_nothing(build_dir, up, tmp_path)
         held = Held(port)
         program.unlink()
         os.kill(proxy.pid, signal.SIGUSR2)
-        proxy.hears("cannot be started: no such file or directory; this process goes on")
+        proxy.hears("cannot start .*: no such file or directory; this process keeps serving")
         program.write_text("#!/bin/sh\nexit 7\n")
         program.chmod(0o755)
         os.kill(proxy.pid, signal.SIGUSR2)
-        proxy.hears(r"has ended \(status 7\); this one goes on")
+        proxy.hears(r"exited \(status 7\); this process keeps serving")
         assert held.works() and Held(port).server == "a"
         program.unlink()
         shutil.copy(build_dir / "quoll", program)
@@ -324,7 +324,7 @@ def test_a_process_that_is_stopped_takes_its_successor_along(build_dir, up, tmp_
         program.write_text("#!/bin/sh\nexec sleep 1000\n")
         program.chmod(0o755)
         os.kill(proxy.pid, signal.SIGUSR2)
-        successor = int(proxy.hears(r"process (\d+) starts"))
+        successor = int(proxy.hears(r"started process (\d+)"))
         proxy.all.append(successor)
         assert proxy.end() == 0
         eventually(lambda: not lives(successor), what="the end of the successor")

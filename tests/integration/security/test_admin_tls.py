@@ -78,7 +78,7 @@ def test_no_keys(build_dir):
     """As with Apache's: the server serves, and its AdminServer stays closed."""
     port = free_port()
     with QuollMember(build_dir, 0, {**OPEN, "admin.serverPort": port, "admin.portUnification": "true"}) as s:
-        assert "the AdminServer stays closed: ssl.quorum.keyStore.location: not set" in s.log_path.read_text()
+        assert "AdminServer disabled: ssl.quorum.keyStore.location: not set" in s.log_path.read_text()
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection(("127.0.0.1", port))
 

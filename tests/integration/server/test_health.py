@@ -20,7 +20,7 @@ def test_38_while_the_data_is_read(build_dir, tmp_path, command):
     with p.start(ready=False):
         eventually(lambda: p.http("/healthz") == (200, "ok\n"), what="/healthz")
         status, text = p.http("/readyz")
-        assert status == 503 and "server   not ready: reading its data" in text
+        assert status == 503 and "server   not ready: loading data" in text
         assert p.metric("quoll_uptime_seconds") > 0
         assert p.end() == 0
-        assert "stopped before all data was read" in p.log_tail()
+        assert "stopped while loading data" in p.log_tail()
