@@ -4,7 +4,7 @@
 #include "client/inside.h"
 #include "recipes/subtrees.h"
 
-static void run_end(struct release_run *r, int err)
+static void run_finish(struct release_run *r, int err)
 {
     r->err = err;
     r->done(r);
@@ -14,7 +14,7 @@ static void run_end(struct release_run *r, int err)
 static void run_sent(struct release_run *r, int rc)
 {
     if (rc != 0)
-        run_end(r, rc);
+        run_finish(r, rc);
 }
 
 /* Takes the path that the next request is about. */
@@ -53,7 +53,7 @@ static void run_on_written(quoll_client *c, const struct quoll_result *res, void
     }
     run_about(r, step < MIN(res->result_count, r->plan.ops.len) ? x_strdup(r->plan.ops.items[step].path) : NULL);
     r->wrote = true;
-    run_end(r, res->err);
+    run_finish(r, res->err);
 }
 
 static void run_write(struct release_run *r)
@@ -66,7 +66,7 @@ static void run_on_root_parent(quoll_client *c, const struct quoll_result *res, 
 {
     (void)c;
     if (res->err)
-        run_end(data, res->err);
+        run_finish(data, res->err);
     else
         run_write(run_heard(data));
 }
@@ -83,7 +83,7 @@ static void run_on_head_parent(quoll_client *c, const struct quoll_result *res, 
 {
     (void)c;
     if (res->err)
-        run_end(data, res->err);
+        run_finish(data, res->err);
     else
         run_ensure_root_parent(run_heard(data));
 }
@@ -91,7 +91,7 @@ static void run_on_head_parent(quoll_client *c, const struct quoll_result *res, 
 static void run_prepare(struct release_run *r)
 {
     if (!r->prepare || !r->prepare(r) || r->plan.ops.len == 0) {
-        run_end(r, 0);
+        run_finish(r, 0);
     } else if (r->now.head_version >= 0) {
         run_ensure_root_parent(r);
     } else {
@@ -116,7 +116,7 @@ static void run_on_acl(quoll_client *c, const struct quoll_result *res, void *da
     else if (res->err == 0 || res->err == QUOLL_NO_NODE)
         run_prepare(r);
     else
-        run_end(r, res->err);
+        run_finish(r, res->err);
 }
 
 static void run_on_trees(int err, const char *path, struct values *all, void *data)
@@ -128,7 +128,7 @@ static void run_on_trees(int err, const char *path, struct values *all, void *da
     release_state_take(&r->now, r->trees, all);
     values_done(all);
     if (err || (r->now.values.len == 0 && !r->may_create_root)) {
-        run_end(r, err ? err : QUOLL_NO_NODE);
+        run_finish(r, err ? err : QUOLL_NO_NODE);
     } else if (r->now.values.len > 0) {
         run_prepare(r);
     } else {
@@ -142,9 +142,9 @@ static void run_on_head(quoll_client *c, const struct quoll_result *res, void *d
     struct release_run *r = run_heard(data);
 
     if (res->err && res->err != QUOLL_NO_NODE) {
-        run_end(r, res->err);
+        run_finish(r, res->err);
     } else if (res->data_len > 0 && release_read_head(buf_of(res->data, res->data_len), &r->now.last) < 0) {
-        run_end(r, QUOLL_MARSHALLING_ERROR);
+        run_finish(r, QUOLL_MARSHALLING_ERROR);
     } else {
         r->now.head_version = res->err ? -1 : res->stat->version;
         release_state_trees(&r->now, r->root, r->trees);
@@ -164,7 +164,7 @@ static void run_on_lost_record(quoll_client *c, const struct quoll_result *res, 
     (void)c;
     r->recovered = res->err == 0 && release_was_made(&r->tries, buf_of(res->data, res->data_len));
     if (r->recovered || (res->err && res->err != QUOLL_NO_NODE))
-        run_end(r, res->err);
+        run_finish(r, res->err);
     else
         run_read_head(r);
 }
@@ -174,7 +174,7 @@ static void run_on_synced(quoll_client *c, const struct quoll_result *res, void 
     struct release_run *r = run_heard(data);
 
     if (res->err)
-        run_end(r, res->err);
+        run_finish(r, res->err);
     else if (r->tries.unanswered)
         run_sent(r, quoll_get(c, run_about(r, release_path(r->root, r->tries.unanswered)), NULL, NULL,
                               run_on_lost_record, r));
