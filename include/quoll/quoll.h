@@ -391,7 +391,7 @@ QUOLL_API const char *quoll_lock_node(const quoll_lock *lock);
 
 /* ---- configurations ---- */
 
-/* The values of a program, as `quoll config` keeps them (docs/quoll-config.md), and what becomes of them. For clients with
+/* The values of a program, as `quoll config` keeps them (docs/app-config.md), and what becomes of them. For clients with
  * their own thread. */
 typedef struct quoll_config quoll_config;
 

@@ -8,9 +8,9 @@ static const struct command *const parts[] = { &cmd_config_get,      &cmd_config
 
 const struct command cmd_config = {
     .name = "config",
-    .summary = "configurations: one znode for each value, releases, files made from them",
-    .text = "A configuration is a znode with one znode below it for each value. Each change is a release: one\n"
-            "transaction, which readers see whole, and which can be taken back.\n\n"
+    .summary = "manage application configuration: values, releases and templates",
+    .text = "A configuration is a znode, ROOT, with one znode below it for each value. Every change is a release:"
+            " one transaction, which can be rolled back.\n\n"
             "  quoll config put /config/orders db/url=jdbc:postgresql://db/orders db/pool=10 -m 'first values'\n"
             "  quoll config get /config/orders\n"
             "  quoll config log /config/orders",

@@ -14,15 +14,15 @@ static bool exit_code;
 
 static const struct flag get_flags[] = {
     { "output", 'o', FLAG_TEXT, "FORMAT",
-      "yaml, json, properties (names as Spring has them) or env (for shells); default: yaml, of one KEY the value itself",
-      &output, 0, 0 },
+      "output format: yaml, json, properties or env (default: yaml; for a single KEY, its raw value)", &output, 0, 0 },
     { "profile", 0, FLAG_LIST, "NAME",
-      "what Spring Cloud sees with this profile: ROOT,NAME wins over ROOT, and that over application beside it; repeats",
+      "show what Spring Cloud Zookeeper loads with this profile: ROOT,NAME overrides ROOT, which overrides "
+      "the sibling znode 'application' (repeatable)",
       &profiles, 0, 0 },
     { 0 },
 };
 static const struct flag diff_flags[] = {
-    { "exit-code", 0, FLAG_BOOL, NULL, "end with status 1 if there are differences", &exit_code, 0, 0 },
+    { "exit-code", 0, FLAG_BOOL, NULL, "exit with status 1 if there are differences", &exit_code, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -67,7 +67,7 @@ static int choose_keys(const struct values *all, char **keys, size_t count, stru
     for (size_t i = 0; i < count; i++) {
         const struct value *v = values_find(all, keys[i]);
         if (!v)
-            return complain(EXIT_NOT_FOUND, "%s: no such key", keys[i]);
+            return complain(EXIT_NOT_FOUND, "no such key: %s", keys[i]);
         values_put(ret, v);
     }
     return EXIT_OK;
@@ -119,8 +119,8 @@ static int config_get_run(int argc, char **argv)
 const struct command cmd_config_get = {
     .name = "config get",
     .args = "ROOT[@N] [KEY...]",
-    .summary = "print the values, or some of them",
-    .text = "Prints the configuration below ROOT, as it is at one moment; with @N, as it was after release N.\n\n"
+    .summary = "print all values or selected keys",
+    .text = "Prints a consistent view of the configuration at ROOT. ROOT@N prints the values after release N.\n\n"
             "  quoll config get /config/orders > orders.yaml\n"
             "  quoll config get /config/orders db/url\n"
             "  quoll config get /config/orders@12 -o properties",
@@ -168,8 +168,8 @@ const struct command cmd_config_diff = {
     .name = "config diff",
     .args = "A B",
     .summary = "compare two configurations, releases or files",
-    .text = "Shows what has to be done to A to get B. Each is ROOT, ROOT@N for release N, or a file that ends in\n"
-            ".yaml, .yml, .json or .properties. Values that not everybody may read are not shown.\n\n"
+    .text = "Shows the changes that turn A into B. Each side is ROOT, ROOT@N for release N, or a file that ends "
+            "in .yaml, .yml, .json or .properties. Values with a restrictive ACL are shown as (secret).\n\n"
             "  quoll config diff /config/orders@12 /config/orders\n"
             "  quoll config diff /config/orders orders.yaml --exit-code",
     .flags = diff_flags,
@@ -251,11 +251,11 @@ static int config_log_run(int argc, char **argv)
 const struct command cmd_config_log = {
     .name = "config log",
     .args = "ROOT",
-    .summary = "who changed what, and when",
-    .text =
-        "Lists the last 100 releases, the newest at the end, and the keys that were changed without one since then.\n"
-        "What release 12 has changed is told by 'quoll config diff ROOT@11 ROOT@12'.\n\n"
-        "  quoll config log /config/orders",
+    .summary = "list releases with their time, author and keys",
+    .text = "Lists the last 100 releases, oldest first, and then the keys that other clients have changed since "
+            "the last release. To see the values that release 12 changed, run 'quoll config diff ROOT@11 "
+            "ROOT@12'.\n\n"
+            "  quoll config log /config/orders",
     .groups = groups,
     .min_args = 1,
     .max_args = 1,

@@ -15,7 +15,7 @@ static struct strs deleted;
 static bool prune;
 
 static const struct flag put_flags[] = {
-    { "delete", 'd', FLAG_LIST1, "KEY", "delete this one; repeats", &deleted, 0, 0 },
+    { "delete", 'd', FLAG_LIST1, "KEY", "delete this key (repeatable)", &deleted, 0, 0 },
     CONFIG_FLAG_MESSAGE,
     CONFIG_FLAG_IF_RELEASE,
     CONFIG_FLAG_DRY_RUN,
@@ -68,7 +68,7 @@ static int put_one(struct values *wanted, const char *arg)
     size_t len;
 
     if (!equals || equals == arg)
-        return complain(EXIT_USAGE, "%s: KEY=VALUE is expected", arg);
+        return complain(EXIT_USAGE, "invalid argument '%s': expected KEY=VALUE", arg);
     int code = zk_value(equals + 1, &data, &len);
     if (code != EXIT_OK)
         return code;
@@ -87,7 +87,7 @@ static int config_put_change(struct zk *z, char **args, size_t count, const stru
     values_add(wanted, now);
     for (size_t i = 0; i < deleted.len; i++) {
         if (!values_find(now, deleted.items[i]))
-            return complain(EXIT_NOT_FOUND, "%s: no such key", deleted.items[i]);
+            return complain(EXIT_NOT_FOUND, "no such key: %s", deleted.items[i]);
         values_remove(wanted, deleted.items[i]);
     }
     for (size_t i = 0; i < count && code == EXIT_OK; i++)
@@ -98,19 +98,19 @@ static int config_put_change(struct zk *z, char **args, size_t count, const stru
 static int config_put_run(int argc, char **argv)
 {
     if (argc == 1 && deleted.len == 0)
-        return complain(EXIT_USAGE, "KEY=VALUE or --delete KEY is expected");
+        return complain(EXIT_USAGE, "missing argument: expected KEY=VALUE or --delete KEY");
     return change_values(argc, argv, "put", config_put_change);
 }
 
 const struct command cmd_config_put = {
     .name = "config put",
     .args = "ROOT [KEY=VALUE...]",
-    .summary = "set and delete values, all at once",
-    .text =
-        "Sets the values in one transaction, which is a release: readers see all of them or none. VALUE - is standard\n"
-        "input, @FILE a file. What somebody else has changed meanwhile is not overwritten.\n\n"
-        "  quoll config put /config/orders db/pool=20 -m 'more connections'\n"
-        "  quoll config put /config/orders db/password=@password --delete db/old",
+    .summary = "set and delete values in one release",
+    .text = "Sets and deletes values in one transaction. A VALUE of - is read from standard input, and @FILE from"
+            " a file. If another client changes one of the same keys at the same time, the command fails and "
+            "writes nothing.\n\n"
+            "  quoll config put /config/orders db/pool=20 -m 'more connections'\n"
+            "  quoll config put /config/orders db/password=@password --delete db/old",
     .flags = put_flags,
     .groups = groups,
     .min_args = 1,
@@ -150,12 +150,12 @@ static int config_import_run(int argc, char **argv)
 const struct command cmd_config_import = {
     .name = "config import",
     .args = "ROOT FILE",
-    .summary = "set the values that are in a file",
-    .text =
-        "Sets the values that are in FILE, in one release: YAML or JSON, or properties if it ends in .properties; - is\n"
-        "standard input. Maps become paths, and lists key[0], key[1].\n\n"
-        "  quoll config import /config/orders orders.yaml --prune --dry-run\n"
-        "  quoll config get /config/orders | ssh other quoll config import /config/orders -",
+    .summary = "set values from a YAML, JSON or properties file",
+    .text = "Sets the values from FILE in one release. FILE is read as Java properties if it ends in .properties,"
+            " and as YAML or JSON otherwise; - is standard input. Nested maps become paths. A list becomes "
+            "key[0], key[1] and so on, and replaces the whole stored list.\n\n"
+            "  quoll config import /config/orders orders.yaml --prune --dry-run\n"
+            "  quoll config get /config/orders | ssh other quoll config import /config/orders -",
     .flags = import_flags,
     .groups = groups,
     .min_args = 2,
@@ -187,9 +187,9 @@ static int config_rollback_run(int argc, char **argv)
 const struct command cmd_config_rollback = {
     .name = "config rollback",
     .args = "ROOT N",
-    .summary = "bring back the values as they were after release N",
-    .text = "Makes a new release with all values as they were after release N; what was added since then is deleted.\n"
-            "It can be taken back in the same way, also what was changed without a release.\n\n"
+    .summary = "restore the values of an earlier release",
+    .text = "Creates a new release with the values as they were after release N, and deletes keys that were added"
+            " later. A rollback can be rolled back too.\n\n"
             "  quoll config rollback /config/orders 12 --dry-run",
     .flags = release_flags,
     .groups = groups,
@@ -244,7 +244,7 @@ static int run_editor(const char *path)
     escape_shell(&line, buf_str(path));
     int status = system(wr_cstr(&line)); /* not interrupted by what is typed there */
     wr_done(&line);
-    return status == 0 ? EXIT_OK : complain(EXIT_FAILED, "the editor ended with an error; nothing was written");
+    return status == 0 ? EXIT_OK : complain(EXIT_FAILED, "editor failed; nothing was written");
 }
 
 /* Without a connection, since people take their time. */
@@ -294,10 +294,9 @@ const struct command cmd_config_edit = {
     .name = "config edit",
     .args = "ROOT",
     .summary = "change the values in an editor",
-    .text =
-        "Opens the values as YAML in $VISUAL, $EDITOR or vi, and releases what was changed. If somebody else has changed\n"
-        "the same value meanwhile, nothing is written, and the text is kept.\n\n"
-        "  quoll config edit /config/orders -m 'new database'",
+    .text = "Opens the values as YAML in $VISUAL, $EDITOR or vi, and releases your changes. If another client has"
+            " changed one of the same keys in the meantime, nothing is written and your file is kept.\n\n"
+            "  quoll config edit /config/orders -m 'new database'",
     .flags = release_flags,
     .groups = groups,
     .min_args = 1,

@@ -22,15 +22,15 @@ static bool once, prints;
 
 static const struct flag flags[] = {
     { "template", 't', FLAG_LIST1, "SRC:DST",
-      "make the file DST from the template SRC, and keep it up to date; repeats. SRC alone: print the text, and end",
-      &specs, 0, 0 },
-    { "root", 0, FLAG_TEXT, "PATH", "where keys are that do not begin with a slash", &root, 0, 0 },
+      "render the template SRC to the file DST (repeatable). With SRC alone, print the result and exit", &specs, 0, 0 },
+    { "root", 0, FLAG_TEXT, "PATH", "znode that relative keys in templates refer to", &root, 0, 0 },
     { "check", 0, FLAG_TEXT, "CMD",
-      "run by the shell before a file is replaced, with the new text in the file $QUOLL_FILE; if it fails, the old one stays",
+      "shell command that validates each new file, whose path is in $QUOLL_FILE. If it fails, all files "
+      "stay unchanged",
       &check, 0, 0 },
-    { "reload", 0, FLAG_TEXT, "CMD", "run by the shell after files have changed, once for all of them", &reload, 0, 0 },
-    { "once", 0, FLAG_BOOL, NULL, "write the files once, and end; wait no longer than --timeout for what is missing",
-      &once, 0, 0 },
+    { "reload", 0, FLAG_TEXT, "CMD", "shell command to run once after one or more files have changed", &reload, 0, 0 },
+    { "once", 0, FLAG_BOOL, NULL, "write the files once and exit; wait at most --timeout for missing keys", &once, 0,
+      0 },
     PROGRAM_FLAG_ON_CHANGE,
     { 0 },
 };
@@ -92,7 +92,7 @@ static int attach_services(struct renderer *r)
     r->listener = (struct table_listener){ .fn = on_services, .data = r };
     table_listen(r->services, &r->listener);
     int rc = table_attach(r->services, r->f.z.client, top, cluster);
-    return rc < 0 ? follower_say(&r->f, EXIT_USAGE, "--registry-root, --cluster: %s", rc_str(rc)) : ASK_MORE;
+    return rc < 0 ? follower_say(&r->f, EXIT_USAGE, "invalid --registry-root or --cluster: %s", rc_str(rc)) : ASK_MORE;
 }
 
 /* ---- a round ---- */
@@ -163,7 +163,8 @@ static int prepare_file(struct renderer *r, struct target *t)
     if (stage_text(t, &err) < 0)
         return follower_say(&r->f, EXIT_ACCESS, "%s", err.text);
     int status = t->file.staged && check ? hook_run(&r->f.z.loop, check, t->file.staged, CHECK_MS, NULL) : 0;
-    return status ? follower_say(&r->f, EXIT_FAILED, "%s stays as it is: --check ended with %d", t->path, status)
+    return status ? follower_say(&r->f, EXIT_FAILED, "--check failed for %s with status %d; all files stay unchanged",
+                                 t->path, status)
                   : EXIT_OK;
 }
 
@@ -175,7 +176,7 @@ static int publish_file(struct renderer *r, struct target *t)
         return EXIT_OK;
     if ((reload && reload_note_begin(&t->file, &err) < 0) || atomic_file_commit(&t->file, &err) < 0)
         return follower_say(&r->f, EXIT_ACCESS, "%s", err.text);
-    log_info("render", "%s is written", t->path);
+    log_info("render", "wrote %s", t->path);
     r->changed = true;
     return EXIT_OK;
 }
@@ -187,9 +188,7 @@ static void tell_if_open(struct target *t)
 
     if (!t->secret || t->told_open || stat(t->path, &st) < 0 || !(st.st_mode & S_IROTH))
         return;
-    log_warn("render",
-             "%s has a value that not everybody may read, and everybody can read the file: chmod o= closes it",
-             t->path);
+    log_warn("render", "secret in a world-readable file: %s; restrict it with 'chmod o='", t->path);
     t->told_open = true;
 }
 
@@ -225,8 +224,8 @@ static int reload_if_due(struct renderer *r)
         return EXIT_OK;
     int status = hook_run(&r->f.z.loop, reload, NULL, 0, &r->f.stopped);
     if (status)
-        return follower_say(&r->f, EXIT_FAILED, "--reload ended with %d, and is tried again%s", status,
-                            once ? " by the next call" : "");
+        return follower_say(&r->f, EXIT_FAILED, "--reload failed with status %d; it will be retried%s", status,
+                            once ? " by the next run" : "");
     for (size_t i = 0; i < r->count; i++)
         reload_note_remove(r->targets[i].path);
     return EXIT_OK;
@@ -319,16 +318,16 @@ static int config_render_run(int argc, char **argv)
     int code = root ? zk_check_path(root) : EXIT_OK;
 
     if (specs.len == 0)
-        return complain(EXIT_USAGE, "-t SRC:DST names a template and its file");
+        return complain(EXIT_USAGE, "missing template: expected -t SRC:DST");
     r.count = specs.len;
     r.targets = x_calloc(r.count, sizeof(*r.targets));
     for (size_t i = 0; code == EXIT_OK && i < r.count; i++)
         code = open_target(&r.targets[i], specs.items[i]);
     if (code == EXIT_OK && prints && r.count > 1)
-        code = complain(EXIT_USAGE, "a template without :DST is printed, and stands alone");
+        code = complain(EXIT_USAGE, "missing :DST: with several templates, each needs a destination file");
     once |= prints;
     if (code == EXIT_OK && once && argc > 0)
-        code = complain(EXIT_USAGE, "COMMAND is for files that are kept up to date: without --once, and with SRC:DST");
+        code = complain(EXIT_USAGE, "COMMAND cannot be combined with --once or with a template that has no :DST");
     if (code == EXIT_OK)
         code = program_prepare(&r.program, &r.f, argc, argv);
     if (code == EXIT_OK)
@@ -340,19 +339,21 @@ static int config_render_run(int argc, char **argv)
 const struct command cmd_config_render = {
     .name = "config render",
     .args = "-t SRC:DST... [-- COMMAND...]",
-    .summary = "make files from templates, and keep them up to date",
-    .text =
-        "Makes files from templates with values of ZooKeeper and endpoints of Services in them, and makes them again when these change. A file "
-        "is replaced at once, and only if its text differs. While something is missing, all files stay as they are.\n\n"
-        "  quoll config render -t app.tmpl                         print it, to try a template\n"
-        "  quoll config render -t nginx.tmpl:/etc/nginx/conf.d/shop.conf --reload 'nginx -s reload'\n"
-        "  quoll config render -t haproxy.tmpl:/etc/haproxy/haproxy.cfg --check 'haproxy -c -f \"$QUOLL_FILE\"' \\\n"
-        "    --reload 'systemctl reload haproxy'\n\n"
-        "  quoll config render -t app.tmpl:/run/app.conf -- app -c /run/app.conf\n\n"
-        "COMMAND begins when all files are there, and again when they have changed. Its exit status is ours, as of 'quoll lock'.\n\n"
-        "In a template, {{ key \"/config/shop/port\" }} is a value, and\n\n"
-        "  {% for e in service \"web.shop\" do %}server {{ e }};{% end %}\n\n"
-        "writes a line for each ready endpoint of a Service. docs/templates.md has the rest.",
+    .summary = "render files from templates and keep them up to date",
+    .text = "Renders files from templates that use values from ZooKeeper and endpoints of Services, and renders "
+            "them again when these change. A file is replaced atomically, and only if its content differs. While "
+            "a key is missing, all files stay unchanged.\n\n"
+            "  quoll config render -t app.tmpl       # print the result, to try a template\n"
+            "  quoll config render -t nginx.tmpl:/etc/nginx/conf.d/shop.conf --reload 'nginx -s reload'\n"
+            "  quoll config render -t haproxy.tmpl:/etc/haproxy/haproxy.cfg \\\n"
+            "    --check 'haproxy -c -f \"$QUOLL_FILE\"' --reload 'systemctl reload haproxy'\n"
+            "  quoll config render -t app.tmpl:/run/app.conf -- app -c /run/app.conf\n\n"
+            "COMMAND starts when all files are written, and restarts when they change. render exits when COMMAND "
+            "does, with the exit statuses of 'quoll lock'.\n\n"
+            "This template inserts a value and each ready endpoint of a Service:\n\n"
+            "  port {{ key \"/config/shop/port\" }};\n"
+            "  {% for e in service \"web.shop\" do %}server {{ e }};{% end %}\n\n"
+            "docs/templates.md describes the language.",
     .flags = flags,
     .groups = groups,
     .min_args = 0,

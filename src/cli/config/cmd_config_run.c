@@ -14,8 +14,8 @@ static char *cache;
 
 static const struct flag flags[] = {
     PROGRAM_FLAG_ON_CHANGE,
-    { "cache", 0, FLAG_TEXT, "FILE", "keep the values there, and begin with them when no ZooKeeper server answers",
-      &cache, 0, 0 },
+    { "cache", 0, FLAG_TEXT, "FILE",
+      "save the values in FILE, and start with them if ZooKeeper is unreachable for --timeout", &cache, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -35,7 +35,7 @@ static void cache_write(struct runner *r, const struct values *values)
 
     if (config_write(values, format, &text, &why) < 0 ||
         atomic_file_write(cache, ATOMIC_FILE_PRIVATE, buf_of(text.p, text.n), &why) < 0)
-        follower_say(&r->f, 0, "--cache: %s", why.text);
+        follower_say(&r->f, 0, "cannot update --cache: %s", why.text);
     wr_done(&text);
 }
 
@@ -68,7 +68,7 @@ static void take_allowed(struct runner *r, const struct wr *all, struct wr *ret)
         free(name);
     }
     if (reserved.n > 0)
-        follower_say(&r->f, 0, "never set from ZooKeeper, and left as they are:%s", wr_cstr(&reserved));
+        follower_say(&r->f, 0, "ignoring keys for reserved variables:%s", wr_cstr(&reserved));
     else
         r->f.said.text[0] = '\0';
     wr_done(&reserved);
@@ -81,7 +81,7 @@ static int read_values(struct runner *r, struct values *ret)
     for (size_t i = 0; i < r->f.roots.len && code == EXIT_OK; i++) {
         const char *root = r->f.roots.items[i];
         if (!values_znode(&r->f.trees.znodes, root))
-            code = follower_say(&r->f, EXIT_NOT_FOUND, "%s: no such znode; waiting for it", root);
+            code = follower_say(&r->f, EXIT_NOT_FOUND, "waiting for missing znode %s", root);
         config_overlay_root(ret, &r->f.trees.znodes, root);
     }
     return code;
@@ -97,7 +97,7 @@ static int make_environment(struct runner *r, const struct values *values, struc
         code = follower_say(&r->f, EXIT_FAILED, "%s", why.text);
     else if (all.n > GUARD_ENV_MAX)
         code =
-            follower_say(&r->f, EXIT_FAILED, "%zu bytes of values; an environment can have %d", all.n, GUARD_ENV_MAX);
+            follower_say(&r->f, EXIT_FAILED, "environment too large: %zu bytes, the limit is %d", all.n, GUARD_ENV_MAX);
     else
         take_allowed(r, &all, ret);
     wr_done(&all);
@@ -159,7 +159,7 @@ static void begin_with_cache(struct runner *r)
 
     (void)stat(cache, &st);
     clock_rfc3339((int64_t)st.st_mtime * 1000, time);
-    complain(0, "COMMAND begins with the values in %s, which are of %s", cache, time);
+    complain(0, "starting COMMAND with cached values from %s, saved at %s", cache, time);
     program_update(&r->program, false);
 }
 
@@ -209,7 +209,7 @@ static int config_run_run(int argc, char **argv)
     int count = count_command(), roots = argc - count, code = EXIT_OK;
 
     if (count == 0 || roots == 0)
-        return complain(EXIT_USAGE, "ROOT... -- COMMAND is expected");
+        return complain(EXIT_USAGE, "missing argument: expected ROOT... -- COMMAND");
     for (int i = 0; i < roots && code == EXIT_OK; i++) {
         code = config_check_root(argv[i]);
         strs_add(&r.f.roots, argv[i]);
@@ -228,14 +228,15 @@ static int config_run_run(int argc, char **argv)
 const struct command cmd_config_run = {
     .name = "config run",
     .args = "ROOT... -- COMMAND...",
-    .summary = "run a command with the values as environment variables, and again when they change",
-    .text =
-        "Runs COMMAND with a variable for each value: db/url is DB_URL. Of several ROOTs, a later one wins. When values change, COMMAND "
-        "is ended by TERM, ten seconds later by KILL, and begins again with the new ones. When ZooKeeper is away, it goes on.\n\n"
-        "  quoll config run /config/orders -- ./orders\n"
-        "  quoll config run /config/common /config/orders --on-change signal:HUP -- ./orders\n\n"
-        "A signal does not change the environment. "
-        "PATH, IFS, ENV, BASH_ENV, LD_*, *LIBRARY_PATH and QUOLL_* are never set. Exit status: COMMAND's, and as of 'quoll lock'.",
+    .summary = "run a command with the values as environment variables",
+    .text = "Runs COMMAND with an environment variable for each value: db/url becomes DB_URL. A later ROOT "
+            "overrides an earlier one. When values change, COMMAND gets SIGTERM, and SIGKILL after 10 seconds, "
+            "and restarts with the new values. It keeps running while ZooKeeper is unreachable.\n\n"
+            "  quoll config run /config/orders -- ./orders\n"
+            "  quoll config run /config/common /config/orders --on-change signal:HUP -- ./orders\n\n"
+            "With --on-change signal:NAME or none, the environment of COMMAND stays as it was. PATH, IFS, ENV, "
+            "BASH_ENV, SHELLOPTS, BASHOPTS, PS4, GCONV_PATH, LD_*, *LIBRARY_PATH and QUOLL_* are never set. run "
+            "exits when COMMAND does, with the exit statuses of 'quoll lock'.",
     .flags = flags,
     .groups = groups,
     .min_args = 1,

@@ -69,11 +69,10 @@ static int config_status_run(int argc, char **argv)
 const struct command cmd_config_status = {
     .name = "config status",
     .args = "ROOT",
-    .summary = "which programs have which release",
-    .text =
-        "Lists those that 'quoll config run', 'watch -- COMMAND' and 'render --root ROOT' keep up to date: the release that they have, since "
-        "when, and their host and process.\n\n"
-        "  quoll config status /config/orders",
+    .summary = "show which release each running program uses",
+    .text = "Lists the processes of 'quoll config run', 'watch -- COMMAND' and 'render --root ROOT' that follow "
+            "ROOT. Each row shows the release in use, when it was applied, and the host and process ID.\n\n"
+            "  quoll config status /config/orders",
     .groups = groups,
     .min_args = 1,
     .max_args = 1,

@@ -18,7 +18,8 @@ static char *output;
 static bool json;
 
 static const struct flag flags[] = {
-    { "output", 'o', FLAG_TEXT, "FORMAT", "plain or json, a line for each change (default: plain)", &output, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT", "output format: plain or json, one line per change (default: plain)", &output,
+      0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -73,7 +74,7 @@ static int prepare_input(void)
     int fd = memfd_create("quoll config", MFD_CLOEXEC);
 
     if (fd < 0 || dup2(fd, STDIN_FILENO) < 0)
-        return complain(EXIT_BROKEN, "no memory for the input of COMMAND: %s", strerror(errno));
+        return complain(EXIT_BROKEN, "cannot create the standard input of COMMAND: %s", strerror(errno));
     close(fd);
     return EXIT_OK;
 }
@@ -114,9 +115,9 @@ static bool run_command(struct config_watch *w, const struct values *now)
 
     values_compare(&w->seen, now, watch_add_key, &keys);
     if (keys.n > 0 && config_write(now, CONFIG_JSON, &text, &why) < 0)
-        good = follower_say(&w->f, false, "COMMAND is not run: %s", why.text);
+        good = follower_say(&w->f, false, "not running COMMAND: %s", why.text);
     else if (keys.n > 0 && !give_input(&text))
-        good = follower_say(&w->f, false, "COMMAND is not run: its input: %s", strerror(errno));
+        good = follower_say(&w->f, false, "not running COMMAND: cannot write its standard input: %s", strerror(errno));
     else if (keys.n > 0)
         watch_start_command(w, wr_cstr(&keys));
     wr_done(&keys);
@@ -138,7 +139,7 @@ static void watch_on_end(void *data, int status, bool overdue)
     if (w->f.stopped)
         return;
     if (w->failed)
-        complain(0, "COMMAND ended with %d", status);
+        complain(0, "COMMAND failed with status %d", status);
     else
         follower_tell(&w->f);
 }
@@ -161,9 +162,9 @@ static void watch_round(struct config_watch *w)
     }
     values_add_below(&now, &w->f.trees.znodes, w->root);
     if (!w->begun && now.len == 0)
-        complain(0, "%s: no such znode yet", w->root);
+        complain(0, "waiting for missing znode %s", w->root);
     if (!w->begun)
-        log_debug("watch", "%s is followed", w->root);
+        log_debug("watch", "watching %s", w->root);
     if (!w->begun || (w->sub.guard ? run_command(w, &now) : tell_changes(w, &now))) {
         values_done(&w->seen);
         w->seen = now;
@@ -212,7 +213,7 @@ static int config_watch_run(int argc, char **argv)
     int code = format < 0 ? EXIT_USAGE : config_check_root(w.root);
 
     if (code == EXIT_OK && output && argc > 1)
-        code = complain(EXIT_USAGE, "--output is for changes that are printed, and COMMAND gets them instead");
+        code = complain(EXIT_USAGE, "--output cannot be combined with COMMAND");
     json = format == 1;
     w.sub = (struct subprocess){ .on_end = watch_on_end, .on_signal = watch_on_signal, .data = &w };
     if (code == EXIT_OK && argc > 1)
@@ -229,15 +230,15 @@ static int config_watch_run(int argc, char **argv)
 const struct command cmd_config_watch = {
     .name = "config watch",
     .args = "ROOT [-- COMMAND...]",
-    .summary = "print what changes, or run a command then",
-    .text =
-        "Prints a line for each value that is created, changed or deleted. Or runs COMMAND after changes, never twice at the same time: "
-        "what changes while it runs causes one more run. Nothing is run at the start, nor when ZooKeeper was away and nothing has changed.\n\n"
-        "  quoll config watch /config/orders\n"
-        "  quoll config watch /config/orders -- systemctl reload orders\n\n"
-        "COMMAND reads all values on its standard input, as 'quoll config get -o json' prints them. QUOLL_EVENT_KEYS has the keys that "
-        "changed, one a line, up to 32 KB of them; QUOLL_EVENT_RELEASE the number of the last release, or 0. With -o json, values that not "
-        "everybody may read are left out.",
+    .summary = "print changes, or run a command after each change",
+    .text = "Prints a line for each value that is created, changed or deleted. With -o json, the line includes "
+            "the new value unless its ACL is restrictive.\n\n"
+            "With COMMAND, runs it after changes instead. Runs never overlap: changes during a run cause one more"
+            " run. COMMAND does not run at startup, or after a reconnection without changes.\n\n"
+            "  quoll config watch /config/orders\n"
+            "  quoll config watch /config/orders -- systemctl reload orders\n\n"
+            "COMMAND gets all values as JSON on its standard input. QUOLL_EVENT_KEYS holds the changed keys, one "
+            "per line, up to 32 KiB. QUOLL_EVENT_RELEASE holds the number of the last release, or 0.",
     .flags = flags,
     .groups = groups,
     .min_args = 1,

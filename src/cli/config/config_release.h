@@ -12,19 +12,19 @@ extern struct config_release_options {
     int64_t only_after; /* -1: any */
     bool dry_run;
 } config_release_options;
-#define CONFIG_FLAG_MESSAGE                                                                                            \
-    {                                                                                                                  \
-        "message", 'm', FLAG_TEXT, "TEXT", "why, for 'quoll config log'", &config_release_options.message, 0, 0, NULL, \
-            config_check_message                                                                                       \
+#define CONFIG_FLAG_MESSAGE                                                                      \
+    {                                                                                            \
+        "message", 'm', FLAG_TEXT, "TEXT", "reason for the change, shown by 'quoll config log'", \
+            &config_release_options.message, 0, 0, NULL, config_check_message                    \
     }
-#define CONFIG_FLAG_IF_RELEASE                                                              \
-    {                                                                                       \
-        "if-release", 0, FLAG_INT, "N", "only if N is the last release (0: there is none)", \
-            &config_release_options.only_after, 0, INT64_MAX                                \
+#define CONFIG_FLAG_IF_RELEASE                                                                   \
+    {                                                                                            \
+        "if-release", 0, FLAG_INT, "N", "fail unless the last release is N (0: no release yet)", \
+            &config_release_options.only_after, 0, INT64_MAX                                     \
     }
-#define CONFIG_FLAG_DRY_RUN                                                                                 \
-    {                                                                                                       \
-        "dry-run", 0, FLAG_BOOL, NULL, "only show what would change", &config_release_options.dry_run, 0, 0 \
+#define CONFIG_FLAG_DRY_RUN                                                                                           \
+    {                                                                                                                 \
+        "dry-run", 0, FLAG_BOOL, NULL, "show the changes without writing them", &config_release_options.dry_run, 0, 0 \
     }
 
 /* Does to the present values what was done to base to get `wanted`, and says what that was. What others have changed

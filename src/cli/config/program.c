@@ -84,7 +84,10 @@ static int read_on_change(int *ret)
     for (int i = 1; i < NSIG && str_has_prefix(what, "signal:"); i++)
         if (sigabbrev_np(i) && strcmp(sigabbrev_np(i), name) == 0)
             *ret = i;
-    return *ret > 0 ? EXIT_OK : complain(EXIT_USAGE, "--on-change: restart, signal:HUP or none is expected");
+    return *ret > 0
+               ? EXIT_OK
+               : complain(EXIT_USAGE,
+                          "invalid --on-change '%s': expected restart, none or signal:NAME, such as signal:HUP", what);
 }
 
 int program_prepare(struct program *p, struct follower *f, int argc, char **argv)

@@ -9,11 +9,12 @@
 #include "child.h"
 
 extern char *program_on_change;
-#define PROGRAM_FLAG_ON_CHANGE                                                                                       \
-    {                                                                                                                \
-        "on-change", 0, FLAG_TEXT, "WHAT",                                                                           \
-            "what COMMAND gets: restart, signal:NAME as signal:HUP, or none (default: restart)", &program_on_change, \
-            0, 0                                                                                                     \
+#define PROGRAM_FLAG_ON_CHANGE                                                                               \
+    {                                                                                                        \
+        "on-change", 0, FLAG_TEXT, "WHAT",                                                                   \
+            "action on COMMAND after a change: restart, signal:NAME (such as signal:HUP) or none (default: " \
+            "restart)",                                                                                      \
+            &program_on_change, 0, 0                                                                         \
     }
 
 struct program {

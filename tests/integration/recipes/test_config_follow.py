@@ -31,7 +31,7 @@ class Follower:
             self.process = subprocess.Popen([self.build_dir / "quoll", "config", *args], cwd=self.dir, stdin=subprocess.DEVNULL, stdout=out,
                                             stderr=err, env={**os.environ, "QUOLL_ZK": self.server.address, "QUOLL_LOG_LEVEL": "debug"})
         if args[0] == "watch":
-            eventually(lambda: "is followed" in self.read("err"), what=lambda: self.read("err"))
+            eventually(lambda: f"watching {ROOT}" in self.read("err"), what=lambda: self.read("err"))
 
     def status(self, *releases, root=ROOT):
         """`quoll config status` lists programs with these releases and no others. Their names."""
@@ -116,11 +116,11 @@ def test_63_server_restarts(follower, build_dir, kind):
 def test_64_input_is_not_read(follower):
     """Nor does a COMMAND that fails end the watch."""
     follower.start("watch", ROOT, "--", "sh", "-c", "echo run >> runs; exit 3")
-    assert "no such znode yet" in follower.read("err")
+    assert "waiting for missing znode" in follower.read("err")
     (follower.dir / "large").write_text("x" * 400_000)
     follower.put(f"a=@{follower.dir / 'large'}")
     follower.has("run", name="runs")
-    eventually(lambda: "COMMAND ended with 3" in follower.read("err"))
+    eventually(lambda: "COMMAND failed with status 3" in follower.read("err"))
     follower.put("a=1")
     follower.has("run", "run", name="runs")
     assert follower.end() == 0
@@ -139,20 +139,20 @@ def test_watch_is_ended(follower):
 
 
 def test_65_reserved_names(follower):
-    follower.put("path=/evil", "ld/preload=/evil.so", "quoll/zk=evil", "db/url=a b", "1st=x")
+    follower.put("path=/evil", "ps4=x", "ld/preload=/evil.so", "quoll/zk=evil", "db/url=a b", "1st=x")
     follower.start("run", ROOT, "--", "env")
     assert follower.wait() == 0
     env = dict(line.split("=", 1) for line in follower.read().splitlines())
     assert env["DB_URL"] == "a b" and env["_1ST"] == "x"
     assert env["PATH"] == os.environ["PATH"] and "LD_PRELOAD" not in env and env["QUOLL_ZK"] == follower.server.address
-    assert "left as they are: LD_PRELOAD PATH QUOLL_ZK" in follower.read("err")
+    assert "reserved variables: LD_PRELOAD PATH PS4 QUOLL_ZK" in follower.read("err")
 
 
 def test_restart(follower):
     """The later ROOT wins; a value that is gone is no variable any more; COMMAND's status is ours."""
     follower.put("a=common", "b=common", root="/config/common")
     follower.start("run", "/config/common", ROOT, "--", "sh", "-c", 'echo "$A,$B,${C-none}"; [ "$A" = end ] && exit 7; sleep 1000')
-    eventually(lambda: "/config/orders: no such znode; waiting for it" in follower.read("err"))
+    eventually(lambda: "waiting for missing znode /config/orders" in follower.read("err"))
     follower.put("a=1", "c=1")
     follower.has("1,common,1")
     follower.put("a=2", "--delete", "c")
@@ -194,7 +194,7 @@ def test_66_cache(follower, build_dir):
         server.stop()
         follower.start("run", ROOT, *cache, *away, *command)
         follower.has("1", "2", "2")
-        assert "the values in cache.yaml, which are of 20" in follower.read("err")
+        assert "cached values from cache.yaml, saved at 20" in follower.read("err")
         server.start()
         follower.put("a=3")
         assert follower.wait() == 0
@@ -230,7 +230,7 @@ def test_status(follower, build_dir, kind):
         (follower.dir / "go").touch()
         follower.status("2")
         follower.put("a=bad")
-        eventually(lambda: "COMMAND ended with 1" in follower.read("err"))
+        eventually(lambda: "COMMAND failed with status 1" in follower.read("err"))
         follower.status("2")
         zk = clients.connect(server.address)
         session, = zk.get_children(f"/quoll/config-readers{ROOT}")

@@ -151,7 +151,7 @@ def test_72_check(render, key):
     render.start("--check", 'grep good "$QUOLL_FILE" || { echo "not good" >&2; exit 3; }')
     render.has("good")
     key(x="bad")
-    render.says("a stays as it is: --check ended with 3")
+    render.says("--check failed for a with status 3")
     assert "not good" in render.read("err") and render.read() == "good"
     key(x="good again")
     render.has("good", "good again")
@@ -291,7 +291,7 @@ def test_usage(render, key):
     assert render.once("-t", "a.tmpl").stdout == "text"
     assert render.once("-t", "a.tmpl:none/a").returncode == 3
     done = render.once("-t", "a.tmpl:a", "--reload", "exit 7")
-    assert done.returncode == 1 and "ended with 7, and is tried again by the next call" in done.stderr
+    assert done.returncode == 1 and "failed with status 7; it will be retried by the next run" in done.stderr
     assert render.once("-t", "a.tmpl:a", "--", "true").returncode == 2
     assert render.read() == "text"
 
@@ -305,7 +305,7 @@ def test_secret(render, key, zk):
         assert render.once("-t", f"a.tmpl:{name}").returncode == 0
         assert os.stat(render.dir / name).st_mode & 0o777 == mode
     said = render.once("-t", "a.tmpl:x", "-t", "a.tmpl:y").stderr  # x was open before, and may have to be
-    assert "x has a value that not everybody may read" in said and "y has" not in said
+    assert "world-readable file: x;" in said and "file: y" not in said
 
 
 def serve_example(registry, host, port, kind="IPv4"):
