@@ -327,6 +327,18 @@ static const struct config_key *key_find(const char *name)
     return NULL;
 }
 
+enum config_key_kind server_config_key_kind(const char *key)
+{
+    const struct config_key *k = key_find(key);
+
+    if (!k)
+        return CONFIG_KEY_UNKNOWN;
+    if (k->kind == K_STR)
+        return strcmp(k->name, "dataDir") == 0 || strcmp(k->name, "dataLogDir") == 0 ? CONFIG_KEY_DIRECTORY
+                                                                                     : CONFIG_KEY_TEXT;
+    return k->kind == K_LINE || k->kind == K_WARNED || k->kind == K_REFUSED ? CONFIG_KEY_TEXT : CONFIG_KEY_WORD;
+}
+
 /* ---- one key ---- */
 
 static int config_fail(struct failure *err, int rc, const char *key, const char *why, const char *value)

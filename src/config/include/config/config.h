@@ -129,6 +129,9 @@ void server_config_done(struct server_config *cfg);        /* wipes it: there ar
 int server_config_read(struct server_config *cfg, const char *path, struct failure *err);
 /* One key, as if from a file; for flags `--set key=value`. */
 int server_config_set(struct server_config *cfg, const char *key, const char *value, struct failure *err);
+/* What a key's value is. CONFIG_KEY_WORD is a number or a switch, which never contains a comma. */
+enum config_key_kind { CONFIG_KEY_UNKNOWN, CONFIG_KEY_WORD, CONFIG_KEY_TEXT, CONFIG_KEY_DIRECTORY };
+enum config_key_kind server_config_key_kind(const char *key);
 
 /* Makes the ensemble of what was set: reads the dynamic file. Once, after all keys; server_start
  * does it. RC_INVAL, RC_NOTFOUND... */
