@@ -61,8 +61,12 @@ any_dep = declare_dependency(include_directories: all_headers)
 if get_option('tests') or get_option('fuzz')
   subdir('tests/support')
 endif
-executable('quoll', 'src/cli/main.c', include_directories: 'src/cli', dependencies: [cli_dep, base_dep], install: true)
-install_man('docs/man/quoll.1')
+executable('quoll', 'src/cli/main.c', include_directories: 'src/cli', dependencies: [cli_dep, base_dep, jansson_dep], install: true)
+# The man page is generated from the descriptions of the commands, so that it cannot differ from --help.
+man_tool = executable('quoll-man', 'src/cli/man_main.c', include_directories: 'src/cli',
+  dependencies: [cli_dep, base_dep, jansson_dep])
+custom_target('man', input: 'docs/man/quoll.1.in', output: 'quoll.1', command: [man_tool, '@INPUT@'], capture: true,
+  install: true, install_dir: get_option('mandir') / 'man1')
 
 subdir('examples/c')
 subdir('examples/shop')

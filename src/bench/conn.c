@@ -179,7 +179,7 @@ static void bconn_on_hello(struct bconn *c, struct rd *r)
 
     connect_response_read(r, NULL, &resp);
     if (r->rc != 0 || (resp.session_id != 0 && resp.passwd.n != ZK_PASSWORD_LEN)) {
-        bconn_lost(c, "its answer is not ZooKeeper's");
+        bconn_lost(c, "the response is not the ZooKeeper protocol");
         return;
     }
     if (resp.session_id == 0) { /* the session is gone: the next attempt asks for a new one */
@@ -231,7 +231,7 @@ static void bconn_on_reply(struct bconn *c, struct rd *r)
     if (h.xid == ZK_XID_PING || h.xid == ZK_XID_EVENT)
         return;
     if (r->rc != 0 || c->head == c->tail || h.xid != c->xid_heard + 1) {
-        bconn_lost(c, "its answers are not in order");
+        bconn_lost(c, "responses arrived out of order");
         return;
     }
     c->xid_heard = h.xid;
@@ -265,7 +265,7 @@ bool bconn_take(struct bconn *c)
     while (c->in_n - at >= 4) {
         uint32_t len = load_u32(c->in + at);
         if (len > LOAD_FRAME_MAX) {
-            bconn_lost(c, "it sent what is no answer");
+            bconn_lost(c, "malformed response");
             return false;
         }
         if (c->in_n - at - 4 < len)
@@ -325,7 +325,7 @@ static void attempt(struct bconn *c)
 
     c->fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (c->fd < 0) {
-        bconn_lost(c, "no descriptor for a socket (ulimit -n)");
+        bconn_lost(c, "out of file descriptors; raise ulimit -n");
         return;
     }
     (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one)); /* slower without, not wrong */
@@ -372,7 +372,7 @@ void bconn_look_after(struct bconn *c)
     }
     int64_t timeout_us = (int64_t)c->session_timeout_ms * 1000;
     if (l->now_us - c->heard_us > timeout_us * 2 / 3) {
-        bconn_lost(c, "the server is silent");
+        bconn_lost(c, "the server stopped responding");
         return;
     }
     /* When nothing was heard for a while the ping is what a busy server must answer, too. */

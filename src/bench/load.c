@@ -265,7 +265,8 @@ static int load_resolve(struct load *l)
         int rc = getaddrinfo(cs->servers.items[i].host, port, &hints, &l->servers[i].list);
         if (rc != 0) {
             l->servers[i].list = NULL;
-            return failure_set(l->err, RC_UNAVAIL, "%s: %s", cs->servers.items[i].text, gai_strerror(rc));
+            return failure_set(l->err, RC_UNAVAIL, "cannot resolve %s: %s", cs->servers.items[i].text,
+                               gai_strerror(rc));
         }
     }
     return 0;

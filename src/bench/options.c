@@ -36,7 +36,7 @@ static int unknown_option(const char *name, struct failure *err)
 
     for (int i = 0; i < BENCH_OPS; i++)
         wr_printf(&w, "%s %s", i ? "," : "", ops[i].name);
-    int rc = failure_set(err, RC_INVAL, "%s is not one of%s", name, wr_cstr(&w));
+    int rc = failure_set(err, RC_INVAL, "unknown operation '%s': expected one of%s", name, wr_cstr(&w));
     wr_done(&w);
     return rc;
 }
@@ -53,9 +53,9 @@ static int mix_part(char *part, uint32_t weights[BENCH_OPS], struct failure *err
     if (op < 0)
         return unknown_option(part, err);
     if (eq && str_to_i64(eq + 1, 0, 1000000, &weight) < 0)
-        return failure_set(err, RC_INVAL, "%s=%s: a weight is a whole number from 0 to 1000000", part, eq + 1);
+        return failure_set(err, RC_INVAL, "%s=%s: expected an integer weight from 0 to 1000000", part, eq + 1);
     if (weights[op] != 0)
-        return failure_set(err, RC_INVAL, "%s stands there twice", part);
+        return failure_set(err, RC_INVAL, "%s is listed twice", part);
     weights[op] = (uint32_t)weight;
     return 0;
 }
@@ -73,7 +73,7 @@ int bench_mix_parse(const char *text, uint32_t weights[BENCH_OPS], struct failur
     for (size_t i = 0; i < BENCH_OPS; i++)
         sum += found[i];
     if (rc == 0 && sum == 0)
-        rc = failure_set(err, RC_INVAL, "no operation is left: write e.g. get=90,set=10");
+        rc = failure_set(err, RC_INVAL, "no operation has a weight above 0; use a mix such as get=90,set=10");
     if (rc == 0)
         memcpy(weights, found, sizeof(found));
     return rc;

@@ -217,13 +217,14 @@ static void fail_silence(struct load *l)
     for (uint32_t i = 0; i < l->opt->connections; i++) {
         const struct bconn *c = &l->conns[i];
         if (c->state != CONN_READY) {
-            load_fail(l, RC_TIMEOUT, "%u of %u connections were made within %lld ms; the others: %s: %s", l->ready,
-                      l->opt->connections, (long long)l->opt->timeout_ms, l->servers[c->server].addr->text,
+            load_fail(l, RC_TIMEOUT,
+                      "cannot connect: only %u of %u connections were established within %lld ms; last error: %s: %s",
+                      l->ready, l->opt->connections, (long long)l->opt->timeout_ms, l->servers[c->server].addr->text,
                       c->trouble ? c->trouble : "no answer");
             return;
         }
     }
-    load_fail(l, RC_TIMEOUT, "the servers do not answer");
+    load_fail(l, RC_TIMEOUT, "the servers do not respond within --timeout");
 }
 
 static enum stage next_stage(const struct load *l)
@@ -411,12 +412,12 @@ void stage_answered(struct load *l, const struct pending *p, int32_t err, struct
          * znode. */
         l->parents_ours.items[p->arg] |= err == 0 || strcmp(l->parents.items[p->arg], l->made) == 0;
         if (err != 0 && err != ZK_NODEEXISTS)
-            load_refuse(l, "cannot make", l->parents.items[p->arg], err);
+            load_refuse(l, "cannot create", l->parents.items[p->arg], err);
         break;
     case STAGE_KEYS:
         l->res->prepared += err == 0;
         if (err != 0 && err != ZK_NODEEXISTS)
-            load_refuse(l, "cannot make a znode below", l->keys, err);
+            load_refuse(l, "cannot create a znode below", l->keys, err);
         break;
     case STAGE_LIST:
         if (err == 0)

@@ -1,19 +1,15 @@
-/* flags.c - one table of flags gives parsing, the environment, the configuration file and --help. */
+/* flags.c - reads a command's flags from the command line, the environment and the --config file. */
 #include "cli.h"
 
 #include <ctype.h>
-#include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
-#include <sys/ioctl.h>
-#include <unistd.h>
-#include <yaml.h>
 
-#include "base/clock.h"
 #include "base/str.h"
+#include "flag_file.h"
+
+enum { VARIABLE_NAME_MAX = 64, UNKNOWN_KEYS_SHOWN = 5 };
 
 const char *program_path = "quoll";
-static const char *program_command = "";
 static char *config_path;
 /* As flags_parse was called first. */
 static struct {
@@ -22,70 +18,17 @@ static struct {
     char **argv;
 } called;
 static bool reloading;
+/* The variable or the line of the file that gave --output; empty: the command line. */
+static struct failure output_origin;
 
 const struct flag log_flags[] = {
-    { "log-level", 0, FLAG_LEVEL, "LEVEL", "error, warn, info or debug (default: info)", NULL, 0, 0 },
-    { "log-json", 0, FLAG_BOOL, NULL, "write the log as JSON, an object a line", &log_as_json, 0, 0 },
-    { "config", 0, FLAG_TEXT, "FILE", "YAML file with the same names as the flags, e.g. \"zk: zk1:2181\"", &config_path,
+    { "log-level", 0, FLAG_LEVEL, "LEVEL", "lowest severity to log: error, warn, info or debug (default: info)", NULL,
       0, 0 },
+    { "log-json", 0, FLAG_BOOL, NULL, "write logs and errors as JSON, one object per line", &log_as_json, 0, 0 },
+    { "config", 0, FLAG_TEXT, "FILE",
+      "read settings from a YAML file whose keys are flag names, such as \"zk: zk1:2181\"", &config_path, 0, 0 },
     { 0 },
 };
-
-static bool progress_shown;
-
-void progress(const char *fmt, ...)
-{
-    static int64_t next_ms;
-    int64_t now = clock_mono_ms();
-    va_list ap;
-    if (next_ms == 0)
-        next_ms = now + 1000;
-    if (now < next_ms || !isatty(STDERR_FILENO))
-        return;
-    next_ms = now + 200;
-    progress_shown = true;
-    fputs("\r\033[K", stderr);
-    va_start(ap, fmt);
-    vfprintf(stderr, fmt, ap);
-    va_end(ap);
-    fputc('\r', stderr); /* a line of the log goes over it, not behind it */
-    fflush(stderr);
-}
-
-void progress_end(void)
-{
-    if (progress_shown)
-        fputs("\r\033[K", stderr);
-    progress_shown = false;
-}
-
-struct failure for_terminal(const void *text, size_t len)
-{
-    struct failure f;
-
-    failure_set(&f, 0, "%.*s", (int)len, len > 0 ? (const char *)text : "");
-    return f;
-}
-
-int complain(int code, const char *fmt, ...)
-{
-    va_list ap;
-    progress_end();
-    if (log_as_json) { /* whoever reads it reads nothing else */
-        va_start(ap, fmt);
-        char *text = x_vasprintf(fmt, ap);
-        va_end(ap);
-        log_error("main", "%s", text);
-        free(text);
-        return code;
-    }
-    fprintf(stderr, "quoll%s%s: ", *program_command ? " " : "", program_command);
-    va_start(ap, fmt);
-    vfprintf(stderr, fmt, ap);
-    va_end(ap);
-    fputc('\n', stderr);
-    return code;
-}
 
 int exit_code_of(int rc)
 {
@@ -110,76 +53,99 @@ int exit_code_of(int rc)
 
 int output_format(const char *text, const char *const *names)
 {
-    struct {
-        char text[128];
-        size_t n;
-    } all = { "", 0 };
-    for (int i = 0; names[i]; i++) {
+    for (int i = 0; names[i]; i++)
         if (!text || strcmp(text, names[i]) == 0)
             return i;
-        int n = snprintf(all.text + all.n, sizeof(all.text) - all.n, "%s%s", i ? ", " : "", names[i]);
-        if (n > 0 && (size_t)n < sizeof(all.text) - all.n)
-            all.n += (size_t)n;
-    }
-    complain(0, "--output: %s is not one of %s", text, all.text);
-    return -1;
+    struct wr all = wr_init(0);
+    bool inherited = output_origin.text[0] != 0;
+    for (int i = 0; names[i]; i++)
+        wr_printf(&all, "%s%s", i ? ", " : "", names[i]);
+    if (inherited)
+        print_warning("ignoring invalid %s '%s': expected one of %s", output_origin.text, text, wr_cstr(&all));
+    else
+        complain(0, "invalid --output '%s': expected one of %s", text, wr_cstr(&all));
+    wr_done(&all);
+    return inherited ? 0 : -1;
 }
 
-/* ---- setting ---- */
+/* ---- one value ---- */
 
-/* Where a value came from, for messages: "--zk", "QUOLL_ZK", "quoll.yaml: zk". */
-static int flag_set(const struct flag *f, const char *value, bool first, const char *where)
+static bool flag_is_list(const struct flag *f)
 {
-    struct failure err = { "" };
+    return f->type == FLAG_LIST || f->type == FLAG_LIST1;
+}
 
-    if (reloading && !f->reload)
-        return 0;
-    if (f->check && f->check(value, &err) < 0)
-        return complain(-EXIT_USAGE, "%s: %s", where, err.text);
+static struct failure duration_text(int64_t ms)
+{
+    struct failure text;
+    bool seconds = ms % 1000 == 0;
+
+    failure_set(&text, 0, "%lld%s", (long long)(seconds ? ms / 1000 : ms), seconds ? "s" : "ms");
+    return text;
+}
+
+static int flag_parse_duration(const struct flag *f, const char *value, struct failure *why)
+{
+    int64_t scale = f->type == FLAG_SECONDS ? 1000 : 1;
+    int64_t unit_ms = f->type == FLAG_SECONDS ? 1000 : f->unit_ms;
+    int64_t ms;
+
+    if (str_to_i64(value, -INT64_MAX / 1000, INT64_MAX / 1000, &ms) == 0) {
+        if (unit_ms == 0 && ms != 0) /* --timeout counts milliseconds and flock -w seconds: neither is obvious */
+            return failure_set(why, RC_INVAL, "expected a duration with a unit, such as 500ms, 10s or 5m");
+        ms *= unit_ms;
+    } else if (str_to_ms(value, 0, INT64_MAX, &ms) < 0) {
+        return failure_set(why, RC_INVAL, "expected a duration such as %s10s or 5m", scale == 1 ? "500ms, " : "");
+    }
+    if (ms < f->min * scale)
+        return failure_set(why, RC_INVAL, "out of range: the minimum is %s", duration_text(f->min * scale).text);
+    if (ms > f->max * scale)
+        return failure_set(why, RC_INVAL, "out of range: the maximum is %s", duration_text(f->max * scale).text);
+    if (ms % scale != 0)
+        return failure_set(why, RC_INVAL, "expected whole seconds");
+    *(int64_t *)f->dest = ms / scale;
+    return 0;
+}
+
+/* Stores the value in the flag's destination, or says why it is invalid. */
+static int flag_parse_value(const struct flag *f, const char *value, bool first, struct failure *why)
+{
     switch (f->type) {
     case FLAG_BOOL:
-        if (!value || strcmp(value, "true") == 0)
-            *(bool *)f->dest = true;
-        else if (strcmp(value, "false") == 0)
-            *(bool *)f->dest = false;
-        else
-            return complain(-EXIT_USAGE, "%s: %s is neither true nor false", where, value);
+        if (value && !str_ieq(value, "true") && !str_ieq(value, "false"))
+            return failure_set(why, RC_INVAL, "expected true or false");
+        *(bool *)f->dest = !str_ieq(value, "false");
         return 0;
     case FLAG_TEXT:
         free(*(char **)f->dest);
         *(char **)f->dest = x_strdup(value);
         return 0;
     case FLAG_LIST:
-    case FLAG_LIST1: {
-        struct strs *l = f->dest;
+    case FLAG_LIST1:
         if (first)
-            strs_done(l);
-        strs_add(l, value);
+            strs_done(f->dest);
+        strs_add(f->dest, value);
         return 0;
-    }
     case FLAG_INT:
         if (str_to_i64(value, f->min, f->max, f->dest) < 0)
-            return complain(-EXIT_USAGE, "%s: %s is not a number from %lld to %lld", where, value, (long long)f->min,
-                            (long long)f->max);
+            return failure_set(why, RC_INVAL, "expected an integer from %lld to %lld", (long long)f->min,
+                               (long long)f->max);
         return 0;
-    case FLAG_TIME: /* a number needs its unit: --timeout counts ms, and flock -w seconds */
-        if ((value[strspn(value, "0123456789")] || strcmp(value, "0") == 0) &&
-            str_to_ms(value, f->min, f->max, f->dest) == 0)
-            return 0;
-        return complain(-EXIT_USAGE, "%s: %s is no time, or none that is possible here: say 10s, 500ms or 5m", where,
-                        value);
+    case FLAG_TIME:
+    case FLAG_SECONDS:
+        return flag_parse_duration(f, value, why);
     case FLAG_HEX: {
         char *end;
         int64_t v = (int64_t)strtoull(value, &end, 16);
         if (!*value || *end || v < 0)
-            return complain(-EXIT_USAGE, "%s: %s is not a hexadecimal number, as 0x100000003", where, value);
+            return failure_set(why, RC_INVAL, "expected a hexadecimal number such as 0x100000003");
         *(int64_t *)f->dest = v;
         return 0;
     }
     case FLAG_LEVEL: {
         enum log_level level;
         if (log_level_parse(value, &level) < 0)
-            return complain(-EXIT_USAGE, "%s: %s is not one of error, warn, info, debug", where, value);
+            return failure_set(why, RC_INVAL, "expected one of error, warn, info, debug");
         log_set_level(level);
         return 0;
     }
@@ -187,116 +153,150 @@ static int flag_set(const struct flag *f, const char *value, bool first, const c
     return 0;
 }
 
-static const struct flag *flag_in(const struct flag *flags, const char *name, size_t n, char letter)
+/* Where a value comes from. */
+struct flag_origin {
+    const char *name; /* for messages: "--zk", "QUOLL_ZK", "quoll.yaml:3: zk" */
+    bool lenient;     /* an invalid value is only a warning */
+};
+
+static int flag_refuse(const struct failure *why, bool lenient)
 {
-    for (const struct flag *f = flags; f && f->name; f++)
-        if (name ? strlen(f->name) == n && memcmp(f->name, name, n) == 0 : f->letter && f->letter == letter)
-            return f;
-    return NULL;
+    if (!lenient)
+        return complain(-EXIT_USAGE, "%s", why->text);
+    print_warning("ignoring %s", why->text);
+    return 0;
 }
 
-static const struct flag *setting_find(const struct command *cmd, const char *name, size_t n, char letter)
+/* first: the value replaces what a list holds. */
+static int flag_set(const struct flag *f, const char *value, bool first, struct flag_origin origin)
 {
-    const struct flag *found = NULL;
-    for (const struct flag *const *g = cmd->groups; *g && !found; g++)
-        found = flag_in(*g, name, n, letter);
-    return found;
+    struct failure why = { "" };
+
+    if (reloading && !f->reload)
+        return 0;
+    if (f->check && f->check(value, &why) < 0) { /* a check quotes the value itself */
+        failure_set(&why, 0, "invalid %s: %s", origin.name, why.text);
+    } else if (flag_parse_value(f, value, first, &why) < 0) {
+        failure_set(&why, 0, "invalid %s '%s': %s", origin.name, value, why.text);
+    } else {
+        if (strcmp(f->name, "output") == 0)
+            failure_set(&output_origin, 0, "%s", origin.lenient ? origin.name : "");
+        return 0;
+    }
+    return flag_refuse(&why, origin.lenient);
 }
 
-static const struct flag *flag_find(const struct command *cmd, const char *name, size_t n, char letter)
-{
-    const struct flag *own = flag_in(cmd->flags, name, n, letter);
-    return own ? own : setting_find(cmd, name, n, letter);
-}
+/* ---- the environment ---- */
 
-static void flag_env_name(const char *flag, char out[64])
+static void flag_env_name(const char *flag, char out[VARIABLE_NAME_MAX])
 {
-    int n = snprintf(out, 64, "QUOLL_%s", flag);
-    ASSERT(n > 0 && n < 64);
+    int n = snprintf(out, VARIABLE_NAME_MAX, "QUOLL_%s", flag);
+    ASSERT(n > 0 && n < VARIABLE_NAME_MAX);
     for (char *p = out; *p; p++)
-        *p = *p == '-' ? '_' : (char)toupper((unsigned char)*p);
+        *p = (char)(*p == '-' ? '_' : toupper((unsigned char)*p));
+}
+
+static int flag_from_env(const struct flag *f, bool lenient)
+{
+    char name[VARIABLE_NAME_MAX];
+    struct strs values = { 0 };
+
+    flag_env_name(f->name, name);
+    const char *value = getenv(name);
+    if (!value)
+        return 0;
+    if (f->split) {
+        f->split(value, &values);
+    } else if (f->type == FLAG_LIST) {
+        char **parts = str_split(value, ",", NULL);
+        for (size_t i = 0; parts[i]; i++)
+            strs_add(&values, parts[i]);
+        str_split_free(parts);
+    } else {
+        strs_add(&values, value);
+    }
+    int rc = 0;
+    for (size_t i = 0; i < values.len && rc == 0; i++)
+        rc = flag_set(f, values.items[i], i == 0, (struct flag_origin){ name, lenient });
+    strs_done(&values);
+    return rc;
 }
 
 static int flags_from_env(const struct command *cmd)
 {
-    for (const struct flag *const *g = cmd->groups; *g; g++)
-        for (const struct flag *f = *g; f->name; f++) {
-            char name[64];
-            flag_env_name(f->name, name);
-            const char *value = getenv(name);
-            if (!value)
-                continue;
-            char **parts = f->type == FLAG_LIST ? str_split(value, ",", NULL) : NULL;
-            int rc = 0;
-            for (size_t i = 0; parts && parts[i] && rc == 0; i++)
-                rc = flag_set(f, parts[i], i == 0, name);
-            if (!parts)
-                rc = flag_set(f, value, true, name);
-            str_split_free(parts);
-            if (rc < 0)
-                return rc;
-        }
-    return 0;
-}
-
-/* One "name: value" or "name: [values]" of the file. */
-static int config_entry(const struct command *cmd, yaml_document_t *doc, yaml_node_t *key, yaml_node_t *value,
-                        const char *path)
-{
-    char where[512];
-    if (key->type != YAML_SCALAR_NODE)
-        return complain(-EXIT_USAGE, "%s:%zu: a name is expected", path, key->start_mark.line + 1);
-    const char *name = (const char *)key->data.scalar.value;
-    snprintf(where, sizeof(where), "%s:%zu: %s", path, key->start_mark.line + 1, name);
-    const struct flag *f = setting_find(cmd, name, strlen(name), 0);
-    if (!f)
-        return 0; /* one file may serve several commands */
-    if (value->type == YAML_SCALAR_NODE)
-        return flag_set(f, (const char *)value->data.scalar.value, true, where);
-    if (value->type != YAML_SEQUENCE_NODE || (f->type != FLAG_LIST && f->type != FLAG_LIST1))
-        return complain(-EXIT_USAGE, "%s: a plain value is expected", where);
-    bool first = true;
-    for (yaml_node_item_t *i = value->data.sequence.items.start; i < value->data.sequence.items.top;
-         i++, first = false) {
-        yaml_node_t *item = yaml_document_get_node(doc, *i);
-        snprintf(where, sizeof(where), "%s:%zu: %s", path, item->start_mark.line + 1, name);
-        if (item->type != YAML_SCALAR_NODE)
-            return complain(-EXIT_USAGE, "%s: a list of plain values is expected", where);
-        int rc = flag_set(f, (const char *)item->data.scalar.value, first, where);
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
-}
-
-static int flags_from_file(const struct command *cmd, const char *path)
-{
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return complain(-EXIT_ACCESS, "%s: %s", path, strerror(errno));
-    yaml_parser_t parser;
-    yaml_document_t doc;
-    if (!yaml_parser_initialize(&parser))
-        abort();
-    yaml_parser_set_input_file(&parser, file);
+    const struct flag *f;
     int rc = 0;
-    if (!yaml_parser_load(&parser, &doc)) {
-        rc = complain(-EXIT_USAGE, "%s:%zu: %s", path, parser.problem_mark.line + 1,
-                      parser.problem ? parser.problem : "bad YAML");
-    } else {
-        yaml_node_t *root = yaml_document_get_root_node(&doc);
-        if (root && root->type != YAML_MAPPING_NODE)
-            rc = complain(-EXIT_USAGE, "%s:%zu: a map of flag names is expected", path, root->start_mark.line + 1);
-        else if (root)
-            for (yaml_node_pair_t *p = root->data.mapping.pairs.start; p < root->data.mapping.pairs.top && rc == 0; p++)
-                rc = config_entry(cmd, &doc, yaml_document_get_node(&doc, p->key),
-                                  yaml_document_get_node(&doc, p->value), path);
-        yaml_document_delete(&doc);
-    }
-    yaml_parser_delete(&parser);
-    fclose(file);
+
+    for (size_t t = TABLE_OPTIONS; (f = command_table(cmd, t)) != NULL; t++)
+        for (; f->name && rc == 0; f++)
+            rc = flag_from_env(f, t == TABLE_OPTIONS);
     return rc;
 }
+
+/* ---- the file ---- */
+
+static int flag_from_file(const struct flag *f, const struct flag_file *file, const char *path, bool lenient)
+{
+    const struct flag_file_entry *e = flag_file_find(file, f->name);
+    struct flag_file_items values = { 0 };
+    struct failure why = { "" };
+    int rc;
+
+    if (!e)
+        return 0;
+    if (e->earlier_line && flag_is_list(f) && !f->joined)
+        rc = failure_set(&why, RC_INVAL, "the key is also on line %u; write one list, such as '%s: [A, B]'",
+                         e->earlier_line, f->name);
+    else
+        rc = flag_file_values(e, flag_is_list(f), &values, &why);
+    if (rc < 0) {
+        VEC_DONE(&values);
+        failure_set(&why, 0, "invalid %s:%u: %s: %s", path, e->line, f->name, why.text);
+        return flag_refuse(&why, lenient);
+    }
+    if (e->earlier_line)
+        print_warning("repeated key in %s:%u: %s: this value replaces the one on line %u", path, e->line, f->name,
+                      e->earlier_line);
+    for (size_t i = 0; i < values.len && rc == 0; i++) {
+        char *where = x_asprintf("%s:%u: %s", path, values.items[i].line, f->name);
+
+        rc = flag_set(f, values.items[i].text, i == 0, (struct flag_origin){ where, lenient });
+        free(where);
+    }
+    VEC_DONE(&values);
+    return rc;
+}
+
+/* One file may serve several commands, so only a key that none of them has is a mistake. */
+static void flags_warn_unknown_keys(const struct command *cmd, const struct flag_file *file, const char *path)
+{
+    size_t shown = 0;
+
+    for (size_t i = 0; i < file->entries.len && shown < UNKNOWN_KEYS_SHOWN; i++) {
+        const struct flag_file_entry *e = file->entries.items[i];
+        if (e->anchored || command_flag(cmd, e->key, strlen(e->key), 0) || any_command_has_flag(e->key))
+            continue;
+        print_warning("ignoring unknown key in %s:%u: '%.80s'; keys are flag names without the dashes", path, e->line,
+                      e->key);
+        shown++;
+    }
+}
+
+static int flags_from_file(const struct command *cmd, struct flag_file *file, const char *path)
+{
+    struct failure err = { "" };
+    const struct flag *f;
+    int rc = flag_file_read(path, file, &err);
+
+    if (rc < 0)
+        return complain(rc == RC_TOOBIG ? -EXIT_USAGE : -exit_code_of(rc), "%s", err.text);
+    for (size_t t = TABLE_OPTIONS; (f = command_table(cmd, t)) != NULL; t++)
+        for (; f->name && rc == 0; f++)
+            rc = flag_from_file(f, file, path, t == TABLE_OPTIONS);
+    return rc;
+}
+
+/* ---- the command line ---- */
 
 /* The file must be read before argv, which may name it: flags win over the environment, that over
  * the file. */
@@ -312,86 +312,179 @@ static const char *config_from_argv(int argc, char **argv)
     return found;
 }
 
-static int flags_from_argv(const struct command *cmd, int argc, char **argv, bool *ret_help)
+struct flags_given VEC(const struct flag *);
+
+static bool flag_is_given(const struct flags_given *given, const struct flag *f)
 {
+    for (size_t i = 0; i < given->len; i++)
+        if (given->items[i] == f)
+            return true;
+    return false;
+}
+
+/* "-" and negative numbers are arguments. */
+static bool arg_is_flag(const char *arg)
+{
+    return arg[0] == '-' && arg[1] != 0 && !isdigit((unsigned char)arg[1]);
+}
+
+static bool arg_is_help(const char *arg)
+{
+    return strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0;
+}
+
+typedef const struct flag *flag_lookup(const struct command *cmd, const char *name, size_t n, char letter);
+
+/* The flag that arg names: --name, --name=value or -n. */
+static const struct flag *arg_flag(const struct command *cmd, const char *arg, flag_lookup *lookup)
+{
+    if (arg[1] == '-')
+        return lookup(cmd, arg + 2, strcspn(arg + 2, "="), 0);
+    return arg[2] == 0 ? lookup(cmd, NULL, 0, arg[1]) : NULL;
+}
+
+/* The value of the flag at argv[*at], or NULL. Advances *at if the value is the next argument. */
+static const char *arg_value(const struct flag *f, int argc, char **argv, int *at)
+{
+    const char *eq = strchr(argv[*at], '=');
+    bool last = *at + 1 >= argc;
+
+    if (eq)
+        return eq + 1;
+    if (f->implied && (last || argv[*at + 1][0] == '-'))
+        return f->implied;
+    return f->type == FLAG_BOOL || last ? NULL : argv[++*at];
+}
+
+static const struct flag *accepted_flag(const struct command *cmd, const char *name, size_t n, char letter)
+{
+    const struct flag *own = command_flag(cmd, name, n, letter);
+
+    if (own)
+        return own;
+    char *first_word = x_strndup(cmd->name, strcspn(cmd->name, " "));
+    const struct command *top = command_by_name(first_word);
+    free(first_word);
+    return top && top->shares_flags ? command_family_flag(top, name, n, letter) : NULL;
+}
+
+int flags_first_argument(const struct command *cmd, int argc, char **argv)
+{
+    for (int i = 0; i < argc; i++) {
+        if (strcmp(argv[i], "--") == 0)
+            return i + 1;
+        if (!arg_is_flag(argv[i]))
+            return i;
+        if (arg_is_help(argv[i]))
+            continue;
+        const struct flag *f = arg_flag(cmd, argv[i], command_family_flag);
+        if (!f)
+            break;
+        (void)arg_value(f, argc, argv, &i);
+    }
+    return argc;
+}
+
+bool flags_ask_for_help(int argc, char **argv)
+{
+    for (int i = 0; i < argc && strcmp(argv[i], "--") != 0; i++)
+        if (arg_is_help(argv[i]))
+            return true;
+    return false;
+}
+
+static int flag_from_argv(const struct flag *f, const char *value, struct flags_given *given)
+{
+    char name[VARIABLE_NAME_MAX];
+    bool first = !flag_is_given(given, f);
+
+    if (!value && f->type != FLAG_BOOL)
+        return complain(-EXIT_USAGE, "missing value: --%s needs %s", f->name, f->arg);
+    if (first)
+        VEC_PUSH(given, f);
+    snprintf(name, sizeof(name), "--%s", f->name);
+    return flag_set(f, value, first, (struct flag_origin){ name, false });
+}
+
+/* Moves the positional arguments to the front and returns their number. */
+static int flags_from_argv(const struct command *cmd, int argc, char **argv, struct flags_given *given)
+{
+    bool flags_ended = false;
     int n = 0;
-    struct VEC(const struct flag *) seen = { 0 };
-    int rc = 0;
-    for (int i = 0; i < argc && rc == 0; i++) {
-        char *a = argv[i];
-        if (strcmp(a, "--") == 0) {
-            for (i++; i < argc; i++)
-                argv[n++] = argv[i];
-            break;
-        }
-        if (strcmp(a, "--help") == 0 || strcmp(a, "-h") == 0) {
-            *ret_help = true;
-            break;
-        }
-        if (a[0] != '-' || a[1] == 0 || (a[1] >= '0' && a[1] <= '9')) {
-            argv[n++] = a;
+
+    for (int i = 0; i < argc; i++) {
+        if (flags_ended || !arg_is_flag(argv[i])) {
+            argv[n++] = argv[i];
             continue;
         }
-        bool is_long = a[1] == '-';
-        const char *eq = is_long ? strchr(a, '=') : NULL;
-        const struct flag *f = is_long ? flag_find(cmd, a + 2, eq ? (size_t)(eq - a - 2) : strlen(a + 2), 0)
-                                       : (a[2] == 0 ? flag_find(cmd, NULL, 0, a[1]) : NULL);
-        if (!f) {
-            bool value_next = n > 0 && n < cmd->max_args;
-            rc = complain(-EXIT_USAGE, "unknown flag %s; see 'quoll %s --help'%s", a, cmd->name,
-                          value_next ? " (a value that begins with - goes behind --)" : "");
-            break;
-        }
-        const char *value = eq ? eq + 1 : NULL;
-        if (!value && f->implied && (i + 1 >= argc || argv[i + 1][0] == '-'))
-            value = f->implied;
-        if (!value && f->type != FLAG_BOOL) {
-            if (i + 1 >= argc) {
-                rc = complain(-EXIT_USAGE, "--%s needs a value: --%s %s", f->name, f->name, f->arg);
-                break;
-            }
-            value = argv[++i];
-        }
-        bool first = true;
-        for (size_t k = 0; k < seen.len; k++)
-            first = first && seen.items[k] != f;
-        VEC_PUSH(&seen, f);
-        char where[64];
-        snprintf(where, sizeof(where), "--%s", f->name);
-        rc = flag_set(f, value, first, where);
+        flags_ended = strcmp(argv[i], "--") == 0;
+        if (flags_ended)
+            continue;
+        const struct flag *f = arg_flag(cmd, argv[i], accepted_flag);
+        if (!f) /* without its value, which may be a password */
+            return complain(-EXIT_USAGE, "unknown flag %.*s; see 'quoll %s --help'%s", (int)strcspn(argv[i], "="),
+                            argv[i], cmd->name,
+                            n > 0 && n < cmd->max_args ? " (put -- before a value that begins with -)" : "");
+        int rc = flag_from_argv(f, arg_value(f, argc, argv, &i), given);
+        if (rc < 0)
+            return rc;
     }
-    VEC_DONE(&seen);
-    return rc < 0 ? rc : n;
+    return n;
+}
+
+/* ---- all three ---- */
+
+static void flags_warn_ignored(const struct command *cmd, const struct flags_given *given, const struct flag_file *file,
+                               const char *path)
+{
+    for (const struct flag *f = command_table(cmd, TABLE_FLAGS); f->name; f++) {
+        char name[VARIABLE_NAME_MAX];
+
+        if (!f->warn_ignored || flag_is_given(given, f))
+            continue;
+        flag_env_name(f->name, name);
+        if (getenv(name))
+            print_warning("ignoring %s: --%s is read from the command line only", name, f->name);
+        const struct flag_file_entry *e = flag_file_find(file, f->name);
+        if (e)
+            print_warning("ignoring %s:%u: %s: --%s is read from the command line only", path, e->line, f->name,
+                          f->name);
+    }
 }
 
 int flags_parse(const struct command *cmd, int argc, char **argv, bool *ret_help)
 {
-    program_command = cmd->name;
+    struct flag_file file = { 0 };
+    struct flags_given given = { 0 };
+
+    output_set_command(cmd->name);
     if (!called.cmd) {
         called.cmd = cmd;
         called.argc = argc;
         called.argv = x_memdup(argv, (size_t)(argc + 1) * sizeof(*argv)); /* what follows moves them */
     }
-    *ret_help = false;
-    for (int i = 0; i < argc && strcmp(argv[i], "--") != 0; i++)
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
-            *ret_help = true; /* help works whatever else is wrong */
-            return 0;
-        }
-    const char *file = config_from_argv(argc, argv);
-    int rc = file ? flags_from_file(cmd, file) : 0;
-    if (rc == 0)
-        rc = flags_from_env(cmd);
-    if (rc < 0)
-        return rc;
-    int n = flags_from_argv(cmd, argc, argv, ret_help);
-    if (n < 0 || *ret_help)
+    *ret_help = flags_ask_for_help(argc, argv); /* help works whatever else is wrong */
+    if (*ret_help)
+        return 0;
+    const char *path = config_from_argv(argc, argv);
+    int n = path && *path ? flags_from_file(cmd, &file, path) : 0;
+    if (n == 0)
+        n = flags_from_env(cmd);
+    if (n == 0)
+        n = flags_from_argv(cmd, argc, argv, &given);
+    if (n >= 0) {
+        flags_warn_unknown_keys(cmd, &file, path);
+        flags_warn_ignored(cmd, &given, &file, path);
+    }
+    VEC_DONE(&given);
+    flag_file_done(&file);
+    if (n < 0 || !cmd->run)
         return n;
     if (n < cmd->min_args)
         return complain(-EXIT_USAGE, "missing argument; usage: quoll %s %s", cmd->name, cmd->args);
     if (cmd->max_args >= 0 && n > cmd->max_args)
-        return complain(-EXIT_USAGE, "unexpected argument %s; usage: quoll %s %s", argv[cmd->max_args], cmd->name,
-                        cmd->args);
+        return complain(-EXIT_USAGE, "unexpected argument '%s'; usage: quoll %s %s", argv[cmd->max_args], cmd->name,
+                        *cmd->args ? cmd->args : "[flags]");
     return n;
 }
 
@@ -454,7 +547,7 @@ int flags_reload(void)
     char **argv = x_memdup(called.argv, (size_t)(called.argc + 1) * sizeof(*argv));
     bool help;
 
-    for (const struct flag *const *g = called.cmd->groups; *g; g++)
+    for (const struct flag *const *g = called.cmd->groups; g && *g; g++)
         for (const struct flag *f = *g; f->name; f++)
             if (f->reload)
                 VEC_PUSH(&before, flag_take(f));
@@ -470,81 +563,4 @@ int flags_reload(void)
     VEC_DONE(&before);
     free(argv);
     return rc < 0 ? rc : 0;
-}
-
-/* ---- help ---- */
-
-static int terminal_width(void)
-{
-    struct winsize w;
-    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &w) == 0 && w.ws_col >= 40)
-        return w.ws_col < 110 ? w.ws_col : 110;
-    return 100;
-}
-
-/* Prints text wrapped to the width, with later lines indented. */
-static void print_wrapped(const char *text, int indent, int width)
-{
-    int col = indent;
-    while (*text) {
-        size_t n = strcspn(text, " ");
-        if (col > indent && col + (int)n > width) {
-            printf("\n%*s", indent, "");
-            col = indent;
-        }
-        fwrite(text, 1, n, stdout);
-        col += (int)n;
-        text += n;
-        if (*text == ' ') {
-            text++;
-            if (col < width)
-                putchar(' ');
-            col++;
-        }
-    }
-    putchar('\n');
-}
-
-static void print_flags(const struct flag *flags, int width)
-{
-    for (const struct flag *f = flags; f && f->name; f++) {
-        char left[64];
-        char letter[6] = "    ";
-        if (f->letter)
-            snprintf(letter, sizeof(letter), "-%c, ", f->letter);
-        snprintf(left, sizeof(left), "  %s--%s%s%s", letter, f->name, f->arg ? " " : "", f->arg ? f->arg : "");
-        printf("%-36s ", left);
-        if (strlen(left) > 36)
-            printf("\n%37s", "");
-        print_wrapped(f->help, 37, width);
-    }
-}
-
-static void list_parts(const struct command *cmd)
-{
-    printf("quoll %s\n\n%s\n\n", cmd->name, cmd->text);
-    for (size_t i = 0; cmd->parts[i]; i++)
-        printf("  %-16s %s\n", cmd->parts[i]->name, cmd->parts[i]->summary);
-    printf("\n'quoll %s PART --help' teaches one of them.\n", cmd->name);
-}
-
-void command_help(const struct command *cmd)
-{
-    int width = terminal_width();
-
-    if (cmd->parts) {
-        list_parts(cmd);
-        return;
-    }
-    printf("quoll %s %s%s[flags]\n\n", cmd->name, cmd->args, *cmd->args ? " " : "");
-    printf("%s\n\nFlags:\n", cmd->text);
-    print_flags(cmd->flags, width);
-    printf("  %s%-30s this text\n", "-h, ", "--help");
-    printf("\nSettings, also as variables (--log-level: QUOLL_LOG_LEVEL) or in the file of --config; a flag wins:\n");
-    for (const struct flag *const *g = cmd->groups; *g; g++)
-        print_flags(*g, width);
-    printf(
-        "\n"
-        "Exit status, unless said above: 0 done; 1 failed; 2 wrong flag, argument or configuration; 3 a file, directory or\n"
-        "port cannot be had; 4 no such znode, service or name; 5 ZooKeeper did not answer in time.\n");
 }

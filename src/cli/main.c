@@ -1,42 +1,11 @@
-/* main.c - picks the subcommand. */
-#include <errno.h>
+/* main.c - picks the command and runs it. */
 #include <fcntl.h>
 #include <locale.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli.h"
-
-static const struct {
-    const char *title;
-    const struct command *commands[8];
-} groups[] = {
-    { "Everything on this machine", { &cmd_up } },
-    { "The parts", { &cmd_server, &cmd_sync, &cmd_publish, &cmd_dns, &cmd_proxy } },
-    { "Finding services", { &cmd_resolve, &cmd_services } },
-    { "Znodes of any ZooKeeper ensemble",
-      { &cmd_ls, &cmd_get, &cmd_set, &cmd_create, &cmd_rm, &cmd_stat, &cmd_ensemble } },
-    { "Configurations of programs", { &cmd_config } },
-    { "Locks, leaders and groups of machines", { &cmd_lock, &cmd_elect, &cmd_member } },
-    { "Data directories, without their server", { &cmd_snapshot, &cmd_txnlog } },
-    { "Measuring and testing", { &cmd_bench, &cmd_sim } },
-};
-
-static void usage(FILE *out)
-{
-    fprintf(out, "quoll " QUOLL_VERSION " - ZooKeeper-compatible coordination and Kubernetes service discovery\n\n"
-                 "Usage: quoll COMMAND [flags]\n");
-    for (size_t g = 0; g < ARRAY_LEN(groups); g++) {
-        fprintf(out, "\n%s:\n", groups[g].title);
-        for (size_t i = 0; i < ARRAY_LEN(groups[g].commands) && groups[g].commands[i]; i++)
-            fprintf(out, "  %-10s %s\n", groups[g].commands[i]->name, groups[g].commands[i]->summary);
-    }
-    fprintf(out, "\n'quoll COMMAND --help' teaches one command. First steps:\n"
-                 "  quoll up --manifests examples/shop\n"
-                 "  quoll resolve my-service.default\n");
-}
+#include "help.h"
 
 /* A closed descriptor would be given to the first file that we open, which then would be taken for standard
  * input or output. Writing there fails as before. */
@@ -51,39 +20,42 @@ static void fill_standard_descriptors(void)
         close(fd);
 }
 
-static bool to_a_pipe(void)
+/* cmd NULL: the list of commands. Returns code. */
+static int show_help(FILE *out, const struct command *cmd, int code)
 {
-    struct stat st;
-    return fstat(STDOUT_FILENO, &st) == 0 && (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode));
-}
+    struct wr text = wr_init(0);
 
-/* By its name; NULL: there is none. */
-static const struct command *find(const char *name)
-{
-    for (size_t g = 0; g < ARRAY_LEN(groups); g++)
-        for (size_t i = 0; i < ARRAY_LEN(groups[g].commands) && groups[g].commands[i]; i++)
-            if (strcmp(groups[g].commands[i]->name, name) == 0)
-                return groups[g].commands[i];
-    return NULL;
-}
-
-static const struct command *find_part(const struct command *cmd, const char *name)
-{
-    for (size_t i = 0; cmd->parts[i]; i++)
-        if (strcmp(strchr(cmd->parts[i]->name, ' ') + 1, name) == 0)
-            return cmd->parts[i];
-    return NULL;
+    if (cmd)
+        help_command(&text, cmd, help_width(fileno(out)));
+    else
+        help_overview(&text, help_width(fileno(out)));
+    fputs(wr_cstr(&text), out);
+    wr_done(&text);
+    return code;
 }
 
 static int unknown_command(const char *name)
 {
     if (name[0] == '-')
-        fprintf(
-            stderr,
-            "quoll: %s: flags come behind the command, as in 'quoll ls --zk zk1:2181'; 'quoll --help' lists the commands\n",
-            name);
+        return complain(EXIT_USAGE,
+                        "missing command before %.*s: flags follow the command, as in 'quoll ls --zk zk1:2181'",
+                        (int)strcspn(name, "="), name);
+    return complain(EXIT_USAGE, "unknown command '%s'; see 'quoll --help'", name);
+}
+
+/* name NULL: none was given. */
+static int unknown_subcommand(const struct command *cmd, const char *name)
+{
+    struct wr names = wr_init(0);
+
+    for (const struct command *const *part = cmd->parts; *part; part++)
+        wr_printf(&names, "%s%s", names.n ? ", " : "", (*part)->name + strlen(cmd->name) + 1);
+    output_set_command(cmd->name);
+    if (name)
+        complain(0, "unknown subcommand '%s': expected %s; see 'quoll %s --help'", name, wr_cstr(&names), cmd->name);
     else
-        fprintf(stderr, "quoll: unknown command %s; 'quoll --help' lists them\n", name);
+        complain(0, "missing subcommand: expected %s; see 'quoll %s --help'", wr_cstr(&names), cmd->name);
+    wr_done(&names);
     return EXIT_USAGE;
 }
 
@@ -94,23 +66,53 @@ static int run(const struct command *cmd, int argc, char **argv)
 
     if (n < 0)
         return -n;
-    if (help) {
-        command_help(cmd);
-        return EXIT_OK;
+    if (help)
+        return show_help(stdout, cmd, EXIT_OK);
+    return cmd->run ? cmd->run(n, argv) : unknown_subcommand(cmd, NULL);
+}
+
+/* The subcommand is the first argument that is no flag, so flags may precede it. */
+static int run_family(const struct command *cmd, int argc, char **argv)
+{
+    int at = flags_first_argument(cmd, argc, argv);
+    const struct command *part = at < argc ? command_part(cmd, argv[at]) : NULL;
+
+    if (part) {
+        memmove(argv + at, argv + at + 1, (size_t)(argc - at) * sizeof(*argv)); /* with the final NULL */
+        return run(part, argc - 1, argv);
     }
-    int code = cmd->run(n, argv);
-    /* A full disk must not look like success. A reader that has enough, as head, is no failure worth a word. */
-    errno = 0;
-    if ((fflush(stdout) != 0 || ferror(stdout)) && code == EXIT_OK)
-        code = to_a_pipe()
-                   ? EXIT_FAILED
-                   : complain(EXIT_FAILED, "standard output: %s", errno ? strerror(errno) : "not all was written");
-    return code;
+    if (at < argc ? strcmp(argv[at], "help") == 0 : argc == 0 && !cmd->run && cmd->min_args == 0)
+        return show_help(stdout, cmd, EXIT_OK);
+    if (at < argc && !flags_ask_for_help(argc, argv))
+        return unknown_subcommand(cmd, argv[at]);
+    return run(cmd, argc, argv);
 }
 
 static bool asks_for_help(const char *arg)
 {
     return strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0 || strcmp(arg, "help") == 0;
+}
+
+static int dispatch(int argc, char **argv)
+{
+    if (argc < 2)
+        return show_help(stderr, NULL, EXIT_USAGE);
+    bool help = asks_for_help(argv[1]);
+    if (help && argc == 2)
+        return show_help(stdout, NULL, EXIT_OK);
+    if (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "version") == 0) {
+        puts("quoll " QUOLL_VERSION);
+        return EXIT_OK;
+    }
+    const char *name = argv[help ? 2 : 1];
+    const struct command *cmd = command_by_name(name);
+    if (!cmd)
+        return unknown_command(name);
+    if (help) { /* quoll help COMMAND [SUBCOMMAND] */
+        const struct command *part = argc > 3 ? command_part(cmd, argv[3]) : NULL;
+        return show_help(stdout, part ? part : cmd, EXIT_OK);
+    }
+    return (cmd->parts ? run_family : run)(cmd, argc - 2, argv + 2);
 }
 
 int main(int argc, char **argv)
@@ -120,38 +122,5 @@ int main(int argc, char **argv)
     fill_standard_descriptors();
     if (argc > 0)
         program_path = argv[0];
-    if (argc < 2) {
-        usage(stderr);
-        return EXIT_USAGE;
-    }
-    bool help = asks_for_help(argv[1]);
-    if (help && argc == 2) {
-        usage(stdout);
-        return EXIT_OK;
-    }
-    if (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "version") == 0) {
-        puts("quoll " QUOLL_VERSION);
-        return EXIT_OK;
-    }
-    /* quoll help COMMAND [PART], or quoll COMMAND [PART] ... */
-    int at = help ? 2 : 1;
-    const struct command *cmd = find(argv[at]);
-    if (!cmd)
-        return unknown_command(argv[at]);
-    at++;
-    if (cmd->parts && at < argc && !asks_for_help(argv[at])) {
-        const struct command *part = find_part(cmd, argv[at]);
-        if (!part) {
-            fprintf(stderr, "quoll: %s has no part %s; 'quoll %s --help' lists them\n", cmd->name, argv[at], cmd->name);
-            return EXIT_USAGE;
-        }
-        cmd = part;
-        at++;
-    } else if (cmd->parts) {
-        help = true;
-    }
-    if (!help)
-        return run(cmd, argc - at, argv + at);
-    command_help(cmd);
-    return EXIT_OK;
+    return output_finish(dispatch(argc, argv));
 }

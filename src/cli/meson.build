@@ -2,8 +2,13 @@
 # The executable is made at the top so that it is build/quoll.
 sources = files(
   'child.c',
+  'commands.c',
+  'flag_file.c',
   'flags.c',
+  'help.c',
+  'output.c',
   'registry_flags.c',
+  'variable_lists.c',
   'zk.c',
 )
 sources += files(

@@ -1,15 +1,15 @@
 /* zk.c - one-shot use of a ZooKeeper ensemble. */
 #include "zk.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/str.h"
+#include "base/textfile.h"
 #include "client/inside.h"
 #include "jute/proto.h"
+#include "variable_lists.h"
 #include "child.h"
 
 #define VALUE_MAX     (64u << 20)
@@ -23,36 +23,41 @@ static struct strs auth_flag;
 struct zk_tls zk_tls;
 
 const struct flag wait_flags[] = {
-    { "timeout", 0, FLAG_INT, "MS", "give up when no server has answered for this many milliseconds (default: 10000)",
-      &zk_timeout_ms, 1, 3600000 },
+    { "timeout", 0, FLAG_TIME, "TIME",
+      "fail when ZooKeeper has not responded for this long: milliseconds, or a duration such as 10s (default: 10000)",
+      &zk_timeout_ms, 1, 3600000, .unit_ms = 1 },
     { 0 },
 };
 
 const struct flag auth_flags[] = {
     { "auth", 0, FLAG_LIST1, "SCHEME:CREDENTIALS",
-      "save: who asks, e.g. digest:super:password. Rather through QUOLL_AUTH, which others cannot see", &auth_flag, 0,
-      0 },
+      "authenticate to the AdminServer, such as digest:super:PASSWORD. Prefer QUOLL_AUTH: other users can see "
+      "command lines",
+      &auth_flag, 0, 0, .split = split_identities },
     { 0 },
 };
 
 const struct flag zk_flags[] = {
     { "zk", 0, FLAG_LIST, "CONNECT_STRING",
-      "ZooKeeper servers: host:port[,host:port...][/chroot], Quoll or Apache (default: 127.0.0.1:2181)",
-      &zk_servers_flag, 0, 0 },
+      "ZooKeeper servers, Quoll or Apache: HOST:PORT[,HOST:PORT...][/CHROOT] (default: 127.0.0.1:2181)",
+      &zk_servers_flag, 0, 0, .joined = true },
     { "auth", 0, FLAG_LIST1, "SCHEME:CREDENTIALS",
-      "add an identity, digest:user:password, or log in, sasl:user:password; repeats. Rather through QUOLL_AUTH (one identity), which others cannot see",
-      &auth_flag, 0, 0 },
+      "authenticate as digest:USER:PASSWORD or sasl:USER:PASSWORD (repeatable). Prefer QUOLL_AUTH: other users can "
+      "see command lines",
+      &auth_flag, 0, 0, .split = split_identities },
     { 0 },
 };
 
 const struct flag tls_flags[] = {
     { "tls-ca", 0, FLAG_TEXT, "FILE",
-      "speak TLS with ZooKeeper, and trust the certificates in FILE (PEM, or a PKCS12 or JKS store without a password)",
+      "connect with TLS and trust the CA certificates in FILE: PEM, or a PKCS12 or JKS store without a password",
       &zk_tls.ca, 0, 0 },
     { "tls-cert", 0, FLAG_TEXT, "FILE",
-      "the certificate to show there; without --tls-ca, the system's authorities are trusted", &zk_tls.cert, 0, 0 },
+      "connect with TLS and present this client certificate; without --tls-ca, the system's CAs are trusted",
+      &zk_tls.cert, 0, 0 },
     { "tls-key", 0, FLAG_TEXT, "FILE",
-      "its private key (default: in the certificate's file, or beside it: tls.key for tls.crt)", &zk_tls.key, 0, 0 },
+      "private key of --tls-cert (default: in the certificate's file, or beside it: tls.key for tls.crt)", &zk_tls.key,
+      0, 0 },
     { 0 },
 };
 
@@ -146,9 +151,10 @@ static void on_trouble(quoll_client *c, const char *text, void *data)
 /* The client asks nothing any more, so we would wait for ever. */
 static void zk_refused(const struct zk *z)
 {
-    int code = complain(z->runs ? EXIT_BROKEN : EXIT_FAILED,
-                        "%s refuses the identity of --auth or QUOLL_AUTH by now: start this again with the right one",
-                        quoll_server(z->client));
+    int code = complain(
+        z->runs ? EXIT_BROKEN : EXIT_FAILED,
+        "authentication failed: %s now rejects the credentials of --auth or QUOLL_AUTH; restart with valid ones",
+        quoll_server(z->client));
 
     if (!z->runs || !*z->runs)
         exit(code);
@@ -178,7 +184,7 @@ static int zk_add_auth(quoll_client *client, struct zk *z)
             rc = zk_wait(z, rc, &a);
         zk_result_done(&a);
         if (rc != 0)
-            return complain(EXIT_FAILED, "--auth: %s", quoll_strerror(rc));
+            return complain(EXIT_FAILED, "cannot authenticate with --auth: %s", quoll_strerror(rc));
     }
     return EXIT_OK;
 }
@@ -224,7 +230,7 @@ static int zk_meet(struct zk *z)
         return code;
     while ((s = quoll_client_state(z->client)) == QUOLL_STATE_CONNECTING && !z->expired) {
         if (*z->last_problem)
-            progress("no server yet: %s", z->last_problem);
+            progress("connecting to ZooKeeper: %s", z->last_problem);
         uv_run(&z->loop, UV_RUN_ONCE);
     }
     progress_end();
@@ -234,9 +240,9 @@ static int zk_meet(struct zk *z)
         return zk_add_auth(z->client, z);
     }
     const char *reason = *z->last_problem           ? outage_cause(zk_connect_string(), z->last_problem)
-                         : *quoll_server(z->client) ? "connected, but nothing was answered"
-                                                    : "nothing answers the attempt to connect";
-    return complain(EXIT_UNREACHABLE, "no ZooKeeper server answered at %s within %.1f s: %s (--zk names another)",
+                         : *quoll_server(z->client) ? "connected, but the server did not respond"
+                                                    : "the connection attempt timed out";
+    return complain(EXIT_UNREACHABLE, "no ZooKeeper server answered at %s within %.1f s: %s; check --zk",
                     zk_connect_string(), (double)zk_timeout_ms / 1000, reason);
 }
 
@@ -347,11 +353,10 @@ const char *zk_missing_chroot(struct zk *z)
 int zk_complain_write(struct zk *z, int err, const char *path, size_t len)
 {
     if (err == QUOLL_CONNECTION_LOSS && len >= WRITE_SUSPECT)
-        return complain(
-            EXIT_FAILED,
-            "%s: the connection ended over a request with %zu bytes of data: the server's limit is its jute.maxbuffer "
-            "(default: 1048575)",
-            path, len);
+        return complain(EXIT_FAILED,
+                        "connection closed while writing %s: %zu bytes of data may exceed the server's jute.maxbuffer "
+                        "(default: 1048575)",
+                        path, len);
     return zk_complain(z, err, path);
 }
 
@@ -363,76 +368,34 @@ int zk_complain(struct zk *z, int err, const char *path)
         return EXIT_OK;
     case QUOLL_NO_NODE:
         if ((chroot = zk_missing_chroot(z)) != NULL)
-            return complain(
-                EXIT_NOT_FOUND,
-                "%s, the chroot of --zk, does not exist; 'quoll create --parents' makes it with the first znode",
-                chroot);
+            return complain(EXIT_NOT_FOUND,
+                            "the chroot of --zk does not exist: %s; 'quoll create --parents' creates it", chroot);
         return complain(EXIT_NOT_FOUND, "%s: no such znode", path);
     case QUOLL_NODE_EXISTS:
-        return complain(EXIT_FAILED, "%s: exists already; 'quoll set' changes it", path);
+        return complain(EXIT_FAILED, "znode already exists: %s; change its data with 'quoll set'", path);
     case QUOLL_NOT_EMPTY:
-        return complain(EXIT_FAILED, "%s: has children; --recursive removes them too", path);
+        return complain(EXIT_FAILED, "znode has children: %s; add --recursive to delete them too", path);
     case QUOLL_BAD_VERSION:
-        return complain(EXIT_FAILED, "%s: has another version by now; 'quoll stat' shows it", path);
+        return complain(EXIT_FAILED, "version mismatch: %s; 'quoll stat' shows the current version", path);
     case QUOLL_NO_AUTH:
-        return complain(EXIT_FAILED, "%s: its ACL does not allow this; --auth adds an identity", path);
+        return complain(EXIT_FAILED, "permission denied by the ACL: %s; authenticate with --auth", path);
     case QUOLL_BAD_ARGUMENTS: /* paths were checked before */
         if (str_has_prefix(path, "/zookeeper"))
-            return complain(EXIT_FAILED, "%s: belongs to the server, which keeps it", path);
-        return complain(EXIT_FAILED, "%s: refused by the server: %s", path, quoll_strerror(err));
+            return complain(EXIT_FAILED, "reserved znode: %s belongs to the server and cannot be changed", path);
+        return complain(EXIT_FAILED, "request refused by the server: %s: %s", path, quoll_strerror(err));
     case QUOLL_OPERATION_TIMEOUT:
     case QUOLL_CONNECTION_LOSS:
-        return complain(EXIT_UNREACHABLE, "%s: %s%s%s", path, quoll_strerror(err), *z->last_problem ? ": " : "",
-                        z->last_problem);
+        return complain(EXIT_UNREACHABLE, "request failed: %s: %s%s%s", path, quoll_strerror(err),
+                        *z->last_problem ? ": " : "", z->last_problem);
     default:
-        return complain(EXIT_FAILED, "%s: %s", path, quoll_strerror(err));
+        return complain(EXIT_FAILED, "request failed: %s: %s", path, quoll_strerror(err));
     }
 }
 
 int zk_check_path(const char *path)
 {
     const char *problem = zk_path_problem(path, (int32_t)strnlen(path, 1u << 20));
-    return problem ? complain(EXIT_USAGE, "%s: %s", path, problem) : EXIT_OK;
-}
-
-json_t *zk_hex_json(int64_t v)
-{
-    return json_sprintf("0x%llx", (unsigned long long)v);
-}
-
-json_t *zk_stat_json(const struct quoll_stat *s)
-{
-    return json_pack("{s:o, s:o, s:o, s:I, s:I, s:i, s:i, s:i, s:o, s:i, s:i}", "czxid", zk_hex_json(s->czxid), "mzxid",
-                     zk_hex_json(s->mzxid), "pzxid", zk_hex_json(s->pzxid), "ctime", (json_int_t)s->ctime, "mtime",
-                     (json_int_t)s->mtime, "version", s->version, "cversion", s->cversion, "aversion", s->aversion,
-                     "ephemeralOwner", zk_hex_json(s->ephemeral_owner), "dataLength", s->data_length, "numChildren",
-                     s->num_children);
-}
-
-void zk_stat_print(const struct quoll_stat *s)
-{
-    char ctime[21], mtime[21];
-    clock_rfc3339(s->ctime, ctime);
-    clock_rfc3339(s->mtime, mtime);
-    printf("cZxid = 0x%llx\nctime = %s\nmZxid = 0x%llx\nmtime = %s\npZxid = 0x%llx\ncversion = %d\ndataVersion = %d\n"
-           "aclVersion = %d\nephemeralOwner = 0x%llx\ndataLength = %d\nnumChildren = %d\n",
-           (unsigned long long)s->czxid, ctime, (unsigned long long)s->mzxid, mtime, (unsigned long long)s->pzxid,
-           s->cversion, s->version, s->aversion, (unsigned long long)s->ephemeral_owner, s->data_length,
-           s->num_children);
-}
-
-json_t *zk_data_json(const void *data, size_t len)
-{
-    if (!data)
-        return json_null();
-    json_t *text = json_stringn(data, len); /* NULL unless UTF-8 */
-    if (text && memchr(data, 0, len) == NULL)
-        return text;
-    json_decref(text);
-    char *b64 = base64_encode(data, len);
-    json_t *j = json_pack("{s:s}", "base64", b64);
-    free(b64);
-    return j;
+    return problem ? complain(EXIT_USAGE, "invalid path '%s': %s", path, problem) : EXIT_OK;
 }
 
 int zk_value(const char *arg, uint8_t **ret, size_t *ret_len)
@@ -443,25 +406,14 @@ int zk_value(const char *arg, uint8_t **ret, size_t *ret_len)
         *ret_len = strlen(arg);
         return EXIT_OK;
     }
-    /* The descriptor itself: /dev/stdin cannot be opened when it is a socket. */
-    int rc =
-        from_stdin ? fd_read_all(STDIN_FILENO, VALUE_MAX, ret, ret_len) : file_read(arg + 1, VALUE_MAX, ret, ret_len);
-    const char *what = from_stdin ? "standard input" : arg + 1;
-    if (rc == RC_TOOBIG)
-        return complain(EXIT_FAILED, "%s: more than %u MiB, the most that quoll sends", what, VALUE_MAX >> 20);
-    return rc < 0 ? complain(EXIT_ACCESS, "%s: %s", what, strerror(errno)) : EXIT_OK;
-}
-
-void print_json(json_t *j)
-{
-    json_dumpf(j, stdout, JSON_INDENT(2) | JSON_PRESERVE_ORDER | JSON_REAL_PRECISION(6));
-    putchar('\n');
-    json_decref(j);
-}
-
-void print_json_line(json_t *j)
-{
-    json_dumpf(j, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
-    putchar('\n');
-    json_decref(j);
+    struct failure err = { "" };
+    int rc;
+    if (from_stdin) { /* The descriptor itself: /dev/stdin cannot be opened when it is a socket. */
+        rc = fd_read_all(STDIN_FILENO, VALUE_MAX, ret, ret_len);
+        if (rc < 0)
+            textfile_failed(rc, "value", "from standard input", VALUE_MAX, &err);
+    } else {
+        rc = textfile_read_raw("value file", arg + 1, VALUE_MAX, ret, ret_len, &err);
+    }
+    return rc < 0 ? complain(rc == RC_TOOBIG ? EXIT_FAILED : EXIT_ACCESS, "%s", err.text) : EXIT_OK;
 }

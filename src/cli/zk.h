@@ -2,7 +2,6 @@
 #ifndef CLI_ZK_H
 #define CLI_ZK_H
 
-#include <jansson.h>
 #include <uv.h>
 
 #include "cli.h"
@@ -88,15 +87,8 @@ char *zk_auth_header(void);
 
 /* Checks a path given as an argument: EXIT_OK or a complaint. */
 int zk_check_path(const char *path);
-json_t *zk_hex_json(int64_t v); /* a zxid or a session: "0x1f" */
-json_t *zk_stat_json(const struct quoll_stat *s);
-void zk_stat_print(const struct quoll_stat *s);
-/* The data as JSON: a string when it is UTF-8 text, else {"base64": "..."}; null when it is NULL. */
-json_t *zk_data_json(const void *data, size_t len);
 /* Reads a VALUE argument: "-" is standard input, "@FILE" a file, anything else itself. Owned.
  * EXIT_OK or a complaint. */
 int zk_value(const char *arg, uint8_t **ret, size_t *ret_len);
-void print_json(json_t *j);      /* takes it; pretty, one newline */
-void print_json_line(json_t *j); /* takes it; compact, for one of many */
 
 #endif

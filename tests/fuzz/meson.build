@@ -27,6 +27,7 @@ fuzz_targets = {
   'key_store': ['secure', [ssl_dep, tls_dep]],
   'zoo_cfg': ['config', []],
   'config_format': ['cli', []],
+  'flag_file': ['cli', []],
   'kube_manifests': ['kube', []],
   'kubeconfig': ['kube', []],
   'kube_watch': ['kube', []],

@@ -2,9 +2,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "base/textfile.h"
 #include "datadir/force_recover.h"
 #include "server/server.h"
 #include "zk.h"
@@ -15,20 +17,30 @@ static int64_t if_version = -1, lead = -1;
 static bool accept_loss;
 
 static const struct flag flags[] = {
-    { "add", 0, FLAG_LIST, "SERVER", "add or change a server: server.4=host:2888:3888[:observer];[host:]2181; repeats",
-      &add, 0, 0, NULL },
-    { "remove", 0, FLAG_LIST, "ID", "remove a server; repeats", &drop, 0, 0, NULL },
-    { "replace", 0, FLAG_TEXT, "FILE", "all members at once: server, group and weight lines (\"-\": standard input)",
-      &replace, 0, 0, NULL },
-    { "lead", 0, FLAG_INT, "ID", "make this server the leader; clients stay connected, writers hardly wait", &lead, 0,
-      INT64_MAX, NULL },
-    { "if-version", 0, FLAG_HEX, "HEX", "only if the list has this version", &if_version, 0, 0, NULL },
-    { "output", 'o', FLAG_TEXT, "FORMAT", "table, json or plain (default: table)", &output, 0, 0, NULL },
-    { "accept-loss", 0, FLAG_BOOL, NULL, "with recover: do it, whatever this server may lack", &accept_loss, 0, 0,
-      NULL },
+    { "remove", 0, FLAG_LIST, "ID", "remove the server with this ID (repeatable)", &drop, 0, 0, .warn_ignored = true },
+    { "replace", 0, FLAG_TEXT, "FILE",
+      "replace the whole membership with the server, group and weight lines in FILE; - is standard input", &replace, 0,
+      0, .warn_ignored = true },
+    { "lead", 0, FLAG_INT, "ID", "transfer leadership to the server with this ID", &lead, 0, INT64_MAX },
+    { 0 },
+};
+static const struct flag options[] = {
+    { "add", 0, FLAG_LIST, "SERVER",
+      "add or change a server, such as server.4=zk4:2888:3888;2181 (repeatable). For an observer, insert "
+      ":observer before the semicolon",
+      &add, 0, 0 },
+    { "if-version", 0, FLAG_HEX, "HEX", "change the membership only if it has this version", &if_version, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT",
+      "output format: table, json, or plain for the text of /zookeeper/config (default: table)", &output, 0, 0 },
+    { 0 },
+};
+static const struct flag recover_flags[] = {
+    { "accept-loss", 0, FLAG_BOOL, NULL,
+      "let 'ensemble recover' proceed, and accept the loss of any writes that this server lacks", &accept_loss, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
+static const struct flag *const recover_groups[] = { log_flags, NULL };
 
 /* ---- showing ---- */
 
@@ -70,9 +82,10 @@ static void show_members(const char *text, int format)
     char **lines = str_split(text, "\n", &n);
     json_t *members = format == 1 ? json_array() : NULL;
     const char *version = "0";
+    struct wr table = wr_init(0);
 
     if (format == 0)
-        printf("%-4s  %-11s  %-40s  %s\n", "ID", "ROLE", "QUORUM AND ELECTION", "CLIENTS");
+        wr_printf(&table, "%-4s  %-11s  %-40s  %s\n", "ID", "ROLE", "QUORUM AND ELECTION", "CLIENTS");
     for (size_t i = 0; i < n; i++) {
         struct row r;
 
@@ -83,12 +96,15 @@ static void show_members(const char *text, int format)
         else if (members)
             json_array_append_new(members, row_json(&r));
         else
-            printf("%-4s  %-11s  %-40s  %s\n", r.id, r.role, r.addrs, *r.client ? r.client : "-");
+            wr_printf(&table, "%-4s  %-11s  %-40s  %s\n", r.id, r.role, r.addrs, *r.client ? r.client : "-");
     }
-    if (members)
+    if (members) {
         print_json(json_pack("{s:s, s:o}", "version", version, "members", members));
-    else
-        printf("version %s\n", version);
+    } else {
+        wr_printf(&table, "version %s\n", version);
+        print_stored_data(buf_of(table.p, table.n));
+    }
+    wr_done(&table);
     str_split_free(lines);
 }
 
@@ -98,33 +114,35 @@ static int complain_change(struct zk *z, int err)
 {
     switch (err) {
     case QUOLL_NO_NODE:
-        return complain(EXIT_FAILED, "these servers do not show their members");
+        return complain(EXIT_FAILED, "membership unavailable: the servers have no /zookeeper/config");
     case QUOLL_NO_AUTH:
         return complain(
             EXIT_FAILED,
-            "not allowed: members are changed by a superuser, or by whom the ACL of /zookeeper/config lets write; "
-            "--auth adds an identity");
+            "permission denied: authenticate with --auth as a superuser, or as a user with write permission on "
+            "/zookeeper/config");
     case QUOLL_BAD_VERSION:
-        return complain(EXIT_FAILED, "the list has another version by now; 'quoll ensemble' shows it");
+        return complain(EXIT_FAILED,
+                        "version mismatch: the membership has changed; 'quoll ensemble' shows its current version");
     case QUOLL_RECONFIG_DISABLED:
-        return complain(EXIT_FAILED, "these servers have reconfigEnabled=false");
+        return complain(EXIT_FAILED, "dynamic reconfiguration is disabled: the servers have reconfigEnabled=false");
     case QUOLL_RECONFIG_IN_PROGRESS:
-        return complain(EXIT_FAILED, "another change is under way");
+        return complain(EXIT_FAILED, "another reconfiguration is in progress; try again");
     case QUOLL_NEW_CONFIG_NO_QUORUM:
         return complain(EXIT_FAILED,
-                        "no quorum of the new members is connected and up to date: start those that join first");
+                        "no quorum of the new membership is connected and in sync; start the joining servers first");
     case QUOLL_BAD_ARGUMENTS:
     case QUOLL_MARSHALLING_ERROR:
         return complain(
             EXIT_FAILED,
-            "refused: a malformed server, an address that another one has, no client port, or too few voters; "
-            "the leader's log says which");
+            "reconfiguration refused: a malformed server line, a duplicate address, a missing client port or "
+            "too few voters; the leader's log has the cause");
     case QUOLL_UNIMPLEMENTED:
-        return complain(EXIT_FAILED,
-                        "one server alone has no members to change (standaloneEnabled=false makes it an ensemble)");
+        return complain(
+            EXIT_FAILED,
+            "a standalone server cannot be reconfigured; standaloneEnabled=false makes it an ensemble of one");
     case QUOLL_CONNECTION_LOSS:
         return complain(EXIT_UNREACHABLE,
-                        "the connection was lost: the change may or may not have been made; 'quoll ensemble' shows%s%s",
+                        "connection lost: the change may or may not have been applied; check with 'quoll ensemble'%s%s",
                         *z->last_problem ? ": " : "", z->last_problem);
     default:
         return zk_complain(z, err, "ensemble");
@@ -142,29 +160,42 @@ static char *comma_joined(const struct strs *list)
     return text;
 }
 
+static int read_members_text(struct textfile *ret, struct failure *err)
+{
+    static const char what[] = "--replace file";
+    uint8_t *raw;
+    size_t n;
+
+    if (strcmp(replace, "-") != 0 && strcmp(replace, "/dev/stdin") != 0) /* which cannot be opened if it is a socket */
+        return textfile_read(what, replace, TEXTFILE_MAX, TEXTFILE_LATIN1, ret, err);
+    int rc = fd_read_all(STDIN_FILENO, TEXTFILE_MAX, &raw, &n);
+    if (rc < 0)
+        return textfile_failed(rc, what, "from standard input", TEXTFILE_MAX, err);
+    rc = textfile_decode(buf_of(raw, n), TEXTFILE_LATIN1, ret, err);
+    free(raw);
+    return rc < 0 ? failure_set(err, rc, "cannot read %s from standard input: %s", what, err->text) : 0;
+}
+
 /* The lines of the file, without what is no member: comments, and the version that 'quoll ensemble
  * -o plain' prints. */
 static int read_members(char **ret)
 {
-    char *source = strcmp(replace, "-") == 0 ? x_strdup("-") : x_asprintf("@%s", replace);
-    uint8_t *text = NULL;
-    size_t n = 0;
-    int code = zk_value(source, &text, &n);
-    struct wr w = wr_init(0);
+    struct textfile file;
+    struct failure err = { "" };
+    int rc = read_members_text(&file, &err);
 
-    if (code == EXIT_OK) {
-        char *whole = x_strndup((const char *)text, n), **lines = str_split(whole, "\n", NULL);
-        for (char **line = lines; *line; line++)
-            if ((*line)[0] != '#' && !str_has_prefix(*line, "version"))
-                wr_printf(&w, "%s\n", *line);
-        *ret = x_strdup(wr_cstr(&w));
-        str_split_free(lines);
-        free(whole);
-    }
+    if (rc < 0)
+        return complain(exit_code_of(rc), "%s", err.text);
+    struct wr w = wr_init(0);
+    char **lines = str_split(file.text, "\n", NULL);
+    for (char **line = lines; *line; line++)
+        if ((*line)[0] != '#' && !str_has_prefix(*line, "version"))
+            wr_printf(&w, "%s\n", *line);
+    *ret = x_strdup(wr_cstr(&w));
+    str_split_free(lines);
     wr_done(&w);
-    free(text);
-    free(source);
-    return code;
+    free(file.text);
+    return EXIT_OK;
 }
 
 static int ensemble_ask(struct zk *z, const char *members, int format)
@@ -179,11 +210,11 @@ static int ensemble_ask(struct zk *z, const char *members, int format)
     int code = err ? complain_change(z, err) : EXIT_OK;
 
     if (code == EXIT_OK && a.data_len == 0)
-        code = complain(EXIT_FAILED, "one server alone: it is no ensemble");
+        code = complain(EXIT_FAILED, "not an ensemble: the server is standalone");
     if (code == EXIT_OK) {
-        char *text = x_strndup((const char *)a.data, a.data_len);
+        char *text = x_asprintf("%.*s\n", (int)a.data_len, (const char *)a.data);
         if (format == 2)
-            puts(text);
+            print_stored_data(buf_of(text, strlen(text)));
         else
             show_members(text, format);
         free(text);
@@ -201,18 +232,22 @@ static int complain_lead(struct zk *z, int err)
     switch (err) {
     case QUOLL_RECONFIG_IN_PROGRESS:
     case QUOLL_CONNECTION_LOSS:
-        return complain(EXIT_UNREACHABLE, "server %" PRId64 " does not lead yet: the leader's log says why", lead);
+        return complain(
+            EXIT_UNREACHABLE,
+            "leadership transfer incomplete: server %" PRId64 " is not the leader yet; see the leader's log", lead);
     case QUOLL_NEW_CONFIG_NO_QUORUM:
-        return complain(EXIT_FAILED, "server %" PRId64 " is not connected to the leader, or not up to date", lead);
+        return complain(
+            EXIT_FAILED,
+            "leadership transfer refused: server %" PRId64 " is not connected to the leader, or not in sync", lead);
     case QUOLL_BAD_ARGUMENTS:
-        return complain(EXIT_FAILED, "server %" PRId64 " has no vote in this ensemble, or an Apache server leads",
-                        lead);
+        return complain(
+            EXIT_FAILED,
+            "leadership transfer refused: server %" PRId64 " is not a voter, or the leader is Apache ZooKeeper", lead);
     case QUOLL_RECONFIG_DISABLED:
     case QUOLL_UNIMPLEMENTED:
         return complain(
             EXIT_FAILED,
-            "the role is only given away among Quoll's servers. When the leader is stopped, the others elect "
-            "the next one");
+            "leadership transfer unsupported: it needs Quoll on all servers; stop the leader to force an election");
     default:
         return complain_change(z, err);
     }
@@ -245,22 +280,22 @@ static int ensemble_lead(struct zk *z)
 
 /* ---- when most servers have lost their data ---- */
 
-static int ensemble_recover(const char *path)
+static int ensemble_recover(int argc, char **argv)
 {
     struct failure err = { "" };
     struct wr report = wr_init(0);
-    int rc = server_accept_history(path, accept_loss, &report, &err), code = EXIT_OK;
+    int rc = server_accept_history(argv[0], accept_loss, &report, &err), code = EXIT_OK;
 
     fputs(wr_cstr(&report), stdout);
     if (rc < 0)
         code = complain(exit_code_of(rc), "%s%s", err.text, rc == RC_BUSY ? ": stop the server first" : "");
     else if (!accept_loss)
-        code = complain(
-            EXIT_FAILED,
-            "nothing was changed. Compare the other servers' data first: what only they have is lost for good once this one "
-            "is taken for the whole. --accept-loss does it");
+        code =
+            complain(EXIT_FAILED,
+                     "nothing was changed: compare the other servers' data first, because writes that only they hold "
+                     "will be lost permanently. Then add --accept-loss");
     else
-        puts("Start this server, and the others with empty data directories: they will copy it.");
+        puts("Start this server. Start the others with empty data directories: they copy its data.");
     wr_done(&report);
     return code;
 }
@@ -274,15 +309,11 @@ static int ensemble_run(int argc, char **argv)
 
     if (format < 0)
         return EXIT_USAGE;
-    if (argc > 0 && (argc != 2 || strcmp(argv[0], "recover") != 0))
-        return complain(EXIT_USAGE,
-                        "the members are changed by flags; the only other thing to do is 'recover ZOO.CFG|DIR'");
-    if (argc > 0)
-        return ensemble_recover(argv[1]);
     if (replace && (add.len > 0 || drop.len > 0))
-        return complain(EXIT_USAGE, "--replace gives all members: --add and --remove do not go with it");
+        return complain(EXIT_USAGE, "conflicting flags: --replace cannot be combined with --add or --remove");
     if (lead >= 0 && (replace || add.len > 0 || drop.len > 0 || if_version >= 0))
-        return complain(EXIT_USAGE, "--lead goes with no change of the members");
+        return complain(EXIT_USAGE,
+                        "conflicting flags: --lead cannot be combined with --add, --remove, --replace or --if-version");
     int code = replace ? read_members(&members) : EXIT_OK;
     if (code == EXIT_OK && (code = zk_open(&z)) == EXIT_OK) {
         code = lead >= 0 ? ensemble_lead(&z) : ensemble_ask(&z, members, format);
@@ -292,28 +323,46 @@ static int ensemble_run(int argc, char **argv)
     return code;
 }
 
+static const struct command cmd_ensemble_recover = {
+    .name = "ensemble recover",
+    .args = "ZOO.CFG|DIR",
+    .summary = "restart an ensemble from one server after a quorum lost its data",
+    .text = "An ensemble stops serving when a quorum has lost its data, because the remaining servers may lack "
+            "acknowledged writes. This command reports the data of one stopped server. Run it on each, then "
+            "again with --accept-loss on the server with the most recent data. At its next start, that server "
+            "treats its data as complete and the servers in ZOO.CFG as the membership.\n\n"
+            "Name a server without ZOO.CFG, as in Kubernetes, by its data directory. It is then the only "
+            "member until the others join.\n\n"
+            "  quoll ensemble recover /etc/zookeeper/conf/zoo.cfg\n"
+            "  quoll ensemble recover /etc/zookeeper/conf/zoo.cfg --accept-loss",
+    .flags = recover_flags,
+    .groups = recover_groups,
+    .min_args = 1,
+    .max_args = 1,
+    .run = ensemble_recover,
+};
+
+static const struct command *const parts[] = { &cmd_ensemble_recover, NULL };
+
 const struct command cmd_ensemble = {
     .name = "ensemble",
-    .args = "[recover ZOO.CFG|DIR]",
+    .args = "",
     .summary = "show or change the members of an ensemble",
-    .text =
-        "Prints the servers of the ensemble and the version of their list. With --add, --remove or --replace changes it first, while the\n"
-        "ensemble runs; the servers need reconfigEnabled=true, and a server that is to join has to be started before.\n\n"
-        "  quoll ensemble --zk zk1:2181\n"
-        "  quoll ensemble --auth digest:super:secret --add 'server.4=zk4:2888:3888;2181'\n"
-        "  quoll ensemble --auth digest:super:secret --remove 2 --if-version 100000003\n\n"
-        "With --lead the leader gives its role to that server, as it does by itself to any follower when it is stopped. There is no election,\n"
-        "and clients stay connected. It needs the same rights as a change of members, and Quoll on all servers, but not reconfigEnabled.\n\n"
-        "  quoll ensemble --auth digest:super:secret --lead 3\n\n"
-        "When a quorum has lost its disks, nobody serves: what the rest has may not be all. 'recover' says what the stopped server of ZOO.CFG\n"
-        "has. With --accept-loss, on the server that has the most, its next start takes that for all there is, and the servers in ZOO.CFG\n"
-        "for the members. A server without that file, as in Kubernetes, is named by its data directory, and is the only member until the\n"
-        "others join it.\n\n"
-        "  quoll ensemble recover /etc/zookeeper/conf/zoo.cfg\n"
-        "  quoll ensemble recover /etc/zookeeper/conf/zoo.cfg --accept-loss",
+    .text = "Prints the servers of the ensemble and the version of the membership. --add, --remove and "
+            "--replace first change the membership by dynamic reconfiguration. The servers need "
+            "reconfigEnabled=true, and a joining server must already be running. Authenticate as a superuser, "
+            "or as a user with write permission on /zookeeper/config.\n\n"
+            "  quoll ensemble --zk zk1:2181\n"
+            "  quoll ensemble --auth digest:super:secret --add 'server.4=zk4:2888:3888;2181'\n"
+            "  quoll ensemble --auth digest:super:secret --remove 2 --if-version 100000003\n\n"
+            "--lead transfers leadership without an election, and clients stay connected. A leader also does "
+            "this when it shuts down. The transfer needs the same permission and Quoll on all servers, but not "
+            "reconfigEnabled.\n\n"
+            "  quoll ensemble --auth digest:super:secret --lead 3",
     .flags = flags,
+    .options = options,
     .groups = groups,
-    .min_args = 0,
-    .max_args = 2,
     .run = ensemble_run,
+    .parts = parts,
+    .shares_flags = true,
 };

@@ -19,19 +19,26 @@
 
 static char *output, *server_http, *moment;
 
-static const struct flag flags[] = {
-    { "output", 'o', FLAG_TEXT, "FORMAT", "info, diff: plain or json (default: plain)", &output, 0, 0 },
-    { "at", 0, FLAG_TEXT, "ZXID|TIME",
-      "a data directory as it was after this transaction (hexadecimal), or at this time (2026-12-17T19:22:11Z), as far back "
-      "as its files go",
-      &moment, 0, 0 },
+static const char at_help[] = "read a data directory as it was after this transaction (hexadecimal) or at this time "
+                              "(2026-12-17T19:22:11Z), as far back as its files reach";
+static const struct flag at_flags[] = {
+    { "at", 0, FLAG_TEXT, "ZXID|TIME", at_help, &moment, 0, 0 },
+    { 0 },
+};
+static const struct flag report_flags[] = {
+    { "output", 'o', FLAG_TEXT, "FORMAT", "output format: plain or json (default: plain)", &output, 0, 0 },
+    { "at", 0, FLAG_TEXT, "ZXID|TIME", at_help, &moment, 0, 0 },
+    { 0 },
+};
+static const struct flag save_flags[] = {
     { "http", 0, FLAG_TEXT, "[https://]ADDR:PORT",
-      "save: where the server has its AdminServer, or its --http-listen (default: " HTTP_LISTEN_DEFAULT "). "
-      "Only with https:// do --tls-ca and its like count",
+      "AdminServer or --http-listen address of the server to back up; the --tls flags apply only with https:// "
+      "(default: " HTTP_LISTEN_DEFAULT ")",
       &server_http, 0, 0 },
     { 0 },
 };
-static const struct flag *const groups[] = { auth_flags, tls_flags, log_flags, NULL };
+static const struct flag *const save_groups[] = { auth_flags, tls_flags, log_flags, NULL };
+static const struct flag *const groups[] = { log_flags, NULL };
 
 /* What a person named, loaded. */
 struct snapshot_source {
@@ -88,8 +95,9 @@ static int moment_find(const struct storage_config *cfg, const char *when, int64
         return storage_zxid_at(cfg, (int64_t)timegm(&tm) * 1000 + 999, ret, err); /* all of that second */
     *ret = (int64_t)strtoull(when, &end, 16);
     if (!*when || *end || *ret < 0)
-        return failure_set(err, RC_INVAL, "--at: %s is no zxid, as 0x100000003, and no time, as 2026-12-17T19:22:11Z",
-                           when);
+        return failure_set(
+            err, RC_INVAL,
+            "invalid --at '%s': expected a zxid such as 0x100000003 or a UTC time such as 2026-12-17T19:22:11Z", when);
     return 0;
 }
 
@@ -118,14 +126,14 @@ static int source_load(const char *name, const char *log_name, const char *when,
         s.no_log = r.no_log;
         s.cut_short = r.cut_short;
         if (rc == 0 && r.cut_short)
-            complain(EXIT_OK,
-                     "%s ends with zxid 0x%" PRIx64 ", but its server has had later ones: the newest log is missing. "
-                     "Is there a dataLogDir?",
-                     name, (uint64_t)s.zxid);
+            print_warning("the newest log is missing: %s ends at zxid 0x%" PRIx64
+                          ", but its server had later transactions; "
+                          "check whether the server has a separate dataLogDir",
+                          name, (uint64_t)s.zxid);
         else if (rc == 0 && r.no_log)
-            complain(EXIT_OK,
-                     "%s has no transaction log: what came after the snapshot is not seen. Is there a dataLogDir?",
-                     name);
+            print_warning("no transaction log in %s: changes after the snapshot are not included; "
+                          "check whether the server has a separate dataLogDir",
+                          name);
         free(data_dir);
         free(log_dir);
     } else {
@@ -172,7 +180,8 @@ static void info_plain(const struct snapshot_source *s, const struct tree_stats 
     for (size_t i = 0; i < n; i++) {
         struct wr path = wr_init(0);
         path_text(&path, jstr_of(largest[i].path));
-        printf("%12" PRIu64 " %9" PRIu64 "  %s\n", largest[i].bytes, largest[i].znodes, wr_cstr(&path));
+        printf("%12" PRIu64 " %9" PRIu64 "  ", largest[i].bytes, largest[i].znodes);
+        print_stored_line(buf_of(path.p, path.n));
         wr_done(&path);
     }
 }
@@ -251,9 +260,10 @@ static int verify_dir(const char *name, const char *log_name)
            (uint64_t)s.zxid, (uint64_t)s.snapshot_zxid, s.txns);
     tree_free(s.tree);
     if (s.digest_mismatches > 0)
-        return complain(EXIT_FAILED, "the tree differs from %" PRIu64 " digests that the server logged",
+        return complain(EXIT_FAILED, "digest mismatch: the tree differs from %" PRIu64 " digests in the log",
                         s.digest_mismatches);
-    return damaged > 0 ? complain(EXIT_FAILED, "%d of the snapshots cannot be used", damaged) : EXIT_OK;
+    return damaged > 0 ? complain(EXIT_FAILED, "verification failed: %d of the snapshots cannot be used", damaged)
+                       : EXIT_OK;
 }
 
 static int snapshot_verify(const char *name, const char *log_name)
@@ -309,8 +319,10 @@ static void diff_print(const struct diff_line *l, bool json)
         return;
     }
     struct wr w = wr_init(0);
+    wr_printf(&w, "%c ", "+-~"[l->change]);
     path_text(&w, jstr_of(l->path));
-    printf("%c %s%s%s\n", "+-~"[l->change], wr_cstr(&w), *l -> what ? "  " : "", l->what);
+    wr_printf(&w, "%s%s", *l->what ? "  " : "", l->what);
+    print_stored_line(buf_of(w.p, w.n));
     wr_done(&w);
 }
 
@@ -381,26 +393,24 @@ static int snapshot_export(const char *name, const char *log_name)
 static int restore_check(const struct snapshot_source *s)
 {
     if (s->digest_mismatches > 0 || (!s->is_dir && s->facts.digest == SNAPSHOT_DIGEST_WRONG))
-        return complain(EXIT_FAILED, "%s: the tree differs from its digest; nothing was restored", s->name);
+        return complain(EXIT_FAILED, "nothing was restored: the tree in %s does not match its digest", s->name);
     if (s->cut_short)
-        return complain(EXIT_FAILED, "nothing was restored. If that log is lost, --at 0x%" PRIx64 " restores the rest",
+        return complain(EXIT_FAILED,
+                        "nothing was restored: if the newest log is lost, add --at 0x%" PRIx64 " to restore the rest",
                         (uint64_t)s->zxid);
     if (s->no_log)
         return complain(EXIT_FAILED,
-                        "nothing was restored. A backup is restored by its own name, not by its directory's");
+                        "nothing was restored: to restore a backup, name its file instead of its directory");
     if (!s->is_dir && s->facts.digest == SNAPSHOT_DIGEST_FUZZY)
         return complain(
             EXIT_FAILED,
-            "%s was written while the tree changed, and is whole only with the log behind it: name the data "
-            "directory that it comes from, or a copy of all of it",
+            "nothing was restored: %s is a fuzzy snapshot, which is complete only with its transaction log; "
+            "restore from the data directory that it came from, or from a full copy of it",
             s->name);
     if (!s->is_dir && s->facts.digest == SNAPSHOT_DIGEST_NONE)
-        complain(
-            EXIT_OK,
-            "%s has no digest, so nothing shows whether the tree changed while it was written. What 'quoll snapshot "
-            "save' wrote is whole; any other snapshot is so only with the log behind it: then restore the data "
-            "directory that it comes from",
-            s->name);
+        print_warning("no digest in %s: its consistency cannot be checked. A file from 'quoll snapshot save' is "
+                      "complete; for any other snapshot, restore from the data directory that it came from",
+                      s->name);
     return EXIT_OK;
 }
 
@@ -414,13 +424,12 @@ static void restore_report(const struct snapshot_source *s, const char *dir, int
     tree_stats(s->tree, &stats);
     printf("%s holds %" PRIu64 " znodes, as they were at zxid 0x%" PRIx64 "; the last change was at %s.\n", dir,
            stats.nodes, (uint64_t)s->zxid, changed_ms > 0 ? changed : "no known time");
-    printf("Its zxids go on from 0x%" PRIx64 ", above all that clients have seen: they reconnect by themselves.\n",
+    printf("New zxids continue from 0x%" PRIx64 ", above any that clients have seen, so clients can reconnect.\n",
            (uint64_t)tree_last_zxid(s->tree));
-    printf(
-        "All sessions have ended (%zu), with their ephemeral znodes (%zu). What was written later is gone, and versions\n"
-        "and sequence numbers given out since then are given out again.\n",
-        sessions, ephemerals);
-    puts("Start this server. Other members copy it: start them with empty data directories.");
+    printf("All sessions have ended (%zu), with their ephemeral znodes (%zu). Later writes are lost, and the\n"
+           "versions and sequence numbers that they used will be issued again.\n",
+           sessions, ephemerals);
+    puts("Start this server. Start the other members with empty data directories: they copy its data.");
 }
 
 static int snapshot_restore(const char *name, const char *target)
@@ -442,7 +451,7 @@ static int snapshot_restore(const char *name, const char *target)
         if (rc == 0)
             rc = storage_restore(&cfg, s.tree, clock_wall_ms(), &ephemerals, &err);
         if (rc == RC_EXISTS)
-            code = complain(EXIT_ACCESS, "%s. Move version-2 and members out of %s first", err.text, dir);
+            code = complain(EXIT_ACCESS, "%s; move version-2 and members out of %s first", err.text, dir);
         else if (rc < 0)
             code = complain(exit_code_of(rc), "%s", err.text);
         else
@@ -453,68 +462,182 @@ static int snapshot_restore(const char *name, const char *target)
     return code;
 }
 
-/* Is there something that --at can mean? */
-static bool may_be_past(const char *what, const char *first, const char *second)
-{
-    if (strcmp(what, "diff") == 0)
-        return is_directory(first) || (second && is_directory(second));
-    return strcmp(what, "verify") != 0 && is_directory(first);
-}
+/* ---- the subcommands ---- */
 
-static int snapshot_run(int argc, char **argv)
+/* Checks the flags of a subcommand that reads files. has_past: --at can apply to its arguments.
+ * Returns 1 for JSON, 0 for plain output, or -1 after a complaint. */
+static int snapshot_check_flags(bool has_past)
 {
     static const char *const formats[] = { "plain", "json", NULL };
-    int format = output_format(output, formats);
-    const char *what = argv[0], *first = argv[1], *second = argc > 2 ? argv[2] : NULL;
+
+    if (server_http)
+        return complain(-1, "--http applies only to 'quoll snapshot save'");
+    if (moment && !has_past)
+        return complain(-1, "--at applies only to a data directory, and not to 'quoll snapshot verify'");
+    return output_format(output, formats);
+}
+
+/* The same for the arguments FILE|DIR [LOGDIR]. */
+static int snapshot_check_source(int argc, char **argv, bool has_past)
+{
+    if (argc > 1 && !is_directory(argv[1]))
+        return complain(-1, "not a directory: %s; the second argument is the server's dataLogDir", argv[1]);
+    return snapshot_check_flags(has_past);
+}
+
+static int snapshot_save_run(int argc, char **argv)
+{
+    if (moment)
+        print_warning("ignoring --at: a backup holds the server's current state");
+    return backup_save(server_http ? server_http : HTTP_LISTEN_DEFAULT, argv[0]);
+}
+
+static int snapshot_restore_run(int argc, char **argv)
+{
+    return snapshot_check_flags(is_directory(argv[0])) < 0 ? EXIT_USAGE : snapshot_restore(argv[0], argv[1]);
+}
+
+static int snapshot_info_run(int argc, char **argv)
+{
+    int format = snapshot_check_source(argc, argv, is_directory(argv[0]));
+
+    return format < 0 ? EXIT_USAGE : snapshot_info(argv[0], argc > 1 ? argv[1] : NULL, format == 1);
+}
+
+static int snapshot_verify_run(int argc, char **argv)
+{
+    int format = snapshot_check_source(argc, argv, false);
+
+    return format < 0 ? EXIT_USAGE : snapshot_verify(argv[0], argc > 1 ? argv[1] : NULL);
+}
+
+static int snapshot_diff_run(int argc, char **argv)
+{
+    const char *newer = argc > 1 ? argv[1] : NULL;
+    int format = snapshot_check_flags(is_directory(argv[0]) || (newer && is_directory(newer)));
 
     if (format < 0)
         return EXIT_USAGE;
-    if (strcmp(what, "save") == 0)
-        return second ? complain(EXIT_USAGE, "save takes one file")
-                      : backup_save(server_http ? server_http : HTTP_LISTEN_DEFAULT, first);
-    if (server_http)
-        return complain(EXIT_USAGE, "--http is for 'quoll snapshot save'");
-    if (moment && !may_be_past(what, first, second))
-        return complain(EXIT_USAGE, "--at is for data directories, which have a past, and not for verify");
-    if (strcmp(what, "restore") == 0)
-        return second ? snapshot_restore(first, second)
-                      : complain(EXIT_USAGE, "restore needs two: the backup, and an empty data directory");
-    if (strcmp(what, "diff") == 0)
-        return second || moment ? snapshot_diff(first, second, format == 1)
-                                : complain(EXIT_USAGE, "diff needs two, the old one and the new one; or --at");
-    if (second && !is_directory(second))
-        return complain(EXIT_USAGE, "%s is no directory: only the dataLogDir of the first can stand here", second);
-    if (strcmp(what, "info") == 0)
-        return snapshot_info(first, second, format == 1);
-    if (strcmp(what, "verify") == 0)
-        return snapshot_verify(first, second);
-    if (strcmp(what, "export") == 0)
-        return snapshot_export(first, second);
-    return complain(EXIT_USAGE, "%s: save, restore, info, verify, diff or export can stand here", what);
+    if (!newer && !moment)
+        return complain(EXIT_USAGE, "missing argument: give OLD and NEW, or one data directory and --at");
+    return snapshot_diff(argv[0], newer, format == 1);
 }
+
+static int snapshot_export_run(int argc, char **argv)
+{
+    int format = snapshot_check_source(argc, argv, is_directory(argv[0]));
+
+    return format < 0 ? EXIT_USAGE : snapshot_export(argv[0], argc > 1 ? argv[1] : NULL);
+}
+
+#define SOURCE_HELP                                                                                                     \
+    "FILE is a snapshot of Quoll or Apache ZooKeeper, compressed or not. DIR is a data directory: its newest intact "   \
+    "snapshot plus the later transactions. LOGDIR is its dataLogDir, if it has one. Nothing is changed, and a running " \
+    "server may be using the files. The whole tree is loaded into memory.\n\n"
+
+static const struct command cmd_snapshot_save = {
+    .name = "snapshot save",
+    .args = "FILE",
+    .summary = "back up a running server",
+    .text = "Writes the state of a running server at one zxid to FILE, while clients keep writing. The backup "
+            "is verified before it replaces FILE. FILE may also be a pipe, or - for standard output. Exit "
+            "status 0 means that a complete backup was written. The caller needs permission to read every "
+            "znode, as the superuser has.\n\n"
+            "  QUOLL_AUTH=digest:super:secret quoll snapshot save /backup/zk-monday --http https://zk1:8080",
+    .flags = save_flags,
+    .groups = save_groups,
+    .min_args = 1,
+    .max_args = 1,
+    .run = snapshot_save_run,
+};
+
+static const struct command cmd_snapshot_restore = {
+    .name = "snapshot restore",
+    .args = "SOURCE DIR",
+    .summary = "restore a backup into an empty data directory",
+    .text = "Restores SOURCE into DIR, the empty data directory of a stopped server: a standalone server, or "
+            "one member of an ensemble. SOURCE is a backup file or another data directory. All sessions expire "
+            "and their ephemeral znodes are deleted. Clients reconnect by themselves.\n\n"
+            "  quoll snapshot restore /backup/zk-monday /var/lib/zookeeper\n"
+            "  quoll snapshot restore /var/lib/zookeeper/old /var/lib/zookeeper --at 2026-12-17T19:22:10Z",
+    .flags = at_flags,
+    .groups = groups,
+    .min_args = 2,
+    .max_args = 2,
+    .run = snapshot_restore_run,
+};
+
+static const struct command cmd_snapshot_info = {
+    .name = "snapshot info",
+    .args = "FILE|DIR [LOGDIR]",
+    .summary = "show the zxid, counts, sizes and largest subtrees",
+    .text = "Shows the last zxid, the time of the last change, counts, sizes and the largest subtrees.\n\n" SOURCE_HELP
+            "  quoll snapshot info /var/lib/zookeeper",
+    .flags = report_flags,
+    .groups = groups,
+    .min_args = 1,
+    .max_args = 2,
+    .run = snapshot_info_run,
+};
+
+static const struct command cmd_snapshot_verify = {
+    .name = "snapshot verify",
+    .args = "FILE|DIR [LOGDIR]",
+    .summary = "check a snapshot or a data directory for corruption",
+    .text =
+        "Reads FILE, or every snapshot in DIR. Exits with status 1 if a snapshot is corrupt, a digest does "
+        "not match, or a server could not start from DIR.\n\n" SOURCE_HELP "  quoll snapshot verify /var/lib/zookeeper",
+    .groups = groups,
+    .min_args = 1,
+    .max_args = 2,
+    .run = snapshot_verify_run,
+};
+
+static const struct command cmd_snapshot_diff = {
+    .name = "snapshot diff",
+    .args = "OLD [NEW]",
+    .summary = "list the znodes that differ between two states",
+    .text = "Lists the znodes that were added (+), removed (-) or changed (~) between OLD and NEW. Each is a "
+            "snapshot file or a data directory. With one data directory and --at, lists the changes since "
+            "then. Both trees are loaded into memory.\n\n"
+            "  quoll snapshot diff /backup/snapshot.97 /var/lib/zookeeper\n"
+            "  quoll snapshot diff /var/lib/zookeeper --at 2026-12-17T19:00:00Z",
+    .flags = report_flags,
+    .groups = groups,
+    .min_args = 1,
+    .max_args = 2,
+    .run = snapshot_diff_run,
+};
+
+static const struct command cmd_snapshot_export = {
+    .name = "snapshot export",
+    .args = "FILE|DIR [LOGDIR]",
+    .summary = "print every znode as a line of JSON",
+    .text = "Prints one JSON object per znode, with the fields of 'quoll get --output json'. ACLs are not "
+            "included.\n\n" SOURCE_HELP "  quoll snapshot export /backup/snapshot.97 | jq -r .path",
+    .flags = at_flags,
+    .groups = groups,
+    .min_args = 1,
+    .max_args = 2,
+    .run = snapshot_export_run,
+};
+
+static const struct command *const parts[] = { &cmd_snapshot_save,
+                                               &cmd_snapshot_restore,
+                                               &cmd_snapshot_info,
+                                               &cmd_snapshot_verify,
+                                               &cmd_snapshot_diff,
+                                               &cmd_snapshot_export,
+                                               NULL };
 
 const struct command cmd_snapshot = {
     .name = "snapshot",
-    .args = "save|restore|info|verify|diff|export FILE|DIR [FILE|DIR]",
-    .summary = "back up a running server, restore; look into snapshots and data directories",
-    .text =
-        "'save' writes all that a running server holds into a file: its state at one zxid, while writes go on. The file gets its name once\n"
-        "it has been read and checked. Who asks must be allowed to read every znode, as the superuser is.\n\n"
-        "  QUOLL_AUTH=digest:super:secret quoll snapshot save /backup/zk-monday --http https://zk1:8080\n\n"
-        "'restore' puts that file into the empty data directory of a server that is not running, alone or the first of an ensemble. All\n"
-        "sessions and their ephemeral znodes end; clients connect again by themselves.\n\n"
-        "  quoll snapshot restore /backup/zk-monday /var/lib/zookeeper\n\n"
-        "The others read a snapshot of Quoll or Apache ZooKeeper, compressed or not; or a data directory, whose tree is what a server would\n"
-        "start with: the newest good snapshot and the log behind it. Nothing is changed, and a server may be using it. The whole tree is held\n"
-        "in memory. A dataLogDir is named behind the data directory. --at shows the directory as it was.\n\n"
-        "  quoll snapshot info /var/lib/zookeeper                   # zxid, counts, sizes, the largest subtrees\n"
-        "  quoll snapshot verify /var/lib/zookeeper                 # status 1 if a file is damaged, or no server would start\n"
-        "  quoll snapshot diff /backup/snapshot.97 /var/lib/zookeeper        # + added, - removed, ~ changed\n"
-        "  quoll snapshot diff /var/lib/zookeeper --at 2026-12-17T19:00:00Z  # what has changed since\n"
-        "  quoll snapshot export /backup/snapshot.97 | jq -r .path           # a znode a line, as 'quoll get -o json'",
-    .flags = flags,
-    .groups = groups,
-    .min_args = 2,
-    .max_args = 3,
-    .run = snapshot_run,
+    .summary = "back up and restore; inspect snapshots and data directories",
+    .text = "Backs up a running server and restores the backup. Also reads the snapshots and data directories "
+            "of Quoll or Apache ZooKeeper directly, without a server. See docs/backup.md.\n\n"
+            "  quoll snapshot save /backup/zk-monday --http zk1:8080\n"
+            "  quoll snapshot info /backup/zk-monday",
+    .min_args = 1,
+    .parts = parts,
+    .shares_flags = true,
 };

@@ -12,14 +12,18 @@
 static int64_t from, to = INT64_MAX, after = -1;
 static char *znode, *output;
 
-static const struct flag flags[] = {
-    { "from", 0, FLAG_HEX, "ZXID", "print: the first transaction, hexadecimal (default: the first there is)", &from, 0,
+static const struct flag print_flags[] = {
+    { "from", 0, FLAG_HEX, "ZXID", "first transaction to print, in hexadecimal (default: the first there is)", &from, 0,
       0 },
-    { "to", 0, FLAG_HEX, "ZXID", "print: the last one (default: the last there is)", &to, 0, 0 },
-    { "path", 0, FLAG_TEXT, "PATH", "print: only what made, changed or deleted this znode", &znode, 0, 0 },
-    { "output", 'o', FLAG_TEXT, "FORMAT", "print: plain or json, one transaction a line (default: plain)", &output, 0,
+    { "to", 0, FLAG_HEX, "ZXID", "last transaction to print, in hexadecimal (default: the last there is)", &to, 0, 0 },
+    { "path", 0, FLAG_TEXT, "PATH", "print only transactions that created, changed or deleted this znode", &znode, 0,
       0 },
-    { "after", 0, FLAG_HEX, "ZXID", "cut: the last transaction that stays, hexadecimal", &after, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT", "print one transaction per line as plain or json (default: plain)", &output,
+      0, 0 },
+    { 0 },
+};
+static const struct flag cut_flags[] = {
+    { "after", 0, FLAG_HEX, "ZXID", "last transaction to keep when cutting, in hexadecimal", &after, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { log_flags, NULL };
@@ -41,8 +45,7 @@ static void print_txn(const struct txn_header *h, const struct txn_op *op, bool 
     }
     wr_reset(line);
     txn_line(line, h, op);
-    fwrite(line->p, 1, line->n, stdout);
-    putchar('\n');
+    print_stored_line(buf_of(line->p, line->n));
 }
 
 static int txnlog_print(const struct storage_config *cfg, const char *const *names, size_t count)
@@ -78,7 +81,7 @@ static int txnlog_print(const struct storage_config *cfg, const char *const *nam
         struct rd body = rd_buf(txn);
         txn_header_read(&body, &arena, &h);
         if (tree_txn_decode(&h, buf_of(body.p, rd_left(&body)), &arena, &op, &len) < 0) {
-            code = complain(EXIT_FAILED, "transaction 0x%" PRIx64 " cannot be decoded", (uint64_t)h.zxid);
+            code = complain(EXIT_FAILED, "cannot decode transaction 0x%" PRIx64, (uint64_t)h.zxid);
             continue;
         }
         if (!znode || txn_filter_takes(&filter, &h, &op))
@@ -131,7 +134,7 @@ static int txnlog_check(const struct storage_config *cfg, const char *const *nam
     progress_end();
     if (rc < 0)
         return complain(exit_code_of(rc), "%s", err.text);
-    return rc > 0 ? complain(EXIT_FAILED, "not all transactions can be read: see the lines in capitals") : EXIT_OK;
+    return rc > 0 ? complain(EXIT_FAILED, "verification failed: see the lines marked DAMAGED or MISSING") : EXIT_OK;
 }
 
 /* ---- cut ---- */
@@ -142,9 +145,7 @@ static int txnlog_cut(struct storage_config cfg, const char *const *names, size_
     char *name;
 
     if (after < 0)
-        return complain(EXIT_USAGE, "cut needs --after ZXID: the last transaction that stays");
-    if (count > 2)
-        return complain(EXIT_USAGE, "cut takes one data directory, and its dataLogDir if it has one");
+        return complain(EXIT_USAGE, "missing flag: --after ZXID names the last transaction to keep");
     cfg.data_dir = names[0];
     cfg.log_dir = count > 1 ? names[1] : NULL;
     for (size_t i = 0; i < count; i++) {
@@ -152,7 +153,7 @@ static int txnlog_cut(struct storage_config cfg, const char *const *names, size_
         bool there = access(inner, F_OK) == 0;
         free(inner);
         if (!there)
-            return complain(EXIT_ACCESS, "%s is no data directory: it has no version-2", names[i]);
+            return complain(EXIT_ACCESS, "not a data directory: %s has no version-2", names[i]);
     }
     int rc = storage_lock(&cfg, &err);
     if (rc < 0)
@@ -161,59 +162,116 @@ static int txnlog_cut(struct storage_config cfg, const char *const *names, size_
     struct txnlog_reader *r;
     rc = txnlog_reader_open_named(&cfg, &names[count - 1], 1, 0, &r, &err);
     if (rc < 0)
-        return complain(exit_code_of(rc), "%s%s", err.text, count == 1 ? "; name its dataLogDir, too" : "");
+        return complain(exit_code_of(rc), "%s%s", err.text,
+                        count == 1 ? "; if the server has a dataLogDir, add it as the second argument" : "");
     txnlog_reader_close(r);
     rc = storage_cut(&cfg, after, (struct storage_teller){ txnlog_progress, NULL }, &name, &err);
     progress_end();
     if (rc < 0)
         return complain(exit_code_of(rc), "%s%s", err.text, rc == RC_NOTFOUND ? "; nothing was changed" : "");
-    printf("The history ends with 0x%" PRIx64 " now. What came after it is in\n  %s/%s\n", (uint64_t)after, names[0],
-           name);
+    printf("The log now ends at zxid 0x%" PRIx64 ". Later transactions and snapshots were moved to\n  %s/%s\n",
+           (uint64_t)after, names[0], name);
     if (count > 1)
         printf("  %s/%s\n", names[1], name);
     free(name);
     return EXIT_OK;
 }
 
-static int txnlog_run(int argc, char **argv)
-{
-    /* What a member of an ensemble leaves to its leader is not decided here. */
-    struct storage_config cfg = { .vfs = vfs_posix(), .keep_orphans = true, .tree.extended_types = true };
-    const char *const *names = (const char *const *)argv + 1;
-    size_t count = (size_t)argc - 1;
+/* ---- the subcommands ---- */
 
-    if (after >= 0 && strcmp(argv[0], "cut") != 0)
-        return complain(EXIT_USAGE, "--after is for 'quoll txnlog cut'; --from and --to choose what is printed");
-    if (strcmp(argv[0], "print") != 0 && (from != 0 || to != INT64_MAX || znode || output))
-        return complain(EXIT_USAGE, "--from, --to, --path and --output are for 'quoll txnlog print'");
-    if (strcmp(argv[0], "print") == 0)
-        return txnlog_print(&cfg, names, count);
-    if (strcmp(argv[0], "verify") == 0)
-        return txnlog_check(&cfg, names, count);
-    if (strcmp(argv[0], "cut") == 0)
-        return txnlog_cut(cfg, names, count);
-    return complain(EXIT_USAGE, "%s: print, verify or cut can stand here", argv[0]);
+/* What a member of an ensemble leaves to its leader is not decided here. */
+static struct storage_config txnlog_config(void)
+{
+    return (struct storage_config){ .vfs = vfs_posix(), .keep_orphans = true, .tree.extended_types = true };
 }
+
+/* Ignoring one of these would print, verify or cut other transactions than the user means. */
+static bool txnlog_flags_fit(bool prints, bool cuts)
+{
+    if (!cuts && after >= 0)
+        complain(0, "--after applies only to 'quoll txnlog cut'; --from and --to select what is printed");
+    else if (!prints && (from != 0 || to != INT64_MAX || znode || output))
+        complain(0, "--from, --to, --path and --output apply only to 'quoll txnlog print'");
+    else
+        return true;
+    return false;
+}
+
+static int txnlog_print_run(int argc, char **argv)
+{
+    struct storage_config cfg = txnlog_config();
+
+    return txnlog_flags_fit(true, false) ? txnlog_print(&cfg, (const char *const *)argv, (size_t)argc) : EXIT_USAGE;
+}
+
+static int txnlog_verify_run(int argc, char **argv)
+{
+    struct storage_config cfg = txnlog_config();
+
+    return txnlog_flags_fit(false, false) ? txnlog_check(&cfg, (const char *const *)argv, (size_t)argc) : EXIT_USAGE;
+}
+
+static int txnlog_cut_run(int argc, char **argv)
+{
+    return txnlog_flags_fit(false, true) ? txnlog_cut(txnlog_config(), (const char *const *)argv, (size_t)argc)
+                                         : EXIT_USAGE;
+}
+
+static const struct command cmd_txnlog_print = {
+    .name = "txnlog print",
+    .args = "FILE|DIR...",
+    .summary = "print transactions; find out who changed a znode",
+    .text = "Prints the zxid, time, session, type and paths of each transaction in the log files, or in all "
+            "logs of a data directory. Data and ACLs are not shown. A running server may be using the files. A "
+            "corrupt part is reported and skipped, and the exit status is then 1.\n\n"
+            "  quoll txnlog print /var/lib/zookeeper --path /app/config\n"
+            "  quoll txnlog print /var/lib/zookeeper --from 100000000 -o json | jq 'select(.type == \"delete\")'",
+    .flags = print_flags,
+    .groups = groups,
+    .min_args = 1,
+    .max_args = -1,
+    .run = txnlog_print_run,
+};
+
+static const struct command cmd_txnlog_verify = {
+    .name = "txnlog verify",
+    .args = "FILE|DIR...",
+    .summary = "check logs for corruption and gaps",
+    .text = "Reads every transaction in the log files, or in all logs of a data directory. Exits with status 1 "
+            "if a file is corrupt or transactions are missing between two files. A running server may be using "
+            "the files.\n\n"
+            "  quoll txnlog verify /var/lib/zookeeper/version-2/log.*",
+    .groups = groups,
+    .min_args = 1,
+    .max_args = -1,
+    .run = txnlog_verify_run,
+};
+
+static const struct command cmd_txnlog_cut = {
+    .name = "txnlog cut",
+    .args = "DIR [LOGDIR]",
+    .summary = "truncate a stopped server's log after a transaction",
+    .text = "Moves the transactions and snapshots after --after out of the data directory of a stopped server, "
+            "into cut.ZXID beside version-2. LOGDIR is the server's dataLogDir, if it has one.\n\n"
+            "In an ensemble, stop all servers and cut each one, or the others restore what was cut. Clients "
+            "that have seen a later zxid are refused afterwards. To let them reconnect, use 'quoll snapshot "
+            "restore --at' instead.\n\n"
+            "  quoll txnlog cut /var/lib/zookeeper --after 0x100000003",
+    .flags = cut_flags,
+    .groups = groups,
+    .min_args = 1,
+    .max_args = 2,
+    .run = txnlog_cut_run,
+};
+
+static const struct command *const parts[] = { &cmd_txnlog_print, &cmd_txnlog_verify, &cmd_txnlog_cut, NULL };
 
 const struct command cmd_txnlog = {
     .name = "txnlog",
-    .args = "print|verify|cut FILE|DIR...",
-    .summary = "look into transaction logs, Apache's too, without a server",
-    .text =
-        "Reads transaction logs of Quoll or Apache ZooKeeper: files, or all those of a data directory. A server may be using them.\n\n"
-        "'print' shows zxid, time, session, type and paths of each transaction; neither data nor ACLs. With --path it tells who changed a\n"
-        "znode, and when.\n\n"
-        "  quoll txnlog print /var/lib/zookeeper --path /app/config\n"
-        "  quoll txnlog print /var/lib/zookeeper --from 100000000 -o json | jq 'select(.type == \"delete\")'\n\n"
-        "'verify' reads everything, and ends with status 1 if a file is damaged or transactions are missing between two files.\n\n"
-        "  quoll txnlog verify /var/lib/zookeeper/version-2/log.*\n\n"
-        "'cut' takes the history behind a transaction off a stopped server, snapshots too, and keeps it in a directory beside version-2. A\n"
-        "dataLogDir is named behind the data directory. In an ensemble the others still have what was cut, and bring it back: stop all, and\n"
-        "cut all. Clients that have seen more are refused then; 'quoll snapshot restore --at' has them come back.\n\n"
-        "  quoll txnlog cut /var/lib/zookeeper --after 0x100000003",
-    .flags = flags,
-    .groups = groups,
-    .min_args = 2,
-    .max_args = -1,
-    .run = txnlog_run,
+    .summary = "print, verify or truncate transaction logs",
+    .text = "Works on the transaction logs of Quoll or Apache ZooKeeper directly, without a server.\n\n"
+            "  quoll txnlog print /var/lib/zookeeper --path /app/config",
+    .min_args = 1,
+    .parts = parts,
+    .shares_flags = true,
 };

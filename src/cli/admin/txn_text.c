@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
-#include "zk.h"
+#include "output.h"
 
 /* As Apache's TxnLogToolkit calls them. */
 static const char *txn_type_name(int32_t type)

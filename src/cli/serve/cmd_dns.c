@@ -15,12 +15,11 @@ static int dns_run(int argc, char **argv)
 const struct command cmd_dns = {
     .name = "dns",
     .args = "",
-    .summary = "answer DNS questions about services from the registry",
-    .text =
-        "Serves the Kubernetes DNS specification from the registry in ZooKeeper, over UDP and TCP. Goes on answering\n"
-        "from memory while ZooKeeper is away.\n\n"
-        "  quoll dns --zk zk1:2181 --dns-listen 0.0.0.0:53 --forward 9.9.9.9\n"
-        "  dig @127.0.0.1 -p 1053 my-service.default.svc.cluster.local",
+    .summary = "serve DNS records for the Services in the registry",
+    .text = "Serves the records of the Kubernetes DNS specification from the registry in ZooKeeper, over UDP "
+            "and TCP. While ZooKeeper is unavailable, it serves the last known records.\n\n"
+            "  quoll dns --zk zk1:2181 --dns-listen 0.0.0.0:53 --forward 9.9.9.9\n"
+            "  dig @127.0.0.1 -p 1053 my-service.default.svc.cluster.local",
     .groups = groups,
     .run = dns_run,
 };

@@ -12,21 +12,22 @@ static bool dry_run, adopt, purge;
 
 static const struct flag publish_flags[] = {
     { "from", 0, FLAG_TEXT, "FORMAT[=PATH]",
-      "where programs register: \"curator\" (Spring Cloud too; default, PATH: /services), \"serverset\" (/serversets), "
-      "\"nerve\" (/nerve/services)",
+      "registry format to read: curator, also for Spring Cloud (default PATH: /services); serverset "
+      "(/serversets); or nerve (/nerve/services) (default: curator)",
       &from, 0, 0, .check = sync_check_format },
-    { "to", 0, FLAG_TEXT, "NAMESPACE", "where the Services are made (default: zookeeper)", &to, 0, 0 },
+    { "to", 0, FLAG_TEXT, "NAMESPACE", "Kubernetes namespace for the Services (default: zookeeper)", &to, 0, 0 },
     { "settle", 0, FLAG_TIME, "TIME",
-      "how long programs have to register again after ZooKeeper was away, before they count as gone (default: 40s)",
+      "time that instances get to register again after a ZooKeeper outage before they are removed, such "
+      "as 1m (default: 40s)",
       &settle_ms, 0, INT64_MAX / 2 },
     { 0 },
 };
 static const struct flag flags[] = {
-    { "dry-run", 0, FLAG_BOOL, NULL, "only say what would be written and removed; exit status 1 if that is anything",
-      &dry_run, 0, 0 },
-    { "adopt", 0, FLAG_BOOL, NULL, "take over what was published in the namespace from another registry", &adopt, 0,
+    { "dry-run", 0, FLAG_BOOL, NULL,
+      "print what would be written and removed, and exit; the exit status is 1 if there are changes", &dry_run, 0, 0 },
+    { "adopt", 0, FLAG_BOOL, NULL, "take over the objects that another registry published in the namespace", &adopt, 0,
       0 },
-    { "purge", 0, FLAG_BOOL, NULL, "remove all that was published from this registry, and end", &purge, 0, 0 },
+    { "purge", 0, FLAG_BOOL, NULL, "remove all objects published from this registry, and exit", &purge, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { publish_flags, kubeconfig_flags, zk_flags, tls_flags,
@@ -53,7 +54,7 @@ static void on_request(void *data, const char *text)
     struct progress *at = data;
 
     if (text)
-        puts(text);
+        print_stored_line(buf_of(text, strlen(text)));
     at->changes |= text != NULL;
     at->done |= text == NULL;
 }
@@ -109,13 +110,13 @@ static int publish_run(int argc, char **argv)
 const struct command cmd_publish = {
     .name = "publish",
     .args = "",
-    .summary = "make Services in Kubernetes of what programs register in ZooKeeper",
-    .text =
-        "Programs outside of the cluster, or in it, that register themselves with Curator or Spring Cloud, as a ServerSet\n"
-        "or by Nerve get a Service in Kubernetes, which follows them. Several may run: one is elected to write. Nothing is\n"
-        "removed because ZooKeeper or the API server is away, and nothing that others have made is touched.\n\n"
-        "  quoll publish --zk zk1:2181 --dry-run\n"
-        "  quoll publish --zk zk1:2181 --from curator=/discovery --to legacy",
+    .summary = "create Kubernetes Services for instances registered in ZooKeeper",
+    .text = "Creates and updates a Kubernetes Service for each service that is registered in ZooKeeper by "
+            "Curator, Spring Cloud, ServerSet or Nerve. The instances may run inside or outside the cluster.\n\n"
+            "Several publishers may run, and the elected leader writes. Nothing is removed while ZooKeeper or "
+            "the API server is unreachable, and objects created by others are never changed.\n\n"
+            "  quoll publish --zk zk1:2181 --dry-run\n"
+            "  quoll publish --zk zk1:2181 --from curator=/discovery --to legacy",
     .flags = flags,
     .groups = groups,
     .run = publish_run,

@@ -23,18 +23,19 @@ static int server_run(int argc, char **argv)
 const struct command cmd_server = {
     .name = "server",
     .args = "[ZOO.CFG]",
-    .summary = "the coordination server: ZooKeeper's protocol, Apache's files on disk",
-    .text =
-        "Runs a ZooKeeper server. With ZOO.CFG, Apache's configuration file is honoured (docs/configuration.md says which keys);\n"
-        "flags win over it. Without, --data and --client-listen are enough.\n\n"
-        "  quoll server /etc/zookeeper/conf/zoo.cfg\n"
-        "  quoll server --data /var/lib/quoll --client-listen 0.0.0.0:2181 --set snapCount=50000\n\n"
-        "With --members it is one of an ensemble. Run the same command on each machine: a server finds itself in the list by\n"
-        "its addresses or its host name. They serve once all have started; from then on a majority is enough.\n\n"
-        "  quoll server --members zk1,zk2,zk3 --data /var/lib/quoll\n\n"
-        "With --kubernetes it is a pod of a StatefulSet. It finds the others by their names, and the members of the ensemble\n"
-        "follow the number of pods:\n\n"
-        "  quoll server --kubernetes --data /data",
+    .summary = "run a server that is compatible with Apache ZooKeeper",
+    .text = "Runs a ZooKeeper server. ZOO.CFG is a configuration file of Apache ZooKeeper; "
+            "docs/configuration.md lists the supported keys. Flags take precedence over it, and are sufficient "
+            "without it.\n\n"
+            "  quoll server /etc/zookeeper/conf/zoo.cfg\n"
+            "  quoll server --data /var/lib/quoll --client-listen 0.0.0.0:2181 --set snapCount=50000\n\n"
+            "With --members, the server is part of an ensemble. Run the same command on each host: a server "
+            "finds its own entry by address or host name, and the entry's position is its ID. A new ensemble "
+            "serves once all members have started. After that, a majority is enough.\n\n"
+            "  quoll server --members zk1,zk2,zk3 --data /var/lib/quoll\n\n"
+            "With --kubernetes, the server is a pod of a StatefulSet. It finds the other pods by name, and the "
+            "membership follows the number of replicas.\n\n"
+            "  quoll server --kubernetes --data /data",
     .flags = flags,
     .groups = groups,
     .max_args = 1,

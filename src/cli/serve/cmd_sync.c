@@ -15,15 +15,14 @@ static int sync_run(int argc, char **argv)
 const struct command cmd_sync = {
     .name = "sync",
     .args = "",
-    .summary = "keep the registry in ZooKeeper in step with Kubernetes",
-    .text =
-        "Watches Services, EndpointSlices and Namespaces, and Pods with --pods, and stores them in ZooKeeper. Several may run:\n"
-        "one is elected to write, the others stand by. What is stored stays when sync or the API server goes away.\n"
-        "Objects come from --manifests, else from the cluster of --kubeconfig (default: $KUBECONFIG, the cluster that this\n"
-        "runs in, ~/.kube/config).\n\n"
-        "  quoll sync --zk zk1:2181,zk2:2181\n"
-        "  quoll sync --manifests examples/shop\n"
-        "  quoll sync --format 'curator=/services/{name}'      # Spring Cloud finds the Service web as \"web\"",
+    .summary = "copy Kubernetes Services into the registry in ZooKeeper",
+    .text = "Watches Services, EndpointSlices and Namespaces, and with --pods also Pods, and stores them in "
+            "ZooKeeper. The objects come from --manifests, or otherwise from the Kubernetes API server.\n\n"
+            "Several instances may run: the elected leader writes, and the others stand by. The registry keeps "
+            "its contents when sync stops or the API server is unreachable.\n\n"
+            "  quoll sync --zk zk1:2181,zk2:2181\n"
+            "  quoll sync --manifests examples/shop\n"
+            "  quoll sync --format 'curator=/services/{name}'    # also for Spring Cloud",
     .flags = adopt_flags,
     .groups = groups,
     .run = sync_run,

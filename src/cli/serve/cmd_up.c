@@ -15,14 +15,14 @@ static int up_run(int argc, char **argv)
 const struct command cmd_up = {
     .name = "up",
     .args = "",
-    .summary = "server, sync, DNS and port mapping in one process",
-    .text =
-        "Runs an embedded server, keeps the registry in step with Kubernetes (or with files of manifests), answers DNS,\n"
-        "and opens the services' node ports at 127.0.0.1.\n\n"
-        "  quoll up --manifests examples/shop\n"
-        "  quoll up --kubeconfig ~/.kube/config --data /var/lib/quoll\n\n"
-        "With --loopback-addresses, and this DNS server as the machine's own, names work as in the cluster:\n\n"
-        "  psql -h db.shop.svc.cluster.local",
+    .summary = "run the server, sync, DNS and port mapping in one process",
+    .text = "Runs a standalone server, syncs the registry from Kubernetes or from manifest files, serves DNS, "
+            "and opens the node ports of Services on 127.0.0.1.\n\n"
+            "  quoll up --manifests examples/shop\n"
+            "  quoll up --kubeconfig ~/.kube/config --data /var/lib/quoll\n\n"
+            "With --loopback-addresses, and with the host configured to use this DNS server, Service names "
+            "work as they do in the cluster:\n\n"
+            "  psql -h db.shop.svc.cluster.local",
     .flags = adopt_flags,
     .groups = groups,
     .run = up_run,

@@ -8,20 +8,24 @@
 #include "cli.h"
 #include "proxy_status.h"
 
-enum { STATUS_TIMEOUT_MS = 5000 };
+enum { STATUS_TIMEOUT_MS = 5000, STATUS_PAGE_MAX = 64 << 20 };
 
 /* ---- the page ---- */
 
 static size_t status_receive(char *p, size_t size, size_t n, void *data)
 {
-    wr_bytes(data, p, size * n);
+    struct wr *page = data;
+
+    if (size * n > STATUS_PAGE_MAX - page->n)
+        return 0; /* CURLE_WRITE_ERROR */
+    wr_bytes(page, p, size * n);
     return size * n;
 }
 
 /* The page's HTTP status; a negative exit code after a complaint. */
 static int status_fetch(const char *address, struct wr *page)
 {
-    char *url = x_asprintf("http://%s/proxy", address);
+    char *url = x_asprintf("%s%s/proxy", str_has_prefix(address, "http://") ? "" : "http://", address);
     CURL *curl = curl_easy_init();
     long status = 0;
 
@@ -39,8 +43,11 @@ static int status_fetch(const char *address, struct wr *page)
     free(url);
     if (rc == CURLE_OK)
         return (int)status;
-    return complain(-EXIT_FAILED, "no quoll answers at %s (%s); --http ADDR:PORT is where it has its --http-listen",
-                    address, curl_easy_strerror(rc));
+    if (rc == CURLE_WRITE_ERROR)
+        return complain(-EXIT_FAILED, "unexpected response from %s: larger than the limit of %d MiB", address,
+                        STATUS_PAGE_MAX >> 20);
+    return complain(-EXIT_FAILED, "cannot connect to quoll at %s: %s; set --http to its --http-listen address", address,
+                    curl_easy_strerror(rc));
 }
 
 /* ---- the table ---- */
@@ -127,9 +134,12 @@ static void status_sorted_rows(struct textgrid *g, const json_t *maps)
 
 static void status_print_kernel(const json_t *kernel)
 {
-    printf("The kernel serves %lld addresses and ports.%s%s\n",
+    const char *reason = status_field(kernel, "reason");
+
+    printf("The kernel serves %lld addresses and ports.%s",
            (long long)json_integer_value(json_object_get(kernel, "addresses")),
-           json_is_true(json_object_get(kernel, "ready")) ? "" : " Not ready: ", status_field(kernel, "reason"));
+           json_is_true(json_object_get(kernel, "ready")) ? "" : " Not ready: ");
+    print_stored_line(buf_of(reason, strlen(reason)));
 }
 
 static int status_print_table(const char *address, const struct wr *page)
@@ -141,18 +151,22 @@ static int status_print_table(const char *address, const struct wr *page)
 
     if (!json_is_array(maps) && !kernel) {
         json_decref(root);
-        return complain(EXIT_FAILED, "what answers at %s is no quoll", address);
+        return complain(
+            EXIT_FAILED,
+            "unexpected response from %s: not a proxy status; set --http to the --http-listen address of a quoll",
+            address);
     }
     if (maps) {
         textgrid_row(&g, (const char *const[]){ "PORT", "TO", "ENDPOINT", "OPEN", "TOTAL", "STATE", NULL });
         status_sorted_rows(&g, maps);
     }
     textgrid_write(&g, &out);
-    fwrite(out.p, 1, out.n, stdout);
+    if (out.n > 0)
+        print_stored_data(buf_of(out.p, out.n));
     if (kernel)
         status_print_kernel(kernel);
     if (json_object_get(root, "stale_seconds"))
-        printf("ZooKeeper has been away for %lld s: these are the endpoints that were known last.\n",
+        printf("ZooKeeper has been unreachable for %lld s: these are the last known endpoints.\n",
                (long long)json_integer_value(json_object_get(root, "stale_seconds")));
     wr_done(&out);
     json_decref(root);
@@ -168,11 +182,14 @@ int proxy_status_print(const char *address, bool as_json)
     if (status < 0)
         code = -status;
     else if (status == 404)
-        code = complain(EXIT_NOT_FOUND, "the quoll at %s maps no ports", address);
+        code = complain(EXIT_NOT_FOUND, "no port mappings: the quoll at %s runs no proxy", address);
     else if (status != 200)
-        code = complain(EXIT_FAILED, "what answers at %s is no quoll: status %d", address, status);
+        code =
+            complain(EXIT_FAILED,
+                     "unexpected response from %s: HTTP status %d; set --http to the --http-listen address of a quoll",
+                     address, status);
     else if (as_json)
-        fwrite(page.p, 1, page.n, stdout);
+        print_json_text(buf_of(page.p, page.n));
     else
         code = status_print_table(address, &page);
     wr_done(&page);

@@ -80,7 +80,7 @@ const struct command cmd_resolve = {
         "  quoll resolve my-service.default --outside\n"
         "  quoll resolve db --namespace shop --output json\n"
         "  eval \"$(quoll resolve my-service.default --output env | sed 's/^/export /')\"",
-    .flags = flags,
+    .options = flags,
     .groups = groups,
     .min_args = 1,
     .max_args = 1,

@@ -84,7 +84,7 @@ const struct command cmd_services = {
     .text = "Lists services with their type, cluster IP (None: headless), ports and ready endpoints.\n\n"
             "  quoll services\n"
             "  quoll services --namespace shop --watch --output json",
-    .flags = flags,
+    .options = flags,
     .groups = groups,
     .run = services_run,
 };

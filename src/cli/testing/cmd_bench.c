@@ -10,51 +10,60 @@
 #include "zk.h"
 
 static char *root, *mix, *value_size, *spread, *output;
-static int64_t connections = 50, in_flight /* 0: by --rate */, keys = 1000, multi_size = 10, duration_s = 10, ops, rate,
-               warm_up_s = 1, seed = 1;
+static int64_t connections = 50, in_flight /* 0: by --rate */, keys = 1000, multi_size = 10, duration_ms = 10000, ops,
+               rate, warm_up_ms = 1000, seed = 1;
 static int64_t session_timeout_ms = 10000, reconnect_ms = 10;
 static bool prepare, keep, stay;
 static volatile int interrupted;
 
 static const struct flag flags[] = {
     { "mix", 0, FLAG_TEXT, "OP=N,...",
-      "operations and their shares, of get, exists, children, sync, set, create, delete, ephemeral (make one and delete it), multi (default: "
-      "get=90,set=10)",
+      "operations and their weights: get, exists, children, sync, set, create, delete, multi, and ephemeral, which "
+      "creates and deletes a znode (default: get=90,set=10)",
       &mix, 0, 0 },
-    { "connections", 'c', FLAG_INT, "N", "connections, each with a session (default: 50)", &connections, 1, 20000 },
-    { "in-flight", 'i', FLAG_INT, "N",
-      "requests that a connection has under way (default: 1; with --rate 100, at most)", &in_flight, 1, 100000 },
-    { "duration", 'd', FLAG_INT, "S", "seconds to measure (default: 10)", &duration_s, 1, 1000000 },
-    { "ops", 'n', FLAG_INT, "N", "operations to measure, instead of --duration", &ops, 1, INT64_MAX / 2 },
+    { "connections", 'c', FLAG_INT, "N", "number of connections, each with its own session (default: 50)", &connections,
+      1, 20000 },
+    { "in-flight", 'i', FLAG_INT, "N", "most requests in flight per connection (default: 1; 100 with --rate)",
+      &in_flight, 1, 100000 },
+    { "duration", 'd', FLAG_TIME, "TIME", "length of the measurement: seconds, or a duration such as 5m (default: 10)",
+      &duration_ms, 1, 1000000000, .unit_ms = 1000 },
+    { "ops", 'n', FLAG_INT, "N", "number of operations to measure, instead of --duration", &ops, 1, INT64_MAX / 2 },
     { "rate", 'r', FLAG_INT, "N",
-      "operations due per second, whether or not the servers keep up; times count from when each was due", &rate, 1,
-      100000000 },
-    { "warm-up", 0, FLAG_INT, "S", "seconds of load before the measurement (default: 1)", &warm_up_s, 0, 1000000 },
-    { "value-size", 0, FLAG_TEXT, "N[-M]", "bytes of data, fixed or from a range (default: 100)", &value_size, 0, 0 },
-    { "keys", 'k', FLAG_INT, "N", "znodes to work on (default: 1000)", &keys, 1, 99999999 },
-    { "multi-size", 0, FLAG_INT, "N", "sets in a multi (default: 10)", &multi_size, 1, 10000 },
-    { "path", 0, FLAG_TEXT, "PATH", "where the znodes are made (default: /quoll-bench)", &root, 0, 0 },
-    { "prepare", 0, FLAG_BOOL, NULL, "make the znodes for later runs, measure nothing", &prepare, 0, 0 },
-    { "keep", 0, FLAG_BOOL, NULL, "leave the znodes that the run made", &keep, 0, 0 },
+      "schedule this many operations per second, even if the servers fall behind; latency is measured from the "
+      "scheduled time",
+      &rate, 1, 100000000 },
+    { "warm-up", 0, FLAG_TIME, "TIME", "load before the measurement: seconds, or a duration such as 500ms (default: 1)",
+      &warm_up_ms, 0, 1000000000, .unit_ms = 1000 },
+    { "value-size", 0, FLAG_TEXT, "N[-M]", "bytes of data per znode, fixed or from a range (default: 100)", &value_size,
+      0, 0 },
+    { "keys", 'k', FLAG_INT, "N", "number of znodes to operate on (default: 1000)", &keys, 1, 99999999 },
+    { "multi-size", 0, FLAG_INT, "N", "number of writes in each multi (default: 10)", &multi_size, 1, 10000 },
+    { "path", 0, FLAG_TEXT, "PATH", "parent of the benchmark's znodes (default: /quoll-bench)", &root, 0, 0 },
+    { "prepare", 0, FLAG_BOOL, NULL, "create the znodes for later runs and exit without measuring", &prepare, 0, 0 },
+    { "keep", 0, FLAG_BOOL, NULL, "keep the znodes that this run creates", &keep, 0, 0 },
     { "spread", 0, FLAG_TEXT, "HOW",
-      "connections over servers: even, random, or first for all to the first (default: even)", &spread, 0, 0 },
-    { "stay", 0, FLAG_BOOL, NULL, "a lost connection tries its own server again instead of the next", &stay, 0, 0 },
-    { "reconnect-delay", 0, FLAG_INT, "MS", "between attempts of a lost connection (default: 10)", &reconnect_ms, 1,
-      60000 },
-    { "session-timeout", 0, FLAG_INT, "MS", "what sessions ask for (default: 10000)", &session_timeout_ms, 100,
-      3600000 },
-    { "seed", 0, FLAG_INT, "N", "the same seed picks the same operations, znodes and sizes (default: 1)", &seed, 0,
+      "distribution of connections over the servers: even, random, or first to use only the first (default: even)",
+      &spread, 0, 0 },
+    { "stay", 0, FLAG_BOOL, NULL, "reconnect to the same server instead of the next one", &stay, 0, 0 },
+    { "reconnect-delay", 0, FLAG_TIME, "TIME",
+      "delay between reconnection attempts: milliseconds, or a duration such as 1s (default: 10)", &reconnect_ms, 1,
+      60000, .unit_ms = 1 },
+    { "session-timeout", 0, FLAG_TIME, "TIME",
+      "ZooKeeper session timeout: milliseconds, or a duration such as 30s (default: 10000)", &session_timeout_ms, 100,
+      3600000, .unit_ms = 1 },
+    { "seed", 0, FLAG_INT, "N", "random seed that selects the operations, znodes and sizes (default: 1)", &seed, 0,
       INT64_MAX },
-    { "output", 'o', FLAG_TEXT, "FORMAT", "text or json (default: text)", &output, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT", "output format: text or json (default: text)", &output, 0, 0 },
     { 0 },
 };
 static const struct flag settings[] = {
     { "zk", 0, FLAG_LIST, "CONNECT_STRING",
-      "ZooKeeper servers: host:port[,host:port...][/chroot], Quoll or Apache (default: 127.0.0.1:2181)",
-      &zk_servers_flag, 0, 0 },
-    { "timeout", 0, FLAG_INT, "MS",
-      "give up when nothing is answered for so long outside of the measurement (default: 10000)", &zk_timeout_ms, 1,
-      3600000 },
+      "ZooKeeper servers, Quoll or Apache: HOST:PORT[,HOST:PORT...][/CHROOT] (default: 127.0.0.1:2181)",
+      &zk_servers_flag, 0, 0, .joined = true },
+    { "timeout", 0, FLAG_TIME, "TIME",
+      "fail when ZooKeeper has not responded for this long before or after the measurement: milliseconds, or a "
+      "duration such as 10s (default: 10000)",
+      &zk_timeout_ms, 1, 3600000, .unit_ms = 1 },
     { 0 },
 };
 static const struct flag *const groups[] = { settings, tls_flags, log_flags, NULL };
@@ -74,7 +83,7 @@ static int spread_parse(enum bench_spread *ret)
             *ret = (enum bench_spread)i;
             return EXIT_OK;
         }
-    return complain(EXIT_USAGE, "--spread: %s is not one of even, random, first", spread);
+    return complain(EXIT_USAGE, "invalid --spread '%s': expected one of even, random, first", spread);
 }
 
 static int options(struct bench_options *opt, struct connstr *servers)
@@ -82,23 +91,24 @@ static int options(struct bench_options *opt, struct connstr *servers)
     struct failure err = { "" };
 
     if (bench_mix_parse(mix ? mix : "get=90,set=10", opt->weights, &err) < 0)
-        return complain(EXIT_USAGE, "--mix: %s", err.text);
+        return complain(EXIT_USAGE, "invalid --mix: %s", err.text);
     /* A multi carries several values, and servers take packets of a megabyte unless told otherwise:
      * the user's business. */
     if (bench_size_parse(value_size ? value_size : "100", 16 << 20, &opt->value_min, &opt->value_max) < 0)
-        return complain(EXIT_USAGE,
-                        "--value-size: %s is neither a number of bytes nor a range like 100-4000, up to 16777216",
-                        value_size);
+        return complain(
+            EXIT_USAGE,
+            "invalid --value-size '%s': expected a number of bytes or a range such as 100-4000, up to 16777216",
+            value_size);
     if (spread_parse(&opt->spread) != EXIT_OK)
         return EXIT_USAGE;
     if (prepare && (ops || rate))
-        return complain(EXIT_USAGE, "--prepare measures nothing: it goes with neither --ops nor --rate");
+        return complain(EXIT_USAGE, "conflicting flags: --prepare cannot be combined with --ops or --rate");
     opt->root = root ? root : "/quoll-bench";
     int code = zk_check_path(opt->root);
     if (code != EXIT_OK)
         return code;
     if (connstr_parse(zk_connect_string(), servers, &err) < 0)
-        return complain(EXIT_USAGE, "--zk: %s", err.text);
+        return complain(EXIT_USAGE, "invalid --zk: %s", err.text);
     return EXIT_OK;
 }
 
@@ -124,10 +134,10 @@ static int bench_command(int argc, char **argv)
     opt.in_flight = in_flight ? (uint32_t)in_flight : rate ? 100 : 1;
     opt.keys = (uint32_t)keys;
     opt.multi_size = (uint32_t)multi_size;
-    opt.duration_ms = ops ? 0 : duration_s * 1000;
+    opt.duration_ms = ops ? 0 : duration_ms;
     opt.ops = (uint64_t)ops;
     opt.rate = (uint64_t)rate;
-    opt.warm_up_ms = warm_up_s * 1000;
+    opt.warm_up_ms = warm_up_ms;
     opt.prepare_only = prepare;
     opt.keep = keep;
     opt.stay = stay;
@@ -156,11 +166,10 @@ static int bench_command(int argc, char **argv)
             errors += res.ops[i].errors;
         }
         if (!prepare && (ok == 0 || errors > 0))
-            code =
-                complain(EXIT_FAILED, ok == 0 ? "no operation succeeded" : "some operations were answered by errors");
+            code = complain(EXIT_FAILED, ok == 0 ? "no operation succeeded" : "some operations returned errors");
     }
     if (res.left)
-        complain(0, "znodes were left below %s", opt.root);
+        complain(0, "clean-up incomplete: znodes remain below %s; delete them with 'quoll rm -r'", opt.root);
     bench_result_done(&res);
     connstr_done(&servers);
     return code;
@@ -169,17 +178,19 @@ static int bench_command(int argc, char **argv)
 const struct command cmd_bench = {
     .name = "bench",
     .args = "",
-    .summary = "put load on an ensemble and measure it",
-    .text =
-        "Puts load on any ZooKeeper, Quoll or Apache, and prints throughput, times up to the 99.99th percentile, the worst second, and the longest\n"
-        "time without a success, which is the length of a failover when a server is killed meanwhile. Connections that break are made again;\n"
-        "reads that were under way then count as lost, writes as unknown. The znodes are made below --path first and removed at the end; znodes\n"
-        "that were there before (--prepare, --keep) are used and left.\n\n"
-        "  quoll bench --zk zk1:2181,zk2:2181,zk3:2181 --mix set -c 50 -i 32 -d 30\n"
-        "  quoll bench --mix get=70,set=20,create=5,delete=5 --value-size 100-4000 --keys 100000\n"
-        "  quoll bench --mix set --rate 5000 -d 60 --output json\n"
-        "  quoll bench --prepare --keys 1000000",
-    .flags = flags,
+    .summary = "measure the throughput and latency of an ensemble",
+    .text = "Generates load for Quoll or Apache ZooKeeper. Reports throughput, latency up to the 99.99th "
+            "percentile, the worst second, and the longest time without a successful operation. If a server is "
+            "killed during the run, that time is the failover time.\n\n"
+            "Broken connections are reopened. Their reads in flight are counted as lost, and their writes as "
+            "unknown. The znodes are created below --path and deleted at the end. Znodes from an earlier run "
+            "with --prepare or --keep are reused and kept.\n\n"
+            "  quoll bench --zk zk1:2181,zk2:2181,zk3:2181 --mix set -c 50 -i 32 -d 30s\n"
+            "  quoll bench --mix get=70,set=20,create=5,delete=5 --value-size 100-4000 --keys 100000\n"
+            "  quoll bench --mix set --rate 5000 -d 1m --output json\n"
+            "  quoll bench --prepare --keys 1000000\n\n"
+            "Exits with status 1 if no operation succeeded or any operation returned an error.",
+    .options = flags,
     .groups = groups,
     .min_args = 0,
     .max_args = 0,

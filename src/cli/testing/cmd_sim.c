@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "base/str.h"
+#include "cli.h"
 #include "sim/search/minimize.h"
 #include "sim/search/jobs.h"
 #include "sim/search/timeline.h"
-#include "zk.h"
 
 enum {
     DURATION_DEFAULT_MS = 60000,
@@ -22,37 +22,50 @@ enum {
 
 static int64_t seed = 1, servers, observers = -1, clients, jobs, shown_lines = 40, duration_ms = DURATION_DEFAULT_MS;
 static char *seeds, *timeline, *output;
-static struct strs faults, skips;
+static struct strs faults, skips, reintroduced;
 static bool with_groups = true, all_faults, reconfig, twice, stop_at_first, minimize, messages;
 
+static int refuse_reintroduce(const char *bug, struct failure *ret_failure)
+{
+    return failure_set(ret_failure, RC_UNSUPPORTED,
+                       "historical bugs are patches in tests/relapses, not part of this program; run "
+                       "'scripts/relapses %s' in the source tree",
+                       bug);
+}
+
 static const struct flag flags[] = {
-    { "seed", 0, FLAG_INT, "N", "the seed, or the first of --seeds (default: 1)", &seed, 0, INT64_MAX },
-    { "seeds", 0, FLAG_TEXT, "N|A-B", "how many seeds, or from which to which (default: one)", &seeds, 0, 0 },
-    { "servers", 0, FLAG_INT, "N", "voting servers (default: 3 or 5, as the seed says)", &servers, 1, 9 },
-    { "observers", 0, FLAG_INT, "N", "observers (default: 0 to 2, as the seed says)", &observers, 0, 5 },
-    { "clients", 0, FLAG_INT, "N", "virtual clients (default: as the seed says)", &clients, 1, 64 },
-    { "groups", 0, FLAG_BOOL, NULL, "weights and groups now and then, as the seed says (default: true)", &with_groups,
-      0, 0 },
+    { "seed", 0, FLAG_INT, "N", "seed to run, or the first seed with --seeds N (default: 1)", &seed, 0, INT64_MAX },
+    { "seeds", 0, FLAG_TEXT, "N|A-B", "number of seeds to run, or a range of seeds (default: one)", &seeds, 0, 0 },
+    { "servers", 0, FLAG_INT, "N", "number of voters (default: 3 or 5, as the seed says)", &servers, 1, 9 },
+    { "observers", 0, FLAG_INT, "N", "number of observers (default: 0 to 2, as the seed says)", &observers, 0, 5 },
+    { "clients", 0, FLAG_INT, "N", "number of simulated clients (default: as the seed says)", &clients, 1, 64 },
+    { "groups", 0, FLAG_BOOL, NULL, "let some seeds use hierarchical quorums with groups and weights (default: true)",
+      &with_groups, 0, 0 },
     { "duration", 0, FLAG_TIME, "TIME",
-      "virtual time with faults, as 90s, 5m or 500ms (default: 60s); a quiet phase follows", &duration_ms, 1,
-      DURATION_MAX_MS },
+      "simulated time with faults, before a phase without faults: seconds, or a duration such as 5m (default: 60s)",
+      &duration_ms, 1, DURATION_MAX_MS, .unit_ms = 1000 },
     { "faults", 0, FLAG_LIST, "NAME[,NAME]",
-      "only these of the faults above; none: no faults (default: each seed takes some)", &faults, 0, 0 },
-    { "all-faults", 0, FLAG_BOOL, NULL, "every allowed fault in every seed", &all_faults, 0, 0 },
+      "allow only these kinds of faults, or none (default: each seed takes some)", &faults, 0, 0 },
+    { "all-faults", 0, FLAG_BOOL, NULL, "inject every allowed kind of fault in every seed", &all_faults, 0, 0 },
     { "reconfig", 0, FLAG_BOOL, NULL,
-      "clients change the ensemble's members; one or two servers are there to join (with --all-faults, unless --faults chooses: always)",
+      "let clients change the membership, with one or two spare servers; implied by --all-faults without --faults",
       &reconfig, 0, 0 },
-    { "skip", 0, FLAG_LIST, "N[,N]", "leave these faults of the schedule out", &skips, 0, 0 },
-    { "jobs", 'j', FLAG_INT, "N", "processes at a time (default: one per core)", &jobs, 1, 1024 },
+    { "reintroduce", 0, FLAG_LIST, "BUG",
+      "not supported: run 'scripts/relapses BUG' in the source tree to simulate a historical bug", &reintroduced, 0, 0,
+      .check = refuse_reintroduce },
+    { "skip", 0, FLAG_LIST, "N[,N]", "omit the faults with these numbers from the schedule", &skips, 0, 0 },
+    { "jobs", 'j', FLAG_INT, "N", "number of parallel processes (default: one per core)", &jobs, 1, 1024 },
     { "twice", 0, FLAG_BOOL, NULL, "run each seed in two processes and compare the traces", &twice, 0, 0 },
-    { "stop-at-first", 0, FLAG_BOOL, NULL, "end with the lowest seed that has a finding", &stop_at_first, 0, 0 },
-    { "minimize", 0, FLAG_BOOL, NULL, "leave out faults while the finding stays", &minimize, 0, 0 },
+    { "stop-at-first", 0, FLAG_BOOL, NULL, "stop at the lowest seed that has a finding", &stop_at_first, 0, 0 },
+    { "minimize", 0, FLAG_BOOL, NULL, "remove faults from the schedule as long as the finding remains", &minimize, 0,
+      0 },
     { "timeline", 0, FLAG_TEXT, "FILE",
-      "write the first finding's timeline (of a single seed: always); a picture if FILE ends in .svg, else text",
+      "write the timeline of the first finding, or of a single seed, to FILE: SVG if it ends in .svg, otherwise text",
       &timeline, 0, 0 },
-    { "lines", 0, FLAG_INT, "N", "lines of the timeline shown with a finding (default: 40)", &shown_lines, 0, 100000 },
-    { "messages", 0, FLAG_BOOL, NULL, "show messages between servers too", &messages, 0, 0 },
-    { "output", 'o', FLAG_TEXT, "FORMAT", "text or json (default: text)", &output, 0, 0 },
+    { "lines", 0, FLAG_INT, "N", "number of timeline lines to show with a finding (default: 40)", &shown_lines, 0,
+      100000 },
+    { "messages", 0, FLAG_BOOL, NULL, "include messages between servers in the timeline", &messages, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT", "output format: text or json (default: text)", &output, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { log_flags, NULL };
@@ -75,7 +88,7 @@ static int parse_seeds(uint64_t *ret_first, uint64_t *ret_count)
         rc = str_to_i64(dash + 1, a, INT64_MAX / 4, &b);
     free(text);
     if (rc < 0)
-        return complain(-EXIT_USAGE, "--seeds: %s is neither a number nor a range such as 1-1000", seeds);
+        return complain(-EXIT_USAGE, "invalid --seeds '%s': expected a number or a range such as 1-1000", seeds);
     if (dash)
         *ret_first = (uint64_t)a;
     *ret_count = dash ? (uint64_t)(b - a) + 1 : (uint64_t)a;
@@ -116,7 +129,7 @@ static int add_fault(const char *name, void *data)
         return 0;
     }
     if (f < 0)
-        return complain(-EXIT_USAGE, "--faults: there is no fault %s; 'quoll sim --help' lists them", name);
+        return complain(-EXIT_USAGE, "invalid --faults '%s': no such fault; see 'quoll sim --help'", name);
     *bits |= 1u << f;
     return 0;
 }
@@ -132,7 +145,7 @@ static int add_skip(const char *text, void *data)
     int64_t n;
 
     if (str_to_i64(text, 0, UINT32_MAX, &n) < 0)
-        return complain(-EXIT_USAGE, "--skip: %s is not the number of a fault", text);
+        return complain(-EXIT_USAGE, "invalid --skip '%s': expected the number of a fault", text);
     VEC_PUSH(l, (uint32_t)n);
     return 0;
 }
@@ -488,7 +501,7 @@ static int show_findings(struct search *s, const struct swarm_stats *t)
     int code = EXIT_OK;
 
     if (apart_init(&a) < 0)
-        return complain(EXIT_FAILED, "no memory for a process: %m");
+        return complain(EXIT_FAILED, "cannot allocate memory for a simulation: %m");
     size_t n = s->found.len == 0 && timeline && s->count == 1 ? 1 : s->found.len;
     for (size_t i = 0; i < n; i++) {
         const struct found *f = s->found.len > 0 ? s->found.items[i] : &clean;
@@ -563,19 +576,18 @@ static int sim_command(int argc, char **argv)
 const struct command cmd_sim = {
     .name = "sim",
     .args = "",
-    .summary = "search simulated ensembles for faults of this very program",
-    .text =
-        "Runs whole ensembles of the code that quoll server runs, in one thread, with virtual time, network, disks, clocks and\n"
-        "clients. A seed decides everything, so a run can be repeated bit for bit. After every event the invariants of the\n"
-        "protocol are checked, at the end what clients saw: writes and sync+reads linearizable, sessions consistent,\n"
-        "nothing acknowledged lost, no watch missed or early, all replicas equal, and that all recovers when faults stop.\n\n"
-        "  quoll sim --seeds 300 --servers 5              search; exits with 1 when something is found\n"
-        "  quoll sim --seed 4711                          one seed; says what it did\n"
-        "  quoll sim --seed 4711 --minimize --timeline 4711.svg\n\n"
-        "Faults:\n" SIM_FAULTS(
-            FAULT_LINE) "\n"
-                        "Exit status: 0 nothing found; 1 something was found. docs/simulator.md says more.",
-    .flags = flags,
+    .summary = "test the server's code in deterministic simulations",
+    .text = "Runs ensembles of the code of 'quoll server' in one thread, with simulated time, network, disks, "
+            "clocks and clients. The seed determines everything, so every run is reproducible.\n\n"
+            "Protocol invariants are checked after each event. At the end, the simulator checks that writes "
+            "and reads after a sync are linearizable, sessions are consistent, no acknowledged write is lost, "
+            "no watch is missed or early, all replicas are equal, and the ensemble recovers once the faults stop.\n\n"
+            "  quoll sim --seeds 300 --servers 5    # search 300 seeds\n"
+            "  quoll sim --seed 4711                # run one seed and summarize it\n"
+            "  quoll sim --seed 4711 --minimize --timeline 4711.svg\n\n"
+            "Faults:\n" SIM_FAULTS(FAULT_LINE) "\n"
+                                               "Exits with status 1 if a check fails. See docs/internals/simulator.md.",
+    .options = flags,
     .groups = groups,
     .max_args = 0,
     .run = sim_command,

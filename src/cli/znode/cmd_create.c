@@ -6,13 +6,20 @@
 static bool sequential, container, parents;
 static int64_t ttl_ms;
 
+/* Both make the server delete the znode, and QUOLL_TTL is also the TTL of 'quoll dns'. */
 static const struct flag flags[] = {
-    { "sequential", 's', FLAG_BOOL, NULL, "append a number that only grows to the name", &sequential, 0, 0 },
-    { "container", 'c', FLAG_BOOL, NULL, "a container: the server removes it after its last child", &container, 0, 0 },
-    { "ttl", 't', FLAG_INT, "MS", "the server removes it when it was not set for so long and has no children", &ttl_ms,
-      1, (INT64_C(1) << 40) - 1 },
-    { "parents", 'p', FLAG_BOOL, NULL, "make missing parents too; without VALUE, a PATH that exists is fine", &parents,
-      0, 0 },
+    { "container", 'c', FLAG_BOOL, NULL, "create a container, which the server deletes after its last child is deleted",
+      &container, 0, 0, .warn_ignored = true },
+    { "ttl", 't', FLAG_TIME, "TIME",
+      "let the server delete the znode once it has no children and has not been written for this long: milliseconds, "
+      "or a duration such as 10s",
+      &ttl_ms, 1, (INT64_C(1) << 40) - 1, .unit_ms = 1, .warn_ignored = true },
+    { 0 },
+};
+static const struct flag options[] = {
+    { "sequential", 's', FLAG_BOOL, NULL, "append an increasing sequence number to the name", &sequential, 0, 0 },
+    { "parents", 'p', FLAG_BOOL, NULL, "create missing parents; without VALUE, also succeed if PATH already exists",
+      &parents, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -41,7 +48,7 @@ static int create_run(int argc, char **argv)
     uint8_t *value = NULL;
     size_t len = 0;
     if (container && (sequential || ttl_ms))
-        return complain(EXIT_USAGE, "--container goes with neither --sequential nor --ttl");
+        return complain(EXIT_USAGE, "conflicting flags: --container cannot be combined with --sequential or --ttl");
     /* A sequential path is complete only with its number: "/a/" is fine. */
     char *checked = x_asprintf("%s%s", argv[0], sequential ? "0" : "");
     int code = zk_check_path(checked);
@@ -57,15 +64,15 @@ static int create_run(int argc, char **argv)
         struct zk_result a = { 0 };
         int err = create(&z, argv[0], value ? value : (const uint8_t *)"", len, mode, &a);
         if (err == QUOLL_UNIMPLEMENTED && ttl_ms)
-            code = complain(EXIT_FAILED, "the server has TTL nodes switched off (extendedTypesEnabled)");
+            code = complain(EXIT_FAILED, "TTL znodes are disabled on the server; set extendedTypesEnabled=true");
         else if (err == QUOLL_NO_NODE && !parents)
-            code = complain(EXIT_NOT_FOUND, "%s: its parent does not exist; --parents makes it", argv[0]);
+            code = complain(EXIT_NOT_FOUND, "no such znode: the parent of %s; add --parents to create it", argv[0]);
         else if (err == QUOLL_NODE_EXISTS && parents && argc == 1)
-            puts(argv[0]); /* as mkdir -p: it is there, as wanted */
+            print_stored_line(buf_of(argv[0], strlen(argv[0]))); /* as mkdir -p: it is there, as wanted */
         else if (err)
             code = zk_complain_write(&z, err, a.path ? a.path : argv[0], len);
         else
-            puts(a.path);
+            print_stored_line(buf_of(a.path, strlen(a.path)));
         zk_result_done(&a);
         zk_close(&z);
     }
@@ -76,11 +83,13 @@ static int create_run(int argc, char **argv)
 const struct command cmd_create = {
     .name = "create",
     .args = "PATH [VALUE]",
-    .summary = "make a znode",
-    .text = "Makes PATH with VALUE (default: empty; - is standard input, @FILE a file) and prints its final path.\n\n"
+    .summary = "create a znode",
+    .text = "Creates PATH and prints its final path. VALUE is the data itself, @FILE for the bytes of a file, "
+            "or - for standard input (at most 64 MiB). Without VALUE the data is empty.\n\n"
             "  quoll create -p /app/config 'debug: false'\n"
             "  quoll create -s /app/tasks/task- @task.json",
     .flags = flags,
+    .options = options,
     .groups = groups,
     .min_args = 1,
     .max_args = 2,

@@ -1,14 +1,11 @@
 /* cmd_get.c - quoll get: the data of a znode. */
-#include <stdio.h>
-#include <unistd.h>
-
 #include "zk.h"
 
 static char *output;
 
 static const struct flag flags[] = {
-    { "output", 'o', FLAG_TEXT, "FORMAT", "plain (the bytes as they are) or json (with the stat) (default: plain)",
-      &output, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT",
+      "output format: plain for the data alone, or json for data and metadata (default: plain)", &output, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -32,10 +29,7 @@ static int get_run(int argc, char **argv)
         print_json(json_pack("{s:s, s:o, s:o}", "path", argv[0], "data", zk_data_json(a.data, a.data_len), "stat",
                              zk_stat_json(&a.stat)));
     } else {
-        fwrite(a.data, 1, a.data_len, stdout);
-        /* Bytes stay bytes in a pipe; on a terminal the prompt should begin a line. */
-        if (isatty(STDOUT_FILENO) && (a.data_len == 0 || a.data[a.data_len - 1] != '\n'))
-            putchar('\n');
+        print_stored_data(buf_of(a.data, a.data_len));
     }
     zk_result_done(&a);
     zk_close(&z);
@@ -46,10 +40,11 @@ const struct command cmd_get = {
     .name = "get",
     .args = "PATH",
     .summary = "print the data of a znode",
-    .text = "Prints the data of PATH.\n\n"
+    .text = "Prints the data of PATH. A pipe or a file receives the exact bytes. On a terminal, control "
+            "characters are escaped.\n\n"
             "  quoll get /app/config > config.yaml\n"
             "  quoll get /app/config --output json",
-    .flags = flags,
+    .options = flags,
     .groups = groups,
     .min_args = 1,
     .max_args = 1,

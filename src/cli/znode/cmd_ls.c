@@ -7,8 +7,9 @@ static bool recursive;
 static char *output;
 
 static const struct flag flags[] = {
-    { "recursive", 'R', FLAG_BOOL, NULL, "the whole subtree, as full paths", &recursive, 0, 0 },
-    { "output", 'o', FLAG_TEXT, "FORMAT", "plain (one a line) or json (default: plain)", &output, 0, 0 },
+    { "recursive", 'R', FLAG_BOOL, NULL, "list the whole subtree, as full paths", &recursive, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT", "output format: plain, with one name per line, or json (default: plain)",
+      &output, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -18,7 +19,7 @@ static void ls_show(const char *path, json_t *list)
     if (list)
         json_array_append_new(list, json_string(path));
     else
-        puts(path);
+        print_stored_line(buf_of(path, strlen(path)));
 }
 
 static int list(struct zk *z, const char *path, json_t *out)
@@ -66,7 +67,7 @@ const struct command cmd_ls = {
     .text = "Lists the children of PATH (default: /), sorted.\n\n"
             "  quoll ls /\n"
             "  quoll ls -R /quoll/registry --zk zk1:2181,zk2:2181",
-    .flags = flags,
+    .options = flags,
     .groups = groups,
     .max_args = 1,
     .run = ls_run,

@@ -7,8 +7,9 @@ static bool recursive;
 static int64_t version = -1;
 
 static const struct flag flags[] = {
-    { "recursive", 'r', FLAG_BOOL, NULL, "with everything below it", &recursive, 0, 0 },
-    { "version", 0, FLAG_INT, "N", "only if the data has this version (default: -1, any)", &version, -1, INT32_MAX },
+    { "recursive", 'r', FLAG_BOOL, NULL, "delete all descendants too", &recursive, 0, 0, .warn_ignored = true },
+    { "version", 0, FLAG_INT, "N", "delete only if the data has this version (default: -1, any)", &version, -1,
+      INT32_MAX, .warn_ignored = true },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -20,7 +21,7 @@ static int rm_run(int argc, char **argv)
     if (code != EXIT_OK)
         return code;
     if (strcmp(argv[0], "/") == 0)
-        return complain(EXIT_USAGE, "/ cannot be deleted");
+        return complain(EXIT_USAGE, "the root znode / cannot be deleted");
     struct zk z;
     code = zk_open(&z);
     if (code != EXIT_OK)
@@ -41,11 +42,11 @@ const struct command cmd_rm = {
     .name = "rm",
     .args = "PATH",
     .summary = "delete a znode, or a subtree",
-    .text =
-        "Deletes PATH. A subtree goes in many steps, children first, and for as long as it takes: --timeout counts from the last answer. What\n"
-        "was deleted stays so if it is interrupted; the same command goes on.\n\n"
-        "  quoll rm /app/old\n"
-        "  quoll rm -r /app/tasks",
+    .text = "Deletes PATH. With --recursive, a subtree is deleted in batches, children first. This is not "
+            "atomic: after an interruption, run the same command again to delete the rest. --timeout applies "
+            "to each response, not to the whole deletion.\n\n"
+            "  quoll rm /app/old\n"
+            "  quoll rm -r /app/tasks",
     .flags = flags,
     .groups = groups,
     .min_args = 1,

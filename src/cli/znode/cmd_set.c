@@ -7,8 +7,10 @@ static int64_t version = -1;
 static char *while_node;
 
 static const struct flag flags[] = {
-    { "version", 0, FLAG_INT, "N", "only if the data has this version (default: -1, any)", &version, -1, INT32_MAX },
-    { "while", 0, FLAG_TEXT, "NODE", "only if the znode NODE exists at that moment", &while_node, 0, 0 },
+    { "version", 0, FLAG_INT, "N", "write only if the data has this version (default: -1, any)", &version, -1,
+      INT32_MAX, .warn_ignored = true },
+    { "while", 0, FLAG_TEXT, "NODE", "write only if the znode NODE exists, checked in the same transaction",
+      &while_node, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -52,7 +54,8 @@ static int set_run(int argc, char **argv)
         struct set_answer s = { 0 };
         int err = set(&z, argv[0], value, len, &s);
         if (s.gone)
-            code = complain(EXIT_FAILED, "%s: not changed, since %s is gone", argv[0], while_node);
+            code = complain(EXIT_FAILED, "write skipped: %s was not changed, because %s of --while does not exist",
+                            argv[0], while_node);
         else if (err)
             code = zk_complain_write(&z, err, argv[0], len);
         else
@@ -68,10 +71,11 @@ const struct command cmd_set = {
     .name = "set",
     .args = "PATH VALUE",
     .summary = "replace the data of a znode",
-    .text = "Replaces the data of PATH and prints its new version. VALUE - is standard input, @FILE a file.\n\n"
+    .text = "Replaces the data of PATH and prints its new version. VALUE is the data itself, @FILE for the "
+            "bytes of a file, or - for standard input (at most 64 MiB).\n\n"
             "  quoll set /app/config @config.yaml\n"
             "  quoll set /app/counter 7 --version 6\n"
-            "  quoll set /app/state done --while \"$QUOLL_LOCK_NODE\"     in a command of 'quoll lock'",
+            "  quoll set /app/state done --while \"$QUOLL_LOCK_NODE\"    # in a command run by 'quoll lock'",
     .flags = flags,
     .groups = groups,
     .min_args = 2,

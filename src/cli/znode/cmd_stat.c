@@ -6,7 +6,7 @@
 static char *output;
 
 static const struct flag flags[] = {
-    { "output", 'o', FLAG_TEXT, "FORMAT", "table or json (default: table)", &output, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT", "output format: table or json (default: table)", &output, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -38,10 +38,10 @@ static int stat_run(int argc, char **argv)
 const struct command cmd_stat = {
     .name = "stat",
     .args = "PATH",
-    .summary = "print what the server knows about a znode",
-    .text = "Prints versions, times, transaction ids, owner and sizes of PATH.\n\n"
+    .summary = "print the metadata of a znode",
+    .text = "Prints the zxids, timestamps, versions, ephemeral owner, data length and number of children of PATH.\n\n"
             "  quoll stat /app/config",
-    .flags = flags,
+    .options = flags,
     .groups = groups,
     .min_args = 1,
     .max_args = 1,

@@ -181,9 +181,12 @@ int zk_remove_tree(struct zk *z, const char *root, int32_t version)
         code = zk_complain(z, r.err, r.err_path);
     else if (code == EXIT_OK && r.again)
         code = r.lost ? zk_complain(z, QUOLL_CONNECTION_LOSS, root)
-                      : complain(EXIT_FAILED, "%s: znodes are made below it as fast as they are deleted", root);
+                      : complain(EXIT_FAILED,
+                                 "deletion makes no progress: znodes are created below %s as fast as they are deleted",
+                                 root);
     if (code != EXIT_OK && r.gone > 0)
-        complain(0, "%zu of %zu znodes were deleted before that; the same command goes on", r.gone, r.total);
+        complain(0, "deletion incomplete: %zu of %zu znodes were deleted; run the same command again to continue",
+                 r.gone, r.total);
     free(r.err_path);
     VEC_DONE(&r.paths);
     return code;

@@ -82,7 +82,7 @@ def test_parents(cli, zk):
     assert cli("create", "-p", "/locked/mine/x/y", "1").stdout == "/locked/mine/x/y\n"
     assert cli("create", "-p", "/locked/mine/x/z", "1").returncode == 0
     done = cli("create", "-p", "/locked/other/x", "1")
-    assert done.returncode == 1 and "/locked/other:" in done.stderr
+    assert done.returncode == 1 and "/locked/other;" in done.stderr
     for args in (["ls", "/"], ["get", "/x"], ["set", "/x", "1"], ["rm", "/x"], ["stat", "/x"]):
         done = cli(*args, chroot="/apps/one")
         assert done.returncode == 4 and "/apps/one" in done.stderr and "chroot" in done.stderr

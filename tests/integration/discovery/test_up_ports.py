@@ -152,7 +152,7 @@ def test_status(build_dir, shop):
     eventually(out, what="the word about the one that was killed")
 
     nobody = quoll(build_dir, "proxy", "status", "--http", f"127.0.0.1:{free_port()}", check=False)
-    assert nobody.returncode == 1 and "no quoll answers at 127.0.0.1:" in nobody.stderr
+    assert nobody.returncode == 1 and "cannot connect to quoll at 127.0.0.1:" in nobody.stderr
     assert quoll(build_dir, "proxy", "stats", check=False).returncode == 2
     shop.end()
     shop.args += ["--node-ports", "off"]

@@ -106,7 +106,7 @@ def test_leader_is_asked(build_dir):
         for w in writers:
             w.finish()
         assert not [s for s in said if "looking for a leader" in s.text()], e.logs()
-        assert "has no vote" in lead(build_dir, e, e.servers[3], code=1)
+        assert "is not a voter" in lead(build_dir, e, e.servers[3], code=1)
         assert_equal_trees(e)
 
 
@@ -148,7 +148,7 @@ def test_apache_in_the_ensemble(build_dir):
         apache.start()
         load = Load(e.hosts)
         load.progress()
-        assert "only given away among Quoll's servers" in lead(build_dir, e, other, code=1)
+        assert "it needs Quoll on all servers" in lead(build_dir, e, other, code=1)
         said = Said(other)
         old.stop()
         assert e.leader() in (apache, other)

@@ -448,7 +448,7 @@ def test_quoll_ensemble(build_dir):
         assert quoll("-o", "plain") == config_text(new)[0].decode() + "\n"
         line = f"server.{new.myid}={e.lines[new.myid]}"
         assert "superuser" in quoll("--add", line, auth=False, code=1)
-        assert "another version" in quoll("--add", line, "--if-version", "77", code=1)
+        assert "version mismatch" in quoll("--add", line, "--if-version", "77", code=1)
         shown = json.loads(quoll("--add", line, "--if-version", "100000000", "-o", "json"))
         assert [m["id"] for m in shown["members"]] == [1, 2, 3, 4] and {m["role"] for m in shown["members"]} == {"participant"}
         assert shown["members"][3]["client"] == new.address and int(shown["version"], 16) > 1 << 32

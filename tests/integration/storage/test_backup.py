@@ -297,7 +297,7 @@ def test_a_snapshot_that_nothing_vouches_for(build_dir, tmp_path):
         server.stop()
         snapshot = next((data_of(server) / "version-2").glob("snapshot.*"))
         done = quoll(build_dir, "snapshot", "restore", snapshot, tmp_path / "data")
-        assert "has no digest" in done.stderr
+        assert "no digest in" in done.stderr
         began_before = shutil.copy(snapshot, tmp_path / "snapshot.1")  # what it has seen stands in it all the same
         done = quoll(build_dir, "snapshot", "restore", began_before, tmp_path / "other", check=False)
-        assert "was written while the tree changed" in done.stderr and done.returncode == 1
+        assert "is a fuzzy snapshot" in done.stderr and done.returncode == 1

@@ -78,7 +78,7 @@ def test_who_changed_it_and_cut(quoll, build_dir, tmp_path):
 
 
 def test_damage(quoll, build_dir, apaches):
-    assert "for 'quoll txnlog print'" in quoll("txnlog", "verify", apaches, "--from", "1", code=2)
+    assert "only to 'quoll txnlog print'" in quoll("txnlog", "verify", apaches, "--from", "1", code=2)
     quoll("txnlog", "verify", apaches)
     log = apaches / "version-2" / "log.99"
     content = bytearray(log.read_bytes())
@@ -105,8 +105,8 @@ def test_separate_logs(quoll, apaches):
     (logs / "version-2").mkdir(parents=True)
     for log in (apaches / "version-2").glob("log.*"):
         log.rename(logs / "version-2" / log.name)
-    assert "name its dataLogDir" in quoll("txnlog", "cut", apaches, "--after", "0x97", code=3)
-    assert "Is there a dataLogDir?" in quoll("snapshot", "info", apaches)
+    assert "if the server has a dataLogDir" in quoll("txnlog", "cut", apaches, "--after", "0x97", code=3)
+    assert "has a separate dataLogDir" in quoll("snapshot", "info", apaches)
     assert "zxid         0xae" in quoll("snapshot", "info", apaches, logs)
     quoll("txnlog", "cut", apaches, logs, "--after", "0xa0")
     assert "zxid         0xa0" in quoll("snapshot", "info", apaches, logs)
@@ -219,8 +219,8 @@ def test_a_directory_as_it_was(quoll, build_dir, tmp_path):
         now = quoll("txnlog", "print", data).splitlines()[-1].split()[1]
         assert quoll("snapshot", "diff", data, "--at", now) == ""
         assert "begins later" in quoll("snapshot", "diff", data, "--at", "2001-01-01T00:00:00Z", code=3)
-        assert "is no zxid" in quoll("snapshot", "info", data, "--at", "yesterday", code=2)
-        assert "--at is for data directories" in quoll("snapshot", "info", data / "version-2" / "snapshot.0", "--at", "1", code=2)
+        assert "expected a zxid" in quoll("snapshot", "info", data, "--at", "yesterday", code=2)
+        assert "--at applies only to a data directory" in quoll("snapshot", "info", data / "version-2" / "snapshot.0", "--at", "1", code=2)
         server.stop()
         data.rename(old)
         quoll("snapshot", "restore", old, data, "--at", hex(good))

@@ -197,7 +197,7 @@ def test_errors_are_counted_by_code(build_dir, server, client):
     client.set_acls("/denied/keys/k00000001", [make_digest_acl("someone", "else", all=True)])
     done = quoll(build_dir, "bench", "--zk", server.address, "--warm-up", "0", "-o", "json", "-n", "200", "-c", "1", "--keys", "2", "--path", "/denied",
                  "--mix", "get=1,set=1,multi=1", "--multi-size", "8", check=False)
-    assert done.returncode == 1 and "answered by errors" in done.stderr
+    assert done.returncode == 1 and "returned errors" in done.stderr
     r = json.loads(done.stdout)
     assert_adds_up(r)
     assert r["ok"] + r["errors"] == 200
@@ -207,7 +207,7 @@ def test_errors_are_counted_by_code(build_dir, server, client):
 
 def test_refused_preparation(build_dir, server):
     done = quoll(build_dir, "bench", "--zk", server.address, "-c", "1", "--keys", "1", "--path", "/zookeeper/config/x/y", "-n", "1", check=False)
-    assert done.returncode == 1 and "cannot make" in done.stderr
+    assert done.returncode == 1 and "cannot create" in done.stderr
 
 
 @pytest.mark.parametrize("args", [["--mix", "fetch"], ["--mix", "get=x"], ["--mix", "get=0"], ["--mix", "get,get"], ["--value-size", "5-3"],

@@ -1,0 +1,71 @@
+/* commands.c - the list of commands, and looking up commands and their flags. */
+#include "cli.h"
+
+const struct command_group command_groups[] = {
+    { "All components in one process", { &cmd_up } },
+    { "Single components", { &cmd_server, &cmd_sync, &cmd_publish, &cmd_dns, &cmd_proxy } },
+    { "Service discovery", { &cmd_resolve, &cmd_services } },
+    { "Znodes and membership, on Quoll or Apache ZooKeeper",
+      { &cmd_ls, &cmd_get, &cmd_set, &cmd_create, &cmd_rm, &cmd_stat, &cmd_ensemble } },
+    { "Application configuration", { &cmd_config } },
+    { "Locks, leader election and group membership", { &cmd_lock, &cmd_elect, &cmd_member } },
+    { "Backups and data directories", { &cmd_snapshot, &cmd_txnlog } },
+    { "Benchmarking and testing", { &cmd_bench, &cmd_sim } },
+    { 0 },
+};
+
+const struct command *command_by_name(const char *name)
+{
+    for (const struct command_group *g = command_groups; g->title; g++)
+        for (const struct command *const *cmd = g->commands; *cmd; cmd++)
+            if (strcmp((*cmd)->name, name) == 0)
+                return *cmd;
+    return NULL;
+}
+
+const struct command *command_part(const struct command *cmd, const char *name)
+{
+    for (const struct command *const *part = cmd->parts; part && *part; part++)
+        if (strcmp((*part)->name + strlen(cmd->name) + 1, name) == 0)
+            return *part;
+    return NULL;
+}
+
+const struct flag *command_table(const struct command *cmd, size_t i)
+{
+    static const struct flag empty[] = { { 0 } };
+
+    if (i >= TABLE_SETTINGS)
+        return cmd->groups ? cmd->groups[i - TABLE_SETTINGS] : NULL;
+    const struct flag *table = i == TABLE_FLAGS ? cmd->flags : cmd->options;
+    return table ? table : empty;
+}
+
+const struct flag *command_flag(const struct command *cmd, const char *name, size_t n, char letter)
+{
+    const struct flag *f;
+
+    for (size_t t = 0; (f = command_table(cmd, t)) != NULL; t++)
+        for (; f->name; f++)
+            if (name ? strlen(f->name) == n && memcmp(f->name, name, n) == 0 : f->letter == letter)
+                return f;
+    return NULL;
+}
+
+const struct flag *command_family_flag(const struct command *cmd, const char *name, size_t n, char letter)
+{
+    const struct flag *f = command_flag(cmd, name, n, letter);
+
+    for (const struct command *const *part = cmd->parts; !f && part && *part; part++)
+        f = command_flag(*part, name, n, letter);
+    return f;
+}
+
+bool any_command_has_flag(const char *name)
+{
+    for (const struct command_group *g = command_groups; g->title; g++)
+        for (const struct command *const *cmd = g->commands; *cmd; cmd++)
+            if (command_family_flag(*cmd, name, strlen(name), 0))
+                return true;
+    return false;
+}
