@@ -22,7 +22,6 @@ struct api_informer {
 
 struct api {
     struct kube_source source; /* first */
-    struct kube_config config;
     struct kube_cred *cred;
     struct http *http;
     struct api_informer informers[KUBE_KIND_COUNT];
@@ -52,7 +51,7 @@ static void api_on_end(void *data, const char *error, bool tls)
     struct api_informer *ai = data;
     ai->request = NULL;
     if (tls) /* certificates may have been rotated under us */
-        kube_cred_refused(ai->api->cred, ai->generation);
+        kube_cred_refused(ai->api->cred, ai->generation, true);
     informer_on_end(ai->informer, clock_mono_ms(), error);
     api_pump(ai);
 }
@@ -65,7 +64,7 @@ static void api_send_request(struct api_informer *ai)
     ASSERT(!ai->request);
     ai->generation = kube_cred_generation(a->cred);
     const struct http_options opt = {
-        .config = &a->config,
+        .config = kube_cred_config(a->cred),
         .cert = kube_cred_cert(a->cred),
         .key = kube_cred_key(a->cred),
         .target = ai->waiting.target,
@@ -99,7 +98,7 @@ static void api_carry_out(struct api_informer *ai, const struct informer_action 
     if (!act->target)
         return;
     if (act->renew)
-        kube_cred_refused(ai->api->cred, ai->generation);
+        kube_cred_refused(ai->api->cred, ai->generation, false);
     ai->waiting = *act;
     if (kube_cred_prepare(ai->api->cred, &ai->waiter))
         api_send_request(ai);
@@ -155,7 +154,8 @@ static void sink_synced(void *data, enum kube_kind kind)
 static void sink_problem(void *data, const char *text)
 {
     struct api *a = data;
-    kube_source_problem(&a->source, "%s: %s", a->config.origin, text);
+    if (!a->source.closing)
+        kube_source_problem(&a->source, "Kubernetes API %s: %s", kube_cred_config(a->cred)->origin, text);
 }
 
 /* ---- life ---- */
@@ -176,7 +176,6 @@ static void api_part_closed(void *data)
         return;
     for (int k = 0; k < KUBE_KIND_COUNT; k++)
         informer_free(a->informers[k].informer);
-    kube_config_done(&a->config);
     kube_source_closed(&a->source);
 }
 
@@ -195,6 +194,7 @@ static void api_close(struct kube_source *s)
         if (!a->informers[k].informer)
             continue;
         a->open_parts++;
+        list_remove(&a->informers[k].waiter.link);
         uv_close((uv_handle_t *)&a->informers[k].timer, api_on_timer_closed);
     }
     kube_cred_close(a->cred, api_part_closed, a);
@@ -220,7 +220,7 @@ static void start_informer(struct api *a, uv_loop_t *loop, enum kube_kind kind, 
         .backoff_min_ms = or_default(opt->backoff_min_ms, 800),
         .backoff_max_ms = or_default(opt->backoff_max_ms, 30000),
         .watch_timeout_min_s = or_default(opt->watch_timeout_min_s, 300),
-        .watch_grace_ms = or_default(opt->watch_grace_ms, 30000),
+        .watch_grace_ms = or_default(opt->watch_grace_ms, KUBE_RESPONSE_TIMEOUT_MS),
         .sink = { a, sink_upsert, sink_remove, sink_synced, sink_problem },
     };
 
@@ -239,19 +239,17 @@ static void start_informer(struct api *a, uv_loop_t *loop, enum kube_kind kind, 
 int kube_api_open(uv_loop_t *loop, const struct kube_api_options *opt, const struct kube_handler *h,
                   struct kube_source **ret, struct failure *err)
 {
-    const struct kube_config_options where = { opt->kubeconfig, opt->context, opt->serviceaccount_dir };
-    struct kube_config config;
+    struct kube_cred *cred;
 
-    int rc = kube_config_load(&where, &config, err);
+    int rc = kube_cred_open(loop, opt, &cred, err);
     if (rc)
         return rc;
     struct api *a = x_calloc(1, sizeof *a);
     a->source.ops = &api_ops;
     a->source.handler = *h;
-    a->source.text = x_strdup(config.text);
-    a->config = config;
-    a->cred = kube_cred_new(loop, &a->config);
-    a->http = http_new(loop);
+    a->source.text = x_strdup(kube_cred_config(cred)->text);
+    a->cred = cred;
+    a->http = http_new(loop, true);
     uint64_t seed = opt->seed ? opt->seed : process_seed();
     for (int k = 0; k < KUBE_KIND_COUNT; k++)
         if (k != KUBE_POD || opt->pods)

@@ -6,96 +6,117 @@
 #include "credentials.h"
 #include "http.h"
 #include "kube/kube.h"
+#include "kube/lenient_json.h"
 
-enum { ANSWER_MS = 5000, ANSWER_BYTES_MAX = 4 << 20 /* objects have at most 1.5 MB */ };
+enum { ANSWER_BYTES_MAX = 8 << 20 /* etcd stores at most 1.5 MiB an object; its JSON is larger */ };
 
 struct kube_caller {
-    struct kube_config config;
     struct kube_cred *cred;
     struct http *http;
-    struct kube_cred_waiter waiter;
-    uint64_t generation; /* of the credentials of the request */
-    char *method, *path; /* NULL: no request is under way */
-    char *body;          /* NULL: none */
-    int status;          /* 0: no headers came yet */
-    struct wr answer_bytes;
-    kube_answer_fn answer;
-    void *answer_data;
+    struct list calls;
     int open_parts; /* closing */
     void (*closed)(void *data);
     void *closed_data;
 };
 
-static void call_forget(struct kube_caller *c)
+struct api_call {
+    struct list link;
+    struct kube_caller *caller;
+    struct kube_cred_waiter waiter;
+    struct kube_request *request;
+    uint64_t generation; /* of the credentials of the request */
+    char *method, *path;
+    char *body; /* NULL: none */
+    int status; /* 0: no headers came yet */
+    int64_t retry_after_ms;
+    struct wr answer_bytes;
+    kube_answer_fn answer;
+    void *answer_data;
+};
+
+static void call_free(struct api_call *c)
 {
+    list_remove(&c->link);
+    list_remove(&c->waiter.link);
+    wr_done(&c->answer_bytes);
     free(c->method);
     free(c->path);
     free(c->body);
-    c->method = c->path = c->body = NULL;
+    free(c);
 }
 
-/* The request is over before the callback, which may begin the next one. */
-static void call_finish(struct kube_caller *c, const char *problem)
+static void call_finish(struct api_call *c, const char *problem)
 {
-    int status = problem ? 0 : c->status;
-    json_t *object = json_loadb((const char *)c->answer_bytes.p, c->answer_bytes.n, JSON_ALLOW_NUL, NULL);
+    const char *origin = kube_cred_config(c->caller->cred)->origin;
+    json_t *object = lenient_json_load(buf_of(c->answer_bytes.p, c->answer_bytes.n), NULL);
     const char *message = json_string_value(json_object_get(object, "message"));
     struct failure err = { "" };
 
-    if (status == 401)
-        kube_cred_refused(c->cred, c->generation);
+    if (!problem && !object && c->status < 300 && strcmp(c->method, "DELETE") != 0)
+        problem = "the response is not JSON";
+    if (c->status == 401)
+        kube_cred_refused(c->caller->cred, c->generation, false);
     if (problem)
-        failure_set(&err, 0, "%s: %s", c->config.origin, problem);
-    else if (status >= 300)
-        failure_set(&err, 0, "%s: %d %s", c->config.origin, status, message ? message : "");
-    call_forget(c);
-    c->answer(c->answer_data, status, object, err.text);
+        failure_set(&err, 0, "Kubernetes API %s: %s", origin, problem);
+    else if (c->status >= 300)
+        failure_set(&err, 0, "Kubernetes API %s: %d %s", origin, c->status, message ? message : "");
+    const struct kube_answer answer = { problem ? 0 : c->status, object, err.text,
+                                        MIN(c->retry_after_ms, KUBE_RETRY_AFTER_MAX_MS) };
+    kube_answer_fn deliver = c->answer;
+    void *data = c->answer_data;
+    call_free(c); /* before the callback, which may close the caller */
+    deliver(data, &answer);
     json_decref(object);
 }
 
 static void call_on_headers(void *data, int status, int64_t retry_after_ms)
 {
-    struct kube_caller *c = data;
+    struct api_call *c = data;
 
-    (void)retry_after_ms;
     c->status = status;
+    c->retry_after_ms = retry_after_ms;
 }
 
 static void call_on_body(void *data, const uint8_t *p, size_t n)
 {
-    struct kube_caller *c = data;
+    struct api_call *c = data;
 
-    wr_bytes(&c->answer_bytes, p, n); /* what is too long stays cut, and is no JSON */
+    wr_bytes(&c->answer_bytes, p, n);
+    if (c->answer_bytes.rc == 0)
+        return;
+    http_cancel(c->request);
+    call_finish(c, "the response is larger than the limit of 8 MiB");
 }
 
 static void call_on_end(void *data, const char *error, bool tls)
 {
-    struct kube_caller *c = data;
+    struct api_call *c = data;
 
     if (tls) /* certificates may have been rotated under us */
-        kube_cred_refused(c->cred, c->generation);
+        kube_cred_refused(c->caller->cred, c->generation, true);
     call_finish(c, error);
 }
 
-static void call_send(struct kube_caller *c)
+static void call_send(struct api_call *c)
 {
     const struct http_handler handler = { c, call_on_headers, call_on_body, call_on_end };
+    const struct kube_cred *cred = c->caller->cred;
     bool patch = strcmp(c->method, "PATCH") == 0;
     struct curl_slist *type = curl_slist_append(NULL, patch ? "Content-Type: application/merge-patch+json"
                                                             : "Content-Type: application/json");
 
-    c->generation = kube_cred_generation(c->cred);
+    c->generation = kube_cred_generation(cred);
     const struct http_options opt = {
-        .config = &c->config,
-        .cert = kube_cred_cert(c->cred),
-        .key = kube_cred_key(c->cred),
+        .config = kube_cred_config(cred),
+        .cert = kube_cred_cert(cred),
+        .key = kube_cred_key(cred),
         .target = c->path,
-        .headers = kube_cred_headers(c->cred, type),
+        .headers = kube_cred_headers(cred, type),
         .method = c->method,
         .body = buf_str(c->body ? c->body : ""),
-        .timeout_ms = ANSWER_MS,
+        .timeout_ms = KUBE_RESPONSE_TIMEOUT_MS,
     };
-    (void)http_start(c->http, &opt, &handler); /* ends by itself, or with c->http */
+    c->request = http_start(c->caller->http, &opt, &handler);
 }
 
 static void call_on_credentials(void *data, const char *error)
@@ -109,16 +130,20 @@ static void call_on_credentials(void *data, const char *error)
 void kube_call(struct kube_caller *c, const char *method, const char *path, const json_t *body, kube_answer_fn answer,
                void *data)
 {
-    ASSERT(!c->method);
-    c->method = x_strdup(method);
-    c->path = x_strdup(path);
-    c->body = body ? json_dumps(body, JSON_COMPACT) : NULL;
-    c->answer = answer;
-    c->answer_data = data;
-    c->status = 0;
-    wr_reset(&c->answer_bytes);
-    if (kube_cred_prepare(c->cred, &c->waiter))
-        call_send(c);
+    struct api_call *call = x_calloc(1, sizeof(*call));
+
+    *call = (struct api_call){ .caller = c,
+                               .waiter = { .data = call, .ready = call_on_credentials },
+                               .method = x_strdup(method),
+                               .path = x_strdup(path),
+                               .body = body ? json_dumps(body, JSON_COMPACT) : NULL,
+                               .answer_bytes = wr_init(ANSWER_BYTES_MAX),
+                               .answer = answer,
+                               .answer_data = data };
+    list_init(&call->waiter.link);
+    list_push_back(&c->calls, &call->link);
+    if (kube_cred_prepare(c->cred, &call->waiter))
+        call_send(call);
 }
 
 /* ---- life ---- */
@@ -126,22 +151,22 @@ void kube_call(struct kube_caller *c, const char *method, const char *path, cons
 int kube_caller_open(uv_loop_t *loop, const struct kube_api_options *where, struct kube_caller **ret,
                      struct failure *err)
 {
-    const struct kube_config_options config = { where->kubeconfig, where->context, where->serviceaccount_dir };
-    struct kube_caller *c = x_calloc(1, sizeof(*c));
-    int rc = kube_config_load(&config, &c->config, err);
+    struct kube_cred *cred;
+    int rc = kube_cred_open(loop, where, &cred, err);
 
-    if (rc < 0) {
-        free(c);
+    if (rc < 0)
         return rc;
-    }
-    c->cred = kube_cred_new(loop, &c->config);
-    c->http = http_new(loop);
-    c->answer_bytes = wr_init(ANSWER_BYTES_MAX);
-    list_init(&c->waiter.link);
-    c->waiter.data = c;
-    c->waiter.ready = call_on_credentials;
+    struct kube_caller *c = x_calloc(1, sizeof(*c));
+    c->cred = cred;
+    c->http = http_new(loop, true);
+    list_init(&c->calls);
     *ret = c;
     return 0;
+}
+
+struct kube_cred *kube_caller_credentials(const struct kube_caller *c)
+{
+    return c->cred;
 }
 
 static void caller_part_closed(void *data)
@@ -152,9 +177,6 @@ static void caller_part_closed(void *data)
         return;
     void (*closed)(void *) = c->closed;
     void *closed_data = c->closed_data;
-    call_forget(c);
-    wr_done(&c->answer_bytes);
-    kube_config_done(&c->config);
     free(c);
     closed(closed_data);
 }
@@ -164,6 +186,10 @@ void kube_caller_close(struct kube_caller *c, void (*closed)(void *data), void *
     c->closed = closed;
     c->closed_data = data;
     c->open_parts = 2;
-    kube_cred_close(c->cred, caller_part_closed, c);
     http_close(c->http, caller_part_closed, c);
+    LIST_EACH_SAFE(it, &c->calls)
+    {
+        call_free(CONTAINER_OF(it, struct api_call, link));
+    }
+    kube_cred_close(c->cred, caller_part_closed, c);
 }

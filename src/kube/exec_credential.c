@@ -2,7 +2,9 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/textfile.h"
 #include "credentials.h"
+#include "kube/yaml_doc.h"
 
 void exec_credential_done(struct exec_credential *x)
 {
@@ -42,12 +44,19 @@ static char *take_text(const json_t *status, const char *field)
     return s && *s ? x_strdup(s) : NULL;
 }
 
-static bool printable(const char *s)
+/* client-go takes YAML as well as JSON. NULL: it is neither. No parser's message is passed on: it quotes the text. */
+static json_t *plugin_output_load(const char *text, size_t n)
 {
-    for (; s && *s; s++)
-        if ((unsigned char)*s <= ' ' || *s == 127)
-            return false;
-    return true;
+    struct textfile decoded;
+    struct yaml_docs docs;
+
+    if (textfile_decode(buf_of(text, n), TEXTFILE_REPLACE, &decoded, NULL) < 0)
+        return NULL;
+    yaml_load(decoded.text, decoded.len, YAML_TYPED, &docs);
+    json_t *root = docs.len > 0 && json_is_object(docs.items[0].json) ? json_incref(docs.items[0].json) : NULL;
+    yaml_docs_done(&docs);
+    kube_wipe(decoded.text);
+    return root;
 }
 
 static const char *exec_credential_check(const json_t *root, const char *api_version, const struct exec_credential *x)
@@ -55,30 +64,30 @@ static const char *exec_credential_check(const json_t *root, const char *api_ver
     const char *version = json_string_value(json_object_get(root, "apiVersion"));
     const char *kind = json_string_value(json_object_get(root, "kind"));
 
-    if (!kind || strcmp(kind, "ExecCredential") != 0)
+    if (kind ? strcmp(kind, "ExecCredential") != 0 : !version)
         return "its output is not an ExecCredential";
     if (!version || strcmp(version, api_version) != 0)
-        return "its output has another apiVersion than the kubeconfig";
+        return "the apiVersion of its output differs from exec.apiVersion in the kubeconfig";
     if (!x->token && !x->cert)
         return "its output has neither a token nor a certificate";
     if (!x->cert != !x->key)
         return "its output must have both clientCertificateData and clientKeyData";
-    if (!printable(x->token))
-        return "its token holds blanks or control characters";
+    if (x->token && !kube_token_is_valid(x->token))
+        return "its token contains blanks or control characters";
     return NULL;
 }
 
 int exec_credential_parse(const char *text, size_t n, const char *api_version, struct exec_credential *ret,
                           struct failure *err)
 {
-    json_t *root = json_loadb(text, n, 0, NULL), *status = json_object_get(root, "status");
+    json_t *root = plugin_output_load(text, n), *status = json_object_get(root, "status");
     struct exec_credential x = { take_text(status, "token"), take_text(status, "clientCertificateData"),
                                  take_text(status, "clientKeyData"), INT64_MAX };
     const char *expiry = json_string_value(json_object_get(status, "expirationTimestamp"));
     const char *wrong = root ? exec_credential_check(root, api_version, &x) : "its output is not JSON";
 
     if (!wrong && expiry && !parse_time(expiry, &x.expiry_ms))
-        wrong = "its expirationTimestamp is not a time";
+        wrong = "its expirationTimestamp is not a time in RFC 3339 format";
     json_decref(root);
     if (wrong) {
         exec_credential_done(&x);

@@ -10,9 +10,15 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "base/list.h"
+#include "base/str.h"
+#include "proxy_choice.h"
 
-#define CONNECT_TIMEOUT_MS   15000L
+#define CONNECT_TIMEOUT_MS   30000L
+#define PROBE_IDLE_MS        30000 /* silence before a health check; client-go's ReadIdleTimeout */
+#define PROBE_WAITING_MS     3000  /* the same while a request waits for its response headers */
+#define PROBE_TIMEOUT_MS     15000 /* client-go's PingTimeout */
 #define KEEPALIVE_IDLE_S     20L
 #define KEEPALIVE_INTERVAL_S 10L
 #define UNACKED_TIMEOUT_MS   45000u              /* TCP_USER_TIMEOUT: sent bytes and probes that nobody acknowledges */
@@ -24,6 +30,12 @@ struct http {
     uv_timer_t timer;
     uv_idle_t soon; /* a timer of 0 ms that starts itself anew keeps libuv 1.44 from all sockets */
     struct list requests;
+    /* The health check. */
+    uv_timer_t health;
+    bool check_health, http1;   /* http1: the last response was HTTP/1, so no connection is shared */
+    struct http_options route;  /* config, cert and key of the last request */
+    struct kube_request *probe; /* NULL: none is in flight */
+    int64_t heard_ms, probed_ms;
     size_t open_handles;
     bool closing;
     void (*closed)(void *data);
@@ -43,12 +55,16 @@ struct kube_request {
     CURL *easy;
     struct curl_slist *headers, *connect_to;
     struct wr body; /* arrived, not handed on */
+    const struct kube_config *config;
+    int64_t sent_ms; /* 0: still connecting */
+    bool answered;   /* the response headers have arrived */
     bool headers_due, done;
     CURLcode result;
     char error[CURL_ERROR_SIZE];
 };
 
 static void drain(struct http *h);
+static void health_schedule(struct http *h);
 
 /* ---- libcurl's sockets and timer on the loop ---- */
 
@@ -159,11 +175,14 @@ static int curl_wants_socket(CURL *easy, curl_socket_t fd, int what, void *data,
 static size_t on_header_line(char *line, size_t size, size_t count, void *data)
 {
     struct kube_request *r = data;
-    long status = 0;
+    long status = 0, version = 0;
 
+    r->http->heard_ms = clock_mono_ms();
     if (size * count <= 2) { /* the empty line that ends the headers; 1xx answers have one too */
         curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, &status);
-        r->headers_due = status >= 200;
+        curl_easy_getinfo(r->easy, CURLINFO_HTTP_VERSION, &version);
+        r->answered = r->headers_due = status >= 200;
+        r->http->http1 = version < CURL_HTTP_VERSION_2_0;
     }
     return size * count;
 }
@@ -171,8 +190,17 @@ static size_t on_header_line(char *line, size_t size, size_t count, void *data)
 static size_t on_data(char *p, size_t size, size_t count, void *data)
 {
     struct kube_request *r = data;
+    r->http->heard_ms = clock_mono_ms();
     wr_bytes(&r->body, p, size * count);
     return r->body.rc ? 0 : size * count;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): the type is libcurl's */
+static int on_request_connected(void *data, char *remote_ip, char *local_ip, int remote_port, int local_port)
+{
+    struct kube_request *r = data;
+    r->sent_ms = clock_mono_ms();
+    return CURL_PREREQFUNC_OK;
 }
 
 /* Keepalive probes alone need minutes to notice a dead peer while our own bytes wait to be
@@ -214,7 +242,8 @@ static char *url_with_server_name(struct kube_request *r, const char *server, co
     char *header = x_asprintf("Host: %.*s", (int)authority, host);
     r->connect_to = curl_slist_append(NULL, to);
     r->headers = curl_slist_append(r->headers, header);
-    char *url = x_asprintf("https://%s:%s%s%s", name, port, host + authority, target);
+    char *url = x_asprintf(strchr(name, ':') ? "https://[%s]:%s%s%s" : "https://%s:%s%s%s", name, port,
+                           host + authority, target);
     free(to);
     free(header);
     return url;
@@ -227,9 +256,13 @@ static void set_tls(CURL *easy, const struct http_options *opt)
     if (c->insecure) {
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
+        /* client-go applies the cluster's TLS settings to an https:// proxy too. */
+        curl_easy_setopt(easy, CURLOPT_PROXY_SSL_VERIFYPEER, 0L);
+        curl_easy_setopt(easy, CURLOPT_PROXY_SSL_VERIFYHOST, 0L);
     }
     if (c->ca.p) {
         set_blob(easy, CURLOPT_CAINFO_BLOB, &c->ca);
+        set_blob(easy, CURLOPT_PROXY_CAINFO_BLOB, &c->ca);
         curl_easy_setopt(easy, CURLOPT_CAPATH, NULL); /* the cluster's authority alone, not the system's too */
     }
     if (opt->cert && opt->cert->p && opt->key && opt->key->p) {
@@ -243,7 +276,7 @@ static void set_options(struct kube_request *r, const struct http_options *opt)
 {
     const struct kube_config *c = opt->config;
     CURL *easy = r->easy;
-    bool rename = c->tls_server_name && strncmp(c->server, "https://", 8) == 0;
+    bool tls = str_has_prefix(c->server, "https://"), rename = tls && c->tls_server_name;
     char *url = rename ? url_with_server_name(r, c->server, c->tls_server_name, opt->target)
                        : x_asprintf("%s%s", c->server, opt->target);
 
@@ -257,6 +290,9 @@ static void set_options(struct kube_request *r, const struct http_options *opt)
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, r->error);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS);
+    curl_easy_setopt(easy, CURLOPT_PIPEWAIT, (long)(tls && !r->http->http1)); /* one connection, which is checked */
+    curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_request_connected);
+    curl_easy_setopt(easy, CURLOPT_PREREQDATA, r);
     curl_easy_setopt(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
     curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
@@ -279,10 +315,11 @@ static void set_options(struct kube_request *r, const struct http_options *opt)
     if (opt->method)
         curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, opt->method);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, opt->timeout_ms);
-    if (opt->fresh)
+    if (opt->fresh && r->http->http1)
         curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, 1L);
-    if (c->proxy_url)
-        curl_easy_setopt(easy, CURLOPT_PROXY, c->proxy_url);
+    /* The empty strings keep libcurl from reading the proxy variables itself. */
+    curl_easy_setopt(easy, CURLOPT_PROXY, c->proxy ? c->proxy : "");
+    curl_easy_setopt(easy, CURLOPT_NOPROXY, "");
     set_tls(easy, opt);
 }
 
@@ -293,6 +330,9 @@ struct kube_request *http_start(struct http *h, const struct http_options *opt, 
     ASSERT(!h->closing);
     r->http = h;
     r->handler = *handler;
+    r->config = opt->config;
+    h->route = (struct http_options){ .config = opt->config, .cert = opt->cert, .key = opt->key };
+    h->http1 |= !str_has_prefix(opt->config->server, "https://");
     r->headers = curl_slist_append(opt->headers, "Accept: application/json");
     r->headers = curl_slist_append(r->headers, "User-Agent: quoll/" QUOLL_VERSION);
     r->body = wr_init(UNREAD_BYTES_MAX);
@@ -322,6 +362,19 @@ void http_cancel(struct kube_request *r)
         kube_request_free(r);
 }
 
+struct curl_slist *http_basic_authorization(struct curl_slist *list, const char *user, const char *password)
+{
+    char *pair = x_asprintf("%s:%s", user, password);
+    char *text = base64_encode(pair, strlen(pair));
+    char *line = x_asprintf("Authorization: Basic %s", text);
+
+    list = curl_slist_append(list, line);
+    kube_wipe(pair);
+    kube_wipe(text);
+    kube_wipe(line);
+    return list;
+}
+
 /* ---- handing on what arrived ---- */
 
 static bool tls_refused(CURLcode rc)
@@ -330,16 +383,42 @@ static bool tls_refused(CURLcode rc)
            rc == CURLE_SSL_CACERT_BADFILE;
 }
 
+static const char *pem_origin(const struct kube_pem *pem, const char *otherwise)
+{
+    return pem->path ? pem->path : otherwise;
+}
+
+/* libcurl's text does not say which file or proxy is concerned. */
+static void describe_curl_error(const struct kube_request *r, struct failure *ret)
+{
+    const struct kube_config *c = r->config;
+
+    failure_set(ret, 0, "%s", r->error[0] ? r->error : curl_easy_strerror(r->result));
+    if (r->result == CURLE_SSL_CACERT_BADFILE)
+        failure_set(ret, 0, "invalid CA certificate in %s: expected PEM (%s)",
+                    pem_origin(&c->ca, "certificate-authority-data"), ret->text);
+    else if (r->result == CURLE_SSL_CERTPROBLEM)
+        failure_set(ret, 0, "invalid client certificate or key in %s and %s: expected a matching pair in PEM (%s)",
+                    pem_origin(&c->cert, c->exec.command ? c->exec.command : "client-certificate-data"),
+                    pem_origin(&c->key, c->exec.command ? "its output" : "client-key-data"), ret->text);
+    if (c->proxy) {
+        char *proxy = url_without_userinfo(c->proxy);
+        failure_set(ret, 0, "%s (through the proxy %s)", ret->text, proxy);
+        free(proxy);
+    }
+}
+
 static void kube_request_finish(struct kube_request *r)
 {
     struct http_handler handler = r->handler;
     bool failed = r->result != CURLE_OK, tls = tls_refused(r->result);
-    char error[CURL_ERROR_SIZE];
+    struct failure error = { "" };
 
     ASSERT(r->body.n == 0); /* all of it was handed on */
-    (void)snprintf(error, sizeof error, "%s", r->error[0] ? r->error : curl_easy_strerror(r->result));
+    if (failed)
+        describe_curl_error(r, &error);
     kube_request_free(r);
-    handler.on_end(handler.data, failed ? error : NULL, tls);
+    handler.on_end(handler.data, failed ? error.text : NULL, tls);
 }
 
 /* Hands on one thing of one request. False: nothing is left. Callbacks may free any request, hence
@@ -388,11 +467,105 @@ static void drain(struct http *h)
     }
     while (!h->closing && drain_one(h))
         ;
+    health_schedule(h);
+}
+
+static void multi_open(struct http *h)
+{
+    h->multi = curl_multi_init();
+    ASSERT(h->multi);
+    curl_multi_setopt(h->multi, CURLMOPT_SOCKETFUNCTION, curl_wants_socket);
+    curl_multi_setopt(h->multi, CURLMOPT_SOCKETDATA, h);
+    curl_multi_setopt(h->multi, CURLMOPT_TIMERFUNCTION, curl_wants_timer);
+    curl_multi_setopt(h->multi, CURLMOPT_TIMERDATA, h);
+}
+
+/* ---- the health check ---- */
+
+static void probe_on_headers(void *data, int status, int64_t retry_after_ms)
+{
+}
+
+static void probe_on_body(void *data, const uint8_t *p, size_t n)
+{
+}
+
+/* An error is a sign of life too: libcurl has dropped the connection by itself. */
+static void probe_on_end(void *data, const char *error, bool tls)
+{
+    struct http *h = data;
+    h->probe = NULL;
+    h->heard_ms = clock_mono_ms();
+}
+
+/* When to send a probe or to give up on the one in flight. INT64_MAX: never. */
+static int64_t health_due_ms(const struct http *h)
+{
+    int64_t due_ms = INT64_MAX;
+
+    if (h->probe)
+        return h->probed_ms + PROBE_TIMEOUT_MS;
+    if (!h->check_health || h->http1)
+        return INT64_MAX;
+    LIST_EACH(it, &h->requests)
+    {
+        const struct kube_request *r = CONTAINER_OF(it, struct kube_request, link);
+        if (r->sent_ms)
+            due_ms = MIN(due_ms, MAX(r->sent_ms, h->heard_ms) + (r->answered ? PROBE_IDLE_MS : PROBE_WAITING_MS));
+    }
+    return due_ms;
+}
+
+/* libcurl cannot close a single connection, so the multi handle is replaced with all that it holds. */
+static void drop_connections(struct http *h)
+{
+    LIST_EACH(it, &h->requests)
+    {
+        struct kube_request *r = CONTAINER_OF(it, struct kube_request, link);
+        curl_multi_remove_handle(h->multi, r->easy);
+        r->done = true;
+        r->result = CURLE_OPERATION_TIMEDOUT;
+        (void)snprintf(r->error, sizeof r->error, "connection lost: no response to a health check within %d s",
+                       PROBE_TIMEOUT_MS / 1000);
+    }
+    curl_multi_cleanup(h->multi);
+    multi_open(h);
+}
+
+static void health_on_timer(uv_timer_t *timer)
+{
+    struct http *h = timer->data;
+    bool due = clock_mono_ms() >= health_due_ms(h);
+
+    if (due && !h->probe) {
+        struct http_options opt = h->route;
+        opt.target = "/livez"; /* exempt from the API server's rate limits; needs no credentials */
+        h->probed_ms = clock_mono_ms();
+        h->probe = http_start(h, &opt, &(struct http_handler){ h, probe_on_headers, probe_on_body, probe_on_end });
+    } else if (due && h->heard_ms >= h->probed_ms) {
+        http_cancel(h->probe);
+        h->probe = NULL;
+    } else if (due) {
+        drop_connections(h);
+    }
+    drain(h);
+}
+
+static void health_schedule(struct http *h)
+{
+    int64_t due_ms = health_due_ms(h);
+
+    if (h->closing)
+        return;
+    if (due_ms == INT64_MAX)
+        uv_timer_stop(&h->health);
+    else
+        uv_timer_start(&h->health, health_on_timer, (uint64_t)MAX(due_ms - clock_mono_ms(), 1), 0);
 }
 
 /* ---- life ---- */
 
-struct http *http_new(uv_loop_t *loop)
+struct http *http_new(uv_loop_t *loop, bool check_health)
 {
     static bool initialised;
     struct http *h = x_calloc(1, sizeof *h);
@@ -401,18 +574,16 @@ struct http *http_new(uv_loop_t *loop)
         curl_global_init(CURL_GLOBAL_DEFAULT);
     initialised = true;
     h->loop = loop;
-    h->multi = curl_multi_init();
-    ASSERT(h->multi);
+    h->check_health = check_health;
     list_init(&h->requests);
     uv_timer_init(loop, &h->timer);
     h->timer.data = h;
     uv_idle_init(loop, &h->soon);
     h->soon.data = h;
-    h->open_handles = 2;
-    curl_multi_setopt(h->multi, CURLMOPT_SOCKETFUNCTION, curl_wants_socket);
-    curl_multi_setopt(h->multi, CURLMOPT_SOCKETDATA, h);
-    curl_multi_setopt(h->multi, CURLMOPT_TIMERFUNCTION, curl_wants_timer);
-    curl_multi_setopt(h->multi, CURLMOPT_TIMERDATA, h);
+    uv_timer_init(loop, &h->health);
+    h->health.data = h;
+    h->open_handles = 3;
+    multi_open(h);
     return h;
 }
 
@@ -424,7 +595,7 @@ static void curl_on_timer_closed(uv_handle_t *handle)
     handle_closed(h);
 }
 
-static void curl_on_idle_closed(uv_handle_t *handle)
+static void curl_on_handle_closed(uv_handle_t *handle)
 {
     handle_closed(handle->data);
 }
@@ -438,6 +609,7 @@ void http_close(struct http *h, void (*closed)(void *data), void *data)
     {
         kube_request_free(CONTAINER_OF(it, struct kube_request, link));
     }
-    uv_close((uv_handle_t *)&h->soon, curl_on_idle_closed);
+    uv_close((uv_handle_t *)&h->health, curl_on_handle_closed);
+    uv_close((uv_handle_t *)&h->soon, curl_on_handle_closed);
     uv_close((uv_handle_t *)&h->timer, curl_on_timer_closed);
 }

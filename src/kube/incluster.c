@@ -1,11 +1,14 @@
 /* incluster.c - where the configuration comes from when nobody names a file: $KUBECONFIG, the pod
  * that we run in, or the home directory. */
+#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "base/str.h"
+#include "base/textfile.h"
 #include "kubeconfig.h"
+#include "proxy_choice.h"
 
 #define SERVICEACCOUNT_DIR "/var/run/secrets/kubernetes.io/serviceaccount"
 
@@ -17,15 +20,14 @@ static const char *env_or_null(const char *name)
 
 static char *read_first_line(const char *path)
 {
-    uint8_t *p;
-    size_t n;
+    struct textfile file;
 
-    if (file_read(path, 4096, &p, &n))
+    if (textfile_read("namespace file", path, 4096, 0, &file, NULL))
         return NULL;
-    p[strcspn((char *)p, "\r\n")] = '\0';
-    if (p[0] != '\0')
-        return (char *)p;
-    free(p);
+    file.text[strcspn(file.text, " \t\n")] = '\0';
+    if (file.text[0] != '\0')
+        return file.text;
+    free(file.text);
     return NULL;
 }
 
@@ -41,11 +43,15 @@ int kube_config_load_in_cluster(const char *dir, struct kube_config *ret, struct
     if (!dir)
         dir = SERVICEACCOUNT_DIR;
     if (!host || !port)
-        return failure_set(err, RC_NOTFOUND,
-                           "in-cluster: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set");
+        return failure_set(
+            err, RC_NOTFOUND,
+            "no in-cluster configuration: KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set; "
+            "pass --kubeconfig");
     c.token_file = x_asprintf("%s/token", dir);
     if (access(c.token_file, R_OK) != 0) {
-        failure_set(err, RC_NOTFOUND, "in-cluster: %s: cannot be read", c.token_file);
+        failure_set(err, RC_NOTFOUND,
+                    "cannot read service account token %s: %s; enable automountServiceAccountToken, or set KUBECONFIG",
+                    c.token_file, strerror(errno));
         kube_config_done(&c);
         return RC_NOTFOUND;
     }
@@ -53,8 +59,9 @@ int kube_config_load_in_cluster(const char *dir, struct kube_config *ret, struct
     c.origin = x_strdup(c.server);
     c.text = x_asprintf("%s (in cluster)", c.origin);
     c.ca.path = x_asprintf("%s/ca.crt", dir);
-    if (kube_pem_reload(&c.ca)) {
-        log_warn("kube", "%s cannot be read: trusting the system's certificate authorities", c.ca.path);
+    struct failure why = { "" };
+    if (kube_pem_reload(&c.ca, &why)) {
+        log_warn("kube", "using the system's CAs for the API server: %s", why.text);
         free(c.ca.path);
         c.ca.path = NULL;
     }
@@ -65,21 +72,38 @@ int kube_config_load_in_cluster(const char *dir, struct kube_config *ret, struct
     return 0;
 }
 
+static int kube_config_find(const struct kube_config_options *opt, struct kube_config *ret, struct failure *err)
+{
+    const char *named = opt->kubeconfig ? opt->kubeconfig : env_or_null("KUBECONFIG"), *home = env_or_null("HOME");
+    bool in_pod = env_or_null("KUBERNETES_SERVICE_HOST") && !opt->context;
+
+    if (named)
+        return kube_config_load_files(named, opt->context, ret, err);
+    int rc = in_pod
+                 ? kube_config_load_in_cluster(opt->serviceaccount_dir, ret, err)
+                 : failure_set(err, RC_NOTFOUND, "no kubeconfig found: pass --kubeconfig, or set KUBECONFIG or HOME");
+    if (rc == 0 || !home)
+        return rc;
+    char *path = x_asprintf("%s/.kube/config", home);
+    if (!in_pod || access(path, F_OK) == 0) /* a pod may have a kubeconfig and no service account token */
+        rc = kube_config_load_files(path, opt->context, ret, err);
+    free(path);
+    return rc;
+}
+
 int kube_config_load(const struct kube_config_options *opt, struct kube_config *ret, struct failure *err)
 {
-    const char *list = env_or_null("KUBECONFIG"), *home = env_or_null("HOME");
+    const struct proxy_env env = proxy_env_read();
+    struct failure why = { "" };
 
-    if (opt->kubeconfig)
-        return kube_config_load_files(opt->kubeconfig, opt->context, ret, err);
-    if (list)
-        return kube_config_load_files(list, opt->context, ret, err);
-    if (env_or_null("KUBERNETES_SERVICE_HOST") && !opt->context)
-        return kube_config_load_in_cluster(opt->serviceaccount_dir, ret, err);
-    if (!home)
-        return failure_set(err, RC_NOTFOUND,
-                           "kubeconfig: none given, KUBECONFIG and HOME are not set, and this is not a pod");
-    char *path = x_asprintf("%s/.kube/config", home);
-    int rc = kube_config_load_files(path, opt->context, ret, err);
-    free(path);
+    int rc = kube_config_find(opt, ret, &why);
+    if (rc < 0)
+        return failure_set(err, rc, "%s", why.text);
+    if (ret->credentials_dropped)
+        log_warn("kube", "not sending credentials without TLS: the API server is %s; use https:// in the kubeconfig",
+                 ret->origin);
+    rc = proxy_choose(ret->server, ret->proxy_url, &env, &ret->proxy, err);
+    if (rc < 0)
+        kube_config_done(ret);
     return rc;
 }

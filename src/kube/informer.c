@@ -17,13 +17,13 @@
 
 #include "base/map.h"
 #include "base/random.h"
+#include "kube/lenient_json.h"
 #include "normalize.h"
 #include "stream.h"
 
 #define PAGE_BYTES_MAX        ((size_t)128 << 20) /* one page of a list */
 #define EVENT_BYTES_MAX       ((size_t)32 << 20)  /* one watch event; etcd's own limit is 1.5 MiB an object */
 #define STATUS_BYTES_MAX      ((size_t)64 << 10)  /* the answer of a refused request */
-#define RETRY_AFTER_MAX_MS    (5 * 60 * 1000)
 #define FORBIDDEN_NS_RETRY_MS (5 * 60 * 1000)
 #define EMPTY_WATCH_MS        1000  /* a watch that ends sooner without an event is no watch */
 #define HEALTHY_WATCH_MS      10000 /* one that lived so long ends a row of failures */
@@ -379,7 +379,7 @@ static const char *status_text(int code)
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (names[i].code == code)
             return names[i].text;
-    return "unexpected answer";
+    return "unexpected status";
 }
 
 /* A Status object: "401 Unauthorized: <message>". `status` may be NULL when there was none to
@@ -391,7 +391,7 @@ static void refused_with(struct informer *inf, int code, const json_t *status)
     char text[320];
 
     if (json_is_integer(retry) && json_integer_value(retry) > 0 && inf->retry_after_ms == 0)
-        inf->retry_after_ms = MIN(json_integer_value(retry), RETRY_AFTER_MAX_MS / 1000) * 1000;
+        inf->retry_after_ms = MIN(json_integer_value(retry), KUBE_RETRY_AFTER_MAX_MS / 1000) * 1000;
     const char *name = status_text(code);
     if (message && strcmp(message, name) != 0)
         (void)snprintf(text, sizeof text, "%d %s: %.240s", code, name, message);
@@ -481,18 +481,29 @@ static void remove_vanished(struct informer *inf)
 
 /* ---- lists ---- */
 
+/* why: from lenient_json_load; empty if the object was parsed as it came. */
+static void report_replaced_parts(struct informer *inf, const json_t *obj, const struct failure *why)
+{
+    const char *ns = kube_meta(obj, "namespace");
+
+    if (why->text[0])
+        informer_problem(inf, "%s: ignoring unsupported JSON in %s %s%s%s, using its other fields: %.120s", what(inf),
+                         kube_kind_name(inf->opt.kind), ns, *ns ? "/" : "", kube_meta(obj, "name"), why->text);
+}
+
 /* NULL: it is reported, and the list is asked for again. */
 static json_t *list_parse(struct informer *inf, struct buf text)
 {
-    json_error_t e;
-    char why[256];
-    json_t *json = json_loadb((const char *)text.p, text.n, JSON_ALLOW_NUL, &e);
+    struct failure why = { "" };
+    json_t *json = lenient_json_load(text, &why);
 
-    if (!json) {
-        (void)snprintf(why, sizeof why, "the answer is not JSON: %.160s", e.text);
-        informer_back_off(inf, why, 0);
+    if (json) {
+        report_replaced_parts(inf, json, &why);
+        return json;
     }
-    return json;
+    failure_set(&why, RC_MALFORMED, "the response is not JSON: %.160s", why.text);
+    informer_back_off(inf, why.text, 0);
+    return NULL;
 }
 
 static bool list_upsert(struct informer *inf, const struct json_items *list)
@@ -502,7 +513,7 @@ static bool list_upsert(struct informer *inf, const struct json_items *list)
         if (!item)
             return false;
         if (!upsert(inf, item))
-            informer_problem(inf, "%s: item %zu has no metadata.name, left out", what(inf), i);
+            informer_problem(inf, "%s: skipping item %zu: it has no metadata.name", what(inf), i);
         json_decref(item);
     }
     return true;
@@ -517,7 +528,7 @@ static void list_page(struct informer *inf, const json_t *page, const struct jso
 
     if (!rv || !*rv || (!json_is_array(items) && !json_is_null(items)) || !items ||
         json_array_size(items) != list->len) {
-        informer_back_off(inf, "the answer is not a list", 0);
+        informer_back_off(inf, "the response is not a list", 0);
         return;
     }
     if (!list_upsert(inf, list))
@@ -550,7 +561,7 @@ static void probe_ended(struct informer *inf, const json_t *page)
     const char *rv = json_string_value(json_object_get(json_object_get(page, "metadata"), "resourceVersion"));
 
     if (!rv || !*rv) {
-        informer_back_off(inf, "the answer is not a list", 0);
+        informer_back_off(inf, "the response is not a list", 0);
         return;
     }
     inf->doubt = inf->probe = false;
@@ -558,7 +569,7 @@ static void probe_ended(struct informer *inf, const json_t *page)
         request(inf, true);
         return;
     }
-    informer_problem(inf, "%s: the API server is at an earlier state than before, listing all again", what(inf));
+    informer_problem(inf, "%s: the resourceVersion went backwards, as after an etcd restore; listing again", what(inf));
     STRMAP_EACH(slot, &inf->known)
     {
         ((struct known *)slot->value)->rv[0] = '\0'; /* the same number may stand for another change now */
@@ -609,8 +620,8 @@ static void watch_progress(struct informer *inf, const char *rv)
 static int watch_event(void *data, const char *text, size_t len)
 {
     struct informer *inf = data;
-    json_error_t e;
-    json_t *ev = json_loadb(text, len, JSON_ALLOW_NUL, &e);
+    struct failure why = { "" };
+    json_t *ev = lenient_json_load(buf_of(text, len), &why);
     const char *type = json_string_value(json_object_get(ev, "type"));
     json_t *obj = json_object_get(ev, "object");
     int rc = 0;
@@ -625,6 +636,7 @@ static int watch_event(void *data, const char *text, size_t len)
     }
     /* Counted before it is handed on: the object is changed in place below. */
     inf->stats.events++;
+    report_replaced_parts(inf, obj, &why);
     if (strcmp(type, "ADDED") == 0 || strcmp(type, "MODIFIED") == 0)
         rc = upsert(inf, obj) ? 0 : RC_MALFORMED;
     else if (strcmp(type, "DELETED") == 0)
@@ -644,7 +656,7 @@ static void watch_body(struct informer *inf, const uint8_t *p, size_t n)
     if (rc == 0 || inf->stop)
         return;
     cancel(inf);
-    watch_failed(inf, rc == RC_TOOBIG ? "an event is larger than the limit" : "an event is not readable", 0);
+    watch_failed(inf, rc == RC_TOOBIG ? "an event is larger than the limit of 32 MiB" : "malformed event", 0);
 }
 
 /* The stream ended, well or cut off. Reconnecting at the last resourceVersion misses nothing. */
@@ -660,9 +672,9 @@ static void watch_ended(struct informer *inf, const char *error)
     if (whole && (inf->progress || lived_ms >= EMPTY_WATCH_MS))
         request(inf, true); /* the server's time-out: normal */
     else if (whole)
-        watch_failed(inf, "the stream ended at once", 0);
+        watch_failed(inf, "the watch closed immediately", 0);
     else
-        informer_back_off(inf, error ? error : "the stream ended in the middle of an event", 0);
+        informer_back_off(inf, error ? error : "the watch closed in the middle of an event", 0);
 }
 
 /* ---- events from the shell ---- */
@@ -737,7 +749,7 @@ void informer_on_headers(struct informer *inf, int64_t now_ms, int status, int64
     ASSERT(running(inf));
     inf->now_ms = now_ms;
     inf->status = status;
-    inf->retry_after_ms = MIN(MAX(retry_after_ms, 0), RETRY_AFTER_MAX_MS);
+    inf->retry_after_ms = MIN(MAX(retry_after_ms, 0), KUBE_RETRY_AFTER_MAX_MS);
     if (status == 200) {
         inf->renewed = false;
         inf->stats.watches += inf->state == INF_WATCH;
@@ -765,7 +777,7 @@ void informer_on_body(struct informer *inf, int64_t now_ms, const uint8_t *p, si
         return;
     inf->page_limit = MAX(inf->page_limit / 4, 1u);
     cancel(inf);
-    informer_back_off(inf, "a page of the list is larger than the limit, asking for smaller ones", 0);
+    informer_back_off(inf, "a page is larger than the limit of 128 MiB; requesting smaller pages", 0);
 }
 
 void informer_on_end(struct informer *inf, int64_t now_ms, const char *error)
@@ -773,13 +785,13 @@ void informer_on_end(struct informer *inf, int64_t now_ms, const char *error)
     ASSERT(running(inf));
     inf->now_ms = now_ms;
     if (inf->status != 0 && inf->status != 200) {
-        json_t *status = json_loadb((const char *)inf->body.p, inf->body.n, 0, NULL);
+        json_t *status = lenient_json_load(buf_of(inf->body.p, inf->body.n), NULL);
         refused_with(inf, inf->status, status);
         json_decref(status);
     } else if (inf->state == INF_WATCH && inf->status == 200) {
         watch_ended(inf, error);
     } else if (error || inf->status == 0) {
-        informer_back_off(inf, error ? error : "no answer", 0);
+        informer_back_off(inf, error ? error : "no response", 0);
     } else {
         list_ended(inf);
     }
@@ -790,9 +802,9 @@ static void deadline(struct informer *inf)
 {
     char text[128];
     if (inf->state == INF_WATCH)
-        (void)snprintf(text, sizeof text, "the stream has outlived its time-out, taking the connection for dead");
+        (void)snprintf(text, sizeof text, "connection lost: the watch did not close at its timeout");
     else
-        (void)snprintf(text, sizeof text, "nothing heard for %lld s, taking the connection for dead",
+        (void)snprintf(text, sizeof text, "connection lost: no response for %lld s",
                        (long long)(inf->deadline_ms / 1000));
     if (inf->state == INF_WATCH && inf->status == 200)
         inf->failures = inf->watch_failures = 0; /* it did work for its whole life */

@@ -2,18 +2,22 @@
  * context is read out. */
 #include "kubeconfig.h"
 
+#include <ctype.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/bytes.h"
 #include "base/str.h"
+#include "base/textfile.h"
 #include "kube/yaml_doc.h"
+#include "proxy_choice.h"
 
-#define FILE_MAX       (4u << 20)
 #define EXEC_EXTENSION "client.authentication.k8s.io/exec"
 
 struct kubeconfig_reading {
     struct failure *err;
-    bool open_files; /* false in the fuzzer */
+    bool open_files;   /* false in the fuzzer */
+    const char *paths; /* for messages */
 };
 
 void kube_wipe(char *secret)
@@ -38,6 +42,34 @@ static void kubeconfig_strings_free(char **list)
     free(list);
 }
 
+bool kube_token_is_valid(const char *token)
+{
+    for (; *token; token++)
+        if ((unsigned char)*token <= ' ' || *token == 127)
+            return false;
+    return true;
+}
+
+/* A background job that reads its terminal is stopped, with its whole process group. */
+bool kube_has_terminal(void)
+{
+    pid_t foreground = tcgetpgrp(STDIN_FILENO);
+    return isatty(STDIN_FILENO) && (foreground < 0 || foreground == getpgrp());
+}
+
+void kube_oidc_done(struct kube_oidc *o)
+{
+    free(o->issuer);
+    free(o->client_id);
+    kube_wipe(o->client_secret);
+    kube_wipe(o->id_token);
+    kube_wipe(o->refresh_token);
+    pem_done(&o->ca);
+    free(o->file);
+    free(o->user);
+    *o = (struct kube_oidc){ 0 };
+}
+
 void kube_config_done(struct kube_config *c)
 {
     free(c->server);
@@ -48,6 +80,8 @@ void kube_config_done(struct kube_config *c)
     pem_done(&c->key);
     free(c->tls_server_name);
     kube_wipe(c->proxy_url); /* may hold a password */
+    kube_wipe(c->proxy);
+    kube_oidc_done(&c->oidc);
     kube_wipe(c->token);
     free(c->token_file);
     free(c->username);
@@ -63,19 +97,18 @@ void kube_config_done(struct kube_config *c)
     *c = (struct kube_config){ 0 };
 }
 
-int kube_pem_reload(struct kube_pem *pem)
+int kube_pem_reload(struct kube_pem *pem, struct failure *err)
 {
-    uint8_t *p;
-    size_t n;
+    struct textfile file;
 
     if (!pem->path)
         return 0;
-    int rc = file_read(pem->path, FILE_MAX, &p, &n);
+    int rc = textfile_read("PEM file", pem->path, KUBECONFIG_BYTES_MAX, TEXTFILE_KEEP_BYTES, &file, err);
     if (rc)
         return rc;
-    free(pem->p);
-    pem->p = p;
-    pem->n = n;
+    kube_wipe((char *)pem->p);
+    pem->p = (uint8_t *)file.text;
+    pem->n = file.len;
     return 0;
 }
 
@@ -96,15 +129,19 @@ static int merge_section(struct kubeconfig_reading *r, json_t *all, const json_t
     if (!list || json_is_null(list))
         return 0;
     if (!json_is_array(list))
-        return failure_set(r->err, RC_MALFORMED, "%s: %s: must be a list", path, s->list);
+        return failure_set(r->err, RC_MALFORMED, "invalid kubeconfig %s: %s: must be a list", path, s->list);
     json_array_foreach(list, i, item)
     {
         const char *name = json_string_value(json_object_get(item, "name"));
         json_t *body = json_object_get(item, s->field);
+        if (json_is_object(item) && !json_object_get(item, "name"))
+            continue; /* nothing can refer to it */
         if (!name)
-            return failure_set(r->err, RC_MALFORMED, "%s: %s[%zu].name: must be a string", path, s->list, i);
+            return failure_set(r->err, RC_MALFORMED, "invalid kubeconfig %s: %s[%zu].name: must be a string", path,
+                               s->list, i);
         if (body && !json_is_object(body) && !json_is_null(body))
-            return failure_set(r->err, RC_MALFORMED, "%s: %s[%zu].%s: must be a mapping", path, s->list, i, s->field);
+            return failure_set(r->err, RC_MALFORMED, "invalid kubeconfig %s: %s[%zu].%s: must be a mapping", path,
+                               s->list, i, s->field);
         if (json_object_get(into, name))
             continue;
         body = json_is_object(body) ? json_incref(body) : json_object();
@@ -116,16 +153,16 @@ static int merge_section(struct kubeconfig_reading *r, json_t *all, const json_t
 static int merge_text(struct kubeconfig_reading *r, json_t *all, const char *text, size_t n, const char *path)
 {
     struct yaml_docs docs;
-    char *decoded = yaml_decode(text, n, &n);
     int rc = 0;
 
-    yaml_load(decoded, n, YAML_TYPED, &docs);
+    yaml_load(text, n, YAML_TYPED, &docs);
     for (size_t i = 0; i < docs.len && rc == 0; i++) {
         const struct yaml_doc *d = &docs.items[i];
         if (d->error)
-            rc = failure_set(r->err, RC_MALFORMED, "%s:%u: %s", path, d->line, d->error);
+            rc = failure_set(r->err, RC_MALFORMED, "invalid kubeconfig %s:%u: %s", path, d->line, d->error);
         else if (!json_is_object(d->json))
-            rc = failure_set(r->err, RC_MALFORMED, "%s:%u: not a kubeconfig", path, d->line);
+            rc = failure_set(r->err, RC_MALFORMED,
+                             "invalid kubeconfig %s:%u: not a kubeconfig: expected a YAML mapping", path, d->line);
         for (size_t k = 0; k < ARRAY_LEN(sections) && rc == 0; k++)
             rc = merge_section(r, all, d->json, path, &sections[k]);
         const char *current = rc ? NULL : json_string_value(json_object_get(d->json, "current-context"));
@@ -133,24 +170,22 @@ static int merge_text(struct kubeconfig_reading *r, json_t *all, const char *tex
             json_object_set_new(all, "current-context", json_string(current));
     }
     yaml_docs_done(&docs);
-    free(decoded);
     return rc;
 }
 
 /* missing_ok: an entry of a list may be absent. */
 static int merge_file(struct kubeconfig_reading *r, json_t *all, const char *path, bool missing_ok, size_t *found)
 {
-    uint8_t *text;
-    size_t n;
-    int rc = file_read(path, FILE_MAX, &text, &n);
+    struct textfile file;
+    struct failure why = { "" };
+    int rc = textfile_read("kubeconfig", path, KUBECONFIG_BYTES_MAX, TEXTFILE_REPLACE, &file, &why);
 
     if (rc == RC_NOTFOUND && missing_ok)
         return 0;
     if (rc)
-        return failure_set(r->err, rc, "%s: %s", path, rc_str(rc));
-    rc = merge_text(r, all, (const char *)text, n, path);
-    explicit_bzero(text, n);
-    free(text);
+        return failure_set(r->err, rc, "%s", why.text);
+    rc = merge_text(r, all, file.text, file.len, path);
+    kube_wipe(file.text);
     ++*found;
     return rc;
 }
@@ -166,7 +201,8 @@ struct kubeconfig_entry {
 
 static int kubeconfig_entry_refuse(const struct kubeconfig_entry *e, const char *field, const char *what)
 {
-    return failure_set(e->r->err, RC_INVAL, "%s: %s \"%s\": %s: %s", e->file, e->section, e->name, field, what);
+    return failure_set(e->r->err, RC_INVAL, "invalid kubeconfig %s: %s \"%s\": %s: %s", e->file, e->section, e->name,
+                       field, what);
 }
 
 static int kubeconfig_entry_find(struct kubeconfig_reading *r, const json_t *all, const char *list, const char *kind,
@@ -174,7 +210,7 @@ static int kubeconfig_entry_find(struct kubeconfig_reading *r, const json_t *all
 {
     const json_t *found = json_object_get(json_object_get(all, list), name);
     if (!found)
-        return failure_set(r->err, RC_INVAL, "kubeconfig: %s \"%s\" is not defined", kind, name);
+        return failure_set(r->err, RC_INVAL, "invalid kubeconfig %s: %s \"%s\" is not defined", r->paths, kind, name);
     *ret = (struct kubeconfig_entry){ r, json_string_value(json_object_get(found, "file")), kind, name,
                                       json_object_get(found, "body") };
     return 0;
@@ -198,10 +234,15 @@ static int take_bool(const struct kubeconfig_entry *e, const char *field, bool *
     const json_t *v = json_object_get(e->body, field);
     if (!v || json_is_null(v))
         return 0;
-    if (!json_is_boolean(v))
-        return kubeconfig_entry_refuse(e, field, "must be true or false");
+    static const char *const words[] = { "n", "y", "no", "yes", "off", "on" }; /* kubectl reads YAML 1.1 */
     *ret = json_is_true(v);
-    return 0;
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        if (str_ieq(json_string_value(v), words[i])) {
+            *ret = i % 2;
+            return 0;
+        }
+    }
+    return json_is_boolean(v) ? 0 : kubeconfig_entry_refuse(e, field, "must be true or false");
 }
 
 /* A path relative to the file that names it. */
@@ -242,21 +283,11 @@ static int take_pem(const struct kubeconfig_entry *e, const char *field, struct 
     rc = take_file_path(e, field, &ret->path);
     if (rc || !ret->path || !e->r->open_files)
         return rc;
-    rc = kube_pem_reload(ret);
+    struct failure why = { "" };
+    rc = kube_pem_reload(ret, &why);
     if (rc)
-        failure_set(e->r->err, rc, "%s: %s \"%s\": %s: %s: %s", e->file, e->section, e->name, field, ret->path,
-                    rc_str(rc));
+        (void)kubeconfig_entry_refuse(e, field, why.text);
     return rc;
-}
-
-/* The server without "user:password@". */
-static char *strip_userinfo(const char *server)
-{
-    const char *host = strstr(server, "://");
-    host = host ? host + 3 : server;
-    size_t n = strcspn(host, "/");
-    const char *at = memrchr(host, '@', n);
-    return x_asprintf("%.*s%s", (int)(host - server), server, at ? at + 1 : host);
 }
 
 static int read_cluster(const struct kubeconfig_entry *e, struct kube_config *c)
@@ -275,17 +306,23 @@ static int read_cluster(const struct kubeconfig_entry *e, struct kube_config *c)
         free(c->server);
         c->server = with;
     }
+    for (char *p = c->server; *p != ':'; p++)
+        *p = (char)tolower((unsigned char)*p);
     if (!str_has_prefix(c->server, "https://") && !str_has_prefix(c->server, "http://"))
         return kubeconfig_entry_refuse(e, "server", "must begin with https:// or http://");
-    for (const char *p = c->server; *p; p++)
-        if ((unsigned char)*p <= ' ' || *p == 127)
-            return kubeconfig_entry_refuse(e, "server", "is not a URL");
-    for (size_t n = strlen(c->server); n > 0 && c->server[n - 1] == '/'; n--)
+    for (size_t n = strlen(c->server); c->server[n - 1] == '/'; n--)
         c->server[n - 1] = '\0';
+    if (!kube_token_is_valid(c->server) || !strstr(c->server, "://"))
+        return kubeconfig_entry_refuse(e, "server", "is not a URL");
     if (c->insecure && (c->ca.p || c->ca.path))
         return kubeconfig_entry_refuse(e, "insecure-skip-tls-verify",
                                        "cannot be combined with a certificate authority");
-    c->origin = strip_userinfo(c->server);
+    c->origin = url_without_userinfo(c->server);
+    if (!str_has_prefix(c->server, "https://") && strcmp(c->server, c->origin) != 0) {
+        kube_wipe(c->server);
+        c->server = x_strdup(c->origin);
+        c->credentials_dropped = true;
+    }
     return 0;
 }
 
@@ -306,6 +343,16 @@ static bool header_safe(const char *s)
         if ((unsigned char)*s < ' ' || *s == 127)
             return false;
     return true;
+}
+
+/* A YAML block scalar leaves a line break at the end. */
+static int take_token(const struct kubeconfig_entry *e, const char *field, char **ret)
+{
+    int rc = take_string(e, field, ret);
+
+    for (size_t n = *ret ? strlen(*ret) : 0; n > 0 && isspace((unsigned char)(*ret)[n - 1]); n--)
+        (*ret)[n - 1] = '\0';
+    return *ret && !header_safe(*ret) ? kubeconfig_entry_refuse(e, field, "contains control characters") : rc;
 }
 
 static int add_header(const struct kubeconfig_entry *e, struct VEC_strings *v, const char *field, const char *name,
@@ -383,6 +430,12 @@ static int read_impersonation(const struct kubeconfig_entry *e, struct kube_conf
     return rc;
 }
 
+/* Go reads an absent or null string as "". NULL: it has another type. */
+static const char *text_or_empty(const json_t *v)
+{
+    return !v || json_is_null(v) ? "" : json_string_value(v);
+}
+
 static int read_exec_env(const struct kubeconfig_entry *e, const json_t *list, struct kube_exec *x)
 {
     struct VEC_strings v = { 0 };
@@ -393,7 +446,7 @@ static int read_exec_env(const struct kubeconfig_entry *e, const json_t *list, s
     json_array_foreach(list, i, item)
     {
         const char *name = json_string_value(json_object_get(item, "name"));
-        const char *text = json_string_value(json_object_get(item, "value"));
+        const char *text = text_or_empty(json_object_get(item, "value"));
         if (name && *name && !strchr(name, '=') && text)
             VEC_PUSH(&v, x_asprintf("%s=%s", name, text));
         else
@@ -412,8 +465,8 @@ static int read_exec_args(const struct kubeconfig_entry *e, const json_t *list, 
 
     json_array_foreach(list, i, item)
     {
-        if (json_is_string(item))
-            VEC_PUSH(&v, x_strdup(json_string_value(item)));
+        if (text_or_empty(item))
+            VEC_PUSH(&v, x_strdup(text_or_empty(item)));
         else
             rc = kubeconfig_entry_refuse(e, "exec.args", "must be strings");
     }
@@ -421,9 +474,7 @@ static int read_exec_args(const struct kubeconfig_entry *e, const json_t *list, 
     return rc;
 }
 
-/* Nobody sits at our terminal, so a plugin that insists on one is refused here and not after a
- * time-out. */
-static int check_exec(const struct kubeconfig_entry *e, const struct kubeconfig_entry *x, const struct kube_exec *exec)
+static int check_exec(const struct kubeconfig_entry *e, const struct kubeconfig_entry *x, struct kube_exec *exec)
 {
     char *mode = NULL;
     int rc = take_string(x, "interactiveMode", &mode);
@@ -434,11 +485,12 @@ static int check_exec(const struct kubeconfig_entry *e, const struct kubeconfig_
                                                 strcmp(exec->api_version, "client.authentication.k8s.io/v1beta1"))))
         rc = kubeconfig_entry_refuse(e, "exec.apiVersion", "must be client.authentication.k8s.io/v1 or /v1beta1");
     else if (rc == 0 && !mode && str_has_suffix(exec->api_version, "/v1"))
-        rc = kubeconfig_entry_refuse(e, "exec.interactiveMode", "must be set (Never or IfAvailable)");
-    else if (rc == 0 && mode && strcmp(mode, "Always") == 0)
-        rc = kubeconfig_entry_refuse(e, "exec.interactiveMode", "Always needs a terminal, which a service has not");
-    else if (rc == 0 && mode && strcmp(mode, "Never") && strcmp(mode, "IfAvailable"))
+        rc = kubeconfig_entry_refuse(e, "exec.interactiveMode", "must be set to Never, IfAvailable or Always");
+    else if (rc == 0 && mode && strcmp(mode, "Always") == 0 && !kube_has_terminal())
+        rc = kubeconfig_entry_refuse(e, "exec.interactiveMode", "is Always, but standard input is not a terminal");
+    else if (rc == 0 && mode && strcmp(mode, "Never") && strcmp(mode, "IfAvailable") && strcmp(mode, "Always"))
         rc = kubeconfig_entry_refuse(e, "exec.interactiveMode", "must be Never, IfAvailable or Always");
+    exec->may_prompt = !mode || strcmp(mode, "Never") != 0;
     free(mode);
     return rc;
 }
@@ -469,24 +521,76 @@ static int read_exec(const struct kubeconfig_entry *e, bool *wants_cluster, stru
     return 0;
 }
 
-static int read_user(const struct kubeconfig_entry *e, bool *wants_cluster, struct kube_config *c)
+static int read_auth_provider(const struct kubeconfig_entry *e, struct kube_oidc *o)
+{
+    const json_t *provider = json_object_get(e->body, "auth-provider");
+    const char *name = json_string_value(json_object_get(provider, "name"));
+    struct kubeconfig_entry config = *e;
+    int rc;
+
+    if (!json_is_object(provider))
+        return 0;
+    if (!name || strcmp(name, "oidc") != 0) {
+        (void)kubeconfig_entry_refuse(e, "auth-provider",
+                                      "only oidc is supported; for gcp and azure, use an exec plugin");
+        return RC_UNSUPPORTED;
+    }
+    config.body = json_object_get(provider, "config");
+    o->file = x_strdup(e->file);
+    o->user = x_strdup(e->name);
+    if ((rc = take_string(&config, "idp-issuer-url", &o->issuer)) ||
+        (rc = take_string(&config, "client-id", &o->client_id)) ||
+        (rc = take_string(&config, "client-secret", &o->client_secret)) ||
+        (rc = take_token(&config, "id-token", &o->id_token)) ||
+        (rc = take_token(&config, "refresh-token", &o->refresh_token)))
+        return rc;
+    if (!o->issuer || !o->client_id)
+        return kubeconfig_entry_refuse(e, "auth-provider", "oidc needs idp-issuer-url and client-id");
+    return take_pem(&config, "idp-certificate-authority", &o->ca);
+}
+
+static bool entry_has(const struct kubeconfig_entry *e, const char *field)
+{
+    const char *text = text_or_empty(json_object_get(e->body, field));
+    return !text || *text;
+}
+
+static int read_client_certificate(const struct kubeconfig_entry *e, struct kube_config *c)
 {
     int rc;
-    if ((rc = take_pem(e, "client-certificate", &c->cert)) || (rc = take_pem(e, "client-key", &c->key)) ||
-        (rc = take_string(e, "token", &c->token)) || (rc = take_file_path(e, "tokenFile", &c->token_file)) ||
-        (rc = take_string(e, "username", &c->username)) || (rc = take_string(e, "password", &c->password)) ||
-        (rc = read_impersonation(e, c)) || (rc = read_exec(e, wants_cluster, c)))
+
+    if (!entry_has(e, "client-certificate") && !entry_has(e, "client-certificate-data"))
+        return 0;
+    if ((rc = take_pem(e, "client-certificate", &c->cert)) || (rc = take_pem(e, "client-key", &c->key)))
         return rc;
-    if ((c->cert.p || c->cert.path) != (c->key.p || c->key.path))
+    if (!c->key.p && !c->key.path)
         return kubeconfig_entry_refuse(e, "client-certificate", "certificate and key must be given together");
-    if (c->token && !header_safe(c->token))
-        return kubeconfig_entry_refuse(e, "token", "holds control characters");
-    const json_t *provider = json_object_get(e->body, "auth-provider");
-    if (json_is_object(provider) && !c->exec.command)
-        return failure_set(e->r->err, RC_UNSUPPORTED,
-                           "%s: user \"%s\": auth-provider: removed from Kubernetes in 1.26; use an exec plugin",
-                           e->file, e->name);
     return 0;
+}
+
+/* As in client-go, credentials are for TLS only, and static ones take precedence: the plugin is then never run. */
+static int read_user(const struct kubeconfig_entry *e, bool *wants_cluster, struct kube_config *c)
+{
+    static const char *const credentials[] = {
+        "token", "tokenFile",     "username",           "password",
+        "exec",  "auth-provider", "client-certificate", "client-certificate-data"
+    };
+    int rc = read_impersonation(e, c);
+
+    if (rc || !str_has_prefix(c->server, "https://")) {
+        for (size_t i = 0; i < ARRAY_LEN(credentials); i++)
+            c->credentials_dropped |= entry_has(e, credentials[i]);
+        return rc;
+    }
+    if ((rc = read_client_certificate(e, c)) || (rc = take_token(e, "token", &c->token)) ||
+        (rc = take_file_path(e, "tokenFile", &c->token_file)) || (rc = take_string(e, "username", &c->username)) ||
+        (rc = take_string(e, "password", &c->password)))
+        return rc;
+    if (c->token || c->token_file || c->username)
+        return 0;
+    if (!entry_has(e, "exec"))
+        return read_auth_provider(e, &c->oidc);
+    return c->cert.p || c->cert.path ? 0 : read_exec(e, wants_cluster, c);
 }
 
 /* spec.cluster of the ExecCredential that a plugin is given. */
@@ -500,6 +604,8 @@ static json_t *exec_cluster_info(const struct kubeconfig_entry *cluster, const s
         json_object_set_new(info, "tls-server-name", json_string(c->tls_server_name));
     if (c->insecure)
         json_object_set_new(info, "insecure-skip-tls-verify", json_true());
+    if (c->no_compression)
+        json_object_set_new(info, "disable-compression", json_true());
     if (c->proxy_url)
         json_object_set_new(info, "proxy-url", json_string(c->proxy_url));
     if (c->ca.p) {
@@ -526,7 +632,8 @@ static int read_context(struct kubeconfig_reading *r, const json_t *all, const c
     if (!name)
         name = json_string_value(json_object_get(all, "current-context"));
     if (!name)
-        return failure_set(r->err, RC_INVAL, "kubeconfig: current-context is not set and no context was chosen");
+        return failure_set(r->err, RC_INVAL,
+                           "invalid kubeconfig %s: current-context is not set; set it, or pass --context", r->paths);
     if ((rc = kubeconfig_entry_find(r, all, "contexts", "context", name, &context)))
         return rc;
     if ((rc = take_string(&context, "cluster", &cluster_name)) || (rc = take_string(&context, "user", &user_name)) ||
@@ -539,8 +646,11 @@ static int read_context(struct kubeconfig_reading *r, const json_t *all, const c
     if ((rc = kubeconfig_entry_find(r, all, "clusters", "cluster", cluster_name, &cluster)) ||
         (rc = read_cluster(&cluster, c)))
         goto out;
-    if (user_name && ((rc = kubeconfig_entry_find(r, all, "users", "user", user_name, &user)) ||
-                      (rc = read_user(&user, &wants_cluster, c))))
+    /* Without TLS, a user that is not defined does not matter. */
+    if (user_name &&
+        (str_has_prefix(c->server, "https://") || json_object_get(json_object_get(all, "users"), user_name)) &&
+        ((rc = kubeconfig_entry_find(r, all, "users", "user", user_name, &user)) ||
+         (rc = read_user(&user, &wants_cluster, c))))
         goto out;
     if (wants_cluster)
         c->exec.cluster_info = exec_cluster_info(&cluster, c);
@@ -573,25 +683,46 @@ static int kubeconfig_finish(struct kubeconfig_reading *r, int rc, json_t *all, 
 
 int kube_config_parse(const char *text, size_t n, const char *context, struct kube_config *ret, struct failure *err)
 {
-    struct kubeconfig_reading r = { err, false };
-    json_t *all = merged_new();
+    struct kubeconfig_reading r = { err, false, "kubeconfig" };
+    struct textfile file;
 
-    int rc = merge_text(&r, all, text, n, "kubeconfig");
+    int rc = textfile_decode(buf_of(text, n), TEXTFILE_REPLACE, &file, err);
+    if (rc)
+        return rc;
+    json_t *all = merged_new();
+    rc = merge_text(&r, all, file.text, file.len, r.paths);
+    kube_wipe(file.text);
     return kubeconfig_finish(&r, rc, all, context, ret);
 }
 
 int kube_config_load_files(const char *paths, const char *context, struct kube_config *ret, struct failure *err)
 {
-    struct kubeconfig_reading r = { err, true };
+    struct kubeconfig_reading r = { err, true, paths };
     json_t *all = merged_new();
     size_t count = 0, found = 0;
-    char **list = str_split(paths, ":", &count);
+    char **list = str_split(paths, access(paths, F_OK) == 0 ? "" : ":", &count); /* a name may contain a colon */
     int rc = 0;
 
     for (size_t i = 0; i < count && rc == 0; i++)
         rc = merge_file(&r, all, list[i], count > 1, &found);
     if (rc == 0 && found == 0)
-        rc = failure_set(err, RC_NOTFOUND, "kubeconfig: none of %s exists", paths);
+        rc = failure_set(err, RC_NOTFOUND, "cannot read kubeconfig: none of the files %s exists", paths);
     str_split_free(list);
     return kubeconfig_finish(&r, rc, all, context, ret);
+}
+
+int kube_oidc_load(const char *file, const char *user, struct kube_oidc *ret, struct failure *err)
+{
+    struct kubeconfig_reading r = { err, true, file };
+    struct kubeconfig_entry entry;
+    json_t *all = merged_new();
+    size_t found = 0;
+
+    int rc = merge_file(&r, all, file, false, &found);
+    if (rc == 0)
+        rc = kubeconfig_entry_find(&r, all, "users", "user", user, &entry);
+    if (rc == 0)
+        rc = read_auth_provider(&entry, ret);
+    json_decref(all);
+    return rc;
 }

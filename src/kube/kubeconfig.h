@@ -15,6 +15,8 @@
 
 #include "base/failure.h"
 
+#define KUBECONFIG_BYTES_MAX ((size_t)4 << 20) /* also of the certificate and key files that it names */
+
 /* PEM bytes given inline, or a file that may be rotated and is read again by kube_pem_reload. */
 struct kube_pem {
     char *path; /* NULL: inline */
@@ -28,6 +30,13 @@ struct kube_exec { /* a credential plugin; command == NULL: none */
     char **env;  /* NULL-terminated "NAME=value" */
     char *api_version, *install_hint;
     json_t *cluster_info; /* spec.cluster, when the plugin asked for it */
+    bool may_prompt;      /* interactiveMode is not Never */
+};
+
+struct kube_oidc { /* the auth-provider "oidc"; issuer == NULL: none */
+    char *issuer, *client_id, *client_secret, *id_token, *refresh_token;
+    struct kube_pem ca; /* of the issuer */
+    char *file, *user;  /* where it is defined */
 };
 
 struct kube_config {
@@ -37,9 +46,12 @@ struct kube_config {
     struct kube_pem ca, cert, key;
     bool insecure, no_compression, in_cluster;
     char *tls_server_name, *proxy_url;
+    char *proxy; /* the one in use, from proxy_url or the environment; NULL: none. Set by kube_config_load */
+    bool credentials_dropped; /* the user has credentials, but the server does not use TLS */
     char *token, *token_file, *username, *password;
     char **headers; /* NULL-terminated impersonation headers, ready to send */
     struct kube_exec exec;
+    struct kube_oidc oidc;
     char *ns; /* the context's namespace; may be NULL */
 };
 
@@ -56,7 +68,14 @@ int kube_config_load_in_cluster(const char *dir, struct kube_config *ret, struct
 int kube_config_parse(const char *text, size_t n, const char *context, struct kube_config *ret, struct failure *err);
 void kube_config_done(struct kube_config *c);
 /* Reads the file again. On failure the old bytes stay, and the result is negative. */
-int kube_pem_reload(struct kube_pem *pem);
+int kube_pem_reload(struct kube_pem *pem, struct failure *err);
+/* Reads the OIDC settings of one user from one file. *ret needs kube_oidc_done after a failure too. */
+int kube_oidc_load(const char *file, const char *user, struct kube_oidc *ret, struct failure *err);
+void kube_oidc_done(struct kube_oidc *o);
+/* Can it be sent as a bearer token? It has no blanks or control characters. */
+bool kube_token_is_valid(const char *token);
+/* Is standard input a terminal that a credential plugin can read? */
+bool kube_has_terminal(void);
 void kube_wipe(char *secret); /* overwrites and frees; NULL is fine */
 
 #endif

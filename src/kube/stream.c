@@ -49,8 +49,7 @@ static bool step(struct json_split *s, uint8_t c)
         return false;
     case '{':
     case '[':
-        if (++s->depth > JSON_SPLIT_DEPTH_MAX)
-            s->rc = RC_MALFORMED;
+        s->depth++; /* bounded by the size limit */
         return false;
     case '}':
     case ']':
@@ -108,7 +107,7 @@ void json_cut_items(struct buf text, struct wr *rest, struct json_items *ret)
     size_t copied = 0, start = 0;
     bool in_list = false;
 
-    for (size_t i = 0; i < text.n && s.rc == 0 && (s.depth > 0 || text.p[i] == '{' || is_json_blank(text.p[i])); i++) {
+    for (size_t i = 0; i < text.n && (s.depth > 0 || text.p[i] == '{' || is_json_blank(text.p[i])); i++) {
         uint32_t before = s.depth;
         (void)step(&s, text.p[i]);
         if (before == 1 && s.depth == 2)

@@ -12,8 +12,6 @@
 
 #include "base/bytes.h"
 
-#define JSON_SPLIT_DEPTH_MAX 512
-
 struct json_split {
     struct wr part; /* the beginning of an object whose end has not come yet */
     uint32_t depth;
@@ -26,7 +24,7 @@ void json_split_init(struct json_split *s, size_t max);
 void json_split_done(struct json_split *s);
 void json_split_reset(struct json_split *s); /* forgets a partial object and a sticky error */
 /* Calls on_object for every object that is complete now; a non-zero return of it stops the call at
- * once and is returned. RC_MALFORMED: something else than an object, or nested too deep. RC_TOOBIG:
+ * once and is returned. RC_MALFORMED: something else than an object. RC_TOOBIG:
  * longer than max. Both stick. */
 int json_split_feed(struct json_split *s, const uint8_t *p, size_t n,
                     int (*on_object)(void *data, const char *text, size_t len), void *data);

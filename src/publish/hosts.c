@@ -142,6 +142,12 @@ int hosts_lookup(struct host_table *h, const char *name, const struct ip **ret, 
     return host->answered && host->denials == 0 ? RC_UNAVAIL : RC_BUSY;
 }
 
+bool hosts_denied(const struct host_table *h, const char *name)
+{
+    const struct host_name *host = strmap_get_s(&h->names, name);
+    return host && host->denials > 0;
+}
+
 bool hosts_waiting(const struct host_table *h)
 {
     STRMAP_EACH(slot, &h->names)

@@ -11,7 +11,8 @@ void publish_metrics(const struct publish *publish, struct wr *w)
     prom_gauge(w, "quoll_publish_leading", "1 while this process is the elected writer.", s.active);
     prom_gauge(w, "quoll_publish_in_step", "1 when everything registered is published.", s.in_step);
     prom_gauge(w, "quoll_publish_holding",
-               "1 while nothing is removed: ZooKeeper was away, or nobody is registered there.", s.holding);
+               "1 while nothing is removed: after a reconnect, or after most registrations were lost.", s.holding);
     prom_counter(w, "quoll_publish_writes_total", "Objects written to Kubernetes or removed there.", s.writes);
-    prom_counter(w, "quoll_publish_errors_total", "Such requests that failed.", s.errors);
+    prom_counter(w, "quoll_publish_errors_total", "Writes and deletions in Kubernetes that failed.", s.errors);
+    publish_failing_metrics(publish, w);
 }

@@ -22,37 +22,25 @@ struct slice_plan {
     const struct registration *of; /* the ports of a new one */
     struct VEC(struct placed) endpoints;
     bool changed, grows;
+    bool hands_over; /* it loses an address that is still registered, with other ports */
 };
 
 struct placement {
     const struct publish_view *v;
     const struct publish_service *s;
+    const json_t *ports;     /* of the Service */
+    char **groups;           /* of each of s->endpoints; NULL: it serves none of the ports */
+    struct strmap addresses; /* " ADDRESS" of each of s->endpoints */
     struct VEC(struct slice_plan) slices;
     struct strmap missing; /* "GROUP ADDRESS" -> struct publish_endpoint that is in no slice yet */
 };
 
 /* ---- reading and writing slices ---- */
 
-static void group_port(struct wr *w, const char *name, json_int_t port)
-{
-    wr_printf(w, " %s=%lld", name, (long long)port);
-}
-
-static char *group_of_endpoint(const struct publish_endpoint *e)
-{
-    struct wr w = wr_init(0);
-    wr_text(&w, e->ip.family == 4 ? "IPv4" : "IPv6");
-    for (size_t i = 0; i < e->of->port_count; i++)
-        group_port(&w, e->of->ports[i].name, e->of->ports[i].port);
-    return wr_take(&w);
-}
-
 /* The server keeps the ports in the order that we gave them. */
-static char *group_of_slice(const json_t *slice)
+static char *group_text(const char *family, const json_t *ports)
 {
     struct wr w = wr_init(0);
-    const char *family = json_string_value(json_object_get(slice, "addressType"));
-    const json_t *ports = json_object_get(slice, "ports");
     size_t i;
     json_t *port;
 
@@ -60,9 +48,23 @@ static char *group_of_slice(const json_t *slice)
     json_array_foreach(ports, i, port)
     {
         const char *name = json_string_value(json_object_get(port, "name"));
-        group_port(&w, name ? name : "", json_integer_value(json_object_get(port, "port")));
+        wr_printf(&w, " %s=%lld", name ? name : "", (long long)json_integer_value(json_object_get(port, "port")));
     }
     return wr_take(&w);
+}
+
+static char *group_of_endpoint(const struct placement *p, const struct publish_endpoint *e)
+{
+    json_t *ports = publish_slice_ports(p->ports, e->of);
+    char *group = json_array_size(ports) > 0 ? group_text(e->ip.family == 4 ? "IPv4" : "IPv6", ports) : NULL;
+
+    json_decref(ports);
+    return group;
+}
+
+static char *group_of_slice(const json_t *slice)
+{
+    return group_text(json_string_value(json_object_get(slice, "addressType")), json_object_get(slice, "ports"));
 }
 
 static bool condition(const json_t *endpoint, const char *name)
@@ -93,15 +95,6 @@ static json_t *endpoints_json(const struct slice_plan *p)
                                         "terminating", e->state == REGISTRATION_ENDING));
     }
     return all;
-}
-
-static json_t *ports_json(const struct registration *r)
-{
-    json_t *ports = json_array();
-    for (size_t i = 0; i < r->port_count; i++)
-        json_array_append_new(
-            ports, json_pack("{s:s,s:i,s:s}", "name", r->ports[i].name, "port", r->ports[i].port, "protocol", "TCP"));
-    return ports;
 }
 
 /* ---- who stays where ---- */
@@ -147,10 +140,14 @@ static void keep_endpoints(struct placement *p, struct slice_plan *plan)
             plan->changed |= wanted->state != e.state;
             e.state = wanted->state;
         }
-        if (wanted || !may_drop(p))
+        if (wanted || !may_drop(p)) {
             VEC_PUSH(&plan->endpoints, e);
-        else
-            plan->changed = true;
+            continue;
+        }
+        key = missing_key("", &e.ip);
+        plan->changed = true;
+        plan->hands_over |= strmap_get_s(&p->addresses, key) != NULL;
+        free(key);
     }
 }
 
@@ -209,7 +206,10 @@ static void place_missing(struct placement *p, const json_t *service)
 {
     for (size_t i = 0; i < p->s->endpoints.len && p->missing.len > 0; i++) {
         const struct publish_endpoint *it = &p->s->endpoints.items[i];
-        char *group = group_of_endpoint(it), *key = missing_key(group, &it->ip);
+        const char *group = p->groups[i];
+        if (!group)
+            continue;
+        char *key = missing_key(group, &it->ip);
         const struct publish_endpoint *e = strmap_del_s(&p->missing, key);
         if (e) {
             struct slice_plan *home = home_for(p, service, group);
@@ -220,7 +220,6 @@ static void place_missing(struct placement *p, const json_t *service)
             VEC_PUSH(&home->endpoints, ((struct placed){ e->ip, e->state }));
             home->changed = home->grows = true;
         }
-        free(group);
         free(key);
     }
 }
@@ -245,7 +244,7 @@ static struct publish_request create_slice(const struct placement *p, const stru
     json_t *body =
         json_pack("{s:s,s:s,s:{s:s,s:o,s:[o]},s:s#,s:o,s:o}", "apiVersion", "discovery.k8s.io/v1", "kind",
                   "EndpointSlice", "metadata", "name", name, "labels", labels, "ownerReferences", owner, "addressType",
-                  plan->group, 4, "ports", ports_json(plan->of), "endpoints", endpoints_json(plan));
+                  plan->group, 4, "ports", publish_slice_ports(p->ports, plan->of), "endpoints", endpoints_json(plan));
     struct publish_request r = publish_request_of(p->v, "POST", PUBLISH_SLICE, name, body);
     free(name);
     return r;
@@ -259,42 +258,57 @@ static struct publish_request change_slice(const struct placement *p, const stru
                                         endpoints_json(plan)));
 }
 
-/* New endpoints first, so that one that only moves is never missing. */
+/* New endpoints first, so that one that only moves is never missing. For the same reason, while a slice that
+ * gains endpoints is held, no slice hands any over. */
 static bool choose_request(const struct placement *p, const json_t *service, struct publish_request *ret)
 {
+    bool growth_held = false;
+
     for (int grows = 1; grows >= 0; grows--) {
         for (size_t i = 0; i < p->slices.len; i++) {
             const struct slice_plan *plan = &p->slices.items[i];
-            if (!plan->changed || plan->grows != grows || plan->endpoints.len == 0)
+            if (!plan->changed || plan->grows != grows || plan->endpoints.len == 0 || (growth_held && plan->hands_over))
                 continue;
             *ret = plan->object ? change_slice(p, plan) : create_slice(p, plan, service);
-            return true;
+            if (publish_offer(p->s, ret))
+                return true;
+            growth_held |= grows;
         }
     }
     for (size_t i = 0; i < p->slices.len; i++) {
         const struct slice_plan *plan = &p->slices.items[i];
-        if (plan->endpoints.len == 0 && may_drop(p)) {
-            *ret = publish_removal(p->v, PUBLISH_SLICE, plan->object);
+        if (plan->endpoints.len > 0 || !may_drop(p) || (growth_held && plan->hands_over))
+            continue;
+        *ret = publish_removal(p->v, PUBLISH_SLICE, plan->object);
+        if (publish_offer(p->s, ret))
             return true;
-        }
     }
     return false;
+}
+
+static void take_endpoints(struct placement *p)
+{
+    p->groups = x_calloc(p->s->endpoints.len + 1, sizeof(*p->groups));
+    for (size_t i = 0; i < p->s->endpoints.len; i++) {
+        struct publish_endpoint *e = &p->s->endpoints.items[i];
+        p->groups[i] = group_of_endpoint(p, e);
+        if (!p->groups[i])
+            continue;
+        char *key = missing_key(p->groups[i], &e->ip);
+        struct publish_endpoint *other = strmap_get_s(&p->missing, key);
+        if (!other || e->state < other->state) /* of two at one place the one that is ready counts */
+            strmap_set_s(&p->missing, key, e);
+        strmap_set_s(&p->addresses, key + strlen(p->groups[i]), e);
+        free(key);
+    }
 }
 
 bool publish_next_slice(const struct publish_view *v, const struct publish_service *s, const json_t *service,
                         struct publish_request *ret)
 {
-    struct placement p = { .v = v, .s = s };
+    struct placement p = { .v = v, .s = s, .ports = json_object_get(json_object_get(service, "spec"), "ports") };
 
-    for (size_t i = 0; i < s->endpoints.len; i++) {
-        struct publish_endpoint *e = &s->endpoints.items[i];
-        char *group = group_of_endpoint(e), *key = missing_key(group, &e->ip);
-        struct publish_endpoint *other = strmap_get_s(&p.missing, key);
-        if (!other || e->state < other->state) /* of two at one place the one that is ready counts */
-            strmap_set_s(&p.missing, key, e);
-        free(group);
-        free(key);
-    }
+    take_endpoints(&p);
     take_slices(&p, service);
     place_missing(&p, service);
     bool found = choose_request(&p, service, ret);
@@ -302,7 +316,11 @@ bool publish_next_slice(const struct publish_view *v, const struct publish_servi
         free(p.slices.items[i].group);
         VEC_DONE(&p.slices.items[i].endpoints);
     }
+    for (size_t i = 0; i < s->endpoints.len; i++)
+        free(p.groups[i]);
+    free(p.groups);
     VEC_DONE(&p.slices);
+    strmap_done(&p.addresses, NULL);
     strmap_done(&p.missing, NULL);
     return found;
 }

@@ -1,4 +1,4 @@
-/* publish.c - the shell: two views in, one request at a time out.
+/* publish.c - the shell: two views in, one request at a time for each Service out.
  *
  *   cache of the registry  -> due Services --100 ms--> publish_next (pure) -> API server
  *   watches of the API     -> the view, and due Services
@@ -8,10 +8,12 @@
 #include "base/clock.h"
 #include "base/list.h"
 #include "base/log.h"
+#include "base/prometheus.h"
 #include "client/inside.h"
 #include "hosts.h"
 #include "kube/call.h"
 #include "kube/kube.h"
+#include "refusals.h"
 #include "requests.h"
 #include "sync/writer.h"
 
@@ -26,21 +28,27 @@ enum {
     COMPARE_MS = 10 * 60 * 1000, /* everything is compared again, in case a change was missed */
     BELIEVE_MS = 10 * 60 * 1000, /* until the loss of most programs is believed, and a Service without any
                                     goes: its cluster IP would not come back with the next one */
-    RETRY_MIN_MS = 1000,
-    RETRY_MAX_MS = 5 * 60 * 1000,
+    RETRY_MIN_MS = 1000,         /* the pause of all writes after a failure that may concern all */
+    RETRY_MAX_MS = 30 * 1000,
+    SLOW_MS = 1000,     /* writes are sent one by one, until one takes longer than this */
+    IN_FLIGHT_MAX = 16, /* then so many at once; retries get half of them */
 };
 
 /* A Service that programs register for, or that we have published. */
 struct published {
+    struct publish *publish;
     char *name;
-    char *source;       /* the znode; NULL: not seen since we run */
-    struct list due;    /* in publish.due, or alone */
-    int64_t empty_ms;   /* since when nobody is registered; 0: somebody is */
-    int64_t settled_ms; /* after that: from then on all have had time to come back */
-    int64_t again_ms;   /* when something may be removed that may not be now; 0: nothing */
-    int64_t not_before_ms;
-    int64_t retry_ms;
-    char *complaint; /* told already */
+    char *source;          /* the znode; NULL: not seen since we run */
+    struct list due;       /* in publish.due, or alone */
+    int64_t empty_ms;      /* since when nobody is registered; 0: somebody is */
+    int64_t settled_ms;    /* after that: from then on all have had time to come back */
+    int64_t again_ms;      /* when something may be removed that may not be now; 0: nothing */
+    int64_t not_before_ms; /* all of its requests are held until then; 0: none is */
+    struct refusals refusals;
+    struct publish_request request; /* in flight, if .path is set */
+    struct list flying;             /* in publish.flying, or alone */
+    int64_t sent_ms;
+    struct strmap complaints; /* the lines that were logged, and are still true */
 };
 
 struct publish {
@@ -73,11 +81,11 @@ struct publish {
 
     struct strmap targets;
     struct list due;
-    struct published *at; /* whose request is under way; NULL: none */
-    struct publish_request request;
+    struct list flying; /* targets with a request in flight, the oldest first */
+    size_t flying_count;
     int64_t not_before_ms, retry_ms; /* after a failure that concerns all */
     int requests_left;               /* until the next tick */
-    uv_timer_t collect, tick;
+    uv_timer_t collect, tick, retry;
     int64_t compared_ms;
     struct publish_stats stats;
 
@@ -107,7 +115,8 @@ static struct published *target_need(struct publish *p, const char *name)
     if (!t) {
         t = x_calloc(1, sizeof(*t));
         t->name = x_strdup(name);
-        t->retry_ms = RETRY_MIN_MS;
+        t->publish = p;
+        list_init(&t->flying);
         list_init(&t->due);
         strmap_set_s(&p->targets, name, t);
     }
@@ -119,12 +128,15 @@ static void target_free(void *data)
     struct published *t = data;
     free(t->name);
     free(t->source);
-    free(t->complaint);
+    refusals_done(&t->refusals);
+    publish_request_done(&t->request);
+    strmap_done(&t->complaints, NULL);
     free(t);
 }
 
 static void target_mark(struct publish *p, struct published *t)
 {
+    t->not_before_ms = 0; /* the change may concern an object that is not held */
     if (list_empty(&t->due))
         list_push_back(&p->due, &t->due);
     if (!uv_is_active((uv_handle_t *)&p->collect))
@@ -135,6 +147,7 @@ static void target_mark(struct publish *p, struct published *t)
 static void target_settle(struct publish *p, struct published *t)
 {
     list_remove(&t->due);
+    refusals_done(&t->refusals);
     if (t->empty_ms && !t->again_ms && !strmap_get_s(&p->view.services, t->name)) {
         strmap_del_s(&p->targets, t->name);
         target_free(t);
@@ -186,7 +199,7 @@ static void tree_on_stale(quoll_cache *cache, void *data)
     struct publish *p = data;
     p->fresh = false;
     if (p->on_request && quoll_client_state(p->client) == QUOLL_STATE_CONNECTED) {
-        log_warn("publish", "the ACL of %s does not let us read it", p->tree);
+        log_warn("publish", "cannot read %s: its ACL denies access; check --auth", p->tree);
         p->on_request(p->data, NULL);
     }
 }
@@ -196,20 +209,37 @@ struct gathering {
     struct publish *p;
     struct publish_service *s;
     struct VEC(struct registration *) registrations;
-    struct failure problem;
+    struct published *t;
+    struct strmap complaints;
 };
 
-/* The API server refuses a whole slice for one of these. */
+/* Logs a line, unless the last look at this Service has done so. */
+static void gather_complain(struct gathering *g, const char *fmt, ...) PRINTF_LIKE(2, 3);
+static void gather_complain(struct gathering *g, const char *fmt, ...)
+{
+    struct failure line;
+    va_list ap;
+
+    va_start(ap, fmt);
+    failure_vset(&line, 0, fmt, ap);
+    va_end(ap);
+    if (!strmap_set_s(&g->complaints, line.text, g->t) && !strmap_get_s(&g->t->complaints, line.text))
+        log_warn("publish", "%s", line.text);
+}
+
+/* The API server refuses a whole slice for one unspecified, loopback or link-local address, and for no other.
+ * Source: Kubernetes' ValidateEndpointIP. */
 static bool is_usable(const struct ip *ip)
 {
-    static const char *const refused[] = { "0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3",
-                                           "::/127",    "fe80::/10",   "ff00::/8" };
+    static const char *const refused[] = { "0.0.0.0/32",   "127.0.0.0/8", "169.254.0.0/16",
+                                           "224.0.0.0/24", "::/127",      "fe80::/10" };
     for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
         struct cidr range;
         if (cidr_parse(refused[i], &range) == 0 && cidr_has(&range, ip))
             return false;
     }
-    return ip->family != 0;
+    bool link_multicast = ip->family == 6 && ip->b[0] == 0xff && (ip->b[1] & 0x0f) == 2;
+    return ip->family != 0 && !link_multicast;
 }
 
 static void gather_endpoints(struct gathering *g, const char *path, const struct registration *r)
@@ -221,12 +251,15 @@ static void gather_endpoints(struct gathering *g, const char *path, const struct
     if (rc < 0)
         g->s->unclear = true;
     if (rc == RC_UNAVAIL)
-        failure_set(&g->problem, rc, "%s: no name server has told the address of %s yet", path, r->host);
+        gather_complain(g, "skipping registration %s: no name server has answered for %s yet", path, r->host);
+    else if (n == 0 && hosts_denied(g->p->hosts, r->host))
+        gather_complain(g, "skipping registration %s: the host name %s has no address", path, r->host);
     for (size_t i = 0; i < n; i++) {
         if (is_usable(&ips[i]))
             VEC_PUSH(&g->s->endpoints, ((struct publish_endpoint){ ips[i], r->state, r }));
         else
-            failure_set(&g->problem, 0, "%s is left out: nobody else can reach %s", path, r->host);
+            gather_complain(g, "skipping an address of registration %s: %s is loopback, link-local or unspecified",
+                            path, r->host);
     }
 }
 
@@ -235,15 +268,23 @@ static void gather(const struct quoll_cache_node *node, void *data)
     struct gathering *g = data;
     struct registration *r = NULL;
     struct failure err = { "" };
-    int rc = registration_decode(g->p->format, strrchr(node->path, '/') + 1, node->data, node->data_len, &r, &err);
+    const char *name = strrchr(node->path, '/') + 1;
+    int rc = registration_decode(g->p->format, name, node->data, node->data_len, &r, &err);
 
+    /* A persistent znode may be the parent of other Services. */
+    if (rc == RC_UNSUPPORTED && node->stat.ephemeral_owner != 0 &&
+        !format_is_copy(g->p->format, name, node->data, node->data_len))
+        gather_complain(g, "skipping znode %s: it is not a registration in the format of --from", node->path);
     if (rc == RC_UNSUPPORTED)
         return;
     if (rc < 0) { /* what it had stands */
         g->s->unclear = true;
-        failure_set(&g->problem, rc, "%s cannot be read: %s", node->path, err.text);
+        gather_complain(g, "skipping registration %s: %s; no endpoint of its Service is removed meanwhile", node->path,
+                        err.text);
         return;
     }
+    for (size_t i = 0; i < r->notes.len; i++)
+        gather_complain(g, "skipping a port of registration %s: %s", node->path, r->notes.items[i]);
     VEC_PUSH(&g->registrations, r);
     gather_endpoints(g, node->path, r);
 }
@@ -255,12 +296,15 @@ static int endpoint_order(const void *a, const void *b)
     return ip_cmp(&((const struct publish_endpoint *)a)->ip, &((const struct publish_endpoint *)b)->ip);
 }
 
-static void target_complain(struct published *t, const char *text)
+static bool target_is_held(void *data, const struct publish_request *r)
 {
-    if (text[0] && (!t->complaint || strcmp(t->complaint, text) != 0))
-        log_warn("publish", "%s", text);
-    free(t->complaint);
-    t->complaint = x_strdup(text);
+    struct published *t = data;
+    int64_t due_ms = refusals_due_ms(&t->refusals, r);
+
+    if (due_ms <= clock_mono_ms())
+        return false;
+    t->not_before_ms = t->not_before_ms ? MIN(t->not_before_ms, due_ms) : due_ms;
+    return true;
 }
 
 /* From when on may something be removed? The last endpoints of a Service are not missed by anybody who
@@ -300,17 +344,19 @@ static bool target_gone(const struct publish *p, const struct published *t)
 static bool target_next(struct publish *p, struct published *t, struct publish_request *ret)
 {
     const char *source = target_source(p, t);
-    struct publish_service s = { .name = t->name };
-    struct gathering g = { .p = p, .s = &s };
+    struct publish_service s = { .name = t->name, .is_held = target_is_held, .data = t };
+    struct gathering g = { .p = p, .s = &s, .t = t };
     struct failure err = { "" };
 
+    t->not_before_ms = 0;
     if (p->purge) {
         p->view.may_remove = true;
         return publish_next(&p->view, &s, ret, &err);
     }
     s.unclear = source[0] && cache_is_refused(p->cache, source);
     if (s.unclear)
-        failure_set(&g.problem, 0, "not all that is registered at %s can be read: nothing of it is removed", source);
+        gather_complain(
+            &g, "cannot read all registrations of %s: an ACL denies access; no endpoint is removed meanwhile", source);
     quoll_cache_children(p->cache, source, gather, &g);
     if (s.endpoints.len > 0) /* children have no order of their own */
         qsort(s.endpoints.items, s.endpoints.len, sizeof(*s.endpoints.items), endpoint_order);
@@ -319,7 +365,10 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
     p->view.may_remove = p->on_request || clock_mono_ms() >= removal;
     t->again_ms = !p->view.may_remove ? removal : t->empty_ms && s.source ? t->empty_ms + BELIEVE_MS : 0;
     bool found = publish_next(&p->view, &s, ret, &err);
-    target_complain(t, err.text[0] ? err.text : g.problem.text);
+    if (err.text[0])
+        gather_complain(&g, "%s", err.text);
+    strmap_done(&t->complaints, NULL);
+    t->complaints = g.complaints;
     for (size_t i = 0; i < g.registrations.len; i++)
         registration_free(g.registrations.items[i]);
     VEC_DONE(&g.registrations);
@@ -329,57 +378,70 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
 
 /* ---- carrying out ---- */
 
-static void back_off(int64_t *retry_ms, int64_t *not_before_ms)
+static const char *request_kind_name(int kind)
 {
-    *not_before_ms = clock_mono_ms() + *retry_ms;
-    *retry_ms = MIN(*retry_ms * 2, (int64_t)RETRY_MAX_MS);
+    return kube_kind_name(kind == PUBLISH_SERVICE ? KUBE_SERVICE : KUBE_ENDPOINT_SLICE);
 }
 
-/* What is wrong with one Service does not hold up the others, but a server that is away or has too
- * much to do is asked less. */
-static void request_failed(struct publish *p, struct published *t, int status, const char *error)
+/* Each object backs off by itself. A server that is unreachable, overloaded or rejects the credentials also pauses
+ * all writes, but the pause grows only as further objects fail: one object alone cannot hold up the others. */
+static void request_failed(struct publish *p, struct published *t, const struct kube_answer *answer)
 {
-    bool server = status == 0 || status == 429 || status >= 500;
+    int64_t now = clock_mono_ms();
+    int status = answer->status;
+    bool news;
+    const struct refusal *r =
+        refusals_add(&t->refusals, &t->request, answer->error, now, answer->retry_after_ms, &news);
 
     p->stats.errors++;
-    back_off(server ? &p->retry_ms : &t->retry_ms, server ? &p->not_before_ms : &t->not_before_ms);
-    if (status != 404 && status != 409) /* it has changed meanwhile: the watch tells how */
-        log_warn("publish", "%s %s: %s", p->request.method, p->request.path, error);
+    if (status == 0 || status == 401 || status == 429) {
+        p->not_before_ms = MAX(p->not_before_ms, now + (r->count == 1 ? p->retry_ms : RETRY_MIN_MS));
+        if (r->count == 1)
+            p->retry_ms = MIN(p->retry_ms * 2, (int64_t)RETRY_MAX_MS);
+    }
+    /* After 404 or 409 the watch usually reports the change, and the next request succeeds. */
+    if (status == 404 || status == 409 ? r->count == 3 : news)
+        log_warn("publish", "cannot write %s %s/%s, will retry: %s: %s", request_kind_name(r->kind), p->ns, r->name,
+                 t->request.method, answer->error);
 }
 
-static void publish_on_answer(void *data, int status, const json_t *object, const char *error)
+static void publish_on_answer(void *data, const struct kube_answer *answer)
 {
-    struct publish *p = data;
-    struct published *t = p->at;
+    struct published *t = data;
+    struct publish *p = t->publish;
 
-    ASSERT(t != NULL);
-    p->at = NULL;
-    if (status >= 200 && status < 300) {
-        publish_apply(&p->view, &p->request, object);
+    list_remove(&t->flying);
+    p->flying_count--;
+    t->not_before_ms = 0;
+    if (answer->status >= 200 && answer->status < 300) {
+        publish_apply(&p->view, &t->request, answer->object);
+        refusals_remove(&t->refusals, &t->request);
         p->stats.writes++;
-        t->retry_ms = p->retry_ms = RETRY_MIN_MS;
+        p->retry_ms = RETRY_MIN_MS;
     } else {
-        request_failed(p, t, status, error);
+        request_failed(p, t, answer);
     }
-    publish_request_done(&p->request);
+    publish_request_done(&t->request);
     publish_step(p);
 }
 
 static void carry_out(struct publish *p, struct published *t)
 {
     if (p->on_request) {
-        char *text = publish_request_text(&p->view, &p->request);
+        char *text = publish_request_text(&p->view, &t->request);
         p->on_request(p->data, text);
         free(text);
     }
     if (p->dry_run) {
-        publish_apply(&p->view, &p->request, NULL);
-        publish_request_done(&p->request);
+        publish_apply(&p->view, &t->request, NULL);
+        publish_request_done(&t->request);
         return;
     }
-    p->at = t;
+    list_push_back(&p->flying, &t->flying);
+    p->flying_count++;
+    t->sent_ms = clock_mono_ms();
     p->requests_left--;
-    kube_call(p->caller, p->request.method, p->request.path, p->request.body, publish_on_answer, p);
+    kube_call(p->caller, t->request.method, t->request.path, t->request.body, publish_on_answer, t);
 }
 
 static bool both_sides_known(const struct publish *p)
@@ -394,29 +456,46 @@ static bool may_publish(const struct publish *p)
            (p->on_request || writer_active(p->writer));
 }
 
+/* Services without a failure come first. */
 static struct published *first_due(struct publish *p)
 {
     int64_t now = clock_mono_ms();
+    struct published *retry = NULL;
+
     LIST_EACH(it, &p->due)
     {
         struct published *t = CONTAINER_OF(it, struct published, due);
-        if (t->not_before_ms <= now)
+        if (t->request.path || t->not_before_ms > now)
+            continue;
+        if (t->refusals.len == 0)
             return t;
+        retry = retry ? retry : t;
     }
-    return NULL;
+    return p->flying_count < IN_FLIGHT_MAX / 2 ? retry : NULL;
+}
+
+/* From when on another request may be sent. An admission webhook can delay a write for 30 s. */
+static int64_t next_slot_ms(const struct publish *p)
+{
+    if (p->flying_count == 0 || p->flying_count >= IN_FLIGHT_MAX)
+        return p->flying_count == 0 ? 0 : INT64_MAX;
+    return CONTAINER_OF(p->flying.next, struct published, flying)->sent_ms + SLOW_MS;
 }
 
 static void publish_step(struct publish *p)
 {
     struct published *t;
 
-    while (!p->at && may_publish(p) && (t = first_due(p))) {
-        if (target_next(p, t, &p->request))
+    while (clock_mono_ms() >= next_slot_ms(p) && may_publish(p) && (t = first_due(p))) {
+        if (target_next(p, t, &t->request))
             carry_out(p, t);
-        else
+        else if (!t->not_before_ms)
             target_settle(p, t);
     }
-    if (p->on_request && !p->at && both_sides_known(p) && list_empty(&p->due) && !hosts_waiting(p->hosts))
+    int64_t wait_ms = MAX(next_slot_ms(p), p->not_before_ms) - clock_mono_ms();
+    if (wait_ms > 0 && wait_ms <= RETRY_MAX_MS)
+        uv_timer_start(&p->retry, publish_on_collected, (uint64_t)wait_ms + 1, 0);
+    if (p->on_request && both_sides_known(p) && list_empty(&p->due) && !hosts_waiting(p->hosts))
         p->on_request(p->data, NULL);
 }
 
@@ -437,8 +516,8 @@ static void judge_registry(struct publish *p)
     p->mostly_empty = empty > 1 && empty * 2 > published;
     if (p->mostly_empty && !before)
         log_warn("publish",
-                 "nobody is registered any more for %zu of %zu Services: they stay as they are for ten minutes", empty,
-                 published);
+                 "most registrations lost: %zu of %zu Services have none; keeping their endpoints for 10 minutes",
+                 empty, published);
 }
 
 static void publish_on_tick(uv_timer_t *timer)
@@ -482,7 +561,8 @@ static void registry_found(struct publish *p, char *id)
     }
     if (p->registry)
         log_info("publish",
-                 "ZooKeeper was set up anew: what was published gets the label " PUBLISH_REGISTRY_LABEL "=%s", id);
+                 "ZooKeeper data was replaced: relabelling the published Services with " PUBLISH_REGISTRY_LABEL "=%s",
+                 id);
     registry_set(p, id, p->registry);
     mark_all(p);
 }
@@ -520,7 +600,7 @@ static void election_on_synced(quoll_cache *cache, void *data)
 static void publish_on_writer(void *data, bool active)
 {
     struct publish *p = data;
-    log_info("publish", "%s", active ? "publishing" : "no longer publishing");
+    log_info("publish", "%s", active ? "elected leader: publishing" : "leadership lost: no longer publishing");
     if (active)
         mark_all(p);
 }
@@ -582,7 +662,7 @@ static void tell_changes_by_hand(const struct publish *p, const char *name, cons
     json_t *old, *port;
 
     if (json_object_size(json_object_get(is, "selector")) && !json_object_size(json_object_get(was, "selector")))
-        log_warn("publish", "the Service %s/%s has a selector: it leads to those Pods as well", p->ns, name);
+        log_warn("publish", "published Service has a selector: %s/%s also forwards to the selected Pods", p->ns, name);
     json_array_foreach(json_object_get(was, "ports"), i, old)
     {
         json_array_foreach(json_object_get(is, "ports"), k, port)
@@ -590,8 +670,8 @@ static void tell_changes_by_hand(const struct publish *p, const char *name, cons
             long long from = json_integer_value(json_object_get(old, "port")),
                       to = json_integer_value(json_object_get(port, "port"));
             if (from != to && json_equal(json_object_get(old, "name"), json_object_get(port, "name")))
-                log_info("publish", "a port of the Service %s/%s was changed by hand, from %lld to %lld: that stays",
-                         p->ns, name, from, to);
+                log_info("publish", "keeping a manually changed port: Service %s/%s, from %lld to %lld", p->ns, name,
+                         from, to);
         }
     }
 }
@@ -615,7 +695,8 @@ static void namespace_changed(struct publish *p, const struct kube_object *ns)
 {
     p->ns_hidden = ns->uid[0] == '\0';
     if (p->ns_hidden) {
-        log_warn("publish", "nothing is published, since the role may not list and watch the namespace %s", p->ns);
+        log_warn("publish", "not publishing: RBAC denies list and watch on Namespace %s; grant both to this user",
+                 p->ns);
         if (p->on_request)
             p->on_request(p->data, NULL);
     } else if (publish_meta(ns->json, "deletionTimestamp")[0]) {
@@ -650,7 +731,7 @@ static void publish_on_synced(void *data, enum kube_kind kind)
     struct publish *p = data;
 
     if (kind == KUBE_NAMESPACE && !p->lock && !p->ns_hidden && !p->known[kind]) {
-        log_warn("publish", "there is no namespace %s to publish in yet", p->ns);
+        log_warn("publish", "not publishing: namespace %s does not exist; create it, or pass --to", p->ns);
         if (p->on_request)
             registry_found(p, x_strdup("new"));
     }
@@ -665,7 +746,6 @@ static void publish_free(struct publish *p)
 {
     strmap_done(&p->targets, target_free);
     publish_view_done(&p->view);
-    publish_request_done(&p->request);
     free(p->tree);
     free(p->ns);
     free(p);
@@ -678,7 +758,23 @@ void publish_stats(const struct publish *p, struct publish_stats *ret)
     ret->standing_by = p->writer && writer_standing_by(p->writer);
     ret->known = both_sides_known(p);
     ret->holding = ret->active && (p->mostly_empty || clock_mono_ms() < p->settled_ms);
-    ret->in_step = ret->active && ret->known && !p->at && list_empty(&p->due);
+    ret->in_step = ret->active && ret->known && list_empty(&p->due);
+}
+
+void publish_failing_metrics(const struct publish *p, struct wr *w)
+{
+    prom_describe(w, "quoll_publish_failing_object", "gauge", "1 for each object whose last write failed.");
+    if (!p->writer || !writer_active(p->writer))
+        return;
+    STRMAP_EACH(slot, &p->targets)
+    {
+        const struct refusals *all = &((const struct published *)slot->value)->refusals;
+        for (size_t i = 0; i < all->len; i++)
+            prom_sample(w, "quoll_publish_failing_object",
+                        PROM_LABELS({ "kind", request_kind_name(all->items[i].kind) }, { "object_namespace", p->ns },
+                                    { "name", all->items[i].name }),
+                        1);
+    }
 }
 
 static void publish_part_closed(void *data)
@@ -703,10 +799,11 @@ void publish_close(struct publish *p, void (*closed)(void *data), void *data)
     ASSERT(closed);
     p->closed = closed;
     p->closed_data = data;
-    p->open_parts += 2 + (p->hosts != NULL) + (p->caller != NULL) + (p->source != NULL);
+    p->open_parts += 3 + (p->hosts != NULL) + (p->caller != NULL) + (p->source != NULL);
     leave_election(p);
     quoll_cache_close(p->cache);
     uv_close((uv_handle_t *)&p->collect, publish_on_timer_closed);
+    uv_close((uv_handle_t *)&p->retry, publish_on_timer_closed);
     uv_close((uv_handle_t *)&p->tick, publish_on_timer_closed);
     if (p->hosts)
         hosts_close(p->hosts, publish_part_closed, p);
@@ -725,8 +822,11 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
     if (rc < 0)
         return rc;
     if (strchr(tree, '{'))
-        return failure_set(err, RC_INVAL, "%s: only quoll sync takes a template for names; name the znode above it",
+        return failure_set(err, RC_INVAL,
+                           "invalid --from path %s: only quoll sync accepts a name template; give the parent znode",
                            tree);
+    if (opt->ns && !name_is_label(opt->ns, strlen(opt->ns)))
+        return failure_set(err, RC_INVAL, "invalid --to '%s': expected a namespace name", opt->ns);
     struct publish *p = x_calloc(1, sizeof(*p));
     *p = (struct publish){ .loop = loop,
                            .client = client,
@@ -743,20 +843,24 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
     p->view.ns = p->ns;
     p->view.adopt = opt->adopt;
     list_init(&p->due);
+    list_init(&p->flying);
+    uv_timer_init(loop, &p->retry);
     uv_timer_init(loop, &p->collect);
     uv_timer_init(loop, &p->tick);
-    p->collect.data = p->tick.data = p;
+    p->collect.data = p->tick.data = p->retry.data = p;
     *ret = p;
     const struct kube_handler kh = { p, publish_on_upsert, publish_on_delete, publish_on_synced, publish_problem };
-    const struct kube_api_options api = { .kubeconfig = opt->kubeconfig, .context = opt->context, .ns = p->ns };
+    struct kube_api_options api = { .kubeconfig = opt->kubeconfig, .context = opt->context, .ns = p->ns };
     rc = kube_caller_open(loop, &api, &p->caller, err);
-    if (rc == 0)
+    if (rc == 0) {
+        api.credentials = kube_caller_credentials(p->caller);
         rc = kube_api_open(loop, &api, &kh, &p->source, err);
+    }
     const struct quoll_cache_handler h = { p, tree_on_change, tree_on_synced, tree_on_stale };
     if (rc == 0 && quoll_cache_open(client, p->tree, &h, &p->cache) != 0)
-        rc = failure_set(err, RC_INVAL, "%s is not the path of a znode", tree);
+        rc = failure_set(err, RC_INVAL, "invalid --from path %s: expected an absolute znode path", tree);
     if (rc == 0 && !(p->hosts = hosts_open(loop, publish_on_hosts, p)))
-        rc = failure_set(err, RC_IO, "no descriptors left");
+        rc = failure_set(err, RC_IO, "cannot start the host name resolver: out of file descriptors");
     uv_timer_start(&p->tick, publish_on_tick, TICK_MS, TICK_MS);
     return rc;
 }

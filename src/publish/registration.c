@@ -5,9 +5,10 @@
 #include <xxhash.h>
 
 #include "base/str.h"
+#include "kube/lenient_json.h"
 #include "registry/jread.h"
 
-#define PORTS_MAX 32
+#define PORTS_MAX 100
 #define LABEL_MAX 63
 #define MAIN_PORT "main" /* of a port that the registration gives no name */
 
@@ -53,43 +54,87 @@ static int port_cmp(const void *a, const void *b)
     return strcmp(((const struct registration_port *)a)->name, ((const struct registration_port *)b)->name);
 }
 
-/* A port that has a name of its own is not there a second time as the main one. The first name of a
- * number counts. */
-static void add_port(struct registration *r, const char *name, int64_t number)
+static void note_port(struct registration *r, const char *name, const char *why)
 {
-    char *label = label_of(name);
-    size_t n = strlen(label);
+    if (r->notes.len < PORTS_MAX)
+        VEC_PUSH(&r->notes, x_asprintf("port \"%.80s\": %s", name, why));
+}
+
+/* Jackson and Ruby take 80, 80.0 and "80" alike. Null, 0 and negative numbers mean "none", and give 0. */
+static uint16_t port_number(struct registration *r, const char *name, const json_t *v)
+{
+    double number = json_number_value(v);
+    char *end = NULL;
+
+    if (json_is_string(v))
+        number = (double)strtoll(json_string_value(v), &end, 10);
+    bool numeric = json_is_number(v) || (end && end[strspn(end, " \t\r\n")] == '\0');
+    if (numeric && number <= UINT16_MAX)
+        return number > 0 ? (uint16_t)number : 0;
+    if (v && !json_is_null(v))
+        note_port(r, name, "expected a number from 1 to 65535");
+    return 0;
+}
+
+static void add_port(struct registration *r, const char *name, const json_t *value)
+{
+    struct registration_port port = { label_of(name), port_number(r, name, value), false };
+    const struct registration_port *namesake = NULL;
 
     for (size_t i = 0; i < r->port_count; i++) {
-        if (r->ports[i].port == number || strcmp(r->ports[i].name, label) == 0)
-            n = 0;
+        port.alias |= r->ports[i].port == port.port;
+        if (strcmp(r->ports[i].name, port.name) == 0)
+            namesake = &r->ports[i];
     }
-    if (n == 0 || n > LABEL_MAX || r->port_count == PORTS_MAX || number == 0) {
-        free(label);
+    const char *why = namesake                                       ? "another port has the same name"
+                      : !*port.name || strlen(port.name) > LABEL_MAX ? "a name needs 1 to 63 letters or digits"
+                      : r->port_count >= PORTS_MAX && strcmp(name, MAIN_PORT) != 0 ? "the limit is 100 ports"
+                                                                                   : NULL;
+    if (why && port.port && !port.alias)
+        note_port(r, name, why);
+    if (why || !port.port) {
+        free(port.name);
         return;
     }
     r->ports = x_reallocarray(r->ports, r->port_count + 1, sizeof(*r->ports));
-    r->ports[r->port_count++] = (struct registration_port){ label, (uint16_t)number };
+    r->ports[r->port_count++] = port;
+}
+
+/* ---- hosts ---- */
+
+/* Java writes an IPv6 address in brackets or with its zone, as "[fd00::1%eth0]". Owned. */
+static char *read_host(struct jread *in, const json_t *o, const char *at, const char *key)
+{
+    const char *text = jread_str(in, o, at, key, "");
+
+    if (strlen(text) != json_string_length(json_object_get(o, key)))
+        jread_fail(in, "%s%s: contains U+0000", at, key);
+    text += strspn(text, " [");
+    return x_strndup(text, strcspn(text, strchr(text, ':') ? " %]" : " \r\n"));
 }
 
 /* ---- Curator ---- */
 
-/* Spring Cloud takes an instance out of service in its metadata. */
-static bool is_in_service(struct jread *in, const json_t *o)
+/* Spring Cloud takes an instance out of service in its metadata. The payload of any other library is its own
+ * business. */
+static bool is_in_service(const json_t *o)
 {
-    const json_t *payload = json_object_get(o, "payload");
-    const json_t *metadata = json_is_object(payload) ? jread_object(in, payload, "payload.", "metadata") : NULL;
-    const char *status = jread_str(in, metadata, "payload.metadata.", "instance_status", "");
+    const json_t *metadata = json_object_get(json_object_get(o, "payload"), "metadata");
+    const json_t *enabled = json_object_get(o, "enabled");
+    const char *status = json_string_value(json_object_get(metadata, "instance_status"));
 
-    return jread_bool(in, o, "", "enabled", true) && (status[0] == '\0' || str_ieq(status, "UP"));
+    if (json_is_false(enabled) || str_ieq(json_string_value(enabled), "false") ||
+        (json_is_integer(enabled) && json_integer_value(enabled) == 0))
+        return false;
+    return !status || status[0] == '\0' || str_ieq(status, "UP");
 }
 
 static void read_curator(struct jread *in, const json_t *o, struct registration *r)
 {
-    r->host = x_strdup(jread_str(in, o, "", "address", ""));
-    r->state = is_in_service(in, o) ? REGISTRATION_READY : REGISTRATION_NOT_READY;
-    add_port(r, "https", jread_int(in, o, "", "sslPort", 0, UINT16_MAX, 0));
-    add_port(r, MAIN_PORT, jread_int(in, o, "", "port", 0, UINT16_MAX, 0));
+    r->host = read_host(in, o, "", "address");
+    r->state = is_in_service(o) ? REGISTRATION_READY : REGISTRATION_NOT_READY;
+    add_port(r, "https", json_object_get(o, "sslPort"));
+    add_port(r, MAIN_PORT, json_object_get(o, "port"));
 }
 
 /* ---- ServerSets ---- */
@@ -108,16 +153,19 @@ static void read_serverset(struct jread *in, const json_t *o, struct registratio
     const char *name;
     json_t *other;
 
-    r->host = x_strdup(jread_str(in, main, "serviceEndpoint.", "host", ""));
+    const json_t *first = main ? main : json_object_iter_value(json_object_iter(others));
+    r->host = read_host(in, first, main ? "serviceEndpoint." : "additionalEndpoints.*.", "host");
     r->state = state_of(jread_str(in, o, "", "status", ""));
     json_object_foreach(others, name, other)
     {
-        if (!json_is_object(other))
-            jread_fail(in, "additionalEndpoints.%s: must be an object", name);
-        else if (strcmp(jread_str(in, other, "additionalEndpoints.*.", "host", ""), r->host) == 0)
-            add_port(r, name, jread_int(in, other, "additionalEndpoints.*.", "port", 0, UINT16_MAX, 0));
+        char *host = read_host(&(struct jread){ 0 }, other, "", "host");
+        if (str_ieq(host, r->host))
+            add_port(r, name, json_object_get(other, "port"));
+        else
+            note_port(r, name, "its host differs from the host of the serviceEndpoint");
+        free(host);
     }
-    add_port(r, MAIN_PORT, jread_int(in, main, "serviceEndpoint.", "port", 0, UINT16_MAX, 0));
+    add_port(r, MAIN_PORT, json_object_get(main, "port"));
 }
 
 /* ---- Nerve ---- */
@@ -125,12 +173,23 @@ static void read_serverset(struct jread *in, const json_t *o, struct registratio
 /* Nerve removes an instance that is not well. */
 static void read_nerve(struct jread *in, const json_t *o, struct registration *r)
 {
-    r->host = x_strdup(jread_str(in, o, "", "host", ""));
+    r->host = read_host(in, o, "", "host");
     r->state = REGISTRATION_READY;
-    add_port(r, MAIN_PORT, jread_int(in, o, "", "port", 0, UINT16_MAX, 0));
+    add_port(r, MAIN_PORT, json_object_get(o, "port"));
 }
 
 /* ---- all of them ---- */
+
+/* The data without a byte order mark and leading white space. */
+static struct buf json_start(const void *data, size_t len)
+{
+    const char *text = data;
+    size_t at = len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+
+    while (at < len && text[at] && strchr(" \t\r\n", text[at]))
+        at++;
+    return at > 0 ? buf_of(text + at, len - at) : buf_of(data, len);
+}
 
 static bool is_registration(enum format f, const char *name, const void *data, size_t len)
 {
@@ -148,20 +207,21 @@ static void (*const readers[])(struct jread *in, const json_t *o, struct registr
 int registration_decode(enum format f, const char *name, const void *data, size_t len, struct registration **ret,
                         struct failure *err)
 {
-    json_error_t where;
+    struct failure why = { "" };
+    struct buf text = json_start(data, len);
 
-    if (!is_registration(f, name, data, len))
+    if (!is_registration(f, name, text.p, text.n))
         return RC_UNSUPPORTED;
-    json_t *o = json_loadb(data, len, 0, &where);
+    json_t *o = lenient_json_load(text, &why);
     if (!o)
-        return failure_set(err, RC_MALFORMED, "%s", where.text);
+        return failure_set(err, RC_MALFORMED, "invalid JSON: %s", why.text);
     struct jread in = { err, 0 };
     struct registration *r = x_calloc(1, sizeof(*r));
     readers[f](&in, o, r);
     if (r->host[0] == '\0')
         jread_fail(&in, "it has no address");
     if (r->port_count == 0)
-        jread_fail(&in, "it has no port");
+        jread_fail(&in, "%s", r->notes.len > 0 ? r->notes.items[0] : "it has no port");
     json_decref(o);
     if (in.rc < 0) {
         registration_free(r);
@@ -178,6 +238,9 @@ void registration_free(struct registration *r)
         return;
     for (size_t i = 0; i < r->port_count; i++)
         free(r->ports[i].name);
+    for (size_t i = 0; i < r->notes.len; i++)
+        free(r->notes.items[i]);
+    VEC_DONE(&r->notes);
     free(r->ports);
     free(r->host);
     free(r);

@@ -17,13 +17,15 @@ enum registration_state {
 struct registration_port {
     char *name; /* a DNS label */
     uint16_t port;
+    bool alias; /* the registration lists this number under another name first */
 };
 
 struct registration {
     char *host;                      /* an address or a name */
-    struct registration_port *ports; /* sorted by name; no two of one number */
+    struct registration_port *ports; /* sorted by name; no two of one name */
     size_t port_count;               /* at least one */
     enum registration_state state;
+    struct VEC(char *) notes; /* for the log: the parts that cannot be published, and why */
 };
 
 /* name: the znode's own. RC_UNSUPPORTED (err is left alone): no registration, or a copy that

@@ -121,65 +121,15 @@ void publish_request_done(struct publish_request *r)
     *r = (struct publish_request){ 0 };
 }
 
-/* ---- the Service ---- */
-
-/* The number that most endpoints have for the port of this name. */
-static uint16_t usual_number(const struct publish_service *s, const char *name)
+bool publish_offer(const struct publish_service *s, struct publish_request *r)
 {
-    size_t best = 0, *counts = x_calloc(UINT16_MAX + 1, sizeof(*counts));
-    uint16_t number = 0;
-
-    for (size_t i = 0; i < s->endpoints.len; i++) {
-        const struct registration *r = s->endpoints.items[i].of;
-        for (size_t k = 0; k < r->port_count; k++) {
-            if (strcmp(r->ports[k].name, name) == 0 && ++counts[r->ports[k].port] > best) {
-                best = counts[r->ports[k].port];
-                number = r->ports[k].port;
-            }
-        }
-    }
-    free(counts);
-    return number;
-}
-
-static bool has_port(const json_t *ports, const char *name, json_int_t number)
-{
-    size_t i;
-    json_t *port;
-
-    json_array_foreach(ports, i, port)
-    {
-        const char *other = json_string_value(json_object_get(port, "name"));
-        if ((other && strcmp(other, name) == 0) || json_integer_value(json_object_get(port, "port")) == number)
-            return true;
-    }
+    if (!s->is_held || !s->is_held(s->data, r))
+        return true;
+    publish_request_done(r);
     return false;
 }
 
-/* The ports that there are, and those of names that are new: a new array, or NULL if there are none.
- * What people have set stays, and ports that nobody registers any more do no harm. */
-static json_t *ports_with_new(const json_t *ports, const struct publish_service *s)
-{
-    json_t *all = ports ? json_deep_copy(ports) : json_array();
-    size_t before = json_array_size(all);
-
-    for (size_t i = 0; i < s->endpoints.len; i++) {
-        const struct registration *r = s->endpoints.items[i].of;
-        for (size_t k = 0; k < r->port_count; k++) {
-            const char *name = r->ports[k].name;
-            if (has_port(all, name, 0))
-                continue;
-            uint16_t number = usual_number(s, name);
-            while (has_port(all, "", number)) /* a Service has each number once */
-                number = number == UINT16_MAX ? 1 : (uint16_t)(number + 1);
-            json_array_append_new(all, json_pack("{s:s,s:i,s:s}", "name", name, "port", number, "protocol", "TCP"));
-        }
-    }
-    if (json_array_size(all) > before)
-        return all;
-    json_decref(all);
-    return NULL;
-}
+/* ---- the Service ---- */
 
 json_t *publish_labels(const struct publish_view *v)
 {
@@ -189,7 +139,7 @@ json_t *publish_labels(const struct publish_view *v)
 /* The server would take both families without being asked only from a headless Service. */
 static bool create_service(const struct publish_view *v, const struct publish_service *s, struct publish_request *ret)
 {
-    json_t *ports = ports_with_new(NULL, s);
+    json_t *ports = publish_service_ports(NULL, s);
 
     if (!ports)
         return false; /* a Service without ports is not possible */
@@ -198,13 +148,13 @@ static bool create_service(const struct publish_view *v, const struct publish_se
                                         "Service", "metadata", "name", s->name, "labels", publish_labels(v),
                                         "annotations", PUBLISH_SOURCE, s->source, "spec", "ipFamilyPolicy",
                                         "PreferDualStack", "ports", ports));
-    return true;
+    return publish_offer(s, ret);
 }
 
 static bool change_service(const struct publish_view *v, const struct publish_service *s, const json_t *service,
                            struct publish_request *ret)
 {
-    json_t *ports = ports_with_new(json_object_get(json_object_get(service, "spec"), "ports"), s);
+    json_t *ports = publish_service_ports(json_object_get(json_object_get(service, "spec"), "ports"), s);
 
     if (!ports && is_from(service, v->registry) &&
         strcmp(text_in(service, "annotations", PUBLISH_SOURCE), s->source) == 0)
@@ -215,7 +165,7 @@ static bool change_service(const struct publish_view *v, const struct publish_se
     if (ports)
         json_object_set_new(body, "spec", json_pack("{s:o}", "ports", ports));
     *ret = publish_request_of(v, "PATCH", PUBLISH_SERVICE, s->name, body);
-    return true;
+    return publish_offer(s, ret);
 }
 
 bool publish_next(const struct publish_view *v, const struct publish_service *s, struct publish_request *ret,
@@ -232,16 +182,19 @@ bool publish_next(const struct publish_view *v, const struct publish_service *s,
     if (!s->source) {
         if (v->may_remove)
             *ret = publish_removal(v, PUBLISH_SERVICE, service);
-        return v->may_remove;
+        return v->may_remove && publish_offer(s, ret);
     }
     if (!service)
         return create_service(v, s, ret);
     if (!ours) {
-        failure_set(err, RC_EXISTS, "%s is not published: the Service %s/%s %s", s->source, v->ns, s->name,
-                    publish_is_managed(service) ? "comes from another registry (--adopt takes it over)"
-                                                : "was made by somebody else");
+        failure_set(err, RC_EXISTS, "not publishing %s: Service %s/%s %s", s->source, v->ns, s->name,
+                    publish_is_managed(service) ? "was published from another registry; pass --adopt to take it over"
+                                                : "exists and is not managed by quoll publish");
         return false;
     }
+    if (json_array_size(json_object_get(json_object_get(service, "spec"), "ports")) >= SERVICE_PORTS_MAX)
+        failure_set(err, RC_TOOBIG, "not adding ports to Service %s/%s: the limit is %d; remove unused ports", v->ns,
+                    s->name, SERVICE_PORTS_MAX);
     return change_service(v, s, service, ret) || publish_next_slice(v, s, service, ret);
 }
 

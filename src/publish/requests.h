@@ -22,6 +22,9 @@
 #define PUBLISH_REGISTRY_LABEL "quoll.dev/registry"
 #define PUBLISH_SOURCE         "quoll.dev/source" /* annotation: the znode */
 #define ENDPOINTS_MAX          100
+#define SERVICE_PORTS_MAX      100
+
+struct publish_request;
 
 /* What is registered under one name. */
 struct publish_endpoint {
@@ -34,6 +37,9 @@ struct publish_service {
     const char *source; /* the znode; NULL: it is not there any more */
     struct VEC(struct publish_endpoint) endpoints;
     bool unclear; /* something of it cannot be read or resolved: nothing is withdrawn */
+    /* True: the request has to wait after a failure, and the next one is considered instead. NULL: none waits. */
+    bool (*is_held)(void *data, const struct publish_request *r);
+    void *data;
 };
 
 /* What the API server has. */
@@ -73,7 +79,17 @@ void publish_view_done(struct publish_view *v);
 bool publish_next_slice(const struct publish_view *v, const struct publish_service *s, const json_t *service,
                         struct publish_request *ret);
 
+/* ---- ports.c; `ports` is spec.ports of the Service, or NULL ---- */
+
+/* These ports, and one for each registered port that none of them forwards to: a new array, or NULL if none is
+ * added. Ports are never changed or removed. */
+json_t *publish_service_ports(const json_t *ports, const struct publish_service *s);
+/* The ports of the EndpointSlice for this registration: a new array, sorted by name. */
+json_t *publish_slice_ports(const json_t *ports, const struct registration *r);
+
 /* For both parts. */
+/* True: *r may be sent. False: it is held, and was released. */
+bool publish_offer(const struct publish_service *s, struct publish_request *r);
 const char *publish_meta(const json_t *object, const char *field); /* "" when absent */
 const char *publish_label(const json_t *object, const char *key);
 bool publish_is_managed(const json_t *object); /* by some publisher; neither NULL nor a copy is */

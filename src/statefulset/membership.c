@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "base/textfile.h"
 #include "config/defaults.h"
 #include "config/dynconf.h"
 #include "datadir/members_file.h"
@@ -20,7 +21,12 @@
 #include "kube/kube.h"
 #include "storage/vfs.h"
 
-enum { LOOK_MS = 200, ASK_MS = 2000, LEADERLESS_MS = 10000 /* longer than an election */ };
+enum {
+    LOOK_MS = 200,
+    ASK_MS = 2000,
+    LEADERLESS_MS = 10000, /* longer than an election */
+    END_API_MS = 5000,     /* a server that is asked to end waits this long for the API server */
+};
 
 struct membership {
     uv_timer_t timer;
@@ -37,8 +43,9 @@ struct membership {
     struct failure waits;
     void (*may_end)(void *data); /* not NULL: the process is asked to end */
     void *end_data;
-    bool end_asked; /* this round of questions began after that */
-    bool surplus;   /* nobody wants this server any more: it ends once it is no member */
+    bool end_asked;          /* this round of questions began after that */
+    int64_t api_deadline_ms; /* from then on the leader is asked without the API server's answer; 0: none */
+    bool surplus;            /* nobody wants this server any more: it ends once it is no member */
     /* This server is still wanted, or may be: it ends once the leader permits it. When that last
      * answered, or could first be asked; 0: no permission is needed. */
     int64_t answered_ms;
@@ -159,14 +166,19 @@ static void round_over(struct membership *m, const char *problem)
     m->ask_ms = clock_mono_ms() + ASK_MS;
 }
 
+static void round_answered(struct membership *m, const struct kube_answer *answer)
+{
+    round_over(m, answer->status == 409 ? "" : answer->error);
+    m->ask_ms = MAX(m->ask_ms, clock_mono_ms() + answer->retry_after_ms);
+}
+
 /* The ConfigMap has changed, by us or by somebody who was quicker: the next round reads it. */
-static void on_map_written(void *data, int status, const json_t *object, const char *error)
+static void on_map_written(void *data, const struct kube_answer *answer)
 {
     struct membership *m = data;
 
-    (void)object;
-    round_over(m, status == 409 ? "" : error);
-    if (status == 409 || (status >= 200 && status < 300))
+    round_answered(m, answer);
+    if (answer->status == 409 || (answer->status >= 200 && answer->status < 300))
         m->ask_ms = 0;
 }
 
@@ -188,21 +200,21 @@ static void want_members(struct membership *m)
     wr_done(&lines);
 }
 
-static void on_map(void *data, int status, const json_t *object, const char *error)
+static void on_map(void *data, const struct kube_answer *answer)
 {
     struct membership *m = data;
     struct failure err = { "" };
     struct founding f = { .over = m->server != NULL, .founders = m->wanted };
 
-    if (status == 404) {
+    if (answer->status == 404) {
         write_map(m, "POST", m->maps_path, &f);
         return;
     }
-    if (status != 200) {
-        round_over(m, error);
+    if (answer->status != 200) {
+        round_answered(m, answer);
         return;
     }
-    if (founding_read(object, &f, &err) < 0) {
+    if (founding_read(answer->object, &f, &err) < 0) {
         failure_set(&err, 0, "ConfigMap %s: %s", m->map_name, err.text);
     } else if (!m->server) {
         begin_without_data(m, &f);
@@ -263,18 +275,21 @@ static void ask_to_end(struct membership *m)
     }
 }
 
-static void on_statefulset(void *data, int status, const json_t *object, const char *error)
+static void on_statefulset(void *data, const struct kube_answer *answer)
 {
     struct membership *m = data;
+    int status = answer->status;
 
-    m->wanted = status == 200 ? statefulset_pods(object) : (struct ordinals){ 0, 0 };
+    m->wanted = status == 200 ? statefulset_pods(answer->object) : (struct ordinals){ 0, 0 };
+    if (m->end_asked)
+        m->api_deadline_ms = 0;
     bool waits = m->surplus || m->answered_ms > 0;
     if (m->end_asked && !waits && !is_answer(status))
         m->answered_ms = clock_mono_ms(); /* the pod may be wanted: the leader is asked */
     else if (m->end_asked && (status == 200 || status == 404 || !waits))
         settle_end(m);
     if (status != 200)
-        round_over(m, error);
+        round_answered(m, answer);
     else if (m->wanted.count == 0)
         round_over(m, m->server ? "" : "the StatefulSet is to have no pods, or is being deleted");
     else if (!m->server || server_leads(m->server))
@@ -296,6 +311,10 @@ static void membership_look(uv_timer_t *timer)
         end_now(m);
         return;
     }
+    if (m->api_deadline_ms > 0 && clock_mono_ms() >= m->api_deadline_ms) {
+        m->api_deadline_ms = 0;
+        m->answered_ms = clock_mono_ms();
+    }
     if (m->answered_ms > 0)
         ask_to_end(m);
     if (m->asking || clock_mono_ms() < m->ask_ms || !has_to_know(m))
@@ -310,15 +329,15 @@ static void membership_look(uv_timer_t *timer)
 static int find_ourselves(struct stateful_pod *ret, struct failure *err)
 {
     char host[256] = "";
-    uint8_t *hosts = NULL;
-    size_t n;
+    struct textfile hosts;
 
     if (gethostname(host, sizeof(host) - 1) < 0)
         return failure_set(err, RC_IO, "the host name: %s", strerror(errno));
-    int rc = file_read("/etc/hosts", 1 << 20, &hosts, &n);
-    rc = rc < 0 ? failure_set(err, rc, "/etc/hosts: %s", rc_str(rc))
-                : stateful_pod_parse(host, (const char *)hosts, ret, err);
-    free(hosts);
+    int rc = textfile_read("hosts file", "/etc/hosts", TEXTFILE_MAX, TEXTFILE_KEEP_BYTES, &hosts, err);
+    if (rc < 0)
+        return rc;
+    rc = stateful_pod_parse(host, hosts.text, ret, err);
+    free(hosts.text);
     return rc;
 }
 
@@ -390,6 +409,7 @@ void membership_leave(struct membership *m, void (*may_end)(void *data), void *d
     ASSERT(m->server);
     m->may_end = may_end;
     m->end_data = data;
+    m->api_deadline_ms = clock_mono_ms() + END_API_MS;
     m->ask_ms = 0;
 }
 

@@ -18,9 +18,13 @@ static int64_t ordinal_of(const char *host, const char **ret_dash)
 /* What follows the host's own name in its full name; returns owned, NULL when there is no such name. */
 static char *domain_of(const char *host, const char *hosts)
 {
-    char **words = str_split(hosts, " \t\r\n", NULL), *domain = NULL;
+    char *text = x_strdup(hosts), *domain = NULL;
     size_t n = strlen(host);
 
+    for (char *comment = text; (comment = strchr(comment, '#'));)
+        memset(comment, ' ', strcspn(comment, "\r\n"));
+    char **words = str_split(text, " \t\r\n", NULL);
+    free(text);
     for (char **w = words; *w && !domain; w++)
         if (str_has_prefix(*w, host) && (*w)[n] == '.' && (*w)[n + 1])
             domain = x_strdup(*w + n);

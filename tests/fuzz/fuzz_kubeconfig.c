@@ -1,8 +1,10 @@
 /* fuzz_kubeconfig - kubeconfig text, and the output of a credential plugin (when the first byte is
- * 'x'). */
+ * 'x'). The text also serves as a JWT, a proxy and a NO_PROXY list. */
 #include <stdint.h>
 
 #include "credentials.h"
+#include "oidc.h"
+#include "proxy_choice.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
@@ -23,5 +25,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
             kube_config_done(&config);
     }
     ASSERT((rc == 0) == (err.text[0] == '\0'));
+
+    char *text = x_strndup((const char *)p, n), *proxy;
+    struct wr replaced = wr_init(0);
+    (void)oidc_token_is_fresh(text, 0);
+    (void)oidc_replace_value(&replaced, text, "token", "t", "u");
+    (void)proxy_choose("https://10.0.0.1", NULL, &(struct proxy_env){ text, text, text }, &proxy, NULL);
+    wr_done(&replaced);
+    free(proxy);
+    free(text);
     return 0;
 }

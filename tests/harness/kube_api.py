@@ -20,6 +20,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 FIXTURES = HERE.parent / "fixtures" / "kube"
 BUILD = pathlib.Path(os.environ.get("QUOLL_BUILD", HERE.parent.parent / "build"))
 DEADLINE_S = 60
+KINDS = {"services": "Service", "endpointslices": "EndpointSlice"}
 
 
 def fixture(name):
@@ -218,6 +219,47 @@ class ApiServer:
     @property
     def url(self):
         return f"{'https' if self.tls else 'http'}://127.0.0.1:{self.port}"
+
+
+def merged(old, patch):
+    """RFC 7396, without removals."""
+    return {**old, **{k: merged(old.get(k, {}), v) if isinstance(v, dict) else v for k, v in patch.items()}}
+
+
+class PublishedCluster(ApiServer):
+    """Has a namespace "default", and keeps what is made in it."""
+
+    def __init__(self):
+        super().__init__()
+        self.objects = {resource: {} for resource in KINDS}
+        self.refusals = 0  # of what is to be made next
+        self.before = self.keep
+
+    def keep(self, request):
+        words = request.path.split("/")
+        resource = next((r for r in KINDS if r in words), None)
+        if not resource or request.watch:
+            return False
+        objects, made = self.objects[resource], json.loads(request.body or "{}")
+        if request.method == "GET":
+            request.answer(list_of(KINDS[resource], list(objects.values()), 1))
+        elif request.method == "DELETE":
+            request.answer(objects.pop(words[-1]))
+        elif self.refusals > 0:
+            self.refusals -= 1
+            request.answer(status(429, "TooManyRequests"), 429)
+        elif request.method == "PATCH":
+            objects[words[-1]] = merged(objects[words[-1]], made)
+            request.answer(objects[words[-1]])
+        else:
+            made["metadata"].update(uid=made["metadata"]["name"], resourceVersion="1")
+            objects[made["metadata"]["name"]] = made
+            request.answer(made, 201)
+        return True
+
+    def names(self):
+        """As a dry run has them."""
+        return {f"{KINDS[resource]} default/{name}" for resource, objects in self.objects.items() for name in objects}
 
 
 def write_kubeconfig(path, server, cluster=None, user=None):

@@ -101,7 +101,7 @@ spec: {{ports: [{{port: 80}}]}}
     once = "publish", "--zk", server.address, "--kubeconfig", control_plane.kubeconfig, "--to", ns
     plan = quoll(build_dir, *once, "--dry-run", check=False)
     assert f"+ Service {ns}/web\n+ EndpointSlice {ns}/web-1 +10.0.0.1 +10.0.0.2 (not ready)\n" in plan.stdout
-    assert "mine is not published" in plan.stderr and "/mine" not in plan.stdout
+    assert "mine exists and is not managed" in plan.stderr and "/mine" not in plan.stdout
 
     with Publish(build_dir, server, control_plane, ns) as p:
         api = next(s["metadata"]["name"] for s in eventually(lambda: len(p.items("services")) == 3 and p.items("services"))
@@ -319,7 +319,7 @@ def test_52_67_people_change_the_service(build_dir, server, zk, control_plane, n
         control_plane.patch(web, {"metadata": {"labels": {"team": "b"}}})
         control_plane.kubectl("delete", "service", "web", "-n", ns)
         eventually(lambda: control_plane.get(web)["spec"]["ports"][0]["port"] == 8080, what="the Service, made again")
-        assert [p.log_tail().count(text) for text in ("by hand", "from 8080 to 80:", "has a selector")] == [1, 1, 1], p.log_tail()
+        assert [p.log_tail().count(text) for text in ("manually changed", "from 8080 to 80:", "has a selector")] == [1, 1, 1], p.log_tail()
 
 
 def test_68_namespace_made_anew(build_dir, server, zk, control_plane, ns):
@@ -364,6 +364,6 @@ def test_without_a_right(build_dir, server, zk, control_plane, ns, tmp_path):
     control_plane.kubectl("delete", "clusterrolebinding", "quoll-publish")
     eventually(lambda: "namespaces" not in {r[0] for r in control_plane.rights(ns, "quoll-publish")}, what="the loss of the right")
     with Publish(build_dir, server, control_plane, ns, kubeconfig=rights).start(ready=False) as p:
-        eventually(lambda: f"may not list and watch the namespace {ns}" in p.log_tail(), what=p.log_tail)
+        eventually(lambda: f"RBAC denies list and watch on Namespace {ns}" in p.log_tail(), what=p.log_tail)
     said = quoll(build_dir, "publish", "--dry-run", "--zk", server.address, "--kubeconfig", rights, "--to", ns, check=False)
-    assert said.returncode == 3 and f"may not list and watch the namespace {ns}" in said.stderr and not said.stdout
+    assert said.returncode == 3 and f"RBAC denies list and watch on Namespace {ns}" in said.stderr and not said.stdout

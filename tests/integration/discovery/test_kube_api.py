@@ -16,11 +16,12 @@ from harness.zkserver import eventually
 
 FAST = ["backoff_min_ms=20", "backoff_max_ms=100"]
 GONE = fixture_events("gone.watch.jsonl")[0]
+over_tls = pytest.mark.parametrize("api", ["tls"], indirect=True)  # credentials are not sent without it
 
 
 @pytest.fixture
-def api():
-    server = ApiServer()
+def api(request):
+    server = request.getfixturevalue("tls_api")() if hasattr(request, "param") else ApiServer()
     yield server
     server.stop()
 
@@ -37,6 +38,8 @@ def dumps():
 def watch(api, dumps, tmp_path):
     """Starts a source on the server; the server's answers must be in place."""
     def start(*options, cluster=None, user=None, server=None, env=None):
+        if api.tls:
+            cluster = {"insecure-skip-tls-verify": True}
         config = write_kubeconfig(tmp_path / "config", server or api.url, cluster, user)
         dump = Dump("api", f"kubeconfig={config}", *FAST, *options, env=env)
         dumps.append(dump)
@@ -250,7 +253,7 @@ def test_half_open_connection_is_given_up(api, watch):
     api.on("services?watch", stream(event("ADDED", service("b", 130))))
     dump.until(lambda: dump.has("Service", "default", "b"), "an event on a later connection")
     assert second.query["resourceVersion"] == "100" and dump.deletes() == []
-    assert any("taking the connection for dead" in p for p in dump.problems())
+    assert any("connection lost" in p for p in dump.problems())
 
 
 def test_silent_list_is_given_up(api, watch):
@@ -402,6 +405,7 @@ def only(token, api, on_refusal=None):
     api.before = check
 
 
+@over_tls
 def test_rotated_token_is_read_again_at_once(api, watch, tmp_path):
     path = tmp_path / "token"
     path.write_text("first-secret\n")
@@ -422,6 +426,7 @@ def test_rotated_token_is_read_again_at_once(api, watch, tmp_path):
     assert not any("secret" in p for p in dump.problems())
 
 
+@over_tls
 def test_refused_token_backs_off(api, watch):
     only("good", api)
     watch("backoff_min_ms=50000", "backoff_max_ms=50000", user={"token": "bad-secret"})
@@ -434,6 +439,7 @@ def test_refused_token_backs_off(api, watch):
     assert not any("secret" in p for p in dump.problems())
 
 
+@over_tls
 def test_basic_authentication_and_impersonation(api, watch):
     dump = watch(user={"username": "me", "password": "pw", "as": "bot", "as-uid": "7", "as-groups": ["g1"],
                        "as-user-extra": {"acme.com/x": ["v"]}})
@@ -456,6 +462,7 @@ CREDENTIAL = ('{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCrede
               '"status":{"token":"plugin-secret-%s"}}')
 
 
+@over_tls
 def test_exec_plugin(api, watch, tmp_path):
     out = tmp_path / "seen"
     exec_ = plugin(tmp_path, f'echo "$1 $2 $WORD" >>{out}; echo "$KUBERNETES_EXEC_INFO" >>{out}; '
@@ -476,12 +483,14 @@ def test_exec_plugin(api, watch, tmp_path):
     ("echo '{\"kind\":\"ExecCredential\",\"apiVersion\":\"client.authentication.k8s.io/v1beta1\"}'", "apiVersion"),
     ("head -c 2000000 /dev/zero", "1 MiB"),
 ])
+@over_tls
 def test_exec_plugin_that_fails(api, watch, tmp_path, script, text):
     dump = watch(user={"exec": plugin(tmp_path, script)})
     dump.until(lambda: any(text in p for p in dump.problems()), "the complaint")
     assert api.requests == [] and not any("secret" in p for p in dump.problems())
 
 
+@over_tls
 def test_exec_plugin_that_is_not_there(api, watch, tmp_path):
     exec_ = plugin(tmp_path, "")
     exec_.update(command="/nonexistent/plugin", installHint="Install it.")
@@ -489,6 +498,7 @@ def test_exec_plugin_that_is_not_there(api, watch, tmp_path):
     dump.until(lambda: any("Install it." in p for p in dump.problems()), "the complaint")
 
 
+@over_tls
 def test_closing_while_a_plugin_runs(api, watch, tmp_path):
     mark = tmp_path / "started"
     dump = watch(user={"exec": plugin(tmp_path, f"touch {mark}; exec sleep 1000")})

@@ -6,13 +6,12 @@ import pytest
 from kazoo.security import make_digest_acl
 
 from harness import clients
-from harness.kube_api import ApiServer, list_of, status, write_kubeconfig
+from harness.kube_api import KINDS, PublishedCluster, status, write_kubeconfig
 from harness.quollproc import QuollProcess, quoll
 from harness.quollsrv import QuollServer
 from harness.zkserver import eventually
 
 SERVICES = 60
-KINDS = {"services": "Service", "endpointslices": "EndpointSlice"}
 PROGRAM = {"address": "10.0.0.1", "port": 80}
 REGISTERED = {
     "/services/web/1": PROGRAM,
@@ -21,50 +20,9 @@ REGISTERED = {
 }
 
 
-def merged(old, patch):
-    """RFC 7396, without removals."""
-    return {**old, **{k: merged(old.get(k, {}), v) if isinstance(v, dict) else v for k, v in patch.items()}}
-
-
-class Cluster(ApiServer):
-    """Has a namespace "default", and keeps what is made in it."""
-
-    def __init__(self):
-        super().__init__()
-        self.objects = {resource: {} for resource in KINDS}
-        self.refusals = 0  # of what is to be made next
-        self.before = self.keep
-
-    def keep(self, request):
-        words = request.path.split("/")
-        resource = next((r for r in KINDS if r in words), None)
-        if not resource or request.watch:
-            return False
-        objects, made = self.objects[resource], json.loads(request.body or "{}")
-        if request.method == "GET":
-            request.answer(list_of(KINDS[resource], list(objects.values()), 1))
-        elif request.method == "DELETE":
-            request.answer(objects.pop(words[-1]))
-        elif self.refusals > 0:
-            self.refusals -= 1
-            request.answer(status(429, "TooManyRequests"), 429)
-        elif request.method == "PATCH":
-            objects[words[-1]] = merged(objects[words[-1]], made)
-            request.answer(objects[words[-1]])
-        else:
-            made["metadata"].update(uid=made["metadata"]["name"], resourceVersion="1")
-            objects[made["metadata"]["name"]] = made
-            request.answer(made, 201)
-        return True
-
-    def names(self):
-        """As a dry run has them."""
-        return {f"{KINDS[resource]} default/{name}" for resource, objects in self.objects.items() for name in objects}
-
-
 @pytest.fixture(name="cluster")
 def cluster_fixture():
-    cluster = Cluster()
+    cluster = PublishedCluster()
     yield cluster
     cluster.stop()
 
@@ -137,7 +95,7 @@ def test_namespace_that_may_not_be_seen(cluster, once):
 
     cluster.on("namespaces", refuse)
     plan = once("--dry-run")
-    assert plan.returncode == 3 and "may not list and watch" in plan.stderr and "there is no namespace" not in plan.stderr
+    assert plan.returncode == 3 and "RBAC denies list and watch" in plan.stderr and "does not exist" not in plan.stderr
 
 
 def test_registrations_that_may_not_be_read(zk, publish, once):

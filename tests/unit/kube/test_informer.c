@@ -241,7 +241,7 @@ static void test_cut_stream(void **state)
          { STREAM, "{'type':'ADDED','obj", .expect = "" },
          { CUT, "reset by peer", .expect = "!watch services: reset by peer " }, { DUE, NULL, FIRST, PROBE },
          GOES_ON("10"), { STREAM, "{'type'", .expect = "" },
-         { END, .expect = "!watch services: the stream ended in the middle of an event " },
+         { END, .expect = "!watch services: the watch closed in the middle of an event " },
          { DUE, NULL, SECOND, PROBE }, GOES_ON("10"), { STREAM, EVENT("ADDED", OBJ("a", "11")), .expect = "+d/a " },
          { CUT, "reset", .expect = "!watch services: reset " }, { DUE, NULL, FIRST, PROBE },
          GOES_ON("11")); /* what worked resets the back-off */
@@ -250,9 +250,10 @@ static void test_cut_stream(void **state)
 static void test_empty_watches(void **state)
 {
     PLAY(KUBE_SERVICE, NULL, { LIST, LISTED("10", ""), .expect = "synced " WATCH("10") },
-         { END, .expect = "!watch services: the stream ended at once " }, { DUE, NULL, FIRST, PROBE }, GOES_ON("10"),
-         { END, .expect = "!watch services: the stream ended at once " }, { DUE, NULL, SECOND, PROBE }, GOES_ON("10"),
-         { END, .expect = "!watch services: the stream ended at once " }, { DUE, NULL, 800, 6400, GET },
+         { END, .expect = "!watch services: the watch closed immediately " }, { DUE, NULL, FIRST, PROBE },
+         GOES_ON("10"), { END, .expect = "!watch services: the watch closed immediately " },
+         { DUE, NULL, SECOND, PROBE }, GOES_ON("10"),
+         { END, .expect = "!watch services: the watch closed immediately " }, { DUE, NULL, 800, 6400, GET },
          { LIST, LISTED("11", ""), .expect = "synced " WATCH("11") }, { PASS, .n = 1000, .expect = "" },
          { END, .expect = WATCH("11") });
 }
@@ -260,11 +261,11 @@ static void test_empty_watches(void **state)
 static void test_deadlines(void **state)
 {
     PLAY(KUBE_SERVICE, NULL,
-         { DUE, NULL, 30000, 30000, "!list services: nothing heard for 30 s, taking the connection for dead cancel " },
+         { DUE, NULL, 30000, 30000, "!list services: connection lost: no response for 30 s cancel " },
          { DUE, NULL, FIRST, "fresh " GET }, { LIST, LISTED("10", ""), .expect = "synced " WATCH("10") },
          { STREAM, BOOKMARK("12"), .expect = "" }, { PASS, .n = 329000, .expect = "" },
          { PASS, .n = 302000,
-           .expect = "!watch services: the stream has outlived its time-out, taking the connection for dead cancel " },
+           .expect = "!watch services: connection lost: the watch did not close at its timeout cancel " },
          { DUE, NULL, FIRST, "fresh " PROBE }, GOES_ON("12"));
 }
 
@@ -312,7 +313,8 @@ static void test_server_restored_from_a_backup(void **state)
          { CUT, "reset", .expect = "!watch services: reset " }, { DUE, NULL, FIRST, PROBE },
          { REFUSE, NULL, 500, .expect = "!list services: 500 Internal Server Error " }, { DUE, NULL, SECOND, PROBE },
          { LIST, LISTED("11", OBJ("a", "11")),
-           .expect = "!list services: the API server is at an earlier state than before, listing all again " GET },
+           .expect =
+               "!list services: the resourceVersion went backwards, as after an etcd restore; listing again " GET },
          { LIST, LISTED("11", OBJ("a", "11")), .expect = "+d/a -d/b synced " WATCH("11") });
 }
 
@@ -328,19 +330,18 @@ static void test_nul_in_a_text(void **state)
 
 static void test_malformed(void **state)
 {
-    PLAY(KUBE_SERVICE, NULL, { LIST, "[]", .expect = "!list services: the answer is not a list " },
+    PLAY(KUBE_SERVICE, NULL, { LIST, "[]", .expect = "!list services: the response is not a list " },
          { DUE, NULL, FIRST, GET },
-         { LIST, "{'metadata':{'resourceVersion':'1'}}", .expect = "!list services: the answer is not a list " },
+         { LIST, "{'metadata':{'resourceVersion':'1'}}", .expect = "!list services: the response is not a list " },
          { DUE, NULL, SECOND, GET },
          { LIST, "{'metadata':{'resourceVersion':'1'},'items':[5]}",
-           .expect = "!list services: the answer is not a list " },
+           .expect = "!list services: the response is not a list " },
          { DUE, NULL, 800, 6400, GET },
          { LIST, "{'metadata':{'resourceVersion':'1'},'items':[{}," OBJ("a", "1") "]}",
-           .expect = "!list services: item 0 has no metadata.name, left out +d/a synced " WATCH("1") },
-         { STREAM, "{'type':5}", .expect = "!watch services: an event is not readable cancel " },
+           .expect = "!list services: skipping item 0: it has no metadata.name +d/a synced " WATCH("1") },
+         { STREAM, "{'type':5}", .expect = "!watch services: malformed event cancel " },
          { DUE, NULL, 800, 12800, PROBE }, GOES_ON("1"),
-         { STREAM, EVENT("ADDED", "{'metadata':{'name':''}}"),
-           .expect = "!watch services: an event is not readable cancel " },
+         { STREAM, EVENT("ADDED", "{'metadata':{'name':''}}"), .expect = "!watch services: malformed event cancel " },
          { DUE, NULL, 800, 25600, PROBE }, GOES_ON("1"),
          { STREAM, EVENT("NEWFANGLED", "{'metadata':{'resourceVersion':'3'}}"), .expect = "" },
          { PASS, .n = 2000, .expect = "" }, { END, .expect = WATCH("3") });

@@ -70,10 +70,10 @@ static void test_files_and_paths(void **state)
     assert_string_equal(c.ns, "shop");
     /* A rotated file is seen, a vanished one leaves what was there. */
     free(put("sub/ca.pem", "NEW"));
-    assert_int_equal(kube_pem_reload(&c.ca), 0);
+    assert_int_equal(kube_pem_reload(&c.ca, NULL), 0);
     assert_int_equal(c.ca.n, 3);
     unlink(c.ca.path);
-    assert_int_equal(kube_pem_reload(&c.ca), RC_NOTFOUND);
+    assert_int_equal(kube_pem_reload(&c.ca, NULL), RC_NOTFOUND);
     assert_int_equal(c.ca.n, 3);
     kube_config_done(&c);
     free(path);
@@ -122,7 +122,7 @@ static void test_merging(void **state)
     assert_non_null(strstr(err.text, "nope"));
     char *single = x_asprintf("%s/nope", dir);
     assert_int_equal(kube_config_load_files(single, NULL, &c, &err), RC_NOTFOUND);
-    assert_non_null(strstr(err.text, "/nope: not found"));
+    assert_non_null(strstr(err.text, "/nope: No such file"));
     free(single);
     free(none);
     free(list);
@@ -139,7 +139,7 @@ static void test_refusals(void **state)
         { "not YAML", "a: [", "kubeconfig:", RC_MALFORMED },
         { "not a mapping", "- a\n", "not a kubeconfig", RC_MALFORMED },
         { "clusters no list", "clusters: 5\n", "clusters: must be a list", RC_MALFORMED },
-        { "no name", "clusters: [{cluster: {}}]\n", "clusters[0].name", RC_MALFORMED },
+        { "name no string", "clusters: [{name: [], cluster: {}}]\n", "clusters[0].name", RC_MALFORMED },
         { "no context", CLUSTER, "current-context", RC_INVAL },
         { "unknown context", CLUSTER "current-context: z\n", "context \"z\" is not defined", RC_INVAL },
         { "unknown cluster", CONTEXT, "cluster \"c\" is not defined", RC_INVAL },
@@ -159,7 +159,7 @@ static void test_refusals(void **state)
         { "cert without key", CLUSTER CONTEXT "users: [{name: u, user: {client-certificate-data: QUJD}}]\n", "together",
           RC_INVAL },
         { "token with a line break", CLUSTER CONTEXT "users: [{name: u, user: {token: \"hush\\nX: y\"}}]\n",
-          "token: holds control characters", RC_INVAL },
+          "token: contains control characters", RC_INVAL },
         { "token no string", CLUSTER CONTEXT "users: [{name: u, user: {token: 5}}]\n", "token: must be a string",
           RC_INVAL },
         { "group with a line break", CLUSTER CONTEXT "users: [{name: u, user: {as: a, as-groups: [\"x\\ny\"]}}]\n",
@@ -178,10 +178,8 @@ static void test_refusals(void **state)
           CLUSTER CONTEXT
           "users: [{name: u, user: {exec: {command: p, apiVersion: client.authentication.k8s.io/v1}}}]\n",
           "exec.interactiveMode: must be set", RC_INVAL },
-        { "exec that needs a terminal",
-          CLUSTER CONTEXT "users: [{name: u, user: {exec: {command: p, apiVersion: client.authentication.k8s.io/v1, "
-                          "interactiveMode: Always}}}]\n",
-          "terminal", RC_INVAL },
+        { "oidc without an issuer", CLUSTER CONTEXT "users: [{name: u, user: {auth-provider: {name: oidc}}}]\n",
+          "idp-issuer-url", RC_INVAL },
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct kube_config c;
@@ -200,14 +198,13 @@ static void test_inline_data_and_exec(void **state)
         "{\"clusters\":[{\"name\":\"c\",\"cluster\":{\"server\":\"https://h\",\"certificate-authority-data\":\"QUJD\","
         "\"extensions\":[{\"name\":\"client.authentication.k8s.io/exec\",\"extension\":{\"k\":1}}]}}],"
         "\"contexts\":[{\"name\":\"x\",\"context\":{\"cluster\":\"c\",\"user\":\"u\"}}],\"current-context\":\"x\","
-        "\"users\":[{\"name\":\"u\",\"user\":{\"client-certificate-data\":\"WFla\",\"client-key-data\":\"WFla\","
+        "\"users\":[{\"name\":\"u\",\"user\":{"
         "\"exec\":{\"command\":\"bin/p\",\"args\":[\"a\"],\"env\":[{\"name\":\"N\",\"value\":\"v\"}],"
         "\"apiVersion\":\"client.authentication.k8s.io/v1beta1\",\"provideClusterInfo\":true}}}]}";
     struct kube_config c;
     struct failure err = { "" };
     assert_int_equal(kube_config_parse(text, strlen(text), NULL, &c, &err), 0);
     assert_int_equal(c.ca.n, 3);
-    assert_memory_equal(c.cert.p, "XYZ", 3);
     assert_string_equal(c.exec.command, "bin/p");
     assert_string_equal(c.exec.args[0], "a");
     assert_string_equal(c.exec.env[0], "N=v");

@@ -122,11 +122,9 @@ static void test_depth(void **state)
     struct seen seen = { 0 };
     json_split_init(&s, 1 << 20);
     assert_int_equal(json_split_feed(&s, (const uint8_t *)"{", 1, collect, &seen), 0);
-    int rc = 0;
-    for (int i = 1; i < JSON_SPLIT_DEPTH_MAX; i++)
+    for (int i = 0; i < 20000; i++) /* an API server stores 10,000 levels */
         assert_int_equal(json_split_feed(&s, (const uint8_t *)"[", 1, collect, &seen), 0);
-    rc = json_split_feed(&s, (const uint8_t *)"[", 1, collect, &seen);
-    assert_int_equal(rc, RC_MALFORMED);
+    assert_false(json_split_idle(&s));
     json_split_done(&s);
 }
 

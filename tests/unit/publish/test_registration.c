@@ -24,6 +24,8 @@ static const char *show(enum format f, const char *name, const char *data)
     int n = snprintf(out, sizeof(out), "%s %s", r->host, states[r->state]);
     for (size_t i = 0; i < r->port_count; i++)
         n += snprintf(out + n, sizeof(out) - (size_t)n, " %s=%u", r->ports[i].name, r->ports[i].port);
+    for (size_t i = 0; i < r->notes.len; i++)
+        n += snprintf(out + n, sizeof(out) - (size_t)n, "; %s", r->notes.items[i]);
     registration_free(r);
     return out;
 }
@@ -54,25 +56,40 @@ static void test_decode(void **state)
         { FORMAT_CURATOR, "10.0.0.1:20880", DUBBO, "10.0.0.1 ready main=20880" },
         { FORMAT_CURATOR, "1", "{\"address\":\"a\",\"port\":80,\"sslPort\":443,\"payload\":\"text\"}",
           "a ready https=443 main=80" },
-        { FORMAT_CURATOR, "1", "{\"address\":\"a\",\"port\":443,\"sslPort\":443}", "a ready https=443" },
+        { FORMAT_CURATOR, "1", "{\"address\":\"a\",\"port\":443,\"sslPort\":443}", "a ready https=443 main=443" },
         { FORMAT_CURATOR, "1", "{\"address\":\"a\",\"port\":80,\"enabled\":false}", "a not-ready main=80" },
         { FORMAT_CURATOR, "1", "{\"address\":\"a\"}", "it has no port" },
         { FORMAT_CURATOR, "1", "{\"port\":80}", "it has no address" },
-        { FORMAT_CURATOR, "1", "{\"address\":\"a\",\"port\":70000}", "port: must be 0..65535" },
+        { FORMAT_CURATOR, "1", "{\"address\":\"a\",\"port\":70000}",
+          "port \"main\": expected a number from 1 to 65535" },
+        { FORMAT_CURATOR, "druid", "{\"address\":\"a\",\"port\":80,\"sslPort\":-1}", "a ready main=80" },
+        { FORMAT_CURATOR, "druid", "{\"address\":\"a\",\"port\":-1,\"sslPort\":443}", "a ready https=443" },
+        { FORMAT_CURATOR, "1", "{\"address\":\"a\",\"port\":80.0,\"sslPort\":[]}",
+          "a ready main=80; port \"https\": expected a number from 1 to 65535" },
+        { FORMAT_CURATOR, "1", "{\"address\":\"a\",\"port\":80,\"payload\":{\"metadata\":\"x\",\"\\u0000\":1e999}}",
+          "a ready main=80" },
+        { FORMAT_CURATOR, "1", "\xef\xbb\xbf\n{\"address\":\"[fd00::1%eth0]\",\"port\":80,\"enabled\":\"false\"}",
+          "fd00::1 not-ready main=80" },
+        { FORMAT_CURATOR, "1", "{\"address\":\"a\\u0000b\",\"port\":80}", "address: contains U+0000" },
         { FORMAT_CURATOR, "1", "{\"address\":7,\"port\":80}", "address: must be a string" },
         { FORMAT_CURATOR, "1", "", "none" },
         { FORMAT_CURATOR, "1", "10.0.0.1", "none" }, /* what Curator writes where nothing is said */
         { FORMAT_CURATOR, "10.0.0.1:80-quoll-sync@east", "{\"address\":\"a\",\"port\":80}", "none" },
-        { FORMAT_SERVERSET, "member_0000000001", MEMBER("10.0.0.1", "ALIVE"), "10.0.0.1 ready admin=9990 http=80" },
-        { FORMAT_SERVERSET, "member_0000000001", MEMBER("10.0.0.2", "ALIVE"), "10.0.0.1 ready admin=9990 main=80" },
-        { FORMAT_SERVERSET, "member_0000000001", MEMBER("10.0.0.1", "STOPPING"), "10.0.0.1 ending admin=9990 http=80" },
-        { FORMAT_SERVERSET, "member_0000000001", MEMBER("10.0.0.1", "DEAD"), "10.0.0.1 not-ready admin=9990 http=80" },
+        { FORMAT_SERVERSET, "member_0000000001", MEMBER("10.0.0.1", "ALIVE"),
+          "10.0.0.1 ready admin=9990 http=80 main=80" },
+        { FORMAT_SERVERSET, "member_0000000001", MEMBER("10.0.0.2", "ALIVE"),
+          "10.0.0.1 ready admin=9990 main=80; port \"http\": its host differs from the host of the serviceEndpoint" },
+        { FORMAT_SERVERSET, "member_0000000001", MEMBER("10.0.0.1", "STOPPING"),
+          "10.0.0.1 ending admin=9990 http=80 main=80" },
+        { FORMAT_SERVERSET, "member_0000000001", MEMBER("10.0.0.1", "DEAD"),
+          "10.0.0.1 not-ready admin=9990 http=80 main=80" },
         { FORMAT_SERVERSET, "vector_0000000001", "{\"vector\":[]}", "none" },
         { FORMAT_SERVERSET, "member_1", "{\"metadata\":{\"managedBy\":\"quoll-sync@east\"}}", "none" },
-        { FORMAT_SERVERSET, "member_1", "{\"additionalEndpoints\":{\"a\":1}}",
-          "additionalEndpoints.a: must be an object" },
+        { FORMAT_SERVERSET, "member_1", "{\"additionalEndpoints\":{\"a\":1}}", "it has no address" },
+        { FORMAT_SERVERSET, "member_1",
+          "{\"additionalEndpoints\":{\"a\":{\"host\":\"h\",\"port\":1}},\"status\":\"ALIVE\"}", "h ready a=1" },
         { FORMAT_NERVE, "web1_0000000001", "{\"host\":\"a\",\"port\":80,\"name\":\"web1\"}", "a ready main=80" },
-        { FORMAT_NERVE, "web1_0000000001", "{\"host\":\"a\",\"port\":\"80\"}", "port: must be 0..65535" },
+        { FORMAT_NERVE, "web1_0000000001", "{\"host\":\"a\",\"port\":\"80\"}", "a ready main=80" },
         { FORMAT_NERVE, "10.0.0.1:80-quoll-sync@east", "{\"host\":\"a\",\"port\":80}", "none" },
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#include "refusals.h"
 #include "requests.h"
 
 struct world {
@@ -170,7 +171,8 @@ static void test_others_are_left_alone(void **state)
     add(&w, "10.0.0.1", 80, REGISTRATION_READY);
     put_service(&w, by_hand);
     assert_string_equal(run(&w), "");
-    assert_string_equal(w.why.text, "/services/web is not published: the Service zk/web was made by somebody else");
+    assert_string_equal(w.why.text,
+                        "not publishing /services/web: Service zk/web exists and is not managed by quoll publish");
     w.v.adopt = true;
     assert_string_equal(run(&w), "");
     w.v.adopt = false;
@@ -223,8 +225,8 @@ static void test_copy_by_a_person(void **state)
         assert_string_equal(run(&w), "");
         w.s.source = "/services/copy";
         assert_string_equal(run(&w), "");
-        assert_string_equal(w.why.text,
-                            "/services/copy is not published: the Service zk/copy was made by somebody else");
+        assert_string_equal(
+            w.why.text, "not publishing /services/copy: Service zk/copy exists and is not managed by quoll publish");
     }
     world_done(&w);
 }
@@ -256,6 +258,7 @@ static void test_service_keeps_what_people_set(void **state)
     (void)run(&w);
     json_t *ports = json_object_get(json_object_get(service(&w), "spec"), "ports");
     json_object_set_new(json_array_get(ports, 0), "port", json_integer(8000));
+    json_object_set_new(json_array_get(ports, 0), "targetPort", json_integer(80));
     json_object_set_new(json_array_get(ports, 0), "nodePort", json_integer(30000));
     assert_string_equal(run(&w), "");
     free(w.registrations.items[0]->ports[0].name);
@@ -361,9 +364,123 @@ static void test_56_many_endpoints(void **state)
     world_done(&w);
 }
 
+/* Registers a ServerSet member whose serviceEndpoint has these names too. */
+static void add_member(struct world *w, const char *address, int port, const char *first, const char *second)
+{
+    json_t *where = json_pack("{s:s,s:i}", "host", address, "port", port), *names = json_object();
+    struct publish_endpoint e = { 0 };
+    struct registration *r;
+
+    for (const char *const *name = (const char *const[]){ first, second, NULL }; *name; name++)
+        json_object_set(names, *name, where);
+    json_t *member =
+        json_pack("{s:o,s:o,s:s}", "serviceEndpoint", where, "additionalEndpoints", names, "status", "ALIVE");
+    char *text = json_dumps(member, 0);
+    assert_int_equal(registration_decode(FORMAT_SERVERSET, "member_1", text, strlen(text), &r, NULL), 0);
+    assert_int_equal(ip_parse(address, &e.ip), 0);
+    e.of = r;
+    VEC_PUSH(&w->registrations, r);
+    VEC_PUSH(&w->s.endpoints, e);
+    json_decref(member);
+    free(text);
+}
+
+static void test_port_follows_instances_that_name_it_differently(void **state)
+{
+    static const struct {
+        const char *old_first, *old_second, *new_first, *new_second;
+        int new_port;
+    } cases[] = {
+        { NULL, NULL, "http", NULL, 80 },
+        { NULL, NULL, "http", NULL, 31000 },
+        { "http", NULL, NULL, NULL, 80 },
+        { "http", NULL, "web", NULL, 80 },
+        { "aurora", "http", "http", "aurora", 31000 },
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct world w;
+        world_init(&w);
+        add_member(&w, "10.0.0.1", 80, cases[i].old_first, cases[i].old_second);
+        (void)run(&w);
+        forget_endpoints(&w);
+        add_member(&w, "10.0.0.2", cases[i].new_port, cases[i].new_first, cases[i].new_second);
+        assert_null(strstr(run(&w), "Service"));
+        const json_t *ports = json_object_get(json_object_get(service(&w), "spec"), "ports");
+        assert_int_equal(json_array_size(ports), 1);
+        assert_int_equal(w.v.slices.len, 1);
+        STRMAP_EACH(slot, &w.v.slices)
+        {
+            const json_t *port = json_array_get(json_object_get(slot->value, "ports"), 0);
+            assert_true(json_equal(json_object_get(port, "name"), json_object_get(json_array_get(ports, 0), "name")));
+            assert_int_equal(json_integer_value(json_object_get(port, "port")), cases[i].new_port);
+        }
+        world_done(&w);
+    }
+}
+
+static bool has_this_name(void *name, const struct publish_request *r)
+{
+    return strcmp(name, r->name) == 0;
+}
+
+static void test_held_object_holds_up_no_other(void **state)
+{
+    struct world w;
+    world_init(&w);
+    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.2", 80, REGISTRATION_READY);
+    (void)run(&w);
+    w.s.is_held = has_this_name;
+    /* The Service cannot get its new port. */
+    w.s.data = (char *)"web";
+    w.s.source = "/other/web";
+    add(&w, "10.0.0.3", 80, REGISTRATION_READY);
+    assert_string_equal(run(&w), "~ EndpointSlice zk/web-1 +10.0.0.3; ");
+    /* A new slice cannot be created: an address that has gone is removed all the same. */
+    w.s.data = (char *)"web-2";
+    forget_endpoints(&w);
+    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.2", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.4", 81, REGISTRATION_READY);
+    assert_string_equal(run(&w), "~ Service zk/web; ~ EndpointSlice zk/web-1 -10.0.0.3; ");
+    /* One that would move into it stays. */
+    w.registrations.items[0]->ports[0].port = 81;
+    assert_string_equal(run(&w), "");
+    world_done(&w);
+}
+
+static void test_back_off_is_per_object_and_request(void **state)
+{
+    const struct publish_view v = { .ns = "zk" };
+    struct publish_request r = publish_request_of(&v, "PATCH", PUBLISH_SLICE, "web", json_pack("[i]", 1));
+    struct publish_request changed = publish_request_of(&v, "PATCH", PUBLISH_SLICE, "web", json_pack("[i]", 2));
+    struct publish_request other = publish_request_of(&v, "PATCH", PUBLISH_SERVICE, "web", json_pack("[i]", 1));
+    struct refusals all = { 0 };
+    bool news;
+
+    for (int i = 0; i < 100; i++) {
+        (void)refusals_add(&all, &r, "500", 0, 0, &news);
+        assert_int_equal(news, i == 0);
+        assert_int_equal(refusals_due_ms(&all, &r), i < 6 ? 1000 << i : 60000);
+        assert_int_equal(refusals_due_ms(&all, &changed), 1000);
+        assert_int_equal(refusals_due_ms(&all, &other), 0);
+    }
+    (void)refusals_add(&all, &r, "429", 0, 90000, &news);
+    assert_int_equal(refusals_due_ms(&all, &changed), 90000);
+    refusals_remove(&all, &changed);
+    assert_int_equal(refusals_due_ms(&all, &r), 0);
+    refusals_done(&all);
+    publish_request_done(&r);
+    publish_request_done(&changed);
+    publish_request_done(&other);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_port_follows_instances_that_name_it_differently),
+        cmocka_unit_test(test_held_object_holds_up_no_other),
+        cmocka_unit_test(test_back_off_is_per_object_and_request),
         cmocka_unit_test(test_follows),
         cmocka_unit_test(test_nothing_goes_while_not_all_is_known),
         cmocka_unit_test(test_others_are_left_alone),

@@ -62,6 +62,11 @@ struct kube_stats { /* for metrics and readiness */
 
 struct kube_source; /* one of the two below */
 
+#define KUBE_RESPONSE_TIMEOUT_MS 70000 /* an API server answers 504 by itself after 60 s */
+#define KUBE_RETRY_AFTER_MAX_MS  300000
+
+struct kube_cred;
+
 struct kube_api_options {
     const char *kubeconfig; /* NULL: $KUBECONFIG, then in-cluster, then ~/.kube/config */
     const char *context;    /* NULL: current-context */
@@ -70,11 +75,13 @@ struct kube_api_options {
     uint32_t page_limit;    /* objects a page of a list; 0: 500 */
     /* Timing, 0 = the default in brackets; tests shrink them. */
     uint32_t backoff_min_ms /* [800] */, backoff_max_ms /* [30000] */;
-    uint32_t watch_timeout_min_s /* [300], at most twice that */, watch_grace_ms /* [30000] */;
+    uint32_t watch_timeout_min_s /* [300], at most twice that */, watch_grace_ms /* [70000] */;
     uint64_t seed; /* of the jitter; 0: a random one */
     /* In-cluster: where token, ca.crt and namespace are; NULL: $QUOLL_SERVICEACCOUNT_DIR, then
      * /var/run/secrets/kubernetes.io/serviceaccount. */
     const char *serviceaccount_dir;
+    /* Not NULL: the server and credentials of a kube_caller are shared, so that the user authenticates once. */
+    struct kube_cred *credentials;
 };
 
 /* Opens an API source and starts it. Configuration trouble (no file, bad YAML, unknown context) is

@@ -43,6 +43,8 @@ struct publish_stats {
 int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_options *opt, struct publish **ret,
                  struct failure *err);
 void publish_stats(const struct publish *p, struct publish_stats *ret);
+/* Appends quoll_publish_failing_object, which names each object whose last write failed. */
+void publish_failing_metrics(const struct publish *p, struct wr *w);
 /* Stops publishing and leaves the election. What was published stays. Later the loop frees p and
  * calls `closed`, which must not be NULL. Keep the client open until then. */
 void publish_close(struct publish *p, void (*closed)(void *data), void *data);
