@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/prometheus.h"
+#include "skipped.h"
 
 void sync_metrics(const struct sync *sync, const struct kube_source *source, struct wr *w)
 {
@@ -23,6 +24,7 @@ void sync_metrics(const struct sync *sync, const struct kube_source *source, str
     prom_counter(w, "quoll_sync_write_errors_total", "Multi requests that failed.", s.write_errors);
     prom_gauge(w, "quoll_sync_skipped_objects", "Objects left out: malformed, too large, or not ours to write.",
                s.skipped_objects);
+    skipped_metrics(sync_skipped(sync), w);
     prom_gauge(w, "quoll_sync_name_collisions", "Services left out of a --format because another one has their name.",
                s.name_collisions);
     prom_gauge(w, "quoll_sync_last_lag_seconds", "From the last change's arrival to its commit.",

@@ -18,6 +18,7 @@
 #include "sync/formats.h"
 #include "registry/model.h"
 #include "identity.h"
+#include "skipped.h"
 #include "sync/writer.h"
 #include "plan.h"
 
@@ -80,6 +81,7 @@ struct sync {
     struct plan_limits limits;
 
     struct sync_stats stats;
+    struct strmap skipped; /* see skipped.h */
     bool closing;
     unsigned handles_open;
     void (*closed)(void *data);
@@ -232,9 +234,8 @@ static void note_service_age(struct sync *s, const struct kube_object *obj)
         sync_touch(s);
 }
 
-static void on_upsert(void *data, const struct kube_object *obj)
+static void upsert_object(struct sync *s, const struct kube_object *obj)
 {
-    struct sync *s = data;
     const char *ns = obj->kind == KUBE_NAMESPACE ? obj->name : obj->ns;
 
     if (obj->kind == KUBE_POD && !s->pods)
@@ -261,6 +262,15 @@ static void on_upsert(void *data, const struct kube_object *obj)
         note_service_age(s, obj);
 }
 
+static void on_upsert(void *data, const struct kube_object *obj)
+{
+    struct sync *s = data;
+    uint64_t skipped = s->stats.skipped_objects;
+
+    upsert_object(s, obj);
+    skipped_note(&s->skipped, obj->kind, obj->ns, obj->name, s->stats.skipped_objects != skipped);
+}
+
 static void on_delete(void *data, enum kube_kind kind, const char *ns, const char *name)
 {
     struct sync *s = data;
@@ -269,6 +279,7 @@ static void on_delete(void *data, enum kube_kind kind, const char *ns, const cha
                    : kind == KUBE_SERVICE ? desired_service(&s->desired, ns, name, NULL, now)
                    : kind == KUBE_POD     ? desired_pod(&s->desired, ns, name, NULL, now)
                                           : desired_slice(&s->desired, ns, name, NULL, NULL, now);
+    skipped_note(&s->skipped, kind, ns, name, false);
     if (changed)
         sync_touch(s);
 }
@@ -954,6 +965,7 @@ static void init_prefixes(struct sync *s, const struct sync_options *opt)
 static void sync_free(struct sync *s)
 {
     desired_done(&s->desired);
+    strmap_done(&s->skipped, free);
     plan_done(&s->plan);
     for (size_t i = 0; s->label_prefixes[i]; i++)
         free(s->label_prefixes[i]);
@@ -1058,6 +1070,11 @@ int sync_check_format(const char *text, struct failure *err)
 const struct kube_handler *sync_handler(struct sync *s)
 {
     return &s->handler;
+}
+
+const struct strmap *sync_skipped(const struct sync *s)
+{
+    return &s->skipped;
 }
 
 void sync_stats(const struct sync *s, struct sync_stats *ret)

@@ -1,0 +1,16 @@
+/* skipped.h - the Kubernetes objects whose latest version could not be stored, for a metric that names them. */
+#ifndef SYNC_SKIPPED_H
+#define SYNC_SKIPPED_H
+
+#include "base/map.h"
+#include "kube/kube.h"
+
+/* Adds the object to the set, or removes it. Free the set with strmap_done(set, free). */
+void skipped_note(struct strmap *set, enum kube_kind kind, const char *ns, const char *name, bool skipped);
+/* Appends quoll_sync_skipped_object, for at most 100 objects. */
+void skipped_metrics(const struct strmap *set, struct wr *w);
+
+struct sync;
+const struct strmap *sync_skipped(const struct sync *s);
+
+#endif

@@ -1,0 +1,242 @@
+"""One object that fails, or one connection that dies, does not hold up the rest."""
+import contextlib
+import json
+import select
+import socket
+import subprocess
+import threading
+
+import pytest
+
+from harness.kube_api import ApiServer, Dump, PublishedCluster, event, list_of, service, status, write_kubeconfig
+from harness.pki import Pki
+from harness.quollproc import QuollProcess
+from harness.zkserver import eventually, free_port
+
+ODD_JSON = [b'{"f:a\\u0000b": {}}', b"[" * 9000 + b"]" * 9000, b'"\\ud800"', b"1e999", b"1" * 30, b'"\xff"']
+
+
+def with_odd_field(obj, odd):
+    obj = {**obj, "metadata": {**obj["metadata"], "managedFields": [{"fieldsV1": "ODD"}]}}
+    return json.dumps(obj).encode().replace(b'"ODD"', odd)
+
+
+@pytest.fixture
+def cluster():
+    cluster = PublishedCluster()
+    yield cluster
+    cluster.stop()
+
+
+@pytest.fixture
+def tree(request):
+    return "/" + request.node.name.replace("[", "-").strip("]")
+
+
+@pytest.fixture
+def register(zk, tree):
+    def function(name, address, **fields):
+        data = json.dumps({"address": address, "port": 80, **fields}).encode()
+        zk.create(f"{tree}/{name}/{address}", data, makepath=True)
+    return function
+
+
+@pytest.fixture
+def publish(build_dir, server, cluster, tree, tmp_path):
+    def function(url=cluster.url):
+        config = write_kubeconfig(tmp_path / "config", url, {"insecure-skip-tls-verify": True})
+        return QuollProcess(build_dir, "publish", "--zk", server.address, "--kubeconfig", config, "--to", "default",
+                            "--from", f"curator={tree}", "--settle", "0s")
+    return function
+
+
+def addresses(cluster, name):
+    return sorted(e["addresses"][0] for s in list(cluster.objects["endpointslices"].values())
+                  if s["metadata"]["labels"]["kubernetes.io/service-name"] == name for e in s["endpoints"])
+
+
+def intercept(cluster, name, function):
+    """function(request) handles the creation of this Service."""
+    def before(request):
+        if request.method == "POST" and json.loads(request.body)["metadata"]["name"] == name:
+            function(request)
+            return True
+        return cluster.keep(request)
+    cluster.before = before
+
+
+def creations(cluster, name):
+    return [r for r in cluster.seen("services") if r.body and json.loads(r.body)["metadata"]["name"] == name]
+
+
+def test_odd_json_in_lists_and_watches(tmp_path):
+    listed = b",".join(with_odd_field(service(f"listed-{i}", 1), odd) for i, odd in enumerate(ODD_JSON))
+    page = json.dumps(list_of("Service", ["ITEMS", service("plain", 1)], 5)).encode().replace(b'"ITEMS"', listed)
+
+    def watch(request):
+        request.begin_stream()
+        for i, odd in enumerate(ODD_JSON):
+            request.chunk(event("ADDED", "OBJ").replace(b'"OBJ"', with_odd_field(service(f"added-{i}", 6 + i), odd)))
+        request.hold()
+
+    api = ApiServer(handlers={"services": [lambda r: r.answer(page)], "services?watch": [watch]})
+    dump = Dump("api", f"kubeconfig={write_kubeconfig(tmp_path / 'config', api.url)}")
+    try:
+        dump.until(lambda: len(dump.names("Service")) == 2 * len(ODD_JSON) + 1, "all Services")
+        assert len(api.seen("services")) == 2
+        for name in set(dump.names("Service")) - {"plain"}:
+            assert dump.objects["Service", "default", name]["spec"] == service(name, 1)["spec"]
+            assert sum(f"Service default/{name}," in p for p in dump.problems()) == 1
+    finally:
+        assert dump.close() == 0
+        api.stop()
+
+
+def test_sync_names_a_skipped_object_until_it_is_fixed(build_dir, server, tmp_path):
+    broken, fixed = {**service("broken", 1), "spec": {"ports": [{"port": "x"}]}}, threading.Event()
+
+    def watch(request):
+        request.begin_stream()
+        fixed.wait()
+        request.chunk(event("MODIFIED", service("broken", 6)))
+        request.hold()
+
+    api = ApiServer(handlers={"services": [lambda r: r.answer(list_of("Service", [broken, service("web", 1)], 5))],
+                              "services?watch": [watch]})
+    series = 'quoll_sync_skipped_object{kind="Service",object_namespace="default",name="broken"} 1'
+    try:
+        with QuollProcess(build_dir, "sync", "--zk", server.address, "--kubeconfig",
+                          write_kubeconfig(tmp_path / "config", api.url)) as sync:
+            eventually(lambda: series in sync.http("/metrics")[1], what=sync.log_tail)
+            assert "default/broken" in sync.log_tail() and 'name="web"' not in sync.http("/metrics")[1]
+            fixed.set()
+            eventually(lambda: series not in sync.http("/metrics")[1], what=sync.log_tail)
+    finally:
+        fixed.set()
+        api.stop()
+
+
+@pytest.mark.parametrize("code", [403, 429, 500])
+def test_refused_service_holds_up_no_other(cluster, register, publish, code):
+    """The refused one waits for its Retry-After."""
+    intercept(cluster, "late", lambda r: r.answer(status(code, "X", "range is full"), code, ["Retry-After: 300"]))
+    register("late", "10.0.0.9")
+    with publish() as p:
+        series = 'quoll_publish_failing_object{kind="Service",object_namespace="default",name="late"}'
+        eventually(lambda: p.metric(series) == 1, what=p.log_tail)
+        assert "cannot write Service default/late" in p.log_tail() and "range is full" in p.log_tail()
+        for i in 1, 2, 3:
+            register("web", f"10.0.0.{i}")
+            eventually(lambda: len(addresses(cluster, "web")) == i, what=p.log_tail)
+        assert len(creations(cluster, "late")) == 1 and p.metric("quoll_publish_in_step") == 0
+
+
+def test_refused_service_is_retried_and_forgotten(cluster, register, publish):
+    intercept(cluster, "late", lambda r: r.answer(status(500, "X"), 500))
+    register("late", "10.0.0.9")
+    with publish() as p:
+        eventually(lambda: len(creations(cluster, "late")) >= 2, what=p.log_tail)
+        cluster.before = cluster.keep
+        eventually(lambda: p.metric("quoll_publish_in_step") == 1, what=p.log_tail)
+        assert addresses(cluster, "late") and "quoll_publish_failing_object{" not in p.http("/metrics")[1]
+        assert p.log_tail().count("cannot write") == 1
+
+
+def test_slow_write_is_awaited_and_holds_up_no_other(cluster, register, publish):
+    """An admission webhook that hangs delays a write by 10 s; a client that leaves loses the write."""
+    others_done = threading.Event()
+
+    def admit(request):
+        left = select.select([request.sock], [], [], 6)[0]
+        if not left and others_done.wait(60):
+            cluster.keep(request)
+
+    intercept(cluster, "slow", admit)
+    register("slow", "10.0.0.9")
+    with publish() as p:
+        eventually(lambda: creations(cluster, "slow"), what=p.log_tail)
+        register("web", "10.0.0.1")
+        eventually(lambda: addresses(cluster, "web"), what=p.log_tail)
+        others_done.set()
+        eventually(lambda: addresses(cluster, "slow"), what=p.log_tail)
+        assert p.metric("quoll_publish_errors_total") == 0
+
+
+def test_every_skipped_registration_is_logged(zk, tree, cluster, register, publish):
+    register("web", "240.0.0.1", sslPort=-1)
+    register("web", "10.0.0.2", sslPort=70000)
+    for address in "127.0.1.1", "169.254.0.1":
+        register("web", address)
+    zk.create(f"{tree}/web/binary", b"\x0c\x00\x01", ephemeral=True)
+    with publish() as p:
+        eventually(lambda: addresses(cluster, "web") == ["10.0.0.2", "240.0.0.1"], what=p.log_tail)
+        for znode in "10.0.0.2", "127.0.1.1", "169.254.0.1", "binary":
+            assert p.log_tail().count(f"{tree}/web/{znode}:") == 1
+
+
+class Relay:
+    """Forwards TCP. After silence(), the connections that exist stay open and swallow everything."""
+
+    def __init__(self, port):
+        self.listener, self.to, self.era = socket.create_server(("127.0.0.1", 0)), port, 0
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.forward, args=(self.listener.accept()[0], self.era), daemon=True).start()
+
+    def forward(self, near, era):
+        with contextlib.suppress(OSError), near, socket.create_connection(("127.0.0.1", self.to)) as far:
+            while data := (source := select.select([near, far], [], [])[0][0]).recv(65536):
+                if era == self.era:
+                    (far if source is near else near).sendall(data)
+
+    def silence(self):
+        self.era += 1
+
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+
+@pytest.fixture
+def http2(cluster, tmp_path):
+    """HAProxy speaks HTTP/2 for the cluster, behind a relay."""
+    port, pem = free_port(), Pki(tmp_path, "ca").key("server")[0]
+    (tmp_path / "haproxy.cfg").write_text(
+        "global\n maxconn 50\n nbthread 1\nlisten api\n mode http\n timeout connect 1m\n timeout client 5m\n"
+        f" timeout server 5m\n bind 127.0.0.1:{port} ssl crt {pem} alpn h2\n server api 127.0.0.1:{cluster.port}\n")
+    with subprocess.Popen(["haproxy", "-db", "-f", tmp_path / "haproxy.cfg"]) as haproxy:
+        relay = Relay(port)
+        try:
+            eventually(lambda: socket.create_connection(("127.0.0.1", port)).close() is None, what="HAProxy")
+            yield relay
+        finally:
+            relay.close()
+            haproxy.kill()
+
+
+def test_silent_http2_connections_are_replaced(cluster, register, publish, http2):
+    """That of the writes after 18 s, that of the idle watches after 45 s."""
+    register("web", "10.0.0.1")
+    with publish(f"https://127.0.0.1:{http2.listener.getsockname()[1]}") as p:
+        eventually(lambda: p.metric("quoll_publish_in_step") == 1 and addresses(cluster, "web"), what=p.log_tail)
+        cluster.wait_requests(1, "services", watch=True)
+        http2.silence()
+        register("web", "10.0.0.2")
+        eventually(lambda: len(addresses(cluster, "web")) == 2, timeout=60, what=p.log_tail)
+        assert "no response to a health check" in p.log_tail()
+        eventually(lambda: len(cluster.seen("services", watch=True)) == 2, timeout=90, what=p.log_tail)
+
+
+def test_slow_write_on_a_healthy_http2_connection_is_awaited(cluster, register, publish, http2):
+    def admit(request):
+        cluster.wait_requests(2, "livez")
+        cluster.keep(request)
+
+    intercept(cluster, "slow", admit)
+    register("slow", "10.0.0.9")
+    with publish(f"https://127.0.0.1:{http2.listener.getsockname()[1]}") as p:
+        eventually(lambda: addresses(cluster, "slow"), what=p.log_tail)
+        assert p.metric("quoll_publish_errors_total") == 0
