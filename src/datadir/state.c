@@ -32,15 +32,18 @@ static bool is_restored(const struct datadir_facts *f)
     return !f->epochs.used && f->last_zxid > 0 && (zxid_counter(f->last_zxid) == 0 || f->epochs.foreign);
 }
 
-/* The file `initialize` makes no data count more: other servers may have better data. */
+/* The file `initialize` makes no data count more: other servers may have better data. Nor does it apply to
+ * a directory that only looks empty, because its logs are on a disk that is not mounted. */
 static bool is_meant_to_be_empty(const struct datadir_facts *f)
 {
-    return f->marked && f->last_zxid == 0;
+    return f->marked && f->last_zxid == 0 && (f->created || !f->cut_short);
 }
 
+/* What was accepted had its epoch files, and was as long as reachedZxid says. Anything else has taken its
+ * place since. */
 static bool is_still_accepted(const struct datadir_facts *f)
 {
-    return f->recorded == MEMORY_ACCEPTED && !f->other_id && !f->created;
+    return f->recorded == MEMORY_ACCEPTED && !f->other_id && !f->created && !f->cut_short && f->epochs.used;
 }
 
 /* What may be concluded from a directory about which this server remembers nothing. */
@@ -50,7 +53,7 @@ static enum datadir_reason judge_unknown(const struct datadir_facts *f)
         return DATADIR_EMPTY;
     /* Apache's members keep no such memory. It is written at once: with our reachedZxid in it, the next
      * start would take the directory for one of ours that has lost the file. */
-    if (f->epochs.apaches)
+    if (f->epochs.apaches && !f->cut_short)
         return DATADIR_FROM_APACHE;
     return f->epochs.used ? DATADIR_NO_MEMBERS_FILE : DATADIR_STANDALONE;
 }
@@ -76,7 +79,7 @@ static enum datadir_reason reason_at_start(const struct datadir_facts *f)
         return DATADIR_STILL_JOINING;
     /* Whoever has served has accepted an epoch. An earlier start, which ended before it came here, may
      * have found the directory empty. */
-    if (f->epochs.accepted == 0)
+    if (f->epochs.accepted == 0 || (f->recorded == MEMORY_ACCEPTED && !f->epochs.used))
         return DATADIR_EMPTIED;
     if (f->cut_short)
         return DATADIR_CUT_SHORT;
@@ -103,6 +106,8 @@ struct datadir_verdict datadir_judge(const struct datadir_facts *f)
     v.logs_missing = v.reason == DATADIR_CUT_SHORT || v.reason == DATADIR_OTHER_LOG_DIR;
     v.rewrite = v.state != MEMORY_WHOLE && !v.logs_missing;
     v.confirm = v.state == MEMORY_WHOLE || is_remainder(f, v.state);
+    /* From now on, only reachedZxid shows that the logs of a directory of Apache's are missing. */
+    v.reset_reached = v.reason == DATADIR_FROM_APACHE || (v.reason == DATADIR_INITIALIZED && f->cut_short);
     return v;
 }
 

@@ -15,11 +15,10 @@ int peer_datadir_start(struct peer *p, struct failure *err)
     const struct storage_config *disk = p->host.storage;
     const struct dynconf_memory *m = &p->host.memory;
     struct datadir_facts facts = m->facts;
-    int rc = storage_epochs_load(disk, facts.last_zxid, &p->epochs, err);
+    int rc = storage_epochs_look(disk, facts.last_zxid, &facts.epochs, err);
 
     if (rc < 0)
         return rc;
-    facts.epochs = p->epochs;
     p->datadir = datadir_judge(&facts);
     datadir_explain(&p->datadir, disk->data_dir);
     p->known = m->known;
@@ -29,8 +28,9 @@ int peer_datadir_start(struct peer *p, struct failure *err)
     if (p->datadir.rewrite)
         p->host.remember(p->host.data, p->datadir.state, p->committed, &p->known);
     p->host.memory = (struct dynconf_memory){ 0 };
-    /* From now on, only this shows that the logs of a directory of Apache's are missing. */
-    if (p->datadir.reason == DATADIR_FROM_APACHE)
+    /* Missing epoch files are created last: their absence is a fact that the verdict rests on. */
+    rc = storage_epochs_load(disk, facts.last_zxid, &p->epochs, err);
+    if (rc == 0 && p->datadir.reset_reached)
         rc = storage_reached_set(disk, facts.last_zxid, err);
     return rc;
 }

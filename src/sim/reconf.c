@@ -168,7 +168,8 @@ void reconf_accept(struct node *n)
     struct dynconf_known known = { .ensemble = n->memory.known.ensemble };
 
     vdisk_at(n->disk, n->w->now_us);
-    if (dynconf_remember(&n->storage, n->sid, MEMORY_ACCEPTED, n->cfg.members, &known, &err) < 0)
+    if (storage_reached_set(&n->storage, inv_last_durable(n), &err) < 0 ||
+        dynconf_remember(&n->storage, n->sid, MEMORY_ACCEPTED, n->cfg.members, &known, &err) < 0)
         world_finding(n->w, "server.start", n->sid, "its history cannot be accepted: %s", err.text);
 }
 

@@ -139,7 +139,7 @@ int storage_epoch_announce(const struct storage_config *cfg, int64_t epoch, stru
     return rc;
 }
 
-/* Reads one file; a missing one is made, with the epoch of the last zxid. */
+/* Reads one file; a missing one counts as holding `fallback`. */
 static int load_one(const struct storage_config *cfg, enum storage_epoch which, int64_t fallback, int64_t *ret,
                     bool *ret_found, struct failure *err)
 {
@@ -147,38 +147,28 @@ static int load_one(const struct storage_config *cfg, enum storage_epoch which, 
     int rc = read_number(cfg->vfs, p.file, STORAGE_EPOCH_MAX, ret, err);
     paths_done(&p);
     *ret_found = rc != RC_NOTFOUND;
-    if (*ret_found)
-        return rc;
-    rc = storage_epoch_write(cfg, which, fallback, err);
-    if (rc == 0)
+    if (!*ret_found)
         *ret = fallback;
-    return rc;
+    return *ret_found ? rc : 0;
 }
 
 /* The log or a snapshot is of a later epoch than currentEpoch says. That is a synchronisation cut
  * short by a crash if it was announced; otherwise somebody has put files together that do not
  * belong together. */
-static int adopt_announced(const struct storage_config *cfg, int64_t last_zxid, int64_t *current, struct failure *err)
+static int check_announced(const struct storage_config *cfg, int64_t last_zxid, int64_t current, struct failure *err)
 {
     int64_t announced, epoch = last_zxid >> 32;
     struct epoch_paths p = paths_of(cfg, STORAGE_EPOCH_CURRENT);
     int rc = read_number(cfg->vfs, p.tmp, STORAGE_EPOCH_MAX, &announced, err);
     if (rc == RC_NOTFOUND)
         failure_set(err, RC_CORRUPT, "%s says %lld, but the last zxid is 0x%llx, of epoch %lld", p.file,
-                    (long long)*current, (unsigned long long)last_zxid, (long long)epoch);
+                    (long long)current, (unsigned long long)last_zxid, (long long)epoch);
     else if (rc == 0 && announced < epoch)
         rc = failure_set(err, RC_CORRUPT, "%s says %lld and %s %lld, but the last zxid is 0x%llx, of epoch %lld",
-                         p.file, (long long)*current, p.tmp, (long long)announced, (unsigned long long)last_zxid,
+                         p.file, (long long)current, p.tmp, (long long)announced, (unsigned long long)last_zxid,
                          (long long)epoch);
     paths_done(&p);
-    if (rc < 0)
-        return rc == RC_NOTFOUND ? RC_CORRUPT : rc;
-    log_warn("storage", "a synchronisation was cut short: currentEpoch becomes %lld, was %lld", (long long)epoch,
-             (long long)*current);
-    rc = storage_epoch_write(cfg, STORAGE_EPOCH_CURRENT, epoch, err);
-    if (rc == 0)
-        *current = epoch;
-    return rc;
+    return rc == RC_NOTFOUND ? RC_CORRUPT : rc;
 }
 
 /* ---- how far the history has come ---- */
@@ -273,28 +263,63 @@ static bool went_on_elsewhere(const struct storage_config *cfg)
     return read_reached(cfg, true, &beside, &ignored) == 0 && storage_reached(cfg) >> 32 > MAX(beside, 0) >> 32;
 }
 
+struct epoch_files {
+    struct storage_epochs epochs;
+    bool has_current;
+    int64_t written_current; /* less than epochs.current after a synchronisation that was cut short */
+};
+
+static int read_epoch_files(const struct storage_config *cfg, int64_t last_zxid, struct epoch_files *f,
+                            struct failure *err)
+{
+    ASSERT(last_zxid >= 0);
+    struct storage_epochs *e = &f->epochs;
+    int rc = load_one(cfg, STORAGE_EPOCH_CURRENT, last_zxid >> 32, &f->written_current, &f->has_current, err);
+    e->current = MAX(f->written_current, last_zxid >> 32);
+    if (rc == 0 && e->current > f->written_current)
+        rc = check_announced(cfg, last_zxid, f->written_current, err);
+    if (rc == 0)
+        rc = load_one(cfg, STORAGE_EPOCH_ACCEPTED, last_zxid >> 32, &e->accepted, &e->used, err);
+    if (rc == 0 && e->accepted < e->current)
+        rc = failure_set(err, RC_CORRUPT, "%s/version-2: acceptedEpoch is %lld, less than currentEpoch, %lld",
+                         cfg->data_dir, (long long)e->accepted, (long long)e->current);
+    if (rc < 0)
+        return rc;
+    e->apaches = e->used && storage_reached(cfg) < 0;
+    e->foreign = went_on_elsewhere(cfg);
+    return 0;
+}
+
+int storage_epochs_look(const struct storage_config *cfg, int64_t last_zxid, struct storage_epochs *ret,
+                        struct failure *err)
+{
+    struct epoch_files f = { 0 };
+    int rc = read_epoch_files(cfg, last_zxid, &f, err);
+    if (rc == 0)
+        *ret = f.epochs;
+    return rc;
+}
+
 int storage_epochs_load(const struct storage_config *cfg, int64_t last_zxid, struct storage_epochs *ret,
                         struct failure *err)
 {
-    ASSERT(last_zxid >= 0);
-    struct storage_epochs e = { 0 };
-    bool found;
-    int rc = load_one(cfg, STORAGE_EPOCH_CURRENT, last_zxid >> 32, &e.current, &found, err);
-    if (rc == 0 && last_zxid >> 32 > e.current)
-        rc = adopt_announced(cfg, last_zxid, &e.current, err);
-    if (rc == 0)
-        rc = load_one(cfg, STORAGE_EPOCH_ACCEPTED, last_zxid >> 32, &e.accepted, &found, err);
-    if (rc == 0 && e.accepted < e.current)
-        rc = failure_set(err, RC_CORRUPT, "%s/version-2: acceptedEpoch is %lld, less than currentEpoch, %lld",
-                         cfg->data_dir, (long long)e.accepted, (long long)e.current);
+    struct epoch_files f = { 0 };
+    int rc = read_epoch_files(cfg, last_zxid, &f, err);
+    if (rc < 0)
+        return rc;
+    bool behind = f.written_current < f.epochs.current;
+    if (behind)
+        log_warn("storage", "completing an interrupted sync with the leader: currentEpoch changes from %lld to %lld",
+                 (long long)f.written_current, (long long)f.epochs.current);
+    if (behind || !f.has_current)
+        rc = storage_epoch_write(cfg, STORAGE_EPOCH_CURRENT, f.epochs.current, err);
+    if (rc == 0 && !f.epochs.used)
+        rc = storage_epoch_write(cfg, STORAGE_EPOCH_ACCEPTED, f.epochs.accepted, err);
     if (rc < 0)
         return rc;
     remove_tmp(cfg, STORAGE_EPOCH_CURRENT);
     remove_tmp(cfg, STORAGE_EPOCH_ACCEPTED);
-    e.used = found;
-    e.apaches = found && storage_reached(cfg) < 0;
-    e.foreign = went_on_elsewhere(cfg);
-    *ret = e;
+    *ret = f.epochs;
     return 0;
 }
 

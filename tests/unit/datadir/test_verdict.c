@@ -29,8 +29,9 @@ enum fact {
     /* These follow from the last zxid, the epoch files and reachedZxid. */
     EMPTY = 1 << 10,    /* the last zxid is 0 */
     NO_EPOCH = 1 << 11, /* no epoch was ever accepted */
-    RESTORED = 1 << 12, /* data without epoch files, that begins an epoch or is ahead of dataDir/reachedZxid */
-    APACHE = 1 << 13,   /* epoch files, and no reachedZxid beside them */
+    NO_EPOCH_FILES = 1 << 12,
+    RESTORED = 1 << 13, /* data without epoch files, that begins an epoch or is ahead of dataDir/reachedZxid */
+    APACHE = 1 << 14,   /* epoch files, and no reachedZxid beside them */
 };
 
 enum outcome {
@@ -42,21 +43,28 @@ enum outcome {
 static const struct row {
     unsigned file, with, without;
     enum memory_state state;
+    enum datadir_reason reason;
     unsigned outcome;
 } table[] = {
-    { ANY, MARKER | EMPTY, 0, MEMORY_ACCEPTED, REWRITE },
-    { ACCEPTED, 0, OTHER_ID | CREATED, MEMORY_ACCEPTED, REWRITE },
-    { JOINING | WHOLE | ACCEPTED, RESTORED | CUT_SHORT, 0, MEMORY_IMPORTED, REWRITE | CONFIRM },
-    { ANY, RESTORED, 0, MEMORY_IMPORTED, REWRITE },
-    { NO_FILE, EMPTY | NO_EPOCH, 0, MEMORY_JOINING, REWRITE },
-    { NO_FILE, APACHE, 0, MEMORY_ACCEPTED, REWRITE },
-    { NO_FILE, 0, 0, MEMORY_IMPORTED, REWRITE },
-    { IMPORTED, 0, CREATED, MEMORY_IMPORTED, REWRITE },
-    { WHOLE, CUT_SHORT, OTHER_ID | CREATED | NO_EPOCH, MEMORY_JOINING, LOGS_MISSING | CONFIRM },
-    { WHOLE, NO_LOG_COPY, OTHER_ID | CREATED | NO_EPOCH, MEMORY_JOINING, LOGS_MISSING },
-    { WHOLE, 0, OTHER_ID | CREATED | NO_EPOCH, MEMORY_WHOLE, CONFIRM },
-    { ANY_FILE, CUT_SHORT, 0, MEMORY_JOINING, REWRITE | CONFIRM },
-    { ANY_FILE, 0, 0, MEMORY_JOINING, REWRITE },
+    { ANY, MARKER | CREATED, 0, MEMORY_ACCEPTED, DATADIR_INITIALIZED, REWRITE },
+    { ANY, MARKER | EMPTY, CUT_SHORT, MEMORY_ACCEPTED, DATADIR_INITIALIZED, REWRITE },
+    { ACCEPTED, 0, OTHER_ID | CREATED | CUT_SHORT | NO_EPOCH_FILES, MEMORY_ACCEPTED, DATADIR_FORCED, REWRITE },
+    { JOINING | WHOLE | ACCEPTED, RESTORED | CUT_SHORT, 0, MEMORY_IMPORTED, DATADIR_RESTORED, REWRITE | CONFIRM },
+    { ANY, RESTORED, 0, MEMORY_IMPORTED, DATADIR_RESTORED, REWRITE },
+    { NO_FILE, EMPTY | NO_EPOCH, 0, MEMORY_JOINING, DATADIR_EMPTY, REWRITE },
+    { NO_FILE, APACHE, CUT_SHORT, MEMORY_ACCEPTED, DATADIR_FROM_APACHE, REWRITE },
+    { NO_FILE, NO_EPOCH_FILES, 0, MEMORY_IMPORTED, DATADIR_STANDALONE, REWRITE },
+    { NO_FILE, 0, 0, MEMORY_IMPORTED, DATADIR_NO_MEMBERS_FILE, REWRITE },
+    /* From here on, CUT_SHORT adds CONFIRM to every row that ends in JOINING. */
+    { ANY_FILE, CREATED, 0, MEMORY_JOINING, DATADIR_EMPTIED, REWRITE },
+    { IMPORTED, 0, 0, MEMORY_IMPORTED, DATADIR_STILL_IMPORTED, REWRITE },
+    { ANY_FILE, OTHER_ID, 0, MEMORY_JOINING, DATADIR_OTHER_ID, REWRITE },
+    { JOINING, 0, 0, MEMORY_JOINING, DATADIR_STILL_JOINING, REWRITE },
+    { WHOLE | ACCEPTED, NO_EPOCH, 0, MEMORY_JOINING, DATADIR_EMPTIED, REWRITE },
+    { ACCEPTED, NO_EPOCH_FILES, 0, MEMORY_JOINING, DATADIR_EMPTIED, REWRITE },
+    { WHOLE | ACCEPTED, CUT_SHORT, 0, MEMORY_JOINING, DATADIR_CUT_SHORT, LOGS_MISSING },
+    { WHOLE, NO_LOG_COPY, 0, MEMORY_JOINING, DATADIR_OTHER_LOG_DIR, LOGS_MISSING },
+    { WHOLE, 0, 0, MEMORY_WHOLE, DATADIR_INTACT, CONFIRM },
 };
 
 #define EPOCH 5
@@ -93,6 +101,8 @@ static unsigned all_facts(const struct directory *d)
         facts |= EMPTY;
     if (d->epochs == EPOCHS_ZERO || (no_files && zxid_epoch(d->last_zxid) == 0))
         facts |= NO_EPOCH;
+    if (no_files)
+        facts |= NO_EPOCH_FILES;
     if (no_files && d->last_zxid != 0 && (zxid_counter(d->last_zxid) == 0 || d->notes == NOTES_INNER_AHEAD))
         facts |= RESTORED;
     if (!no_files && d->notes == NOTES_NONE)
@@ -123,6 +133,7 @@ struct machine {
 
 struct result {
     enum memory_state state;
+    enum datadir_reason reason;
     unsigned outcome;
 };
 
@@ -209,6 +220,7 @@ static bool start(struct machine *m, const struct directory *d, struct result *r
     bool started = peer_new(&host, found.tree, &p, &err) == 0;
     if (started) {
         ret->state = p->datadir.state;
+        ret->reason = p->datadir.reason;
         ret->outcome =
             (m->rewritten ? REWRITE : 0) | (p->vouchers ? CONFIRM : 0) | (p->datadir.logs_missing ? LOGS_MISSING : 0);
     }
@@ -236,14 +248,17 @@ static void each_directory(void (*check)(const struct directory *d, void *data),
 static void check_row(const struct directory *d, void *data)
 {
     size_t *uses = data, i = row_of(d);
+    bool remainder = table[i].state == MEMORY_JOINING && (d->facts & ANY_FILE) && (d->facts & CUT_SHORT);
     struct machine m;
     struct result got = { 0 };
 
     machine_init(&m, d);
     assert_true(start(&m, d, &got));
     machine_done(&m);
-    if (got.state != table[i].state || got.outcome != table[i].outcome)
-        fail_msg("facts 0x%x, row %zu: state %d, outcome %u", all_facts(d), i, got.state, got.outcome);
+    if (got.state != table[i].state || got.reason != table[i].reason ||
+        got.outcome != (table[i].outcome | (remainder ? CONFIRM : 0)))
+        fail_msg("facts 0x%x, row %zu: state %d, reason %d, outcome %u", all_facts(d), i, got.state, got.reason,
+                 got.outcome);
     uses[i]++;
 }
 
@@ -257,9 +272,104 @@ static void test_every_combination_has_its_verdict(void **state)
             fail_msg("row %zu matches nothing", i);
 }
 
+static bool votes_at_once(struct result r)
+{
+    return r.state == MEMORY_WHOLE || r.state == MEMORY_ACCEPTED;
+}
+
+/* Starts the server twice, with a power cut at that operation of the first start. The recovery has made the
+ * first snapshot and removed the marker by then. False: the first start was over before that operation. */
+static bool start_twice(const struct directory *d, int64_t crash_at, struct result *ret)
+{
+    struct directory again = *d;
+    struct machine m;
+
+    machine_init(&m, d);
+    faultfs_restart(m.fs, FAULTFS_KEEP_ALL); /* counts operations from here */
+    faultfs_crash_at(m.fs, crash_at);
+    if (crash_at > 0) /* else it stops between the recovery and the verdict, as with an invalid key store */
+        (void)start(&m, d, ret);
+    bool crashed = crash_at == 0 || faultfs_crashed(m.fs);
+    faultfs_restart(m.fs, FAULTFS_LOSE_UNSYNCED);
+    again.facts &= ~(unsigned)(CREATED | MARKER);
+    assert_true(start(&m, &again, ret));
+    machine_done(&m);
+    return crashed;
+}
+
+static void check_interrupted(const struct directory *d, void *data)
+{
+    const struct row *first = &table[row_of(d)];
+    struct result got = { 0 };
+    bool crashed = true;
+
+    (void)data;
+    /* Only the recovery sees that snapshots and logs were deleted while the epoch files stayed. If there
+     * ever was a transaction, reachedZxid makes that CUT_SHORT, too. */
+    if (((d->facts & CREATED) && !(d->facts & CUT_SHORT) && d->epochs != EPOCHS_NONE) ||
+        (first->state != MEMORY_JOINING && first->state != MEMORY_IMPORTED) || (d->facts & (MARKER | NO_LOG_COPY)))
+        return;
+    for (int64_t op = 0; crashed; op++) {
+        crashed = start_twice(d, op, &got);
+        if (votes_at_once(got) || (first->reason == DATADIR_RESTORED && got.state != MEMORY_IMPORTED))
+            fail_msg("facts 0x%x, crash at %lld: state %d, reason %d", all_facts(d), (long long)op, got.state,
+                     got.reason);
+    }
+}
+
+/* A start creates files that the next one takes for facts. */
+static void test_an_interrupted_start_never_earns_a_vote(void **state)
+{
+    each_directory(check_interrupted, NULL);
+}
+
+static void test_events(void **state)
+{
+    static const struct datadir_verdict
+        whole = { .state = MEMORY_WHOLE, .reason = DATADIR_INTACT, .confirm = true },
+        forced = { .state = MEMORY_ACCEPTED, .reason = DATADIR_FORCED, .rewrite = true },
+        backup = { .state = MEMORY_IMPORTED, .reason = DATADIR_RESTORED, .rewrite = true },
+        empty = { .state = MEMORY_JOINING, .reason = DATADIR_EMPTY, .rewrite = true },
+        cut = { .state = MEMORY_JOINING, .reason = DATADIR_CUT_SHORT, .confirm = true, .logs_missing = true };
+    static const struct {
+        const struct datadir_verdict *before;
+        enum datadir_event event;
+        enum memory_state state;
+        unsigned outcome;
+    } cases[] = {
+        { &whole, DATADIR_ON_SAVE, MEMORY_WHOLE, REWRITE | CONFIRM },
+        { &forced, DATADIR_ON_SAVE, MEMORY_WHOLE, REWRITE | CONFIRM },
+        { &backup, DATADIR_ON_SAVE, MEMORY_IMPORTED, REWRITE },
+        { &cut, DATADIR_ON_SAVE, MEMORY_JOINING, REWRITE },
+        { &whole, DATADIR_ON_DATA_CHANGE, MEMORY_WHOLE, CONFIRM },
+        { &empty, DATADIR_ON_DATA_CHANGE, MEMORY_JOINING, 0 },
+        { &cut, DATADIR_ON_DATA_CHANGE, MEMORY_JOINING, REWRITE | CONFIRM },
+        { &backup, DATADIR_ON_MOVED_ASIDE, MEMORY_JOINING, REWRITE },
+        { &whole, DATADIR_ON_CAUGHT_UP, MEMORY_WHOLE, CONFIRM },
+        { &forced, DATADIR_ON_CAUGHT_UP, MEMORY_ACCEPTED, 0 },
+        { &cut, DATADIR_ON_CAUGHT_UP, MEMORY_ACCEPTED, REWRITE },
+        { &backup, DATADIR_ON_SERVED, MEMORY_WHOLE, REWRITE | CONFIRM },
+        { &cut, DATADIR_ON_SERVED, MEMORY_WHOLE, REWRITE | CONFIRM },
+        { &forced, DATADIR_ON_SERVED_UNLOGGED, MEMORY_JOINING, REWRITE },
+        { &whole, DATADIR_ON_ROLLED_BACK, MEMORY_JOINING, REWRITE },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct datadir_verdict v = datadir_after(*cases[i].before, cases[i].event);
+        unsigned outcome = (v.rewrite ? REWRITE : 0) | (v.confirm ? CONFIRM : 0) | (v.logs_missing ? LOGS_MISSING : 0);
+
+        if (v.state != cases[i].state || outcome != cases[i].outcome)
+            fail_msg("case %zu: state %d, outcome %u", i, v.state, outcome);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(test_every_combination_has_its_verdict) };
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_every_combination_has_its_verdict),
+        cmocka_unit_test(test_an_interrupted_start_never_earns_a_vote),
+        cmocka_unit_test(test_events),
+    };
 
     log_set_level(LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -68,7 +68,8 @@ struct datadir_verdict {
     bool confirm;
     /* JOINING only because logs are missing. `members` is left as it is: they may be back at the next start. */
     bool logs_missing;
-    bool marked; /* the file `initialize` was there at the start */
+    bool reset_reached; /* at a start: reachedZxid must be set to the last zxid */
+    bool marked;        /* the file `initialize` was there at the start */
 };
 
 struct datadir_verdict datadir_judge(const struct datadir_facts *f);

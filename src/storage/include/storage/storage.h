@@ -205,6 +205,9 @@ struct storage_epochs {
  * each other, and err says which. */
 int storage_epochs_load(const struct storage_config *cfg, int64_t last_zxid, struct storage_epochs *ret,
                         struct failure *err);
+/* The same result and errors, but nothing is written. */
+int storage_epochs_look(const struct storage_config *cfg, int64_t last_zxid, struct storage_epochs *ret,
+                        struct failure *err);
 int storage_epoch_write(const struct storage_config *cfg, enum storage_epoch which, int64_t epoch, struct failure *err);
 /* A learner calls this before it writes transactions or a snapshot of an epoch above currentEpoch.
  * It may enter that epoch only when all of them are on disk. After a crash in between, the
