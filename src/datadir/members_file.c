@@ -158,6 +158,7 @@ void dynconf_recovered(struct dynconf_memory *m, const struct storage_recovered 
     m->facts.created = r->created;
     m->facts.cut_short = r->cut_short;
     m->facts.last_zxid = r->last_zxid;
+    m->facts.lost_zxid = r->lost_zxid;
 }
 
 int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dynconf_memory *ret, struct failure *err)

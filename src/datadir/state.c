@@ -106,6 +106,7 @@ struct datadir_verdict datadir_judge(const struct datadir_facts *f)
     v.logs_missing = v.reason == DATADIR_CUT_SHORT || v.reason == DATADIR_OTHER_LOG_DIR;
     v.rewrite = v.state != MEMORY_WHOLE && !v.logs_missing;
     v.confirm = v.state == MEMORY_WHOLE || is_remainder(f, v.state);
+    v.lost_zxid = v.state == MEMORY_JOINING && v.confirm ? f->lost_zxid : 0;
     /* From now on, only reachedZxid shows that the logs of a directory of Apache's are missing. */
     v.reset_reached = v.reason == DATADIR_FROM_APACHE || (v.reason == DATADIR_INITIALIZED && f->cut_short);
     return v;
@@ -132,6 +133,8 @@ static struct datadir_verdict verdict_recorded(struct datadir_verdict v, enum da
     v.confirm = confirm;
     v.rewrite = true;
     v.logs_missing = false;
+    if (v.state != MEMORY_JOINING)
+        v.lost_zxid = 0;
     return v;
 }
 

@@ -29,6 +29,7 @@ void learn_begin(struct peer *p, bool observer, int64_t leader_sid)
         .observer = observer,
         .no_observer_log = observer && !cfg->observer_log && !peer_votes_in_proposed(p),
         .resync = p->resync || needs_snapshot(p),
+        .lost_zxid = p->datadir.lost_zxid,
         .leader_zxid = election_vote(p->election).zxid,
     };
     int64_t delay = observer ? peer_random_delay(p, cfg->observer_reconnect_delay_ms) : 0;

@@ -530,6 +530,7 @@ static int check_reached(struct recovery *r, struct storage_recovered *ret)
                            why.text);
     log_warn("storage", "%s", why.text);
     ret->cut_short = true;
+    ret->lost_zxid = reached;
     return 0;
 }
 

@@ -245,10 +245,19 @@ static bool has_all_voters(const struct quorum_config *c, const struct sid_set *
 
 /* A newcomer may have been elected by votes for what it had before it lost its disk. So the election
  * proves nothing: a quorum has to vouch for its history, or every voter has to show that it has no more. */
-static bool newcomer_may_lead(const struct zab_leader *l)
+static bool newcomer_may_lead(struct zab_leader *l)
 {
-    return l->opt.start.may_begin || quorum_config_has_quorum(l->committed, &l->vouching) ||
-           has_all_voters(l->committed, &l->not_ahead);
+    if (l->opt.start.may_begin || quorum_config_has_quorum(l->committed, &l->vouching) ||
+        has_all_voters(l->committed, &l->not_ahead))
+        return true;
+    if (l->had_more.zxid > 0)
+        effects_add(&l->fx, ZAB_WAITING)->text =
+            arena_printf(&l->fx.arena,
+                         "possible data loss: server %lld has had zxid 0x%llx, which this server lacks. Check "
+                         "dataLogDir and its mount on that server. If its logs are lost for good, empty its data "
+                         "directory except for myid",
+                         (long long)l->had_more.sid, (unsigned long long)l->had_more.zxid);
+    return false;
 }
 
 /* Would our history be the whole one? */

@@ -36,6 +36,7 @@ struct leader_peer {
     bool ready, held;
     bool leaving;      /* it may stop, and is about to */
     int64_t last_zxid; /* as it said in ACKEPOCH */
+    int64_t had_zxid;  /* as in struct learner_info */
     /* synchronisation */
     bool op_sent;                    /* DIFF, TRUNC or SNAP has gone */
     bool diff_counted, snap_counted; /* for the throttle */
@@ -92,6 +93,7 @@ struct zab_leader {
     struct sid_set promised;    /* servers that have accepted our epoch, whatever their role and history */
     struct sid_set remembering; /* those of them that are no newcomers */
     struct sid_set not_ahead;   /* servers whose last zxid is not above ours, also those that have no history */
+    struct sid_zxid had_more;   /* a voter whose had_zxid is above our history; zxid 0: none */
     struct sid_set scratch;
     struct sid_set snap_next; /* learners whose log walk failed halfway: they get a snapshot next time */
     int64_t next_anonymous;

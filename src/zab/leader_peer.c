@@ -79,6 +79,7 @@ static void peer_on_info(struct zab_leader *l, struct leader_peer *p, const stru
     p->sid = info.anonymous ? l->next_anonymous-- : info.sid;
     p->observer = q->type == QP_OBSERVERINFO;
     p->knows = info.knows;
+    p->had_zxid = info.had_zxid;
     p->leaving = info.knows & QP_IS_LEAVING;
     p->state = PEER_WAIT_EPOCH;
     p->read_deadline_ms = NEVER_MS; /* it is our turn */
@@ -100,6 +101,13 @@ static bool more_recent(const struct zab_leader *l, int64_t epoch, int64_t zxid)
     int64_t own = s->newcomer ? election_newcomer_epoch(s->imported, s->current_epoch, s->last_zxid) : s->current_epoch;
 
     return epoch > own || (epoch == own && zxid > s->last_zxid);
+}
+
+/* A learner that asks for a snapshot, or whose logs are missing, looks emptier in ACKEPOCH than it was. A
+ * newcomer must not take that for proof that nothing is missing. Any other leader has won by its own vote. */
+static bool hides_more(const struct zab_leader *l, const struct leader_peer *p)
+{
+    return l->opt.start.newcomer && p->had_zxid > 0 && more_recent(l, zxid_epoch(p->had_zxid), p->had_zxid);
 }
 
 static void peer_on_ackepoch(struct zab_leader *l, struct leader_peer *p, const struct qpacket *q)
@@ -133,12 +141,15 @@ static void peer_on_ackepoch(struct zab_leader *l, struct leader_peer *p, const 
         leader_try_epoch_ack(l);
         return;
     }
-    if (q->zxid <= l->opt.start.last_zxid)
+    bool had_more = hides_more(l, p);
+    if (had_more && quorum_config_is_voter(l->committed, p->sid))
+        l->had_more = (struct sid_zxid){ p->sid, p->had_zxid };
+    if (q->zxid <= l->opt.start.last_zxid && !had_more)
         sid_set_add(&l->not_ahead, p->sid);
     if (epoch != -1 && q->zxid != -1 && !p->observer) {
         if (quorum_config_is_voter(l->committed, p->sid))
             sid_set_add(&l->electing, p->sid);
-        if (epoch > 0) /* 0: it has never served in an ensemble, or has forgotten what it did there */
+        if (epoch > 0 && !had_more) /* 0: it has never served in an ensemble, or has forgotten what it did there */
             sid_set_add(&l->vouching, p->sid);
     }
     leader_try_epoch_ack(l);

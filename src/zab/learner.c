@@ -274,6 +274,14 @@ struct zab_txn *learner_txn(struct zab_learner *l, int64_t zxid, struct jbuf dat
 
 /* ---- handshake ---- */
 
+/* What ACKEPOCH cannot say. Imported data counts less than any other, whatever its zxids. */
+static int64_t hidden_zxid(const struct zab_learner *l)
+{
+    const struct zab_start *s = learner_start_of(l);
+
+    return MAX(l->opt.lost_zxid, l->opt.resync && !s->imported ? s->last_zxid : 0);
+}
+
 void zab_learner_opened(struct zab_learner *l)
 {
     if (l->state == LEARNER_STOPPED)
@@ -283,7 +291,8 @@ void zab_learner_opened(struct zab_learner *l)
                                  .protocol_version = QP_PROTOCOL_VERSION,
                                  .config_version = l->committed->version,
                                  .knows = QP_KNOWS_HANDOVER | (learner_start_of(l)->leaving ? QP_IS_LEAVING : 0),
-                                 .ensemble = learner_start_of(l)->ensemble };
+                                 .ensemble = learner_start_of(l)->ensemble,
+                                 .had_zxid = hidden_zxid(l) };
 
     learner_info_packet(effects_packet(&l->fx), l->opt.observer, (uint32_t)l->accepted_epoch, &info);
     effects_send_scratch(&l->fx, 0);

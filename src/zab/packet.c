@@ -157,6 +157,8 @@ int learner_info_read(struct jbuf data, struct learner_info *ret)
         info.knows = rd_i32(&r);
     if (data.n >= 32)
         info.ensemble = rd_u64(&r);
+    if (data.n >= 40)
+        info.had_zxid = rd_i64(&r);
     *ret = info;
     return 0;
 }
@@ -169,10 +171,12 @@ void learner_info_packet(struct wr *w, bool observer, uint32_t accepted_epoch, c
     wr_i64(w, info->sid);
     wr_i32(w, info->protocol_version);
     wr_i64(w, info->config_version);
-    if (info->knows != 0 || info->ensemble != 0)
+    if (info->knows != 0 || info->ensemble != 0 || info->had_zxid != 0)
         wr_i32(w, info->knows);
-    if (info->ensemble != 0)
+    if (info->ensemble != 0 || info->had_zxid != 0)
         wr_u64(w, info->ensemble);
+    if (info->had_zxid != 0)
+        wr_i64(w, info->had_zxid);
     qpacket_end(w, at, NULL);
 }
 

@@ -143,6 +143,31 @@ def test_logs_are_not_found(build_dir, logs):
         close(client)
 
 
+def test_survivor_starts_without_its_logs(build_dir):
+    """Two disks are lost, and the third server has only snapshot.0 until its log disk is mounted. All three look
+    empty, and still do not bootstrap a new ensemble."""
+    e = Told(build_dir)
+    for s in e.servers:
+        s.props["dataLogDir"] = s.datadir / "log"
+    with e:
+        acked = write_everywhere(e, "early")
+        survivor, *emptied = e.servers  # the highest ID wins among empty servers
+        for s in e.servers:
+            s.stop()
+        for s in emptied:
+            lose_disk(s)
+            shutil.rmtree(s.datadir / "log")
+        survivor.props["dataLogDir"] = survivor.datadir / "not-mounted"
+        started(*e.servers)
+        e.assert_says(f"possible data loss: server {survivor.myid} has had zxid", emptied[-1])
+        survivor.stop()
+        survivor.props["dataLogDir"] = survivor.datadir / "log"
+        survivor.command()  # which writes zoo.cfg
+        quoll(build_dir, "ensemble", "recover", survivor.datadir / "zoo.cfg", "--accept-loss")
+        survivor.start(wait=False)
+        assert_kept(e, acked)
+
+
 def test_log_of_a_server_alone_is_lost(build_dir):
     """An operator accepts that. The clients have seen more than is left, and go on by themselves."""
     with QuollMember(build_dir, 0, {}) as alone:

@@ -566,16 +566,23 @@ static void test_lost_logs(void **state)
     tear_down(&s);
 }
 
-static void join_with(struct stage *s, int64_t sid, int64_t zxid, int32_t current_epoch)
+static void join_having_had(struct stage *s, int64_t sid, int64_t zxid, int32_t current_epoch, int64_t had_zxid)
 {
     struct wr w = wr_init(0);
 
     zab_leader_peer_open(s->l, 10 + (uint64_t)sid);
-    learner_info_packet(&w, false, 1, &(struct learner_info){ .sid = sid, .protocol_version = QP_PROTOCOL_VERSION });
+    learner_info_packet(
+        &w, false, 1,
+        &(struct learner_info){ .sid = sid, .protocol_version = QP_PROTOCOL_VERSION, .had_zxid = had_zxid });
     hear(s, 10 + (uint64_t)sid, &w);
     w = wr_init(0);
     qp_i32_packet(&w, QP_ACKEPOCH, zxid, current_epoch);
     hear(s, 10 + (uint64_t)sid, &w);
+}
+
+static void join_with(struct stage *s, int64_t sid, int64_t zxid, int32_t current_epoch)
+{
+    join_having_had(s, sid, zxid, current_epoch, 0);
 }
 
 /* A server has lost its disk in the middle of an election, and is elected for what it had. Together with one
@@ -587,12 +594,17 @@ static void test_newcomer_leads_only_when_nothing_can_be_missing(void **state)
         int64_t zxid; /* of the third server */
         int32_t epoch;
         bool leads;
+        int64_t had_zxid;
     } cases[] = {
         { "it has more", E1 + 9, 1, false },
         { "it has as much", E1 + 5, 1, true },
         { "it is empty", 0, 0, true },
         { "it is empty, and has not voted", 0, -1, true },
         { "it is a newcomer that has more", E1 + 9, 0, false },
+        { "it asks for a snapshot, and has more", 0, 1, false, E1 + 9 },
+        { "it asks for a snapshot without being counted, and has more", -1, -1, false, E1 + 9 },
+        { "it asks for a snapshot, and has as much", 0, 1, true, E1 + 5 },
+        { "its logs are missing, and had more", 0, 0, false, E1 + 9 },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -607,7 +619,7 @@ static void test_newcomer_leads_only_when_nothing_can_be_missing(void **state)
         shell(&s);
         join_with(&s, 2, E1 + 5, 1);
         EXPECT(&s, "12:LEADERINFO");
-        join_with(&s, 3, cases[i].zxid, cases[i].epoch);
+        join_having_had(&s, 3, cases[i].zxid, cases[i].epoch, cases[i].had_zxid);
         assert_int_equal(strstr(s.log, "12:NEWLEADER") != NULL, cases[i].leads);
         tear_down(&s);
     }

@@ -29,7 +29,7 @@ struct datadir_facts {
     bool no_log_copy; /* dataLogDir is another directory, and lacks the copy of the file */
     /* From the recovery, as in struct storage_recovered. */
     bool marked, created, cut_short;
-    int64_t last_zxid;
+    int64_t last_zxid, lost_zxid;
     struct storage_epochs epochs;
 };
 
@@ -70,6 +70,7 @@ struct datadir_verdict {
     bool logs_missing;
     bool reset_reached; /* at a start: reachedZxid must be set to the last zxid */
     bool marked;        /* the file `initialize` was there at the start */
+    int64_t lost_zxid;  /* an ensemble's transaction that this disk has had and lacks; 0: none is known */
 };
 
 struct datadir_verdict datadir_judge(const struct datadir_facts *f);

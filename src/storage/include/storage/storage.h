@@ -41,8 +41,9 @@ struct storage_recovered {
     /* the history has been longer: its newest log or snapshot is missing. storage_recover: only with
      * keep_orphans and without only_copy; else that is RC_CORRUPT */
     bool cut_short;
-    bool no_log;  /* there is no log file: perhaps there is a dataLogDir that cfg does not name */
-    bool created; /* the directory was empty: snapshot.0 was written */
+    int64_t lost_zxid; /* storage_recover with cut_short: how far it had come, at least; else 0 */
+    bool no_log;       /* there is no log file: perhaps there is a dataLogDir that cfg does not name */
+    bool created;      /* the directory was empty: snapshot.0 was written */
     /* the file `initialize` was there: an operator expects the directory to be empty
      * (zkServer-initialize.sh). It counts once */
     bool marked;

@@ -98,6 +98,7 @@ struct learner_info {
     int64_t config_version;
     int32_t knows;     /* QP_KNOWS_*, QP_IS_*; 0: an Apache server */
     uint64_t ensemble; /* to which the learner belongs; 0: it does not know */
+    int64_t had_zxid;  /* how far its history has come, if ACKEPOCH will say less; else 0 */
 };
 int learner_info_read(struct jbuf data, struct learner_info *ret);
 void learner_info_packet(struct wr *w, bool observer, uint32_t accepted_epoch, const struct learner_info *info);

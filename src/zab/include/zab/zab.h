@@ -267,9 +267,10 @@ struct zab_learner_options {
     /* syncEnabled=false: an observer keeps no log. Not for a voter of `last_seen`: what it
      * acknowledges by NEWLEADER counts */
     bool no_observer_log;
-    /* Ask for a snapshot, whatever is on disk (after ZAB_STOP_RESYNC). The leader is not told how far our
+    /* Ask for a snapshot, whatever is on disk (after ZAB_STOP_RESYNC). ACKEPOCH does not tell how far our
      * history goes: a member is `uncounted` unless the leader's is known to go as far. */
     bool resync;
+    int64_t lost_zxid; /* a transaction that our disk has had and lacks; 0: none is known */
     /* The end of the leader's history when it was elected, as its vote says. 0: not known */
     int64_t leader_zxid;
 };
