@@ -196,7 +196,7 @@ static void stream_set_watches(struct watches_check *c, struct watch_stream *s, 
                 d.event = ZK_EVENT_CREATED;
             else if (list == 2 && n->stat.pzxid > op->relative_zxid)
                 d.event = ZK_EVENT_CHILDREN_CHANGED;
-            if (d.event != 0)
+            if (d.event != 0 && (!n || model_allows(n->acl, ZK_PERM_READ))) /* else it is a watch again */
                 VEC_PUSH(&want, d);
             else if (list == 3)
                 watched_add(s, path, PERSISTENT, PERSISTENT);
