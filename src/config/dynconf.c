@@ -7,8 +7,7 @@
 
 #include "base/properties.h"
 #include "base/str.h"
-
-#define STATIC_MAX (1 << 20)
+#include "storage/vfs_text.h"
 
 /* ---- texts ---- */
 
@@ -85,7 +84,7 @@ int dynconf_edit(struct wr *w, struct buf text, bool drop_client_port, const cha
 
 int dynconf_fail(struct failure *err, int rc, const char *what, const char *path)
 {
-    return failure_set(err, rc, "%s %s: %s", what, path, errno ? strerror(errno) : rc_str(rc));
+    return failure_set(err, rc, "cannot %s %s: %s", what, path, errno ? strerror(errno) : rc_str(rc));
 }
 
 static char *dir_of(const char *path)
@@ -101,8 +100,6 @@ static int write_whole(const struct vfs *vfs, const char *path, const char *like
 {
     struct vfs_file *f;
 
-    if (like)
-        (void)vfs->remove(vfs->ctx, path); /* one that a crash left may be open to all */
     errno = 0;
     int rc = vfs->open(vfs->ctx, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE | (like ? VFS_PRIVATE : 0), &f);
     if (rc < 0)
@@ -135,29 +132,6 @@ int dynconf_replace(const struct vfs *vfs, const char *path, const char *like, s
     return rc;
 }
 
-int read_whole(const struct vfs *vfs, const char *path, int64_t max, struct wr *w, struct failure *err)
-{
-    struct vfs_file *f;
-    int64_t size;
-
-    errno = 0;
-    int rc = vfs->open(vfs->ctx, path, VFS_READ, &f);
-    if (rc < 0)
-        return dynconf_fail(err, rc, "open", path);
-    size = vfs->size(f);
-    if (size > max)
-        size = RC_TOOBIG;
-    if (size > 0) {
-        uint8_t *bytes = x_malloc((size_t)size);
-        size = vfs->read_at(f, bytes, (size_t)size, 0);
-        if (size > 0)
-            wr_bytes(w, bytes, (size_t)size);
-        free(bytes);
-    }
-    vfs->close(f);
-    return size < 0 ? dynconf_fail(err, (int)size, "read", path) : 0;
-}
-
 static char *next_path(const char *cfg_path)
 {
     return x_asprintf("%s.dynamic.next", cfg_path);
@@ -186,15 +160,16 @@ void dynconf_drop_next(const struct vfs *vfs, const char *cfg_path)
 static int edit_static(const struct vfs *vfs, const char *cfg_path, const char *dynamic_file, bool drop_client_port,
                        struct failure *err)
 {
-    struct wr before = wr_init(0), after = wr_init(0);
-    int rc = read_whole(vfs, cfg_path, STATIC_MAX, &before, err);
+    struct textfile before = { 0 };
+    struct wr after = wr_init(0);
+    /* The result is UTF-8 without a byte order mark, however the file was saved: Apache reads no other. */
+    int rc = vfs_read_text(vfs, "server configuration", cfg_path, TEXTFILE_KEEP_CR, &before, err);
 
-    errno = 0;
-    if (rc == 0 && (rc = dynconf_edit(&after, buf_of(before.p, before.n), drop_client_port, dynamic_file)) < 0)
-        rc = dynconf_fail(err, rc, "edit", cfg_path);
+    if (rc == 0 && (rc = dynconf_edit(&after, buf_of(before.text, before.len), drop_client_port, dynamic_file)) < 0)
+        rc = failure_set(err, rc, "cannot rewrite %s: invalid \\u escape", cfg_path);
     if (rc == 0)
         rc = dynconf_replace(vfs, cfg_path, cfg_path, buf_of(after.p, after.n), err);
-    wr_done(&before);
+    free(before.text);
     wr_done(&after);
     return rc;
 }
@@ -228,9 +203,20 @@ int dynconf_backup(const struct vfs *vfs, const char *cfg_path, const char *text
 
 /* ---- at a start ---- */
 
-int dynconf_invalid(struct failure *err, const char *path, const char *why)
+static int dynconf_invalid(struct failure *err, const char *path, const char *why)
 {
-    return failure_set(err, RC_INVAL, "%s: %s", path, why);
+    return failure_set(err, RC_INVAL, "invalid dynamic configuration file %s: %s", path, why);
+}
+
+static bool has_version_line(const struct textfile *file)
+{
+    struct properties in = properties_init(file->text, file->len);
+    bool found = false;
+
+    while (!found && properties_next(&in) > 0)
+        found = strcmp(wr_cstr(&in.key), "version") == 0;
+    properties_done(&in);
+    return found;
 }
 
 /* "zoo.cfg.dynamic.100000003" */
@@ -246,18 +232,18 @@ static int64_t version_in_name(const char *path)
 int dynconf_read(const struct vfs *vfs, const char *path, const struct quorum_options *opt, struct quorum_config **ret,
                  struct failure *err)
 {
-    struct wr w = wr_init(0);
+    struct textfile file = { 0 };
     struct quorum_config *c = NULL;
-    int rc = read_whole(vfs, path, QUORUM_TEXT_MAX, &w, err);
+    int rc = vfs_read_text(vfs, "dynamic configuration file", path, 0, &file, err);
 
-    if (rc == 0 && (str_has_prefix(wr_cstr(&w), "version") || strstr(wr_cstr(&w), "\nversion")))
-        rc = dynconf_invalid(err, path, "a line \"version\" must not be in it: the file's name says it");
-    else if (rc == 0 && quorum_config_parse(buf_of(w.p, w.n), opt, &c, err) < 0)
+    if (rc == 0 && has_version_line(&file))
+        rc = dynconf_invalid(err, path, "remove the 'version' line; the version is the suffix of the file name");
+    else if (rc == 0 && quorum_config_parse(buf_of(file.text, file.len), opt, &c, err) < 0)
         rc = dynconf_invalid(err, path, err->text);
     if (rc == 0)
         *ret = quorum_config_with_version(c, version_in_name(path));
     quorum_config_unref(c);
-    wr_done(&w);
+    free(file.text);
     return rc;
 }
 
@@ -265,19 +251,19 @@ int dynconf_read_next(const struct vfs *vfs, const char *cfg_path, const struct 
                       const struct quorum_config *committed, struct quorum_config **ret, struct failure *err)
 {
     char *path = next_path(cfg_path);
-    struct wr w = wr_init(0);
-    int rc = read_whole(vfs, path, QUORUM_TEXT_MAX, &w, err);
+    struct textfile file = { 0 };
+    int rc = vfs_read_text(vfs, "dynamic configuration file", path, 0, &file, err);
 
     *ret = NULL;
     if (rc == RC_NOTFOUND)
         rc = 0;
-    else if (rc == 0 && quorum_config_parse(buf_of(w.p, w.n), opt, ret, err) < 0)
+    else if (rc == 0 && quorum_config_parse(buf_of(file.text, file.len), opt, ret, err) < 0)
         rc = dynconf_invalid(err, path, err->text);
     if (*ret && (*ret)->version <= committed->version) {
         quorum_config_unref(*ret);
         *ret = NULL;
     }
-    wr_done(&w);
+    free(file.text);
     free(path);
     return rc;
 }

@@ -12,7 +12,8 @@ static const struct {
 } explanations[DATADIR_REASONS] = {
     [DATADIR_INITIALIZED] = { LOG_INFO, "data directory initialized",
                               "It is empty and had the file 'initialize', so the server votes at once" },
-    [DATADIR_FROM_APACHE] = { LOG_INFO, "data directory taken over from Apache ZooKeeper", "The server votes at once" },
+    [DATADIR_FROM_APACHE] = { LOG_INFO, "data directory taken over from Apache ZooKeeper or an early Quoll release",
+                              "The server votes at once" },
     [DATADIR_FORCED] = { LOG_INFO, "data directory accepted as complete",
                          "'quoll ensemble recover' or the previous start recorded that, so the server votes at once" },
     [DATADIR_RESTORED] = { LOG_INFO, "data directory holds a restored backup",

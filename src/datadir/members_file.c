@@ -8,6 +8,7 @@
 #include "base/properties.h"
 #include "base/str.h"
 #include "config/dynconf.h"
+#include "storage/vfs_text.h"
 #include "zab/window.h"
 
 /* ---- what the data directory remembers ---- */
@@ -87,6 +88,14 @@ int dynconf_forget(const struct storage_config *disk, struct failure *err)
 /* What the data directory has was written by this server, maybe under other settings. */
 static const struct quorum_options kept_lists = { .multi_address = true };
 
+static int memory_hex(const char *value, uint64_t *ret)
+{
+    char *end;
+
+    *ret = strtoull(value, &end, 16);
+    return *end ? RC_INVAL : 0;
+}
+
 /* Reads a line that is no list. RC_NOTFOUND: it is none of those. */
 static int memory_set(struct dynconf_memory *m, int64_t *ret_sid, const char *key, const char *value)
 {
@@ -94,21 +103,21 @@ static int memory_set(struct dynconf_memory *m, int64_t *ret_sid, const char *ke
 
     if (strcmp(key, "me") == 0)
         return str_to_i64(value, 0, 255, ret_sid);
-    if (strcmp(key, "history") == 0) {
-        for (size_t i = MEMORY_JOINING; i < ARRAY_LEN(memory_names); i++)
-            if (strcmp(value, memory_names[i]) == 0)
-                m->facts.recorded = (enum memory_state)i;
-    } else if (strcmp(key, "ensemble") == 0) {
-        m->known.ensemble = strtoull(value, NULL, 16);
-    } else if (str_has_prefix(key, "reached.") && str_to_i64(key + strlen("reached."), 0, 255, &sid) == 0) {
-        m->known.reached[sid] = (int64_t)strtoull(value, NULL, 16);
-    } else {
+    if (strcmp(key, "ensemble") == 0)
+        return memory_hex(value, &m->known.ensemble);
+    if (str_has_prefix(key, "reached.") && str_to_i64(key + strlen("reached."), 0, 255, &sid) == 0)
+        return memory_hex(value, (uint64_t *)&m->known.reached[sid]);
+    if (strcmp(key, "history") != 0)
         return RC_NOTFOUND;
-    }
-    return 0;
+    for (size_t i = MEMORY_JOINING; i < ARRAY_LEN(memory_names); i++)
+        if (strcmp(value, memory_names[i]) == 0) {
+            m->facts.recorded = (enum memory_state)i;
+            return 0;
+        }
+    return RC_INVAL;
 }
 
-static int memory_parse(struct buf text, int64_t my_sid, struct dynconf_memory *ret)
+static int memory_parse(struct buf text, int64_t my_sid, struct dynconf_memory *ret, struct failure *why)
 {
     struct properties in = properties_init((const char *)text.p, text.n);
     struct quorum_builder *b = quorum_builder_new(&kept_lists);
@@ -124,10 +133,12 @@ static int memory_parse(struct buf text, int64_t my_sid, struct dynconf_memory *
         if (rc == RC_NOTFOUND)
             rc = 0; /* a later version wrote it */
     }
-    if (rc == 0)
-        rc = quorum_builder_build(b, &ret->members, NULL);
-    if (rc == 0 && (sid < 0 || ret->facts.recorded == MEMORY_UNKNOWN))
-        rc = RC_INVAL;
+    if (rc < 0)
+        failure_set(why, rc, "invalid value on line %d", in.key_line);
+    else if (sid < 0 || ret->facts.recorded == MEMORY_UNKNOWN)
+        rc = failure_set(why, RC_INVAL, "the key '%s' is missing", sid < 0 ? "me" : "history");
+    else
+        rc = quorum_builder_build(b, &ret->members, why);
     ret->facts.other_id = sid != my_sid;
     quorum_builder_free(b);
     properties_done(&in);
@@ -164,18 +175,22 @@ void dynconf_recovered(struct dynconf_memory *m, const struct storage_recovered 
 int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dynconf_memory *ret, struct failure *err)
 {
     char *path = memory_path(disk->data_dir);
-    struct wr w = wr_init(0);
-    int rc = read_whole(disk->vfs, path, QUORUM_TEXT_MAX, &w, err);
+    struct textfile file = { 0 };
+    struct failure why = { "" };
+    int rc = vfs_read_text(disk->vfs, "members file", path, 0, &file, err);
 
     *ret = (struct dynconf_memory){ 0 };
-    if (rc == 0 && memory_parse(buf_of(w.p, w.n), my_sid, ret) < 0) {
+    if (rc == 0 && memory_parse(buf_of(file.text, file.len), my_sid, ret, &why) < 0) {
         dynconf_memory_done(ret);
-        rc = dynconf_invalid(err, path, "damaged");
+        rc = failure_set(
+            err, RC_INVAL,
+            "corrupt members file %s: %s. Correct it, or delete it if the other voters have their data: the server then syncs from them",
+            path, why.text);
     } else if (rc == RC_NOTFOUND) {
         rc = 0;
     }
     ret->facts.no_log_copy = ret->members && memory_is_lost(disk->vfs, other_dir(disk));
-    wr_done(&w);
+    free(file.text);
     free(path);
     return rc;
 }

@@ -11,34 +11,11 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "base/textfile.h"
-
-#define TEXT_MAX 64
+#include "storage/vfs_text.h"
 
 static const char *const epoch_names[] = {
     [STORAGE_EPOCH_ACCEPTED] = "acceptedEpoch", [STORAGE_EPOCH_CURRENT] = "currentEpoch"
 };
-
-/* Reads a small text file; *ret is NUL-terminated. RC_NOTFOUND: there is none (err is filled
- * nevertheless).
- * */
-static int epoch_read_text(const struct vfs *vfs, const char *path, char ret[TEXT_MAX + 1], struct failure *err)
-{
-    struct vfs_file *f;
-    int rc = vfs->open(vfs->ctx, path, VFS_READ, &f);
-    if (rc < 0)
-        return storage_fail_io(err, rc, "open", path);
-    int64_t got = vfs->read_at(f, ret, TEXT_MAX, 0);
-    vfs->close(f);
-    if (got < 0)
-        return storage_fail_io(err, (int)got, "read", path);
-    struct textfile decoded; /* myid is written by people, with any editor */
-    ret[got] = 0;
-    if (textfile_decode(buf_of(ret, (size_t)got), 0, &decoded, NULL) == 0) {
-        (void)snprintf(ret, TEXT_MAX + 1, "%s", decoded.text); /* a number fits */
-        free(decoded.text);
-    }
-    return 0;
-}
 
 /* Cuts at the end of the first line, and blanks around it. */
 static char *trim_first_line(char *text)
@@ -51,16 +28,20 @@ static char *trim_first_line(char *text)
     return text;
 }
 
+/* RC_NOTFOUND: there is no such file (err is filled nevertheless). RC_CORRUPT: it holds anything else. */
 static int read_number(const struct vfs *vfs, const char *path, int64_t max, int64_t *ret, struct failure *err)
 {
-    char text[TEXT_MAX + 1];
-    int rc = epoch_read_text(vfs, path, text, err);
+    struct textfile file;
+    int rc = vfs_read_text(vfs, "file", path, 0, &file, err);
     if (rc < 0)
-        return rc;
-    char *line = trim_first_line(text);
+        return rc == RC_MALFORMED || rc == RC_TOOBIG ? RC_CORRUPT : rc;
+    char *line = trim_first_line(file.text);
     if (str_to_i64(line, 0, max, ret) < 0)
-        return failure_set(err, RC_CORRUPT, "%s: '%s' is not a number from 0 to %lld", path, line, (long long)max);
-    return 0;
+        rc = failure_set(err, RC_CORRUPT,
+                         "invalid content in %s: expected a number from 0 to %lld on the first line, found '%.40s'",
+                         path, (long long)max, line);
+    free(file.text);
+    return rc;
 }
 
 struct epoch_paths {

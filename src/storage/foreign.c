@@ -13,7 +13,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/properties.h"
 #include "base/str.h"
+#include "base/textfile.h"
 
 #define CONFIG_MAX (1 << 20)
 
@@ -75,24 +77,20 @@ static bool is_our_dir(const struct foreign *s, const char *path)
 /* Does this configuration file say dataDir=<one of ours>? */
 static bool config_names_dir(const struct foreign *s, const char *path)
 {
-    uint8_t *text;
-    size_t n;
+    struct textfile file;
     bool found = false;
-    if (file_read(path, CONFIG_MAX, &text, &n) < 0)
+    if (textfile_read("server configuration", path, TEXTFILE_MAX, TEXTFILE_KEEP_BYTES, &file, NULL) < 0)
         return false;
-    char **lines = str_split((const char *)text, "\r\n", NULL);
-    for (char **line = lines; *line && !found; line++) {
-        const char *eq = strchr(*line, '=');
-        if (!eq || (!str_has_prefix(*line, "dataDir") && !str_has_prefix(*line, "dataLogDir")))
+    struct properties in = properties_init(file.text, file.len);
+    while (!found && properties_next(&in) > 0) {
+        if (strcmp(wr_cstr(&in.key), "dataDir") != 0 && strcmp(wr_cstr(&in.key), "dataLogDir") != 0)
             continue;
-        for (eq++; isspace((unsigned char)*eq);)
-            eq++;
-        char *dir = path_of(s, eq);
+        char *dir = path_of(s, wr_cstr(&in.value));
         found = is_our_dir(s, dir);
         free(dir);
     }
-    str_split_free(lines);
-    free(text);
+    properties_done(&in);
+    free(file.text);
     return found;
 }
 

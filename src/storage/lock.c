@@ -31,7 +31,8 @@ static int lock_dir(const struct storage_config *cfg, const char *dir, uint64_t 
     if (rc < 0)
         return storage_fail_io(err, rc, "make", dir);
     char *path = x_asprintf("%s/quoll.lock", dir);
-    int top = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    int top = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
+        fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
     if (fd < 0)
         rc = failure_set(err, errno == EACCES || errno == EROFS ? RC_DENIED : RC_IO, "cannot open %s: %s", path,
                          strerror(errno));
@@ -39,7 +40,7 @@ static int lock_dir(const struct storage_config *cfg, const char *dir, uint64_t 
         rc = errno == EWOULDBLOCK ? failure_set(err, RC_BUSY, "%s: another server uses this directory", path)
                                   : failure_set(err, RC_IO, "cannot lock %s: %s", path, strerror(errno));
     struct stat st;
-    if (rc == 0 && stat(dir, &st) == 0)
+    if (rc == 0 && fstat(fd, &st) == 0 && st.st_nlink == 1 && stat(dir, &st) == 0)
         (void)!fchown(fd, st.st_uid, st.st_gid); /* root may have made it, for a server that runs as another user */
     if (rc == 0)
         *ret_disk = disk_of(dir);

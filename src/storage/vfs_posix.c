@@ -8,7 +8,10 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
+
+#define ACCESS_ACL "system.posix_acl_access"
 
 struct vfs_file {
     int fd;
@@ -33,17 +36,28 @@ static int vfs_rc_of_errno(void)
     return RC_IO;
 }
 
-static int posix_open_file(void *ctx, const char *path, int flags, struct vfs_file **ret)
+static int open_retrying(const char *path, int oflags, mode_t mode)
 {
-    int oflags = O_CLOEXEC | (flags & VFS_WRITE ? O_RDWR : O_RDONLY);
-    if (flags & VFS_CREATE)
-        oflags |= O_CREAT;
-    if (flags & VFS_TRUNCATE)
-        oflags |= O_TRUNC;
     int fd;
     do
-        fd = open(path, oflags, flags & VFS_PRIVATE ? 0600 : 0644);
+        fd = open(path, oflags, mode);
     while (fd < 0 && errno == EINTR);
+    return fd;
+}
+
+static int posix_open_file(void *ctx, const char *path, int flags, struct vfs_file **ret)
+{
+    /* O_NONBLOCK means nothing for a regular file; a FIFO in its place must not block the server. */
+    int oflags = O_CLOEXEC | O_NONBLOCK | O_NOCTTY | (flags & VFS_WRITE ? O_RDWR : O_RDONLY);
+    mode_t mode = flags & VFS_PRIVATE ? 0600 : 0644;
+    bool fresh = (flags & VFS_CREATE) && (flags & VFS_TRUNCATE);
+    if (flags & VFS_CREATE)
+        oflags |= O_CREAT | O_NOFOLLOW;
+    if (flags & VFS_TRUNCATE)
+        oflags |= fresh ? O_EXCL : O_TRUNC;
+    int fd = open_retrying(path, oflags, mode);
+    if (fd < 0 && errno == EEXIST && unlink(path) == 0)
+        fd = open_retrying(path, oflags, mode);
     if (fd < 0)
         return vfs_rc_of_errno();
     struct stat st;
@@ -222,16 +236,49 @@ static bool posix_same(void *ctx, const char *a, const char *b)
     return stat(a, &sa) == 0 && stat(b, &sb) == 0 && sa.st_dev == sb.st_dev && sa.st_ino == sb.st_ino;
 }
 
+/* 1: `like` has an ACL, and fd has it now. 0: it has none. -1: failed. */
+static int copy_access_acl(int fd, const char *like)
+{
+    ssize_t n = getxattr(like, ACCESS_ACL, NULL, 0);
+    if (n <= 0)
+        return n == 0 || errno == ENODATA || errno == ENOTSUP ? 0 : -1;
+    void *acl = x_malloc((size_t)n);
+    n = getxattr(like, ACCESS_ACL, acl, (size_t)n);
+    int rc = n > 0 && fsetxattr(fd, ACCESS_ACL, acl, (size_t)n, 0) == 0 ? 1 : -1;
+    free(acl);
+    return rc;
+}
+
+/* The group bits of a file with an ACL are its mask. So the mode is set last, and not at all after a failure. */
+static void take_rights(int fd, const struct stat *own, const char *like, const struct stat *st)
+{
+    bool from_dir = S_ISDIR(st->st_mode) && !S_ISDIR(own->st_mode);
+    bool same = own->st_uid == st->st_uid && own->st_gid == st->st_gid;
+
+    if (!same && fchown(fd, st->st_uid, st->st_gid) < 0 && (from_dir || fchown(fd, (uid_t)-1, st->st_gid) < 0))
+        return;
+    int copied = copy_access_acl(fd, like);
+    if (copied < 0)
+        return;
+    /* An ACL that came from the directory's default would admit users whom `like` does not. */
+    if (copied == 0 && !from_dir && fremovexattr(fd, ACCESS_ACL) < 0 && errno != ENODATA && errno != ENOTSUP)
+        return;
+    /* Everybody may create files in a directory such as /tmp, but not change those of others. */
+    (void)fchmod(fd, st->st_mode & (S_ISDIR(own->st_mode) ? 0777 : from_dir ? 0664 : 0666));
+}
+
 static void posix_take_owner(void *ctx, const char *path, const char *like)
 {
     struct stat st, own;
+    int fd = open_retrying(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
 
     (void)ctx;
-    if (stat(like, &st) != 0 || stat(path, &own) != 0)
+    if (fd < 0)
         return;
-    bool same = own.st_uid == st.st_uid && own.st_gid == st.st_gid;
-    if (same || chown(path, st.st_uid, st.st_gid) == 0)
-        (void)chmod(path, st.st_mode & (S_ISDIR(own.st_mode) ? 0777 : 0666)); /* else it stays private */
+    if (fstat(fd, &own) == 0 && stat(like, &st) == 0 &&
+        (S_ISDIR(own.st_mode) || (S_ISREG(own.st_mode) && own.st_nlink == 1)))
+        take_rights(fd, &own, like, &st);
+    close(fd);
 }
 
 static char *posix_absolute(void *ctx, const char *path)

@@ -47,11 +47,11 @@ static void test_load(void **state)
         { "7", "3", "4", 0x500000003, -1, -1, "currentEpoch says 3 and" },
         { "7", "5", "6", 0x500000003, 7, 5, NULL }, /* nothing of 6 became durable */
         { "7", "5", "", 0x500000003, 7, 5, NULL },
-        { "7", "", NULL, 0x500000003, -1, -1, "currentEpoch: '' is not a number" },
-        { "7", "five", NULL, 0x500000003, -1, -1, "currentEpoch: 'five' is not a number" },
-        { "7", "5 6", NULL, 0x500000003, -1, -1, "is not a number" },
-        { "-1", "5", NULL, 0x500000003, -1, -1, "acceptedEpoch: '-1' is not a number" },
-        { "2147483648", "5", NULL, 0x500000003, -1, -1, "is not a number from 0 to 2147483647" },
+        { "7", "", NULL, 0x500000003, -1, -1, "found ''" },
+        { "7", "five", NULL, 0x500000003, -1, -1, "found 'five'" },
+        { "7", "5 6", NULL, 0x500000003, -1, -1, "expected a number" },
+        { "-1", "5", NULL, 0x500000003, -1, -1, "acceptedEpoch: expected a number" },
+        { "2147483648", "5", NULL, 0x500000003, -1, -1, "expected a number from 0 to 2147483647" },
         { "2147483647", "2147483647", NULL, 0x7fffffff00000001, 2147483647, 2147483647, NULL },
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

@@ -45,9 +45,9 @@ int dynconf_read_next(const struct vfs *vfs, const char *cfg_path, const struct 
 
 int dynconf_backup(const struct vfs *vfs, const char *cfg_path, const char *text, struct failure *err);
 
-int dynconf_fail(struct failure *err, int rc, const char *what, const char *path);
-int dynconf_invalid(struct failure *err, const char *path, const char *why);
+/* Replaces a file as a whole, durably. It gets the owner, mode and ACL of `like`; NULL: of its directory. */
 int dynconf_replace(const struct vfs *vfs, const char *path, const char *like, struct buf text, struct failure *err);
-int read_whole(const struct vfs *vfs, const char *path, int64_t max, struct wr *w, struct failure *err);
+/* "cannot WHAT PATH: CAUSE", after a call of the vfs that errno was cleared for. Returns rc. */
+int dynconf_fail(struct failure *err, int rc, const char *what, const char *path);
 
 #endif

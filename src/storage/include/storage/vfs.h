@@ -13,7 +13,8 @@ struct vfs_file; /* the implementation's */
 
 struct vfs {
     void *ctx;
-    /* flags: VFS_* */
+    /* flags: VFS_*. VFS_CREATE with VFS_TRUNCATE makes a new file: whatever has that name, such as a link or
+     * what a crash left, is removed and never written to. */
     int (*open)(void *ctx, const char *path, int flags, struct vfs_file **ret);
     int64_t (*read_at)(struct vfs_file *f, void *p, size_t n, int64_t at);    /* short only at the end of the file */
     int (*write_at)(struct vfs_file *f, const void *p, size_t n, int64_t at); /* all or an error */
@@ -35,9 +36,10 @@ struct vfs {
     /* Do both paths lead to the same file or directory? NULL: only if they are equal. */
     bool (*same)(void *ctx, const char *a, const char *b);
     /* Both are NULL where files have no owners and there is no working directory. take_owner gives
-     * path the owner and mode of `like`. If this process may not change the owner, the mode stays
-     * as it is, so that nobody else gains access. absolute: independent of the working directory;
-     * returns owned. */
+     * path the owner, mode and POSIX ACL of `like`, unless path is a link. If this process may set the
+     * group but not the owner, a file keeps its owner and gets the rest from another file. Otherwise
+     * the mode stays as it is, so that nobody else gains access.
+     * absolute: independent of the working directory; returns owned. */
     void (*take_owner)(void *ctx, const char *path, const char *like);
     char *(*absolute)(void *ctx, const char *path);
     /* Bytes that the disk of a directory has left. NULL: not known. */
