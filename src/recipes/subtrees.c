@@ -93,20 +93,30 @@ static void subtrees_ask_acls(struct subtrees *s)
     subtrees_count_acl(s);
 }
 
-/* Adds children that were not asked for. */
+static int subtrees_by_name(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Adds children that were not asked for: in order, which is cheap, and only as many as it takes to exceed the limit. */
 static bool subtrees_add_children(const struct subtrees *s, struct values *found, const char *parent,
                                   const struct quoll_result *list)
 {
+    if (list->child_count == 0)
+        return false;
+    const char **names = x_memdup(list->children, list->child_count * sizeof(*names));
     bool more = false;
 
-    for (size_t i = 0; i < list->child_count; i++) {
-        char *path = x_asprintf("%s/%s", strcmp(parent, "/") == 0 ? "" : parent, list->children[i]);
+    qsort(names, list->child_count, sizeof(*names), subtrees_by_name);
+    for (size_t i = 0; i < list->child_count && !(more && found->len > SUBTREES_ZNODES_MAX); i++) {
+        char *path = x_asprintf("%s/%s", strcmp(parent, "/") == 0 ? "" : parent, names[i]);
         if (!values_znode(&s->found, path)) {
             values_put_text(found, path, NULL, 0);
             more = true;
         }
         free(path);
     }
+    free(names);
     return more;
 }
 

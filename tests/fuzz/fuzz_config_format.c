@@ -33,7 +33,8 @@ static void check_round(const struct values *l, enum config_format format)
     int differences = 0;
 
     if (config_write(l, format, &text, &why) == 0) {
-        int rc = config_parse((const char *)text.p, text.n, format, &again, &why);
+        const char *written = wr_cstr(&text); /* not NULL, even if it is empty */
+        int rc = config_parse(written, text.n, format, &again, &why);
         ASSERT(rc == 0);
         if (format == CONFIG_PROPERTIES)
             config_match_properties(&again, l);

@@ -14,10 +14,13 @@ const char *const config_formats[] = { "yaml", "json", "properties", "env", NULL
 
 int config_format_of(const char *file)
 {
-    return str_has_suffix(file, ".yaml") || str_has_suffix(file, ".yml") ? CONFIG_YAML
-           : str_has_suffix(file, ".json")                               ? CONFIG_JSON
-           : str_has_suffix(file, ".properties")                         ? CONFIG_PROPERTIES
-                                                                         : -1;
+    const char *dot = strrchr(file, '.');
+    const char *suffix = dot ? dot + 1 : "";
+
+    for (int format = CONFIG_YAML; format <= CONFIG_PROPERTIES; format++)
+        if (str_ieq(suffix, config_formats[format]))
+            return format;
+    return str_ieq(suffix, "yml") ? CONFIG_YAML : -1;
 }
 
 /* ---- yaml and json: written ---- */

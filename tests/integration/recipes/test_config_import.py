@@ -103,11 +103,11 @@ def test_yaml_means_what_it_means_in_pyyaml(imported, text):
 
 @pytest.mark.parametrize("name, text", (("a.yaml", "city: München\ntext: |\n  a\n  b\n"),
                                         ("a.json", '{"city": "München",\n"text": "a\\nb\\n"}\n'),
-                                        ("a.properties", "city=München\ntext=a\\n\\\n  b\\n\n")))
+                                        ("A.PROPERTIES", "city=München\ntext=a\\n\\\n  b\\n\n")))
 def test_the_encoding_makes_no_difference(imported, name, text):
     for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-16-be"):
         assert imported(name, text.replace("\n", "\r\n").encode(encoding)) == {"city": "München", "text": "a\nb\n"}
-    assert (imported(name, text.encode("latin-1")) is None) == (name != "a.properties")
+    assert (imported(name, text.encode("latin-1")) is None) == (name != "A.PROPERTIES")
 
 
 def test_a_list_is_replaced_whole(imported):
@@ -159,6 +159,18 @@ def test_input_far_beyond_a_limit_is_refused_cheaply(build_dir, server, tmp_path
     done = subprocess.run([build_dir / "quoll", "config", "import", "/large", tmp_path / name, "--zk", server.address],
                           capture_output=True, text=True, timeout=WAIT_S, preexec_fn=None if sanitized else limit)
     assert done.returncode == 1 and cause in done.stderr, done
+
+
+def test_a_cache_that_another_user_has_planted_is_neither_read_nor_kept(config, tmp_path):
+    if os.geteuid() != 0:
+        skip_loudly("only root can give a file to another user")
+    root, cache = next(roots), tmp_path / "cache.yaml"
+    tmp_path.chmod(0o1777)
+    cache.write_text("a: planted\n")
+    os.chown(cache, 65533, 65533)
+    config("put", root, "a=1")
+    assert "ignoring --cache: untrusted file" in config("run", root, "--cache", cache, "--", "true").stderr
+    assert (cache.stat().st_uid, cache.stat().st_mode & 0o777, cache.read_text()) == (0, 0o600, "a: 1\n")
 
 
 def test_stored_text_does_not_act_on_a_terminal_or_a_shell(build_dir, server, config, zk, tmp_path):
