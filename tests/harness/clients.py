@@ -135,6 +135,7 @@ class Load:
 def rolling_restarts(ensemble, *changes):
     """For each change: every server in turn is stopped, changed and started, while a client writes all the time and keeps its session."""
     load = Load(ensemble.hosts, writers=1)
+    load.progress(1)  # the writer has its session before the first server stops
     for change in changes:
         for s in ensemble.servers:
             s.stop()
