@@ -58,20 +58,13 @@ static int no_function(void)
 
 static const char *account_password(const struct digest_service *service, const char *user, size_t n)
 {
-    const struct jaas_section *accounts = service->accounts;
+    const char *password = service->password_of(service->accounts, buf_of(user, n));
     size_t tail = strlen(service->host);
 
-    for (int whole = 1; whole >= 0; whole--) {
-        for (size_t i = 0; i < accounts->options.len; i++) {
-            const struct jaas_option *o = &accounts->options.items[i];
-            if (str_has_prefix(o->name, "user_") && buf_is(buf_of(user, n), o->name + 5))
-                return o->value;
-        }
-        if (n <= tail + 1 || user[n - tail - 1] != '@' || memcmp(user + n - tail, service->host, tail) != 0)
-            break;
-        n -= tail + 1; /* as the mechanism names a user of a realm */
-    }
-    return NULL;
+    if (password || n <= tail + 1 || user[n - tail - 1] != '@' || memcmp(user + n - tail, service->host, tail) != 0)
+        return password;
+    return service->password_of(service->accounts,
+                                buf_of(user, n - tail - 1)); /* as the mechanism names a user of a realm */
 }
 
 static int look_up_password(void *plugin_data, sasl_server_params_t *params, unsigned flags, const char *user,

@@ -15,6 +15,8 @@
 struct digest_service { /* what a client is asked to log in to */
     const char *name, *host;
     const struct jaas_section *accounts; /* of a server: user_NAME="password" */
+    /* Of a server: jaas_password_of, which libquoll does not link. */
+    const char *(*password_of)(const struct jaas_section *accounts, struct buf user);
 };
 
 /* 0, or RC_UNSUPPORTED: libsasl2 does not start, or has no DIGEST-MD5. `key` is what wants it. */

@@ -2,14 +2,15 @@
 #include "jaas.h"
 
 #include <ctype.h>
-#include <errno.h>
+#include <limits.h>
+#include <pwd.h>
+#include <unistd.h>
 
-#include "base/bytes.h"
 #include "base/str.h"
+#include "base/textfile.h"
 
-#define FILE_MAX ((size_t)1 << 20)
-
-enum token { T_END, T_WORD, T_STRING, T_SIGN, T_BAD };
+/* T_OTHER: a number or a text in single quotes. Java takes them for a section's name only. */
+enum token { T_END, T_TEXT, T_SIGN, T_OTHER };
 
 struct reader {
     const char *path, *p, *end;
@@ -17,91 +18,144 @@ struct reader {
     enum token token;
     char sign;
     int token_line;
-    struct wr text; /* of a word or string */
-    const char *bad;
+    struct wr text;   /* of T_TEXT: a word, or a text in double quotes */
+    const char *hint; /* about the last oddity on the way to an error */
+    int hint_line;
 };
 
-static bool is_word(char c)
+/* ---- tokens ---- */
+
+static int jaas_peek(const struct reader *r, size_t ahead)
 {
-    return isalnum((unsigned char)c) || (c && strchr("_$.-*:/\\@+%", c)) || (unsigned char)c >= 0x80;
+    return (size_t)(r->end - r->p) > ahead ? (unsigned char)r->p[ahead] : -1;
 }
 
-/* Blanks and comments. False: a comment does not end. */
-static bool skip(struct reader *r)
+static void jaas_note(struct reader *r, const char *hint, int line)
 {
-    while (r->p < r->end) {
-        size_t left = (size_t)(r->end - r->p);
+    r->hint = hint;
+    r->hint_line = line;
+}
 
-        if (left >= 2 && memcmp(r->p, "//", 2) == 0) {
-            while (r->p < r->end && *r->p != '\n')
-                r->p++;
-        } else if (left >= 2 && memcmp(r->p, "/*", 2) == 0) {
-            for (r->p += 2; r->end - r->p >= 2 && memcmp(r->p, "*/", 2) != 0; r->p++)
-                r->line += *r->p == '\n';
-            if (r->end - r->p < 2)
-                return false;
-            r->p += 2;
-        } else if (isspace((unsigned char)*r->p)) {
+static bool jaas_at_digit(const struct reader *r, size_t ahead, char highest)
+{
+    return jaas_peek(r, ahead) >= '0' && jaas_peek(r, ahead) <= highest;
+}
+
+static bool jaas_at_letter(const struct reader *r)
+{
+    int c = jaas_peek(r, 0);
+
+    if (c == 0xc2)
+        return jaas_peek(r, 1) >= 0xa0; /* U+0080 to U+009F are no letters */
+    return c >= 0x80 || (c > 0 && (isalpha(c) || strchr("$_*", c)));
+}
+
+/* A single slash starts a comment too, and a comment may be open at the end of the file. */
+static void jaas_skip_comment(struct reader *r)
+{
+    bool block = jaas_peek(r, 1) == '*';
+    int line = r->line;
+
+    if (!block && jaas_peek(r, 1) != '/')
+        jaas_note(r, "a / outside double quotes starts a comment", line);
+    if (!block) {
+        while (r->p < r->end && *r->p != '\n')
+            r->p++;
+        return;
+    }
+    for (r->p += 2; r->p < r->end && !(*r->p == '*' && jaas_peek(r, 1) == '/'); r->p++)
+        r->line += *r->p == '\n';
+    if (r->p < r->end)
+        r->p += 2;
+    else
+        jaas_note(r, "a comment is not closed", line);
+}
+
+static void jaas_skip_space(struct reader *r)
+{
+    while (r->p < r->end && (*r->p == '/' || jaas_peek(r, 0) <= ' ')) {
+        if (*r->p == '/')
+            jaas_skip_comment(r);
+        else
             r->line += *r->p++ == '\n';
-        } else {
-            break;
-        }
     }
-    return true;
 }
 
-static enum token bad_token(struct reader *r, const char *why)
+/* After a backslash, with a character left. */
+static void jaas_read_escape(struct reader *r)
 {
-    r->bad = why;
-    return T_BAD;
+    static const char letters[] = "abfnrtv", controls[] = "\a\b\f\n\r\t\v";
+
+    if (!jaas_at_digit(r, 0, '7')) {
+        const char *known = memchr(letters, *r->p, sizeof(letters) - 1);
+
+        r->line += *r->p == '\n';
+        wr_u8(&r->text, (uint8_t)(known ? controls[known - letters] : *r->p));
+        r->p++;
+        return;
+    }
+    uint32_t c = 0;
+    for (int digits = *r->p <= '3' ? 3 : 2; digits > 0 && jaas_at_digit(r, 0, '7'); digits--)
+        c = c << 3 | (uint32_t)(*r->p++ - '0');
+    wr_utf8(&r->text, c);
 }
 
-static enum token read_string(struct reader *r)
+/* The end of the line closes a quote too. */
+static enum token jaas_read_quoted(struct reader *r)
 {
-    for (r->p++; r->p < r->end && *r->p != '"'; r->p++) {
-        char c = *r->p;
+    char quote = *r->p++;
 
-        if (c == '\n' || c == '\0')
-            break;
-        if (c == '$' && r->end - r->p >= 2 && r->p[1] == '{')
-            return bad_token(r, "${...} is not supported");
-        if (c == '\\' && r->end - r->p >= 2) {
-            c = *++r->p;
-            if (isdigit((unsigned char)c))
-                return bad_token(r, "\\ and a digit is not supported");
-            c = c == 'n' ? '\n' : c == 't' ? '\t' : c == 'r' ? '\r' : c;
-        }
-        wr_u8(&r->text, (uint8_t)c);
+    while (r->p < r->end && *r->p != quote && *r->p != '\n') {
+        char c = *r->p++;
+
+        if (c == '\\' && r->p < r->end)
+            jaas_read_escape(r);
+        else
+            wr_u8(&r->text, (uint8_t)c);
     }
-    if (r->p == r->end || *r->p != '"')
-        return bad_token(r, "a quote is not closed on its line");
-    r->p++;
-    return T_STRING;
+    if (jaas_peek(r, 0) == quote)
+        r->p++;
+    else
+        jaas_note(r, "a quote is not closed", r->line);
+    return quote == '"' ? T_TEXT : T_OTHER;
+}
+
+static enum token jaas_read_number(struct reader *r)
+{
+    bool dot = false;
+
+    r->p += *r->p == '-';
+    for (; jaas_at_digit(r, 0, '9') || (!dot && jaas_peek(r, 0) == '.'); r->p++)
+        dot = dot || *r->p == '.';
+    return T_OTHER;
+}
+
+static enum token jaas_read_token(struct reader *r)
+{
+    if (r->p == r->end)
+        return T_END;
+    if (*r->p == '"' || *r->p == '\'')
+        return jaas_read_quoted(r);
+    if (*r->p == '-' || *r->p == '.' || jaas_at_digit(r, 0, '9'))
+        return jaas_read_number(r);
+    if (!jaas_at_letter(r)) {
+        r->sign = *r->p++;
+        r->p += (unsigned char)r->sign == 0xc2 && r->p < r->end;
+        return r->sign && strchr("{};=", r->sign) ? T_SIGN : T_OTHER;
+    }
+    while (jaas_at_letter(r) || jaas_at_digit(r, 0, '9') || jaas_peek(r, 0) == '.' || jaas_peek(r, 0) == '-')
+        wr_u8(&r->text, (uint8_t)*r->p++);
+    return T_TEXT;
 }
 
 static void next(struct reader *r)
 {
+    if (r->text.n > 0)
+        explicit_bzero(r->text.p, r->text.n);
     wr_reset(&r->text);
-    r->token = T_BAD;
-    if (!skip(r)) {
-        r->token_line = r->line;
-        (void)bad_token(r, "a comment does not end");
-        return;
-    }
+    jaas_skip_space(r);
     r->token_line = r->line;
-    if (r->p == r->end) {
-        r->token = T_END;
-    } else if (*r->p == '"') {
-        r->token = read_string(r);
-    } else if (is_word(*r->p)) {
-        while (r->p < r->end && is_word(*r->p) &&
-               !(r->end - r->p >= 2 && (memcmp(r->p, "//", 2) == 0 || memcmp(r->p, "/*", 2) == 0)))
-            wr_u8(&r->text, (uint8_t)*r->p++);
-        r->token = T_WORD;
-    } else {
-        r->sign = *r->p++;
-        r->token = strchr("{};=", r->sign) && r->sign ? T_SIGN : bad_token(r, "a character that belongs into quotes");
-    }
+    r->token = jaas_read_token(r);
 }
 
 static bool at_sign(const struct reader *r, char c)
@@ -111,38 +165,102 @@ static bool at_sign(const struct reader *r, char c)
 
 static int jaas_fail(const struct reader *r, const char *wanted, struct failure *err)
 {
-    return failure_set(err, RC_MALFORMED, "%s:%d: %s%s", r->path, r->token_line, r->token == T_BAD ? "" : "expected ",
-                       r->token == T_BAD ? r->bad : wanted);
+    struct failure hint = { "" };
+
+    if (r->token == T_OTHER)
+        failure_set(&hint, 0, " (put numbers and special characters in double quotes; comments start with //)");
+    else if (r->hint)
+        failure_set(&hint, 0, " (line %d: %s)", r->hint_line, r->hint);
+    return failure_set(err, RC_MALFORMED, "invalid JAAS file %s:%d: expected %s%s", r->path, r->token_line, wanted,
+                       hint.text);
 }
 
-static char *take_text(struct reader *r)
+static int jaas_take_sign(struct reader *r, char sign, const char *wanted, struct failure *err)
 {
-    char *s = buf_dup(buf_of(r->text.n ? r->text.p : (const uint8_t *)"", r->text.n));
-
-    if (r->text.n > 0)
-        explicit_bzero(r->text.p, r->text.n);
-    next(r);
-    return s;
-}
-
-/* name=value ... up to the semicolon. */
-static int read_options(struct reader *r, struct jaas_section *s, struct failure *err)
-{
-    while (r->token == T_WORD) {
-        struct jaas_option o = { .name = take_text(r) };
-
-        VEC_PUSH(&s->options, o);
-        if (!at_sign(r, '='))
-            return jaas_fail(r, "= after an option's name", err);
-        next(r);
-        if (r->token != T_WORD && r->token != T_STRING)
-            return jaas_fail(r, "an option's value", err);
-        s->options.items[s->options.len - 1].value = take_text(r);
-    }
-    if (!at_sign(r, ';'))
-        return jaas_fail(r, "an option, or ; at the end of a login module", err);
+    if (!at_sign(r, sign))
+        return jaas_fail(r, wanted, err);
     next(r);
     return 0;
+}
+
+/* ---- ${...} ---- */
+
+/* Appends a system property of Java. False: it is none of those that exist without a JVM. */
+static bool jaas_put_property(struct wr *w, struct buf name)
+{
+    struct passwd account, *user = NULL;
+    char room[4 * PATH_MAX];
+    const char *value = NULL;
+
+    if (buf_is(name, "/") || buf_is(name, "file.separator"))
+        value = "/";
+    else if (buf_is(name, "path.separator"))
+        value = ":";
+    else if (buf_is(name, "java.io.tmpdir"))
+        value = "/tmp";
+    else if (buf_is(name, "user.dir"))
+        value = getcwd(room, sizeof(room));
+    else if ((buf_is(name, "user.name") || buf_is(name, "user.home")) &&
+             getpwuid_r(getuid(), &account, room, sizeof(room), &user) == 0 && user)
+        value = buf_is(name, "user.name") ? user->pw_name : user->pw_dir;
+    if (value)
+        wr_text(w, value);
+    return value != NULL;
+}
+
+/* "${{...}}" and a "${" that is not closed stay as they are. NULL: an unknown property. Owned. */
+static char *jaas_expand(const char *value)
+{
+    struct wr w = wr_init(0);
+
+    for (const char *open; (open = strstr(value, "${"));) {
+        bool literal = open[2] == '{';
+        const char *close = strstr(open + 2, literal ? "}}" : "}");
+
+        if (!close)
+            break;
+        const char *rest = close + (literal ? 2 : 1);
+        wr_bytes(&w, value, (size_t)((literal ? rest : open) - value));
+        if (!literal && !jaas_put_property(&w, buf_of(open + 2, (size_t)(close - open - 2)))) {
+            wr_done(&w);
+            return NULL;
+        }
+        value = rest;
+    }
+    wr_text(&w, value);
+    return wr_take(&w);
+}
+
+/* ---- sections ---- */
+
+/* *ret is owned. */
+static int jaas_take_text(struct reader *r, const char *wanted, bool expand, char **ret, struct failure *err)
+{
+    if (r->token != T_TEXT)
+        return jaas_fail(r, wanted, err);
+    const char *text = wr_cstr(&r->text);
+    if (strlen(text) != r->text.n)
+        return failure_set(err, RC_MALFORMED,
+                           "invalid JAAS file %s:%d: \\0 is not supported; write a backslash as \\\\", r->path,
+                           r->token_line);
+    *ret = expand ? jaas_expand(text) : x_strdup(text);
+    if (!*ret)
+        return failure_set(err, RC_MALFORMED,
+                           "invalid JAAS file %s:%d: ${...} names an unknown system property; write the value itself",
+                           r->path, r->token_line);
+    next(r);
+    return 0;
+}
+
+static int jaas_read_option(struct reader *r, struct jaas_module *m, struct failure *err)
+{
+    VEC_PUSH(&m->options, (struct jaas_option){ 0 });
+    struct jaas_option *o = &m->options.items[m->options.len - 1];
+    int rc = jaas_take_text(r, "an option, or ; at the end of a login module", false, &o->name, err);
+
+    if (rc == 0)
+        rc = jaas_take_sign(r, '=', "= after an option's name", err);
+    return rc < 0 ? rc : jaas_take_text(r, "an option's value", true, &o->value, err);
 }
 
 static int read_module(struct reader *r, struct jaas_section *s, struct failure *err)
@@ -150,68 +268,64 @@ static int read_module(struct reader *r, struct jaas_section *s, struct failure 
     static const char *const flags[] = { "required", "requisite", "sufficient", "optional" };
     bool known = false;
 
-    if (r->token != T_WORD)
-        return jaas_fail(r, "a login module or }", err);
-    s->module = take_text(r);
-    for (size_t i = 0; i < ARRAY_LEN(flags) && r->token == T_WORD; i++)
+    VEC_PUSH(&s->modules, (struct jaas_module){ 0 });
+    struct jaas_module *m = &s->modules.items[s->modules.len - 1];
+    int rc = jaas_take_text(r, "a login module or }", false, &m->name, err);
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < ARRAY_LEN(flags) && r->token == T_TEXT; i++)
         known = known || str_ieq(wr_cstr(&r->text), flags[i]);
     if (!known)
         return jaas_fail(r, "required, requisite, sufficient or optional", err);
-    next(r);
-    return read_options(r, s, err);
+    for (next(r); rc == 0 && !at_sign(r, ';');)
+        rc = jaas_read_option(r, m, err);
+    if (rc == 0)
+        next(r);
+    return rc;
 }
 
-/* The modules of one section. Of several, the last stays, and *modules tells. */
-static int jaas_read_section(struct reader *r, struct jaas_section *s, size_t *modules, struct failure *err)
+/* From the opening brace on. s NULL: the section is not used. An unbalanced brace in it is still an
+ * error, since it could hide the section that is. */
+static int jaas_read_section(struct reader *r, struct jaas_section *s, struct failure *err)
 {
-    int rc = 0, line = s->line;
+    int rc = jaas_take_sign(r, '{', "{ after a section's name", err);
 
-    if (!at_sign(r, '{'))
-        return jaas_fail(r, "{ after a section's name", err);
-    next(r);
-    for (*modules = 0; rc == 0 && !at_sign(r, '}'); ++*modules) {
-        jaas_done(s);
-        s->line = line;
-        rc = read_module(r, s, err);
+    while (rc == 0 && !at_sign(r, '}')) {
+        if (s)
+            rc = read_module(r, s, err);
+        else if (r->token == T_END || at_sign(r, '{'))
+            rc = jaas_fail(r, "} at the end of a section", err);
+        else
+            next(r);
     }
-    if (rc != 0)
+    if (rc < 0)
         return rc;
-    if (*modules == 0)
-        return jaas_fail(r, "a login module", err);
     next(r);
-    if (!at_sign(r, ';'))
-        return jaas_fail(r, "; after }", err);
-    next(r);
-    return 0;
+    return jaas_take_sign(r, ';', "; after }", err);
 }
 
 static int parse_sections(struct reader *r, const char *section, struct jaas_section *ret, struct failure *err)
 {
     next(r);
     while (r->token != T_END) {
-        struct jaas_section s = { .line = r->token_line };
-        size_t modules = 0;
-        int rc;
+        bool wanted = (r->token == T_TEXT || r->text.n > 0) && buf_eq(buf_of(r->text.p, r->text.n), buf_str(section));
 
-        if (r->token != T_WORD && r->token != T_STRING)
-            return jaas_fail(r, "a section's name", err);
-        char *name = take_text(r);
-        bool wanted = strcmp(name, section) == 0 && ret->line == 0;
-        free(name);
-        rc = jaas_read_section(r, &s, &modules, err);
-        if (rc == 0 && wanted && modules > 1)
-            rc = failure_set(err, RC_UNSUPPORTED, "%s:%d: section %s has several login modules: not supported", r->path,
-                             s.line, section);
-        if (rc == 0 && wanted)
-            *ret = s;
-        else
-            jaas_done(&s);
-        if (rc != 0)
+        if (wanted && ret->line > 0)
+            return failure_set(err, RC_MALFORMED,
+                               "invalid JAAS file %s:%d: section %s is already defined in line %d; merge the two",
+                               r->path, r->token_line, section, ret->line);
+        if (wanted)
+            ret->line = r->token_line;
+        r->hint = NULL;
+        next(r);
+        int rc = jaas_read_section(r, wanted ? ret : NULL, err);
+        if (rc < 0)
             return rc;
     }
-    if (ret->line > 0)
+    if (ret->modules.len > 0)
         return 0;
-    return failure_set(err, RC_NOTFOUND, "%s:%d: there is no section %s", r->path, r->line, section);
+    return failure_set(err, RC_NOTFOUND, "invalid JAAS file %s:%d: section %s is %s", r->path,
+                       ret->line ? ret->line : r->line, section, ret->line ? "empty" : "missing");
 }
 
 int jaas_parse(const char *path, const char *text, size_t n, const char *section, struct jaas_section *ret,
@@ -231,37 +345,68 @@ int jaas_parse(const char *path, const char *text, size_t n, const char *section
 
 int jaas_read(const char *path, const char *section, struct jaas_section *ret, struct failure *err)
 {
-    uint8_t *text = NULL;
-    size_t n = 0;
-    int rc = file_read(path, FILE_MAX, &text, &n);
+    struct textfile file;
 
-    if (rc < 0)
-        return failure_set(err, RC_INVAL, "%s: %s", path, errno ? strerror(errno) : rc_str(rc));
-    rc = jaas_parse(path, (const char *)text, n, section, ret, err);
-    explicit_bzero(text, n);
-    free(text);
+    path = jaas_file_path(path + (*path == '=')); /* Java: "=" excludes the JVM's own files */
+    if (textfile_read("JAAS file", path, TEXTFILE_MAX, TEXTFILE_REPLACE, &file, err) < 0)
+        return RC_INVAL;
+    int rc = jaas_parse(path, file.text, file.len, section, ret, err);
+    explicit_bzero(file.text, file.len);
+    free(file.text);
     return rc;
 }
 
-const char *jaas_option(const struct jaas_section *s, const char *name)
+const char *jaas_file_path(const char *name)
 {
-    for (size_t i = 0; i < s->options.len; i++)
-        if (strcmp(s->options.items[i].name, name) == 0)
-            return s->options.items[i].value;
+    if (!name || strncasecmp(name, "file:", 5) != 0)
+        return name;
+    return name + (str_has_prefix(name + 5, "///") ? 7 : 5);
+}
+
+/* The last value of the option whose name is prefix + rest. */
+static const char *jaas_find(const struct jaas_module *m, const char *prefix, struct buf rest)
+{
+    for (size_t i = m->options.len; i-- > 0;) {
+        const struct jaas_option *o = &m->options.items[i];
+
+        if (str_has_prefix(o->name, prefix) && buf_is(rest, o->name + strlen(prefix)))
+            return o->value;
+    }
     return NULL;
 }
 
-void jaas_done(struct jaas_section *s)
+const char *jaas_option(const struct jaas_module *m, const char *name)
 {
-    for (size_t i = 0; i < s->options.len; i++) {
-        struct jaas_option *o = &s->options.items[i];
+    return jaas_find(m, "", buf_str(name));
+}
+
+const char *jaas_password_of(const struct jaas_section *s, struct buf user)
+{
+    const char *password = NULL;
+
+    for (size_t i = s->modules.len; i-- > 0 && !password;)
+        password = jaas_find(&s->modules.items[i], "user_", user);
+    return password;
+}
+
+static void jaas_module_done(struct jaas_module *m)
+{
+    for (size_t i = 0; i < m->options.len; i++) {
+        struct jaas_option *o = &m->options.items[i];
 
         if (o->value)
             explicit_bzero(o->value, strlen(o->value));
         free(o->value);
         free(o->name);
     }
-    VEC_DONE(&s->options);
-    free(s->module);
+    VEC_DONE(&m->options);
+    free(m->name);
+}
+
+void jaas_done(struct jaas_section *s)
+{
+    for (size_t i = 0; i < s->modules.len; i++)
+        jaas_module_done(&s->modules.items[i]);
+    VEC_DONE(&s->modules);
     *s = (struct jaas_section){ 0 };
 }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/log.h"
 #include "base/str.h"
 #include "digest.h"
 #include "kerberos.h"
@@ -10,6 +11,7 @@
 struct party {
     struct jaas_section section;
     bool client;
+    const char *user, *password; /* of a client by DIGEST-MD5; in section */
     struct digest_service service;
     struct kerberos_identity *identity; /* NULL: by DIGEST-MD5 */
 };
@@ -21,22 +23,50 @@ struct mech {
 
 static int party_lacks(const struct party *p, const struct party_options *opt, const char *what, struct failure *err)
 {
-    return failure_set(err, RC_INVAL, "%s:%d: %s has no %s", opt->jaas_file, p->section.line, opt->section, what);
+    return failure_set(err, RC_INVAL, "invalid JAAS file %s:%d: section %s has no %s option", opt->jaas_file,
+                       p->section.line, opt->section, what);
 }
 
-static int check_digest(const struct party *p, const struct party_options *opt, struct failure *err)
+static bool party_has_users(const struct party *p)
 {
-    bool users = false;
+    for (size_t i = 0; i < p->section.modules.len; i++) {
+        const struct jaas_module *m = &p->section.modules.items[i];
 
-    for (size_t i = 0; i < p->section.options.len; i++)
-        users = users || str_has_prefix(p->section.options.items[i].name, "user_");
-    if (!opt->client && !users)
-        return party_lacks(p, opt, "user_NAME=\"password\"", err);
-    if (opt->client && !jaas_option(&p->section, "username"))
-        return party_lacks(p, opt, "username", err);
-    if (opt->client && !jaas_option(&p->section, "password"))
-        return party_lacks(p, opt, "password", err);
+        for (size_t k = 0; k < m->options.len; k++)
+            if (str_has_prefix(m->options.items[k].name, "user_"))
+                return true;
+    }
+    return false;
+}
+
+/* Apache ZooKeeper reads the options of any login module, such as Kafka's PlainLoginModule. */
+static int check_digest(struct party *p, const struct party_options *opt, struct failure *err)
+{
+    for (size_t i = 0; i < p->section.modules.len && !p->user; i++) {
+        p->user = jaas_option(&p->section.modules.items[i], "username");
+        p->password = jaas_option(&p->section.modules.items[i], "password");
+    }
+    if (opt->client && (!p->user || !p->password))
+        return party_lacks(p, opt, p->user ? "password" : "username", err);
+    if (!opt->client && !party_has_users(p))
+        log_warn("sasl", "no SASL users: section %s of %s has no user_NAME=\"password\" option, so every login fails",
+                 opt->section, opt->jaas_file);
     return digest_init(opt->jaas_file, err);
+}
+
+static int party_use_kerberos(struct party *p, const struct jaas_module *m, const struct party_options *opt,
+                              struct failure *err)
+{
+    const char *principal = jaas_option(m, "principal");
+    struct failure why;
+
+    if (!principal)
+        return party_lacks(p, opt, "principal", err);
+    int rc =
+        kerberos_identity_new(principal, jaas_file_path(jaas_option(m, "keyTab")), opt->client, &p->identity, &why);
+    return rc == 0 ? 0
+                   : failure_set(err, rc, "%s (section %s, %s:%d)", why.text, opt->section, opt->jaas_file,
+                                 p->section.line);
 }
 
 static int party_read(struct party *p, const struct party_options *opt, struct failure *err)
@@ -45,17 +75,10 @@ static int party_read(struct party *p, const struct party_options *opt, struct f
 
     if (rc < 0)
         return rc;
-    if (str_has_suffix(p->section.module, "DigestLoginModule"))
-        return check_digest(p, opt, err);
-    if (!str_has_suffix(p->section.module, "Krb5LoginModule"))
-        return failure_set(err, RC_UNSUPPORTED, "%s:%d: %s: only DigestLoginModule and Krb5LoginModule are supported",
-                           opt->jaas_file, p->section.line, opt->section);
-    const char *principal = jaas_option(&p->section, "principal");
-    struct failure why;
-    if (!principal)
-        return party_lacks(p, opt, "principal", err);
-    rc = kerberos_identity_new(principal, jaas_option(&p->section, "keyTab"), opt->client, &p->identity, &why);
-    return rc == 0 ? 0 : failure_set(err, rc, "%s:%d: %s: %s", opt->jaas_file, p->section.line, opt->section, why.text);
+    for (size_t i = 0; i < p->section.modules.len; i++)
+        if (str_has_suffix(p->section.modules.items[i].name, "Krb5LoginModule"))
+            return party_use_kerberos(p, &p->section.modules.items[i], opt, err);
+    return check_digest(p, opt, err);
 }
 
 int party_new(const struct party_options *opt, struct party **ret, struct failure *err)
@@ -64,7 +87,7 @@ int party_new(const struct party_options *opt, struct party **ret, struct failur
     int rc;
 
     p->client = opt->client;
-    p->service = (struct digest_service){ opt->service, opt->realm, &p->section };
+    p->service = (struct digest_service){ opt->service, opt->realm, &p->section, jaas_password_of };
     rc = party_read(p, opt, err);
     if (rc == 0)
         *ret = p;
@@ -99,8 +122,7 @@ struct mech *mech_new(const struct party *p, const char *peer)
     if (p->identity)
         m->kerberos = p->client ? kerberos_connect_new(p->identity, peer) : kerberos_accept_new(p->identity);
     else if (p->client)
-        m->digest =
-            digest_client_new(&p->service, jaas_option(&p->section, "username"), jaas_option(&p->section, "password"));
+        m->digest = digest_client_new(&p->service, p->user, p->password);
     else
         m->digest = digest_server_new(&p->service);
     return m;

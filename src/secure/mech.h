@@ -1,5 +1,5 @@
-/* mech.h - one SASL exchange, by the mechanism that a section of a JAAS file names: DIGEST-MD5
- * (DigestLoginModule) or GSSAPI (Krb5LoginModule). Private to secure.
+/* mech.h - one SASL exchange, by the mechanism that a section of a JAAS file names: GSSAPI if it has
+ * a Krb5LoginModule, else DIGEST-MD5. Private to secure.
  *
  * Threading  A party is not changed once made: several exchanges may be under way with it, each on
  *            one thread at a time. */
@@ -22,8 +22,8 @@ struct party_options {
     bool client;                 /* we log in elsewhere; else others log in here */
 };
 struct party;
-/* Errors of the file and of a keytab; RC_NOTFOUND: no such section; RC_UNSUPPORTED: another login
- * module, or libsasl2 has no DIGEST-MD5. */
+/* Errors of the file and of a keytab; RC_NOTFOUND: no such section; RC_UNSUPPORTED: libsasl2 has
+ * no DIGEST-MD5. */
 int party_new(const struct party_options *opt, struct party **ret, struct failure *err);
 void party_free(struct party *p);    /* after all exchanges; NULL is fine */
 int party_fd(const struct party *p); /* of a client by Kerberos: an eventfd, never read. Else -1 */

@@ -103,6 +103,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (jaas_parse("jaas", (const char *)data, size, "QuorumServer", &s, &err) == 0)
         jaas_done(&s);
     else
-        ASSERT(strncmp(err.text, "jaas:", 5) == 0);
+        ASSERT(strncmp(err.text, "invalid JAAS file jaas:", 23) == 0);
     return 0;
 }

@@ -195,9 +195,8 @@ def assert_equal_trees_of(ens, joe):
 
 
 @pytest.mark.parametrize("props, text, told", (
-    ({}, "Server {\n a.DigestLoginModule required\n user_x=\"y;\n};\n", "jaas.conf:3: "),
-    ({}, "Server {\n a.DigestLoginModule required;\n};\n", "Server has no user_NAME"),
-    ({"sasl.serverconfig": "Other"}, "Server {\n a.DigestLoginModule required\n user_x=y;\n};\n", "no section Other"),
+    ({}, "Server {\n a.DigestLoginModule required\n user_x=\"y;\n};\n", "line 3: a quote is not closed"),
+    ({"sasl.serverconfig": "Other"}, "Server {\n a.DigestLoginModule required\n user_x=y;\n};\n", "section Other is missing"),
     ({"sessionRequireClientSASLAuth": "true", "authProvider.sasl": "DigestAuthenticationProvider"}, None, "needs the line authProvider.sasl="),
 ))
 def test_bad_settings(build_dir, tmp_path, props, text, told):

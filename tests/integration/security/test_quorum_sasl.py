@@ -89,8 +89,8 @@ def test_not_required(build_dir, tmp_path):
 
 @pytest.mark.parametrize("props, text, told", (
     (ON, None, "java.security.auth.login.config"),
-    (ON, "QuorumServer {\n a.DigestLoginModule required\n user_x=\"y;\n};\n", "jaas.conf:3: "),
-    (ON, "QuorumServer {\n a.DigestLoginModule required\n user_x=y;\n};\n", "no section QuorumLearner"),
+    (ON, "QuorumServer {\n a.DigestLoginModule required\n user_x=\"y;\n};\n", "line 3: a quote is not closed"),
+    (ON, "QuorumServer {\n a.DigestLoginModule required\n user_x=y;\n};\n", "section QuorumLearner is missing"),
     (ON, "QuorumServer {\n com.sun.security.auth.module.Krb5LoginModule required\n useKeyTab=true;\n};\n", "QuorumServer has no principal"),
     ({"quorum.auth.serverRequireSasl": "true", "quorum.auth.enableSasl": "true"}, None, "learnerRequireSasl"),
     ({"quorum.auth.learnerRequireSasl": "true"}, None, "enableSasl"),

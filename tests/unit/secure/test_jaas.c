@@ -29,7 +29,13 @@ static void test_values(void **state)
         { "other options", "S { a.B sufficient w=\"1\"\n x=\"v\" y=true; };", "v" },
         { "the right section", "T { a.B required x=\"t\"; }; S { a.B required x=\"v\"; }; U { a.B required x=\"u\"; };",
           "v" },
-        { "the first of a name", "S { a.B required x=\"v\"; }; S { a.B required x=\"w\"; };", "v" },
+        { "the last of a name", "S { a.B required x=\"w\" x=\"v\"; };", "v" },
+        { "a quoted option", "S { \"a.B\" \"required\" \"x\"=v; };", "v" },
+        { "control and octal escapes", "S { a.B required x=\"\\a\\b\\f\\v\\101\\351\\477\\9\"; };",
+          "\a\b\f\vA\xc3\xa9'79" },
+        { "a slash starts a comment", "S { a.B required x=v/w\n; };", "v" },
+        { "properties", "S { a.B required x=\"a${/}b${{c}}${d\"; };", "a/b${{c}}${d" },
+        { "unused sections", "T { }; T { a.B x=1 y=\"${z}\" }; S { a.B required x=v; };", "v" },
         { "a quoted name", "\"S\" { a.B required x=\"v\"; };", "v" },
         { "crlf", "S {\r\n a.B required\r\n x=\"v\";\r\n};\r\n", "v" },
         { "several modules elsewhere", "T { a.B required; a.C optional; }; S { a.B required x=\"v\"; };", "v" },
@@ -41,9 +47,9 @@ static void test_values(void **state)
 
         print_message("case: %s\n", cases[i].name);
         assert_int_equal(parse(cases[i].text, "S", &s, &err), 0);
-        assert_string_equal(s.module, "a.B");
-        assert_string_equal(jaas_option(&s, "x"), cases[i].value);
-        assert_null(jaas_option(&s, "z"));
+        assert_string_equal(s.modules.items[0].name, "a.B");
+        assert_string_equal(jaas_option(&s.modules.items[0], "x"), cases[i].value);
+        assert_null(jaas_option(&s.modules.items[0], "z"));
         jaas_done(&s);
     }
 }
@@ -55,22 +61,26 @@ static void test_errors(void **state)
         int rc;
         const char *told;
     } cases[] = {
-        { "", RC_NOTFOUND, "f:1: there is no section S" },
-        { "T { a.B required; };\n", RC_NOTFOUND, "f:2: there is no section S" },
-        { "S {\n a.B required\n x=\"secret;\n};", RC_MALFORMED, "f:3: a quote" },
+        { "", RC_NOTFOUND, "f:1: section S is missing" },
+        { "T { a.B required; };\n", RC_NOTFOUND, "f:2: section S is missing" },
+        { "S {\n a.B required\n x=\"secret;\n};", RC_MALFORMED,
+          "f:4: expected an option, or ; at the end of a login module (line 3: a quote is not closed" },
         { "S {\n a.B required\n x \"secret\";\n};", RC_MALFORMED, "f:3: expected =" },
         { "S {\n a.B required\n x=;\n};", RC_MALFORMED, "f:3: expected an option's value" },
         { "S {\n a.B required\n x=\"secret\"\n};", RC_MALFORMED, "f:4: expected an option, or ;" },
         { "S {\n a.B x=\"secret\";\n};", RC_MALFORMED, "f:2: expected required" },
-        { "S {\n};", RC_MALFORMED, "f:2: expected a login module" },
+        { "S {\n};", RC_NOTFOUND, "f:1: section S is empty" },
         { "S {\n a.B required;\n}\n\nT", RC_MALFORMED, "f:5: expected ; after }" },
         { "S\na.B", RC_MALFORMED, "f:2: expected {" },
-        { "\n= S", RC_MALFORMED, "f:2: expected a section's name" },
-        { "S { a.B required;\n/* secret", RC_MALFORMED, "f:2: a comment" },
+        { "\n= S", RC_MALFORMED, "f:2: expected {" },
+        { "S { a.B required;\n/* secret", RC_MALFORMED, "f:2: expected a login module or } (line 2: a comment is not closed)" },
         { "S {\n a.B required x=\"${secret}\";\n};", RC_MALFORMED, "f:2: ${...}" },
-        { "S {\n a.B required x=#secret;\n};", RC_MALFORMED, "f:2: a character" },
-        { "S { a.B required; a.C required; };", RC_UNSUPPORTED, "f:1: section S has several" },
-        { "S { a.B required; }; T {", RC_MALFORMED, "f:1: expected a login module" },
+        { "S {\n a.B required x=#secret;\n};", RC_MALFORMED, "f:2: expected an option's value (put numbers" },
+        { "S { a.B required; };\nS { a.C required; };", RC_MALFORMED, "f:2: section S is already defined in line 1" },
+        { "S { a.B required x=/secret; };", RC_MALFORMED, "f:1: expected an option's value (line 1: a / outside" },
+        { "S { a.B required x=\"secret\\0\"; };", RC_MALFORMED, "f:1: \\0 is not supported" },
+        { "T { a.B required;\nS { a.B required; };", RC_MALFORMED, "f:2: expected } at the end" },
+        { "S { a.B required; }; T {", RC_MALFORMED, "f:1: expected } at the end" },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -79,7 +89,7 @@ static void test_errors(void **state)
 
         print_message("case: %s\n", cases[i].told);
         assert_int_equal(parse(cases[i].text, "S", &s, &err), cases[i].rc);
-        assert_ptr_equal(strstr(err.text, cases[i].told), err.text);
+        assert_ptr_equal(strstr(err.text, cases[i].told), err.text + strlen("invalid JAAS file "));
         assert_null(strstr(err.text, "secret"));
     }
 }

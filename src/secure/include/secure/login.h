@@ -23,7 +23,7 @@ struct login_options {
 
 struct logins;
 /* *ret is NULL when nobody is to log in: there is no file, or no section in it. Errors of the file,
- * of a keytab and of rules, and RC_UNSUPPORTED: another login module, or libsasl2 has no DIGEST-MD5. */
+ * of a keytab and of rules, and RC_UNSUPPORTED: libsasl2 has no DIGEST-MD5. */
 int logins_new(const struct login_options *opt, struct logins **ret, struct failure *err);
 void logins_free(struct logins *l); /* after all logins; NULL is fine */
 

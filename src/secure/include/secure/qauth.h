@@ -24,8 +24,7 @@ struct qsasl_options {
 
 struct qsasl;
 /* Reads both sections of the file that java.security.auth.login.config names (NULL: it is not set).
- * Errors of the file and of keytabs, and RC_UNSUPPORTED: another login module, or libsasl2 has no
- * DIGEST-MD5. */
+ * Errors of the file and of keytabs, and RC_UNSUPPORTED: libsasl2 has no DIGEST-MD5. */
 int qsasl_new(const struct qsasl_options *opt, const char *jaas_file, struct qsasl **ret, struct failure *err);
 void qsasl_free(struct qsasl *s); /* after all exchanges; NULL is fine */
 /* By Kerberos, who logs in has to ask the KDC first, on a thread of its own. After each write to this
