@@ -568,6 +568,7 @@ static int set_key(struct server_config *cfg, const struct config_key *k, const 
         if (matters(k, value))
             return config_fail(err, RC_UNSUPPORTED, key, k->say, NULL);
         *(bool *)field = *(bool *)field || is_listed("SASLAuthenticationProvider", value);
+        cfg->x509_provider = cfg->x509_provider || is_listed("X509AuthenticationProvider", value);
         return 0;
     case K_IGNORED:
         log_info("config", "ignoring key %s: Quoll does not need it", key);

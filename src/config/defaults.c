@@ -9,7 +9,7 @@ void server_config_init(struct server_config *cfg)
 {
     *cfg = (struct server_config){
         .client_port = -1,
-        .client_tls = { .prefix = "ssl.", .resume = true },
+        .client_tls = { .prefix = "ssl.", .port = TLS_PORT_CLIENT, .resume = true },
         .quorum_tls = { .prefix = "ssl.quorum.", .verify_client_host = true },
         .tick_ms = 3000,
         .min_session_ms = -1,
@@ -114,6 +114,11 @@ static uint64_t tree_memory_max(const struct server_config *cfg)
     return MAX(all > empty ? (all - empty) / 5 * (cfg->members ? 2 : 3) : 0, all / 8);
 }
 
+bool server_config_has_x509(const struct server_config *cfg)
+{
+    return cfg->x509_provider || cfg->secure_port > 0 || cfg->client_unification;
+}
+
 struct core_config server_core_config(const struct server_config *cfg)
 {
     return (struct core_config){
@@ -125,6 +130,7 @@ struct core_config server_core_config(const struct server_config *cfg)
         .extended_types = cfg->extended_types,
         .no_digest = !cfg->digest_enabled,
         .sasl_acls = cfg->sasl_acls,
+        .x509_acls = server_config_has_x509(cfg),
         .local_sessions = cfg->local_sessions,
         .local_upgrade = cfg->local_upgrade,
         .refuse_leading = !cfg->leader_serves,

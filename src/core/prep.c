@@ -11,6 +11,11 @@
 
 enum { SMALL_GROWTH = 1024 }; /* bytes of one node: see check_memory */
 
+static unsigned core_acl_schemes(const struct core *c)
+{
+    return (c->cfg.sasl_acls ? ACL_SASL : 0) | (c->cfg.x509_acls ? ACL_X509 : 0);
+}
+
 bool op_decode(struct rd *r, struct arena *a, int32_t type, struct core_op *op)
 {
     *op = (struct core_op){ .type = type, .ttl = -1 };
@@ -294,7 +299,7 @@ static int32_t prep_create(struct prep *pr, const struct core_op *op)
     struct jacls acl;
     struct view parent, node;
     if ((err = check_create_mode(pr, op)) || (err = check_creator(pr, op)) || (err = check_path_roughly(op->path)) ||
-        (err = acl_fixup(op->acl, pr->ids, pr->c->cfg.sasl_acls, pr->a, &acl)))
+        (err = acl_fixup(op->acl, pr->ids, core_acl_schemes(pr->c), pr->a, &acl)))
         return err;
     if (!view_find(pr->c, path_parent(op->path), &parent))
         return ZK_NONODE;
@@ -385,7 +390,7 @@ static int32_t prep_set_acl(struct prep *pr, const struct core_op *op)
     struct view node;
     struct jacls acl;
     if ((err = prep_check_session(pr)) || (err = check_path_fully(op->path)) ||
-        (err = acl_fixup(op->acl, pr->ids, pr->c->cfg.sasl_acls, pr->a, &acl)))
+        (err = acl_fixup(op->acl, pr->ids, core_acl_schemes(pr->c), pr->a, &acl)))
         return err;
     if (!view_find(pr->c, op->path, &node))
         return ZK_NONODE;

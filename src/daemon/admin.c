@@ -239,6 +239,7 @@ static void command_page(void *data, const struct http_request *req, struct http
         .body = req->body,
         .authorization = req->header(req, "Authorization"),
         .ip = ip,
+        .certificates = req->certificates,
         .streaming = req->query(req, "streaming"),
     };
     struct command_snapshot snapshot;

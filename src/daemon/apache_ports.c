@@ -63,6 +63,7 @@ static int admin_use_tls(struct apache_ports *a, const struct server_config *cfg
     a->admin_tls = cfg->quorum_tls;
     a->admin_tls.client_auth = cfg->admin_client_auth ? need : none;
     a->admin_tls.verify_client_host = false; /* people and programs call from anywhere */
+    a->admin_tls.port = TLS_PORT_ADMIN;
     a->admin.plain_too = !cfg->admin_https;
     return tls_context_new(&a->admin_tls, &a->admin.tls, err);
 }

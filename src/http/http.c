@@ -57,6 +57,7 @@ struct http_exchange {
     struct http_response res;
     struct wr body; /* what came with it */
     size_t uploaded;
+    struct tls_chain *certificates;
     bool answered;
     struct list waiting; /* while it is */
     uv_work_t work;
@@ -166,8 +167,12 @@ static struct http_exchange *exchange_new(struct http_server *s, struct MHD_Conn
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
     x->server = s;
     x->conn = conn;
+    const struct sockaddr *from = info ? info->client_addr : NULL;
+    info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
+    x->certificates = info ? tunnel_peer_chain(&s->tunnels, info->connect_fd) : NULL;
     x->req = (struct http_request){ .path = path,
-                                    .from = info ? info->client_addr : NULL,
+                                    .from = from,
+                                    .certificates = x->certificates,
                                     .query = query_value,
                                     .header = header_value,
                                     .impl = conn };
@@ -189,6 +194,7 @@ static void http_on_completed(void *cls, struct MHD_Connection *conn, void **sta
         close(x->res.file);
     wr_done(&x->res.body);
     wr_done(&x->body);
+    tls_chain_free(x->certificates);
     free(x);
     *state = NULL;
 }

@@ -32,7 +32,8 @@ struct tunnel {
     struct tunnels *all;
     struct side client, server;
     struct flow requests, answers;
-    bool begun; /* client.tls is settled */
+    bool begun;   /* client.tls is settled */
+    int inner_fd; /* libmicrohttpd's end; -1: closed, and a later tunnel has the number */
     int open_handles;
     char from[ADDR_TEXT_MAX];
 };
@@ -185,6 +186,25 @@ static void side_open(struct tunnel *t, struct side *s, int fd)
     t->open_handles++;
 }
 
+static struct tunnel *tunnel_find(const struct tunnels *all, int inner_fd)
+{
+    LIST_EACH(it, &all->open)
+    {
+        struct tunnel *t = CONTAINER_OF(it, struct tunnel, link);
+
+        if (t->inner_fd == inner_fd)
+            return t;
+    }
+    return NULL;
+}
+
+struct tls_chain *tunnel_peer_chain(const struct tunnels *all, int fd)
+{
+    const struct tunnel *t = all->tls ? tunnel_find(all, fd) : NULL;
+
+    return t && t->client.tls ? tls_peer_chain(t->client.tls) : NULL;
+}
+
 int tunnel_open(struct tunnels *all, int fd, const struct sockaddr *client)
 {
     int pair[2];
@@ -195,7 +215,10 @@ int tunnel_open(struct tunnels *all, int fd, const struct sockaddr *client)
     }
     if (all->count >= TUNNELS_MAX)
         tunnel_close(CONTAINER_OF(all->open.next, struct tunnel, link));
-    struct tunnel *t = x_calloc(1, sizeof(*t));
+    struct tunnel *earlier = tunnel_find(all, pair[1]), *t = x_calloc(1, sizeof(*t));
+    if (earlier)
+        earlier->inner_fd = -1;
+    t->inner_fd = pair[1];
     t->all = all;
     addr_format_ip(client, t->from);
     side_open(t, &t->client, fd);

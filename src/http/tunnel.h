@@ -25,6 +25,8 @@ struct tunnels {
 
 /* Takes fd, a client's connection. Returns the socket for libmicrohttpd, or RC_IO. */
 int tunnel_open(struct tunnels *all, int fd, const struct sockaddr *client);
+/* The client's certificates on the connection whose socket for libmicrohttpd is fd. Owned; may be NULL. */
+struct tls_chain *tunnel_peer_chain(const struct tunnels *all, int fd);
 /* libmicrohttpd has closed its ends. Its answers still go out as far as the clients' sockets take
  * them. */
 void tunnels_close(struct tunnels *all);

@@ -19,14 +19,33 @@
 
 enum { ENTRY_KEY = 1, ENTRY_TRUSTED = 2 };
 
+/* Java keeps the entries in a Hashtable, and of several equally good keys it presents the one that the
+ * table lists first. This is an entry's place in that table. */
+struct jks_slot {
+    struct store_entry entry;
+    uint32_t bucket;
+    size_t age; /* when it was put into its bucket */
+};
+
+struct jks_reader {
+    struct rd r;
+    struct buf password; /* in UTF-16 */
+    bool keys;
+    struct store *store;
+    struct failure *why;
+};
+
 bool jks_begins(const uint8_t *p, size_t n)
 {
     return n >= 4 && (load_u32(p) == JKS_MAGIC || load_u32(p) == JCEKS_MAGIC);
 }
 
-static void skip_text(struct rd *r)
+static struct buf jks_text(struct rd *r)
 {
-    (void)rd_take(r, rd_u16(r));
+    size_t n = rd_u16(r);
+    const uint8_t *p = rd_take(r, n);
+
+    return buf_of(p, p ? n : 0);
 }
 
 /* SHA-1 of three pieces. */
@@ -95,60 +114,91 @@ static int read_key(struct buf der, struct buf password, EVP_PKEY **ret)
     return *ret ? 0 : RC_MALFORMED;
 }
 
-static X509 *read_cert(struct rd *r)
+static STACK_OF(X509) * jks_read_certs(struct jks_reader *j, uint32_t count)
 {
-    skip_text(r); /* "X.509" */
-    size_t n = rd_u32(r);
-    const uint8_t *der = rd_take(r, n);
-    X509 *cert = der ? d2i_X509(NULL, &der, (long)n) : NULL;
+    STACK_OF(X509) *certs = sk_X509_new_null();
 
-    if (!cert)
-        rd_fail(r, RC_MALFORMED);
-    return cert;
-}
+    ASSERT(certs);
+    for (uint32_t i = 0; i < count && j->r.rc == 0; i++) {
+        (void)jks_text(&j->r); /* "X.509" */
+        size_t n = rd_u32(&j->r);
+        const uint8_t *der = rd_take(&j->r, n);
+        X509 *cert = der ? d2i_X509(NULL, &der, (long)n) : NULL;
+        int rc = cert ? store_count(j->store, false, j->why) : RC_MALFORMED;
 
-/* Only the first private key is of use: Java, too, would take any. */
-static void read_key_entry(struct rd *r, struct buf password, struct store *s)
-{
-    size_t n = rd_u32(r);
-    const uint8_t *der = rd_take(r, n);
-    uint32_t count = rd_u32(r);
-    bool first = !s->key;
-
-    if (first && r->rc == 0) {
-        int rc = read_key(buf_of(der, n), password, &s->key);
+        if (cert)
+            (void)sk_X509_push(certs, cert);
         if (rc < 0)
-            rd_fail(r, rc);
+            rd_fail(&j->r, rc);
     }
-    for (uint32_t i = 0; i < count && r->rc == 0; i++) {
-        X509 *cert = read_cert(r);
-
-        if (first && i == 0)
-            s->cert = cert;
-        else if (first && cert)
-            (void)sk_X509_push(s->chain, cert);
-        else
-            X509_free(cert);
-    }
+    return certs;
 }
 
-static void read_entries(struct rd *r, struct buf password, struct store *s)
+/* A key may have another password than the store: the other entries remain usable. */
+static struct store_entry jks_read_key_entry(struct jks_reader *j)
 {
-    for (uint32_t left = rd_u32(r); left > 0 && r->rc == 0; left--) {
-        uint32_t type = rd_u32(r);
+    struct store_entry e = { .is_key = true };
+    size_t n = rd_u32(&j->r);
+    const uint8_t *der = rd_take(&j->r, n);
+    int rc = der ? store_count(j->store, true, j->why) : 0;
 
-        skip_text(r); /* the alias */
-        (void)rd_u64(r);
-        if (type == ENTRY_KEY) {
-            read_key_entry(r, password, s);
-        } else if (type == ENTRY_TRUSTED) {
-            X509 *cert = read_cert(r);
-            if (cert)
-                (void)sk_X509_push(s->chain, cert);
-        } else {
-            rd_fail(r, RC_MALFORMED);
-        }
+    if (rc == 0 && der && j->keys)
+        rc = read_key(buf_of(der, n), j->password, &e.key);
+    if (rc == RC_DENIED)
+        j->store->has_locked_key = true;
+    else if (rc < 0)
+        rd_fail(&j->r, rc);
+    e.chain = jks_read_certs(j, rd_u32(&j->r));
+    return e;
+}
+
+static void jks_read_entry(struct jks_reader *j)
+{
+    uint32_t type = rd_u32(&j->r);
+    struct buf alias = jks_text(&j->r);
+
+    (void)rd_u64(&j->r); /* when it was added */
+    if (type != ENTRY_KEY && type != ENTRY_TRUSTED)
+        rd_fail(&j->r, RC_MALFORMED);
+    struct store_entry e =
+        type == ENTRY_KEY ? jks_read_key_entry(j) : (struct store_entry){ .chain = jks_read_certs(j, 1) };
+    if (sk_X509_num(e.chain) == 0) { /* an error, or a key without a certificate */
+        store_entry_done(&e);
+        return;
     }
+    store_add(j->store, alias, e);
+}
+
+static int jks_slot_compare(const void *left, const void *right)
+{
+    const struct jks_slot *a = left, *b = right;
+
+    if (a->bucket != b->bucket)
+        return a->bucket > b->bucket ? -1 : 1;
+    return a->age > b->age ? -1 : a->age < b->age;
+}
+
+/* A Hashtable lists its last bucket first, and in a bucket the newest entry first. It starts with 11
+ * buckets. When it is three quarters full, it grows and inserts its entries again in that order. */
+static void jks_order_entries(struct store *s)
+{
+    struct store_entry *entries = s->entries.items;
+    size_t count = s->entries.len, listed = 0;
+    struct jks_slot *slots = x_calloc(count + 1, sizeof(*slots));
+
+    for (size_t i = 0; i < count; i++)
+        slots[i].entry = entries[i];
+    for (uint32_t buckets = 11; listed < count; buckets = 2 * buckets + 1) {
+        listed = MIN(count, (size_t)buckets * 3 / 4);
+        for (size_t i = 0; i < listed; i++) {
+            slots[i].bucket = (slots[i].entry.alias_hash & INT32_MAX) % buckets;
+            slots[i].age = i;
+        }
+        qsort(slots, listed, sizeof(*slots), jks_slot_compare);
+    }
+    for (size_t i = 0; i < count; i++)
+        entries[i] = slots[i].entry;
+    free(slots);
 }
 
 static int check_sum(const uint8_t *p, size_t n, struct buf password)
@@ -161,28 +211,37 @@ static int check_sum(const uint8_t *p, size_t n, struct buf password)
     return memcmp(sum, p + n - sizeof(sum), sizeof(sum)) == 0 ? 0 : RC_DENIED;
 }
 
-int jks_read(const uint8_t *p, size_t n, const char *password, struct store *ret)
+static int jks_explain(int rc, struct failure *why)
 {
-    struct rd r = rd_init(p, n > SHA_DIGEST_LENGTH ? n - SHA_DIGEST_LENGTH : 0);
-    struct store s = { .chain = sk_X509_new_null() };
+    if (rc == RC_UNSUPPORTED)
+        return failure_set(why, rc,
+                           "unsupported kind of Java key store; convert it: keytool -importkeystore -srckeystore FILE "
+                           "-destkeystore FILE.p12 -deststoretype PKCS12");
+    if (rc == 0 || rc == RC_DENIED || rc == RC_TOOBIG)
+        return rc;
+    return failure_set(why, RC_MALFORMED, "truncated or corrupt JKS file");
+}
+
+int jks_read(const struct store_input *in, struct store *s, struct failure *why)
+{
+    size_t n = in->bytes.n > SHA_DIGEST_LENGTH ? in->bytes.n - SHA_DIGEST_LENGTH : 0;
+    struct jks_reader j = { .r = rd_init(in->bytes.p, n), .keys = in->keys, .store = s, .why = why };
     unsigned char *utf16 = NULL;
     int utf16_len = 0;
 
     /* Passwords count as UTF-16. OpenSSL adds a NUL, which Java does not. */
-    (void)OPENSSL_utf82uni(password, -1, &utf16, &utf16_len);
-    ASSERT(s.chain && utf16);
-    struct buf secret = buf_of(utf16, (size_t)utf16_len - 2);
-    if (rd_u32(&r) != JKS_MAGIC || rd_u32(&r) != 2)
-        rd_fail(&r, RC_UNSUPPORTED);
-    if (r.rc == 0 && check_sum(p, n, secret) < 0)
-        rd_fail(&r, RC_DENIED);
-    read_entries(&r, secret, &s);
-    if (r.rc == 0 && rd_left(&r) > 0)
-        rd_fail(&r, RC_MALFORMED);
+    if (!OPENSSL_utf82uni(in->password, -1, &utf16, &utf16_len))
+        return RC_DENIED;
+    j.password = buf_of(utf16, (size_t)utf16_len - 2);
+    if (rd_u32(&j.r) != JKS_MAGIC || rd_u32(&j.r) != 2)
+        rd_fail(&j.r, RC_UNSUPPORTED);
+    if (j.r.rc == 0 && check_sum(in->bytes.p, in->bytes.n, j.password) < 0)
+        rd_fail(&j.r, RC_DENIED);
+    for (uint32_t left = rd_u32(&j.r); left > 0 && j.r.rc == 0; left--)
+        jks_read_entry(&j);
+    if (j.r.rc == 0 && rd_left(&j.r) > 0)
+        rd_fail(&j.r, RC_MALFORMED);
+    jks_order_entries(s);
     OPENSSL_clear_free(utf16, (size_t)utf16_len);
-    if (r.rc < 0)
-        store_done(&s);
-    else
-        *ret = s;
-    return r.rc;
+    return jks_explain(j.r.rc, why);
 }

@@ -1,5 +1,6 @@
 # TLS and SASL: bytes in, bytes out. TLS is a library of its own, which libquoll takes without the rest.
-secure_tls_lib = static_library('secure_tls', files('dname.c', 'jks.c', 'store.c', 'tls.c'), include_directories: headers,
+secure_tls_lib = static_library('secure_tls', files('dname.c', 'jks.c', 'keys.c', 'pbe.c', 'pem.c', 'pkcs12.c',
+  'store.c', 'suites.c', 'tls.c', 'trust.c'), include_directories: headers,
   dependencies: [base_dep, ssl_dep, tls_dep, threads_dep], c_args: arguments, pic: true)
 secure_tls_dep = declare_dependency(link_with: secure_tls_lib, include_directories: headers)
 # So is what a client needs to log in.

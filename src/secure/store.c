@@ -1,19 +1,13 @@
 /* store.c - see store.h. */
 #include "store.h"
 
-#include <errno.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
-#include <openssl/pkcs12.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "base/str.h"
+#include "base/textfile.h"
 
-enum { STORE_MAX = 16 << 20, PASSWORD_MAX = 1024 };
-
-#define KEY_STORE   "keyStore.location"
-#define TRUST_STORE "trustStore.location"
+enum { STORE_MAX = 16 << 20, PASSWORD_FILE_MAX = 64 << 10 };
 
 const char *openssl_error(void)
 {
@@ -33,94 +27,189 @@ int store_fail(const struct tls_options *opt, struct failure *err, int rc, const
                        why);
 }
 
+/* ---- entries ---- */
+
+void store_entry_done(struct store_entry *e)
+{
+    EVP_PKEY_free(e->key);
+    sk_X509_pop_free(e->chain, X509_free);
+}
+
 void store_done(struct store *s)
 {
-    EVP_PKEY_free(s->key);
-    X509_free(s->cert);
-    sk_X509_pop_free(s->chain, X509_free);
+    for (size_t i = 0; i < s->entries.len; i++)
+        store_entry_done(&s->entries.items[i]);
+    VEC_DONE(&s->entries);
+    strmap_done(&s->aliases, free);
     *s = (struct store){ 0 };
 }
 
-/* ---- one file ---- */
-
-/* Into text, which the caller wipes. */
-static int read_password(const struct tls_options *opt, const struct tls_store *s, const char *key,
-                         char text[static PASSWORD_MAX], struct failure *err)
+/* Java's String.hashCode, of an alias with one to three bytes of UTF-8 for each UTF-16 unit. */
+static uint32_t store_alias_hash(struct buf alias)
 {
-    text[0] = '\0';
-    if (!s->password_file) {
-        if (s->password)
-            snprintf(text, PASSWORD_MAX, "%s", s->password);
-        return 0;
+    uint32_t hash = 0;
+
+    for (size_t i = 0; i < alias.n;) {
+        uint32_t unit = alias.p[i++];
+
+        unit &= unit >= 0xe0 ? 0x0f : unit >= 0xc0 ? 0x1f : 0x7f;
+        for (; i < alias.n && (alias.p[i] & 0xc0) == 0x80; i++)
+            unit = unit << 6 | (alias.p[i] & 0x3f);
+        hash = 31 * hash + unit;
     }
-    FILE *f = fopen(s->password_file, "re");
-    if (!f)
-        return store_fail(opt, err, RC_NOTFOUND, key, s->password_file, strerror(errno));
-    if (!fgets(text, PASSWORD_MAX, f))
-        text[0] = '\0';
-    fclose(f);
-    text[strcspn(text, "\r\n")] = '\0';
+    return hash;
+}
+
+void store_add(struct store *s, struct buf alias, struct store_entry e)
+{
+    const size_t *at = alias.p ? strmap_get(&s->aliases, alias) : NULL;
+
+    e.alias_hash = store_alias_hash(alias);
+    if (at) {
+        store_entry_done(&s->entries.items[*at]);
+        s->entries.items[*at] = e;
+        return;
+    }
+    if (alias.p)
+        (void)strmap_set(&s->aliases, alias, x_memdup(&s->entries.len, sizeof(s->entries.len)));
+    VEC_PUSH(&s->entries, e);
+}
+
+void store_add_trusted(struct store *s, struct buf alias, X509 *cert)
+{
+    struct store_entry e = { .chain = sk_X509_new_null() };
+    bool added = e.chain && X509_add_cert(e.chain, cert, X509_ADD_FLAG_UP_REF);
+
+    ASSERT(added);
+    store_add(s, alias, e);
+}
+
+int store_count(struct store *s, bool is_key, struct failure *why)
+{
+    if (is_key && ++s->keys > STORE_KEYS_MAX)
+        return failure_set(why, RC_TOOBIG, "too many private keys: the limit is %d", STORE_KEYS_MAX);
+    if (!is_key && ++s->certs > STORE_CERTS_MAX)
+        return failure_set(why, RC_TOOBIG, "too many certificates: the limit is %d", STORE_CERTS_MAX);
     return 0;
 }
 
-static int p12_read(const uint8_t *p, size_t n, const char *password, struct store *ret, const char **why)
+/* A SEQUENCE with a long or indefinite length. Text that begins with "0" has no such second byte. */
+static bool der_begins(struct buf b)
 {
-    PKCS12 *p12 = d2i_PKCS12(NULL, &p, (long)n);
-    struct store s = { 0 };
-    bool parsed = p12 && PKCS12_parse(p12, password, &s.key, &s.cert, &s.chain);
-
-    PKCS12_free(p12);
-    if (!parsed) {
-        *why = openssl_error();
-        return RC_INVAL;
-    }
-    *ret = s;
-    return 0;
+    return b.n > 2 && b.p[0] == 0x30 && b.p[1] >= 0x80 && b.p[1] <= 0x84;
 }
 
-static const char *jks_problem(int rc)
+/* Names say little (tls.crt, keystore), and what Java 9 and later call JKS may be PKCS12. */
+int store_parse(const struct store_input *in, struct store *s, struct failure *why)
 {
-    return rc == RC_DENIED        ? "the password is another one, or the file is damaged"
-           : rc == RC_UNSUPPORTED ? "a key store of a kind that only Java reads; convert it: keytool -importkeystore "
-                                    "-srckeystore FILE -destkeystore FILE.p12 -deststoretype PKCS12"
-                                  : "a damaged key store of Java";
-}
+    int rc = jks_begins(in->bytes.p, in->bytes.n) ? jks_read(in, s, why)
+             : der_begins(in->bytes)              ? pkcs12_read(in, s, why)
+                                                  : pem_read(in, s, why);
 
-/* By content: names say little (tls.crt, ca.crt, keystore), and what Java 9 and later call JKS may
- * be PKCS12. *ret_pem: it is PEM, which OpenSSL reads from the file; *ret is empty then. */
-static int store_read(const struct tls_options *opt, const struct tls_store *s, const char *key, const char *password,
-                      struct store *ret, bool *ret_pem, struct failure *err)
-{
-    const char *why = NULL;
-    uint8_t *text = NULL;
-    size_t n;
-    int rc = file_read(s->path, STORE_MAX, &text, &n);
-
+    ERR_clear_error();
+    strmap_done(&s->aliases, free);
     if (rc < 0)
-        return store_fail(opt, err, rc, key, s->path, errno ? strerror(errno) : rc_str(rc));
-    *ret_pem = memmem(text, n, "-----BEGIN ", 11) != NULL;
-    if (!*ret_pem && jks_begins(text, n)) {
-        rc = jks_read(text, n, password, ret);
-        why = jks_problem(rc);
-    } else if (!*ret_pem && n > 0 && text[0] == 0x30) { /* a sequence in DER */
-        rc = p12_read(text, n, password, ret, &why);
-    } else if (!*ret_pem) {
-        rc = RC_UNSUPPORTED;
-        why = "neither PEM nor PKCS12 nor JKS";
-    }
-    explicit_bzero(text, n);
-    free(text);
-    return rc < 0 ? store_fail(opt, err, rc, key, s->path, why) : 0;
+        store_done(s);
+    return rc;
 }
 
-/* ---- the key ---- */
+/* ---- files ---- */
 
-static int give_password(char *p, int n, int writing, void *data)
+/* One of the two stores of the options, while it is read. */
+struct store_file {
+    const struct tls_options *opt;
+    const struct tls_store *names;
+    const char *kind; /* "keyStore" or "trustStore" */
+    struct textfile password;
+    uint8_t *bytes;
+    struct store_input in;
+};
+
+static void store_file_drop_bytes(struct store_file *f)
 {
-    (void)writing;
-    int len = snprintf(p, (size_t)n, "%s", (const char *)data);
+    if (f->bytes)
+        explicit_bzero(f->bytes, f->in.bytes.n);
+    free(f->bytes);
+    f->bytes = NULL;
+}
 
-    return len < n ? len : -1;
+static void store_file_done(struct store_file *f)
+{
+    store_file_drop_bytes(f);
+    if (f->password.text)
+        explicit_bzero(f->password.text, f->password.len);
+    free(f->password.text);
+}
+
+/* Puts the configuration key before a message that names the file already. */
+static int store_file_blame(const struct store_file *f, int rc, const char *key, struct failure *err)
+{
+    if (rc < 0 && f->opt->prefix && err)
+        return failure_set(err, rc, "%s%s.%s: %s", f->opt->prefix, f->kind, key, err->text);
+    return rc;
+}
+
+static int store_file_read_password(struct store_file *f, struct failure *err)
+{
+    const struct tls_store *names = f->names;
+
+    f->in.password = names->password ? names->password : "";
+    if (!store_is_set(names->password_file))
+        return 0;
+    int rc =
+        textfile_read("password file", names->password_file, PASSWORD_FILE_MAX, TEXTFILE_LATIN1, &f->password, err);
+    if (rc < 0)
+        return store_file_blame(f, rc, "passwordPath", err);
+    f->password.text[strcspn(f->password.text, "\n")] = '\0';
+    f->in.password = f->password.text;
+    return 0;
+}
+
+static int store_file_read(struct store_file *f, const char *what, const char *path, struct failure *err)
+{
+    size_t n = 0;
+
+    store_file_drop_bytes(f);
+    int rc = textfile_read_raw(what, path, STORE_MAX, &f->bytes, &n, err);
+    f->in.bytes = buf_of(f->bytes, n);
+    return store_file_blame(f, rc, "location", err);
+}
+
+static void store_file_explain_password(const struct store_file *f, struct failure *why)
+{
+    const char *prefix = f->opt->prefix, *password = f->in.password;
+    bool blank = *password && (strchr(" \t", *password) || strchr(" \t", password[strlen(password) - 1]));
+
+    if (!prefix)
+        failure_set(why, 0, "the file needs a password, which clients do not support; convert it to unencrypted PEM");
+    else if (!*password)
+        failure_set(why, 0, "the file needs a password; set %s%s.passwordPath", prefix, f->kind);
+    else
+        failure_set(why, 0, "wrong password, or the file is corrupt; check %s%s.%s%s", prefix, f->kind,
+                    f->password.text ? "passwordPath" : "password",
+                    blank ? " (the password begins or ends with white space)" : "");
+}
+
+/* rc and why are a parser's. */
+static int store_file_result(const struct store_file *f, int rc, const char *path, struct failure *why,
+                             struct failure *err)
+{
+    if (rc == 0)
+        return 0;
+    if (rc == RC_DENIED)
+        store_file_explain_password(f, why);
+    failure_set(err, rc, "%s: %s", path, why->text);
+    return store_file_blame(f, rc, "location", err);
+}
+
+static int store_file_load(struct store_file *f, const char *what, struct store *s, struct failure *err)
+{
+    struct failure why = { "" };
+    int rc = store_file_read_password(f, err);
+
+    if (rc == 0)
+        rc = store_file_read(f, what, f->names->path, err);
+    return rc < 0 ? rc : store_file_result(f, store_parse(&f->in, s, &why), f->names->path, &why, err);
 }
 
 /* Kubernetes and many tools keep the key beside its certificate: tls.crt and tls.key. */
@@ -135,74 +224,59 @@ char *store_key_path(const struct tls_options *opt)
                                                : x_asprintf("%s.key", path);
 }
 
-static int use_pem_key(SSL_CTX *ssl, const struct tls_options *opt, char *password, struct failure *err)
+static int store_file_load_key_apart(struct store_file *f, struct store_entry *e, struct failure *err)
 {
-    const char *path = opt->key.path;
-    char *apart = store_key_path(opt);
-    int rc = 0;
+    char *path = store_key_path(f->opt);
+    struct failure why = { "" };
+    int rc;
 
-    SSL_CTX_set_default_passwd_cb(ssl, give_password);
-    SSL_CTX_set_default_passwd_cb_userdata(ssl, password);
-    if (SSL_CTX_use_certificate_chain_file(ssl, path) != 1) {
-        rc = store_fail(opt, err, RC_INVAL, KEY_STORE, path, openssl_error());
-    } else if (opt->key_file || SSL_CTX_use_PrivateKey_file(ssl, path, SSL_FILETYPE_PEM) != 1) {
-        bool exists = opt->key_file || access(apart, F_OK) == 0;
-
-        if (!exists || SSL_CTX_use_PrivateKey_file(ssl, apart, SSL_FILETYPE_PEM) != 1)
-            rc = store_fail(opt, err, RC_INVAL, KEY_STORE, exists ? apart : path, openssl_error());
-        ERR_clear_error(); /* of the first file */
+    EVP_PKEY_free(e->key);
+    e->key = NULL;
+    if (!f->opt->key_file && access(path, F_OK) != 0) {
+        rc = failure_set(&why, RC_INVAL, "no private key found; append it to this file or put it in %s", path);
+        rc = store_file_result(f, rc, f->names->path, &why, err);
+    } else if ((rc = store_file_read(f, "private key", path, err)) == 0) {
+        rc = pem_read_key(&f->in, &e->key, &why);
+        if (rc == 0 && !e->key)
+            rc = failure_set(&why, RC_INVAL, "no private key found; expected a PEM block PRIVATE KEY");
+        rc = store_file_result(f, rc, path, &why, err);
     }
-    SSL_CTX_set_default_passwd_cb_userdata(ssl, NULL);
-    free(apart);
+    free(path);
     return rc;
 }
 
-int store_use_key(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err)
+static bool store_has_key(const struct store *s)
 {
-    char password[PASSWORD_MAX];
-    struct store s = { 0 };
-    bool pem = false;
-    int rc = read_password(opt, &opt->key, "keyStore.passwordPath", password, err);
+    for (size_t i = 0; i < s->entries.len; i++)
+        if (s->entries.items[i].key)
+            return true;
+    return false;
+}
 
-    if (rc == 0)
-        rc = store_read(opt, &opt->key, KEY_STORE, password, &s, &pem, err);
-    if (rc == 0 && pem)
-        rc = use_pem_key(ssl, opt, password, err);
-    else if (rc == 0 && (!s.key || !s.cert))
-        rc = store_fail(opt, err, RC_INVAL, KEY_STORE, opt->key.path, "it holds no private key");
-    else if (rc == 0 && SSL_CTX_use_cert_and_key(ssl, s.cert, s.key, s.chain, 1) != 1)
-        rc = store_fail(opt, err, RC_INVAL, KEY_STORE, opt->key.path, openssl_error());
-    explicit_bzero(password, sizeof(password));
-    store_done(&s);
-    if (rc == 0 && SSL_CTX_check_private_key(ssl) != 1)
-        rc = store_fail(opt, err, RC_INVAL, KEY_STORE, opt->key.path, openssl_error());
+int store_load_keys(const struct tls_options *opt, struct store *ret, struct failure *err)
+{
+    struct store_file f = { .opt = opt, .names = &opt->key, .kind = "keyStore", .in.keys = true };
+    struct failure why = { "no private key with a certificate found; is this the trust store?" };
+    struct store s = { 0 };
+    int rc = store_file_load(&f, opt->prefix ? "key store" : "certificate", &s, err);
+
+    if (rc == 0 && s.is_pem && (opt->key_file || !(store_has_key(&s) || s.has_locked_key)))
+        rc = store_file_load_key_apart(&f, &s.entries.items[0], err);
+    if (rc == 0 && !store_has_key(&s))
+        rc = store_file_result(&f, s.has_locked_key ? RC_DENIED : RC_INVAL, opt->key.path, &why, err);
+    store_file_done(&f);
+    if (rc < 0)
+        store_done(&s);
+    *ret = s;
     return rc;
 }
 
-/* ---- trust ---- */
-
-int store_use_trust(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err)
+int store_load_trust(const struct tls_options *opt, struct store *ret, struct failure *err)
 {
-    X509_STORE *trusted = SSL_CTX_get_cert_store(ssl);
-    char password[PASSWORD_MAX];
-    struct store s = { 0 };
-    bool pem = false;
+    struct store_file f = { .opt = opt, .names = &opt->trust, .kind = "trustStore", .in.trust_unmarked = !opt->prefix };
 
-    if (!opt->trust.path)
-        return SSL_CTX_set_default_verify_paths(ssl) == 1
-                   ? 0
-                   : store_fail(opt, err, RC_INVAL, TRUST_STORE, NULL, openssl_error());
-    int rc = read_password(opt, &opt->trust, "trustStore.passwordPath", password, err);
-    if (rc == 0)
-        rc = store_read(opt, &opt->trust, TRUST_STORE, password, &s, &pem, err);
-    explicit_bzero(password, sizeof(password));
-    if (rc == 0 && pem && SSL_CTX_load_verify_file(ssl, opt->trust.path) != 1)
-        rc = store_fail(opt, err, RC_INVAL, TRUST_STORE, opt->trust.path, openssl_error());
-    if (s.cert)
-        (void)X509_STORE_add_cert(trusted, s.cert);
-    /* Java marks trusted certificates in a way that OpenSSL gives as the rest of the chain. */
-    for (int i = 0; i < sk_X509_num(s.chain); i++)
-        (void)X509_STORE_add_cert(trusted, sk_X509_value(s.chain, i));
-    store_done(&s);
+    *ret = (struct store){ 0 };
+    int rc = store_file_load(&f, opt->prefix ? "trust store" : "CA file", ret, err);
+    store_file_done(&f);
     return rc;
 }

@@ -1,23 +1,85 @@
-/* store.h - certificates and keys from files of any kind, into OpenSSL's context. Private. */
+/* store.h - the entries of a key or trust store, read from PEM, PKCS12 or JKS. Private.
+ *
+ * The model is Java's KeyStore: an entry is a private key with its chain, or one trusted certificate.
+ * keys.c and trust.c put the entries to use. */
 #ifndef SECURE_STORE_H
 #define SECURE_STORE_H
 
 #include <openssl/ssl.h>
 
+#include "base/map.h"
 #include "secure/tls.h"
 
-/* What a store holds. Of a store with trusted certificates only, all are in chain. */
-struct store {
-    EVP_PKEY *key;
-    X509 *cert;
-    STACK_OF(X509) * chain;
+enum {
+    STORE_CERTS_MAX = 4096,
+    STORE_KEYS_MAX = 64,
+    STORE_ITERATIONS_MAX = 5000000, /* of a key derivation; Java's limit */
 };
-void store_done(struct store *s);
 
-/* Read the files that the options name. RC_NOTFOUND, RC_INVAL, RC_UNSUPPORTED..., with the key and
- * the file in err. */
-int store_use_key(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err);
-int store_use_trust(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err);
+struct store_entry {
+    bool is_key;
+    EVP_PKEY *key;          /* NULL: a trusted certificate, or a key that was not decrypted */
+    STACK_OF(X509) * chain; /* not empty; a key's own certificate comes first */
+    uint32_t alias_hash;    /* set by store_add; Java's hash tables order the keys by it */
+};
+struct store {
+    struct VEC(struct store_entry) entries; /* in the order in which Java lists them */
+    struct strmap aliases;                  /* while the file is read: the index of each entry */
+    size_t certs, keys;                     /* seen in the file, for the limits */
+    bool has_locked_key;                    /* the password did not decrypt some key */
+    bool is_pem;
+};
+void store_entry_done(struct store_entry *e);
+void store_done(struct store *s);
+/* Takes what e holds. It replaces an entry of the same alias; a null alias is unique. */
+void store_add(struct store *s, struct buf alias, struct store_entry e);
+void store_add_trusted(struct store *s, struct buf alias, X509 *cert); /* takes a reference of its own */
+/* Counts one more key or certificate. RC_TOOBIG past the limit. */
+int store_count(struct store *s, bool is_key, struct failure *why);
+
+/* ---- the formats: bytes in, entries out ---- */
+
+struct store_input {
+    struct buf bytes;
+    const char *password; /* "": none */
+    bool keys;            /* decrypt private keys; a trust store needs none */
+    bool trust_unmarked;  /* PKCS12 without keys: trust certificates that lack Java's mark, too */
+};
+/* Tells the format by the content. *s is empty after an error: RC_MALFORMED, RC_UNSUPPORTED, RC_TOOBIG,
+ * or RC_DENIED for a wrong password, which leaves `why` to the caller. */
+int store_parse(const struct store_input *in, struct store *s, struct failure *why);
+
+/* The three below may leave entries in *s after an error. */
+bool jks_begins(const uint8_t *p, size_t n);
+/* Without a password, the checksum of the store is not verified. */
+int jks_read(const struct store_input *in, struct store *s, struct failure *why);
+int pkcs12_read(const struct store_input *in, struct store *s, struct failure *why);
+/* With in->keys: one key entry with all certificates; its key is NULL if the text has none.
+ * Otherwise every certificate is a trusted entry. */
+int pem_read(const struct store_input *in, struct store *s, struct failure *why);
+/* The first private key of the text; *ret is NULL if there is none. */
+int pem_read_key(const struct store_input *in, EVP_PKEY **ret, struct failure *why);
+
+/* ---- pbe.c: password-based encryption, with the old ciphers that Java still reads ---- */
+
+/* *ret is owned: OPENSSL_clear_free. RC_DENIED, RC_UNSUPPORTED, RC_TOOBIG. */
+int pbe_decrypt(const X509_ALGOR *how, const ASN1_OCTET_STRING *data, const char *password, struct buf *ret,
+                struct failure *why);
+int pbe_decrypt_key(const X509_SIG *encrypted, const char *password, EVP_PKEY **ret, struct failure *why);
+int pbe_check_iterations(const ASN1_INTEGER *count, struct failure *why); /* RC_TOOBIG */
+
+/* ---- the files that the options name; err has the configuration key and the file ---- */
+
+#define KEY_STORE   "keyStore.location"
+#define TRUST_STORE "trustStore.location"
+
+/* An empty value in zoo.cfg means that the key is not set. */
+static inline bool store_is_set(const char *value)
+{
+    return value && *value;
+}
+int store_load_keys(const struct tls_options *opt, struct store *ret, struct failure *err);
+int store_load_trust(const struct tls_options *opt, struct store *ret, struct failure *err);
 /* Where the private key is if it is not with the certificate. Owned. */
 char *store_key_path(const struct tls_options *opt);
 
@@ -26,13 +88,20 @@ int store_fail(const struct tls_options *opt, struct failure *err, int rc, const
                const char *why);
 const char *openssl_error(void); /* the last one; clears it */
 
+/* keys.c: each handshake presents the key entry that Java would choose. */
+int keys_use(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err);
+
+/* trust.c: peers are verified as Java verifies them. */
+int trust_use(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err);
+/* X509_V_OK, or why ssl does not trust a client with these certificates, its own first. */
+int trust_check_client(SSL_CTX *ssl, STACK_OF(X509) * presented);
+bool trust_pins(SSL_CTX *ssl, X509 *cert);       /* this very certificate is trusted */
+bool trust_allows_role(X509 *cert, bool server); /* by its extended key usage */
+
+/* suites.c: protocol versions and cipher suites. */
+int suites_use(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err);
+
 /* dname.c: "CN=web,O=Shop". Owned. */
 char *dname_text(const X509_NAME *name);
-
-/* jks.c: a store of Java's own kind, as keytool of Java 8 and before writes it. password "": the
- * store's checksum is not looked at, as Java does without a password. RC_MALFORMED, RC_DENIED
- * (another password), RC_UNSUPPORTED (version, kind of encryption). */
-bool jks_begins(const uint8_t *p, size_t n);
-int jks_read(const uint8_t *p, size_t n, const char *password, struct store *ret);
 
 #endif

@@ -15,7 +15,7 @@
 #include "base/str.h"
 #include "store.h"
 
-enum { FILES = 3 };
+enum { FILES = 5 };
 
 /* What tells that a file is another one than before. */
 struct file_mark {
@@ -133,55 +133,9 @@ static BIO_METHOD *carrier_method(void)
 
 /* ---- rules ---- */
 
-static int use_protocols(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err)
-{
-    const char *list = opt->protocols                                        ? opt->protocols
-                       : opt->protocol && !str_ieq(opt->protocol, "TLSv1.3") ? opt->protocol
-                                                                             : NULL;
-    bool v12 = !list || strstr(list, "TLSv1.2"), v13 = !list || strstr(list, "TLSv1.3");
-
-    if (!v12 && !v13)
-        return store_fail(opt, err, RC_INVAL, "enabledProtocols", NULL, "neither TLSv1.2 nor TLSv1.3");
-    SSL_CTX_set_min_proto_version(ssl, v12 ? TLS1_2_VERSION : TLS1_3_VERSION);
-    SSL_CTX_set_max_proto_version(ssl, v13 ? TLS1_3_VERSION : TLS1_2_VERSION);
-    return 0;
-}
-
-/* IANA's names are Java's; those of TLS 1.3 are OpenSSL's too, and go into a list of their own. */
-static int use_ciphers(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err)
-{
-    const char *list = opt->ciphers;
-    struct wr old = wr_init(256), new = wr_init(256);
-    int rc = 0;
-
-    for (const char *p = list; p && *p && rc == 0;) {
-        size_t n = strcspn(p, ", ");
-        char name[128];
-
-        snprintf(name, sizeof(name), "%.*s", (int)MIN(n, sizeof(name) - 1), p);
-        p += n + strspn(p + n, ", ");
-        bool v13 = str_has_prefix(name, "TLS_AES_") || str_has_prefix(name, "TLS_CHACHA20_");
-        const char *known = v13 ? name : OPENSSL_cipher_name(name);
-        if (!known || strcmp(known, "(NONE)") == 0)
-            rc = store_fail(opt, err, RC_INVAL, "ciphersuites", name, "unknown to OpenSSL");
-        struct wr *w = v13 ? &new : &old;
-        if (w->n > 0)
-            wr_bytes(w, ":", 1);
-        if (rc == 0)
-            wr_bytes(w, known, strlen(known));
-    }
-    if (rc == 0 && old.n > 0 && SSL_CTX_set_cipher_list(ssl, wr_cstr(&old)) != 1)
-        rc = store_fail(opt, err, RC_INVAL, "ciphersuites", list, openssl_error());
-    if (rc == 0 && new.n > 0 && SSL_CTX_set_ciphersuites(ssl, wr_cstr(&new)) != 1)
-        rc = store_fail(opt, err, RC_INVAL, "ciphersuites", list, openssl_error());
-    wr_done(&old);
-    wr_done(&new);
-    return rc;
-}
-
 static int client_auth_of(const struct tls_options *opt, enum tls_client_auth *ret, struct failure *err)
 {
-    const char *text = opt->client_auth;
+    const char *text = store_is_set(opt->client_auth) ? opt->client_auth : NULL;
     static const char *const words[] = {
         [TLS_CLIENT_NEED] = "need", [TLS_CLIENT_WANT] = "want", [TLS_CLIENT_NONE] = "none"
     };
@@ -192,7 +146,7 @@ static int client_auth_of(const struct tls_options *opt, enum tls_client_auth *r
             *ret = (enum tls_client_auth)i;
             return 0;
         }
-    return text ? store_fail(opt, err, RC_INVAL, "clientAuth", text, "neither need, want nor none") : 0;
+    return text ? store_fail(opt, err, RC_INVAL, "clientAuth", text, "invalid value; expected need, want or none") : 0;
 }
 
 /* The log should say whose certificate it was: one that is not accepted is not kept. */
@@ -209,9 +163,10 @@ static int note_refused(int ok, X509_STORE_CTX *check)
 
 int tls_load_files(void *ssl_ctx, const struct tls_options *opt, struct failure *err)
 {
-    int rc = opt->key.path ? store_use_key(ssl_ctx, opt, err) : 0;
+    int rc = store_is_set(opt->key.path) ? keys_use(ssl_ctx, opt, err) : 0;
 
-    return rc < 0 ? rc : store_use_trust(ssl_ctx, opt, err);
+    SSL_CTX_set_mode(ssl_ctx, SSL_MODE_NO_AUTO_CHAIN); /* as in Java, only the key store's chain is sent */
+    return rc < 0 ? rc : trust_use(ssl_ctx, opt, err);
 }
 
 static int new_ssl(const struct tls_options *opt, SSL_CTX **ret, struct failure *err)
@@ -222,20 +177,17 @@ static int new_ssl(const struct tls_options *opt, SSL_CTX **ret, struct failure 
 
     ASSERT(ssl);
     if (rc == 0)
-        rc = use_protocols(ssl, opt, err);
-    if (rc == 0)
-        rc = use_ciphers(ssl, opt, err);
-    if (rc == 0 && !opt->key.path && opt->prefix)
-        rc = store_fail(opt, err, RC_INVAL, "keyStore.location", NULL, "not set, and TLS needs a certificate");
+        rc = suites_use(ssl, opt, err);
+    if (rc == 0 && !store_is_set(opt->key.path) && opt->prefix)
+        rc = store_fail(opt, err, RC_INVAL, KEY_STORE, NULL, "not set; TLS needs a certificate and its private key");
     if (rc == 0)
         rc = tls_load_files(ssl, opt, err);
     if (rc < 0) {
         SSL_CTX_free(ssl);
         return rc;
     }
-    /* Certificates that we trust are not sent along: as in Java, only those of the key store. */
-    SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
-                              SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+    SSL_CTX_set_mode(ssl,
+                     SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
     /* No session is kept here. Tickets hold them, if callers may come back by one. In TLS 1.3 their
      * number counts; SSL_OP_NO_TICKET stops those of TLS 1.2, by which Java resumes. */
@@ -268,11 +220,12 @@ static bool same_mark(const struct file_mark *a, const struct file_mark *b)
            a->size == b->size;
 }
 
-/* Notes the marks of certificate, key and trusted certificates; returns whether one has changed. */
+/* Notes the marks of the stores, the key and the password files; returns whether one has changed. */
 static bool note_marks(struct tls_context *ctx)
 {
     char *key = store_key_path(ctx->opt);
-    const char *const files[FILES] = { ctx->opt->key.path, key, ctx->opt->trust.path };
+    const char *const files[FILES] = { ctx->opt->key.path, key, ctx->opt->trust.path, ctx->opt->key.password_file,
+                                       ctx->opt->trust.password_file };
     bool changed = false;
 
     for (size_t i = 0; i < FILES; i++) {
@@ -314,6 +267,22 @@ static void note_say(const struct tls_options *opt, const struct note *n)
         log_line(n->level, "tls", "%s", n->text.text);
 }
 
+static void warn_of_no_trust_store(const struct tls_options *opt)
+{
+    if (!opt->prefix || store_is_set(opt->trust.path))
+        return;
+    if (opt->port == TLS_PORT_OTHER)
+        log_warn("tls",
+                 "no trust store: %s" TRUST_STORE
+                 " is not set, so every CA of the system is trusted; set it to your own CA",
+                 opt->prefix);
+    else if (!str_ieq(opt->client_auth, "none"))
+        log_warn("tls",
+                 "no trust store: %s" TRUST_STORE
+                 " is not set, so every client certificate is refused; set it to the CA of the clients",
+                 opt->prefix);
+}
+
 int tls_context_new(const struct tls_options *opt, struct tls_context **ret, struct failure *err)
 {
     struct tls_context *ctx = x_calloc(1, sizeof(*ctx));
@@ -330,6 +299,7 @@ int tls_context_new(const struct tls_options *opt, struct tls_context **ret, str
         failure_set(&note.text, 0, "%s: this certificate has expired: whoever checks it refuses the connection",
                     opt->key.path);
     note_say(opt, &note);
+    warn_of_no_trust_store(opt);
     ctx->carrier = carrier_method();
     pthread_mutex_init(&ctx->mutex, NULL);
     *ret = ctx;
@@ -364,8 +334,8 @@ static void look_for_new_files(struct tls_context *ctx, struct note *ret)
     SSL_CTX_free(ctx->ssl); /* connections have references of their own */
     ctx->ssl = ssl;
     ret->level = has_expired(ssl) ? LOG_WARN : LOG_INFO;
-    failure_set(&ret->text, 0, "%s: key and certificates read again%s", opt->key.path ? opt->key.path : opt->trust.path,
-                has_expired(ssl) ? ", and this certificate has expired: whoever checks it refuses the connection" : "");
+    failure_set(&ret->text, 0, "key and certificates reloaded: %s%s", opt->key.path ? opt->key.path : opt->trust.path,
+                has_expired(ssl) ? "; the certificate has expired, and peers refuse it until it is renewed" : "");
 }
 
 int64_t tls_context_expires(struct tls_context *ctx)
@@ -510,7 +480,8 @@ static int tls_check_peer(struct tls *t)
 {
     X509 *cert = SSL_get0_peer_certificate(t->ssl);
     /* OpenSSL looks at the time only when it gets the certificate, not when a session is resumed. */
-    if (cert && X509_cmp_current_time(X509_get0_notAfter(cert)) < 0 && SSL_session_reused(t->ssl))
+    if (cert && X509_cmp_current_time(X509_get0_notAfter(cert)) < 0 && SSL_session_reused(t->ssl) &&
+        !trust_pins(SSL_get_SSL_CTX(t->ssl), cert))
         return tls_break(t, "its certificate has expired");
     /* no certificate: the rules of clientAuth have allowed that */
     bool ok = !t->check || !cert || (t->address && names(cert, t->address));
@@ -617,6 +588,50 @@ char *tls_peer_name(const struct tls *t)
     X509 *cert = t->checked ? SSL_get0_peer_certificate(t->ssl) : NULL;
 
     return cert ? dname_text(X509_get_subject_name(cert)) : NULL;
+}
+
+struct tls_chain {
+    STACK_OF(X509) * certs; /* the peer's own first */
+};
+
+struct tls_chain *tls_peer_chain(const struct tls *t)
+{
+    X509 *cert = t->checked ? SSL_get0_peer_certificate(t->ssl) : NULL;
+
+    if (!cert)
+        return NULL;
+    struct tls_chain *chain = x_calloc(1, sizeof(*chain));
+    chain->certs = sk_X509_new_null();
+    bool copied = chain->certs && X509_add_cert(chain->certs, cert, X509_ADD_FLAG_UP_REF) &&
+                  X509_add_certs(chain->certs, SSL_get_peer_cert_chain(t->ssl), X509_ADD_FLAG_UP_REF);
+    ASSERT(copied);
+    return chain;
+}
+
+void tls_chain_free(struct tls_chain *chain)
+{
+    if (chain)
+        sk_X509_pop_free(chain->certs, X509_free);
+    free(chain);
+}
+
+int tls_chain_identify(const struct tls_chain *chain, const struct tls_options *opt, char **ret, struct failure *err)
+{
+    char *name = dname_text(X509_get_subject_name(sk_X509_value(chain->certs, 0)));
+    SSL_CTX *ssl = SSL_CTX_new(TLS_method());
+
+    ASSERT(ssl);
+    int rc = trust_use(ssl, opt, err);
+    int verdict = rc == 0 ? trust_check_client(ssl, chain->certs) : X509_V_OK;
+    if (verdict != X509_V_OK)
+        rc = failure_set(err, RC_DENIED, "certificate %s is not trusted by %s" TRUST_STORE ": %s", name, opt->prefix,
+                         X509_verify_cert_error_string(verdict));
+    SSL_CTX_free(ssl);
+    if (rc < 0)
+        free(name);
+    else
+        *ret = name;
+    return rc;
 }
 
 const char *tls_why(const struct tls *t)

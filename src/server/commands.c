@@ -8,8 +8,10 @@
 #include <fcntl.h>
 #include <jansson.h>
 
+#include "base/log.h"
 #include "base/str.h"
 #include "command.h"
+#include "config/defaults.h"
 
 static const struct admin_command *command_find(const char *name)
 {
@@ -56,6 +58,28 @@ static int command_bare(struct wr *page, int status, const char *name, const cha
     return status;
 }
 
+/* The AdminServer's handshake used the quorum's trust store. An x509 identity is that of a client, so
+ * the clients' trust store has to admit the certificate too. */
+static struct auth_ids *identity_of_certificate(const struct server *s, const struct command_request *q)
+{
+    struct failure err = { "no client certificate; use HTTPS and set admin.needClientAuth=true" };
+    char *name = NULL;
+
+    if (!server_config_has_x509(s->cfg))
+        failure_set(
+            &err, 0,
+            "the x509 scheme is off; set secureClientPort, or name X509AuthenticationProvider in authProvider.x509");
+    else if (q->certificates)
+        (void)tls_chain_identify(q->certificates, &s->cfg->client_tls, &name, &err);
+    if (!name) {
+        log_info("server", "AdminServer authentication failed for %s: %s", q->ip, err.text);
+        return NULL;
+    }
+    struct auth_ids *ids = transport_add_subject(s, NULL, name);
+    free(name);
+    return ids;
+}
+
 /* Who asks, by the header alone: an address counts if the header says "ip". NULL: the scheme is
  * unknown, or there is nothing that proves an identity. */
 static struct auth_ids *identity_of(const struct server *s, const struct command_request *q)
@@ -70,6 +94,8 @@ static struct auth_ids *identity_of(const struct server *s, const struct command
         proof = (struct jbuf){ (const uint8_t *)blank + 1, (int32_t)strlen(blank + 1) };
     if (jstr_is(scheme, "ip"))
         return auth_ids_new(q->ip);
+    if (jstr_is(scheme, "x509"))
+        return identity_of_certificate(s, q);
     if (auth_packet_apply(&ids, scheme, proof, s->cfg->super_digest) != ZK_OK) {
         auth_ids_unref(ids);
         return NULL;

@@ -479,6 +479,8 @@ ssize_t transport_recv(struct net *n, struct conn *c, uint8_t *p, size_t len);
 /* After RC_BUSY, the next call has to begin with the same bytes. */
 ssize_t transport_send(struct conn *c, const uint8_t *p, size_t n);
 bool transport_may_receive(struct net *n, const struct conn *c); /* false: in a later turn */
+/* ids (may be NULL) with the identities that a verified certificate gives. */
+struct auth_ids *transport_add_subject(const struct server *s, struct auth_ids *ids, const char *subject);
 void transport_end(struct conn *c); /* says goodbye; what comes then is not decrypted any more */
 void net_want_flush(struct net *n, struct conn *c);
 void net_want_ready(struct net *n, struct conn *c);

@@ -63,6 +63,13 @@ bool transport_may_receive(struct net *n, const struct conn *c)
     return true;
 }
 
+struct auth_ids *transport_add_subject(const struct server *s, struct auth_ids *ids, const char *subject)
+{
+    if (s->cfg->super_name && strcmp(subject, s->cfg->super_name) == 0)
+        ids = auth_ids_add(ids, "super", subject);
+    return auth_ids_add(ids, "x509", subject);
+}
+
 /* A client is known by the name in its certificate from now on. Nobody else looks at its identities
  * yet: it has neither watches nor requests. */
 static void transport_identify(const struct net *n, struct conn *c)
@@ -71,9 +78,7 @@ static void transport_identify(const struct net *n, struct conn *c)
 
     if (!name)
         return;
-    if (n->s->cfg->super_name && strcmp(name, n->s->cfg->super_name) == 0)
-        c->watcher.ids = auth_ids_add(c->watcher.ids, "super", name);
-    c->watcher.ids = auth_ids_add(c->watcher.ids, "x509", name);
+    c->watcher.ids = transport_add_subject(n->s, c->watcher.ids, name);
     free(name);
 }
 

@@ -374,26 +374,26 @@ static struct jacls distinct(struct jacls acl, struct arena *a)
 }
 
 /* "auth" stands for those identities of the caller that prove who it is; an address does not. */
-static bool proves(const struct auth_id *id, bool sasl)
+static bool proves(const struct auth_id *id, unsigned schemes)
 {
-    return strcmp(id->scheme, "digest") == 0 || strcmp(id->scheme, "x509") == 0 ||
-           (sasl && strcmp(id->scheme, "sasl") == 0);
+    return strcmp(id->scheme, "digest") == 0 || (schemes & ACL_X509 && strcmp(id->scheme, "x509") == 0) ||
+           (schemes & ACL_SASL && strcmp(id->scheme, "sasl") == 0);
 }
 
-static int32_t fixup_entry(const struct jacl *e, const struct auth_ids *ids, bool sasl, struct jacls *ret)
+static int32_t fixup_entry(const struct jacl *e, const struct auth_ids *ids, unsigned schemes, struct jacls *ret)
 {
     if (!e->scheme.p)
         return ZK_INVALIDACL;
     if (jstr_is(e->scheme, "auth")) {
         int32_t before = ret->n;
         for (int32_t k = 0; ids && k < ids->n; k++)
-            if (proves(&ids->v[k], sasl))
+            if (proves(&ids->v[k], schemes))
                 ret->v[ret->n++] = (struct jacl){ e->perms, jstr_of(ids->v[k].scheme), jstr_of(ids->v[k].id) };
         return ret->n > before ? ZK_OK : ZK_INVALIDACL;
     }
     bool world = jstr_is(e->scheme, "world"), ip = jstr_is(e->scheme, "ip"), digest = jstr_is(e->scheme, "digest"),
-         x509 = jstr_is(e->scheme, "x509");
-    sasl = sasl && jstr_is(e->scheme, "sasl");
+         x509 = schemes & ACL_X509 && jstr_is(e->scheme, "x509"),
+         sasl = schemes & ACL_SASL && jstr_is(e->scheme, "sasl");
     if (!e->id.p && (world || ip || digest || x509 || sasl))
         return ZK_MARSHALLINGERROR;
     struct ip_range range;
@@ -408,7 +408,7 @@ static int32_t fixup_entry(const struct jacl *e, const struct auth_ids *ids, boo
     return valid ? ZK_OK : ZK_INVALIDACL;
 }
 
-int32_t acl_fixup(struct jacls acl, const struct auth_ids *ids, bool sasl, struct arena *a, struct jacls *ret)
+int32_t acl_fixup(struct jacls acl, const struct auth_ids *ids, unsigned schemes, struct arena *a, struct jacls *ret)
 {
     if (acl.n <= 0)
         return ZK_INVALIDACL;
@@ -421,7 +421,7 @@ int32_t acl_fixup(struct jacls acl, const struct auth_ids *ids, bool sasl, struc
         return ZK_INVALIDACL;
     out.v = arena_alloc(a, most * sizeof(*out.v));
     for (int32_t i = 0; i < once.n; i++) {
-        int32_t err = fixup_entry(&once.v[i], ids, sasl, &out);
+        int32_t err = fixup_entry(&once.v[i], ids, schemes, &out);
         if (err != ZK_OK)
             return err;
     }

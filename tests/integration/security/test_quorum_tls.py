@@ -164,7 +164,7 @@ def test_plain_is_refused(build_dir, pki, keys):
     ({"sslQuorum": "true"}, "keyStore.location"),
     ({"sslQuorum": "true", "ssl.quorum.keyStore.location": "/nowhere/key.pem"}, "/nowhere/key.pem"),
     ({"sslQuorum": "true", "ssl.quorum.keyStore.location": "JCEKS"}, "keytool"),
-    ({"portUnification": "true", "ssl.quorum.keyStore.location": "/etc/passwd", "ssl.quorum.keyStore.type": "PEM"}, "/etc/passwd: neither PEM"),
+    ({"portUnification": "true", "ssl.quorum.keyStore.location": "/etc/passwd", "ssl.quorum.keyStore.type": "PEM"}, "/etc/passwd: unknown format"),
 ))
 def test_bad_settings(build_dir, tmp_path, props, told):
     if props.get("ssl.quorum.keyStore.location") == "JCEKS":

@@ -203,7 +203,7 @@ static void test_fixup_entries(void **state)
         struct jacl e = entry(31, cases[i].scheme, cases[i].id);
         struct jacls out;
         print_message("case: %s %s\n", cases[i].scheme ? cases[i].scheme : "null", cases[i].id ? cases[i].id : "null");
-        assert_int_equal(acl_fixup((struct jacls){ &e, 1 }, ids, true, &a, &out), cases[i].err);
+        assert_int_equal(acl_fixup((struct jacls){ &e, 1 }, ids, ACL_SASL | ACL_X509, &a, &out), cases[i].err);
         arena_done(&a);
     }
     auth_ids_unref(ids);
@@ -215,8 +215,8 @@ static void test_fixup_lists(void **state)
     struct arena a = arena_init();
     struct jacls out;
     struct auth_ids *ids = auth_ids_add(auth_ids_add(auth_ids_new("10.1.2.3"), "digest", "u:h"), "digest", "v:h");
-    assert_int_equal(acl_fixup((struct jacls){ NULL, -1 }, ids, true, &a, &out), ZK_INVALIDACL);
-    assert_int_equal(acl_fixup((struct jacls){ NULL, 0 }, ids, true, &a, &out), ZK_INVALIDACL);
+    assert_int_equal(acl_fixup((struct jacls){ NULL, -1 }, ids, ACL_SASL | ACL_X509, &a, &out), ZK_INVALIDACL);
+    assert_int_equal(acl_fixup((struct jacls){ NULL, 0 }, ids, ACL_SASL | ACL_X509, &a, &out), ZK_INVALIDACL);
 
     /* Duplicates go, the first stays; other perms are another entry; "auth" becomes both digests,
      * which may repeat one. */
@@ -226,21 +226,21 @@ static void test_fixup_lists(void **state)
         int32_t perms;
         const char *id;
     } want[] = { { 1, "anyone" }, { 31, "u:h" }, { 2, "anyone" }, { 31, "u:h" }, { 31, "v:h" } };
-    assert_int_equal(acl_fixup((struct jacls){ v, ARRAY_LEN(v) }, ids, true, &a, &out), ZK_OK);
+    assert_int_equal(acl_fixup((struct jacls){ v, ARRAY_LEN(v) }, ids, ACL_SASL | ACL_X509, &a, &out), ZK_OK);
     assert_int_equal(out.n, ARRAY_LEN(want));
     for (size_t i = 0; i < ARRAY_LEN(want); i++) {
         assert_int_equal(out.v[i].perms, want[i].perms);
         assert_true(jstr_is(out.v[i].id, want[i].id));
     }
-    assert_int_equal(acl_fixup((struct jacls){ v, ARRAY_LEN(v) }, NULL, true, &a, &out), ZK_INVALIDACL);
+    assert_int_equal(acl_fixup((struct jacls){ v, ARRAY_LEN(v) }, NULL, ACL_SASL | ACL_X509, &a, &out), ZK_INVALIDACL);
 
     /* Where no class for SASL is named, the scheme is unknown, and "auth" passes over it. */
     struct auth_ids *joe = auth_ids_add(auth_ids_new("10.1.2.3"), "sasl", "joe");
     static const char *const schemes[] = { "sasl", "auth" };
     for (size_t i = 0; i < ARRAY_LEN(schemes); i++) {
         struct jacl e = entry(31, schemes[i], "joe");
-        assert_int_equal(acl_fixup((struct jacls){ &e, 1 }, joe, false, &a, &out), ZK_INVALIDACL);
-        assert_int_equal(acl_fixup((struct jacls){ &e, 1 }, joe, true, &a, &out), ZK_OK);
+        assert_int_equal(acl_fixup((struct jacls){ &e, 1 }, joe, ACL_X509, &a, &out), ZK_INVALIDACL);
+        assert_int_equal(acl_fixup((struct jacls){ &e, 1 }, joe, ACL_SASL | ACL_X509, &a, &out), ZK_OK);
         assert_true(jstr_is(out.v[0].scheme, "sasl"));
         assert_true(jstr_is(out.v[0].id, "joe"));
     }
@@ -251,10 +251,10 @@ static void test_fixup_lists(void **state)
     struct jacl *many = x_calloc(MANY, sizeof(*many));
     for (int i = 0; i < MANY; i++)
         many[i] = entry(i % MOST, "world", "anyone");
-    assert_int_equal(acl_fixup((struct jacls){ many, MANY }, ids, true, &a, &out), ZK_OK);
+    assert_int_equal(acl_fixup((struct jacls){ many, MANY }, ids, ACL_SASL | ACL_X509, &a, &out), ZK_OK);
     assert_int_equal(out.n, MOST);
     many[0].perms = MOST;
-    assert_int_equal(acl_fixup((struct jacls){ many, MANY }, ids, true, &a, &out), ZK_INVALIDACL);
+    assert_int_equal(acl_fixup((struct jacls){ many, MANY }, ids, ACL_SASL | ACL_X509, &a, &out), ZK_INVALIDACL);
     free(many);
     auth_ids_unref(ids);
     arena_done(&a);

@@ -44,6 +44,7 @@ struct server_config {
     char *jaas_file;  /* java.security.auth.login.config: accounts for clients and servers */
     /* SASL of clients */
     bool sasl_acls;                  /* authProvider.N names the class for it */
+    bool x509_provider;              /* authProvider.N names X509AuthenticationProvider */
     char *sasl_section;              /* sasl.serverconfig; NULL: Server */
     struct config_lines super_users; /* superUser, superUser.N */
     bool keep_sasl_failed;           /* allowSaslFailedClients */

@@ -17,5 +17,7 @@ struct storage_config server_storage_config(const struct server_config *cfg);
 /* Of a settled configuration; without an id, a seed and what it takes to reconfigure, which are the
  * caller's. */
 struct core_config server_core_config(const struct server_config *cfg);
+/* As in Apache ZooKeeper, the x509 scheme exists with a TLS client port or with its authProvider. */
+bool server_config_has_x509(const struct server_config *cfg);
 
 #endif

@@ -59,6 +59,7 @@ struct core_config {
     int32_t min_session_ms, max_session_ms; /* already defaulted */
     bool skip_acl, enforce_quota, extended_types, no_digest;
     bool sasl_acls;                      /* ACLs may name who logged in by SASL */
+    bool x509_acls;                      /* ACLs may name the subject of a certificate */
     bool local_sessions;                 /* localSessionsEnabled; without effect when STANDALONE */
     bool local_upgrade;                  /* localSessionsUpgradingEnabled */
     bool refuse_leading;                 /* leaderServes=no: LEADER has no clients of its own */

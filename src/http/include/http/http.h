@@ -13,12 +13,14 @@
 
 struct http_server;
 struct tls_context; /* secure/tls.h */
+struct tls_chain;
 
 #define HTTP_BODY_MAX ((size_t)64 << 10) /* a longer one is refused (413) */
 
 struct http_request {
     const char *path;
     const struct sockaddr *from;                                             /* the client */
+    const struct tls_chain *certificates;                                    /* the client's; NULL: none */
     bool post;                                                               /* POST; else GET or HEAD */
     struct buf body;                                                         /* of a POST */
     const char *(*query)(const struct http_request *req, const char *key);   /* NULL when absent */

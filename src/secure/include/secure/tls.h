@@ -7,7 +7,8 @@
  * Stores     PEM, PKCS12 or JKS; the content tells which. In PEM, the private key is in the file of
  *            the certificate chain, or in a file of its own: key_file, or the file of the same name
  *            that ends in .key. A changed file is used from the next connection on. Files that do
- *            not fit together are reported, and the old ones stay in use.
+ *            not fit together are reported, and the old ones stay in use. The entries of a store mean
+ *            what they mean in Java: keys.c chooses the key, trust.c verifies the peer.
  * Checks     The certificate of the server that we call has to name the host that was called, by
  *            DNS name or IP address. If verify_client_host is set, the certificate of a caller has
  *            to name one of the hosts that may call, or the caller's address if anybody may.
@@ -24,6 +25,12 @@
 #include "base/failure.h"
 
 enum tls_client_auth { TLS_CLIENT_NEED, TLS_CLIENT_WANT, TLS_CLIENT_NONE };
+/* The ports of Apache ZooKeeper differ in what they make of the same stores. */
+enum tls_port {
+    TLS_PORT_OTHER,  /* quorum ports and clients. Without a trust store, the system's CAs are trusted */
+    TLS_PORT_CLIENT, /* without a trust store, nobody is trusted */
+    TLS_PORT_ADMIN,  /* the same, and the first certificate of a key entry in the trust store is trusted */
+};
 
 struct tls_store {
     char *path;
@@ -34,14 +41,15 @@ struct tls_options {
     /* Of a server: what its keys begin with in errors ("ssl."). NULL: a client, which may have no
      * certificate; its errors name the files only. */
     const char *prefix;
-    struct tls_store key, trust; /* trust.path NULL: the system's certificates */
-    char *key_file;              /* private key in PEM; NULL: see above */
-    char *client_auth;           /* "need", "want", "none"; NULL: need */
-    char *protocol;              /* the highest: "TLSv1.2" or "TLSv1.3"; NULL: the latter */
-    char *protocols;             /* "TLSv1.2,TLSv1.3"; NULL: both, as far as protocol allows */
-    char *ciphers;               /* comma list of IANA's names (as Java's); NULL: OpenSSL's choice */
-    bool any_host;               /* hostnameVerification=false */
-    bool verify_client_host;     /* clientHostnameVerification=true */
+    struct tls_store key, trust;
+    enum tls_port port;
+    char *key_file;          /* private key in PEM; NULL: see above */
+    char *client_auth;       /* "need", "want", "none"; NULL: need */
+    char *protocol;          /* the highest: "TLSv1.2", or "TLSv1.3" (also "TLS" and NULL) */
+    char *protocols;         /* "TLSv1.2,TLSv1.3"; NULL: both, as far as protocol allows */
+    char *ciphers;           /* comma list of IANA's names (as Java's); NULL: OpenSSL's choice */
+    bool any_host;           /* hostnameVerification=false */
+    bool verify_client_host; /* clientHostnameVerification=true */
     /* Lines about the files, for people. NULL: into the log. */
     void (*on_log)(void *data, const char *text);
     void *log_data;
@@ -86,6 +94,15 @@ const char *tls_why(const struct tls *t);
 /* Who the other end is by its certificate: "CN=web,O=Shop" (RFC 2253, as Java writes it). NULL: it
  * has shown none, or the checks have not passed. Owned. */
 char *tls_peer_name(const struct tls *t);
+
+/* The certificates that a client has presented. The copy outlives the connection and may go to another
+ * thread. NULL: as for tls_peer_name. */
+struct tls_chain;
+struct tls_chain *tls_peer_chain(const struct tls *t);
+void tls_chain_free(struct tls_chain *chain); /* NULL is fine */
+/* The client's name (owned), if the trust store of opt admits it too. Reads that store. RC_DENIED, and
+ * the errors of the file. */
+int tls_chain_identify(const struct tls_chain *chain, const struct tls_options *opt, char **ret, struct failure *err);
 
 /* Without a socket. */
 void tls_take(struct tls *t, const void *p, size_t n); /* copies what came from the other end */

@@ -10,14 +10,16 @@
 #include "base/bytes.h"
 
 struct server;
+struct tls_chain;
 
 struct command_request {
-    const char *name;          /* what stands behind "/commands/" */
-    bool post;                 /* with `body`; else GET or HEAD */
-    struct buf body;           /* of a POST */
-    const char *authorization; /* the header: "digest USER:PASSWORD" or "ip"; NULL: not given */
-    const char *ip;            /* whose request it is */
-    const char *streaming;     /* of the query; NULL: not given */
+    const char *name;                     /* what stands behind "/commands/" */
+    bool post;                            /* with `body`; else GET or HEAD */
+    struct buf body;                      /* of a POST */
+    const char *authorization;            /* the header: "digest USER:PASSWORD", "ip" or "x509"; NULL: not given */
+    const char *ip;                       /* whose request it is */
+    const struct tls_chain *certificates; /* of an HTTPS client; NULL: none */
+    const char *streaming;                /* of the query; NULL: not given */
 };
 struct command_snapshot {
     int64_t zxid; /* -1: the answer has none */

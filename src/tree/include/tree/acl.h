@@ -53,9 +53,12 @@ bool acl_allows_next(struct jacls acl, const struct auth_ids *ids, int32_t perm,
 #define ACL_WORK_MAX 1000000
 uint64_t acl_work(struct jacls acl, const struct auth_ids *ids);
 
+/* The schemes that a server knows only if it is configured for them. */
+enum { ACL_SASL = 1, ACL_X509 = 2 };
+
 /* What create and setACL do to the list they are given: duplicates dropped, "auth" expanded, ids
- * checked. `sasl`: this scheme is known; else its entries are invalid. ZK_OK, ZK_INVALIDACL (also for
- * more than 1000 entries) or ZK_MARSHALLINGERROR. *ret borrows from acl, ids and the arena. */
-int32_t acl_fixup(struct jacls acl, const struct auth_ids *ids, bool sasl, struct arena *a, struct jacls *ret);
+ * checked. `schemes`: ACL_SASL, ACL_X509; entries of a missing one are invalid. ZK_OK,
+ * ZK_INVALIDACL (also for more than 1000 entries) or ZK_MARSHALLINGERROR. *ret borrows from acl, ids and the arena. */
+int32_t acl_fixup(struct jacls acl, const struct auth_ids *ids, unsigned schemes, struct arena *a, struct jacls *ret);
 
 #endif

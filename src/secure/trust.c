@@ -1,0 +1,214 @@
+/* trust.c - which peers a trust store admits; see store.h.
+ *
+ * OpenSSL validates the path. Java's rules replace its own in three places:
+ *   - Every trusted certificate is an anchor, self-signed or not. Its validity period and path length
+ *     are not checked, and all anchors of one name are tried.
+ *   - A peer whose own certificate is trusted is admitted without further checks.
+ *   - Only the peer's own certificate has to allow the role of client or server.
+ * Source     sun.security.validator.PKIXValidator and EndEntityChecker (OpenJDK), by their behaviour. */
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+
+#include "store.h"
+
+/* Java refuses a handshake message of more than 32 KiB. A longer list of CA names is left out. */
+enum { CA_NAMES_BYTES_MAX = 30000 };
+
+/* One peer to verify. */
+struct trust_check {
+    X509_STORE_CTX *lookup; /* finds anchors; has the peer's certificates and the security level */
+    bool server;            /* the peer's role */
+    uint32_t usage;         /* the key usage that its certificate needs */
+};
+
+bool trust_allows_role(X509 *cert, bool server)
+{
+    return X509_get_extended_key_usage(cert) & (XKU_ANYEKU | (server ? XKU_SSL_SERVER | XKU_SGC : XKU_SSL_CLIENT));
+}
+
+static bool trust_allows_use(X509 *cert, const struct trust_check *c)
+{
+    ASN1_BIT_STRING *netscape = X509_get_ext_d2i(cert, NID_netscape_cert_type, NULL, NULL);
+    bool allowed = !netscape || ASN1_BIT_STRING_get_bit(netscape, c->server ? 1 : 0);
+
+    ASN1_BIT_STRING_free(netscape);
+    return allowed && trust_allows_role(cert, c->server) && (X509_get_key_usage(cert) & c->usage);
+}
+
+static bool trust_has(X509_STORE_CTX *lookup, X509 *cert)
+{
+    STACK_OF(X509) *named = X509_STORE_CTX_get1_certs(lookup, X509_get_subject_name(cert));
+    bool found = false;
+
+    for (int i = 0; i < sk_X509_num(named); i++)
+        found = found || X509_cmp(cert, sk_X509_value(named, i)) == 0;
+    sk_X509_pop_free(named, X509_free);
+    return found;
+}
+
+/* The anchors whose name is the issuer of a presented certificate. Owned. */
+static STACK_OF(X509) * trust_candidates(X509_STORE_CTX *lookup)
+{
+    const STACK_OF(X509) *presented = X509_STORE_CTX_get0_untrusted(lookup);
+    STACK_OF(X509) *anchors = sk_X509_new_null();
+
+    ASSERT(anchors);
+    for (int i = 0; i < sk_X509_num(presented); i++) {
+        STACK_OF(X509) *named = X509_STORE_CTX_get1_certs(lookup, X509_get_issuer_name(sk_X509_value(presented, i)));
+
+        (void)X509_add_certs(anchors, named, X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP);
+        sk_X509_pop_free(named, X509_free);
+    }
+    return anchors;
+}
+
+static int trust_excuse_anchor(int ok, X509_STORE_CTX *path)
+{
+    int error = X509_STORE_CTX_get_error(path);
+
+    if (ok || X509_STORE_CTX_get_current_cert(path) != X509_STORE_CTX_get_app_data(path))
+        return ok;
+    return error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID ||
+           error == X509_V_ERR_PATH_LENGTH_EXCEEDED || error == X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION;
+}
+
+/* Validates a path to one anchor. Without an anchor it fails, with OpenSSL's reason. */
+static int trust_try_anchor(X509_STORE_CTX *lookup, X509 *anchor)
+{
+    X509_STORE_CTX *path = X509_STORE_CTX_new();
+    STACK_OF(X509) *trusted = sk_X509_new_null();
+    bool ready =
+        path && trusted && (!anchor || sk_X509_push(trusted, anchor)) &&
+        X509_STORE_CTX_init(path, NULL, X509_STORE_CTX_get0_cert(lookup), X509_STORE_CTX_get0_untrusted(lookup));
+
+    ASSERT(ready);
+    X509_STORE_CTX_set0_trusted_stack(path, trusted);
+    X509_STORE_CTX_set_flags(path, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_TRUSTED_FIRST);
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(path),
+                                     X509_VERIFY_PARAM_get_auth_level(X509_STORE_CTX_get0_param(lookup)));
+    X509_STORE_CTX_set_verify_cb(path, trust_excuse_anchor);
+    (void)X509_STORE_CTX_set_app_data(path, anchor);
+    bool valid = X509_verify_cert(path) == 1;
+    int error = X509_STORE_CTX_get_error(path);
+    X509_STORE_CTX_free(path);
+    sk_X509_free(trusted);
+    if (!valid)
+        return error == X509_V_OK ? X509_V_ERR_UNSPECIFIED : error;
+    /* OpenSSL lets keyUsage stand in for basicConstraints in an anchor. */
+    if (!anchor || (X509_get_version(anchor) != X509_VERSION_1 && X509_check_ca(anchor) != 1))
+        return X509_V_ERR_INVALID_CA;
+    return X509_V_OK;
+}
+
+static int trust_find_path(const struct trust_check *c)
+{
+    STACK_OF(X509) *anchors = trust_candidates(c->lookup);
+    int verdict = trust_try_anchor(c->lookup, sk_X509_value(anchors, 0));
+
+    for (int i = 1; i < sk_X509_num(anchors) && verdict != X509_V_OK; i++) {
+        int next = trust_try_anchor(c->lookup, sk_X509_value(anchors, i));
+
+        /* The anchor with the right key gives the reason that helps. */
+        if (next != X509_V_ERR_CERT_SIGNATURE_FAILURE && next != X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY)
+            verdict = next;
+    }
+    sk_X509_pop_free(anchors, X509_free);
+    return verdict;
+}
+
+static int trust_verdict(const struct trust_check *c)
+{
+    X509 *cert = X509_STORE_CTX_get0_cert(c->lookup);
+    int verdict = X509_V_OK;
+
+    (void)ERR_set_mark();
+    if (!trust_has(c->lookup, cert)) {
+        verdict = trust_find_path(c);
+        if (verdict == X509_V_OK && !trust_allows_use(cert, c))
+            verdict = X509_V_ERR_INVALID_PURPOSE;
+    }
+    (void)ERR_pop_to_mark();
+    return verdict;
+}
+
+/* Replaces X509_verify_cert in a handshake. */
+static int trust_on_handshake(X509_STORE_CTX *lookup, void *data)
+{
+    const SSL *conn = X509_STORE_CTX_get_ex_data(lookup, SSL_get_ex_data_X509_STORE_CTX_idx());
+    const SSL_CIPHER *suite = SSL_get_pending_cipher(conn);
+    struct trust_check c = { lookup, !SSL_is_server(conn), KU_DIGITAL_SIGNATURE };
+
+    (void)data;
+    if (c.server && suite && SSL_CIPHER_get_kx_nid(suite) == NID_kx_rsa)
+        c.usage = KU_KEY_ENCIPHERMENT;
+    int verdict = trust_verdict(&c);
+    X509_STORE_CTX_set_error(lookup, verdict);
+    if (verdict != X509_V_OK)
+        (void)X509_STORE_CTX_get_verify_cb(lookup)(0, lookup);
+    return verdict == X509_V_OK;
+}
+
+int trust_check_client(SSL_CTX *ssl, STACK_OF(X509) * presented)
+{
+    struct trust_check c = { X509_STORE_CTX_new(), false, KU_DIGITAL_SIGNATURE };
+    bool ready =
+        c.lookup && X509_STORE_CTX_init(c.lookup, SSL_CTX_get_cert_store(ssl), sk_X509_value(presented, 0), presented);
+
+    ASSERT(ready);
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(c.lookup), SSL_CTX_get_security_level(ssl));
+    int verdict = trust_verdict(&c);
+    X509_STORE_CTX_free(c.lookup);
+    return verdict;
+}
+
+bool trust_pins(SSL_CTX *ssl, X509 *cert)
+{
+    X509_STORE_CTX *lookup = X509_STORE_CTX_new();
+    bool ready = lookup && X509_STORE_CTX_init(lookup, SSL_CTX_get_cert_store(ssl), cert, NULL);
+
+    ASSERT(ready);
+    bool pinned = trust_has(lookup, cert);
+    X509_STORE_CTX_free(lookup);
+    return pinned;
+}
+
+/* ---- loading ---- */
+
+/* Returns the number of anchors. A client with several keys chooses one by their names. */
+static size_t trust_add_anchors(SSL_CTX *ssl, const struct store *s, enum tls_port port)
+{
+    size_t count = 0, name_bytes = 0;
+
+    for (size_t i = 0; i < s->entries.len; i++) {
+        X509 *cert = sk_X509_value(s->entries.items[i].chain, 0);
+
+        if (s->entries.items[i].is_key && port != TLS_PORT_ADMIN)
+            continue;
+        (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), cert);
+        (void)SSL_CTX_add_client_CA(ssl, cert);
+        name_bytes += 2 + (size_t)i2d_X509_NAME(X509_get_subject_name(cert), NULL);
+        count++;
+    }
+    if (name_bytes > CA_NAMES_BYTES_MAX)
+        SSL_CTX_set_client_CA_list(ssl, sk_X509_NAME_new_null());
+    return count;
+}
+
+int trust_use(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err)
+{
+    struct store s;
+
+    SSL_CTX_set_cert_verify_callback(ssl, trust_on_handshake, NULL);
+    if (!store_is_set(opt->trust.path)) {
+        if (opt->port != TLS_PORT_OTHER || SSL_CTX_set_default_verify_paths(ssl) == 1)
+            return 0;
+        return store_fail(opt, err, RC_INVAL, TRUST_STORE, NULL, openssl_error());
+    }
+    int rc = store_load_trust(opt, &s, err);
+    if (rc == 0 && trust_add_anchors(ssl, &s, opt->port) == 0)
+        rc = store_fail(opt, err, RC_INVAL, TRUST_STORE, opt->trust.path,
+                        "no trusted certificate entry found (a key's chain and certificates exported by openssl pkcs12 "
+                        "are not trusted); add the CA with keytool -importcert, or use a PEM file");
+    store_done(&s);
+    return rc;
+}
