@@ -95,16 +95,6 @@ void print_warning(const char *fmt, ...)
 
 /* ---- stored text ---- */
 
-struct failure for_terminal(const void *text, size_t len)
-{
-    char *line = escape_line_dup(buf_of(text, len));
-    struct failure f;
-
-    failure_set(&f, 0, "%s", line);
-    free(line);
-    return f;
-}
-
 static bool stdout_is_terminal(void)
 {
     static int terminal = -1;
@@ -136,6 +126,20 @@ void print_stored_line(struct buf text)
 {
     print_escaped(text, escape_line);
     putchar('\n');
+}
+
+void print_stored_row(const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    char *row = x_vasprintf(fmt, ap);
+    va_end(ap);
+    for (char *p = row; *p && !stdout_is_terminal(); p++)
+        if ((unsigned char)*p < ' ')
+            *p = strchr("\t\n\r", *p) ? ' ' : '?';
+    print_stored_line(buf_of(row, strlen(row)));
+    free(row);
 }
 
 void print_stored_data(struct buf data)

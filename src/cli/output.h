@@ -8,7 +8,6 @@
 #include <jansson.h>
 
 #include "base/bytes.h"
-#include "base/failure.h"
 
 struct quoll_stat;
 
@@ -23,8 +22,9 @@ void print_warning(const char *fmt, ...) PRINTF_LIKE(1, 2);
 void progress(const char *fmt, ...) PRINTF_LIKE(1, 2);
 void progress_end(void);
 
-/* Stored text as one escaped line, shortened to fit. */
-struct failure for_terminal(const void *text, size_t len);
+/* Prints a row of a listing that contains stored text, and ends the line. The row is one line in a pipe too:
+ * there, tabs and line breaks become spaces and other control characters '?'. */
+void print_stored_row(const char *fmt, ...) PRINTF_LIKE(1, 2);
 /* Prints stored text as one line of stdout and ends the line. */
 void print_stored_line(struct buf text);
 /* Prints stored text that may have several lines. Only on a terminal is a missing final newline added. */

@@ -95,7 +95,7 @@ static int backup_complain_refused(const struct backup *b, const char *address, 
         code = complain(EXIT_FAILED, "no AdminServer at %s: set admin.enableServer=true in its zoo.cfg", address);
     else
         code = complain(EXIT_FAILED, "snapshot refused by %s: %s (HTTP status %ld)%s", address,
-                        error ? for_terminal(error, strlen(error)).text : "no reason given", status,
+                        error ? error : "no reason given", status,
                         status == 401 || status == 403 ? "; authenticate with --auth or QUOLL_AUTH" : "");
     json_decref(answer);
     return code;

@@ -530,10 +530,10 @@ static int snapshot_export_run(int argc, char **argv)
     return format < 0 ? EXIT_USAGE : snapshot_export(argv[0], argc > 1 ? argv[1] : NULL);
 }
 
-#define SOURCE_HELP                                                                                                     \
-    "FILE is a snapshot of Quoll or Apache ZooKeeper, compressed or not. DIR is a data directory: its newest intact "   \
-    "snapshot plus the later transactions. LOGDIR is its dataLogDir, if it has one. Nothing is changed, and a running " \
-    "server may be using the files. The whole tree is loaded into memory.\n\n"
+#define SOURCE_HELP                                                                                              \
+    "FILE is a snapshot of Quoll or Apache ZooKeeper, compressed or not. DIR is a data directory: its newest "   \
+    "intact snapshot plus the later transactions. LOGDIR is its dataLogDir, if it has one. Nothing is changed, " \
+    "and a running server may be using the files. The whole tree is loaded into memory.\n\n"
 
 static const struct command cmd_snapshot_save = {
     .name = "snapshot save",

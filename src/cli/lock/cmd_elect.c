@@ -56,8 +56,8 @@ static void show_leader(struct observer *o)
     o->shown = fence;
     clock_rfc3339(clock_wall_ms(), now);
     if (o->leader) {
-        struct failure id = for_terminal(o->leader->data, o->leader->data_len);
-        printf("%s %lld %s %s\n", now, (long long)fence, o->leader->path, id.text);
+        print_stored_row("%s %lld %s %.*s", now, (long long)fence, o->leader->path, (int)o->leader->data_len,
+                         o->leader->data_len ? (const char *)o->leader->data : "");
     } else {
         printf("%s - - -\n", now);
     }

@@ -111,11 +111,11 @@ static void lock_rows_done(struct lock_rows *c)
 static void lock_row_print(const struct lock_row *m)
 {
     char since[21];
-    struct failure id = for_terminal(m->node.data, m->node.data_len);
+    const char *id = m->node.data_len ? (const char *)m->node.data : "";
 
     clock_rfc3339(m->node.stat.ctime, since);
-    printf("%-5s  %-30s  %-7s  %-20s  %-12lld  %s\n", m->held ? "held" : "-", *id.text ? id.text : "-", m->name.kind,
-           since, (long long)m->node.stat.czxid, m->path);
+    print_stored_row("%-5s  %-30.*s  %-7s  %-20s  %-12lld  %s", m->held ? "held" : "-", *id ? (int)m->node.data_len : 1,
+                     *id ? id : "-", m->name.kind, since, (long long)m->node.stat.czxid, m->path);
 }
 
 static json_t *lock_row_json(const struct lock_row *m)

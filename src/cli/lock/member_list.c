@@ -56,9 +56,8 @@ static json_t *member_json(const struct quoll_cache_node *n)
 
 static void member_print(const struct quoll_cache_node *n)
 {
-    struct failure data = for_terminal(n->data, n->data_len);
-
-    printf("%-30s  %s\n", strrchr(n->path, '/') + 1, data.text);
+    print_stored_row("%-30s  %.*s", strrchr(n->path, '/') + 1, (int)n->data_len,
+                     n->data_len ? (const char *)n->data : "");
 }
 
 static void members_show(quoll_cache *cache, struct members *m, bool as_json)

@@ -139,7 +139,8 @@ const struct flag kernel_flags[] = {
       "with --kernel, also serve externalIPs. Anyone who can create a Service can then intercept any address",
       &O.external_ips, 0, 0 },
     { "node-port-range", 0, FLAG_LIST, "CIDR",
-      "with --kernel, serve node ports on this host's addresses in CIDR instead of its outbound address; repeatable (default: the one from which it reaches others)",
+      "with --kernel, serve node ports on this host's addresses in CIDR instead of its outbound address; "
+      "repeatable (default: the one from which it reaches others)",
       &O.node_port_ranges, 0, 0 },
     { "inside", 0, FLAG_LIST, "CIDR",
       "with --kernel, preserve the source IP of clients in CIDR, typically the pod CIDR; other clients "
@@ -156,8 +157,8 @@ const struct flag kernel_flags[] = {
 };
 const struct flag http_flags[] = {
     { "http-listen", 0, FLAG_TEXT, "ADDR:PORT",
-      "HTTP address for /healthz, /readyz, /metrics and the AdminServer's /commands, or off (default: " HTTP_LISTEN_DEFAULT
-      ")",
+      "HTTP address for /healthz, /readyz, /metrics and the AdminServer's /commands, or off "
+      "(default: " HTTP_LISTEN_DEFAULT ")",
       &O.http_listen, 0, 0 },
     { 0 },
 };

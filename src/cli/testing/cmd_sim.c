@@ -371,7 +371,7 @@ static int replay_found(const struct search *s, struct apart *a, const struct fo
     ret->o.sim.seed = f->seed;
     if (minimize) {
         if (s->terminal)
-            (void)fprintf(stderr, "making seed %" PRIu64 " smaller...", f->seed);
+            (void)fprintf(stderr, "minimizing seed %" PRIu64 "...", f->seed);
         rc = sim_shrink(a, &ret->o, f->finding.name, SHRINK_MS, &ret->shrunk);
         ret->o.sim.skip = ret->shrunk.skip.items;
         ret->o.sim.skip_count = ret->shrunk.skip.len;

@@ -55,7 +55,7 @@ def controls_in(text):
 
 @pytest.mark.parametrize("command", ["get /text", "get /text -o json", "ls /text", "ls -R /text", "ls /text -o json",
                                      "txnlog print DIR", "txnlog print DIR -o json", "snapshot info DIR",
-                                     "snapshot diff DIR --at 1", "snapshot export DIR"])
+                                     "snapshot diff DIR --at 1", "snapshot export DIR", "member --list /text"])
 def test_controls_are_escaped_only_on_a_terminal(run, command):
     assert controls_in(run(*command.split()).stdout.decode())
     assert not controls_in(on_terminal(run, *command.split()))
@@ -65,6 +65,11 @@ def test_data_stays_readable_and_exact(run):
     assert run("get", "/text").stdout == DATA
     assert on_terminal(run, "get", "/text") == "one\\x1b]0;title\\x07\ttwo\n\\u009b2J\\x7f\n"
     assert json.loads(on_terminal(run, "get", "/text", "-o", "json"))["data"] == DATA.decode()
+
+
+def test_listing_in_a_pipe_has_one_line_per_row(run, zk):
+    zk.create("/group/m", b"a\nb\x1b", makepath=True)
+    assert run("member", "--list", "/group").stdout.splitlines()[-1].split() == [b"m", b"a", b"b?"]
 
 
 def test_errors_are_one_escaped_line(run):

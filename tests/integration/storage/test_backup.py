@@ -158,7 +158,7 @@ def test_who_may(build_dir, alone, tmp_path):
     alone.props["admin.enableServer"] = "false"
     alone.start()
     done = save(build_dir, alone, tmp_path / "backup", check=False)
-    assert done.returncode == 5 and "no server answers" in done.stderr
+    assert done.returncode == 5 and "cannot reach" in done.stderr
 
 
 def put_much(client):
