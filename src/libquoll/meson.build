@@ -16,7 +16,7 @@ libquoll_static = custom_target('libquoll.a', output: 'libquoll.a', build_by_def
 
 header = files('../../include/quoll/quoll.h')
 install_headers(header, subdir: 'quoll')
-custom_target('quoll.cdef', input: [files('cdef.py'), header], output: 'quoll.cdef', capture: true,
+libquoll_cdef = custom_target('quoll.cdef', input: [files('cdef.py'), header], output: 'quoll.cdef', capture: true,
   command: [find_program('/usr/bin/python3', 'python3'), '@INPUT@'], install: true, install_dir: get_option('includedir') / 'quoll')
 import('pkgconfig').generate(name: 'quoll', filebase: 'quoll', description: 'ZooKeeper client: asynchronous, with a tree cache',
   version: meson.project_version(), libraries: ['-L${libdir}', '-lquoll'], requires_private: ['libuv', 'libssl', 'libsasl2', 'jansson'],
