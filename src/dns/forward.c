@@ -10,14 +10,15 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "base/resolver.h"
 #include "base/str.h"
 #include "cache.h"
+#include "resolv_conf.h"
 
 #define CACHE_ENTRIES_MAX 10000
 #define UDP_RECEIVE_MAX   4096
 #define PLAIN_MS          (15 * 60 * 1000) /* servers are replaced, and then know EDNS */
 #define NO_TCP_MS         (60 * 1000)
-#define RESOLV_CONF_MAX   (64 * 1024)
 
 struct upstream_addr {
     struct sockaddr_storage sa;
@@ -90,44 +91,32 @@ static void on_timeout(uv_timer_t *t);
 
 /* ---- configuration ---- */
 
+static void forward_add_address(struct forward *f, const struct sockaddr_storage *sa)
+{
+    f->servers = x_reallocarray(f->servers, f->server_count + 1, sizeof(*f->servers));
+    f->servers[f->server_count++] = (struct upstream_addr){ .sa = *sa, .len = net_addr_len(sa) };
+}
+
 static int forward_add_server(struct forward *f, const char *text, struct failure *err)
 {
-    struct upstream_addr u = { 0 };
-    struct ip bare;
-    char with_port[ADDR_TEXT_MAX];
+    struct sockaddr_storage sa;
 
-    if (ip_parse(text, &bare) == 0) {
-        (void)snprintf(with_port, sizeof(with_port), bare.family == 4 ? "%s:53" : "[%s]:53",
-                       text); /* an address fits */
-        text = with_port;
-    }
-    if (text[0] == ':' || addr_parse(text, &u.sa, &u.len) < 0 || addr_port((struct sockaddr *)&u.sa) == 0)
+    /* "10.53" on a command line is a mistake rather than 10.0.0.53. */
+    if (resolv_conf_address(text, RESOLV_STRICT, &sa) < 0)
         return failure_set(err, RC_INVAL, "forward server '%s' is not ip[:port]", text);
-    f->servers = x_reallocarray(f->servers, f->server_count + 1, sizeof(*f->servers));
-    f->servers[f->server_count++] = u;
+    forward_add_address(f, &sa);
     return 0;
 }
 
 /* Those of a file like /etc/resolv.conf. */
 static int forward_add_file(struct forward *f, const char *path, struct failure *err)
 {
-    size_t len, before = f->server_count;
-    uint8_t *text;
-    int rc = file_read(path, RESOLV_CONF_MAX, &text, &len);
+    struct resolv_servers servers;
+    int rc = resolv_conf_read(path, &servers, err);
 
-    if (rc < 0)
-        return failure_set(err, RC_INVAL, "%s: %s", path, rc_str(rc));
-    char **lines = str_split((const char *)text, "\n", NULL);
-    for (char **line = lines; *line && rc == 0; line++) {
-        char **words = str_split(*line, " \t", NULL);
-        if (words[0] && strcmp(words[0], "nameserver") == 0 && words[1])
-            rc = forward_add_server(f, words[1], err);
-        str_split_free(words);
-    }
-    str_split_free(lines);
-    free(text);
-    if (rc == 0 && f->server_count == before)
-        return failure_set(err, RC_INVAL, "%s names no nameserver", path);
+    for (size_t i = 0; i < servers.len; i++)
+        forward_add_address(f, &servers.items[i]);
+    VEC_DONE(&servers);
     return rc;
 }
 
