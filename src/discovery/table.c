@@ -813,7 +813,7 @@ static struct node_path pod_path_split(const char *path)
         return p;
     }
     const char *name = path + n + 1;
-    if (!name_is_dns(name, strlen(name)))
+    if (!name_is_object(name, strlen(name)))
         return p;
     p.part[1] = buf_str(name);
     p.depth = 2;

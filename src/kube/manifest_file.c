@@ -5,8 +5,10 @@
 #include <strings.h>
 
 #include "base/str.h"
+#include "base/textfile.h"
 #include "normalize.h"
 #include "kube/yaml_doc.h"
+#include "typo.h"
 
 #define REPORTS_MAX 20 /* of one reading of one file */
 
@@ -68,6 +70,12 @@ static void remark(struct manifest_reading *r, uint32_t line, const char *text)
 {
     if (++r->reports <= REPORTS_MAX)
         r->sink->problem(r->sink->data, r->file, line, text);
+}
+
+/* Finding a line means parsing the document again, so it is skipped for remarks that are only counted. */
+static void remark_at(struct manifest_reading *r, const char *path, const char *text)
+{
+    remark(r, r->reports < REPORTS_MAX ? yaml_locate(r->doc, path) : 0, text);
 }
 
 static void report_path(void *data, const char *path, const char *what)
@@ -239,8 +247,7 @@ static void take_known(struct manifest_reading *r, json_t *json, enum manifest_k
     } else {
         const struct manifest_object *before = manifest_find(&r->now_places, &r->now, key);
         if (before && !manifest_is_unreadable(before->json))
-            remark(r, yaml_locate(r->doc, "metadata.name"),
-                   "metadata.name: the object appears twice in this file, the last one counts");
+            remark_at(r, "metadata.name", "metadata.name: the object appears twice in this file, the last one counts");
         complete_object(json, kind);
         manifest_add(r, (struct manifest_object){ kind, key, json_incref(json), r->doc->line });
         key = NULL;
@@ -261,9 +268,8 @@ static bool takes_api(const struct known_kind *k, const char *api)
  * something else, not a mistake. */
 static bool nearly_known(const struct known_kind *k, const char *kind, const char *api)
 {
-    size_t group = strcspn(k->api[0], "/");
-    bool same_group = !strchr(api, '/') || (strcspn(api, "/") == group && memcmp(k->api[0], api, group) == 0);
-    return same_group && (strcasecmp(kind, k->kind) == 0 || strcasecmp(kind, k->list) == 0);
+    return (strcasecmp(kind, k->kind) == 0 || strcasecmp(kind, k->list) == 0) &&
+           (!strchr(api, '/') || typo_group_is_builtin(api));
 }
 
 static void take_nearly_known(struct manifest_reading *r, json_t *json, const struct known_kind *k, const char *kind,
@@ -289,8 +295,8 @@ static void take_list(struct manifest_reading *r, json_t *json, const struct kno
     char prefix[40];
     size_t i;
 
-    if (items && !json_is_array(items) && !json_is_null(items)) {
-        report_path(r, "items", "must be a list");
+    if (!json_is_array(items) && !json_is_null(items)) {
+        report_path(r, "items", items ? "must be a list" : "missing");
         lose(r, of ? gap_of(of->as) : anything);
     }
     json_array_foreach(items, i, item)
@@ -331,8 +337,13 @@ static void take_object(struct manifest_reading *r, json_t *json)
         take_known(r, json, k->as); /* changes the object: kind and api are no more */
     } else if (k < end) {
         take_nearly_known(r, json, k, kind, api);
+    } else if (typo_in_kind(kind, api)) {
+        char *text = x_asprintf("unknown kind '%.80s' in %.80s; check its spelling", kind, api);
+        report_path(r, "kind", text);
+        lose(r, anything);
+        free(text);
     } else if (!*api) {
-        remark(r, yaml_locate(r->doc, r->prefix), "apiVersion: missing");
+        remark_at(r, r->prefix, "apiVersion: missing");
     }
 }
 
@@ -419,11 +430,17 @@ static void note_places(struct strmap *places, const struct manifest *m)
 void manifest_update(const char *file, const char *text, size_t n, struct manifest *m, const struct manifest_sink *sink)
 {
     struct manifest_reading r = { .file = file, .sink = sink, .prefix = "", .old = m };
-    struct yaml_docs docs;
-    char *decoded = yaml_decode(text, n, &n);
+    struct yaml_docs docs = { 0 };
+    struct textfile decoded = { 0 };
+    struct failure why;
 
     note_places(&r.old_places, m);
-    yaml_load(decoded, n, str_has_suffix(file, ".json") ? YAML_JSON : YAML_TYPED, &docs);
+    if (textfile_decode(buf_of(text, n), TEXTFILE_REPLACE, &decoded, &why) == 0) {
+        yaml_load(decoded.text, decoded.len, str_has_suffix(file, ".json") ? YAML_JSON : YAML_TYPED, &docs);
+    } else {
+        manifest_report(&r, 1, why.text);
+        lose(&r, anything);
+    }
     for (size_t i = 0; i < docs.len; i++) {
         r.doc = &docs.items[i];
         take_document(&r);
@@ -437,7 +454,7 @@ void manifest_update(const char *file, const char *text, size_t n, struct manife
         free(more);
     }
     yaml_docs_done(&docs);
-    free(decoded);
+    free(decoded.text);
     strmap_done(&r.old_places, NULL);
     strmap_done(&r.now_places, NULL);
     manifest_done(m);

@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "base/textfile.h"
 #include "manifest_file.h"
 #include "source.h"
 
@@ -132,11 +133,11 @@ static bool read_file(struct manifests *m, struct file *f, const char *path, con
     const struct manifest_sink sink = { m, manifests_report };
     uint8_t *text;
     size_t n;
+    struct failure why;
 
-    int rc = file_read(path, FILE_BYTES_MAX, &text, &n);
+    int rc = textfile_read_raw("manifest", path, FILE_BYTES_MAX, &text, &n, &why); /* manifest_update decodes it */
     if (rc) {
-        const char *what = rc == RC_TOOBIG ? "larger than 16 MiB: cut it into several files" : strerror(errno);
-        note_trouble(m, &f->why, x_asprintf("%s: %s", path, what));
+        note_trouble(m, &f->why, x_asprintf("%s%s", why.text, rc == RC_TOOBIG ? "; split it into several files" : ""));
         return false;
     }
     if (n == 0) { /* an editor may be in between, or whoever wrote it ran out of disk, or of power */
@@ -474,6 +475,8 @@ static void manifests_scan(struct manifests *m)
     if (gap.services && !m->gap_reported)
         kube_source_problem(&m->source, "%s: until all of it can be read, no Service is removed", m->path);
     m->gap_reported = gap.services;
+    if (!m->source.closing && m->source.handler.on_unreadable)
+        m->source.handler.on_unreadable(m->source.handler.data, gap.services);
     gap.services |= !m->complete;
     gap.pods |= !m->complete;
     /* before what is gone */

@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "kube/address.h"
+
 static const struct {
     const char *name, *api_version;
 } kinds[KUBE_KIND_COUNT] = {
@@ -133,7 +135,8 @@ static void collect_addresses(json_t *into, const json_t *addresses, bool ipv6, 
     json_array_foreach(addresses, i, address)
     {
         const char *ip = json_string_value(json_object_get(address, "ip"));
-        if (ip && (strchr(ip, ':') != NULL) == ipv6)
+        char clean[KUBE_ADDRESS_MAX];
+        if (ip && (strchr(kube_address_clean(ip, clean), ':') != NULL) == ipv6)
             json_array_append_new(into, slice_endpoint(address, ready));
     }
 }

@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #include "base/str.h"
+#include "kube/address.h"
+#include "typo.h"
 
 struct check {
     const struct validate_sink *sink;
@@ -35,9 +37,9 @@ static bool alnum(char ch)
     return (ch >= 'a' && ch <= 'z') || (ch >= '0' && ch <= '9');
 }
 
-static bool is_label_n(const char *s, size_t n)
+static bool is_word_n(const char *s, size_t n)
 {
-    if (n == 0 || n > 63 || !alnum(s[0]) || !alnum(s[n - 1]))
+    if (n == 0 || !alnum(s[0]) || !alnum(s[n - 1]))
         return false;
     for (size_t i = 0; i < n; i++)
         if (!alnum(s[i]) && s[i] != '-')
@@ -47,22 +49,17 @@ static bool is_label_n(const char *s, size_t n)
 
 static bool is_label(const char *s)
 {
-    return is_label_n(s, strlen(s));
+    return strlen(s) <= 63 && is_word_n(s, strlen(s));
 }
 
-/* RFC 1035: begins with a letter. */
-static bool is_service_name(const char *s)
-{
-    return is_label(s) && !(s[0] >= '0' && s[0] <= '9');
-}
-
+/* RFC 1123, as the API server checks it: only the whole name has a length limit. */
 static bool is_subdomain(const char *s)
 {
     if (strlen(s) > 253)
         return false;
     for (;;) {
         size_t n = strcspn(s, ".");
-        if (!is_label_n(s, n))
+        if (!is_word_n(s, n))
             return false;
         if (s[n] == '\0')
             return true;
@@ -86,13 +83,15 @@ static bool is_external_name(const char *s)
 static bool is_ip4(const char *s)
 {
     struct in_addr a;
-    return inet_pton(AF_INET, s, &a) == 1;
+    char clean[KUBE_ADDRESS_MAX];
+    return inet_pton(AF_INET, kube_address_clean(s, clean), &a) == 1;
 }
 
 static bool is_ip6(const char *s)
 {
     struct in6_addr a;
-    return inet_pton(AF_INET6, s, &a) == 1;
+    char clean[KUBE_ADDRESS_MAX];
+    return inet_pton(AF_INET6, kube_address_clean(s, clean), &a) == 1;
 }
 
 static bool is_ip(const char *s)
@@ -242,8 +241,39 @@ static void check_field(struct check *c, json_t *obj, const char *prefix, const 
         report_issue(c, f->what, "%s%s", prefix, f->name);
 }
 
+static bool is_field(const char *key, const struct field *fields, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(key, fields[i].name) == 0)
+            return true;
+    return false;
+}
+
+/* kubectl refuses every unknown field. Here only a misspelling of an optional field that Quoll reads is refused,
+ * because its default would silently apply. Other unknown fields may be those of a newer Kubernetes. */
+static void check_spelling(struct check *c, json_t *obj, const char *prefix, const struct field *fields, size_t n)
+{
+    const char *key;
+    json_t *v;
+
+    json_object_foreach(obj, key, v)
+    {
+        if (is_field(key, fields, n))
+            continue;
+        for (size_t i = 0; i < n; i++) {
+            if (fields[i].required || !typo_of(key, fields[i].name) || json_object_get(obj, fields[i].name))
+                continue;
+            char *what = x_asprintf("unknown field; did you mean %s?", fields[i].name);
+            report_issue(c, what, "%s%s", prefix, key);
+            free(what);
+            break;
+        }
+    }
+}
+
 static void check_fields(struct check *c, json_t *obj, const char *prefix, const struct field *fields, size_t n)
 {
+    check_spelling(c, obj, prefix, fields, n);
     for (size_t i = 0; i < n; i++)
         check_field(c, obj, prefix, &fields[i]);
 }
@@ -602,6 +632,7 @@ static void check_addresses(struct check *c, json_t *subset, size_t s, const cha
 static void check_endpoints(struct check *c, json_t *obj)
 {
     static const struct field fields[] = { { "subsets", F_LIST } };
+    static const struct field subset_fields[] = { { "addresses", F_LIST }, { "ports", F_LIST } };
     json_t *subset;
     size_t i;
 
@@ -616,6 +647,7 @@ static void check_endpoints(struct check *c, json_t *obj)
         check_addresses(c, subset, i, "addresses");
         check_addresses(c, subset, i, "notReadyAddresses");
         snprintf(prefix, sizeof prefix, "subsets[%zu].", i);
+        check_spelling(c, subset, prefix, subset_fields, ARRAY_LEN(subset_fields));
         const json_t *ports = json_object_get(subset, "ports");
         if (ports && !json_is_array(ports) && !json_is_null(ports))
             report_issue(c, "must be a list", "%sports", prefix);
@@ -659,9 +691,7 @@ static void check_pod(struct check *c, json_t *obj)
 
 static const struct field name_fields[] = {
     [MANIFEST_NAMESPACE] = { "name", F_STRING, .required = true, .ok = is_label, .what = LABEL_WHAT },
-    [MANIFEST_SERVICE] = { "name", F_STRING, .required = true, .ok = is_service_name,
-                           .what = "must be a DNS label that begins with a letter: lower case letters, digits and "
-                                   "'-', at most 63" },
+    [MANIFEST_SERVICE] = { "name", F_STRING, .required = true, .ok = is_label, .what = LABEL_WHAT },
     [MANIFEST_SLICE] = { "name", F_STRING, .required = true, .ok = is_subdomain, .what = "must be a DNS name" },
     [MANIFEST_ENDPOINTS] = { "name", F_STRING, .required = true, .ok = is_subdomain, .what = "must be a DNS name" },
     [MANIFEST_POD] = { "name", F_STRING, .required = true, .ok = is_subdomain, .what = "must be a DNS name" },
@@ -672,7 +702,7 @@ static void check_object_names(struct check *c, json_t *meta, enum manifest_kind
 {
     check_field(c, meta, "metadata.", &name_fields[kind]);
     if (kind != MANIFEST_NAMESPACE)
-        check_field(c, meta, "metadata.", &namespace_field);
+        check_fields(c, meta, "metadata.", &namespace_field, 1);
 }
 
 static void check_owners(struct check *c, json_t *meta)
@@ -718,6 +748,7 @@ size_t kube_validate(json_t *obj, enum manifest_kind kind, const struct validate
         return c.issues;
     }
     check_object_names(&c, meta, kind);
+    check_spelling(&c, meta, "metadata.", &(const struct field){ "labels", F_MAP }, 1);
     check_string_map(&c, meta, "metadata.", "labels");
     check_string_map(&c, meta, "metadata.", "annotations");
     check_owners(&c, meta);

@@ -16,11 +16,17 @@ struct anchor {
     uint32_t depth; /* of nesting below it */
 };
 
+/* What aliases may still add. All documents of a text share it, because they are in memory together. */
+struct alias_budget {
+    size_t nodes, bytes;
+};
+
 struct builder {
     yaml_parser_t parser;
     bool texts;          /* YAML_TEXTS */
     uint32_t first_line; /* line of the text's first byte */
     struct strmap anchors;
+    struct alias_budget *budget;
     size_t nodes, bytes;
     char *error, *repeated;
     uint32_t error_line, repeated_line;
@@ -193,8 +199,13 @@ static json_t *alias(struct builder *b, const yaml_event_t *ev, uint32_t depth, 
         return yaml_fail(b, ev->start_mark, x_asprintf("unknown or recursive alias *%.40s", name));
     b->nodes += a->nodes;
     b->bytes += a->bytes;
-    if (b->nodes > YAML_NODES_MAX || b->bytes > YAML_BYTES_MAX || depth + a->depth > YAML_DEPTH_MAX)
-        return yaml_fail(b, ev->start_mark, x_asprintf("aliases expand to too much"));
+    if (a->nodes > b->budget->nodes || a->bytes > b->budget->bytes || depth + a->depth > YAML_DEPTH_MAX)
+        return yaml_fail(b, ev->start_mark,
+                         x_asprintf("aliases expand to too much: the limits of a file are %d values, %u MiB and %d "
+                                    "levels; use fewer aliases or split the file",
+                                    YAML_ALIAS_NODES_MAX, YAML_ALIAS_BYTES_MAX >> 20, YAML_DEPTH_MAX));
+    b->budget->nodes -= a->nodes;
+    b->budget->bytes -= a->bytes;
     *ret_depth = a->depth;
     return json_deep_copy(a->json);
 }
@@ -325,7 +336,9 @@ static json_t *yaml_value(struct builder *b, yaml_event_t *ev, uint32_t depth, u
 
     *ret_depth = 0;
     if (++b->nodes > YAML_NODES_MAX || b->bytes > YAML_BYTES_MAX)
-        return yaml_fail(b, ev->start_mark, x_asprintf("the document is too large"));
+        return yaml_fail(b, ev->start_mark,
+                         x_asprintf("the document is too large: the limits are %d values and %u MiB; split it",
+                                    YAML_NODES_MAX, YAML_BYTES_MAX >> 20));
     if (depth > YAML_DEPTH_MAX)
         return yaml_fail(b, ev->start_mark, x_asprintf("nested deeper than %d", YAML_DEPTH_MAX));
     switch (ev->type) {
@@ -351,71 +364,6 @@ static json_t *yaml_value(struct builder *b, yaml_event_t *ev, uint32_t depth, u
     return v;
 }
 
-/* ---- encodings ---- */
-
-#define MARK        0xfeffu
-#define REPLACEMENT 0xfffdu
-
-/* The code point that begins at p, and how many bytes it takes. */
-static uint32_t yaml_utf8_next(const uint8_t *p, size_t n, size_t *used)
-{
-    static const uint32_t least[] = { 0, 0, 0x80, 0x800, 0x10000 };
-    size_t len = *p < 0x80                 ? 1
-                 : *p >= 0xc2 && *p < 0xe0 ? 2
-                 : (*p & 0xf0) == 0xe0     ? 3
-                 : *p >= 0xf0 && *p < 0xf5 ? 4
-                                           : 0;
-    uint32_t c = len == 1 ? *p : *p & (0x7fu >> len);
-
-    *used = 1;
-    if (len == 0 || len > n)
-        return REPLACEMENT;
-    for (size_t i = 1; i < len; i++) {
-        if ((p[i] & 0xc0) != 0x80)
-            return REPLACEMENT;
-        c = c << 6 | (p[i] & 0x3fu);
-    }
-    if (c < least[len] || c > 0x10ffff || (c >= 0xd800 && c < 0xe000))
-        return REPLACEMENT;
-    *used = len;
-    return c;
-}
-
-static uint32_t utf16_next(const uint8_t *p, size_t n, bool big, size_t *used)
-{
-    uint32_t unit[2] = { 0 };
-
-    *used = MIN(n, (size_t)2);
-    for (size_t i = 0; i + 1 < MIN(n, (size_t)4); i += 2)
-        unit[i / 2] = big ? (uint32_t)p[i] << 8 | p[i + 1] : (uint32_t)p[i + 1] << 8 | p[i];
-    if (n < 2 || (unit[0] >= 0xdc00 && unit[0] < 0xe000))
-        return REPLACEMENT;
-    if (unit[0] < 0xd800 || unit[0] >= 0xe000)
-        return unit[0];
-    if (unit[1] < 0xdc00 || unit[1] >= 0xe000)
-        return REPLACEMENT;
-    *used = 4;
-    return 0x10000 + ((unit[0] & 0x3ff) << 10 | (unit[1] & 0x3ff));
-}
-
-char *yaml_decode(const void *bytes, size_t n, size_t *ret_n)
-{
-    const uint8_t *p = bytes;
-    bool little = n >= 2 && p[0] == 0xff && p[1] == 0xfe, big = n >= 2 && p[0] == 0xfe && p[1] == 0xff;
-    struct wr w = wr_init(0);
-    bool line_begins = true;
-
-    for (size_t at = 0, used = 0; at < n; at += used) {
-        uint32_t c = little || big ? utf16_next(p + at, n - at, big, &used) : yaml_utf8_next(p + at, n - at, &used);
-        if (c == MARK && line_begins)
-            continue;
-        wr_utf8(&w, c);
-        line_begins = c == '\n';
-    }
-    *ret_n = w.n;
-    return wr_take(&w);
-}
-
 /* ---- documents ---- */
 
 static void builder_open(struct builder *b, const char *text, size_t n, uint32_t first_line)
@@ -436,7 +384,8 @@ static void builder_close(struct builder *b)
 }
 
 /* One slice of a file; usually exactly one document. */
-static void load_yaml_slice(const char *text, size_t n, uint32_t line, bool texts, struct yaml_docs *ret)
+static void load_yaml_slice(const char *text, size_t n, uint32_t line, bool texts, struct alias_budget *budget,
+                            struct yaml_docs *ret)
 {
     struct builder b;
     yaml_event_t ev;
@@ -445,6 +394,7 @@ static void load_yaml_slice(const char *text, size_t n, uint32_t line, bool text
 
     builder_open(&b, text, n, line);
     b.texts = texts;
+    b.budget = budget;
     while (!end && !b.error && next_event(&b, &ev)) {
         end = ev.type == YAML_STREAM_END_EVENT;
         bool node = ev.type == YAML_SCALAR_EVENT || ev.type == YAML_ALIAS_EVENT ||
@@ -506,11 +456,13 @@ static void docs_truncate(struct yaml_docs *docs, size_t len)
  * why. */
 static bool load_json_slice(const char *text, size_t n, uint32_t line, struct yaml_docs *ret, struct yaml_doc *err)
 {
-    size_t before = ret->len, at = blanks(text, n);
+    size_t before = ret->len, at = blanks(text, n), counted = 0;
+    uint32_t here = line;
 
     while (at < n) {
         json_error_t e;
-        uint32_t here = line + count_lines(text, at);
+        here += count_lines(text + counted, at - counted);
+        counted = at;
         json_t *v = json_loadb(text + at, n - at, JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES, &e);
         if (!v) {
             docs_truncate(ret, before);
@@ -530,7 +482,8 @@ static bool load_json_slice(const char *text, size_t n, uint32_t line, struct ya
     return true;
 }
 
-static void load_slice(const char *text, size_t n, uint32_t line, enum yaml_kind kind, struct yaml_docs *ret)
+static void load_slice(const char *text, size_t n, uint32_t line, enum yaml_kind kind, struct alias_budget *budget,
+                       struct yaml_docs *ret)
 {
     struct yaml_doc err = { 0 };
     size_t skip = blanks(text, n);
@@ -548,7 +501,7 @@ static void load_slice(const char *text, size_t n, uint32_t line, enum yaml_kind
         }
         free(err.error);
     }
-    load_yaml_slice(text, n, line, kind == YAML_TEXTS, ret);
+    load_yaml_slice(text, n, line, kind == YAML_TEXTS, budget, ret);
 }
 
 /* "---" at column 0 ends a document wherever it stands, also inside quotes and block scalars (YAML
@@ -562,6 +515,7 @@ void yaml_load(const char *text, size_t n, enum yaml_kind kind, struct yaml_docs
 {
     size_t start = 0, at = 0;
     uint32_t line = 1, start_line = 1;
+    struct alias_budget budget = { YAML_ALIAS_NODES_MAX, YAML_ALIAS_BYTES_MAX };
     bool only_directives = true; /* a "---" behind directives belongs to them */
 
     *ret = (struct yaml_docs){ 0 };
@@ -569,7 +523,7 @@ void yaml_load(const char *text, size_t n, enum yaml_kind kind, struct yaml_docs
         const char *nl = memchr(text + at, '\n', n - at);
         size_t len = nl ? (size_t)(nl - (text + at)) + 1 : n - at;
         if (kind != YAML_JSON && is_separator(text + at, n - at) && !only_directives) {
-            load_slice(text + start, at - start, start_line, kind, ret);
+            load_slice(text + start, at - start, start_line, kind, &budget, ret);
             start = at;
             start_line = line;
         } else if (only_directives) {
@@ -578,7 +532,7 @@ void yaml_load(const char *text, size_t n, enum yaml_kind kind, struct yaml_docs
         at += len;
         line++;
     }
-    load_slice(text + start, n - start, start_line, kind, ret);
+    load_slice(text + start, n - start, start_line, kind, &budget, ret);
 }
 
 void yaml_docs_done(struct yaml_docs *docs)

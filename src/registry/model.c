@@ -57,7 +57,7 @@ bool name_is_label(const char *s, size_t n)
     return true;
 }
 
-bool name_is_dns(const char *s, size_t n)
+static bool name_has_labels(const char *s, size_t n, size_t label_max)
 {
     size_t label = 0;
 
@@ -74,10 +74,20 @@ bool name_is_dns(const char *s, size_t n)
         /* Underscores are not host names, but names that CNAMEs lead to have them. */
         if (!((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_'))
             return false;
-        if (++label > 63)
+        if (++label > label_max)
             return false;
     }
     return label > 0;
+}
+
+bool name_is_dns(const char *s, size_t n)
+{
+    return name_has_labels(s, n, 63);
+}
+
+bool name_is_object(const char *s, size_t n)
+{
+    return name_has_labels(s, n, n);
 }
 
 struct svc *svc_new(const char *ns, const char *name)

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/str.h"
+#include "kube/address.h"
 #include "registry/jread.h"
 #include "registry/model.h"
 
@@ -45,6 +46,24 @@ static char *dup_str(struct jread *r, const json_t *o, const char *at, const cha
     return x_strdup(jread_str(r, o, at, key, ""));
 }
 
+static int convert_ip(const char *text, struct ip *ret)
+{
+    char clean[KUBE_ADDRESS_MAX];
+    return ip_parse(kube_address_clean(text, clean), ret);
+}
+
+/* An address that is stored as text, in a spelling that readers parse. */
+static char *dup_address(const char *text)
+{
+    char formatted[IP_TEXT_MAX];
+    struct ip ip;
+
+    if (ip_parse(text, &ip) == 0 || convert_ip(text, &ip) < 0)
+        return x_strdup(text);
+    ip_format(&ip, formatted);
+    return x_strdup(formatted);
+}
+
 static bool key_selected(const char *key, const char *const *prefixes, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -82,7 +101,7 @@ static void add_cluster_ip(struct jread *r, struct svc *s, const char *text, con
 
     if (!text || !text[0] || strcmp(text, "None") == 0)
         return;
-    if (ip_parse(text, &ip) < 0) {
+    if (convert_ip(text, &ip) < 0) {
         jread_fail(r, "spec.%s: not an IP address", field);
         return;
     }
@@ -144,7 +163,7 @@ static void service_external(struct jread *r, const json_t *spec, struct svc *s)
     s->external_ips = x_calloc(json_array_size(list) + 1, sizeof(*s->external_ips));
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *text = jread_str_at(r, list, i, "spec.", "externalIPs");
-        s->external_ips[s->external_ip_count++] = x_strdup(text ? text : "");
+        s->external_ips[s->external_ip_count++] = dup_address(text ? text : "");
     }
 }
 
@@ -162,9 +181,9 @@ static void service_ingress(struct jread *r, const json_t *obj, struct svc *s)
         const char *ip = jread_str(r, o, at, "ip", "");
         const char *host = jread_str(r, o, at, "hostname", "");
         if (ip[0])
-            s->ingress[s->ingress_count++] = x_strdup(ip);
+            s->ingress[s->ingress_count++] = dup_address(ip);
         if (ip[0] && strcmp(jread_str(r, o, at, "ipMode", "VIP"), "VIP") != 0)
-            s->ingress_proxied[s->ingress_proxied_count++] = x_strdup(ip);
+            s->ingress_proxied[s->ingress_proxied_count++] = dup_address(ip);
         if (host[0])
             s->ingress[s->ingress_count++] = x_strdup(host);
     }
@@ -178,8 +197,9 @@ static void service_source_ranges(struct jread *r, const json_t *spec, struct sv
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *text = jread_str_at(r, list, i, "spec.", "loadBalancerSourceRanges");
         size_t words;
+        char clean[KUBE_ADDRESS_MAX];
         char **range = str_split(text ? text : "", " \t\r\n", &words); /* the API server lets blanks around it pass */
-        if (words != 1 || cidr_parse(range[0], &s->source_ranges[i]) < 0)
+        if (words != 1 || cidr_parse(kube_address_clean(range[0], clean), &s->source_ranges[i]) < 0)
             jread_fail(r, "spec.loadBalancerSourceRanges[%zu]: must be a range of addresses, as 10.0.0.0/8", i);
         s->source_range_count++;
         str_split_free(range);
@@ -291,7 +311,7 @@ static void convert_slice_endpoint(struct jread *r, const json_t *list, size_t i
     json_t *addresses = jread_array(r, o, at, "addresses"), *target = jread_object(r, o, at, "targetRef");
     json_t *conditions = jread_object(r, o, at, "conditions");
     const char *addr = json_string_value(json_array_get(addresses, address));
-    if (!addr || ip_parse(addr, &ret->addr) < 0)
+    if (!addr || convert_ip(addr, &ret->addr) < 0)
         jread_fail(r, "%saddresses[%zu]: not an IP address", at, address);
     ret->hostname = dup_str(r, o, at, "hostname");
     ret->node = dup_str(r, o, at, "nodeName");
@@ -347,7 +367,7 @@ int convert_slice(const json_t *obj, const char *name, char **ret, char **ret_se
 
     if (r.rc == 0 && (!service[0] || strcmp(jread_str(&r, obj, "", "addressType", ""), "FQDN") == 0))
         return RC_UNSUPPORTED;
-    if (!name_is_dns(name, strlen(name)))
+    if (!name_is_object(name, strlen(name)))
         jread_fail(&r, "metadata.name: must be a DNS name");
     if (!name_is_label(service, strlen(service)))
         jread_fail(&r, "metadata.labels." CONVERT_SERVICE_LABEL ": must be the name of a Service");
@@ -372,7 +392,7 @@ int convert_slice(const json_t *obj, const char *name, char **ret, char **ret_se
 static void add_pod_ip(struct jread *r, struct pod *p, const char *text, const char *field)
 {
     p->ips = x_reallocarray(p->ips, p->ip_count + 1, sizeof(*p->ips));
-    if (ip_parse(text, &p->ips[p->ip_count]) < 0)
+    if (convert_ip(text, &p->ips[p->ip_count]) < 0)
         jread_fail(r, "status.%s: not an IP address", field);
     else
         p->ip_count++;
@@ -407,7 +427,7 @@ int convert_pod(const json_t *obj, const char *name, char **ret, struct failure 
 
     free(p->managed_by);
     p->managed_by = x_strdup(SYNC_MANAGED_BY);
-    if (!name_is_dns(name, strlen(name)))
+    if (!name_is_object(name, strlen(name)))
         jread_fail(&r, "metadata.name: must be a DNS name");
     bool stored = !pod_ended(&r, status);
     if (stored)

@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/str.h"
+#include "base/textfile.h"
 #include "convert.h"
 
 #define CLUSTER_UID  "clusterUID"
@@ -122,15 +123,15 @@ static char *absolute_path(const char *path)
 
 char *identity_of_manifests(const char *path)
 {
-    uint8_t *id = NULL;
-    size_t len = 0;
+    struct textfile id = { 0 };
     char machine[17] = "", *absolute = absolute_path(path);
 
     /* The id itself is not for strangers: machine-id(5). */
-    if (file_read("/etc/machine-id", 256, &id, &len) == 0 && len >= 32)
-        (void)snprintf(machine, sizeof(machine), "%016llx", (unsigned long long)XXH64(id, 32, 0)); /* fits: 16 digits */
+    if (textfile_read("machine ID", "/etc/machine-id", 256, TEXTFILE_KEEP_BYTES, &id, NULL) == 0 && id.len >= 32)
+        (void)snprintf(machine, sizeof(machine), "%016llx",
+                       (unsigned long long)XXH64(id.text, 32, 0)); /* fits: 16 digits */
     char *text = x_asprintf(IDENTITY_MANIFESTS "%s:%s", machine, absolute);
-    free(id);
+    free(id.text);
     free(absolute);
     return text;
 }

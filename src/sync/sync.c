@@ -181,13 +181,15 @@ static void on_upsert_slice(struct sync *s, const struct kube_object *obj)
         if (desired_slice(&s->desired, obj->ns, obj->name, service, json, clock_mono_ms()))
             sync_touch(s);
     } else if (rc == RC_UNSUPPORTED) { /* FQDN, or of no Service any more */
+        log_info("sync", "EndpointSlice not stored: %s/%s has addressType FQDN or no label " CONVERT_SERVICE_LABEL,
+                 obj->ns, obj->name);
         s->stats.skipped_objects++;
         if (desired_slice(&s->desired, obj->ns, obj->name, NULL, NULL, clock_mono_ms()))
             sync_touch(s);
     } else {
         s->stats.skipped_objects++;
         sync_problem(s, "EndpointSlice %s/%s is skipped: %s", obj->ns, obj->name, why.text);
-        if (service && name_is_label(service, strlen(service)) && name_is_dns(obj->name, strlen(obj->name)))
+        if (service && name_is_label(service, strlen(service)) && name_is_object(obj->name, strlen(obj->name)))
             desired_hold(&s->desired, obj->ns, obj->name, service);
     }
     free(service);
@@ -206,7 +208,7 @@ static void on_upsert_pod(struct sync *s, const struct kube_object *obj)
     }
     s->stats.skipped_objects++;
     sync_problem(s, "Pod %s/%s is skipped: %s", obj->ns, obj->name, why.text);
-    if (name_is_dns(obj->name, strlen(obj->name)))
+    if (name_is_object(obj->name, strlen(obj->name)))
         desired_hold_pod(&s->desired, obj->ns, obj->name);
 }
 

@@ -457,12 +457,21 @@ static void test_what_a_broken_file_may_hold(void **state)
         { "kind: List\na: [\n", true, true, 1, 0 },
         { "{\"kind\": \"EndpointSlice\", \"a\": ", true, false, 1, 0 },
         { "apiVersion: v1\nkind: {{ .Values.kind }}\n", true, true, 1, 0 },
+        { "apiVersion: v1\nkind: Servcie\nmetadata: {name: a}\n", true, true, 1, 0 },
+        { "apiVersion: v1\nkind: Lsit\nitems: []\n", true, true, 1, 0 },
+        { "apiVersion: v1\nkind: List\nitmes: []\n", true, true, 1, 0 },
+        { "apiVersion: discovery.k8s.io/v1\nkind: EndpointSlices\n", true, true, 1, 0 },
+        { "apiVersion: discovery.k8.io/v1\nkind: EndpointSlice\n", true, false, 1, 0 },
+        { "apiVersion: apps/v1\nkind: Service\n", true, false, 1, 0 },
+        { "apiVersion: v1\nkind: Service\nmetadata: {name: a, namepsace: n}\nspec: {clusterIP: None}\n", true, false, 1,
+          0 },
         /* A document that can be none of them decides nothing about them. */
         { "apiVersion: apps/v1\nkind: Deployment\na: [\n", false, false, 0, 0 },
         { "kind: RoleBinding\nsubjects:\n- kind: Service\na: [\n", false, false, 0, 0 },
         { "{\"kind\": \"ConfigMap\", \"a\": ", false, false, 0, 0 },
         { "apiVersion: apps/v1\nkind: Deployment\na: 1\na: 2\n---\n" SERVICE("a", "10.0.0.1"), false, false, 0, 1 },
         { "apiVersion: serving.knative.dev/v1\nkind: Service\nspec: 5\n", false, false, 0, 0 },
+        { "apiVersion: v1\nkind: ConfigMapList\n---\napiVersion: v1\nkind: Deployment\n", false, false, 0, 0 },
         { "kind: Deployment\n", false, false, 0, 0 },
     };
     struct world w = { 0 };
@@ -480,6 +489,28 @@ static void test_what_a_broken_file_may_hold(void **state)
     }
 }
 
+static void test_utf16_is_read_and_binary_data_withdraws_nothing(void **state)
+{
+    const struct manifest_sink sink = { NULL, on_file_problem };
+    struct manifest m = { 0 };
+    struct wr w = wr_init(0);
+
+    wr_text(&w, "\xff\xfe");
+    for (const char *p = SERVICE("a", "10.0.0.1"); *p; p++) {
+        if (*p == '\n')
+            wr_bytes(&w, " \0\r\0", 4);
+        wr_bytes(&w, (const char[]){ *p, 0 }, 2);
+    }
+    manifest_update("f.yaml", (const char *)w.p, w.n, &m, &sink);
+    assert_int_equal(m.objects.len, 1);
+    assert_int_equal(m.unreadable, 0);
+    manifest_update("f.yaml", "\0\0\0\0", 4, &m, &sink);
+    assert_int_equal(m.objects.len, 1);
+    assert_non_null(strstr(m.first_unreadable, "NUL byte"));
+    manifest_done(&m);
+    wr_done(&w);
+}
+
 /* A start with files that cannot be read: what they hold is not known, so nothing may be taken for
  * removed. */
 static void test_gaps(void **state)
@@ -493,7 +524,7 @@ static void test_gaps(void **state)
     source_open(&w, w.dir);
     UNTIL(&w, w.synced == KUBE_KIND_COUNT && strstr(w.problems, "/empty.yaml: empty"));
     assert_true(w.gap[KUBE_NAMESPACE] && w.gap[KUBE_SERVICE] && w.gap[KUBE_ENDPOINT_SLICE] && w.gap[KUBE_POD]);
-    assert_non_null(strstr(w.problems, "/large.yaml: larger than 16 MiB"));
+    assert_non_null(strstr(w.problems, "/large.yaml: the file is too large, the limit is 16 MiB"));
     assert_non_null(strstr(w.problems, "/link.yaml: No such file"));
     assert_non_null(strstr(w.problems, "no Service is removed"));
     assert_non_null(get(&w, "Service n/b")); /* as unreadable */
@@ -592,6 +623,7 @@ int main(void)
         cmocka_unit_test(test_problems_name_file_and_line),
         cmocka_unit_test(test_large_file),
         cmocka_unit_test(test_what_a_broken_file_may_hold),
+        cmocka_unit_test(test_utf16_is_read_and_binary_data_withdraws_nothing),
         cmocka_unit_test(test_gaps),
         cmocka_unit_test(test_open_errors),
         cmocka_unit_test(test_closing_from_a_callback),

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
+#include "base/textfile.h"
 #include "kube/yaml_doc.h"
 
 /* All documents as JSON, one behind the other; errors as "!line text". */
@@ -11,9 +12,9 @@ static char *load(const char *text, bool json)
 {
     struct yaml_docs docs;
     struct wr w = wr_init(0);
-    size_t n = strlen(text);
-    char *decoded = yaml_decode(text, n, &n);
-    yaml_load(decoded, n, json ? YAML_JSON : YAML_TYPED, &docs);
+    struct textfile decoded;
+    assert_int_equal(textfile_decode(buf_str(text), TEXTFILE_REPLACE, &decoded, NULL), 0);
+    yaml_load(decoded.text, decoded.len, json ? YAML_JSON : YAML_TYPED, &docs);
     for (size_t i = 0; i < docs.len; i++) {
         const struct yaml_doc *d = &docs.items[i];
         char *dump = d->json ? json_dumps(d->json, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
@@ -27,7 +28,7 @@ static char *load(const char *text, bool json)
         free(dump);
     }
     yaml_docs_done(&docs);
-    free(decoded);
+    free(decoded.text);
     char *all = x_strdup(wr_cstr(&w));
     wr_done(&w);
     return all;
@@ -122,51 +123,47 @@ static void test_errors(void **state)
     free(got);
 }
 
-static void test_encodings(void **state)
+static void test_aliases_of_all_documents_share_one_limit(void **state)
 {
-    static const struct {
-        const char *in;
-        size_t n;
-        const char *out;
-    } cases[] = {
-        { "\xff\xfe"
-          "a\0:\0\xe4\0\x3d\xd8\x00\xde",
-          12, "a:\xc3\xa4\xf0\x9f\x98\x80" },
-        { "\xfe\xff"
-          "\0a\0:\0\xe4\xd8\x3d\xde\x00",
-          12, "a:\xc3\xa4\xf0\x9f\x98\x80" },
-        { "\xff\xfe"
-          "a\0b",
-          5, "a\xef\xbf\xbd" }, /* cut in a character */
-        { "\xff\xfe"
-          "\x3d\xd8"
-          "a\0",
-          6,
-          "\xef\xbf\xbd"
-          "a" }, /* half a pair */
-        { "\xef\xbb\xbf"
-          "a\n\xef\xbb\xbf"
-          "b\xef\xbb\xbf",
-          12, "a\nb\xef\xbb\xbf" },
-        { "\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80", 9, "\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80" },
-        { "\xc0\x80"
-          "a\xed\xa0\x80",
-          6,
-          "\xef\xbf\xbd\xef\xbf\xbd"
-          "a\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd" },
-        { "a\xe2\x82", 3, "a\xef\xbf\xbd\xef\xbf\xbd" },
-        { "", 0, "" },
-    };
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        size_t n;
-        char *exact = x_memdup(cases[i].in, cases[i].n); /* the sanitizers see what is behind it */
-        char *out = yaml_decode(exact, cases[i].n, &n);
-        print_message("case %zu\n", i);
-        assert_string_equal(out, cases[i].out);
-        assert_int_equal(n, strlen(cases[i].out));
-        free(exact);
-        free(out);
+    enum { DOCUMENTS = 50, VALUES = 100, ALIASES = 100 };
+    struct wr w = wr_init(0);
+    struct yaml_docs docs;
+
+    for (int d = 0; d < DOCUMENTS; d++) {
+        wr_text(&w, "---\na: &a [");
+        for (int i = 1; i < VALUES; i++)
+            wr_text(&w, "1,");
+        wr_text(&w, "]\nb: [");
+        for (int i = 0; i < ALIASES; i++)
+            wr_text(&w, "*a,");
+        wr_text(&w, "]\n");
     }
+    wr_text(&w, "---\nplain: 1\n");
+    yaml_load(wr_cstr(&w), w.n, YAML_TYPED, &docs);
+    size_t fitting = YAML_ALIAS_NODES_MAX / (VALUES * ALIASES);
+    assert_int_equal(docs.len, DOCUMENTS + 1);
+    assert_non_null(docs.items[fitting - 1].json);
+    assert_non_null(docs.items[fitting].error);
+    assert_non_null(strstr(docs.items[fitting].error, "the limits of a file are 400000 values"));
+    assert_non_null(docs.items[DOCUMENTS].json);
+    yaml_docs_done(&docs);
+    wr_done(&w);
+}
+
+/* Quadratic line counting would take minutes here and run into the test's timeout. */
+static void test_json_stream_is_read_in_linear_time(void **state)
+{
+    enum { VALUES = 200000 };
+    struct wr w = wr_init(0);
+    struct yaml_docs docs;
+
+    for (int i = 0; i < VALUES; i++)
+        wr_text(&w, "[\n]\n");
+    yaml_load(wr_cstr(&w), w.n, YAML_JSON, &docs);
+    assert_int_equal(docs.len, VALUES);
+    assert_int_equal(docs.items[VALUES - 1].line, 2 * VALUES - 1);
+    yaml_docs_done(&docs);
+    wr_done(&w);
 }
 
 static void test_limits(void **state)
@@ -270,8 +267,13 @@ static void test_every_prefix(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_values),    cmocka_unit_test(test_errors), cmocka_unit_test(test_limits),
-        cmocka_unit_test(test_encodings), cmocka_unit_test(test_lines),  cmocka_unit_test(test_every_prefix),
+        cmocka_unit_test(test_values),
+        cmocka_unit_test(test_errors),
+        cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_aliases_of_all_documents_share_one_limit),
+        cmocka_unit_test(test_json_stream_is_read_in_linear_time),
+        cmocka_unit_test(test_lines),
+        cmocka_unit_test(test_every_prefix),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

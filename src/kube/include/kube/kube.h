@@ -49,6 +49,9 @@ struct kube_handler {
      * reported deleted. Told before such a deletion, and before the first on_synced. Not open: all
      * is known again. */
     void (*on_gap)(void *data, enum kube_kind kind, bool open);
+    /* Is a gap in the Services caused by input that cannot be read? A gap is also open while a new directory of
+     * manifests settles. Told before the first on_synced; may repeat. May be NULL. */
+    void (*on_unreadable)(void *data, bool unreadable);
 };
 
 struct kube_stats { /* for metrics and readiness */

@@ -19,6 +19,9 @@
 #define YAML_DEPTH_MAX 256
 #define YAML_NODES_MAX 1000000     /* values of one document, aliases expanded */
 #define YAML_BYTES_MAX (64u << 20) /* text of one document, aliases expanded */
+/* What aliases may add to all documents of a file together. Above this many values kubectl begins to refuse, too. */
+#define YAML_ALIAS_NODES_MAX 400000
+#define YAML_ALIAS_BYTES_MAX (32u << 20)
 
 struct yaml_doc {
     json_t *json;   /* never null JSON; NULL when .error is set */
@@ -33,16 +36,13 @@ struct yaml_doc {
 };
 struct yaml_docs VEC(struct yaml_doc);
 
-/* The text of a file as UTF-8, owned. It ends with a 0, which *ret_n does not count.
- * UTF-16 is told by its byte order mark. A byte that is not UTF-8 becomes U+FFFD.
- * Marks at the start of a line are left out: joined files have them. */
-char *yaml_decode(const void *bytes, size_t n, size_t *ret_n);
 enum yaml_kind {
     YAML_TYPED,
     YAML_JSON,  /* the file says so: syntax errors are told in JSON's terms, and no key may appear twice */
     YAML_TEXTS, /* scalars stay as they are written, "010"; but not in what is JSON too */
 };
-/* Reads every document of `text`. Empty documents are left out. Errors are documents of their own. */
+/* Reads every document of `text`, which is UTF-8 (base/textfile.h). Empty documents are left out. Errors are
+ * documents of their own. */
 void yaml_load(const char *text, size_t n, enum yaml_kind kind, struct yaml_docs *ret);
 void yaml_docs_done(struct yaml_docs *docs);
 /* The line of the value at `path` ("spec.ports[0].port", "metadata.labels[a.b/c]"), or of the

@@ -58,6 +58,8 @@ int svc_proto_parse(const char *text, enum svc_proto *ret); /* RC_MALFORMED */
  * allowed), at most 253 bytes, without a trailing dot. */
 bool name_is_label(const char *s, size_t n);
 bool name_is_dns(const char *s, size_t n);
+/* The name of a Pod or an EndpointSlice: like a DNS name, but its labels have no length limit of their own. */
+bool name_is_object(const char *s, size_t n);
 
 struct kv {
     char *key, *value;
