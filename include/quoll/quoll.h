@@ -346,7 +346,8 @@ struct quoll_resolve_options {
 /* The addresses and ports of a Service that `quoll sync` has published: "my-service.default", or
  * "_http._tcp.my-service.default" for one port. Without options (NULL), those of its cluster IP, or of
  * the endpoints that are ready if it has none; as `quoll resolve` does. QUOLL_NO_NODE: there is no such
- * Service or port. */
+ * Service or port. QUOLL_OPERATION_TIMEOUT: it was not found, but `quoll sync` has not completed the registry yet;
+ * try again later. */
 QUOLL_API int quoll_resolve_sync(quoll_client *c, const char *name, const struct quoll_resolve_options *opt,
                                  struct quoll_result **ret);
 

@@ -31,7 +31,7 @@ static void answer_all(const struct svc_table *t, const struct http_request *req
     enum list_format format;
 
     if (!table_synced(t))
-        admin_refuse(res, 503, "the registry is not known yet");
+        admin_refuse(res, 503, table_why_incomplete(t));
     else if (choose_format(req, res, &format))
         services_format(t, NULL, format, &res->body);
 }

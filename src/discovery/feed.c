@@ -1,17 +1,35 @@
 /* feed.c - the table's feed: a cache of <root>/<cluster>, whose differences become puts and
- * removes. A table of several clusters has a cache for each. */
+ * removes. A table of several clusters has a cache for each.
+ *
+ * Puts always apply. A removal applies only while the cluster's registry is known to be complete; otherwise it is
+ * deferred until then. So a ZooKeeper that comes back empty takes nothing from the table. */
 #include <uv.h>
 
 #include "base/clock.h"
+#include "base/map.h"
 #include "base/str.h"
+#include "client/inside.h"
 #include "quoll/quoll.h"
+#include "registry/progress.h"
 #include "table_internal.h"
+
+/* The cache may show .leader before znodes that were written earlier, so a registry is judged when the cache has
+ * nothing left to read. That is polled, and on a registry that never rests it is not waited for indefinitely. */
+#define CATCH_UP_POLL_MS 5
+#define CATCH_UP_MAX_MS  10000
 
 struct feed_cluster {
     struct table_feed *feed;
     char *name, *base; /* "east", "/quoll/registry/east" */
     quoll_cache *cache;
-    bool refused; /* we may not read it */
+    bool refused;    /* we may not read it */
+    bool judged;     /* at least once */
+    bool had_leader; /* a sync has written it, so znodes without .leader are no registry made by hand */
+    bool told_deferring;
+    int64_t due_ms;                 /* since when it waits to be judged again; 0: it does not */
+    enum registry_progress now;     /* of the registry in ZooKeeper; REGISTRY_INCOMPLETE while that is not known */
+    enum registry_progress reached; /* of what the table has of it */
+    struct strmap deferred;         /* paths that are gone from ZooKeeper and still in the table */
 };
 
 struct table_feed {
@@ -19,94 +37,224 @@ struct table_feed {
     struct svc_table *table;       /* NULL: detached, only the timer's memory is left */
     struct feed_cluster *clusters; /* the nearest first */
     size_t count;
+    bool changed;     /* the listeners are to be called */
     uv_timer_t timer; /* one call of the listeners for all changes of one turn of the loop */
 };
 
-static void feed_on_timer(uv_timer_t *timer)
-{
-    struct table_feed *f = timer->data;
-    table_notify(f->table);
-}
+static void feed_on_timer(uv_timer_t *timer);
 
 static void schedule(void *data)
 {
     struct table_feed *f = data;
-    if (!uv_is_active((uv_handle_t *)&f->timer))
+
+    if (!f->changed)
         uv_timer_start(&f->timer, feed_on_timer, 0, 0);
+    f->changed = true;
+}
+
+/* Takes the text. */
+static void feed_log(const struct feed_cluster *c, char *text)
+{
+    client_log(c->feed->client, text);
+    free(text);
+}
+
+static const struct quoll_cache_node *feed_node(const struct feed_cluster *c, const char *path)
+{
+    char *full = x_asprintf("%s/%s", c->base, path);
+    const struct quoll_cache_node *node = quoll_cache_get(c->cache, full);
+
+    free(full);
+    return node;
+}
+
+/* ---- znodes into the table ---- */
+
+static bool feed_has_namespace(const struct table_feed *f, const char *ns)
+{
+    for (size_t i = 0; i < f->count; i++)
+        if (feed_node(&f->clusters[i], ns) || strmap_get_s(&f->clusters[i].deferred, ns))
+            return true;
+    return false;
 }
 
 /* node NULL: it is gone. */
-static void feed_table(struct table_feed *f, const char *path, const struct quoll_cache_node *node)
+static void feed_table(const struct feed_cluster *c, const char *path, const struct quoll_cache_node *node)
 {
-    if (node)
-        table_put(f->table, path, node->data, node->data_len, clock_wall_ms());
-    else
-        table_remove(f->table, path, clock_wall_ms());
+    const struct table_feed *f = c->feed;
+    bool several = f->count > 1, is_namespace = !strchr(path, '/');
+    struct failure why;
+
+    if (several && (registry_in_pods(path) || (is_namespace && !node && feed_has_namespace(f, path))))
+        return;
+    char *own = several && !is_namespace ? x_asprintf("%s@%s", path, c->name) : x_strdup(path);
+    if (!node)
+        table_remove(f->table, own, clock_wall_ms());
+    else if (table_try_put(f->table, own, buf_of(node->data, node->data_len), clock_wall_ms(), &why) < 0 &&
+             node->data_len > 0)
+        feed_log(c, x_asprintf("invalid registry znode ignored: %s: %s; correct or delete it", node->path, why.text));
+    free(own);
 }
 
-/* What the nearest cluster says about a namespace or a Service. One without data is a mere parent. */
-static const struct quoll_cache_node *feed_nearest(const struct table_feed *f, const char *path)
+static void feed_apply_deferred(struct feed_cluster *c)
 {
-    const struct quoll_cache_node *found = NULL;
+    struct strmap deferred = c->deferred;
 
-    for (size_t i = 0; i < f->count && !(found && found->data_len > 0); i++) {
-        char *full = x_asprintf("%s/%s", f->clusters[i].base, path);
-        const struct quoll_cache_node *node = quoll_cache_get(f->clusters[i].cache, full);
-        if (node && (!found || node->data_len > 0))
-            found = node;
-        free(full);
+    c->deferred = (struct strmap){ 0 };
+    STRMAP_EACH(slot, &deferred)
+    {
+        feed_table(c, slot->key, feed_node(c, slot->key));
     }
-    return found;
+    strmap_done(&deferred, NULL);
 }
 
-/* "ns/svc/slice" */
-static bool is_slice(const char *path)
+/* ---- is the registry complete? ---- */
+
+static void feed_note_namespace(const struct quoll_cache_node *child, void *data)
 {
-    const char *slash = strchr(path, '/');
-    return slash && strchr(slash + 1, '/');
+    const char *name = strrchr(child->path, '/') + 1;
+    *(bool *)data |= name_is_label(name, strlen(name));
 }
+
+static enum registry_progress feed_progress(const struct feed_cluster *c)
+{
+    const struct quoll_cache_node *leader = feed_node(c, REGISTRY_LEADER);
+    struct registry_evidence found = { .has_leader = leader || c->had_leader };
+
+    if (leader)
+        found.leader = buf_of(leader->data, leader->data_len);
+    else
+        quoll_cache_children(c->cache, c->base, feed_note_namespace, &found.has_namespace);
+    return registry_progress_of(&found);
+}
+
+static void feed_tell_deferring(struct feed_cluster *c)
+{
+    bool deferring = c->deferred.len > 0;
+
+    if (deferring && !c->told_deferring)
+        feed_log(c, x_asprintf("registry is incomplete: %s has lost znodes; serving the last known state until "
+                               "'quoll sync' has written it again",
+                               c->base));
+    else if (!deferring && c->told_deferring && c->now == REGISTRY_COMPLETE)
+        feed_log(c, x_asprintf("registry is complete again: %s", c->base));
+    c->told_deferring = deferring || (c->told_deferring && c->now != REGISTRY_COMPLETE);
+}
+
+static void feed_judge_cluster(struct feed_cluster *c)
+{
+    c->due_ms = 0;
+    c->judged = true;
+    c->now = feed_progress(c);
+    c->reached = MAX(c->reached, c->now);
+    if (c->now == REGISTRY_COMPLETE)
+        feed_apply_deferred(c);
+    feed_tell_deferring(c);
+}
+
+/* A cluster that is unreadable or incomplete does not hold up the others, but no name is denied meanwhile. */
+static void feed_judge_table(const struct table_feed *f)
+{
+    bool any_judged = false, any_usable = false, all_complete = true, fresh = true, any_fresh = false;
+
+    for (size_t i = 0; i < f->count; i++) {
+        const struct feed_cluster *c = &f->clusters[i];
+        if (!c->judged && !c->refused)
+            return;
+        bool current = quoll_cache_stale_ms(c->cache) == 0 && c->now == c->reached && c->deferred.len == 0;
+        any_judged |= c->judged;
+        any_usable |= c->reached >= REGISTRY_PARTIAL;
+        all_complete &= c->reached == REGISTRY_COMPLETE;
+        fresh &= current || c->refused;
+        any_fresh |= current;
+    }
+    if (fresh && any_fresh)
+        table_set_stale(f->table, 0);
+    else if (table_stale_ms(f->table) == 0)
+        table_set_stale(f->table, clock_mono_ms());
+    table_set_state(f->table, all_complete ? TABLE_COMPLETE
+                              : any_usable ? TABLE_PARTIAL
+                              : any_judged ? TABLE_INCOMPLETE
+                                           : TABLE_UNREAD);
+}
+
+/* Judges the clusters that are due. Returns whether any has to wait for its cache. */
+static bool feed_judge(struct table_feed *f)
+{
+    bool waiting = false, any = false;
+
+    for (size_t i = 0; i < f->count; i++) {
+        struct feed_cluster *c = &f->clusters[i];
+        if (c->due_ms == 0 || quoll_cache_stale_ms(c->cache) != 0)
+            continue;
+        if (cache_is_reading(c->cache) && clock_mono_ms() - c->due_ms < CATCH_UP_MAX_MS) {
+            waiting = true;
+        } else {
+            feed_judge_cluster(c);
+            any = true;
+        }
+    }
+    if (any)
+        feed_judge_table(f);
+    return waiting;
+}
+
+static void feed_on_timer(uv_timer_t *timer)
+{
+    struct table_feed *f = timer->data;
+    bool waiting = feed_judge(f), changed = f->changed;
+
+    f->changed = false;
+    uv_timer_stop(timer);
+    if (waiting)
+        uv_timer_start(timer, feed_on_timer, CATCH_UP_POLL_MS, 0);
+    if (changed)
+        table_notify(f->table);
+}
+
+static void feed_judge_soon(struct feed_cluster *c)
+{
+    if (c->due_ms == 0)
+        c->due_ms = clock_mono_ms();
+    uv_timer_start(&c->feed->timer, feed_on_timer, 0, 0);
+}
+
+/* ---- what the caches tell ---- */
 
 static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
                            void *data)
 {
-    const struct feed_cluster *c = data;
-    struct table_feed *f = c->feed;
+    struct feed_cluster *c = data;
+    bool is_base = strlen(node->path) <= strlen(c->base), removed = change == QUOLL_CACHE_REMOVED;
+    const char *path = is_base ? "" : node->path + strlen(c->base) + 1;
+    bool is_leader = strcmp(path, REGISTRY_LEADER) == 0;
 
-    if (strlen(node->path) <= strlen(c->base))
-        return; /* the cluster's own node */
-    const char *path = node->path + strlen(c->base) + 1;
-    const struct quoll_cache_node *now = change == QUOLL_CACHE_REMOVED ? NULL : node;
-    if (f->count == 1) {
-        feed_table(f, path, now);
-    } else if (is_slice(path)) {
-        char *own = x_asprintf("%s@%s", path, c->name);
-        feed_table(f, own, now);
-        free(own);
+    c->had_leader |= is_leader;
+    if (is_leader || (is_base && removed)) {
+        /* The registry is being deleted, and the table has followed so far: that is no state to deny names from. */
+        if (removed && c->now == REGISTRY_COMPLETE)
+            c->reached = REGISTRY_PARTIAL;
+        c->now = MIN(c->now, feed_progress(c));
+    } else if (is_base || path_is_within(path, REGISTRY_LEADER)) {
+        return;
+    } else if (c->now != REGISTRY_COMPLETE && c->reached != REGISTRY_INCOMPLETE &&
+               (removed || (node->data_len == 0 && change == QUOLL_CACHE_CHANGED))) {
+        strmap_set_s(&c->deferred, path, c); /* an emptied Service counts as removed */
     } else {
-        feed_table(f, path, feed_nearest(f, path));
+        strmap_del_s(&c->deferred, path);
+        feed_table(c, path, removed ? NULL : node);
     }
-}
-
-/* A cluster that we may not read does not hold up the others. If there is no other, nothing is known. */
-static void feed_judge(const struct table_feed *f)
-{
-    bool known = false;
-
-    for (size_t i = 0; i < f->count; i++) {
-        bool fresh = quoll_cache_stale_ms(f->clusters[i].cache) == 0;
-        if (!fresh && !f->clusters[i].refused)
-            return;
-        known |= fresh;
-    }
-    if (known)
-        table_set_synced(f->table);
+    if (c->now != REGISTRY_COMPLETE)
+        feed_judge_soon(c);
 }
 
 static void on_synced(quoll_cache *cache, void *data)
 {
     struct feed_cluster *c = data;
+
     c->refused = false;
-    feed_judge(c->feed);
+    c->due_ms = 0;
+    feed_judge_soon(c);
 }
 
 static void on_stale(quoll_cache *cache, void *data)
@@ -115,8 +263,10 @@ static void on_stale(quoll_cache *cache, void *data)
     enum quoll_state state = quoll_client_state(c->feed->client);
 
     c->refused = state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY;
-    table_set_stale(c->feed->table, clock_mono_ms() - MAX(quoll_cache_stale_ms(cache), 0));
-    feed_judge(c->feed);
+    c->now = REGISTRY_INCOMPLETE;
+    if (table_stale_ms(c->feed->table) == 0)
+        table_set_stale(c->feed->table, clock_mono_ms() - MAX(quoll_cache_stale_ms(cache), 0));
+    feed_judge_table(c->feed);
 }
 
 static void feed_on_timer_closed(uv_handle_t *handle)
@@ -128,6 +278,7 @@ static void feed_close_clusters(struct table_feed *f)
 {
     for (size_t i = 0; i < f->count; i++) {
         quoll_cache_close(f->clusters[i].cache);
+        strmap_done(&f->clusters[i].deferred, NULL);
         free(f->clusters[i].name);
         free(f->clusters[i].base);
     }
@@ -142,7 +293,7 @@ static int feed_open_cluster(struct table_feed *f, const char *root, const char 
 
     while (n > 0 && root[n - 1] == '/')
         n--;
-    *c = (struct feed_cluster){ f, x_strdup(name), x_asprintf("%.*s/%s", (int)n, root, name), NULL, false };
+    *c = (struct feed_cluster){ .feed = f, .name = x_strdup(name), .base = x_asprintf("%.*s/%s", (int)n, root, name) };
     return quoll_cache_open(f->client, c->base, &h, &c->cache) == 0 ? 0 : RC_INVAL;
 }
 

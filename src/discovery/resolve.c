@@ -338,9 +338,12 @@ int resolve(const struct svc_table *t, const struct resolve_query *q, struct res
     if (rc < 0 && n > 1 && resolve_in(t, q, &p, &m[1], ret, NULL) == 0)
         rc = 0;
     free(p.text);
-    if (rc < 0 && !table_synced(t))
-        return failure_set(err, RC_UNAVAIL, "%s: %s (the registry has not been read completely yet)", q->name,
-                           why.text);
+    if (rc == 0 && ret->from_endpoints && ret->entry->endpoint_count == 0 && !table_synced(t)) {
+        resolve_done(ret); /* its slices may not be written yet */
+        rc = failure_set(&why, RC_UNAVAIL, "no endpoints are known");
+    }
+    if (rc < 0 && !table_complete(t))
+        return failure_set(err, RC_UNAVAIL, "%s: %s (%s)", q->name, why.text, table_why_incomplete(t));
     return rc < 0 ? failure_set(err, rc, "%s: %s", q->name, why.text) : 0;
 }
 

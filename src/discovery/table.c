@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/str.h"
+#include "clusterset.h"
 #include "table_nodes.h"
 
 /* ---- nodes ---- */
@@ -29,6 +30,8 @@ static void slice_node_clear(struct slice_node *sn)
     }
     free(sn->labels);
     sn->labels = NULL;
+    free(sn->renamed);
+    sn->renamed = NULL;
     slice_free(sn->slice);
     sn->slice = NULL;
 }
@@ -57,6 +60,9 @@ static void svc_node_free(struct svc_table *t, struct svc_node *n)
     list_remove(&n->changed);
     strmap_done(&n->slices, slice_node_free);
     svc_free(n->svc);
+    for (size_t i = 0; i < t->cluster_count; i++)
+        svc_free(n->members[i]);
+    free(n->members);
     VEC_DONE(&n->raw);
     VEC_DONE(&n->rev);
     free(n->endpoints);
@@ -84,6 +90,7 @@ static struct svc_node *svc_node_need(struct svc_table *t, struct buf ns, struct
         n = x_calloc(1, sizeof(*n));
         n->ns = buf_dup(ns);
         n->name = buf_dup(name);
+        n->members = t->clusters ? x_calloc(t->cluster_count, sizeof(struct svc *)) : NULL;
         list_init(&n->dirty);
         list_init(&n->changed);
         strmap_set(&parent->services, name, n);
@@ -242,6 +249,17 @@ static bool *raw_losers(const struct raw_vec *raw)
     return lost;
 }
 
+static void rename_slice_ports(struct svc_node *n)
+{
+    STRMAP_EACH(slot, &n->slices)
+    {
+        struct slice_node *sn = slot->value;
+        const struct svc *member = n->svc ? n->members[sn->distance] : NULL;
+        free(sn->renamed);
+        sn->renamed = member ? clusterset_slice_ports(n->svc, member, sn->slice) : NULL;
+    }
+}
+
 static void rebuild_endpoints(struct svc_node *n)
 {
     bool *lost = raw_losers(&n->raw);
@@ -265,7 +283,7 @@ static void rebuild_endpoints(struct svc_node *n)
             .serving = r->ep->serving,
             .terminating = r->ep->terminating,
             .record = r->ep,
-            .ports = r->from->slice->ports,
+            .ports = r->from->renamed ? r->from->renamed : r->from->slice->ports,
             .port_count = r->from->slice->port_count,
         };
         ready += r->ep->ready;
@@ -367,6 +385,8 @@ static void rebuild_if_dirty(const struct svc_table *ct, struct svc_node *n)
     if (list_empty(&n->dirty))
         return;
     list_remove(&n->dirty);
+    if (t->clusters)
+        rename_slice_ports(n);
     rebuild_endpoints(n);
     rebuild_rev(t, n);
 }
@@ -539,14 +559,36 @@ size_t table_pod_count(const struct svc_table *t)
     return t->pods.count;
 }
 
+enum table_state table_state(const struct svc_table *t)
+{
+    return t->state;
+}
+
 bool table_synced(const struct svc_table *t)
 {
-    return t->synced;
+    return t->state >= TABLE_PARTIAL;
+}
+
+bool table_complete(const struct svc_table *t)
+{
+    return t->state == TABLE_COMPLETE;
+}
+
+const char *table_why_incomplete(const struct svc_table *t)
+{
+    static const char *const reasons[] = {
+        [TABLE_UNREAD] = "the registry has not been read completely yet",
+        [TABLE_INCOMPLETE] = "the registry is incomplete: 'quoll sync' has not finished writing it",
+        [TABLE_PARTIAL] =
+            "the registry is incomplete: a cluster is not synced or readable, or a manifest is unreadable",
+        [TABLE_COMPLETE] = "",
+    };
+    return reasons[t->state];
 }
 
 int64_t table_stale_ms(const struct svc_table *t)
 {
-    if (!t->synced)
+    if (!table_synced(t))
         return -1;
     return t->stale_since_ms ? MAX(clock_mono_ms() - t->stale_since_ms, 1) : 0;
 }
@@ -643,6 +685,8 @@ void table_set_clusters(struct svc_table *t, char **clusters)
     ASSERT(!t->clusters);
     ASSERT(t->namespaces.len == 0);
     t->clusters = clusters;
+    while (clusters[t->cluster_count])
+        t->cluster_count++;
 }
 
 static void services_free(struct svc_table *t, struct ns_node *ns)
@@ -678,16 +722,29 @@ void table_free(struct svc_table *t)
 
 struct node_path {
     struct buf part[3];
-    size_t depth; /* 0: none of ours */
+    size_t depth;      /* 0: none of ours */
+    uint32_t distance; /* of the cluster that is named after "@" */
 };
 
-static struct node_path node_path_split(const char *path)
+/* An unknown name counts as the nearest cluster. */
+static uint32_t cluster_distance(const struct svc_table *t, const char *name)
 {
-    struct node_path p = { 0 };
+    for (uint32_t i = 0; i < t->cluster_count; i++)
+        if (strcmp(t->clusters[i], name) == 0)
+            return i;
+    return 0;
+}
+
+static struct node_path node_path_split(const struct svc_table *t, const char *path)
+{
+    const char *at = t->clusters ? strrchr(path, '@') : NULL;
+    struct node_path p = { .distance = at ? cluster_distance(t, at + 1) : 0 };
 
     for (const char *s = path;;) {
         size_t n = strcspn(s, "/");
         bool last = s[n] == '\0';
+        if (last && p.depth == 1 && at && at > s)
+            n = (size_t)(at - s); /* a slice keeps the cluster in its name, a Service does not */
         /* Namespaces and services are DNS labels; a slice may have any name but a hidden one. */
         bool ok = p.depth < 2 ? name_is_label(s, n) : p.depth == 2 && n > 0 && s[0] != '.';
         if (!ok)
@@ -719,41 +776,57 @@ static void drop_service(struct svc_table *t, struct svc_node *n)
     mark_dirty(t, n);
 }
 
-static void put_service(struct svc_table *t, const struct node_path *p, const void *data, size_t len,
-                        int64_t now_wall_ms)
+/* Takes s, which one cluster has now. NULL: that cluster has no such Service. */
+static void set_service(struct svc_table *t, struct svc_node *n, uint32_t distance, struct svc *s)
+{
+    if (t->clusters) {
+        svc_free(n->members[distance]);
+        n->members[distance] = s;
+        s = clusterset_merge(n->members, t->cluster_count);
+    }
+    drop_service(t, n);
+    n->svc = s;
+    t->service_count += s != NULL;
+    mark_dirty(t, n);
+}
+
+/* Its slices stay. Returns whether the Service was there. */
+static bool unset_service(struct svc_table *t, const struct node_path *p)
 {
     struct svc_node *n = svc_node_find(t, p->part[0], p->part[1]);
-    uint64_t hash = hash_bytes(data, len);
 
-    if (len == 0) { /* a mere parent: what a writer leaves when foreign nodes are below a service that is gone */
-        if (n && n->svc) {
-            drop_service(t, n);
-            prune(t, p->part[0], n);
+    if (!n || !n->svc)
+        return false;
+    set_service(t, n, p->distance, NULL);
+    prune(t, p->part[0], n);
+    return true;
+}
+
+static int put_service(struct svc_table *t, const struct node_path *p, struct buf data, int64_t now_wall_ms,
+                       struct failure *err)
+{
+    struct svc_node *n = svc_node_find(t, p->part[0], p->part[1]);
+    uint64_t hash = hash_bytes(data.p, data.n) + p->distance;
+
+    if (data.n == 0) { /* a mere parent: what a writer leaves when foreign nodes are below a service that is gone */
+        if (unset_service(t, p))
             table_changed(t, now_wall_ms);
-        }
-        return;
+        return 0;
     }
     if (n && n->svc && n->data_hash == hash)
-        return;
+        return 0;
     char *ns = buf_dup(p->part[0]), *name = buf_dup(p->part[1]);
     struct svc *s;
-    if (svc_decode(ns, name, data, len, &s, NULL) < 0) {
-        t->bad_nodes++;
-    } else {
-        if (t->clusters && s->type != SVC_EXTERNAL_NAME) {
-            s->headless = true;
-            s->cluster_ip_count = 0;
-        }
+    int rc = svc_decode(ns, name, data.p, data.n, &s, err);
+    if (rc == 0) {
         n = svc_node_need(t, p->part[0], p->part[1]);
-        t->service_count += n->svc == NULL;
-        svc_free(n->svc);
-        n->svc = s;
+        set_service(t, n, p->distance, s);
         n->data_hash = hash;
-        mark_dirty(t, n);
         table_changed(t, now_wall_ms);
     }
     free(ns);
     free(name);
+    return rc;
 }
 
 /* Takes the name. */
@@ -766,25 +839,25 @@ static struct slice_node *slice_node_new(const struct svc_table *t, char *name)
     if (!at)
         return sn;
     sn->cluster = at + 1;
-    while (t->clusters[sn->distance] && strcmp(t->clusters[sn->distance], sn->cluster) != 0)
-        sn->distance++;
+    sn->distance = cluster_distance(t, sn->cluster);
     return sn;
 }
 
-static void put_slice(struct svc_table *t, const struct node_path *p, const void *data, size_t len, int64_t now_wall_ms)
+static int put_slice(struct svc_table *t, const struct node_path *p, struct buf data, int64_t now_wall_ms,
+                     struct failure *err)
 {
     struct svc_node *n = svc_node_find(t, p->part[0], p->part[1]);
     struct slice_node *sn = n ? strmap_get(&n->slices, p->part[2]) : NULL;
-    uint64_t hash = hash_bytes(data, len);
+    uint64_t hash = hash_bytes(data.p, data.n);
     struct slice *s;
 
     if (sn && sn->data_hash == hash)
-        return;
+        return 0;
     char *name = buf_dup(p->part[2]);
-    if (slice_decode(name, data, len, &s, NULL) < 0) {
-        t->bad_nodes++;
+    int rc = slice_decode(name, data.p, data.n, &s, err);
+    if (rc < 0) {
         free(name);
-        return;
+        return rc;
     }
     n = svc_node_need(t, p->part[0], p->part[1]);
     if (!sn) {
@@ -797,6 +870,7 @@ static void put_slice(struct svc_table *t, const struct node_path *p, const void
     sn->data_hash = hash;
     mark_dirty(t, n);
     table_changed(t, now_wall_ms);
+    return 0;
 }
 
 /* What is behind ".pods/": a namespace, or a Pod of one. Pods may have dots in their names. */
@@ -820,33 +894,41 @@ static struct node_path pod_path_split(const char *path)
     return p;
 }
 
-static void put_pod(struct svc_table *t, const char *path, const void *data, size_t len, int64_t now_wall_ms)
+static int put_pod(struct svc_table *t, const char *path, struct buf data, int64_t now_wall_ms, struct failure *err)
 {
     struct node_path p = path[0] == '/' ? pod_path_split(path + 1) : (struct node_path){ 0 };
 
     if (p.depth != 2)
-        return; /* the nodes above the Pods say nothing */
-    int rc = pod_set_put(&t->pods, p.part[0], p.part[1], data, len);
-    t->bad_nodes += rc < 0;
+        return 0; /* the nodes above the Pods say nothing */
+    int rc = pod_set_put(&t->pods, p.part[0], p.part[1], data.p, data.n);
     if (rc > 0)
         table_changed(t, now_wall_ms);
+    return rc < 0 ? failure_set(err, rc, "not the JSON of a Pod") : 0;
+}
+
+int table_try_put(struct svc_table *t, const char *path, struct buf data, int64_t now_wall_ms, struct failure *err)
+{
+    struct node_path p = node_path_split(t, path);
+    int rc = 0;
+
+    ASSERT(!t->notifying); /* the others were not told of the last change yet */
+    if (!data.p)
+        data = buf_str("");
+    if (registry_in_pods(path))
+        rc = put_pod(t, path + strlen(REGISTRY_PODS), data, now_wall_ms, err);
+    else if (p.depth == 1)
+        put_namespace(t, p.part[0], now_wall_ms);
+    else if (p.depth == 2)
+        rc = put_service(t, &p, data, now_wall_ms, err);
+    else if (p.depth == 3)
+        rc = put_slice(t, &p, data, now_wall_ms, err);
+    t->bad_nodes += rc < 0;
+    return rc;
 }
 
 void table_put(struct svc_table *t, const char *path, const void *data, size_t len, int64_t now_wall_ms)
 {
-    struct node_path p = node_path_split(path);
-
-    ASSERT(!t->notifying); /* the others were not told of the last change yet */
-    if (!data)
-        data = "", len = 0;
-    if (registry_in_pods(path))
-        put_pod(t, path + strlen(REGISTRY_PODS), data, len, now_wall_ms);
-    else if (p.depth == 1)
-        put_namespace(t, p.part[0], now_wall_ms);
-    else if (p.depth == 2)
-        put_service(t, &p, data, len, now_wall_ms);
-    else if (p.depth == 3)
-        put_slice(t, &p, data, len, now_wall_ms);
+    (void)table_try_put(t, path, buf_of(data, len), now_wall_ms, NULL); /* it is counted */
 }
 
 static bool remove_namespace(struct svc_table *t, struct buf ns)
@@ -862,6 +944,8 @@ static bool remove_namespace(struct svc_table *t, struct buf ns)
 
 static bool remove_service(struct svc_table *t, const struct node_path *p)
 {
+    if (t->clusters) /* the slices of other clusters stay, and those of this one have been removed before */
+        return unset_service(t, p);
     struct svc_node *n = svc_node_find(t, p->part[0], p->part[1]);
     if (!n)
         return false;
@@ -896,7 +980,7 @@ static bool remove_pods(struct svc_table *t, const char *path)
 
 void table_remove(struct svc_table *t, const char *path, int64_t now_wall_ms)
 {
-    struct node_path p = node_path_split(path);
+    struct node_path p = node_path_split(t, path);
     ASSERT(!t->notifying); /* as above */
     bool was = registry_in_pods(path) ? remove_pods(t, path + strlen(REGISTRY_PODS))
                : p.depth == 1         ? remove_namespace(t, p.part[0])
@@ -907,13 +991,18 @@ void table_remove(struct svc_table *t, const char *path, int64_t now_wall_ms)
         table_changed(t, now_wall_ms);
 }
 
+void table_set_state(struct svc_table *t, enum table_state state)
+{
+    if (t->state != state)
+        t->generation++; /* what was unknown becomes absent, or the reverse */
+    t->state = state;
+    changed_state(t);
+}
+
 void table_set_synced(struct svc_table *t)
 {
-    if (!t->synced)
-        t->generation++; /* what was unknown becomes absent */
-    t->synced = true;
     t->stale_since_ms = 0;
-    changed_state(t);
+    table_set_state(t, TABLE_COMPLETE);
 }
 
 void table_set_stale(struct svc_table *t, int64_t since_mono_ms)

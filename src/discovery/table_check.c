@@ -64,8 +64,9 @@ static void table_check_raw(const struct svc_node *n)
 static bool endpoint_is_of(const struct svc_endpoint *e, const struct raw *r)
 {
     return e->label == r->label && e->node == r->ep->node && e->zone == r->ep->zone && e->pod == r->ep->pod &&
-           e->ports == r->from->slice->ports && e->port_count == r->from->slice->port_count &&
-           ip_eq(&e->addr, &r->ep->addr) && e->ready == r->ep->ready && e->serving == r->ep->serving;
+           e->ports == (r->from->renamed ? r->from->renamed : r->from->slice->ports) &&
+           e->port_count == r->from->slice->port_count && ip_eq(&e->addr, &r->ep->addr) && e->ready == r->ep->ready &&
+           e->serving == r->ep->serving;
 }
 
 /* The visible endpoints are the merged list without those that lost to another record. */

@@ -13,6 +13,7 @@ struct slice_node {
     const char *cluster; /* in the name; NULL: the table has one */
     uint32_t distance;   /* of the cluster */
     struct slice *slice;
+    struct slice_port *renamed; /* its ports as the merged Service names them (clusterset.h); NULL: the same */
     uint64_t data_hash;
     uint64_t port_hash; /* of the port set, whatever its order */
     char **labels;      /* one per endpoint; its hostname's text or owned */
@@ -36,7 +37,8 @@ struct rev_vec VEC(struct rev_ref);
 
 struct svc_node {
     char *ns, *name;
-    struct svc *svc; /* NULL: only slices have been seen, or the node is a mere parent */
+    struct svc *svc;      /* NULL: only slices have been seen, or the node is a mere parent */
+    struct svc **members; /* of several clusters: each one's Service, by distance, which svc is merged from */
     uint64_t data_hash;
     uint64_t generation; /* for entry */
     struct strmap slices;
@@ -55,7 +57,8 @@ struct ns_node {
 };
 
 struct svc_table {
-    char **clusters; /* the nearest first; NULL: it has one */
+    char **clusters;      /* the nearest first; NULL: it has one */
+    size_t cluster_count; /* of those */
     struct strmap namespaces;
     struct revindex rev;
     struct pod_set pods;
@@ -64,7 +67,7 @@ struct svc_table {
     size_t service_count;
     uint64_t generation, bad_nodes;
     int64_t changed_wall_ms, stale_since_ms;
-    bool synced;
+    enum table_state state;
     struct table_listener *listeners;
     bool notifying;
     struct table_listener *notify_next; /* so that a listener may remove itself or the next */

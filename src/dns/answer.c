@@ -103,8 +103,10 @@ static void upstream_section(struct answer *a, int section)
 static enum dns_verdict upstream_merge(struct answer *a, struct dns_reply *reply)
 {
     const struct dns_msg *m = a->req->upstream->msg;
+    /* A reverse query is forwarded when the table lacks the address, which may yet be a Service's. */
+    bool may_be_ours = a->zone && !table_complete(a->zone->table);
 
-    if (!m)
+    if (!m || (m->rcode == DNS_NXDOMAIN && may_be_ours))
         return reply_rcode(a, reply, DNS_SERVFAIL);
     a->rcode = m->rcode;
     if (a->rcode > 0xf && !a->q.edns)
@@ -136,7 +138,7 @@ static enum dns_verdict answer_negative(struct answer *a, struct dns_reply *repl
     /* Before the first sync nobody knows what does not exist; a resolver would keep an NXDOMAIN for
      * the whole TTL. */
     if (look == LOOK_NXDOMAIN)
-        a->rcode = table_synced(a->zone->table) ? DNS_NXDOMAIN : DNS_SERVFAIL;
+        a->rcode = table_complete(a->zone->table) ? DNS_NXDOMAIN : DNS_SERVFAIL;
     put_soa(a, SECTION_AUTHORITY);
     return reply_end(a, reply);
 }

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "client/inside.h"
+#include "registry/progress.h"
 #include "result.h"
 
 /* Puts the znode at `path`, below the registry, into the table. */
@@ -49,13 +50,36 @@ static int read_service(quoll_client *c, const char *registry, const char *servi
     return err == 0 ? read_slices(c, registry, service, t) : err == QUOLL_NO_NODE ? 0 : err;
 }
 
+/* To be called before the Services are read: what was complete by then is complete for those reads. */
+static int read_progress(quoll_client *c, const char *registry, enum registry_progress *ret)
+{
+    char *path = x_asprintf("%s/" REGISTRY_LEADER, registry);
+    struct quoll_result *leader, *children = NULL;
+    int err = quoll_get_sync(c, path, &leader);
+    struct registry_evidence found = { .has_leader = err == 0, .leader = buf_of(leader->data, leader->data_len) };
+
+    if (err == QUOLL_NO_NODE || err == QUOLL_NO_AUTH)
+        err = quoll_get_children_sync(c, registry, &children);
+    for (size_t i = 0; children && i < children->child_count; i++)
+        found.has_namespace |= name_is_label(children->children[i], strlen(children->children[i]));
+    /* A login that may read single Services only cannot tell, and takes them as they are. */
+    *ret = err == QUOLL_NO_AUTH ? REGISTRY_COMPLETE : registry_progress_of(&found);
+    quoll_result_free(leader);
+    quoll_result_free(children);
+    free(path);
+    return err == QUOLL_NO_NODE || err == QUOLL_NO_AUTH ? 0 : err;
+}
+
 /* *ret is the caller's, also after an error. */
 static int read_services(quoll_client *c, const char *registry, char *const *services, size_t count,
                          struct svc_table **ret)
 {
-    int err;
+    enum registry_progress progress;
+    int err = read_progress(c, registry, &progress);
 
     *ret = NULL;
+    if (err != 0)
+        return err;
     do {
         table_free(*ret);
         *ret = table_new();
@@ -63,7 +87,9 @@ static int read_services(quoll_client *c, const char *registry, char *const *ser
         for (size_t i = 0; err == 0 && i < count; i++)
             err = read_service(c, registry, services[i], *ret);
     } while (err == QUOLL_NO_NODE);
-    table_set_synced(*ret);
+    table_set_state(*ret, progress == REGISTRY_COMPLETE  ? TABLE_COMPLETE
+                          : progress == REGISTRY_PARTIAL ? TABLE_PARTIAL
+                                                         : TABLE_INCOMPLETE);
     return err;
 }
 
@@ -110,7 +136,7 @@ static struct quoll_result *look_up(quoll_client *c, const struct resolve_query 
     if (err != 0) {
         res = result_of_error(err);
     } else if (resolve(t, q, &found, NULL) < 0) { /* its name was fine */
-        res = result_of_error(QUOLL_NO_NODE);
+        res = result_of_error(table_complete(t) ? QUOLL_NO_NODE : QUOLL_OPERATION_TIMEOUT);
     } else {
         res = result_of(&found);
         resolve_done(&found);

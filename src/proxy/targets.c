@@ -268,9 +268,7 @@ void port_follow_name(struct port *port)
     struct svc_port svc_port;
 
     int rc = resolve(t, &q, &res, &f);
-    if (rc == RC_UNAVAIL)
-        return; /* the registry is not complete: what was known stands */
-    if (rc < 0) {
+    if (rc < 0) { /* also RC_UNAVAIL: the table itself keeps the last known state */
         port_to_nowhere(port, x_strdup(f.text));
         return;
     }

@@ -67,6 +67,7 @@ struct sync {
     struct desired desired;
     bool kind_synced[KUBE_KIND_COUNT];
     bool gap[KUBE_KIND_COUNT]; /* objects of the kind may exist of which the source cannot tell */
+    bool unreadable;           /* the gap is caused by manifests that cannot be read */
     bool fresh;                /* all trees are */
 
     uv_timer_t timer;
@@ -74,8 +75,9 @@ struct sync {
     int64_t not_before_ms; /* back-off after a failure */
     uint32_t retry_ms;
 
-    struct plan plan;       /* being carried out */
-    size_t batch, first_op; /* its next batch, and that one's first op */
+    struct plan plan;               /* being carried out */
+    enum registry_progress planned; /* what the registry has reached once that is done */
+    size_t batch, first_op;         /* its next batch, and that one's first op */
     bool in_flight;
     struct in_flight *in_flight_ref;
     struct plan_limits limits;
@@ -309,6 +311,15 @@ static bool may_remove_pods(const struct sync *s)
     return pods_synced(s) && !s->gap[KUBE_POD];
 }
 
+/* What the registry reaches when all that is wanted now is written. Namespaces do not count: a role may lack the
+ * right to list them, and those that have Services are stored anyway. */
+static enum registry_progress source_progress(const struct sync *s)
+{
+    if (!s->kind_synced[KUBE_SERVICE] || !s->kind_synced[KUBE_ENDPOINT_SLICE])
+        return REGISTRY_INCOMPLETE;
+    return s->unreadable ? REGISTRY_PARTIAL : REGISTRY_COMPLETE;
+}
+
 /* ---- the trees ---- */
 
 static struct sync_tree *tree_of(struct sync *s, const char *path)
@@ -378,6 +389,7 @@ static void on_kind_synced(void *data, enum kube_kind kind)
     if (kind == KUBE_NAMESPACE && !s->kind_synced[kind] && !writer_identified(s->writer))
         sync_problem(s, "the API server lists no Namespace kube-system, whose uid tells which cluster this is");
     s->kind_synced[kind] = true;
+    sync_touch(s); /* the registry may be complete now */
     s->stats.kinds_synced = services_synced(s) && (!s->pods || pods_synced(s));
     if (services == services_synced(s) && pods == pods_synced(s))
         return;
@@ -417,6 +429,15 @@ static void on_gap(void *data, enum kube_kind kind, bool open)
     if (s->fresh && writer_active(s->writer) &&
         ((may_remove_services(s) && !services) || (may_remove_pods(s) && !pods)))
         mark_trees(s, mark_unwanted);
+}
+
+static void on_source_unreadable(void *data, bool unreadable)
+{
+    struct sync *s = data;
+
+    if (s->unreadable != unreadable)
+        sync_touch(s);
+    s->unreadable = unreadable;
 }
 
 static void on_source_problem(void *data, const char *text)
@@ -518,7 +539,7 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
     struct sync *s = t->s;
     char *path = relative(t, node->path);
 
-    if (!path || str_has_prefix(path, ".leader"))
+    if (!path || str_has_prefix(path, REGISTRY_LEADER))
         writer_look(s->writer); /* the root says which cluster all of this belongs to */
     if (path && is_written_path(t, path) && s->fresh && writer_active(s->writer))
         path_changed(s, path, change, node); /* otherwise whoever leads next compares everything */
@@ -545,6 +566,7 @@ static void on_cache_stale(quoll_cache *cache, void *data)
 {
     struct sync_tree *t = data;
     t->fresh = t->s->fresh = false;
+    t->s->planned = REGISTRY_INCOMPLETE;
 }
 
 /* ---- writing ---- */
@@ -554,6 +576,8 @@ static void plan_drop(struct sync *s)
     ASSERT(!s->in_flight); /* the answer would be taken for that of the next plan */
     for (size_t i = s->first_op; i < s->plan.ops.len; i++)
         desired_mark(&s->desired, desired_need(&s->desired, s->plan.ops.items[i].path));
+    if (s->first_op < s->plan.ops.len)
+        s->planned = REGISTRY_INCOMPLETE;
     plan_done(&s->plan);
     s->plan = (struct plan){ 0 };
     s->batch = s->first_op = 0;
@@ -629,6 +653,7 @@ static void plan_next(struct sync *s)
             VEC_PUSH(&paths, x_strdup(st->path));
     }
     plan_make(&w, (const char *const *)paths.items, paths.len, &s->limits, &s->plan);
+    s->planned = source_progress(s);
     for (size_t i = 0; i < s->plan.ops.len; i++) {
         struct path_state *st = desired_need(&s->desired, s->plan.ops.items[i].path);
         list_remove(&st->dirty);
@@ -891,6 +916,20 @@ static enum same_cluster same_cluster(void *data, const char *owner)
     return same;
 }
 
+/* Tells readers how far the plan that has just been finished took the registry. Returns whether that is a write. */
+static bool record_progress(struct sync *s)
+{
+    if (s->plan.ops.len > 0 || s->planned <= writer_progress(s->writer))
+        return false;
+    writer_record(s->writer, s->planned);
+    return true;
+}
+
+static void on_recorded(void *data)
+{
+    sync_step(data);
+}
+
 /* Writes the plan's next batch; without a plan, makes one first. Does nothing if it has to wait. */
 static void sync_step(struct sync *s)
 {
@@ -898,7 +937,7 @@ static void sync_step(struct sync *s)
 
     if (s->manifests && writer_owner(s->writer))
         writer_look(s->writer); /* they may have become the same: see same_cluster */
-    if (s->closing || s->in_flight || !s->fresh || !writer_active(s->writer))
+    if (s->closing || s->in_flight || !s->fresh || !writer_active(s->writer) || writer_is_recording(s->writer))
         return;
     if (now < s->not_before_ms) {
         wake_in(s, s->not_before_ms - now);
@@ -907,6 +946,8 @@ static void sync_step(struct sync *s)
     /* What changed while a plan is carried out may contradict what is left of it: plan again. */
     if (s->plan.ops.len > 0 && (s->batch == s->plan.batch_ends.len || (!list_empty(&s->desired.dirty) && !s->touched)))
         plan_drop(s);
+    if (record_progress(s))
+        return;
     if (s->plan.ops.len == 0) {
         s->touched = false;
         recheck_sent(s, now);
@@ -914,6 +955,8 @@ static void sync_step(struct sync *s)
         plan_next(s);
         if (s->plan.ops.len == 0)
             plan_drop(s);
+        if (record_progress(s))
+            return;
     }
     if (s->plan.ops.len > 0)
         send_batch(s);
@@ -927,6 +970,7 @@ static void on_writer(void *data, bool active)
 {
     struct sync *s = data;
 
+    s->planned = REGISTRY_INCOMPLETE;
     if (active) {
         log_info("sync", "writing %s, epoch %llu", s->base, (unsigned long long)writer_epoch(s->writer));
         make_trees(s);
@@ -1033,7 +1077,8 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     s->client = client;
     s->on_problem = opt->on_problem;
     s->data = opt->data;
-    s->handler = (struct kube_handler){ s, on_upsert, on_delete, on_kind_synced, on_source_problem, on_gap };
+    s->handler = (struct kube_handler){ s,      on_upsert,           on_delete, on_kind_synced, on_source_problem,
+                                        on_gap, on_source_unreadable };
     s->retry_ms = RETRY_MIN_MS;
     s->limits = (struct plan_limits){ BATCH_OPS_MAX, BATCH_BYTES_MAX };
     init_prefixes(s, opt);
@@ -1052,8 +1097,8 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     char *identity = opt->manifests ? identity_of_manifests(opt->manifests) : NULL;
     s->manifests = identity != NULL;
     struct writer_options wo = { s->base, identity, opt->instance, opt->adopt };
-    s->writer =
-        writer_open(loop, client, &wo, &(struct writer_handler){ s, on_writer, on_source_problem, same_cluster });
+    s->writer = writer_open(loop, client, &wo,
+                            &(struct writer_handler){ s, on_writer, on_source_problem, same_cluster, on_recorded });
     free(identity);
     s->handles_open = 2;
     *ret = s;
@@ -1093,7 +1138,8 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->wanted_pods = s->desired.pods;
     ret->name_collisions = s->desired.claims - s->desired.names.len;
     ret->in_step = ret->active && ret->kinds_synced && s->fresh && !s->in_flight && s->plan.ops.len == 0 &&
-                   list_empty(&s->desired.dirty) && list_empty(&s->desired.sent);
+                   list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
+                   writer_progress(s->writer) >= source_progress(s);
 }
 
 static void one_closed(struct sync *s)

@@ -17,6 +17,7 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/json_writer.h"
 #include "base/log.h"
 #include "base/process.h"
 #include "base/str.h"
@@ -58,6 +59,9 @@ struct writer {
     uint32_t retry_ms;
     int32_t version; /* of .leader since our claim */
     uint64_t epoch, claimed_epoch;
+    enum registry_progress progress; /* as .leader has it */
+    enum registry_progress recorded; /* being stored there */
+    bool recording;
     bool active, closing;
     bool standing_by; /* another candidate is before us, as far as we know */
     bool busy;        /* a step is under way, or waits for the timer after a failure */
@@ -394,24 +398,81 @@ static uint64_t epoch_of(const void *data, size_t len)
     return epoch > 0 ? (uint64_t)epoch : 0;
 }
 
+/* The data of .leader; owned. */
+static char *leader_data(uint64_t epoch, enum registry_progress progress)
+{
+    char host[65] = "";
+    struct wr w = wr_init(0);
+
+    (void)gethostname(host, sizeof(host) - 1); /* only for people who look */
+    char *writer = x_asprintf("%s/%ld", host, (long)getpid());
+    wr_printf(&w, "{\"epoch\":%llu,\"state\":\"%s\",\"writer\":", (unsigned long long)epoch,
+              registry_progress_name(progress));
+    json_quote(&w, buf_str(writer));
+    wr_text(&w, "}");
+    free(writer);
+    return wr_take(&w);
+}
+
 static void on_epoch(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct writer *w = data;
-    char host[65] = "", text[160];
 
     if (!succeeded(w, res, "reading"))
         return;
     w->claimed_epoch = epoch_of(res->data, res->data_len) + 1;
-    (void)gethostname(host, sizeof(host) - 1); /* only for people who look */
-    int n = snprintf(text, sizeof(text), "{\"epoch\":%llu,\"writer\":\"%s/%ld\"}", (unsigned long long)w->claimed_epoch,
-                     host, (long)getpid());
-    ASSERT(n > 0 && (size_t)n < sizeof(text));
+    w->progress = registry_progress_of(
+        &(struct registry_evidence){ .has_leader = true, .leader = buf_of(res->data, res->data_len) });
+    char *text = leader_data(w->claimed_epoch, w->progress);
     w->version = res->stat->version;
     struct quoll_op ops[] = {
-        { .type = QUOLL_OP_SET, .path = w->lock, .value = text, .len = (size_t)n, .version = w->version },
+        { .type = QUOLL_OP_SET, .path = w->lock, .value = text, .len = strlen(text), .version = w->version },
         { .type = QUOLL_OP_CHECK, .path = w->base, .version = w->base_version }, /* still of our cluster */
     };
     started(w, quoll_multi(w->client, ops, ARRAY_LEN(ops), on_claimed, w), "claiming");
+    free(text);
+}
+
+/* ---- progress ---- */
+
+static void on_progress_recorded(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct writer *w = data;
+
+    if (!called_back(w))
+        return;
+    w->recording = false;
+    if (res->err == 0) {
+        w->version++;
+        w->progress = w->recorded;
+    } else {
+        writer_deposed(w); /* the next claim reads what .leader has */
+    }
+    w->h.on_recorded(w->h.data);
+}
+
+void writer_record(struct writer *w, enum registry_progress progress)
+{
+    char *text = leader_data(w->epoch, progress);
+
+    ASSERT(w->active && !w->recording);
+    w->recorded = progress;
+    w->recording = quoll_set(w->client, w->lock, text, strlen(text), w->version, on_progress_recorded, w) == 0;
+    free(text);
+    if (w->recording)
+        w->pending++;
+    else
+        writer_deposed(w);
+}
+
+bool writer_is_recording(const struct writer *w)
+{
+    return w->recording;
+}
+
+enum registry_progress writer_progress(const struct writer *w)
+{
+    return w->progress;
 }
 
 /* ---- candidates ---- */
@@ -578,7 +639,7 @@ struct writer *writer_open(uv_loop_t *loop, quoll_client *client, const struct w
     w->client = client;
     w->h = *h;
     w->base = x_strdup(opt->base);
-    w->lock = x_asprintf("%s/.leader", opt->base);
+    w->lock = x_asprintf("%s/" REGISTRY_LEADER, opt->base);
     w->cluster = opt->cluster ? x_strdup(opt->cluster) : NULL;
     w->instance = opt->instance ? x_strdup(opt->instance) : NULL;
     w->process = identity_process(opt->instance);

@@ -144,9 +144,9 @@ static int lua_endpoints(lua_State *L)
     if (!services)
         return want(L, TEMPLATE_WANTS_SERVICES, "");
     int rc = resolve(services, &q, &found, &err);
-    if (rc < 0 && rc != RC_NOTFOUND)
+    if (rc < 0 && rc != RC_NOTFOUND && rc != RC_UNAVAIL)
         return luaL_error(L, "%s", err.text);
-    if (rc < 0 && found.entry) { /* the port may have another name now: its endpoints have not gone */
+    if (rc == RC_UNAVAIL || (rc < 0 && found.entry)) { /* unknown, or the port was renamed: no endpoint has gone */
         lua_pushstring(L, err.text);
         return wait_for_it(L);
     }

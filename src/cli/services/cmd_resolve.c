@@ -55,7 +55,7 @@ static int resolve_run(int argc, char **argv)
                         : rc == RC_UNAVAIL ? EXIT_UNREACHABLE
                                            : EXIT_USAGE,
                         "%s", why.text);
-        if (rc == RC_NOTFOUND)
+        if (rc == RC_NOTFOUND || rc == RC_UNAVAIL)
             lookup_explain_empty(&l, registry_root_flag, registry_cluster_flag);
     } else {
         struct wr w = wr_init(0);

@@ -26,6 +26,8 @@ struct watching {
 
 static void services_show(struct watching *w)
 {
+    if (!table_synced(w->lookup.table))
+        return; /* --watch waits for it */
     struct wr now = wr_init(0);
     services_format(w->lookup.table, ns, w->format, &now);
     bool same = w->shown.p && buf_eq(buf_of(now.p, now.n), buf_of(w->shown.p, w->shown.n));
@@ -64,9 +66,14 @@ static int services_run(int argc, char **argv)
     int code = lookup_open(&w.lookup, registry_root_flag, registry_cluster_flag);
     if (code != EXIT_OK)
         return code;
-    if (ns && !table_namespace_exists(w.lookup.table, buf_str(ns)) && !watch)
+    const struct svc_table *t = w.lookup.table;
+    bool missing = ns && !table_namespace_exists(t, buf_str(ns));
+    if (!table_complete(t)) /* with several clusters, the list of those that are known is still of use */
+        code = complain(!watch && (missing || !table_synced(t)) ? EXIT_UNREACHABLE : EXIT_OK, "%s",
+                        table_why_incomplete(t));
+    else if (missing && !watch)
         code = complain(EXIT_NOT_FOUND, "%s: no such namespace", ns);
-    else
+    if (code == EXIT_OK)
         services_show(&w);
     if (!watch)
         lookup_explain_empty(&w.lookup, registry_root_flag, registry_cluster_flag);

@@ -13,13 +13,13 @@ int lookup_open(struct lookup *l, const char *root, const char *cluster)
     if (rc < 0)
         code = complain(EXIT_USAGE, "--registry-root, --cluster: %s", rc_str(rc));
     uint64_t seen = table_generation(l->table);
-    while (code == EXIT_OK && !table_synced(l->table) && !l->zk.expired) {
+    while (code == EXIT_OK && table_state(l->table) == TABLE_UNREAD && !l->zk.expired) {
         uv_run(&l->zk.loop, UV_RUN_ONCE);
         if (table_generation(l->table) != seen)
             zk_heard(&l->zk); /* a large registry takes its time */
         seen = table_generation(l->table);
     }
-    if (code == EXIT_OK && !table_synced(l->table))
+    if (code == EXIT_OK && table_state(l->table) == TABLE_UNREAD)
         code =
             complain(EXIT_UNREACHABLE, "the registry could not be read within %.1f s%s%s", (double)zk_timeout_ms / 1000,
                      *l->zk.last_problem ? ": " : "; --timeout gives it longer", l->zk.last_problem);

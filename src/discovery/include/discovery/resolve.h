@@ -48,7 +48,7 @@ struct resolve_result {
 };
 
 /* RC_MALFORMED: not a name of a service. RC_NOTFOUND: no such namespace, service, endpoint or port.
- * RC_UNAVAIL: not found in a table that has never been complete, so the name may exist.
+ * RC_UNAVAIL: not found in a table that is not complete, so the name may exist.
  * After an error, ret->entry is the service if only the port is missing, else NULL. */
 int resolve(const struct svc_table *t, const struct resolve_query *q, struct resolve_result *ret, struct failure *err);
 void resolve_done(struct resolve_result *res);

@@ -7,7 +7,7 @@
  *            and says so.
  * Clusters   A table may also hold several clusters as one. Services with one name and namespace are
  *            the same Service there, as KEP-1645 has it. Such a Service is described as the nearest
- *            cluster does, has the endpoints of all, and is headless: a cluster IP of one cluster
+ *            cluster does, has the ports and endpoints of all, and is headless: a cluster IP of one cluster
  *            leads nowhere in the others, or to another Service. Pods are not in such a table.
  * Threading  Lives on one loop; no locks. Pointers handed out stay valid until the next change (the
  *            loop's next event).
@@ -73,9 +73,19 @@ size_t table_service_count(const struct svc_table *t);
 bool table_pod_exists(const struct svc_table *t, struct buf ns, const struct ip *addr);
 size_t table_pod_count(const struct svc_table *t);
 
-/* Has the table ever been complete? It stays true when the table grows stale. Of several clusters,
- * those that we may not read do not count; one at least has to be read. */
-bool table_synced(const struct svc_table *t);
+/* How much the table knows. Neither an outage nor a registry that comes back empty lowers it: the table then
+ * keeps its last known state and grows stale. */
+enum table_state {
+    TABLE_UNREAD,     /* the registry has not been read yet */
+    TABLE_INCOMPLETE, /* it has been read, but no sync has completed it (registry/progress.h) */
+    TABLE_PARTIAL,    /* enough to serve; another cluster, or some manifests, are still unknown */
+    TABLE_COMPLETE,   /* what is not in the table does not exist */
+};
+enum table_state table_state(const struct svc_table *t);
+bool table_synced(const struct svc_table *t);   /* TABLE_PARTIAL or better: proxies may replace their rules */
+bool table_complete(const struct svc_table *t); /* only then may a reader say that something does not exist */
+/* Why a missing name may exist all the same, for messages; "" if the table is complete. */
+const char *table_why_incomplete(const struct svc_table *t);
 int64_t table_stale_ms(const struct svc_table *t);        /* 0: fresh; -1: never synced */
 uint64_t table_generation(const struct svc_table *t);     /* changes with every change that a reader could see */
 int64_t table_changed_wall_ms(const struct svc_table *t); /* when that was */
@@ -93,15 +103,18 @@ void table_unlisten(struct svc_table *t, struct table_listener *l);
 struct svc_table *table_new(void);
 /* Makes it a table of several clusters, before anything is put there. Their names are labels, the nearest first, with
  * NULL at the end; takes them, as str_split has made them. In the paths below, "@" and the cluster's name stand behind
- * that of a slice: "ns/svc/slice@east". */
+ * that of a Service or a slice: "ns/svc@east", "ns/svc/slice@east". Without them, the nearest cluster is meant. */
 void table_set_clusters(struct svc_table *t, char **clusters);
 void table_free(struct svc_table *t);
 /* `path` relative to <root>/<cluster>: "ns", "ns/svc", "ns/svc/slice", ".pods/ns/pod". Nodes that
  * are none of ours (other names starting with '.', undecodable data, deeper paths) are ignored;
  * undecodable data of a known node keeps its last good state and is counted. */
 void table_put(struct svc_table *t, const char *path, const void *data, size_t len, int64_t now_wall_ms);
+/* The same, and tells of undecodable data: a negative rc, and the reason in err. */
+int table_try_put(struct svc_table *t, const char *path, struct buf data, int64_t now_wall_ms, struct failure *err);
 void table_remove(struct svc_table *t, const char *path, int64_t now_wall_ms);
-void table_set_synced(struct svc_table *t);
+void table_set_state(struct svc_table *t, enum table_state state);
+void table_set_synced(struct svc_table *t); /* complete and fresh */
 /* since_mono_ms: when the connection was lost; 0: fresh again. */
 void table_set_stale(struct svc_table *t, int64_t since_mono_ms);
 uint64_t table_bad_nodes(const struct svc_table *t);

@@ -89,8 +89,9 @@ struct svc {
     size_t cluster_ip_count;
     struct svc_port *ports;
     size_t port_count;
-    char *external_name; /* "": not of type ExternalName; without a trailing dot */
-    char **external_ips; /* text */
+    size_t farther_port_count; /* of several clusters: the last of the ports, which the nearest one lacks; not stored */
+    char *external_name;       /* "": not of type ExternalName; without a trailing dot */
+    char **external_ips;       /* text */
     size_t external_ip_count;
     char **ingress; /* status.loadBalancer.ingress: addresses or host names */
     size_t ingress_count;

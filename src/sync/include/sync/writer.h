@@ -21,6 +21,7 @@
 
 #include "base/base.h"
 #include "quoll/quoll.h"
+#include "registry/progress.h"
 
 struct writer;
 
@@ -33,6 +34,7 @@ struct writer_handler {
     /* The registry names a cluster that we do not know. May it be ours all the same? Asked at each
      * look. */
     enum same_cluster (*same_cluster)(void *data, const char *owner);
+    void (*on_recorded)(void *data); /* writer_record has finished; may be NULL if that is never called */
 };
 
 struct writer_options {
@@ -54,6 +56,12 @@ const char *writer_owner(const struct writer *w);
 bool writer_active(const struct writer *w);
 bool writer_standing_by(const struct writer *w); /* another one is active, and we are enrolled */
 uint64_t writer_epoch(const struct writer *w);   /* of the last time that we were active; 0: never */
+/* What .leader says about the registry, while active. A claim keeps what its predecessor recorded. */
+enum registry_progress writer_progress(const struct writer *w);
+/* Stores that in .leader, while active and with no multi in flight. It changes the fence, so nothing may be
+ * written while writer_is_recording. */
+void writer_record(struct writer *w, enum registry_progress progress);
+bool writer_is_recording(const struct writer *w);
 /* The first step of every multi while active. Borrows from w. */
 struct quoll_op writer_fence(const struct writer *w);
 /* Gives a step that creates something the ACL of <base>. Borrows from w. */

@@ -1,0 +1,34 @@
+/* progress.h - whether a registry is complete: the one rule that the writer and all readers share.
+ *
+ * Purpose    A name that is missing from a registry "does not exist" only if a sync has completed that registry.
+ *            The writer records its progress in the data of <root>/<cluster>/.leader, in the field "state".
+ * Releases   Earlier releases write "epoch" without "state", and their registries count as complete. Their
+ *            readers ignore .leader, and their writers replace its data, so no stale state survives a downgrade.
+ * Threading  Pure. */
+#ifndef REGISTRY_PROGRESS_H
+#define REGISTRY_PROGRESS_H
+
+#include "base/bytes.h"
+
+#define REGISTRY_LEADER ".leader"
+
+/* In increasing order; a registry never goes back unless its znodes are lost. */
+enum registry_progress {
+    REGISTRY_INCOMPLETE, /* no sync has written all that its source has */
+    REGISTRY_PARTIAL,    /* all readable objects are stored, but some manifests cannot be read */
+    REGISTRY_COMPLETE,
+};
+
+/* What a reader has found below <root>/<cluster>. */
+struct registry_evidence {
+    bool has_leader;
+    struct buf leader; /* its data */
+    bool has_namespace;
+};
+
+/* A registry that has namespaces and no .leader is maintained by hand, and is complete. */
+enum registry_progress registry_progress_of(const struct registry_evidence *found);
+/* The value of the field "state". */
+const char *registry_progress_name(enum registry_progress progress);
+
+#endif
