@@ -2,10 +2,12 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "base/escape.h"
 #include "base/map.h"
 #include "base/str.h"
 #include "discovery/resolve.h"
 #include "base/textgrid.h"
+#include "base/utf8.h"
 
 int list_format_parse(const char *text, enum list_format *ret)
 {
@@ -23,7 +25,15 @@ static void json_write(json_t *o, struct wr *out)
 {
     char *text = json_dumps(o, JSON_INDENT(2));
     ASSERT(text != NULL);
-    wr_text(out, text);
+    for (size_t at = 0, n = strlen(text), len; at < n; at += len) {
+        uint32_t c = 0;
+        len = utf8_decode((const uint8_t *)text + at, n - at, &c);
+        ASSERT(len > 0);
+        if (c != '\n' && escape_is_control(c)) /* jansson escapes only those below the space */
+            wr_printf(out, "\\u%04X", c);
+        else
+            wr_bytes(out, text + at, len);
+    }
     wr_text(out, "\n");
     free(text);
     json_decref(o);
@@ -54,14 +64,36 @@ struct env_port {
     uint16_t port;
 };
 
+/* Takes the value, and ends the line. The value stays on one line, because readers treat each as an assignment. */
+static void env_value(struct wr *out, char *value)
+{
+    char *line = escape_line_dup(buf_str(value));
+
+    escape_shell(out, buf_str(line));
+    wr_text(out, "\n");
+    free(line);
+    free(value);
+}
+
+static void env_url(struct wr *out, const char *host, const struct env_port *port)
+{
+    const char *proto = svc_proto_label(port->proto);
+    struct ip ip;
+
+    if (strchr(host, ':') && ip_parse(host, &ip) == 0) /* no quotes: brackets are harmless in an assignment */
+        wr_printf(out, "%s://[%s]:%d\n", proto, host, port->port);
+    else
+        env_value(out, x_asprintf("%s://%s:%d", proto, host, port->port));
+}
+
 static void env_write(const char *service, const char *host, const struct env_port *ports, size_t count, struct wr *out)
 {
-    char svc[64], name[64];
-    bool is_ip6 = strchr(host, ':') != NULL;
-    const char *open = is_ip6 ? "[" : "", *close = is_ip6 ? "]" : "";
+    char svc[1 + 64] = "_", name[64];
 
-    service_env_name(service, svc);
-    wr_printf(out, "%s_SERVICE_HOST=%s\n", svc, host);
+    /* The name of a shell variable cannot begin with a digit. */
+    service_env_name(service, service[0] >= '0' && service[0] <= '9' ? svc + 1 : svc);
+    wr_printf(out, "%s_SERVICE_HOST=", svc);
+    env_value(out, x_strdup(host));
     if (count > 0)
         wr_printf(out, "%s_SERVICE_PORT=%d\n", svc, ports[0].port);
     for (size_t i = 0; i < count; i++) {
@@ -73,12 +105,16 @@ static void env_write(const char *service, const char *host, const struct env_po
     for (size_t i = 0; i < count; i++) {
         const char *proto = svc_proto_label(ports[i].proto), *upper = svc_proto_name(ports[i].proto);
         int port = ports[i].port;
-        if (i == 0)
-            wr_printf(out, "%s_PORT=%s://%s%s%s:%d\n", svc, proto, open, host, close, port);
-        wr_printf(out, "%s_PORT_%d_%s=%s://%s%s%s:%d\n", svc, port, upper, proto, open, host, close, port);
+        if (i == 0) {
+            wr_printf(out, "%s_PORT=", svc);
+            env_url(out, host, &ports[i]);
+        }
+        wr_printf(out, "%s_PORT_%d_%s=", svc, port, upper);
+        env_url(out, host, &ports[i]);
         wr_printf(out, "%s_PORT_%d_%s_PROTO=%s\n", svc, port, upper, proto);
         wr_printf(out, "%s_PORT_%d_%s_PORT=%d\n", svc, port, upper, port);
-        wr_printf(out, "%s_PORT_%d_%s_ADDR=%s\n", svc, port, upper, host);
+        wr_printf(out, "%s_PORT_%d_%s_ADDR=", svc, port, upper);
+        env_value(out, x_strdup(host));
     }
 }
 
@@ -189,7 +225,8 @@ static void result_plain(const struct resolve_result *res, struct wr *out)
             it->port == 0 ? x_strdup(host) : x_asprintf(it->ip.family == 6 ? "[%s]:%d" : "%s:%d", host, it->port);
         if (!strmap_get_s(&seen, line)) {
             strmap_set_s(&seen, line, out);
-            wr_printf(out, "%s\n", line);
+            escape_line(out, buf_str(line));
+            wr_text(out, "\n");
         }
         free(line);
     }
