@@ -39,6 +39,14 @@ void loopback_free(struct loopback *l)
     free(l);
 }
 
+bool loopback_serves(const struct svc *s)
+{
+    for (size_t i = 0; i < s->port_count; i++)
+        if (s->ports[i].proto != PROTO_SCTP)
+            return true;
+    return false;
+}
+
 bool loopback_has_endpoints(const struct svc *s)
 {
     return s->type != SVC_EXTERNAL_NAME && (s->headless || s->cluster_ip_count == 0);

@@ -32,14 +32,12 @@ static uint16_t port_of_service(const struct svc_port *port)
  * numbers say nothing. 0: the endpoint does not have this port. */
 static uint16_t endpoint_port(const struct svc_endpoint *ep, const struct svc *s, const struct svc_port *port)
 {
-    if (ep->port_count == 0 && s->port_count == 0)
-        return port_of_service(port);
     for (size_t i = 0; i < ep->port_count; i++) {
         const struct slice_port *p = &ep->ports[i];
         if (p->proto == port->proto && strcmp(p->name, port->name) == 0)
             return p->port ? p->port : port_of_service(port);
     }
-    return 0;
+    return s->port_count == 0 ? port_of_service(port) : 0;
 }
 
 /* ---- places ---- */
@@ -70,13 +68,13 @@ static bool zone_hinted(const struct svc_endpoint *ep, const struct select_place
 
 /* Takes out what hints give to others. One endpoint without a hint turns hints off: slices arrive
  * one by one, and the few that are hinted already would get everything. */
-static void use_hints(struct selection *s, const struct select_place *place)
+static void use_hints(struct selection *s, uint32_t distance, const struct select_place *place)
 {
     bool nodes = true, zones = true, this_node = false, this_zone = false;
 
     for (size_t i = 0; i < s->count; i++) {
         const struct svc_endpoint *ep = s->items[i].endpoint;
-        if (s->items[i].why != SELECT_USED)
+        if (s->items[i].why != SELECT_USED || ep->distance != distance)
             continue;
         nodes &= ep->record->hint_node_count > 0;
         zones &= ep->record->hint_zone_count > 0;
@@ -86,10 +84,13 @@ static void use_hints(struct selection *s, const struct select_place *place)
     bool by_node = nodes && this_node, by_zone = !by_node && zones && this_zone;
     for (size_t i = 0; i < s->count; i++) {
         struct selected *it = &s->items[i];
-        if (it->why == SELECT_USED && by_node && !node_hinted(it->endpoint, place))
+        if (it->why != SELECT_USED || it->endpoint->distance != distance)
+            continue;
+        if (by_node && !node_hinted(it->endpoint, place))
             it->why = SELECT_OTHER_NODE;
-        else if (it->why == SELECT_USED && by_zone && !zone_hinted(it->endpoint, place))
+        else if (by_zone && !zone_hinted(it->endpoint, place))
             it->why = SELECT_OTHER_ZONE;
+        it->fallback = it->why != SELECT_USED;
     }
 }
 
@@ -125,7 +126,11 @@ static int selected_cmp(const void *a, const void *b)
     int c = ip_cmp(&x->endpoint->addr, &y->endpoint->addr);
     if (c == 0)
         c = (x->port > y->port) - (x->port < y->port);
-    return c ? c : (x->why > y->why) - (x->why < y->why);
+    if (c == 0)
+        c = (y->why == SELECT_USED || y->fallback) - (x->why == SELECT_USED || x->fallback);
+    if (c == 0)
+        c = (x->why > y->why) - (x->why < y->why);
+    return c ? c : (x->endpoint->distance > y->endpoint->distance) - (x->endpoint->distance < y->endpoint->distance);
 }
 
 static int selected_cmp_used_first(const void *a, const void *b)
@@ -164,6 +169,7 @@ void select_endpoints(const struct svc_entry *e, const struct svc_port *port, ui
     struct selection s = { .items = x_calloc(e->endpoint_count + 1, sizeof(*s.items)) };
     enum endpoint_state best = STATE_UNUSABLE, best_anywhere = STATE_UNUSABLE;
     bool local = policy_is_local(e->svc, at);
+    uint32_t farthest = 0;
 
     for (size_t i = 0; i < e->endpoint_count; i++) {
         const struct svc_endpoint *ep = &e->endpoints[i];
@@ -173,6 +179,7 @@ void select_endpoints(const struct svc_entry *e, const struct svc_port *port, ui
         s.items[s.count++] = (struct selected){ ep, number, number ? SELECT_USED : SELECT_NO_PORT };
         if (number == 0)
             continue;
+        farthest = MAX(farthest, ep->distance);
         best_anywhere = MAX(best_anywhere, endpoint_state(ep));
         if (!local || is_here(ep->node, place->node))
             best = MAX(best, endpoint_state(ep));
@@ -187,8 +194,8 @@ void select_endpoints(const struct svc_entry *e, const struct svc_port *port, ui
         else if (local && !is_here(it->endpoint->node, place->node))
             it->why = SELECT_OTHER_NODE;
     }
-    if (!local && best == STATE_READY)
-        use_hints(&s, place);
+    for (uint32_t distance = 0; !local && best == STATE_READY && distance <= farthest; distance++)
+        use_hints(&s, distance, place);
     selection_sort(&s);
     s.verdict = s.used > 0 ? SELECT_SERVE : best_anywhere > STATE_UNUSABLE ? SELECT_DROP : SELECT_REFUSE;
     *ret = s;

@@ -182,7 +182,7 @@ static bool put_address(struct answer *a, const struct dname *owner, const struc
  * Service's. */
 static bool served_here(const struct dns_core *c, const struct svc *svc, const char *label, struct ip *ret)
 {
-    if (!c->loopback || (label && !loopback_has_endpoints(svc)))
+    if (!c->loopback || !loopback_serves(svc) || (label && !loopback_has_endpoints(svc)))
         return false;
     *ret = loopback_address(c->loopback, svc, label);
     return true;

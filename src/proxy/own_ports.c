@@ -81,6 +81,19 @@ static void own_port_open(struct port *port)
         proxy_bind(port);
 }
 
+/* No connection arrives any more. Those that are open follow the Service by its name, as those of a map do, so they
+ * continue if it is created again with their endpoint. */
+static void own_port_close(struct proxy *p, struct port *port)
+{
+    if (atomic_load(&port->map->open) == 0) {
+        port_free(port);
+        return;
+    }
+    map_close_address(port->map);
+    port_leave(port, false, x_asprintf("%s, closed in update %llu", port->spec->text, (unsigned long long)p->turn));
+    port_follow_name(port);
+}
+
 static void own_port_serve(struct proxy *p, const struct own_port *o)
 {
     const struct svc *s = o->entry->svc;
@@ -93,7 +106,7 @@ static void own_port_serve(struct proxy *p, const struct own_port *o)
         char *to = x_asprintf("%s%s%s.%s%s%s", o->label ? o->label : "", o->label ? "." : "", s->name, s->ns,
                               o->port->name[0] ? ":" : "", o->port->name);
         if (port && strcmp(port->map->name, to) != 0) { /* the number is another Service's now */
-            port_free(u64map_del(&p->own_ports, own_port_key(o)));
+            own_port_close(p, u64map_del(&p->own_ports, own_port_key(o)));
             port = NULL;
         }
         made = !port;
@@ -123,10 +136,10 @@ static void serve_node_ports(const struct svc_entry *e, void *data)
 
 /* What clients in the cluster would connect to. A headless Service has no address, so they go to
  * its endpoints, whose port may have another number than the Service's. */
-static uint16_t own_number(const struct svc_entry *e, const struct svc_port *port)
+static uint16_t own_number(const struct svc_endpoint *endpoints, size_t count, const struct svc_port *port)
 {
-    for (size_t i = 0; i < e->endpoint_count && loopback_has_endpoints(e->svc); i++) {
-        const struct svc_endpoint *ep = &e->endpoints[i];
+    for (size_t i = 0; i < count; i++) {
+        const struct svc_endpoint *ep = &endpoints[i];
 
         for (size_t k = 0; k < ep->port_count; k++)
             if (ep->ports[k].port && ep->ports[k].proto == port->proto && strcmp(ep->ports[k].name, port->name) == 0)
@@ -137,16 +150,18 @@ static uint16_t own_number(const struct svc_entry *e, const struct svc_port *por
 
 static void serve_at_own_address(struct proxy *p, const struct svc_entry *e, const struct svc_port *port)
 {
-    struct own_port o = { .entry = e, .port = port, .number = own_number(e, port) };
+    size_t count = loopback_has_endpoints(e->svc) ? e->endpoint_count : 0;
+    struct own_port o = { .entry = e, .port = port, .number = own_number(e->endpoints, count, port) };
     const char *last = "";
 
     o.host = loopback_address(p->loopback, e->svc, NULL);
     own_port_serve(p, &o);
-    for (size_t i = 0; i < e->endpoint_count && loopback_has_endpoints(e->svc); i++) {
+    for (size_t i = 0; i < count; i++) {
         o.label = e->endpoints[i].label;
         if (strcmp(o.label, last) == 0)
             continue; /* they are sorted by it */
         last = o.label;
+        o.number = own_number(&e->endpoints[i], count - i, port); /* a named targetPort differs from Pod to Pod */
         o.host = loopback_address(p->loopback, e->svc, o.label);
         own_port_serve(p, &o);
     }
@@ -217,7 +232,7 @@ static void drop_own_ports(struct proxy *p)
     if (((struct port *)slot->value)->turn != p->turn)
         VEC_PUSH(&gone, slot->key);
     for (size_t i = 0; i < gone.len; i++)
-        port_free(u64map_del(&p->own_ports, gone.items[i]));
+        own_port_close(p, u64map_del(&p->own_ports, gone.items[i]));
     VEC_DONE(&gone);
 }
 

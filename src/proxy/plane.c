@@ -91,10 +91,15 @@ void map_set(struct map *m, const struct pool_member *members, size_t n, int64_t
         plane_wake(p);
 }
 
-void map_retire(struct map *m)
+void map_close_address(struct map *m)
 {
     if (m->asked.ss_family)
         map_leave_redirected(m);
+}
+
+void map_retire(struct map *m)
+{
+    map_close_address(m);
     map_set(m, NULL, 0, 0);
     atomic_store(&m->retired, true);
     map_unref(m);

@@ -152,6 +152,7 @@ struct plane *plane_new(size_t threads, int log_fd, bool log_json);
 void plane_free(struct plane *p);
 
 struct map *map_new(struct plane *p, const char *name, const struct map_settings *s);
+void map_close_address(struct map *m); /* it gets no more redirected connections, if it got any */
 /* Accepts no more; connections go on as if their endpoints had left. */
 void map_retire(struct map *m);
 /* fd: a listening, non-blocking TCP or Unix socket, taken. */

@@ -3,7 +3,8 @@
  * Purpose    Policies, affinity of clients, ejection of endpoints that cannot be reached, slow
  *            start. Pure: time comes in, randomness from the seed.
  * Clusters   A farther cluster gets connections only while no endpoint of a nearer one takes any,
- *            and a connection for which two endpoints were tried in vain.
+ *            and a connection for which two endpoints were tried in vain. Endpoints that hints
+ *            give to another zone or node count as a cluster that follows their own.
  * Life       An endpoint that leaves the set stays in memory until its last connection is given
  *            back, with gone_ms set, so that its holder can end it.
  * Threading  None; whoever owns the pool has a lock around it. Threads may read the clock before

@@ -42,6 +42,17 @@ void port_unlisten(struct port *port, bool kept)
     }
 }
 
+void port_leave(struct port *port, bool kept, char *text)
+{
+    port_unlisten(port, kept);
+    for (size_t i = 0; i < port->at_count; i++)
+        free(port->at[i].text);
+    port->at_count = 0;
+    free(port->spec->text);
+    port->spec->text = text;
+    VEC_PUSH(&port->proxy->leaving, port);
+}
+
 void port_free(struct port *port)
 {
     port_unlisten(port, false);

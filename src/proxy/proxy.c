@@ -22,15 +22,8 @@ static void proxy_let_go(struct proxy *p, struct port *port)
         int fd = port->at[i].listener ? fcntl(port->at[i].listener->fd, F_DUPFD_CLOEXEC, 0) : -1;
         if (fd >= 0)
             spare_add(fd);
-        free(port->at[i].text);
     }
-    port_unlisten(port, true);
-    port->at_count = 0;
-    /* The next map may be written alike, and metrics need a name for each. */
-    char *text = x_asprintf("%s, before reload %u", port->spec->text, p->reloads);
-    free(port->spec->text);
-    port->spec->text = text;
-    VEC_PUSH(&p->leaving, port);
+    port_leave(port, true, x_asprintf("%s, before reload %u", port->spec->text, p->reloads));
 }
 
 static void proxy_free_idle(struct proxy *p)

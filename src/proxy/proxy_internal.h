@@ -89,6 +89,9 @@ struct port *port_new(struct proxy *p, struct map_spec *spec, const char *to, bo
 void port_free(struct port *port);
 /* Accepts no more. kept: the sockets live on elsewhere. */
 void port_unlisten(struct port *port, bool kept);
+/* The same, and moves it to proxy.leaving until its last connection ends. Takes `text`, its name from now on: the
+ * next port may be written alike, and metrics need a name for each. */
+void port_leave(struct port *port, bool kept, char *text);
 /* Binds what is not bound yet. Returns whether all of it is. */
 bool port_bind(struct port *port);
 /* Would connections to this address come back to the port? */

@@ -58,6 +58,22 @@ static bool port_remember(struct port *port, const struct ip *ip, uint16_t numbe
     return number && !itself;
 }
 
+/* Renumbers the members' distances from 0 without gaps, because the pool spends attempts on every one. */
+static void rank_members(struct pool_member *members, size_t n)
+{
+    for (size_t rank = 0;; rank++) {
+        size_t next = SIZE_MAX;
+        for (size_t i = 0; i < n; i++)
+            if (!members[i].draining && members[i].distance >= rank)
+                next = MIN(next, members[i].distance);
+        if (next == SIZE_MAX)
+            return;
+        for (size_t i = 0; i < n; i++)
+            if (members[i].distance == next)
+                members[i].distance = rank;
+    }
+}
+
 void port_follow(struct port *port, const struct svc_entry *e, const struct svc_port *svc_port, const char *label)
 {
     struct selection s;
@@ -81,10 +97,11 @@ void port_follow(struct port *port, const struct svc_entry *e, const struct svc_
         if (port_remember(port, &ep->addr, s.items[i].port, s.items[i].why) && !hangs)
             members[n++] = (struct pool_member){ .ip = ep->addr,
                                                  .port = s.items[i].port,
-                                                 .distance = ep->distance,
-                                                 .draining = s.items[i].why != SELECT_USED,
+                                                 .distance = 2 * (size_t)ep->distance + s.items[i].fallback,
+                                                 .draining = s.items[i].why != SELECT_USED && !s.items[i].fallback,
                                                  .record = endpoint_record(ep) };
     }
+    rank_members(members, n);
     map_set(port->map, members, n, e->svc->affinity_client_ip ? (int64_t)e->svc->affinity_timeout_s * 1000 : 0);
     free(members);
     selection_done(&s);
@@ -217,7 +234,8 @@ static char *port_choose(const struct port *port, const struct svc *s, const cha
     size_t found = 0;
 
     (void)str_to_i64(wanted, 1, UINT16_MAX, &number); /* else it is a name, or none */
-    for (size_t i = 0; i < s->port_count; i++) {
+    /* A port that only a farther cluster has does not make "the only port" ambiguous. */
+    for (size_t i = 0; i < s->port_count && !(found && i >= s->port_count - s->farther_port_count); i++) {
         if (is_port(&s->ports[i], spec->udp, wanted, number) && found++ == 0)
             *ret = s->ports[i];
     }

@@ -17,6 +17,8 @@ struct loopback;
 struct loopback *loopback_new(void);
 void loopback_free(struct loopback *l);
 
+/* Does the Service have a port that a proxy can listen at? Without one, its names keep their real addresses. */
+bool loopback_serves(const struct svc *s);
 /* Do endpoints of this Service have names of their own that people connect to? Those of headless
  * Services have: db-0.db.shop. */
 bool loopback_has_endpoints(const struct svc *s);

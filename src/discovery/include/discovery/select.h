@@ -4,8 +4,8 @@
  *            ask here. Pure: the same table and place give the same answer.
  * Rules      Ready endpoints serve. Those that end but still serve are used only when nothing is
  *            ready. Hints for nodes and zones count only if every ready endpoint has one and one of
- *            them names this place. A traffic policy "Local" wants endpoints on this node, and
- *            ignores hints.
+ *            them names this place; each cluster's hints choose among its own endpoints. A traffic
+ *            policy "Local" wants endpoints on this node, and ignores hints.
  * Threading  The table's loop. A selection borrows from the table: use it before the next event.
  * Source     kube-proxy, pkg/proxy/topology.go; KEP-1669 (endpoints that terminate), KEP-2086
  *            (internalTrafficPolicy), KEP-3015 (same node), KEP-4444 (hints), KEP-1860 (ipMode). */
@@ -42,6 +42,7 @@ struct selected {
     const struct svc_endpoint *endpoint;
     uint16_t port; /* the endpoint's own, found by the Service port's name and protocol; 0: SELECT_NO_PORT */
     enum select_why why;
+    bool fallback; /* ready, and left out only by a hint: better than none when the preferred ones cannot be reached */
 };
 
 /* What happens to a connection. DROP: no answer, so that the client or a load balancer tries
