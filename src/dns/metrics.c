@@ -11,7 +11,10 @@ void dns_metrics(const struct dns_server *dns, const struct svc_table *table, st
     int64_t stale = table_stale_ms(table);
     prom_gauge(w, "quoll_table_services", "Services in the in-memory table.", table_service_count(table));
     prom_gauge(w, "quoll_table_pods", "Pods in the in-memory table.", table_pod_count(table));
-    prom_gauge(w, "quoll_table_synced", "1 once the table has been complete.", table_synced(table));
+    prom_gauge(w, "quoll_table_synced", "1 once the table has the Services of at least one synced cluster.",
+               table_synced(table));
+    prom_gauge(w, "quoll_table_complete", "1 if missing names get NXDOMAIN; 0 while they get SERVFAIL.",
+               table_complete(table));
     prom_gauge(w, "quoll_table_stale_seconds", "How long the table may have been behind; -1 if never complete.",
                stale < 0 ? -1 : (double)stale / 1000);
     prom_counter(w, "quoll_table_bad_nodes_total", "Registry znodes that could not be decoded.",
