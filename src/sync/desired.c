@@ -49,6 +49,7 @@ void desired_done(struct desired *d)
     strmap_done(&d->states, state_free);
     strmap_done(&d->slice_homes, NULL);
     strmap_done(&d->names, copy_name_free);
+    strmap_done(&d->reserved, NULL);
 }
 
 struct path_state *desired_get(struct desired *d, const char *path)
@@ -362,13 +363,15 @@ static bool service_unclear(const struct desired *d, const char *path)
 
 static struct plan_want want_copy(const struct desired *d, const char *path, const struct path_state *st)
 {
-    if (st && st->data)
-        return (struct plan_want){ .wanted = true, .data = st->data };
     const char *slash = strchr(path, '/');
     if (!slash)
         return (struct plan_want){ .hold = true }; /* the tree itself */
-    /* What no Service is called goes, if it bears our mark: another template may have made it. */
     size_t n = (size_t)(slash - path) + 1 + strcspn(slash + 1, "/");
+    if (strmap_get(&d->reserved, buf_of(path, n)))
+        return (struct plan_want){ .evict = true };
+    if (st && st->data)
+        return (struct plan_want){ .wanted = true, .data = st->data };
+    /* What no Service is called goes, if it bears our mark: another template may have made it. */
     const struct copy_name *name = strmap_get(&d->names, buf_of(path, n));
     return (struct plan_want){ .hold = name && (!name->owner || service_unclear(d, name->owner)) };
 }

@@ -46,6 +46,7 @@ struct desired {
     struct strmap states;      /* path -> struct path_state */
     struct strmap slice_homes; /* "ns/slice" -> struct path_state: its present path */
     struct strmap names;       /* ".curator/web" -> struct copy_name */
+    struct strmap reserved;    /* such names that belong to other programs, so that no copy may be there */
     size_t claims;             /* of all names together */
     struct list dirty, sent;
     int64_t retry_ms;                          /* when desired_retry is due; 0: nothing is left out */

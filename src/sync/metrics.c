@@ -25,6 +25,7 @@ void sync_metrics(const struct sync *sync, const struct kube_source *source, str
     prom_gauge(w, "quoll_sync_skipped_objects", "Objects left out: malformed, too large, or not ours to write.",
                s.skipped_objects);
     skipped_metrics(sync_skipped(sync), w);
+    refused_metrics(sync, w);
     prom_gauge(w, "quoll_sync_name_collisions", "Services left out of a --format because another one has their name.",
                s.name_collisions);
     prom_gauge(w, "quoll_sync_last_lag_seconds", "From the last change's arrival to its commit.",

@@ -146,7 +146,6 @@ struct children_arg {
     bool all_gone;
 };
 
-static bool decide_unwanted(struct planner *p, const char *path);
 static bool decide_path(struct planner *p, const char *path);
 
 static void decide_child(void *data, const char *name)
@@ -165,7 +164,7 @@ static bool may_remove(const struct planner *p, const char *path)
 }
 
 /* Returns whether the node will not be there afterwards. */
-static bool decide_unwanted(struct planner *p, const char *path)
+static bool decide_unwanted(struct planner *p, const char *path, bool evict)
 {
     struct plan_actual a;
     enum format f;
@@ -173,7 +172,7 @@ static bool decide_unwanted(struct planner *p, const char *path)
     if (!p->w->actual(p->w->data, path, &a))
         return true;
     bool copy = format_of_path(path, &f);
-    if (!may_remove(p, path) ||
+    if (!(evict || may_remove(p, path)) ||
         !(copy ? format_is_ours(f, p->w->mark, path, a.data, a.len) : is_ours(&a, kind_of(path))))
         return false;
     struct children_arg arg = { p, path, true };
@@ -199,7 +198,7 @@ static bool decide_path(struct planner *p, const char *path)
     else if (want.wanted)
         decide_wanted(p, path, want.data);
     else if (!want.hold)
-        is_gone = decide_unwanted(p, path);
+        is_gone = decide_unwanted(p, path, want.evict);
     strmap_set_s(&p->seen, path, is_gone ? &gone : &stays);
     return is_gone;
 }

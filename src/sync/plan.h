@@ -22,6 +22,7 @@ struct plan_want {
     bool wanted;      /* it shall exist with this data */
     bool hold;        /* not wanted, but not to be touched either: its object could not be read */
     const char *data; /* canonical JSON, NUL-terminated */
+    bool evict;       /* not wanted whatever the source has, so it goes even while may_remove is false */
 };
 struct plan_actual {
     const void *data;

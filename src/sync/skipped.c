@@ -30,3 +30,23 @@ void skipped_metrics(const struct strmap *set, struct wr *w)
                         PROM_LABELS({ "kind", kind }, { "object_namespace", ns }, { "name", name }), 1);
     }
 }
+
+struct refused_series {
+    struct wr *w;
+    size_t count;
+};
+
+static void refused_sample(const char *path, void *data)
+{
+    struct refused_series *series = data;
+
+    if (series->count++ < SKIPPED_SERIES_MAX)
+        prom_sample(series->w, "quoll_sync_refused_znode", PROM_LABELS({ "path", path }), 1);
+}
+
+void refused_metrics(const struct sync *s, struct wr *w)
+{
+    prom_describe(w, "quoll_sync_refused_znode", "gauge",
+                  "1 for each znode that is left out because ZooKeeper refuses to write it; at most 100.");
+    sync_each_refused(s, refused_sample, &(struct refused_series){ .w = w });
+}

@@ -12,5 +12,9 @@ void skipped_metrics(const struct strmap *set, struct wr *w);
 
 struct sync;
 const struct strmap *sync_skipped(const struct sync *s);
+/* The znodes that are left out now because ZooKeeper refuses to write them. */
+void sync_each_refused(const struct sync *s, void (*fn)(const char *path, void *data), void *data);
+/* Appends quoll_sync_refused_znode, for at most 100 of them. */
+void refused_metrics(const struct sync *s, struct wr *w);
 
 #endif

@@ -15,6 +15,7 @@
 #include "convert.h"
 #include "copies.h"
 #include "desired.h"
+#include "dubbo.h"
 #include "sync/formats.h"
 #include "registry/model.h"
 #include "identity.h"
@@ -53,7 +54,8 @@ struct sync {
     quoll_client *client;
     struct sync_tree trees[1 + FORMAT_COUNT]; /* the registry is the first */
     size_t tree_count;
-    char *mark; /* of our nodes in other formats */
+    char *mark;                 /* of our nodes in other formats */
+    quoll_cache *dubbo_mapping; /* NULL: no tree is where Dubbo has its providers by default */
     struct writer *writer;
     struct kube_handler handler;
     const char *base; /* <root>/<cluster> */
@@ -532,6 +534,60 @@ static void path_changed(struct sync *s, const char *path, enum quoll_cache_chan
         sync_touch(s);
 }
 
+/* ---- names that are Dubbo's ---- */
+
+static char dubbo_untold, dubbo_told; /* values in desired.reserved */
+
+/* Logs, once, that a Service wants this reserved name. path: ".curator/order". */
+static void report_dubbo_name(struct sync *s, const struct sync_tree *t, const char *path)
+{
+    if (strmap_get_s(&s->desired.reserved, path) != &dubbo_untold || !strmap_get_s(&s->desired.names, path))
+        return;
+    strmap_set_s(&s->desired.reserved, path, &dubbo_told);
+    sync_problem(s,
+                 "name is used by Dubbo: no instances are written to %s%s, because Dubbo's consumers cannot parse "
+                 "them; choose another path or name template with --format",
+                 t->path, strchr(path, '/'));
+}
+
+/* The name stays reserved while this process runs: consumers keep watching it when all providers are down. */
+static void reserve_dubbo_name(struct sync_tree *t, const char *name, size_t len)
+{
+    struct sync *s = t->s;
+    char *path = x_asprintf("%s/%.*s", t->name, (int)len, name), *abs = absolute(t, path);
+    const struct quoll_cache_node *node = quoll_cache_get(t->cache, abs);
+
+    if (!strmap_get_s(&s->desired.reserved, path)) {
+        strmap_set_s(&s->desired.reserved, path, &dubbo_untold);
+        report_dubbo_name(s, t, path);
+        if (node)
+            mark_node(node, t);
+        sync_touch(s);
+    }
+    free(abs);
+    free(path);
+}
+
+static void note_dubbo_instance(struct sync_tree *t, const struct quoll_cache_node *node)
+{
+    const char *below = node->path + strlen(t->path), *instance = below[0] ? strchr(below + 1, '/') : NULL;
+
+    if (t->name[0] && instance && dubbo_is_instance(buf_of(node->data, node->data_len)))
+        reserve_dubbo_name(t, below + 1, (size_t)(instance - below - 1));
+}
+
+static void on_dubbo_mapping(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
+                             void *data)
+{
+    char **names = dubbo_applications(buf_of(node->data, node->data_len));
+
+    for (char **name = names; *name; name++)
+        reserve_dubbo_name(data, *name, strlen(*name));
+    str_split_free(names);
+}
+
+/* ---- what the caches tell ---- */
+
 static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
                             void *data)
 {
@@ -539,6 +595,7 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
     struct sync *s = t->s;
     char *path = relative(t, node->path);
 
+    note_dubbo_instance(t, node);
     if (!path || str_has_prefix(path, REGISTRY_LEADER))
         writer_look(s->writer); /* the root says which cluster all of this belongs to */
     if (path && is_written_path(t, path) && s->fresh && writer_active(s->writer))
@@ -607,6 +664,7 @@ static void copy_services(struct sync *s, struct sync_tree *t, const struct strm
     STRMAP_EACH(slot, services)
     {
         char *copy = copies_path(&rules, slot->key), *path = absolute(t, copy);
+        report_dubbo_name(s, t, copy);
         quoll_cache_children(t->cache, path, mark_unwanted, t);
         free(path);
         free(copy);
@@ -757,8 +815,12 @@ static void leave_out_with_siblings(struct sync *s, const struct plan_op *failed
  * the batch failed over such a node, which is left out from now on. */
 static bool leave_out_culprit(struct sync *s, const struct quoll_result *res)
 {
-    size_t i = client_failed_step(res);
-    if (i == 0 || i >= res->result_count) /* the fence, or no word about any of them */
+    /* A request that is refused as a whole, as too large, names no step. A large node has a batch of its own. */
+    bool alone = s->plan.batch_ends.items[s->batch] == s->first_op + 1;
+    bool refused =
+        alone && res->result_count == 0 && (res->err == QUOLL_BAD_ARGUMENTS || res->err == QUOLL_MARSHALLING_ERROR);
+    size_t i = refused ? 1 : client_failed_step(res);
+    if (!refused && (i == 0 || i >= res->result_count)) /* the fence, or no word about any of them */
         return false;
     const struct plan_op *op = &s->plan.ops.items[s->first_op + i - 1];
     const struct sync_tree *t = tree_of(s, op->path);
@@ -1024,6 +1086,7 @@ static void sync_free(struct sync *s)
         free(s->trees[i].path);
         free(s->trees[i].names);
     }
+    quoll_cache_close(s->dubbo_mapping);
     free(s->mark);
     free(s);
 }
@@ -1039,6 +1102,10 @@ static int tree_open(struct sync *s, enum format f, const char *name, char *path
         if (path_is_within(path, s->trees[i].path) || path_is_within(s->trees[i].path, path))
             return RC_INVAL;
     }
+    if (name[0] && strcmp(path, DUBBO_SERVICES) == 0 &&
+        quoll_cache_open(s->client, DUBBO_MAPPING, &(struct quoll_cache_handler){ t, on_dubbo_mapping },
+                         &s->dubbo_mapping) != 0)
+        return RC_INVAL;
     return quoll_cache_open(s->client, path, &h, &t->cache) == 0 ? 0 : RC_INVAL;
 }
 
@@ -1142,6 +1209,21 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
                    writer_progress(s->writer) >= source_progress(s);
 }
 
+void sync_each_refused(const struct sync *s, void (*fn)(const char *path, void *data), void *data)
+{
+    if (s->desired.retry_ms == 0)
+        return; /* ZooKeeper has refused nothing */
+    STRMAP_EACH(slot, &s->desired.states)
+    {
+        const struct path_state *st = slot->value;
+        if (st->failures < DESIRED_FAILURES_MAX)
+            continue;
+        char *path = absolute(tree_of((struct sync *)s, st->path), st->path);
+        fn(path, data);
+        free(path);
+    }
+}
+
 static void one_closed(struct sync *s)
 {
     ASSERT(s->closing);
@@ -1178,6 +1260,8 @@ void sync_close(struct sync *s, void (*closed)(void *data), void *data)
         quoll_cache_close(s->trees[i].cache);
         s->trees[i].cache = NULL;
     }
+    quoll_cache_close(s->dubbo_mapping);
+    s->dubbo_mapping = NULL;
     uv_close((uv_handle_t *)&s->timer, sync_on_timer_closed);
     writer_close(s->writer, on_writer_closed, s);
 }

@@ -1,0 +1,20 @@
+/* dubbo.h - recognises the names that Apache Dubbo 3 uses in a tree of Curator's format.
+ *
+ * Dubbo's consumers fail on any instance without a payload of Dubbo's class, so none may be written beside its
+ * providers. Providers are ephemeral; the mapping from interfaces to applications also names those that are down.
+ * Source     dubbo-registry-zookeeper (CuratorFrameworkUtils), MetadataServiceNameMapping.
+ * Threading  Pure. */
+#ifndef SYNC_DUBBO_H
+#define SYNC_DUBBO_H
+
+#include "base/bytes.h"
+
+#define DUBBO_SERVICES "/services"
+#define DUBBO_MAPPING  "/dubbo/mapping"
+
+/* Is this the data of an instance that a Dubbo provider has registered? */
+bool dubbo_is_instance(struct buf data);
+/* The applications that a child of DUBBO_MAPPING names. Free with str_split_free. */
+char **dubbo_applications(struct buf data);
+
+#endif
