@@ -157,6 +157,20 @@ def test_no_server(quoll):
         quoll.Client("a:x")
 
 
+def test_a_service_is_not_denied_before_the_registry_is_complete(quoll, client):
+    registry = "/unfinished"
+    with pytest.raises(quoll.Timeout):
+        client.resolve("web.shop", registry=registry)
+    client.create(registry)
+    client.create(f"{registry}/.leader", b'{"epoch":1,"state":"incomplete"}')
+    client.create(f"{registry}/shop")
+    with pytest.raises(quoll.Timeout):
+        client.resolve("web.shop", registry=registry)
+    client.set(f"{registry}/.leader", b'{"epoch":1,"state":"complete"}')
+    with pytest.raises(quoll.NoNode):
+        client.resolve("web.shop", registry=registry)
+
+
 def test_services(build_dir, quoll, server, client):
     """The same as `quoll resolve` says, in Python and in C."""
     with QuollProcess(build_dir, "sync", "--manifests", TOP / "examples/shop", "--zk", server.address):

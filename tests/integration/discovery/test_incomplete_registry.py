@@ -1,0 +1,150 @@
+"""Readers say "does not exist" only from a registry that a sync has completed."""
+import contextlib
+import json
+import shutil
+
+import pytest
+
+from harness import clients, manifests
+from harness.kube_api import ApiServer, fixture, status, write_kubeconfig
+from harness.proxying import Backend, Proxy, ask
+from harness.quollproc import QuollProcess, QuollUp, dig, quoll, rcode
+from harness.quollsrv import QuollServer
+from harness.zkserver import eventually, free_port
+
+BASE = "/quoll/registry/default"
+WEB, OLD, ABSENT = (f"{name}.shop.svc.cluster.local" for name in ("web", "old", "absent"))
+EXIT_NOT_FOUND, EXIT_UNREACHABLE = 4, 5
+SERVICE = b'{"schema":1,"clusterIPs":["10.96.0.7"],"ports":[{"port":80}]}'
+
+
+@pytest.fixture
+def server(build_dir):
+    """Clients accept a server that has lost its data only once their session has timed out."""
+    with QuollServer(build_dir, args=["--set", "minSessionTimeout=3000", "--set", "maxSessionTimeout=3000"]) as s:
+        yield s
+
+
+@contextlib.contextmanager
+def connected(server):
+    client = clients.connect(server.address)
+    try:
+        yield client
+    finally:
+        clients.close(client)
+
+
+class Dns(QuollProcess):
+    def __init__(self, build_dir, server, *args):
+        self.port = free_port()
+        super().__init__(build_dir, "dns", "--zk", server.address, "--dns-listen", f"127.0.0.1:{self.port}", *args)
+
+
+def sync(build_dir, server, path, *args):
+    return QuollProcess(build_dir, "sync", "--zk", server.address, "--manifests", path, *args)
+
+
+def exit_status(build_dir, server, *args):
+    return quoll(build_dir, *args, "--zk", server.address, check=False).returncode
+
+
+def test_nothing_is_denied_before_the_first_list(build_dir, tmp_path):
+    api = ApiServer()
+    api.on("endpointslices", lambda r: r.answer(status(503, "ServiceUnavailable"), 503))
+    name = "my-service.default.svc.cluster.local"
+    try:
+        with QuollUp(build_dir, "--kubeconfig", write_kubeconfig(tmp_path / "config", api.url)).start(False) as up:
+            eventually(lambda: dig(up.dns_port, name), what="a Service that is known already")
+            assert rcode(up.dns_port, ABSENT) == rcode(up.dns_port, "db.shop.svc.cluster.local") == "SERVFAIL"
+            for page in "/v1/services", "/v1/services/absent.shop", "/v1/services/my-service.default?endpoints=true":
+                assert up.http(page)[0] == 503, page
+            api.on("endpointslices", lambda r: r.answer(fixture("endpointslices.list.json")))
+            eventually(lambda: rcode(up.dns_port, ABSENT) == "NXDOMAIN", what="a complete registry")
+            assert up.http("/v1/services/absent.shop")[0] == 404
+    finally:
+        api.stop()
+
+
+@pytest.mark.parametrize("leader, has_service, resolve, services", [
+    pytest.param(None, False, EXIT_UNREACHABLE, EXIT_UNREACHABLE, id="empty"),
+    pytest.param(None, True, EXIT_NOT_FOUND, 0, id="made by hand"),
+    pytest.param(b"", True, EXIT_UNREACHABLE, EXIT_UNREACHABLE, id="writer not elected"),
+    pytest.param(b'{"epoch":3,"writer":"a/1"}', True, EXIT_NOT_FOUND, 0, id="earlier release"),
+    pytest.param(b'{"epoch":3,"writer":"a/1"}', False, EXIT_NOT_FOUND, 0, id="earlier release without Services"),
+    pytest.param(b'{"epoch":1,"state":"incomplete"}', True, EXIT_UNREACHABLE, EXIT_UNREACHABLE, id="half written"),
+    pytest.param(b'{"epoch":1,"state":"partial"}', True, EXIT_UNREACHABLE, 0, id="unreadable manifests"),
+    pytest.param(b'{"epoch":1,"state":"complete"}', False, EXIT_NOT_FOUND, 0, id="complete without Services"),
+])
+def test_which_registries_are_complete(build_dir, server, leader, has_service, resolve, services):
+    with connected(server) as zk:
+        zk.ensure_path(BASE)
+        if leader is not None:
+            zk.create(f"{BASE}/.leader", leader)
+        if has_service:
+            zk.create(f"{BASE}/shop/web", SERVICE, makepath=True)
+            assert exit_status(build_dir, server, "resolve", "web.shop") == 0
+    assert exit_status(build_dir, server, "resolve", "absent.shop") == resolve
+    assert exit_status(build_dir, server, "services") == services
+
+
+def test_readers_keep_their_state_when_zookeeper_comes_back_empty(build_dir, server, tmp_path):
+    port = free_port()
+    web = manifests.service("web", ["127.0.0.2"], {"tcp": (80, port)})
+    source = manifests.write(tmp_path / "shop.yaml", web, manifests.service("old", ["127.0.0.3"]))
+    with sync(build_dir, server, source):
+        pass
+    with contextlib.closing(Backend("127.0.0.2", port)), Dns(build_dir, server) as dns, \
+            Proxy(build_dir, server.address, "127.0.0.1:0=web.shop") as proxy:
+        server.kill9()
+        shutil.rmtree(server.datadir / "data")
+        server.start()
+        for reader in dns, proxy:
+            eventually(lambda: "registry is incomplete" in reader.log_tail(), what=reader.log_tail)
+        with connected(server) as zk:  # a script that is faster than the sync completes nothing
+            zk.create(f"{BASE}/legacy/erp", SERVICE, makepath=True)
+        eventually(lambda: dig(dns.port, "erp.legacy.svc.cluster.local"), what="the addition")
+        assert (dig(dns.port, WEB), dig(dns.port, OLD), ask(proxy.port)) == (["127.0.0.2"], ["127.0.0.3"], "127.0.0.2")
+        assert dns.ready() and dns.metric("quoll_table_stale_seconds") > 0
+
+        with sync(build_dir, server, manifests.write(source, web)):
+            eventually(lambda: rcode(dns.port, OLD) == "NXDOMAIN", what="the removal that was deferred")
+        assert (dig(dns.port, WEB), ask(proxy.port)) == (["127.0.0.2"], "127.0.0.2")
+        assert dns.metric("quoll_table_stale_seconds") == 0 and "registry is complete again" in dns.log_tail()
+
+
+def test_no_name_is_denied_while_a_large_registry_is_written(build_dir, server, tmp_path):
+    source = manifests.write(tmp_path / "shop.json", *(manifests.service(f"s{i}", ["10.1.0.1"]) for i in range(1000)))
+    with Dns(build_dir, server).start(ready=False) as dns:
+        eventually(lambda: "has not finished" in dns.http("/v1/services")[1], what="the empty registry being read")
+        assert not dns.ready()
+        with sync(build_dir, server, source).start(ready=False):
+            answer = eventually(lambda: (page := dns.http("/v1/services"))[0] != 503 and page, what="the list")
+    assert [s["endpoints"] for s in json.loads(answer[1])] == [1] * 1000
+
+
+def test_unreadable_manifests_at_the_first_sync_deny_nothing(build_dir, server, tmp_path):
+    manifests.write(tmp_path / "shop" / "web.yaml", manifests.service("web", ["10.1.0.1"]))
+    (tmp_path / "shop" / "old.yaml").write_text("apiVersion: v1\nkind: Servcie\n")
+    with sync(build_dir, server, tmp_path / "shop"), Dns(build_dir, server) as dns:
+        assert dig(dns.port, WEB) == ["10.1.0.1"] and rcode(dns.port, OLD) == "SERVFAIL"
+        manifests.write(tmp_path / "shop" / "old.yaml")
+        eventually(lambda: rcode(dns.port, OLD) == "NXDOMAIN", what="a complete registry")
+
+
+def test_a_cluster_that_is_not_synced_blocks_no_other_and_denies_nothing(build_dir, server, tmp_path):
+    east = manifests.write(tmp_path / "east.yaml", manifests.service("web", ["10.1.0.1"]))
+    everywhere = ABSENT.replace("cluster.", "clusterset.")
+    with sync(build_dir, server, east, "--cluster", "east"), Dns(build_dir, server, "--cluster", "east,west") as dns:
+        assert dig(dns.port, "web.shop.svc.clusterset.local") == ["10.1.0.1"]
+        assert (rcode(dns.port, ABSENT), rcode(dns.port, everywhere)) == ("NXDOMAIN", "SERVFAIL")
+        with sync(build_dir, server, manifests.write(tmp_path / "west.yaml"), "--cluster", "west"):
+            eventually(lambda: rcode(dns.port, everywhere) == "NXDOMAIN", what="both clusters being complete")
+
+
+def test_a_template_waits_for_a_complete_registry(build_dir, server, tmp_path):
+    template, out = tmp_path / "template", tmp_path / "out"
+    template.write_text('{{ #service "web.shop" }}')
+    render = ["config", "render", "--once", "-t", f"{template}:{out}", "--timeout", "500"]
+    assert exit_status(build_dir, server, *render) == EXIT_UNREACHABLE and not out.exists()
+    with sync(build_dir, server, manifests.write(tmp_path / "shop.yaml", manifests.service("web", ["10.1.0.1"]))):
+        assert exit_status(build_dir, server, *render[:-2]) == 0 and out.read_text() == "1"
