@@ -70,11 +70,12 @@ def test_objects_that_are_too_large_block_no_other(build_dir, server, zk, tmp_pa
     source = manifests.write(tmp_path / "shop.json", labelled("a", 1100000), labelled("b", 600000), labelled("c", 1))
     with sync(build_dir, server, source) as writer:
         assert zk.exists(f"{BASE}/shop/c")
-        for name in "Service shop/a", f"{BASE}/shop/b":
-            assert f'quoll_sync_left_out{{object="{name}"}} 1' in writer.http("/metrics")[1]
-            assert name in writer.log_tail()
+        series = ['quoll_sync_skipped_object{kind="Service",object_namespace="shop",name="a"}',
+                  f'quoll_sync_refused_znode{{path="{BASE}/shop/b"}}']
+        assert [writer.metric(name) for name in series] == [1, 1]
+        assert "Service shop/a" in writer.log_tail() and f"{BASE}/shop/b" in writer.log_tail()
         manifests.write(source, labelled("a", 1), labelled("b", 1))
-        eventually(lambda: "quoll_sync_left_out{" not in writer.http("/metrics")[1], what="both being stored")
+        eventually(lambda: not any(name in writer.http("/metrics")[1] for name in series), what="both being stored")
 
 
 def test_an_invalid_znode_is_named_and_hides_nothing(build_dir, server, zk, tmp_path):
