@@ -527,7 +527,7 @@ def test_a_new_process_takes_over(net, start, flags):
     proxy = start(*flags)
     load = Load(net.client)
     proxy.process.send_signal(signal.SIGUSR2)
-    new = int(eventually(lambda: re.findall(r"process (\d+) starts", proxy.err.read_text()), what="the new process")[0])
+    new = int(eventually(lambda: re.findall(r"started process (\d+)", proxy.err.read_text()), what="the new process")[0])
     try:
         assert proxy.process.wait(WAIT_S) == 0
         eventually(lambda: proxy.http("/readyz")[0] == 200, what="the new process's rules")
