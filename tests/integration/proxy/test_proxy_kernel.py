@@ -842,7 +842,7 @@ def test_relay_reload(net, start, tmp_path):
     for times, policy in enumerate(["round-robin", "least"] * 5 + ["round-robin"], 1):
         config.write_text(f"map-option: [wait=0, policy={policy}]")
         proxy.process.send_signal(signal.SIGHUP)
-        eventually(lambda times=times: proxy.err.read_text().count("read again") == times, what="the new settings")
+        eventually(lambda times=times: proxy.err.read_text().count("port mappings reloaded") == times, what="the new settings")
         before = [load.count for load in loads]
         eventually(lambda before=before: all(load.count > n + 20 for load, n in zip(loads, before)), what="new connections")
     for load in loads:
