@@ -126,14 +126,14 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
     }
     if (p->dns) {
         int64_t stale = table_stale_ms(p->table);
-        char text[96] = "";
+        char text[160] = "";
         if (stale < 0)
-            (void)snprintf(text, sizeof(text), "waiting for the registry");
+            (void)snprintf(text, sizeof(text), "waiting for the registry (%s)", table_why_incomplete(p->table));
         else if (stale > 0)
             (void)snprintf(text, sizeof(text), "answering from memory, %s for %lld s",
                            p->zk_connected ? "registry not up to date" : "ZooKeeper unreachable",
                            (long long)(stale / 1000));
-        ready_line(res, "dns", stale >= 0, text);
+        ready_line(res, "dns", table_ready(p->table), text);
     }
     if (p->netfilter) {
         struct failure why = { "" };

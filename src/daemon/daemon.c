@@ -98,8 +98,8 @@ static bool services_known(const struct parts *p)
 {
     struct sync_stats st;
 
-    if (!table_synced(p->table) || !p->sync)
-        return table_synced(p->table);
+    if (!table_ready(p->table) || !p->sync)
+        return table_ready(p->table);
     sync_stats(p->sync, &st);
     return st.kinds_synced && st.in_step && table_service_count(p->table) == st.wanted_services;
 }

@@ -155,7 +155,8 @@ static void feed_judge_cluster(struct feed_cluster *c)
 /* A cluster that is unreadable or incomplete does not hold up the others, but no name is denied meanwhile. */
 static void feed_judge_table(const struct table_feed *f)
 {
-    bool any_judged = false, any_usable = false, all_complete = true, fresh = true, any_fresh = false;
+    bool any_judged = false, any_begun = false, any_usable = false, all_complete = true, fresh = true,
+         any_fresh = false;
 
     for (size_t i = 0; i < f->count; i++) {
         const struct feed_cluster *c = &f->clusters[i];
@@ -163,6 +164,7 @@ static void feed_judge_table(const struct table_feed *f)
             return;
         bool current = quoll_cache_stale_ms(c->cache) == 0 && c->now == c->reached && c->deferred.len == 0;
         any_judged |= c->judged;
+        any_begun |= c->had_leader;
         any_usable |= c->reached >= REGISTRY_PARTIAL;
         all_complete &= c->reached == REGISTRY_COMPLETE;
         fresh &= current || c->refused;
@@ -174,7 +176,8 @@ static void feed_judge_table(const struct table_feed *f)
         table_set_stale(f->table, clock_mono_ms());
     table_set_state(f->table, all_complete ? TABLE_COMPLETE
                               : any_usable ? TABLE_PARTIAL
-                              : any_judged ? TABLE_INCOMPLETE
+                              : any_begun  ? TABLE_INCOMPLETE
+                              : any_judged ? TABLE_UNWRITTEN
                                            : TABLE_UNREAD);
 }
 

@@ -574,10 +574,16 @@ bool table_complete(const struct svc_table *t)
     return t->state == TABLE_COMPLETE;
 }
 
+bool table_ready(const struct svc_table *t)
+{
+    return t->state == TABLE_UNWRITTEN || table_synced(t);
+}
+
 const char *table_why_incomplete(const struct svc_table *t)
 {
     static const char *const reasons[] = {
         [TABLE_UNREAD] = "the registry has not been read completely yet",
+        [TABLE_UNWRITTEN] = "the registry is incomplete: 'quoll sync' has not written it yet",
         [TABLE_INCOMPLETE] = "the registry is incomplete: 'quoll sync' has not finished writing it",
         [TABLE_PARTIAL] =
             "the registry is incomplete: a cluster is not synced or readable, or a manifest is unreadable",

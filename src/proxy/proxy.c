@@ -44,7 +44,8 @@ static void proxy_free_idle(struct proxy *p)
 
 static void proxy_update(struct proxy *p)
 {
-    if (!table_synced(p->table))
+    /* The process before a hot restart may know more than an incomplete registry. */
+    if (p->others_serve ? !table_synced(p->table) : table_state(p->table) == TABLE_UNREAD)
         return;
     p->turn++;
     for (size_t i = 0; i < p->leaving.len; i++)

@@ -158,8 +158,8 @@ bool proxy_ready(const struct proxy *p, struct failure *ret_why)
     struct readiness r = { .ready = true, .why = ret_why };
 
     ret_why->text[0] = '\0';
-    if (p->turn == 0) {
-        (void)failure_set(ret_why, 0, "waiting for the registry");
+    if (p->turn == 0 || !table_ready(p->table)) {
+        (void)failure_set(ret_why, 0, "waiting for the registry (%s)", table_why_incomplete(p->table));
         return false;
     }
     if (p->passed_on) /* who asks on an old connection wants to know of the ports, not of this process */

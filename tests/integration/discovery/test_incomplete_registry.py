@@ -114,12 +114,23 @@ def test_readers_keep_their_state_when_zookeeper_comes_back_empty(build_dir, ser
 
 def test_no_name_is_denied_while_a_large_registry_is_written(build_dir, server, tmp_path):
     source = manifests.write(tmp_path / "shop.json", *(manifests.service(f"s{i}", ["10.1.0.1"]) for i in range(1000)))
-    with Dns(build_dir, server).start(ready=False) as dns:
-        eventually(lambda: "has not finished" in dns.http("/v1/services")[1], what="the empty registry being read")
-        assert not dns.ready()
+    with Dns(build_dir, server) as dns:
+        assert rcode(dns.port, ABSENT) == "SERVFAIL"
         with sync(build_dir, server, source).start(ready=False):
             answer = eventually(lambda: (page := dns.http("/v1/services"))[0] != 503 and page, what="the list")
     assert [s["endpoints"] for s in json.loads(answer[1])] == [1] * 1000
+
+
+def test_readers_are_not_ready_while_a_sync_has_not_finished(build_dir, server):
+    with connected(server) as zk:
+        zk.create(f"{BASE}/.leader", b'{"epoch":1,"state":"incomplete"}', makepath=True)
+        with Dns(build_dir, server).start(ready=False) as dns, \
+                Proxy(build_dir, server.address, "127.0.0.1:0=web.shop").start(ready=False) as proxy:
+            for reader in dns, proxy:
+                eventually(lambda: "has not finished" in reader.http("/readyz")[1], what="the reason")
+                assert not reader.ready()
+            zk.set(f"{BASE}/.leader", b'{"epoch":1,"state":"complete"}')
+            eventually(lambda: dns.ready() and proxy.ready(), what="readiness")
 
 
 def test_unreadable_manifests_at_the_first_sync_deny_nothing(build_dir, server, tmp_path):

@@ -77,13 +77,16 @@ size_t table_pod_count(const struct svc_table *t);
  * keeps its last known state and grows stale. */
 enum table_state {
     TABLE_UNREAD,     /* the registry has not been read yet */
-    TABLE_INCOMPLETE, /* it has been read, but no sync has completed it (registry/progress.h) */
+    TABLE_UNWRITTEN,  /* it has been read, and no sync has begun to write it */
+    TABLE_INCOMPLETE, /* a sync has begun, but not completed it (registry/progress.h) */
     TABLE_PARTIAL,    /* enough to serve; another cluster, or some manifests, are still unknown */
     TABLE_COMPLETE,   /* what is not in the table does not exist */
 };
 enum table_state table_state(const struct svc_table *t);
 bool table_synced(const struct svc_table *t);   /* TABLE_PARTIAL or better: proxies may replace their rules */
 bool table_complete(const struct svc_table *t); /* only then may a reader say that something does not exist */
+/* Is there nothing to wait for? Also true without any sync: a process may be started before it, or never need one. */
+bool table_ready(const struct svc_table *t);
 /* Why a missing name may exist all the same, for messages; "" if the table is complete. */
 const char *table_why_incomplete(const struct svc_table *t);
 int64_t table_stale_ms(const struct svc_table *t);        /* 0: fresh; -1: never synced */
