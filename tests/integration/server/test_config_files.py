@@ -55,7 +55,7 @@ def test_a_space_after_a_continuation_is_named(build_dir, tmp_path):
 
 def test_an_endless_file_is_refused_in_little_memory(build_dir):
     done = subprocess.run([build_dir / "quoll", "server", "/dev/zero"], capture_output=True, text=True, timeout=20,
-                          preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (256 << 20, 256 << 20)), check=False)
+                          preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (256 << 20,) * 2), check=False)
     assert done.returncode != 0 and "/dev/zero: the file is too large, the limit is 1 MiB" in done.stderr
 
 

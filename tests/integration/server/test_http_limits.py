@@ -21,7 +21,8 @@ def status_of(up, request):
 
 
 def post(length, body=b""):
-    return b"POST /commands/shed HTTP/1.1\r\nHost: a\r\nAuthorization: ip\r\nContent-Length: %d\r\n\r\n%s" % (length, body)
+    head = b"POST /commands/shed HTTP/1.1\r\nHost: a\r\nAuthorization: ip\r\nContent-Length: %d\r\n\r\n"
+    return head % length + body
 
 
 CASES = {
