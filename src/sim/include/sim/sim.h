@@ -3,7 +3,7 @@
  * Purpose    Servers (storage, peer, core: the object files that ship), virtual clients, network,
  *            disks and clocks, and a schedule of faults, all decided by the seed. After every event
  *            the invariants are checked, at the end the history and the trees; see
- *            docs/simulator.md.
+ *            docs/internals/simulator.md.
  * Promise    The same options give the same run, bit for bit: sim_result.trace_hash says so. On any
  *            machine, in any process, with any log level.
  * Threading  One run at a time per process (the code under test has per-process switches); runs may
