@@ -116,8 +116,9 @@ static int keep_alone(const struct quorum_config *c, int64_t sid, struct quorum_
 
     if (!quorum_config_member(c, sid))
         return failure_set(err, RC_INVAL,
-                           "server %lld was taken off the list of members, and has missed what was written since. To "
-                           "begin a new ensemble with what it has: 'quoll snapshot restore'",
+                           "cannot recover a removed member: server %lld is not in the membership and lacks the "
+                           "writes since its removal. To bootstrap a new ensemble from its data, use 'quoll snapshot "
+                           "restore'",
                            (long long)sid);
     for (size_t i = 0; i < c->members_len; i++)
         if (c->members[i].sid != sid)
@@ -142,8 +143,10 @@ static int config_of_directory(struct server_config *cfg, const char *dir, struc
     if (rc == 0)
         rc = dynconf_recall(&disk, sid, &m, err);
     if (rc == 0)
-        rc = m.members ? keep_alone(m.members, sid, &cfg->members, err)
-                       : failure_set(err, RC_NOTFOUND, "%s knows of no ensemble: the server's zoo.cfg is needed", dir);
+        rc = m.members
+                 ? keep_alone(m.members, sid, &cfg->members, err)
+                 : failure_set(err, RC_NOTFOUND,
+                               "no members file in %s: pass the server's zoo.cfg instead of its data directory", dir);
     dynconf_memory_done(&m);
     return rc;
 }
@@ -176,8 +179,10 @@ int server_accept_history(const char *path, bool accepted, struct wr *report, st
     if (rc == 0)
         rc = look_at_disk(&l, accepted, err);
     if (rc == 0 && l.last_zxid == 0 && l.cfg.members)
-        rc =
-            failure_set(err, RC_NOTFOUND, "%s holds no data: this is for the server that has the most", l.cfg.data_dir);
+        rc = failure_set(err, RC_NOTFOUND,
+                         "no data to recover in %s: run this command on the server with the highest zxid, and "
+                         "check its dataLogDir",
+                         l.cfg.data_dir);
     if (rc == 0)
         describe(&l, report);
     if (rc == 0 && accepted)

@@ -200,9 +200,9 @@ int dynconf_check_logs(const struct storage_config *disk, const struct dynconf_m
     if (m->facts.recorded != MEMORY_UNKNOWN || !storage_lacks_apaches_logs(disk))
         return 0;
     return failure_set(err, RC_INVAL,
-                       "%s has a snapshot of Apache's server, and no transaction log: the newest writes are in its "
-                       "dataLogDir, which has to be set here, too. If there are no logs: begin with an empty "
-                       "directory and the same myid, and the other servers send what it had",
+                       "transaction logs missing: %s has a snapshot from Apache ZooKeeper but no log. Set "
+                       "dataLogDir as on the Apache server. If the logs are lost, empty the directory except for "
+                       "myid; the server then syncs from the others",
                        disk->data_dir);
 }
 
@@ -237,24 +237,24 @@ static int dynconf_settle_members(const char *data_dir, int64_t my_sid, struct q
 
     if (quorum_config_member(kept, my_sid)) {
         if (!quorum_config_same_members(kept, *members))
-            log_warn(
-                "config",
-                "the members were changed while the ensemble ran: going by version %llx in %s/members; what zoo.cfg "
-                "says of them is older, version %llx",
-                (unsigned long long)kept->version, data_dir, (unsigned long long)(*members)->version);
+            log_warn("config",
+                     "membership in zoo.cfg is outdated: using version %llx from %s/members instead of version "
+                     "%llx",
+                     (unsigned long long)kept->version, data_dir, (unsigned long long)(*members)->version);
         quorum_config_unref(*members);
         *members = quorum_config_ref(kept);
         return 0;
     }
     if (!quorum_config_is_voter(*members, my_sid))
         return 0; /* it asks to be taken in, as it should */
-    log_warn(
-        "config",
-        "server %lld was removed from the ensemble, by version %llx: it follows without a vote until it is added again",
-        (long long)my_sid, (unsigned long long)kept->version);
-    if (without_vote(*members, my_sid, &observing, err) < 0)
+    log_warn("config",
+             "removed from the ensemble: server %lld is not in configuration version %llx. It follows "
+             "without a vote until it is added again",
+             (long long)my_sid, (unsigned long long)kept->version);
+    if (without_vote(*members, my_sid, &observing, err) != 0)
         return failure_set(err, RC_INVAL,
-                           "server %lld was removed from its ensemble, and zoo.cfg names no other voter to join: %s",
+                           "removed from the ensemble: server %lld cannot rejoin because zoo.cfg lists no other "
+                           "voter (%s). Add the current members to zoo.cfg",
                            (long long)my_sid, err->text);
     quorum_config_unref(*members);
     *members = observing;
@@ -297,7 +297,7 @@ int dynconf_settle(const struct storage_config *disk, int64_t my_sid, struct dyn
 /* Beside zoo.cfg it is for others, and often not ours to write. */
 static void not_shown(const char *why)
 {
-    log_info("quorum", "the list of members is kept in the data directory only: %s", why);
+    log_info("quorum", "configuration files not updated: %s. The membership is stored in the data directory only", why);
 }
 
 void dynconf_seen(const struct dynconf_keeper *k, const struct quorum_config *c)
@@ -311,7 +311,7 @@ void dynconf_seen(const struct dynconf_keeper *k, const struct quorum_config *c)
             dynconf_drop_next(k->disk->vfs, k->cfg_path);
     } else {
         if (dynconf_write_next(k->disk->vfs, base, c, &err) < 0)
-            log_error("quorum", "the proposed list of members is not kept: %s", err.text); /* the log has it, too */
+            log_error("quorum", "cannot store the proposed configuration: %s", err.text); /* the log has it, too */
         if (k->cfg_path && dynconf_write_next(k->disk->vfs, k->cfg_path, c, &err) < 0)
             not_shown(err.text);
     }

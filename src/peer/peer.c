@@ -161,7 +161,7 @@ void peer_replay(struct peer *p, struct buf txn)
     int rc = core_replay(p->core, txn);
     p->host.tree_unlock(p->host.data);
     if (rc < 0)
-        peer_die(p, ZAB_EXIT_COMMIT_MISMATCH, "a transaction of the leader cannot be applied");
+        peer_die(p, ZAB_EXIT_COMMIT_MISMATCH, "cannot apply a transaction from the leader");
     p->host.applied(p->host.data, tree_last_zxid(p->tree));
 }
 
@@ -402,9 +402,7 @@ void peer_memory_gone(struct peer *p)
 {
     if (!p->vouchers || p->datadir.logs_missing)
         return;
-    log_warn("quorum",
-             "%s/members is gone, without which this server's history would prove nothing after a restart: writing it "
-             "again",
+    log_warn("quorum", "members file deleted while the server runs: writing %s/members again",
              p->host.storage->data_dir);
     peer_datadir_event(p, DATADIR_ON_SAVE, p->vouchers);
 }

@@ -39,13 +39,15 @@ static int peer_change_members(struct peer *p, const struct quorum_config *from,
     free(leaving);
     free(members);
     if (rc < 0) {
-        log_warn("quorum", "reconfiguration refused: %s", ok ? why.text : "a NUL in the request");
+        log_warn("quorum", "reconfiguration refused: %s", ok ? why.text : "the request contains a NUL byte");
         return rc;
     }
     const struct quorum_member *m = quorum_config_unreachable(next);
     if (m) {
-        log_warn("quorum", "reconfiguration refused: the others cannot reach server %lld at %s", (long long)m->sid,
-                 m->addrs[0].host);
+        log_warn("quorum",
+                 "reconfiguration refused: server %lld has the address %s, which the other servers cannot "
+                 "reach",
+                 (long long)m->sid, m->addrs[0].host);
         quorum_config_unref(next);
         return RC_INVAL;
     }
@@ -62,7 +64,9 @@ int32_t config_request(void *peer, const struct reconfig_request *q, int64_t zxi
     if (p->seen && p->seen->version != p->committed->version)
         return ZK_RECONFIGINPROGRESS;
     if (q->cur_config_id != -1 && q->cur_config_id != p->committed->version) {
-        log_warn("quorum", "reconfiguration refused: made for version %llx, this is %llx",
+        log_warn("quorum",
+                 "reconfiguration refused: version mismatch: the request expects %llx, the current version "
+                 "is %llx",
                  (unsigned long long)q->cur_config_id, (unsigned long long)p->committed->version);
         return ZK_BADVERSION;
     }
@@ -70,7 +74,8 @@ int32_t config_request(void *peer, const struct reconfig_request *q, int64_t zxi
     if (rc < 0)
         return rc == RC_MALFORMED ? ZK_MARSHALLINGERROR : ZK_BADARGUMENTS;
     if (!zab_leader_has_synced_quorum(p->leader, p->asked)) {
-        log_warn("quorum", "reconfiguration refused: no quorum of the new configuration is connected and in step");
+        log_warn("quorum", "reconfiguration refused: no quorum of the new configuration is connected and in sync. "
+                           "Start the new servers first");
         return ZK_NEWCONFIGNOQUORUM;
     }
     *ret_text = p->asked->text;
@@ -100,13 +105,13 @@ void peer_want_members(struct peer *p, const struct quorum_config *wanted)
     servers_in_step(p, &in_step);
     struct quorum_step s = quorum_next_step(p->committed, wanted, &in_step);
     if (s.joining.n > 0 || s.leaving.n > 0) {
-        log_info("quorum", "changing the members: joining %s, leaving %s", s.joining.n ? wr_cstr(&s.joining) : "none",
+        log_info("quorum", "reconfiguring: joining %s, leaving %s", s.joining.n ? wr_cstr(&s.joining) : "none",
                  s.leaving.n ? wr_cstr(&s.leaving) : "none");
         core_reconfigure(p->core, s.joining.n ? wr_cstr(&s.joining) : NULL, s.leaving.n ? wr_cstr(&s.leaving) : NULL);
     } else if (strcmp(s.waits.text, p->unmet.text) != 0) {
         p->unmet = s.waits;
         if (*s.waits.text)
-            log_info("quorum", "the members are not yet those that are wanted: %s", s.waits.text);
+            log_info("quorum", "reconfiguration postponed: %s", s.waits.text);
     }
     quorum_step_done(&s);
     sid_set_done(&in_step);
@@ -204,7 +209,7 @@ static bool may_drop_seen(const struct peer *p)
 
 static void drop_seen(struct peer *p)
 {
-    log_info("quorum", "the configuration that was proposed is not in our history: it is forgotten");
+    log_info("quorum", "discarding a proposed configuration: its transaction is not in this server's log");
     if (p->host.config_seen)
         p->host.config_seen(p->host.data, NULL);
     quorum_config_unref(p->seen);
@@ -241,11 +246,14 @@ int config_recover(struct peer *p, struct failure *err)
     if (!p->host.memory.members && all_moved(c, p->committed)) {
         quorum_config_unref(c);
         return failure_set(err, RC_INVAL,
-                           "%s has the data of another ensemble: its members are at other addresses than those in "
-                           "zoo.cfg. To begin an ensemble with this data: 'quoll snapshot restore'",
+                           "data of another ensemble in %s: none of its members has the address that zoo.cfg gives. "
+                           "To bootstrap a new ensemble from this data, use 'quoll snapshot restore'",
                            p->host.cfg->data_dir);
     }
-    log_warn("quorum", "the log holds a configuration that no file does: version %llx", (unsigned long long)c->version);
+    log_warn("quorum",
+             "configuration recovered from the transaction log: version %llx is in no configuration "
+             "file and counts as proposed",
+             (unsigned long long)c->version);
     quorum_config_unref(p->seen);
     p->seen = c;
     return 0;

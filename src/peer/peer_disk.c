@@ -24,7 +24,7 @@ void peer_write_epoch(struct peer *p, enum storage_epoch which, int64_t epoch)
     if (epoch == present)
         return;
     if (storage_epoch_write(p->host.storage, which, epoch, &err) < 0) {
-        peer_disk_fail(p, "epoch file", &err);
+        peer_disk_fail(p, "cannot store the epoch", &err);
         return;
     }
     if (which == STORAGE_EPOCH_ACCEPTED)
@@ -41,7 +41,7 @@ void peer_announce(struct peer *p, int64_t zxid)
     if (epoch <= p->epochs.current || epoch == p->announced)
         return;
     if (storage_epoch_announce(p->host.storage, epoch, &err) < 0)
-        peer_disk_fail(p, "epoch file", &err);
+        peer_disk_fail(p, "cannot store the epoch", &err);
     p->announced = epoch;
 }
 
@@ -78,7 +78,7 @@ void peer_watch_log(struct peer *p)
     p->polled_ms = p->now_ms;
     if (p->stuck_ms <= (int64_t)tick * p->host.cfg->sync_limit || p->draining || p->stopped)
         return;
-    log_error("quorum", "the disk has not finished a write for %lld ms: leaving the quorum until it has",
+    log_error("quorum", "disk stalled: a write has been pending for %lld ms; leaving the quorum until it completes",
               (long long)p->stuck_ms);
     p->stuck_ms = 0;
     if (p->leader)
@@ -145,7 +145,8 @@ void peer_fill_window(struct peer *p)
     zab_window_reset(p->window, last);
     int rc = storage_each_recent(p->host.storage, last, count, fill_one, &f, &err);
     if (rc < 0)
-        log_warn("quorum", "the last transactions cannot be read again: %s", err.text);
+        log_warn("quorum", "cannot cache the latest transactions, so followers may need a snapshot to sync: %s",
+                 err.text);
     if (rc < 0 || zab_window_max(p->window) != last)
         zab_window_reset(p->window, last);
 }
@@ -167,7 +168,7 @@ void peer_reload(struct peer *p)
     peer_log_moved(p, r.last_zxid);
     /* A synchronisation may have stopped between the log and the epoch file. */
     if (storage_epochs_load(p->host.storage, r.last_zxid, &p->epochs, &err) < 0)
-        peer_disk_fail(p, "epoch files", &err);
+        peer_disk_fail(p, "cannot load the epoch files", &err);
     p->announced = 0; /* loading the files has removed it */
     peer_fill_window(p);
     log_info("quorum", "recovered zxid 0x%llx from disk", (unsigned long long)r.last_zxid);
@@ -184,7 +185,7 @@ int peer_truncate(struct peer *p, int64_t zxid)
     history_changes(p);
     int rc = storage_truncate(p->host.storage, zxid, &r, &err);
     if (rc < 0) {
-        log_error("quorum", "truncating the log: %s", err.text);
+        log_error("quorum", "cannot truncate the log: %s", err.text);
         return rc;
     }
     peer_set_tree(p, r.tree);
@@ -200,7 +201,7 @@ int peer_rewind(struct peer *p, int64_t zxid)
     close_log_file(p);
     int rc = storage_rewind(p->host.storage, zxid, &r, &err);
     if (rc < 0)
-        log_error("quorum", "going back to zxid 0x%llx: %s", (unsigned long long)zxid, err.text);
+        log_error("quorum", "cannot roll back to zxid 0x%llx: %s", (unsigned long long)zxid, err.text);
     else
         peer_set_tree(p, r.tree);
     return rc;
@@ -215,13 +216,13 @@ static bool keep_imported(struct peer *p)
     char *name;
 
     if (storage_cut(disk, 0, (struct storage_teller){ 0 }, &name, &err) < 0) {
-        peer_disk_fail(p, "moving the history", &err);
+        peer_disk_fail(p, "cannot move the imported data aside", &err);
         return false;
     }
-    char *logs = disk->log_dir ? x_asprintf(", its logs to %s/%s", disk->log_dir, name) : x_strdup("");
+    char *logs = disk->log_dir ? x_asprintf(", logs to %s/%s", disk->log_dir, name) : x_strdup("");
     log_warn("quorum",
-             "the ensemble goes on without what this server had, which no ensemble has served: that was moved to "
-             "%s/%s%s",
+             "local data replaced by the leader's: it came from a backup or a standalone server, or "
+             "lacked the members file; old files moved to %s/%s%s",
              disk->data_dir, name, logs);
     free(logs);
     free(name);
@@ -260,7 +261,8 @@ void peer_keep_unlogged(struct peer *p)
     if (!p->unlogged || (election_role(p->election) == MEMBER_OBSERVER && !peer_votes_in_proposed(p)))
         return;
     p->unlogged = false;
-    log_info("quorum", "no observer without a log any more: keeping what is in memory");
+    log_info("quorum", "observer becomes a voter: writing a snapshot, since it kept no transaction log "
+                       "(syncEnabled=false)");
     peer_store_snapshot(p, tree_last_zxid(p->tree));
     config_served(p, NULL);
 }

@@ -21,13 +21,13 @@ void peer_hand_over(struct peer *p, int64_t to)
         return;
     int rc = zab_leader_hand_over(p->leader, to);
     if (rc == 0) {
-        log_info("quorum", "handing over to another server");
+        log_info("quorum", "transferring leadership");
         p->handing_over = p->holding = true;
     } else {
-        log_info("quorum", "no planned hand-over: %s",
-                 rc == RC_UNSUPPORTED ? "Apache's servers do not know it"
-                 : rc == RC_BUSY      ? "another change is under way"
-                                      : "no such follower is in step");
+        log_info("quorum", "leadership transfer not possible: %s",
+                 rc == RC_UNSUPPORTED ? "a member runs Apache ZooKeeper or a Quoll release without this feature"
+                 : rc == RC_BUSY      ? "another transfer or a reconfiguration is in progress"
+                                      : "no suitable follower is in sync");
     }
 }
 
@@ -144,7 +144,7 @@ void handover_serve(struct peer *p, enum core_role role, int64_t epoch)
         int64_t zxid = p->later.entries.items[i].zxid;
 
         if (core_learner_txn(p->core, zxid, later_txn(p, i)) < 0) {
-            peer_die(p, ZAB_EXIT_COMMIT_MISMATCH, "a transaction of the leader cannot be applied");
+            peer_die(p, ZAB_EXIT_COMMIT_MISMATCH, "cannot apply a transaction from the leader");
             break;
         }
         core_committed(p->core, zxid);
@@ -186,7 +186,7 @@ void handover_done(struct peer *p, const struct done *d)
 
 static void go_on(struct peer *p, const char *why)
 {
-    log_info("quorum", "no hand-over: %s", why);
+    log_info("quorum", "leadership transfer cancelled: %s", why);
     p->holding = p->handing_over = false;
 }
 
@@ -229,7 +229,7 @@ int64_t handover_next_wake(const struct peer *p)
 /* The next leader may be dead, or too few servers may have heard of it. */
 static void give_up_keeping(struct peer *p)
 {
-    log_warn("quorum", "the hand-over has not come to its end: looking for a leader");
+    log_warn("quorum", "leadership transfer timed out: starting an election");
     peer_leave_core(p);
     if (p->leader)
         zab_leader_stop(p->leader);

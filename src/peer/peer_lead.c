@@ -20,7 +20,7 @@ void lead_begin(struct peer *p)
     p->applied_told = tree_last_zxid(p->tree);
     p->leader = zab_leader_new(&opt);
     if (p->host.net->lead_start(p->net) < 0)
-        lead_failed(p, "the configuration does not name this server");
+        lead_failed(p, "this server is not in the configuration");
 }
 
 static void log_job_end(struct peer *p, size_t i)
@@ -80,7 +80,7 @@ void lead_peer_closed(void *data, uint64_t conn, const char *why)
 {
     struct peer *p = data;
 
-    log_info("quorum", "lost a learner: %s", why);
+    log_info("quorum", "learner disconnected: %s", why);
     if (p->leader)
         zab_leader_peer_closed(p->leader, conn);
 }
@@ -158,7 +158,7 @@ static int log_job_open(struct peer *p, struct log_job *job)
     int rc = txnlog_reader_open(p->host.storage, job->from, &job->reader, &err);
 
     if (rc < 0)
-        log_warn("quorum", "reading the log for a learner: %s", err.text);
+        log_warn("quorum", "cannot read the transaction log to sync a learner: %s", err.text);
     return rc;
 }
 
@@ -187,7 +187,7 @@ static int log_job_slice(struct peer *p, struct log_job *job)
     for (int i = 0; rc == 0 && i < LOG_SLICE && bytes < LOG_SLICE_BYTES; i++) {
         rc = txnlog_reader_next(job->reader, &h, &txn, &err);
         if (rc < 0) {
-            log_warn("quorum", "reading the log for a learner: %s", err.text);
+            log_warn("quorum", "cannot read the transaction log to sync a learner: %s", err.text);
             return rc;
         }
         if (rc == 0 || h.zxid > job->to)
@@ -272,7 +272,7 @@ void lead_effect(struct peer *p, const struct zab_effect *e)
         p->host.net->peer_send(p->net, e->conn, e->bytes);
         return;
     case ZAB_CLOSE:
-        log_info("quorum", "closing a learner's connection: %s", e->text ? e->text : "");
+        log_info("quorum", "disconnecting a learner: %s", e->text ? e->text : "");
         p->host.net->peer_close_after_flush(p->net, e->conn);
         return;
     case ZAB_SEND_SNAPSHOT:

@@ -58,7 +58,7 @@ void learn_connect(struct peer *p)
     if (m)
         p->host.net->follow(p->net, m, (int64_t)ticks * cfg->tick_ms, p->now_ms);
     else
-        learn_closed(p, "no configuration names it");
+        learn_closed(p, "the leader is not in this server's configuration");
 }
 
 void learn_end(struct peer *p)
@@ -108,7 +108,7 @@ void learn_closed(void *data, const char *why)
 {
     struct peer *p = data;
 
-    log_info("quorum", "the connection to the leader is closed: %s", why);
+    log_info("quorum", "connection to the leader closed: %s", why);
     if (p->learner)
         zab_learner_closed(p->learner);
 }
@@ -123,7 +123,7 @@ static void loaded(struct peer *p, int rc)
     if (rc == 0)
         rc = snap_decoder_take(p->decoder, p->snap_zxid, &t, &err);
     if (rc < 0)
-        log_warn("quorum", "the leader's snapshot: %s", err.text);
+        log_warn("quorum", "cannot load the leader's snapshot: %s", err.text);
     else
         peer_set_tree(p, t);
     snap_decoder_free(p->decoder);
@@ -144,7 +144,7 @@ static int64_t take_snapshot(void *data, const uint8_t *bytes, size_t n, bool *r
     if (rc == RC_SHORT)
         return (int64_t)n;
     if (rc < 0) {
-        log_warn("quorum", "the leader's snapshot: %s", err.text);
+        log_warn("quorum", "cannot load the leader's snapshot: %s", err.text);
         return rc; /* the connection is closed, and the machine hears of that */
     }
     *ret_end = true;
@@ -175,8 +175,8 @@ static void commit(struct peer *p, const struct zab_effect *e)
     peer_note_commit(p, e->bytes);
     int rc = core_learner_txn(p->core, e->zxid, e->bytes);
     if (rc < 0) {
-        log_error("quorum", "the leader's transaction 0x%llx is malformed", (unsigned long long)e->zxid);
-        peer_die(p, ZAB_EXIT_COMMIT_MISMATCH, "a committed transaction cannot be applied");
+        log_error("quorum", "malformed transaction from the leader: zxid 0x%llx", (unsigned long long)e->zxid);
+        peer_die(p, ZAB_EXIT_COMMIT_MISMATCH, "cannot apply a committed transaction");
         return;
     }
     core_committed(p->core, e->zxid);

@@ -62,7 +62,7 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
     if (kept) /* servers that come later get our last message first: it has to name the new leader */
         role_call_voters(p, true);
     log_info("quorum", "serving as %s in epoch %lld, %lld ms after %s began", as, (long long)epoch,
-             (long long)(p->now_ms - p->looking_ms), kept ? "the hand-over" : "the election");
+             (long long)(p->now_ms - p->looking_ms), kept ? "the leadership transfer" : "the election");
 }
 
 /* ---- looking for a leader ---- */
@@ -96,12 +96,12 @@ static void say_who_is_missing(struct peer *p)
         (void)sid_set_add(kind, sid); /* each is in voters once */
     }
     bool enough = quorum_view_has_quorum(peer_view(p), &here);
-    wr_text(&w, "too few voters are here to elect a leader");
+    wr_text(&w, "no quorum: too few voters are available to elect a leader");
     if (p->overrules && missing.len > 0)
-        wr_printf(&w, ". Their addresses are those in %s/members, not in zoo.cfg", p->host.storage->data_dir);
-    say_which(". Not connected: ", &missing, &w);
-    say_which(". Of another ensemble: ", &foreign, &w);
-    say_which(". Without data, so without a vote: ", &blank, &w);
+        wr_printf(&w, ". The addresses come from %s/members, not from zoo.cfg", p->host.storage->data_dir);
+    say_which(". Unreachable: ", &missing, &w);
+    say_which(". In another ensemble: ", &foreign, &w);
+    say_which(". Not voting for lack of data: ", &blank, &w);
     peer_explain(p, enough ? "" : wr_cstr(&w));
     wr_done(&w);
     sid_set_done(&voters);
@@ -116,16 +116,19 @@ static void say_whom_we_wait_for(struct peer *p)
     struct wr w = wr_init(0);
 
     election_unheard(p->election, &unheard);
-    wr_text(&w, peer_is_imported(p) ? "no ensemble has served the data of this server, so it does not vote before "
-                                    : "this server has no data yet, or lost it, so it does not vote before ");
+    wr_text(&w, peer_is_imported(p)
+                    ? "waiting for all voters: this server has imported data, so it does not vote until "
+                    : "waiting for all voters: this server's data is missing or incomplete, so it does not vote "
+                      "until ");
     if (p->host.cfg->db_autocreate || peer_is_imported(p)) {
-        wr_text(&w, "it has heard from all other voters, which may have some. Missing: ");
+        wr_text(&w, "all other voters are reachable and in leader election. Missing: ");
         sid_set_print(&unheard, "server ", &w);
-        wr_text(&w, ". If no server of this ensemble ever had data, and it is to begin without them");
+        wr_text(&w, ". To bootstrap a new ensemble without them, and only if none of them has data");
     } else {
-        wr_text(&w, "it has followed a leader (db.autocreate=false). If no server of this ensemble ever had data");
+        wr_text(&w, "a leader has synced it (db.autocreate=false). To bootstrap a new ensemble, and only if "
+                    "no server has data");
     }
-    wr_text(&w, ": make an empty file 'initialize' in the data directory of each server, and restart them");
+    wr_text(&w, ", create an empty file 'initialize' in the data directory of each server and restart them");
     peer_explain(p, wr_cstr(&w));
     wr_done(&w);
     sid_set_done(&unheard);
@@ -274,8 +277,8 @@ static void look_soon(struct peer *p)
     }
     if (p->state == ZAB_LEADING)
         log_warn("quorum",
-                 "elected %d times in a row, and no quorum came: another server may lead now. Can the others connect "
-                 "to our quorum port?",
+                 "no quorum connected after winning %d elections in a row: pausing so that another server "
+                 "can lead. Check that the other servers can reach this server's quorum port",
                  p->vain_leads);
     if (p->state != ZAB_OBSERVING)
         election_rest(p->election);
@@ -385,6 +388,15 @@ void role_over(struct peer *p)
     p->reassigned = false;
 }
 
+/* Whoever stops a machine for another reason than a shutdown has logged that reason. */
+static void say_why_role_ends(const struct peer *p, const struct zab_effect *stop)
+{
+    const char *what = p->state == ZAB_LEADING ? "stepping down as leader" : "stopped following the leader";
+    const char *asked = p->ending ? "shutdown requested" : "starting a new election";
+
+    log_info("quorum", "%s: %s", what, stop->stop == ZAB_STOP_ASKED || !stop->text ? asked : stop->text);
+}
+
 /* The machine said how it ended; the tail of the log has been applied. A disk that hangs holds up
  * this server alone: it closes its connections, and does not vote until it knows what the disk
  * holds. */
@@ -397,10 +409,9 @@ void role_end(struct peer *p)
         handover_keep(p);
     else
         peer_leave_core(p);
-    log_info("quorum", "%s no longer: %s%s%s", zab_state_str(p->state), zab_stop_str(stop.stop), stop.text ? ": " : "",
-             stop.text ? stop.text : "");
+    say_why_role_ends(p, &stop);
     if (stop.stop == ZAB_STOP_FATAL) {
-        peer_die(p, stop.exit_code, stop.text ? stop.text : "the leader's history contradicts ours");
+        peer_die(p, stop.exit_code, stop.text ? stop.text : "the leader's transactions conflict with this server's");
         return;
     }
     if (p->leader) {
@@ -451,7 +462,7 @@ static void give_up_early(struct peer *p)
 static void deserted(struct peer *p, int64_t sid)
 {
     if (p->leader && leave_before(p, ZAB_LEADER_SERVING))
-        log_info("quorum", "server %lld looks for a leader again: without it no quorum has elected us", (long long)sid);
+        log_info("quorum", "quorum lost before serving: server %lld has started a new election", (long long)sid);
 }
 
 /* The server that was elected says that it does not lead. If we still try to connect to it, we
@@ -464,7 +475,7 @@ static void leader_looking(struct peer *p)
         return;
     zab_learner_stats(p->learner, &st);
     if (st.phase == ZAB_LEARNER_CONNECTING)
-        learn_closed(p, "it looks for a leader itself");
+        learn_closed(p, "the elected server has started a new election");
 }
 
 bool role_elect(struct peer *p)
@@ -500,9 +511,9 @@ bool role_elect(struct peer *p)
             /* Each of the two ensembles has writes that the other one lacks, so a person has to
              * decide. */
             peer_die(p, 0,
-                     "this server began an ensemble of its own, with an empty disk and an old list of members, while "
-                     "the others have theirs. Move `members` and `version-2` out of its data directory, and start it "
-                     "again: it joins them");
+                     "second ensemble detected: this server bootstrapped from an empty disk and an outdated "
+                     "membership, while the other members have their data. Move 'members' and 'version-2' out "
+                     "of its data directory and restart it to join them");
             break;
         case ELECTION_LEADER_LOOKING:
             leader_looking(p);

@@ -74,7 +74,7 @@ static void set_ensemble(struct peer *p, uint64_t ensemble)
     ASSERT(p->serving && ensemble > p->known.ensemble);
     p->known.ensemble = ensemble;
     if (ensemble & FOUNDED)
-        log_info("quorum", "the identity of the ensemble is %016llx", (unsigned long long)ensemble);
+        log_info("quorum", "the ensemble ID is %016llx", (unsigned long long)ensemble);
     if (p->leader)
         zab_leader_set_ensemble(p->leader, trust_ensemble(p));
     trust_keep(p);
@@ -117,13 +117,13 @@ static void warn_of_foreigner(const struct peer *p, int64_t sid, uint64_t ensemb
 {
     const struct quorum_member *m = quorum_config_member(p->committed, sid);
     char *at = m ? x_asprintf("at %s:%d", m->addrs[0].host, m->addrs[0].election_port)
-                 : x_strdup("which our list of servers does not have");
+                 : x_strdup("not in this server's configuration");
 
-    log_warn(
-        "quorum",
-        "server %lld, %s, belongs to another ensemble (%016llx, ours is %016llx): we ignore it. An address, or the "
-        "list of servers, is wrong here or there. If that server is to join us, empty its data directory",
-        (long long)sid, at, (unsigned long long)ensemble, (unsigned long long)p->known.ensemble);
+    log_warn("quorum",
+             "ensemble ID mismatch: ignoring server %lld (%s), which belongs to another ensemble (its "
+             "ID %016llx, local ID %016llx). Check the server addresses on both sides. To make that "
+             "server join this ensemble, empty its data directory",
+             (long long)sid, at, (unsigned long long)ensemble, (unsigned long long)p->known.ensemble);
     free(at);
 }
 
@@ -135,8 +135,9 @@ static void compare_disk(struct peer *p, int64_t sid, int64_t had)
         election_state(p->election) != ZAB_LOOKING)
         return;
     log_warn("quorum",
-             "server %lld knows that this one had zxid 0x%llx, and its disk is older than that: the history proves "
-             "nothing until it has been compared with the others'",
+             "data directory rolled back: server %lld reports that this server had zxid 0x%llx, but "
+             "its disk is older. The server does not vote until all other voters are reachable or a "
+             "leader has synced it",
              (long long)sid, (unsigned long long)had);
     peer_datadir_event(p, DATADIR_ON_ROLLED_BACK, p->committed);
     if (p->look_due_ms == 0)

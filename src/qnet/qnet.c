@@ -69,7 +69,7 @@ void qnet_gripe(struct qnet *q, const char *fmt, ...)
 
     if (now - q->gripe_since_ms >= GRIPE_WINDOW_MS) {
         if (q->gripes_kept > 0)
-            log_warn("quorum", "%u more lines like these were left out", q->gripes_kept);
+            log_warn("quorum", "%u similar messages were suppressed", q->gripes_kept);
         q->gripe_since_ms = now;
         q->gripes = q->gripes_kept = 0;
     }
@@ -286,7 +286,7 @@ static bool one_conn_timer(struct qnet *q)
         if (c->auth && auth_skip(c))
             return true;
         if (c->role == QCONN_HELLO && !c->auth)
-            qnet_gripe(q, "%s said nothing on the election port in time: connection closed", c->from);
+            qnet_gripe(q, "election connection timed out: %s sent no initial message", c->from);
         c->deadline_ms = QNET_NEVER;
         qconn_fail(c, "timed out");
         return true;

@@ -74,7 +74,7 @@ static void auth_refused(struct qconn *c)
     struct failure why = { "" };
 
     failure_set(&why, RC_DENIED, "SASL: %s", qauth_why(c->auth));
-    qnet_gripe(q, "%s, %s port: %s: connection closed", c->from, port_of(c), why.text);
+    qnet_gripe(q, "quorum authentication failed with %s on the %s port: %s", c->from, port_of(c), why.text);
     qauth_free(c->auth);
     c->auth = NULL;
     if (is_server(c)) {
@@ -103,11 +103,12 @@ void auth_input(struct qconn *c)
         break;
     case QAUTH_DONE:
         if (is_server(c))
-            log_info("quorum", "%s, %s port: authenticated as %s", c->from, port_of(c), qauth_user(c->auth));
+            log_info("quorum", "quorum peer %s on the %s port authenticated as %s", c->from, port_of(c),
+                     qauth_user(c->auth));
         auth_go_on(c);
         break;
     case QAUTH_NONE:
-        log_debug("quorum", "%s, %s port: does not authenticate", c->from, port_of(c));
+        log_debug("quorum", "quorum peer %s on the %s port does not authenticate", c->from, port_of(c));
         auth_go_on(c);
         break;
     case QAUTH_FAILED:
@@ -128,5 +129,6 @@ bool auth_skip(struct qconn *c)
 void auth_abort(struct qconn *c, const char *why)
 {
     if (!is_server(c) || c->q->opt.sasl_required)
-        qnet_gripe(c->q, "%s, %s port: SASL did not come to an end: %s", c->from, port_of(c), why);
+        qnet_gripe(c->q, "quorum authentication interrupted with %s on the %s port: SASL: %s", c->from, port_of(c),
+                   why);
 }

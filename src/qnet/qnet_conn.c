@@ -239,7 +239,7 @@ struct qconn *qconn_new(struct qnet *q, enum qconn_role role, int fd)
     c->interest = EPOLLIN | EPOLLRDHUP;
     list_push_back(&q->conns, &c->link);
     if (qnet_watch(q, fd, c->interest, &c->source) != 0)
-        qconn_broken(c, "no room in the epoll set");
+        qconn_broken(c, "cannot add the connection to epoll");
     return c;
 }
 
@@ -382,8 +382,9 @@ bool qconn_close_silent(struct qnet *q)
 
         if (c->role != QCONN_HELLO && c->role != QCONN_NEWCOMER)
             continue;
-        qnet_gripe(q, "%s: closed, since too many connections between servers do not say who they are", c->from);
-        qconn_fail(c, "it was silent, and others came");
+        qnet_gripe(q, "too many unidentified connections on the quorum and election ports: closing the one from %s",
+                   c->from);
+        qconn_fail(c, "too many unidentified connections");
         return true;
     }
     return false;
@@ -421,7 +422,7 @@ void qconn_send_bytes(struct qconn *c, const uint8_t *p, size_t n)
     if (c->source.dead || c->broken || n == 0)
         return;
     if (n > c->q->opt.max_queue - MIN(c->q->opt.max_queue, qconn_queued(c))) {
-        qconn_broken(c, "it does not take what is sent to it: too much is waiting");
+        qconn_broken(c, "the send buffer is full: the other server is not reading");
         return;
     }
     out_put(c->streaming ? &c->behind : &c->out, p, n);
@@ -448,7 +449,7 @@ static bool stream_pump(struct qconn *c)
             return false;
         if (n < 0) {
             qconn_stream_done(c, (int)n);
-            qconn_fail(c, "the stream to it failed");
+            qconn_fail(c, "cannot send the snapshot");
             return false;
         }
         c->stream_ended = end;
@@ -471,7 +472,7 @@ static void broke_in_turn(struct qconn *c)
 
     failure_set(&why, RC_IO, "%s", reset_text(c)); /* a copy: the text ends with the connection */
     if (c->tls && !tls_has_shaken_hands(c->tls))
-        qnet_gripe(c->q, "%s: %s: connection closed", c->from, why.text);
+        qnet_gripe(c->q, "quorum TLS handshake failed with %s: %s", c->from, why.text);
     qconn_fail(c, why.text);
 }
 
@@ -669,12 +670,12 @@ void qconn_packets(struct qconn *c, void (*fn)(struct qconn *c, const struct qpa
         if (rc != 0) {
             if (rc == RC_SHORT || rc == RC_TOOBIG)
                 qnet_gripe(q,
-                           "%s sent a packet above our limit of %u bytes: connection closed. jute.maxbuffer must be "
-                           "the same on all servers",
+                           "quorum packet too large: %s exceeded the limit of %u bytes; connection closed. "
+                           "jute.maxbuffer must be the same on all servers",
                            c->from, q->opt.max_buffer);
             else
-                qnet_gripe(q, "%s sent what is no packet between servers (%s): connection closed", c->from, rc_str(rc));
-            qconn_fail(c, "it sent what is no packet");
+                qnet_gripe(q, "invalid quorum packet from %s (%s): connection closed", c->from, rc_str(rc));
+            qconn_fail(c, "invalid packet");
             return;
         }
         qconn_consumed(c, used);

@@ -123,7 +123,7 @@ static void try_next(struct qdial *d)
 static void recall_names(struct qdial *d)
 {
     if (!resolver_recall(d->q->resolver, d->names, d->names_len, &d->addrs))
-        failure_set(&d->why, RC_NOTFOUND, "no address for %s", d->names[0].host);
+        failure_set(&d->why, RC_NOTFOUND, "cannot resolve %s", d->names[0].host);
 }
 
 void qdial_resolved(struct qdial *d, struct resolver_answer *a)
@@ -168,7 +168,7 @@ void qdial_timer(struct qdial *d)
         recall_names(d);
         try_next(d);
     } else {
-        failure_set(&d->why, RC_TIMEOUT, "no answer for the name %s", d->names[0].host);
+        failure_set(&d->why, RC_TIMEOUT, "timed out resolving %s", d->names[0].host);
         qdial_finish(d, -1);
     }
 }

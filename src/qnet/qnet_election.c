@@ -240,7 +240,7 @@ void election_dialed(struct qdial *d, int fd)
     ASSERT(s && s->dial == d);
     s->dial = NULL;
     if (fd < 0) {
-        log_debug("quorum", "no election connection to server %lld: %s", (long long)d->sid, d->why.text);
+        log_debug("quorum", "cannot connect to the election port of server %lld: %s", (long long)d->sid, d->why.text);
         drop_if_unused(q, s);
         return;
     }
@@ -314,15 +314,20 @@ static void greeted(struct qconn *c, const struct hello *h)
     enum conn_action action = conn_decide(false, q->opt.my_sid, sid);
 
     if (action == CONN_REFUSE) {
-        qnet_gripe(q, "%s says that it is server %lld, which we are: connection closed", c->from, (long long)sid);
+        qnet_gripe(q,
+                   "duplicate server ID: %s claims to be server %lld, which is this server; connection "
+                   "closed. Check myid and the server addresses",
+                   c->from, (long long)sid);
         qconn_close(c, 0);
         return;
     }
     /* A server that nobody has configured yet may be about to join. It can ask, and decides
      * nothing. */
     if (!is_member(q, sid) && !qserver_find(q, sid) && strangers(q) >= QNET_STRANGERS_MAX) {
-        qnet_gripe(q, "%s says that it is server %lld, which is in no configuration: too many of those", c->from,
-                   (long long)sid);
+        qnet_gripe(q,
+                   "too many unknown servers: refusing %s, which claims to be server %lld and is in no "
+                   "configuration",
+                   c->from, (long long)sid);
         qconn_close(c, 0);
         return;
     }
@@ -379,7 +384,7 @@ static void read_hello(struct qconn *c)
     if (rc == RC_SHORT && used <= c->in_max)
         return;
     if (rc != 0) {
-        qnet_gripe(c->q, "%s sent no initial message to the election port (%s): connection closed", c->from,
+        qnet_gripe(c->q, "invalid initial message on the election port from %s (%s): connection closed", c->from,
                    rc_str(rc));
         qconn_close(c, 0);
         return;
@@ -407,15 +412,15 @@ static void read_frame(struct qconn *c)
         return;
     }
     if (rc != 0) {
-        qnet_gripe(q, "%s, server %lld, sent a message with a wrong length (%s): connection closed", c->from,
-                   (long long)c->sid, rc_str(rc));
-        qconn_fail(c, "wrong length of a message");
+        qnet_gripe(q, "invalid message length on the election port from %s, server %lld (%s): connection closed",
+                   c->from, (long long)c->sid, rc_str(rc));
+        qconn_fail(c, "invalid message length");
         return;
     }
     qconn_consumed(c, used);
     rc = notification_decode(payload, &n);
     if (rc != 0)
-        qnet_gripe(q, "%s, server %lld, sent a malformed notification: skipped", c->from, (long long)c->sid);
+        qnet_gripe(q, "malformed election notification from %s, server %lld: ignored", c->from, (long long)c->sid);
     else if (q->ev.notification)
         q->ev.notification(q->ev.data, c->sid, &n);
 }
@@ -448,7 +453,7 @@ void qnet_election_send(struct qnet *q, int64_t sid, const struct notification *
     notification_frame(&s->last, n);
     s->queued = s->last.rc == 0;
     if (!s->queued) {
-        log_error("quorum", "a notification for server %lld is too long: not sent", (long long)sid);
+        log_error("quorum", "election notification too long: not sent to server %lld", (long long)sid);
         wr_reset(&s->last);
         return;
     }

@@ -23,7 +23,7 @@ void leader_accepted(struct qnet *q, int fd, const struct sockaddr_storage *from
 
     if (q->peers.len >= QNET_PEERS_MAX) {
         addr_format((const struct sockaddr *)from, text);
-        qnet_gripe(q, "%s: too many connections on the quorum port", text);
+        qnet_gripe(q, "too many connections on the quorum port: refusing %s", text);
         close(fd);
         return;
     }
@@ -49,7 +49,7 @@ void leader_newcomer(struct qconn *c)
     if (rc == RC_SHORT && used <= c->in_max)
         return;
     if (rc != 0) {
-        qnet_gripe(q, "%s sent no packet of a learner to the quorum port (%s): connection closed", c->from,
+        qnet_gripe(q, "invalid first packet on the quorum port from %s (%s): connection closed", c->from,
                    rc_str(rc == RC_SHORT ? RC_TOOBIG : rc));
         qconn_close(c, 0);
         return;

@@ -37,7 +37,7 @@ void qnet_follow(struct qnet *q, const struct quorum_member *leader, int64_t lim
                            .begun_ms = now_ms,
                            .limit_ms = now_ms + limit_ms,
                            .retry_ms = now_ms,
-                           .why = { "no time to connect" } };
+                           .why = { "timed out connecting" } };
     f->names_len = leader->addrs_len;
     f->names = x_calloc(f->names_len, sizeof(*f->names));
     for (size_t i = 0; i < f->names_len; i++)
@@ -180,11 +180,11 @@ static bool give_raw(struct qconn *c)
         return false;
     ASSERT(used <= (int64_t)n);
     if (used < 0) {
-        qconn_fail(c, "the snapshot stream is not right");
+        qconn_fail(c, "the snapshot stream is corrupt");
         return false;
     }
     if (used == 0 && !end && n >= c->in_max) {
-        qconn_fail(c, "the snapshot stream has too large a piece");
+        qconn_fail(c, "a record in the snapshot stream is too large");
         return false;
     }
     qconn_consumed(c, (size_t)used);

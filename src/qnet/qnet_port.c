@@ -82,7 +82,7 @@ static int listen_at(struct qport *p, const struct sockaddr_storage *sa)
  * enough. An address in use is a failure. */
 static int bind_all(struct qport *p, const struct resolver_answer *a, struct failure *err)
 {
-    failure_set(err, RC_UNAVAIL, "no address for %s", p->names[0].host);
+    failure_set(err, RC_UNAVAIL, "cannot resolve %s", p->names[0].host);
     for (size_t i = 0; i < a->n; i++) {
         char text[ADDR_TEXT_MAX];
         int error = listen_at(p, &a->addrs[i]);
@@ -164,7 +164,7 @@ static bool is_own_name_only(const struct qport *p, const struct resolver_answer
 
 void qport_resolved(struct qport *p, const struct resolver_answer *a)
 {
-    struct failure err = { "127.0.1.1 is for this machine alone" };
+    struct failure err = { "it resolves to the loopback address 127.0.1.1" };
 
     p->job = 0;
     int rc = is_own_name_only(p, a) ? RC_UNAVAIL : bind_all(p, a, &err);
@@ -174,8 +174,8 @@ void qport_resolved(struct qport *p, const struct resolver_answer *a)
         /* DNS may still have our old address, or none yet. The other servers know where we are, or
          * soon will, so we do not wait for it. */
         log_warn("quorum",
-                 "%s port: %s is not an address of this machine (%s): listening on all addresses. "
-                 "quorumListenOnAllIPs=true does so always",
+                 "listening on all addresses for the %s port: %s is not an address of this machine (%s). "
+                 "Set quorumListenOnAllIPs=true to make this the intended behaviour",
                  port_name(p), p->names[0].host, err.text);
         bind_wildcard(p);
     } else {

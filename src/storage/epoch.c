@@ -71,7 +71,7 @@ static int write_new(const struct vfs *vfs, const struct epoch_paths *p, int64_t
     struct vfs_file *f;
     int rc = vfs->mkdir(vfs->ctx, p->dir);
     if (rc < 0)
-        return storage_fail_io(err, rc, "make", p->dir);
+        return storage_fail_io(err, rc, "create directory", p->dir);
     rc = vfs->open(vfs->ctx, p->new, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &f);
     if (rc < 0)
         return storage_fail_io(err, rc, "create", p->new);
@@ -142,10 +142,14 @@ static int check_announced(const struct storage_config *cfg, int64_t last_zxid, 
     struct epoch_paths p = paths_of(cfg, STORAGE_EPOCH_CURRENT);
     int rc = read_number(cfg->vfs, p.tmp, STORAGE_EPOCH_MAX, &announced, err);
     if (rc == RC_NOTFOUND)
-        failure_set(err, RC_CORRUPT, "%s says %lld, but the last zxid is 0x%llx, of epoch %lld", p.file,
-                    (long long)current, (unsigned long long)last_zxid, (long long)epoch);
+        failure_set(err, RC_CORRUPT,
+                    "epoch mismatch: %s says %lld, but the last zxid is 0x%llx, of epoch %lld. The files may "
+                    "come from different servers or times",
+                    p.file, (long long)current, (unsigned long long)last_zxid, (long long)epoch);
     else if (rc == 0 && announced < epoch)
-        rc = failure_set(err, RC_CORRUPT, "%s says %lld and %s %lld, but the last zxid is 0x%llx, of epoch %lld",
+        rc = failure_set(err, RC_CORRUPT,
+                         "epoch mismatch: %s says %lld and %s %lld, but the last zxid is 0x%llx, of epoch %lld. "
+                         "The files may come from different servers or times",
                          p.file, (long long)current, p.tmp, (long long)announced, (unsigned long long)last_zxid,
                          (long long)epoch);
     paths_done(&p);
@@ -262,7 +266,8 @@ static int read_epoch_files(const struct storage_config *cfg, int64_t last_zxid,
     if (rc == 0)
         rc = load_one(cfg, STORAGE_EPOCH_ACCEPTED, last_zxid >> 32, &e->accepted, &e->used, err);
     if (rc == 0 && e->accepted < e->current)
-        rc = failure_set(err, RC_CORRUPT, "%s/version-2: acceptedEpoch is %lld, less than currentEpoch, %lld",
+        rc = failure_set(err, RC_CORRUPT,
+                         "epoch mismatch in %s/version-2: acceptedEpoch is %lld, less than currentEpoch, %lld",
                          cfg->data_dir, (long long)e->accepted, (long long)e->current);
     if (rc < 0)
         return rc;
@@ -335,7 +340,7 @@ int storage_myid(const struct storage_config *cfg, int64_t *ret, struct failure 
     char *path = x_asprintf("%s/myid", cfg->data_dir);
     int rc = read_number(cfg->vfs, path, 255, ret, err);
     if (rc == RC_NOTFOUND)
-        failure_set(err, rc, "%s is missing: it must hold this server's number, 0 to 255", path);
+        failure_set(err, rc, "myid file missing: create %s with this server's ID, 0 to 255", path);
     free(path);
     return rc;
 }
@@ -346,7 +351,9 @@ int storage_claim(const struct storage_config *cfg, int64_t number, struct failu
     int rc = storage_myid(cfg, &found, err);
 
     if (rc == 0 && found != number)
-        return failure_set(err, RC_INVAL, "%s/myid says %lld, and this is server %lld: it is another server's data",
+        return failure_set(err, RC_INVAL,
+                           "server ID mismatch: %s/myid says %lld, but this is server %lld. The directory holds "
+                           "another server's data",
                            cfg->data_dir, (long long)found, (long long)number);
     if (rc != RC_NOTFOUND)
         return rc;

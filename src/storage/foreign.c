@@ -124,7 +124,8 @@ int storage_check_alone(const struct storage_config *cfg, struct failure *err)
     for (struct dirent *e; d && rc == 0 && (e = readdir(d)) != NULL;) {
         s.pid = e->d_name;
         if (isdigit((unsigned char)e->d_name[0]) && (writes_logs(&s) || is_configured_for_it(&s)))
-            rc = failure_set(err, RC_BUSY, "%s: process %s uses this directory", cfg->data_dir, s.pid);
+            rc = failure_set(err, RC_BUSY, "data directory in use: %s is used by process %s. Stop that server first",
+                             cfg->data_dir, s.pid);
     }
     if (d)
         closedir(d);

@@ -29,7 +29,7 @@ static int lock_dir(const struct storage_config *cfg, const char *dir, uint64_t 
 {
     int rc = cfg->vfs->mkdir(cfg->vfs->ctx, dir);
     if (rc < 0)
-        return storage_fail_io(err, rc, "make", dir);
+        return storage_fail_io(err, rc, "create directory", dir);
     char *path = x_asprintf("%s/quoll.lock", dir);
     int top = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
         fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
@@ -37,8 +37,9 @@ static int lock_dir(const struct storage_config *cfg, const char *dir, uint64_t 
         rc = failure_set(err, errno == EACCES || errno == EROFS ? RC_DENIED : RC_IO, "cannot open %s: %s", path,
                          strerror(errno));
     else if ((flock(top, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK) || flock(fd, LOCK_EX | LOCK_NB) < 0)
-        rc = errno == EWOULDBLOCK ? failure_set(err, RC_BUSY, "%s: another server uses this directory", path)
-                                  : failure_set(err, RC_IO, "cannot lock %s: %s", path, strerror(errno));
+        rc = errno == EWOULDBLOCK
+                 ? failure_set(err, RC_BUSY, "data directory in use: another server holds the lock %s", path)
+                 : failure_set(err, RC_IO, "cannot lock %s: %s", path, strerror(errno));
     struct stat st;
     if (rc == 0 && fstat(fd, &st) == 0 && st.st_nlink == 1 && stat(dir, &st) == 0)
         (void)!fchown(fd, st.st_uid, st.st_gid); /* root may have made it, for a server that runs as another user */
@@ -75,9 +76,8 @@ int storage_check_disks(const struct storage_config *cfg, int64_t last, struct f
     /* Or the next start would take the old history for all. A server alone could not start with it then. */
     if ((same_data || cfg->keep_orphans) && storage_reached(cfg) < last)
         storage_reached_raise(cfg, last);
-    return failure_set(
-        err, RC_IO,
-        "%s/version-2 is on another disk than at the start: was it mounted late? What this server has written "
-        "since then is below it, where the next start does not look",
-        same_data ? cfg->log_dir : cfg->data_dir);
+    return failure_set(err, RC_IO,
+                       "disk changed while the server runs: %s/version-2 is on another disk than at the start, "
+                       "probably mounted late. Data written since the start is hidden beneath the mount point",
+                       same_data ? cfg->log_dir : cfg->data_dir);
 }

@@ -154,7 +154,7 @@ static int read_header(struct log_file *l)
         return 1;
     }
     if (!all_zero(p, FILE_HEADER_LEN))
-        return ended(l, LOG_END_CORRUPT, "this is no transaction log (bad magic)");
+        return ended(l, LOG_END_CORRUPT, "not a transaction log (bad magic)");
     l->hole = has_hole(l, 0, 1);
     return ended(l, LOG_END_TORN, "the file header is missing");
 }
@@ -170,7 +170,7 @@ static int read_prefix(struct log_file *l, uint64_t *ret_sum, uint32_t *ret_len)
     if (!p) {
         p = peek(l, l->pos, (size_t)(l->size - l->pos));
         return p && all_zero(p, (size_t)(l->size - l->pos)) ? ended(l, LOG_END_CLEAN, NULL)
-                                                            : ended(l, LOG_END_TORN, "the record is cut off");
+                                                            : ended(l, LOG_END_TORN, "the record is truncated");
     }
     *ret_sum = load_u64(p);
     *ret_len = load_u32(p + 8);
@@ -178,12 +178,12 @@ static int read_prefix(struct log_file *l, uint64_t *ret_sum, uint32_t *ret_len)
         if (log_file_used(l) == l->pos)
             return ended(l, LOG_END_CLEAN, NULL);
         if (whole_but_for_its_length(l, *ret_sum))
-            return ended(l, LOG_END_CORRUPT, "the record's length is wrong");
+            return ended(l, LOG_END_CORRUPT, "invalid record length");
         l->hole = has_hole(l, l->pos, l->pos + 12);
-        return ended(l, LOG_END_TORN, "zeros stand where a record was to be");
+        return ended(l, LOG_END_TORN, "zeros instead of a record");
     }
     if (*ret_len < TXN_HEADER_LEN || *ret_len > l->max_record)
-        return ended(l, LOG_END_CORRUPT, "impossible record length");
+        return ended(l, LOG_END_CORRUPT, "record length out of range");
     return 1;
 }
 
@@ -203,9 +203,9 @@ static int next_record(struct log_file *l, struct txn_header *ret_header, struct
     if (l->io_rc < 0)
         return storage_fail_io(err, l->io_rc, "read", l->path);
     if (!p && whole_but_for_its_length(l, sum))
-        return ended(l, LOG_END_CORRUPT, "the record's length is wrong");
+        return ended(l, LOG_END_CORRUPT, "invalid record length");
     if (!p)
-        return ended(l, LOG_END_TORN, "the record is cut off");
+        return ended(l, LOG_END_TORN, "the record is truncated");
     uint8_t terminator = p[len];
     if (terminator == TXN_TERMINATOR && libdeflate_adler32(1, p, len) == sum) {
         *ret_txn = buf_of(p, len);
@@ -218,12 +218,12 @@ static int next_record(struct log_file *l, struct txn_header *ret_header, struct
         return 1;
     }
     if (whole_but_for_its_length(l, sum))
-        return ended(l, LOG_END_CORRUPT, "the record's length is wrong");
+        return ended(l, LOG_END_CORRUPT, "invalid record length");
     l->hole = has_hole(l, l->pos, l->pos + (int64_t)len + RECORD_OVERHEAD);
     if (terminator == 0 || l->hole)
         return ended(l, LOG_END_TORN, "the record is incomplete");
     return ended(l, LOG_END_CORRUPT,
-                 terminator == TXN_TERMINATOR ? "the checksum does not fit" : "the record's end mark is wrong");
+                 terminator == TXN_TERMINATOR ? "checksum mismatch" : "invalid end-of-record marker");
 }
 
 /* What was being written when we read it looks damaged. It is whole a moment later. */

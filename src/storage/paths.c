@@ -171,7 +171,7 @@ static int list_both(const struct storage_config *cfg, const char *dir, bool log
     if (rc < 0)
         storage_fail_io(err, rc, "list", dir);
     else if (logs && out->len == before)
-        rc = failure_set(err, RC_NOTFOUND, "%s: no transaction log is in this directory", dir);
+        rc = failure_set(err, RC_NOTFOUND, "no transaction log found in %s", dir);
     free(top);
     free(version2);
     return rc;

@@ -78,8 +78,8 @@ static int check_room_in(const struct vfs *vfs, const char *dir, int64_t bytes, 
     free(path);
     if (rc == RC_NOSPACE)
         failure_set(err, rc,
-                    "%s: no space left on the disk: make room there, then start again. autopurge.purgeInterval=1 "
-                    "removes old snapshots and logs at a start and every hour",
+                    "disk full: no space left on the disk of %s. Free some space and restart. "
+                    "autopurge.purgeInterval=1 removes old snapshots and logs at startup and every hour",
                     dir);
     if (rc == RC_DENIED) /* it belongs to another user */
         return storage_fail_io(err, rc, "write to", dir);

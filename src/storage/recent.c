@@ -35,7 +35,8 @@ static int recent_scan(const struct storage_config *cfg, const char *path, size_
         n++;
     }
     if (rc == 0 && l.end == LOG_END_CORRUPT)
-        rc = failure_set(err, RC_CORRUPT, "%s: damaged at offset %lld: %s", path, (long long)l.pos, l.why);
+        rc = failure_set(err, RC_CORRUPT, "corrupt transaction log %s at offset %lld: %s", path, (long long)l.pos,
+                         l.why);
     for (size_t i = n > count ? n - count : 0; i < n; i++)
         VEC_PUSH(ret, ring.items[i % count]);
     VEC_DONE(&ring);
@@ -113,7 +114,7 @@ static int call_each(const struct storage_config *cfg, const struct zxid_files *
         l.pos = p->at;
         rc = log_file_next(&l, &h, &txn, err);
         if (rc == 0 || (rc > 0 && h.zxid != p->zxid))
-            rc = failure_set(err, RC_IO, "%s changed while it was read", l.path);
+            rc = failure_set(err, RC_IO, "transaction log changed while it was read: %s", l.path);
         if (rc < 0)
             break;
         fn(data, &h, txn);

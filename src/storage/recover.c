@@ -101,13 +101,17 @@ static int refuse_misplaced(struct recovery *r)
     struct zxid_files l;
     int rc = storage_list(r->vfs, r->snap_dir, true, &l, r->err);
     if (rc == 0 && l.len > 0)
-        rc = failure_set(r->err, RC_INVAL, "%s: a transaction log in the snapshot directory; dataLogDir says %s",
+        rc = failure_set(r->err, RC_INVAL,
+                         "misplaced transaction log: %s is in dataDir, but dataLogDir is %s. Move the logs there, "
+                         "or correct the setting",
                          l.items[0].path, r->cfg->log_dir);
     if (rc == 0) {
         zxid_files_done(&l);
         rc = storage_list(r->vfs, r->log_dir, false, &l, r->err);
         if (rc == 0 && l.len > 0)
-            rc = failure_set(r->err, RC_INVAL, "%s: a snapshot in the transaction log directory; dataDir says %s",
+            rc = failure_set(r->err, RC_INVAL,
+                             "misplaced snapshot: %s is in dataLogDir, but dataDir is %s. Move the snapshots there, or "
+                             "correct the setting",
                              l.items[0].path, r->cfg->data_dir);
     }
     zxid_files_done(&l);
@@ -150,10 +154,10 @@ static int prepare(struct recovery *r)
 {
     int rc = r->vfs->mkdir(r->vfs->ctx, r->snap_dir);
     if (rc < 0)
-        return storage_fail_io(r->err, rc, "make", r->snap_dir);
+        return storage_fail_io(r->err, rc, "create directory", r->snap_dir);
     rc = r->vfs->mkdir(r->vfs->ctx, r->log_dir);
     if (rc < 0)
-        return storage_fail_io(r->err, rc, "make", r->log_dir);
+        return storage_fail_io(r->err, rc, "create directory", r->log_dir);
     rc = refuse_misplaced(r);
     if (rc < 0)
         return rc;
@@ -177,7 +181,7 @@ static int load_newest(struct recovery *r)
         if (rc < 0 && rc != RC_IO)
             return storage_fail_io(r->err, rc, "read", f->path);
         if (rc == 0) {
-            log_warn("storage", "%s is incomplete: passed over", f->path);
+            log_warn("storage", "skipping incomplete snapshot %s", f->path);
             VEC_PUSH(&r->passed, ((struct passed){ .path = f->path, .zxid = f->zxid }));
             continue;
         }
@@ -207,7 +211,8 @@ static int load_newest(struct recovery *r)
             first = why;
     }
     if (tried > 0)
-        return failure_set(r->err, RC_CORRUPT, "none of the %d snapshots in %s can be loaded; the newest: %s", tried,
+        return failure_set(r->err, RC_CORRUPT,
+                           "no usable snapshot: none of the %d snapshots in %s can be loaded; the newest: %s", tried,
                            r->snap_dir, first.text);
     return 0;
 }
@@ -228,15 +233,16 @@ static int start_empty(struct recovery *r, struct storage_recovered *ret)
     bool whole = r->logs.len > 0 && has_first_log(r);
     if (r->logs.len > 0 && !(whole && r->cfg->trust_empty))
         return failure_set(
-            r->err, RC_CORRUPT, "no usable snapshot in %s, but transaction logs in %s: something was lost; %s",
-            r->snap_dir, r->log_dir,
+            r->err, RC_CORRUPT, "no usable snapshot in %s, although %s has transaction logs: %s", r->snap_dir,
+            r->log_dir,
             r->cfg->keep_orphans
-                ? "move both away, and this server gets everything from the other members, if they have theirs"
-            : whole ? "snapshot.trust.empty=true replays the logs from an empty tree"
-                    : "the logs do not reach back to the beginning: put back a copy of the snapshots, or a backup");
+                ? "if the other members have their data, move both directories away; the server then syncs "
+                  "from them"
+            : whole ? "set snapshot.trust.empty=true to replay the logs from an empty tree"
+                    : "the logs do not start at the first transaction, so restore the snapshots or a backup");
     if (lost && !r->cfg->trust_empty)
         return failure_set(r->err, RC_CORRUPT,
-                           "%s: the only snapshots are incomplete, and there are no transaction logs",
+                           "no usable snapshot: %s and all others are incomplete, and there are no transaction logs",
                            r->snaps.items[r->snaps.len - 1].path);
     r->tree = tree_new(&r->cfg->tree);
     r->snapshot_zxid = 0;
@@ -265,7 +271,7 @@ static int start_without_snapshot(struct recovery *r, struct storage_recovered *
 {
     if (!start_with_first_log(r))
         return start_empty(r, ret);
-    log_warn("storage", "no usable snapshot in %s: the log is replayed from its beginning", r->snap_dir);
+    log_warn("storage", "no usable snapshot in %s: replaying the log from the first transaction", r->snap_dir);
     return 0;
 }
 
@@ -281,27 +287,29 @@ static int check_joint(struct recovery *r, const struct log_file *l, int64_t zxi
     if (r->tears.len > 0) {
         const struct tear *t = &r->tears.items[r->tears.len - 1];
         return failure_set(r->err, RC_CORRUPT,
-                           "%s is torn at offset %lld behind zxid 0x%llx, and %s begins with 0x%llx: "
-                           "transactions are missing",
+                           "transactions missing: %s has a torn write at offset %lld after zxid 0x%llx, and %s "
+                           "begins with 0x%llx",
                            t->path, (long long)t->pos, (unsigned long long)prev, l->path, (unsigned long long)zxid);
     }
     /* The reference skips one zxid for a multi with a null path; that one may fall between two
      * files. */
     if (zxid == prev + 2 && !missing) {
-        log_warn("storage", "%s begins with zxid 0x%llx: 0x%llx is in no log", l->path, (unsigned long long)zxid,
-                 (unsigned long long)prev + 1);
+        log_warn("storage",
+                 "skipped zxid: %s begins with zxid 0x%llx, and 0x%llx is in no log. Apache ZooKeeper can "
+                 "leave such a gap",
+                 l->path, (unsigned long long)zxid, (unsigned long long)prev + 1);
         return 0;
     }
     return failure_set(r->err, RC_CORRUPT,
-                       "%s begins with zxid 0x%llx, but 0x%llx was the last before it: a log file is missing", l->path,
-                       (unsigned long long)zxid, (unsigned long long)prev);
+                       "transaction log missing: %s begins with zxid 0x%llx, but the previous log ends with 0x%llx",
+                       l->path, (unsigned long long)zxid, (unsigned long long)prev);
 }
 
 static void clear_tears(struct recovery *r)
 {
     for (size_t i = 0; i < r->tears.len; i++) {
-        log_warn("storage", "%s ends torn at offset %lld; the next file goes on behind it", r->tears.items[i].path,
-                 (long long)r->tears.items[i].pos);
+        log_warn("storage", "ignoring a torn write in %s at offset %lld: the next log continues without a gap",
+                 r->tears.items[i].path, (long long)r->tears.items[i].pos);
         free(r->tears.items[i].path);
     }
     r->tears.len = 0;
@@ -325,7 +333,7 @@ static void recovery_check_digest(struct recovery *r, const struct txn_header *h
         return;
     if (load_u32(body.p + len) == DIGEST_VERSION && load_u64(body.p + len + 4) != tree_digest(r->tree)) {
         if (r->digest_mismatches++ == 0)
-            log_warn("storage", "the tree differs from the digest logged with zxid 0x%llx",
+            log_warn("storage", "digest mismatch: the tree differs from the digest logged with zxid 0x%llx",
                      (unsigned long long)h->zxid);
     }
 }
@@ -349,7 +357,8 @@ static int replay_record(struct recovery *r, struct log_file *l, const struct tx
     for (size_t i = 0; i < r->passed.len; i++)
         r->passed.items[i].covered |= r->passed.items[i].zxid == h->zxid;
     if (tree_apply(r->tree, h, body, &r->arena, &result) < 0)
-        return failure_set(r->err, RC_CORRUPT, "%s: transaction 0x%llx at offset %lld cannot be decoded (type %d)",
+        return failure_set(r->err, RC_CORRUPT,
+                           "corrupt transaction log %s: transaction 0x%llx at offset %lld cannot be decoded (type %d)",
                            l->path, (unsigned long long)h->zxid, (long long)at, h->type);
     r->txns++;
     r->log_bytes += (int64_t)txn.n + RECORD_OVERHEAD;
@@ -378,15 +387,17 @@ static int judge_end(struct recovery *r, struct log_file *l, bool last_file)
         return storage_fail_io(r->err, RC_IO, "read", l->path);
     }
     if (l->end == LOG_END_CORRUPT)
-        return failure_set(r->err, RC_CORRUPT, "%s: damaged at offset %lld: %s", l->path, (long long)l->pos, l->why);
+        return failure_set(r->err, RC_CORRUPT, "corrupt transaction log %s at offset %lld: %s", l->path,
+                           (long long)l->pos, l->why);
     if (l->end == LOG_END_CLEAN) {
         if (last_file && !r->read_only)
             trim_padding(l);
         return 0;
     }
     if (!torn)
-        return failure_set(r->err, RC_CORRUPT, "%s: damaged at offset %lld: %s, and complete transactions follow",
-                           l->path, (long long)l->pos, l->why);
+        return failure_set(r->err, RC_CORRUPT,
+                           "corrupt transaction log %s at offset %lld: %s, and complete transactions follow", l->path,
+                           (long long)l->pos, l->why);
     struct tear t = {
         .path = x_strdup(l->path), .pos = l->pos, .used = log_file_used(l), .no_records = l->records == 0
     };
@@ -438,7 +449,7 @@ static int replay_file(struct recovery *r, const char *path, bool last_file)
     /* Apache's followers log under load what they were sent twice. Logs also overlap where a disk was
      * mounted late, and the older one may end earlier: applied again, it would undo what came later. */
     if (r->repeated > 0)
-        log_warn("storage", "%s: %llu transactions stand behind later ones: passed over", path,
+        log_warn("storage", "skipping repeated transactions in %s: %llu are not newer than those before them", path,
                  (unsigned long long)r->repeated);
     if (rc == 0)
         rc = judge_end(r, &l, last_file);
@@ -455,13 +466,13 @@ static int cut_tears(struct recovery *r)
         const struct tear *t = &r->tears.items[i];
         ASSERT(t->pos <= t->used);
         if (t->no_records) {
-            log_warn("storage", "%s holds no transaction: removed", t->path);
+            log_warn("storage", "removed empty transaction log %s", t->path);
             rc = r->vfs->remove(r->vfs->ctx, t->path);
             if (rc < 0)
                 return storage_fail_io(r->err, rc, "remove", t->path);
             continue;
         }
-        log_warn("storage", "%s: an unfinished write at offset %lld, %lld bytes, is cut off", t->path,
+        log_warn("storage", "truncating an incomplete write in %s at offset %lld (%lld bytes)", t->path,
                  (long long)t->pos, (long long)(t->used - t->pos));
         struct vfs_file *f;
         rc = r->vfs->open(r->vfs->ctx, t->path, VFS_WRITE, &f);
@@ -492,8 +503,9 @@ static int check_passed(struct recovery *r)
         const struct passed *p = &r->passed.items[i];
         if (p->covered || p->zxid <= r->snapshot_zxid || (!p->damaged && p->zxid >= tree_last_zxid(r->tree)))
             continue;
-        return failure_set(r->err, RC_CORRUPT, "%s is %s, and the log does not hold what it held: 0x%llx is not in it",
-                           p->path, p->damaged ? "damaged" : "incomplete", (unsigned long long)p->zxid);
+        return failure_set(r->err, RC_CORRUPT,
+                           "no usable snapshot: %s is %s, and the log cannot replace it because it lacks zxid 0x%llx",
+                           p->path, p->damaged ? "corrupt" : "incomplete", (unsigned long long)p->zxid);
     }
     return 0;
 }
@@ -512,12 +524,13 @@ static int check_reached(struct recovery *r, struct storage_recovered *ret)
     if (r->tears.len > 0) {
         const struct tear *t = &r->tears.items[r->tears.len - 1];
         failure_set(&why, RC_CORRUPT,
-                    "%s: damaged at offset %lld: zxid 0x%llx is the last before it, but this server has had 0x%llx",
+                    "corrupt transaction log %s at offset %lld: the last intact zxid is 0x%llx, but this "
+                    "server had reached 0x%llx",
                     t->path, (long long)t->pos, (unsigned long long)last, (unsigned long long)reached);
     } else {
         failure_set(&why, RC_CORRUPT,
-                    "%s ends with zxid 0x%llx, but this server has had 0x%llx: its newest log is missing. Is "
-                    "dataLogDir right, and its disk mounted?",
+                    "newest transaction log missing: %s ends with zxid 0x%llx, but this server had reached "
+                    "0x%llx. Check dataLogDir and its mount.",
                     r->log_dir, (unsigned long long)last, (unsigned long long)reached);
     }
     /* The note beside version-2 may be of an earlier history, in whose place a backup was put. */
@@ -526,7 +539,8 @@ static int check_reached(struct recovery *r, struct storage_recovered *ret)
         return failure_set(r->err, RC_CORRUPT, "%s", why.text);
     if (alone)
         return failure_set(r->err, RC_CORRUPT,
-                           "%s If it is lost, 'quoll ensemble recover' lets the server go on with what is left",
+                           "%s If the log is lost, 'quoll ensemble recover' lets the server continue with the "
+                           "remaining data",
                            why.text);
     log_warn("storage", "%s", why.text);
     ret->cut_short = true;
@@ -599,7 +613,7 @@ static int recovery_replay(struct recovery *r)
         !r->cfg->tree.no_digest) {
         r->compare_digests = true; /* nothing changed during the walk */
         if (r->info.digest != tree_digest(r->tree)) {
-            log_warn("storage", "the tree differs from the digest in its snapshot");
+            log_warn("storage", "digest mismatch: the tree differs from the digest in its snapshot");
             r->digest_mismatches++;
         }
     }
@@ -616,12 +630,13 @@ static int recovery_settle(struct recovery *r)
 {
     tree_load_settle(r->tree);
     if (r->digest_mismatches > 0)
-        log_warn("storage", "%llu logged digests differ from the tree", (unsigned long long)r->digest_mismatches);
+        log_warn("storage", "digest mismatch: %llu logged digests differ from the tree",
+                 (unsigned long long)r->digest_mismatches);
     if (r->logs.len == 0 && r->snapshot_zxid > 0 && !storage_dirs_differ(r->cfg) &&
         storage_reached(r->cfg) < 0) /* else check_reached knows better */
         log_warn("storage",
-                 "%s has a snapshot, but no transaction log. That is right after a restore. If the server that wrote "
-                 "it had a dataLogDir, stop and set it again: the newest writes are there",
+                 "snapshot without transaction log in %s. This is normal after a restore. If the previous "
+                 "server had a dataLogDir, stop and set it again: the newest writes are there",
                  r->snap_dir);
     return storage_settle_orphans(r->cfg, r->tree, r->err);
 }
@@ -634,7 +649,7 @@ int storage_settle_orphans(const struct storage_config *cfg, struct tree *t, str
     /* The orphans were removed without a transaction, so a new snapshot has to record it before the
      * next transaction. Otherwise a replay would bring them back. If a node of the same name was
      * created since, the replay would keep the wrong one. */
-    log_warn("storage", "%zu ephemeral nodes of sessions that are gone were removed", orphans);
+    log_warn("storage", "removed %zu ephemeral nodes whose sessions no longer exist", orphans);
     int64_t zxid, bytes;
     return snapshot_write(cfg, t, NULL, &zxid, &bytes, err);
 }
@@ -735,10 +750,10 @@ static int run_look(struct recovery *r, struct storage_recovered *ret)
     if (rc < 0)
         return rc;
     if (rc == 0 && r->stop < INT64_MAX)
-        return failure_set(r->err, RC_NOTFOUND, "%s: no snapshot from before zxid 0x%llx is left", r->snap_dir,
-                           (unsigned long long)r->stop + 1);
+        return failure_set(r->err, RC_NOTFOUND, "no snapshot old enough: %s has none from before zxid 0x%llx",
+                           r->snap_dir, (unsigned long long)r->stop + 1);
     if (rc == 0)
-        return failure_set(r->err, RC_NOTFOUND, "%s: there is no complete snapshot to begin from", r->snap_dir);
+        return failure_set(r->err, RC_NOTFOUND, "no complete snapshot in %s", r->snap_dir);
     rc = recovery_replay(r);
     if (rc == 0)
         rc = check_passed(r);
@@ -790,13 +805,13 @@ int storage_zxid_at(const struct storage_config *cfg, int64_t wall_ms, int64_t *
     txnlog_reader_close(reader);
     if (set_back)
         return failure_set(err, RC_INVAL,
-                           "%s: the clock was set back around that time, so it may stand for several moments: name a "
-                           "zxid (quoll txnlog print shows them)",
+                           "ambiguous time: in %s the clock was set back around that time. Pass a zxid instead; "
+                           "'quoll txnlog print' shows them",
                            dir);
     if (rc < 0 && later_ms == 0) /* damage behind that time is no matter */
         return rc;
     if (last < 0)
-        return failure_set(err, RC_NOTFOUND, "%s: the log that is left begins later", dir);
+        return failure_set(err, RC_NOTFOUND, "time out of range: the oldest transaction log in %s begins later", dir);
     *ret = last;
     return 0;
 }
@@ -812,8 +827,8 @@ static int run_at(struct recovery *r)
         return rc;
     if (rc == 0) { /* before the first transaction everything is empty; otherwise there is nothing to begin from */
         if (r->stop != 0)
-            return failure_set(r->err, RC_NOTFOUND, "%s: no snapshot up to zxid 0x%llx", r->snap_dir,
-                               (unsigned long long)r->stop);
+            return failure_set(r->err, RC_NOTFOUND, "no snapshot old enough: %s has none up to zxid 0x%llx",
+                               r->snap_dir, (unsigned long long)r->stop);
         r->tree = tree_new(&r->cfg->tree);
         r->from_empty = true;
     }
@@ -824,8 +839,9 @@ static int run_at(struct recovery *r)
     if (rc == 0)
         rc = check_passed(r);
     if (rc == 0 && tree_last_zxid(r->tree) != r->stop)
-        rc = failure_set(r->err, RC_NOTFOUND, "%s: there is no transaction 0x%llx; the last before it is 0x%llx",
-                         r->log_dir, (unsigned long long)r->stop, (unsigned long long)tree_last_zxid(r->tree));
+        rc = failure_set(r->err, RC_NOTFOUND,
+                         "transaction not found: %s has no zxid 0x%llx; the last one before it is 0x%llx", r->log_dir,
+                         (unsigned long long)r->stop, (unsigned long long)tree_last_zxid(r->tree));
     return rc;
 }
 

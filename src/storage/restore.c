@@ -63,7 +63,7 @@ int storage_begin_anew(const struct storage_config *cfg, struct tree *t, int64_t
     int64_t epoch = storage_epoch_to_begin(tree_last_zxid(t) >> 32, wall_ms), zxid, bytes;
 
     if (epoch > STORAGE_EPOCH_MAX)
-        return failure_set(err, RC_INVAL, "epoch %lld is the last there can be", (long long)STORAGE_EPOCH_MAX);
+        return failure_set(err, RC_INVAL, "epoch counter exhausted: the maximum is %lld", (long long)STORAGE_EPOCH_MAX);
     tree_set_last_zxid(t, epoch << 32);
     size_t ephemerals = tree_end_sessions(t);
     tree_set_config(t, (struct jbuf){ (const uint8_t *)"", 0 }, 0, 0);
@@ -82,7 +82,7 @@ int storage_restore(const struct storage_config *cfg, struct tree *t, int64_t wa
     char *use = find_use(cfg);
 
     if (use) {
-        failure_set(err, RC_EXISTS, "%s is there: this directory has a history already", use);
+        failure_set(err, RC_EXISTS, "data directory not empty: %s exists. Move the old data away first", use);
         free(use);
         return RC_EXISTS;
     }

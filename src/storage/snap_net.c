@@ -224,7 +224,7 @@ int snap_decoder_feed(struct snap_decoder *d, const void *data, size_t n, size_t
 {
     ASSERT(d->stage != STAGE_DONE);
     if (d->failed < 0)
-        return failure_set(err, d->failed, "the snapshot stream failed before");
+        return failure_set(err, d->failed, "the snapshot stream has already failed");
     const uint8_t *p = data;
     size_t used = 0, before = d->rest_len;
     int rc;
@@ -246,8 +246,8 @@ int snap_decoder_feed(struct snap_decoder *d, const void *data, size_t n, size_t
     }
     if (rc < 0) {
         d->failed = rc == RC_SHORT ? RC_TOOBIG : RC_CORRUPT;
-        return failure_set(err, d->failed, "the snapshot stream is damaged at offset %lld (%s): %s",
-                           (long long)d->total, stage_names[d->stage], rc_str(rc == RC_SHORT ? RC_TOOBIG : rc));
+        return failure_set(err, d->failed, "corrupt snapshot stream at offset %lld (%s): %s", (long long)d->total,
+                           stage_names[d->stage], rc_str(rc == RC_SHORT ? RC_TOOBIG : rc));
     }
     ASSERT(used >= before);
     *ret_used = used - before; /* the waiting bytes were no whole record: the end lies in this chunk */
@@ -259,7 +259,7 @@ int snap_decoder_take(struct snap_decoder *d, int64_t zxid, struct tree **ret, s
     ASSERT(d->stage == STAGE_DONE);
     int rc = tree_load_end(d->tree, zxid);
     if (rc < 0)
-        return failure_set(err, rc, "the snapshot stream has no root node, or one node twice");
+        return failure_set(err, rc, "corrupt snapshot stream: the root node is missing, or a node occurs twice");
     *ret = d->tree;
     d->tree = NULL;
     return 0;

@@ -20,7 +20,7 @@ static int format_at(const struct vfs *vfs, const char *path, enum snap_format *
     else if (load_u32(head) == SNAP_MAGIC)
         *ret = SNAP_PLAIN;
     else
-        return failure_set(err, RC_CORRUPT, "%s: this is no snapshot (bad magic)", path);
+        return failure_set(err, RC_CORRUPT, "not a snapshot: %s (bad magic)", path);
     return 0;
 }
 

@@ -270,7 +270,7 @@ int snap_load(const struct storage_config *cfg, const char *path, enum snap_form
     } else if (rc == RC_IO) {
         storage_fail_io(err, rc, "read", path);
     } else {
-        rc = failure_set(err, RC_CORRUPT, "%s: damaged at offset %lld of its content (%s): %s", path,
+        rc = failure_set(err, RC_CORRUPT, "corrupt snapshot %s at offset %lld of its content (%s): %s", path,
                          (long long)offset(&s), failed, rc_str(rc));
     }
     if (s.tree)

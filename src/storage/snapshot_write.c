@@ -275,8 +275,9 @@ static int check_room_beside_log(const struct storage_config *cfg, struct tree *
     int64_t room = cfg->vfs->room ? cfg->vfs->room(cfg->vfs->ctx, dir) : INT64_MAX;
     int rc = 0; /* without an answer: what is wrong shows when the file is written */
     if (room >= 0 && room < bytes + (storage_dirs_differ(cfg) ? 0 : 2 * cfg->prealloc_bytes))
-        rc = failure_set(err, RC_NOSPACE, "%s: no room on the disk for a snapshot of %lld MiB beside the log", dir,
-                         (long long)bytes >> 20);
+        rc = failure_set(err, RC_NOSPACE,
+                         "not enough disk space in %s for a snapshot of %lld MiB in addition to the transaction log",
+                         dir, (long long)bytes >> 20);
     free(dir);
     return rc;
 }
@@ -293,6 +294,6 @@ int snapshot_write_exact(const struct storage_config *cfg, struct tree *t, const
         return rc;
     rc = clear_marks(t, locks);
     if (rc < 0)
-        return failure_set(err, rc, "given up");
+        return failure_set(err, rc, "snapshot cancelled");
     return snapshot_make(&own, t, locks, true, ret_path, ret_zxid, ret_bytes, err);
 }

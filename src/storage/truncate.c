@@ -274,7 +274,7 @@ static char *make_keep_dir(const struct storage_config *cfg, const char *top, co
     if (*rc == 0) {
         *rc = vfs->mkdir(vfs->ctx, dir);
         if (*rc < 0)
-            storage_fail_io(err, *rc, "make", dir);
+            storage_fail_io(err, *rc, "create directory", dir);
         else if (vfs->take_owner) {
             vfs->take_owner(vfs->ctx, outer, like);
             vfs->take_owner(vfs->ctx, dir, like);

@@ -39,7 +39,7 @@ int txnlog_open(const struct storage_config *cfg, struct txnlog **ret, struct fa
     char *dir = storage_dir(cfg, true);
     int rc = cfg->vfs->mkdir(cfg->vfs->ctx, dir);
     if (rc < 0) {
-        storage_fail_io(err, rc, "make", dir);
+        storage_fail_io(err, rc, "create directory", dir);
         free(dir);
         return rc;
     }
@@ -70,7 +70,8 @@ static int check_no_record(struct txnlog *l, struct failure *err)
     rc = log_file_next(&old, &h, &txn, err);
     log_file_close(&old);
     if (rc > 0)
-        return failure_set(err, RC_EXISTS, "%s holds transactions already: it will not be overwritten", l->path);
+        return failure_set(err, RC_EXISTS, "refusing to overwrite transaction log %s: it contains transactions",
+                           l->path);
     return rc;
 }
 
@@ -84,7 +85,7 @@ static int open_file(struct txnlog *l, int64_t zxid, struct failure *err)
         return rc;
     rc = l->vfs->mkdir(l->vfs->ctx, l->dir); /* somebody may have removed it, or moved it away */
     if (rc < 0)
-        return storage_fail_io(err, rc, "make", l->dir);
+        return storage_fail_io(err, rc, "create directory", l->dir);
     rc = check_no_record(l, err);
     if (rc < 0)
         return rc;
@@ -123,7 +124,7 @@ static int preallocate(struct txnlog *l, struct failure *err)
     int rc = l->vfs->allocate(l->f, size);
     if (rc == RC_NOSPACE) {
         /* The records may still fit where 64 MiB do not; if they do not, writing them says so. */
-        log_warn("storage", "no room to preallocate %s: going on without", l->path);
+        log_warn("storage", "not enough disk space to preallocate %s: continuing without preallocation", l->path);
         l->no_padding = true;
         /* The file system may have allocated a part of the space. This gives it back, because
          * snapshots and other files need room too. If that fails, only room is lost. */
@@ -166,7 +167,7 @@ static int write_pending(struct txnlog *l, struct failure *err)
     rc = l->vfs->write_at(l->f, l->pending.p, l->pending.n, l->written);
     /* a file system that allocates nothing in advance, or writes to a new place each time */
     if (rc == RC_NOSPACE && l->pending.n > records) {
-        log_warn("storage", "no room for zeros at the end of %s: going on without", l->path);
+        log_warn("storage", "not enough disk space to pad %s with zeros: continuing without padding", l->path);
         l->no_padding = true;
         rc = l->vfs->write_at(l->f, l->pending.p, records, l->written);
     }
@@ -214,7 +215,7 @@ static int sync_file(struct txnlog *l, bool wrote, struct failure *err)
 int txnlog_sync(struct txnlog *l, struct failure *err)
 {
     if (l->failed)
-        return failure_set(err, RC_IO, "the transaction log failed before");
+        return failure_set(err, RC_IO, "the transaction log is unusable after an earlier error");
     if (!l->f)
         return 0;
     int rc = write_pending(l, err);
@@ -242,7 +243,7 @@ int txnlog_append(struct txnlog *l, int64_t zxid, struct buf txn, struct failure
     ASSERT(txn.n >= TXN_HEADER_LEN);
     ASSERT(txn.n <= INT32_MAX);
     if (l->failed)
-        return failure_set(err, RC_IO, "the transaction log failed before");
+        return failure_set(err, RC_IO, "the transaction log is unusable after an earlier error");
     if (!l->f) {
         int rc = open_file(l, zxid, err);
         if (rc < 0) {

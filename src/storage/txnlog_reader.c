@@ -119,8 +119,8 @@ int txnlog_reader_next(struct txnlog_reader *r, struct txn_header *ret_header, s
             return 1;
         }
         if (is_damaged(r))
-            return failure_set(err, RC_CORRUPT, "%s: damaged at offset %lld: %s", r->file.path, (long long)r->file.pos,
-                               r->file.why);
+            return failure_set(err, RC_CORRUPT, "corrupt transaction log %s at offset %lld: %s", r->file.path,
+                               (long long)r->file.pos, r->file.why);
         log_file_close(&r->file);
         r->open = false;
     }

@@ -107,18 +107,3 @@ void txn_fifo_done(struct txn_fifo *f)
     free(f->items);
     *f = (struct txn_fifo){ 0 };
 }
-
-const char *zab_stop_str(enum zab_stop s)
-{
-    static const char *const names[] = {
-        [ZAB_STOP_ASKED] = "asked to",
-        [ZAB_STOP_LEADERSHIP] = "no quorum follows",
-        [ZAB_STOP_COUNTER] = "the epoch's zxids are used up",
-        [ZAB_STOP_LOST] = "the leader is lost",
-        [ZAB_STOP_RECONFIG] = "reconfigured",
-        [ZAB_STOP_HANDOVER] = "handed over",
-        [ZAB_STOP_RESYNC] = "a snapshot is needed",
-        [ZAB_STOP_FATAL] = "fatal",
-    };
-    return (size_t)s < ARRAY_LEN(names) ? names[s] : "?";
-}

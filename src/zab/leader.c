@@ -187,7 +187,7 @@ void leader_try_epoch(struct zab_leader *l)
         !sid_set_has(&l->committed->voters, leader_start_of(l)->my_sid))
         return;
     if (l->max_accepted >= INT32_MAX) {
-        leader_end(l, ZAB_STOP_LEADERSHIP, "the epochs are used up");
+        leader_end(l, ZAB_STOP_LEADERSHIP, "the epoch counter is exhausted");
         return;
     }
     l->epoch = l->max_accepted + 1;
@@ -204,12 +204,12 @@ static void share_config(struct zab_leader *l)
     if (!m)
         leader_set_seen(l, quorum_config_with_version(l->committed, newleader_zxid(l)));
     else
-        effects_add(&l->fx, ZAB_NOTE)->text = arena_printf(&l->fx.arena,
-                                                           "server %lld is listed as %s, where others cannot reach "
-                                                           "it: each server keeps the list in its own files, and "
-                                                           "members cannot be changed before it has an address for "
-                                                           "all",
-                                                           (long long)m->sid, m->addrs[0].host);
+        effects_add(&l->fx, ZAB_NOTE)->text =
+            arena_printf(&l->fx.arena,
+                         "reconfiguration unavailable: server %lld has the address %s, which the other servers "
+                         "cannot reach. Each server uses the membership in its own files until all addresses are "
+                         "reachable",
+                         (long long)m->sid, m->addrs[0].host);
 }
 
 static void epoch_accepted(struct zab_leader *l)
@@ -253,7 +253,7 @@ static bool newcomer_may_lead(struct zab_leader *l)
     if (l->had_more.zxid > 0)
         effects_add(&l->fx, ZAB_WAITING)->text =
             arena_printf(&l->fx.arena,
-                         "possible data loss: server %lld has had zxid 0x%llx, which this server lacks. Check "
+                         "possible data loss: server %lld once had zxid 0x%llx, which this server lacks. Check "
                          "dataLogDir and its mount on that server. If its logs are lost for good, empty its data "
                          "directory except for myid",
                          (long long)l->had_more.sid, (unsigned long long)l->had_more.zxid);
@@ -271,17 +271,16 @@ static bool is_vouched_for(struct zab_leader *l)
     if (quorum_config_has_quorum(vouchers, &l->vouching))
         return true;
     l->unvouched = true;
-    wr_text(&w, "of the servers that last served this history (");
+    wr_text(&w, "possible data loss: too few of the last voters (");
     sid_set_print(&vouchers->voters, "", &w);
-    wr_text(&w, ") too few are here with their data (");
+    wr_text(&w, ") are present with their data (");
     if (l->vouching.len > 0)
         sid_set_print(&l->vouching, "", &w);
     else
         wr_text(&w, "none");
     wr_printf(&w,
-              "): what others had acknowledged may be missing after zxid 0x%llx. Bring one more of them back with "
-              "its disk, and the file 'members' of its dataDir, or accept the loss by 'quoll ensemble recover' on this "
-              "server",
+              "); writes after zxid 0x%llx may be missing. Start another voter with its complete "
+              "dataDir, or accept the loss with 'quoll ensemble recover' on this server",
               (unsigned long long)MAX(leader_start_of(l)->last_zxid, 0));
     effects_add(&l->fx, ZAB_WAITING)->text = arena_printf(&l->fx.arena, "%s", wr_cstr(&w));
     wr_done(&w);
@@ -340,7 +339,7 @@ void leader_try_serve(struct zab_leader *l)
     each_peer_in(l, PEER_ACKED, peer_send_uptodate);
     /* The others were told by NEWLEADER, which names nobody: they look for a leader, and so do we. */
     if (l->handed_over)
-        leader_end(l, ZAB_STOP_LEADERSHIP, "the configuration that was pending names another leader");
+        leader_end(l, ZAB_STOP_LEADERSHIP, "a pending reconfiguration names another leader");
 }
 
 void zab_leader_epoch_persisted(struct zab_leader *l, enum zab_epoch_file which)
@@ -387,7 +386,7 @@ void zab_leader_set_ensemble(struct zab_leader *l, uint64_t ensemble)
 
 void zab_leader_stop(struct zab_leader *l)
 {
-    leader_end(l, ZAB_STOP_ASKED, "asked to");
+    leader_end(l, ZAB_STOP_ASKED, "stop requested");
 }
 
 /* ---- time ---- */
@@ -397,9 +396,9 @@ static void check_peer_times(struct zab_leader *l)
     for (size_t i = l->peers.len; i-- > 0;) {
         struct leader_peer *p = l->peers.items[i];
         if (p->read_deadline_ms <= l->now_ms)
-            leader_drop(l, p, "silent for too long");
+            leader_drop(l, p, "it timed out");
         else if (p->unacked_since_ms != NEVER_MS && l->now_ms - p->unacked_since_ms >= sync_ms(leader_start_of(l)))
-            leader_drop(l, p, "acknowledges no proposals"); /* answers pings, and holds everything up */
+            leader_drop(l, p, "it has stopped acknowledging proposals"); /* answers pings, and holds everything up */
     }
 }
 
@@ -439,7 +438,8 @@ static void leader_pass(struct zab_leader *l)
     if (l->phase != ZAB_LEADER_SERVING) {
         if (l->now_ms >= l->phase_deadline_ms)
             leader_end(l, ZAB_STOP_LEADERSHIP,
-                       leader_start_of(l)->newcomer ? "not all voters came in time" : "no quorum came in time");
+                       leader_start_of(l)->newcomer ? "timed out waiting for all voters (initLimit)"
+                                                    : "timed out waiting for a quorum (initLimit)");
         return;
     }
     l->alone = !quorum_heard(l, l->pass_ms);
@@ -448,7 +448,7 @@ static void leader_pass(struct zab_leader *l)
     if (!l->odd_pass) {
         l->tick++;
         if (!quorum_heard(l, INT64_MIN)) {
-            leader_end(l, ZAB_STOP_LEADERSHIP, "no quorum is in step");
+            leader_end(l, ZAB_STOP_LEADERSHIP, "quorum lost");
             return;
         }
     }

@@ -70,7 +70,7 @@ void bcast_ack(struct zab_leader *l, struct leader_peer *p, int64_t zxid)
     if (zxid_counter(zxid) == 0 || zxid <= p->acked)
         return;
     if (zxid > p->sent) {
-        leader_drop(l, p, "acknowledges what it was never sent");
+        leader_drop(l, p, "it acknowledged a proposal that was never sent");
         return;
     }
     p->acked = zxid;
@@ -379,7 +379,7 @@ void bcast_try_commit(struct zab_leader *l)
     if (l->handed_over)
         leader_end(l, ZAB_STOP_RECONFIG, "a reconfiguration names another leader");
     else if (l->outstanding.len == 0 && zxid_counter(l->last_proposed) >= l->opt.counter_max)
-        leader_end(l, ZAB_STOP_COUNTER, "the epoch's zxids are used up");
+        leader_end(l, ZAB_STOP_COUNTER, "the zxid counter of this epoch is exhausted");
     else
         handover_try(l);
 }

@@ -105,14 +105,14 @@ void handover_try(struct zab_leader *l)
         return;
     l->successor = next->sid;
     tell_leader(l, next->sid);
-    leader_end(l, ZAB_STOP_HANDOVER, "another server takes over");
+    leader_end(l, ZAB_STOP_HANDOVER, "leadership transferred");
 }
 
 static void drop_late(struct zab_leader *l)
 {
     for (size_t i = l->peers.len; i-- > 0;)
         if (l->peers.items[i]->state == PEER_LIVE && !l->peers.items[i]->held)
-            leader_drop(l, l->peers.items[i], "does not answer while another server takes over");
+            leader_drop(l, l->peers.items[i], "it did not respond during a leadership transfer");
 }
 
 void handover_tick(struct zab_leader *l)
@@ -122,7 +122,7 @@ void handover_tick(struct zab_leader *l)
     if (!next_leader(l, false)) {
         handover_abandon(l, "no follower is ready to take over");
     } else if (l->late_dropped) {
-        handover_abandon(l, "the writes under way are not committed in time");
+        handover_abandon(l, "the writes in flight were not committed in time");
     } else {
         l->late_dropped = true;
         l->handover_due_ms = l->now_ms + COMMIT_MS;
@@ -140,7 +140,7 @@ void handover_on_held(struct zab_leader *l, struct leader_peer *p, const struct 
     if (!l->handing_over || q->zxid != l->attempt)
         return; /* an attempt that is over */
     if (qp_i32_read(q->data, &ready) != 0) {
-        leader_drop(l, p, "malformed answer to a hand-over");
+        leader_drop(l, p, "malformed response to a leadership transfer");
         return;
     }
     p->ready = ready != 0;

@@ -24,7 +24,7 @@ static void replace_older(struct zab_leader *l, const struct leader_peer *p)
     for (size_t i = 0; i < l->peers.len; i++) {
         struct leader_peer *old = l->peers.items[i];
         if (old != p && old->state != PEER_NEW && old->sid == p->sid) {
-            leader_drop(l, old, "the server has connected again");
+            leader_drop(l, old, "it has opened a new connection");
             return;
         }
     }
@@ -33,20 +33,20 @@ static void replace_older(struct zab_leader *l, const struct leader_peer *p)
 static const char *info_problem(const struct zab_leader *l, const struct qpacket *q, struct learner_info *ret)
 {
     if (q->type != QP_FOLLOWERINFO && q->type != QP_OBSERVERINFO)
-        return "does not begin as a learner";
+        return "its first packet is neither FOLLOWERINFO nor OBSERVERINFO";
     if (learner_info_read(q->data, ret) != 0)
         return "malformed learner information";
     if (ret->protocol_version < QP_PROTOCOL_VERSION)
-        return "its protocol is from before 3.4";
+        return "its protocol version is older than ZooKeeper 3.4";
     if (!ret->anonymous && ret->sid == l->opt.start.my_sid)
-        return "has our own id";
+        return "it has the same server ID as this server; check myid";
     if (ret->ensemble && l->opt.start.ensemble && ret->ensemble != l->opt.start.ensemble)
-        return "belongs to another ensemble: its list of servers, or an address in it, is wrong";
+        return "it belongs to another ensemble; check the server addresses in its configuration";
     /* A list that came from files has a number too, but that tells of no change that we have missed. */
     if (quorum_version_agreed(ret->config_version) && quorum_version_newer(ret->config_version, l->committed->version))
-        return "has a newer configuration";
+        return "it has a newer configuration than this leader";
     if (q->zxid < 0)
-        return "has a malformed epoch";
+        return "it sent an invalid epoch";
     return NULL;
 }
 
@@ -64,7 +64,7 @@ static void late_info(struct zab_leader *l, struct leader_peer *p, int64_t accep
         return;
     }
     l->late_promise = accepted;
-    leader_end(l, ZAB_STOP_LEADERSHIP, "a follower has accepted a later epoch than ours");
+    leader_end(l, ZAB_STOP_LEADERSHIP, "a follower has accepted a later epoch");
 }
 
 static void peer_on_info(struct zab_leader *l, struct leader_peer *p, const struct qpacket *q)
@@ -115,7 +115,7 @@ static void peer_on_ackepoch(struct zab_leader *l, struct leader_peer *p, const 
     int32_t epoch;
 
     if (q->type != QP_ACKEPOCH || qp_i32_read(q->data, &epoch) != 0) {
-        leader_drop(l, p, "does not acknowledge the epoch");
+        leader_drop(l, p, "it did not acknowledge the epoch");
         return;
     }
     p->last_zxid = q->zxid;
@@ -135,9 +135,9 @@ static void peer_on_ackepoch(struct zab_leader *l, struct leader_peer *p, const 
          * serve. This server knows more: the next election will choose better. */
         if ((l->unvouched || l->opt.start.newcomer) && !p->observer && quorum_config_is_voter(l->committed, p->sid) &&
             quorum_config_weight(l->committed, p->sid) > 0)
-            leader_end(l, ZAB_STOP_LEADERSHIP, "a server with a longer history has come");
+            leader_end(l, ZAB_STOP_LEADERSHIP, "a voter with newer data has connected");
         else
-            leader_drop(l, p, "its history is ahead of ours");
+            leader_drop(l, p, "it has newer data than this leader");
         leader_try_epoch_ack(l);
         return;
     }
@@ -285,7 +285,7 @@ static void peer_on_traffic(struct zab_leader *l, struct leader_peer *p, const s
     case QP_REQUEST:
     case QP_REVALIDATE:
         if (p->state != PEER_LIVE)
-            leader_drop(l, p, "asks before it may serve");
+            leader_drop(l, p, "it sent a request before it was in sync");
         else if (q->type == QP_REQUEST)
             peer_on_request(l, p, q);
         else
@@ -316,7 +316,7 @@ void zab_leader_peer_packet(struct zab_leader *l, uint64_t conn, const struct qp
     case PEER_WAIT_QUORUM:
     case PEER_LOG:
     case PEER_SNAP:
-        leader_drop(l, p, "speaks out of turn");
+        leader_drop(l, p, "it sent an unexpected packet");
         break;
     case PEER_SYNCED:
     case PEER_ACKED:

@@ -27,7 +27,7 @@ static bool throttled(struct zab_leader *l, struct leader_peer *p, bool snap)
         return false;
     sync_uncount(l, p);
     if (snap ? l->snap_syncs >= l->opt.max_snap_syncs : l->diff_syncs >= l->opt.max_diff_syncs) {
-        leader_drop(l, p, "too many learners synchronise");
+        leader_drop(l, p, "too many learners are syncing at once");
         return true;
     }
     if (snap)
@@ -90,9 +90,9 @@ static void send_op(struct zab_leader *l, struct leader_peer *p, int32_t type, i
     p->op_sent = true;
     l->diff_count += type == QP_DIFF;
     effects_add(&l->fx, ZAB_NOTE)->text =
-        arena_printf(&l->fx.arena, "synchronising server %lld by %s%s at zxid 0x%llx: it has 0x%llx", (long long)p->sid,
-                     qp_type_str(type), p->state == PEER_LOG ? " from the log" : "", (unsigned long long)zxid,
-                     (unsigned long long)p->last_zxid);
+        arena_printf(&l->fx.arena, "synchronising server %lld by %s%s at zxid 0x%llx: its last zxid is 0x%llx",
+                     (long long)p->sid, qp_type_str(type), p->state == PEER_LOG ? " from the log" : "",
+                     (unsigned long long)zxid, (unsigned long long)p->last_zxid);
     effects_send_bare(&l->fx, p->conn, type, zxid);
 }
 
@@ -131,7 +131,7 @@ static void leader_sync_go_on(struct zab_leader *l, struct leader_peer *p)
         leader_read_log(l, p, p->sync_at);
     } else {
         sid_set_add(&l->snap_next, p->sid);
-        leader_drop(l, p, "falls behind faster than it can be synchronised");
+        leader_drop(l, p, "it falls behind faster than it can be synced");
     }
 }
 

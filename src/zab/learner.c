@@ -77,12 +77,12 @@ void learner_end(struct zab_learner *l, enum zab_stop how, int exit_code, const 
 
 void zab_learner_stop(struct zab_learner *l)
 {
-    learner_end(l, ZAB_STOP_ASKED, 0, "asked to");
+    learner_end(l, ZAB_STOP_ASKED, 0, "stop requested");
 }
 
 void zab_learner_closed(struct zab_learner *l)
 {
-    learner_lost(l, "the connection to the leader is gone");
+    learner_lost(l, "connection lost");
 }
 
 /* ---- time ---- */
@@ -116,8 +116,7 @@ void zab_learner_tick(struct zab_learner *l, int64_t now_ms)
     if (late > learner_start_of(l)->tick_ms)
         l->deadline_ms += late;
     if (learner_is_timed(l) && now_ms >= l->deadline_ms)
-        learner_lost(l,
-                     l->state == LEARNER_CONNECTING ? "no connection to the leader in time" : "the leader is silent");
+        learner_lost(l, l->state == LEARNER_CONNECTING ? "timed out connecting to the leader" : "the leader timed out");
 }
 
 int64_t zab_learner_next_wake(const struct zab_learner *l)
@@ -258,7 +257,7 @@ struct zab_txn *learner_txn(struct zab_learner *l, int64_t zxid, struct jbuf dat
     }
     /* Apache's leader may have the gap in its log: only a snapshot leads past it. */
     if (!fits || leaves_out_the_end(l, zxid)) {
-        learner_end(l, ZAB_STOP_RESYNC, 0, "the leader's proposals have a gap");
+        learner_end(l, ZAB_STOP_RESYNC, 0, "the leader's proposals have a gap; requesting a snapshot");
         return NULL;
     }
     struct zab_txn *t = zab_txn_new(zxid, buf_of(data.p, (size_t)data.n));
@@ -324,14 +323,14 @@ static void on_leaderinfo(struct zab_learner *l, const struct qpacket *p)
 
     if (p->type != QP_LEADERINFO || qp_i32_read(p->data, &version) != 0 || version < QP_PROTOCOL_VERSION ||
         p->zxid < 0) {
-        learner_lost(l, "the leader does not answer as one");
+        learner_lost(l, "expected LEADERINFO from the leader");
         return;
     }
     l->epoch = zxid_epoch(p->zxid);
     if (l->opt.observer && l->epoch < l->accepted_epoch && l->epoch >= l->current_epoch) {
         send_ackepoch(l, -1); /* nobody counted an observer's promise: it need not stay out until a later epoch */
     } else if (l->epoch < l->accepted_epoch) {
-        learner_lost(l, "the leader's epoch is older than what we accepted");
+        learner_lost(l, "the leader's epoch is older than this server's acceptedEpoch");
     } else if (l->epoch == l->accepted_epoch) {
         send_ackepoch(l, -1);
     } else {

@@ -14,7 +14,7 @@ void learner_bcast_begin(struct zab_learner *l)
 {
     for (size_t i = 0; i < l->pending.len; i++) {
         if (zxid_epoch(txn_fifo_at(&l->pending, i)->zxid) != l->epoch) {
-            learner_lost(l, "a proposal of another epoch is outstanding");
+            learner_lost(l, "a proposal from another epoch is still uncommitted");
             return;
         }
     }
@@ -52,7 +52,7 @@ static void on_proposal(struct zab_learner *l, int64_t zxid, struct jbuf data)
     if (zxid_counter(zxid) == 0)
         return; /* an epoch is no transaction */
     if (zxid_epoch(zxid) != l->epoch) {
-        learner_lost(l, "a proposal of another epoch");
+        learner_lost(l, "received a proposal from another epoch");
         return;
     }
     struct zab_txn *t = learner_txn(l, zxid, data);
@@ -79,7 +79,8 @@ static void on_commit(struct zab_learner *l, int64_t zxid, bool is_activation, i
     if (l->pending.len == 0)
         return;
     if (txn_fifo_at(&l->pending, 0)->zxid != zxid) {
-        learner_end(l, ZAB_STOP_FATAL, ZAB_EXIT_COMMIT_MISMATCH, "the leader commits something else than was proposed");
+        learner_end(l, ZAB_STOP_FATAL, ZAB_EXIT_COMMIT_MISMATCH,
+                    "commit mismatch: the leader committed a transaction other than the next proposal");
         return;
     }
     learner_commit_first(l);
@@ -93,7 +94,7 @@ static void on_activate(struct zab_learner *l, const struct qpacket *p)
     struct jbuf data;
 
     if (activate_read(p->data, &designated, &data) != 0) {
-        learner_lost(l, "malformed activation");
+        learner_lost(l, "malformed COMMITANDACTIVATE or INFORMANDACTIVATE packet");
         return;
     }
     if (p->type == QP_INFORMANDACTIVATE)
@@ -123,14 +124,14 @@ static void on_handover(struct zab_learner *l, const struct qpacket *p)
     struct jbuf rest;
 
     if (activate_read(p->data, &leader, &rest) != 0 || leader < 0) {
-        learner_lost(l, "malformed hand-over");
+        learner_lost(l, "malformed leadership transfer");
     } else if (leader == l->opt.leader_sid) {
-        effects_add(&l->fx, ZAB_GO_ON)->text = "the leader goes on leading";
+        effects_add(&l->fx, ZAB_GO_ON)->text = "the leader keeps its role";
     } else if (l->pending.len > 0 || (zxid_counter(p->zxid) != 0 && l->queued != p->zxid)) {
-        learner_lost(l, "the leader hands over before it has committed everything");
+        learner_lost(l, "the leader transferred leadership with uncommitted proposals");
     } else {
         l->successor = leader;
-        learner_end(l, ZAB_STOP_HANDOVER, 0, "another server takes over");
+        learner_end(l, ZAB_STOP_HANDOVER, 0, "leadership transferred");
     }
 }
 
@@ -150,7 +151,7 @@ static void on_may_leave(struct zab_learner *l, const struct qpacket *p)
     int32_t may;
 
     if (qp_i32_read(p->data, &may) != 0)
-        learner_lost(l, "malformed answer to whether this server may stop");
+        learner_lost(l, "malformed response to a shutdown request");
     else
         effects_add(&l->fx, ZAB_MAY_LEAVE)->valid = may != 0;
 }
@@ -169,7 +170,7 @@ static void on_revalidate(struct zab_learner *l, const struct qpacket *p)
     struct revalidate rv;
 
     if (revalidate_reply_read(p->data, &rv) != 0) {
-        learner_lost(l, "malformed answer about a session");
+        learner_lost(l, "malformed session revalidation");
         return;
     }
     if (l->revalidations == 0)

@@ -28,7 +28,7 @@ static bool truncates_tree_only(const struct zab_learner *l)
 static void sync_on_trunc(struct zab_learner *l, int64_t zxid)
 {
     if (zxid < 0 || zxid > l->logged) {
-        learner_lost(l, "the leader truncates to what we do not have");
+        learner_lost(l, "the leader requested truncation to a zxid that this server lacks");
         return;
     }
     l->state = LEARNER_TRUNCATING;
@@ -40,7 +40,7 @@ static void sync_on_trunc(struct zab_learner *l, int64_t zxid)
 static void sync_on_snap(struct zab_learner *l, int64_t zxid)
 {
     if (zxid < 0 || zxid_epoch(zxid) > l->epoch) {
-        learner_lost(l, "the leader's snapshot is of a later epoch than its own");
+        learner_lost(l, "the leader's snapshot is from a later epoch than the leader's");
         return;
     }
     l->state = LEARNER_LOADING;
@@ -53,14 +53,14 @@ static void sync_on_snap(struct zab_learner *l, int64_t zxid)
 static void note_op(struct zab_learner *l, const struct qpacket *p)
 {
     effects_add(&l->fx, ZAB_NOTE)->text =
-        arena_printf(&l->fx.arena, "synchronising with the leader by %s at zxid 0x%llx: we have 0x%llx",
+        arena_printf(&l->fx.arena, "synchronising with the leader by %s at zxid 0x%llx: the last local zxid is 0x%llx",
                      qp_type_str(p->type), (unsigned long long)p->zxid, (unsigned long long)l->logged);
 }
 
 static void sync_on_op(struct zab_learner *l, const struct qpacket *p)
 {
     if (l->opt.resync && p->type != QP_SNAP) {
-        learner_lost(l, "the leader does not send the snapshot that was asked for");
+        learner_lost(l, "the leader did not send the requested snapshot");
         return;
     }
     switch (p->type) {
@@ -77,7 +77,7 @@ static void sync_on_op(struct zab_learner *l, const struct qpacket *p)
         sync_on_snap(l, p->zxid);
         return;
     default:
-        learner_lost(l, "the leader does not synchronise us");
+        learner_lost(l, "expected DIFF, TRUNC or SNAP from the leader");
     }
 }
 
@@ -87,7 +87,7 @@ void zab_learner_truncated(struct zab_learner *l, int rc)
         return;
     ASSERT(l->state == LEARNER_TRUNCATING);
     if (rc == RC_NOTFOUND) {
-        learner_end(l, ZAB_STOP_RESYNC, 0, "the log has nothing to truncate to");
+        learner_end(l, ZAB_STOP_RESYNC, 0, "the truncation point is not in the local log; requesting a snapshot");
         return;
     }
     if (rc != 0) { /* going on with the longer log would split the history (ZOOKEEPER-3701) */
@@ -114,7 +114,8 @@ void zab_learner_snapshot_loaded(struct zab_learner *l, int rc, struct buf confi
     struct quorum_config *c;
     ASSERT(l->state == LEARNER_LOADING);
     if (rc != 0) {
-        learner_lost(l, "the snapshot is not whole"); /* a part of a tree is none (ZOOKEEPER-3642): reload says so */
+        learner_lost(
+            l, "the leader's snapshot is incomplete"); /* a part of a tree is none (ZOOKEEPER-3642): reload says so */
         return;
     }
     learner_set_history_config(l, quorum_config_parse(config, &l->opt.start.quorum, &c, NULL) < 0 ? NULL : c);
@@ -159,7 +160,7 @@ static void activate_txn(struct zab_learner *l, const struct zab_txn *t, int64_t
     struct quorum_config *c = config_of(l, t);
 
     if (!c)
-        learner_lost(l, "the leader activates what is no configuration");
+        learner_lost(l, "the leader activated an invalid configuration");
     else if (learner_activate(l, c, designated))
         learner_end(l, ZAB_STOP_RECONFIG, 0, "role or leader changed by reconfiguration");
     quorum_config_unref(c);
@@ -183,7 +184,7 @@ static void sync_on_commit(struct zab_learner *l, int64_t zxid, bool activate, i
     struct zab_txn *t = txn_fifo_at(&l->pending, l->agreed);
     if (t->zxid != zxid) {
         if (zxid > t->zxid)
-            learner_lost(l, "the leader commits out of order");
+            learner_lost(l, "the leader committed out of order");
         return;
     }
     if (activate) {
@@ -224,7 +225,7 @@ static void log_agreed(struct zab_learner *l)
 static void sync_on_newleader(struct zab_learner *l, const struct qpacket *p)
 {
     if (p->zxid != zxid_of(l->epoch, 0)) {
-        learner_lost(l, "the leader changes its epoch");
+        learner_lost(l, "the leader changed its epoch during the sync");
         return;
     }
     if (p->data.p && p->data.n > 1) {
@@ -241,9 +242,9 @@ static void sync_on_newleader(struct zab_learner *l, const struct qpacket *p)
         learner_withdraw_config(l, l->from_newleader->version);
     }
     if (l->opt.no_observer_log && l->seen && quorum_config_is_voter(l->seen, l->opt.start.my_sid)) {
-        learner_lost(l, "a proposed configuration makes a voter of this observer: it keeps a log from now on");
+        learner_lost(l, "a proposed configuration makes this observer a voter; reconnecting with a transaction log");
     } else if (!l->to_log && l->pending.len > 0 && txn_fifo_at(&l->pending, 0)->zxid <= l->applied) {
-        learner_lost(l, "the leader's snapshot holds what it has not committed");
+        learner_lost(l, "the leader's snapshot contains uncommitted transactions");
     } else if (!l->to_log) {
         l->state = LEARNER_STORING;
         effects_add(&l->fx, ZAB_STORE_SNAPSHOT)->zxid = l->applied;
@@ -292,7 +293,7 @@ static void sync_on_uptodate(struct zab_learner *l)
     struct quorum_config *c = l->from_newleader;
 
     if (l->state != LEARNER_WAIT_UPTODATE) {
-        learner_lost(l, "UPTODATE without NEWLEADER");
+        learner_lost(l, "received UPTODATE before NEWLEADER");
         return;
     }
     if (c && only_proposed(l, c->version)) {
@@ -327,7 +328,7 @@ static void sync_loop_packet(struct zab_learner *l, const struct qpacket *p)
     case QP_COMMITANDACTIVATE:
     case QP_INFORMANDACTIVATE:
         if (activate_read(p->data, &designated, &data) != 0)
-            learner_lost(l, "malformed activation");
+            learner_lost(l, "malformed COMMITANDACTIVATE or INFORMANDACTIVATE packet");
         else if (p->type == QP_COMMITANDACTIVATE)
             sync_on_commit(l, p->zxid, true, designated);
         else

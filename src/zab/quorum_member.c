@@ -11,7 +11,7 @@
 int quorum_sid_parse(const char *text, int64_t *ret, struct failure *err)
 {
     if (str_to_i64(text, 0, INT64_MAX - 1, ret) != 0)
-        return failure_set(err, RC_INVAL, "'%.40s' is not a server id", text);
+        return failure_set(err, RC_INVAL, "invalid server ID '%.40s'", text);
     return 0;
 }
 
@@ -37,7 +37,7 @@ static int parse_role(int64_t sid, struct buf text, enum member_role *ret, struc
     else if (str_ieq(word, "observer"))
         *ret = MEMBER_OBSERVER;
     else
-        return failure_set(err, RC_INVAL, "server.%lld: role '%.*s' is neither participant nor observer",
+        return failure_set(err, RC_INVAL, "server.%lld: invalid role '%.*s': expected participant or observer",
                            (long long)sid, (int)MIN(text.n, 40u), (const char *)text.p);
     return 0;
 }
@@ -53,10 +53,11 @@ static int parse_addr(struct quorum_member *m, struct buf text, bool *has_role, 
     enum member_role role = m->role;
 
     if (n < 3 || n > 4 || !host_ok(parts[0]))
-        return failure_set(err, RC_INVAL, "server.%lld: '%.*s' is not host:quorumPort:electionPort[:role]", sid,
+        return failure_set(err, RC_INVAL,
+                           "server.%lld: invalid address '%.*s': expected host:quorumPort:electionPort[:role]", sid,
                            (int)MIN(text.n, 80u), (const char *)text.p);
     if (!addr_text_port(parts[1], &a.quorum_port) || !addr_text_port(parts[2], &a.election_port))
-        return failure_set(err, RC_INVAL, "server.%lld: '%.*s': ports are numbers from 1 to 65535", sid,
+        return failure_set(err, RC_INVAL, "server.%lld: invalid port in '%.*s': expected a number from 1 to 65535", sid,
                            (int)MIN(text.n, 80u), (const char *)text.p);
     if (a.quorum_port == a.election_port)
         return failure_set(err, RC_INVAL, "server.%lld: quorum and election port must differ", sid);
@@ -87,8 +88,8 @@ static int parse_client(int64_t sid, struct buf text, char **ret_host, uint16_t 
         return 0;
     int n = addr_text_split(text, parts, 2);
     if (n < 1 || n > 2 || (n == 2 && !host_ok(parts[0])) || !addr_text_port(parts[n - 1], ret_port))
-        return failure_set(err, RC_INVAL, "server.%lld: client address '%.*s' is not [host:]port", (long long)sid,
-                           (int)MIN(text.n, 80u), (const char *)text.p);
+        return failure_set(err, RC_INVAL, "server.%lld: invalid client address '%.*s': expected [host:]port",
+                           (long long)sid, (int)MIN(text.n, 80u), (const char *)text.p);
     *ret_host = n == 2 ? buf_dup(parts[0]) : x_strdup("0.0.0.0");
     return 0;
 }

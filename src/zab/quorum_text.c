@@ -141,7 +141,7 @@ static int set_group(struct quorum_builder *b, const char *arg, const char *valu
     size_t count;
 
     if (str_to_i64(arg, 0, INT64_MAX, &group) != 0)
-        return failure_set(err, RC_INVAL, "group.%.40s: not a group number", arg);
+        return failure_set(err, RC_INVAL, "group.%.40s: invalid group number", arg);
     char **sids = str_split(value, ":", &count);
     int rc = count > 0 ? 0 : failure_set(err, RC_INVAL, "group.%.40s: no servers", arg);
     if (rc == 0)
@@ -160,7 +160,8 @@ static int set_weight(struct quorum_builder *b, const char *arg, const char *val
     if (rc != 0)
         return rc;
     if (str_to_i64(value, 0, INT32_MAX, &e.weight) != 0)
-        return failure_set(err, RC_INVAL, "weight.%.40s: '%.40s' is not a number from 0 to %d", arg, value, INT32_MAX);
+        return failure_set(err, RC_INVAL, "weight.%.40s: invalid weight '%.40s': expected a number from 0 to %d", arg,
+                           value, INT32_MAX);
     for (size_t i = 0; i < b->weights.len; i++) {
         if (b->weights.items[i].sid == e.sid) {
             b->weights.items[i] = e;
@@ -178,7 +179,7 @@ static int set_version(struct quorum_builder *b, const char *value, struct failu
     size_t n = strlen(value);
 
     if (n == 0 || n > 16 || strspn(value, "0123456789abcdefABCDEF") != n || (n == 16 && value[0] > '7'))
-        return failure_set(err, RC_INVAL, "version '%.40s' is not a zxid in hexadecimal digits", value);
+        return failure_set(err, RC_INVAL, "invalid version '%.40s': expected a zxid in hexadecimal", value);
     b->version = (int64_t)strtoull(value, NULL, 16);
     return 0;
 }
@@ -309,9 +310,9 @@ int quorum_builder_text(struct quorum_builder *b, struct buf text, struct failur
     int rc = 0;
 
     if (text.n > QUORUM_TEXT_MAX)
-        return failure_set(err, RC_TOOBIG, "longer than %d bytes", QUORUM_TEXT_MAX);
+        return failure_set(err, RC_TOOBIG, "the configuration is longer than %d bytes", QUORUM_TEXT_MAX);
     if (text.n > 0 && memchr(text.p, 0, text.n))
-        return failure_set(err, RC_INVAL, "holds a NUL byte");
+        return failure_set(err, RC_INVAL, "the configuration contains a NUL byte");
     while (rc == 0 && rd_left(&r) > 0) {
         skip_blanks(&r);
         if (rd_left(&r) == 0 || is_eol(*r.p)) {
@@ -387,8 +388,9 @@ static int build_weights(const struct quorum_builder *b, struct quorum_config *c
         const struct quorum_weight *w = &c->weights[i];
 
         if (w->weight < 0)
-            return failure_set(err, RC_INVAL, "server %" PRId64 " of group %" PRId64 " is no voter and has no weight",
-                               w->sid, w->group);
+            return failure_set(err, RC_INVAL,
+                               "server %" PRId64 " of group %" PRId64 " is not a voter and has no weight", w->sid,
+                               w->group);
         for (size_t g = 0; g < c->groups_len; g++)
             if (c->groups[g] == w->group)
                 c->group_weights[g] += w->weight;
@@ -442,9 +444,9 @@ static int print_config(struct quorum_config *c, struct failure *err)
 static int check_voters(const struct quorum_config *c, const struct quorum_options *opt, struct failure *err)
 {
     if (c->members_len == 0)
-        return failure_set(err, RC_INVAL, "no servers");
+        return failure_set(err, RC_INVAL, "the configuration has no servers");
     if (c->voters.len == 0)
-        return failure_set(err, RC_INVAL, "no participants");
+        return failure_set(err, RC_INVAL, "the configuration has no participants");
     if (c->voters.len == 1 && c->observers.len > 0 && opt->standalone_enabled)
         return failure_set(err, RC_INVAL, "observers beside a single participant need standaloneEnabled=false");
     return 0;

@@ -99,7 +99,7 @@ static int parse_joiner(const char *line, bool multi_address, struct quorum_memb
     int64_t sid;
 
     if (!eq || eq == line || !eq[1] || strchr(eq + 1, '='))
-        return failure_set(err, RC_INVAL, "'%.80s' is not server.N=address", line);
+        return failure_set(err, RC_INVAL, "invalid server line '%.80s': expected server.N=address", line);
     char *key = x_strndup(line, (size_t)(eq - line)), *dot = strrchr(key, '.');
     int rc = parse_sid(dot ? dot + 1 : key, &sid, err);
     free(key);
@@ -125,7 +125,8 @@ static int change_join(struct quorum_builder *b, const char *joining, bool multi
             break;
         const struct quorum_member *clash = quorum_builder_find_clash(b, &m, members_clash);
         if (clash) {
-            rc = failure_set(err, RC_INVAL, "server.%" PRId64 " has an address of server.%" PRId64, m.sid, clash->sid);
+            rc = failure_set(err, RC_INVAL, "server.%" PRId64 " has the same address as server.%" PRId64, m.sid,
+                             clash->sid);
             quorum_member_done(&m);
             break;
         }
@@ -160,7 +161,8 @@ int quorum_config_change(const struct quorum_config *c, const struct quorum_chan
     if (change->new_members)
         rc = change_replace(b, change->new_members, err);
     else if (c->hierarchical)
-        rc = failure_set(err, RC_INVAL, "incremental changes need a majority quorum system: give all new members");
+        rc = failure_set(err, RC_INVAL,
+                         "incremental changes need majority quorums: with groups, pass the whole new membership");
     if (rc == 0 && !change->new_members && change->leaving)
         rc = change_leave(b, change->leaving, err);
     if (rc == 0 && !change->new_members && change->joining)

@@ -27,7 +27,7 @@ static void step_leave(const struct quorum_config *now, const struct quorum_conf
     if (s->leaving.n == 0 || ready > staying / 2)
         return;
     wr_reset(&s->leaving); /* those that replace them may have to join first */
-    failure_set(&s->waits, RC_UNAVAIL, "too few of the servers that are to stay are in step");
+    failure_set(&s->waits, RC_UNAVAIL, "too few of the remaining servers are in sync");
 }
 
 static const struct quorum_member *voter_away(const struct quorum_config *now, const struct sid_set *in_step)
@@ -67,13 +67,13 @@ static void step_join(const struct quorum_config *now, const struct quorum_confi
         if (is_settled(now, m))
             continue;
         if (!sid_set_has(in_step, m->sid))
-            failure_set(&s->waits, RC_UNAVAIL, "server %" PRId64 " is to join, and is not in step", m->sid);
+            failure_set(&s->waits, RC_UNAVAIL, "server %" PRId64 " is not in sync yet, so it cannot join", m->sid);
         missing += m->role == MEMBER_PARTICIPANT;
         ready += m->role == MEMBER_PARTICIPANT && sid_set_has(in_step, m->sid);
     }
     if (missing > 0 && away) {
-        failure_set(&s->waits, RC_UNAVAIL, "server %" PRId64 " is away or not in step, and others are to join",
-                    away->sid);
+        failure_set(&s->waits, RC_UNAVAIL,
+                    "server %" PRId64 " is unreachable or not in sync, so no other server can join", away->sid);
         return;
     }
     size_t take = voters_to_take(now->voters.len, missing, ready);

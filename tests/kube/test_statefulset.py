@@ -19,7 +19,7 @@ def test_1_3_36_founding_waits_for_the_api(make):
     wrong = nodes.by_name("quoll-2")
     (wrong.data / "myid").write_text("1")
     wrong.kill()
-    nodes.wait(lambda: "myid says 1, and this is server 3: it is another server's data" in wrong.log(), "the refusal of the volume")
+    nodes.wait(lambda: "myid says 1, but this is server 3" in wrong.log(), "the refusal of the volume")
     assert (wrong.data / "myid").read_text() == "1"
     nodes.wait(lambda: "https://kubernetes.default.svc:6443" in nodes.by_name("quoll-0").readyz()[1], "what is waited for")
     assert not [p.name for p in nodes.pods.values() if p.ready]
@@ -92,7 +92,7 @@ def test_5_6_7_8_10_11_22_members_follow_replicas(make):
     e.wait_members(3)
     load.progress()
 
-    assert "what zoo.cfg says of them is older" not in nodes.logs(10000)  # there is none
+    assert "membership in zoo.cfg is outdated" not in nodes.logs(10000)  # there is none
 
     acked = load.finish()
     e.scale(0)
@@ -217,7 +217,7 @@ def test_26_28_the_leader_goes(make):
         e.nodes.wait(lambda: old.uid not in nodes.pods, "a new pod")
         e.wait_members(3)
         load.progress()
-        assert "handing over to another server" in old.log()
+        assert "transferring leadership" in old.log()
     print(f"longest wait of the writer when the leader is stopped: {load.longest:.2f} s")
 
     old = e.leader()

@@ -159,7 +159,7 @@ def test_36_volume_of_another_pod(build_dir, tmp_path):
     hosts.tell({"quoll-2.quoll-peers.default.svc.cluster.local": "10.0.0.2"})
     refused = subprocess.run(hosts.command([build_dir / "quoll", "server", "--kubernetes", "--data", data, "--http-listen", "off"], "quoll-2"),
                              capture_output=True, text=True, timeout=60, check=False)
-    assert refused.returncode == 2 and "myid says 7, and this is server 3" in refused.stderr
+    assert refused.returncode == 2 and "myid says 7, but this is server 3" in refused.stderr
     assert [p.name for p in data.iterdir()] == ["myid"] and (data / "myid").read_text() == "7\n"
 
 

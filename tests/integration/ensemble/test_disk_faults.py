@@ -1,5 +1,6 @@
 """A server whose disk fails, fills or stalls leaves the quorum, and the others go on; with its disk mended it comes back and is like them."""
 import pathlib
+import re
 
 import pytest
 
@@ -93,7 +94,7 @@ def test_disk_stalls(ens, who):
     eventually(lambda: bad.mode() is None, what="the server's leaving of the quorum")
     writer.progress(500)
     assert bad.process.poll() is None and bad.mode() is None, bad.log_tail()
-    assert " no longer: " in said.text(), said.tail()  # of its own accord, or since the others had enough
+    assert re.search("stepping down as leader|stopped following the leader", said.text()), said.tail()  # of its own accord, or since the others had enough
     assert writer.longest < LIMIT_S + 15, f"{writer.longest:.1f} s without a write"
     bad.disk("ok")
     bad.wait_ready()

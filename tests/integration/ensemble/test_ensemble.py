@@ -1,4 +1,5 @@
 """Ensembles of our servers, and of ours and Apache's: service, failover under load, synchronisation, equal trees."""
+import re
 import shutil
 import threading
 import time
@@ -139,7 +140,7 @@ def test_sessions_outlive_a_leader_that_is_alone(build_dir):
 
         eventually(lambda: gone("/silent"), what="expiry of the client that is silent")
         assert not gone("/alive")
-        assert "no longer" not in said.text(), e.logs()
+        assert not re.search("stepping down as leader|stopped following the leader", said.text()), e.logs()
         alive.close()
         silent.close()
 
@@ -271,7 +272,7 @@ def test_leader_that_cannot_be_reached(build_dir):
         eventually(lambda: "election port: listening" in three.log_path.read_text(), what="a candidate")
         one.start(wait=False)
         eventually(lambda: "following: server 3 leads" in one.log_path.read_text(), what="its election")
-        eventually(lambda: "and no quorum came" in three.log_path.read_text(), what=lambda: f"its standing back\n{ensemble.logs()}")
+        eventually(lambda: "no quorum connected after winning" in three.log_path.read_text(), what=lambda: f"its standing back\n{ensemble.logs()}")
         two.start(wait=False)
         ensemble.wait_ready()
         assert two.mode() == "leader" and three.mode() == "follower"

@@ -89,6 +89,14 @@ def test_leader_is_stopped(build_dir):
         assert_equal_trees(e)
 
 
+def test_last_leader_says_why_it_steps_down(build_dir):
+    """With no follower to take over, the reason is the shutdown itself."""
+    with Ensemble(build_dir, "q", {"standaloneEnabled": "false"}) as e:
+        leader = e.leader()
+        leader.stop()
+        assert "stepping down as leader: shutdown requested\n" in leader.log_path.read_text(), leader.log_tail()
+
+
 def test_leader_is_asked(build_dir):
     """Clients of the old leader and of the new one stay connected, too."""
     with Ensemble(build_dir, "qqqQ", PROPS) as e:

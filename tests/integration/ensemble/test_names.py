@@ -153,7 +153,7 @@ def test_34_no_names_then_all(make):
     e.tell()
     for s in e.servers:
         s.start(wait=False)
-    eventually(lambda: all("no address for" in s.log_tail() for s in e.servers), what=e.logs)
+    eventually(lambda: all("cannot resolve" in s.log_tail() for s in e.servers), what=e.logs)
     e.tell(*HOME)
     began = time.monotonic()
     assert_whole(e)

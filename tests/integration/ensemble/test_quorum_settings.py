@@ -123,9 +123,9 @@ def test_leader_gives_up_early(build_dir, limit):
             said, _ = fakes[0].hear()
             while said[0] != LEADING:  # its answer: it still leads
                 said, _ = fakes[0].hear()
-            assert "leading no longer" not in server.log_path.read_text()
+            assert "stepping down as leader" not in server.log_path.read_text()
             fakes[1].socket.sendall(notification(LOOKING, 2, 0, vote[3] + 1, 0, config))
-        eventually(lambda: "leading no longer" in server.log_path.read_text(), what="giving up")
+        eventually(lambda: "stepping down as leader" in server.log_path.read_text(), what="giving up")
     finally:
         server.close()
         for fake in fakes:

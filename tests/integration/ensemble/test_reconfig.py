@@ -534,7 +534,7 @@ def test_change_that_zoo_cfg_does_not_show(build_dir):
         hindered.kill9()
         said = Said(hindered)
         hindered.start()
-        assert f"going by version {version(text):x}" in said.text()
+        assert f"using version {version(text):x}" in said.text()
         wait_config(e, text)
 
 

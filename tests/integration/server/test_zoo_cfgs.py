@@ -103,4 +103,4 @@ def test_a_server_with_a_smaller_limit_stays_a_member(build_dir):
         small.sync("/big")
         assert len(small.get("/big")[0]) == 5000000
         close(small)
-        assert "sent a packet above our limit" not in ens.logs(1000)
+        assert "quorum packet too large" not in ens.logs(1000)

@@ -208,7 +208,7 @@ def test_no_room(build_dir, tmp_path):
         client = connect(serving(server).address)
         put_much(client)
         done = save(build_dir, server, tmp_path / "backup", check=False)
-        assert done.returncode == 1 and "room on the disk for a snapshot of 4" in done.stderr and "507" in done.stderr, done
+        assert done.returncode == 1 and "for a snapshot of 4" in done.stderr and "507" in done.stderr, done
         for i in range(40):
             client.delete(f"/{i}")
         client.create("/goes on", b"")
@@ -247,13 +247,13 @@ def test_damage(build_dir, alone, tmp_path):
     for content in (cut, changed):
         bad.write_bytes(content)
         done = quoll(build_dir, "snapshot", "restore", bad, data, check=False)
-        assert done.returncode == 1 and re.search(rf"{bad}: damaged at offset \d+", done.stderr), done
+        assert done.returncode == 1 and re.search(rf"corrupt snapshot {bad} at offset \d+", done.stderr), done
         assert not data.exists()
 
     with http.server.HTTPServer(("127.0.0.1", 0), Spoiled) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        for server.answer, why in (((cut, len(whole), zxid), "interrupted after 50000 of"), ((cut, len(cut), zxid), "damaged at offset"),
-                                   ((changed, len(whole), zxid), "damaged at offset"), ((whole, len(whole), zxid - 1), "later changes")):
+        for server.answer, why in (((cut, len(whole), zxid), "interrupted after 50000 of"), ((cut, len(cut), zxid), "corrupt snapshot"),
+                                   ((changed, len(whole), zxid), "corrupt snapshot"), ((whole, len(whole), zxid - 1), "later changes")):
             done = quoll(build_dir, "snapshot", "save", good, "--http", f"127.0.0.1:{server.server_port}", check=False)
             assert done.returncode in (1, 5) and why in done.stderr, done
             assert good.read_bytes() == whole and not good.with_name("good.part").exists()
@@ -272,10 +272,10 @@ def test_only_into_an_unused_directory(build_dir, alone, tmp_path):
 
     names = data_of(alone), data_of(alone) / "version-2"  # people type either
     for name in names:
-        assert "another server uses this directory" in restore(name)[1]
+        assert "data directory in use" in restore(name)[1]
     alone.stop()
     for name in names:
-        assert "has a history already" in restore(name)[1]
+        assert "data directory not empty" in restore(name)[1]
     (data_of(alone) / "version-2").rename(tmp_path / "old")
     for path, name in zip(("/b", "/c"), names):
         assert restore(name, True)[0] == 0

@@ -88,7 +88,7 @@ def test_damage(quoll, build_dir, apaches):
     offset, last = re.search(r"log\.99: DAMAGED at offset (\d+): .* to (0x\w+), until", said).groups()
     assert int(offset) <= 1000
     printed = quoll("txnlog", "print", apaches, code=1)
-    assert f"log.99: damaged at offset {offset}" in printed
+    assert f"log.99 at offset {offset}" in printed
     assert printed.count("\n0xae ") == 1  # the last one, behind the damage
     kept = quoll("txnlog", "cut", apaches, "--after", last).split()[-1]
     assert quoll("txnlog", "print", kept, code=1).startswith(f"0x{int(last, 16) + 2:x} ")  # all but the damaged one
@@ -110,7 +110,7 @@ def test_separate_logs(quoll, apaches):
     assert "zxid         0xae" in quoll("snapshot", "info", apaches, logs)
     quoll("txnlog", "cut", apaches, logs, "--after", "0xa0")
     assert "zxid         0xa0" in quoll("snapshot", "info", apaches, logs)
-    assert "this is no snapshot" in quoll("snapshot", "info", logs / "version-2" / "log.1", code=1)
+    assert "not a snapshot" in quoll("snapshot", "info", logs / "version-2" / "log.1", code=1)
 
 
 def test_apaches_server_is_seen(quoll, tmp_path):
@@ -121,7 +121,7 @@ def test_apaches_server_is_seen(quoll, tmp_path):
     with apache.ApacheServer(tmp_path):
         for command in (("txnlog", "cut", data, "--after", "0"), ("ensemble", "recover", config, "--accept-loss"),
                         ("server", config, "--set", "clientPort=0", "--http-listen", "off")):
-            assert "uses this directory" in quoll(*command, code=3)
+            assert "data directory in use" in quoll(*command, code=3)
 
 
 def test_containers(quoll, apaches):
@@ -134,7 +134,7 @@ def test_containers(quoll, apaches):
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
             assert other.stdout.readline() == b"ready\n"
             said = quoll("txnlog", "cut", apaches, "--after", "0xa0", code=3 if directory == "the same" else 0)
-            assert ("uses this directory" in said) == (directory == "the same")
+            assert ("data directory in use" in said) == (directory == "the same")
             other.stdin.close()
 
 
@@ -169,11 +169,11 @@ def test_damaged_snapshot(quoll, apaches):
     content[3000] ^= 1
     snapshot.write_bytes(content)
     said = quoll("snapshot", "verify", apaches, code=1)
-    assert re.search(r"DAMAGED: .*snapshot\.97: damaged at offset \d+", said)
+    assert re.search(r"DAMAGED: .*snapshot\.97 at offset \d+", said)
     assert "zxid 0xae: snapshot 0x73" in said
-    assert "snapshot.97: damaged" in quoll("snapshot", "export", snapshot, code=1)
+    assert "snapshot.97 at offset" in quoll("snapshot", "export", snapshot, code=1)
     (apaches / "version-2" / "log.75").unlink()
-    assert "a log file is missing" in quoll("snapshot", "verify", apaches, code=1)
+    assert "transaction log missing" in quoll("snapshot", "verify", apaches, code=1)
     assert "MISSING: the transactions between 0x74 and 0x99" in quoll("txnlog", "verify", *sorted((apaches / "version-2").glob("log.*")), code=1)
 
 

@@ -131,7 +131,7 @@ def test_logs_are_not_found(build_dir, logs):
         for s in (*e.servers, alone):
             wrong(s)
         assert_quiet(*started(*e.servers))
-        assert "newest log is missing. Is dataLogDir right" in end_by_itself(alone)
+        assert "newest transaction log missing" in end_by_itself(alone)
         for s in (*e.servers, alone):
             s.stop()
             s.props["dataLogDir"] = s.datadir / "log"
@@ -159,7 +159,7 @@ def test_survivor_starts_without_its_logs(build_dir):
             shutil.rmtree(s.datadir / "log")
         survivor.props["dataLogDir"] = survivor.datadir / "not-mounted"
         started(*e.servers)
-        e.assert_says(f"possible data loss: server {survivor.myid} has had zxid", emptied[-1])
+        e.assert_says(f"possible data loss: server {survivor.myid} once had zxid", emptied[-1])
         survivor.stop()
         survivor.props["dataLogDir"] = survivor.datadir / "log"
         survivor.command()  # which writes zoo.cfg
@@ -176,7 +176,7 @@ def test_log_of_a_server_alone_is_lost(build_dir):
         alone.stop()
         for log in (alone.datadir / "data" / "version-2").glob("log.*"):
             log.unlink()
-        assert "'quoll ensemble recover' lets the server go on" in end_by_itself(alone)
+        assert "'quoll ensemble recover' lets the server continue" in end_by_itself(alone)
         quoll(build_dir, "ensemble", "recover", alone.datadir / "zoo.cfg", "--accept-loss")
         alone.start()
         eventually(lambda: client.get_children("/") == ["zookeeper"], what=lambda: f"the old client\n{alone.log_tail()}")
@@ -192,7 +192,7 @@ def test_asking_what_is_left_changes_nothing(build_dir):
         with open(version_2 / "log.1", "r+b") as log:
             log.seek(1024)
             log.write(bytes(512))
-        assert "damaged at offset" in end_by_itself(alone)
+        assert "corrupt transaction log" in end_by_itself(alone)
         before = {f.name: f.read_bytes() for f in version_2.iterdir()}
         asked = quoll(build_dir, "ensemble", "recover", alone.datadir / "zoo.cfg", check=False)
         assert "holds zxid 0x" in asked.stdout and "nothing was changed" in asked.stderr, asked
@@ -211,7 +211,7 @@ def test_logs_of_apaches_server_are_not_found(build_dir):
         old.stop()
         ours = e.servers[0] = QuollMember(build_dir, old.myid, old.props, datadir=old.datadir, port=old.port)
         del ours.props["dataLogDir"]
-        assert "dataLogDir, which has to be set here" in end_by_itself(ours)
+        assert "Set dataLogDir as on the Apache server" in end_by_itself(ours)
         ours.props["dataLogDir"] = ours.datadir / "log"
         ours.start()
         assert_kept(e, acked)
@@ -272,7 +272,7 @@ def test_log_disk_of_a_member_is_mounted_late(build_dir):
         disk.rename(log)
         said = Said(late)
         late.start()
-        assert "its newest log is missing" in said.text(), late.log_path.read_text()
+        assert "newest transaction log missing" in said.text(), late.log_path.read_text()
         assert_kept(e, acked)
 
 
@@ -328,7 +328,7 @@ def test_member_starts_once_without_version_2(build_dir, back):
         shutil.rmtree(version_2)
         disk.rename(version_2)
         assert_quiet(*started(late, behind))
-        assert "its newest log is missing" in late.log_path.read_text(), late.log_tail()
+        assert "newest transaction log missing" in late.log_path.read_text(), late.log_tail()
         other.start()
         assert_kept(e, acked)
 
@@ -447,7 +447,7 @@ def test_log_between_epochs_deleted(build_dir):
             s.kill9()
         loser = e.servers[2]
         (loser.datadir / "data" / "version-2" / "log.200000001").unlink()
-        assert "a log file is missing" in end_by_itself(loser)
+        assert "but the previous log ends" in end_by_itself(loser)
         for s in e.servers:
             if s is not loser:
                 s.start(wait=False)
@@ -469,7 +469,7 @@ def test_two_of_three_disks_lost(build_dir):
         started(survivor)
         for again in (True, False):
             assert_quiet(*e.servers)
-            e.assert_says(rf"with their data \({survivor.myid}\): .* after zxid 0x.*quoll ensemble recover", survivor)
+            e.assert_says(rf"with their data \({survivor.myid}\); writes after zxid 0x.*quoll ensemble recover", survivor)
             recover(build_dir, survivor)
             assert_kept(e, acked)
             if again:

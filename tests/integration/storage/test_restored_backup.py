@@ -75,7 +75,7 @@ def test_old_image_of_a_disk(build_dir, tmp_path):
         shutil.rmtree(old.datadir / "data")
         shutil.copytree(tmp_path / "image", old.datadir / "data")
         assert_quiet(*started(old, behind))
-        assert "its disk is older than that" in old.log_path.read_text(), old.log_tail()
+        assert "data directory rolled back" in old.log_path.read_text(), old.log_tail()
         away.start()
         assert_kept(e, acked)
 
@@ -173,7 +173,7 @@ def without_members(props):
 
 def moved_aside(build_dir, server):
     """The paths that can be read where the server says that its history went."""
-    place = re.search(r"WARN .* was moved to ([^\s,]+)", server.log_path.read_text())
+    place = re.search(r"WARN .* old files moved to ([^\s,]+)", server.log_path.read_text())
     assert place, server.log_tail()
     return {json.loads(line)["path"] for line in quoll(build_dir, "snapshot", "export", place[1]).stdout.splitlines()}
 
@@ -296,7 +296,7 @@ def test_only_history_is_started_without_its_logs(build_dir, was):
             quoll(build_dir, "ensemble", "recover", only.datadir / "zoo.cfg", "--accept-loss")
         started(*empty)
         only.props = lines
-        assert "newest log is missing. Is dataLogDir right" in end_by_itself(only)
+        assert "newest transaction log missing" in end_by_itself(only)
         only.props = {**lines, **logs}
         only.start()
         assert_kept(e, acked)

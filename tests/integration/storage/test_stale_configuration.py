@@ -179,7 +179,7 @@ def test_first_servers_of_a_grown_ensemble_lose_their_disks(build_dir):
             s.kill9()
             lose_disk(s)
         assert_quiet(*started(*e.servers[:3]))
-        eventually(lambda: "too few are here with their data" in e.logs(), what=lambda: f"all five look for a leader\n{e.logs()}")
+        eventually(lambda: "too few of the last voters" in e.logs(), what=lambda: f"all five look for a leader\n{e.logs()}")
         assert_quiet(*e.servers)
 
 
@@ -280,7 +280,7 @@ def test_the_next_epoch_is_above_that_of_a_late_follower(build_dir):
             said = Said(leader)
             with dial(e.quorum_ports(leader)[0]) as late:
                 late.sendall(packet(FOLLOWERINFO, 1000 << 32, learner_info(1)))
-                eventually(lambda said=said: re.search("(?s)later epoch than ours.*serving as", said.text()), what=said.tail)
+                eventually(lambda said=said: re.search("(?s)accepted a later epoch.*serving as", said.text()), what=said.tail)
             if e.leader() is leader:
                 break
         assert e.leader().zxid() >> 32 > 1000
@@ -300,7 +300,7 @@ def test_new_addresses_in_files_only(build_dir):
             memory.write_text(re.sub(rf"^(server\.(?!{s.myid}=).*?:\d+):\d+", lambda m: f"{m[1]}:{free_port()}", right[s], flags=re.M))
         assert_quiet(*started(*e.servers))
         for s, memory in memories.items():
-            eventually(lambda s=s, memory=memory: f"Their addresses are those in {memory}, not in zoo.cfg" in s.log_path.read_text(), what=s.log_tail)
+            eventually(lambda s=s, memory=memory: f"The addresses come from {memory}, not from zoo.cfg" in s.log_path.read_text(), what=s.log_tail)
             s.stop()
             memory.write_text(right[s])
         for s in e.servers:

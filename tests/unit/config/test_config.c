@@ -94,7 +94,7 @@ static void test_errors(void **state)
         { "dataDir=/d\\u0000/e\n", RC_MALFORMED, 1, "dataDir" },
         { "dataDir=\\u12g4\n", RC_MALFORMED, 1, "dataDir" },
         { "server.1=a:2888:3888\nserver.2=b:2888:2888\n", RC_INVAL, 2, "server.2" },
-        { "server.x=a:2888:3888\n", RC_INVAL, 1, "1: server.x: 'x' is not a server id" },
+        { "server.x=a:2888:3888\n", RC_INVAL, 1, "1: server.x: invalid server ID 'x'" },
         { "standaloneEnabled=no\n", RC_INVAL, 1, "standaloneEnabled" },
         { "reconfigEnabled=1\n", RC_INVAL, 1, "reconfigEnabled" },
         { "quorum.auth.enableSasl=yes\n", RC_INVAL, 1, "quorum.auth.enableSasl" },

@@ -1121,7 +1121,7 @@ static void test_slow_peer(void **state)
     }
     assert_int_equal(l->closed, 1);
     assert_true(most > 1 << 20 && most <= 2 << 20);
-    assert_non_null(strstr(l->why, "too much"));
+    assert_non_null(strstr(l->why, "send buffer is full"));
     assert_true(w.s[2].open);
     close(fd);
     free(block);

@@ -465,26 +465,26 @@ static const struct trap {
     { "no snapshot loads", trap_all_snapshots_bad, false, 0, "snapshot.32" },
     { "snapshots are gone, logs are not", trap_no_snapshots, false, 0, "trust.empty" },
     { "the same, trusted", trap_no_snapshots, true, 80, NULL },
-    { "snapshots and the oldest log are gone", trap_old_files_deleted, false, 0, "a copy of the snapshots" },
-    { "the same, trusted", trap_old_files_deleted, true, 0, "a copy of the snapshots" },
+    { "snapshots and the oldest log are gone", trap_old_files_deleted, false, 0, "restore the snapshots" },
+    { "the same, trusted", trap_old_files_deleted, true, 0, "restore the snapshots" },
     { "torn tail", trap_torn_tail, false, 79, NULL },
     { "0-byte last log", trap_empty_last_log, false, 80, NULL },
     { "partial header", trap_short_header, false, 80, NULL },
     { "header only", trap_header_only, false, 80, NULL },
-    { "not a log", trap_foreign_file, false, 0, "log.51: damaged at offset 0" },
-    { "flipped bit in the middle", trap_flip_in_middle, false, 0, "log.33: damaged at offset" },
-    { "flipped bit in the last record", trap_flip_in_last_record, false, 0, "log.33: damaged at offset" },
-    { "some zeros in the middle", trap_zeros_in_middle, false, 0, "the checksum does not fit" },
+    { "not a log", trap_foreign_file, false, 0, "log.51 at offset 0" },
+    { "flipped bit in the middle", trap_flip_in_middle, false, 0, "log.33 at offset" },
+    { "flipped bit in the last record", trap_flip_in_last_record, false, 0, "log.33 at offset" },
+    { "some zeros in the middle", trap_zeros_in_middle, false, 0, "checksum mismatch" },
     { "some zeros over an end in the middle", trap_zero_end_in_middle, false, 0, "complete transactions follow" },
     { "a sector of zeros that a snapshot makes up for", trap_zeros_before_the_snapshot, false, 80, NULL },
-    { "a sector of zeros in an older file", trap_zeros_in_middle_of_older, false, 0, "log.15: damaged" },
+    { "a sector of zeros in an older file", trap_zeros_in_middle_of_older, false, 0, "log.15 at offset" },
     { "a lost sector of the last batch", trap_lost_sector_of_last_batch, false, -1, NULL },
-    { "a lost sector of a closed log", trap_lost_sector_of_closed_log, false, 0, "log.33: damaged at offset" },
+    { "a lost sector of a closed log", trap_lost_sector_of_closed_log, false, 0, "log.33 at offset" },
     { "a lost sector far from the end", trap_lost_sector_far_from_the_end, false, 0, "complete transactions follow" },
     { "torn file, snapshot behind it", trap_torn_middle_file, false, 80, NULL },
-    { "torn file, transactions missing", trap_torn_middle_file_uncovered, false, 0, "transactions are missing" },
+    { "torn file, transactions missing", trap_torn_middle_file_uncovered, false, 0, "transactions missing" },
     { "torn file, the next goes on", trap_torn_middle_file_rewritten, false, 85, NULL },
-    { "a file is missing", trap_missing_file, false, 0, "a log file is missing" },
+    { "a file is missing", trap_missing_file, false, 0, "but the previous log ends" },
     { "other files", trap_stale_tmp, false, 80, NULL },
 };
 
@@ -510,7 +510,7 @@ static void test_snapshot_of_a_leader_damaged(void **state)
     tree_free(r.tree);
     faultfs_flip(fs, DIR "snapshot.100000000", 300, 1);
     assert_int_equal(storage_recover(&cfg, NULL, NULL, &r, &err), RC_CORRUPT);
-    assert_non_null(strstr(err.text, "the log does not hold what it held"));
+    assert_non_null(strstr(err.text, "the log cannot replace it"));
     faultfs_free(fs);
 }
 
@@ -550,7 +550,7 @@ static void test_log_between_epochs_missing(void **state)
     tree_free(r.tree);
     faultfs_delete(fs, DIR "log.100000001");
     assert_int_equal(storage_recover(&cfg, NULL, NULL, &r, &err), RC_CORRUPT);
-    assert_non_null(strstr(err.text, "log.200000001 begins with zxid 0x200000001, but 0x5 was the last"));
+    assert_non_null(strstr(err.text, "log.200000001 begins with zxid 0x200000001, but the previous log ends with 0x5"));
     assert_int_equal(storage_each_recent(&cfg, 2 * epoch + 5, 100, count_txn, &recent, &err), 5);
     assert_int_equal(txnlog_reader_open(&cfg, 5, &reader, &err), 0);
     assert_int_equal(txnlog_reader_next(reader, &h, &txn, &err), 1);
@@ -789,7 +789,7 @@ static void test_damaged_length(void **state)
             copy[length_at(damaged) + 3 - (size_t)bit / 8] ^= (uint8_t)(1u << bit % 8);
             faultfs_put(fs, "/data/version-2/log.1", copy, file.n + 3000);
             assert_int_equal(storage_recover(&cfg, NULL, NULL, &r, &err), RC_CORRUPT);
-            assert_non_null(strstr(err.text, "log.1: damaged"));
+            assert_non_null(strstr(err.text, "log.1 at offset"));
             free(copy);
             faultfs_free(fs);
         }
@@ -1155,7 +1155,7 @@ static void count_line(void *data, enum log_level level, const char *component, 
 {
     int *n = data;
     (void)component;
-    n[level == LOG_WARN && strstr(text, "40 transactions stand behind later ones") ? 0 : 1]++;
+    n[level == LOG_WARN && strstr(text, "40 are not newer than those before") ? 0 : 1]++;
 }
 
 /* A follower of Apache's may have logged the same transactions twice: a line for the file, not for
@@ -1284,7 +1284,7 @@ static void test_log_gone_that_a_snapshot_hides(void **state)
             txnlog_close(l);
         faultfs_delete(fs, DIR "log.1");
         assert_int_equal(storage_recover(&cfg, NULL, NULL, &r, &err), RC_CORRUPT);
-        assert_non_null(strstr(err.text, "newest log is missing"));
+        assert_non_null(strstr(err.text, "newest transaction log missing"));
         if (killed)
             txnlog_close(l);
         faultfs_free(fs);

@@ -409,7 +409,7 @@ static void test_refused(void **state)
         bool null_data;
     } cases[] = {
         { "not an introduction", QP_ACK, { 0 }, true },
-        { "our own id", QP_FOLLOWERINFO, { .sid = 1, .protocol_version = QP_PROTOCOL_VERSION }, false },
+        { "the same server ID", QP_FOLLOWERINFO, { .sid = 1, .protocol_version = QP_PROTOCOL_VERSION }, false },
         { "newer configuration",
           QP_FOLLOWERINFO,
           { .sid = 3, .protocol_version = QP_PROTOCOL_VERSION, .config_version = 5 },
@@ -562,7 +562,7 @@ static void test_lost_logs(void **state)
     qp_i32_packet(&w, QP_ACKEPOCH, E1 + 5, 1);
     hear(&s, 12, &w);
     EXPECT(&s, "12:LEADERINFO");
-    assert_string_equal(s.stop, "a server with a longer history has come");
+    assert_string_equal(s.stop, "a voter with newer data has connected");
     tear_down(&s);
 }
 
@@ -1182,7 +1182,7 @@ static void test_proposed_voter_without_log(void **state)
         pupil_newleader(&p, WITH_US("participant"));
         assert_null(strstr(p.log, "ACK"));
         assert_int_equal((int)p.stop.stop, ZAB_STOP_LOST);
-        assert_non_null(strstr(p.stop.text, "keeps a log"));
+        assert_non_null(strstr(p.stop.text, "with a transaction log"));
         pupil_done(&p);
     }
     struct pupil p = { .config = config_of(THREE), .reconfig = true, .observer = true };

@@ -439,7 +439,7 @@ static void test_change(void **state)
           LINE("7", "x") LINE("8", "y") "version=1000", &plain, hier, 0 },
         { "one voter is enough without standalone", NULL, "2,3", NULL, LINE("1", "a") "version=1000", &multi, base, 0 },
         { "one voter", NULL, "2,3", NULL, NULL, &plain, base, 0 },
-        { "no voter", NULL, "1,2,3", NULL, NULL, &multi, base, 0 },
+        { "not a voter", NULL, "1,2,3", NULL, NULL, &multi, base, 0 },
         { "no client port", "server.4=d:1:2", NULL, NULL, NULL, &plain, base, 0 },
         { "no server line", "d:1:2;3", NULL, NULL, NULL, &plain, base, 0 },
         { "no value", "server.4", NULL, NULL, NULL, &plain, base, 0 },

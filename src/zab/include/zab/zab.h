@@ -101,7 +101,6 @@ enum zab_stop {
     ZAB_STOP_RESYNC,     /* learner: transactions do not lead to the leader's history: come back with .resync */
     ZAB_STOP_FATAL,      /* the process must end with exit_code */
 };
-const char *zab_stop_str(enum zab_stop s);
 
 /* Exit codes of the reference that our machines can ask for. */
 enum { ZAB_EXIT_COMMIT_MISMATCH = 12, ZAB_EXIT_TRUNCATE = 13 };
