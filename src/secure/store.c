@@ -198,6 +198,8 @@ static int store_file_result(const struct store_file *f, int rc, const char *pat
         return 0;
     if (rc == RC_DENIED)
         store_file_explain_password(f, why);
+    if (rc == RC_DENIED && !jks_begins(f->in.bytes.p, f->in.bytes.n))
+        rc = RC_INVAL; /* the exit status for PEM and PKCS12 is that of a bad setting */
     failure_set(err, rc, "%s: %s", path, why->text);
     return store_file_blame(f, rc, "location", err);
 }

@@ -177,6 +177,8 @@ bool trust_pins(SSL_CTX *ssl, X509 *cert)
 /* Returns the number of anchors. A client with several keys chooses one by their names. */
 static size_t trust_add_anchors(SSL_CTX *ssl, const struct store *s, enum tls_port port)
 {
+    /* X509_STORE_add_cert would sort the list again for each certificate. */
+    STACK_OF(X509_OBJECT) *anchors = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ssl));
     size_t count = 0, name_bytes = 0;
 
     for (size_t i = 0; i < s->entries.len; i++) {
@@ -184,11 +186,14 @@ static size_t trust_add_anchors(SSL_CTX *ssl, const struct store *s, enum tls_po
 
         if (s->entries.items[i].is_key && port != TLS_PORT_ADMIN)
             continue;
-        (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), cert);
+        X509_OBJECT *anchor = X509_OBJECT_new();
+        bool added = anchor && X509_OBJECT_set1_X509(anchor, cert) && sk_X509_OBJECT_push(anchors, anchor);
+        ASSERT(added);
         (void)SSL_CTX_add_client_CA(ssl, cert);
         name_bytes += 2 + (size_t)i2d_X509_NAME(X509_get_subject_name(cert), NULL);
         count++;
     }
+    sk_X509_OBJECT_sort(anchors);
     if (name_bytes > CA_NAMES_BYTES_MAX)
         SSL_CTX_set_client_CA_list(ssl, sk_X509_NAME_new_null());
     return count;
