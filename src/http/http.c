@@ -24,7 +24,7 @@
 #define HEAD_MAX        ((size_t)32 << 10) /* request line and headers: libmicrohttpd answers 414 or 431 */
 /* So much of a body that is too large is read before the answer: a client that is still sending would lose it. */
 #define DRAIN_MAX ((size_t)1 << 20)
-#define STOPPING  "this process is stopping\n"
+#define STOPPING  "the process is shutting down\n"
 #define TOO_LARGE "request body too large: the limit is 64 KiB\n"
 
 struct http_server {

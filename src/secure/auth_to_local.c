@@ -73,12 +73,12 @@ static int compile(const char *pattern, uint32_t options, pcre2_code **ret, stru
     int code;
 
     if (strstr(pattern, "&&")) /* within [] Java takes what both sides have; PCRE2 would take two more characters */
-        return failure_set(err, RC_INVAL, "%s: && is not supported", pattern);
+        return failure_set(err, RC_INVAL, "invalid expression %s: && is not supported", pattern);
     *ret = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED, PCRE2_UTF | options, &code, &at, NULL);
     if (*ret)
         return 0;
     (void)pcre2_get_error_message(code, (PCRE2_UCHAR *)why, sizeof(why)); /* may be cut */
-    return failure_set(err, RC_INVAL, "%s: %s", pattern, why);
+    return failure_set(err, RC_INVAL, "invalid expression %s: %s", pattern, why);
 }
 
 /* Java and PCRE2 read a $ with one digit in the same way. The rest of their languages differs, and is refused. */
@@ -86,7 +86,8 @@ static int check_references(const char *text, int64_t max, struct failure *err)
 {
     for (const char *p = strchr(text, '$'); p; p = strchr(p + 1, '$'))
         if (!isdigit((unsigned char)p[1]) || isdigit((unsigned char)p[2]) || p[1] - '0' > max)
-            return failure_set(err, RC_INVAL, "%s: a $ needs a number from 0 to %d", text, (int)MIN(max, 9));
+            return failure_set(err, RC_INVAL, "invalid reference in %s: expected a number from 0 to %d after $", text,
+                               (int)MIN(max, 9));
     return 0;
 }
 
@@ -98,7 +99,7 @@ static int compile_replacement(struct auth_rule *r, const char *from, struct fai
     if (rc < 0)
         return rc;
     if (strchr(r->to, '\\'))
-        return failure_set(err, RC_INVAL, "%s: a replacement cannot have a \\", r->to);
+        return failure_set(err, RC_INVAL, "invalid replacement %s: \\ is not supported", r->to);
     (void)pcre2_pattern_info(r->from, PCRE2_INFO_CAPTURECOUNT, &groups); /* cannot fail */
     return check_references(r->to, groups, err);
 }
@@ -118,7 +119,8 @@ static int read_rule(struct rule_reader *in, struct auth_rule *r, struct failure
     r->to = from ? take_until(in, '/') : NULL;
     r->replace_options = PCRE2_SUBSTITUTE_UNSET_EMPTY | (from && take_word(in, "g") ? PCRE2_SUBSTITUTE_GLOBAL : 0);
     if (in->bad || str_to_i64(count, 0, INT32_MAX, &r->count) < 0)
-        return failure_set(err, RC_INVAL, "not a rule: %s", start);
+        return failure_set(err, RC_INVAL, "invalid rule: %s; expected DEFAULT or RULE:[N:FORMAT](REGEX)s/FROM/TO/",
+                           start);
     int rc = check_references(r->format, r->count, err);
     if (rc == 0 && match)
         rc = compile(match, PCRE2_ANCHORED | PCRE2_ENDANCHORED, &r->match, err);

@@ -299,7 +299,7 @@ int digest_init(const char *key, struct failure *err)
     int rc = library_init(true);
 
     if (rc != SASL_OK)
-        return failure_set(err, RC_UNSUPPORTED, "%s: libsasl2 does not start", key);
+        return failure_set(err, RC_UNSUPPORTED, "cannot initialize libsasl2, which %s needs", key);
     /* The mechanism is a file that may be missing. */
     struct digest *probe = digest_client_new(&(struct digest_service){ "probe", "probe", NULL }, "probe", "probe");
     rc = probe->begun;
@@ -307,9 +307,8 @@ int digest_init(const char *key, struct failure *err)
     if (rc == SASL_OK)
         return 0;
     return failure_set(err, RC_UNSUPPORTED,
-                       "%s: libsasl2 has no " MECHANISM
-                       " (%s): its modules are a package of their own, libsasl2-modules",
-                       key, sasl_errstring(rc, NULL, NULL));
+                       "libsasl2 has no " MECHANISM " (%s), which %s needs; install the package libsasl2-modules",
+                       sasl_errstring(rc, NULL, NULL), key);
 }
 
 enum mech_result digest_step(struct digest *d, struct buf token, struct buf *ret_reply)
@@ -321,7 +320,7 @@ enum mech_result digest_step(struct digest *d, struct buf token, struct buf *ret
     int rc;
 
     if (token.n > DIGEST_TOKEN_MAX) {
-        d->why = "its token is too long";
+        d->why = "the peer's token is too long";
         return MECH_FAILED;
     }
     if (n > 0)
@@ -341,7 +340,8 @@ enum mech_result digest_step(struct digest *d, struct buf token, struct buf *ret
     else
         rc = sasl_server_step(d->conn, text, n, &reply, &reply_n);
     if (rc != SASL_OK && rc != SASL_CONTINUE) {
-        d->why = rc == SASL_BADAUTH || rc == SASL_NOUSER ? "wrong name or password" : sasl_errstring(rc, NULL, NULL);
+        d->why =
+            rc == SASL_BADAUTH || rc == SASL_NOUSER ? "wrong user name or password" : sasl_errstring(rc, NULL, NULL);
         return MECH_FAILED;
     }
     *ret_reply = buf_of(reply ? reply : "", reply ? reply_n : 0);

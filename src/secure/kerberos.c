@@ -146,12 +146,12 @@ int kerberos_identity_new(const char *principal, const char *keytab, bool client
     if (major != GSS_S_COMPLETE) {
         kerberos_describe(major, minor, why, sizeof(why));
         kerberos_identity_free(id);
-        return failure_set(err, RC_INVAL, "no key for %s in %s: %s", principal, keytab ? keytab : "the default keytab",
-                           why);
+        return failure_set(err, RC_INVAL, "Kerberos key not found: no key for %s in %s: %s", principal,
+                           keytab ? keytab : "the default keytab", why);
     }
     if (client && (id->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) < 0) {
         kerberos_identity_free(id);
-        return failure_set(err, RC_IO, "eventfd: %s", strerror(errno));
+        return failure_set(err, RC_IO, "cannot set up Kerberos: eventfd: %s", strerror(errno));
     }
     id->principal = x_strdup(principal);
     id->keytab = x_strdup(keytab);
@@ -330,7 +330,8 @@ static enum mech_result hear_no_layer(struct kerberos *k, gss_buffer_t token)
      * look at it, either: a client is who its ticket says. */
     bool good = text.length >= 4 && *(const uint8_t *)text.value & NO_LAYER;
     (void)gss_release_buffer(&ignored, &text);
-    return good ? MECH_DONE : kerberos_fail(k, "it wants a security layer");
+    return good ? MECH_DONE
+                : kerberos_fail(k, "the peer requires a SASL security layer, which is not supported; use TLS");
 }
 
 static enum mech_result agree(struct kerberos *k, gss_buffer_t token)
@@ -429,7 +430,7 @@ enum mech_result kerberos_step(struct kerberos *k, struct buf token, struct buf 
             result = say_no_layer(k, OVER, MECH_DONE);
         break;
     case OVER:
-        return kerberos_fail(k, "the exchange is over");
+        return kerberos_fail(k, "unexpected token after the end of the exchange");
     }
     if (result == MECH_DONE)
         k->stage = OVER;

@@ -15,7 +15,7 @@ struct logins {
 
 struct login {
     const struct logins *logins;
-    struct mech *mech; /* until the exchange is over */
+    struct mech *mech; /* until unexpected token after the end of the exchange */
     char *user;
     bool over;
     char why[256];
@@ -118,15 +118,15 @@ static enum login_result login_done(struct login *l)
 
     l->over = true;
     l->user = realm ? login_name_of(peer, realm, l->logins->rules, &l->logins->opt) : x_strdup(peer);
-    return l->user ? LOGIN_DONE : login_fail(l, "its principal is not of the form name/host@REALM");
+    return l->user ? LOGIN_DONE : login_fail(l, "invalid principal: expected NAME@REALM or NAME/HOST@REALM");
 }
 
 enum login_result login_take(struct login *l, struct buf token, struct buf *ret_reply)
 {
     if (l->over)
-        return login_fail(l, "the connection has logged in, or failed to, already");
+        return login_fail(l, "repeated authentication: a connection may authenticate only once");
     if (!token.p)
-        return login_fail(l, "no token");
+        return login_fail(l, "the request has no token");
     switch (mech_step(l->mech, token, ret_reply)) {
     case MECH_MORE:
         return LOGIN_MORE;

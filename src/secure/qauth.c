@@ -38,7 +38,9 @@ int qsasl_new(const struct qsasl_options *opt, const char *jaas_file, struct qsa
     int rc;
 
     if (!jaas_file)
-        return failure_set(err, RC_INVAL, "quorum.auth.enableSasl: java.security.auth.login.config is not set");
+        return failure_set(
+            err, RC_INVAL,
+            "no JAAS file: java.security.auth.login.config is not set, and quorum.auth.enableSasl needs it");
     s = x_calloc(1, sizeof(*s));
     s->principal = x_strdup(opt->principal ? opt->principal : "zkquorum/localhost");
     rc = party_new(&how, &s->server, err);
@@ -162,7 +164,7 @@ static enum qauth_result server_token(struct qauth *a, struct buf token, struct 
     struct buf reply;
 
     if (++a->rounds > ROUNDS_MAX)
-        return qauth_refuse(a, "too many rounds", out);
+        return qauth_refuse(a, "too many authentication rounds", out);
     a->begun = true;
     switch (mech_step(a->mech, token, &reply)) {
     case MECH_MORE:
@@ -170,7 +172,7 @@ static enum qauth_result server_token(struct qauth *a, struct buf token, struct 
         return QAUTH_MORE;
     case MECH_DONE:
         if (!may_call(a))
-            return qauth_refuse(a, "its principal names no host of the ensemble", out);
+            return qauth_refuse(a, "the host in the peer's principal is not an ensemble member", out);
         put_packet(out, SUCCESS, reply);
         return QAUTH_DONE;
     case MECH_FAILED:
@@ -185,11 +187,11 @@ static enum qauth_result client_token(struct qauth *a, int32_t status, struct bu
     struct buf reply = buf_str("");
 
     if (status == ERROR)
-        return qauth_fail(a, "it refuses who we are");
+        return qauth_fail(a, "the peer rejected this server's credentials; check the QuorumLearner section");
     if (status != SUCCESS && status != IN_PROGRESS)
-        return qauth_fail(a, "it answered with an unknown status");
+        return qauth_fail(a, "the peer responded with an unknown status");
     if (++a->rounds > ROUNDS_MAX)
-        return qauth_fail(a, "too many rounds");
+        return qauth_fail(a, "too many authentication rounds");
     if (!a->proven) {
         enum mech_result result = mech_step(a->mech, token, &reply);
 
@@ -198,7 +200,7 @@ static enum qauth_result client_token(struct qauth *a, int32_t status, struct bu
         a->proven = result == MECH_DONE;
     }
     if (status == SUCCESS)
-        return a->proven ? QAUTH_DONE : qauth_fail(a, "it does not prove who it is");
+        return a->proven ? QAUTH_DONE : qauth_fail(a, "the peer did not prove its identity");
     put_packet(out, IN_PROGRESS, reply);
     return QAUTH_MORE;
 }
@@ -219,12 +221,14 @@ enum qauth_result qauth_take(struct qauth *a, const uint8_t *p, size_t n, size_t
         if (magic != MAGIC && a->opt.server && !a->begun && !a->opt.required)
             return QAUTH_NONE;
         if (magic != MAGIC)
-            return qauth_fail(a, a->opt.server && !a->begun ? "it does not authenticate, which is required"
-                                                            : "it sent what is no packet of authentication");
+            return qauth_fail(
+                a, a->opt.server && !a->begun
+                       ? "the peer did not authenticate; set quorum.auth.learnerRequireSasl=true on it"
+                       : "the peer sent an invalid authentication packet; check quorum.auth.enableSasl on it");
         int32_t status = rd_i32(&r), len = rd_i32(&r);
         if (r.rc == 0 && (len < -1 || len > QAUTH_TOKEN_MAX))
-            return a->opt.server ? qauth_refuse(a, "its token is too long", out)
-                                 : qauth_fail(a, "its token is too long");
+            return a->opt.server ? qauth_refuse(a, "the peer's token is too long", out)
+                                 : qauth_fail(a, "the peer's token is too long");
         const uint8_t *bytes = rd_take(&r, len > 0 ? (size_t)len : 0);
         if (r.rc != 0)
             return QAUTH_MORE;

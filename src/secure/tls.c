@@ -296,8 +296,7 @@ int tls_context_new(const struct tls_options *opt, struct tls_context **ret, str
         return rc;
     }
     if (has_expired(ctx->ssl))
-        failure_set(&note.text, 0, "%s: this certificate has expired: whoever checks it refuses the connection",
-                    opt->key.path);
+        failure_set(&note.text, 0, "certificate expired: %s; peers refuse it until it is renewed", opt->key.path);
     note_say(opt, &note);
     warn_of_no_trust_store(opt);
     ctx->carrier = carrier_method();
@@ -328,7 +327,7 @@ static void look_for_new_files(struct tls_context *ctx, struct note *ret)
         return;
     if (new_ssl(opt, &ssl, &err) < 0) {
         ret->level = LOG_WARN;
-        failure_set(&ret->text, 0, "new key or certificates are not usable, the old ones stay: %s", err.text);
+        failure_set(&ret->text, 0, "certificate reload failed, keeping the old ones: %s", err.text);
         return;
     }
     SSL_CTX_free(ctx->ssl); /* connections have references of their own */
@@ -428,14 +427,14 @@ static void why_ssl(struct failure *ret)
     int reason = ERR_GET_REASON(ERR_peek_last_error());
 
     if (reason == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED) /* for which OpenSSL 3.0 has no words */
-        failure_set(ret, RC_IO, "it refuses: certificate required");
+        failure_set(ret, RC_IO, "rejected by the peer: certificate required");
     else if (reason > SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UINT8_MAX)
-        failure_set(ret, RC_IO, "it refuses: %s", SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET));
+        failure_set(ret, RC_IO, "rejected by the peer: %s", SSL_alert_desc_string_long(reason - SSL_AD_REASON_OFFSET));
     else if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
-        failure_set(ret, RC_IO, "it has no certificate to show");
+        failure_set(ret, RC_IO, "the peer presented no certificate");
     else if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST ||
              reason == SSL_R_PACKET_LENGTH_TOO_LONG)
-        failure_set(ret, RC_IO, "it does not speak TLS");
+        failure_set(ret, RC_IO, "the peer does not use TLS");
     else
         failure_set(ret, RC_IO, "%s", openssl_error());
     ERR_clear_error();
@@ -463,7 +462,7 @@ static int result(struct tls *t, int n)
         if (verdict == X509_V_OK)
             why_ssl(&why);
         else
-            failure_set(&why, RC_IO, "its certificate (%s) is not accepted: %s", t->refused ? t->refused : "",
+            failure_set(&why, RC_IO, "peer certificate rejected (%s): %s", t->refused ? t->refused : "",
                         X509_verify_cert_error_string(verdict));
         ERR_clear_error();
         return tls_break(t, why.text);
@@ -482,7 +481,7 @@ static int tls_check_peer(struct tls *t)
     /* OpenSSL looks at the time only when it gets the certificate, not when a session is resumed. */
     if (cert && X509_cmp_current_time(X509_get0_notAfter(cert)) < 0 && SSL_session_reused(t->ssl) &&
         !trust_pins(SSL_get_SSL_CTX(t->ssl), cert))
-        return tls_break(t, "its certificate has expired");
+        return tls_break(t, "peer certificate rejected: certificate has expired");
     /* no certificate: the rules of clientAuth have allowed that */
     bool ok = !t->check || !cert || (t->address && names(cert, t->address));
 
@@ -494,13 +493,13 @@ static int tls_check_peer(struct tls *t)
     char *who = dname_text(X509_get_subject_name(cert));
     struct failure why;
     if (t->address)
-        failure_set(&why, RC_IO, "its certificate (%s) does not name %s", who,
+        failure_set(&why, RC_IO, "hostname mismatch: the peer certificate (%s) does not name %s", who,
                     t->hosts.len ? t->hosts.items[0] : t->address);
     else
         failure_set(
             &why, RC_IO,
-            "its certificate (%s) does not name a host that may call, such as %s (%sclientHostnameVerification)", who,
-            t->hosts.items[0], t->ctx->opt->prefix);
+            "hostname mismatch: the peer certificate (%s) names no ensemble member, such as %s; see %sclientHostnameVerification",
+            who, t->hosts.items[0], t->ctx->opt->prefix);
     free(who);
     return tls_break(t, why.text);
 }
@@ -515,7 +514,7 @@ static int shake_hands(struct tls *t)
     if (n == 1)
         return tls_check_peer(t);
     int rc = result(t, n);
-    return rc == 0 ? tls_break(t, "closed by the other end during the handshake") : rc;
+    return rc == 0 ? tls_break(t, "connection closed by the peer during the handshake") : rc;
 }
 
 ssize_t tls_recv(struct tls *t, uint8_t *p, size_t n)
@@ -541,7 +540,7 @@ ssize_t tls_send(struct tls *t, const uint8_t *p, size_t n)
     if (put > 0)
         return put;
     rc = result(t, put);
-    return rc == 0 ? tls_break(t, "closed by the other end") : rc;
+    return rc == 0 ? tls_break(t, "connection closed by the peer") : rc;
 }
 
 bool tls_send_waits_for_input(const struct tls *t)

@@ -71,7 +71,7 @@ def test_only_with_a_certificate(build_dir, pki):
         ready(pki, port, "--cert", pki.dir / "client.crt", "--key", pki.dir / "client.key")
         told = [curl(pki, port).stderr for _ in range(10)]
         assert all(b"certificate required" in t for t in told), told
-        assert "refused: TLS: it has no certificate to show" in s.log_path.read_text()
+        assert "refused: TLS: the peer presented no certificate" in s.log_path.read_text()
 
 
 def test_no_keys(build_dir):

@@ -193,11 +193,11 @@ def test_refused_clients(server, pki, tmp_path):
         shutil.copy(tmp_path / f"foreign{suffix}", pki.dir)
     pki.expired_key("late")
     assert "certificate required" in refusal(pki, server.secure_port, None).lower()
-    server.says("it has no certificate to show")
+    server.says("the peer presented no certificate")
     assert "unknown ca" in refusal(pki, server.secure_port, "foreign").lower()
-    server.says("refused: TLS: its certificate (CN=foreign) is not accepted: unable to get local issuer certificate")
+    server.says("refused: TLS: peer certificate rejected (CN=foreign): unable to get local issuer certificate")
     assert "expired" in refusal(pki, server.secure_port, "late").lower()
-    server.says("refused: TLS: its certificate (CN=late) is not accepted: certificate has expired")
+    server.says("refused: TLS: peer certificate rejected (CN=late): certificate has expired")
     assert 'unsuccessful_handshake 3' in server.metrics()
 
 
@@ -226,7 +226,7 @@ def test_wrong_host(build_dir, pki):
             t.sendall(b"ruok")
             with contextlib.suppress(ConnectionError):
                 assert t.recv(10) == b""
-        s.says("refused: TLS: its certificate (CN=elsewhere) does not name 127.0.0.1")
+        s.says("refused: TLS: hostname mismatch: the peer certificate (CN=elsewhere) does not name 127.0.0.1")
 
 
 def test_no_client_certificate_wanted(build_dir, pki):
@@ -270,7 +270,7 @@ def test_43_44_new_certificates_under_writing_clients(build_dir, pki, tmp_path):
         assert expiration(s) > before + 86400
         shutil.copy(pki.dir / "server.key", key)
         assert subject() == "second"
-        s.says("new key or certificates are not usable, the old ones stay")
+        s.says("certificate reload failed, keeping the old ones")
         install("server")
         assert subject() == "server"
         count = len(written)
@@ -452,12 +452,12 @@ def test_why_a_command_cannot_connect(build_dir, server, pki, tmp_path):
         raise AssertionError(done)
 
     told("speaks TLS")
-    told("its certificate (CN=server) is not accepted: self-signed certificate", "--tls-ca", tmp_path / "wrong.pem")
+    told("peer certificate rejected (CN=server): self-signed certificate", "--tls-ca", tmp_path / "wrong.pem")
     told("certificate required", "--tls-ca", pki.ca)
     told("No such file", "--tls-ca", tmp_path / "none.pem", code=2)
     told("a key without a certificate", "--tls-key", pki.dir / "client.key", code=2)
     with TlsServer(build_dir, pki, ssl_keyStore_location=pki.dir / "wrong-host-both.pem") as s:
-        told("its certificate (CN=wrong-host) does not name 127.0.0.1", *own, at=s.secure)
+        told("hostname mismatch: the peer certificate (CN=wrong-host) does not name 127.0.0.1", *own, at=s.secure)
         told("does this port speak TLS", *own, at=s.address)
 
 

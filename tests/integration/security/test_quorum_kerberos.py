@@ -53,7 +53,7 @@ def test_not_of_the_ensemble(build_dir, kdc, name):
     """Whoever has a principal in the realm is not yet a server."""
     ens = ensemble(build_dir, "qqq", kdc)
     put_into_realm(ens.servers[2], kdc, f"{name}.conf")
-    outsider_is_refused(ens, ens.servers[2], "names no host of the ensemble", ens.servers[:2])
+    outsider_is_refused(ens, ens.servers[2], "is not an ensemble member", ens.servers[:2])
 
 
 def test_a_kdc_that_does_not_answer(build_dir, kdc):

@@ -54,27 +54,27 @@ def test_wrong_password(build_dir, tmp_path, last):
     ens = ensemble(build_dir, "qqq", jaas(tmp_path))
     outsider = ens.servers[2 if last else 0]
     set_jaas(outsider, jaas(tmp_path, "wrong.conf", learner="between servers, wrong", server="between servers, wrong"))
-    outsider_is_refused(ens, outsider, "wrong name or password", [s for s in ens.servers if s is not outsider])
+    outsider_is_refused(ens, outsider, "wrong user name or password", [s for s in ens.servers if s is not outsider])
 
 
 def test_wrong_password_is_told(build_dir, tmp_path):
     ens = ensemble(build_dir, "qqq", jaas(tmp_path))
     set_jaas(ens.servers[2], jaas(tmp_path, "wrong.conf", learner="between servers, wrong"))
-    outsider_is_refused(ens, ens.servers[2], "refuses who we are", ens.servers[2:])
+    outsider_is_refused(ens, ens.servers[2], "rejected this server's credentials", ens.servers[2:])
 
 
 def test_apache_with_wrong_password(build_dir, tmp_path):
     need_apache()
     ens = ensemble(build_dir, "qqa", jaas(tmp_path))
     set_jaas(ens.servers[2], jaas(tmp_path, "wrong.conf", learner="between servers, wrong", server="between servers, wrong"))
-    outsider_is_refused(ens, ens.servers[2], "wrong name or password", ens.servers[:2])
+    outsider_is_refused(ens, ens.servers[2], "wrong user name or password", ens.servers[:2])
 
 
 def test_required(build_dir, tmp_path):
     ens = ensemble(build_dir, "qqq", jaas(tmp_path))
     for key in [k for k in ens.servers[2].props if "auth" in k]:
         del ens.servers[2].props[key]
-    outsider_is_refused(ens, ens.servers[2], "does not authenticate, which is required", ens.servers[:2])
+    outsider_is_refused(ens, ens.servers[2], "the peer did not authenticate", ens.servers[:2])
 
 
 def test_not_required(build_dir, tmp_path):

@@ -89,13 +89,13 @@ static void test_refused(void **state)
     static const struct {
         const char *rules, *told;
     } cases[] = {
-        { "DEFAULT default", "not a rule: default" },
-        { "RULE:[:$1]", "not a rule" },
-        { "RULE:[1:$1", "not a rule" },
-        { "RULE:[1:$1](a", "not a rule" },
+        { "DEFAULT default", "invalid rule: default" },
+        { "RULE:[:$1]", "invalid rule" },
+        { "RULE:[1:$1", "invalid rule" },
+        { "RULE:[1:$1](a", "invalid rule" },
         { "RULE:[1:$1](a(b)c)", "a(b: " }, /* an expression ends at the first ')' */
-        { "RULE:[1:$1]s/a/b", "not a rule" },
-        { "RULE:[1:$1]/L", "not a rule: /L" },
+        { "RULE:[1:$1]s/a/b", "invalid rule" },
+        { "RULE:[1:$1]/L", "invalid rule: /L" },
         { "RULE:[1:$2]", "from 0 to 1" },
         { "RULE:[1:$]", "from 0 to 1" },
         { "RULE:[1:$1](*)", "*: " },

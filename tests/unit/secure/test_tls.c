@@ -173,12 +173,13 @@ static void test_who_accepts_whom(void **state)
         { "by name", "zk.example", &client_path, &ca_path, NULL, NULL },
         { "by address", "10.0.0.2", &client_path, &ca_path, NULL, NULL },
         { "another host", "zk2.example", &client_path, &ca_path, NULL,
-          "TLS: its certificate (CN=server) does not name zk2.example" },
+          "TLS: hostname mismatch: the peer certificate (CN=server) does not name zk2.example" },
         { "an authority that the client does not know", "zk.example", &client_path, &other_ca_path,
-          "TLS: it refuses: unknown CA", "TLS: its certificate (CN=server) is not accepted: unable to get" },
-        { "no certificate", "zk.example", NULL, &ca_path, "TLS: it has no certificate to show", "TLS: it refuses: " },
+          "TLS: rejected by the peer: unknown CA", "TLS: peer certificate rejected (CN=server): unable to get" },
+        { "no certificate", "zk.example", NULL, &ca_path, "TLS: the peer presented no certificate",
+          "TLS: rejected by the peer: " },
         { "an old certificate", "zk.example", &late_path, &ca_path,
-          "TLS: its certificate (CN=late) is not accepted: certificate has expired", "TLS: it refuses: " },
+          "TLS: peer certificate rejected (CN=late): certificate has expired", "TLS: rejected by the peer: " },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -225,9 +226,9 @@ static void test_who_may_call(void **state)
     } cases[] = {
         { 3, false, NULL },
         { 2, false,
-          "TLS: its certificate (CN=client) does not name a host that may call, such as zk1.example (ssl.clientHostnameVerification)" },
+          "TLS: hostname mismatch: the peer certificate (CN=client) names no ensemble member, such as zk1.example; see ssl.clientHostnameVerification" },
         { 2, true, NULL },
-        { 0, false, "TLS: its certificate (CN=client) does not name 10.0.0.1" },
+        { 0, false, "TLS: hostname mismatch: the peer certificate (CN=client) does not name 10.0.0.1" },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
