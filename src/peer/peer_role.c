@@ -117,8 +117,8 @@ static void say_whom_we_wait_for(struct peer *p)
 
     election_unheard(p->election, &unheard);
     wr_text(&w, peer_is_imported(p)
-                    ? "waiting for all voters: this server has imported data, so it does not vote until "
-                    : "waiting for all voters: this server's data is missing or incomplete, so it does not vote "
+                    ? "not voting yet: this server has imported data, so it does not vote until "
+                    : "not voting yet: this server's data is missing or incomplete, so it does not vote "
                       "until ");
     if (p->host.cfg->db_autocreate || peer_is_imported(p)) {
         wr_text(&w, "all other voters are reachable and in leader election. Missing: ");

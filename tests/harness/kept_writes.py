@@ -29,7 +29,8 @@ def recover(build_dir, server):
     """An operator decides that what this server has is all that there is: told what it is, and asked twice."""
     server.stop()
     config = server.datadir / "zoo.cfg"
-    asked, by_directory = (quoll(build_dir, "ensemble", "recover", path, check=False) for path in (config, server.datadir / "data"))
+    asked, by_directory = (quoll(build_dir, "ensemble", "recover", path, check=False)
+                           for path in (config, server.datadir / "data"))
     assert asked.returncode == 1 and "holds zxid 0x" in asked.stdout and "--accept-loss" in asked.stderr, asked
     assert by_directory.stdout == asked.stdout, by_directory
     quoll(build_dir, "ensemble", "recover", config, "--accept-loss")

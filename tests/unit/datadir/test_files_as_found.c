@@ -2,7 +2,6 @@
 #include "unit.h"
 
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -12,6 +11,7 @@
 #include "base/str.h"
 #include "config/dynconf.h"
 #include "datadir/members_file.h"
+#include "remove_tree.h"
 
 #define SERVERS    "server.1=a:1:2:participant\nserver.12=b:1:2:participant\n"
 #define DYNAMIC    "zoo.cfg.dynamic.100000002"
@@ -33,14 +33,9 @@ static int enter_directory(void **state)
     return quorum_config_parse(buf_str(SERVERS "version=100000002"), &(struct quorum_options){ 0 }, &members, NULL);
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *where)
-{
-    return remove(path);
-}
-
 static int leave_directory(void **state)
 {
-    int rc = chdir("/") < 0 ? -1 : nftw(*state, remove_entry, 4, FTW_DEPTH | FTW_PHYS);
+    int rc = chdir("/") < 0 ? -1 : remove_tree(*state);
 
     quorum_config_unref(members);
     free(*state);

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "config/dynconf.h"
 #include "datadir/members_file.h"
+#include "remove_tree.h"
 
 #define MEMBERS "server.2=b:1:2:participant;0.0.0.0:3\nserver.10=c:1:2:observer;0.0.0.0:3\nserver.1=a:1:2:participant\n"
 
@@ -39,10 +40,7 @@ static struct dirs dirs_new(void)
 
 static void dirs_free(struct dirs *d)
 {
-    char *clean = x_asprintf("rm -r %s", d->data);
-
-    assert_int_equal(system(clean), 0);
-    free(clean);
+    assert_int_equal(remove_tree(d->data), 0);
     free(d->cfg);
 }
 
