@@ -1,10 +1,10 @@
 /* conn.c - one client connection: framing, handshake, requests in order, output.
  *
  * Order      A connection's replies leave in the order of its requests. A write goes to the core
- *            thread at once, unless an earlier read still waits. A read behind an unfinished write
- *            of the same connection blocks the connection: the read's bytes stay where they are
- *            until the writes are answered. So a read never sees a later write of its own
- *            connection, and nothing is queued twice.
+ *            thread at once. A read after an unfinished write of the same connection waits in the
+ *            connection's read queue, and later writes pass it (core/readqueue.h). A request that
+ *            can be neither executed nor queued blocks the connection: its bytes stay where they
+ *            are until replies have come.
  * Memory     An idle connection holds no buffers (the net thread's sweep takes its output buffer).
  *            What arrives is executed in the net thread's read buffer; only an incomplete frame or
  *            a blocked rest is copied.
@@ -87,6 +87,7 @@ void conn_free(struct net *n, struct conn *c)
         audit_answer(n, c, c->sent.items[i].asked, buf_of(NULL, 0));
     auth_ids_unref(c->watcher.ids);
     VEC_DONE(&c->sent);
+    read_queue_done(&c->reads);
     wr_done(&c->in);
     wr_done(&c->out);
     free(c);
@@ -381,10 +382,45 @@ static size_t conn_unsent(const struct conn *c)
     return c->out.n - c->out_sent;
 }
 
+/* Takes the oldest request off the list of those that are not answered. */
+static struct unanswered conn_take_unanswered(struct conn *c)
+{
+    ASSERT(c->sent_head < c->sent.len);
+    ASSERT(c->outstanding + c->queued == c->sent.len - c->sent_head);
+    struct unanswered oldest = c->sent.items[c->sent_head++];
+
+    c->outstanding_bytes -= oldest.len;
+    if (c->sent_head == c->sent.len)
+        c->sent_head = c->sent.len = 0;
+    else if (c->sent_head >= 256 && c->sent_head * 2 >= c->sent.len) {
+        c->sent.len -= c->sent_head;
+        memmove(c->sent.items, c->sent.items + c->sent_head, c->sent.len * sizeof(*c->sent.items));
+        c->sent_head = 0;
+    }
+    return oldest;
+}
+
+static void conn_note_queued(struct conn *c, uint32_t reserved)
+{
+    VEC_PUSH(&c->sent, ((struct unanswered){ c->in_since_us, reserved, NULL }));
+    c->queued++;
+    c->outstanding_bytes += reserved;
+}
+
+/* Returns when the oldest queued read arrived. */
+static int64_t conn_note_dequeued(struct conn *c)
+{
+    int64_t since_us = conn_take_unanswered(c).since_us;
+
+    ASSERT(c->queued > 0);
+    c->queued--;
+    return since_us;
+}
+
 static void conn_write(struct net *n, struct conn *c, const struct client_request *q)
 {
     struct core_msg *m = net_message(n, MSG_REQUEST, c);
-    struct sent_write sent = { c->in_since_us, (uint32_t)q->body.n, audit_keep(n, c, q) };
+    struct unanswered sent = { c->in_since_us, (uint32_t)q->body.n, audit_keep(n, c, q) };
 
     m->session_id = c->session_id;
     m->xid = q->xid;
@@ -394,6 +430,7 @@ static void conn_write(struct net *n, struct conn *c, const struct client_reques
     m->len = q->body.n;
     wr_bytes(&n->batch->bytes, q->body.p, q->body.n);
     VEC_PUSH(&c->sent, sent);
+    read_queue_submitted(&c->reads, q);
     c->outstanding++;
     c->outstanding_bytes += q->body.n;
     atomic_store_explicit(&c->stats.outstanding, c->outstanding, RELAXED);
@@ -467,21 +504,20 @@ static void conn_refuse_stranger(struct net *n, struct conn *c, const struct cli
     conn_close_after_flush(n, c);
 }
 
-static void conn_read(struct net *n, struct conn *c, const struct client_request *q)
+static void conn_read(struct net *n, struct conn *c, const struct client_request *q, int64_t since_us)
 {
-    struct server *s = n->s;
     size_t at = c->out.n;
-    int64_t zxid = tree_last_zxid(s->tree), waited_us = 0;
-    struct read_context ctx = { s->tree, n->watches, &c->watcher, c->session_id, c->watcher.ids, s->cfg->skip_acl };
+    int64_t zxid = tree_last_zxid(n->s->tree), waited_us = 0;
+    struct read_context ctx = conn_read_context(n, c);
     ASSERT(c->outstanding == 0); /* a read waits for the writes before it */
     int32_t err = client_read_answer(&c->out, q, &ctx, &n->arena);
 
     /* These may look at much of the tree for a small answer, and thousands of them fit into one packet. */
     c->rests = q->op == ZK_OP_GET_ALL_CHILDREN_NUMBER || q->op == ZK_OP_GET_EPHEMERALS || q->op == ZK_OP_MULTI_READ;
-    if (c->in_since_us == n->now_us) {
+    if (since_us == n->now_us) {
         n->turn_reads++; /* their latency is the turn's */
     } else {
-        waited_us = clock_mono_us() - c->in_since_us;
+        waited_us = clock_mono_us() - since_us;
         stats_record(&n->stats, SUM_READ_LATENCY, (uint64_t)waited_us);
     }
     conn_note_reply(n, c, c->out.n - at, zxid, waited_us);
@@ -490,28 +526,63 @@ static void conn_read(struct net *n, struct conn *c, const struct client_request
         conn_close_after_flush(n, c);
 }
 
+/* Executes the queued reads that no write has passed. Returns false if some of them have to wait for
+ * room in the output. */
+static bool conn_read_queued(struct net *n, struct conn *c)
+{
+    struct queued_read r;
+
+    while (c->state == CONN_OPEN && read_queue_peek_idle(&c->reads, &r)) {
+        if (conn_unsent(c) > CLIENT_OUT_SOFT)
+            return false;
+        conn_read(n, c, &r.request, conn_note_dequeued(c));
+        read_queue_pop(&c->reads);
+        arena_reset(&n->arena);
+        if ((++n->turn_requests & 31) == 0)
+            net_give_way(n);
+    }
+    return true;
+}
+
+static enum request_route conn_route(struct net *n, struct conn *c, const struct client_request *q, uint32_t *reserved)
+{
+    if (LIKELY(c->sent.len == 0)) /* nothing to wait for */
+        return conn_unsent(c) <= CLIENT_OUT_SOFT ? ROUTE_NOW : ROUTE_WAIT;
+    struct read_context ctx = conn_read_context(n, c);
+    struct client_load load = { c->outstanding,
+                                c->outstanding_bytes,
+                                conn_unsent(c),
+                                atomic_load_explicit(&n->s->outstanding, RELAXED),
+                                n->s->cfg->global_outstanding_limit,
+                                n->short_of_memory };
+
+    return read_queue_offer(&c->reads, q, &load, &ctx, reserved);
+}
+
 /* Returns false when the request has to wait; it is then looked at again later. */
 static bool conn_request(struct net *n, struct conn *c, struct buf frame)
 {
     struct client_request q;
+    uint32_t reserved = 0;
 
     if (client_request_read(frame, n->s->net_role, &q) < 0) {
         conn_close(n, c, "packet too short for a request header");
         return true;
     }
-    if (!client_may_go_on(&q, &(struct client_load){ c->outstanding, c->outstanding_bytes, conn_unsent(c),
-                                                     atomic_load_explicit(&n->s->outstanding, RELAXED),
-                                                     n->s->cfg->global_outstanding_limit, n->short_of_memory }))
+    enum request_route route = conn_route(n, c, &q, &reserved);
+    if (route == ROUTE_WAIT)
         return false;
     conn_note_request(n, c, q.xid, q.op);
-    if (client_is_stranger(&q, c->watcher.ids, n->s->enforced))
+    if (route == ROUTE_QUEUE) /* not a stranger's: its earlier write was accepted */
+        conn_note_queued(c, reserved);
+    else if (client_is_stranger(&q, c->watcher.ids, n->s->enforced))
         conn_refuse_stranger(n, c, &q);
     else if (q.class == CLIENT_SUBMITTED)
         conn_write(n, c, &q);
     else if (q.class == CLIENT_AUTH)
         conn_auth(n, c, &q);
     else
-        conn_read(n, c, &q);
+        conn_read(n, c, &q, c->in_since_us);
     return true;
 }
 
@@ -538,9 +609,9 @@ static void conn_refuse_length(struct net *n, struct conn *c)
 
 void conn_execute(struct net *n, struct conn *c)
 {
-    c->blocked = c->state == CONN_CONNECT;
+    c->blocked = c->state == CONN_CONNECT || (c->queued > 0 && !conn_read_queued(n, c));
     c->rests = false;
-    while (c->view_len >= 4 && !c->rests && (c->state == CONN_NEW || c->state == CONN_OPEN)) {
+    while (c->view_len >= 4 && !c->blocked && !c->rests && (c->state == CONN_NEW || c->state == CONN_OPEN)) {
         struct buf frame;
 
         if (c->state == CONN_NEW && conn_four_letter(n, c))
@@ -601,23 +672,14 @@ static void conn_reply(struct net *n, struct conn *c, const struct outbox_item *
 {
     int64_t latency_us = 0;
 
-    ASSERT(c->outstanding == c->sent.len - c->sent_head);
     if (c->outstanding > 0) {
-        struct sent_write *sent = &c->sent.items[c->sent_head++];
+        struct unanswered sent = conn_take_unanswered(c);
 
-        audit_answer(n, c, sent->asked, buf_of(bytes, it->len));
-        latency_us = n->now_us - sent->since_us;
-        c->outstanding_bytes -= sent->len;
+        audit_answer(n, c, sent.asked, buf_of(bytes, it->len));
+        latency_us = n->now_us - sent.since_us;
         c->outstanding--;
         atomic_fetch_sub_explicit(&n->s->outstanding, 1, RELAXED);
         atomic_store_explicit(&c->stats.outstanding, c->outstanding, RELAXED);
-        if (c->sent_head == c->sent.len)
-            c->sent_head = c->sent.len = 0;
-        else if (c->sent_head >= 256 && c->sent_head * 2 >= c->sent.len) {
-            c->sent.len -= c->sent_head;
-            memmove(c->sent.items, c->sent.items + c->sent_head, c->sent.len * sizeof(*c->sent.items));
-            c->sent_head = 0;
-        }
         stats_record(&n->stats, SUM_UPDATE_LATENCY, (uint64_t)MAX(latency_us, 0));
     }
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
@@ -627,8 +689,32 @@ static void conn_reply(struct net *n, struct conn *c, const struct outbox_item *
     net_want_flush(n, c);
     if (it->op == ZK_OP_CLOSE_SESSION)
         conn_close_after_flush(n, c);
-    else if (c->blocked || c->eof)
+    else if (c->blocked || c->eof || (c->outstanding == 0 && c->queued > 0))
         net_want_ready(n, c);
+}
+
+static void conn_overflow(struct net *n, struct conn *c)
+{
+    stats_add(&n->stats, CTR_SLOW_CLIENTS, 1);
+    conn_close(n, c, "the responses to its pipelined reads exceed the memory limit");
+}
+
+/* The reply to a read that the core thread has executed. */
+static void conn_read_reply(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *bytes)
+{
+    int64_t latency_us = n->now_us - conn_note_dequeued(c);
+
+    latency_us = MAX(latency_us, 0);
+    if (c->state != CONN_OPEN && c->state != CONN_ENDING)
+        return;
+    if (conn_unsent(c) > CONN_OUT_HARD) {
+        conn_overflow(n, c);
+        return;
+    }
+    wr_bytes(&c->out, bytes, it->len);
+    stats_record(&n->stats, SUM_READ_LATENCY, (uint64_t)latency_us);
+    conn_note_reply(n, c, it->len, it->zxid, latency_us);
+    net_want_flush(n, c);
 }
 
 static void conn_event(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *bytes)
@@ -670,6 +756,12 @@ void conn_deliver(struct net *n, const struct outbox_item *it, const uint8_t *by
     switch ((enum outbox_kind)it->kind) {
     case OUT_REPLY:
         conn_reply(n, c, it, bytes);
+        break;
+    case OUT_READ:
+        conn_read_reply(n, c, it, bytes);
+        break;
+    case OUT_OVERFLOW:
+        conn_overflow(n, c);
         break;
     case OUT_EVENT:
         conn_event(n, c, it, bytes);

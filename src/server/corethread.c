@@ -4,7 +4,8 @@
  *            to the log thread, answers to the net threads' outboxes); tell the core what became
  *            durable; apply it in batches under the write lock, filling outboxes in the same
  *            critical section, so that a net thread never executes a read of the new state before
- *            it has the events. */
+ *            it has the events. Reads that later writes have passed are executed between the
+ *            transactions (passed_reads.c). */
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"
@@ -13,6 +14,7 @@
 struct round {
     struct server *s;
     uint64_t dirty; /* bit per net thread: its outbox was filled */
+    struct arena arena;
     int64_t persisted;
     int lone;         /* writes in a row that were alone, up to LONE_ENOUGH */
     int64_t leave_ms; /* when an orderly stop began; 0: not yet */
@@ -76,9 +78,11 @@ static bool is_for_net(const struct core_effect *e)
     return e->type == CORE_REPLY || e->type == CORE_SESSION_READY || e->type == CORE_CLOSE_CONN;
 }
 
-/* Under the write lock. */
-static void route_to_nets(struct round *r, const struct core_effect *fx, size_t count)
+/* Under the write lock. Returns the number of reads that it has executed. */
+static uint32_t route_to_nets(struct round *r, const struct core_effect *fx, size_t count)
 {
+    uint32_t reads = 0;
+
     for (size_t i = 0; i < count; i++) {
         const struct core_effect *e = &fx[i];
         uint32_t net = conn_id_net(e->conn);
@@ -94,8 +98,11 @@ static void route_to_nets(struct round *r, const struct core_effect *fx, size_t 
                        buf_of(e->passwd, ZK_PASSWORD_LEN), e->session_id, e->timeout_ms);
         else
             outbox_put(o, OUT_CLOSE, e->conn, buf_of(NULL, 0), 0, 0);
+        if (e->type == CORE_REPLY)
+            reads += passed_reads_execute(&r->s->nets[net], e->conn, &r->arena);
         r->dirty |= UINT64_C(1) << net;
     }
+    return reads;
 }
 
 static void wake_nets(struct round *r)
@@ -153,7 +160,7 @@ static void round_apply(struct round *r)
         size_t routed = count;
         core_apply(s->core, 1);
         count = core_effects(s->core, &fx);
-        route_to_nets(r, fx + routed, count - routed);
+        n += route_to_nets(r, fx + routed, count - routed);
         applied++;
     }
     for (uint32_t i = 0; i < s->net_count; i++) /* events went there directly */
@@ -426,5 +433,6 @@ void *core_main(void *arg)
     for (uint32_t i = 0; i < s->net_count; i++)
         net_wake(&s->nets[i]);
     inbox_close(&s->inbox);
+    arena_done(&r.arena);
     return NULL;
 }

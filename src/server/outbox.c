@@ -287,6 +287,7 @@ void outbox_clear(struct outbox *o)
     wr_reset(&o->bytes);
     o->items.len = 0;
     o->event_len = 0;
+    o->excess = 0;
 }
 
 void outbox_done(struct outbox *o)

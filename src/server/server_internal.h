@@ -3,7 +3,8 @@
  * Threads and what they own
  *   net thread      struct net and its connections. Changes its slots, watch table and the watchers
  *                   of its connections only under its read slot of the tree lock, so that the core
- *                   thread may look at them under the write lock.
+ *                   thread may look at them under the write lock. The same lock guards a
+ *                   connection's read queue, which both threads change.
  *   core thread     struct core, the tree, the outboxes' filling side (under the write lock).
  *   log thread      the transaction log.
  *   snapshot thread snapshots and purging.
@@ -29,7 +30,7 @@
 #include "base/map.h"
 #include "metrics.h"
 #include "window.h"
-#include "core/clientwire.h"
+#include "core/readqueue.h"
 #include "config/dynconf.h"
 #include "datadir/members_file.h"
 #include "peer/peer.h"
@@ -126,6 +127,8 @@ void inbox_close(struct inbox *in);
 /* ---- core -> net ---- */
 enum outbox_kind {
     OUT_REPLY,
+    OUT_READ,     /* the reply to a read that the core thread has executed */
+    OUT_OVERFLOW, /* there was no memory for such a reply: close at once */
     OUT_EVENT,
     OUT_SESSION,
     OUT_SESSION_READ_ONLY,
@@ -147,6 +150,7 @@ struct outbox {
     size_t event_off, event_len;
     int64_t event_zxid;
     int32_t event_type;
+    size_t excess; /* bytes of OUT_READ replies that are much larger than expected */
 };
 void outbox_put(struct outbox *o, enum outbox_kind kind, uint64_t conn, struct buf bytes, int64_t zxid, int32_t op);
 void outbox_put_event(struct outbox *o, uint64_t conn, enum zk_event_type type, struct jstr path, int64_t zxid);
@@ -173,9 +177,10 @@ struct conn_stats {
     _Atomic uint32_t last_latency_ms, min_latency_ms, max_latency_ms, outstanding;
     _Atomic bool paused;
 };
-struct sent_write {
+/* A submitted request or a queued read. */
+struct unanswered {
     int64_t since_us;
-    uint32_t len;
+    uint32_t len;               /* of a read: what is reserved for it */
     struct asked_change *asked; /* NULL: no audit log */
 };
 /* What a client may speak at the port that it came to; then, what it does speak. */
@@ -212,10 +217,12 @@ struct conn {
     size_t held;         /* what it makes us hold, as it was counted last; see conn_count */
     size_t held_watches; /* of that, as they are now */
     size_t counted_watches;
-    uint32_t outstanding; /* writes under way */
-    size_t outstanding_bytes;
-    struct VEC(struct sent_write) sent; /* the writes under way, from sent_head on */
+    uint32_t outstanding;               /* writes under way */
+    uint32_t queued;                    /* reads in `reads`, or with their replies in the outbox */
+    size_t outstanding_bytes;           /* of both */
+    struct VEC(struct unanswered) sent; /* both in the order of their replies, from sent_head on */
     size_t sent_head;
+    struct read_queue reads;
     struct conn_stats stats;
     struct login *login; /* by SASL; NULL: the client has not begun */
     char peer[ADDR_TEXT_MAX];
@@ -427,6 +434,14 @@ struct server {
     char build[64];
 };
 
+/* Under either side of the tree lock. */
+static inline struct read_context conn_read_context(const struct net *n, struct conn *c)
+{
+    const struct server *s = n->s;
+
+    return (struct read_context){ s->tree, n->watches, &c->watcher, c->session_id, c->watcher.ids, s->cfg->skip_acl };
+}
+
 /* Reader slots beside the net threads'. */
 static inline uint32_t reader_snapshot(const struct server *s)
 {
@@ -488,6 +503,10 @@ void net_give_way(struct net *n); /* between two requests: lets a waiting writer
 /* Under the read slot, once it was given back for a while: from here on, a read may show all that is
  * in the tree. */
 void net_catch_up(struct net *n);
+
+/* passed_reads.c. Core thread, under the write lock, directly after a reply to conn was put into the
+ * outbox of n: executes the reads that are due now. Returns how many. */
+uint32_t passed_reads_execute(struct net *n, uint64_t conn, struct arena *a);
 
 /* logthread.c */
 void logger_start(struct server *s);

@@ -5,7 +5,9 @@
  * not tell the next server of its zxid.
  *
  * This is checked in two ways. The zxids that replies carry only rise. And what replies show of
- * each path only rises: the czxid, and while that stays the same, mzxid, pzxid and the versions. */
+ * each path only rises: the czxid, and while that stays the same, mzxid, pzxid and the versions.
+ *
+ * Nor does the view run ahead: a read never shows a write that its connection sent after it. */
 #include "check_internal.h"
 
 #include "zab/window.h"
@@ -19,10 +21,11 @@ struct seen_stat {
 };
 struct session_view {
     int64_t zxid;
-    const struct hist_op *op; /* that showed it */
-    int64_t pinged;           /* the zxid of the last answer to a ping ... */
-    uint32_t pinged_conn;     /* ... and its connection */
-    struct strmap nodes;      /* path -> struct seen_stat */
+    const struct hist_op *op;   /* that showed it */
+    int64_t pinged;             /* the zxid of the last answer to a ping ... */
+    uint32_t pinged_conn;       /* ... and its connection */
+    const struct hist_op *read; /* the last one that was answered */
+    struct strmap nodes;        /* path -> struct seen_stat */
 };
 struct session_order_check {
     const struct model *m;
@@ -113,6 +116,24 @@ static void see_stat(struct session_order_check *c, const struct hist_mark *k, c
     *s = (struct seen_stat){ op, op->arg.stat };
 }
 
+/* Replies come in the order of the requests, so the last answered read was sent before op. */
+static void see_read_before_write(struct session_order_check *c, const struct hist_mark *k, const struct hist_op *op)
+{
+    struct session_view *v = session_view_of(c, k->session_id);
+
+    if (hist_op_is_read(op) && hist_op_is_answered(op))
+        v->read = op;
+    /* Closing a local session has no transaction. */
+    if (!hist_op_is_write(op) || op->outcome != HIST_OK || op->arg.op == ZK_OP_CLOSE_SESSION)
+        return;
+    if (!v->read || v->read->conn != op->conn || v->read->zxid < op->zxid)
+        return;
+    struct check_finding *f = check_add(c->ret, NAME, k->at_us, "a read of session 0x%llx shows its later write 0x%llx",
+                                        (unsigned long long)k->session_id, (unsigned long long)op->zxid);
+    check_involve(f, v->read);
+    check_involve(f, op);
+}
+
 void check_session_order(const struct check_input *in, const struct model *m, struct check_report *ret)
 {
     struct session_order_check c = { .m = m, .ret = ret };
@@ -126,6 +147,7 @@ void check_session_order(const struct check_input *in, const struct model *m, st
         if (!op || op->outcome == HIST_UNKNOWN)
             continue;
         see_zxid(&c, k, op->zxid, op);
+        see_read_before_write(&c, k, op);
         if (op->outcome == HIST_OK && op->arg.has_stat)
             see_stat(&c, k, op);
     }

@@ -2,7 +2,7 @@
 #include "front.h"
 
 #include "base/map.h"
-#include "core/clientwire.h"
+#include "core/readqueue.h"
 
 enum conn_state {
     CONN_NEW,     /* a ConnectRequest comes */
@@ -22,6 +22,7 @@ struct front_conn {
     uint32_t outstanding;
     struct VEC(uint32_t) sent; /* body sizes of the writes under way, from sent_head on */
     size_t sent_head, outstanding_bytes;
+    struct read_queue reads;
 };
 
 enum message_type { MESSAGE_CONNECT, MESSAGE_DISCONNECT, MESSAGE_TOUCH, MESSAGE_REQUEST };
@@ -91,6 +92,7 @@ static void front_conn_free(struct front *f, struct front_conn *c)
     watch_remove_all(f->watches, &c->watcher);
     auth_ids_unref(c->watcher.ids);
     VEC_DONE(&c->sent);
+    read_queue_done(&c->reads);
     wr_done(&c->in);
     free(c);
 }
@@ -285,6 +287,7 @@ static void front_conn_write(struct front *f, struct front_conn *c, const struct
     m->ids = auth_ids_ref(c->watcher.ids);
     mail_payload(f, m, q->body.p, q->body.n);
     VEC_PUSH(&c->sent, (uint32_t)q->body.n);
+    read_queue_submitted(&c->reads, q);
     c->outstanding++;
     c->outstanding_bytes += q->body.n;
     f->outstanding++;
@@ -292,11 +295,30 @@ static void front_conn_write(struct front *f, struct front_conn *c, const struct
         c->state = CONN_ENDING;
 }
 
+static struct read_context front_read_context(const struct front *f, struct front_conn *c)
+{
+    return (struct read_context){ f->tree, f->watches, &c->watcher, c->session_id, c->watcher.ids, f->cfg.skip_acl };
+}
+
+/* Executes the queued reads that `peek` yields, into f->out. */
+static void front_conn_read_queued(struct front *f, struct front_conn *c,
+                                   bool (*peek)(const struct read_queue *rq, struct queued_read *ret))
+{
+    struct read_context ctx = front_read_context(f, c);
+
+    for (struct queued_read r; peek(&c->reads, &r); read_queue_pop(&c->reads)) {
+        arena_reset(&f->arena);
+        (void)client_read_answer(&f->out, &r.request, &ctx, &f->arena); /* no queued opcode closes the connection */
+    }
+}
+
 /* Executes one request. *ret_end: close once the output is sent. False: it has to wait. */
 static bool front_conn_request(struct front *f, struct front_conn *c, struct buf frame, bool *ret_end)
 {
     struct client_request q;
     struct client_load load = { c->outstanding, c->outstanding_bytes, 0, f->outstanding, f->cfg.outstanding_limit };
+    struct read_context ctx = front_read_context(f, c);
+    uint32_t reserved;
 
     if (client_request_read(frame, f->cfg.role, &q) < 0) {
         *ret_end = true;
@@ -306,15 +328,14 @@ static bool front_conn_request(struct front *f, struct front_conn *c, struct buf
         c->in_touched = true;
         VEC_PUSH(&f->touched, c->id);
     }
-    if (!client_may_go_on(&q, &load))
-        return false;
+    enum request_route route = read_queue_offer(&c->reads, &q, &load, &ctx, &reserved);
+    if (route != ROUTE_NOW)
+        return route == ROUTE_QUEUE;
     if (q.class == CLIENT_SUBMITTED) {
         front_conn_write(f, c, &q);
     } else if (q.class == CLIENT_AUTH) {
         *ret_end = client_auth_answer(&f->out, &q, &f->arena, &c->watcher.ids, f->cfg.super_digest) != ZK_OK;
     } else {
-        struct read_context ctx = { f->tree, f->watches, &c->watcher, c->session_id, c->watcher.ids, f->cfg.skip_acl };
-
         *ret_end = client_read_answer(&f->out, &q, &ctx, &f->arena) > 0;
     }
     return true;
@@ -325,6 +346,7 @@ static void front_conn_execute(struct front *f, struct front_conn *c)
     bool end = false;
 
     wr_reset(&f->out);
+    front_conn_read_queued(f, c, read_queue_peek_idle);
     while (!end && (c->state == CONN_NEW || c->state == CONN_OPEN)) {
         struct buf frame;
         int64_t len = frame_next(c->in.p + c->in_off, c->in.n - c->in_off, f->cfg.max_buffer, &frame);
@@ -436,10 +458,14 @@ static void front_conn_reply(struct front *f, struct front_conn *c, const struct
     }
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
-    f->io.send(f->io.data, c->id, e->bytes.p, e->bytes.n);
+    wr_reset(&f->out);
+    wr_bytes(&f->out, e->bytes.p, e->bytes.n);
+    read_queue_answered(&c->reads);
+    front_conn_read_queued(f, c, read_queue_peek_passed);
+    f->io.send(f->io.data, c->id, f->out.p, f->out.n);
     if (e->op == ZK_OP_CLOSE_SESSION)
         front_conn_close(f, c);
-    else if (c->in.n > c->in_off)
+    else if (c->in.n > c->in_off || c->reads.count > 0)
         want_turn(f, c);
 }
 

@@ -1,8 +1,8 @@
 /* front.h - a server's end of its clients' connections: bytes in, bytes out, no sockets.
  *
  * Purpose    What the server's net threads do (conn.c, net.c), for connections that are numbers.
- *            The rules are the shipped ones (core/clientwire.h, read_execute, the core); only the
- *            sockets and threads are missing.
+ *            The rules are the shipped ones (core/clientwire.h, core/readqueue.h, the core); only
+ *            the sockets and threads are missing.
  * Use        The world reports what happened to connections (front_opened, front_bytes,
  *            front_closed) and then lets the two threads that a real server has take their turns,
  *            at once or later as it likes:
@@ -12,7 +12,8 @@
  *                            afterwards.
  *            After core_apply of one transaction hand its effects to front_effects, before the next
  *            is applied: a transaction's events reach io.send while it is applied, its reply must
- *            follow before the next one's events.
+ *            follow before the next one's events. front_effects also executes the reads that later
+ *            writes have passed.
  * Ownership  Borrows the core and the tree. Nothing is called from inside a callback but the
  *            world's own code: io.send and io.close must not call back into the front.
  * Threading  one.

@@ -1,5 +1,5 @@
 # The core's tests share a harness: a core, its tree and a log that is a list.
-foreach name : ['core_multi', 'core_random', 'core_reads', 'core_reaper', 'core_session', 'core_writes']
+foreach name : ['core_multi', 'core_random', 'core_readqueue', 'core_reads', 'core_reaper', 'core_session', 'core_writes']
   test(name, executable('test_' + name, 'test_' + name + '.c', 'harness.c', dependencies: unit), suite: 'core')
 endforeach
 # The roles of an ensemble: cores joined by queues.

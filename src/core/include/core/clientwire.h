@@ -3,9 +3,8 @@
  *
  * Purpose    The rules of a client connection as pure functions, so that every front end (sockets
  *            in conn.c, virtual connections in the simulator) has the same ones.
- * Order      Replies leave in the order of the requests. A write goes to the core as long as
- *            everything before it is a write or was executed; a read behind an own unfinished write
- *            waits, and everything behind it with it.
+ * Order      Replies leave in the order of the requests. A read after an unfinished write of the same
+ *            connection waits in the connection's queue: see readqueue.h.
  * Threading  Pure; the caller's.
  * Source     NIOServerCnxn, ZooKeeperServer.processConnectRequest, processPacket (3.9). */
 #ifndef CORE_CLIENTWIRE_H

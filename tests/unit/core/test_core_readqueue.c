@@ -1,0 +1,84 @@
+/* The read queue of a connection: what may pass a waiting read, and when the read is due. */
+#include "harness.h"
+
+#include "core/readqueue.h"
+
+/* script: a letter for each step.
+ *   w write, s sync, r getData, m multiRead, a auth    offered; a capital letter: it must wait
+ *   .  a reply from the core
+ *   p  a read is due on the core thread, i  on the net thread, -  none is due */
+static void run_script(struct world *w, const char *script)
+{
+    static const int32_t ops[] = {
+        ['w'] = ZK_OP_SET_DATA, ['s'] = ZK_OP_SYNC, ['r'] = ZK_OP_GET_DATA, ['m'] = ZK_OP_MULTI_READ, ['a'] = ZK_OP_AUTH
+    };
+    struct read_context ctx = { .tree = w->tree, .ids = w->ids };
+    struct read_queue rq = { .submitted = UINT32_MAX, .answered = UINT32_MAX }; /* about to wrap */
+    struct queued_read r;
+    uint32_t reserved;
+
+    for (const char *step = script; *step; step++) {
+        if (*step == '.') {
+            read_queue_answered(&rq);
+        } else if (strchr("pi-", *step)) {
+            if (read_queue_peek_passed(&rq, &r) != (*step == 'p') || read_queue_peek_idle(&rq, &r) != (*step == 'i'))
+                fail_msg("%s: wrong read due at %s", script, step);
+            if (*step != '-')
+                read_queue_pop(&rq);
+        } else {
+            char kind = (char)(*step | 0x20);
+            struct client_request q = { 1, ops[(int)kind], CLIENT_READ, hex(w, "00000002 2f61 00") };
+            struct client_load load = { .outstanding = rq.submitted - rq.answered, .all_limit = 1000 };
+
+            q.class = kind == 'a' ? CLIENT_AUTH : strchr("ws", kind) ? CLIENT_SUBMITTED : CLIENT_READ;
+            enum request_route route = read_queue_offer(&rq, &q, &load, &ctx, &reserved);
+            if ((route == ROUTE_WAIT) != (kind != *step))
+                fail_msg("%s: wrong route at %s", script, step);
+            if (route == ROUTE_NOW && q.class == CLIENT_SUBMITTED)
+                read_queue_submitted(&rq, &q);
+        }
+    }
+    assert_int_equal(rq.records.cap, 0);
+}
+
+static void test_what_passes_a_waiting_read(void **state)
+{
+    static const char *const scripts[] = {
+        "r-w.r-",        /* nothing in flight: nothing is queued */
+        "wrrw-.pp-.-",   /* a write passes */
+        "wrwrw.p-.p-.-", /* each read has its own place */
+        "wr.RWiw",       /* the net thread executes the last read before any new request */
+        "wrAw.pa",       /* auth */
+        "wM.m",          /* multiRead */
+        "srW.iw",        /* no write passes a read after a sync ... */
+        "srsrW.pW.iw",   /* ... but another sync does */
+        "swrw.-.p-",     /* a write between them lifts that */
+    };
+    struct world w;
+
+    world_init(&w);
+    world_start(&w);
+    for (size_t i = 0; i < ARRAY_LEN(scripts); i++)
+        run_script(&w, scripts[i]);
+    world_done(&w);
+}
+
+static void test_large_replies_fill_the_budget(void **state)
+{
+    struct world w;
+
+    world_init(&w);
+    world_start(&w);
+    assert_int_equal(call_err(&w, arena_printf(&w.arena, "create /a %0*d 0", CLIENT_OUT_SOFT / 3, 0)), ZK_OK);
+    run_script(&w, "wrrR.iiwr.i");
+    world_done(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_what_passes_a_waiting_read),
+        cmocka_unit_test(test_large_replies_fill_the_budget),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
