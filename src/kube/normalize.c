@@ -163,27 +163,33 @@ static json_t *slice_ports(const json_t *ports)
     return list;
 }
 
-static json_t *slice_metadata(const json_t *endpoints, const char *family, size_t number)
+/* All slices share them: a copy for each would cost labels times subsets. */
+static json_t *mirrored_labels(const json_t *endpoints)
 {
-    const json_t *from = json_object_get(endpoints, "metadata");
-    json_t *labels = json_deep_copy(json_object_get(from, "labels"));
-    const char *name = kube_meta(endpoints, "name");
-    char suffix[32] = "";
+    json_t *labels = json_deep_copy(json_object_get(json_object_get(endpoints, "metadata"), "labels"));
 
     if (!json_is_object(labels)) {
         json_decref(labels);
         labels = json_object();
     }
-    json_object_set_new(labels, KUBE_SERVICE_NAME_LABEL, json_string(name));
+    json_object_set_new(labels, KUBE_SERVICE_NAME_LABEL, json_string(kube_meta(endpoints, "name")));
+    return labels;
+}
+
+static json_t *slice_metadata(const json_t *endpoints, json_t *labels, const char *family, size_t number)
+{
+    const char *name = kube_meta(endpoints, "name");
+    char suffix[32] = "";
+
     if (number > 1)
         snprintf(suffix, sizeof suffix, "-%zu", number);
-    return json_pack("{s:s+++, s:s, s:o}", "name", name, "-", family, suffix, "namespace",
+    return json_pack("{s:s+++, s:s, s:O}", "name", name, "-", family, suffix, "namespace",
                      kube_meta(endpoints, "namespace"), "labels", labels);
 }
 
 json_t *kube_endpoints_to_slices(const json_t *endpoints)
 {
-    json_t *slices = json_array(), *subset;
+    json_t *slices = json_array(), *labels = mirrored_labels(endpoints), *subset;
     size_t i, count[2] = { 0 };
 
     json_array_foreach(json_object_get(endpoints, "subsets"), i, subset)
@@ -196,12 +202,14 @@ json_t *kube_endpoints_to_slices(const json_t *endpoints)
                 json_decref(list);
                 continue;
             }
-            json_array_append_new(slices, json_pack("{s:s, s:s, s:o, s:s, s:o, s:o}", "apiVersion",
-                                                    "discovery.k8s.io/v1", "kind", "EndpointSlice", "metadata",
-                                                    slice_metadata(endpoints, ipv6 ? "ipv6" : "ipv4", ++count[ipv6]),
-                                                    "addressType", ipv6 ? "IPv6" : "IPv4", "ports",
-                                                    slice_ports(json_object_get(subset, "ports")), "endpoints", list));
+            json_array_append_new(slices,
+                                  json_pack("{s:s, s:s, s:o, s:s, s:o, s:o}", "apiVersion", "discovery.k8s.io/v1",
+                                            "kind", "EndpointSlice", "metadata",
+                                            slice_metadata(endpoints, labels, ipv6 ? "ipv6" : "ipv4", ++count[ipv6]),
+                                            "addressType", ipv6 ? "IPv6" : "IPv4", "ports",
+                                            slice_ports(json_object_get(subset, "ports")), "endpoints", list));
         }
     }
+    json_decref(labels);
     return slices;
 }

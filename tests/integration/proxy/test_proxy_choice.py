@@ -58,8 +58,8 @@ def test_a_service_without_ports_is_reached_at_any_port(build_dir, tmp_path):
     bare = manifests.service("bare", ["127.0.0.2"], {})
     bare[1]["ports"] = [{"name": "other", "port": 1}]
     source = manifests.write(tmp_path / "shop.yaml", bare)
-    with contextlib.closing(Backend("127.0.0.2", port)), \
-            QuollUp(build_dir, "--manifests", source, "--loopback-addresses", "--map", f"{mapped}=bare.shop:{port}") as up:
+    flags = ["--manifests", source, "--loopback-addresses", "--map", f"{mapped}=bare.shop:{port}"]
+    with contextlib.closing(Backend("127.0.0.2", port)), QuollUp(build_dir, *flags) as up:
         for name in "bare", "127-0-0-2.bare":
             assert dig(up.dns_port, f"{name}.shop.svc.cluster.local") == ["127.0.0.2"]
         assert ask(mapped) == "127.0.0.2"

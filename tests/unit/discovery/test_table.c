@@ -656,9 +656,34 @@ static void test_several_clusters(void **state)
     table_free(t);
 }
 
+static void test_each_cluster_keeps_its_own_service(void **state)
+{
+    struct svc_table *t = table_new();
+
+    table_set_clusters(t, str_split("east,west", ",", NULL));
+    put(t, "shop/web@west",
+        "{\"schema\":1,\"ports\":[{\"name\":\"web\",\"port\":80},{\"name\":\"admin\",\"port\":90}]}");
+    put(t, "shop/web/a@west", SLICE("IPv4", "{\"name\":\"web\",\"port\":8080}", EP("10.2.0.1", "")));
+    assert_string_equal(get(t, "shop", "web")->endpoints[0].ports[0].name, "web");
+
+    put(t, "shop/web@east", "{\"schema\":1,\"ports\":[{\"name\":\"http\",\"port\":80}]}");
+    const struct svc_entry *e = get(t, "shop", "web");
+    assert_int_equal(e->svc->port_count, 2);
+    assert_string_equal(e->svc->ports[0].name, "http");
+    assert_string_equal(e->svc->ports[1].name, "admin");
+    assert_string_equal(e->endpoints[0].ports[0].name, "http");
+
+    take(t, "shop/web@east", 1000);
+    assert_string_equal(get(t, "shop", "web")->endpoints[0].ports[0].name, "web");
+    take(t, "shop/web@west", 1000);
+    assert_int_equal(table_service_count(t), 0);
+    table_free(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_cluster_keeps_its_own_service),
         cmocka_unit_test(test_levels),
         cmocka_unit_test(test_ignored),
         cmocka_unit_test(test_merge),
