@@ -145,12 +145,19 @@ static void netfilter_take_changes(struct netfilter *nf)
     }
 }
 
+/* Rules of an earlier process are better than an incomplete registry. Without any, and before a sync has begun,
+ * there is nothing to lose or to wait for. */
+static bool netfilter_may_write(const struct netfilter *nf)
+{
+    return table_synced(nf->table) || (table_ready(nf->table) && (nf->begun_us != 0 || !nf_host_standing()));
+}
+
 /* Writes what has changed, if anything. */
 static void netfilter_work(struct netfilter *nf)
 {
     struct wr text = wr_init(0);
-    if (!table_synced(nf->table))
-        return; /* what stands in the kernel is better than half of the registry */
+    if (!netfilter_may_write(nf))
+        return;
     if (nf->closing || uv_is_active((uv_handle_t *)&nf->retry))
         return;
     nf->again = nf->running;
@@ -235,8 +242,9 @@ static int watch_start(struct netfilter *nf, struct watch *w, int bus, uint32_t 
 
 bool netfilter_ready(const struct netfilter *nf, struct failure *ret_why)
 {
-    if (!table_synced(nf->table))
-        (void)failure_set(ret_why, 0, "waiting for the registry; rules of before stay");
+    if (!netfilter_may_write(nf))
+        (void)failure_set(ret_why, 0, "waiting for the registry (%s); existing rules stay",
+                          table_why_incomplete(nf->table));
     else if (nf->failure.text[0])
         (void)failure_set(ret_why, 0, "the rules are old: %s", nf->failure.text);
     else if (nf->running && clock_mono_us() - nf->begun_us > SLOW_US)

@@ -1020,6 +1020,16 @@ def test_row_64_cleanup_after_a_crash(net, start):
         net.node.run("nft", "delete", "table", "ip", "other")
 
 
+def test_existing_rules_stay_while_the_registry_is_unwritten(net, start):
+    net.service()
+    net.serve(*net.endpoints)
+    start().end()
+    net.zk.delete("/quoll/registry", recursive=True)
+    proxy = start(ready=False)
+    eventually(lambda: "has not written it yet" in proxy.http("/readyz")[1], what="the reason")
+    assert not proxy.ready() and reached(net.client, VIP) == ["e1", "e2", "e3"]
+
+
 def test_row_88_registry_out_of_reach(net, start):
     """The rules of before go on."""
     net.service()
