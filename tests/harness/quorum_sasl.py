@@ -37,7 +37,7 @@ def no_secret(ens):
 
 
 def authenticated(server, port):
-    return re.search(rf"{port} port: authenticated as quorum", server.log_path.read_text())
+    return re.search(rf"{port} port authenticated as quorum", server.log_path.read_text())
 
 
 def authenticated_by_apache(server):
