@@ -416,7 +416,7 @@ int guard_new(char *const *argv, struct guard **ret, struct failure *err)
     sigset_t all, mask;
 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds) < 0)
-        return failure_set(err, RC_IO, "a socket cannot be opened: %s", strerror(errno));
+        return failure_set(err, RC_IO, "cannot create a socket for the guard process: %s", strerror(errno));
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, &mask);
     pid_t home = getpgrp(), pid = fork();
@@ -444,7 +444,7 @@ int guard_new(char *const *argv, struct guard **ret, struct failure *err)
     sigprocmask(SIG_SETMASK, &mask, NULL);
     if (pid < 0) {
         close(fds[0]);
-        return failure_set(err, RC_IO, "a process cannot be started: %s", strerror(error));
+        return failure_set(err, RC_IO, "cannot start the guard process: %s", strerror(error));
     }
     struct guard *g = x_calloc(1, sizeof(*g));
     *g = (struct guard){ .fd = fds[0], .pid = pid };
@@ -472,9 +472,10 @@ int guard_run(struct guard *g, const char *const *env, struct failure *err)
         wr_bytes(&text, *env, strlen(*env) + 1);
     struct iovec parts[] = { { &o, sizeof(o) }, { text.p, text.n } };
     if (text.rc < 0)
-        rc = failure_set(err, RC_TOOBIG, "the command's environment would be too large");
+        rc = failure_set(err, RC_TOOBIG, "lock variables too large: the limit is %d bytes; shorten the path or --id",
+                         GUARD_ENV_MAX);
     else if (guard_send(g, parts, ARRAY_LEN(parts)) < 0)
-        rc = failure_set(err, RC_IO, "the process that guards the command does not answer: %s", strerror(errno));
+        rc = failure_set(err, RC_IO, "cannot reach the guard process: %s", strerror(errno));
     else
         g->last = (struct guard_report){ .state = GUARD_RUNNING };
     wr_done(&text);

@@ -19,8 +19,9 @@ struct subprocess {
     void (*on_signal)(void *data, int number);
     void *data;
     bool runs;
-    bool asked_to_end;   /* by a signal from outside */
-    bool next_one_kills; /* the next TERM, INT or QUIT */
+    bool asked_to_end; /* by a signal from outside */
+    int last_signal;   /* the last TERM, INT or QUIT that was acted on; 0: none */
+    int64_t last_signal_ms;
     uv_poll_t news;
     uv_signal_t signals[8];
 };
