@@ -11,11 +11,12 @@ static struct hold_options options = { .session_ms = 15000, .wait_ms = -1, .agai
 
 static const struct flag flags[] = {
     { "observe", 0, FLAG_BOOL, NULL,
-      "take no part, and print a line for each new leader: time, fence, znode, id; - - - if there is none", &observe, 0,
-      0 },
-    { "id", 0, FLAG_TEXT, "TEXT", "who we are, for people who look (default: host:pid:user)", &options.id, 0, 0 },
+      "print a line for each new leader (time, fencing token, znode, ID) without being a candidate; '- - -' means no leader",
+      &observe, 0, 0 },
+    { "id", 0, FLAG_TEXT, "TEXT",
+      "name of this candidate in --observe and 'quoll lock --list' (default: host:pid:user)", &options.id, 0, 0 },
     { "session-timeout", 0, FLAG_TIME, "TIME",
-      "after so much time without us, another one leads. COMMAND is ended well before, as by quoll lock (default: 15s)",
+      "ZooKeeper session timeout. Without contact, COMMAND gets SIGTERM after 40% of it and SIGKILL after 60% (default: 15s)",
       &options.session_ms, 0, INT32_MAX },
     { 0 },
 };
@@ -105,11 +106,11 @@ static int elect_run(int argc, char **argv)
     if (code != EXIT_OK)
         return code;
     if (observe && argc > 1)
-        return complain(EXIT_USAGE, "--observe takes no COMMAND");
+        return complain(EXIT_USAGE, "unexpected COMMAND: --observe only watches the election");
     if (observe)
         return show_leaders(argv[0]);
     if (argc == 1)
-        return complain(EXIT_USAGE, "a COMMAND is missing, to be run while this machine leads");
+        return complain(EXIT_USAGE, "missing COMMAND: use 'quoll elect PATH -- COMMAND', or --observe");
     options.path = argv[0];
     return hold(&options, argc - 1, argv + 1);
 }
@@ -117,14 +118,17 @@ static int elect_run(int argc, char **argv)
 const struct command cmd_elect = {
     .name = "elect",
     .args = "PATH [-- COMMAND...]",
-    .summary = "run a command on one machine of several, and on another one if that fails",
-    .text =
-        "Takes part in the election at PATH, and runs COMMAND while it leads. When leadership is lost, COMMAND is ended before another one "
-        "begins, and runs again when it leads again. When COMMAND ends by itself, another one leads, and its exit status is ours.\n\n"
-        "  quoll elect /leaders/scheduler -- ./scheduler     on several machines, runs on one\n"
-        "  quoll elect /leaders/scheduler --observe\n\n"
-        "An election is a lock as that of 'quoll lock', with its times, exit status and variables for COMMAND; 'quoll lock --list' shows who is "
-        "next. Curator's LeaderLatch and LeaderSelector and kazoo's Election take part at the same path.",
+    .summary = "run a command on one elected host, with failover to the others",
+    .text = "Joins the leader election at PATH and runs COMMAND while this process is the leader. If leadership\n"
+            "is lost, COMMAND is terminated before the next leader starts, and runs again after a re-election.\n"
+            "When COMMAND exits by itself, the next candidate leads, and quoll exits with COMMAND's status.\n"
+            "\n"
+            "  quoll elect /leaders/scheduler -- ./scheduler     # start on several hosts; runs on one\n"
+            "  quoll elect /leaders/scheduler --observe\n"
+            "\n"
+            "Timeouts, exit statuses and COMMAND's variables are those of 'quoll lock', and 'quoll lock --list'\n"
+            "shows the candidates. Curator's LeaderLatch and LeaderSelector and kazoo's Election can take part\n"
+            "at the same path.",
     .flags = flags,
     .groups = groups,
     .min_args = 1,

@@ -9,28 +9,27 @@ static char *output, *on_doubt;
 static struct hold_options options = { .session_ms = 15000, .wait_ms = -1, .busy_code = EXIT_BUSY };
 
 static const struct flag flags[] = {
-    { "nonblock", 'n', FLAG_BOOL, NULL, "do not wait: exit with 122 if others hold the lock", &options.nonblock, 0, 0 },
+    { "nonblock", 'n', FLAG_BOOL, NULL, "exit with status 122 at once if the lock is held", &options.nonblock, 0, 0 },
     { "wait", 'w', FLAG_TIME, "TIME",
-      "wait no longer than this, e.g. 30s or 5m; then exit with 122 (default: for ever)", &options.wait_ms, 0,
-      INT32_MAX },
-    { "conflict-exit-code", 'E', FLAG_INT, "N", "instead of 122", &options.busy_code, 0, 255 },
-    { "shared", 's', FLAG_BOOL, NULL, "together with others who say so, too; else alone", &options.shared, 0, 0 },
-    { "holders", 0, FLAG_INT, "N", "N at a time, counted together with Curator's InterProcessSemaphoreV2 (default: 1)",
+      "longest wait for the lock, such as 30s or 5m; then exit with status 122 (default: no limit)", &options.wait_ms,
+      0, INT32_MAX },
+    { "conflict-exit-code", 'E', FLAG_INT, "N", "exit status when --nonblock or --wait gives up (default: 122)",
+      &options.busy_code, 0, 255 },
+    { "shared", 's', FLAG_BOOL, NULL, "take a shared (read) lock instead of an exclusive one", &options.shared, 0, 0 },
+    { "holders", 0, FLAG_INT, "N",
+      "allow N holders at a time, as a semaphore that Curator's InterProcessSemaphoreV2 shares (default: 1)",
       &options.holders, 1, 10000 },
-    { "id", 0, FLAG_TEXT, "TEXT", "who we are, for people who look (default: host:pid:user)", &options.id, 0, 0 },
+    { "id", 0, FLAG_TEXT, "TEXT", "name of this holder in --list (default: host:pid:user)", &options.id, 0, 0 },
     { "session-timeout", 0, FLAG_TIME, "TIME",
-      "after so much time without us, the lock is free again. COMMAND is ended well before: when nothing was heard for 0.4 of it by TERM, "
-      "for 0.6 by KILL (default: 15s)",
+      "ZooKeeper session timeout. Without contact, COMMAND gets SIGTERM after 40% of it and SIGKILL after 60% (default: 15s)",
       &options.session_ms, 0, INT32_MAX },
-    { "on-doubt", 0, FLAG_TEXT, "WHAT",
-      "what COMMAND gets then: term, or freeze, which stops it for as long as the lock is not certain, and ends it only if that is lost (default: term)",
+    { "on-doubt", 0, FLAG_TEXT, "ACTION",
+      "action when the lock cannot be confirmed: term terminates COMMAND; freeze suspends it, and kills it only if the lock is lost (default: term)",
       &on_doubt, 0, 0 },
-    { "list", 'l', FLAG_BOOL, NULL, "show who holds the lock and who waits, in order, and do nothing else", &list, 0,
-      0 },
+    { "list", 'l', FLAG_BOOL, NULL, "list the holders and waiters in order, and exit", &list, 0, 0 },
     { "revoke", 0, FLAG_BOOL, NULL,
-      "ask who holds the lock to give it back, and do nothing else: COMMAND gets TERM there, and all the time that it needs",
-      &asks, 0, 0 },
-    { "output", 'o', FLAG_TEXT, "FORMAT", "with --list: table or json (default: table)", &output, 0, 0 },
+      "ask the holders to release the lock, and exit. Their COMMAND gets SIGTERM and no time limit", &asks, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT", "format of --list: table or json (default: table)", &output, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -39,13 +38,13 @@ static int check_flags(void)
 {
     options.freezes = on_doubt && strcmp(on_doubt, "freeze") == 0;
     if (on_doubt && !options.freezes && strcmp(on_doubt, "term") != 0)
-        return complain(EXIT_USAGE, "--on-doubt: term or freeze is expected");
+        return complain(EXIT_USAGE, "invalid --on-doubt '%s': expected term or freeze", on_doubt);
     if (options.holders > 1 && options.shared)
-        return complain(EXIT_USAGE, "--holders: who shares a lock is not counted");
+        return complain(EXIT_USAGE, "conflicting flags: --holders and --shared; a shared lock has no limit on holders");
     options.nonblock |= options.wait_ms == 0;
     /* Others who come at the same moment are before us for a while, also if there is room for all. */
     if (options.holders > 1 && options.nonblock)
-        return complain(EXIT_USAGE, "--holders: say --wait 1s in place of --nonblock");
+        return complain(EXIT_USAGE, "conflicting flags: --holders and --nonblock; use --wait 1s instead");
     return EXIT_OK;
 }
 
@@ -58,7 +57,7 @@ static int lock_run_command(int argc, char **argv)
     if (code != EXIT_OK)
         return code;
     if ((list || asks) && argc > 1)
-        return complain(EXIT_USAGE, "--%s takes no COMMAND", list ? "list" : "revoke");
+        return complain(EXIT_USAGE, "unexpected COMMAND: --%s does not take the lock", list ? "list" : "revoke");
     if (list)
         return lock_list(argv[0], output);
     if (asks)
@@ -70,16 +69,20 @@ static int lock_run_command(int argc, char **argv)
 const struct command cmd_lock = {
     .name = "lock",
     .args = "PATH [-- COMMAND...]",
-    .summary = "run a command while nobody else does",
-    .text =
-        "Waits for the lock PATH, runs COMMAND, gives the lock back, and exits with COMMAND's status. Locks of Curator, kazoo and go-zookeeper "
-        "at the same path are respected, and respect this one. Without COMMAND, the lock is held until standard input ends, or a signal comes.\n\n"
-        "  quoll lock /locks/backup -- pg_dump -f /backup/db.sql\n"
-        "  quoll lock -n -E 0 /locks/report -- sh -c 'report; sleep 30'     in the crontab of each host: runs on one\n"
-        "  quoll lock --list /locks/backup\n\n"
-        "When the lock is not certain any more, COMMAND is ended before somebody else can get it. What COMMAND changes elsewhere can refuse "
-        "late writers by QUOLL_LOCK_FENCE, a number that grows from holder to holder. Exit status besides COMMAND's: 122 others hold the lock, "
-        "123 it was lost, 124 no ZooKeeper answers, 125 another failure, 126 and 127 COMMAND cannot be run.",
+    .summary = "run a command under a distributed lock",
+    .text = "Acquires the lock at PATH, runs COMMAND, releases the lock and exits with COMMAND's status. Without\n"
+            "COMMAND, holds the lock until standard input ends or a signal arrives. The lock excludes those of\n"
+            "Curator, kazoo and go-zookeeper at the same path.\n"
+            "\n"
+            "  quoll lock /locks/backup -- pg_dump -f /backup/db.sql\n"
+            "  quoll lock -n -E 0 /locks/report -- sh -c 'report; sleep 30'   # in every crontab; runs once\n"
+            "  quoll lock --list /locks/backup\n"
+            "\n"
+            "If ZooKeeper cannot confirm the lock, COMMAND is terminated before another client can acquire it.\n"
+            "QUOLL_LOCK_FENCE in COMMAND's environment is a fencing token: it grows from holder to holder.\n"
+            "\n"
+            "Exit statuses other than COMMAND's: 122 the lock is held; 123 the lock was lost; 124 ZooKeeper is\n"
+            "unreachable; 125 another failure; 126 COMMAND is not executable; 127 COMMAND was not found.",
     .flags = flags,
     .groups = groups,
     .min_args = 1,

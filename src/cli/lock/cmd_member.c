@@ -19,18 +19,18 @@ static char *id, *value, *check, *output;
 static int64_t wait_ms = -1, expected;
 
 static const struct flag flags[] = {
-    { "id", 0, FLAG_TEXT, "ID", "the member's name in the group (default: the host's)", &id, 0, 0 },
-    { "data", 0, FLAG_TEXT, "VALUE", "what others read about it; - is standard input, @FILE a file (default: nothing)",
-      &value, 0, 0 },
+    { "id", 0, FLAG_TEXT, "ID", "name of the member in the group (default: the host name)", &id, 0, 0 },
+    { "data", 0, FLAG_TEXT, "VALUE",
+      "data of the member's znode; - reads standard input, @FILE a file (default: empty)", &value, 0, 0 },
     { "check", 0, FLAG_TEXT, "CMD",
-      "is run every 2 s. It is a member once CMD has succeeded, and none any more when it has failed three times in a row, or taken longer than 5 s",
+      "health check, run every 2s and limited to 5s. The member joins after one success and leaves after three failures in a row",
       &check, 0, 0 },
-    { "list", 'l', FLAG_BOOL, NULL, "show the members, and do nothing else", &list, 0, 0 },
-    { "expect", 0, FLAG_INT, "N", "with --list: wait until there are so many", &expected, 0, INT32_MAX },
+    { "list", 'l', FLAG_BOOL, NULL, "list the members, and exit", &list, 0, 0 },
+    { "expect", 0, FLAG_INT, "N", "make --list wait until the group has N members", &expected, 0, INT32_MAX },
     { "wait", 'w', FLAG_TIME, "TIME",
-      "wait no longer than this, for N members or for an ID that is taken; then exit with 122 (default: for ever)",
-      &wait_ms, 0, INT32_MAX },
-    { "output", 'o', FLAG_TEXT, "FORMAT", "with --list: table or json (default: table)", &output, 0, 0 },
+      "longest wait for --expect, or for an ID that is in use; then exit with status 122 (default: no limit)", &wait_ms,
+      0, INT32_MAX },
+    { "output", 'o', FLAG_TEXT, "FORMAT", "format of --list: table or json (default: table)", &output, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -80,9 +80,10 @@ static void member_begins(struct member_command *m)
 static void member_is_taken(struct member_command *m)
 {
     if (wait_ms == 0 && !m->begun)
-        member_finish(m, complain(EXIT_BUSY, "%s: somebody else has this id", m->node));
+        member_finish(
+            m, complain(EXIT_BUSY, "member ID in use: %s belongs to another session; choose another --id", m->node));
     else if (!m->told)
-        complain(0, "%s: somebody else has this id; waiting", m->node);
+        complain(0, "member ID in use: %s belongs to another session; waiting for it to end", m->node);
     m->told = true;
 }
 
@@ -92,7 +93,7 @@ static void member_has_failed(struct member_command *m, int err)
     bool for_good = err != QUOLL_CONNECTION_LOSS && err != QUOLL_SESSION_EXPIRED && err != QUOLL_THROTTLED;
 
     if (!m->begun && for_good)
-        member_finish(m, complain(EXIT_BROKEN, "%s: %s", m->node, quoll_strerror(err)));
+        member_finish(m, complain(EXIT_BROKEN, "cannot join the group: %s: %s", m->node, quoll_strerror(err)));
 }
 
 static void member_on_news(enum member_news news, int err, void *data)
@@ -123,7 +124,10 @@ static void member_check(struct member_command *m)
     m->failures = well ? 0 : m->failures + 1;
     if (well == m->sick && (well || m->failures >= CHECK_FAILURES)) {
         m->sick = !well;
-        complain(0, "%s: %s", m->node, well ? "--check succeeds: joins" : "--check fails: leaves until it succeeds");
+        complain(0,
+                 well ? "health check passed: %s joins the group"
+                      : "health check failed: %s leaves the group until it succeeds",
+                 m->node);
         member_stay_away(m->member, m->sick);
     }
     m->check_due = false;
@@ -189,13 +193,13 @@ static int member_run(int argc, char **argv)
     if (code != EXIT_OK)
         return code;
     if (list && argc > 1)
-        return complain(EXIT_USAGE, "--list takes no COMMAND");
+        return complain(EXIT_USAGE, "unexpected COMMAND: --list does not join the group");
     if (list)
         return member_list(group, (size_t)expected, wait_ms, output);
     (void)gethostname(host, sizeof(host) - 1);
     const char *name = id ? id : host;
     if (strchr(name, '/'))
-        return complain(EXIT_USAGE, "--id: %s has a slash, which ends the name of a znode", name);
+        return complain(EXIT_USAGE, "invalid --id '%s': a member ID cannot contain a slash", name);
     m.node = x_asprintf("%s/%s", strcmp(group, "/") == 0 ? "" : group, name);
     m.sub = (struct subprocess){ .on_end = member_on_end, .on_signal = member_on_signal, .data = &m };
     code = zk_check_path(m.node);
@@ -214,15 +218,17 @@ static int member_run(int argc, char **argv)
 const struct command cmd_member = {
     .name = "member",
     .args = "PATH [-- COMMAND...]",
-    .summary = "be seen in a group while a command runs; list a group",
-    .text =
-        "Makes this machine a member of the group PATH, which others see and read, and runs COMMAND; without one, until a signal comes. "
-        "When ZooKeeper is away, COMMAND goes on. A machine that fails is no member any more some seconds later.\n\n"
-        "  quoll member /groups/workers --data 10.0.0.7:8080 -- ./worker\n"
-        "  quoll member /groups/web --check 'curl -fs localhost:8080/health' -- ./web\n"
-        "  quoll member /groups/workers --list\n"
-        "  quoll member /groups/workers --list --expect 3 --wait 5m && ./begin\n\n"
-        "Curator's GroupMember has the same groups. Exit status: COMMAND's, and as of 'quoll lock'.",
+    .summary = "join a group while a command runs, or list its members",
+    .text = "Registers a member in the group at PATH for as long as COMMAND runs, or without COMMAND until a\n"
+            "signal arrives. COMMAND continues while ZooKeeper is unreachable. The member of a failed host\n"
+            "disappears when its session expires.\n"
+            "\n"
+            "  quoll member /groups/workers --data 10.0.0.7:8080 -- ./worker\n"
+            "  quoll member /groups/web --check 'curl -fs localhost:8080/health' -- ./web\n"
+            "  quoll member /groups/workers --list\n"
+            "  quoll member /groups/workers --list --expect 3 --wait 5m && ./begin\n"
+            "\n"
+            "Curator's GroupMember uses the same znodes. Exit statuses are those of 'quoll lock'.",
     .flags = flags,
     .groups = groups,
     .min_args = 1,

@@ -64,8 +64,10 @@ static void allow_command(struct holder *h)
     }
     bool frozen = h->sub.runs && clock_boot_ms() >= lock_kill_ms(h->lock);
     if (frozen != h->frozen)
-        complain(0, "%s: %s", h->opt->path,
-                 frozen ? "not confirmed in time: COMMAND is stopped until it is" : "confirmed: COMMAND goes on");
+        complain(0,
+                 frozen ? "lock not confirmed in time: %s; COMMAND is suspended until ZooKeeper confirms it"
+                        : "lock confirmed: %s; COMMAND resumes",
+                 h->opt->path);
     h->frozen = frozen;
     guard_allow_or_freeze(h->sub.guard, lock_kill_ms(h->lock));
 }
@@ -95,7 +97,10 @@ static void hold_on_end(void *data, int status, bool overdue)
     if (overdue && !begun && lock_state(h->lock) == LOCK_HELD && !h->sub.asked_to_end)
         return; /* the guard had no time left to start it: hold_on_change does it after the next confirmation */
     if (overdue && !h->told_loss)
-        complain(0, "%s: not confirmed in time: COMMAND was ended", h->opt->path);
+        complain(
+            0,
+            "lock not confirmed in time: %s; COMMAND was terminated. A longer --session-timeout survives longer outages",
+            h->opt->path);
     if (lost && h->opt->again && !h->sub.asked_to_end && !lock_error(h->lock)) {
         h->held = h->told_loss = false;
         lock_again(h->lock);
@@ -167,7 +172,7 @@ static void on_own_node(quoll_client *c, const struct quoll_result *res, void *d
         watch_own_node(h); /* in the next connection */
     if (res->err != 0 || !buf_is(buf_of(res->data, res->data_len), LOCK_REVOKE))
         return;
-    complain(0, "%s: somebody asks for the lock%s", h->opt->path, h->sub.runs ? ": COMMAND gets TERM" : "");
+    complain(0, "lock revoked: %s%s", h->opt->path, h->sub.runs ? "; sending SIGTERM to COMMAND" : "");
     if (h->sub.runs)
         guard_signal(h->sub.guard, SIGTERM, INT64_MAX);
     else
@@ -203,7 +208,7 @@ static void on_held(struct holder *h)
     if (lock_numbers_end(h->lock))
         complain(
             0,
-            "%s: its znodes' numbers end soon, and Curator's and kazoo's locks with them: remove it while nobody uses it",
+            "sequence numbers near overflow: %s; Curator's and kazoo's locks fail after that. Delete the znode while the lock is free",
             h->opt->path);
     watch_own_node(h);
     if (h->sub.guard)
@@ -215,8 +220,7 @@ static void on_held(struct holder *h)
 static void on_lost(struct holder *h)
 {
     h->told_loss = true;
-    complain(0, "%s: the lock is lost, and somebody else may hold it now%s", h->opt->path,
-             h->sub.runs ? ": COMMAND is killed" : "");
+    complain(0, "lock lost: %s may have another holder now%s", h->opt->path, h->sub.runs ? "; killing COMMAND" : "");
     if (h->sub.runs) { /* hold_on_end comes when all are gone */
         guard_signal(h->sub.guard, SIGKILL, INT64_MAX);
         return;
@@ -228,14 +232,14 @@ static void on_lost(struct holder *h)
 /* Without COMMAND, our end is what tells others to stop, at the time when COMMAND would have to. */
 static void on_doubt(struct holder *h)
 {
-    h->code = complain(EXIT_LOST, "%s: not confirmed in time: somebody else may hold it soon", h->opt->path);
+    h->code = complain(EXIT_LOST, "lock not confirmed in time: %s may soon have another holder", h->opt->path);
     h->done = true;
 }
 
 static void not_waiting(struct holder *h)
 {
     if (h->opt->busy_code == EXIT_BUSY)
-        complain(0, "%s: somebody else holds the lock", h->opt->path);
+        complain(0, "lock is held: %s; 'quoll lock --list' shows the holder", h->opt->path);
     hold_finish(h, (int)h->opt->busy_code);
 }
 
@@ -276,7 +280,8 @@ static void hold_on_change(void *data)
     if (lock_lost(h->lock) && !h->told_loss && !h->done)
         on_lost(h);
     if (lock_error(h->lock) && h->code < 0)
-        h->code = complain(EXIT_BROKEN, "%s: %s", h->opt->path, quoll_strerror(lock_error(h->lock)));
+        h->code =
+            complain(EXIT_BROKEN, "cannot use the lock: %s: %s", h->opt->path, quoll_strerror(lock_error(h->lock)));
     h->done |= lock_state(h->lock) == LOCK_GONE && (h->leaving || lock_error(h->lock));
     int64_t wake = hold_wake_ms(h);
     if (wake == INT64_MAX)
@@ -340,7 +345,7 @@ int hold(const struct hold_options *opt, int argc, char **argv)
     struct holder h = { .opt = opt, .code = -1 };
 
     if (strcmp(opt->path, "/") == 0)
-        return complain(EXIT_USAGE, "/ is no place for a lock: name a znode below it");
+        return complain(EXIT_USAGE, "invalid lock path '/': use a znode below the root, such as /locks/job");
     h.sub = (struct subprocess){ .on_end = hold_on_end, .on_signal = hold_on_signal, .data = &h };
     int code = child_prepare(&h.sub, argc, argv);
     if (code != EXIT_OK)

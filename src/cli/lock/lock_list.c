@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "recipes/contender.h"
 #include "recipes/lock.h"
 #include "zk.h"
 
@@ -29,7 +30,7 @@ static void lock_row_done(struct lock_row *m)
     free(m->path);
 }
 
-static int nodes_read(struct lock_rows *c, struct zk *z, const char *path)
+static int nodes_read(struct lock_rows *c, struct zk *z, const char *path, bool leases)
 {
     struct zk_result names = { 0 };
     size_t before = c->all.len;
@@ -37,7 +38,8 @@ static int nodes_read(struct lock_rows *c, struct zk *z, const char *path)
 
     for (size_t i = 0; i < names.children.len && err == 0; i++) {
         struct lock_row m = { .path = x_asprintf("%s/%s", path, names.children.items[i]) };
-        bool counts = lock_name_read(names.children.items[i], &m.name);
+        bool counts = lock_name_read(names.children.items[i], &m.name) &&
+                      (!leases || contender_name_is_lease(names.children.items[i]));
         if (counts)
             err = zk_wait(z, quoll_get(z->client, m.path, NULL, NULL, zk_answer, &m.node), &m.node);
         if (counts && err == 0) {
@@ -53,8 +55,8 @@ static int nodes_read(struct lock_rows *c, struct zk *z, const char *path)
     return err == QUOLL_NO_NODE ? 0 : err; /* a directory that nobody needs is removed */
 }
 
-/* One row for each contender, and who of them holds the lock. */
-static void lock_rows_judge(struct lock_rows *c)
+/* Leaves one row for each contender, and marks the holders. If the first rows are leases, all others wait. */
+static void lock_rows_judge(struct lock_rows *c, size_t leases)
 {
     size_t n = 0;
     bool alone = false; /* somebody who does not share was before */
@@ -69,33 +71,27 @@ static void lock_rows_judge(struct lock_rows *c)
             free(m->path);
             continue;
         }
-        m->held = n == 0 || (m->name.shared && !alone);
+        m->held = leases > 0 ? i < leases : n == 0 || (m->name.shared && !alone);
         alone |= !m->name.shared;
         c->all.items[n++] = *m;
     }
     c->all.len = n;
 }
 
-/* With --holders, there are two directories: of those who hold it, and of those who wait. */
-static int semaphore_read(struct lock_rows *c, struct zk *z, const char *path)
-{
-    char *leases = x_asprintf("%s/leases", path), *locks = x_asprintf("%s/locks", path);
-    int err = nodes_read(c, z, leases);
-
-    if (err == 0)
-        err = nodes_read(c, z, locks);
-    free(leases);
-    free(locks);
-    return err;
-}
-
+/* A semaphore's holders, a lock's contenders, and those that wait for the semaphore: the order of their turns. */
 static int lock_rows_read(struct lock_rows *c, struct zk *z, const char *path)
 {
-    int err = nodes_read(c, z, path);
+    char *leases = x_asprintf("%s/leases", path), *locks = x_asprintf("%s/locks", path);
+    int err = path[1] ? nodes_read(c, z, leases, true) : 0;
+    size_t lease_count = c->all.len;
 
-    if (err == 0 && c->all.len == 0 && path[1])
-        err = semaphore_read(c, z, path);
-    lock_rows_judge(c);
+    if (err == 0)
+        err = nodes_read(c, z, path, false);
+    if (err == 0 && path[1])
+        err = nodes_read(c, z, locks, false);
+    lock_rows_judge(c, lease_count);
+    free(leases);
+    free(locks);
     return err;
 }
 

@@ -117,7 +117,7 @@ int member_list(const char *group, size_t expected, int64_t wait_ms, const char 
     if (err != 0)
         code = zk_complain(&z, err, group);
     else if (!wait_for_members(&z, cache, &m, wait_ms))
-        code = complain(EXIT_BUSY, "%s: there are fewer than %zu members", group, expected);
+        code = complain(EXIT_BUSY, "too few members: %s has fewer than %zu", group, expected);
     else
         members_show(cache, &m, chosen == 1);
     quoll_cache_close(cache);

@@ -235,7 +235,7 @@ def test_44_a_stranger_has_the_id(member, zk):
     assert member("--id", "a", "--wait", "0", "--", "echo", "ran").wait() == 122
     assert member("--id", "b", "--wait", "0", "--", "echo", "ran").line() == "ran"
     p = member("--id", "a", "--data", "ours")
-    assert "somebody else" in p.process.stderr.readline()
+    assert "member ID in use" in p.process.stderr.readline()
     assert zk.get(f"{GROUP}/a")[0] == b"mine"
     zk.delete(f"{GROUP}/a")
     assert p.line() == f"{GROUP}/a"
