@@ -451,7 +451,7 @@ static void log_unreadable(const struct cache_node *n, int err)
     quoll_client *c = n->cache->c;
     if (!c || !c->opt.on_log)
         return;
-    char *text = x_asprintf("tree cache: %s cannot be read: %s", n->path, quoll_strerror(err));
+    char *text = x_asprintf("cannot read znode for the tree cache: %s: %s", n->path, quoll_strerror(err));
     c->opt.on_log(c, text, c->opt.data);
     free(text);
 }

@@ -99,7 +99,8 @@ static void client_on_certificates(void *ctx, const char *text)
 static int client_read_certificates(quoll_client *c, const struct quoll_options *opt, struct failure *err)
 {
     if (!opt->tls_ca && !opt->tls_cert)
-        return opt->tls_key ? failure_set(err, QUOLL_BAD_ARGUMENTS, "%s: a key without a certificate", opt->tls_key)
+        return opt->tls_key ? failure_set(err, QUOLL_BAD_ARGUMENTS,
+                                          "TLS key without a certificate: %s; set tls-cert too", opt->tls_key)
                             : 0;
     c->tls_options = (struct tls_options){ .key.path = x_strdup(opt->tls_cert),
                                            .key_file = x_strdup(opt->tls_key),
@@ -126,9 +127,11 @@ int client_new(const struct quoll_options *opt, uint64_t seed, int64_t now_ms, q
 {
     struct connstr servers = { 0 };
     if (opt->session_timeout_ms < 0 || opt->operation_timeout_ms < 0)
-        return failure_set(err, QUOLL_BAD_ARGUMENTS, "a timeout is negative");
+        return failure_set(err, QUOLL_BAD_ARGUMENTS,
+                           "invalid timeout: session_timeout_ms and operation_timeout_ms must not be negative");
     if (opt->max_buffer > INT32_MAX || opt->max_request > INT32_MAX)
-        return failure_set(err, QUOLL_BAD_ARGUMENTS, "a buffer limit is larger than 2 GiB");
+        return failure_set(err, QUOLL_BAD_ARGUMENTS,
+                           "invalid buffer limit: max_buffer and max_request must be below 2 GiB");
     if (connstr_parse(opt->servers, &servers, err) < 0)
         return QUOLL_BAD_ARGUMENTS;
     static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -253,7 +256,7 @@ static int client_open(const void *options, size_t header_size, bool short_resul
     if (err == 0 && opt.loop) {
         shell_start(c, opt.loop);
     } else if (err == 0 && (err = thread_start(c)) != 0) {
-        failure_set(&why, err, "cannot start a thread");
+        failure_set(&why, err, "cannot start the client's thread: check the limits on threads and file descriptors");
         client_free(c);
     }
     if (ret_error)

@@ -76,12 +76,12 @@ static int parse_server(struct buf part, struct connstr *cs, struct failure *err
         free(text);
     }
     if (rc < 0)
-        failure_set(err, rc, "\"%s\" is not a server: expected HOST, HOST:PORT or [IPV6]:PORT", shown);
+        failure_set(err, rc, "invalid server \"%s\": expected HOST, HOST:PORT or [IPV6]:PORT", shown);
     free(shown);
     if (rc < 0)
         return rc;
     if (cs->servers.len >= CONNSTR_SERVERS_MAX)
-        return failure_set(err, RC_INVAL, "more than %d servers in the connection string", CONNSTR_SERVERS_MAX);
+        return failure_set(err, RC_INVAL, "too many servers: a connection string has at most %d", CONNSTR_SERVERS_MAX);
     struct server_addr a = { .host = buf_dup(host), .port = (int)port };
     a.text = x_asprintf(strchr(a.host, ':') ? "[%s]:%d" : "%s:%d", a.host, a.port);
     VEC_PUSH(&cs->servers, a);
@@ -99,7 +99,7 @@ static int parse_chroot(const char *text, struct connstr *cs, struct failure *er
     }
     const char *problem = n > INT32_MAX ? "path is too long" : zk_path_problem(text, (int32_t)n);
     if (problem)
-        return failure_set(err, RC_INVAL, "chroot \"%s\": %s", text, problem);
+        return failure_set(err, RC_INVAL, "invalid chroot \"%s\": %s", text, problem);
     cs->chroot = x_strndup(text, n);
     return 0;
 }
@@ -108,7 +108,7 @@ int connstr_parse(const char *text, struct connstr *ret, struct failure *err)
 {
     struct connstr cs = { 0 };
     if (!text)
-        return failure_set(err, RC_INVAL, "no connection string");
+        return failure_set(err, RC_INVAL, "missing connection string: expected HOST:PORT[,HOST:PORT...][/CHROOT]");
     size_t hosts = strcspn(text, "/");
     int rc = parse_chroot(text + hosts, &cs, err);
     for (size_t i = 0; rc == 0 && i <= hosts;) {
@@ -121,7 +121,7 @@ int connstr_parse(const char *text, struct connstr *ret, struct failure *err)
         i += n + 1;
     }
     if (rc == 0 && cs.servers.len == 0)
-        rc = failure_set(err, RC_INVAL, "connection string \"%s\" names no server", text);
+        rc = failure_set(err, RC_INVAL, "invalid connection string \"%s\": it names no server", text);
     if (rc < 0) {
         connstr_done(&cs);
         return rc;

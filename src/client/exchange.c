@@ -514,7 +514,7 @@ static bool exchange_login_step(struct client_session *s, struct auth *a, struct
     struct buf reply;
 
     if (*err == 0 && (body->rc != 0 || !token.p)) {
-        session_drop(s, "the server has no login by SASL"); /* another one may */
+        session_drop(s, "SASL is not enabled on this server"); /* another one may */
         return false;
     }
     int rc = *err ? RC_DENIED : client_login_step(a->sasl, buf_of(token.p, (size_t)token.n), &reply);
@@ -523,7 +523,7 @@ static bool exchange_login_step(struct client_session *s, struct auth *a, struct
         return false;
     }
     if (rc < 0) {
-        session_log(s, *err ? "login by SASL: wrong name or password" : client_login_why(a->sasl));
+        session_log(s, *err ? "SASL authentication failed: wrong name or password" : client_login_why(a->sasl));
         *err = QUOLL_AUTH_FAILED;
     }
     exchange_login_end(s, a);
@@ -533,7 +533,7 @@ static bool exchange_login_step(struct client_session *s, struct auth *a, struct
 static void on_auth(struct client_session *s, int32_t err, struct rd *body)
 {
     if (s->auths_sent.len == 0) {
-        session_drop(s, "answer to no auth request");
+        session_drop(s, "unexpected authentication reply");
         return;
     }
     struct auth *a = s->auths_sent.items[0];

@@ -381,8 +381,8 @@ static size_t take_frame(struct client_session *s, const uint8_t *p, size_t avai
         return 0;
     }
     if (s->phase == PHASE_HANDSHAKE && n > HANDSHAKE_MAX) {
-        session_drop(s, p[0] == 0x15 && p[1] == 3 ? "the port speaks TLS, and this client was not told to (tls-ca)"
-                                                  : "what answers there is not ZooKeeper");
+        session_drop(s, p[0] == 0x15 && p[1] == 3 ? "the port requires TLS; set tls-ca"
+                                                  : "not a ZooKeeper server; check the port");
         return 0;
     }
     if (n > s->cfg.max_buffer) {
@@ -392,7 +392,7 @@ static size_t take_frame(struct client_session *s, const uint8_t *p, size_t avai
             session_drop(s, "frame larger than max_buffer");
             return 0;
         }
-        session_log(s, "a reply was left out: it is larger than max_buffer");
+        session_log(s, "reply discarded: larger than max_buffer");
         s->skip = n - 16;
         return 4 + 16;
     }
@@ -437,7 +437,7 @@ void session_disconnected(struct client_session *s, const char *why, int64_t now
 {
     set_now(s, now_ms);
     if (s->phase == PHASE_HANDSHAKE && !str_has_prefix(why, "TLS: ")) { /* which says it all */
-        char *text = x_asprintf("%s before a session began; has it a quorum?", why);
+        char *text = x_asprintf("%s before a session was established; the server may have no quorum", why);
         session_drop(s, text);
         free(text);
     } else {
@@ -470,7 +470,7 @@ void session_probed(struct client_session *s, bool writes, int64_t now_ms)
         return;
     }
     size_t target = s->probe_pos;
-    session_drop(s, "a server that writes was found");
+    session_drop(s, "leaving the read-only server for a read-write server");
     s->pos = target;
     s->tried = 0;
     s->dial_at_ms = s->now_ms;
@@ -482,7 +482,7 @@ static void tick_up(struct client_session *s)
      * answers may have come long ago. */
     if (s->now_ms >= silence_at(s)) {
         if (s->overdue_ms) {
-            session_drop(s, "no answer from the server");
+            session_drop(s, "no response from the server");
             return;
         }
         s->overdue_ms = s->now_ms;
@@ -503,7 +503,7 @@ void session_tick(struct client_session *s, int64_t now_ms)
     exchange_answer_local(s);
     exchange_deadlines(s);
     if (s->elsewhere) {
-        session_drop(s, "no answer in time");
+        session_drop(s, "request timed out");
         s->dial_at_ms = s->now_ms; /* who asks for this is in a hurry */
         s->elsewhere = false;
     }
@@ -515,12 +515,12 @@ void session_tick(struct client_session *s, int64_t now_ms)
         tick_up(s);
     else if ((s->phase == PHASE_DIALING || s->phase == PHASE_HANDSHAKE) && s->now_ms >= s->connect_deadline_ms)
         session_drop(s, s->phase == PHASE_DIALING ? "connecting timed out"
-                                                  : "connected, but nothing was answered in time");
+                                                  : "connected, but the session handshake timed out");
     /* Only a server can say that a session is over, but after this long without contact it must be.
      * Whoever holds something under the session has to learn that, even if no server can be
      * reached. */
     if (s->phase != PHASE_UP && s->phase != PHASE_DEAD && session_real(s) && s->now_ms >= expiry_at(s))
-        expire(s, "session expired: no server answered in time");
+        expire(s, "session expired: no server responded in time");
     if (s->phase == PHASE_WAITING && s->now_ms >= s->dial_at_ms)
         session_dial(s);
 }

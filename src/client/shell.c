@@ -264,7 +264,8 @@ static void shell_on_read(uv_stream_t *st, ssize_t n, const uv_buf_t *buf)
     if (!k->c || n == 0)
         return;
     if (n == UV_EOF) {
-        shell_conn_failed(k, k->up ? closed_by_server : "TLS: the server hangs up; does this port speak TLS?");
+        shell_conn_failed(k, k->up ? closed_by_server
+                                   : "TLS: connection closed during the handshake; check that the port uses TLS");
     } else if (n < 0) {
         shell_conn_failed(k, uv_strerror((int)n));
     } else if (k->tls) {

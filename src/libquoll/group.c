@@ -55,8 +55,8 @@ static void group_on_news(enum member_news news, int err, void *data)
     if (client_is_outage(reason))
         return;
     if (reason != 0 && reason != g->told) {
-        char *text = x_asprintf("%s: %s; it is tried again", g->node,
-                                news == MEMBER_TAKEN ? "somebody else has this id" : quoll_strerror(err));
+        char *text = x_asprintf("cannot join the group: %s: %s; retrying", g->node,
+                                news == MEMBER_TAKEN ? "the ID belongs to another session" : quoll_strerror(err));
         client_log(g->client, text);
         free(text);
     }

@@ -1,12 +1,10 @@
 """libquoll for programs that wait for answers: its Python package and the examples in C, on both engines."""
 import concurrent.futures
 import contextlib
-import ctypes
 import importlib.metadata
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import threading
@@ -27,20 +25,6 @@ PATH = "/locks/bindings"
 
 
 fixture_server = server_of_each_kind()
-
-
-@pytest.fixture(scope="session", name="quoll")
-def fixture_quoll(build_dir, tmp_path_factory):
-    """The package as pip makes it, with the library of this build."""
-    tree, site = tmp_path_factory.mktemp("source"), tmp_path_factory.mktemp("site")
-    for part in ("bindings/python", "include", "src/libquoll"):  # pip leaves files where it builds
-        shutil.copytree(TOP / part, tree / part)
-    subprocess.run(["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--no-index", "--no-build-isolation", "--no-deps", "--target", site,
-                    tree / "bindings/python"], check=True)
-    ctypes.CDLL(build_dir / "src/libquoll/libquoll.so.0")  # found by this name from now on, as if it was installed
-    sys.path.insert(0, str(site))
-    import quoll  # pylint: disable=import-error,import-outside-toplevel
-    return quoll
 
 
 @pytest.fixture(name="client")
@@ -80,7 +64,8 @@ def test_101_options_of_other_versions(quoll):
     assert opens(len(raw))
     raw[len(raw) - 1] = b"x"  # asks for what this version does not know
     assert not opens(len(raw))
-    assert not opens(0)
+    assert opens(0)
+    assert not opens(1)
 
 
 def test_znodes(quoll, client):
@@ -470,7 +455,7 @@ def test_group_says_why(quoll, client):
         client.exists(path)  # answered after it
 
     def is_said(line):
-        eventually(lambda: said.count(f"{path}/{line}; it is tried again") == 1, what=lambda: f"{line} in {said}")
+        eventually(lambda: said.count(f"cannot join the group: {path}/{line}; retrying") == 1, what=lambda: f"{line} in {said}")
 
     allow(lib.QUOLL_PERM_READ | lib.QUOLL_PERM_ADMIN)
     with quoll.Client(on_log=on_log) as mine, quoll.Group(path, "a", b"1", mine) as group:
@@ -482,7 +467,7 @@ def test_group_says_why(quoll, client):
         assert client.get(f"{path}/a")[0] == b"1"
     client.create(f"{path}/b")
     with quoll.Client(on_log=on_log) as mine, quoll.Group(path, "b", client=mine):
-        is_said("b: somebody else has this id")
+        is_said("b: the ID belongs to another session")
 
 
 CONFIG = "/config/bindings"

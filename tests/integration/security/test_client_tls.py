@@ -451,14 +451,14 @@ def test_why_a_command_cannot_connect(build_dir, server, pki, tmp_path):
                 return
         raise AssertionError(done)
 
-    told("speaks TLS")
+    told("requires TLS")
     told("peer certificate rejected (CN=server): self-signed certificate", "--tls-ca", tmp_path / "wrong.pem")
     told("certificate required", "--tls-ca", pki.ca)
     told("No such file", "--tls-ca", tmp_path / "none.pem", code=2)
-    told("a key without a certificate", "--tls-key", pki.dir / "client.key", code=2)
+    told("key without a certificate", "--tls-key", pki.dir / "client.key", code=2)
     with TlsServer(build_dir, pki, ssl_keyStore_location=pki.dir / "wrong-host-both.pem") as s:
         told("hostname mismatch: the peer certificate (CN=wrong-host) does not name 127.0.0.1", *own, at=s.secure)
-        told("does this port speak TLS", *own, at=s.address)
+        told("check that the port uses TLS", *own, at=s.address)
 
 
 SERVICE = """apiVersion: v1

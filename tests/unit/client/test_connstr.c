@@ -45,13 +45,27 @@ static void test_bad(void **state)
     static const struct {
         const char *text, *says;
     } cases[] = {
-        { NULL, "no connection string" },   { "", "names no server" },          { ",", "names no server" },
-        { "/x", "names no server" },        { "h:0", "\"h:0\" is not a" },      { "h:65536", "is not a server" },
-        { "h:", "is not a server" },        { ":2181", "is not a server" },     { "h:x", "is not a server" },
-        { "[::1", "is not a server" },      { "[::1]2181", "is not a server" }, { "[]:1", "is not a server" },
-        { "h:1:2", "is not a server" },     { "[h:1]:2", "is not a server" },   { "1::2::3", "is not a server" },
-        { "a b", "is not a server" },       { "h/x/", "must not end with /" },  { "h//x", "empty component" },
-        { "h/../x", "relative component" }, { "http://h", "empty component" },  { "a@b", "is not a server" },
+        { NULL, "missing connection string" },
+        { "", "names no server" },
+        { ",", "names no server" },
+        { "/x", "names no server" },
+        { "h:0", "invalid server \"h:0\"" },
+        { "h:65536", "invalid server" },
+        { "h:", "invalid server" },
+        { ":2181", "invalid server" },
+        { "h:x", "invalid server" },
+        { "[::1", "invalid server" },
+        { "[::1]2181", "invalid server" },
+        { "[]:1", "invalid server" },
+        { "h:1:2", "invalid server" },
+        { "[h:1]:2", "invalid server" },
+        { "1::2::3", "invalid server" },
+        { "a b", "invalid server" },
+        { "h/x/", "must not end with /" },
+        { "h//x", "empty component" },
+        { "h/../x", "relative component" },
+        { "http://h", "empty component" },
+        { "a@b", "invalid server" },
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct connstr cs;

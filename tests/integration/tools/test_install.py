@@ -1,0 +1,21 @@
+"""Where `make install` puts files. BUILD is a project of one file, so that nothing is compiled."""
+import os
+import subprocess
+
+from harness.paths import TOP
+
+
+def test_prefix_and_destdir(tmp_path):
+    (tmp_path / "meson.build").write_text("project('one')\ninstall_data('meson.build', install_dir: 'share')\n")
+    subprocess.run(["meson", "setup", "--prefix", tmp_path / "configured", "build"], cwd=tmp_path, check=True)
+
+    def install(*variables):
+        subprocess.run(["make", "-o", "build", "install", f"BUILD={tmp_path}/build", *variables], cwd=TOP, check=True,
+                       env={"PATH": os.environ["PATH"], "HOME": str(tmp_path)})
+
+    install("PREFIX=~/my prefix")
+    assert (tmp_path / "my prefix/share/meson.build").exists()
+    install(f"PREFIX={tmp_path}/final", f"DESTDIR={os.path.relpath(tmp_path / 'stage', TOP)}")
+    assert (tmp_path / f"stage{tmp_path}/final/share/meson.build").exists() and not (tmp_path / "final").exists()
+    install()
+    assert (tmp_path / "configured/share/meson.build").exists()
