@@ -89,7 +89,7 @@ def test_40_after_an_outage(elect, server, zk):
     p = elect(*T, "--", "sh", "-c", "echo leads; cat")
     assert p.line() == "leads"
     server.kill9()
-    eventually(lambda: p.process.stderr.readline().endswith("COMMAND was ended\n"), what="the end of the command")
+    eventually(lambda: "COMMAND was terminated" in p.process.stderr.readline(), what="the end of the command")
     server.start()
     assert p.line() == "leads"
     assert p.end() == 0
