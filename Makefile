@@ -10,7 +10,7 @@ MANIFESTS ?= examples/shop
 DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
-.PHONY: run check test build sanitize tsan integration test-kube test-migration test-programs test-packages image deb chaos bench sim fuzz lint format install clean deps
+.PHONY: run check test build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages image deb chaos bench sim fuzz lint format install clean deps
 
 run:
 	@scripts/deps run
@@ -73,6 +73,11 @@ chaos: build
 test-migration: build
 	@scripts/deps test
 	@tests/migration/migrate.py --build $(BUILD)
+
+# An ensemble of each earlier release is upgraded server by server, under writes. Builds those releases once, from git.
+test-upgrade: build
+	@scripts/deps test
+	@QUOLL_BUILD=$(BUILD) QUOLL_TEST_SECONDS=1800 $(PYTEST) tests/compat/upgrade.py
 
 # ClickHouse, and PostgreSQL under Patroni, write while the servers of their ensemble are killed in turn; some minutes.
 test-programs: build

@@ -31,7 +31,8 @@ def states(build_dir, server, path):
     return [(row["id"], row["held"]) for row in rows]
 
 
-@pytest.mark.parametrize("first, second", [((), SEMAPHORE), (SEMAPHORE, ()), (("-s",), SEMAPHORE), (SEMAPHORE, ("-s",))],
+@pytest.mark.parametrize("first, second",
+                         [((), SEMAPHORE), (SEMAPHORE, ()), (("-s",), SEMAPHORE), (SEMAPHORE, ("-s",))],
                          ids=["lock-semaphore", "semaphore-lock", "shared-semaphore", "semaphore-shared"])
 def test_lock_and_semaphore_exclude_each_other(build_dir, server, start, path, first, second):
     holder = start(path, *first, "--id", "first").held()

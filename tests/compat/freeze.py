@@ -1,0 +1,141 @@
+"""Freezes a release into tests/compat/releases/COMMIT.
+
+Usage: PYTHONPATH=tests /usr/bin/python3 -m compat.freeze COMMIT
+"""
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+
+from kazoo.security import make_acl, make_digest_acl
+
+from compat import cmdline, data, frozen, library
+from harness import clients
+from harness.locking import QuollLock
+from harness.paths import TOP
+from harness.quollproc import QuollUp, quoll
+from harness.zkserver import eventually
+
+SMALL_FILES = ["--set", "snapCount=20", "--set", "preAllocSize=1"]
+# Sessions that are frozen with their ephemeral znodes must outlast the tests.
+LONG_SESSIONS = ["--set", "minSessionTimeout=3600000", "--set", "maxSessionTimeout=3600000"]
+
+
+def built(release):
+    """The release's source tree, with build/quoll. It is kept in $QUOLL_RELEASES (default: build/releases)."""
+    tree = pathlib.Path(os.environ.get("QUOLL_RELEASES", TOP / "build/releases")).resolve() / release
+    if not (tree / "build/quoll").exists():
+        tree.mkdir(parents=True, exist_ok=True)
+        archive = subprocess.run(["git", "archive", release], cwd=TOP, stdout=subprocess.PIPE, check=True).stdout
+        subprocess.run(["tar", "-x"], input=archive, cwd=tree, check=True)
+        subprocess.run(["meson", "setup", "build", "-Dtests=false", "-Dwerror=false"], cwd=tree, check=True)
+        subprocess.run(["ninja", "-C", "build", "quoll"], cwd=tree, check=True)
+    return tree
+
+
+def fill(address):
+    """Enough transactions for a snapshot and a log after it."""
+    client = clients.connect(address, auth_data=[data.IDENTITY])
+    client.create("/app/null", None, makepath=True)
+    client.create("/app/bytes é", bytes(range(256)))
+    client.create("/app/secret", b"s", acl=[make_digest_acl(*data.IDENTITY[1].split(":"), all=True),
+                                            make_acl("ip", "10.0.0.0/8", read=True)])
+    for i in range(2):
+        client.create("/app/few/n-", b"%d" % i, sequence=True, makepath=True)
+    multi = client.transaction()
+    multi.create("/app/multi", b"1")
+    multi.set_data("/app/multi", b"2")
+    multi.delete("/app/few/n-0000000000")
+    multi.commit()
+    for i in range(30):
+        client.set("/app/few", b"%d" % i)
+    client.create("/app/last", b"in the log")
+    clients.close(client)
+
+
+def write_stopped(build, folder):
+    with QuollUp(build, "--manifests", folder / "manifests", *SMALL_FILES, data=folder / "stopped") as up:
+        fill(up.zk)
+        quoll(build, "create", "--container", "/app/container", "has data", "--zk", up.zk)
+        if cmdline.exists(build, "config"):
+            quoll(build, "config", "put", "/config/app", "db/url=db:5432", "db/pool=10", "old=1", "--zk", up.zk)
+            quoll(build, "config", "put", "/config/app", "db/pool=20", "--delete", "old", "-m", "why", "--zk", up.zk)
+        up.end()
+
+
+def write_killed(build, folder):
+    shutil.copytree(folder / "stopped", folder / "killed")
+    server = data.standalone(build, folder, "killed")
+    server.args += SMALL_FILES + LONG_SESSIONS
+    with server, contextlib.ExitStack() as stack:
+        client = clients.connect(server.address)
+        stack.callback(clients.close, client)
+        client.create("/app/ephemeral", b"e", ephemeral=True)
+        if cmdline.exists(build, "lock"):
+            for verb, *args in (["lock", "/locks/mutex"], ["member", "/group", "--data", "10.0.0.1:80"],
+                                *[["lock", "/locks/semaphore", "--holders", "2"]] * 2):
+                holder = QuollLock(build, server.address, *args, "--id", "one", verb=verb)
+                stack.callback(holder.close)
+                assert holder.line()
+            stack.enter_context(data.publisher(build, server, folder))
+            eventually(lambda: client.get_children("/quoll/publish"), what="the znodes of quoll publish")
+        server.kill9()
+
+
+def write_ensemble(build, folder):
+    with data.ensemble_on(build, folder) as ensemble:
+        fill(ensemble.hosts)
+        eventually(lambda: len({server.zxid() for server in ensemble.servers}) == 1, what="all members in sync")
+        for server in ensemble.servers:
+            server.pause()
+        for server in ensemble.servers:
+            server.kill9()
+
+
+def write_archive(tree, archive):
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        shutil.copytree(tree / "examples/shop", folder / "manifests", ignore=shutil.ignore_patterns("*.c", "*.build"))
+        for write in (write_stopped, write_killed, write_ensemble):
+            write(tree / "build", folder)
+        with tarfile.open(archive, "w:gz") as tar:
+            for part in sorted(folder.glob("*/")):
+                tar.add(part, part.name)
+
+
+def freeze(release):
+    tree, out = built(release), frozen.FOLDER / release
+
+    def save(name, value):
+        text = json.dumps(value, indent=1, sort_keys=True, ensure_ascii=False)
+        (out / f"{name}.json").write_text(text + "\n", encoding="utf-8")
+
+    (out / "quoll").mkdir(parents=True)
+    header = (tree / "include/quoll/quoll.h").read_text(encoding="utf-8")
+    (out / "quoll/quoll.h").write_text(library.without_comments(header), encoding="utf-8")
+    if (tree / "bindings/python").exists():
+        save("python", library.python_api(tree))
+    if (tree / "deploy/kubernetes").exists():
+        save("chart", library.chart_values(tree))
+    with tempfile.TemporaryDirectory() as name:
+        commands = cmdline.observe(tree / "build", pathlib.Path(name))
+    save("commands", commands)
+    write_archive(tree, out / "data.tar.gz")
+    for scenario, observe in data.SCENARIOS.items():
+        with tempfile.TemporaryDirectory() as name:
+            shutil.unpack_archive(out / "data.tar.gz", name)
+            found = observe(tree / "build", pathlib.Path(name))
+        if "status" in found:
+            found["status"] = {line: code for line, code in found["status"].items() if line.split()[0] in commands}
+        save(scenario, found)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    freeze(sys.argv[1])

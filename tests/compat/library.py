@@ -1,0 +1,85 @@
+"""Describes the interfaces of the C library, the Python package and the Helm chart."""
+import ast
+import re
+import runpy
+
+import cffi
+import yaml
+
+from harness.paths import TOP
+
+# The first release's layouts of these differ from all later ones. The library converts them: see programs/unsized.c.
+CONVERTED = {"1c98e0b": ("quoll_options", "quoll_result")}
+
+
+def without_comments(header):
+    lines = re.sub(r"/\*.*?\*/", "", header, flags=re.S).splitlines()
+    return "".join(line.rstrip() + "\n" for line in lines if line.strip())
+
+
+def abi(header, library):
+    """Struct layouts, constants, callback types and functions. Raises if the library lacks a function."""
+    ffi = cffi.FFI()
+    ffi.cdef(runpy.run_path(str(TOP / "src/libquoll/cdef.py"))["cdef"](header))
+    lib = ffi.dlopen(str(library))
+    typedefs, structs, _ = ffi.list_types()
+    values = {name: getattr(lib, name) for name in dir(lib)}
+    return {
+        "names": {name: value if isinstance(value, int) else ffi.typeof(value).cname for name, value in values.items()},
+        "typedefs": {name: ffi.typeof(name).cname for name in typedefs},
+        "structs": {name: {"size": ffi.sizeof(kind),
+                           "fields": {field: [f.offset, f.type.cname] for field, f in kind.fields}}
+                    for name in structs if (kind := ffi.typeof(f"struct {name}")).fields},
+    }
+
+
+def allow_growth(old, new):
+    """A struct that begins with `size` may gain fields after its old end; its padding may hold anything."""
+    for name, was in old["structs"].items():
+        now = new["structs"].get(name, was)
+        added = {field: place for field, place in now["fields"].items() if field not in was["fields"]}
+        may_grow = was["fields"].get("size", [None])[0] == 0
+        was["added"] = []
+        now["added"] = [field for field, (offset, _) in added.items() if not may_grow or offset < was["size"]]
+        if may_grow:
+            was["size"] = max(was["size"], now["size"])
+
+
+def python_signature(function):
+    """Parameters by name: position and default. New ones need a default, which `required` checks."""
+    names = [a.arg for a in function.args.args]
+    values = [None] * (len(names) - len(function.args.defaults)) + [ast.unparse(d) for d in function.args.defaults]
+    return {"parameters": {name: f"{i} {value}" for i, (name, value) in enumerate(zip(names, values))},
+            "required": values.count(None), "variadic": [bool(function.args.vararg), bool(function.args.kwarg)],
+            "decorators": [ast.unparse(d) for d in function.decorator_list]}
+
+
+def python_names(body, classes):
+    found = {}
+    for node in body:
+        if isinstance(node, ast.FunctionDef):
+            found[node.name] = python_signature(node)
+        elif isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Name):
+            found[node.targets[0].id] = ast.unparse(node.value) if "namedtuple" in ast.unparse(node.value) else "value"
+        elif isinstance(node, ast.ClassDef):
+            members = {}
+            for base in map(ast.unparse, node.bases):
+                members.update(classes.get(base, {}), **({} if base.startswith("_") else {f"is {base}": True}))
+            members.update({n.attr: "attribute" for n in ast.walk(node) if isinstance(n, ast.Attribute)
+                            and isinstance(n.ctx, ast.Store) and not n.attr.startswith("_")})
+            found[node.name] = classes[node.name] = {**members, **python_names(node.body, classes)}
+    return {name: value for name, value in found.items() if not re.match("_[^_]", name)}
+
+
+def python_api(tree):
+    """The public names of the package, with inherited members and instance attributes."""
+    source = (tree / "bindings/python/quoll/__init__.py").read_text(encoding="utf-8")
+    return python_names(ast.parse(source).body, {})
+
+
+def chart_values(tree):
+    """For each top-level value of the chart: whether a template reads it."""
+    chart = tree / "deploy/kubernetes"
+    templates = "".join(p.read_text(encoding="utf-8") for p in (chart / "templates").rglob("*") if p.is_file())
+    values = yaml.safe_load((chart / "values.yaml").read_text(encoding="utf-8"))
+    return {name: bool(re.search(rf"Values\.{name}\b", templates)) for name in values}

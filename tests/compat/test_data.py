@@ -1,0 +1,13 @@
+"""Data directories of earlier releases open complete, and show the same output, routes and metrics."""
+import shutil
+
+import pytest
+
+from compat import data, frozen
+
+
+@pytest.mark.parametrize("scenario", data.SCENARIOS)
+@pytest.mark.parametrize("release", frozen.RELEASES)
+def test_old_data_gives_the_old_answers(build_dir, tmp_path, release, scenario):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, scenario), data.SCENARIOS[scenario](build_dir, tmp_path))

@@ -1,0 +1,109 @@
+"""C programs, Python programs and Helm values that were written for earlier releases."""
+import subprocess
+
+import pytest
+
+from compat import frozen, library
+from harness.paths import TOP
+from harness.quollproc import quoll
+from harness.quollsrv import QuollServer
+from harness.zkserver import WAIT_S
+
+HEADER = (TOP / "include/quoll/quoll.h").read_text(encoding="utf-8")
+OUTPUT = {
+    "unsized": "large -8\nconnected, session timeout 12000\nmulti 0: [0 /old] [0 /old/a] [0 ]\n"
+               "failed multi -101: [0 ] [-101 ] [-2 ]\nmulti_read 0: [0 a] [0 2]\ncache 2 version 1\n",
+    "sized": "data, session timeout 12000\nmulti: [/old] [/old/a]\ngroup: [a1]\n",
+}
+
+
+@pytest.fixture(name="shared", scope="module")
+def fixture_shared(build_dir):
+    return build_dir / "src/libquoll/libquoll.so.0"
+
+
+@pytest.fixture(name="server", scope="module")
+def fixture_server(build_dir):
+    with QuollServer(build_dir, args=["--http-listen", "off"]) as server:
+        yield server
+
+
+@pytest.fixture(name="run")
+def fixture_run(build_dir, shared, server, tmp_path):
+    """Compiles a program with a release's header (None: the current one) and runs it with the current library."""
+    def run(program, release, *flags, args=(server.address,)):
+        include = frozen.FOLDER / release if release else TOP / "include"
+        subprocess.run(["cc", "-w", "-Wno-error=int-conversion", "-I", include, *flags,
+                        frozen.FOLDER.parent / f"programs/{program}.c", shared, f"-Wl,-rpath,{shared.parent}", "-luv",
+                        "-o", tmp_path / "program"], check=True)
+        return subprocess.run([tmp_path / "program", *args], capture_output=True, text=True, timeout=WAIT_S,
+                              check=False)
+
+    yield run
+    quoll(build_dir, "rm", "-r", "/old", "--zk", server.address, check=False)
+
+
+@pytest.mark.parametrize("program, release, flags", [
+    ("unsized", "1c98e0b", []),
+    ("unsized", "eedffe4a", []),
+    ("unsized", None, []),
+    ("unsized", None, ["-DPOSITIONAL", "-DQUOLL_UNSIZED_OPTIONS"]),
+    *(("sized", release, []) for release in [*frozen.RELEASES, None] if release != "1c98e0b"),
+    ("sized", None, ["-DSIZE=0"]),
+])
+def test_old_program_runs(run, program, release, flags):
+    done = run(program, release, *flags)
+    assert (done.returncode, done.stdout) == (0, OUTPUT[program]), done.stderr
+
+
+@pytest.mark.parametrize("values, timeout", [("", 10000), ("12000", 12000), ("12000,30000,NULL,false", 12000)])
+def test_short_positional_initializer_is_understood(run, values, timeout):
+    assert run("positional", None, f"-DVALUES={values}").stdout == f"session timeout {timeout}\n"
+
+
+def test_long_positional_initializer_gets_the_remedy(run):
+    done = run("unsized", None, "-DPOSITIONAL")
+    assert done.returncode == 2 and "-DQUOLL_UNSIZED_OPTIONS" in done.stdout
+
+
+def test_old_binary_without_servers_gets_an_error(run):
+    """Its first word is 0, like an unset size, and its timeouts must not be taken for a pointer."""
+    done = run("unsized", "1c98e0b", args=())
+    assert done.returncode == 2 and "connection string" in done.stdout
+
+
+def abi_breaks(release, header, shared):
+    old = library.abi((frozen.FOLDER / release / "quoll/quoll.h").read_text(encoding="utf-8"), shared)
+    new = library.abi(header, shared)
+    for name in library.CONVERTED.get(release, ()):
+        del old["structs"][name]
+    library.allow_growth(old, new)
+    return frozen.differences(old, new)
+
+
+@pytest.mark.parametrize("release", frozen.RELEASES)
+def test_abi_only_grows(release, shared):
+    assert not abi_breaks(release, HEADER, shared)
+
+
+@pytest.mark.parametrize("before, after, allowed", [
+    ("    size_t holders;\n", "    size_t holders, more;\n", True),
+    ("    size_t holders;\n", "    size_t more, holders;\n", False),
+    ("    bool outside;", "    bool outside, in_padding;", False),
+    ("    size_t address_count;\n", "    size_t address_count, more;\n", False),
+    ("    QUOLL_OP_SET,\n", "    QUOLL_OP_NEW, QUOLL_OP_SET,\n", False),
+    ("quoll_lock *lock, int32_t timeout_ms", "quoll_lock *lock, int64_t timeout_ms", False),
+], ids=["at-the-end", "in-the-middle", "in-padding", "array-element", "enum", "parameter"])
+def test_abi_check_judges_changes(shared, before, after, allowed):
+    assert before in HEADER
+    assert (not abi_breaks("eedffe4a", HEADER.replace(before, after), shared)) == allowed
+
+
+@pytest.mark.parametrize("release", frozen.having("python.json"))
+def test_python_api_is_kept(release):
+    frozen.assert_kept(frozen.load(release, "python"), library.python_api(TOP))
+
+
+@pytest.mark.parametrize("release", frozen.having("chart.json"))
+def test_chart_values_are_kept(release):
+    frozen.assert_kept(frozen.load(release, "chart"), library.chart_values(TOP))
