@@ -32,9 +32,10 @@ int founding_read(const json_t *config_map, struct founding *ret, struct failure
     struct founding f = { .over = strcmp(state, "founded") == 0 };
 
     if (!f.over && strcmp(state, "founding") != 0)
-        return failure_set(err, RC_INVAL, "state is neither founding nor founded: \"%.40s\"", state);
+        return failure_set(err, RC_INVAL, "state is \"%.40s\": expected founding or founded", state);
     if (founders_read(founders, &f.founders) < 0)
-        return failure_set(err, RC_INVAL, "founders is not as \"1-3\": \"%.40s\"", founders);
+        return failure_set(err, RC_INVAL, "founders is \"%.40s\": expected a range of server IDs such as 1-3",
+                           founders);
     *ret = f;
     return 0;
 }

@@ -101,8 +101,8 @@ static int begin_if_ours(struct membership *m, const struct dynconf_memory *memo
     if (names_our_pods(m, memory->members))
         return begin_with_history(m, memory, me, err);
     return failure_set(err, RC_INVAL,
-                       "%s belongs to an ensemble whose servers have other names than the pods of this StatefulSet, as "
-                       "%s. To begin a new ensemble with this data: 'quoll snapshot restore'",
+                       "volume belongs to another ensemble: %s lists servers such as %s, which are not pods of this "
+                       "StatefulSet. To bootstrap a new ensemble from this data, use 'quoll snapshot restore'",
                        m->cfg->data_dir, memory->members->members[0].addrs[0].host);
 }
 
@@ -132,11 +132,11 @@ static void say_how_it_begins(const struct membership *m, struct failure *ret)
 {
     if (m->joins)
         failure_set(ret, 0,
-                    "joining the ensemble, from which this server gets its data. If all its servers have lost theirs: "
-                    "delete the ConfigMap %s and restart them, to found a new one",
+                    "joining the ensemble: this server has no data and copies it from the leader. If all volumes are "
+                    "lost, delete the ConfigMap %s and restart the pods to bootstrap an empty ensemble",
                     m->map_name);
     else
-        failure_set(ret, 0, "founding the ensemble, together with all its other servers");
+        failure_set(ret, 0, "bootstrapping a new ensemble: all of its servers must start");
 }
 
 static void begin_without_data(struct membership *m, const struct founding *f)
@@ -215,7 +215,7 @@ static void on_map(void *data, const struct kube_answer *answer)
         return;
     }
     if (founding_read(answer->object, &f, &err) < 0) {
-        failure_set(&err, 0, "ConfigMap %s: %s", m->map_name, err.text);
+        failure_set(&err, 0, "invalid ConfigMap %s: %s", m->map_name, err.text);
     } else if (!m->server) {
         begin_without_data(m, &f);
     } else if (!f.over) { /* first this, then other members: a founder that loses its data must not begin anew */
@@ -247,7 +247,7 @@ static void settle_end(struct membership *m)
 
     m->surplus = m->wanted.count > 0 && !wanted && server_is_member(m->server);
     if (m->surplus && !known)
-        log_info("members", "this server is not wanted any more: waiting until it is off the list of members");
+        log_info("members", "scaling down: waiting until the leader removes this server from the membership");
     if (!wanted)
         m->answered_ms = 0;
     else if (m->answered_ms == 0)
@@ -264,13 +264,14 @@ static void ask_to_end(struct membership *m)
     if (rc == RC_BUSY) {
         m->answered_ms = clock_mono_ms();
         if (!m->held)
-            log_info("members", "the others cannot serve without this server now: it goes on until they can, or until "
-                                "the pod's grace period ends it");
+            log_info("members",
+                     "delaying shutdown: the ensemble cannot serve without this server; waiting until it can, "
+                     "or until terminationGracePeriodSeconds expires");
         m->held = true;
     } else if (rc == 0) {
         end_now(m);
     } else if (clock_mono_ms() - m->answered_ms >= LEADERLESS_MS) {
-        log_warn("members", "there is no leader that could say whether this server may end: it does not wait");
+        log_warn("members", "shutting down without the leader's consent: no leader for 10 s");
         end_now(m);
     }
 }
@@ -291,7 +292,7 @@ static void on_statefulset(void *data, const struct kube_answer *answer)
     if (status != 200)
         round_answered(m, answer);
     else if (m->wanted.count == 0)
-        round_over(m, m->server ? "" : "the StatefulSet is to have no pods, or is being deleted");
+        round_over(m, m->server ? "" : "not starting: the StatefulSet has 0 replicas or is being deleted");
     else if (!m->server || server_leads(m->server))
         kube_call(m->caller, "GET", m->map_path, NULL, on_map, m);
     else
@@ -332,7 +333,7 @@ static int find_ourselves(struct stateful_pod *ret, struct failure *err)
     struct textfile hosts;
 
     if (gethostname(host, sizeof(host) - 1) < 0)
-        return failure_set(err, RC_IO, "the host name: %s", strerror(errno));
+        return failure_set(err, RC_IO, "cannot read the host name: %s", strerror(errno));
     int rc = textfile_read("hosts file", "/etc/hosts", TEXTFILE_MAX, TEXTFILE_KEEP_BYTES, &hosts, err);
     if (rc < 0)
         return rc;
@@ -385,15 +386,15 @@ bool membership_ready(const struct membership *m, struct failure *ret)
 {
     *ret = m->waits;
     if (m->surplus)
-        failure_set(ret, 0, "not wanted any more: waiting until it is off the list of members");
+        failure_set(ret, 0, "scaling down: waiting until the leader removes this server from the membership");
     else if (m->held)
-        failure_set(ret, 0, "about to end, once the others can serve without this server");
+        failure_set(ret, 0, "delaying shutdown: the ensemble cannot serve without this server");
     else if (m->may_end)
-        failure_set(ret, 0, "about to end");
+        failure_set(ret, 0, "shutting down");
     else if (m->joins && !(m->server && server_serving(m->server)))
         say_how_it_begins(m, ret);
     else if (!m->knows && !*ret->text)
-        failure_set(ret, 0, "asking whether this server founds the ensemble");
+        failure_set(ret, 0, "waiting for the Kubernetes API: checking whether the ensemble exists");
     /* Also while it is about to end: Kubernetes sends new clients to such a pod only if no other one is ready. */
     return m->knows;
 }
@@ -433,7 +434,7 @@ static void on_look_closed(uv_handle_t *timer)
 void membership_close(struct membership *m, void (*closed)(void *data), void *data)
 {
     if (m->held)
-        log_warn("members", "ending at once, as asked: the others may be too few to serve");
+        log_warn("members", "shutting down immediately after a second signal: the ensemble may lose its quorum");
     m->closed = closed;
     m->closed_data = data;
     m->open_parts = 2;

@@ -38,8 +38,7 @@ int stateful_pod_parse(const char *host, const char *hosts, struct stateful_pod 
     int64_t ordinal = ordinal_of(host, &dash);
 
     if (ordinal < 0)
-        return failure_set(err, RC_INVAL,
-                           "the host name %s does not end in a number below %d, as those of a StatefulSet's pods do",
+        return failure_set(err, RC_INVAL, "not a StatefulSet pod: the host name %s does not end in an ordinal below %d",
                            host, SERVERS_MAX);
     char *domain = domain_of(host, hosts);
     char **labels = str_split(domain ? domain : "", ".", NULL); /* service, namespace, "svc", the cluster's domain */
@@ -52,10 +51,11 @@ int stateful_pod_parse(const char *host, const char *hosts, struct stateful_pod 
     str_split_free(labels);
     free(domain);
     return good ? 0
-                : failure_set(err, RC_INVAL,
-                              "/etc/hosts has no name %s.SERVICE.NAMESPACE.svc...: the StatefulSet needs the name of a "
-                              "headless Service as its serviceName",
-                              host);
+                : failure_set(
+                      err, RC_INVAL,
+                      "cannot find the pod's DNS name: /etc/hosts has no %s.SERVICE.NAMESPACE.svc entry; set the "
+                      "StatefulSet's serviceName to a headless Service",
+                      host);
 }
 
 void stateful_pod_done(struct stateful_pod *p)

@@ -155,7 +155,7 @@ def test_20_21_pods_stopped_together(make):
     away.kill()
     nodes.wait(lambda: not away.ready, "a pod that is not ready")
     e.cp.kubectl("rollout", "restart", "statefulset", "quoll", "-n", e.ns)
-    nodes.wait(lambda: "once the others can serve without this server" in last.readyz()[1], "the pod that has to wait")
+    nodes.wait(lambda: "delaying shutdown" in last.readyz()[1], "the pod that has to wait")
     load.progress()
     assert last.process.poll() is None
     away.broken = False
@@ -247,16 +247,16 @@ def test_27_stop_without_permission(make):
 
     take_away("quoll-0")
     old = delete_last()
-    nodes.wait(lambda: "once the others can serve without this server" in old.readyz()[1], "the pod that has to wait")
+    nodes.wait(lambda: "delaying shutdown" in old.readyz()[1], "the pod that has to wait")
     old.process.terminate()
     nodes.wait(lambda: nodes.by_name("quoll-2") not in (None, old), "the next pod")
-    assert "ending at once, as asked" in old.log()
+    assert "shutting down immediately" in old.log()
 
     nodes.wait(lambda: nodes.by_name("quoll-2").ready, "the next pod's service")
     take_away("quoll-1")
     old = delete_last()
     nodes.wait(lambda: nodes.by_name("quoll-2") not in (None, old), "the end of the pod")
-    assert "there is no leader that could say" in old.log()
+    assert "shutting down without the leader's consent" in old.log()
 
 
 def test_13_14_most_data_is_lost(make, build_dir):

@@ -134,6 +134,14 @@ def test_api_fails_while_pods_are_to_end(cluster):
     assert refused.returncode == 2 and "quoll snapshot restore" in refused.stderr
 
 
+def test_api_hangs_while_a_pod_is_to_end(cluster):
+    """The pod does not wait for the timeout of its request."""
+    cluster.start(1)
+    cluster.api.before = lambda request: request.hold() or True
+    cluster.pods[0].process.send_signal(signal.SIGTERM)
+    assert cluster.pods[0].process.wait(timeout=45) == 0
+
+
 def test_port_of_the_probes(cluster):
     """The whole cluster reaches it: it takes no commands, by which anybody could close all connections, unless it is told to."""
     def shed():
