@@ -319,7 +319,7 @@ def test_52_67_people_change_the_service(build_dir, server, zk, control_plane, n
         control_plane.patch(web, {"metadata": {"labels": {"team": "b"}}})
         control_plane.kubectl("delete", "service", "web", "-n", ns)
         eventually(lambda: control_plane.get(web)["spec"]["ports"][0]["port"] == 8080, what="the Service, made again")
-        assert [p.log_tail().count(text) for text in ("manually changed", "from 8080 to 80:", "has a selector")] == [1, 1, 1], p.log_tail()
+        assert [p.log_tail().count(text) for text in ("manually changed", "from 8080 to 80", "has a selector")] == [1, 1, 1], p.log_tail()
 
 
 def test_68_namespace_made_anew(build_dir, server, zk, control_plane, ns):
