@@ -28,7 +28,9 @@ struct http {
     uv_loop_t *loop;
     CURLM *multi;
     uv_timer_t timer;
-    uv_idle_t soon; /* a timer of 0 ms that starts itself anew keeps libuv 1.44 from all sockets */
+    uv_idle_t soon;        /* a timer of 0 ms that starts itself anew keeps libuv 1.44 from all sockets */
+    uv_idle_t again;       /* see read_again */
+    curl_socket_t read_fd; /* the socket that was readable last */
     struct list requests;
     /* The health check. */
     uv_timer_t health;
@@ -96,8 +98,10 @@ static void curl_on_poll(uv_poll_t *poll, int status, int events)
 
     if (status < 0)
         mask = CURL_CSELECT_ERR;
-    if (events & UV_READABLE)
+    if (events & UV_READABLE) {
         mask |= CURL_CSELECT_IN;
+        h->read_fd = s->fd;
+    }
     if (events & UV_WRITABLE)
         mask |= CURL_CSELECT_OUT;
     curl_multi_socket_action(h->multi, s->fd, mask, &running);
@@ -120,6 +124,25 @@ static void curl_on_idle(uv_idle_t *soon)
 {
     uv_idle_stop(soon);
     curl_time_is_up(soon->data);
+}
+
+/* libcurl 7.88 can leave HTTP/2 data in its own buffers while the socket is empty, and a watch event would wait
+ * there for the next one. So each read that delivers data is followed by another. */
+static void read_again(uv_idle_t *again)
+{
+    struct http *h = again->data;
+    int running;
+
+    uv_idle_stop(again);
+    curl_multi_socket_action(h->multi, h->read_fd, CURL_CSELECT_IN, &running);
+    drain(h);
+}
+
+static void note_arrival(struct http *h)
+{
+    h->heard_ms = clock_mono_ms();
+    if (!h->http1)
+        uv_idle_start(&h->again, read_again);
 }
 
 static int curl_wants_timer(CURLM *multi, long timeout_ms, void *data)
@@ -177,7 +200,7 @@ static size_t on_header_line(char *line, size_t size, size_t count, void *data)
     struct kube_request *r = data;
     long status = 0, version = 0;
 
-    r->http->heard_ms = clock_mono_ms();
+    note_arrival(r->http);
     if (size * count <= 2) { /* the empty line that ends the headers; 1xx answers have one too */
         curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, &status);
         curl_easy_getinfo(r->easy, CURLINFO_HTTP_VERSION, &version);
@@ -190,7 +213,7 @@ static size_t on_header_line(char *line, size_t size, size_t count, void *data)
 static size_t on_data(char *p, size_t size, size_t count, void *data)
 {
     struct kube_request *r = data;
-    r->http->heard_ms = clock_mono_ms();
+    note_arrival(r->http);
     wr_bytes(&r->body, p, size * count);
     return r->body.rc ? 0 : size * count;
 }
@@ -582,7 +605,9 @@ struct http *http_new(uv_loop_t *loop, bool check_health)
     h->soon.data = h;
     uv_timer_init(loop, &h->health);
     h->health.data = h;
-    h->open_handles = 3;
+    uv_idle_init(loop, &h->again);
+    h->again.data = h;
+    h->open_handles = 4;
     multi_open(h);
     return h;
 }
@@ -610,6 +635,7 @@ void http_close(struct http *h, void (*closed)(void *data), void *data)
         kube_request_free(CONTAINER_OF(it, struct kube_request, link));
     }
     uv_close((uv_handle_t *)&h->health, curl_on_handle_closed);
+    uv_close((uv_handle_t *)&h->again, curl_on_handle_closed);
     uv_close((uv_handle_t *)&h->soon, curl_on_handle_closed);
     uv_close((uv_handle_t *)&h->timer, curl_on_timer_closed);
 }

@@ -5,6 +5,7 @@ import select
 import socket
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -240,3 +241,20 @@ def test_slow_write_on_a_healthy_http2_connection_is_awaited(cluster, register, 
     with publish(f"https://127.0.0.1:{http2.listener.getsockname()[1]}") as p:
         eventually(lambda: addresses(cluster, "slow"), what=p.log_tail)
         assert p.metric("quoll_publish_errors_total") == 0
+
+
+def test_watch_events_on_http2_do_not_wait_for_further_traffic(cluster, http2, tmp_path):
+    streaming = threading.Event()
+    cluster.on("services?watch", lambda r: (r.begin_stream(), streaming.set(), r.hold()))
+    url = f"https://127.0.0.1:{http2.listener.getsockname()[1]}"
+    dump = Dump("api", f"kubeconfig={write_kubeconfig(tmp_path / 'config', url, {'insecure-skip-tls-verify': True})}")
+    try:
+        assert streaming.wait(60)
+        for size in 1500, 3000, 9000, 200000:
+            padded, began = service(f"web-{size}", size), time.monotonic()
+            padded["metadata"]["annotations"] = {"padding": "x" * size}
+            cluster.seen("services", watch=True)[0].chunk(event("ADDED", padded))
+            dump.until(lambda: dump.has("Service", "default", f"web-{size}"), "the event")
+            assert time.monotonic() - began < 20, "it came only with the health check"
+    finally:
+        assert dump.close() == 0
