@@ -29,7 +29,7 @@ struct http {
     CURLM *multi;
     uv_timer_t timer;
     uv_idle_t soon;        /* a timer of 0 ms that starts itself anew keeps libuv 1.44 from all sockets */
-    uv_idle_t again;       /* see read_again */
+    uv_idle_t again;       /* see curl_read_again */
     curl_socket_t read_fd; /* the socket that was readable last */
     struct list requests;
     /* The health check. */
@@ -128,7 +128,7 @@ static void curl_on_idle(uv_idle_t *soon)
 
 /* libcurl 7.88 can leave HTTP/2 data in its own buffers while the socket is empty, and a watch event would wait
  * there for the next one. So each read that delivers data is followed by another. */
-static void read_again(uv_idle_t *again)
+static void curl_read_again(uv_idle_t *again)
 {
     struct http *h = again->data;
     int running;
@@ -142,7 +142,7 @@ static void note_arrival(struct http *h)
 {
     h->heard_ms = clock_mono_ms();
     if (!h->http1)
-        uv_idle_start(&h->again, read_again);
+        uv_idle_start(&h->again, curl_read_again);
 }
 
 static int curl_wants_timer(CURLM *multi, long timeout_ms, void *data)
