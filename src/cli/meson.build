@@ -73,5 +73,5 @@ sources += files(
   'znode/remove.c',
   'znode/walk.c',
 )
-uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, recipes_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, yaml_dep, jansson_dep, curl_dep]
+uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, recipes_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, yaml_dep, jansson_dep, curl_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

@@ -1,0 +1,49 @@
+/* walk.h - reads a subtree of any size as a stream: depth first, with the children of a znode sorted by their bytes.
+ *
+ * Pipelining   The walk requests the next 2,048 znodes, and up to 8 MiB of their data, before they are needed.
+ * Memory       That window, and the names of the children of each znode on the current path.
+ * Consistency  A walk is not a snapshot. It skips znodes that vanish, and repeats reads after a lost connection. */
+#ifndef ZNODES_WALK_H
+#define ZNODES_WALK_H
+
+#include "znodes/channel.h"
+
+struct walk_options {
+    bool data, acl;      /* what to read besides the stat */
+    bool children_first; /* a znode follows its descendants */
+    bool skip_system;    /* leave out /zookeeper when the walk starts at /. Do not set it for a client with a chroot */
+    size_t levels;       /* 1: the root only, 2: also its children, and so on. 0: all */
+};
+
+struct walk_node {
+    const char *path;
+    const char *relative; /* the end of path below the root: "" or "/a/b" */
+    size_t depth;         /* the root has 0 */
+    bool last;            /* no sibling follows */
+    bool denied;          /* the ACL hides its stat, data or children, so other fields may be empty */
+    struct quoll_stat stat;
+    struct buf data; /* p is NULL for null data */
+    const struct quoll_acl *acls;
+    size_t acl_count;
+};
+
+struct walk;
+
+struct walk *walk_new(struct channel *ch, const char *root, const struct walk_options *opt);
+void walk_free(struct walk *w); /* at any time; NULL is fine */
+
+/* Waits for the next znode, which is valid until the next call. *ret is NULL at the end and after an error.
+ * QUOLL_NO_NODE: the root does not exist. */
+int walk_next(struct walk *w, const struct walk_node **ret);
+/* The same without waiting. WALK_PENDING: call it again after the loop has run. */
+enum { WALK_PENDING = 1 };
+int walk_poll(struct walk *w, const struct walk_node **ret);
+
+/* Compares two paths by the order of a walk that has parents first. */
+int walk_order(const char *a, const char *b);
+/* The inverse of walk_node.relative. The caller owns the result. */
+char *walk_join(const char *root, const char *relative);
+/* The part of path below root, which must contain it. */
+const char *walk_relative(const char *root, const char *path);
+
+#endif

@@ -1,0 +1,336 @@
+/* walk.c - see znodes/walk.h.
+ *
+ * A queue holds the upcoming znodes in the order of the walk. Each is first probed for its stat, which tells whether it
+ * has children and how large its data is. A leaf therefore costs one request, and nothing large is requested unless
+ * it fits the window. Children enter the queue one by one, ahead of a marker that stands for those not yet queued. */
+#include "znodes/walk.h"
+
+#include "client/inside.h"
+
+enum {
+    WALK_WINDOW = 2048,
+    WALK_WINDOW_BYTES = 8 << 20,
+    WALK_REFILL = WALK_WINDOW / 4, /* znodes consumed between two scans of the window */
+};
+enum walk_read { WALK_PROBE = 1, WALK_NAMES = 2, WALK_DATA = 4 };
+
+struct walk_slot {
+    struct list link;
+    struct walk_entry *entry;
+};
+
+struct walk_entry {
+    struct walk_slot self, marker;
+    struct walk *walk;
+    unsigned wanted, in_flight; /* of enum walk_read */
+    bool vanished;
+    struct walk_node node;
+    char **names; /* one allocation with their text */
+    size_t name_count, names_queued;
+    char path[];
+};
+
+struct walk {
+    struct channel *channel; /* NULL: freed by the caller, and waiting for its last response */
+    struct walk_options opt;
+    size_t root_len; /* 0 for "/" */
+    struct list queue;
+    struct walk_entry *current; /* returned by the last call */
+    size_t in_flight, consumed;
+    bool rescan; /* a response has made more requests possible */
+    int err;
+};
+
+int walk_order(const char *a, const char *b)
+{
+    while (*a && *a == *b)
+        a++, b++;
+    int x = *a == '/' ? 1 : (unsigned char)*a * 2;
+    int y = *b == '/' ? 1 : (unsigned char)*b * 2;
+    return x - y;
+}
+
+char *walk_join(const char *root, const char *relative)
+{
+    return x_asprintf("%s%s", root[1] || !*relative ? root : "", relative);
+}
+
+const char *walk_relative(const char *root, const char *path)
+{
+    return root[1] || !path[1] ? path + strlen(root) : path;
+}
+
+static struct walk_entry *walk_enqueue(struct walk *w, struct list *before, const char *parent, const char *name)
+{
+    size_t parent_len = parent[0] && parent[1] ? strlen(parent) : 0;
+    size_t name_size = strlen(name) + 1;
+    struct walk_entry *e = x_malloc(sizeof(*e) + parent_len + 1 + name_size);
+
+    *e = (struct walk_entry){ .self.entry = e, .marker.entry = e, .walk = w, .wanted = WALK_PROBE };
+    memcpy(e->path, parent, parent_len);
+    e->path[parent_len] = '/';
+    memcpy(e->path + parent_len + 1, name, name_size);
+    e->node.path = e->path;
+    e->node.relative = e->path[1] ? e->path + w->root_len : "";
+    list_init(&e->marker.link);
+    list_push_back(before, &e->self.link);
+    return e;
+}
+
+/* Frees what was read, and the entry itself once neither of its slots is in the queue. */
+static void walk_release(struct walk_entry *e)
+{
+    free((void *)e->node.data.p);
+    free((void *)e->node.acls);
+    e->node.data = buf_of(NULL, 0);
+    e->node.acls = NULL;
+    if (!list_empty(&e->self.link) || !list_empty(&e->marker.link))
+        return;
+    free((void *)e->names);
+    free(e);
+}
+
+static struct walk_slot *walk_pop(struct walk *w)
+{
+    struct walk_slot *slot = CONTAINER_OF(w->queue.next, struct walk_slot, link);
+
+    list_remove(&slot->link);
+    return slot;
+}
+
+static void walk_destroy(struct walk *w)
+{
+    if (w->current)
+        walk_release(w->current);
+    while (!list_empty(&w->queue))
+        walk_release(walk_pop(w)->entry);
+    free(w);
+}
+
+struct walk *walk_new(struct channel *ch, const char *root, const struct walk_options *opt)
+{
+    struct walk *w = x_malloc(sizeof(*w));
+
+    *w = (struct walk){ .channel = ch, .opt = *opt, .root_len = root[1] ? strlen(root) : 0, .rescan = true };
+    list_init(&w->queue);
+    walk_enqueue(w, &w->queue, "", root + 1)->node.last = true;
+    return w;
+}
+
+void walk_free(struct walk *w)
+{
+    if (!w)
+        return;
+    w->channel = NULL;
+    if (w->in_flight == 0)
+        walk_destroy(w);
+}
+
+/* ---- responses ---- */
+
+/* Returns whether the response has a result to store. */
+static bool walk_received(struct walk_entry *e, enum walk_read read, int err)
+{
+    struct walk *w = e->walk;
+
+    e->in_flight &= ~(unsigned)read;
+    w->in_flight--;
+    if (!w->channel) {
+        if (w->in_flight == 0)
+            walk_destroy(w);
+        return false;
+    }
+    w->channel->responses += !client_is_outage(err);
+    if (channel_may_retry(err)) {
+        e->wanted |= read;
+        w->rescan = true;
+    } else if (err == QUOLL_NO_AUTH) {
+        e->node.denied = true;
+    } else if (err == QUOLL_NO_NODE && e->node.depth > 0) {
+        e->vanished = true;
+    } else if (err && !w->err) {
+        w->err = err;
+    }
+    return err == 0;
+}
+
+static struct quoll_acl *walk_copy_acls(const struct quoll_acl *acls, size_t count)
+{
+    size_t size = count * sizeof(*acls);
+
+    for (size_t i = 0; i < count; i++)
+        size += strlen(acls[i].scheme) + strlen(acls[i].id) + 2;
+    struct quoll_acl *copy = x_malloc(size);
+    char *text = (char *)(copy + count);
+    for (size_t i = 0; i < count; i++) {
+        char *id = stpcpy(text, acls[i].scheme) + 1;
+        copy[i] = (struct quoll_acl){ acls[i].perms, text, id };
+        text = stpcpy(id, acls[i].id) + 1;
+    }
+    return copy;
+}
+
+static void walk_on_probe(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct walk_entry *e = data;
+
+    if (!walk_received(e, WALK_PROBE, res->err))
+        return;
+    struct walk *w = e->walk;
+    e->node.stat = *res->stat;
+    if (res->acl_count)
+        e->node.acls = walk_copy_acls(res->acls, res->acl_count);
+    e->node.acl_count = res->acl_count;
+    if (res->stat->num_children > 0 && e->node.depth + 1 != w->opt.levels)
+        e->wanted |= WALK_NAMES;
+    if (w->opt.data)
+        e->wanted |= WALK_DATA;
+    w->rescan |= e->wanted != 0;
+}
+
+static void walk_on_data(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct walk_entry *e = data;
+
+    if (!walk_received(e, WALK_DATA, res->err))
+        return;
+    int32_t aversion = e->node.stat.aversion; /* belongs to the ACL that was read */
+    e->node.stat = *res->stat;
+    e->node.stat.aversion = aversion;
+    if (res->data)
+        e->node.data = buf_of(x_memdup(res->data, res->data_len), res->data_len);
+}
+
+static int walk_compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void walk_on_names(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct walk_entry *e = data;
+
+    if (!walk_received(e, WALK_NAMES, res->err) || res->child_count == 0)
+        return;
+    bool skips_system = e->walk->opt.skip_system && !e->path[1];
+    size_t size = res->child_count * sizeof(char *);
+    for (size_t i = 0; i < res->child_count; i++)
+        size += strlen(res->children[i]) + 1;
+    e->names = (char **)x_malloc(size);
+    char *text = (char *)(e->names + res->child_count);
+    for (size_t i = 0; i < res->child_count; i++) {
+        if (skips_system && strcmp(res->children[i], "zookeeper") == 0)
+            continue;
+        e->names[e->name_count++] = text;
+        text = stpcpy(text, res->children[i]) + 1;
+    }
+    qsort((void *)e->names, e->name_count, sizeof(char *), walk_compare_names);
+    list_push_front(&e->self.link, &e->marker.link);
+    e->walk->rescan = true;
+}
+
+/* ---- requests ---- */
+
+static void walk_request(struct walk *w, struct walk_entry *e, enum walk_read read)
+{
+    quoll_client *c = w->channel->client;
+    int err;
+
+    if (read == WALK_NAMES)
+        err = quoll_get_children(c, e->path, NULL, NULL, walk_on_names, e);
+    else if (read == WALK_DATA)
+        err = quoll_get(c, e->path, NULL, NULL, walk_on_data, e);
+    else if (w->opt.acl)
+        err = quoll_get_acl(c, e->path, walk_on_probe, e);
+    else
+        err = quoll_exists(c, e->path, NULL, NULL, walk_on_probe, e);
+    if (err == 0) {
+        e->wanted &= ~(unsigned)read;
+        e->in_flight |= read;
+        w->in_flight++;
+    } else if (err == QUOLL_THROTTLED) {
+        w->rescan = true;
+    } else {
+        w->err = err;
+    }
+}
+
+/* Sends what the znodes in the window lack. */
+static void walk_scan(struct walk *w)
+{
+    size_t znodes = 0;
+    size_t bytes = 0;
+
+    w->rescan = false;
+    w->consumed = 0;
+    for (struct list *it = w->queue.next; it != &w->queue; it = it->next) {
+        struct walk_slot *slot = CONTAINER_OF(it, struct walk_slot, link);
+        struct walk_entry *e = slot->entry;
+
+        if (znodes >= WALK_WINDOW || bytes >= WALK_WINDOW_BYTES || w->err)
+            return;
+        if (slot == &e->marker) {
+            if (e->names_queued == e->name_count)
+                continue;
+            struct walk_entry *child = walk_enqueue(w, it, e->path, e->names[e->names_queued++]);
+            child->node.depth = e->node.depth + 1;
+            child->node.last = e->names_queued == e->name_count;
+            e = child;
+            it = &child->self.link;
+        }
+        for (unsigned read = WALK_PROBE; read <= e->wanted; read *= 2)
+            if (e->wanted & read)
+                walk_request(w, e, (enum walk_read)read);
+        znodes += 1 + (e->in_flight & WALK_NAMES ? (size_t)e->node.stat.num_children : 0);
+        bytes += w->opt.data ? (size_t)e->node.stat.data_length : 0;
+    }
+}
+
+static bool walk_slot_is_ready(const struct walk_slot *slot)
+{
+    const struct walk_entry *e = slot->entry;
+
+    return slot == &e->marker ? e->names_queued == e->name_count : !e->wanted && !e->in_flight;
+}
+
+int walk_poll(struct walk *w, const struct walk_node **ret)
+{
+    *ret = NULL;
+    if (w->current)
+        walk_release(w->current);
+    w->current = NULL;
+    while (!w->err && !list_empty(&w->queue)) {
+        struct walk_slot *slot = CONTAINER_OF(w->queue.next, struct walk_slot, link);
+        struct walk_entry *e = slot->entry;
+        bool ready = walk_slot_is_ready(slot);
+
+        if (ready ? w->consumed >= WALK_REFILL : w->rescan || w->consumed > 0)
+            walk_scan(w);
+        if (!ready)
+            return w->err ? w->err : WALK_PENDING;
+        walk_pop(w);
+        w->consumed++;
+        bool is_marker = slot == &e->marker;
+        bool deferred = w->opt.children_first && e->names;
+        if (is_marker == deferred && !e->vanished) {
+            w->current = e;
+            *ret = &e->node;
+            return 0;
+        }
+        if (is_marker || !deferred)
+            walk_release(e);
+    }
+    return w->err;
+}
+
+int walk_next(struct walk *w, const struct walk_node **ret)
+{
+    int err;
+
+    while ((err = walk_poll(w, ret)) == WALK_PENDING) {
+        err = w->channel->wait(w->channel);
+        if (err)
+            break;
+    }
+    return err;
+}
