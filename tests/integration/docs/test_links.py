@@ -1,0 +1,45 @@
+"""Links in the documentation resolve, and so do the pages that the program and the scripts name."""
+import re
+import subprocess
+
+from harness.paths import TOP
+
+
+def tracked(*patterns):
+    names = subprocess.run(["git", "ls-files", "-z", *patterns], cwd=TOP, capture_output=True, text=True, check=True)
+    return [TOP / name for name in names.stdout.split("\0") if name]
+
+
+def prose(page):
+    return re.sub(r"^```.*?^```", "", page.read_text(), flags=re.M | re.S)
+
+
+def anchors(page):
+    headings = re.findall(r"^#+ (.*)", prose(page), re.M)
+    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def links(page):
+    """[(file, anchor)] for the links that stay in the repository."""
+    targets = re.findall(r"\]\((?!https?:)([^)\s#]*)#?([^)\s]*)\)", re.sub(r"`[^`\n]*`", "", prose(page)))
+    return [((page.parent / name).resolve() if name else page, anchor) for name, anchor in targets]
+
+
+def test_every_link_resolves():
+    broken = [f"{page.relative_to(TOP)}: {target.name}#{anchor}"
+              for page in tracked("*.md") for target, anchor in links(page)
+              if not target.exists() or anchor and anchor not in anchors(target)]
+    assert not broken, "\n".join(broken)
+
+
+def test_the_readme_lists_every_page():
+    listed = {target for readme in tracked("README*.md") for target, _ in links(readme)}
+    assert [page for page in tracked("docs/*.md") if page not in listed] == []
+
+
+def test_pages_that_the_code_names_exist():
+    files = tracked("src", "include", "bindings", "deploy", "debian", "scripts", "bench", "examples", "Makefile")
+    missing = [f"{file.relative_to(TOP)}: {name}" for file in files
+               for name in re.findall(r"\bdocs/[\w/-]+\.md", file.read_text(errors="replace"))
+               if not (TOP / name).exists()]
+    assert not missing, "\n".join(missing)
