@@ -735,10 +735,11 @@ static void conn_event(struct net *n, struct conn *c, const struct outbox_item *
     stats_add(&n->stats, CTR_PACKETS_SENT, 1);
     stats_add(&n->stats, CTR_WATCH_BYTES, it->len);
     n->unsent += it->len;
+    n->fan_out_bytes += it->len;
     stat_add(&c->stats.sent, 1);
     if (it->op >= ZK_EVENT_CREATED && it->op <= ZK_EVENT_CHILDREN_CHANGED)
         stats_add(&n->stats, by_type[it->op], 1);
-    net_want_flush(n, c);
+    net_want_fan_out(n, c);
 }
 
 void conn_append_text(struct net *n, struct conn *c, struct buf text)

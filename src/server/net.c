@@ -7,6 +7,10 @@
  *            4. send what connections have to say, one system call each; free what was closed.
  *            The batch goes out after the reads were executed, so that a read never sees a later
  *            write of its own connection.
+ * Fan-out    One change may have thousands of watchers, and each costs a system call. A turn sends
+ *            to FAN_OUT_BATCH of them, so that other requests are served in between. The events are
+ *            in each connection's output buffer from the start, so a later reply cannot overtake
+ *            them: it takes them along.
  * Events     Edge-triggered and registered once: back-pressure is just not reading, without a
  *            system call. */
 #include <arpa/inet.h>
@@ -35,6 +39,14 @@ void net_want_flush(struct net *n, struct conn *c)
         return;
     c->in_flush = true;
     VEC_PUSH(&n->flush, c);
+}
+
+void net_want_fan_out(struct net *n, struct conn *c)
+{
+    if (c->in_fan_out || c->in_flush || c->state == CONN_DEAD)
+        return;
+    c->in_fan_out = true;
+    VEC_PUSH(&n->fan_out, c);
 }
 
 void net_want_ready(struct net *n, struct conn *c)
@@ -235,12 +247,33 @@ static void conns_drop_dead(struct conns *l)
     l->len = kept;
 }
 
+/* Removes the entries that were served. */
+static void net_fan_out_compact(struct net *n)
+{
+    if (n->fan_out_head == 0)
+        return;
+    n->fan_out.len -= n->fan_out_head;
+    memmove(n->fan_out.items, n->fan_out.items + n->fan_out_head, n->fan_out.len * sizeof(struct conn *));
+    n->fan_out_head = 0;
+}
+
+static void net_fan_out_drop_dead(struct net *n)
+{
+    for (size_t i = 0; i < n->dying.len; i++)
+        if (n->dying.items[i]->in_fan_out) {
+            net_fan_out_compact(n);
+            conns_drop_dead(&n->fan_out);
+            return;
+        }
+}
+
 static void net_reap(struct net *n)
 {
     if (n->dying.len == 0)
         return;
     conns_drop_dead(&n->ready);
     conns_drop_dead(&n->touched);
+    net_fan_out_drop_dead(n);
     treelock_read_lock(n->s->lock, n->index);
     for (size_t i = 0; i < n->dying.len; i++) {
         struct conn *c = n->dying.items[i];
@@ -374,8 +407,20 @@ static void net_swap_outbox(struct net *n)
     n->outbox = t;
 }
 
-/* Not under the read slot. */
-static void net_flush(struct net *n)
+static void net_fan_out(struct net *n, size_t max)
+{
+    for (; max > 0 && n->fan_out_head < n->fan_out.len; max--) {
+        struct conn *c = n->fan_out.items[n->fan_out_head++];
+
+        c->in_fan_out = false;
+        conn_flush(n, c);
+    }
+    if (n->fan_out_head > n->fan_out.len / 2)
+        net_fan_out_compact(n);
+}
+
+/* Not under the read slot. Sends all replies, and the events of at most fan_out_max other connections. */
+static void net_flush(struct net *n, size_t fan_out_max)
 {
     audit_flush(&n->audit);                     /* whoever has an answer finds the change in the log */
     for (size_t i = 0; i < n->flush.len; i++) { /* may not grow: nothing here appends output */
@@ -383,7 +428,19 @@ static void net_flush(struct net *n)
         conn_flush(n, n->flush.items[i]);
     }
     n->flush.len = 0;
-    n->unsent = 0;
+    net_fan_out(n, fan_out_max);
+    if (n->fan_out.len == 0)
+        n->fan_out_bytes = 0;
+    n->unsent = n->fan_out_bytes;
+}
+
+/* On a busy thread, watchers get as many system calls as replies do. */
+static size_t net_fan_out_share(const struct net *n)
+{
+    /* Neither a stop nor net_shed may close a connection whose events were never sent. */
+    if (n->quiescent || net_holds_more(n, n->s->clients_max))
+        return SIZE_MAX;
+    return MAX((size_t)FAN_OUT_BATCH, n->flush.len);
 }
 
 /* Delivers what was swapped out. A turn may make much more output than memory holds: a thousand clients
@@ -399,7 +456,7 @@ static bool net_deliver(struct net *n, bool locked)
             continue;
         if (locked)
             treelock_read_unlock(n->s->lock, n->index);
-        net_flush(n);
+        net_flush(n, SIZE_MAX);
         net_shed(n);
         if (locked)
             treelock_read_lock(n->s->lock, n->index);
@@ -424,7 +481,7 @@ void net_give_way(struct net *n)
         return;
     treelock_read_unlock(n->s->lock, n->index);
     if (much) {
-        net_flush(n);
+        net_flush(n, SIZE_MAX);
         net_shed(n);
     }
     treelock_read_lock(n->s->lock, n->index);
@@ -564,7 +621,7 @@ static void net_turn(struct net *n)
     net_after_turn(n);
     net_touch(n);
     net_push_batch(n);
-    net_flush(n);
+    net_flush(n, net_fan_out_share(n));
     net_shed(n);
     if (n->now_us / 1000 >= n->next_sweep_ms)
         net_sweep(n);
@@ -603,7 +660,7 @@ static int net_timeout(struct net *n)
 {
     int64_t now = clock_mono_us() / 1000, due = n->next_sweep_ms;
 
-    if (n->ready.len > 0 && !n->quiescent)
+    if ((n->ready.len > 0 && !n->quiescent) || n->fan_out.len > 0)
         return 0;
     if (n->slots.len == n->free_slots.len)
         due = INT64_MAX;
@@ -718,6 +775,7 @@ void net_done(struct net *n)
     VEC_DONE(&n->ready);
     VEC_DONE(&n->turn);
     VEC_DONE(&n->flush);
+    VEC_DONE(&n->fan_out);
     VEC_DONE(&n->dying);
     VEC_DONE(&n->touched);
     VEC_DONE(&n->four);

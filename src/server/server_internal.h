@@ -49,6 +49,7 @@ enum {
     CONN_FIRST_MAX = 4096,
     /* a larger output buffer is freed once it is sent; a smaller one when the connection is idle */
     CONN_OUT_KEPT = 256 << 10,
+    FAN_OUT_BATCH = 32,      /* connections that are sent nothing but watch events in one turn */
     LINGER_MS = 1000,        /* how long a closed connection's peer has to close its side */
     LONE_ENOUGH = 4,         /* that many single writes in a row are a load of single writes */
     APPLY_BATCH = 256,       /* transactions applied per write lock */
@@ -201,7 +202,7 @@ struct conn {
     bool rests;      /* no more of its requests are executed in this turn: others wait */
     bool blocked;    /* what was read waits: behind an own write, for the session, for room in the output */
     bool old_client; /* its ConnectRequest had no readOnly byte, so the answer has none */
-    bool in_ready, in_flush, touched;
+    bool in_ready, in_flush, in_fan_out, touched;
     int64_t state_ms; /* monotonic: when this state began */
     int64_t established_wall_ms;
     const char *close_reason; /* static; logged when the connection is freed */
@@ -265,6 +266,9 @@ struct net {
     pthread_mutex_t fd_mutex;
     struct VEC(struct accepted) fds; /* accepted for us, under fd_mutex */
     struct conns ready, turn, flush, dying, touched;
+    struct conns fan_out; /* from fan_out_head on: connections with watch events to send, oldest first */
+    size_t fan_out_head;
+    size_t fan_out_bytes; /* of events, since that list was last empty */
     struct VEC(struct four_request) four;
     struct msg_batch *batch;
     uint8_t *rbuf;
@@ -498,6 +502,7 @@ bool transport_may_receive(struct net *n, const struct conn *c); /* false: in a 
 struct auth_ids *transport_add_subject(const struct server *s, struct auth_ids *ids, const char *subject);
 void transport_end(struct conn *c); /* says goodbye; what comes then is not decrypted any more */
 void net_want_flush(struct net *n, struct conn *c);
+void net_want_fan_out(struct net *n, struct conn *c); /* a flush that may wait for a later turn */
 void net_want_ready(struct net *n, struct conn *c);
 void net_give_way(struct net *n); /* between two requests: lets a waiting writer in */
 /* Under the read slot, once it was given back for a while: from here on, a read may show all that is
