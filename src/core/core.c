@@ -32,6 +32,7 @@ void core_free(struct core *c)
     sessions_done(c);
     u64map_done(&c->syncs_by_tag, NULL);
     core_effects_clear(c);
+    pending_pool_done(&c->pool);
     strmap_done(&c->quotas, NULL);
     VEC_DONE(&c->effects);
     VEC_DONE(&c->asked);

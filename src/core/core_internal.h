@@ -96,9 +96,17 @@ struct quota_change {
     struct quota_use use;
 };
 
+/* Finished transactions with their buffers, for reuse. Thousands are allocated and freed in a row,
+ * which is too many for the allocator's own caches. */
+struct pending_pool {
+    struct pending_txn *first;
+    uint32_t count;
+};
+
 struct pending_txn {
     struct pending_txn *next;
-    uint32_t refs; /* the queue's, an APPEND effect's, one per change that borrows from its bytes */
+    struct pending_pool *pool; /* takes it back */
+    uint32_t refs;             /* the queue's, an APPEND effect's, one per change that borrows from its bytes */
     int64_t zxid, time_ms;
     uint64_t conn; /* 0: nobody waits */
     int64_t session_id;
@@ -118,7 +126,10 @@ struct pending_txn {
 #define DIGEST_VERSION    2
 #define ZXID_COUNTER_LAST UINT32_C(0xFFFFFFFE)
 
+/* Zeroed, with one reference and room for txn_len bytes. */
+struct pending_txn *pending_new(struct core *c, size_t txn_len);
 void pending_unref(struct pending_txn *p);
+void pending_pool_done(struct pending_pool *pool);
 
 /* ---- overlay: per path, the newest state that is not applied yet ----
  * Bytes that a change brought with it stay in the transaction that brought them: the change
@@ -353,6 +364,7 @@ struct core {
     int64_t last_proposed, committed;
     struct pending_txn *head, **tail;        /* proposed, not applied, in zxid order */
     uint64_t outstanding, outstanding_bytes; /* of that queue */
+    struct pending_pool pool;
     uint64_t digest_mismatches;
     uint64_t refused_for_memory;
     struct strmap quotas; /* path under a quota -> struct quota_tally, if something is under way there */

@@ -176,8 +176,7 @@ int core_learner_txn(struct core *c, int64_t zxid, struct buf txn)
     if (tree_txn_body_len(&h, buf_of(r.p, rd_left(&r)), &c->prep_arena, &body_len) != 0)
         return RC_MALFORMED;
 
-    struct pending_txn *p = x_calloc(1, sizeof(*p));
-    p->refs = 1;
+    struct pending_txn *p = pending_new(c, txn.n);
     p->zxid = zxid;
     p->time_ms = h.time_ms;
     p->session_id = h.client_id;

@@ -184,7 +184,8 @@ static uint64_t view_digest(const struct core *c, const struct view *v)
 
 static struct overlay_change *change_new(struct overlay *o, const struct view *v)
 {
-    struct overlay_change *ch = x_calloc(1, sizeof(*ch) + (size_t)v->path.n);
+    struct overlay_change *ch = x_malloc(sizeof(*ch) + (size_t)v->path.n); /* calloc skips glibc's thread cache */
+    memset(ch, 0, sizeof(*ch));
     list_init(&ch->owned);
     ch->hash = v->hash;
     ch->path_len = v->path.n;

@@ -9,14 +9,57 @@
 
 #include "base/random.h"
 
+enum { POOLED_TXN_CAP = 384 }; /* bytes of the buffer of each transaction in the pool */
+#ifdef __SANITIZE_ADDRESS__
+enum { POOL_MAX = 2 }; /* so that a use after free is still detected */
+#else
+enum { POOL_MAX = 2048 };
+#endif
+
+struct pending_txn *pending_new(struct core *c, size_t txn_len)
+{
+    size_t cap = MAX(txn_len, (size_t)POOLED_TXN_CAP);
+    struct pending_txn *p = cap == POOLED_TXN_CAP ? c->pool.first : NULL;
+    uint8_t *bytes = p ? p->txn.p : x_malloc(cap);
+
+    if (p) {
+        c->pool.first = p->next;
+        c->pool.count--;
+    } else {
+        p = x_malloc(sizeof(*p));
+    }
+    *p = (struct pending_txn){ .pool = &c->pool, .refs = 1, .txn = { .p = bytes, .cap = cap } };
+    return p;
+}
+
+static void pending_free(struct pending_txn *p)
+{
+    wr_done(&p->txn);
+    free(p);
+}
+
 void pending_unref(struct pending_txn *p)
 {
     ASSERT(p->refs > 0);
     if (--p->refs > 0)
         return;
-    wr_done(&p->txn);
     free(p->create2.p);
-    free(p);
+    if (p->txn.cap != POOLED_TXN_CAP || p->pool->count == POOL_MAX) {
+        pending_free(p);
+        return;
+    }
+    p->next = p->pool->first;
+    p->pool->first = p;
+    p->pool->count++;
+}
+
+void pending_pool_done(struct pending_pool *pool)
+{
+    for (struct pending_txn *p = pool->first, *next; p; p = next) {
+        next = p->next;
+        pending_free(p);
+    }
+    *pool = (struct pending_pool){ 0 };
 }
 
 /* Begins a transaction; its zxid is final, whatever becomes of the request. */
@@ -25,17 +68,14 @@ struct pending_txn *pipeline_begin(struct core *c, int64_t session_id, int32_t x
 {
     ASSERT(core_orders(c));
     ASSERT(!pipeline_full(c)); /* or the epoch would change */
-    struct pending_txn *p = x_calloc(1, sizeof(*p));
-    p->refs = 1;
+    /* A txn is about as long as its request. */
+    struct pending_txn *p = pending_new(c, TXN_HEADER_LEN + TXN_DIGEST_LEN + body_len + 32);
     p->zxid = ++c->last_proposed;
     p->time_ms = c->wall_ms;
     p->conn = conn;
     p->session_id = session_id;
     p->xid = xid;
     p->op = op;
-    /* Mostly the only allocation for its bytes: a txn is about as long as its request. */
-    p->txn.cap = TXN_HEADER_LEN + TXN_DIGEST_LEN + body_len + 32;
-    p->txn.p = x_malloc(p->txn.cap);
     return p;
 }
 

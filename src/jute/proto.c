@@ -89,6 +89,8 @@ const char *zk_path_problem(const char *path, int32_t len)
     const unsigned char *p = (const unsigned char *)path;
     int32_t start = 1; /* of the current component */
     for (int32_t i = 1; i < len;) {
+        while (i + 1 < len && p[i] > '/' && p[i] < 0x7f && p[i + 1] != '/')
+            i++; /* printable ASCII inside a component: nothing to check */
         uint32_t c;
         int n = utf8_next(p + i, len - i, &c);
         if (n == 0)
