@@ -549,12 +549,11 @@ static enum request_route conn_route(struct net *n, struct conn *c, const struct
     if (LIKELY(c->sent.len == 0)) /* nothing to wait for */
         return conn_unsent(c) <= CLIENT_OUT_SOFT ? ROUTE_NOW : ROUTE_WAIT;
     struct read_context ctx = conn_read_context(n, c);
-    struct client_load load = { c->outstanding,
-                                c->outstanding_bytes,
-                                conn_unsent(c),
-                                atomic_load_explicit(&n->s->outstanding, RELAXED),
-                                n->s->cfg->global_outstanding_limit,
-                                n->short_of_memory };
+    /* A batch that is cut in two costs twice the system calls, and comes back in pieces. */
+    int64_t limit = (int64_t)n->s->cfg->global_outstanding_limit * (c->began_idle ? 2 : 1);
+    struct client_load load = { c->outstanding, c->outstanding_bytes,
+                                conn_unsent(c), atomic_load_explicit(&n->s->outstanding, RELAXED),
+                                limit,          n->short_of_memory };
 
     return read_queue_offer(&c->reads, q, &load, &ctx, reserved);
 }
@@ -611,6 +610,7 @@ void conn_execute(struct net *n, struct conn *c)
 {
     c->blocked = c->state == CONN_CONNECT || (c->queued > 0 && !conn_read_queued(n, c));
     c->rests = false;
+    c->began_idle = c->outstanding == 0;
     while (c->view_len >= 4 && !c->blocked && !c->rests && (c->state == CONN_NEW || c->state == CONN_OPEN)) {
         struct buf frame;
 

@@ -201,6 +201,7 @@ struct conn {
     bool eof;
     bool rests;      /* no more of its requests are executed in this turn: others wait */
     bool blocked;    /* what was read waits: behind an own write, for the session, for room in the output */
+    bool began_idle; /* it had no write in flight at the start of this turn */
     bool old_client; /* its ConnectRequest had no readOnly byte, so the answer has none */
     bool in_ready, in_flush, in_fan_out, touched;
     int64_t state_ms; /* monotonic: when this state began */
