@@ -2,6 +2,7 @@
 import json
 import pathlib
 import re
+import socket
 import subprocess
 
 from harness.zkserver import ZkServer
@@ -33,6 +34,17 @@ class Redis(ZkServer):
             rate = float(re.search(r"throughput summary: ([\d.]+)", done)[1])
             return rate, at[min(s for s in at if s >= 50)], at[min(s for s in at if s >= 99.9)]
         return run(int(run(2000 * flight)[0] * seconds))  # it counts requests, not seconds
+
+
+class Floor(ZkServer):
+    """bench/floor.c: one thread that reads a request, appends it to a file, syncs and answers."""
+
+    def command(self):
+        return [ROOT / "build" / "bench" / "floor", "log", str(self.port), self.datadir / "log"], None
+
+    def mode(self):
+        with socket.socket() as s:
+            return "standalone" if s.connect_ex((self.host, self.port)) == 0 else None
 
 
 def zk_load(address, op, conns, flight, seconds, *more, warm_up=0):
