@@ -69,6 +69,8 @@ void sessions_tick(struct core *c);
 void sessions_restart(struct core *c, bool keep);
 /* LEADER: the session's client comes by `peer` from now on. */
 void session_set_peer(struct core *c, struct core_session *s, uint64_t peer);
+/* session_set_peer for a client that reconnects. False: the epoch's zxids are used up, and nothing was done. */
+bool session_move(struct core *c, struct core_session *s, uint64_t peer);
 void effect_session_moved(struct core *c, uint64_t from, int64_t session_id);
 /* LEADER with local sessions: was this a global session that ended not long ago? A learner's client
  * may have sent a write before the learner knew of the end. Without this check the write would be
@@ -243,6 +245,7 @@ void pipeline_append(struct core *c, struct pending_txn *p);
 struct core_effect *effect_add(struct core *c, enum core_effect_type type, uint64_t conn);
 void session_ready(struct core *c, uint64_t conn, const struct core_session *s); /* s NULL: invalid */
 void submit_close_session(struct core *c, struct core_session *s);
+void submit_session_moved(struct core *c, struct core_session *s);
 void submit_create_session(struct core *c, struct core_session *s, uint64_t conn);
 void pipeline_queue(struct core *c, struct pending_txn *p); /* at the end of what is to be applied */
 void pipeline_forget(struct core *c);                       /* all of it */

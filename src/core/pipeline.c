@@ -269,6 +269,15 @@ void submit_close_session(struct core *c, struct core_session *s)
     submit_internal(c, s, ZK_OP_CLOSE_SESSION, 0);
 }
 
+void submit_session_moved(struct core *c, struct core_session *s)
+{
+    struct pending_txn *p = pipeline_begin(c, s->id, CORE_MOVE_CXID, ZK_OP_ERROR, 0, 16);
+    struct prep pr = { .c = c, .p = p, .session = s, .a = &c->prep_arena };
+    arena_reset(&c->prep_arena);
+    prep_refusal(&pr, ZK_SESSIONMOVED);
+    pipeline_append(c, p);
+}
+
 struct orphans {
     struct core *c;
     struct VEC(int64_t) ids;

@@ -75,7 +75,8 @@ void core_hand_over(struct core *c, enum core_role role, int64_t epoch, int64_t 
 {
     ASSERT(c->role == CORE_LEADER || c->role == CORE_LEARNER);
     ASSERT(role == CORE_LEADER || role == CORE_LEARNER);
-    role_change(c, role, epoch, now_ms, role != CORE_LEADER || !c->cfg.refuse_leading);
+    /* A leader without zxids has dropped requests, and does not know whose. */
+    role_change(c, role, epoch, now_ms, !pipeline_full(c) && (role != CORE_LEADER || !c->cfg.refuse_leading));
 }
 
 void core_set_tree(struct core *c, struct tree *tree)
@@ -171,10 +172,11 @@ void core_revalidate(struct core *c, uint64_t peer, int64_t session_id, int32_t 
     ASSERT(peer != PEER_OWN && peer != PEER_UNKNOWN);
     struct core_session *s = global_session(c, session_id);
     if (s && !s->closing) {
+        if (!session_move(c, s, peer))
+            return; /* this leader is about to stop, and the learner then closes the connection */
         if (s->conn != 0)
             effect_add(c, CORE_CLOSE_CONN, s->conn);
         s->conn = 0;
-        session_set_peer(c, s, peer);
         s->timeout_ms = timeout_ms;
         core_session_touch(c, s);
     }

@@ -165,11 +165,31 @@ void effect_session_moved(struct core *c, uint64_t from, int64_t session_id)
     e->session_id = session_id;
 }
 
+static bool is_with_other_learner(const struct core *c, const struct core_session *s, uint64_t peer)
+{
+    return c->role == CORE_LEADER && s->peer != peer && s->peer != PEER_OWN && s->peer != PEER_UNKNOWN;
+}
+
 void session_set_peer(struct core *c, struct core_session *s, uint64_t peer)
 {
-    if (c->role == CORE_LEADER && s->peer != peer && s->peer != PEER_OWN && s->peer != PEER_UNKNOWN)
+    if (is_with_other_learner(c, s, peer))
         effect_session_moved(c, s->peer, s->id);
     s->peer = peer;
+}
+
+/* The learner that the client leaves may never get CORE_SESSION_MOVED, and may keep the old connection through
+ * an election. So the move is logged as a refused request of the session, and the client is admitted after
+ * that is committed. */
+bool session_move(struct core *c, struct core_session *s, uint64_t peer)
+{
+    bool leaves_learner = is_with_other_learner(c, s, peer);
+
+    if (leaves_learner && pipeline_full(c))
+        return false;
+    session_set_peer(c, s, peer);
+    if (leaves_learner)
+        submit_session_moved(c, s);
+    return true;
 }
 
 /* One that the tree knows by now is global. */
@@ -250,6 +270,18 @@ void core_moved(struct core *c, int64_t session_id)
         return;
     effect_add(c, CORE_CLOSE_CONN, s->conn);
     s->conn = 0;
+}
+
+void core_close_shorter_than(struct core *c, int64_t timeout_ms)
+{
+    U64MAP_EACH(slot, &c->sessions.by_id)
+    {
+        struct core_session *s = slot->value;
+        if (s->conn == 0 || s->timeout_ms >= timeout_ms)
+            continue;
+        effect_add(c, CORE_CLOSE_CONN, s->conn);
+        s->conn = 0;
+    }
 }
 
 struct core_session *core_session_find(const struct core *c, int64_t id)
@@ -360,7 +392,8 @@ void session_attach(struct core *c, uint64_t conn, struct core_session *s, int32
     if (s->conn != 0 && s->conn != conn)
         effect_add(c, CORE_CLOSE_CONN, s->conn);
     s->conn = conn;
-    session_set_peer(c, s, PEER_OWN);
+    bool moved = session_move(c, s, PEER_OWN);
+    ASSERT(moved); /* connect_client has looked at the pipeline */
     s->timeout_ms = timeout_ms;
     core_session_touch(c, s);
     asked_add(c, PEER_OWN, conn, s->id);

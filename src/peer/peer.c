@@ -154,7 +154,8 @@ void peer_set_tree(struct peer *p, struct tree *t)
 
 void peer_replay(struct peer *p, struct buf txn)
 {
-    if (p->kept && handover_defer(p, txn))
+    keep_through_election(p); /* a role that serves replays only at its end */
+    if (p->kept && keep_defer(p, txn))
         return;
     peer_leave_core(p);
     p->host.tree_lock(p->host.data);
@@ -312,6 +313,7 @@ static void touched(void *data, int64_t session_id, int32_t timeout_ms)
 void peer_poll(struct peer *p)
 {
     p->now_ms = p->host.now_ms(p->host.data);
+    keep_poll(p);
     peer_watch_log(p);
     role_poll(p);
     handover_poll(p);

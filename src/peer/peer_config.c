@@ -263,7 +263,7 @@ int config_recover(struct peer *p, struct failure *err)
  * version of all has no transaction.) */
 static bool is_ahead(const struct peer *p, const struct quorum_config *c)
 {
-    return quorum_version_agreed(c->version) && c->version > tree_last_zxid(p->tree);
+    return quorum_version_agreed(c->version) && c->version > peer_last_zxid(p);
 }
 
 /* A synchronisation may stop after it brought a proposed configuration, and before the transaction

@@ -180,7 +180,7 @@ int peer_truncate(struct peer *p, int64_t zxid)
     struct failure err = { "" };
 
     log_warn("quorum", "truncating the log to zxid 0x%llx, from 0x%llx", (unsigned long long)zxid,
-             (unsigned long long)tree_last_zxid(p->tree));
+             (unsigned long long)peer_last_zxid(p));
     close_log_file(p);
     history_changes(p);
     int rc = storage_truncate(p->host.storage, zxid, &r, &err);
@@ -263,6 +263,7 @@ void peer_keep_unlogged(struct peer *p)
     p->unlogged = false;
     log_info("quorum", "observer becomes a voter: writing a snapshot, since it kept no transaction log "
                        "(syncEnabled=false)");
+    peer_leave_core(p);
     peer_store_snapshot(p, tree_last_zxid(p->tree));
     config_served(p, NULL);
 }

@@ -1,17 +1,10 @@
 /* peer_handover.c - another server takes over as planned, and clients stay connected.
  *
  * At the old leader and at every learner the same happens. Clients' messages wait (peer_holds_clients)
- * until nothing that was asked for is unanswered. Then the role ends without the core leaving it:
- * `kept`. The tree holds what is committed and nothing else, so reads go on. When the new leader
- * serves, the core goes over to the new role. If that takes too long, or anything has to be undone
- * on the way, clients lose their connections as at every other end of a role. */
+ * until nothing that was asked for is unanswered. Then the role ends, and peer_keep.c keeps the connections
+ * until the new leader serves. */
 #include "base/log.h"
 #include "peer_internal.h"
-
-enum {
-    KEPT_MS = 2000,       /* as long as several elections */
-    LATER_BYTES = 1 << 20 /* of transactions: who is so far behind has to let its clients go */
-};
 
 /* ---- the leader ---- */
 
@@ -86,91 +79,10 @@ int32_t handover_request(void *peer, int64_t sid)
     }
 }
 
-/* ---- between two roles ---- */
-
-void handover_keep(struct peer *p)
-{
-    ASSERT(p->serving && !p->kept);
-    p->deaf = true;
-    p->host.drain(p->host.data);
-    p->host.hand_over(p->host.data, CORE_LEARNER, 0); /* also the leader: from now on it expires no session */
-    p->serving = false;
-    p->holding = p->kept = true;
-    p->unserved_ms = p->now_ms;
-    p->kept_until_ms = p->now_ms + KEPT_MS;
-}
-
-/* The new leader's transactions come while it may not serve yet: nobody may read them before it
- * does. */
-bool handover_defer(struct peer *p, struct buf txn)
-{
-    struct txn_header h;
-    struct rd r = rd_buf(txn);
-
-    txn_header_read(&r, NULL, &h);
-    if (r.rc != 0 || h.type == ZK_OP_RECONFIG || p->later.bytes.n + txn.n > LATER_BYTES)
-        return false;
-    struct log_entry entry = { h.zxid, p->later.bytes.n, txn.n };
-    wr_bytes(&p->later.bytes, txn.p, txn.n);
-    VEC_PUSH(&p->later.entries, entry);
-    return true;
-}
-
-static struct buf later_txn(const struct peer *p, size_t i)
-{
-    return buf_of(p->later.bytes.p + p->later.entries.items[i].off, p->later.entries.items[i].len);
-}
-
-static void later_forget(struct peer *p)
-{
-    p->later.entries.len = 0;
-    wr_reset(&p->later.bytes);
-}
-
-void handover_drop(struct peer *p)
-{
-    p->holding = p->kept = false;
-    for (size_t i = 0; i < p->later.entries.len; i++)
-        peer_replay(p, later_txn(p, i));
-    later_forget(p);
-}
-
-void handover_serve(struct peer *p, enum core_role role, int64_t epoch)
-{
-    ASSERT(role == CORE_LEARNER || p->later.entries.len == 0);
-    p->host.hand_over(p->host.data, role, epoch);
-    p->kept = false;
-    for (size_t i = 0; i < p->later.entries.len; i++) {
-        int64_t zxid = p->later.entries.items[i].zxid;
-
-        if (core_learner_txn(p->core, zxid, later_txn(p, i)) < 0) {
-            peer_die(p, ZAB_EXIT_COMMIT_MISMATCH, "cannot apply a transaction from the leader");
-            break;
-        }
-        core_committed(p->core, zxid);
-    }
-    later_forget(p);
-    if (role == CORE_LEARNER)
-        peer_done(p, (struct done){ .what = DONE_KEPT });
-}
-
 /* ---- effects ---- */
-
-struct claim {
-    struct VEC(struct ping_session) sessions;
-};
-
-static void claim_add(void *data, int64_t session_id, int32_t timeout_ms)
-{
-    struct claim *c = data;
-
-    VEC_PUSH(&c->sessions, ((struct ping_session){ session_id, timeout_ms }));
-}
 
 void handover_done(struct peer *p, const struct done *d)
 {
-    struct claim c = { 0 };
-
     if (d->what == DONE_MOVED) {
         zab_leader_moved(p->leader, d->conn, d->session_id);
     } else if (d->what == DONE_HELD && p->leader) {
@@ -178,9 +90,7 @@ void handover_done(struct peer *p, const struct done *d)
     } else if (d->what == DONE_HELD) {
         zab_learner_held(p->learner, !p->leaving);
     } else if (p->serving) {
-        core_each_connected(p->core, claim_add, &c);
-        zab_learner_claim(p->learner, c.sessions.items, c.sessions.len);
-        VEC_DONE(&c.sessions);
+        keep_claim(p);
     }
 }
 
@@ -208,7 +118,9 @@ bool handover_effect(struct peer *p, const struct zab_effect *e)
             peer_done(p, (struct done){ .what = DONE_MOVED, .conn = e->conn, .session_id = e->session_id });
         return true;
     case ZAB_MOVED:
-        if (p->serving)
+        if (e->session_id == ZAB_END_OF_CLAIMS)
+            p->claims_answered = true;
+        else if (p->serving)
             core_moved(p->core, e->session_id);
         return true;
     case ZAB_MAY_LEAVE:
@@ -223,20 +135,7 @@ bool handover_effect(struct peer *p, const struct zab_effect *e)
 
 int64_t handover_next_wake(const struct peer *p)
 {
-    return p->hand_over_to >= 0 ? 0 : p->kept ? p->kept_until_ms : INT64_MAX;
-}
-
-/* The next leader may be dead, or too few servers may have heard of it. */
-static void give_up_keeping(struct peer *p)
-{
-    log_warn("quorum", "leadership transfer timed out: starting an election");
-    peer_leave_core(p);
-    if (p->leader)
-        zab_leader_stop(p->leader);
-    else if (p->learner)
-        zab_learner_stop(p->learner);
-    else
-        p->stop.stop = ZAB_STOP_LOST; /* role_over comes, once the log is durable */
+    return p->hand_over_to >= 0 ? 0 : keep_next_wake(p);
 }
 
 void handover_poll(struct peer *p)
@@ -246,6 +145,4 @@ void handover_poll(struct peer *p)
     p->hand_over_to = -1;
     if (to >= 0)
         peer_hand_over(p, to);
-    if (p->kept && p->now_ms >= p->kept_until_ms)
-        give_up_keeping(p);
 }

@@ -8,6 +8,7 @@
  * peer_datadir.c the verdict on the data directory
  * peer_disk.c    epochs, log, window, recovery
  * peer_handover.c  another server takes over as planned
+ * peer_keep.c    clients stay connected between two roles
  * peer_trust.c   other ensembles, and disks that are older than they were
  * peer_info.c    figures */
 #ifndef PEER_INTERNAL_H
@@ -123,7 +124,12 @@ struct peer {
     bool holding;           /* clients' messages wait */
     bool kept;              /* between two roles, with clients connected */
     int64_t hand_over_to;   /* as a client asked; -1: nobody did */
-    int64_t kept_until_ms;  /* then an election takes the hand-over's place */
+    int64_t kept_until_ms;  /* then the clients are disconnected */
+    bool kept_planned;      /* kept through a hand-over, not through an election */
+    int64_t kept_epoch;     /* in which the kept clients were served last */
+    bool claims_answered;   /* learner: the leader knows our sessions, and logs it when one moves away */
+    int64_t contact_ms;     /* when the leader was heard last; on a leader, a quorum */
+    int64_t resumed_ms;     /* when this process last continued after a pause; 0: never */
     struct log_batch later; /* kept: transactions that count once the new leader serves */
     uint64_t rng;           /* of such delays */
     int64_t election_ms;    /* how long the last one took; -1: none yet */
@@ -214,15 +220,25 @@ struct buf config_shown(const struct peer *p); /* the list in /zookeeper/config;
 void config_show(struct peer *p, struct quorum_config *leaders);
 
 /* peer_handover.c */
-int32_t handover_request(void *peer, int64_t sid);   /* core_config.hand_over */
-void handover_keep(struct peer *p);                  /* a role ends by a hand-over */
-bool handover_defer(struct peer *p, struct buf txn); /* ZAB_REPLAY while kept. False: replay it now */
-void handover_drop(struct peer *p); /* no hand-over any more; the core is NONE: replays what was deferred */
-void handover_serve(struct peer *p, enum core_role role, int64_t epoch); /* kept: takes the new role */
-void handover_done(struct peer *p, const struct done *d);                /* HELD, KEPT, MOVED */
-bool handover_effect(struct peer *p, const struct zab_effect *e);        /* false: not one of those */
+int32_t handover_request(void *peer, int64_t sid);                /* core_config.hand_over */
+void handover_done(struct peer *p, const struct done *d);         /* HELD, KEPT, MOVED */
+bool handover_effect(struct peer *p, const struct zab_effect *e); /* false: not one of those */
 int64_t handover_next_wake(const struct peer *p);
 void handover_poll(struct peer *p);
+
+/* peer_keep.c */
+void keep_at_role_end(struct peer *p, enum zab_stop how); /* keeps the clients, or calls peer_leave_core */
+void keep_through_election(struct peer *p);               /* a role that serves is ending; does nothing if unsafe */
+bool keep_awaits_election(const struct peer *p);
+bool keep_defer(struct peer *p, struct buf txn); /* ZAB_REPLAY while kept. False: replay it now */
+/* The end of this server's history: of the tree, and of the transactions that are deferred. */
+int64_t peer_last_zxid(const struct peer *p);
+void keep_drop(struct peer *p); /* the core is NONE: replays what was deferred */
+bool keep_may_serve(const struct peer *p, int64_t epoch);
+void keep_serve(struct peer *p, enum core_role role, int64_t epoch); /* kept: takes the new role */
+void keep_claim(struct peer *p); /* a learner names its connected sessions, before it forwards a request */
+int64_t keep_next_wake(const struct peer *p);
+void keep_poll(struct peer *p); /* first in a turn, while polled_ms is the time of the last one */
 
 /* peer_trust.c */
 void trust_send(struct peer *p, int64_t sid, const struct notification *n);

@@ -17,7 +17,7 @@ void lead_begin(struct peer *p)
         .max_diff_syncs = (uint32_t)cfg->max_diff_syncs,
     };
 
-    p->applied_told = tree_last_zxid(p->tree);
+    p->applied_told = peer_last_zxid(p);
     p->leader = zab_leader_new(&opt);
     if (p->host.net->lead_start(p->net) < 0)
         lead_failed(p, "this server is not in the configuration");
@@ -127,6 +127,8 @@ static void send_snapshot(struct peer *p, const struct zab_effect *e)
 {
     struct snapshot_stream *st = x_calloc(1, sizeof(*st));
 
+    if (p->later.entries.len > 0) /* the snapshot has to hold them */
+        peer_leave_core(p);
     ASSERT(tree_last_zxid(p->tree) >= e->zxid);
     st->p = p;
     st->encoder = snap_encoder_new(p->tree, &(struct snapshot_locks){ .lock = no_tree_lock,

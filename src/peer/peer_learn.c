@@ -7,7 +7,7 @@
 static bool vote_covers_us(const struct peer *p)
 {
     struct vote v = election_vote(p->election);
-    struct vote ours = { .leader = INT64_MIN, .zxid = tree_last_zxid(p->tree), .peer_epoch = p->epochs.current };
+    struct vote ours = { .leader = INT64_MIN, .zxid = peer_last_zxid(p), .peer_epoch = p->epochs.current };
 
     return v.zxid > 0 && !vote_beats(ours, 1, v);
 }
@@ -17,7 +17,7 @@ static bool vote_covers_us(const struct peer *p)
  * hold, where a new log, which notes only its beginning, would not. */
 static bool needs_snapshot(const struct peer *p)
 {
-    return (peer_is_imported(p) || p->datadir.logs_missing) && tree_last_zxid(p->tree) > 0;
+    return (peer_is_imported(p) || p->datadir.logs_missing) && peer_last_zxid(p) > 0;
 }
 
 void learn_begin(struct peer *p, bool observer, int64_t leader_sid)
@@ -100,6 +100,7 @@ void learn_packet(void *data, const struct qpacket *q)
 
     if (!p->learner)
         return;
+    p->contact_ms = p->now_ms;
     zab_learner_packet(p->learner, q);
     learn_settle_pause(p);
 }

@@ -20,7 +20,7 @@ void peer_leave_core(struct peer *p)
     /* A snapshot that saw the uncommitted tail would bring it back after it was withdrawn
      * (ZOOKEEPER-1549). */
     p->host.snapper_hold(p->host.data);
-    handover_drop(p);
+    keep_drop(p);
 }
 
 static void peer_note_service(struct peer *p, enum core_role role)
@@ -42,11 +42,17 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
 
     ASSERT(!p->serving && !p->read_only);
     config_served(p, e->config);
-    bool kept = p->kept;
+    if (p->kept && !keep_may_serve(p, epoch))
+        peer_leave_core(p);
+    bool kept = p->kept, planned = kept && p->kept_planned;
     if (kept)
-        handover_serve(p, role, epoch);
+        keep_serve(p, role, epoch);
     else
         p->host.become(p->host.data, role, epoch);
+    p->claims_answered = false;
+    p->contact_ms = p->now_ms;
+    if (role == CORE_LEARNER && (kept || trust_is_told(p, p->follow_sid)))
+        peer_done(p, (struct done){ .what = DONE_KEPT });
     config_show(p, e->config); /* what came from the leader or the disk may show another one */
     p->host.snapper_release(p->host.data);
     election_set_peer_epoch(p->election, epoch);
@@ -59,10 +65,10 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
     peer_note_service(p, role);
     p->host.serving(p->host.data, true);
     p->vain_leads = p->vain_follows = 0;
-    if (kept) /* servers that come later get our last message first: it has to name the new leader */
+    if (planned) /* servers that come later get our last message first: it has to name the new leader */
         role_call_voters(p, true);
     log_info("quorum", "serving as %s in epoch %lld, %lld ms after %s began", as, (long long)epoch,
-             (long long)(p->now_ms - p->looking_ms), kept ? "the leadership transfer" : "the election");
+             (long long)(p->now_ms - p->looking_ms), planned ? "the leadership transfer" : "the election");
 }
 
 /* ---- looking for a leader ---- */
@@ -238,9 +244,9 @@ void role_look(struct peer *p)
         p->redial_ms = p->now_ms + REDIAL_MS;
     p->counts.looks++;
     p->handing_over = false;
-    log_info("quorum", "looking for a leader: last zxid 0x%llx, epoch %lld",
-             (unsigned long long)tree_last_zxid(p->tree), (long long)p->epochs.current);
-    election_start(p->election, tree_last_zxid(p->tree), p->epochs.current, p->now_ms);
+    log_info("quorum", "looking for a leader: last zxid 0x%llx, epoch %lld", (unsigned long long)peer_last_zxid(p),
+             (long long)p->epochs.current);
+    election_start(p->election, peer_last_zxid(p), p->epochs.current, p->now_ms);
 }
 
 enum { STAND_BACK_MIN_MS = 1000, STAND_BACK_MAX_MS = 20000 };
@@ -270,7 +276,8 @@ static void look_soon(struct peer *p)
     /* An observer of many may be told to leave the others time, so that they do not all come at once. */
     if (p->state == ZAB_OBSERVING)
         delay += peer_random_delay(p, p->host.cfg->observer_election_delay_ms);
-    peer_leave_core(p);
+    if (!keep_awaits_election(p))
+        peer_leave_core(p);
     if (delay == 0) {
         role_look(p);
         return;
@@ -313,7 +320,7 @@ struct zab_start peer_start(struct peer *p)
         .tick_ms = cfg->tick_ms,
         .init_limit = cfg->init_limit,
         .sync_limit = cfg->sync_limit,
-        .last_zxid = tree_last_zxid(p->tree),
+        .last_zxid = peer_last_zxid(p),
         .accepted_epoch = p->epochs.accepted,
         .current_epoch = p->epochs.current,
         .committed = p->committed,
@@ -357,7 +364,7 @@ static void role_begin(struct peer *p)
  * not yet behind them. They count, as after a restart at that moment; so does their epoch. */
 static void settle_epoch(struct peer *p)
 {
-    int64_t epoch = zxid_epoch(tree_last_zxid(p->tree));
+    int64_t epoch = zxid_epoch(peer_last_zxid(p));
 
     if (epoch > p->epochs.current)
         peer_write_epoch(p, STORAGE_EPOCH_CURRENT, epoch);
@@ -397,18 +404,14 @@ static void say_why_role_ends(const struct peer *p, const struct zab_effect *sto
     log_info("quorum", "%s: %s", what, stop->stop == ZAB_STOP_ASKED || !stop->text ? asked : stop->text);
 }
 
-/* The machine said how it ended; the tail of the log has been applied. A disk that hangs holds up
- * this server alone: it closes its connections, and does not vote until it knows what the disk
- * holds. */
+/* The machine said how it ended; the tail of the log has been applied or deferred. A disk that hangs
+ * holds up this server alone: it does not vote until it knows what the disk holds. */
 void role_end(struct peer *p)
 {
     struct zab_effect stop = p->stop;
 
     p->stopped = false;
-    if (stop.stop == ZAB_STOP_HANDOVER && p->serving && !p->ending)
-        handover_keep(p);
-    else
-        peer_leave_core(p);
+    keep_at_role_end(p, stop.stop);
     say_why_role_ends(p, &stop);
     if (stop.stop == ZAB_STOP_FATAL) {
         peer_die(p, stop.exit_code, stop.text ? stop.text : "the leader's transactions conflict with this server's");

@@ -131,7 +131,7 @@ static void warn_of_foreigner(const struct peer *p, int64_t sid, uint64_t ensemb
 
 static void compare_disk(struct peer *p, int64_t sid, int64_t had)
 {
-    if (had <= with_epoch(p, tree_last_zxid(p->tree)) || peer_is_newcomer(p) || !p->vouchers ||
+    if (had <= with_epoch(p, peer_last_zxid(p)) || peer_is_newcomer(p) || !p->vouchers ||
         election_state(p->election) != ZAB_LOOKING)
         return;
     log_warn("quorum",

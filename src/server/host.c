@@ -388,6 +388,15 @@ static void host_hand_over(void *data, enum core_role role, int64_t epoch)
     round_become(s->round, role, epoch, true);
 }
 
+static void host_keep_until(void *data, int64_t until_ms)
+{
+    struct server *s = data;
+
+    atomic_store(&s->keep_until_ms, until_ms == INT64_MAX ? 0 : until_ms);
+    for (uint32_t i = 0; i < s->net_count && until_ms != INT64_MAX; i++)
+        net_wake(&s->nets[i]);
+}
+
 static void host_serving(void *data, bool serving)
 {
     struct server *s = data;
@@ -488,6 +497,7 @@ int host_peer_new(struct server *s, struct failure *err)
         .drain = host_drain,
         .become = host_become,
         .hand_over = host_hand_over,
+        .keep_until = host_keep_until,
         .serving = host_serving,
     };
     int rc = host_load_credentials(s, err);

@@ -396,6 +396,22 @@ static void net_sweep(struct net *n)
     }
 }
 
+/* The core thread closes kept connections at their deadline, unless its disk blocks it. Pings must not be
+ * answered any longer then, because the sessions may expire elsewhere. */
+static void net_close_overdue(struct net *n)
+{
+    int64_t until_ms = atomic_load_explicit(&n->s->keep_until_ms, RELAXED);
+
+    if (LIKELY(until_ms == 0) || n->now_us / 1000 < until_ms)
+        return;
+    for (size_t i = 0; i < n->slots.len; i++) {
+        struct conn *c = n->slots.items[i];
+
+        if (c && (c->state == CONN_CONNECT || c->state == CONN_OPEN || c->state == CONN_ENDING))
+            conn_close_after_flush(n, c);
+    }
+}
+
 /* ---- a turn ---- */
 
 static void net_swap_outbox(struct net *n)
@@ -614,6 +630,7 @@ static void net_turn(struct net *n)
         net_take_fds(n);
     if (mail && n->index == 0)
         listen_take_move(n);
+    net_close_overdue(n);
     if (!n->quiescent)
         net_receive(n);
     net_execute(n, mail);
@@ -659,6 +676,7 @@ static void net_conn_event(struct net *n, struct conn *c, uint32_t events)
 static int net_timeout(struct net *n)
 {
     int64_t now = clock_mono_us() / 1000, due = n->next_sweep_ms;
+    int64_t keep_until_ms = atomic_load(&n->s->keep_until_ms);
 
     if ((n->ready.len > 0 && !n->quiescent) || n->fan_out.len > 0)
         return 0;
@@ -666,6 +684,8 @@ static int net_timeout(struct net *n)
         due = INT64_MAX;
     if (n->touched.len > 0)
         due = MIN(due, n->next_touch_ms);
+    if (keep_until_ms > n->now_us / 1000)
+        due = MIN(due, keep_until_ms);
     if (n->accept_again_ms > 0)
         due = MIN(due, n->accept_again_ms);
     return due == INT64_MAX ? -1 : (int)MAX(due - now, 0);

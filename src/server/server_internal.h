@@ -404,8 +404,9 @@ struct server {
     _Atomic int stop; /* enum stop_phase */
     _Atomic uint32_t quiet_nets;
     _Atomic bool serving;
-    _Atomic int role;    /* enum core_role, as of the last change */
-    _Atomic bool listed; /* see server_is_member */
+    _Atomic int64_t keep_until_ms; /* see peer_host.keep_until; 0: no limit */
+    _Atomic int role;              /* enum core_role, as of the last change */
+    _Atomic bool listed;           /* see server_is_member */
     struct leave_question leave;
     _Atomic bool dead;            /* server_fatal was called: nothing is committed any more */
     _Atomic int64_t applied_zxid; /* core_served_zxid: what ConnectRequests are compared with */

@@ -178,6 +178,6 @@ void zab_leader_moved(struct zab_leader *l, uint64_t conn, int64_t session_id)
 
     if (!p || p->state != PEER_LIVE || !(p->knows & QP_KNOWS_HANDOVER) || l->phase != ZAB_LEADER_SERVING)
         return;
-    sessions_packet(effects_packet(&l->fx), &(struct ping_session){ .session_id = session_id }, 1);
+    sessions_packet(effects_packet(&l->fx), &(struct ping_session){ session_id, QP_LOGS_MOVES }, 1);
     effects_send_scratch(&l->fx, conn);
 }

@@ -141,7 +141,8 @@ static void on_moved(struct zab_learner *l, const struct qpacket *p)
     struct ping_session s;
 
     while (ping_sessions_next(&r, &s))
-        effects_add(&l->fx, ZAB_MOVED)->session_id = s.session_id;
+        if (s.session_id != ZAB_END_OF_CLAIMS || s.timeout_ms == QP_LOGS_MOVES)
+            effects_add(&l->fx, ZAB_MOVED)->session_id = s.session_id;
     if (r.rc != 0)
         learner_lost(l, "malformed list of sessions");
 }

@@ -51,6 +51,10 @@ struct core;
  * their connections are closed. */
 enum core_role { CORE_STANDALONE, CORE_LEADER, CORE_LEARNER, CORE_NONE, CORE_READONLY };
 
+/* A leader logs an error transaction (SESSIONMOVED) with this cxid when a session leaves a learner for
+ * another server. */
+enum { CORE_MOVE_CXID = -1 };
+
 struct reconfig_request;
 
 struct core_config {
@@ -200,9 +204,9 @@ void core_snapshot_done(struct core *c, bool ok);
  * leader yet. The other roles have no epoch: 0. STANDALONE cannot be gone back to.
  * Under the write lock. */
 void core_become(struct core *c, enum core_role role, int64_t epoch, int64_t now_ms);
-/* From LEADER or LEARNER to LEADER or LEARNER, when another server leads by a planned hand-over. As
- * core_become, but connections stay open if nothing that came by them is unanswered: the history is
- * whole, and the connection's next request is served in the new role. */
+/* From LEADER or LEARNER to LEADER or LEARNER, in a planned hand-over or a short election. As
+ * core_become, but connections stay open if nothing that came by them is unanswered: the tree holds
+ * only what is committed, and the connection's next request is served in the new role. */
 void core_hand_over(struct core *c, enum core_role role, int64_t epoch, int64_t now_ms);
 /* LEARNER, after core_hand_over: the global sessions whose clients are still connected here. The new
  * leader has to hear of them before any request of theirs: a client may have gone to another server
@@ -214,6 +218,8 @@ bool core_claim(struct core *c, uint64_t peer, int64_t session_id);
 /* LEARNER: the leader says that the session's client has gone elsewhere: a connection that this
  * server still has for it is closed. */
 void core_moved(struct core *c, int64_t session_id);
+/* Closes the connections of sessions whose timeout is below timeout_ms. */
+void core_close_shorter_than(struct core *c, int64_t timeout_ms);
 enum core_role core_role(const struct core *c);
 /* A client that has seen this zxid has seen nothing that is missing here. Until the first write of an
  * epoch the leader answers with epoch << 32, which is above the last zxid of a LEARNER's tree. */

@@ -114,6 +114,9 @@ struct peer_host {
     void (*become)(void *data, enum core_role role, int64_t epoch);
     /* The same by core_hand_over: connections that wait for nothing stay open. */
     void (*hand_over)(void *data, enum core_role role, int64_t epoch);
+    /* Connections that are kept between two roles have to close at this time of now_ms, even if the peer's
+     * thread is blocked by its disk then. INT64_MAX: no limit. NULL: nobody is answered while it is blocked. */
+    void (*keep_until)(void *data, int64_t until_ms);
     /* May clients come in? */
     void (*serving)(void *data, bool serving);
 };

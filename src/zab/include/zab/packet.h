@@ -50,6 +50,9 @@ enum qp_type {
 };
 const char *qp_type_str(int32_t type); /* "PROPOSAL"; "?" when unknown; never NULL */
 
+/* In the place of the timeout in a leader's SESSIONS. Leaders that do not log moves of sessions send 0. */
+enum { QP_LOGS_MOVES = 1 };
+
 #define QP_PROTOCOL_VERSION 0x10000
 /* jute.maxbuffer + jute.maxbuffer.extrasize by default: the largest buffer or string in a packet. */
 #define QP_MAX_BUFFER_DEFAULT 2097150u

@@ -91,6 +91,10 @@ enum zab_effect_type {
     ZAB_MAY_LEAVE, /* learner: the leader's answer to zab_learner_ask_to_leave: valid */
 };
 
+/* A learner ends its claims with this session id. The leader refuses it like any unknown session, and the
+ * learner gets ZAB_MOVED for it only from a leader that logs moves of sessions. */
+enum { ZAB_END_OF_CLAIMS = 0 };
+
 enum zab_stop {
     ZAB_STOP_ASKED,      /* zab_*_stop was called */
     ZAB_STOP_LEADERSHIP, /* leader: no quorum follows, or none came in time */

@@ -1,0 +1,226 @@
+/* peer_keep.c - clients stay connected between two roles: through a leadership transfer or a short
+ * election.
+ *
+ * Kept       The role ends, but the core remains a learner without a leader. The tree holds committed
+ *            transactions only, so reads continue. Writes and connects wait (peer_holds_clients).
+ * Deferred   The uncommitted end of the log and the next leader's DIFF wait in `later`. Votes and the
+ *            sync count them (peer_last_zxid). When the next leader serves they are committed, and the
+ *            core applies them like any transaction, so watches fire in order.
+ * Moves      A client may have left for another server while a write of its old connection was still on
+ *            the way here. That write must not be executed. A move in the old epoch has left a
+ *            transaction of the session in the log (session_move), and the new leader reports a move in
+ *            its own epoch when this server claims its sessions. Nothing reveals a move in a third
+ *            epoch, or under a leader that does not log moves.
+ * Giving up  Whatever needs the tree to match the log (TRUNC, SNAP, a reconfiguration) calls
+ *            peer_leave_core, which closes all connections. So does the deadline. */
+#include "base/log.h"
+#include "peer_internal.h"
+
+enum {
+    KEEP_TRANSFER_MS = 2000, /* as long as several elections */
+    KEEP_ELECTION_MS = 1000,
+    LATER_BYTES = 8 << 20 /* of deferred transactions: a server that is further behind disconnects its clients */
+};
+
+static void keep_set_deadline(struct peer *p, int64_t until_ms)
+{
+    p->kept_until_ms = until_ms;
+    if (p->host.keep_until)
+        p->host.keep_until(p->host.data, until_ms);
+}
+
+static void keep_begin(struct peer *p, bool planned)
+{
+    ASSERT(p->serving && !p->kept);
+    p->deaf = true;
+    p->host.drain(p->host.data);
+    p->host.hand_over(p->host.data, CORE_LEARNER, 0); /* also the leader: from now on it expires no session */
+    p->serving = false;
+    p->holding = p->kept = true;
+    p->kept_planned = planned;
+    p->kept_epoch = p->epochs.current;
+    p->unserved_ms = p->now_ms;
+    keep_set_deadline(p, p->now_ms + (planned ? KEEP_TRANSFER_MS : KEEP_ELECTION_MS));
+}
+
+/* ---- the end of a role ---- */
+
+/* After a pause, old packets look like recent contact with the quorum. */
+static bool was_paused_lately(const struct peer *p)
+{
+    return p->resumed_ms != 0 && p->now_ms - p->resumed_ms < p->host.cfg->tick_ms + KEEP_ELECTION_MS;
+}
+
+/* Curator and kazoo trust a lock for as long as the connection answers, so the connection has to close
+ * before a leader elsewhere can expire the session. The leader has heard of the client's pings up to a tick
+ * before the last contact, and a client pings after a third of its timeout. */
+static int64_t shortest_safe_timeout_ms(const struct peer *p)
+{
+    return (p->now_ms - p->contact_ms + p->host.cfg->tick_ms + KEEP_ELECTION_MS) * 3 / 2;
+}
+
+void keep_through_election(struct peer *p)
+{
+    if (!p->serving || p->ending || p->seen || !(p->leader || p->claims_answered) || was_paused_lately(p))
+        return;
+    keep_begin(p, false);
+    core_close_shorter_than(p->core, shortest_safe_timeout_ms(p));
+    p->host.drain(p->host.data);
+}
+
+void keep_at_role_end(struct peer *p, enum zab_stop how)
+{
+    bool elects =
+        how == ZAB_STOP_LOST || how == ZAB_STOP_LEADERSHIP || how == ZAB_STOP_ASKED || how == ZAB_STOP_COUNTER;
+
+    if (how == ZAB_STOP_HANDOVER && p->serving && !p->ending) {
+        keep_begin(p, true);
+        return;
+    }
+    if (elects)
+        keep_through_election(p);
+    if (!elects || !keep_awaits_election(p))
+        peer_leave_core(p);
+}
+
+bool keep_awaits_election(const struct peer *p)
+{
+    return p->kept && !p->kept_planned;
+}
+
+/* ---- deferred transactions ---- */
+
+bool keep_defer(struct peer *p, struct buf txn)
+{
+    struct txn_header h;
+    struct rd r = rd_buf(txn);
+
+    txn_header_read(&r, NULL, &h);
+    if (r.rc != 0 || h.type == ZK_OP_RECONFIG || p->later.bytes.n + txn.n > LATER_BYTES)
+        return false;
+    struct log_entry entry = { h.zxid, p->later.bytes.n, txn.n };
+    wr_bytes(&p->later.bytes, txn.p, txn.n);
+    VEC_PUSH(&p->later.entries, entry);
+    return true;
+}
+
+int64_t peer_last_zxid(const struct peer *p)
+{
+    size_t count = p->later.entries.len;
+
+    return count > 0 ? p->later.entries.items[count - 1].zxid : tree_last_zxid(p->tree);
+}
+
+static struct buf later_txn(const struct peer *p, size_t i)
+{
+    return buf_of(p->later.bytes.p + p->later.entries.items[i].off, p->later.entries.items[i].len);
+}
+
+static void keep_end(struct peer *p)
+{
+    p->kept = false;
+    VEC_DONE(&p->later.entries);
+    wr_done(&p->later.bytes);
+    p->later = (struct log_batch){ 0 };
+    keep_set_deadline(p, INT64_MAX);
+}
+
+void keep_drop(struct peer *p)
+{
+    p->holding = p->kept = false;
+    for (size_t i = 0; i < p->later.entries.len; i++)
+        peer_replay(p, later_txn(p, i));
+    keep_end(p);
+}
+
+/* ---- the next role ---- */
+
+bool keep_may_serve(const struct peer *p, int64_t epoch)
+{
+    return p->kept_planned || (epoch == p->kept_epoch + 1 && (p->leader || trust_is_told(p, p->follow_sid)));
+}
+
+/* No kept connection has a request in flight, so a transaction of its session came by another server, or
+ * ends the session. */
+static void commit_deferred(struct peer *p, int64_t zxid, struct buf txn)
+{
+    struct txn_header h;
+    struct rd r = rd_buf(txn);
+
+    txn_header_read(&r, NULL, &h);
+    core_moved(p->core, h.client_id);
+    if (core_learner_txn(p->core, zxid, txn) < 0)
+        peer_die(p, ZAB_EXIT_COMMIT_MISMATCH, "cannot apply a transaction from the leader");
+    else
+        core_committed(p->core, zxid);
+}
+
+void keep_serve(struct peer *p, enum core_role role, int64_t epoch)
+{
+    for (size_t i = 0; i < p->later.entries.len; i++)
+        commit_deferred(p, p->later.entries.items[i].zxid, later_txn(p, i));
+    p->host.drain(p->host.data);
+    p->host.hand_over(p->host.data, role, epoch);
+    keep_end(p);
+}
+
+/* ---- claims ---- */
+
+struct claim {
+    struct VEC(struct ping_session) sessions;
+};
+
+static void claim_add(void *data, int64_t session_id, int32_t timeout_ms)
+{
+    struct claim *c = data;
+
+    VEC_PUSH(&c->sessions, ((struct ping_session){ session_id, timeout_ms }));
+}
+
+void keep_claim(struct peer *p)
+{
+    struct claim c = { 0 };
+
+    core_each_connected(p->core, claim_add, &c);
+    claim_add(&c, ZAB_END_OF_CLAIMS, 0);
+    zab_learner_claim(p->learner, c.sessions.items, c.sessions.len);
+    VEC_DONE(&c.sessions);
+}
+
+/* ---- time ---- */
+
+/* The next leader may be dead, or too few servers may have heard of it. */
+static void give_up_transfer(struct peer *p)
+{
+    log_warn("quorum", "leadership transfer timed out: starting an election");
+    peer_leave_core(p);
+    if (p->leader)
+        zab_leader_stop(p->leader);
+    else if (p->learner)
+        zab_learner_stop(p->learner);
+    else
+        p->stop.stop = ZAB_STOP_LOST; /* role_over comes, once the log is durable */
+}
+
+int64_t keep_next_wake(const struct peer *p)
+{
+    return p->kept ? p->kept_until_ms : INT64_MAX;
+}
+
+void keep_poll(struct peer *p)
+{
+    int32_t tick_ms = p->host.cfg->tick_ms;
+
+    if (p->serving && p->now_ms - p->polled_ms > tick_ms + KEEP_ELECTION_MS / 2) /* a role wakes every tick */
+        p->resumed_ms = p->now_ms;
+    if (p->serving && p->leader && !zab_leader_is_alone(p->leader))
+        p->contact_ms = p->polled_ms;
+    if (!p->kept || p->now_ms < p->kept_until_ms)
+        return;
+    if (p->kept_planned) {
+        give_up_transfer(p);
+        return;
+    }
+    log_info("quorum", "disconnecting clients: no leader within %d ms", KEEP_ELECTION_MS);
+    peer_leave_core(p);
+}
