@@ -10,6 +10,8 @@
  *   that is still on its way when the client has gone to another server must not come behind. */
 #include "check_internal.h"
 
+#include "core/core.h"
+
 #define NAME "history.acknowledged"
 
 struct acknowledged_check {
@@ -90,6 +92,8 @@ static void check_op(struct acknowledged_check *c, const struct hist_op *op)
 
 static bool may_come_from_nobody(const struct model_txn *t)
 {
+    if (t->cxid == CORE_MOVE_CXID)
+        return t->type == ZK_OP_ERROR;
     return t->cxid == 0 && (t->type == ZK_OP_CREATE_SESSION || t->type == ZK_OP_CLOSE_SESSION ||
                             t->type == ZK_OP_DELETE_CONTAINER || t->type == ZK_OP_ERROR);
 }

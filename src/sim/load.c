@@ -179,6 +179,8 @@ void load_begin(struct cluster *cl)
             .holders = i >= first_locker ? cl->holders : 0,
         };
 
+        if (i < first_locker && cfg.seed % 3 == 0) /* only long sessions stay connected through an election */
+            cfg.timeout_ms = 20 * cl->tick_ms;
         *u = (struct user){ .load = l, .id = i, .out = wr_init(0), .wake_us = SIM_NEVER };
         vnet_host_up(cl->net, cl->count + i, &ops, u);
         u->v = vclient_new(&cfg, cl->history, &io, cl->w->now_us);
