@@ -59,7 +59,7 @@ def lead(e, server):
 
 
 def test_curator_latch_keeps_its_leadership(build_dir, tmp_path):
-    """Server 1 loses every tie in an election, so it remains a follower."""
+    """The follower with the lowest id loses every tie in an election, so it remains a follower."""
     need_curator()
     java = javaclient.command(TOP / "tests/drivers/java/LatchHolder.java", tmp_path, javaclient.CURATOR_JARS)
     with Ensemble(build_dir, "qqq", PROPS) as e:
@@ -79,6 +79,8 @@ def test_curator_latch_keeps_its_leadership(build_dir, tmp_path):
 @pytest.mark.parametrize("props", [{}, {"localSessionsEnabled": "true"}], ids=["global", "local"])
 def test_sessions_and_watches_stay_on_every_kind_of_server(build_dir, props):
     with Ensemble(build_dir, "qqqQ", {**PROPS, **props}) as e:
+        for s in e.servers:  # a server without any transaction may be synced by a snapshot
+            assert client_of(s).call(rawzk.create(1, f"/before{s.myid}"))[2] == 0
         clients = [watcher_of(s, "/after") for s in e.servers if s is not e.leader()]
         kill_leader(e)
         with contextlib.closing(client_of(e.leader())) as writer:
