@@ -128,6 +128,7 @@ static const struct config_key keys[] = {
     { "metricsProvider.httpPort", K_P32, F(metrics_port), -1, 65535 },
     { "quoll.netThreads", K_I32, F(net_threads), 0, 64 },
     { "quoll.memoryInMb", K_I32, F(memory_mb), 0, INT32_MAX },
+    { "quoll.leaderTimeoutMs", K_I32, F(leader_timeout_ms), 0, 3600000 },
 
     { "server.*", K_MEMBER },
     { "group*", K_MEMBER },

@@ -37,6 +37,7 @@ void server_config_init(struct server_config *cfg)
         .connect_fill_ms = 1,
         .connect_fill_count = 1,
         .fsync_warn_ms = 1000,
+        .leader_timeout_ms = 400,
         .standalone_enabled = true,
         .observer_log = true,
         .leader_serves = true,

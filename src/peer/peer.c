@@ -19,7 +19,7 @@ static void on_notification(void *data, int64_t sid, const struct notification *
 
     if (p->draining)
         return; /* nothing to say before the disk has answered: neither the old vote nor a new one */
-    if (trust_hear(p, sid, n))
+    if (trust_hear(p, sid, n) && !heartbeats_receive(p, sid, n))
         election_receive(p->election, sid, n, p->now_ms);
 }
 
@@ -72,6 +72,7 @@ int peer_new(const struct peer_host *host, struct tree *tree, struct peer **ret,
         return rc;
     }
     peer_fill_window(p);
+    heartbeats_init(p);
     p->election = election_new(&(struct election_options){ .my_sid = p->my_sid,
                                                            .role = me ? me->role : MEMBER_PARTICIPANT,
                                                            .quorum = { cfg->multi_address, cfg->standalone_enabled },
@@ -96,6 +97,7 @@ void peer_free(struct peer *p)
     p->learner = NULL;
     snap_decoder_free(p->decoder);
     election_free(p->election);
+    liveness_free(p->liveness);
     zab_window_free(p->window);
     quorum_config_unref(p->committed);
     quorum_config_unref(p->seen);
@@ -300,6 +302,7 @@ int64_t peer_next_wake(const struct peer *p)
     if (p->follow_due_ms != 0)
         wake = MIN(wake, p->follow_due_ms);
     wake = MIN(wake, MIN(role_next_wake(p), handover_next_wake(p)));
+    wake = MIN(wake, liveness_next_wake(p->liveness));
     return MIN(wake, peer_log_next_wake(p));
 }
 
@@ -314,6 +317,7 @@ void peer_poll(struct peer *p)
 {
     p->now_ms = p->host.now_ms(p->host.data);
     keep_poll(p);
+    liveness_tick(p->liveness, p->now_ms);
     peer_watch_log(p);
     role_poll(p);
     handover_poll(p);
@@ -330,6 +334,7 @@ void peer_poll(struct peer *p)
     if (p->learner)
         zab_learner_tick(p->learner, p->now_ms);
     p->host.net->run(p->net, p->now_ms);
+    heartbeats_poll(p);
     election_tick(p->election, p->now_ms, p->host.net->election_queue_empty(p->net));
 }
 
@@ -341,7 +346,9 @@ bool peer_step(struct peer *p)
         role_over(p);
         any = true;
     }
-    return role_elect(p) || any;
+    any |= role_elect(p);
+    (void)heartbeats_send(p); /* after the votes: the last message to a server must have the newest one */
+    return any;
 }
 
 void peer_persisted(struct peer *p, int64_t zxid)

@@ -288,6 +288,7 @@ void config_seen(struct peer *p, struct quorum_config *c)
         log_info("quorum", "a new configuration is proposed: version %llx", (unsigned long long)c->version);
     else
         log_info("quorum", "the proposed configuration was withdrawn");
+    heartbeats_before_disk(p);
     if (p->host.config_seen)
         p->host.config_seen(p->host.data, seen);
     set_configs(p, p->committed, seen);
@@ -316,6 +317,7 @@ static void install(struct peer *p, struct quorum_config *c)
              c->voters.len, c->observers.len);
     set_configs(p, c, p->seen && p->seen->version > c->version ? p->seen : NULL);
     peer_datadir_event(p, DATADIR_ON_SAVE, c);
+    heartbeats_before_disk(p);
     if (p->host.config_active)
         p->host.config_active(p->host.data, c);
     if (p->host.config_seen && !p->seen)

@@ -42,6 +42,7 @@ void peer_datadir_event(struct peer *p, enum datadir_event event, struct quorum_
     p->datadir = datadir_after(p->datadir, event);
     if (!p->datadir.rewrite)
         return;
+    heartbeats_before_disk(p);
     p->host.remember(p->host.data, p->datadir.state, served, &p->known);
     p->vouchers = p->datadir.confirm ? quorum_config_ref(peer_is_newcomer(p) ? before : served) : NULL;
     quorum_config_unref(before);

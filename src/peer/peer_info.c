@@ -223,6 +223,7 @@ void peer_info(const struct peer *p, struct peer_info *ret)
         .config_text = (const char *)p->committed->text.p,
         .leading = p->leader && p->serving,
         .election_time_ms = p->election_ms,
+        .leader_timeout_ms = liveness_timeout_ms(p->liveness),
         .diff_count = p->counts.diff_count,
         .counts = p->counts,
     };

@@ -9,6 +9,7 @@
  * peer_disk.c    epochs, log, window, recovery
  * peer_handover.c  another server takes over as planned
  * peer_keep.c    clients stay connected between two roles
+ * peer_liveness.c  heartbeats: a silent leader or quorum ends the role
  * peer_trust.c   other ensembles, and disks that are older than they were
  * peer_info.c    figures */
 #ifndef PEER_INTERNAL_H
@@ -16,6 +17,7 @@
 
 #include "peer/peer.h"
 #include "zab/election.h"
+#include "zab/liveness.h"
 #include "zab/zab.h"
 
 enum {
@@ -70,6 +72,7 @@ struct peer {
     struct core *core; /* from peer_begin on, as the network */
     struct qnet *net;
     struct election *election;
+    struct liveness *liveness;
     struct zab_window *window;
     struct quorum_config *committed, *seen; /* references; seen: NULL when nothing is proposed */
     struct quorum_config *asked;            /* a reference: what the last reconfig request made */
@@ -239,6 +242,15 @@ void keep_serve(struct peer *p, enum core_role role, int64_t epoch); /* kept: ta
 void keep_claim(struct peer *p); /* a learner names its connected sessions, before it forwards a request */
 int64_t keep_next_wake(const struct peer *p);
 void keep_poll(struct peer *p); /* first in a turn, while polled_ms is the time of the last one */
+
+/* peer_liveness.c */
+void heartbeats_init(struct peer *p);
+/* Any notification. True: it is only a heartbeat, and not for the election. */
+bool heartbeats_receive(struct peer *p, int64_t sid, const struct notification *n);
+void heartbeats_poll(struct peer *p); /* once a turn, after the sockets */
+bool heartbeats_send(struct peer *p); /* true: there were some */
+/* Call before this thread uses the disk while it may serve, so that a slow disk is not taken for silence. */
+void heartbeats_before_disk(struct peer *p);
 
 /* peer_trust.c */
 void trust_send(struct peer *p, int64_t sid, const struct notification *n);

@@ -147,6 +147,7 @@ static void lead_read_log(struct peer *p, const struct zab_effect *e)
 {
     struct log_job job = { .conn = e->conn, .from = e->zxid, .to = e->to_zxid, .looking = !e->required };
 
+    heartbeats_before_disk(p);
     if (!e->required && !peer_log_affordable(p, e->zxid)) {
         peer_done(p, (struct done){ .what = DONE_LOG_END, .conn = e->conn, .rc = RC_UNAVAIL });
         return;
@@ -225,6 +226,7 @@ void lead_read_logs(struct peer *p)
         uint64_t conn = p->logs.items[i].conn;
         if (!log_job_ready(p, &p->logs.items[i]))
             continue;
+        heartbeats_before_disk(p);
         int rc = log_job_slice(p, &p->logs.items[i]);
         if (rc == 1)
             continue;

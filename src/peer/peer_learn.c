@@ -101,6 +101,7 @@ void learn_packet(void *data, const struct qpacket *q)
     if (!p->learner)
         return;
     p->contact_ms = p->now_ms;
+    liveness_traffic(p->liveness, p->follow_sid, p->now_ms);
     zab_learner_packet(p->learner, q);
     learn_settle_pause(p);
 }

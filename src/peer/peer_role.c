@@ -57,6 +57,7 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
     p->host.snapper_release(p->host.data);
     election_set_peer_epoch(p->election, epoch);
     p->serving = true;
+    liveness_begin(p->liveness, p->leader ? p->my_sid : p->follow_sid);
     p->redial_ms = 0;
     p->deaf = false; /* a snapshot in a hand-over has ended the core's role, but not ours */
     p->handing_over = p->holding = false;
@@ -327,6 +328,7 @@ struct zab_start peer_start(struct peer *p)
         .last_seen = p->seen,
         .vouchers = p->vouchers,
         .leaving = p->leaving,
+        .heartbeats = cfg->leader_timeout_ms > 0,
         .newcomer = peer_is_newcomer(p),
         .imported = peer_is_imported(p),
         .may_begin = peer_is_imported(p) && p->datadir.marked,
@@ -411,6 +413,7 @@ void role_end(struct peer *p)
     struct zab_effect stop = p->stop;
 
     p->stopped = false;
+    liveness_end(p->liveness);
     keep_at_role_end(p, stop.stop);
     say_why_role_ends(p, &stop);
     if (stop.stop == ZAB_STOP_FATAL) {

@@ -48,6 +48,8 @@ void trust_send(struct peer *p, int64_t sid, const struct notification *n)
     full.ensemble = p->known.ensemble;
     full.reached = p->serving && !p->unlogged ? with_epoch(p, MIN(tree_last_zxid(p->tree), p->persisted)) : 0;
     full.yours = has_our_id(p, sid) ? p->known.reached[sid] : 0;
+    full.heartbeat =
+        liveness_stamp(p->liveness, sid, n->heartbeat.kind == HEARTBEAT_ABSENT ? HEARTBEAT_VOTE : n->heartbeat.kind);
     p->host.net->election_send(p->net, sid, &full);
 }
 

@@ -496,6 +496,18 @@ static void each_server(struct qnet *q, void (*fn)(struct qnet *q, struct qserve
     VEC_DONE(&all);
 }
 
+static void flush_one(struct qnet *q, struct qserver *s)
+{
+    (void)q;
+    if (s->conn && s->conn->out.bytes > 0)
+        qconn_flush(s->conn, false);
+}
+
+void qnet_election_flush(struct qnet *q)
+{
+    each_server(q, flush_one);
+}
+
 static void restart_one(struct qnet *q, struct qserver *s)
 {
     struct qconn *c = s->conn, *greeting = s->greeting;

@@ -410,6 +410,7 @@ static const struct peer_net host_net = {
     .next_wake = qnet_next_wake,
     .set_configs = qnet_set_configs,
     .election_send = qnet_election_send,
+    .election_flush = qnet_election_flush,
     .election_connect_all = qnet_election_connect_all,
     .election_connected = qnet_election_connected,
     .election_queue_empty = qnet_election_queue_empty,

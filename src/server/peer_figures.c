@@ -33,6 +33,8 @@ static void put_figures(const struct peer_info *info, const struct monitor *m, s
         { "max_proposal_size", c->max_proposal_size, info->leading },
         { "last_election_time", info->election_time_ms, info->election_time_ms >= 0 },
         { "looking_count", (int64_t)c->looks, true },
+        { "leader_timeout_ms", info->leader_timeout_ms, true },
+        { "heartbeat_timeout_count", (int64_t)c->heartbeat_timeouts, true },
         { "snap_count", (int64_t)c->snap_count, true },
         { "diff_count", (int64_t)info->diff_count, true },
         { "quit_leading_due_to_disloyal_voter", (int64_t)c->disloyal, true },

@@ -395,7 +395,7 @@ static bool read_election(struct qnet *q, struct vqconn *c)
     }
     c->in.off += used;
     rc = notification_decode(payload, &n);
-    if (rc == 0)
+    if (rc == 0 && (n.heartbeat.kind <= HEARTBEAT_VOTE || n.heartbeat.suspects)) /* heartbeats would hide the rest */
         world_line(q->opt.w, SIM_LINE_MESSAGE, c->sid, q->opt.my_sid, "%s, for server %lld at 0x%llx, round %lld",
                    zab_state_str(n.state), (long long)n.leader, (unsigned long long)n.zxid, (long long)n.round);
     if (rc == 0)
@@ -782,6 +782,13 @@ static void q_flush(struct qnet *q)
         vqconn_flush(q, q->conns.items[i]);
 }
 
+static void q_election_flush(struct qnet *q)
+{
+    for (size_t i = 0; i < q->servers.len; i++)
+        if (q->servers.items[i]->conn)
+            vqconn_flush(q, q->servers.items[i]->conn);
+}
+
 /* ---- the turn ---- */
 
 static void take_accepted(struct qnet *q)
@@ -928,6 +935,7 @@ const struct peer_net vquorum_net = {
     .next_wake = q_next_wake,
     .set_configs = q_set_configs,
     .election_send = q_election_send,
+    .election_flush = q_election_flush,
     .election_connect_all = q_election_connect_all,
     .election_connected = q_election_connected,
     .election_queue_empty = q_election_queue_empty,

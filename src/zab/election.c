@@ -699,6 +699,11 @@ void election_tell(struct election *e, int64_t sid)
     send_vote(e, sid, e->vote);
 }
 
+struct notification election_notification(const struct election *e)
+{
+    return notification_of(e, e->vote);
+}
+
 bool election_may_vote(const struct election *e)
 {
     return e->may_vote;

@@ -104,7 +104,7 @@ void hello_encode(struct wr *w, const struct hello *h)
 
 /* ---- frames and notifications ---- */
 
-enum { TOLD_LEN = 40 };
+enum { TOLD_LEN = 40, HEARTBEAT_LEN = 22 };
 
 const char *zab_state_str(enum zab_state s)
 {
@@ -129,6 +129,30 @@ int election_frame_decode(const uint8_t *in, size_t len, struct buf *ret_payload
         return RC_SHORT;
     *ret_payload = buf_of(in + 4, (size_t)n);
     return 0;
+}
+
+static struct heartbeat heartbeat_read(struct rd *r)
+{
+    struct heartbeat h;
+    uint8_t kind = rd_u8(r);
+
+    h.kind = kind == HEARTBEAT_REQUEST || kind == HEARTBEAT_RESPONSE ? (enum heartbeat_kind)kind : HEARTBEAT_VOTE;
+    h.suspects = rd_u8(r) & 1;
+    h.timeout_ms = rd_i32(r);
+    h.sent_ms = rd_i64(r);
+    h.echo_ms = rd_i64(r);
+    if (h.timeout_ms < 0 || h.sent_ms < 0 || h.echo_ms < 0)
+        return (struct heartbeat){ HEARTBEAT_ABSENT };
+    return h;
+}
+
+static void heartbeat_write(struct wr *w, const struct heartbeat *h)
+{
+    wr_u8(w, (uint8_t)h->kind);
+    wr_u8(w, h->suspects);
+    wr_i32(w, h->timeout_ms);
+    wr_i64(w, h->sent_ms);
+    wr_i64(w, h->echo_ms);
 }
 
 int notification_decode(struct buf payload, struct notification *ret)
@@ -159,6 +183,8 @@ int notification_decode(struct buf payload, struct notification *ret)
         n.ensemble = rd_u64(&r);
         n.reached = rd_i64(&r);
         n.yours = rd_i64(&r);
+        if (rd_left(&r) >= HEARTBEAT_LEN)
+            n.heartbeat = heartbeat_read(&r);
     }
     if (r.rc != 0)
         return RC_MALFORMED;
@@ -187,6 +213,8 @@ void notification_frame(struct wr *w, const struct notification *n)
         wr_u64(w, n->ensemble);
         wr_i64(w, n->reached);
         wr_i64(w, n->yours);
+        if (n->heartbeat.kind != HEARTBEAT_ABSENT)
+            heartbeat_write(w, &n->heartbeat);
     }
     if (w->rc == 0 && w->n - at - 4 > ELECTION_FRAME_MAX)
         w->rc = RC_TOOBIG;

@@ -389,6 +389,11 @@ void zab_leader_stop(struct zab_leader *l)
     leader_end(l, ZAB_STOP_ASKED, "stop requested");
 }
 
+void zab_leader_give_up(struct zab_leader *l, const char *why)
+{
+    leader_end(l, ZAB_STOP_LEADERSHIP, why);
+}
+
 /* ---- time ---- */
 
 static void check_peer_times(struct zab_leader *l)
@@ -542,6 +547,22 @@ size_t zab_leader_peers(const struct zab_leader *l, struct zab_peer_stats *ret, 
                                           .last_heard_ms = p->last_heard_ms };
     }
     return l->peers.len;
+}
+
+bool zab_leader_all_know(const struct zab_leader *l, int32_t flag)
+{
+    for (size_t i = 0; i < l->peers.len; i++)
+        if (l->peers.items[i]->state != PEER_NEW && !(l->peers.items[i]->knows & flag))
+            return false;
+    return true;
+}
+
+int64_t zab_leader_heard_ms(const struct zab_leader *l, int64_t sid)
+{
+    for (size_t i = 0; i < l->peers.len; i++)
+        if (l->peers.items[i]->sid == sid)
+            return l->peers.items[i]->last_heard_ms;
+    return 0;
 }
 
 static void check_peer(const struct zab_leader *l, const struct leader_peer *p)

@@ -31,12 +31,10 @@ int zab_leader_may_hand_over(const struct zab_leader *l, int64_t to)
 
     if (l->phase != ZAB_LEADER_SERVING || l->handing_over || l->handed_over || l->seen)
         return RC_BUSY;
-    for (size_t i = 0; i < l->peers.len; i++) {
-        const struct leader_peer *p = l->peers.items[i];
-        if (p->state != PEER_NEW && !(p->knows & QP_KNOWS_HANDOVER))
-            return RC_UNSUPPORTED;
-        any |= may_succeed(l, p, to);
-    }
+    if (!zab_leader_all_know(l, QP_KNOWS_HANDOVER))
+        return RC_UNSUPPORTED;
+    for (size_t i = 0; i < l->peers.len; i++)
+        any |= may_succeed(l, l->peers.items[i], to);
     return any ? 0 : RC_NOTFOUND;
 }
 

@@ -80,6 +80,11 @@ void zab_learner_stop(struct zab_learner *l)
     learner_end(l, ZAB_STOP_ASKED, 0, "stop requested");
 }
 
+void zab_learner_give_up(struct zab_learner *l, const char *why)
+{
+    learner_lost(l, why);
+}
+
 void zab_learner_closed(struct zab_learner *l)
 {
     learner_lost(l, "connection lost");
@@ -289,7 +294,8 @@ void zab_learner_opened(struct zab_learner *l)
     struct learner_info info = { .sid = learner_start_of(l)->my_sid,
                                  .protocol_version = QP_PROTOCOL_VERSION,
                                  .config_version = l->committed->version,
-                                 .knows = QP_KNOWS_HANDOVER | (learner_start_of(l)->leaving ? QP_IS_LEAVING : 0),
+                                 .knows = QP_KNOWS_HANDOVER | (learner_start_of(l)->leaving ? QP_IS_LEAVING : 0) |
+                                          (learner_start_of(l)->heartbeats ? QP_KNOWS_HEARTBEATS : 0),
                                  .ensemble = learner_start_of(l)->ensemble,
                                  .had_zxid = hidden_zxid(l) };
 

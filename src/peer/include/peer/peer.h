@@ -79,8 +79,9 @@ struct peer_counts {
     uint64_t diff_count; /* learners sent transactions instead; in epochs that we led before */
     uint64_t proposals_received, commits_received;                    /* as a learner */
     int64_t last_proposal_size, min_proposal_size, max_proposal_size; /* as a leader, of this epoch; -1: none */
-    uint64_t disloyal;      /* leads given up because a voter looked again: leader.maxTimeToWaitForEpoch */
-    uint64_t revalidations; /* learners' clients that went on with their sessions, as a leader */
+    uint64_t disloyal;           /* leads given up because a voter looked again: leader.maxTimeToWaitForEpoch */
+    uint64_t heartbeat_timeouts; /* roles that ended because the leader, or the quorum, was silent */
+    uint64_t revalidations;      /* learners' clients that went on with their sessions, as a leader */
     /* How long things took, in ms. */
     struct figure_summary election, sync /* of a learner, from its choice to its service */, unavailable,
         leader_unavailable;
@@ -113,7 +114,8 @@ struct peer_info {
     size_t outstanding, pending_syncs;
     uint64_t diff_count; /* all of them */
     int64_t leader_uptime_ms;
-    int64_t election_time_ms; /* of the last election; -1: none yet */
+    int64_t election_time_ms;  /* of the last election; -1: none yet */
+    int64_t leader_timeout_ms; /* the silence that ends the role; 0: syncLimit alone applies */
     struct peer_counts counts;
 };
 void peer_info(const struct peer *p, struct peer_info *ret);

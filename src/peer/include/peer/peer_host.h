@@ -34,6 +34,7 @@ struct peer_net {
     void (*set_configs)(struct qnet *q, struct quorum_config *committed, struct quorum_config *last_seen);
 
     void (*election_send)(struct qnet *q, int64_t sid, const struct notification *n);
+    void (*election_flush)(struct qnet *q);
     void (*election_connect_all)(struct qnet *q);
     bool (*election_connected)(const struct qnet *q, int64_t sid);
     bool (*election_queue_empty)(const struct qnet *q);

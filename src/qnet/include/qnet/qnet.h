@@ -126,6 +126,8 @@ void qnet_set_configs(struct qnet *q, struct quorum_config *committed, struct qu
  * there is no connection. Sent once more on every new connection until another replaces it. Unknown
  * servers without a connection: dropped. */
 void qnet_election_send(struct qnet *q, int64_t sid, const struct notification *n);
+/* As qnet_flush, for the election connections alone. */
+void qnet_election_flush(struct qnet *q);
 /* Tries once to reach each voter of both configurations that has no connection to us; the caller repeats it. At most one
  * attempt per server runs at a time. */
 void qnet_election_connect_all(struct qnet *q);

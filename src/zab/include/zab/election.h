@@ -121,6 +121,8 @@ int64_t election_next_wake(const struct election *e); /* ELECTION_NEVER while no
 void election_set_standing(struct election *e, enum election_standing standing);
 /* Tells sid where we are, unasked. */
 void election_tell(struct election *e, int64_t sid);
+/* What election_tell would send; borrows the configuration's text. */
+struct notification election_notification(const struct election *e);
 /* Does its vote count in the election under way, or the last one? */
 bool election_may_vote(const struct election *e);
 /* For a newcomer that looks for a leader: adds to *ret the other voters that it has not heard from

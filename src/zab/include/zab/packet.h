@@ -92,8 +92,9 @@ static inline struct rd qp_data_rd(struct jbuf data)
  * version of the learner's configuration; what is missing is 0 (protocol version: 1). Null data: an
  * anonymous learner. Behind that Quoll's servers say what else they know; Apache's leader does not
  * read so far. */
-#define QP_KNOWS_HANDOVER 1
-#define QP_IS_LEAVING     2 /* it is about to stop: the others cannot count on it */
+#define QP_KNOWS_HANDOVER   1
+#define QP_IS_LEAVING       2 /* it is about to stop: the others cannot count on it */
+#define QP_KNOWS_HEARTBEATS 4 /* see liveness.h */
 struct learner_info {
     bool anonymous; /* no sid: the leader assigns -1, -2, ... */
     int64_t sid;
@@ -189,6 +190,21 @@ void hello_encode(struct wr *w, const struct hello *h);
 enum zab_state { ZAB_LOOKING = 0, ZAB_FOLLOWING = 1, ZAB_LEADING = 2, ZAB_OBSERVING = 3 };
 const char *zab_state_str(enum zab_state s); /* "looking" ... */
 
+/* The end of a notification between servers that detect silence by heartbeats (liveness.h). */
+enum heartbeat_kind {
+    HEARTBEAT_ABSENT = 0, /* the sender is Apache ZooKeeper or an older Quoll, or has them turned off */
+    HEARTBEAT_VOTE = 1,   /* an ordinary notification; so is any unknown kind */
+    HEARTBEAT_REQUEST = 2,
+    HEARTBEAT_RESPONSE = 3,
+};
+struct heartbeat {
+    enum heartbeat_kind kind;
+    bool suspects;      /* the sender has not heard its leader within the timeout */
+    int32_t timeout_ms; /* the least silence that the sender is to be allowed; 0 from a leader: syncLimit applies */
+    int64_t sent_ms;    /* by the sender's clock */
+    int64_t echo_ms;    /* sent_ms of the last message that the sender has received from the receiver */
+};
+
 struct notification {
     enum zab_state state; /* the sender's */
     int64_t leader, zxid; /* of the vote */
@@ -199,10 +215,11 @@ struct notification {
     /* What Quoll's servers say behind that; Apache's do not read so far. false: it was not there, or
      * is not to be sent */
     bool told;
-    int64_t from, to;  /* ids. An address may lead to another server than the one that it is listed for */
-    uint64_t ensemble; /* number of the sender's; 0: it has none yet. See peer_trust.c */
-    int64_t reached;   /* a zxid up to which the sender has all that was committed on its disk; 0: not said */
-    int64_t yours;     /* the last such zxid that the receiver told the sender; 0: none */
+    int64_t from, to;           /* ids. An address may lead to another server than the one that it is listed for */
+    uint64_t ensemble;          /* number of the sender's; 0: it has none yet. See peer_trust.c */
+    int64_t reached;            /* a zxid up to which the sender has all that was committed on its disk; 0: not said */
+    int64_t yours;              /* the last such zxid that the receiver told the sender; 0: none */
+    struct heartbeat heartbeat; /* only if `told` */
 };
 /* The frame at the start of the input: RC_SHORT as above; RC_MALFORMED: length <= 0; RC_TOOBIG:
  * over ELECTION_FRAME_MAX: drop the connection. */

@@ -143,6 +143,7 @@ struct zab_start {
      * quorum of them with their data: what the others have lost may have been committed */
     struct quorum_config *vouchers;
     bool leaving;                 /* this server is about to stop */
+    bool heartbeats;              /* this server takes part in liveness.h */
     bool newcomer;                /* our own history is not whole: it vouches for no leader's */
     bool imported;                /* a newcomer whose history no ensemble has served: every member's counts more */
     bool may_begin;               /* a newcomer may lead without word from all voters: an operator said so */
@@ -176,6 +177,10 @@ void zab_leader_tick(struct zab_leader *l, int64_t now_ms);
 int64_t zab_leader_next_wake(const struct zab_leader *l);
 /* Gives up: effects end in ZAB_STOP, before it ZAB_REPLAY for what was appended and not committed. */
 void zab_leader_stop(struct zab_leader *l);
+void zab_leader_give_up(struct zab_leader *l, const char *why); /* the same as ZAB_STOP_LEADERSHIP; why: static */
+/* Has every learner that has introduced itself announced this QP_KNOWS_* flag? */
+bool zab_leader_all_know(const struct zab_leader *l, int32_t flag);
+int64_t zab_leader_heard_ms(const struct zab_leader *l, int64_t sid); /* its last packet; 0: it is not connected */
 
 /* The ensemble has got an identity. Learners of others are refused from now on. */
 void zab_leader_set_ensemble(struct zab_leader *l, uint64_t ensemble);
@@ -285,6 +290,7 @@ void zab_learner_free(struct zab_learner *l);
 void zab_learner_tick(struct zab_learner *l, int64_t now_ms);
 int64_t zab_learner_next_wake(const struct zab_learner *l);
 void zab_learner_stop(struct zab_learner *l);
+void zab_learner_give_up(struct zab_learner *l, const char *why); /* as ZAB_STOP_LOST; why: static */
 
 void zab_learner_opened(struct zab_learner *l);
 /* May the next packet be given? False while the machine waits for its disk: leave the bytes in the

@@ -1,0 +1,65 @@
+/* liveness.h - detects a silent leader, or a leader's silent quorum, long before syncLimit.
+ *
+ * Protocol   Heartbeats are notifications on the election connections, where no proposal or snapshot
+ *            is queued before them. A serving learner sends its leader a request eight times per
+ *            timeout, and every request gets a response at once. When the leader is silent, the
+ *            learner sends its requests to all voters (a pre-vote). It leaves once a quorum has
+ *            responded that it has no contact with that leader either. A leader steps down when it
+ *            has heard no quorum of followers for the timeout.
+ * Timeout    The largest of: the configured one, doubled after repeated elections; three times the
+ *            longest recent round trip or pause of this process; the timeout that the other server
+ *            asks for. Time in which this process did not run is nobody's silence.
+ * Safety     The only outcome is that a role ends early, which Zab allows at any moment.
+ * Use        liveness_tick first in every turn, then the events, then liveness_check; then send
+ *            what liveness_next_message names. Every notification carries liveness_stamp.
+ * Threading  One caller at a time: the core thread.
+ * Units      *_ms is milliseconds of this server's monotonic clock. */
+#ifndef ZAB_LIVENESS_H
+#define ZAB_LIVENESS_H
+
+#include "zab/packet.h"
+#include "zab/quorum.h"
+
+enum { LIVENESS_TIMEOUT_MIN_MS = 100 };
+
+struct liveness;
+
+struct liveness_options {
+    int64_t my_sid;
+    int64_t timeout_ms; /* 0: off, and others take this server for one without heartbeats. Else at least the minimum */
+    int64_t max_ms;     /* the timeout does not grow beyond this */
+    int64_t busy_ms;    /* the timeout that this server asks for while it may wait for its disk */
+};
+
+struct liveness *liveness_new(const struct liveness_options *opt, int64_t now_ms);
+void liveness_free(struct liveness *l); /* NULL is fine */
+
+/* This server serves from now on; leader_sid is its own id if it leads. */
+void liveness_begin(struct liveness *l, int64_t leader_sid);
+void liveness_end(struct liveness *l);
+
+void liveness_tick(struct liveness *l, int64_t now_ms);
+int64_t liveness_next_wake(const struct liveness *l);
+
+/* Any notification of sid. */
+void liveness_receive(struct liveness *l, int64_t sid, const struct notification *n);
+/* A packet of sid arrived on a quorum connection at that time. */
+void liveness_traffic(struct liveness *l, int64_t sid, int64_t at_ms);
+/* For a leader: do all connected learners send heartbeats? One that does not would stay with a replaced
+ * leader until syncLimit, while the next leader expires the sessions of its clients. */
+void liveness_set_supported(struct liveness *l, bool by_all_learners);
+/* This thread is about to wait for the disk. The servers that time it must get their messages before. */
+void liveness_busy(struct liveness *l);
+
+bool liveness_is_due(const struct liveness *l); /* has liveness_check anything to do? */
+/* True: the role must end, because the leader (or the leader's quorum) is silent. */
+bool liveness_check(struct liveness *l, struct quorum_view view);
+
+/* Takes a server that is to get a notification now, with a stamp of that kind. False: there is none. */
+bool liveness_next_message(struct liveness *l, int64_t *ret_sid, enum heartbeat_kind *ret_kind);
+struct heartbeat liveness_stamp(struct liveness *l, int64_t sid, enum heartbeat_kind kind);
+
+/* The silence that ends the current role; 0: there is no role, or syncLimit alone applies. */
+int64_t liveness_timeout_ms(const struct liveness *l);
+
+#endif

@@ -1,0 +1,372 @@
+/* liveness.c - see liveness.h. */
+#include "zab/liveness.h"
+
+enum {
+    SERVERS = 256, /* Quoll's servers have no other ids */
+    BEATS_PER_TIMEOUT = 8,
+    DELAY_FACTOR = 3,        /* of the timeout over the longest recent delay */
+    DELAY_MEMORY_MS = 60000, /* in which a delay fades to nothing */
+    /* Each role that ends by silence adds a penalty, which drains in real time. From the fourth on,
+     * each one doubles the timeout. */
+    PENALTY_MS = 20000,
+    PENALTIES_FREE = 3,
+    PENALTIES_MAX = 10,
+};
+
+/* The longest recent delay. */
+struct delay_peak {
+    int64_t delay_ms, at_ms;
+};
+
+struct remote {
+    bool known;            /* a notification of it has arrived */
+    struct heartbeat last; /* in the last one */
+    int64_t last_ms;       /* when that arrived */
+    int64_t leader_sid;    /* that it follows or is; -1: it is in an election */
+    int64_t heard_ms;      /* its last sign of life as our leader or follower, moved by our own pauses */
+    bool told_busy;        /* our last message asked for busy_ms */
+    struct delay_peak round_trip;
+};
+
+struct outgoing {
+    int64_t sid;
+    enum heartbeat_kind kind;
+};
+
+struct liveness {
+    struct liveness_options opt;
+    int64_t beat_ms, now_ms;
+    int64_t leader_sid; /* -1: this server does not serve */
+    bool learners_support, voters_support;
+    int64_t next_beat_ms, due_ms;
+    int64_t asking_ms; /* when the pre-vote began; -1: there is none */
+    bool suspects;     /* the leader has been silent for its whole timeout */
+    int64_t busy_until_ms, penalty_until_ms;
+    struct delay_peak pause;
+    struct sid_set scratch;
+    struct VEC(struct outgoing) outbox;
+    struct remote remotes[SERVERS];
+};
+
+static bool has_remote(const struct liveness *l, int64_t sid)
+{
+    return l->opt.timeout_ms > 0 && sid >= 0 && sid < SERVERS && sid != l->opt.my_sid;
+}
+
+static bool is_leading(const struct liveness *l)
+{
+    return l->leader_sid == l->opt.my_sid;
+}
+
+/* ---- timeouts ---- */
+
+static int64_t peak_now(const struct liveness *l, struct delay_peak p)
+{
+    return p.delay_ms * MAX(DELAY_MEMORY_MS - (l->now_ms - p.at_ms), 0) / DELAY_MEMORY_MS;
+}
+
+/* The configured timeout with the back-off. */
+static int64_t base_timeout(const struct liveness *l)
+{
+    int64_t penalties = (MAX(l->penalty_until_ms - l->now_ms, 0) + PENALTY_MS - 1) / PENALTY_MS;
+
+    return MIN(l->opt.timeout_ms << MAX(penalties - PENALTIES_FREE, 0), l->opt.max_ms);
+}
+
+/* What this server has measured itself. r: NULL for no link in particular. */
+static int64_t measured_timeout(const struct liveness *l, const struct remote *r)
+{
+    int64_t delay = MAX(peak_now(l, l->pause), r ? peak_now(l, r->round_trip) : 0);
+
+    return MIN(MAX(base_timeout(l), DELAY_FACTOR * delay), l->opt.max_ms);
+}
+
+static int64_t remote_timeout(const struct liveness *l, const struct remote *r)
+{
+    return MAX(measured_timeout(l, r), r->last.timeout_ms);
+}
+
+/* A delay beyond the timeout is an outage. One outage must not slow down the detection of the next;
+ * the back-off deals with repeated ones. */
+static void note_delay(struct liveness *l, struct delay_peak *p, int64_t delay_ms, const struct remote *r)
+{
+    if (delay_ms > peak_now(l, *p) && delay_ms < measured_timeout(l, r))
+        *p = (struct delay_peak){ delay_ms, l->now_ms };
+}
+
+static bool detection_applies(const struct liveness *l)
+{
+    if (l->leader_sid < 0)
+        return false;
+    return is_leading(l) ? l->learners_support && l->voters_support : l->remotes[l->leader_sid].last.timeout_ms > 0;
+}
+
+int64_t liveness_timeout_ms(const struct liveness *l)
+{
+    if (!detection_applies(l))
+        return 0;
+    return is_leading(l) ? measured_timeout(l, NULL) : remote_timeout(l, &l->remotes[l->leader_sid]);
+}
+
+/* ---- messages ---- */
+
+static void queue_heartbeat(struct liveness *l, int64_t sid, enum heartbeat_kind kind)
+{
+    if (!has_remote(l, sid) || l->remotes[sid].last.kind == HEARTBEAT_ABSENT)
+        return;
+    for (size_t i = 0; i < l->outbox.len; i++)
+        if (l->outbox.items[i].sid == sid && l->outbox.items[i].kind == kind)
+            return;
+    VEC_PUSH(&l->outbox, ((struct outgoing){ sid, kind }));
+}
+
+bool liveness_next_message(struct liveness *l, int64_t *ret_sid, enum heartbeat_kind *ret_kind)
+{
+    if (l->outbox.len == 0)
+        return false;
+    struct outgoing o = l->outbox.items[--l->outbox.len];
+    *ret_sid = o.sid;
+    *ret_kind = o.kind;
+    return true;
+}
+
+struct heartbeat liveness_stamp(struct liveness *l, int64_t sid, enum heartbeat_kind kind)
+{
+    if (!has_remote(l, sid))
+        return (struct heartbeat){ HEARTBEAT_ABSENT };
+    struct remote *r = &l->remotes[sid];
+    /* Before it serves, a server writes epoch files, truncates its log or stores a snapshot. */
+    r->told_busy = l->leader_sid < 0 || l->now_ms < l->busy_until_ms;
+    int64_t timeout = r->told_busy ? l->opt.busy_ms : measured_timeout(l, r);
+
+    if (is_leading(l) && !detection_applies(l))
+        timeout = 0;
+    return (struct heartbeat){ .kind = kind,
+                               .suspects = l->suspects,
+                               .timeout_ms = (int32_t)MIN(timeout, INT32_MAX),
+                               .sent_ms = l->now_ms,
+                               .echo_ms = r->last.sent_ms };
+}
+
+void liveness_busy(struct liveness *l)
+{
+    if (l->leader_sid < 0)
+        return;
+    l->busy_until_ms = l->now_ms + l->beat_ms;
+    for (int64_t sid = 0; sid < SERVERS; sid++) {
+        const struct remote *r = &l->remotes[sid];
+
+        if (!r->told_busy && (is_leading(l) ? r->leader_sid == l->leader_sid : sid == l->leader_sid))
+            queue_heartbeat(l, sid, HEARTBEAT_RESPONSE);
+    }
+}
+
+void liveness_traffic(struct liveness *l, int64_t sid, int64_t at_ms)
+{
+    if (!has_remote(l, sid))
+        return;
+    l->remotes[sid].heard_ms = MAX(l->remotes[sid].heard_ms, at_ms);
+    if (sid == l->leader_sid) {
+        l->asking_ms = -1;
+        l->suspects = false;
+    }
+}
+
+/* Does this response measure the network and the scheduler, and not a disk? */
+static bool is_round_trip(const struct liveness *l, const struct remote *r, const struct heartbeat *h)
+{
+    return h->kind == HEARTBEAT_RESPONSE && h->echo_ms > r->last.echo_ms && h->echo_ms <= l->now_ms &&
+           h->echo_ms >= l->busy_until_ms && MAX(h->timeout_ms, r->last.timeout_ms) <= l->opt.max_ms;
+}
+
+void liveness_receive(struct liveness *l, int64_t sid, const struct notification *n)
+{
+    if (!has_remote(l, sid) || (n->told && (n->from != sid || n->to != l->opt.my_sid)))
+        return;
+    struct remote *r = &l->remotes[sid];
+
+    if (sid == l->leader_sid && is_round_trip(l, r, &n->heartbeat))
+        note_delay(l, &r->round_trip, l->now_ms - n->heartbeat.echo_ms, r);
+    r->known = true;
+    r->last = n->heartbeat;
+    r->last_ms = l->now_ms;
+    r->leader_sid = n->state == ZAB_LOOKING ? -1 : n->leader;
+    if (r->leader_sid >= 0 && r->leader_sid == l->leader_sid)
+        liveness_traffic(l, sid, l->now_ms);
+    if (n->heartbeat.kind == HEARTBEAT_REQUEST)
+        queue_heartbeat(l, sid, HEARTBEAT_RESPONSE);
+    if (l->asking_ms >= 0)
+        l->due_ms = l->now_ms;
+}
+
+/* ---- verdicts ---- */
+
+/* Has it said since the pre-vote began that it has no contact with our leader? */
+static bool has_lost_leader(const struct liveness *l, const struct remote *r)
+{
+    return r->last.kind != HEARTBEAT_ABSENT && r->last.echo_ms >= l->asking_ms && r->last.echo_ms <= l->now_ms &&
+           l->now_ms - r->last_ms < measured_timeout(l, r) && (r->last.suspects || r->leader_sid != l->leader_sid);
+}
+
+/* True: a quorum has lost the leader. */
+static bool pre_vote(struct liveness *l, struct quorum_view view, bool ask)
+{
+    struct sid_set voters = { 0 };
+
+    sid_set_clear(&l->scratch);
+    if (l->suspects)
+        (void)sid_set_add(&l->scratch, l->opt.my_sid); /* the first one */
+    quorum_view_voters(view, &voters);
+    for (size_t i = 0; i < voters.len; i++) {
+        int64_t sid = voters.items[i];
+
+        if (ask)
+            queue_heartbeat(l, sid, HEARTBEAT_REQUEST);
+        if (has_remote(l, sid) && has_lost_leader(l, &l->remotes[sid]))
+            (void)sid_set_add(&l->scratch, sid); /* each is in voters once */
+    }
+    sid_set_done(&voters);
+    return quorum_view_has_quorum(view, &l->scratch);
+}
+
+/* The pre-vote begins after the configured timeout even if this server would wait longer: a quorum
+ * of the others may have replaced the leader, and then our clients' sessions are running out. */
+static bool leader_is_silent(struct liveness *l, struct quorum_view view, bool beat)
+{
+    const struct remote *r = &l->remotes[l->leader_sid];
+    int64_t ask_ms = r->heard_ms + l->opt.timeout_ms, suspect_ms = r->heard_ms + remote_timeout(l, r);
+    bool suspected = l->suspects;
+
+    if (beat)
+        queue_heartbeat(l, l->leader_sid, HEARTBEAT_REQUEST);
+    l->suspects = detection_applies(l) && l->now_ms >= suspect_ms;
+    if (!detection_applies(l) || l->now_ms < ask_ms) {
+        l->asking_ms = -1;
+        l->due_ms = detection_applies(l) ? MIN(l->due_ms, ask_ms) : l->due_ms;
+        return false;
+    }
+    if (!l->suspects)
+        l->due_ms = MIN(l->due_ms, suspect_ms);
+    bool ask = beat || l->asking_ms < 0 || l->suspects != suspected;
+    if (l->asking_ms < 0)
+        l->asking_ms = l->now_ms;
+    return pre_vote(l, view, ask);
+}
+
+static bool quorum_is_silent(struct liveness *l, struct quorum_view view)
+{
+    struct sid_set voters = { 0 };
+
+    sid_set_clear(&l->scratch);
+    (void)sid_set_add(&l->scratch, l->opt.my_sid); /* the first one */
+    quorum_view_voters(view, &voters);
+    l->voters_support = true;
+    for (size_t i = 0; i < voters.len; i++) {
+        int64_t sid = voters.items[i];
+
+        if (!has_remote(l, sid)) {
+            l->voters_support &= sid == l->opt.my_sid;
+            continue;
+        }
+        const struct remote *r = &l->remotes[sid];
+        int64_t timeout = r->leader_sid == l->leader_sid ? remote_timeout(l, r) : measured_timeout(l, r);
+
+        l->voters_support &= !r->known || r->last.kind != HEARTBEAT_ABSENT;
+        if (l->now_ms - r->heard_ms < timeout)
+            (void)sid_set_add(&l->scratch, sid); /* each is in voters once */
+    }
+    sid_set_done(&voters);
+    return detection_applies(l) && !quorum_view_has_quorum(view, &l->scratch);
+}
+
+bool liveness_is_due(const struct liveness *l)
+{
+    return l->now_ms >= liveness_next_wake(l);
+}
+
+bool liveness_check(struct liveness *l, struct quorum_view view)
+{
+    if (!liveness_is_due(l))
+        return false;
+    bool beat = l->now_ms >= l->next_beat_ms;
+
+    if (beat)
+        l->next_beat_ms = l->now_ms + l->beat_ms;
+    l->due_ms = l->next_beat_ms;
+    if (!(is_leading(l) ? quorum_is_silent(l, view) : leader_is_silent(l, view, beat)))
+        return false;
+    l->penalty_until_ms =
+        MIN(MAX(l->penalty_until_ms, l->now_ms) + PENALTY_MS, l->now_ms + (int64_t)PENALTIES_MAX * PENALTY_MS);
+    l->due_ms = INT64_MAX;
+    return true;
+}
+
+/* ---- time and roles ---- */
+
+void liveness_tick(struct liveness *l, int64_t now_ms)
+{
+    int64_t before_ms = l->now_ms, late_ms = now_ms - before_ms - l->beat_ms;
+
+    l->now_ms = now_ms;
+    if (l->leader_sid < 0 || late_ms <= 0)
+        return;
+    /* What the others have sent meanwhile is still in the sockets. */
+    for (size_t sid = 0; sid < SERVERS; sid++)
+        l->remotes[sid].heard_ms += late_ms;
+    l->asking_ms = -1; /* the responses are out of date */
+    if (before_ms >= l->busy_until_ms)
+        note_delay(l, &l->pause, late_ms, NULL);
+    else
+        l->busy_until_ms = now_ms;
+}
+
+int64_t liveness_next_wake(const struct liveness *l)
+{
+    return l->leader_sid < 0 ? INT64_MAX : l->due_ms;
+}
+
+void liveness_set_supported(struct liveness *l, bool by_all_learners)
+{
+    l->learners_support = by_all_learners;
+}
+
+void liveness_begin(struct liveness *l, int64_t leader_sid)
+{
+    if (l->opt.timeout_ms == 0 || leader_sid < 0 || leader_sid >= SERVERS)
+        return;
+    l->leader_sid = leader_sid;
+    l->learners_support = l->voters_support = false; /* until the first check */
+    l->next_beat_ms = l->due_ms = l->now_ms;
+    l->busy_until_ms = l->now_ms + 1; /* this turn has written epoch files: its length is no pause */
+    for (size_t sid = 0; sid < SERVERS; sid++)
+        l->remotes[sid].heard_ms = l->now_ms;
+}
+
+void liveness_end(struct liveness *l)
+{
+    l->leader_sid = l->asking_ms = -1;
+    l->suspects = false;
+}
+
+struct liveness *liveness_new(const struct liveness_options *opt, int64_t now_ms)
+{
+    struct liveness *l = x_calloc(1, sizeof(*l));
+
+    l->opt = *opt;
+    l->opt.timeout_ms = opt->timeout_ms > 0 ? MAX(opt->timeout_ms, LIVENESS_TIMEOUT_MIN_MS) : 0;
+    l->opt.max_ms = MAX(opt->max_ms, l->opt.timeout_ms);
+    l->opt.busy_ms = MAX(opt->busy_ms, l->opt.max_ms + 1); /* which tells it from a measured timeout */
+    l->beat_ms = l->opt.timeout_ms / BEATS_PER_TIMEOUT;
+    l->now_ms = now_ms;
+    liveness_end(l);
+    return l;
+}
+
+void liveness_free(struct liveness *l)
+{
+    if (!l)
+        return;
+    sid_set_done(&l->scratch);
+    VEC_DONE(&l->outbox);
+    free(l);
+}
