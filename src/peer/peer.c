@@ -340,6 +340,7 @@ void peer_poll(struct peer *p)
 
 bool peer_step(struct peer *p)
 {
+    slow_disk_poll(p);
     bool any = machine_step(p);
 
     if (p->draining && p->persisted >= p->pushed) {

@@ -10,6 +10,7 @@
  * peer_handover.c  another server takes over as planned
  * peer_keep.c    clients stay connected between two roles
  * peer_liveness.c  heartbeats: a silent leader or quorum ends the role
+ * peer_slow_disk.c  a leader with a slow disk transfers leadership
  * peer_trust.c   other ensembles, and disks that are older than they were
  * peer_info.c    figures */
 #ifndef PEER_INTERNAL_H
@@ -66,6 +67,16 @@ struct said {
     uint64_t ensemble; /* ... had this number of the ensemble */
 };
 
+/* A leader's proposal whose way to the disk is being timed. */
+struct disk_probe {
+    int64_t zxid;      /* 0: none */
+    int64_t sync_ms;   /* how long it has waited for our log */
+    int64_t commit_ms; /* how long it waited for its commit; -1: it still does */
+    int64_t slow_ms;   /* total of the consecutive slow probes before it */
+    int64_t polled_ms;
+    int64_t allowed_ms; /* no transfer before this time */
+};
+
 struct peer {
     struct peer_host host;
     struct tree *tree;
@@ -120,6 +131,8 @@ struct peer {
     int64_t late_promise;  /* see zab_leader_options */
     int64_t follow_due_ms; /* an observer waits before it connects; 0: it does not */
     int64_t follow_sid;
+    bool lost_leader; /* the last role served, and ended by the loss of follow_sid */
+    struct disk_probe probe;
     /* planned hand-overs: see peer_handover.c */
     bool leaving;           /* this server is about to stop */
     int leave_answer;       /* of the leader, since peer_ask_to_leave was last called; as that returns it */
@@ -251,6 +264,10 @@ void heartbeats_poll(struct peer *p); /* once a turn, after the sockets */
 bool heartbeats_send(struct peer *p); /* true: there were some */
 /* Call before this thread uses the disk while it may serve, so that a slow disk is not taken for silence. */
 void heartbeats_before_disk(struct peer *p);
+
+/* peer_slow_disk.c */
+void slow_disk_begin(struct peer *p, bool transferred); /* a role begins to serve */
+void slow_disk_poll(struct peer *p);                    /* in every step */
 
 /* peer_trust.c */
 void trust_send(struct peer *p, int64_t sid, const struct notification *n);

@@ -63,6 +63,7 @@ void learn_connect(struct peer *p)
 
 void learn_end(struct peer *p)
 {
+    p->lost_leader = p->stop.stop == ZAB_STOP_LOST && p->role_ms >= p->begun_ms;
     p->follow_due_ms = 0;
     p->proposed.len = p->proposed_head = 0;
     p->host.net->unfollow(p->net);

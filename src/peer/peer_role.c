@@ -58,6 +58,7 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
     election_set_peer_epoch(p->election, epoch);
     p->serving = true;
     liveness_begin(p->liveness, p->leader ? p->my_sid : p->follow_sid);
+    slow_disk_begin(p, p->stop.stop == ZAB_STOP_HANDOVER);
     p->redial_ms = 0;
     p->deaf = false; /* a snapshot in a hand-over has ended the core's role, but not ours */
     p->handing_over = p->holding = false;
@@ -233,6 +234,21 @@ int64_t peer_random_delay(struct peer *p, int32_t max_ms)
     return (int64_t)random_below(&p->rng, max_ms > 0 ? (uint64_t)max_ms : 0);
 }
 
+/* Neither the lost leader nor a voter that was already disconnected is likely to vote. */
+static void expect_absent(struct peer *p)
+{
+    struct sid_set voters = { 0 };
+
+    quorum_view_voters(peer_view(p), &voters);
+    for (size_t i = 0; i < voters.len; i++) {
+        int64_t sid = voters.items[i];
+
+        if (sid == p->follow_sid || (sid != p->my_sid && !p->host.net->election_connected(p->net, sid)))
+            election_set_absent(p->election, sid);
+    }
+    sid_set_done(&voters);
+}
+
 void role_look(struct peer *p)
 {
     ASSERT(!p->serving);
@@ -248,6 +264,9 @@ void role_look(struct peer *p)
     log_info("quorum", "looking for a leader: last zxid 0x%llx, epoch %lld", (unsigned long long)peer_last_zxid(p),
              (long long)p->epochs.current);
     election_start(p->election, peer_last_zxid(p), p->epochs.current, p->now_ms);
+    if (p->lost_leader)
+        expect_absent(p);
+    p->lost_leader = false;
 }
 
 enum { STAND_BACK_MIN_MS = 1000, STAND_BACK_MAX_MS = 20000 };

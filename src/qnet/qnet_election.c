@@ -419,6 +419,8 @@ static void read_frame(struct qconn *c)
     }
     qconn_consumed(c, used);
     rc = notification_decode(payload, &n);
+    if (rc == 0 && n.state == ZAB_LEADING)
+        follow_leader_elected(q, c->sid);
     if (rc != 0)
         qnet_gripe(q, "malformed election notification from %s, server %lld: ignored", c->from, (long long)c->sid);
     else if (q->ev.notification)

@@ -311,6 +311,8 @@ void leader_authenticated(struct qconn *c);
 void leader_close_all(struct qnet *q, bool linger);
 
 void follow_dialed(struct qdial *d, int fd);
+/* sid says that it leads, so it is opening its port: the next attempt need not wait. */
+void follow_leader_elected(struct qnet *q, int64_t sid);
 void follow_timer(struct qnet *q);
 void follow_input(struct qconn *c);
 void follow_authenticated(struct qconn *c);

@@ -50,6 +50,14 @@ void follow_lost(struct qnet *q, int64_t sid)
         q->follow.lives = false;
 }
 
+void follow_leader_elected(struct qnet *q, int64_t sid)
+{
+    struct qfollow *f = &q->follow;
+
+    if (f->active && f->sid == sid && f->retry_ms != QNET_NEVER)
+        f->retry_ms = MIN(f->retry_ms, qnet_now(q) + 1);
+}
+
 /* A leader that does not answer at all is given up at once. Its votes may reach us while nothing
  * reaches it, and it would be elected again and again (the reference spends initLimit on each
  * time). A leader that refuses the connection will soon listen, if it lives. An Apache server knows

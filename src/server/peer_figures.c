@@ -35,6 +35,7 @@ static void put_figures(const struct peer_info *info, const struct monitor *m, s
         { "looking_count", (int64_t)c->looks, true },
         { "leader_timeout_ms", info->leader_timeout_ms, true },
         { "heartbeat_timeout_count", (int64_t)c->heartbeat_timeouts, true },
+        { "slow_disk_transfer_count", (int64_t)c->slow_disk_transfers, true },
         { "snap_count", (int64_t)c->snap_count, true },
         { "diff_count", (int64_t)info->diff_count, true },
         { "quit_leading_due_to_disloyal_voter", (int64_t)c->disloyal, true },

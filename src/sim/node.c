@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "reconf.h"
 #include "config/defaults.h"
+#include "zab/liveness.h"
 #include "zab/zab.h"
 
 enum { APPLY_BATCH = 256, TURN_FROM_US = 3, TURN_TO_US = 60 };
@@ -602,6 +603,15 @@ static void on_renamed(void *data, const char *path, struct buf content, int64_t
     inv_epoch_file(data, path, content);
 }
 
+/* Most seeds have the default. With the least timeout, delays cause false alarms. Without heartbeats on one
+ * server, a deposed leader lives until syncLimit, as beside Apache ZooKeeper. */
+static int32_t leader_timeout_of(const struct node *n, int32_t shipped_ms)
+{
+    uint64_t kind = n->w->seed % 8;
+
+    return kind == 3 ? LIVENESS_TIMEOUT_MIN_MS : kind == 7 || (kind == 5 && n->index == 0) ? 0 : shipped_ms;
+}
+
 /* As shipped, but for what a seed varies, what zoo.cfg has to say in an ensemble, and what would be
  * too large or too rare for a minute. */
 static void configure(struct node *n)
@@ -617,6 +627,7 @@ static void configure(struct node *n)
     cfg->tick_ms = n->cl->tick_ms;
     cfg->init_limit = 10;
     cfg->sync_limit = 5;
+    cfg->leader_timeout_ms = leader_timeout_of(n, cfg->leader_timeout_ms);
     cfg->snap_count = n->cl->snap_count;
     cfg->commit_log_count = n->cl->commit_log_count;
     cfg->snapshot_size_factor = rng_chance(&n->rng, 500) ? (char *)"1" : NULL;

@@ -398,6 +398,9 @@ static bool read_election(struct qnet *q, struct vqconn *c)
     if (rc == 0 && (n.heartbeat.kind <= HEARTBEAT_VOTE || n.heartbeat.suspects)) /* heartbeats would hide the rest */
         world_line(q->opt.w, SIM_LINE_MESSAGE, c->sid, q->opt.my_sid, "%s, for server %lld at 0x%llx, round %lld",
                    zab_state_str(n.state), (long long)n.leader, (unsigned long long)n.zxid, (long long)n.round);
+    if (rc == 0 && n.state == ZAB_LEADING && q->follow.active && q->follow.sid == c->sid &&
+        q->follow.retry_ms != SIM_NEVER)
+        q->follow.retry_ms = MIN(q->follow.retry_ms, q->now_ms + 1); /* as follow_leader_elected */
     if (rc == 0)
         q->opt.events.notification(q->opt.events.data, c->sid, &n);
     return true;

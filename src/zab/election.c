@@ -51,6 +51,7 @@ struct election {
      * vote */
     struct ballots heard;
     struct sid_set blank;     /* voters that look for a leader, too, and whose votes do not count yet */
+    struct sid_set absent;    /* voters whose vote is not waited for */
     struct ballots strangers; /* what those that are no voters said last in this election */
     struct ballots received;  /* of this round */
     struct ballots settled;   /* of servers that are not looking */
@@ -261,11 +262,19 @@ static void election_decide(struct election *e, struct vote v)
     effect_push(e, ELECTION_DECIDED)->msg = notification_of(e, v);
 }
 
+static bool awaits_more_votes(const struct election *e)
+{
+    for (size_t i = 0; i < e->voters.len; i++)
+        if (!sid_set_has(&e->agreeing, e->voters.items[i]) && !sid_set_has(&e->absent, e->voters.items[i]))
+            return true;
+    return false;
+}
+
 /* The ballots in e->agreeing are a quorum. Nobody is left who could bring a better vote of this
- * round when every voter is among them; else wait for it. */
+ * round when every voter is among them or absent; else wait for it. */
 static void finalize(struct election *e, int64_t now_ms)
 {
-    if (e->agreeing.len == e->voters.len) {
+    if (!awaits_more_votes(e)) {
         election_decide(e, e->vote);
         return;
     }
@@ -360,6 +369,8 @@ static void on_looking(struct election *e, struct ballot b, int64_t now_ms)
             note_heard(e, b);
         return;
     }
+    bool first = b.sid != e->opt.my_sid && !ballots_get(&e->heard, b.sid);
+
     if (b.sid != e->opt.my_sid)
         ballots_put(&e->heard, b);
     if (b.vote.zxid == ELECTION_NO_ZXID) {
@@ -383,6 +394,8 @@ static void on_looking(struct election *e, struct ballot b, int64_t now_ms)
         election_propose(e, beats(e, b.vote, first_vote(e)) ? b.vote : first_vote(e));
     } else if (beats(e, b.vote, e->vote)) {
         election_propose(e, b.vote);
+    } else if (first && e->absent.len > 0 && beats(e, e->vote, b.vote)) {
+        send_vote(e, b.sid, e->vote); /* it may have noticed the leader's loss after us, and dropped our vote */
     }
     b.version = 0; /* of no interest among those that look */
     ballots_put(&e->received, b);
@@ -451,7 +464,7 @@ static void on_finalizing(struct election *e, struct ballot b, int64_t now_ms)
         return;
     }
     e->wake_ms = now_ms + e->opt.finalize_ms;
-    if (b.state != ZAB_LOOKING || !ballot_agrees(&b, &proposal))
+    if (b.state == ZAB_OBSERVING || !ballot_agrees(&b, &proposal)) /* a voter may have decided before us */
         return;
     ballots_put(&e->received, b);
     if (election_has_quorum(e, &e->received, &proposal))
@@ -560,6 +573,7 @@ void election_start(struct election *e, int64_t last_zxid, int64_t current_epoch
     e->interval_ms = e->opt.min_interval_ms;
     e->heard.len = e->strangers.len = 0;
     sid_set_clear(&e->blank);
+    sid_set_clear(&e->absent);
     e->may_vote = e->opt.standing == ELECTION_MEMBER || (e->opt.standing == ELECTION_IMPORTED && e->opt.may_begin) ||
                   !sid_set_has(&e->voters, e->opt.my_sid);
     if (e->grown_ms == 0)
@@ -567,6 +581,11 @@ void election_start(struct election *e, int64_t last_zxid, int64_t current_epoch
     wait_for_more(e, now_ms);
     election_propose(e, own_vote(e));
     loop(e, now_ms);
+}
+
+void election_set_absent(struct election *e, int64_t sid)
+{
+    (void)sid_set_add(&e->absent, sid); /* twice is as once */
 }
 
 void election_rest(struct election *e)
@@ -637,6 +656,8 @@ void election_receive(struct election *e, int64_t sid, const struct notification
         return;
     }
     if (e->state == ZAB_LOOKING) {
+        if (n->state == ZAB_LOOKING)
+            (void)sid_set_remove(&e->absent, sid); /* usually it is not in */
         ballot_push(e, (struct ballot){ .sid = sid, .vote = v, .state = n->state, .version = n->version });
         if (n->state == ZAB_LOOKING && n->round < e->round && e->phase != PHASE_IDLE)
             send_vote(e, sid, e->vote);
@@ -756,6 +777,7 @@ void election_free(struct election *e)
     quorum_config_unref(e->last_seen);
     sid_set_done(&e->voters);
     sid_set_done(&e->blank);
+    sid_set_done(&e->absent);
     sid_set_done(&e->agreeing);
     VEC_DONE(&e->heard);
     VEC_DONE(&e->strangers);

@@ -79,9 +79,10 @@ struct peer_counts {
     uint64_t diff_count; /* learners sent transactions instead; in epochs that we led before */
     uint64_t proposals_received, commits_received;                    /* as a learner */
     int64_t last_proposal_size, min_proposal_size, max_proposal_size; /* as a leader, of this epoch; -1: none */
-    uint64_t disloyal;           /* leads given up because a voter looked again: leader.maxTimeToWaitForEpoch */
-    uint64_t heartbeat_timeouts; /* roles that ended because the leader, or the quorum, was silent */
-    uint64_t revalidations;      /* learners' clients that went on with their sessions, as a leader */
+    uint64_t disloyal;            /* leads given up because a voter looked again: leader.maxTimeToWaitForEpoch */
+    uint64_t heartbeat_timeouts;  /* roles that ended because the leader, or the quorum, was silent */
+    uint64_t slow_disk_transfers; /* leadership transfers begun because of a slow log */
+    uint64_t revalidations;       /* learners' clients that went on with their sessions, as a leader */
     /* How long things took, in ms. */
     struct figure_summary election, sync /* of a learner, from its choice to its service */, unavailable,
         leader_unavailable;

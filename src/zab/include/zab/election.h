@@ -106,6 +106,9 @@ void election_free(struct election *e);
 /* Begins an election in a new round: state LOOKING, own vote proposed to every voter.
  * last_zxid: the last logged one; current_epoch: from the file currentEpoch. */
 void election_start(struct election *e, int64_t last_zxid, int64_t current_epoch, int64_t now_ms);
+/* After election_start: a quorum does not wait for a better vote of sid, unless sid turns out to look for a
+ * leader too. The wait only saves time: any quorum's best history has everything that was committed. */
+void election_set_absent(struct election *e, int64_t sid);
 /* The role is over, but this server does not take part in the next election yet. The others hear
  * nothing from it until election_start. */
 void election_rest(struct election *e);
