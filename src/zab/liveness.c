@@ -110,9 +110,15 @@ int64_t liveness_timeout_ms(const struct liveness *l)
 
 /* ---- messages ---- */
 
+/* Nothing is known of a voter that was not needed in our election. It counts as one with heartbeats. */
+static bool lacks_heartbeats(const struct remote *r)
+{
+    return r->known && r->last.kind == HEARTBEAT_ABSENT;
+}
+
 static void queue_heartbeat(struct liveness *l, int64_t sid, enum heartbeat_kind kind)
 {
-    if (!has_remote(l, sid) || l->remotes[sid].last.kind == HEARTBEAT_ABSENT)
+    if (!has_remote(l, sid) || lacks_heartbeats(&l->remotes[sid]))
         return;
     for (size_t i = 0; i < l->outbox.len; i++)
         if (l->outbox.items[i].sid == sid && l->outbox.items[i].kind == kind)
@@ -156,7 +162,7 @@ void liveness_busy(struct liveness *l)
     for (int64_t sid = 0; sid < SERVERS; sid++) {
         const struct remote *r = &l->remotes[sid];
 
-        if (!r->told_busy && (is_leading(l) ? r->leader_sid == l->leader_sid : sid == l->leader_sid))
+        if (r->known && !r->told_busy && (is_leading(l) ? r->leader_sid == l->leader_sid : sid == l->leader_sid))
             queue_heartbeat(l, sid, HEARTBEAT_RESPONSE);
     }
 }
@@ -271,7 +277,7 @@ static bool quorum_is_silent(struct liveness *l, struct quorum_view view)
         const struct remote *r = &l->remotes[sid];
         int64_t timeout = r->leader_sid == l->leader_sid ? remote_timeout(l, r) : measured_timeout(l, r);
 
-        l->voters_support &= !r->known || r->last.kind != HEARTBEAT_ABSENT;
+        l->voters_support &= !lacks_heartbeats(r);
         if (l->now_ms - r->heard_ms < timeout)
             (void)sid_set_add(&l->scratch, sid); /* each is in voters once */
     }

@@ -163,6 +163,29 @@ static void test_order(void **state)
         assert_int_equal(vote_beats(cases[i].a, cases[i].weight, cases[i].b), cases[i].want);
 }
 
+static void test_the_lost_leader_is_not_waited_for(void **state)
+{
+    struct fix f = fix_new(2, THREE, NULL);
+
+    (void)start(&f, 5, 1);
+    election_set_absent(f.e, 3);
+    /* Server 1 was still following when our vote came. */
+    assert_string_equal(recv(&f, 1, 'l', 1, 5, 1, 1), "1 < looking 2 zxid 5 round 1 epoch 1\n");
+    assert_string_equal(recv(&f, 1, 'l', 2, 5, 1, 1), "decided leading 2 zxid 5 round 1 epoch 1\n");
+    fix_free(&f);
+}
+
+static void test_an_absent_voter_that_appears_is_waited_for(void **state)
+{
+    struct fix f = fix_new(2, THREE, NULL);
+
+    (void)start(&f, 5, 1);
+    election_set_absent(f.e, 3);
+    (void)recv(&f, 3, 'l', 3, 4, 1, 1);
+    assert_string_equal(recv(&f, 1, 'l', 2, 5, 1, 1), "");
+    fix_free(&f);
+}
+
 /* Section 7.1 of the protocol, as server 1 lives through it; the last vote of all makes the wait
  * needless. */
 static void test_three_servers(void **state)
@@ -787,6 +810,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_order),
         cmocka_unit_test(test_three_servers),
+        cmocka_unit_test(test_the_lost_leader_is_not_waited_for),
+        cmocka_unit_test(test_an_absent_voter_that_appears_is_waited_for),
         cmocka_unit_test(test_finalize_wait),
         cmocka_unit_test(test_backoff),
         cmocka_unit_test(test_rounds),

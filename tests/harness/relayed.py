@@ -1,0 +1,103 @@
+"""An ensemble whose members reach each other through relays on loopback, which delay or hold their bytes."""
+import asyncio
+import contextlib
+import random
+import threading
+
+from harness.quollens import Ensemble
+from harness.zkserver import free_port
+
+
+class RelayedEnsemble(Ensemble):
+    """Each zoo.cfg lists the other servers at relay ports of its own, so every link can be treated separately."""
+
+    def __init__(self, build_dir, kinds="qqq", props=None):
+        super().__init__(build_dir, kinds, props)
+        self.delay_s = (0.0, 0.0)  # each way: the least and the most
+        self.cuts = set()
+        self.loop = asyncio.new_event_loop()
+        self.listeners, self.tasks = [], set()
+        lines = dict(self.servers[0].props)
+        for source in self.servers:
+            for target in self.servers:
+                if source is not target:
+                    host, *ports, role = lines[f"server.{target.myid}"].split(":")
+                    relays = [self.listen(frozenset((source.myid, target.myid)), int(port)) for port in ports]
+                    source.props[f"server.{target.myid}"] = f"{host}:{relays[0]}:{relays[1]}:{role}"
+        self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
+        self.thread.start()
+
+    def cut(self, a, b):
+        """Bytes between the two servers wait, and their connections stay open, as when a cable fails."""
+        self.cuts.add(frozenset((a.myid, b.myid)))
+
+    def heal(self):
+        self.cuts.clear()
+
+    def listen(self, link, target_port):
+        def accept(reader, writer):
+            task = self.loop.create_task(self.relay(link, target_port, reader, writer))
+            self.tasks.add(task)
+            task.add_done_callback(self.tasks.discard)
+
+        port = free_port()
+        self.listeners.append(self.loop.run_until_complete(asyncio.start_server(accept, "127.0.0.1", port)))
+        return port
+
+    async def relay(self, link, port, reader, writer):
+        with contextlib.closing(writer), contextlib.suppress(OSError):
+            far_reader, far_writer = await self.connect(port)
+            with contextlib.closing(far_writer):
+                await asyncio.gather(self.forward(link, reader, far_writer), self.forward(link, far_reader, writer))
+
+    @staticmethod
+    async def connect(port):
+        """A follower would retry a refused connection, but the relay has accepted it, so the relay retries."""
+        for _ in range(50):
+            with contextlib.suppress(ConnectionRefusedError):
+                return await asyncio.open_connection("127.0.0.1", port)
+            await asyncio.sleep(0.01)
+        raise ConnectionRefusedError(port)
+
+    async def forward(self, link, reader, writer):
+        pieces = asyncio.Queue(1000)
+
+        async def take():
+            data = None
+            while data != b"":
+                try:
+                    data = await reader.read(1 << 16)
+                except OSError:
+                    data = b""
+                await pieces.put((self.loop.time() + random.uniform(*self.delay_s), data))
+
+        taking = self.loop.create_task(take())
+        try:
+            while True:
+                due, data = await pieces.get()
+                await asyncio.sleep(due - self.loop.time())
+                while link in self.cuts:
+                    await asyncio.sleep(0.01)
+                if not data:
+                    writer.write_eof()
+                    return
+                writer.write(data)
+                await writer.drain()
+        finally:
+            taking.cancel()
+
+    async def shut_down(self):
+        for listener in self.listeners:
+            listener.close()
+        others = asyncio.all_tasks() - {asyncio.current_task()}
+        for task in others:
+            task.cancel()
+        await asyncio.gather(*others, return_exceptions=True)
+
+    def close(self):
+        super().close()
+        if self.thread.is_alive():
+            asyncio.run_coroutine_threadsafe(self.shut_down(), self.loop).result()
+            self.loop.call_soon_threadsafe(self.loop.stop)
+            self.thread.join()
+            self.loop.close()

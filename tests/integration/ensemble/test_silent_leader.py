@@ -1,0 +1,163 @@
+"""Heartbeats: a silent leader is replaced long before syncLimit, and a leader that works is not."""
+import os
+import time
+
+import pytest
+from harness import rawzk
+from harness.clients import Load, assert_equal_trees, close, connect
+from harness.quollens import Ensemble, QuollMember, identity
+from harness.reconfens import SUPER, SUPER_DIGEST
+from harness.relayed import RelayedEnsemble
+from harness.zkserver import eventually
+
+# syncLimit is ten minutes, so whatever happens in these tests is due to heartbeats.
+PROPS = {"tickTime": 500, "syncLimit": 1200, "preAllocSize": 1024}
+OUTAGE_S = 1.5  # several leader timeouts
+
+
+def figure(server, name):
+    return int(server.mntr()[f"zk_{name}"])
+
+
+def wait_for_heartbeats(e):
+    eventually(lambda: all(0 < figure(s, "leader_timeout_ms") < 5000 for s in e.servers), what=e.logs)
+    return e.leader()
+
+
+def next_leader(e, old):
+    """Does not ask the old one, which may not answer."""
+    return eventually(lambda: next((s for s in e.servers if s is not old and s.mode() == "leader"), None), what=e.logs)
+
+
+def assert_still_leads(e, leader):
+    assert leader.mode() == "leader" and figure(leader, "looking_count") == 1, e.logs()
+
+
+def test_a_silent_leader_is_replaced_and_nothing_is_lost(build_dir):
+    with Ensemble(build_dir, "qqq", PROPS) as e:
+        old = wait_for_heartbeats(e)
+        load = Load(",".join(s.address for s in e.followers()))
+        load.progress()
+        old.pause()
+        new = next_leader(e, old)
+        load.progress()
+        old.resume()
+        eventually(lambda: old.mode() == "follower", what=e.logs)
+        acknowledged = load.finish()
+        assert acknowledged <= assert_equal_trees(e).keys()
+        assert load.lost_sessions == 0
+        assert figure(new, "heartbeat_timeout_count") >= 1
+
+
+def test_an_observer_leaves_a_silent_leader_before_its_sessions_expire(build_dir):
+    with Ensemble(build_dir, "qqqQ", PROPS) as e:
+        old, observer = wait_for_heartbeats(e), e.servers[3]
+        client = connect(observer.address, timeout=4)
+        client.create("/mine", ephemeral=True)
+        session = client.client_id[0]
+        old.pause()
+        new = next_leader(e, old)
+        abandoned = rawzk.RawClient(new.port, timeout_ms=4000)  # expires no earlier than the other one would
+        assert abandoned.call(rawzk.create(1, "/abandoned", flags=1))[2] == 0
+        abandoned.close()
+        watcher = connect(new.address)
+        eventually(lambda: not watcher.exists("/abandoned"), what="the expiry of a session")
+        assert watcher.exists("/mine") and client.client_id[0] == session, e.logs()
+        close(client, watcher)
+
+
+def test_a_leader_without_a_quorum_steps_down(build_dir):
+    with Ensemble(build_dir, "qqq", PROPS) as e:
+        leader = wait_for_heartbeats(e)
+        for follower in e.followers():
+            follower.pause()
+        eventually(lambda: leader.mode() is None, what=e.logs)
+
+
+def test_a_paused_follower_causes_no_election(build_dir):
+    with Ensemble(build_dir, "qqq", PROPS) as e:
+        leader, follower = wait_for_heartbeats(e), e.followers()[0]
+        follower.pause()
+        time.sleep(OUTAGE_S)
+        follower.resume()
+        assert_equal_trees(e)
+        assert_still_leads(e, leader)
+        assert figure(follower, "looking_count") == 1
+
+
+def test_a_follower_that_is_cut_off_from_the_leader_alone_causes_no_election(build_dir):
+    with RelayedEnsemble(build_dir, "qqq", PROPS) as e:
+        leader, follower = wait_for_heartbeats(e), e.followers()[0]
+        looks = [figure(s, "looking_count") for s in e.servers]
+        e.cut(leader, follower)
+        time.sleep(OUTAGE_S)
+        e.heal()
+        assert_equal_trees(e)
+        assert [figure(s, "looking_count") for s in e.servers] == looks, e.logs()
+
+
+@pytest.mark.parametrize("kinds", ["qqq", "qqqQ"])
+def test_one_member_without_heartbeats_leaves_the_decision_to_sync_limit(build_dir, kinds):
+    e = Ensemble(build_dir, kinds, PROPS)
+    e.servers[0 if kinds == "qqq" else 3].props["quoll.leaderTimeoutMs"] = 0
+    with e:
+        eventually(lambda: all(figure(s, "leader_timeout_ms") == 0 for s in e.servers), what=e.logs)
+        leader = e.leader()
+        leader.pause()
+        time.sleep(OUTAGE_S)
+        leader.resume()
+        assert_equal_trees(e)
+        assert_still_leads(e, leader)
+
+
+@pytest.fixture
+def stallable(build_dir, monkeypatch):
+    """Gives the file whose presence stalls the syncs of a server."""
+    def flag(server):
+        return server.datadir / "stalled"
+
+    def command(server, plain=QuollMember.command):
+        return plain(server)[0], {**os.environ, "LD_PRELOAD": str(build_dir / "tests/drivers/slow_disk.so"),
+                                  "ASAN_OPTIONS": "verify_asan_link_order=0", "SLOW_DISK_WHILE": str(flag(server))}
+
+    monkeypatch.setattr(QuollMember, "command", command)
+    return flag
+
+
+def test_a_leader_with_a_stalled_disk_transfers_leadership_once(build_dir, stallable):
+    with Ensemble(build_dir, "qqq", PROPS) as e:
+        old = wait_for_heartbeats(e)
+        identity(e)  # its creation is the last write that the core thread waits for
+        load = Load(",".join(s.address for s in e.followers()))
+        load.progress()
+        stallable(old).touch()
+        new = next_leader(e, old)
+        load.progress()
+        stallable(old).unlink()
+        eventually(lambda: old.mode() == "follower", what=e.logs)
+        assert figure(old, "slow_disk_transfer_count") == 1
+        stallable(new).touch()
+        time.sleep(OUTAGE_S)
+        load.progress()
+        stallable(new).unlink()
+        assert figure(new, "slow_disk_transfer_count") == 0
+        assert load.finish() <= assert_equal_trees(e).keys()
+
+
+def test_disks_that_all_stall_cause_no_election_even_during_a_reconfiguration(build_dir, stallable):
+    """The thread that sends heartbeats writes the proposed membership itself."""
+    props = {**PROPS, "reconfigEnabled": "true", "DigestAuthenticationProvider.superDigest": SUPER_DIGEST}
+    with Ensemble(build_dir, "qqqQ", props) as e:
+        leader = wait_for_heartbeats(e)
+        client = connect(leader.address, timeout=30, auth_data=[("digest", SUPER)])
+        for s in e.servers:
+            stallable(s).touch()
+        done = client.reconfig_async(None, "4", None, -1)
+        time.sleep(OUTAGE_S)
+        assert not done.ready()
+        for s in e.servers:
+            stallable(s).unlink()
+        done.get(timeout=30)
+        assert_still_leads(e, leader)
+        assert figure(leader, "slow_disk_transfer_count") == 0
+        close(client)

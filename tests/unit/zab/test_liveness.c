@@ -1,0 +1,328 @@
+/* The failure detector: three voters and an observer in a world of whole milliseconds. Server 1 leads.
+ * Every message goes through its wire format. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <cmocka.h>
+
+#include "base/random.h"
+#include "zab/liveness.h"
+
+enum { MEMBERS = 4, LEADER = 1, OBSERVER = 4, TIMEOUT_MS = 400, BEAT_MS = 50, SYNC_LIMIT_MS = 10000 };
+
+struct flight {
+    int64_t at_ms, from, to;
+    struct notification n;
+};
+
+struct member {
+    struct liveness *l;
+    int64_t paused_until_ms, left_ms; /* left_ms 0: it has its role */
+};
+
+struct world {
+    struct quorum_config *config;
+    struct member members[MEMBERS + 1];
+    bool cut[MEMBERS + 1][MEMBERS + 1];
+    int64_t link_ms[MEMBERS + 1][MEMBERS + 1]; /* when the last message arrives: a link keeps the order */
+    struct VEC(struct flight) flights;
+    int64_t now_ms, delay_ms, jitter_ms;
+    uint64_t rng;
+    size_t requests[MEMBERS + 1]; /* by receiver */
+};
+
+static void transmit(struct world *w, int64_t from, int64_t to, enum heartbeat_kind kind)
+{
+    struct notification n = { .leader = LEADER, .told = true, .from = from, .to = to, .config = buf_str("") };
+    struct flight f = { .from = from, .to = to };
+    struct wr bytes = wr_init(0);
+
+    n.state = w->members[from].left_ms ? ZAB_LOOKING : from == LEADER ? ZAB_LEADING : ZAB_FOLLOWING;
+    n.heartbeat = liveness_stamp(w->members[from].l, to, kind);
+    notification_frame(&bytes, &n);
+    assert_int_equal(notification_decode(buf_of(bytes.p + 4, bytes.n - 4), &f.n), 0);
+    f.n.config = buf_str("");
+    wr_done(&bytes);
+    f.at_ms = w->now_ms + w->delay_ms + (int64_t)random_below(&w->rng, (uint64_t)w->jitter_ms + 1);
+    w->link_ms[from][to] = f.at_ms = MAX(f.at_ms, w->link_ms[from][to]);
+    w->requests[to] += kind == HEARTBEAT_REQUEST;
+    if (!w->cut[from][to])
+        VEC_PUSH(&w->flights, f);
+}
+
+static void transmit_due(struct world *w, int64_t sid)
+{
+    enum heartbeat_kind kind;
+    int64_t to;
+
+    while (liveness_next_message(w->members[sid].l, &to, &kind))
+        transmit(w, sid, to, kind);
+}
+
+static void take_turn(struct world *w, int64_t sid)
+{
+    struct member *m = &w->members[sid];
+    size_t kept = 0;
+
+    liveness_tick(m->l, w->now_ms);
+    for (size_t i = 0; i < w->flights.len; i++) {
+        struct flight f = w->flights.items[i];
+
+        if (f.to == sid && f.at_ms <= w->now_ms)
+            liveness_receive(m->l, f.from, &f.n);
+        else
+            w->flights.items[kept++] = f;
+    }
+    w->flights.len = kept;
+    liveness_set_supported(m->l, true);
+    if (liveness_check(m->l, (struct quorum_view){ w->config, NULL })) {
+        liveness_end(m->l);
+        m->left_ms = w->now_ms;
+    }
+    transmit_due(w, sid);
+}
+
+static void run(struct world *w, int64_t ms)
+{
+    for (int64_t end = w->now_ms + ms; w->now_ms < end; w->now_ms++)
+        for (int64_t sid = 1; sid <= MEMBERS; sid++)
+            if (w->now_ms >= w->members[sid].paused_until_ms)
+                take_turn(w, sid);
+}
+
+/* The observer has heard only the leader. */
+static void begin_roles(struct world *w)
+{
+    for (int64_t sid = 1; sid <= MEMBERS; sid++) {
+        w->members[sid].left_ms = w->members[sid].paused_until_ms = 0;
+        liveness_end(w->members[sid].l);
+        liveness_tick(w->members[sid].l, w->now_ms);
+        for (int64_t to = 1; to <= MEMBERS; to++)
+            if (to != sid && (sid == LEADER || to == LEADER || (sid != OBSERVER && to != OBSERVER)))
+                transmit(w, sid, to, HEARTBEAT_VOTE);
+        liveness_begin(w->members[sid].l, LEADER);
+    }
+    run(w, 1000);
+}
+
+/* without: a server that has no heartbeats, or 0. */
+static struct world *world_new(int64_t without)
+{
+    static const char text[] = "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\nserver.4=o:1:2:observer\n";
+    struct world *w = x_calloc(1, sizeof(*w));
+
+    w->now_ms = 1000;
+    assert_int_equal(quorum_config_parse(buf_str(text), &(struct quorum_options){ 0 }, &w->config, NULL), 0);
+    for (int64_t sid = 1; sid <= MEMBERS; sid++)
+        w->members[sid].l = liveness_new(
+            &(struct liveness_options){ sid, sid == without ? 0 : TIMEOUT_MS, SYNC_LIMIT_MS, 30000 }, w->now_ms);
+    begin_roles(w);
+    return w;
+}
+
+static void world_free(struct world *w)
+{
+    for (int64_t sid = 1; sid <= MEMBERS; sid++)
+        liveness_free(w->members[sid].l);
+    quorum_config_unref(w->config);
+    VEC_DONE(&w->flights);
+    free(w);
+}
+
+static void pause_for(struct world *w, int64_t sid, int64_t ms)
+{
+    w->members[sid].paused_until_ms = w->now_ms + ms;
+}
+
+static void assert_nobody_left(const struct world *w)
+{
+    for (int64_t sid = 1; sid <= MEMBERS; sid++)
+        assert_int_equal(w->members[sid].left_ms, 0);
+}
+
+/* How long the last learner takes to leave. */
+static int64_t silence_leader(struct world *w)
+{
+    int64_t begun_ms = w->now_ms, last_ms = 0;
+
+    pause_for(w, LEADER, INT32_MAX);
+    while (!w->members[2].left_ms || !w->members[3].left_ms || !w->members[OBSERVER].left_ms) {
+        assert_true(w->now_ms - begun_ms < 2 * (int64_t)SYNC_LIMIT_MS);
+        run(w, 1);
+        last_ms = w->now_ms - begun_ms;
+    }
+    return last_ms;
+}
+
+static void every_learner_leaves_a_silent_leader(void **state)
+{
+    struct world *w = world_new(0);
+
+    (void)state;
+    assert_in_range(silence_leader(w), TIMEOUT_MS - BEAT_MS, TIMEOUT_MS + BEAT_MS);
+    world_free(w);
+}
+
+static void a_leader_that_hears_no_quorum_steps_down(void **state)
+{
+    struct world *w = world_new(0);
+
+    (void)state;
+    w->cut[2][LEADER] = w->cut[3][LEADER] = true;
+    run(w, TIMEOUT_MS + BEAT_MS);
+    assert_int_not_equal(w->members[LEADER].left_ms, 0);
+    world_free(w);
+}
+
+static void one_bad_link_ends_no_role(void **state)
+{
+    (void)state;
+    for (int directions = 1; directions <= 3; directions++) {
+        struct world *w = world_new(0);
+
+        w->cut[2][LEADER] = directions & 1;
+        w->cut[LEADER][2] = directions & 2;
+        run(w, 5000);
+        assert_nobody_left(w);
+        world_free(w);
+    }
+}
+
+static void links_that_fail_in_turn_end_no_role(void **state)
+{
+    struct world *w = world_new(0);
+
+    (void)state;
+    for (int i = 0; i < 10; i++) {
+        w->cut[LEADER][2 + i % 2] = true;
+        run(w, 1000);
+        w->cut[LEADER][2 + i % 2] = false;
+    }
+    assert_nobody_left(w);
+    world_free(w);
+}
+
+static void a_pause_of_all_servers_is_no_silence(void **state)
+{
+    struct world *w = world_new(0);
+
+    (void)state;
+    for (int64_t sid = 1; sid <= MEMBERS; sid++)
+        pause_for(w, sid, 5000 + 20 * sid);
+    run(w, 6000);
+    assert_nobody_left(w);
+    world_free(w);
+}
+
+static void a_paused_follower_does_not_delay_the_next_detection(void **state)
+{
+    struct world *w = world_new(0);
+
+    (void)state;
+    pause_for(w, 2, 5000);
+    run(w, 5100);
+    assert_nobody_left(w);
+    assert_in_range(silence_leader(w), 0, TIMEOUT_MS + BEAT_MS);
+    world_free(w);
+}
+
+static void an_announced_wait_for_the_disk_is_no_silence(void **state)
+{
+    struct world *w = world_new(0);
+
+    (void)state;
+    liveness_busy(w->members[LEADER].l);
+    transmit_due(w, LEADER);
+    pause_for(w, LEADER, 5000);
+    run(w, 5200);
+    for (int64_t sid = 2; sid <= 3; sid++) {
+        liveness_busy(w->members[sid].l);
+        transmit_due(w, sid);
+        pause_for(w, sid, 5000);
+    }
+    run(w, 5200);
+    assert_nobody_left(w);
+    assert_in_range(silence_leader(w), 0, TIMEOUT_MS + BEAT_MS);
+    world_free(w);
+}
+
+static void the_timeout_follows_the_round_trips(void **state)
+{
+    struct world *w = world_new(0);
+
+    (void)state;
+    for (w->delay_ms = 50; w->delay_ms <= 400; w->delay_ms += 50) {
+        w->jitter_ms = w->delay_ms;
+        run(w, 3000);
+    }
+    assert_nobody_left(w);
+    assert_true(liveness_timeout_ms(w->members[2].l) > 2400);
+    w->delay_ms = w->jitter_ms = 0;
+    run(w, 65000);
+    assert_int_equal(liveness_timeout_ms(w->members[2].l), TIMEOUT_MS);
+    world_free(w);
+}
+
+static void a_throttled_leader_asks_for_a_longer_timeout(void **state)
+{
+    struct world *w = world_new(0);
+
+    (void)state;
+    for (int64_t pause_ms = 250; pause_ms < 2000; pause_ms += pause_ms / 2) {
+        pause_for(w, LEADER, pause_ms);
+        run(w, pause_ms + 1000);
+    }
+    assert_nobody_left(w);
+    world_free(w);
+}
+
+static void repeated_elections_double_the_timeout_for_a_while(void **state)
+{
+    static const int64_t expected_ms[] = { 400, 400, 400, 400, 800, 1600 };
+    struct world *w = world_new(0);
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(expected_ms); i++) {
+        assert_in_range(silence_leader(w), expected_ms[i] - BEAT_MS, expected_ms[i] + BEAT_MS);
+        w->flights.len = 0;
+        begin_roles(w);
+    }
+    run(w, 60000);
+    assert_int_equal(liveness_timeout_ms(w->members[2].l), TIMEOUT_MS);
+    world_free(w);
+}
+
+static void a_voter_without_heartbeats_turns_detection_off_and_gets_none(void **state)
+{
+    struct world *w = world_new(3);
+
+    (void)state;
+    for (int64_t sid = 1; sid <= MEMBERS; sid++)
+        assert_int_equal(liveness_timeout_ms(w->members[sid].l), 0);
+    pause_for(w, LEADER, 5000);
+    run(w, 6000);
+    pause_for(w, 2, 5000);
+    run(w, 6000);
+    assert_nobody_left(w);
+    assert_int_equal(w->requests[3], 0);
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_learner_leaves_a_silent_leader),
+        cmocka_unit_test(a_leader_that_hears_no_quorum_steps_down),
+        cmocka_unit_test(one_bad_link_ends_no_role),
+        cmocka_unit_test(links_that_fail_in_turn_end_no_role),
+        cmocka_unit_test(a_pause_of_all_servers_is_no_silence),
+        cmocka_unit_test(a_paused_follower_does_not_delay_the_next_detection),
+        cmocka_unit_test(an_announced_wait_for_the_disk_is_no_silence),
+        cmocka_unit_test(the_timeout_follows_the_round_trips),
+        cmocka_unit_test(a_throttled_leader_asks_for_a_longer_timeout),
+        cmocka_unit_test(repeated_elections_double_the_timeout_for_a_while),
+        cmocka_unit_test(a_voter_without_heartbeats_turns_detection_off_and_gets_none),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
