@@ -19,6 +19,7 @@ def test_quick(build_dir, tmp_path):
     assert len(q["failover"]["all_ms"]) == 1 and q["failover"]["worst_ms"] > 0
     assert len(q["handover"]["all_ms"]) == 1 and q["handover"]["wait_worst_ms"] > 0 and q["handover"]["sessions_lost"] == 0
     assert q["join"]["seconds"] > 0 and q["join"]["before_p999_us"] > 0 and q["join"]["meanwhile_p999_us"] > 0
+    assert len(out["silent"]["quoll"]["all_ms"]) == 1
     assert len(q["memory"]["rss_mb"]) == 3
     assert "failover, median" in done.stdout
     assert [p.name for p in tmp_path.iterdir()] == ["out.json"]  # nothing is left behind
