@@ -116,7 +116,7 @@ def test_sessions_expire_by_the_leader(three):
 
 def test_sessions_outlive_a_leader_that_is_alone(build_dir):
     """While the leader hears no quorum it does not know what the followers' clients do, so their sessions do not expire."""
-    with Ensemble(build_dir, "qqq", {"syncLimit": 60}) as e:
+    with Ensemble(build_dir, "qqq", {"syncLimit": 60, "quoll.leaderTimeoutMs": 0}) as e:
         leader, followers = e.leader(), e.followers()
         said = Said(leader)
         alive = rawzk.RawClient(followers[0].port, timeout_ms=4000)
