@@ -8,6 +8,7 @@
 #include <yaml.h>
 
 #include "base/textfile.h"
+#include "base/yaml_guard.h"
 
 enum flag_node_kind {
     NODE_TEXT,
@@ -225,29 +226,14 @@ static int flag_parser_merge(struct flag_parser *p, const struct flag_node *sour
     return rc;
 }
 
-/* The line of the first %TAG directive, or 0. libyaml takes quadratic time for many or long ones, and no flag
- * needs a tag. The bytes end each of YAML's line breaks, and a byte order mark. */
-static size_t tag_directive_line(struct buf text)
-{
-    static const char directive[] = "%TAG";
-    size_t line = 1, n = strlen(directive);
-
-    for (size_t i = 0; i + n <= text.n; i++) {
-        if (memcmp(text.p + i, directive, n) == 0 && (i == 0 || strchr("\n\r\x85\xa8\xa9\xbf", text.p[i - 1])))
-            return line;
-        line += text.p[i] == '\n';
-    }
-    return 0;
-}
-
 int flag_file_parse(const char *name, struct buf text, struct flag_file *file, struct failure *err)
 {
     struct flag_parser p = { .file = file, .name = name, .err = err };
     struct flag_node *root = NULL;
-    size_t tag_line = tag_directive_line(text);
+    size_t tag_line = yaml_guard_refused_line(text);
 
     if (tag_line > 0)
-        return flag_parser_fail(&p, tag_line, "%TAG directives are not supported");
+        return flag_parser_fail(&p, tag_line, YAML_GUARD_MESSAGE);
     if (!yaml_parser_initialize(&p.yaml))
         abort(); /* out of memory */
     yaml_parser_set_input_string(&p.yaml, text.n ? text.p : (const uint8_t *)"", text.n);

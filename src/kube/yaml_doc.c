@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/str.h"
+#include "base/yaml_guard.h"
 
 struct anchor {
     json_t *json;
@@ -23,7 +24,6 @@ struct alias_budget {
 
 struct builder {
     yaml_parser_t parser;
-    bool texts;          /* YAML_TEXTS */
     uint32_t first_line; /* line of the text's first byte */
     struct strmap anchors;
     struct alias_budget *budget;
@@ -163,7 +163,7 @@ static json_t *scalar(struct builder *b, const yaml_event_t *ev)
     b->bytes += n;
     if (memchr(s, '\0', n))
         return yaml_fail(b, ev->start_mark, x_asprintf("a NUL character in a string"));
-    bool plain = !b->texts && ev->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && !tag_is_string(ev);
+    bool plain = ev->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && !tag_is_string(ev);
     json_t *v = plain ? plain_scalar(s, n) : json_stringn(s, n);
     return v ? v : yaml_fail(b, ev->start_mark, x_asprintf("not valid UTF-8"));
 }
@@ -384,7 +384,7 @@ static void builder_close(struct builder *b)
 }
 
 /* One slice of a file; usually exactly one document. */
-static void load_yaml_slice(const char *text, size_t n, uint32_t line, bool texts, struct alias_budget *budget,
+static void load_yaml_slice(const char *text, size_t n, uint32_t line, struct alias_budget *budget,
                             struct yaml_docs *ret)
 {
     struct builder b;
@@ -393,8 +393,10 @@ static void load_yaml_slice(const char *text, size_t n, uint32_t line, bool text
     bool end = false;
 
     builder_open(&b, text, n, line);
-    b.texts = texts;
     b.budget = budget;
+    size_t tag_line = yaml_guard_refused_line(buf_of(text, n));
+    if (tag_line > 0)
+        yaml_fail(&b, (yaml_mark_t){ .line = tag_line - 1 }, x_strdup(YAML_GUARD_MESSAGE));
     while (!end && !b.error && next_event(&b, &ev)) {
         end = ev.type == YAML_STREAM_END_EVENT;
         bool node = ev.type == YAML_SCALAR_EVENT || ev.type == YAML_ALIAS_EVENT ||
@@ -501,7 +503,7 @@ static void load_slice(const char *text, size_t n, uint32_t line, enum yaml_kind
         }
         free(err.error);
     }
-    load_yaml_slice(text, n, line, kind == YAML_TEXTS, budget, ret);
+    load_yaml_slice(text, n, line, budget, ret);
 }
 
 /* "---" at column 0 ends a document wherever it stands, also inside quotes and block scalars (YAML

@@ -6,6 +6,7 @@
 
 #include "base/map.h"
 #include "base/str.h"
+#include "base/yaml_guard.h"
 #include "config_format.h"
 #include "recipes/release.h"
 
@@ -287,7 +288,11 @@ static int read_yaml_stream(struct buf text, json_t **ret, struct failure *why)
 {
     struct document d = { .why = why };
     json_t *map = NULL;
+    size_t tag_line = yaml_guard_refused_line(text);
 
+    *ret = NULL;
+    if (tag_line > 0)
+        return failure_set(why, RC_MALFORMED, "line %zu: %s", tag_line, YAML_GUARD_MESSAGE);
     if (!yaml_parser_initialize(&d.parser))
         x_out_of_memory(sizeof(d.parser));
     yaml_parser_set_input_string(&d.parser, text.p, text.n);

@@ -45,6 +45,7 @@ static void test_values_have_their_yaml_meaning(void **state)
         { "", "" },
         { "# nothing\n", "" },
         { "a: 010", "<010>" },
+        { "%YAML 1.1\n%TAG !t! x\n---\na: b", "<b>" },
         { "a: [x, 'y,z']", "<x><y,z>" },
         { "a:", "" },
         { "a: ~", "" },
@@ -83,7 +84,6 @@ static void test_refusals_name_the_cause(void **state)
     expect_refusal("[k]: v", "expected a flag name");
     expect_refusal("a:\n- x\n-\n", "line 3 is empty or null");
     expect_refusal("a:\n- k: v", "found a map on line 2");
-    expect_refusal("%YAML 1.1\n%TAG !t! x\n---\na: b", "f:2: %TAG");
     expect_refusal("a: !env HOME", "tags");
     expect_refusal("a: \"x\\0y\"", "NUL");
 }

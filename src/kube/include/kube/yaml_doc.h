@@ -1,6 +1,6 @@
 /* yaml_doc.h - YAML and JSON files as jansson values, with the line numbers that people need.
  *
- * Purpose    Manifests and kubeconfig files, read as kubectl reads them, and configurations. Scalars follow the YAML
+ * Purpose    Manifests and kubeconfig files, read as kubectl reads them. Scalars follow the YAML
  *            1.2 core schema, except that integers with a leading 0 are octal, as in YAML 1.1.
  *            Other values of YAML 1.1 (`yes`, `8_443`) stay text here, because their meaning
  *            depends on the field's type. Anchors, aliases and the merge key `<<` work, and their
@@ -38,8 +38,7 @@ struct yaml_docs VEC(struct yaml_doc);
 
 enum yaml_kind {
     YAML_TYPED,
-    YAML_JSON,  /* the file says so: syntax errors are told in JSON's terms, and no key may appear twice */
-    YAML_TEXTS, /* scalars stay as they are written, "010"; but not in what is JSON too */
+    YAML_JSON, /* the file says so: syntax errors are told in JSON's terms, and no key may appear twice */
 };
 /* Reads every document of `text`, which is UTF-8 (base/textfile.h). Empty documents are left out. Errors are
  * documents of their own. */
