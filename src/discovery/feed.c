@@ -22,9 +22,10 @@ struct feed_cluster {
     struct table_feed *feed;
     char *name, *base; /* "east", "/quoll/registry/east" */
     quoll_cache *cache;
-    bool refused;    /* we may not read it */
-    bool judged;     /* at least once */
-    bool had_leader; /* a sync has written it, so znodes without .leader are no registry made by hand */
+    bool refused;      /* we may not read it */
+    bool judged;       /* at least once */
+    bool had_leader;   /* a sync has written it, so znodes without .leader are no registry made by hand */
+    bool pods_pending; /* its writer has not stored all Pods yet */
     bool told_deferring;
     int64_t due_ms;                 /* since when it waits to be judged again; 0: it does not */
     enum registry_progress now;     /* of the registry in ZooKeeper; REGISTRY_INCOMPLETE while that is not known */
@@ -103,7 +104,10 @@ static void feed_apply_deferred(struct feed_cluster *c)
     c->deferred = (struct strmap){ 0 };
     STRMAP_EACH(slot, &deferred)
     {
-        feed_table(c, slot->key, feed_node(c, slot->key));
+        if (c->pods_pending && registry_in_pods(slot->key))
+            strmap_set_s(&c->deferred, slot->key, c);
+        else
+            feed_table(c, slot->key, feed_node(c, slot->key));
     }
     strmap_done(&deferred, NULL);
 }
@@ -128,6 +132,13 @@ static enum registry_progress feed_progress(const struct feed_cluster *c)
     return registry_progress_of(&found);
 }
 
+static bool feed_pods_pending(const struct feed_cluster *c)
+{
+    const struct quoll_cache_node *leader = feed_node(c, REGISTRY_LEADER);
+
+    return leader && registry_pods_of(buf_of(leader->data, leader->data_len)) == REGISTRY_PODS_INCOMPLETE;
+}
+
 static void feed_tell_deferring(struct feed_cluster *c)
 {
     bool deferring = c->deferred.len > 0;
@@ -147,6 +158,8 @@ static void feed_judge_cluster(struct feed_cluster *c)
     c->judged = true;
     c->now = feed_progress(c);
     c->reached = MAX(c->reached, c->now);
+    c->pods_pending = feed_pods_pending(c);
+    table_set_pods_pending(c->feed->table, c->feed->count == 1 && c->pods_pending);
     if (c->now == REGISTRY_COMPLETE)
         feed_apply_deferred(c);
     feed_tell_deferring(c);
@@ -247,7 +260,7 @@ static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, c
         strmap_del_s(&c->deferred, path);
         feed_table(c, path, removed ? NULL : node);
     }
-    if (c->now != REGISTRY_COMPLETE)
+    if (c->now != REGISTRY_COMPLETE || is_leader)
         feed_judge_soon(c);
 }
 

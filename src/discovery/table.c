@@ -997,6 +997,16 @@ void table_remove(struct svc_table *t, const char *path, int64_t now_wall_ms)
         table_changed(t, now_wall_ms);
 }
 
+bool table_pods_pending(const struct svc_table *t)
+{
+    return t->pods_pending;
+}
+
+void table_set_pods_pending(struct svc_table *t, bool pending)
+{
+    t->pods_pending = pending;
+}
+
 void table_set_state(struct svc_table *t, enum table_state state)
 {
     if (t->state != state)

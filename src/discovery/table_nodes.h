@@ -62,6 +62,7 @@ struct svc_table {
     struct strmap namespaces;
     struct revindex rev;
     struct pod_set pods;
+    bool pods_pending;
     struct list dirty;
     struct list changed; /* all services, the one that changed last at the end */
     size_t service_count;

@@ -139,6 +139,8 @@ static enum dns_verdict answer_negative(struct answer *a, struct dns_reply *repl
      * the whole TTL. */
     if (look == LOOK_NXDOMAIN)
         a->rcode = table_complete(a->zone->table) ? DNS_NXDOMAIN : DNS_SERVFAIL;
+    if (look == LOOK_UNKNOWN)
+        a->rcode = DNS_SERVFAIL;
     put_soa(a, SECTION_AUTHORITY);
     return reply_end(a, reply);
 }

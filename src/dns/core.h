@@ -45,6 +45,7 @@ struct dns_core {
 /* What there is at a name. */
 enum look {
     LOOK_NXDOMAIN,
+    LOOK_UNKNOWN, /* not in the table, but it may exist */
     LOOK_NODATA,
     LOOK_DATA,
     LOOK_CNAME, /* written; a->target is where it goes on */

@@ -307,8 +307,12 @@ enum look lookup(struct answer *a)
 
     if (buf_is(top, "svc"))
         return lookup_svc(a, n);
-    if (buf_is(top, "pod"))
-        return lookup_pod(a, n);
+    if (buf_is(top, "pod")) {
+        enum look look = lookup_pod(a, n);
+        bool pending = a->c->pods == DNS_PODS_VERIFIED && table_pods_pending(a->zone->table);
+
+        return look == LOOK_NXDOMAIN && pending ? LOOK_UNKNOWN : look;
+    }
     if (buf_is(top, "dns"))
         return lookup_self(a, n);
     if (buf_is(top, "dns-version"))

@@ -22,11 +22,28 @@ static enum registry_progress registry_progress_parse(const char *state)
     return strcmp(state, registry_progress_name(REGISTRY_COMPLETE)) == 0 ? REGISTRY_COMPLETE : REGISTRY_PARTIAL;
 }
 
+static json_t *registry_leader_json(struct buf leader)
+{
+    return json_loadb(leader.p ? (const char *)leader.p : "", leader.n, 0, NULL);
+}
+
+enum registry_pods registry_pods_of(struct buf leader)
+{
+    json_t *json = registry_leader_json(leader);
+    const char *state = json_string_value(json_object_get(json, "pods"));
+    enum registry_pods pods = REGISTRY_PODS_UNTRACKED;
+
+    if (state)
+        pods = registry_progress_parse(state) == REGISTRY_COMPLETE ? REGISTRY_PODS_COMPLETE : REGISTRY_PODS_INCOMPLETE;
+    json_decref(json);
+    return pods;
+}
+
 enum registry_progress registry_progress_of(const struct registry_evidence *found)
 {
     if (!found->has_leader)
         return found->has_namespace ? REGISTRY_COMPLETE : REGISTRY_INCOMPLETE;
-    json_t *leader = json_loadb(found->leader.p ? (const char *)found->leader.p : "", found->leader.n, 0, NULL);
+    json_t *leader = registry_leader_json(found->leader);
     const char *state = json_string_value(json_object_get(leader, "state"));
     enum registry_progress progress = json_object_get(leader, "epoch") ? REGISTRY_COMPLETE : REGISTRY_INCOMPLETE;
 

@@ -79,6 +79,7 @@ struct sync {
 
     struct plan plan;               /* being carried out */
     enum registry_progress planned; /* what the registry has reached once that is done */
+    bool planned_pods;              /* and whether it has all Pods then */
     size_t batch, first_op;         /* its next batch, and that one's first op */
     bool in_flight;
     struct in_flight *in_flight_ref;
@@ -635,6 +636,7 @@ static void plan_drop(struct sync *s)
         desired_mark(&s->desired, desired_need(&s->desired, s->plan.ops.items[i].path));
     if (s->first_op < s->plan.ops.len)
         s->planned = REGISTRY_INCOMPLETE;
+    s->planned_pods = false;
     plan_done(&s->plan);
     s->plan = (struct plan){ 0 };
     s->batch = s->first_op = 0;
@@ -712,6 +714,7 @@ static void plan_next(struct sync *s)
     }
     plan_make(&w, (const char *const *)paths.items, paths.len, &s->limits, &s->plan);
     s->planned = source_progress(s);
+    s->planned_pods = pods_synced(s);
     for (size_t i = 0; i < s->plan.ops.len; i++) {
         struct path_state *st = desired_need(&s->desired, s->plan.ops.items[i].path);
         list_remove(&st->dirty);
@@ -981,9 +984,12 @@ static enum same_cluster same_cluster(void *data, const char *owner)
 /* Tells readers how far the plan that has just been finished took the registry. Returns whether that is a write. */
 static bool record_progress(struct sync *s)
 {
-    if (s->plan.ops.len > 0 || s->planned <= writer_progress(s->writer))
+    enum registry_progress progress = MAX(s->planned, writer_progress(s->writer));
+    enum registry_pods pods = s->planned_pods ? REGISTRY_PODS_COMPLETE : writer_pods(s->writer);
+
+    if (s->plan.ops.len > 0 || (progress == writer_progress(s->writer) && pods == writer_pods(s->writer)))
         return false;
-    writer_record(s->writer, s->planned);
+    writer_record(s->writer, progress, pods);
     return true;
 }
 
@@ -1033,6 +1039,7 @@ static void on_writer(void *data, bool active)
     struct sync *s = data;
 
     s->planned = REGISTRY_INCOMPLETE;
+    s->planned_pods = false;
     if (active) {
         log_info("sync", "writing %s, epoch %llu", s->base, (unsigned long long)writer_epoch(s->writer));
         make_trees(s);
@@ -1163,7 +1170,7 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     s->timer.data = s;
     char *identity = opt->manifests ? identity_of_manifests(opt->manifests) : NULL;
     s->manifests = identity != NULL;
-    struct writer_options wo = { s->base, identity, opt->instance, opt->adopt };
+    struct writer_options wo = { s->base, identity, opt->instance, opt->adopt, opt->pods };
     s->writer = writer_open(loop, client, &wo,
                             &(struct writer_handler){ s, on_writer, on_source_problem, same_cluster, on_recorded });
     free(identity);
@@ -1206,7 +1213,8 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->name_collisions = s->desired.claims - s->desired.names.len;
     ret->in_step = ret->active && ret->kinds_synced && s->fresh && !s->in_flight && s->plan.ops.len == 0 &&
                    list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
-                   writer_progress(s->writer) >= source_progress(s);
+                   writer_progress(s->writer) >= source_progress(s) &&
+                   writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE;
 }
 
 void sync_each_refused(const struct sync *s, void (*fn)(const char *path, void *data), void *data)

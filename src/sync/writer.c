@@ -61,6 +61,8 @@ struct writer {
     uint64_t epoch, claimed_epoch;
     enum registry_progress progress; /* as .leader has it */
     enum registry_progress recorded; /* being stored there */
+    enum registry_pods pods, recorded_pods;
+    bool stores_pods;
     bool recording;
     bool active, closing;
     bool standing_by; /* another candidate is before us, as far as we know */
@@ -399,15 +401,18 @@ static uint64_t epoch_of(const void *data, size_t len)
 }
 
 /* The data of .leader; owned. */
-static char *leader_data(uint64_t epoch, enum registry_progress progress)
+static char *leader_data(uint64_t epoch, enum registry_progress progress, enum registry_pods pods)
 {
     char host[65] = "";
     struct wr w = wr_init(0);
 
     (void)gethostname(host, sizeof(host) - 1); /* only for people who look */
     char *writer = x_asprintf("%s/%ld", host, (long)getpid());
-    wr_printf(&w, "{\"epoch\":%llu,\"state\":\"%s\",\"writer\":", (unsigned long long)epoch,
-              registry_progress_name(progress));
+    wr_printf(&w, "{\"epoch\":%llu,", (unsigned long long)epoch);
+    if (pods != REGISTRY_PODS_UNTRACKED)
+        wr_printf(&w, "\"pods\":\"%s\",",
+                  registry_progress_name(pods == REGISTRY_PODS_COMPLETE ? REGISTRY_COMPLETE : REGISTRY_INCOMPLETE));
+    wr_printf(&w, "\"state\":\"%s\",\"writer\":", registry_progress_name(progress));
     json_quote(&w, buf_str(writer));
     wr_text(&w, "}");
     free(writer);
@@ -423,7 +428,10 @@ static void on_epoch(quoll_client *c, const struct quoll_result *res, void *data
     w->claimed_epoch = epoch_of(res->data, res->data_len) + 1;
     w->progress = registry_progress_of(
         &(struct registry_evidence){ .has_leader = true, .leader = buf_of(res->data, res->data_len) });
-    char *text = leader_data(w->claimed_epoch, w->progress);
+    w->pods = w->stores_pods ? registry_pods_of(buf_of(res->data, res->data_len)) : REGISTRY_PODS_UNTRACKED;
+    if (w->stores_pods && w->pods == REGISTRY_PODS_UNTRACKED)
+        w->pods = REGISTRY_PODS_INCOMPLETE;
+    char *text = leader_data(w->claimed_epoch, w->progress, w->pods);
     w->version = res->stat->version;
     struct quoll_op ops[] = {
         { .type = QUOLL_OP_SET, .path = w->lock, .value = text, .len = strlen(text), .version = w->version },
@@ -445,18 +453,20 @@ static void on_progress_recorded(quoll_client *c, const struct quoll_result *res
     if (res->err == 0) {
         w->version++;
         w->progress = w->recorded;
+        w->pods = w->recorded_pods;
     } else {
         writer_deposed(w); /* the next claim reads what .leader has */
     }
     w->h.on_recorded(w->h.data);
 }
 
-void writer_record(struct writer *w, enum registry_progress progress)
+void writer_record(struct writer *w, enum registry_progress progress, enum registry_pods pods)
 {
-    char *text = leader_data(w->epoch, progress);
+    char *text = leader_data(w->epoch, progress, pods);
 
     ASSERT(w->active && !w->recording);
     w->recorded = progress;
+    w->recorded_pods = pods;
     w->recording = quoll_set(w->client, w->lock, text, strlen(text), w->version, on_progress_recorded, w) == 0;
     free(text);
     if (w->recording)
@@ -473,6 +483,11 @@ bool writer_is_recording(const struct writer *w)
 enum registry_progress writer_progress(const struct writer *w)
 {
     return w->progress;
+}
+
+enum registry_pods writer_pods(const struct writer *w)
+{
+    return w->pods;
 }
 
 /* ---- candidates ---- */
@@ -644,6 +659,7 @@ struct writer *writer_open(uv_loop_t *loop, quoll_client *client, const struct w
     w->instance = opt->instance ? x_strdup(opt->instance) : NULL;
     w->process = identity_process(opt->instance);
     w->adopt = opt->adopt;
+    w->stores_pods = opt->pods;
     w->retry_ms = RETRY_MIN_MS;
     (void)snprintf(w->id, sizeof(w->id), "%016llx", (unsigned long long)process_seed()); /* fits: 16 digits */
     uv_timer_init(loop, &w->timer);

@@ -10,6 +10,8 @@ fuzz_targets = {
   'convert': ['sync', []],
   'dns_answer': ['dns', []],
   'dns_message': ['dns', []],
+  'resolv_conf': ['dns', []],
+  'leader_state': ['registry', []],
   'jute': ['jute', []],
   'quorum_packet': ['zab', []],
   'quorum_config': ['zab', []],

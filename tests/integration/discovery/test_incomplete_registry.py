@@ -65,6 +65,21 @@ def test_nothing_is_denied_before_the_first_list(build_dir, tmp_path):
         api.stop()
 
 
+def test_no_pod_is_denied_before_the_first_list_of_pods(build_dir, tmp_path):
+    api = ApiServer()
+    api.on("pods", lambda r: r.answer(status(503, "ServiceUnavailable"), 503))
+    name = "192-0-2-9.default.pod.cluster.local"
+    kubeconfig = write_kubeconfig(tmp_path / "config", api.url)
+    try:
+        with QuollUp(build_dir, "--kubeconfig", kubeconfig, "--pods", "verified").start(False) as up:
+            eventually(lambda: rcode(up.dns_port, ABSENT) == "NXDOMAIN", what="complete Services")
+            assert rcode(up.dns_port, name) == "SERVFAIL"
+            api.on("pods", lambda r: r.answer(fixture("pods.list.json")))
+            eventually(lambda: rcode(up.dns_port, name) == "NXDOMAIN", what="complete Pods")
+    finally:
+        api.stop()
+
+
 @pytest.mark.parametrize("leader, has_service, resolve, services", [
     pytest.param(None, False, EXIT_UNREACHABLE, EXIT_UNREACHABLE, id="empty"),
     pytest.param(None, True, EXIT_NOT_FOUND, 0, id="made by hand"),

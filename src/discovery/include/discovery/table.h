@@ -72,6 +72,8 @@ size_t table_service_count(const struct svc_table *t);
  * was asked for them; they make no namespace exist. */
 bool table_pod_exists(const struct svc_table *t, struct buf ns, const struct ip *addr);
 size_t table_pod_count(const struct svc_table *t);
+/* Is a writer still storing its first list of Pods? Then a Pod that is not in the table may exist. */
+bool table_pods_pending(const struct svc_table *t);
 
 /* How much the table knows. Neither an outage nor a registry that comes back empty lowers it: the table then
  * keeps its last known state and grows stale. */
@@ -116,6 +118,7 @@ void table_put(struct svc_table *t, const char *path, const void *data, size_t l
 /* The same, and tells of undecodable data: a negative rc, and the reason in err. */
 int table_try_put(struct svc_table *t, const char *path, struct buf data, int64_t now_wall_ms, struct failure *err);
 void table_remove(struct svc_table *t, const char *path, int64_t now_wall_ms);
+void table_set_pods_pending(struct svc_table *t, bool pending);
 void table_set_state(struct svc_table *t, enum table_state state);
 void table_set_synced(struct svc_table *t); /* complete and fresh */
 /* since_mono_ms: when the connection was lost; 0: fresh again. */

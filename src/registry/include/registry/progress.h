@@ -19,6 +19,13 @@ enum registry_progress {
     REGISTRY_COMPLETE,
 };
 
+/* The field "pods" of .leader. Pods are tracked apart, because a role may lack the right to list them. */
+enum registry_pods {
+    REGISTRY_PODS_UNTRACKED, /* no field: the writer stores no Pods, or is of an earlier release */
+    REGISTRY_PODS_INCOMPLETE,
+    REGISTRY_PODS_COMPLETE,
+};
+
 /* What a reader has found below <root>/<cluster>. */
 struct registry_evidence {
     bool has_leader;
@@ -28,6 +35,7 @@ struct registry_evidence {
 
 /* A registry that has namespaces and no .leader is maintained by hand, and is complete. */
 enum registry_progress registry_progress_of(const struct registry_evidence *found);
+enum registry_pods registry_pods_of(struct buf leader);
 /* The value of the field "state". */
 const char *registry_progress_name(enum registry_progress progress);
 

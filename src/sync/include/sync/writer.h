@@ -42,6 +42,7 @@ struct writer_options {
     const char *cluster;  /* identity.h; NULL: writer_identify tells it later, and nothing is written before */
     const char *instance; /* for identity_process; NULL: others may write too. Else `cluster` is not waited for */
     bool adopt;           /* the registry of another cluster is taken over, once */
+    bool pods;            /* Pods are stored, so .leader says whether they are complete */
 };
 
 /* Starts at once. */
@@ -58,9 +59,10 @@ bool writer_standing_by(const struct writer *w); /* another one is active, and w
 uint64_t writer_epoch(const struct writer *w);   /* of the last time that we were active; 0: never */
 /* What .leader says about the registry, while active. A claim keeps what its predecessor recorded. */
 enum registry_progress writer_progress(const struct writer *w);
-/* Stores that in .leader, while active and with no multi in flight. It changes the fence, so nothing may be
+enum registry_pods writer_pods(const struct writer *w);
+/* Stores both in .leader, while active and with no multi in flight. It changes the fence, so nothing may be
  * written while writer_is_recording. */
-void writer_record(struct writer *w, enum registry_progress progress);
+void writer_record(struct writer *w, enum registry_progress progress, enum registry_pods pods);
 bool writer_is_recording(const struct writer *w);
 /* The first step of every multi while active. Borrows from w. */
 struct quoll_op writer_fence(const struct writer *w);
