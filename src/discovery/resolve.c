@@ -328,10 +328,11 @@ int resolve(const struct svc_table *t, const struct resolve_query *q, struct res
     *ret = (struct resolve_result){ 0 };
     if (!parse_name(&p, q)) {
         free(p.text);
-        return failure_set(err, RC_MALFORMED,
-                           "%s: not the name of a service (service.namespace, _port._proto.service.namespace, "
-                           "endpoint.service.namespace, with .svc or .svc.<zone> behind it)",
-                           q->name);
+        return failure_set(
+            err, RC_MALFORMED,
+            "invalid Service name '%s': expected SERVICE.NAMESPACE, _PORT._PROTOCOL.SERVICE.NAMESPACE or "
+            "ENDPOINT.SERVICE.NAMESPACE, optionally followed by .svc or .svc.ZONE",
+            q->name);
     }
     size_t n = meanings_of(&p, q, m);
     int rc = resolve_in(t, q, &p, &m[0], ret, &why);

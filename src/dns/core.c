@@ -27,11 +27,11 @@ static int core_add_zone(struct dns_core *c, const char *text, struct failure *e
 
     /* Names of services need room in front of it: [endpoint.]service.namespace.svc.<zone> */
     if (name_parse(text, &n) < 0 || n.len > 120)
-        return failure_set(err, RC_INVAL, "zone '%s' is not a domain name", text);
+        return failure_set(err, RC_INVAL, "invalid zone '%s': not a domain name, or too long", text);
     name_lower(&n, &z->name);
     for (size_t i = 0; i < c->zone_count; i++) {
         if (name_eq(&c->zones[i].name, &z->name))
-            return failure_set(err, RC_INVAL, "zone '%s' is named twice", text);
+            return failure_set(err, RC_INVAL, "duplicate zone '%s'", text);
     }
     z->reverse = zone_reverse_family(&z->name, &z->whole_tree);
     c->zone_count++;
@@ -62,7 +62,9 @@ static int core_zones(struct dns_core *c, const struct dns_config *cfg, struct f
         if (!c->zones[i].reverse)
             first = &c->zones[i];
     if (!first)
-        return failure_set(err, RC_INVAL, "no zone for names of services: all zones are reverse ones");
+        return failure_set(
+            err, RC_INVAL,
+            "no zone for Service names: all zones are reverse zones; add one such as --zone cluster.local");
     primary = first->name;
     qsort(c->zones, n, sizeof(*c->zones), zone_by_labels_desc);
     for (size_t i = 0; i < n; i++)
@@ -92,7 +94,7 @@ int dns_core_new(const struct dns_config *cfg, const struct svc_table *table, ui
     int rc = core_zones(c, cfg, err);
 
     if (rc == 0 && cfg->ttl_s > 3600)
-        rc = failure_set(err, RC_INVAL, "TTL %u is not in 0..3600", cfg->ttl_s);
+        rc = failure_set(err, RC_INVAL, "invalid TTL %u: the maximum is 3600 seconds", cfg->ttl_s);
     if (rc < 0) {
         dns_core_free(c);
         return rc;

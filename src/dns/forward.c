@@ -103,7 +103,7 @@ static int forward_add_server(struct forward *f, const char *text, struct failur
 
     /* "10.53" on a command line is a mistake rather than 10.0.0.53. */
     if (resolv_conf_address(text, RESOLV_STRICT, &sa) < 0)
-        return failure_set(err, RC_INVAL, "forward server '%s' is not ip[:port]", text);
+        return failure_set(err, RC_INVAL, "invalid upstream DNS server '%s': expected IP[:PORT]", text);
     forward_add_address(f, &sa);
     return 0;
 }

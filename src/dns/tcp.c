@@ -294,7 +294,7 @@ static void tcp_on_connection(uv_stream_t *h, int status)
 
     if (status < 0) { /* libuv has taken and closed those that no descriptor was left for */
         if (!fds_ran_out(-status))
-            log_warn("dns", "accepting a connection: %s", uv_strerror(status));
+            log_warn("dns", "cannot accept a TCP connection: %s", uv_strerror(status));
         return;
     }
     struct tcp_conn *c = x_calloc(1, sizeof(*c));

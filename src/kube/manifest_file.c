@@ -247,7 +247,7 @@ static void take_known(struct manifest_reading *r, json_t *json, enum manifest_k
     } else {
         const struct manifest_object *before = manifest_find(&r->now_places, &r->now, key);
         if (before && !manifest_is_unreadable(before->json))
-            remark_at(r, "metadata.name", "metadata.name: the object appears twice in this file, the last one counts");
+            remark_at(r, "metadata.name", "metadata.name: the object appears twice in this file; the last one applies");
         complete_object(json, kind);
         manifest_add(r, (struct manifest_object){ kind, key, json_incref(json), r->doc->line });
         key = NULL;
@@ -329,7 +329,7 @@ static void take_object(struct manifest_reading *r, json_t *json)
     bool right = k < end && takes_api(k, api),
          is_list = strcmp(kind, "List") == 0 || (right && strcmp(kind, k->list) == 0);
     if (is_list && *r->prefix) {
-        report_path(r, "kind", "a list in a list: a cluster refuses it too, put its items into the outer one");
+        report_path(r, "kind", "nested Lists are not supported, as in Kubernetes; move the items to the outer List");
         lose(r, anything);
     } else if (is_list) {
         take_list(r, json, k < end ? k : NULL);
@@ -407,7 +407,7 @@ static void take_document(struct manifest_reading *r)
         r->any_known = false;
         take_object(r, r->doc->json);
         if (r->doc->repeated && r->any_known) {
-            char *text = x_asprintf("key \"%.80s\" appears twice, the last one counts", r->doc->repeated);
+            char *text = x_asprintf("key \"%.80s\" appears twice; the last one applies", r->doc->repeated);
             remark(r, r->doc->repeated_line, text);
             free(text);
         }

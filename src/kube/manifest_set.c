@@ -42,7 +42,7 @@ static void add_object(struct manifest_set *set, const char *file, const struct 
     bool unreadable = manifest_is_unreadable(o->json);
     if (before && !unreadable && !manifest_is_unreadable(before) && sink && o->kind != MANIFEST_NAMESPACE) {
         /* Many files may well declare the same namespace. */
-        char *text = x_asprintf("metadata.name: %s exists in another file too, this one counts", name);
+        char *text = x_asprintf("metadata.name: %s exists in another file too; this one applies", name);
         sink->problem(sink->data, file, o->line, text);
         free(text);
     }

@@ -143,10 +143,11 @@ static bool read_file(struct manifests *m, struct file *f, const char *path, con
     if (n == 0) { /* an editor may be in between, or whoever wrote it ran out of disk, or of power */
         free(text);
         if (vanished(m, f))
-            note_trouble(m, &f->why,
-                         x_asprintf("%s: empty, which says nothing; if nothing is wanted of it, delete it or "
-                                    "leave a comment in it",
-                                    path));
+            note_trouble(
+                m, &f->why,
+                x_asprintf("%s: empty file ignored, its objects are kept; to remove them, delete the file or leave a "
+                           "comment in it",
+                           path));
         return false;
     }
     note_trouble(m, &f->why, NULL);
@@ -201,11 +202,10 @@ static char *judge_directory(struct manifests *m, const struct stat *st, size_t 
     bool same = m->known.st_ino == st->st_ino && m->known.st_dev == st->st_dev;
 
     if (found > FILES_MAX)
-        return x_asprintf("%s: more than %d files; the rest is left out", m->path, FILES_MAX);
+        return x_asprintf("%s: more than %d files; the rest are ignored", m->path, FILES_MAX);
     if (found == 0 && !same)
         return x_asprintf(
-            "%s: holds no manifests, which says nothing; if nothing is wanted, put a file with a comment into it",
-            m->path);
+            "%s: no manifests found, the registry is kept; to empty it, add a .yaml file with only a comment", m->path);
     if (!same) {
         m->known = *st;
         m->complete = false;
@@ -228,7 +228,7 @@ static char *look_at_directory(struct manifests *m, DIR *d, bool *changed)
         free(path);
     }
     if (errno || fstat(dirfd(d), &st) != 0)
-        return x_asprintf("%s: %s; what it held stands", m->path, strerror(errno));
+        return x_asprintf("%s: %s; its objects are kept", m->path, strerror(errno));
     return judge_directory(m, &st, found);
 }
 
@@ -240,7 +240,7 @@ static char *look_at_all(struct manifests *m, bool *changed)
     DIR *d = m->is_dir ? opendir(m->path) : NULL;
 
     if (m->is_dir ? !d : stat(m->path, &st) != 0)
-        return x_asprintf("%s: %s; what it held stands", m->path, strerror(errno));
+        return x_asprintf("%s: %s; its objects are kept", m->path, strerror(errno));
     if (!m->is_dir) {
         *changed |= look_at_file(m, m->path);
         return NULL;
@@ -473,7 +473,7 @@ static void manifests_scan(struct manifests *m)
 
     struct manifest_gap gap = find_gaps(m);
     if (gap.services && !m->gap_reported)
-        kube_source_problem(&m->source, "%s: until all of it can be read, no Service is removed", m->path);
+        kube_source_problem(&m->source, "%s: no Service is removed until all manifests are readable", m->path);
     m->gap_reported = gap.services;
     if (!m->source.closing && m->source.handler.on_unreadable)
         m->source.handler.on_unreadable(m->source.handler.data, gap.services);

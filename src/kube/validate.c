@@ -392,9 +392,9 @@ static void check_service_ports(struct check *c, json_t *spec)
         check_fields(c, port, prefix, fields, ARRAY_LEN(fields));
         check_target_port(c, port, prefix);
         if (inside && json_integer_value(json_object_get(port, "nodePort")) != 0)
-            report_issue(c, "must not be there with type ClusterIP", "%snodePort", prefix);
+            report_issue(c, "must not be set with type ClusterIP", "%snodePort", prefix);
         if (json_array_size(list) > 1 && is_absent_value(c, json_object_get(port, "name")))
-            report_issue(c, "missing, and needed with more than one port", "%sname", prefix);
+            report_issue(c, "required with more than one port", "%sname", prefix);
         if (c->issues == before)
             check_port_duplicates(c, list, i, true, prefix);
     }
@@ -407,7 +407,7 @@ static void check_cluster_ips(struct check *c, const json_t *spec)
 
     check_string_list(c, spec, "spec.", "clusterIPs", is_ip_or_none, "must be an IP address or None");
     if (json_array_size(list) > 2)
-        report_issue(c, "must have at most two addresses, one a family", "spec.clusterIPs");
+        report_issue(c, "must have at most two addresses, one per IP family", "spec.clusterIPs");
     if (json_is_string(one) && json_string_length(one) && json_is_string(first) &&
         strcmp(json_string_value(one), json_string_value(first)) != 0)
         report_issue(c, "must be the same as spec.clusterIP", "spec.clusterIPs[0]");
@@ -430,7 +430,7 @@ static void check_has_ports(struct check *c, const json_t *spec)
 
     if (!external && !headless &&
         (!ports || json_is_null(ports) || (json_is_array(ports) && json_array_size(ports) == 0)))
-        report_issue(c, "missing, and needed unless clusterIP is None", "spec.ports");
+        report_issue(c, "required unless clusterIP is None", "spec.ports");
 }
 
 /* Fields that only make sense for Services of some types. The API server refuses them elsewhere, so
@@ -481,8 +481,7 @@ static void check_service(struct check *c, json_t *obj)
     check_has_ports(c, spec);
     check_string_list(c, spec, "spec.", "ipFamilies", is_family, "must be IPv4 or IPv6");
     check_string_list(c, spec, "spec.", "externalIPs", is_ip, "must be an IP address");
-    check_string_list(c, spec, "spec.", "loadBalancerSourceRanges", is_range,
-                      "must be a range of addresses, as 10.0.0.0/8");
+    check_string_list(c, spec, "spec.", "loadBalancerSourceRanges", is_range, "must be a CIDR, such as 10.0.0.0/8");
     check_outside_access(c, spec);
     check_string_map(c, spec, "spec.", "selector");
     const char *type = json_string_value(json_object_get(spec, "type"));
@@ -490,7 +489,7 @@ static void check_service(struct check *c, json_t *obj)
     if (!type || strcmp(type, "ExternalName") != 0)
         return; /* whatever the name is, nobody looks at it */
     if (is_absent_value(c, name))
-        report_issue(c, "missing, and needed with type ExternalName", "spec.externalName");
+        report_issue(c, "required with type ExternalName", "spec.externalName");
     else if (json_is_string(name) && !is_external_name(json_string_value(name)))
         report_issue(c, "must be a DNS name in lower case", "spec.externalName");
 }

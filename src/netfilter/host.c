@@ -122,9 +122,9 @@ int nf_host_rights(struct failure *ret_failure)
     }
     if (rc == -EPERM || rc == -EACCES)
         return failure_set(ret_failure, RC_DENIED,
-                           "the kernel's rules may only be changed by root, or with the capability CAP_NET_ADMIN");
+                           "permission denied: changing nftables rules needs root or CAP_NET_ADMIN");
     if (rc < 0)
-        return failure_set(ret_failure, RC_UNSUPPORTED, "this kernel has no nftables: %s", strerror(-rc));
+        return failure_set(ret_failure, RC_UNSUPPORTED, "nftables is not available in this kernel: %s", strerror(-rc));
     return 0;
 }
 
@@ -211,8 +211,8 @@ static void warn_of_chain(const struct nlmsghdr *m, void *data)
         netlink_u32(netlink_find(hook, NFTA_HOOK_HOOKNUM)) != NF_INET_FORWARD || policy.n != 4)
         return;
     log_warn("proxy",
-             "chain %s of table %s %s drops what it does not accept, so connections of others to Services may fail. "
-             "This lets them pass: nft insert rule %s %s %s ct status dnat accept",
+             "firewall may block forwarded connections to Services: chain %s of table %s %s drops by default; to allow "
+             "them, run: nft insert rule %s %s %s ct status dnat accept",
              (const char *)name.p, family, (const char *)table.p, family, (const char *)table.p, (const char *)name.p);
 }
 
@@ -223,7 +223,8 @@ static void warn_of_setting(const char *path, const char *name)
     if (file_read(path, 16, &text, &n) == 0 && n && text[0] == '0')
         log_warn(
             "proxy",
-            "this machine forwards nothing (%s=0): only its own programs reach Services. sysctl -w %s=1 changes that",
+            "IP forwarding is disabled (%s=0): only local programs can reach Services; to enable it, run: sysctl -w "
+            "%s=1",
             name, name);
     free(text);
 }
@@ -275,9 +276,9 @@ void nf_host_add_routes(const struct cidrs *ranges)
         int rc = netlink_ask(fd, &m, NULL, NULL);
         cidr_format(&ranges->items[i], text);
         if (rc < 0)
-            log_warn("proxy", "no route to %s, and none can be made: %s", text, strerror(-rc));
+            log_warn("proxy", "cannot add a route to %s: %s", text, strerror(-rc));
         else
-            log_info("proxy", "there was no route to %s: made one, so that programs here can connect", text);
+            log_info("proxy", "added a route to %s, so that local programs can reach cluster IPs", text);
     }
     if (fd >= 0)
         close(fd);

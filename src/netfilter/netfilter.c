@@ -81,7 +81,7 @@ static void on_retry(uv_timer_t *t)
 static void netfilter_failed(struct netfilter *nf, const struct failure *failure)
 {
     if (strcmp(nf->failure.text, failure->text) != 0)
-        log_warn("proxy", "the rules could not be changed; the old ones stay meanwhile: %s", failure->text);
+        log_warn("proxy", "cannot update the nftables rules; the previous rules remain: %s", failure->text);
     nf->failure = *failure;
     nf->unknown = true;
     nf->failures++;
@@ -119,7 +119,7 @@ static void netfilter_done(void *data, const struct failure *failure)
         return;
     }
     if (nf->failure.text[0])
-        log_info("proxy", "the rules are right again");
+        log_info("proxy", "nftables rules are up to date again");
     nf->failure.text[0] = '\0';
     nf->failures_in_a_row = 0;
     netfilter_settled(nf);
@@ -198,7 +198,7 @@ static void on_rules_changed(struct netfilter *nf)
     if (now.handle[0] && now.handle[0] == nf->tables.handle[0] && now.handle[1] == nf->tables.handle[1] &&
         (now.handle[1] || !nf->ipv6))
         return;
-    log_warn("proxy", "another program has removed our rules (as `nft flush ruleset` does); they are written again");
+    log_warn("proxy", "nftables rules were removed by another program, such as 'nft flush ruleset'; restoring them");
     nf->restored++;
     nf->unknown = true;
     netfilter_work(nf);
@@ -246,14 +246,14 @@ bool netfilter_ready(const struct netfilter *nf, struct failure *ret_why)
         (void)failure_set(ret_why, 0, "waiting for the registry (%s); existing rules stay",
                           table_why_incomplete(nf->table));
     else if (nf->failure.text[0])
-        (void)failure_set(ret_why, 0, "the rules are old: %s", nf->failure.text);
+        (void)failure_set(ret_why, 0, "nftables rules are out of date: %s", nf->failure.text);
     else if (nf->running && clock_mono_us() - nf->begun_us > SLOW_US)
-        (void)failure_set(ret_why, 0, "the rules are old: nft has been at work for %lld s",
+        (void)failure_set(ret_why, 0, "nftables rules are out of date: nft has been running for %lld s",
                           (long long)(clock_mono_us() - nf->begun_us) / 1000000);
     else if (!nf->stands)
-        (void)failure_set(ret_why, 0, "writing the rules");
+        (void)failure_set(ret_why, 0, "writing the nftables rules");
     else if (nf_sweep_begins(nf->sweep))
-        (void)failure_set(ret_why, 0, "looking for connections to endpoints of before");
+        (void)failure_set(ret_why, 0, "scanning conntrack for connections to removed endpoints");
     else
         return true;
     return false;
@@ -292,24 +292,25 @@ static double conntrack_number(const char *name)
 
 void netfilter_metrics(const struct netfilter *nf, struct wr *w)
 {
-    prom_gauge(w, "quoll_proxy_kernel_addresses", "Addresses with a port that the kernel serves.",
+    prom_gauge(w, "quoll_proxy_kernel_addresses", "Address and port pairs served by nftables.",
                (double)nf->wanted.fronts.len);
-    prom_gauge(w, "quoll_proxy_kernel_conflicts", "Services that want an address and port of another one.",
+    prom_gauge(w, "quoll_proxy_kernel_conflicts", "Services whose address and port belong to another Service.",
                (double)nf->wanted.conflicts);
-    prom_summary(w, "quoll_proxy_kernel_transactions_seconds", "Changes of the rules.", NULL, 0,
-                 (double)nf->transactions, nf->seconds);
-    prom_counter(w, "quoll_proxy_kernel_elements_total", "Elements of sets and maps, added and removed.",
+    prom_summary(w, "quoll_proxy_kernel_transactions_seconds",
+                 "Updates of the nftables rules, and their duration in seconds.", NULL, 0, (double)nf->transactions,
+                 nf->seconds);
+    prom_counter(w, "quoll_proxy_kernel_elements_total", "Set and map elements added or removed.",
                  (double)nf->elements);
-    prom_counter(w, "quoll_proxy_kernel_failures_total", "Changes that failed; whole tables followed them.",
+    prom_counter(w, "quoll_proxy_kernel_failures_total", "Failed updates; each is followed by a full rewrite.",
                  (double)nf->failures);
-    prom_counter(w, "quoll_proxy_kernel_restored_total", "How often another program has removed the rules.",
-                 (double)nf->restored);
+    prom_counter(w, "quoll_proxy_kernel_restored_total",
+                 "Times the rules were restored after another program removed them.", (double)nf->restored);
     prom_counter(w, "quoll_proxy_kernel_stale_connections_total",
-                 "Connections that the kernel had to forget, since their endpoint had left.",
-                 (double)nf_sweep_deleted(nf->sweep));
-    prom_gauge(w, "quoll_proxy_kernel_conntrack_entries", "Connections of all programs that the kernel remembers.",
+                 "Conntrack entries deleted because their endpoint was removed.", (double)nf_sweep_deleted(nf->sweep));
+    prom_gauge(w, "quoll_proxy_kernel_conntrack_entries", "Entries in the host's conntrack table.",
                conntrack_number("nf_conntrack_count"));
-    prom_gauge(w, "quoll_proxy_kernel_conntrack_limit", "When there are as many, new connections fail.",
+    prom_gauge(w, "quoll_proxy_kernel_conntrack_limit",
+               "Size limit of the host's conntrack table; new connections fail at the limit.",
                conntrack_number("nf_conntrack_max"));
 }
 
@@ -350,8 +351,10 @@ static int check_host(const struct netfilter_options *o, bool ipv6, struct failu
     if (rc < 0)
         return rc;
     if (!o->take_over && nf_host_kube_proxy(&found))
-        return failure_set(ret_failure, RC_EXISTS,
-                           "kube-proxy serves this machine already (%s); --take-over lets our rules win", found.text);
+        return failure_set(
+            ret_failure, RC_EXISTS,
+            "kube-proxy already serves this host (%s); stop it, or use --take-over to give Quoll's rules precedence",
+            found.text);
     if (!o->redirect_port || o->node_ports || o->external_ips)
         nf_host_warn(ipv6);
     return 0;

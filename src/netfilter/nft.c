@@ -171,13 +171,14 @@ static void on_exit_of_child(uv_process_t *p, int64_t status, int signal)
     if (!mine || !n->done)
         return;
     if (signal == SIGSEGV || signal == SIGABRT)
-        (void)failure_set(&failure, 0,
-                          "nft has crashed. It does so on tables that a newer nft has written, also on those of other "
-                          "programs; then this one has to be as new");
+        (void)failure_set(
+            &failure, 0,
+            "nft has crashed, which happens if a newer nft wrote any table on this host; upgrade nftables to that "
+            "version");
     else if (signal)
-        (void)failure_set(&failure, 0, "nft was ended by signal %d", signal);
+        (void)failure_set(&failure, 0, "nft was killed by signal %d", signal);
     else
-        (void)failure_set(&failure, 0, "nft ended with status %d%s%s", (int)status, c->said.n ? ": " : "",
+        (void)failure_set(&failure, 0, "nft exited with status %d%s%s", (int)status, c->said.n ? ": " : "",
                           c->said.n ? wr_cstr(&c->said) : "");
     transaction_over(n, &failure);
 }
@@ -222,7 +223,7 @@ static int child_start(struct nft *n, struct failure *ret_failure)
     close_handle(&c->process);
     if (rc == UV_ENOENT)
         return failure_set(ret_failure, RC_NOTFOUND, "the program nft is missing: install the package nftables");
-    return failure_set(ret_failure, RC_IO, "nft cannot be started: %s", uv_strerror(rc));
+    return failure_set(ret_failure, RC_IO, "cannot start nft: %s", uv_strerror(rc));
 }
 
 static void on_pause(uv_timer_t *t)
@@ -280,7 +281,7 @@ void nft_run(struct nft *n, struct buf text, void (*done)(void *data, const stru
         if (rc == len)
             return; /* else it has just ended, which on_exit_of_child would say to nobody */
         child_release(n->child);
-        (void)failure_set(&n->at_once, RC_IO, "nft has ended");
+        (void)failure_set(&n->at_once, RC_IO, "nft has exited");
     }
     uv_timer_start(&n->timer, on_soon, 0, 0);
 }

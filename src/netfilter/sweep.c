@@ -53,7 +53,7 @@ static void sweep_searched(uv_work_t *w, int status)
         return;
     }
     if (s->found < 0)
-        log_warn("proxy", "the kernel's table of connections cannot be read: %s", strerror((int)-s->found));
+        log_warn("proxy", "cannot read the conntrack table: %s", strerror((int)-s->found));
     else
         s->deleted += (uint64_t)s->found;
     if (!s->last) {

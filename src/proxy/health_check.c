@@ -70,7 +70,7 @@ static void health_port_listen(struct health_port *port, uint16_t number)
     if (rc == 0)
         port->all->open++;
     else if (!port->complained)
-        log_warn("proxy", "health checks of %s.%s at port %u: %s; tried again until it works", port->name, port->ns,
+        log_warn("proxy", "cannot listen for health checks of %s.%s on port %u: %s; retrying", port->name, port->ns,
                  number, rc_str(rc));
     port->complained = rc < 0;
 }

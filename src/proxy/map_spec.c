@@ -157,18 +157,18 @@ static bool map_set_trusted(struct map_settings *s, const char *value)
 static const struct map_key {
     const char *name;
     bool (*set)(struct map_settings *s, const char *value);
-    const char *why; /* what another value is */
+    const char *why; /* the values that it expects */
 } map_keys[] = {
-    { "policy", map_set_policy, "not least, round-robin, random or hash" },
-    { "affinity", map_set_affinity, "not on or off" },
-    { "wait", map_set_wait, "not a time such as 3s, 500ms or 0" },
-    { "gone", map_set_gone, "neither a time such as 30s, 5m or 0, nor never" },
-    { "idle", map_set_idle, "neither a time such as 30s, 5m or 1h, nor never" },
-    { "connect-timeout", map_set_connect, "not a time such as 3s or 500ms" },
-    { "slow-start", map_set_slow_start, "not a time such as 30s, 5m or 0" },
-    { "max-connections", map_set_connections, "not a number from 0 (no limit) to 4294967295" },
-    { "proxy-protocol", map_set_protocol, "not v1, v2 or off" },
-    { "accept-proxy-protocol", map_set_trusted, "neither addresses such as 10.0.0.0/8+fd00::/8, nor off" },
+    { "policy", map_set_policy, "least, round-robin, random or hash" },
+    { "affinity", map_set_affinity, "on or off" },
+    { "wait", map_set_wait, "a duration such as 3s, 500ms or 0" },
+    { "gone", map_set_gone, "a duration such as 30s, 5m or 0, or never" },
+    { "idle", map_set_idle, "a duration such as 30s, 5m or 1h, or never" },
+    { "connect-timeout", map_set_connect, "a duration such as 3s or 500ms" },
+    { "slow-start", map_set_slow_start, "a duration such as 30s, 5m or 0" },
+    { "max-connections", map_set_connections, "a number from 0 (no limit) to 4294967295" },
+    { "proxy-protocol", map_set_protocol, "v1, v2 or off" },
+    { "accept-proxy-protocol", map_set_trusted, "CIDRs such as 10.0.0.0/8+fd00::/8, or off" },
 };
 
 static const struct map_key *map_key_find(const char *name, struct failure *f)
@@ -182,7 +182,7 @@ static const struct map_key *map_key_find(const char *name, struct failure *f)
         }
         wr_printf(&names, "%s%s", i ? ", " : "", map_keys[i].name);
     }
-    (void)failure_set(f, RC_INVAL, "%.80s: no setting of a map; there are %s", name, wr_cstr(&names));
+    (void)failure_set(f, RC_INVAL, "unknown option '%.80s': expected one of %s", name, wr_cstr(&names));
     wr_done(&names);
     return NULL;
 }
@@ -193,7 +193,8 @@ int map_settings_set(struct map_settings *s, const char *key, const char *value,
 
     if (!k)
         return RC_INVAL;
-    return k->set(s, value) ? 0 : failure_set(ret_failure, RC_INVAL, "%s: '%.80s' is %s", key, value, k->why);
+    return k->set(s, value) ? 0
+                            : failure_set(ret_failure, RC_INVAL, "invalid %s '%.80s': expected %s", key, value, k->why);
 }
 
 /* ---- LISTEN ---- */
@@ -216,9 +217,9 @@ static int map_listen_path(struct map_spec *s, const char *path, struct failure 
     size_t n = strlen(path);
 
     if (n == 0)
-        return failure_set(f, RC_INVAL, "no path behind 'unix:', as in unix:/run/db.sock");
+        return failure_set(f, RC_INVAL, "missing path after 'unix:': expected a form such as unix:/run/db.sock");
     if (n >= sizeof(un.sun_path))
-        return failure_set(f, RC_INVAL, "'%.200s': the path of a socket has at most %zu bytes", path,
+        return failure_set(f, RC_INVAL, "socket path too long: '%.200s'; the limit is %zu bytes", path,
                            sizeof(un.sun_path) - 1);
     memcpy(un.sun_path, path, n);
     memcpy(&s->listen[0], &un, sizeof(un));
@@ -237,15 +238,18 @@ static int map_listen_wrong(const char *text, struct failure *f)
 
     if (ip_parse(text, &ip) == 0)
         return failure_set(f, RC_INVAL,
-                           ip.family == 6 ? "'%s': no port, as in [%s]:8080" : "'%s': no port, as in %s:8080", text,
-                           text);
+                           ip.family == 6 ? "missing port in '%s': expected a form such as [%s]:8080"
+                                          : "missing port in '%s': expected a form such as %s:8080",
+                           text, text);
     if (port_rc == RC_INVAL)
-        return failure_set(f, RC_INVAL, "'%.80s': a port is a number from 0 to 65535", text);
+        return failure_set(f, RC_INVAL, "invalid port '%.80s': expected a number from 0 to 65535", text);
     if (port_rc == 0 && colon && strchr(text, ':') != colon && text[0] != '[')
-        return failure_set(f, RC_INVAL, "'%.80s': an IPv6 address is written as in [::1]:8080", text);
-    return failure_set(f, RC_INVAL,
-                       "'%.80s' is nothing to listen on, such as 8080, 127.0.0.1:8080, [::1]:8080 or unix:/run/db.sock",
-                       text);
+        return failure_set(f, RC_INVAL,
+                           "invalid address '%.80s': write an IPv6 address in brackets, such as [::1]:8080", text);
+    return failure_set(
+        f, RC_INVAL,
+        "invalid listen address '%.80s': expected a form such as 8080, 127.0.0.1:8080, [::1]:8080 or unix:/run/db.sock",
+        text);
 }
 
 static int map_listen_parse(struct map_spec *s, const char *text, struct failure *f)
@@ -259,7 +263,7 @@ static int map_listen_parse(struct map_spec *s, const char *text, struct failure
         address += 4;
     if (str_has_prefix(address, "unix:")) {
         if (s->udp)
-            return failure_set(f, RC_INVAL, "'%.80s': a path can be listened on for TCP only", text);
+            return failure_set(f, RC_INVAL, "invalid listen address '%.80s': UDP cannot use a Unix socket", text);
         return map_listen_path(s, address + 5, f);
     }
     if (str_to_i64(str_has_prefix(address, "localhost:") ? address + 10 : address, 0, UINT16_MAX, &port) == 0) {
@@ -296,15 +300,17 @@ static int map_target_parse(struct map_spec *s, char *text, struct failure *f)
     if (colon && !address)
         *colon = '\0';
     if (address || ip_parse(text, &ip) == 0)
-        return failure_set(f, RC_INVAL, "'%.80s' is an address; a map leads to a Service, such as db.shop", text);
+        return failure_set(f, RC_INVAL, "invalid target '%.80s': expected a Service such as db.shop, not an IP address",
+                           text);
     if (!map_name_is_here(text))
-        return failure_set(f, RC_INVAL, "'%.80s' is not the name of a Service, such as db.shop", text);
+        return failure_set(f, RC_INVAL, "invalid target '%.80s': expected a Service such as db.shop", text);
     bool is_number = *port && strspn(port, "0123456789") == strlen(port);
 
     if (colon && (is_number ? str_to_i64(port, 1, UINT16_MAX, &number) < 0 : !name_is_label(port, strlen(port))))
-        return failure_set(f, RC_INVAL,
-                           "'%s:%.80s': a Service's port is a name such as http, or a number from 1 to 65535", text,
-                           port);
+        return failure_set(
+            f, RC_INVAL,
+            "invalid Service port in '%s:%.80s': expected a name such as http, or a number from 1 to 65535", text,
+            port);
     s->name = x_strdup(text);
     s->port = x_strdup(port);
     return 0;
@@ -338,14 +344,14 @@ static int map_options_parse(struct map_spec *s, char *text, struct failure *f)
         char *value = strchr(text, '=');
 
         if (!value)
-            return failure_set(f, RC_INVAL, "'%.80s' is not KEY=VALUE, such as policy=random", text);
+            return failure_set(f, RC_INVAL, "invalid option '%.80s': expected KEY=VALUE, such as policy=random", text);
         *value++ = '\0';
         const struct map_key *k = map_key_find(text, f);
 
         if (!k)
             return RC_INVAL;
         if (seen & 1u << (k - map_keys))
-            return failure_set(f, RC_INVAL, "%s: is given twice", text);
+            return failure_set(f, RC_INVAL, "duplicate option '%s'", text);
         seen |= 1u << (k - map_keys);
         int rc = map_settings_set(&s->settings, text, value, f);
 
@@ -361,7 +367,8 @@ int map_spec_parse(const char *text, const struct map_settings *defaults, struct
     const char *equals = map_find_target(text);
 
     if (!equals)
-        return failure_set(ret_failure, RC_INVAL, "'%.80s' is not LISTEN=NAME[:PORT], such as 8080=web.shop:http",
+        return failure_set(ret_failure, RC_INVAL,
+                           "invalid port mapping '%.80s': expected LISTEN=NAME[:PORT], such as 8080=web.shop:http",
                            text);
     struct map_spec *s = x_calloc(1, sizeof(*s));
     char *listen = x_strndup(text, (size_t)(equals - text)), *target = x_strdup(equals + 1);
@@ -378,7 +385,7 @@ int map_spec_parse(const char *text, const struct map_settings *defaults, struct
     if (rc == 0 && options)
         rc = map_options_parse(s, options, ret_failure);
     if (rc == 0 && s->udp && s->settings.proxy_protocol == 1)
-        rc = failure_set(ret_failure, RC_INVAL, "proxy-protocol: v1 is for TCP only, v2 for UDP too");
+        rc = failure_set(ret_failure, RC_INVAL, "proxy-protocol=v1 does not support UDP; use v2");
     free(listen);
     free(target);
     if (rc == 0)

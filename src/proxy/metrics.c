@@ -36,13 +36,13 @@ static void sample_if(struct wr *w, const char *metric, const struct map_figures
 
 static void write_ends(const struct all_figures *all, struct wr *w)
 {
-    prom_describe(w, "quoll_proxy_connections_total", "counter", "Connections that have ended, by the reason.");
+    prom_describe(w, "quoll_proxy_connections_total", "counter", "Closed connections, by the reason for closing.");
     for (size_t i = 0; i < all->len; i++)
         for (int end = 0; end < CONN_END_COUNT; end++)
             sample_if(w, "quoll_proxy_connections_total", &all->items[i], "end", conn_end_text[end],
                       all->items[i].counts.ends[end]);
     prom_describe(w, "quoll_proxy_connect_failures_total", "counter",
-                  "Endpoints that were not reached, by the reason.");
+                  "Failed attempts to connect to an endpoint, by reason.");
     for (size_t i = 0; i < all->len; i++)
         for (int why = 0; why < CONNECT_FAILURE_COUNT; why++)
             sample_if(w, "quoll_proxy_connect_failures_total", &all->items[i], "reason", connect_failure_text[why],
@@ -51,7 +51,7 @@ static void write_ends(const struct all_figures *all, struct wr *w)
 
 static void write_bytes(const struct all_figures *all, struct wr *w)
 {
-    prom_describe(w, "quoll_proxy_bytes_total", "counter", "Bytes relayed, by who sent them.");
+    prom_describe(w, "quoll_proxy_bytes_total", "counter", "Bytes relayed, by sender.");
     for (size_t i = 0; i < all->len; i++) {
         sample_if(w, "quoll_proxy_bytes_total", &all->items[i], "from", "client", all->items[i].counts.bytes[0]);
         sample_if(w, "quoll_proxy_bytes_total", &all->items[i], "from", "endpoint", all->items[i].counts.bytes[1]);
@@ -60,13 +60,13 @@ static void write_bytes(const struct all_figures *all, struct wr *w)
 
 static void write_datagrams(const struct all_figures *all, struct wr *w)
 {
-    prom_describe(w, "quoll_proxy_datagrams_total", "counter", "Datagrams of UDP that have come, by who sent them.");
+    prom_describe(w, "quoll_proxy_datagrams_total", "counter", "UDP datagrams received, by sender.");
     for (size_t i = 0; i < all->len; i++) {
         const struct map_counts *c = &all->items[i].counts;
         sample_if(w, "quoll_proxy_datagrams_total", &all->items[i], "from", "client", c->datagrams[0]);
         sample_if(w, "quoll_proxy_datagrams_total", &all->items[i], "from", "endpoint", c->datagrams[1]);
     }
-    prom_describe(w, "quoll_proxy_datagrams_dropped_total", "counter", "Those of clients that no endpoint took.");
+    prom_describe(w, "quoll_proxy_datagrams_dropped_total", "counter", "Client datagrams that reached no endpoint.");
     for (size_t i = 0; i < all->len; i++)
         sample_if(w, "quoll_proxy_datagrams_dropped_total", &all->items[i], "from", "client",
                   all->items[i].counts.dropped);
@@ -101,13 +101,13 @@ static const struct {
     const char *name, *type, *help;
     double (*figure)(const struct map_figures *f);
 } proxy_metrics_table[] = {
-    { "quoll_proxy_connections_open", "gauge", "Connections now.", figure_open },
-    { "quoll_proxy_endpoints", "gauge", "Endpoints that connections may go to.", figure_endpoints },
+    { "quoll_proxy_connections_open", "gauge", "Open connections.", figure_open },
+    { "quoll_proxy_endpoints", "gauge", "Endpoints available for new connections.", figure_endpoints },
     { "quoll_proxy_connects_total", "counter", "Connections made to endpoints.", figure_connects },
-    { "quoll_proxy_connect_seconds_total", "counter", "How long making them took in all.", figure_connect_seconds },
-    { "quoll_proxy_retries_total", "counter", "Attempts at another endpoint after one was not reached.",
-      figure_retries },
-    { "quoll_proxy_ejections_total", "counter", "Endpoints left out for a while since they were not reached.",
+    { "quoll_proxy_connect_seconds_total", "counter", "Total seconds spent connecting to endpoints.",
+      figure_connect_seconds },
+    { "quoll_proxy_retries_total", "counter", "Attempts at another endpoint after a failed one.", figure_retries },
+    { "quoll_proxy_ejections_total", "counter", "Times an unreachable endpoint was temporarily ejected.",
       figure_ejections },
 };
 

@@ -442,7 +442,11 @@ bool plane_is_full(struct worker *w)
     if (!atomic_load(&p->full))
         return false;
     if (w->now_ms >= due_ms && atomic_compare_exchange_strong(&p->warn_again_ms, &due_ms, w->now_ms + WARN_EVERY_MS))
-        log_warn("proxy", "%u connections are open, as many as the limit of open files allows; new ones wait", open);
+        log_warn(
+            "proxy",
+            "connection limit reached: %u connections use all file descriptors, and new ones wait; raise the limit "
+            "of open files (ulimit -n)",
+            open);
     return true;
 }
 

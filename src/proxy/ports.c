@@ -185,11 +185,11 @@ static void port_not_bound(struct port *port, struct port_at *at, int error)
 
     if (low && !port->proxy->told_low_ports)
         log_warn("proxy",
-                 "%s and other ports below 1024 stay closed, since only root may open them; "
-                 "'sysctl net.ipv4.ip_unprivileged_port_start=0' lets everybody",
+                 "cannot listen on privileged ports: %s and other ports below 1024 stay closed; grant "
+                 "CAP_NET_BIND_SERVICE, or run 'sysctl net.ipv4.ip_unprivileged_port_start=0'",
                  text);
     else if (!low && !at->error)
-        log_warn("proxy", "%s: cannot listen: %s; tried again until it works", text, strerror(error));
+        log_warn("proxy", "cannot listen on %s: %s; retrying", text, strerror(error));
     port->proxy->told_low_ports |= low;
     at->error = error;
     free(text);
@@ -215,7 +215,7 @@ static bool port_bind_at(struct port *port, struct port_at *at)
     (void)getsockname(fd, (struct sockaddr *)&at->addr, &len); /* a bound socket has one */
     at->text = addr_text(&at->addr);
     if (at->error)
-        log_info("proxy", "%s: listening now", at->text);
+        log_info("proxy", "now listening on %s", at->text);
     at->error = 0;
     at->listener = port->spec->udp ? map_listen_udp(port->map, fd) : map_listen(port->map, fd);
     return true;

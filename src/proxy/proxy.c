@@ -104,7 +104,7 @@ static int read_settings(const struct proxy_options *o, struct map_settings *ret
             *eq = '\0';
             rc = map_settings_set(ret, key, eq + 1, ret_failure);
         } else {
-            rc = failure_set(ret_failure, RC_INVAL, "%s: KEY=VALUE is expected", key);
+            rc = failure_set(ret_failure, RC_INVAL, "invalid option '%s': expected KEY=VALUE", key);
         }
         free(key);
         if (rc < 0)
@@ -259,7 +259,7 @@ int proxy_open(uv_loop_t *loop, struct svc_table *table, const struct proxy_opti
         rc = read_maps(o, &p->settings, &specs, ret_failure);
     if (rc == 0 &&
         (!(p->plane = plane_new(0, p->log_fd, o->access_log_json)) || !(p->resolver = resolver_new(NULL, NULL))))
-        rc = failure_set(ret_failure, RC_IO, "port mapping cannot start: %s", strerror(errno));
+        rc = failure_set(ret_failure, RC_IO, "cannot start port mapping: %s", strerror(errno));
     if (rc < 0) {
         specs_done(&specs);
         proxy_free(p);

@@ -148,7 +148,7 @@ static void port_unbound(const struct port *port, void *data)
     for (size_t i = 0; i < port->at_count && !r->why->text[0]; i++) {
         if (port_at_is_open(port, &port->at[i]))
             continue;
-        (void)failure_set(r->why, 0, "%s: the port cannot be had: %s", port->spec->text, strerror(port->at[i].error));
+        (void)failure_set(r->why, 0, "%s: cannot listen: %s", port->spec->text, strerror(port->at[i].error));
         r->ready = port->own; /* one port less takes nothing else out of service */
     }
 }
@@ -165,7 +165,8 @@ bool proxy_ready(const struct proxy *p, struct failure *ret_why)
     if (p->passed_on) /* who asks on an old connection wants to know of the ports, not of this process */
         return true;
     if (p->draining) {
-        (void)failure_set(ret_why, 0, "nothing is accepted any more; it ends when all connections have");
+        (void)failure_set(ret_why, 0,
+                          "draining: no new connections are accepted; exiting when the open ones have closed");
         return false;
     }
     proxy_each_port(p, port_unbound, &r); /* maps that were asked for come first */

@@ -174,7 +174,7 @@ static void port_take_answer(struct port *port, const struct resolver_answer *a)
 
     port->external_job = 0;
     if (a->n == 0) {
-        port_problem(port, x_asprintf("%s: DNS has no address for %s", port->spec->text, port->external_name));
+        port_problem(port, x_asprintf("%s: cannot resolve the ExternalName %s", port->spec->text, port->external_name));
         return;
     }
     port_keep_addresses(port, &members);

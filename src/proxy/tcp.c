@@ -239,7 +239,7 @@ static void relayed_failed(struct worker *w, struct relayed *c, int error)
     struct map *m = c->map;
     bool more = c->tried < TRIES && w->now_ms < c->began_ms + CONNECT_ALL_MS;
 
-    log_debug("proxy", "%s: an endpoint was not reached: %s", m->name, strerror(error));
+    log_debug("proxy", "cannot connect to an endpoint of %s: %s", m->name, strerror(error));
     relayed_close_side(w, c, RELAY_SERVER, false);
     pthread_mutex_lock(&m->lock);
     m->counts.connect_failures[kind]++;

@@ -208,7 +208,7 @@ static void udp_endpoint_failed(struct worker *w, struct udp_relayed *r, int err
     struct map *m = r->port->listener.map;
     enum connect_failure kind = connect_failure_of(error);
 
-    log_debug("proxy", "%s: an endpoint was not reached: %s", m->name, strerror(error));
+    log_debug("proxy", "cannot connect to an endpoint of %s: %s", m->name, strerror(error));
     pthread_mutex_lock(&m->lock);
     m->counts.connect_failures[kind]++;
     if (kind != CONNECT_LOCAL)

@@ -325,8 +325,8 @@ static json_t *node_load(struct jread *r, const void *json, size_t len)
         jread_fail(r, "schema: missing");
     int64_t schema = jread_int(r, o, "", "schema", 1, INT32_MAX, 1);
     if (r->rc == 0 && schema > SCHEMA_VERSION)
-        r->rc = failure_set(r->err, RC_UNSUPPORTED, "schema: version %lld is newer than %d", (long long)schema,
-                            SCHEMA_VERSION);
+        r->rc = failure_set(r->err, RC_UNSUPPORTED, "schema: version %lld is newer than the supported version %d",
+                            (long long)schema, SCHEMA_VERSION);
     if (r->rc == 0)
         return o;
     json_decref(o);
@@ -381,7 +381,7 @@ static void svc_source_ranges_decode(struct jread *r, const json_t *o, struct sv
     for (size_t i = 0; i < n; i++) {
         const char *text = jread_str_at(r, list, i, "", "loadBalancerSourceRanges");
         if (text && cidr_parse(text, &s->source_ranges[i]) < 0)
-            jread_fail(r, "loadBalancerSourceRanges[%zu]: must be a range of addresses, as 10.0.0.0/8", i);
+            jread_fail(r, "loadBalancerSourceRanges[%zu]: must be a CIDR, such as 10.0.0.0/8", i);
     }
 }
 

@@ -200,7 +200,7 @@ static void service_source_ranges(struct jread *r, const json_t *spec, struct sv
         char clean[KUBE_ADDRESS_MAX];
         char **range = str_split(text ? text : "", " \t\r\n", &words); /* the API server lets blanks around it pass */
         if (words != 1 || cidr_parse(kube_address_clean(range[0], clean), &s->source_ranges[i]) < 0)
-            jread_fail(r, "spec.loadBalancerSourceRanges[%zu]: must be a range of addresses, as 10.0.0.0/8", i);
+            jread_fail(r, "spec.loadBalancerSourceRanges[%zu]: must be a CIDR, such as 10.0.0.0/8", i);
         s->source_range_count++;
         str_split_free(range);
     }

@@ -27,12 +27,13 @@ int format_parse(const char *text, enum format *ret, const char **ret_path, stru
         if (strlen(formats[f].name) != n || memcmp(formats[f].name, text, n) != 0)
             continue;
         if (path && (path[1] != '/' || path[2] == '\0' || str_has_suffix(path, "/")))
-            return failure_set(err, RC_INVAL, "%s: the path of a znode begins with a slash, and ends with none", text);
+            return failure_set(err, RC_INVAL,
+                               "invalid znode path '%s': it must begin with a slash and not end with one", text);
         *ret = f;
         *ret_path = path ? path + 1 : formats[f].path;
         return 0;
     }
-    return failure_set(err, RC_INVAL, "%s is none of curator, serverset, nerve", text);
+    return failure_set(err, RC_INVAL, "unknown format '%s': expected curator, serverset or nerve", text);
 }
 
 char *format_name(const char *names, const char *service)
@@ -73,13 +74,15 @@ int format_split_path(const char *path, size_t *ret_len, const char **ret_names,
     const char *brace = strpbrk(path, "{}"), *last = strrchr(path, '/');
 
     if (brace && (brace < last || last == path))
-        return failure_set(err, RC_INVAL, "%s: a template is the last part, below a znode, as in /services/{name}",
-                           path);
+        return failure_set(
+            err, RC_INVAL,
+            "invalid name template in '%s': it must be the last part of a path, such as /services/{name}", path);
     if (brace && !makes_names(last + 1))
-        return failure_set(err, RC_INVAL,
-                           "%s: a template has {name}, and may have {namespace}, letters, digits and -_.:@, but no dot "
-                           "in front",
-                           path);
+        return failure_set(
+            err, RC_INVAL,
+            "invalid name template in '%s': it needs {name}, may have {namespace}, letters, digits and -_.:@, and "
+            "must not begin with a dot",
+            path);
     *ret_len = brace ? (size_t)(last - path) : strlen(path);
     *ret_names = brace ? last + 1 : FORMAT_NAMES_DEFAULT;
     return 0;

@@ -12,33 +12,36 @@ void sync_metrics(const struct sync *sync, const struct kube_source *source, str
     sync_stats(sync, &s);
     if (source)
         kube_source_stats(source, &k);
-    prom_gauge(w, "quoll_sync_leading", "1 while this process is the elected writer.", s.active);
-    prom_gauge(w, "quoll_sync_epoch", "Epoch of the writer; 0 if it never led.", s.epoch);
-    prom_gauge(w, "quoll_sync_in_step", "1 when everything wanted is written.", s.in_step);
-    prom_gauge(w, "quoll_sync_services", "Services wanted in the registry.", s.wanted_services);
-    prom_gauge(w, "quoll_sync_endpointslices", "EndpointSlices wanted in the registry.", s.wanted_slices);
-    prom_gauge(w, "quoll_sync_namespaces", "Namespaces wanted in the registry.", s.wanted_namespaces);
-    prom_gauge(w, "quoll_sync_pods", "Pods wanted in the registry.", s.wanted_pods);
+    prom_gauge(w, "quoll_sync_leading", "1 while this process is the elected leader of quoll sync.", s.active);
+    prom_gauge(w, "quoll_sync_epoch", "Epoch of this process's last term as leader; 0 if it never led.", s.epoch);
+    prom_gauge(w, "quoll_sync_in_step", "1 when the registry matches the source.", s.in_step);
+    prom_gauge(w, "quoll_sync_services", "Services that the registry should hold.", s.wanted_services);
+    prom_gauge(w, "quoll_sync_endpointslices", "EndpointSlices that the registry should hold.", s.wanted_slices);
+    prom_gauge(w, "quoll_sync_namespaces", "Namespaces that the registry should hold.", s.wanted_namespaces);
+    prom_gauge(w, "quoll_sync_pods", "Pods that the registry should hold.", s.wanted_pods);
     prom_counter(w, "quoll_sync_writes_total", "Znodes written or removed.", s.writes);
     prom_counter(w, "quoll_sync_batches_total", "Multi requests sent.", s.batches);
     prom_counter(w, "quoll_sync_write_errors_total", "Multi requests that failed.", s.write_errors);
-    prom_gauge(w, "quoll_sync_skipped_objects", "Objects left out: malformed, too large, or not ours to write.",
+    prom_gauge(w, "quoll_sync_skipped_objects", "Objects skipped as malformed, too large or not writable.",
                s.skipped_objects);
     skipped_metrics(sync_skipped(sync), w);
     refused_metrics(sync, w);
-    prom_gauge(w, "quoll_sync_name_collisions", "Services left out of a --format because another one has their name.",
-               s.name_collisions);
-    prom_gauge(w, "quoll_sync_last_lag_seconds", "From the last change's arrival to its commit.",
+    prom_gauge(w, "quoll_sync_name_collisions",
+               "Services omitted from a --format because another Service has their name.", s.name_collisions);
+    prom_gauge(w, "quoll_sync_last_lag_seconds",
+               "Seconds from the arrival of the latest change to its commit in ZooKeeper.",
                (double)s.last_lag_ms / 1000);
-    prom_gauge(w, "quoll_sync_max_lag_seconds", "The longest of these.", (double)s.max_lag_ms / 1000);
+    prom_gauge(w, "quoll_sync_max_lag_seconds", "Longest time in seconds from the arrival of a change to its commit.",
+               (double)s.max_lag_ms / 1000);
     prom_counter(w, "quoll_kube_lists_total", "List requests to the API server.", k.lists);
     prom_counter(w, "quoll_kube_watches_total", "Watch requests to the API server.", k.watches);
     prom_counter(w, "quoll_kube_events_total", "Objects and events received.", k.events);
     prom_counter(w, "quoll_kube_errors_total", "Failed requests and malformed objects.", k.errors);
-    prom_gauge(w, "quoll_kube_unreadable", "Files, documents and objects of manifests that cannot be used now.",
+    prom_gauge(w, "quoll_kube_unreadable", "Manifest files, documents and objects that are currently unreadable.",
                k.unreadable);
-    prom_counter(w, "quoll_kube_relists_gone_total", "Lists made again after 410 Gone.", k.relists_gone);
+    prom_counter(w, "quoll_kube_relists_gone_total", "List requests repeated after 410 Gone.", k.relists_gone);
     prom_counter(w, "quoll_kube_unauthorized_total", "Answers 401.", k.unauthorized);
-    prom_gauge(w, "quoll_kube_seconds_since_contact", "Since the last good list, event or bookmark; -1 if never.",
+    prom_gauge(w, "quoll_kube_seconds_since_contact",
+               "Seconds since the last successful list, event or bookmark; -1 if there was none.",
                k.last_contact_ms ? (double)(clock_mono_ms() - k.last_contact_ms) / 1000 : -1);
 }

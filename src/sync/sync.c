@@ -158,7 +158,7 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
     int rc = convert_service(obj->json, obj->ns, obj->name, &s->convert, &json, &why);
 
     if (rc == 0 && strlen(json) > NODE_BYTES_MAX) {
-        rc = failure_set(&why, RC_TOOBIG, "%zu bytes are more than a node can hold", strlen(json));
+        rc = failure_set(&why, RC_TOOBIG, "%zu bytes exceed the size limit of a znode", strlen(json));
         free(json);
     }
     if (rc == 0) {
@@ -167,7 +167,7 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
         return;
     }
     s->stats.skipped_objects++;
-    sync_problem(s, "Service %s/%s is skipped: %s", obj->ns, obj->name, why.text);
+    sync_problem(s, "Service skipped: %s/%s: %s", obj->ns, obj->name, why.text);
     if (name_is_label(obj->ns, strlen(obj->ns)) && name_is_label(obj->name, strlen(obj->name)))
         desired_hold(&s->desired, obj->ns, obj->name, NULL);
 }
@@ -179,7 +179,7 @@ static void on_upsert_slice(struct sync *s, const struct kube_object *obj)
     int rc = convert_slice(obj->json, obj->name, &json, &service, &why);
 
     if (rc == 0 && strlen(json) > NODE_BYTES_MAX) {
-        rc = failure_set(&why, RC_TOOBIG, "%zu bytes are more than a node can hold", strlen(json));
+        rc = failure_set(&why, RC_TOOBIG, "%zu bytes exceed the size limit of a znode", strlen(json));
         free(json);
     }
     if (rc == 0) {
@@ -193,7 +193,7 @@ static void on_upsert_slice(struct sync *s, const struct kube_object *obj)
             sync_touch(s);
     } else {
         s->stats.skipped_objects++;
-        sync_problem(s, "EndpointSlice %s/%s is skipped: %s", obj->ns, obj->name, why.text);
+        sync_problem(s, "EndpointSlice skipped: %s/%s: %s", obj->ns, obj->name, why.text);
         if (service && name_is_label(service, strlen(service)) && name_is_object(obj->name, strlen(obj->name)))
             desired_hold(&s->desired, obj->ns, obj->name, service);
     }
@@ -212,7 +212,7 @@ static void on_upsert_pod(struct sync *s, const struct kube_object *obj)
         return;
     }
     s->stats.skipped_objects++;
-    sync_problem(s, "Pod %s/%s is skipped: %s", obj->ns, obj->name, why.text);
+    sync_problem(s, "Pod skipped: %s/%s: %s", obj->ns, obj->name, why.text);
     if (name_is_object(obj->name, strlen(obj->name)))
         desired_hold_pod(&s->desired, obj->ns, obj->name);
 }
@@ -251,7 +251,7 @@ static void upsert_object(struct sync *s, const struct kube_object *obj)
         writer_identify(s->writer, obj->uid);
     if (!name_is_label(ns, strlen(ns))) {
         s->stats.skipped_objects++;
-        sync_problem(s, "%s %s/%s is skipped: its namespace is not a DNS label", kube_kind_name(obj->kind), obj->ns,
+        sync_problem(s, "%s skipped: %s/%s: its namespace is not a DNS label", kube_kind_name(obj->kind), obj->ns,
                      obj->name);
         return;
     }
@@ -390,7 +390,7 @@ static void on_kind_synced(void *data, enum kube_kind kind)
     bool services = services_synced(s), pods = pods_synced(s);
 
     if (kind == KUBE_NAMESPACE && !s->kind_synced[kind] && !writer_identified(s->writer))
-        sync_problem(s, "the API server lists no Namespace kube-system, whose uid tells which cluster this is");
+        sync_problem(s, "cannot identify the cluster: the API server lists no Namespace kube-system");
     s->kind_synced[kind] = true;
     sync_touch(s); /* the registry may be complete now */
     s->stats.kinds_synced = services_synced(s) && (!s->pods || pods_synced(s));
@@ -498,7 +498,7 @@ static void world_children(void *data, const char *path, void (*fn)(void *arg, c
 
 static void world_conflict(void *data, const char *path, const char *manager)
 {
-    sync_problem(data, "%s is left alone: it is managed by %s", path, manager);
+    sync_problem(data, "znode not overwritten: %s is managed by %s; delete it to let sync write it", path, manager);
 }
 
 static void ignore_conflict(void *data, const char *path, const char *manager)
@@ -653,7 +653,8 @@ static void on_name_collision(void *data, const char *service, const char *name,
 {
     const struct sync_tree *t = data;
 
-    sync_problem(t->s, "Service %s is left out of %s: %s has the name %s there. --format with %s/%s tells them apart",
+    sync_problem(t->s,
+                 "name collision: Service %s is omitted from %s because %s has the name %s; use --format with %s/%s",
                  service, t->path, owner, name, t->path, FORMAT_NAMES_DEFAULT);
 }
 
@@ -773,7 +774,9 @@ static void connection_lost(struct sync *s, size_t end)
     struct path_state *st = desired_get(&s->desired, s->plan.ops.items[s->first_op].path);
     if (!st || !st->data || !desired_failed(&s->desired, st, clock_mono_ms()))
         return;
-    sync_problem(s, "%s is left out: the connection broke %d times over its %zu bytes (the server's jute.maxbuffer?)",
+    sync_problem(s,
+                 "znode skipped: %s: the connection broke %d times while writing its %zu bytes; check the server's "
+                 "jute.maxbuffer",
                  st->path, DESIRED_FAILURES_MAX, s->plan.ops.items[s->first_op].len);
     s->stats.skipped_objects++;
 }
@@ -781,7 +784,7 @@ static void connection_lost(struct sync *s, size_t end)
 static void on_tree_made(quoll_client *c, const struct quoll_result *res, void *data)
 {
     if (res->err != 0 && !client_is_outage(res->err))
-        log_warn("sync", "creating %s: %s", res->path, quoll_strerror(res->err));
+        log_warn("sync", "cannot create znode %s: %s", res->path, quoll_strerror(res->err));
 }
 
 /* The roots of the other formats. That of the registry is the writer's. */
@@ -837,7 +840,7 @@ static bool leave_out_culprit(struct sync *s, const struct quoll_result *res)
                     (lasting && desired_failed(&s->desired, desired_need(&s->desired, op->path), clock_mono_ms()));
     if (hopeless) {
         leave_out_with_siblings(s, op, res->err);
-        sync_problem(s, "%s cannot be written, and is left out: %s", abs, quoll_strerror(res->err));
+        sync_problem(s, "znode skipped: %s cannot be written: %s", abs, quoll_strerror(res->err));
     }
     free(abs);
     return hopeless;
@@ -855,7 +858,7 @@ static void batch_failed(struct sync *s, const struct quoll_result *res, size_t 
     if (res->err == QUOLL_CONNECTION_LOSS)
         connection_lost(s, end);
     if (!left_out && !is_overtaken(res->err) && !client_is_outage(res->err))
-        sync_problem(s, "writing below %s: %s", s->base, quoll_strerror(res->err));
+        sync_problem(s, "cannot write below %s: %s", s->base, quoll_strerror(res->err));
     plan_drop(s);
     if (fence)
         writer_deposed(s->writer);
@@ -1041,13 +1044,14 @@ static void on_writer(void *data, bool active)
     s->planned = REGISTRY_INCOMPLETE;
     s->planned_pods = false;
     if (active) {
-        log_info("sync", "writing %s, epoch %llu", s->base, (unsigned long long)writer_epoch(s->writer));
+        log_info("sync", "elected leader: writing %s, epoch %llu", s->base,
+                 (unsigned long long)writer_epoch(s->writer));
         make_trees(s);
         if (s->fresh)
             compare_all(s);
         return;
     }
-    log_info("sync", "no longer writing %s", s->base);
+    log_info("sync", "leadership lost: no longer writing %s", s->base);
     while (!list_empty(&s->desired.sent))
         list_remove(s->desired.sent.next);
     if (!s->in_flight)

@@ -154,7 +154,7 @@ static void writer_failed(struct writer *w, const char *what, int err)
     /* A connection that is gone is told of by the client; what the server refuses is ours to tell. */
     if (!client_is_outage(err)) {
         char text[256];
-        (void)snprintf(text, sizeof(text), "%s %s: %s", what, w->lock,
+        (void)snprintf(text, sizeof(text), "leader election failed: %s %s: %s", what, w->lock,
                        quoll_strerror(err)); /* for people: may be cut */
         w->h.on_problem(w->h.data, text);
     }
@@ -214,10 +214,11 @@ static void on_lock(quoll_client *c, const struct quoll_result *res, void *data)
 static const char *why_open(const struct writer *w, const struct quoll_result *res)
 {
     if (w->unmarked)
-        return "this login may not write it, and would not notice either if another cluster has the same name";
+        return "this identity may not write that znode, so it cannot detect another cluster with the same name "
+               "either; grant it all permissions";
     for (size_t i = 0; i < res->acl_count; i++)
         if (client_acl_is_hidden(&res->acls[i]))
-            return "this login is not shown the whole ACL, which takes the permission \"a\" there";
+            return "this identity cannot see the whole ACL; grant it the admin permission (a) on that znode";
     return NULL;
 }
 
@@ -226,7 +227,7 @@ static void on_acls(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct writer *w = data;
 
-    if (!succeeded(w, res, "reading the ACL above"))
+    if (!succeeded(w, res, "reading the ACL of the parent of"))
         return;
     if (w->base_czxid == res->stat->czxid && w->base_aversion == res->stat->aversion) {
         step_cluster(w);
@@ -244,7 +245,7 @@ static void on_acls(quoll_client *c, const struct quoll_result *res, void *data)
     w->acls = why ? NULL : client_copy_acls(&w->acl_memory, res->acls, res->acl_count);
     w->acl_count = why ? 0 : res->acl_count;
     if (why && !w->open) {
-        char *text = x_asprintf("everybody may write what is created below %s from now on: %s", w->base, why);
+        char *text = x_asprintf("registry is unprotected: new znodes below %s are world-writable: %s", w->base, why);
         w->h.on_problem(w->h.data, text);
         free(text);
     }
@@ -255,7 +256,7 @@ static void on_acls(quoll_client *c, const struct quoll_result *res, void *data)
 
 static void step_acls(struct writer *w)
 {
-    started(w, quoll_get_acl(w->client, w->base, on_acls, w), "reading the ACL above");
+    started(w, quoll_get_acl(w->client, w->base, on_acls, w), "reading the ACL of the parent of");
 }
 
 /* The version that was given is none of a znode, so nothing has been written. */
@@ -269,7 +270,7 @@ static void on_tried(quoll_client *c, const struct quoll_result *res, void *data
     if (res->err == QUOLL_BAD_VERSION || w->unmarked)
         step_acls(w);
     else
-        writer_failed(w, "looking whether one may write above", res->err);
+        writer_failed(w, "checking write access to the parent of", res->err);
 }
 
 static void step_parents(struct writer *w)
@@ -283,7 +284,8 @@ static void step_parents(struct writer *w)
         *slash = '/';
     }
     free(path);
-    started(w, quoll_set(w->client, w->base, NULL, 0, INT32_MAX, on_tried, w), "looking whether one may write above");
+    started(w, quoll_set(w->client, w->base, NULL, 0, INT32_MAX, on_tried, w),
+            "checking write access to the parent of");
 }
 
 /* ---- whose registry it is ---- */
@@ -296,13 +298,13 @@ static void on_marked(quoll_client *c, const struct quoll_result *res, void *dat
     if (res->err == 0 || res->err == QUOLL_BAD_VERSION)
         step_cluster(w);
     else
-        writer_failed(w, "naming the cluster above", res->err);
+        writer_failed(w, "storing the cluster ID in the parent of", res->err);
 }
 
 static void step_mark(struct writer *w)
 {
     started(w, quoll_set(w->client, w->base, w->mark, strlen(w->mark), w->base_version, on_marked, w),
-            "naming the cluster above");
+            "storing the cluster ID in the parent of");
 }
 
 static void report_owner(struct writer *w)
@@ -310,9 +312,10 @@ static void report_owner(struct writer *w)
     if (w->reported)
         return;
     w->reported = true;
-    char *text = x_asprintf("nothing is written: %s belongs to another cluster (%s; this one is %s). Give this one "
-                            "a name of its own with --cluster, or start it once with --adopt to take the name over",
-                            w->base, w->owner, w->cluster);
+    char *text = x_asprintf(
+        "nothing is written: %s belongs to another cluster (%s; this one is %s). Choose another name with --cluster, "
+        "or run once with --adopt to replace that cluster",
+        w->base, w->owner, w->cluster);
     w->h.on_problem(w->h.data, text);
     free(text);
 }
@@ -335,7 +338,7 @@ static void on_cluster(quoll_client *c, const struct quoll_result *res, void *da
 {
     struct writer *w = data;
 
-    if (!succeeded(w, res, "reading the cluster above"))
+    if (!succeeded(w, res, "reading the cluster ID from the parent of"))
         return;
     char *owner = identity_cluster(res->data, res->data_len);
     enum same_cluster same = judge_cluster(w, owner, res->data, res->data_len);
@@ -355,7 +358,7 @@ static void on_cluster(quoll_client *c, const struct quoll_result *res, void *da
         w->alias = owner;
     }
     if (same == CLUSTER_OTHER && w->adopt && w->mark) {
-        log_info("sync", "%s is taken over from the cluster %s", w->base, w->owner);
+        log_info("sync", "registry adopted: %s belonged to the cluster %s", w->base, w->owner);
         step_mark(w);
         return;
     }
@@ -368,7 +371,7 @@ static void on_cluster(quoll_client *c, const struct quoll_result *res, void *da
 
 static void step_cluster(struct writer *w)
 {
-    started(w, quoll_get(w->client, w->base, NULL, NULL, on_cluster, w), "reading the cluster above");
+    started(w, quoll_get(w->client, w->base, NULL, NULL, on_cluster, w), "reading the cluster ID from the parent of");
 }
 
 /* ---- claiming ---- */
@@ -495,7 +498,7 @@ enum registry_pods writer_pods(const struct writer *w)
 static void on_enrolled(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct writer *w = data;
-    if (succeeded(w, res, "enrolling at"))
+    if (succeeded(w, res, "joining the election at"))
         step_candidates(w);
 }
 
@@ -507,7 +510,7 @@ static void on_withdrawn(quoll_client *c, const struct quoll_result *res, void *
     if (res->err == 0 || res->err == QUOLL_NO_NODE)
         step_candidates(w); /* there may be another one, of a create whose answer was lost */
     else
-        writer_failed(w, "withdrawing from", res->err);
+        writer_failed(w, "leaving the election at", res->err);
 }
 
 /* The last ten bytes of a sequential node's name. */
@@ -525,7 +528,7 @@ static void enrol(struct writer *w)
     started(w,
             quoll_create(w->client, path, w->process, strlen(w->process), w->acls, w->acl_count,
                          QUOLL_EPHEMERAL_SEQUENTIAL, 0, on_enrolled, w),
-            "enrolling at");
+            "joining the election at");
     free(path);
 }
 
@@ -541,7 +544,7 @@ static void withdraw(struct writer *w, const char *own)
         return;
     }
     char *path = x_asprintf("%s/%s", w->lock, own);
-    started(w, quoll_delete(w->client, path, -1, on_withdrawn, w), "withdrawing from");
+    started(w, quoll_delete(w->client, path, -1, on_withdrawn, w), "leaving the election at");
     free(path);
 }
 
@@ -565,7 +568,7 @@ static void on_rival(quoll_client *c, const struct quoll_result *res, void *data
     struct writer *w = r->w;
 
     if (called_back(w) && res->err == 0 && identity_process_gone(res->data, res->data_len, w->instance)) {
-        log_info("sync", "the process of the candidate %s has ended: its session is not waited for", r->path);
+        log_info("sync", "removing stale election candidate %s: its process has exited", r->path);
         if (quoll_delete(w->client, r->path, -1, on_rival_removed, w) == 0)
             w->pending++;
     }

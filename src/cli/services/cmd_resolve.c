@@ -10,19 +10,21 @@ static bool endpoints, outside, all;
 
 static const struct flag flags[] = {
     { "output", 'o', FLAG_TEXT, "FORMAT",
-      "table, json, plain (ip:port lines) or env (the variables that a kubelet would set) (default: table)", &output, 0,
-      0 },
-    { "namespace", 'n', FLAG_TEXT, "NAME", "namespace of names that have none (default: default)", &ns, 0, 0 },
-    { "endpoints", 'e', FLAG_BOOL, NULL, "the endpoints, also of a service that has a cluster IP", &endpoints, 0, 0 },
+      "output format: table, json, plain (IP:PORT lines), or env for the variables that a kubelet sets (default: "
+      "table)",
+      &output, 0, 0 },
+    { "namespace", 'n', FLAG_TEXT, "NAME", "namespace to use if NAME has none (default: default)", &ns, 0, 0 },
+    { "endpoints", 'e', FLAG_BOOL, NULL, "print the endpoints instead of the cluster IP", &endpoints, 0, 0 },
     { "outside", 0, FLAG_BOOL, NULL,
-      "what can be reached from outside of the cluster: its load balancer, else external IPs, node ports, endpoints",
+      "print addresses that work outside the cluster: the load balancer, or else external IPs, node ports or endpoints",
       &outside, 0, 0 },
-    { "all", 'a', FLAG_BOOL, NULL, "endpoints that are not ready too", &all, 0, 0 },
+    { "all", 'a', FLAG_BOOL, NULL, "include endpoints that are not ready", &all, 0, 0 },
     { 0 },
 };
 static struct strs zones;
 static const struct flag zone_flags[] = {
-    { "zone", 0, FLAG_LIST, "NAME", "a zone that names may end in; repeats (default: cluster.local)", &zones, 0, 0 },
+    { "zone", 0, FLAG_LIST, "NAME", "DNS zone that NAME may end in; repeatable (default: cluster.local)", &zones, 0,
+      0 },
     { 0 },
 };
 static const struct flag *const groups[] = { zone_flags, registry_flags, zk_flags, tls_flags,
@@ -33,7 +35,7 @@ static int resolve_run(int argc, char **argv)
     (void)argc;
     enum list_format format;
     if (list_format_parse(output ? output : "table", &format) < 0)
-        return complain(EXIT_USAGE, "--output: %s is not one of table, json, plain, env", output);
+        return complain(EXIT_USAGE, "invalid --output '%s': expected table, json, plain or env", output);
     struct lookup l;
     int code = lookup_open(&l, registry_root_flag, registry_cluster_flag);
     if (code != EXIT_OK)
@@ -71,15 +73,15 @@ static int resolve_run(int argc, char **argv)
 const struct command cmd_resolve = {
     .name = "resolve",
     .args = "NAME",
-    .summary = "look a service up: addresses and ports",
-    .text =
-        "Looks NAME up in the registry: SERVICE.NAMESPACE, _PORT._PROTOCOL.SERVICE.NAMESPACE, ENDPOINT.SERVICE.NAMESPACE, or\n"
-        "SERVICE with --namespace.\n\n"
-        "  quoll resolve my-service.default\n"
-        "  quoll resolve _http._tcp.my-service.default --output plain\n"
-        "  quoll resolve my-service.default --outside\n"
-        "  quoll resolve db --namespace shop --output json\n"
-        "  eval \"$(quoll resolve my-service.default --output env | sed 's/^/export /')\"",
+    .summary = "print the addresses and ports of a Service",
+    .text = "Looks NAME up in the registry: SERVICE.NAMESPACE, _PORT._PROTOCOL.SERVICE.NAMESPACE, "
+            "ENDPOINT.SERVICE.NAMESPACE, or\n"
+            "SERVICE with --namespace.\n\n"
+            "  quoll resolve my-service.default\n"
+            "  quoll resolve _http._tcp.my-service.default --output plain\n"
+            "  quoll resolve my-service.default --outside\n"
+            "  quoll resolve db --namespace shop --output json\n"
+            "  eval \"$(quoll resolve my-service.default --output env | sed 's/^/export /')\"",
     .options = flags,
     .groups = groups,
     .min_args = 1,

@@ -9,10 +9,10 @@ static char *output, *ns;
 static bool watch;
 
 static const struct flag flags[] = {
-    { "output", 'o', FLAG_TEXT, "FORMAT", "table, json, plain (service.namespace lines) or env (default: table)",
-      &output, 0, 0 },
-    { "namespace", 'n', FLAG_TEXT, "NAME", "of this namespace only (default: all)", &ns, 0, 0 },
-    { "watch", 'w', FLAG_BOOL, NULL, "go on, and print the list again after every change", &watch, 0, 0 },
+    { "output", 'o', FLAG_TEXT, "FORMAT",
+      "output format: table, json, plain (SERVICE.NAMESPACE lines) or env (default: table)", &output, 0, 0 },
+    { "namespace", 'n', FLAG_TEXT, "NAME", "list only the Services of this namespace (default: all)", &ns, 0, 0 },
+    { "watch", 'w', FLAG_BOOL, NULL, "keep running, and print the list again after every change", &watch, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { registry_flags, zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -62,7 +62,7 @@ static int services_run(int argc, char **argv)
     (void)argc, (void)argv;
     struct watching w = { .stop = false };
     if (list_format_parse(output ? output : "table", &w.format) < 0)
-        return complain(EXIT_USAGE, "--output: %s is not one of table, json, plain, env", output);
+        return complain(EXIT_USAGE, "invalid --output '%s': expected table, json, plain or env", output);
     int code = lookup_open(&w.lookup, registry_root_flag, registry_cluster_flag);
     if (code != EXIT_OK)
         return code;
@@ -72,7 +72,7 @@ static int services_run(int argc, char **argv)
         code = complain(!watch && (missing || !table_synced(t)) ? EXIT_UNREACHABLE : EXIT_OK, "%s",
                         table_why_incomplete(t));
     else if (missing && !watch)
-        code = complain(EXIT_NOT_FOUND, "%s: no such namespace", ns);
+        code = complain(EXIT_NOT_FOUND, "no such namespace: %s", ns);
     if (code == EXIT_OK)
         services_show(&w);
     if (!watch)
@@ -87,8 +87,8 @@ static int services_run(int argc, char **argv)
 const struct command cmd_services = {
     .name = "services",
     .args = "",
-    .summary = "list the services in the registry; --watch follows changes",
-    .text = "Lists services with their type, cluster IP (None: headless), ports and ready endpoints.\n\n"
+    .summary = "list the Services in the registry; --watch follows changes",
+    .text = "Lists Services with their type, cluster IP (None: headless), ports and ready endpoints.\n\n"
             "  quoll services\n"
             "  quoll services --namespace shop --watch --output json",
     .options = flags,

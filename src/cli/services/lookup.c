@@ -22,7 +22,7 @@ int lookup_open(struct lookup *l, const char *root, const char *cluster)
     if (code == EXIT_OK && table_state(l->table) == TABLE_UNREAD)
         code =
             complain(EXIT_UNREACHABLE, "the registry could not be read within %.1f s%s%s", (double)zk_timeout_ms / 1000,
-                     *l->zk.last_problem ? ": " : "; --timeout gives it longer", l->zk.last_problem);
+                     *l->zk.last_problem ? ": " : "; raise --timeout", l->zk.last_problem);
     if (code != EXIT_OK)
         lookup_close(l);
     return code;
@@ -36,7 +36,9 @@ void lookup_explain_empty(struct lookup *l, const char *root, const char *cluste
     if ((chroot = zk_missing_chroot(&l->zk)) != NULL)
         complain(0, "%s, the chroot of --zk, does not exist", chroot);
     else
-        complain(0, "no Services are published below %s/%s; 'quoll sync' does that",
+        complain(0,
+                 "no Services are stored below %s/%s; check that 'quoll sync' runs with the same --cluster and "
+                 "--registry-root",
                  root ? root : REGISTRY_ROOT_DEFAULT, cluster ? cluster : REGISTRY_CLUSTER_DEFAULT);
 }
 

@@ -245,7 +245,7 @@ def test_malformed_objects_are_reported_and_left(zk, start):
         before = tree(zk)
         w.tell("upsert", kind="Service", object=service("web", clusterIP="10.96.9.999"))
         s = w.in_step()
-        assert s["skipped"] == 1 and s["problems"] == ["Service shop/web is skipped: spec.clusterIP: not an IP address"]
+        assert s["skipped"] == 1 and s["problems"] == ["Service skipped: shop/web: spec.clusterIP: not an IP address"]
         assert tree(zk) == before
     with start() as w:  # also across a restart: what cannot be read is not gone
         w.feed(["Namespace", "EndpointSlice"])
@@ -337,7 +337,7 @@ def test_a_service_that_another_manages_is_left_alone(zk, start):
         w.tell("upsert", kind="Service", object=service("web", clusterIP="10.96.9.9"))
         w.tell("upsert", kind="EndpointSlice", object=slice_of("web", "web-a", "10.0.0.1"))
         s = w.in_step()
-        assert "shop/web is left alone: it is managed by acme" in s["problems"]
+        assert "shop/web is managed by acme" in s["problems"]
         have = tree(zk)
         assert b"acme" in have["shop/web"][0] and "shop/web/web-a" not in have
         zk.delete(f"{BASE}/shop/web")
@@ -442,7 +442,7 @@ def test_pods_are_stored_when_asked_for(zk, start):
         assert "other" not in have, "Pods make no namespace"
         w.tell("upsert", kind="Pod", object=pod("fresh", "bad", ns="other"))
         s = w.in_step()
-        assert s["problems"] == ["Pod other/fresh is skipped: status.podIPs: not an IP address"]
+        assert s["problems"] == ["Pod skipped: other/fresh: status.podIPs: not an IP address"]
         assert ".pods/other/fresh" in tree(zk), "what cannot be read stands"
         w.tell("delete", kind="Pod", ns="other", name="fresh")
         w.in_step()

@@ -160,7 +160,7 @@ def test_a_login_without_all_rights(build_dir, server, tmp_path, write):
         zk.create(BASE, acl=[make_digest_acl("sync", "secret", create=True, delete=True, read=True, write=write), make_acl("world", "anyone", read=True)])
         with Sync(build_dir, server, "--manifests", shop, *login) as sync:
             eventually(lambda: services(build_dir, server) == ["db.default"], what="the Service")
-            assert "everybody may write what is created" in sync.log_tail(100)
+            assert "registry is unprotected" in sync.log_tail(100)
         zk.stop()
 
 

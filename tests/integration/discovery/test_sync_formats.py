@@ -111,7 +111,7 @@ def test_curator_finds_a_plain_name(build_dir, server, zk, tmp_path):
             eventually(lambda: names(zk, "/plain") == {"web", "web.beta", "theirs"} and names(zk, "/plain/web.beta") == {"legacy"},
                        what="the end of our old nodes")
             assert writer.metric("quoll_sync_name_collisions") == 1
-            assert writer.log_tail(100).count("Service beta/web is left out of /plain: shop/web has the name web") == 1
+            assert writer.log_tail(100).count("Service beta/web is omitted from /plain because shop/web has the name web") == 1
             assert writer.end() == 0
 
         before = zk.get("/plain/web")[1]
@@ -211,8 +211,8 @@ def test_two_registries_share_a_tree(build_dir, server, tmp_path, zk):
 
 
 def test_formats_that_cannot_be(build_dir, source):
-    for formats, why in ((["consul"], "consul is none of curator, serverset, nerve"), (["curator=services"], "begins with a slash"),
-                         (["curator=/{namespace}/{name}"], "a template is the last part")):
+    for formats, why in ((["consul"], "unknown format 'consul'"), (["curator=services"], "must begin with a slash"),
+                         (["curator=/{namespace}/{name}"], "must be the last part")):
         p = subprocess.run([build_dir / "quoll", "sync", "--manifests", source, *[f"--format={f}" for f in formats]], capture_output=True, text=True,
                            timeout=60, check=False)
         assert p.returncode == 2 and why in p.stderr

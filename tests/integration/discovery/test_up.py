@@ -216,7 +216,7 @@ def test_what_cannot_be_read_withdraws_nothing(build_dir, tmp_path):
     manifests.rename(tmp_path / "away")
     manifests.mkdir()
     with QuollUp(build_dir, "--manifests", manifests, data=data) as u:
-        assert "holds no manifests" in u.http("/readyz")[1]
+        assert "no manifests found" in u.http("/readyz")[1]
         assert address(u, "two") == ["10.96.1.2"]
         save("new.yaml", ("five", "10.96.1.5"))
         eventually(lambda: address(u, "five"), what="a first file")

@@ -123,7 +123,7 @@ def test_a_node_port_that_is_taken_leaves_the_rest_in_service(build_dir, tmp_pat
         u.start()
         assert "\n  curl " not in u.banner(), "somebody else would answer"
     with u:
-        assert len(re.findall(rf"127.0.0.1:{u.node_port}: cannot listen", u.err.read_text())) == 1
+        assert len(re.findall(rf"cannot listen on 127.0.0.1:{u.node_port}: ", u.err.read_text())) == 1
         eventually(lambda: ask(f"127.0.0.1:{u.node_port}"), what="the port, once it is free")
 
 

@@ -187,7 +187,7 @@ def test_row_27_the_name_outside_is_not_known_yet(registry, close_later, start, 
     resolv.write_text("nameserver 127.0.0.1\noptions timeout:1 attempts:1\n")
     mounted = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && mount --bind "$1" /etc/resolv.conf && shift && exec "$@"', hosts, resolv]
     proxy = start("wait=60s", to=f"erp.shop:{erp.port}", prefix=mounted)
-    eventually(lambda: "DNS has no address for erp.example" in proxy.log_tail(), what="a warning")
+    eventually(lambda: "cannot resolve the ExternalName erp.example" in proxy.log_tail(), what="a warning")
     with connect(proxy.port) as s:
         hosts.write_text("127.0.0.1 erp.example\n")
         s.settimeout(15)
@@ -780,7 +780,7 @@ def test_row_96_a_port_is_taken(build_dir, registry, backends, start, close_late
     with socket.create_server(("127.0.0.1", free_port())) as taken:
         port = taken.getsockname()[1]
         proxy = close_later(Proxy(build_dir, registry.address, f"127.0.0.1:{port}=web.shop")).start(ready=False)
-        eventually(lambda: f"127.0.0.1:{port}: cannot listen" in proxy.log_tail(), what="a warning")
+        eventually(lambda: f"cannot listen on 127.0.0.1:{port}: " in proxy.log_tail(), what="a warning")
         assert proxy.http("/readyz")[0] == 503
     eventually(lambda: ask(port) == server.address, what="an answer")
     assert proxy.ready()
@@ -848,7 +848,7 @@ def test_a_socket_file_of_a_program_that_hangs(build_dir, registry, start, close
         taken.listen(0)
         waiting.connect(str(path))
         proxy = close_later(Proxy(build_dir, registry.address, f"unix:{path}=web.shop")).start(ready=False)
-        eventually(lambda: f"unix:{path}: cannot listen" in proxy.log_tail(), what="a warning")
+        eventually(lambda: f"cannot listen on unix:{path}: " in proxy.log_tail(), what="a warning")
         assert proxy.http("/healthz")[0] == 200
     assert path.exists()
 

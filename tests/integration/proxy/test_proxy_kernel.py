@@ -538,7 +538,7 @@ def test_a_new_process_takes_over(net, start, flags):
         os.kill(new, signal.SIGTERM)
         eventually(lambda: not lives(new), what="its end")
     assert load.refused == 0
-    assert "written again" not in proxy.err.read_text()
+    assert "restoring them" not in proxy.err.read_text()
 
 
 def reachable(host, address=VIP, port=80):
@@ -910,7 +910,7 @@ def test_ready_once_the_rules_of_before_have_gone(net, start, tmp_path):
     eventually(lambda: proxy.metric("quoll_proxy_kernel_transactions_seconds_count") == 1, what="the new rules")
     page = proxy.http("/readyz")[1]
     go_on.touch()
-    assert "writing the rules" in page
+    assert "writing the nftables rules" in page
     eventually(proxy.ready, what="readiness")
 
 

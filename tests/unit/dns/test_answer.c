@@ -370,10 +370,11 @@ static void test_config(void **state)
         uint32_t ttl_s;
         const char *error;
     } cases[] = {
-        { bad, 1, 5, "zone 'a..b' is not a domain name" },
-        { twice, 2, 5, "zone 'A.B.' is named twice" },
-        { reverse, 1, 5, "no zone for names of services: all zones are reverse ones" },
-        { zones, 3, 3601, "TTL 3601 is not in 0..3600" },
+        { bad, 1, 5, "invalid zone 'a..b': not a domain name, or too long" },
+        { twice, 2, 5, "duplicate zone 'A.B.'" },
+        { reverse, 1, 5,
+          "no zone for Service names: all zones are reverse zones; add one such as --zone cluster.local" },
+        { zones, 3, 3601, "invalid TTL 3601: the maximum is 3600 seconds" },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

@@ -300,7 +300,7 @@ static void test_directory_is_replaced(void **state)
     source_open(&w, path);
     UNTIL(&w, strcmp(ip(&w, "Service n/a"), "10.0.0.1") == 0);
     in_dir(&w, "rm -r d");
-    UNTIL(&w, strstr(w.problems, "what it held stands"));
+    UNTIL(&w, strstr(w.problems, "its objects are kept"));
     assert_int_equal(w.deletes, 0);
     in_dir(&w, "mkdir d");
     put(&w, "d/a.yaml", SERVICE("a", "10.0.0.2"));
@@ -326,7 +326,7 @@ static void test_single_file(void **state)
     in_dir(&w, "mv .new one.conf");
     UNTIL(&w, strcmp(ip(&w, "Service n/a"), "10.0.0.2") == 0);
     in_dir(&w, "rm one.conf");
-    UNTIL(&w, strstr(w.problems, "what it held stands"));
+    UNTIL(&w, strstr(w.problems, "its objects are kept"));
     put(&w, "one.conf", SERVICE("a", "10.0.0.3"));
     UNTIL(&w, strcmp(ip(&w, "Service n/a"), "10.0.0.3") == 0);
     assert_int_equal(w.deletes, 0);
@@ -553,7 +553,7 @@ static void test_gaps(void **state)
 
     print_message("the whole mount is gone\n");
     in_dir(&w, "cd ..; mv $OLDPWD $OLDPWD.old; mkdir $OLDPWD; rm -r $OLDPWD.old");
-    UNTIL(&w, strstr(w.problems, "holds no manifests"));
+    UNTIL(&w, strstr(w.problems, "no manifests found"));
     assert_int_equal(w.deletes, 1);
     assert_true(w.gap[KUBE_SERVICE]);
     world_close(&w);

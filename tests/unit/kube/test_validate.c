@@ -16,7 +16,7 @@ static void collect(void *data, const char *path, const char *what)
 
 #define SVC   "metadata: {name: a}\nspec:\n  "
 #define SLICE "metadata: {name: a}\naddressType: IPv4\n"
-#define RANGE "must be a range of addresses, as 10.0.0.0/8|"
+#define RANGE "must be a CIDR, such as 10.0.0.0/8|"
 #define LABEL "must be a DNS label: lower case letters, digits and '-', at most 63|"
 
 /* Nearly every Service needs ports; cases that are about something else leave them out. */
@@ -60,7 +60,7 @@ static void test_issues(void **state)
         { MANIFEST_SERVICE, SVC "ports: [{port: 80, protocol: tcp}]",
           "spec.ports[0].protocol: must be TCP, UDP or SCTP|" },
         { MANIFEST_SERVICE, SVC "ports: [{port: 80, name: a}, {port: 81}]",
-          "spec.ports[1].name: missing, and needed with more than one port|" },
+          "spec.ports[1].name: required with more than one port|" },
         { MANIFEST_SERVICE, SVC "ports: [{port: 80, name: a}, {port: 81, name: a}]",
           "spec.ports[1].name: appears twice|" },
         { MANIFEST_SERVICE, SVC "ports: [{port: 80, name: a}, {port: 80, name: b}]",
@@ -72,10 +72,9 @@ static void test_issues(void **state)
         { MANIFEST_SERVICE, SVC "ports: [{port: 80, targetPort: '', name: , protocol: , nodePort: }]", "" },
         { MANIFEST_SERVICE, SVC "{type: '', sessionAffinity: '', externalName: '', clusterIP: '', selector: }", "" },
         { MANIFEST_SERVICE, SVC "ports: [{port: 80, nodePort: 30080}]",
-          "spec.ports[0].nodePort: must not be there with type ClusterIP|" },
-        { MANIFEST_SERVICE, SVC "ports: []", "spec.ports: missing, and needed unless clusterIP is None|" },
-        { MANIFEST_SERVICE, SVC "{ports: , type: NodePort}",
-          "spec.ports: missing, and needed unless clusterIP is None|" },
+          "spec.ports[0].nodePort: must not be set with type ClusterIP|" },
+        { MANIFEST_SERVICE, SVC "ports: []", "spec.ports: required unless clusterIP is None|" },
+        { MANIFEST_SERVICE, SVC "{ports: , type: NodePort}", "spec.ports: required unless clusterIP is None|" },
         { MANIFEST_SERVICE, SVC "{ports: , clusterIP: None}", "" },
         { MANIFEST_SERVICE, SVC "{ports: , clusterIPs: [None]}", "" },
         { MANIFEST_SERVICE, SVC "{ports: , type: ExternalName, externalName: a.example}", "" },
@@ -84,9 +83,9 @@ static void test_issues(void **state)
         { MANIFEST_SERVICE,
           "metadata: {name: a, namespace: '', labels: , annotations: {x: }}\nspec: {selector: {x: ~}}", "" },
         { MANIFEST_SERVICE, SVC "ports: [{port: 80, name: ''}, {port: 81, name: a}]",
-          "spec.ports[0].name: missing, and needed with more than one port|" },
+          "spec.ports[0].name: required with more than one port|" },
         { MANIFEST_SERVICE, SVC "{type: ExternalName, externalName: ''}",
-          "spec.externalName: missing, and needed with type ExternalName|" },
+          "spec.externalName: required with type ExternalName|" },
         { MANIFEST_ENDPOINTS,
           "metadata: {name: a}\nsubsets: [{addresses: [{ip: 10.0.0.1, hostname: ''}], ports: [{port: 1, protocol: ''}]}]",
           "" },
@@ -101,8 +100,7 @@ static void test_issues(void **state)
         { MANIFEST_SERVICE, SVC "ports: [{port: 80, name: Http}]", "spec.ports[0].name: " LABEL },
         { MANIFEST_SERVICE, SVC "type: Cluster",
           "spec.type: must be ClusterIP, NodePort, LoadBalancer or ExternalName|" },
-        { MANIFEST_SERVICE, SVC "type: ExternalName",
-          "spec.externalName: missing, and needed with type ExternalName|" },
+        { MANIFEST_SERVICE, SVC "type: ExternalName", "spec.externalName: required with type ExternalName|" },
         { MANIFEST_SERVICE, SVC "externalName: A.b", "" }, /* not in use */
         { MANIFEST_SERVICE, SVC "{type: ExternalName, externalName: a_b.com}",
           "spec.externalName: must be a DNS name in lower case|" },

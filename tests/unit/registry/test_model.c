@@ -245,7 +245,7 @@ static void test_refused(void **state)
         { false, "{\"schema\":1,\"externalTrafficPolicy\":1}", RC_MALFORMED, "externalTrafficPolicy: " },
         { false, "{\"schema\":1,\"healthCheckNodePort\":0}", RC_MALFORMED, "healthCheckNodePort: must be 1..65535" },
         { false, "{\"schema\":1,\"loadBalancerSourceRanges\":[\"10.0.0.0/8\",\"10.0.0.0/33\"]}", RC_MALFORMED,
-          "loadBalancerSourceRanges[1]: must be a range" },
+          "loadBalancerSourceRanges[1]: must be a CIDR" },
         { false, "{\"schema\":1,\"ingressProxied\":[1]}", RC_MALFORMED, "ingressProxied[0]: " },
         { false, "{\"schema\":1,\"proxyName\":[]}", RC_MALFORMED, "proxyName: " },
         { true, "{\"schema\":1}", RC_MALFORMED, "addressType: " },

@@ -138,7 +138,7 @@ static void test_services(void **state)
         { "{\"loadBalancerSourceRanges\":[\" 10.1.2.3/8 \",\"fd00::/64\"]}",
           "{\"loadBalancerSourceRanges\":[\"10.0.0.0/8\",\"fd00::/64\"],\"managedBy\":\"quoll-sync\",\"schema\":1}" },
         { "{\"loadBalancerSourceRanges\":[\"10.0.0.0/8\",\"10.0.0.0/8 10.0.0.0/9\"]}", NULL,
-          "spec.loadBalancerSourceRanges[1]: must be a range of addresses" },
+          "spec.loadBalancerSourceRanges[1]: must be a CIDR" },
         { "{\"type\":\"Magic\"}", NULL, "spec.type: must be" },
         { "{\"clusterIP\":\"10.0.0\"}", NULL, "spec.clusterIP: not an IP address" },
         { "{\"clusterIPs\":[\"10.0.0.1\",7]}", NULL, "spec.clusterIPs[1]: must be a string" },
