@@ -634,9 +634,10 @@ static void plan_drop(struct sync *s)
     ASSERT(!s->in_flight); /* the answer would be taken for that of the next plan */
     for (size_t i = s->first_op; i < s->plan.ops.len; i++)
         desired_mark(&s->desired, desired_need(&s->desired, s->plan.ops.items[i].path));
-    if (s->first_op < s->plan.ops.len)
+    if (s->first_op < s->plan.ops.len) {
         s->planned = REGISTRY_INCOMPLETE;
-    s->planned_pods = false;
+        s->planned_pods = false;
+    }
     plan_done(&s->plan);
     s->plan = (struct plan){ 0 };
     s->batch = s->first_op = 0;

@@ -337,7 +337,7 @@ def test_a_service_that_another_manages_is_left_alone(zk, start):
         w.tell("upsert", kind="Service", object=service("web", clusterIP="10.96.9.9"))
         w.tell("upsert", kind="EndpointSlice", object=slice_of("web", "web-a", "10.0.0.1"))
         s = w.in_step()
-        assert "shop/web is managed by acme" in s["problems"]
+        assert "znode not overwritten: shop/web is managed by acme; delete it to let sync write it" in s["problems"]
         have = tree(zk)
         assert b"acme" in have["shop/web"][0] and "shop/web/web-a" not in have
         zk.delete(f"{BASE}/shop/web")

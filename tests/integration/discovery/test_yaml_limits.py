@@ -1,4 +1,6 @@
 """Every YAML reader refuses the inputs for which libyaml takes quadratic time."""
+import json
+
 import pytest
 
 from harness import manifests
@@ -20,7 +22,7 @@ def server(build_dir):
 
 
 @pytest.mark.parametrize("kind", COSTLY)
-@pytest.mark.parametrize("command", ["services --config", "sync --http-listen off --kubeconfig", "config import app"])
+@pytest.mark.parametrize("command", ["services --config", "sync --http-listen off --kubeconfig", "config import /app"])
 def test_costly_file_is_refused(build_dir, server, tmp_path, command, kind):
     text, cause = COSTLY[kind]
     path = tmp_path / "file.yaml"
@@ -32,9 +34,8 @@ def test_costly_file_is_refused(build_dir, server, tmp_path, command, kind):
 def test_costly_manifest_does_not_hide_the_others(build_dir, tmp_path):
     for i, (text, _) in enumerate(COSTLY.values()):
         (tmp_path / f"costly{i}.yaml").write_text(text)
-    web = tmp_path / "web.yaml"
-    manifests.write(web, manifests.service("web", ["10.244.0.1"]))
-    web.write_text("%TAG !t! tag:example.net,2000:\n---\n" + web.read_text())
+    documents = "".join(f"---\n{json.dumps(obj)}\n" for obj in manifests.service("web", ["10.244.0.1"]))
+    (tmp_path / "web.yaml").write_text("%TAG !t! tag:example.net,2000:\n" + documents)
     with QuollUp(build_dir, "--manifests", tmp_path) as up:
         assert dig(up.dns_port, "web.shop.svc.cluster.local") == ["10.244.0.1"]
         for i, (_, cause) in enumerate(COSTLY.values()):
