@@ -625,6 +625,7 @@ static void on_cache_stale(quoll_cache *cache, void *data)
     struct sync_tree *t = data;
     t->fresh = t->s->fresh = false;
     t->s->planned = REGISTRY_INCOMPLETE;
+    t->s->planned_pods = false;
 }
 
 /* ---- writing ---- */
