@@ -73,7 +73,7 @@ def test_objects_that_are_too_large_block_no_other(build_dir, server, zk, tmp_pa
         series = ['quoll_sync_skipped_object{kind="Service",object_namespace="shop",name="a"}',
                   f'quoll_sync_refused_znode{{path="{BASE}/shop/b"}}']
         assert [writer.metric(name) for name in series] == [1, 1]
-        assert "Service shop/a" in writer.log_tail() and f"{BASE}/shop/b" in writer.log_tail()
+        assert "Service skipped: shop/a" in writer.log_tail() and f"{BASE}/shop/b" in writer.log_tail()
         manifests.write(source, labelled("a", 1), labelled("b", 1))
         eventually(lambda: not any(name in writer.http("/metrics")[1] for name in series), what="both being stored")
 

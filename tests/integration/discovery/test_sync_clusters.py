@@ -174,7 +174,7 @@ def test_a_cluster_that_may_not_be_read(build_dir, server, tmp_path):
         zk.set_acls("/quoll/registry/west", [make_digest_acl("somebody", "else", all=True)])
         with QuollProcess(build_dir, "dns", "--zk", server.address, "--cluster", "east,west", "--dns-listen", f"127.0.0.1:{port}") as reader:
             assert dig(port, "db.default.svc.clusterset.local") == ["127.0.0.2"]
-            assert "/quoll/registry/west cannot be read" in reader.log_tail()
+            assert "cannot read znode for the tree cache: /quoll/registry/west" in reader.log_tail()
         zk.stop()
 
 
@@ -192,17 +192,17 @@ def test_a_registry_that_may_no_longer_be_read(build_dir, server, tmp_path):
             zk.stop()
         server.kill9()
         server.start()
-        eventually(lambda: f"{BASE} cannot be read" in reader.log_tail(), what="the refusal")
+        eventually(lambda: f"cannot read znode for the tree cache: {BASE}" in reader.log_tail(), what="the refusal")
         assert dig(port, name) == ["10.96.0.9"]
         status_code, text = reader.http("/readyz")
         assert status_code == 200 and "from memory, registry not up to date for" in text
     with QuollProcess(build_dir, *command).start(ready=False) as reader:
-        eventually(lambda: f"{BASE} cannot be read" in reader.log_tail(), what="the refusal")
+        eventually(lambda: f"cannot read znode for the tree cache: {BASE}" in reader.log_tail(), what="the refusal")
         assert rcode(port, name) == "SERVFAIL" and reader.http("/readyz")[0] == 503
 
     def refused():
         done = quoll(build_dir, "services", "--timeout", "1000", "--zk", server.address, check=False)
-        return f"{BASE} cannot be read" in done.stderr and done
+        return f"cannot read znode for the tree cache: {BASE}" in done.stderr and done
 
     assert eventually(refused, what="the reason").returncode == 5
 
@@ -210,7 +210,7 @@ def test_a_registry_that_may_no_longer_be_read(build_dir, server, tmp_path):
 @pytest.mark.parametrize("command", (("sync", "--manifests", "."), ("up",), ("proxy", "--node-ports"), ("dns", "--loopback-addresses")))
 def test_what_one_cluster_alone_can_have(build_dir, command):
     done = quoll(build_dir, *command, "--cluster", "east,west", check=False)
-    assert done.returncode == 2 and "--cluster east,west" in done.stderr
+    assert done.returncode == 2 and "--cluster 'east,west'" in done.stderr
 
 
 def test_clusters_are_told_apart_by_their_kube_system(build_dir, server, tmp_path):
@@ -254,7 +254,7 @@ def test_nothing_is_written_for_a_cluster_that_is_not_known(build_dir, server, t
             assert "list namespaces: 403 Forbidden: namespaces is forbidden" in sync.log_tail()
             assert quoll(build_dir, "ls", "/", "--zk", server.address).stdout.split() == ["zookeeper"]
             api.on("namespaces", lambda r: r.answer(fixture("namespaces.list.json")))
-            sync.says("writing")
+            sync.says("ready: writing")
             assert owner(build_dir, server).encode() in fixture("namespaces.list.json")
     finally:
         api.stop()

@@ -172,9 +172,9 @@ def refused(port):
 
 
 @pytest.mark.parametrize("text, said", [
-    ("map:\n- 1=a.shop\n- nonsense\n", r"quoll.yaml:3: map: 'nonsense' is not"),
+    ("map:\n- 1=a.shop\n- nonsense\n", r"quoll.yaml:3: map: invalid port mapping 'nonsense'"),
     ("map: [1=a.shop\nnode-ports: on\n", r"quoll.yaml:\d+: "),
-    ("map: 1=a.shop\nmap-option: [wait=x]\n", r"quoll.yaml:2: map-option: wait: "),
+    ("map: 1=a.shop\nmap-option: [wait=x]\n", r"quoll.yaml:2: map-option: invalid wait "),
 ])
 def test_row_93_a_wrong_file_changes_nothing(build_dir, up, tmp_path, text, said):
     port = free_port()
