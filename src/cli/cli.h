@@ -72,16 +72,19 @@ struct command {
     /* Subcommands, ended by NULL. Without `run`, the command lists them, or fails if it has min_args. */
     const struct command *const *parts;
     bool shares_flags; /* the command and its subcommands accept each other's flags on the command line */
+    bool find_syntax;  /* as in find(1), a long flag may have one dash; a repeated one of `flags` is refused */
 };
 
 extern const struct command cmd_server, cmd_sync, cmd_publish, cmd_dns, cmd_proxy, cmd_up, cmd_resolve, cmd_services,
     cmd_ls, cmd_get, cmd_set, cmd_create, cmd_rm, cmd_stat, cmd_ensemble, cmd_config, cmd_lock, cmd_elect, cmd_member,
     cmd_snapshot, cmd_txnlog, cmd_bench, cmd_sim;
+extern const struct command cmd_acl, cmd_watch, cmd_tree, cmd_du, cmd_find, cmd_grep, cmd_cp, cmd_mv, cmd_diff,
+    cmd_export, cmd_import;
 
 /* The commands by topic, as 'quoll --help' lists them. Ended by a NULL title. */
 struct command_group {
     const char *title;
-    const struct command *commands[8]; /* ended by NULL */
+    const struct command *commands[12]; /* ended by NULL */
 };
 extern const struct command_group command_groups[];
 const struct command *command_by_name(const char *name); /* NULL: no such command */

@@ -6,6 +6,7 @@
 
 #include "base/str.h"
 #include "flag_file.h"
+#include "suggest.h"
 
 enum { VARIABLE_NAME_MAX = 64, UNKNOWN_KEYS_SHOWN = 5 };
 
@@ -322,6 +323,13 @@ static bool flag_is_given(const struct flags_given *given, const struct flag *f)
     return false;
 }
 
+static bool flag_is_in(const struct flag *table, const struct flag *f)
+{
+    while (table->name && table != f)
+        table++;
+    return table == f;
+}
+
 /* "-" and negative numbers are arguments. */
 static bool arg_is_flag(const char *arg)
 {
@@ -340,6 +348,8 @@ static const struct flag *arg_flag(const struct command *cmd, const char *arg, f
 {
     if (arg[1] == '-')
         return lookup(cmd, arg + 2, strcspn(arg + 2, "="), 0);
+    if (arg[2] != 0 && cmd->find_syntax)
+        return lookup(cmd, arg + 1, strcspn(arg + 1, "="), 0);
     return arg[2] == 0 ? lookup(cmd, NULL, 0, arg[1]) : NULL;
 }
 
@@ -422,9 +432,11 @@ static int flags_from_argv(const struct command *cmd, int argc, char **argv, str
             continue;
         const struct flag *f = arg_flag(cmd, argv[i], accepted_flag);
         if (!f) /* without its value, which may be a password */
-            return complain(-EXIT_USAGE, "unknown flag %.*s; see 'quoll %s --help'%s", (int)strcspn(argv[i], "="),
-                            argv[i], cmd->name,
+            return complain(-EXIT_USAGE, "unknown flag %.*s%s; see 'quoll %s --help'%s", (int)strcspn(argv[i], "="),
+                            argv[i], suggest_flag(cmd, argv[i]), cmd->name,
                             n > 0 && n < cmd->max_args ? " (put -- before a value that begins with -)" : "");
+        if (cmd->find_syntax && flag_is_given(given, f) && flag_is_in(cmd->flags, f))
+            return complain(-EXIT_USAGE, "repeated flag %s: each test may be given once", argv[i]);
         int rc = flag_from_argv(f, arg_value(f, argc, argv, &i), given);
         if (rc < 0)
             return rc;

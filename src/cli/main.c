@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "help.h"
+#include "suggest.h"
 
 /* A closed descriptor would be given to the first file that we open, which then would be taken for standard
  * input or output. Writing there fails as before. */
@@ -40,7 +41,7 @@ static int unknown_command(const char *name)
         return complain(EXIT_USAGE,
                         "missing command before %.*s: flags follow the command, as in 'quoll ls --zk zk1:2181'",
                         (int)strcspn(name, "="), name);
-    return complain(EXIT_USAGE, "unknown command '%s'; see 'quoll --help'", name);
+    return complain(EXIT_USAGE, "unknown command '%s'%s; see 'quoll --help'", name, suggest_command(name));
 }
 
 /* name NULL: none was given. */
@@ -52,7 +53,8 @@ static int unknown_subcommand(const struct command *cmd, const char *name)
         wr_printf(&names, "%s%s", names.n ? ", " : "", (*part)->name + strlen(cmd->name) + 1);
     output_set_command(cmd->name);
     if (name)
-        complain(0, "unknown subcommand '%s': expected %s; see 'quoll %s --help'", name, wr_cstr(&names), cmd->name);
+        complain(0, "unknown subcommand '%s'%s: expected %s; see 'quoll %s --help'", name,
+                 suggest_subcommand(cmd, name), wr_cstr(&names), cmd->name);
     else
         complain(0, "missing subcommand: expected %s; see 'quoll %s --help'", wr_cstr(&names), cmd->name);
     wr_done(&names);

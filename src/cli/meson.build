@@ -8,6 +8,7 @@ sources = files(
   'help.c',
   'output.c',
   'registry_flags.c',
+  'suggest.c',
   'variable_lists.c',
   'zk.c',
 )
@@ -64,14 +65,23 @@ sources += files(
   'testing/cmd_sim.c',
 )
 sources += files(
+  'znode/acl_argument.c',
+  'znode/cmd_acl.c',
+  'znode/cmd_cp.c',
   'znode/cmd_create.c',
+  'znode/cmd_diff.c',
+  'znode/cmd_find.c',
   'znode/cmd_get.c',
+  'znode/cmd_grep.c',
   'znode/cmd_ls.c',
+  'znode/cmd_mv.c',
   'znode/cmd_rm.c',
   'znode/cmd_set.c',
   'znode/cmd_stat.c',
-  'znode/remove.c',
-  'znode/walk.c',
+  'znode/cmd_tree.c',
+  'znode/cmd_watch.c',
+  'znode/report.c',
+  'znode/tool.c',
 )
-uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, recipes_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, yaml_dep, jansson_dep, curl_dep]
+uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, recipes_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, ssl_dep, yaml_dep, jansson_dep, curl_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

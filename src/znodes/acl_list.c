@@ -180,3 +180,18 @@ char *acl_digest_id(const char *user, const char *password)
     free(both);
     return id;
 }
+
+bool acl_entry_is_storable(const struct quoll_acl *entry)
+{
+    static const char *const builtin[] = { "world", "digest", "ip", "sasl", "x509", "auth" };
+    struct jacl wire = { entry->perms, jstr_of(entry->scheme), jstr_of(entry->id) };
+    struct arena arena = arena_init();
+    struct jacls fixed;
+    bool storable = !client_acl_is_hidden(entry);
+
+    for (size_t i = 0; i < ARRAY_LEN(builtin) && storable; i++)
+        if (strcmp(entry->scheme, builtin[i]) == 0)
+            storable = acl_fixup((struct jacls){ &wire, 1 }, NULL, ACL_SASL | ACL_X509, &arena, &fixed) == 0;
+    arena_done(&arena);
+    return storable;
+}

@@ -1,10 +1,13 @@
 /* cmd_create.c - quoll create: make a znode. */
 #include <stdio.h>
 
-#include "zk.h"
+#include "acl_argument.h"
+#include "report.h"
 
 static bool sequential, container, parents;
 static int64_t ttl_ms;
+static char *acl_text;
+static struct acl_list acl;
 
 /* Both make the server delete the znode, and QUOLL_TTL is also the TTL of 'quoll dns'. */
 static const struct flag flags[] = {
@@ -14,6 +17,10 @@ static const struct flag flags[] = {
       "let the server delete the znode once it has no children and has not been written for this long: milliseconds, "
       "or a duration such as 10s",
       &ttl_ms, 1, (INT64_C(1) << 40) - 1, .unit_ms = 1, .warn_ignored = true },
+    { "acl", 0, FLAG_TEXT, "ACL",
+      "ACL of the znode, as for 'quoll acl set'; parents that are created are open to all (default: world:anyone:cdrwa)",
+      &acl_text, 0, 0 },
+    TOOL_OUTPUT_FLAG,
     { 0 },
 };
 static const struct flag options[] = {
@@ -22,14 +29,14 @@ static const struct flag options[] = {
       &parents, 0, 0 },
     { 0 },
 };
-static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
 
 /* Makes the znode. Its parents are looked after only when one is missing: whoever may write below a
  * parent need not have a right above it. */
 static int create(struct zk *z, const char *path, const uint8_t *value, size_t len, enum quoll_create_mode mode,
                   struct zk_result *ret)
 {
-    int err = zk_wait(z, quoll_create(z->client, path, value, len, NULL, 0, mode, ttl_ms, zk_answer, ret), ret);
+    int err =
+        zk_wait(z, quoll_create(z->client, path, value, len, acl.items, acl.len, mode, ttl_ms, zk_answer, ret), ret);
     if (err != QUOLL_NO_NODE || !parents)
         return err;
     const char *slash = strrchr(path, '/');
@@ -37,22 +44,36 @@ static int create(struct zk *z, const char *path, const uint8_t *value, size_t l
     zk_result_done(ret);
     err = zk_wait(z, quoll_ensure_path(z->client, parent, zk_answer, ret), ret);
     free(parent);
-    if (err || (path[1] == 0 && len == 0)) /* "/" is the chroot, and made */
-        return err;                        /* the answer names the path */
+    if (err || (path[1] == 0 && len == 0 && !acl_text)) /* "/" is the chroot, and made */
+        return err;                                     /* the answer names the path */
     zk_result_done(ret);
-    return zk_wait(z, quoll_create(z->client, path, value, len, NULL, 0, mode, ttl_ms, zk_answer, ret), ret);
+    return zk_wait(z, quoll_create(z->client, path, value, len, acl.items, acl.len, mode, ttl_ms, zk_answer, ret), ret);
+}
+
+static void create_print(const char *path, bool json)
+{
+    if (json)
+        report_json(json_pack("{s:s}", "path", path));
+    else
+        report_name(path);
 }
 
 static int create_run(int argc, char **argv)
 {
     uint8_t *value = NULL;
     size_t len = 0;
+    int json = tool_wants_json();
+    if (json < 0)
+        return EXIT_USAGE;
     if (container && (sequential || ttl_ms))
         return complain(EXIT_USAGE, "conflicting flags: --container cannot be combined with --sequential or --ttl");
     /* A sequential path is complete only with its number: "/a/" is fine. */
     char *checked = x_asprintf("%s%s", argv[0], sequential ? "0" : "");
     int code = zk_check_path(checked);
     free(checked);
+    acl_list_done(&acl);
+    if (code == EXIT_OK && acl_text)
+        code = acl_argument_parse(acl_text, true, &acl);
     if (code != EXIT_OK || (argc > 1 && (code = zk_value(argv[1], &value, &len)) != EXIT_OK))
         return code;
     enum quoll_create_mode mode = container ? QUOLL_CONTAINER
@@ -67,12 +88,17 @@ static int create_run(int argc, char **argv)
             code = complain(EXIT_FAILED, "TTL znodes are disabled on the server; set extendedTypesEnabled=true");
         else if (err == QUOLL_NO_NODE && !parents)
             code = complain(EXIT_NOT_FOUND, "no such znode: the parent of %s; add --parents to create it", argv[0]);
-        else if (err == QUOLL_NODE_EXISTS && parents && argc == 1)
-            print_stored_line(buf_of(argv[0], strlen(argv[0]))); /* as mkdir -p: it is there, as wanted */
+        else if (err == QUOLL_NODE_EXISTS && parents && argc == 1 && !acl_text)
+            create_print(argv[0], json); /* as mkdir -p: it is there, as wanted */
+        else if (err == QUOLL_INVALID_ACL)
+            code = complain(EXIT_FAILED,
+                            "the server rejects the ACL: it does not know a scheme, or auth:: is used without --auth");
+        else if (err == QUOLL_NODE_EXISTS && acl_text)
+            code = complain(EXIT_FAILED, "znode already exists: %s; change its ACL with 'quoll acl set'", argv[0]);
         else if (err)
             code = zk_complain_write(&z, err, a.path ? a.path : argv[0], len);
         else
-            print_stored_line(buf_of(a.path, strlen(a.path)));
+            create_print(a.path, json);
         zk_result_done(&a);
         zk_close(&z);
     }
@@ -87,10 +113,11 @@ const struct command cmd_create = {
     .text = "Creates PATH and prints its final path. VALUE is the data itself, @FILE for the bytes of a file, "
             "or - for standard input (at most 64 MiB). Without VALUE the data is empty.\n\n"
             "  quoll create -p /app/config 'debug: false'\n"
+            "  quoll create /app/secret @key --acl digest:alice:cdrwa    # asks for alice's password\n"
             "  quoll create -s /app/tasks/task- @task.json",
     .flags = flags,
     .options = options,
-    .groups = groups,
+    .groups = tool_groups,
     .min_args = 1,
     .max_args = 2,
     .run = create_run,

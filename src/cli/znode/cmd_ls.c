@@ -1,63 +1,76 @@
 /* cmd_ls.c - quoll ls: the children of a znode. */
 #include <stdio.h>
 
-#include "walk.h"
+#include "base/json_writer.h"
+#include "report.h"
 
 static bool recursive;
-static char *output;
 
 static const struct flag flags[] = {
     { "recursive", 'R', FLAG_BOOL, NULL, "list the whole subtree, as full paths", &recursive, 0, 0 },
     { "output", 'o', FLAG_TEXT, "FORMAT", "output format: plain, with one name per line, or json (default: plain)",
-      &output, 0, 0 },
+      &tool_output, 0, 0 },
     { 0 },
 };
-static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
 
-static void ls_show(const char *path, json_t *list)
+struct ls_listing {
+    struct tool tool;
+    size_t count;
+};
+
+/* JSON is one indented array, which is printed as its elements arrive. */
+static int ls_visit(const struct walk_node *node, void *data)
 {
-    if (list)
-        json_array_append_new(list, json_string(path));
-    else
-        print_stored_line(buf_of(path, strlen(path)));
+    struct ls_listing *run = data;
+    struct wr element = wr_init(0);
+
+    if (!run->tool.json) {
+        report_name(node->path);
+        return 0;
+    }
+    wr_text(&element, run->count++ ? ",\n  " : "[\n  ");
+    json_quote(&element, buf_str(node->path));
+    print_json_text(buf_of(element.p, element.n));
+    wr_done(&element);
+    return 0;
 }
 
-static int list(struct zk *z, const char *path, json_t *out)
+static int ls_subtree(struct ls_listing *run, const struct subtree *tree)
+{
+    int err = job_walk(&run->tool.job, tree, (struct walk_options){ 0 }, ls_visit, run);
+
+    if (run->count > 0 && (err == 0 || err == JOB_REFUSED))
+        fputs("\n]\n", stdout);
+    return report_result(&run->tool, err);
+}
+
+static int ls_children(struct zk *z, const char *path, bool json)
 {
     struct zk_result a = { 0 };
     int err = zk_wait(z, quoll_get_children(z->client, path, NULL, NULL, zk_answer, &a), &a);
-    int code = err ? zk_complain(z, err, path) : EXIT_OK;
-    for (size_t i = 0; i < a.children.len && code == EXIT_OK; i++)
-        ls_show(a.children.items[i], out);
-    zk_result_done(&a);
-    return code;
-}
+    json_t *names = json && !err ? json_array() : NULL;
 
-static bool visit(const char *path, void *out)
-{
-    ls_show(path, out);
-    return ferror(stdout) == 0; /* the reader of our pipe may have enough */
+    for (size_t i = 0; i < a.children.len; i++) {
+        if (names)
+            json_array_append_new(names, json_string(a.children.items[i]));
+        else
+            report_name(a.children.items[i]);
+    }
+    if (names)
+        print_json(names);
+    zk_result_done(&a);
+    return zk_complain(z, err, path);
 }
 
 static int ls_run(int argc, char **argv)
 {
-    static const char *const formats[] = { "plain", "json", NULL };
-    int format = output_format(output, formats);
-    const char *path = argc ? argv[0] : "/";
-    if (format < 0 || zk_check_path(path) != EXIT_OK)
-        return EXIT_USAGE;
-    struct zk z;
-    int code = zk_open(&z);
-    if (code != EXIT_OK)
-        return code;
-    json_t *out = format == 1 ? json_array() : NULL;
-    code = recursive ? zk_walk(&z, path, visit, out) : list(&z, path, out);
-    zk_close(&z);
-    if (out && code == EXIT_OK)
-        print_json(out);
-    else
-        json_decref(out);
-    return code;
+    struct ls_listing run = { 0 };
+    struct subtree tree;
+    int code = tool_start(&run.tool, argc ? argv[0] : "/", &tree);
+
+    if (code == EXIT_OK)
+        code = recursive ? ls_subtree(&run, &tree) : ls_children(&run.tool.ensembles[0].zk, tree.root, run.tool.json);
+    return tool_end(&run.tool, code);
 }
 
 const struct command cmd_ls = {
@@ -68,7 +81,7 @@ const struct command cmd_ls = {
             "  quoll ls /\n"
             "  quoll ls -R /quoll/registry --zk zk1:2181,zk2:2181",
     .options = flags,
-    .groups = groups,
+    .groups = tool_groups,
     .max_args = 1,
     .run = ls_run,
 };

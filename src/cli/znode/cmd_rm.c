@@ -1,41 +1,55 @@
 /* cmd_rm.c - quoll rm: delete a znode, or a subtree. */
-#include <stdio.h>
+#include "report.h"
+#include "znodes/change.h"
 
-#include "remove.h"
-
-static bool recursive;
+static bool recursive, force;
 static int64_t version = -1;
 
 static const struct flag flags[] = {
     { "recursive", 'r', FLAG_BOOL, NULL, "delete all descendants too", &recursive, 0, 0, .warn_ignored = true },
     { "version", 0, FLAG_INT, "N", "delete only if the data has this version (default: -1, any)", &version, -1,
       INT32_MAX, .warn_ignored = true },
+    { "force", 'f', FLAG_BOOL, NULL, "do not ask on a terminal before deleting more than 100 znodes", &force, 0, 0 },
+    TOOL_OUTPUT_FLAG,
     { 0 },
 };
-static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
+
+static int rm_subtree(struct tool *t, const struct subtree *tree)
+{
+    t->job.dry_run = true;
+    int code = report_write_result(t, subtree_remove(&t->job, tree, (int32_t)version));
+    if (code == EXIT_OK && !force)
+        code = tool_confirm("Delete", t->job.counts[JOB_DELETED], tree->root);
+    if (code != EXIT_OK)
+        return code;
+    tool_arm(t);
+    return report_write_result(t, subtree_remove(&t->job, tree, (int32_t)version));
+}
+
+static int rm_one(struct tool *t, const char *path)
+{
+    struct zk *z = &t->ensembles[0].zk;
+    struct zk_result a = { 0 };
+    int err = zk_wait(z, quoll_delete(z->client, path, (int32_t)version, zk_answer, &a), &a);
+
+    zk_result_done(&a);
+    t->job.counts[JOB_DELETED] = 1;
+    return zk_complain(z, err, path);
+}
 
 static int rm_run(int argc, char **argv)
 {
-    (void)argc;
-    int code = zk_check_path(argv[0]);
-    if (code != EXIT_OK)
-        return code;
+    struct tool t;
+    struct subtree tree;
+
     if (strcmp(argv[0], "/") == 0)
         return complain(EXIT_USAGE, "the root znode / cannot be deleted");
-    struct zk z;
-    code = zk_open(&z);
-    if (code != EXIT_OK)
-        return code;
-    if (recursive) {
-        code = zk_remove_tree(&z, argv[0], (int32_t)version);
-    } else {
-        struct zk_result a = { 0 };
-        int err = zk_wait(&z, quoll_delete(z.client, argv[0], (int32_t)version, zk_answer, &a), &a);
-        code = err ? zk_complain(&z, err, argv[0]) : EXIT_OK;
-        zk_result_done(&a);
-    }
-    zk_close(&z);
-    return code;
+    int code = tool_start(&t, argv[0], &tree);
+    if (code == EXIT_OK)
+        code = recursive ? rm_subtree(&t, &tree) : rm_one(&t, tree.root);
+    if (code == EXIT_OK && t.json)
+        report_summary(&t, (const enum job_event[]){ JOB_DELETED, JOB_EVENT_COUNT });
+    return tool_end(&t, code);
 }
 
 const struct command cmd_rm = {
@@ -48,7 +62,7 @@ const struct command cmd_rm = {
             "  quoll rm /app/old\n"
             "  quoll rm -r /app/tasks",
     .flags = flags,
-    .groups = groups,
+    .groups = tool_groups,
     .min_args = 1,
     .max_args = 1,
     .run = rm_run,

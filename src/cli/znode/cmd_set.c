@@ -1,7 +1,7 @@
 /* cmd_set.c - quoll set: replace the data of a znode. */
 #include <stdio.h>
 
-#include "zk.h"
+#include "report.h"
 
 static int64_t version = -1;
 static char *while_node;
@@ -11,9 +11,9 @@ static const struct flag flags[] = {
       INT32_MAX, .warn_ignored = true },
     { "while", 0, FLAG_TEXT, "NODE", "write only if the znode NODE exists, checked in the same transaction",
       &while_node, 0, 0 },
+    TOOL_OUTPUT_FLAG,
     { 0 },
 };
-static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
 
 struct set_answer {
     struct zk_result a; /* of the set */
@@ -43,7 +43,8 @@ static int set_run(int argc, char **argv)
     (void)argc;
     uint8_t *value;
     size_t len;
-    int code = zk_check_path(argv[0]);
+    int json = tool_wants_json();
+    int code = json < 0 ? EXIT_USAGE : zk_check_path(argv[0]);
     if (code == EXIT_OK && while_node)
         code = zk_check_path(while_node);
     if (code != EXIT_OK || (code = zk_value(argv[1], &value, &len)) != EXIT_OK)
@@ -58,6 +59,8 @@ static int set_run(int argc, char **argv)
                             argv[0], while_node);
         else if (err)
             code = zk_complain_write(&z, err, argv[0], len);
+        else if (json)
+            report_json(json_pack("{s:s, s:o}", "path", argv[0], "stat", zk_stat_json(&s.a.stat)));
         else
             printf("version %d\n", s.a.stat.version);
         zk_result_done(&s.a);
@@ -77,7 +80,7 @@ const struct command cmd_set = {
             "  quoll set /app/counter 7 --version 6\n"
             "  quoll set /app/state done --while \"$QUOLL_LOCK_NODE\"    # in a command run by 'quoll lock'",
     .flags = flags,
-    .groups = groups,
+    .groups = tool_groups,
     .min_args = 2,
     .max_args = 2,
     .run = set_run,

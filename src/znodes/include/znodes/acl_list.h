@@ -39,6 +39,8 @@ bool acl_list_equal(const struct quoll_acl *a, size_t a_count, const struct quol
 bool acl_list_is_masked(const struct quoll_acl *acls, size_t count);
 /* The permissions that every client has. */
 int32_t acl_list_public_perms(const struct quoll_acl *acls, size_t count);
+/* Whether a server can store the entry as it is. Schemes of plugins are assumed to be valid. */
+bool acl_entry_is_storable(const struct quoll_acl *entry);
 /* The digest id "USER:HASH". The caller owns it. */
 char *acl_digest_id(const char *user, const char *password);
 

@@ -1,0 +1,212 @@
+/* cmd_acl.c - quoll acl: shows, changes and audits ACLs. */
+#include "acl_argument.h"
+#include "report.h"
+#include "znodes/change.h"
+#include "znodes/survey.h"
+
+static bool recursive, dry_run, force;
+
+static const struct flag get_flags[] = {
+    { "recursive", 'R', FLAG_BOOL, NULL, "print the path and the ACL of every znode in the subtree", &recursive, 0, 0 },
+    { 0 },
+};
+static const struct flag edit_flags[] = {
+    { "recursive", 'R', FLAG_BOOL, NULL, "change all descendants too, except /zookeeper", &recursive, 0, 0 },
+    { "dry-run", 'n', FLAG_BOOL, NULL, "print the new ACLs without changing anything", &dry_run, 0, 0 },
+    { "force", 'f', FLAG_BOOL, NULL, "allow an ACL that does not give you the admin permission", &force, 0, 0 },
+    { 0 },
+};
+
+static int acl_get_visit(const struct walk_node *node, void *data)
+{
+    const struct tool *t = data;
+    struct wr text = wr_init(0);
+
+    if (node->denied && node->acl_count == 0)
+        return 0;
+    if (t->json) {
+        report_json(json_pack("{s:s, s:o, s:i}", "path", node->path, "acl",
+                              report_acl_json(node->acls, node->acl_count), "aversion", node->stat.aversion));
+        return 0;
+    }
+    acl_list_format(&text, node->acls, node->acl_count);
+    char *line = report_data_line(buf_of(text.p, text.n));
+    report_line("%s%s%s", recursive ? node->path : "", recursive ? "  " : "", line);
+    free(line);
+    wr_done(&text);
+    return 0;
+}
+
+static int acl_get_run(int argc, char **argv)
+{
+    const struct walk_options opt = { .acl = true, .levels = recursive ? 0 : 1 };
+    struct tool t;
+    struct subtree tree;
+    int code = tool_start(&t, argv[0], &tree);
+
+    if (code == EXIT_OK)
+        code = report_result(&t, job_walk(&t.job, &tree, opt, acl_get_visit, &t));
+    return tool_end(&t, code);
+}
+
+static int acl_change(struct tool *t, const struct subtree *tree, const struct acl_edit *edit)
+{
+    t->waivable = JOB_LOCKOUT;
+    t->waiver = "add --force";
+    t->job.dry_run = true;
+    t->lists_changes = dry_run;
+    int code = report_write_result(t, subtree_edit_acls(&t->job, tree, edit));
+    if (code == EXIT_OK && !dry_run) {
+        tool_arm(t);
+        code = report_write_result(t, subtree_edit_acls(&t->job, tree, edit));
+    }
+    if (code == EXIT_OK)
+        report_summary(t, (const enum job_event[]){ JOB_UPDATED, JOB_UNCHANGED, JOB_EVENT_COUNT });
+    return code;
+}
+
+static int acl_edit_command(char **argv, struct acl_edit edit)
+{
+    struct acl_list entries = { 0 };
+    struct caller caller = { 0 };
+    struct tool t;
+    struct subtree tree;
+    int code = tool_begin(&t);
+
+    edit.entries = &entries;
+    edit.caller = force ? NULL : &caller;
+    edit.recursive = recursive;
+    if (code == EXIT_OK)
+        code = acl_argument_parse(argv[1], edit.action != ACL_EDIT_REMOVE, &entries);
+    if (code == EXIT_OK)
+        code = tool_open(&t, argv[0], &tree);
+    if (code == EXIT_OK && subtree_is_system(&tree, tree.root) && !force)
+        code = complain(EXIT_USAGE, "refusing to change %s: it belongs to the server; add --force to do so", tree.root);
+    if (code == EXIT_OK)
+        code = acl_argument_resolve(&t, &tree, &entries, &caller);
+    if (code == EXIT_OK)
+        code = acl_change(&t, &tree, &edit);
+    caller_done(&caller);
+    acl_list_done(&entries);
+    return tool_end(&t, code);
+}
+
+static int acl_set_run(int argc, char **argv)
+{
+    return acl_edit_command(argv, (struct acl_edit){ .action = ACL_EDIT_SET });
+}
+
+static int acl_add_run(int argc, char **argv)
+{
+    return acl_edit_command(argv, (struct acl_edit){ .action = ACL_EDIT_ADD });
+}
+
+static int acl_remove_run(int argc, char **argv)
+{
+    return acl_edit_command(argv, (struct acl_edit){ .action = ACL_EDIT_REMOVE });
+}
+
+static void acl_audit_print(const struct subtree_total *region, void *data)
+{
+    const struct tool *t = data;
+    char perms[6];
+
+    acl_perms_text(region->perms, perms);
+    if (t->json)
+        report_json(
+            json_pack("{s:s, s:s, s:I}", "path", region->path, "perms", perms, "znodes", (json_int_t)region->znodes));
+    else
+        report_line("%-4s %9llu  %s", perms, (unsigned long long)region->znodes, region->path);
+}
+
+static int acl_audit_run(int argc, char **argv)
+{
+    struct tool t;
+    struct subtree tree;
+    int code = tool_start(&t, argc ? argv[0] : "/", &tree);
+
+    if (code == EXIT_OK)
+        code = report_result(&t, subtree_audit(&t.job, &tree, acl_audit_print, &t));
+    return tool_end(&t, code);
+}
+
+#define ACL_NOTATION                                                                                            \
+    "An ACL is a comma-separated list of SCHEME:ID:PERMISSIONS, as in zkCli.sh. The permissions are c (create " \
+    "children), d (delete children), r (read), w (write) and a (admin: change the ACL).\n\n"                    \
+    "  world:anyone:r         every client\n"                                                                   \
+    "  auth::cdrwa            the identities that you are authenticated as\n"                                   \
+    "  digest:alice:rw        a user; asks for the password, or reads a line from standard input\n"             \
+    "  digest:alice:HASH:rw   the same, as 'quoll acl get' prints it\n"                                         \
+    "  sasl:alice:r, x509:CN=web:r, ip:10.0.0.0/8:r\n\n"
+#define ACL_EDIT_FIELDS                                                                                          \
+    .args = "PATH ACL", .flags = edit_flags, .options = tool_output_flags, .groups = tool_groups, .min_args = 2, \
+    .max_args = 2
+
+static const struct command cmd_acl_get = {
+    .name = "acl get",
+    .args = "PATH",
+    .summary = "print the ACL of a znode",
+    .text = "Prints the ACL of PATH in the notation that 'quoll acl set' takes. Without the admin permission, the "
+            "server shows x in place of a password hash.\n\n"
+            "  quoll acl get -R /app",
+    .flags = get_flags,
+    .options = tool_output_flags,
+    .groups = tool_groups,
+    .min_args = 1,
+    .max_args = 1,
+    .run = acl_get_run,
+};
+
+static const struct command cmd_acl_set = {
+    .name = "acl set",
+    .summary = "replace the ACL of a znode",
+    .text =
+        "Replaces the ACL of PATH. Nothing changes if you would lose the admin permission on any znode.\n\n" ACL_NOTATION
+        "  QUOLL_AUTH=digest:alice:PASSWORD quoll acl set -R /app auth::cdrwa,world:anyone:r",
+    ACL_EDIT_FIELDS,
+    .run = acl_set_run,
+};
+
+static const struct command cmd_acl_add = {
+    .name = "acl add",
+    .summary = "grant permissions on a znode",
+    .text = "Adds the entries of ACL to the ACL of PATH, and keeps the others.\n\n" ACL_NOTATION
+            "  quoll acl add -R /app digest:bob:r",
+    ACL_EDIT_FIELDS,
+    .run = acl_add_run,
+};
+
+static const struct command cmd_acl_remove = {
+    .name = "acl remove",
+    .summary = "revoke permissions on a znode",
+    .text = "Removes the permissions that ACL names from the ACL of PATH. An entry without permissions is dropped. "
+            "digest:USER:PERMISSIONS matches that user with any password.\n\n"
+            "  quoll acl remove -R /app world:anyone:cdwa    # leaves read access\n"
+            "  quoll acl remove -R /app digest:bob:cdrwa",
+    ACL_EDIT_FIELDS,
+    .run = acl_remove_run,
+};
+
+static const struct command cmd_acl_audit = {
+    .name = "acl audit",
+    .args = "[PATH]",
+    .summary = "list subtrees that any client may change",
+    .text = "Lists the subtrees of PATH (default: /) in which world:anyone has a permission other than read. Each line "
+            "has those permissions, the number of znodes that share them, and the topmost of these znodes.\n\n"
+            "  quoll acl audit",
+    .options = tool_output_flags,
+    .groups = tool_groups,
+    .max_args = 1,
+    .run = acl_audit_run,
+};
+
+static const struct command *const acl_parts[] = { &cmd_acl_get,    &cmd_acl_set,   &cmd_acl_add,
+                                                   &cmd_acl_remove, &cmd_acl_audit, NULL };
+
+const struct command cmd_acl = {
+    .name = "acl",
+    .args = "SUBCOMMAND",
+    .summary = "show, change and audit access control lists",
+    .text = "Each znode has its own ACL. Children do not inherit it.\n\n" ACL_NOTATION "  quoll acl get /app",
+    .parts = acl_parts,
+};

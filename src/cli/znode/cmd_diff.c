@@ -1,0 +1,133 @@
+/* cmd_diff.c - quoll diff: compares two subtrees. */
+#include "report.h"
+#include "znodes/archive.h"
+#include "znodes/compare.h"
+
+enum { DIFF_EXCERPT = 100, DIFF_CONTEXT = 30 }; /* bytes of a value that are shown; of those, before the difference */
+
+static bool no_acl;
+
+static const struct flag flags[] = {
+    { "no-acl", 0, FLAG_BOOL, NULL, "compare paths and data only", &no_acl, 0, 0 },
+    { 0 },
+};
+
+struct diff_listing {
+    struct tool tool;
+    bool acl, found;
+};
+
+static json_t *diff_side_json(const struct walk_node *node, bool acl)
+{
+    if (!node)
+        return json_null();
+    return json_pack("{s:s, s:o, s:o*}", "path", node->path, "data", zk_data_json(node->data.p, node->data.n), "acl",
+                     acl ? report_acl_json(node->acls, node->acl_count) : NULL);
+}
+
+static void diff_print_data(char sign, struct buf data, size_t from)
+{
+    size_t len = MIN(data.n - from, (size_t)DIFF_EXCERPT);
+
+    if (!data.p) {
+        report_line("  %c data null", sign);
+        return;
+    }
+    char *text = report_data_line(buf_of(data.p + from, len));
+    report_line("  %c data %s\"%s\"%s (%zu bytes)", sign, from ? "..." : "", text, from + len < data.n ? "..." : "",
+                data.n);
+    free(text);
+}
+
+static void diff_print_acl(char sign, const struct walk_node *node)
+{
+    struct wr acl = wr_init(0);
+
+    acl_list_format(&acl, node->acls, node->acl_count);
+    char *text = report_data_line(buf_of(acl.p, acl.n));
+    report_line("  %c acl %s", sign, text);
+    free(text);
+    wr_done(&acl);
+}
+
+static void diff_print_change(const struct difference *d)
+{
+    struct buf a = d->left->data;
+    struct buf b = d->right->data;
+    size_t same = 0;
+
+    report_line("~ %s", d->left->path);
+    while (same < MIN(a.n, b.n) && a.p[same] == b.p[same])
+        same++;
+    if (d->data) {
+        size_t from = same > DIFF_EXCERPT - DIFF_CONTEXT ? same - DIFF_CONTEXT : 0;
+        diff_print_data('-', a, from);
+        diff_print_data('+', b, from);
+    }
+    if (d->acl) {
+        diff_print_acl('-', d->left);
+        diff_print_acl('+', d->right);
+    }
+}
+
+static void diff_print_entry(const struct difference *d, void *data)
+{
+    struct diff_listing *l = data;
+
+    l->found = true;
+    if (l->tool.json)
+        report_json(json_pack("{s:o, s:o}", "left", diff_side_json(d->left, l->acl), "right",
+                              diff_side_json(d->right, l->acl)));
+    else if (d->left && d->right)
+        diff_print_change(d);
+    else if (d->left)
+        report_line("- %s", d->left->path);
+    else
+        report_line("+ %s", d->right->path);
+}
+
+static bool diff_has_acls(const struct subtree *tree)
+{
+    return !tree->archive || archive_has_acls(tree->archive);
+}
+
+static int diff_run(int argc, char **argv)
+{
+    struct diff_listing l = { 0 };
+    struct subtree left;
+    struct subtree right;
+    int code = tool_begin(&l.tool);
+
+    if (code == EXIT_OK)
+        code = tool_open_source(&l.tool, argv[0], &left);
+    if (code == EXIT_OK)
+        code = tool_open_source(&l.tool, argv[1], &right);
+    if (code == EXIT_OK) {
+        l.acl = !no_acl && diff_has_acls(&left) && diff_has_acls(&right);
+        code = report_result(
+            &l.tool, subtree_compare(&l.tool.job, &left, &right, &(struct comparison){ l.acl, diff_print_entry, &l }));
+    }
+    if (l.tool.job.counts[JOB_UNVERIFIED] > 0)
+        print_warning("password hashes not compared in %zu ACLs: that needs the admin permission",
+                      l.tool.job.counts[JOB_UNVERIFIED]);
+    return tool_end(&l.tool, code == EXIT_OK && l.found ? EXIT_FAILED : code);
+}
+
+const struct command cmd_diff = {
+    .name = "diff",
+    .args = "LEFT RIGHT",
+    .summary = "compare two subtrees",
+    .text =
+        "Compares paths, data and ACLs. LEFT and RIGHT are each a PATH, zk://HOST:PORT/PATH for another ensemble, or "
+        "@FILE for an export file. A line starts with - for a znode that only LEFT has, + for one that only RIGHT "
+        "has, and ~ for one that differs. Ephemeral znodes and /zookeeper are left out. Exits with status 0 only "
+        "if the two are equal.\n\n"
+        "  quoll diff @app.jsonl /app\n"
+        "  quoll diff zk://old:2181/ zk://new:2181/",
+    .flags = flags,
+    .options = tool_output_flags,
+    .groups = tool_groups,
+    .min_args = 2,
+    .max_args = 2,
+    .run = diff_run,
+};

@@ -1,0 +1,198 @@
+/* report.c - see report.h. */
+#include "report.h"
+
+#include <stdio.h>
+
+#include "base/escape.h"
+
+enum { REPORT_OBSTACLES_SHOWN = 20 }; /* of each kind */
+
+static const struct {
+    const char *name;   /* in listings and summaries */
+    const char *phrase; /* of an obstacle */
+    const char *remedy;
+} event_texts[JOB_EVENT_COUNT] = {
+    [JOB_CREATED] = { "created" },
+    [JOB_UPDATED] = { "updated" },
+    [JOB_DELETED] = { "deleted" },
+    [JOB_UNCHANGED] = { "unchanged" },
+    [JOB_EPHEMERAL] = { "ephemeral" },
+    [JOB_DENIED] = { NULL, "permission denied by the ACL", "authenticate with --auth" },
+    [JOB_MASKED] = { NULL, "admin permission needed", "authenticate with --auth" },
+    [JOB_CONFLICT] = { NULL, "target exists with other data or another ACL",
+                       "compare with 'quoll diff', or overwrite with --force" },
+    [JOB_OWNED] = { NULL, "znode is ephemeral or reserved", "it belongs to a session or to the server" },
+    [JOB_LOCKOUT] = { NULL, "the new ACL would lock you out",
+                      "authenticate with --auth as an identity that it gives the admin permission" },
+    [JOB_EMPTY_ACL] = { NULL, "the new ACL would be empty", "add another entry first" },
+    [JOB_NOT_EMPTY] = { NULL, "znode has children that do not match", "'quoll rm -r' deletes a whole subtree" },
+    [JOB_RACED] = { NULL, "znode was changed by another client", "check it and try again" },
+};
+
+void report_name(const char *path)
+{
+    progress_end();
+    print_stored_line(buf_str(path));
+}
+
+void report_line(const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    char *line = x_vasprintf(fmt, ap);
+    va_end(ap);
+    report_name(line);
+    free(line);
+}
+
+void report_json(json_t *j)
+{
+    progress_end();
+    print_json_line(j);
+}
+
+char *report_data_line(struct buf data)
+{
+    return escape_line_dup(data.p ? data : buf_str(""));
+}
+
+json_t *report_text_json(const char *text)
+{
+    json_t *j = json_string(text);
+
+    if (j)
+        return j;
+    char *escaped = report_data_line(buf_str(text));
+    j = json_string(escaped);
+    free(escaped);
+    return j;
+}
+
+json_t *report_acl_json(const struct quoll_acl *acls, size_t count)
+{
+    json_t *list = json_array();
+    char perms[6];
+
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(list,
+                              json_pack("{s:o, s:o, s:s}", "scheme", report_text_json(acls[i].scheme), "id",
+                                        report_text_json(acls[i].id), "perms", acl_perms_text(acls[i].perms, perms)));
+    return list;
+}
+
+static void report_change(const struct tool *t, enum job_event event, const char *path, const char *acl)
+{
+    const char *name = event_texts[event].name;
+    char *shown = report_data_line(buf_str(acl));
+
+    if (t->json)
+        report_json(
+            json_pack("{s:s, s:s, s:o*}", "change", name, "path", path, "acl", acl ? report_text_json(acl) : NULL));
+    else
+        report_line("%s %s%s%s", name, path, acl ? "  " : "", shown);
+    free(shown);
+}
+
+void report_event(struct subtree_job *job, enum job_event event, const char *path, const char *acl)
+{
+    const struct tool *t = job->data;
+    const char *alternative = event == t->waivable ? t->waiver : NULL;
+
+    if (event <= JOB_DELETED && t->lists_changes)
+        report_change(t, event, path, acl);
+    if (event < JOB_DENIED || job->counts[event] > REPORT_OBSTACLES_SHOWN + 1)
+        return;
+    if (job->counts[event] > REPORT_OBSTACLES_SHOWN)
+        complain(0, "%s: further znodes are not listed", event_texts[event].phrase);
+    else
+        complain(0, "%s: %s; %s%s%s", event_texts[event].phrase, path, event_texts[event].remedy,
+                 alternative ? ", or " : "", alternative ? alternative : "");
+}
+
+size_t report_changes(const struct subtree_job *job)
+{
+    return job->counts[JOB_CREATED] + job->counts[JOB_UPDATED] + job->counts[JOB_DELETED];
+}
+
+void report_progress(const struct tool *t)
+{
+    if (t->expected > 0)
+        progress("%zu of %zu znodes done", report_changes(&t->job), t->expected);
+    else
+        progress("reading znodes: %llu responses", (unsigned long long)t->responses);
+}
+
+void report_summary(const struct tool *t, const enum job_event *events)
+{
+    struct wr text = wr_init(0);
+    json_t *counts = json_pack("{s:b}", "dryRun", t->job.dry_run);
+
+    for (; *events != JOB_EVENT_COUNT; events++) {
+        size_t count = t->job.counts[*events];
+        json_object_set_new(counts, event_texts[*events].name, json_integer((json_int_t)count));
+        if (count > 0 || *events != JOB_EPHEMERAL)
+            wr_printf(&text, "%s%zu %s%s", text.n ? ", " : "", count, event_texts[*events].name,
+                      *events == JOB_EPHEMERAL ? " left out" : "");
+    }
+    if (t->json)
+        report_json(json_incref(counts));
+    else
+        report_line("%s%s", t->job.dry_run ? "dry run: " : "", wr_cstr(&text));
+    json_decref(counts);
+    wr_done(&text);
+}
+
+static int report_server_error(struct tool_ensemble *e, int err, const char *path)
+{
+    const char *chroot = client_settings_chroot(e->servers);
+
+    if (err == QUOLL_NO_NODE && !chroot) /* zk_complain would look for the chroot of --zk */
+        return complain(EXIT_NOT_FOUND, "%s: no such znode", path);
+    if (err == QUOLL_QUOTA_EXCEEDED)
+        return complain(EXIT_FAILED, "quota exceeded: %s; 'quoll tree /zookeeper/quota' lists the quotas", path);
+    if (err == QUOLL_INVALID_ACL)
+        return complain(EXIT_FAILED, "the server rejects the ACL of %s: it does not know a scheme, or an id is invalid",
+                        path);
+    if (err == QUOLL_NOT_EMPTY)
+        return complain(EXIT_FAILED,
+                        "deletion makes no progress: znodes are created below %s as fast as they are deleted", path);
+    return zk_complain(&e->zk, err, path);
+}
+
+int report_result(struct tool *t, int err)
+{
+    progress_end();
+    if (err == 0 || t->stopped)
+        return EXIT_OK;
+    if (err == JOB_REFUSED)
+        return EXIT_FAILED;
+    if (err == JOB_FAILED)
+        return complain(EXIT_FAILED, "%s", t->job.failure.text);
+    struct tool_ensemble *e = CONTAINER_OF(t->job.failed_channel, struct tool_ensemble, channel);
+    char *where =
+        t->ensemble_count > 1 ? x_asprintf("%s on %s", t->job.failed_path, e->servers) : x_strdup(t->job.failed_path);
+    int code = report_server_error(e, err, where);
+    free(where);
+    return code;
+}
+
+int report_write_result(struct tool *t, int err)
+{
+    int code = t->stopped ? EXIT_FAILED : report_result(t, err);
+    size_t done = report_changes(&t->job);
+
+    if (code != EXIT_OK && t->job.dry_run && err == JOB_REFUSED)
+        complain(0, "nothing was changed; znodes with errors: %zu", job_obstacles(&t->job));
+    else if (code != EXIT_OK && !t->job.dry_run && done > 0)
+        complain(0, "%s incomplete: %zu of %zu znodes were %s; run the same command again to continue",
+                 t->job.counts[JOB_DELETED] ? "deletion" : "operation", done, MAX(done, t->expected),
+                 t->job.counts[JOB_DELETED] ? "deleted" : "written");
+    return code;
+}
+
+void report_node(const struct walk_node *node)
+{
+    report_json(
+        json_pack("{s:s, s:o}", "path", node->path, "stat", node->denied ? json_null() : zk_stat_json(&node->stat)));
+}

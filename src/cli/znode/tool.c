@@ -1,0 +1,224 @@
+/* tool.c - connections, arguments and waiting; see tool.h. */
+#include "tool.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include "base/str.h"
+#include "base/textfile.h"
+#include "report.h"
+#include "znodes/archive.h"
+
+#define URL_PREFIX "zk://"
+enum { CONFIRM_ABOVE = 100, POLL_MS = 50 };
+
+const struct flag *const tool_groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
+char *tool_output;
+const struct flag tool_output_flags[] = { TOOL_OUTPUT_FLAG, { 0 } };
+
+int tool_wants_json(void)
+{
+    static const char *const formats[] = { "plain", "json", NULL };
+
+    return output_format(tool_output, formats);
+}
+
+int tool_begin(struct tool *t)
+{
+    int format = tool_wants_json();
+
+    *t = (struct tool){ .json = format == 1, .job = { .on_event = report_event, .data = t } };
+    return format < 0 ? EXIT_USAGE : EXIT_OK;
+}
+
+static uint64_t tool_responses(const struct tool *t)
+{
+    return t->ensembles[0].channel.responses + t->ensembles[1].channel.responses;
+}
+
+/* Each ensemble has a loop of its own, and both must run to keep their pipelines full and their sessions alive. */
+static void tool_run_both(struct tool *t)
+{
+    struct pollfd fds[ARRAY_LEN(t->ensembles)];
+
+    for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
+        uv_run(&t->ensembles[i].zk.loop, UV_RUN_NOWAIT);
+        fds[i] = (struct pollfd){ .fd = uv_backend_fd(&t->ensembles[i].zk.loop), .events = POLLIN };
+    }
+    if (tool_responses(t) == t->responses)
+        (void)poll(fds, ARRAY_LEN(fds), POLL_MS);
+}
+
+/* --timeout counts from the first wait after a response, so a slow reader of the output does not trigger it. */
+static int tool_wait(struct channel *ch)
+{
+    struct tool *t = ch->data;
+    struct zk *z = &CONTAINER_OF(ch, struct tool_ensemble, channel)->zk;
+
+    if (fflush(stdout) != 0 || ferror(stdout))
+        t->stopped = true;
+    if (t->stopped)
+        return QUOLL_CLOSING;
+    for (size_t i = 0; i < t->ensemble_count && tool_responses(t) != t->responses; i++) {
+        uv_update_time(&t->ensembles[i].zk.loop);
+        t->ensembles[i].zk.expired = false;
+        zk_heard(&t->ensembles[i].zk);
+    }
+    t->responses = tool_responses(t);
+    if (z->expired && !t->patient)
+        return QUOLL_OPERATION_TIMEOUT;
+    if (!t->patient)
+        report_progress(t);
+    if (t->ensemble_count > 1)
+        tool_run_both(t);
+    else
+        uv_run(&z->loop, UV_RUN_ONCE);
+    return 0;
+}
+
+/* Connects as zk_open does, with `servers` in the place of --zk. */
+static int tool_connect(struct tool *t, const char *servers, const char *path, struct subtree *ret)
+{
+    struct tool_ensemble *e = t->ensembles;
+    int code = zk_check_path(path);
+
+    while (e < t->ensembles + t->ensemble_count && strcmp(e->servers, servers) != 0)
+        e++;
+    if (code == EXIT_OK && e == t->ensembles + t->ensemble_count) {
+        struct strs flag = zk_servers_flag;
+        char *own = x_strdup(servers);
+
+        zk_servers_flag = (struct strs){ .items = &own, .len = 1 };
+        code = zk_open(&e->zk);
+        zk_servers_flag = flag;
+        if (code != EXIT_OK) {
+            free(own);
+            return code;
+        }
+        e->servers = own;
+        e->channel = (struct channel){ .client = e->zk.client, .wait = tool_wait, .responses = 1, .data = t };
+        t->ensemble_count++;
+    }
+    if (code == EXIT_OK)
+        *ret = (struct subtree){ path, &e->channel, client_settings_chroot(e->servers) != NULL };
+    return code;
+}
+
+int tool_open(struct tool *t, const char *path, struct subtree *ret)
+{
+    return tool_connect(t, zk_connect_string(), path, ret);
+}
+
+int tool_start(struct tool *t, const char *path, struct subtree *ret)
+{
+    int code = tool_begin(t);
+
+    return code == EXIT_OK ? tool_open(t, path, ret) : code;
+}
+
+int tool_open_location(struct tool *t, const char *arg, struct subtree *ret)
+{
+    if (!str_has_prefix(arg, URL_PREFIX))
+        return tool_open(t, arg, ret);
+    arg += strlen(URL_PREFIX);
+    size_t n = strcspn(arg, "/");
+    if (memchr(arg, '@', n))
+        return complain(EXIT_USAGE, "invalid location: a zk:// URL cannot contain credentials; use QUOLL_AUTH");
+    if (n == 0 || !arg[n])
+        return complain(EXIT_USAGE, "invalid location 'zk://%s': expected zk://HOST:PORT[,HOST:PORT...]/PATH", arg);
+    char *servers = x_strndup(arg, n);
+    int code = tool_connect(t, servers, arg + n, ret);
+    free(servers);
+    return code;
+}
+
+int tool_open_file(struct tool *t, const char *name, struct subtree *ret)
+{
+    bool piped = strcmp(name, "-") == 0;
+    FILE *file = piped ? fdopen(dup(STDIN_FILENO), "r") : fopen(name, "re");
+    struct archive **archive = &t->archives[t->archive_count++];
+    struct failure err;
+    int rc = file ? archive_open(file, piped ? "stdin" : name, archive, &err)
+                  : textfile_failed(RC_IO, "export file", name, 0, &err);
+
+    if (rc < 0)
+        return complain(rc == RC_IO ? EXIT_ACCESS : EXIT_USAGE, "%s", err.text);
+    *ret = (struct subtree){ .root = archive_root(*archive), .archive = *archive };
+    return EXIT_OK;
+}
+
+int tool_open_source(struct tool *t, const char *arg, struct subtree *ret)
+{
+    return arg[0] == '@' ? tool_open_file(t, arg + 1, ret) : tool_open_location(t, arg, ret);
+}
+
+int tool_protect(const struct subtree *tree, const char *action)
+{
+    if (strcmp(tree->root, "/") == 0)
+        return complain(EXIT_USAGE, "refusing to %s /: name a subtree", action);
+    if (subtree_is_system(tree, tree->root))
+        return complain(EXIT_USAGE, "refusing to %s %s: it belongs to the server", action, tree->root);
+    return EXIT_OK;
+}
+
+int tool_require_parent(struct tool *t, const struct subtree *tree)
+{
+    char *parent = x_strndup(tree->root, MAX((size_t)(strrchr(tree->root, '/') - tree->root), (size_t)1));
+    int err = tree->root[1] ? channel_stat(tree->channel, parent, NULL) : 0;
+    int code =
+        err == QUOLL_NO_NODE
+            ? complain(EXIT_NOT_FOUND,
+                       "no such znode: %s, the parent of the target; 'quoll create --parents' creates it", parent)
+            : report_result(t, job_fail(&t->job, err == QUOLL_NO_AUTH ? 0 : err, tree->channel, parent));
+
+    free(parent);
+    return code;
+}
+
+int tool_confirm(const char *action, size_t count, const char *root)
+{
+    char answer[16] = "";
+
+    if (count <= CONFIRM_ABOVE || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) || !isatty(STDERR_FILENO))
+        return EXIT_OK;
+    progress_end();
+    char *shown = report_data_line(buf_str(root));
+    fprintf(stderr, "%s %zu znodes in %s? [y/N] ", action, count, shown);
+    free(shown);
+    if (read(STDIN_FILENO, answer, sizeof(answer) - 1) > 0)
+        answer[strcspn(answer, " \r\n")] = 0;
+    return str_ieq(answer, "y") || str_ieq(answer, "yes") ? EXIT_OK
+                                                          : complain(EXIT_FAILED, "cancelled: nothing was changed");
+}
+
+void tool_arm(struct tool *t)
+{
+    t->expected = report_changes(&t->job);
+    t->job.dry_run = false;
+    job_reset(&t->job);
+}
+
+void tool_warn_of_quota(const struct subtree *tree)
+{
+    if (tree->archive || tree->chrooted)
+        return;
+    char *path = walk_join("/zookeeper/quota", walk_relative("/", tree->root));
+    struct quoll_stat stat;
+    if (channel_stat(tree->channel, path, &stat) == 0 && stat.num_children > 0)
+        print_warning("quotas do not follow the znodes: set those in %s again for the target", path);
+    free(path);
+}
+
+int tool_end(struct tool *t, int code)
+{
+    progress_end();
+    (void)fflush(stdout); /* output_finish reports a failure */
+    job_reset(&t->job);
+    for (size_t i = 0; i < t->archive_count; i++)
+        archive_free(t->archives[i]);
+    for (size_t i = 0; i < t->ensemble_count; i++) {
+        zk_close(&t->ensembles[i].zk);
+        free(t->ensembles[i].servers);
+    }
+    return code;
+}

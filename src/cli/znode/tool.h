@@ -1,0 +1,69 @@
+/* tool.h - what the commands for subtrees share: connections, arguments that name a subtree, and reporting a job. */
+#ifndef CLI_TOOL_H
+#define CLI_TOOL_H
+
+#include "zk.h"
+#include "znodes/acl_list.h"
+#include "znodes/job.h"
+
+extern const struct flag *const tool_groups[];
+
+/* The row of --output plain|json. */
+extern char *tool_output;
+#define TOOL_OUTPUT_FLAG                                                                                               \
+    {                                                                                                                  \
+        "output", 'o', FLAG_TEXT, "FORMAT", "output format: plain, or json with one object per line (default: plain)", \
+            &tool_output, 0, 0                                                                                         \
+    }
+extern const struct flag tool_output_flags[]; /* that row alone */
+int tool_wants_json(void);                    /* 0, 1, or -1 after an error message */
+
+struct tool_ensemble {
+    struct zk zk;
+    struct channel channel;
+    char *servers;
+};
+
+/* Starts with tool_begin and ends with tool_end. */
+struct tool {
+    struct tool_ensemble ensembles[2];
+    size_t ensemble_count;
+    struct archive *archives[2];
+    size_t archive_count;
+    struct subtree_job job;
+    bool json;
+    bool lists_changes;      /* print each change of the job */
+    bool patient;            /* wait without a timeout */
+    bool stopped;            /* ends the wait, without an error */
+    enum job_event waivable; /* an obstacle that a flag removes ... */
+    const char *waiver;      /* ... and the words that suggest it */
+    uint64_t responses;      /* at the last wait */
+    size_t expected;         /* changes that the dry run has found */
+};
+
+/* These return EXIT_OK, or an exit code after an error message. */
+int tool_begin(struct tool *t); /* checks --output */
+/* A path in the ensemble of --zk. */
+int tool_open(struct tool *t, const char *path, struct subtree *ret);
+/* tool_begin, then tool_open. */
+int tool_start(struct tool *t, const char *path, struct subtree *ret);
+/* PATH or zk://SERVERS/PATH. */
+int tool_open_location(struct tool *t, const char *arg, struct subtree *ret);
+/* An export file; "-" is standard input. */
+int tool_open_file(struct tool *t, const char *name, struct subtree *ret);
+/* A location or @FILE. */
+int tool_open_source(struct tool *t, const char *arg, struct subtree *ret);
+/* Refuses / and /zookeeper as the target of an action such as "move". */
+int tool_protect(const struct subtree *tree, const char *action);
+int tool_require_parent(struct tool *t, const struct subtree *tree);
+/* On a terminal, asks before an action such as "Delete" on more than 100 znodes. */
+int tool_confirm(const char *action, size_t count, const char *root);
+/* Closes everything. Returns code. */
+int tool_end(struct tool *t, int code);
+
+/* Call between the dry run and the real one. */
+void tool_arm(struct tool *t);
+/* Warns if a quota is set on the subtree, because it does not follow the znodes. */
+void tool_warn_of_quota(const struct subtree *tree);
+
+#endif

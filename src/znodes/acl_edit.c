@@ -1,0 +1,76 @@
+/* acl_edit.c - changes the ACLs of a znode or a subtree. */
+#include "batch.h"
+#include "znodes/change.h"
+
+struct acl_edit_run {
+    const struct subtree *tree;
+    const struct acl_edit *edit;
+    struct batcher *batcher;
+};
+
+static void acl_edit_apply(const struct acl_edit *edit, const struct walk_node *node, struct acl_list *ret)
+{
+    if (edit->action != ACL_EDIT_SET)
+        acl_list_append(ret, node->acls, node->acl_count);
+    for (size_t i = 0; i < edit->entries->len; i++)
+        (edit->action == ACL_EDIT_REMOVE ? acl_list_revoke : acl_list_grant)(ret, &edit->entries->items[i]);
+}
+
+static int acl_edit_write(struct batcher *b, const struct walk_node *node, const struct acl_list *acl)
+{
+    struct quoll_op op = {
+        .path = node->path, .acls = acl->items, .acl_count = acl->len, .version = node->stat.aversion
+    };
+    struct wr text = wr_init(0);
+
+    if (!b->job->dry_run)
+        return batcher_set_acl(b, &op, JOB_UPDATED);
+    b->job->counts[JOB_UPDATED]++;
+    acl_list_format(&text, acl->items, acl->len);
+    if (b->job->on_event)
+        b->job->on_event(b->job, JOB_UPDATED, node->path, wr_cstr(&text));
+    wr_done(&text);
+    return 0;
+}
+
+static int acl_edit_visit(const struct walk_node *node, void *data)
+{
+    const struct acl_edit_run *run = data;
+    const struct caller *caller = run->edit->caller;
+    struct subtree_job *job = run->batcher->job;
+    struct acl_list acl = { 0 };
+    int err = 0;
+
+    if (node->denied)
+        return 0;
+    acl_edit_apply(run->edit, node, &acl);
+    if (acl_list_is_masked(node->acls, node->acl_count))
+        job_report(job, JOB_MASKED, node->path);
+    else if (acl_list_equal(acl.items, acl.len, node->acls, node->acl_count))
+        job_report(job, JOB_UNCHANGED, node->path);
+    else if (acl.len == 0)
+        job_report(job, JOB_EMPTY_ACL, node->path);
+    else if (caller && !caller_may(caller, acl.items, acl.len, QUOLL_PERM_ADMIN))
+        job_report(job, JOB_LOCKOUT, node->path);
+    else
+        err = acl_edit_write(run->batcher, node, &acl);
+    acl_list_done(&acl);
+    return err;
+}
+
+static int acl_edit_round(struct batcher *b, void *data)
+{
+    struct acl_edit_run *run = data;
+    const struct walk_options opt = {
+        .acl = true, .children_first = true, .skip_system = true, .levels = run->edit->recursive ? 0 : 1
+    };
+
+    run->batcher = b;
+    b->report_race = true;
+    return job_walk(b->job, run->tree, opt, acl_edit_visit, run);
+}
+
+int subtree_edit_acls(struct subtree_job *job, const struct subtree *tree, const struct acl_edit *edit)
+{
+    return batcher_run(job, tree, acl_edit_round, &(struct acl_edit_run){ .tree = tree, .edit = edit });
+}

@@ -1,0 +1,112 @@
+/* archive_write.c - writes an export file. */
+#include "base/json_writer.h"
+#include "base/str.h"
+#include "base/utf8.h"
+#include "znodes/acl_list.h"
+#include "znodes/archive.h"
+
+enum { EXPORT_CHUNK = 64 << 10 };
+
+struct export_run {
+    struct subtree_job *job;
+    bool acl;
+    archive_sink_fn sink;
+    void *data;
+    struct wr out, entry;
+};
+
+static bool export_is_text(struct buf data)
+{
+    for (size_t i = 0; i < data.n; i++)
+        if (data.p[i] < ' ' && data.p[i] != '\n' && data.p[i] != '\r' && data.p[i] != '\t')
+            return false;
+    return utf8_valid(data);
+}
+
+static void export_data(struct wr *out, struct buf data)
+{
+    if (!data.p) {
+        wr_text(out, "null");
+    } else if (export_is_text(data)) {
+        json_quote(out, data);
+    } else {
+        char *text = base64_encode(data.p, data.n);
+        wr_text(out, "{\"base64\":\"");
+        wr_text(out, text);
+        wr_text(out, "\"}");
+        free(text);
+    }
+}
+
+/* Returns false if JSON cannot represent an id. */
+static bool export_acl(struct export_run *run, const struct walk_node *node)
+{
+    wr_text(&run->out, ",\"acl\":[");
+    for (size_t i = 0; i < node->acl_count; i++) {
+        wr_reset(&run->entry);
+        acl_list_format(&run->entry, &node->acls[i], 1);
+        if (!utf8_valid(buf_of(run->entry.p, run->entry.n)))
+            return false;
+        wr_text(&run->out, i ? "," : "");
+        json_quote(&run->out, buf_of(run->entry.p, run->entry.n));
+    }
+    wr_u8(&run->out, ']');
+    return node->acl_count > 0 && node->acl_count <= ACL_LIST_MAX;
+}
+
+static int export_flush(struct export_run *run)
+{
+    int rc = run->sink(buf_of(run->out.p, run->out.n), run->data, &run->job->failure);
+
+    wr_reset(&run->out);
+    return rc < 0 ? JOB_FAILED : 0;
+}
+
+static int export_visit(const struct walk_node *node, void *data)
+{
+    struct export_run *run = data;
+    size_t start = run->out.n;
+
+    if (node->stat.ephemeral_owner != 0) {
+        if (node->depth == 0)
+            return failure_set(&run->job->failure, JOB_FAILED, "cannot export an ephemeral znode: %s", node->path);
+        job_report(run->job, JOB_EPHEMERAL, node->path);
+        return 0;
+    }
+    if (acl_list_is_masked(node->acls, node->acl_count))
+        job_report(run->job, JOB_MASKED, node->path);
+    if (job_obstacles(run->job) > 0) /* the walk continues only to find the other obstacles */
+        return 0;
+    wr_text(&run->out, "{\"path\":");
+    json_quote(&run->out, buf_str(node->path));
+    wr_text(&run->out, ",\"data\":");
+    export_data(&run->out, node->data);
+    if (run->acl && !export_acl(run, node))
+        return failure_set(&run->job->failure, JOB_FAILED,
+                           "cannot export the ACL of %s: it must be UTF-8 text with 1 to %d entries", node->path,
+                           ACL_LIST_MAX);
+    wr_text(&run->out, "}\n");
+    if (run->out.n - start > ARCHIVE_LINE_MAX)
+        return failure_set(&run->job->failure, JOB_FAILED, "znode too large to export: %s needs a line of over %d MiB",
+                           node->path, ARCHIVE_LINE_MAX >> 20);
+    job_report(run->job, JOB_CREATED, node->path);
+    return run->out.n >= EXPORT_CHUNK ? export_flush(run) : 0;
+}
+
+int archive_export(struct subtree_job *job, const struct subtree *tree, bool acl, archive_sink_fn sink, void *data)
+{
+    struct export_run run = { .job = job, .acl = acl, .sink = sink, .data = data };
+
+    wr_printf(&run.out, "{\"format\":\"" ARCHIVE_FORMAT "\",\"version\":%d,\"root\":", ARCHIVE_VERSION);
+    json_quote(&run.out, buf_str(tree->root));
+    wr_printf(&run.out, ",\"acls\":%s}\n", acl ? "true" : "false");
+    int err =
+        job_walk(job, tree, (struct walk_options){ .data = true, .acl = acl, .skip_system = true }, export_visit, &run);
+    if (!err) {
+        wr_text(&run.out, "{\"end\":true}\n");
+        err = export_flush(&run);
+    }
+    wr_done(&run.out);
+    wr_done(&run.entry);
+    return err;
+}

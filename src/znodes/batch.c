@@ -1,0 +1,233 @@
+/* batch.c - see batch.h. */
+#include "batch.h"
+
+#include "client/inside.h"
+
+enum {
+    BATCH_OPS = 500,
+    BATCH_BYTES = 96 << 10, /* far below the smallest jute.maxbuffer in common use */
+    BATCH_OP_OVERHEAD = 80,
+    /* In flight: */
+    BATCH_WINDOW = 256,
+    BATCH_WINDOW_OPS = 8 * BATCH_OPS,
+    BATCH_WINDOW_BYTES = 8 << 20,
+    BATCH_IDLE_ROUNDS = 3,
+};
+
+struct write_batch {
+    struct list link;
+    struct VEC(struct quoll_op) ops;
+    enum job_event events[BATCH_OPS];
+    size_t bytes;
+    bool sets_acl;
+    struct arena arena;
+    struct channel_reply *reply;
+};
+
+struct quoll_op batcher_copy_op(struct arena *a, const struct quoll_op *op)
+{
+    struct quoll_op copy = *op;
+
+    copy.path = arena_strdup(a, buf_str(op->path));
+    if (op->value)
+        copy.value = arena_strdup(a, buf_of(op->value, op->len));
+    if (op->acl_count)
+        copy.acls = client_copy_acls(a, op->acls, op->acl_count);
+    return copy;
+}
+
+size_t batcher_op_bytes(const struct quoll_op *op)
+{
+    size_t bytes = BATCH_OP_OVERHEAD + strlen(op->path) + op->len;
+
+    for (size_t i = 0; i < op->acl_count; i++)
+        bytes += 3 * sizeof(int32_t) + strlen(op->acls[i].scheme) + strlen(op->acls[i].id);
+    return bytes;
+}
+
+void batcher_init(struct batcher *b, struct subtree_job *job, struct channel *ch)
+{
+    *b = (struct batcher){ .job = job, .channel = ch, .max_ops = BATCH_OPS };
+    list_init(&b->sent);
+}
+
+static void write_batch_free(struct write_batch *batch)
+{
+    if (batch->reply)
+        channel_reply_free(batch->reply);
+    VEC_DONE(&batch->ops);
+    arena_done(&batch->arena);
+    free(batch);
+}
+
+static void batcher_send(struct batcher *b, struct write_batch *batch)
+{
+    const struct quoll_op *op = batch->ops.items;
+    quoll_client *c = b->channel->client;
+
+    batch->reply = channel_reply_new(b->channel);
+    channel_sent(batch->reply, batch->sets_acl ? quoll_set_acl(c, op->path, op->acls, op->acl_count, op->version,
+                                                               channel_on_reply, batch->reply)
+                                               : quoll_multi(c, op, batch->ops.len, channel_on_reply, batch->reply));
+    list_push_back(&b->sent, &batch->link);
+    b->sent_count++;
+    b->sent_ops += batch->ops.len;
+    b->sent_bytes += batch->bytes;
+}
+
+/* Whether the other writes can continue without this one, which failed because of another client. */
+static bool batcher_tolerates(struct batcher *b, const struct write_batch *batch, const struct quoll_op *op, int err)
+{
+    if (!batch->sets_acl && op->type != QUOLL_OP_DELETE)
+        return false;
+    if (err == QUOLL_NO_NODE)
+        return true;
+    if (b->report_race && (err == QUOLL_NOT_EMPTY || err == QUOLL_BAD_VERSION)) {
+        job_report(b->job, JOB_RACED, op->path);
+        return true;
+    }
+    b->again |= err == QUOLL_NOT_EMPTY;
+    return err == QUOLL_NOT_EMPTY;
+}
+
+/* Returns whether the batch was sent again, without its failed step. */
+static bool batcher_failed(struct batcher *b, struct write_batch *batch, int err)
+{
+    size_t step = batch->sets_acl ? 0 : batch->reply->failed_step;
+    bool known = step < batch->ops.len;
+    struct quoll_op *op = &batch->ops.items[known ? step : 0];
+
+    if (b->err)
+        return false;
+    if (!known || !batcher_tolerates(b, batch, op, err)) {
+        b->err = job_fail(b->job, err, b->channel, op->path);
+        return false;
+    }
+    if (--batch->ops.len == 0)
+        return false;
+    memmove(op, op + 1, (batch->ops.len - step) * sizeof(*op));
+    memmove(batch->events + step, batch->events + step + 1, (batch->ops.len - step) * sizeof(batch->events[0]));
+    channel_reply_free(batch->reply);
+    batcher_send(b, batch);
+    return true;
+}
+
+static struct write_batch *batcher_pop(struct batcher *b)
+{
+    struct write_batch *batch = CONTAINER_OF(b->sent.next, struct write_batch, link);
+
+    list_remove(&batch->link);
+    b->sent_count--;
+    b->sent_ops -= batch->ops.len;
+    b->sent_bytes -= batch->bytes;
+    return batch;
+}
+
+/* Waits for the oldest batch. If the channel stops waiting, all batches are abandoned. */
+static void batcher_settle(struct batcher *b)
+{
+    struct write_batch *batch = batcher_pop(b);
+    int err = channel_wait(batch->reply, 0);
+    bool answered = batch->reply->done;
+
+    if (err && batcher_failed(b, batch, err))
+        return;
+    for (size_t i = 0; i < batch->ops.len && !err; i++) {
+        b->confirmed++;
+        if (batch->events[i] != JOB_EVENT_COUNT)
+            job_report(b->job, batch->events[i], batch->ops.items[i].path);
+    }
+    write_batch_free(batch);
+    while (!answered && b->sent_count > 0)
+        write_batch_free(batcher_pop(b));
+}
+
+static void batcher_close_batch(struct batcher *b)
+{
+    if (b->open && !b->err)
+        batcher_send(b, b->open);
+    else if (b->open)
+        write_batch_free(b->open);
+    b->open = NULL;
+    while (b->sent_count >= BATCH_WINDOW || b->sent_ops >= BATCH_WINDOW_OPS || b->sent_bytes >= BATCH_WINDOW_BYTES)
+        batcher_settle(b);
+}
+
+static int batcher_append(struct batcher *b, const struct quoll_op *op, enum job_event event, bool sets_acl)
+{
+    size_t bytes = batcher_op_bytes(op);
+
+    if (b->job->dry_run) {
+        if (event != JOB_EVENT_COUNT)
+            job_report(b->job, event, op->path);
+        return 0;
+    }
+    if (b->open && (sets_acl || b->open->ops.len >= b->max_ops || b->open->bytes + bytes > BATCH_BYTES))
+        batcher_close_batch(b);
+    if (b->err)
+        return b->err;
+    if (!b->open)
+        b->open = x_calloc(1, sizeof(*b->open));
+    b->open->events[b->open->ops.len] = event;
+    VEC_PUSH(&b->open->ops, batcher_copy_op(&b->open->arena, op));
+    b->open->bytes += bytes;
+    b->open->sets_acl = sets_acl;
+    if (sets_acl)
+        batcher_close_batch(b);
+    return b->err;
+}
+
+int batcher_add(struct batcher *b, const struct quoll_op *op, enum job_event event)
+{
+    return batcher_append(b, op, event, false);
+}
+
+int batcher_set_acl(struct batcher *b, const struct quoll_op *op, enum job_event event)
+{
+    return batcher_append(b, op, event, true);
+}
+
+int batcher_flush(struct batcher *b)
+{
+    batcher_close_batch(b);
+    while (b->sent_count > 0)
+        batcher_settle(b);
+    return b->err;
+}
+
+int batcher_finish(struct batcher *b, int err)
+{
+    if (err && err != JOB_REFUSED && !b->err) { /* the reading side has failed, or the caller has cancelled */
+        b->err = err;
+        while (b->sent_count > 0)
+            write_batch_free(batcher_pop(b));
+    }
+    return job_result(b->job, batcher_flush(b));
+}
+
+int batcher_run(struct subtree_job *job, const struct subtree *target, int (*round)(struct batcher *b, void *data),
+                void *data)
+{
+    size_t max_ops = BATCH_OPS;
+
+    for (int idle = 0;;) {
+        struct batcher b;
+
+        batcher_init(&b, job, target->channel);
+        b.max_ops = max_ops;
+        int err = batcher_finish(&b, round(&b, data));
+        if (!channel_may_retry(err) && (err || !b.again))
+            return err;
+        idle = b.confirmed ? 0 : idle + 1;
+        if (idle == BATCH_IDLE_ROUNDS)
+            return job_fail(job, err ? err : QUOLL_NOT_EMPTY, target->channel, target->root);
+        if (err && !b.confirmed) /* a server closes the connection if a request exceeds its jute.maxbuffer */
+            max_ops = MAX(max_ops / 25, (size_t)1);
+        free(job->failed_path);
+        job->failed_path = NULL;
+        memset(job->counts + JOB_UNCHANGED, 0, (JOB_EVENT_COUNT - JOB_UNCHANGED) * sizeof(job->counts[0]));
+        err = channel_sync(target->channel); /* the next server may not have applied the last writes yet */
+        if (err)
+            return job_fail(job, err, target->channel, target->root);
+    }
+}

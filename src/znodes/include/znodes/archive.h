@@ -1,0 +1,34 @@
+/* archive.h - export files: a subtree as JSON Lines. docs/znodes.md specifies the format.
+ * Reading and writing need memory for one line only. */
+#ifndef ZNODES_ARCHIVE_H
+#define ZNODES_ARCHIVE_H
+
+#include <stdio.h>
+
+#include "znodes/job.h"
+
+#define ARCHIVE_FORMAT "quoll-export"
+enum {
+    ARCHIVE_VERSION = 1,
+    ARCHIVE_LINE_MAX = 32 << 20, /* bytes */
+};
+#define ARCHIVE_BYTES_MAX (UINT64_C(64) << 30)
+
+/* Takes whole lines. Returns a negative enum rc, with err filled, to stop the export. */
+typedef int (*archive_sink_fn)(struct buf lines, void *data, struct failure *err);
+/* Exports everything except ephemerals and /zookeeper, and counts it as JOB_CREATED. An incomplete export lacks the end
+ * marker, so that it cannot be imported. */
+int archive_export(struct subtree_job *job, const struct subtree *tree, bool acl, archive_sink_fn sink, void *data);
+
+/* Checks the whole file, which it takes. Input that cannot be read twice is copied to an unnamed file in $TMPDIR.
+ * RC_MALFORMED and RC_TOOBIG: err has the name and the line. RC_IO. */
+int archive_open(FILE *file, const char *name, struct archive **ret, struct failure *err);
+void archive_free(struct archive *a); /* NULL is fine */
+const char *archive_root(const struct archive *a);
+bool archive_has_acls(const struct archive *a);
+
+int archive_rewind(struct archive *a, struct failure *err);
+/* As walk_next. Only the paths, the data and the ACL of a znode are set. */
+int archive_next(struct archive *a, const struct walk_node **ret, struct failure *err);
+
+#endif

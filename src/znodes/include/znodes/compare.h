@@ -1,0 +1,22 @@
+/* compare.h - the differences between two subtrees. Stats, ephemerals and /zookeeper are not compared. */
+#ifndef ZNODES_COMPARE_H
+#define ZNODES_COMPARE_H
+
+#include "znodes/job.h"
+
+struct difference {
+    const struct walk_node *left, *right; /* NULL: the znode is missing there */
+    bool data, acl;                       /* what differs, if both exist */
+};
+
+struct comparison {
+    bool acl; /* compare ACLs too */
+    void (*on_difference)(const struct difference *d, void *data);
+    void *data;
+};
+
+/* JOB_UNVERIFIED: the ACLs of a znode agree, except that password hashes could not be compared. */
+int subtree_compare(struct subtree_job *job, const struct subtree *left, const struct subtree *right,
+                    const struct comparison *how);
+
+#endif

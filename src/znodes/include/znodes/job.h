@@ -1,0 +1,75 @@
+/* job.h - what operations on whole subtrees share: how they name a subtree, and how they report.
+ *
+ * Run an operation with dry_run first. It then writes nothing, and reports each change and each obstacle.
+ * An operation returns 0, a ZooKeeper code for job.failed_path, or one of enum job_error. */
+#ifndef ZNODES_JOB_H
+#define ZNODES_JOB_H
+
+#include "base/failure.h"
+#include "znodes/walk.h"
+
+struct archive;
+
+/* A subtree in an ensemble or, where an operation only reads it, in an export file. Everything is borrowed. */
+struct subtree {
+    const char *root;
+    struct channel *channel;
+    bool chrooted; /* the client has a chroot, so /zookeeper is an ordinary znode */
+    struct archive *archive;
+};
+
+enum job_event {
+    JOB_CREATED,
+    JOB_UPDATED,
+    JOB_DELETED,
+    JOB_UNCHANGED,
+    JOB_EPHEMERAL,  /* was left out */
+    JOB_SEQUENTIAL, /* has a sequence number, and the counter of its parent cannot be copied */
+    JOB_UNVERIFIED, /* exists, but its ACL hides what would be compared */
+    /* Obstacles, which make the operation return JOB_REFUSED: */
+    JOB_DENIED,    /* cannot be read */
+    JOB_MASKED,    /* the password hashes of its ACL cannot be read */
+    JOB_CONFLICT,  /* exists with other data or another ACL */
+    JOB_OWNED,     /* is ephemeral, or belongs to the server */
+    JOB_LOCKOUT,   /* its new ACL would exclude the caller */
+    JOB_EMPTY_ACL, /* its new ACL would have no entry */
+    JOB_NOT_EMPTY, /* has children that are not to be deleted */
+    JOB_RACED,     /* another client changed it after it was read */
+    JOB_EVENT_COUNT
+};
+
+enum job_error {
+    JOB_REFUSED = 2, /* the events say why */
+    JOB_FAILED,      /* job.failure says why */
+};
+
+struct subtree_job {
+    bool dry_run;
+    /* May be NULL. A write is reported when the server has confirmed it. acl: the new one in a dry run of acl_edit,
+     * otherwise NULL. */
+    void (*on_event)(struct subtree_job *job, enum job_event event, const char *path, const char *acl);
+    void *data;
+    /* Results: */
+    size_t counts[JOB_EVENT_COUNT];
+    char *failed_path;
+    struct channel *failed_channel;
+    struct failure failure;
+};
+
+void job_reset(struct subtree_job *job); /* frees and clears the results */
+void job_report(struct subtree_job *job, enum job_event event, const char *path);
+size_t job_obstacles(const struct subtree_job *job);
+/* Records where the first error occurred, unless err is 0. Returns err. */
+int job_fail(struct subtree_job *job, int err, struct channel *ch, const char *path);
+/* The result of an operation that ended with err. */
+int job_result(const struct subtree_job *job, int err);
+
+/* Whether the path is /zookeeper or below it, as the server sees it. */
+bool subtree_is_system(const struct subtree *tree, const char *path);
+/* Walks a subtree of an ensemble, and calls visit until it returns an error. Reports unreadable znodes, and visits
+ * them too. opt.skip_system is ignored for a client with a chroot. */
+typedef int (*job_visit_fn)(const struct walk_node *node, void *data);
+int job_walk(struct subtree_job *job, const struct subtree *tree, struct walk_options opt, job_visit_fn visit,
+             void *data);
+
+#endif

@@ -1,0 +1,134 @@
+/* survey.c - see znodes/survey.h. */
+#include "znodes/survey.h"
+
+#include <fnmatch.h>
+
+#include "base/str.h"
+#include "znodes/acl_list.h"
+
+enum { MS_PER_MINUTE = 60000 };
+
+int find_bound_parse(const char *text, bool sizes, struct find_bound *ret)
+{
+    struct find_bound bound = { .relation = '=' };
+    int shift = 0;
+
+    if (*text == '+' || *text == '-')
+        bound.relation = *text++;
+    size_t digits = strspn(text, "0123456789");
+    const char *unit = text + digits;
+    if (*unit && (!sizes || unit[1] || !strchr("ckKM", *unit)))
+        return RC_INVAL;
+    if (*unit && *unit != 'c')
+        shift = *unit == 'M' ? 20 : 10;
+    char *number = x_strndup(text, digits);
+    int rc = str_to_i64(number, 0, INT32_MAX, &bound.value);
+    free(number);
+    if (rc < 0)
+        return RC_INVAL;
+    bound.value <<= shift;
+    *ret = bound;
+    return 0;
+}
+
+static bool find_bound_holds(struct find_bound bound, int64_t value)
+{
+    if (bound.relation == '+')
+        return value > bound.value;
+    return bound.relation == '-' ? value < bound.value : !bound.relation || value == bound.value;
+}
+
+bool find_filter_matches(const struct find_filter *f, const struct walk_node *node)
+{
+    const struct quoll_stat *s = &node->stat;
+    struct find_bound age = { f->minutes.relation, f->minutes.value * MS_PER_MINUTE };
+    int64_t age_ms = f->now_ms - s->mtime;
+    bool needs_stat = f->size.relation || age.relation || f->empty;
+
+    if (age.relation == '=')
+        age_ms = (age_ms + MS_PER_MINUTE - 1) / MS_PER_MINUTE * MS_PER_MINUTE;
+    if ((node->denied && needs_stat) || (f->ephemeral && s->ephemeral_owner == 0) ||
+        (f->owner && s->ephemeral_owner != f->owner) || (f->empty && (s->data_length > 0 || s->num_children > 0)))
+        return false;
+    return find_bound_holds(f->size, s->data_length) && find_bound_holds(age, age_ms) &&
+           (!f->name || fnmatch(f->name, strrchr(node->path, '/') + 1, 0) == 0);
+}
+
+struct survey_level {
+    struct subtree_total total;
+    size_t region; /* audit: the level of the region's top znode */
+};
+
+struct survey_run {
+    struct VEC(struct survey_level) levels; /* one for each znode on the current path */
+    size_t depth;
+    subtree_total_fn fn;
+    void *data;
+};
+
+static int survey_measure_visit(const struct walk_node *node, void *data)
+{
+    struct survey_run *run = data;
+
+    while (run->levels.len <= node->depth)
+        VEC_PUSH(&run->levels, (struct survey_level){ 0 });
+    struct subtree_total total = run->levels.items[node->depth].total;
+    run->levels.len = node->depth;
+    total.path = node->path;
+    total.znodes++;
+    total.bytes += (uint64_t)node->stat.data_length;
+    if (node->depth > 0) {
+        run->levels.items[node->depth - 1].total.znodes += total.znodes;
+        run->levels.items[node->depth - 1].total.bytes += total.bytes;
+    }
+    if (node->depth <= run->depth)
+        run->fn(&total, run->data);
+    return 0;
+}
+
+int subtree_measure(struct subtree_job *job, const struct subtree *tree, size_t depth, subtree_total_fn fn, void *data)
+{
+    struct survey_run run = { .depth = depth, .fn = fn, .data = data };
+    int err = job_walk(job, tree, (struct walk_options){ .children_first = true }, survey_measure_visit, &run);
+
+    VEC_DONE(&run.levels);
+    return err;
+}
+
+static void survey_close_regions(struct survey_run *run, size_t depth)
+{
+    while (run->levels.len > depth) {
+        struct subtree_total *total = &run->levels.items[--run->levels.len].total;
+        if (total->path)
+            run->fn(total, run->data);
+        free((void *)total->path);
+    }
+}
+
+static int survey_audit_visit(const struct walk_node *node, void *data)
+{
+    struct survey_run *run = data;
+    struct survey_level level = { .region = node->depth };
+
+    survey_close_regions(run, node->depth);
+    if (node->acl_count > 0 || !node->denied)
+        level.total.perms = acl_list_public_perms(node->acls, node->acl_count) & ~QUOLL_PERM_READ;
+    const struct survey_level *parent = run->levels.len ? &run->levels.items[run->levels.len - 1] : NULL;
+    if (parent && parent->total.perms == level.total.perms)
+        level.region = parent->region;
+    else if (level.total.perms)
+        level.total.path = x_strdup(node->path);
+    VEC_PUSH(&run->levels, level);
+    run->levels.items[level.region].total.znodes++;
+    return 0;
+}
+
+int subtree_audit(struct subtree_job *job, const struct subtree *tree, subtree_total_fn fn, void *data)
+{
+    struct survey_run run = { .fn = fn, .data = data };
+    int err = job_walk(job, tree, (struct walk_options){ .acl = true }, survey_audit_visit, &run);
+
+    survey_close_regions(&run, 0);
+    VEC_DONE(&run.levels);
+    return err;
+}
