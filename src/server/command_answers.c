@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "command.h"
+#include "privileges.h"
 #include "zab/quorum.h"
 
 enum { LEARNERS_MAX = 1024 };
@@ -381,22 +382,6 @@ static void command_lsnp(struct command_call *c)
     free(path);
 }
 
-struct readable {
-    const struct auth_ids *ids;
-    bool all;
-};
-
-static void note_readable(void *data, int64_t id, struct jacls acl)
-{
-    struct readable *r = data;
-
-    (void)id;
-    r->all = r->all && acl_allows(acl, r->ids, ZK_PERM_READ);
-    for (int32_t i = 0; r->all && i < acl.n; i++) /* whose hash is shown to administrators alone */
-        if (jstr_is(acl.v[i].scheme, "digest"))
-            r->all &= acl_allows(acl, r->ids, ZK_PERM_ADMIN);
-}
-
 /* May a client read without a login or a certificate? Whoever asks the AdminServer has shown neither. */
 static bool anybody_may_read(const struct server *s)
 {
@@ -407,16 +392,16 @@ static bool anybody_may_read(const struct server *s)
  * written after this. */
 static void command_snap(struct command_call *c)
 {
-    struct readable r = { c->ids, true };
+    bool reads_all = privilege_reads_all(c->s, c->ids);
 
-    tree_each_acl(c->s->tree, note_readable, &r);
-    c->saves = c->ids->super || ((r.all || c->s->cfg->skip_acl) && anybody_may_read(c->s));
+    c->saves = c->ids->super || (reads_all && anybody_may_read(c->s));
     if (c->saves)
         return;
     c->status = 403;
-    c->error = r.all ? "Not authorized: this server requires authentication or TLS from clients; authenticate as the "
-                       "superuser"
-                     : "Not authorized: this identity cannot read every znode; authenticate as the superuser";
+    c->error = reads_all
+                   ? "Not authorized: this server requires authentication or TLS from clients; authenticate as the "
+                     "superuser"
+                   : "Not authorized: this identity cannot read every znode; authenticate as the superuser";
 }
 
 /* ---- the ensemble ---- */

@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "command.h"
 #include "config/defaults.h"
+#include "privileges.h"
 
 static const struct admin_command *command_find(const char *name)
 {
@@ -103,17 +104,6 @@ static struct auth_ids *identity_of(const struct server *s, const struct command
     return ids;
 }
 
-/* On the core thread: only it changes the tree. */
-static bool may_do_all(const struct command_call *c)
-{
-    struct jacls acl = tree_acl(c->s->tree, tree_find(c->s->tree, jstr_of("/")));
-    bool may = true;
-
-    for (int32_t permission = 1; permission < ZK_PERM_ALL; permission <<= 1)
-        may = may && acl_allows(acl, c->ids, permission);
-    return may || c->s->cfg->skip_acl;
-}
-
 static void command_answer(struct command_call *c)
 {
     const char *name = c->command->names[0];
@@ -123,7 +113,7 @@ static void command_answer(struct command_call *c)
         c->status = command_bare(&c->page, 200, name, NOT_SERVING);
         return;
     }
-    if (c->command->how & RESTRICTED && !may_do_all(c)) {
+    if (c->command->how & RESTRICTED && !privilege_owns_root(c->s, c->ids)) {
         c->status = command_bare(&c->page, 403, name, "Not authorized");
         return;
     }

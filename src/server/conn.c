@@ -19,7 +19,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "server_internal.h"
+#include "top.h"
 
 uint64_t conn_id(uint32_t net, uint32_t generation, uint32_t slot)
 {
@@ -526,6 +526,20 @@ static void conn_read(struct net *n, struct conn *c, const struct client_request
         conn_close_after_flush(n, c);
 }
 
+/* False: the request is an ordinary read after all. */
+static bool conn_top(struct net *n, struct conn *c, const struct client_request *q)
+{
+    size_t at = c->out.n;
+
+    if (!top_answer(n, c, q))
+        return false;
+    c->rests = true;
+    conn_note_reply(n, c, c->out.n - at, c->stats.last_zxid, 0);
+    net_want_flush(n, c);
+    net_catch_up(n);
+    return true;
+}
+
 /* Executes the queued reads that no write has passed. Returns false if some of them have to wait for
  * room in the output. */
 static bool conn_read_queued(struct net *n, struct conn *c)
@@ -571,6 +585,7 @@ static bool conn_request(struct net *n, struct conn *c, struct buf frame)
     enum request_route route = conn_route(n, c, &q, &reserved);
     if (route == ROUTE_WAIT)
         return false;
+    size_t at = c->out.n;
     conn_note_request(n, c, q.xid, q.op);
     if (route == ROUTE_QUEUE) /* not a stranger's: its earlier write was accepted */
         conn_note_queued(c, reserved);
@@ -580,8 +595,11 @@ static bool conn_request(struct net *n, struct conn *c, struct buf frame)
         conn_write(n, c, &q);
     else if (q.class == CLIENT_AUTH)
         conn_auth(n, c, &q);
+    else if (UNLIKELY(top_is_asked(&q)) && conn_top(n, c, &q))
+        return true;
     else
         conn_read(n, c, &q, c->in_since_us);
+    top_note_request(n, c, &q, reserved ? reserved : frame.n + c->out.n - at);
     return true;
 }
 
@@ -734,6 +752,7 @@ static void conn_event(struct net *n, struct conn *c, const struct outbox_item *
     wr_bytes(&c->out, bytes, it->len);
     stats_add(&n->stats, CTR_PACKETS_SENT, 1);
     stats_add(&n->stats, CTR_WATCH_BYTES, it->len);
+    top_note_event(n, c, buf_of(bytes, it->len));
     n->unsent += it->len;
     n->fan_out_bytes += it->len;
     stat_add(&c->stats.sent, 1);

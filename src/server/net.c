@@ -773,6 +773,8 @@ int net_init(struct net *n, struct server *s, uint32_t index)
     n->watches = watch_table_new(core_fire, n);
     n->epfd = epoll_create1(EPOLL_CLOEXEC);
     pthread_mutex_init(&n->fd_mutex, NULL);
+    for (int kind = 0; kind < TRAFFIC_KINDS; kind++)
+        traffic_init(&n->traffic[kind], index);
     if (waker_init(&n->waker) < 0 || n->epfd < 0 || epoll_ctl(n->epfd, EPOLL_CTL_ADD, n->waker.fd, &ev) < 0)
         return RC_IO;
     return 0;
@@ -808,6 +810,8 @@ void net_done(struct net *n)
     }
     free(n->rbuf);
     pthread_mutex_destroy(&n->fd_mutex);
+    for (int kind = 0; kind < TRAFFIC_KINDS; kind++)
+        traffic_done(&n->traffic[kind]);
     waker_done(&n->waker);
     if (n->epfd >= 0)
         close(n->epfd);

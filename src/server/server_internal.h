@@ -29,6 +29,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "metrics.h"
+#include "traffic.h"
 #include "window.h"
 #include "core/readqueue.h"
 #include "config/dynconf.h"
@@ -286,6 +287,7 @@ struct net {
     struct thread_stats stats;
     _Atomic int64_t last_response_us, last_response_size, min_response_size, max_response_size; /* 0: none yet */
     bool quiescent;
+    struct traffic_sampler traffic[TRAFFIC_KINDS];
 };
 
 /* ---- the server ---- */

@@ -1,0 +1,136 @@
+/* top.c - see top.h. */
+#include "top.h"
+
+#include <stdio.h>
+
+#include "privileges.h"
+
+/* ---- sampling ---- */
+
+/* The first identity other than the address. A digest identity is named without its hash. */
+static void top_set_identity(struct traffic_sample *s, const struct auth_ids *ids)
+{
+    for (int32_t i = 0; ids && i < ids->n; i++) {
+        const struct auth_id *id = &ids->v[i];
+
+        if (strcmp(id->scheme, "ip") == 0 || strcmp(id->scheme, "super") == 0)
+            continue;
+        size_t len = strcspn(id->id, strcmp(id->scheme, "digest") == 0 ? ":" : "");
+        (void)snprintf(s->identity, sizeof(s->identity), "%s:%.*s", id->scheme, (int)len, id->id);
+        return;
+    }
+}
+
+static void top_keep(struct net *n, const struct conn *c, struct traffic_sample *s)
+{
+    s->at_us = n->now_us;
+    s->session = c->session_id;
+    memcpy(s->address, c->peer, strnlen(c->peer, sizeof(s->address) - 1));
+    top_set_identity(s, c->watcher.ids);
+    traffic_keep(&n->traffic[s->kind], s);
+}
+
+static void top_read_path(struct traffic_sample *s, struct rd *r)
+{
+    struct jstr path = jute_read_str(r);
+
+    if (r->rc == 0 && path.n > 0)
+        traffic_set_path(s, buf_of(path.p, (size_t)path.n));
+}
+
+/* A multi counts for the path of its first operation. */
+static void top_describe(struct traffic_sample *s, const struct client_request *q)
+{
+    enum { MULTI_HEADER = 9 };
+    struct rd r = rd_buf(q->body);
+
+    switch (q->op) {
+    case ZK_OP_SET_WATCHES:
+    case ZK_OP_SET_WATCHES2:
+        s->watch = true;
+        break;
+    case ZK_OP_RECONFIG:
+        break;
+    case ZK_OP_MULTI:
+    case ZK_OP_MULTI_READ:
+        (void)rd_take(&r, MULTI_HEADER);
+        top_read_path(s, &r);
+        break;
+    case ZK_OP_EXISTS:
+    case ZK_OP_GET_DATA:
+    case ZK_OP_GET_CHILDREN:
+    case ZK_OP_GET_CHILDREN2:
+        top_read_path(s, &r);
+        s->watch = rd_u8(&r) != 0;
+        break;
+    default:
+        top_read_path(s, &r);
+        s->watch = q->op == ZK_OP_ADD_WATCH;
+    }
+}
+
+void top_sample_request(struct net *n, const struct conn *c, const struct client_request *q, size_t bytes)
+{
+    struct traffic_sample s = { .kind = q->class == CLIENT_READ ? TRAFFIC_READ : TRAFFIC_WRITE,
+                                .bytes = (uint32_t)MIN(bytes, (size_t)UINT32_MAX) };
+
+    s.weight = traffic_weigh(&n->traffic[s.kind], bytes, n->now_us);
+    if (s.weight == 0 || q->op == ZK_OP_PING || top_is_asked(q))
+        return;
+    top_describe(&s, q);
+    top_keep(n, c, &s);
+}
+
+void top_sample_event(struct net *n, const struct conn *c, struct buf frame)
+{
+    enum { BEFORE_PATH = 4 + 16 + 8 }; /* the length, the reply header, type and state */
+    struct traffic_sample s = { .kind = TRAFFIC_EVENT, .bytes = (uint32_t)frame.n, .watch = true };
+    struct rd r = rd_buf(frame);
+
+    s.weight = traffic_weigh(&n->traffic[TRAFFIC_EVENT], frame.n, n->now_us);
+    if (s.weight == 0)
+        return;
+    (void)rd_take(&r, BEFORE_PATH);
+    top_read_path(&s, &r);
+    top_keep(n, c, &s);
+}
+
+/* ---- the report ---- */
+
+static void top_write_report(const struct net *n, bool details, struct wr *w)
+{
+    struct traffic_samples samples = { 0 };
+    struct jsonw j = jsonw_init(w);
+
+    for (uint32_t i = 0; i < n->s->net_count; i++)
+        for (int kind = 0; kind < TRAFFIC_KINDS; kind++)
+            traffic_collect(&n->s->nets[i].traffic[kind], n->now_us, &samples);
+    jsonw_object(&j, NULL);
+    jsonw_whole(&j, "format", 1);
+    traffic_summarize(&samples, details, &j);
+    jsonw_object_end(&j);
+    VEC_DONE(&samples);
+}
+
+bool top_answer(struct net *n, struct conn *c, const struct client_request *q)
+{
+    struct server *s = n->s;
+
+    if (tree_find(s->tree, jstr_of(ZK_TOP_PATH)))
+        return false;
+    const struct auth_ids *ids = c->watcher.ids;
+    bool details = ids->super || (privilege_owns_root(s, ids) && privilege_reads_all(s, ids));
+    struct reply_header header = { .xid = q->xid, .zxid = tree_last_zxid(s->tree) };
+    struct wr report = wr_init(0);
+
+    treelock_read_unlock(s->lock, n->index); /* sorting takes milliseconds, and writes must not wait for it */
+    top_write_report(n, details, &report);
+    treelock_read_lock(s->lock, n->index);
+    size_t frame = jute_frame_begin(&c->out);
+    reply_header_write(&c->out, &header);
+    jute_write_buf(&c->out, (struct jbuf){ report.p, (int32_t)report.n });
+    zk_stat_write(&c->out, &(struct zk_stat){ .data_length = (int32_t)report.n });
+    jute_frame_end(&c->out, frame);
+    wr_done(&report);
+    return true;
+}
