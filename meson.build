@@ -44,7 +44,7 @@ public_dep = declare_dependency(include_directories: 'include') # quoll/quoll.h,
 all_headers = [include_directories('include')]
 pure = ['-include', meson.current_source_dir() / 'src/pure.h'] # no threads, sockets, files or clock
 foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server',
-                  'client', 'znodes', 'recipes', 'registry', 'discovery', 'libquoll', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy', 'daemon', 'bench', 'sim',
+                  'client', 'znodes', 'recipes', 'registry', 'discovery', 'libquoll', 'survey', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy', 'daemon', 'bench', 'sim',
                   'cli']
   folder = 'src' / module
   headers = include_directories(fs.is_dir(folder / 'include') ? folder / 'include' : folder)

@@ -16,7 +16,11 @@ sources += files(
   'admin/backup.c',
   'admin/cmd_ensemble.c',
   'admin/cmd_snapshot.c',
+  'admin/cmd_status.c',
+  'admin/cmd_top.c',
   'admin/cmd_txnlog.c',
+  'admin/screen.c',
+  'admin/survey_text.c',
   'admin/txn_text.c',
 )
 sources += files(
@@ -83,5 +87,5 @@ sources += files(
   'znode/report.c',
   'znode/tool.c',
 )
-uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, recipes_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, ssl_dep, yaml_dep, jansson_dep, curl_dep]
+uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, recipes_dep, survey_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, ssl_dep, yaml_dep, jansson_dep, curl_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

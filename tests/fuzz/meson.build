@@ -25,6 +25,8 @@ fuzz_targets = {
   'template': ['template', [lua_dep]],
   'textfile': ['base', []],
   'tree': ['tree', []],
+  'srvr': ['survey', []],
+  'traffic': ['server', []],
   'sasl': ['secure', []],
   'key_store': ['secure', [ssl_dep, tls_dep]],
   'zoo_cfg': ['config', []],

@@ -9,6 +9,7 @@
 #include "base/textfile.h"
 #include "datadir/force_recover.h"
 #include "server/server.h"
+#include "survey/survey.h"
 #include "zk.h"
 
 static struct strs add, drop;
@@ -76,7 +77,38 @@ static json_t *row_json(const struct row *r)
                      r->addrs, "client", *r->client ? r->client : NULL);
 }
 
-static void show_members(const char *text, int format)
+/* The leader's ID; -1 if it does not respond soon. The membership does not say who leads. */
+static int64_t find_leader(void)
+{
+    enum { LEADER_WAIT_MS = 1000 };
+    const struct client_settings settings = zk_settings();
+    struct survey *survey;
+    struct failure err;
+
+    if (survey_open(&settings, (int32_t)MIN(zk_timeout_ms, (int64_t)LEADER_WAIT_MS), &survey, &err) < 0)
+        return -1;
+    json_t *report = survey_status(survey);
+    const json_t *id = json_object_get(report, "leader");
+    int64_t leader = json_is_integer(id) ? json_integer_value(id) : -1;
+    json_decref(report);
+    survey_close(survey);
+    return leader;
+}
+
+/* Scripts parse the table, so this line goes to stdout only on a terminal. */
+static void show_leader(int64_t leader)
+{
+    FILE *to = isatty(STDOUT_FILENO) ? stdout : stderr;
+
+    fflush(stdout);
+    if (leader >= 0)
+        fprintf(to, "server %" PRId64 " leads\n", leader);
+    else
+        fputs("leader unknown: 'quoll status' shows why\n", to);
+}
+
+/* changed: the membership has just been changed, and the leader may be about to change too. */
+static void show_members(const char *text, int format, bool changed)
 {
     size_t n;
     char **lines = str_split(text, "\n", &n);
@@ -98,11 +130,15 @@ static void show_members(const char *text, int format)
         else
             wr_printf(&table, "%-4s  %-11s  %-40s  %s\n", r.id, r.role, r.addrs, *r.client ? r.client : "-");
     }
+    int64_t leader = changed ? -1 : find_leader();
     if (members) {
-        print_json(json_pack("{s:s, s:o}", "version", version, "members", members));
+        print_json(json_pack("{s:s, s:o, s:o*}", "version", version, "members", members, "leader",
+                             leader >= 0 ? json_integer(leader) : NULL));
     } else {
         wr_printf(&table, "version %s\n", version);
         print_stored_data(buf_of(table.p, table.n));
+        if (!changed)
+            show_leader(leader);
     }
     wr_done(&table);
     str_split_free(lines);
@@ -216,7 +252,7 @@ static int ensemble_ask(struct zk *z, const char *members, int format)
         if (format == 2)
             print_stored_data(buf_of(text, strlen(text)));
         else
-            show_members(text, format);
+            show_members(text, format, change);
         free(text);
     }
     zk_result_done(&a);
@@ -348,7 +384,8 @@ const struct command cmd_ensemble = {
     .name = "ensemble",
     .args = "",
     .summary = "show or change the members of an ensemble",
-    .text = "Prints the servers of the ensemble and the version of the membership. --add, --remove and "
+    .text = "Prints the servers of the ensemble, the version of the membership, and the leader (on standard error, if "
+            "standard output is a pipe). --add, --remove and "
             "--replace first change the membership by dynamic reconfiguration. The servers need "
             "reconfigEnabled=true, and a joining server must already be running. Authenticate as a superuser, "
             "or as a user with write permission on /zookeeper/config.\n\n"

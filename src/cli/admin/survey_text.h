@@ -1,0 +1,12 @@
+/* survey_text.h - the reports of survey/survey.h as tables. Stored text in them is escaped. */
+#ifndef CLI_SURVEY_TEXT_H
+#define CLI_SURVEY_TEXT_H
+
+#include "base/bytes.h"
+#include "survey/survey.h"
+
+void survey_text_status(const json_t *report, struct wr *out);
+/* Shortens the tables of paths and clients so that the text has at most so many lines, if it can. */
+void survey_text_top(const json_t *report, size_t lines, struct wr *out);
+
+#endif

@@ -1,0 +1,29 @@
+/* survey.h - the state and the load of every member of an ensemble, Quoll or Apache ZooKeeper.
+ *
+ * Sources    `srvr`, the only four-letter word that every server allows; and a session at each server. The top byte
+ *            of a session ID is the server's ID, and the session reads the membership and Quoll's load report.
+ * Reports    JSON objects, described in docs/monitoring.md. Their strings are untrusted text.
+ * Threading  Calls block, so keep them off an event loop. One thread at a time may use a survey. */
+#ifndef SURVEY_SURVEY_H
+#define SURVEY_SURVEY_H
+
+#include <jansson.h>
+
+#include "client/settings.h"
+
+struct survey;
+
+/* Contacts no server yet. What the settings point to must outlive the survey. timeout_ms limits each exchange with a
+ * server; all servers are queried at once. RC_INVAL: the settings cannot be used. */
+int survey_open(const struct client_settings *settings, int32_t timeout_ms, struct survey **ret, struct failure *err);
+void survey_close(struct survey *s);
+
+/* Both return a new report. Sessions stay open for the next call. */
+json_t *survey_status(struct survey *s);
+json_t *survey_top(struct survey *s); /* the status, and the busiest paths and clients, sorted by "requests" */
+
+/* What the paths and clients of a report can be sorted by; ended by NULL. "requests" is reads plus writes. */
+extern const char *const survey_sort_keys[];
+void survey_sort(json_t *report, const char *key);
+
+#endif

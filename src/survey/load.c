@@ -1,0 +1,167 @@
+/* load.c - merges the load reports of the servers (jute/top_path.h) into the survey's report. */
+#include "base/clock.h"
+#include "survey_internal.h"
+
+enum { REPORT_FORMAT = 1 };
+
+const char *const survey_sort_keys[] = { "requests", "reads", "writes", "bytes", "watches", NULL };
+
+static double load_rate(const json_t *row, const char *key)
+{
+    return json_number_value(json_object_get(row, key));
+}
+
+/* Adds the rates of `from`, which is a server's row, to those of `to`. */
+static void load_add_rates(json_t *to, const json_t *from)
+{
+    for (const char *const *key = survey_sort_keys + 1; *key; key++)
+        json_object_set_new(to, *key, json_real(load_rate(to, *key) + load_rate(from, *key)));
+}
+
+/* NULL if the row has no such string. */
+static const char *load_text(const json_t *row, const char *key)
+{
+    return json_string_value(json_object_get(row, key));
+}
+
+/* by_path: an object with the rows so far. */
+static void load_merge_paths(json_t *by_path, const json_t *rows)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        const char *path = load_text(row, "path");
+        bool subtree = json_is_true(json_object_get(row, "subtree"));
+
+        if (!path)
+            continue;
+        char *key = x_asprintf("%d%s", subtree, path);
+        if (!json_object_get(by_path, key))
+            json_object_set_new(by_path, key, json_pack("{s:s, s:b}", "path", path, "subtree", subtree));
+        load_add_rates(json_object_get(by_path, key), row);
+        free(key);
+    }
+}
+
+static void load_append_clients(json_t *clients, const json_t *rows, json_t *server_id)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        json_t *client =
+            json_pack("{s:s?, s:s?, s:s?, s:O, s:s?, s:b}", "address", load_text(row, "address"), "session",
+                      load_text(row, "session"), "identity", load_text(row, "identity"), "server", server_id, "path",
+                      load_text(row, "path"), "subtree", json_is_true(json_object_get(row, "subtree")));
+
+        load_add_rates(client, row);
+        json_array_append_new(clients, client);
+    }
+}
+
+/* From srvr's counter, so Apache ZooKeeper has it too. null in the first report. */
+static json_t *load_packet_rate(struct target *t)
+{
+    int64_t now_ms = clock_mono_ms(), packets = t->last.srvr.received - t->received;
+    json_t *rate = t->received >= 0 && packets >= 0 && now_ms > t->received_ms
+                       ? json_real((double)packets * 1000 / (double)(now_ms - t->received_ms))
+                       : json_null();
+
+    t->received = t->last.srvr.received;
+    t->received_ms = now_ms;
+    return rate;
+}
+
+/* The server's report, or NULL. *ret_gap is why paths and clients are missing; NULL if they are not. */
+static json_t *load_parse(const struct quoll_result *res, const char **ret_gap)
+{
+    json_t *doc = res->err == 0 && res->data ? json_loadb(res->data, res->data_len, 0, NULL) : NULL;
+
+    *ret_gap = NULL;
+    if (json_integer_value(json_object_get(doc, "format")) != REPORT_FORMAT) {
+        json_decref(doc);
+        *ret_gap = res->err == QUOLL_NO_NODE ? "Apache ZooKeeper and older versions of Quoll do not count them"
+                   : res->err                ? quoll_strerror(res->err)
+                                             : "the server's report has an unknown format";
+        return NULL;
+    }
+    if (!json_object_get(doc, "paths"))
+        *ret_gap = "permission denied; use --auth as the superuser, or as a user who may take a snapshot";
+    return doc;
+}
+
+/* gaps: an object whose keys are reasons, and whose values list the servers. */
+static void load_note_gap(json_t *gaps, const char *reason, const char *server)
+{
+    const char *others = load_text(gaps, reason);
+
+    json_object_set_new(gaps, reason, json_sprintf("%s%s%s", others ? others : "", others ? ", " : "", server));
+}
+
+void load_add_to_report(json_t *report, const struct status_rows *rows)
+{
+    json_t *by_path = json_object(), *gaps = json_object(), *paths = json_array(), *clients = json_array(), *value;
+    const char *key;
+
+    for (size_t i = 0; i < rows->len; i++) {
+        struct target *t = rows->items[i].target;
+        json_t *server = json_array_get(json_object_get(report, "servers"), i);
+        const char *gap = NULL;
+        json_t *doc = t && t->load ? load_parse(t->load, &gap) : NULL, *total = doc ? json_object() : json_null();
+
+        if (gap)
+            load_note_gap(gaps, gap, load_text(server, "address"));
+        if (doc)
+            load_add_rates(total, json_object_get(doc, "total"));
+        json_object_set_new(server, "packets", t ? load_packet_rate(t) : json_null());
+        json_object_set_new(server, "load", total);
+        load_merge_paths(by_path, json_object_get(doc, "paths"));
+        load_append_clients(clients, json_object_get(doc, "clients"), json_object_get(server, "id"));
+        json_decref(doc);
+    }
+    json_object_foreach(by_path, key, value) json_array_append(paths, value);
+    json_object_foreach(gaps, key, value)
+        status_note(report, "paths and clients are missing: %s (%s)", key, json_string_value(value));
+    json_object_set_new(report, "paths", paths);
+    json_object_set_new(report, "clients", clients);
+    survey_sort(report, survey_sort_keys[0]);
+    json_decref(by_path);
+    json_decref(gaps);
+}
+
+/* ---- sorting ---- */
+
+struct ranked {
+    double rate, bytes; /* bytes break a tie */
+    json_t *row;
+};
+
+static int ranked_compare(const void *a, const void *b)
+{
+    const struct ranked *x = a, *y = b;
+
+    if (x->rate != y->rate)
+        return x->rate < y->rate ? 1 : -1;
+    return (x->bytes < y->bytes) - (x->bytes > y->bytes);
+}
+
+static void load_sort_rows(json_t *rows, const char *key)
+{
+    size_t count = json_array_size(rows);
+    struct ranked *order = x_calloc(count + 1, sizeof(*order));
+    bool requests = strcmp(key, survey_sort_keys[0]) == 0;
+
+    for (size_t i = 0; i < count; i++) {
+        json_t *row = json_incref(json_array_get(rows, i));
+
+        order[i] = (struct ranked){ requests ? load_rate(row, "reads") + load_rate(row, "writes") : load_rate(row, key),
+                                    load_rate(row, "bytes"), row };
+    }
+    qsort(order, count, sizeof(*order), ranked_compare);
+    for (size_t i = 0; i < count; i++)
+        json_array_set_new(rows, i, order[i].row);
+    free(order);
+}
+
+void survey_sort(json_t *report, const char *key)
+{
+    load_sort_rows(json_object_get(report, "paths"), key);
+    load_sort_rows(json_object_get(report, "clients"), key);
+}

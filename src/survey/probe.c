@@ -1,0 +1,139 @@
+/* probe.c - see probe.h. */
+#include "probe.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+
+enum { RESPONSE_MAX = 4096 };
+
+struct exchange {
+    int fd;
+    struct tls *tls;
+    int64_t until_ms;
+    struct failure *err;
+};
+
+static bool probe_await(int fd, short events, int64_t until_ms)
+{
+    for (int64_t left_ms; (left_ms = until_ms - clock_mono_ms()) > 0;)
+        if (poll(&(struct pollfd){ fd, events, 0 }, 1, (int)left_ms) > 0)
+            return true;
+    return false;
+}
+
+static int probe_wait(const struct exchange *x, short events)
+{
+    return probe_await(x->fd, events, x->until_ms) ? 0 : failure_set(x->err, RC_IO, "no response in time");
+}
+
+static int probe_connect(struct exchange *x, const struct sockaddr_storage *sa)
+{
+    int error = 0;
+    socklen_t len = sizeof(error);
+
+    x->fd = socket(sa->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (x->fd < 0 || (connect(x->fd, (const struct sockaddr *)sa, net_addr_len(sa)) < 0 && errno != EINPROGRESS))
+        return failure_set(x->err, RC_IO, "%s", strerror(errno));
+    if (probe_wait(x, POLLOUT) < 0)
+        return RC_IO;
+    (void)getsockopt(x->fd, SOL_SOCKET, SO_ERROR, &error, &len); /* otherwise the next call fails */
+    return error ? failure_set(x->err, RC_IO, "%s", strerror(error)) : 0;
+}
+
+/* One attempt to send or receive: bytes, 0 at the end, RC_BUSY or RC_IO. */
+static ssize_t probe_transfer(const struct exchange *x, bool sending, uint8_t *p, size_t n)
+{
+    ssize_t r;
+
+    if (x->tls) {
+        r = sending ? tls_send(x->tls, p, n) : tls_recv(x->tls, p, n);
+        return r < 0 && r != RC_BUSY ? failure_set(x->err, RC_IO, "%s", tls_why(x->tls)) : r;
+    }
+    r = sending ? send(x->fd, p, n, MSG_NOSIGNAL) : recv(x->fd, p, n, 0);
+    if (r >= 0 || (errno == ECONNRESET && !sending))
+        return MAX(r, (ssize_t)0);
+    return errno == EAGAIN ? RC_BUSY : failure_set(x->err, RC_IO, "%s", strerror(errno));
+}
+
+/* Reads until the server closes the connection. A failure after some text leaves that text to be parsed. */
+static int probe_converse(const struct exchange *x, char response[RESPONSE_MAX])
+{
+    uint8_t word[] = { 's', 'r', 'v', 'r' };
+    size_t got = 0;
+    ssize_t r;
+
+    while ((r = probe_transfer(x, true, word, sizeof(word))) == RC_BUSY)
+        if (probe_wait(x, x->tls && tls_send_waits_for_input(x->tls) ? POLLIN : POLLOUT) < 0)
+            return RC_IO;
+    while (r > 0 && got < RESPONSE_MAX - 1) {
+        while ((r = probe_transfer(x, false, (uint8_t *)response + got, RESPONSE_MAX - 1 - got)) == RC_BUSY)
+            if (probe_wait(x, POLLIN) < 0)
+                break;
+        got += r > 0 ? (size_t)r : 0;
+    }
+    return got > 0 || r == 0 ? 0 : RC_IO;
+}
+
+static void probe_address(const struct probe *p, const struct sockaddr_storage *sa, int64_t until_ms,
+                          struct probe_result *ret)
+{
+    struct exchange x = { .until_ms = until_ms, .err = &ret->problem };
+    const char *host = p->name.host;
+    char response[RESPONSE_MAX] = "";
+
+    addr_format((const struct sockaddr *)sa, ret->address);
+    int rc = probe_connect(&x, sa);
+    if (rc == 0 && p->tls)
+        x.tls = tls_connect(p->tls, x.fd, &host, 1, host);
+    if (rc == 0)
+        rc = probe_converse(&x, response);
+    tls_free(x.tls);
+    if (x.fd >= 0)
+        close(x.fd);
+    ret->srvr = rc < 0 ? srvr_without_response(ROLE_UNREACHABLE) : srvr_parse(response);
+    if (ret->srvr.role == ROLE_UNKNOWN)
+        failure_set(&ret->problem, 0, "%s: check that this is a client port, and whether it uses TLS (--tls-ca)",
+                    response[0] ? "unexpected response to srvr" : "connection closed without a response");
+    else if (ret->srvr.role != ROLE_UNREACHABLE)
+        ret->problem.text[0] = '\0';
+}
+
+/* ret->addrs is the caller's; ret->n is 0 on failure. */
+static void probe_resolve(const struct probe *p, int64_t until_ms, struct resolver_answer *ret)
+{
+    struct sockaddr_storage sa;
+    socklen_t len;
+
+    if (p->address && addr_parse(p->address, &sa, &len) == 0) {
+        *ret = (struct resolver_answer){ .addrs = x_memdup(&sa, sizeof(sa)), .n = 1 };
+        return;
+    }
+    struct resolver *r = resolve_literals(&p->name, 1, ret) ? NULL : resolver_new(NULL, NULL);
+    if (!r)
+        return;
+    (void)resolver_ask(r, &p->name, 1);
+    while (!resolver_next(r, ret) && probe_await(resolver_fd(r), POLLIN, until_ms))
+        ;
+    resolver_free(r);
+}
+
+void probe_server(const struct probe *p, struct probe_result *ret)
+{
+    int64_t until_ms = clock_mono_ms() + p->timeout_ms;
+    struct resolver_answer found = { 0 };
+
+    *ret = (struct probe_result){ srvr_without_response(ROLE_UNREACHABLE), "", { "cannot resolve the host name" } };
+    probe_resolve(p, until_ms, &found);
+    for (size_t i = 0; i < found.n && ret->srvr.role < ROLE_READ_ONLY; i++) {
+        struct probe_result one = { 0 };
+        int64_t now_ms = clock_mono_ms();
+
+        probe_address(p, &found.addrs[i], now_ms + (until_ms - now_ms) / (int64_t)(found.n - i), &one);
+        if (i == 0 || one.srvr.role > ret->srvr.role)
+            *ret = one;
+    }
+    free(found.addrs);
+}

@@ -1,0 +1,31 @@
+/* srvr.h - parses the response to the four-letter word `srvr`. Pure.
+ *
+ * Source  org.apache.zookeeper.server.command.StatCommand and ServerStats (3.9). */
+#ifndef SURVEY_SRVR_H
+#define SURVEY_SRVR_H
+
+#include "base/bytes.h"
+
+enum server_role {
+    ROLE_UNKNOWN,
+    ROLE_UNREACHABLE,
+    ROLE_NOT_SERVING,
+    ROLE_READ_ONLY, /* this one and the following accept clients */
+    ROLE_OBSERVER,  /* this one and the following accept writes */
+    ROLE_FOLLOWER,
+    ROLE_LEADER,
+    ROLE_STANDALONE,
+};
+const char *srvr_role_name(enum server_role role);
+
+/* A number that the response lacks is -1. */
+struct srvr {
+    enum server_role role;
+    int64_t zxid, received, connections, outstanding, znodes;
+    double latency_ms[3]; /* minimum, average and maximum since the server started */
+    char version[64];     /* printable ASCII */
+};
+struct srvr srvr_without_response(enum server_role role);
+struct srvr srvr_parse(const char *text); /* ROLE_UNKNOWN: the text is no response to srvr */
+
+#endif

@@ -1,0 +1,201 @@
+/* status.c - matches the servers that were queried with the members, and judges the ensemble's health. */
+#include <inttypes.h>
+
+#include "base/escape.h"
+#include "survey_internal.h"
+
+/* ---- rows ---- */
+
+static bool targets_are_one_server(const struct target *a, const struct target *b)
+{
+    if (a == b || strcmp(a->text, b->text) == 0)
+        return true;
+    if (a->last.address[0] && strcmp(a->last.address, b->last.address) == 0)
+        return true;
+    return a->id >= 0 && a->id == b->id && a->last.srvr.role == b->last.srvr.role && target_serves(a) &&
+           a->last.srvr.role != ROLE_STANDALONE;
+}
+
+static bool rows_have(const struct status_rows *rows, const struct target *t)
+{
+    for (size_t i = 0; i < rows->len; i++)
+        if (rows->items[i].target && targets_are_one_server(rows->items[i].target, t))
+            return true;
+    return false;
+}
+
+/* A server that has told its ID is that member. Any other is taken for the member that should be at its address. */
+static struct target *target_of_member(const struct survey *s, const struct quorum_member *m)
+{
+    struct target *best = NULL;
+
+    for (size_t i = 0; i < s->targets.len; i++) {
+        struct target *t = s->targets.items[i];
+        bool matches = t->id >= 0 ? t->id == (m->sid & 0xff) : t->member == m->sid;
+
+        if (matches && t->last.srvr.role != ROLE_STANDALONE && (!best || t->last.srvr.role > best->last.srvr.role))
+            best = t;
+    }
+    return best;
+}
+
+static void rows_find(const struct survey *s, struct status_rows *rows)
+{
+    size_t members = s->members ? s->members->members_len : 0, unplaced = 0, last_unplaced = 0;
+
+    for (size_t i = 0; i < members; i++) {
+        const struct quorum_member *m = &s->members->members[i];
+
+        VEC_PUSH(rows, ((struct status_row){ m, target_of_member(s, m) }));
+        if (!rows->items[i].target)
+            unplaced++, last_unplaced = i;
+    }
+    for (size_t i = 0; i < s->targets.len; i++)
+        if (s->targets.items[i]->given && !rows_have(rows, s->targets.items[i]))
+            VEC_PUSH(rows, ((struct status_row){ NULL, s->targets.items[i] }));
+    /* One member without an address, and one address whose server has told no ID. */
+    if (unplaced == 1 && rows->len == members + 1 && rows->items[members].target->id < 0)
+        rows->items[last_unplaced].target = rows->items[--rows->len].target;
+}
+
+static enum server_role row_role(const struct status_row *row)
+{
+    return row->target ? row->target->last.srvr.role : ROLE_UNKNOWN;
+}
+
+/* ---- the report ---- */
+
+/* Takes the text, which may quote a server and need not be UTF-8. */
+static json_t *status_text(char *text)
+{
+    char *escaped = escape_line_dup(buf_str(text));
+    json_t *j = json_string(escaped);
+
+    free(escaped);
+    free(text);
+    return j;
+}
+
+void status_note(json_t *report, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    json_array_append_new(json_object_get(report, "notes"), status_text(x_vasprintf(fmt, ap)));
+    va_end(ap);
+}
+
+static json_t *status_number(int64_t value)
+{
+    return value < 0 ? json_null() : json_integer(value);
+}
+
+/* Owned; NULL: nothing is wrong. */
+static char *row_problem(const struct survey *s, const struct status_row *row)
+{
+    const struct target *t = row->target;
+
+    if (!t)
+        return x_strdup("client address unknown: the membership does not list it; add this server to --zk");
+    if (row_role(row) == ROLE_NOT_SERVING)
+        return x_strdup("not serving clients: it is starting, syncing or without a quorum; see its log");
+    if (row_role(row) == ROLE_READ_ONLY)
+        return x_strdup("read-only: it has no contact with a quorum");
+    if (!target_serves(t))
+        return x_asprintf("%s%s", t->last.problem.text,
+                          t->assumed ? " (the port is assumed; if it is wrong, add this server to --zk)" : "");
+    if (!t->client)
+        return x_asprintf("cannot open a session: %s", t->session_problem.text);
+    return s->members && !row->member ? x_strdup("not a member of the ensemble; check --zk") : NULL;
+}
+
+/* Transactions behind the leader. The counters of different epochs cannot be compared. */
+static int64_t status_lag(const struct srvr *leader, const struct srvr *server)
+{
+    if (!leader || leader->zxid < 0 || server->zxid < 0 || leader->zxid >> 32 != server->zxid >> 32)
+        return -1;
+    return MAX(leader->zxid - server->zxid, (int64_t)0);
+}
+
+static json_t *row_id(const struct status_row *row)
+{
+    return status_number(row->member ? row->member->sid : row_role(row) == ROLE_STANDALONE ? -1 : row->target->id);
+}
+
+static json_t *row_report(const struct survey *s, const struct status_row *row, const struct srvr *leader)
+{
+    struct srvr v = row->target ? row->target->last.srvr : srvr_without_response(ROLE_UNKNOWN);
+    char *problem = row_problem(s, row);
+    json_t *latency = v.latency_ms[2] < 0 ? NULL
+                                          : json_pack("{s:f, s:f, s:f}", "min", v.latency_ms[0], "avg", v.latency_ms[1],
+                                                      "max", v.latency_ms[2]);
+
+    return json_pack("{s:o, s:o?, s:s, s:o?, s:o, s:o?, s:o, s:o, s:o, s:s?, s:o?}", "id", row_id(row), "address",
+                     row->target ? status_text(x_strdup(row->target->text)) : NULL, "role", srvr_role_name(v.role),
+                     "zxid", v.zxid < 0 ? NULL : json_sprintf("0x%" PRIx64, (uint64_t)v.zxid), "lag",
+                     status_number(status_lag(leader, &v)), "latency_ms", latency, "connections",
+                     status_number(v.connections), "outstanding", status_number(v.outstanding), "znodes",
+                     status_number(v.znodes), "version", v.version[0] ? v.version : NULL, "problem",
+                     problem ? status_text(problem) : NULL);
+}
+
+struct status_counts {
+    size_t servers, writable, sound, leaders, standalone;
+    const struct status_row *leader;
+};
+
+static struct status_counts status_count(const struct survey *s, const struct status_rows *rows)
+{
+    struct status_counts n = { 0 };
+
+    for (const struct status_row *row = rows->items; row < rows->items + rows->len; row++) {
+        enum server_role role = row_role(row);
+
+        n.leaders += role >= ROLE_LEADER;
+        if (s->members && !row->member)
+            continue; /* an outdated address in the connect string does not harm the ensemble */
+        n.servers++;
+        n.writable += role >= ROLE_OBSERVER;
+        n.sound += role >= ROLE_OBSERVER && row->target->client;
+        n.standalone += role == ROLE_STANDALONE;
+        if (role == ROLE_LEADER)
+            n.leader = row;
+    }
+    return n;
+}
+
+static json_t *status_verdict(const struct survey *s, const struct status_counts *n, const char **ret_health)
+{
+    *ret_health = n->writable == 0 ? "unavailable" : "degraded";
+    if (n->writable == 0)
+        return json_string("no server that was reached accepts writes");
+    if (n->leaders > 1)
+        return json_string("several servers lead or are standalone; they are not one ensemble");
+    if (n->sound < n->servers)
+        return json_sprintf("%zu of %zu servers are confirmed to serve clients", n->sound, n->servers);
+    if (!s->members && n->standalone == 0)
+        return json_string("the membership is unknown, so some members may be down");
+    if (n->leaders == 0)
+        return json_string("no server leads");
+    *ret_health = "healthy";
+    if (n->standalone > 0)
+        return json_string("the standalone server serves clients");
+    return json_sprintf("%zu of %zu servers serve clients", n->sound, n->servers);
+}
+
+json_t *status_report(const struct survey *s, struct status_rows *ret)
+{
+    const char *health;
+    json_t *servers = json_array();
+
+    rows_find(s, ret);
+    struct status_counts n = status_count(s, ret);
+    for (size_t i = 0; i < ret->len; i++)
+        json_array_append_new(servers, row_report(s, &ret->items[i], n.leader ? &n.leader->target->last.srvr : NULL));
+    json_t *reason = status_verdict(s, &n, &health);
+    json_t *report = json_pack("{s:s, s:o, s:o?, s:o, s:[]}", "health", health, "reason", reason, "leader",
+                               n.leader ? row_id(n.leader) : NULL, "servers", servers, "notes");
+    if (!s->members && n.standalone == 0)
+        status_note(report, "membership unknown: %s. Only the servers of --zk are shown", s->members_problem.text);
+    return report;
+}

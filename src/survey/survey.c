@@ -1,0 +1,227 @@
+/* survey.c - finds the members of an ensemble, starting from a connect string; see survey/survey.h. */
+#include "base/clock.h"
+#include "client/connstr.h"
+#include "survey_internal.h"
+
+enum {
+    TARGETS_MAX = 512,
+    MEMBERS_REREAD_MS = 10000, /* not for every report: the survey's own requests show up as load */
+};
+
+int survey_open(const struct client_settings *settings, int32_t timeout_ms, struct survey **ret, struct failure *err)
+{
+    struct connstr given;
+
+    for (size_t i = 0; settings->auth && i < settings->auth->len; i++)
+        if (!strchr(settings->auth->items[i], ':'))
+            return client_settings_add_auth(NULL, settings->auth->items[i], NULL, NULL, err); /* for its message */
+    if (settings->tls_key && !settings->tls_cert)
+        return failure_set(err, RC_INVAL, "--tls-key needs --tls-cert");
+    if (connstr_parse(settings->servers, &given, err) < 0)
+        return failure_set(err, RC_INVAL, "--zk: %s", err->text);
+    struct survey *s = x_calloc(1, sizeof(*s));
+    s->settings = *settings;
+    s->timeout_ms = timeout_ms;
+    for (size_t i = 0; i < given.servers.len; i++) {
+        VEC_PUSH(&s->targets, target_new(s, given.servers.items[i].host, given.servers.items[i].port));
+        s->targets.items[i]->given = true;
+    }
+    connstr_done(&given);
+    s->tls_options = (struct tls_options){ .key.path = (char *)settings->tls_cert,
+                                           .key_file = (char *)settings->tls_key,
+                                           .trust.path = (char *)settings->tls_ca };
+    if ((settings->tls_ca || settings->tls_cert) && tls_context_new(&s->tls_options, &s->tls, err) < 0) {
+        survey_close(s);
+        return RC_INVAL;
+    }
+    *ret = s;
+    return 0;
+}
+
+/* ---- steps ---- */
+
+struct survey_job {
+    void (*step)(struct target *t);
+    struct target *target;
+    pthread_t thread;
+    bool started;
+};
+
+static void *survey_job_main(void *data)
+{
+    struct survey_job *job = data;
+
+    job->step(job->target);
+    return NULL;
+}
+
+/* Runs the step for all targets at once. */
+static void survey_each(const struct survey *s, void (*step)(struct target *t))
+{
+    struct survey_job *jobs = x_calloc(s->targets.len, sizeof(*jobs));
+
+    for (size_t i = 0; i < s->targets.len; i++) {
+        jobs[i] = (struct survey_job){ .step = step, .target = s->targets.items[i] };
+        jobs[i].started = pthread_create(&jobs[i].thread, NULL, survey_job_main, &jobs[i]) == 0;
+    }
+    for (size_t i = 0; i < s->targets.len; i++) {
+        if (jobs[i].started)
+            pthread_join(jobs[i].thread, NULL);
+        else
+            step(jobs[i].target);
+    }
+    free(jobs);
+}
+
+void survey_close(struct survey *s)
+{
+    survey_each(s, target_end_session);
+    for (size_t i = 0; i < s->targets.len; i++)
+        target_free(s->targets.items[i]);
+    VEC_DONE(&s->targets);
+    quorum_config_unref(s->members);
+    tls_context_free(s->tls);
+    free(s);
+}
+
+/* ---- the membership ---- */
+
+static void survey_take_members(struct survey *s, const struct quoll_result *res)
+{
+    const struct quorum_options any = { .multi_address = true };
+    struct quorum_config *members;
+
+    if (res->err != 0) {
+        failure_set(&s->members_problem, 0, "cannot read /zookeeper/config: %s%s", quoll_strerror(res->err),
+                    res->err == QUOLL_OPERATION_TIMEOUT ? "" : "; check --auth");
+    } else if (quorum_config_parse(buf_of(res->data, res->data_len), &any, &members, &s->members_problem) < 0) {
+        failure_set(&s->members_problem, 0, "cannot parse /zookeeper/config: %s", s->members_problem.text);
+    } else if (s->members && s->members->version >= members->version) {
+        quorum_config_unref(members);
+    } else {
+        quorum_config_unref(s->members);
+        s->members = members;
+    }
+}
+
+static void survey_add_target(struct survey *s, const struct quorum_member *m, const char *host, int port, bool assumed)
+{
+    for (size_t i = 0; i < s->targets.len; i++) {
+        struct target *t = s->targets.items[i];
+
+        if (t->name.port == port && strcasecmp(t->name.host, host) == 0) {
+            t->member = m->sid;
+            return;
+        }
+    }
+    if (s->targets.len == TARGETS_MAX)
+        return;
+    struct target *t = target_new(s, host, port);
+    t->member = m->sid;
+    t->assumed = assumed;
+    VEC_PUSH(&s->targets, t);
+}
+
+static const char *member_client_host(const struct quorum_member *m, const char *listed)
+{
+    bool wildcard = !listed || strspn(listed, "0.:") == strlen(listed);
+
+    return wildcard ? m->addrs[0].host : listed;
+}
+
+static bool member_shares_host(const struct quorum_config *all, const struct quorum_member *m)
+{
+    for (size_t i = 0; i < all->members_len; i++)
+        if (&all->members[i] != m && strcasecmp(all->members[i].addrs[0].host, m->addrs[0].host) == 0)
+            return true;
+    return false;
+}
+
+/* Servers on different hosts usually have the same client port. */
+static void survey_assume_ports(struct survey *s, const struct quorum_member *m)
+{
+    const char *host = member_client_host(m, m->client_host);
+    bool named = false;
+
+    for (size_t i = 0; i < s->targets.len && s->targets.items[i]->given; i++) {
+        if (strcasecmp(s->targets.items[i]->name.host, host) == 0) {
+            s->targets.items[i]->member = m->sid;
+            named = true;
+        }
+    }
+    for (size_t i = 0; !named && i < s->targets.len && s->targets.items[i]->given; i++)
+        survey_add_target(s, m, host, s->targets.items[i]->name.port, true);
+}
+
+static void survey_find_member(struct survey *s, const struct quorum_member *m)
+{
+    for (size_t i = 0; i < s->targets.len; i++)
+        if (s->targets.items[i]->id == (m->sid & 0xff) && target_serves(s->targets.items[i]))
+            return;
+    if (s->tls && m->secure_port) {
+        survey_add_target(s, m, member_client_host(m, m->secure_host), m->secure_port, false);
+        return;
+    }
+    if ((s->tls || !m->client_port) && !member_shares_host(s->members, m))
+        survey_assume_ports(s, m);
+    if (m->client_port) /* it may take TLS as well: client.portUnification */
+        survey_add_target(s, m, member_client_host(m, m->client_host), m->client_port, false);
+}
+
+/* Forgets the addresses of members that have left. */
+static void survey_drop_former(struct survey *s)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < s->targets.len; i++) {
+        struct target *t = s->targets.items[i];
+
+        if (t->given || quorum_config_member(s->members, t->member))
+            s->targets.items[kept++] = t;
+        else
+            target_free(t);
+    }
+    s->targets.len = kept;
+}
+
+static json_t *survey_run(struct survey *s, bool with_load)
+{
+    struct status_rows rows = { 0 };
+
+    s->wants_load = with_load;
+    s->wants_members = !s->members || clock_mono_ms() >= s->members_due_ms;
+    if (s->wants_members)
+        s->members_due_ms = clock_mono_ms() + MEMBERS_REREAD_MS;
+    failure_set(&s->members_problem, 0, "no server accepts a session");
+    for (size_t i = 0; i < s->targets.len; i++)
+        s->targets.items[i]->visited = false;
+    survey_each(s, target_visit);
+    for (size_t i = 0; i < s->targets.len; i++)
+        if (s->targets.items[i]->membership)
+            survey_take_members(s, s->targets.items[i]->membership);
+    if (s->members) {
+        survey_drop_former(s);
+        for (size_t i = 0; i < s->members->members_len; i++)
+            survey_find_member(s, &s->members->members[i]);
+        survey_each(s, target_visit);
+    }
+    s->probes_again = false;
+    for (size_t i = 0; i < s->targets.len; i++)
+        s->probes_again |= s->targets.items[i]->new_session;
+    survey_each(s, target_measure);
+    json_t *report = status_report(s, &rows);
+    if (with_load)
+        load_add_to_report(report, &rows);
+    VEC_DONE(&rows);
+    return report;
+}
+
+json_t *survey_status(struct survey *s)
+{
+    return survey_run(s, false);
+}
+
+json_t *survey_top(struct survey *s)
+{
+    return survey_run(s, true);
+}

@@ -1,0 +1,71 @@
+/* survey_internal.h - what the files of the survey share. */
+#ifndef SURVEY_INTERNAL_H
+#define SURVEY_INTERNAL_H
+
+#include <pthread.h>
+
+#include "probe.h"
+#include "survey/survey.h"
+#include "zab/quorum.h"
+
+/* An address at which a server may be. During a step of the survey, each target has its own thread. */
+struct target {
+    const struct survey *survey;
+    struct net_name name;
+    char *text;     /* "host:port" */
+    int64_t member; /* the member whose address this should be; -1: not known */
+    bool given;     /* by the connect string */
+    bool assumed;   /* the member's host with a port of the connect string */
+
+    struct probe_result last;
+    int64_t received, received_ms; /* srvr's count of packets at the previous report, and when that was */
+    bool visited;                  /* for this report */
+
+    quoll_client *client;           /* NULL: no session */
+    char connected[ADDR_TEXT_MAX];  /* where the session was created */
+    bool new_session;               /* for this report */
+    int id;                         /* the low byte of the server's ID; -1: never had a session */
+    struct failure session_problem; /* why there is no session */
+    pthread_mutex_t mutex;          /* guards client_log, which the client's thread writes */
+    struct failure client_log;
+    struct quoll_result *membership; /* read for this report; NULL: not read */
+    struct quoll_result *load;       /* the same */
+};
+
+struct survey {
+    struct client_settings settings;
+    int32_t timeout_ms;
+    struct tls_options tls_options;
+    struct tls_context *tls;
+    struct VEC(struct target *) targets; /* those of the connect string first */
+    struct quorum_config *members;       /* the last known; NULL: none */
+    struct failure members_problem;
+    int64_t members_due_ms; /* when to read them again */
+    bool wants_members, wants_load;
+    bool probes_again; /* new sessions are transactions, so the zxids of the visits cannot be compared */
+};
+
+/* target.c: the steps block. */
+struct target *target_new(const struct survey *s, const char *host, int port);
+void target_free(struct target *t);
+void target_visit(struct target *t);   /* probes, has a session, and reads the membership */
+void target_measure(struct target *t); /* after all visits: probes again if needed, and reads the load */
+void target_end_session(struct target *t);
+static inline bool target_serves(const struct target *t)
+{
+    return t->last.srvr.role >= ROLE_READ_ONLY;
+}
+
+/* A line of the report. */
+struct status_row {
+    const struct quorum_member *member; /* NULL: a server of the connect string that is no known member */
+    struct target *target;              /* NULL: a member without a known client address */
+};
+struct status_rows VEC(struct status_row);
+/* status.c. The rows correspond to the report's "servers", and are the caller's: VEC_DONE. */
+json_t *status_report(const struct survey *s, struct status_rows *ret);
+void status_note(json_t *report, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* load.c: adds the rates, paths and clients to a report. */
+void load_add_to_report(json_t *report, const struct status_rows *rows);
+
+#endif

@@ -1,0 +1,128 @@
+/* target.c - the exchanges with one server: srvr, and a session that is tied to that server. */
+#include "jute/top_path.h"
+#include "survey_internal.h"
+
+enum { RESPONSE_BYTES_MAX = 4 << 20 };
+
+struct target *target_new(const struct survey *s, const char *host, int port)
+{
+    struct target *t = x_calloc(1, sizeof(*t));
+
+    t->survey = s;
+    t->name = (struct net_name){ x_strdup(host), (uint16_t)port };
+    t->text = strchr(host, ':') ? x_asprintf("[%s]:%d", host, port) : x_asprintf("%s:%d", host, port);
+    t->member = t->received = t->id = -1;
+    pthread_mutex_init(&t->mutex, NULL);
+    return t;
+}
+
+void target_end_session(struct target *t)
+{
+    if (t->client && target_serves(t) && quoll_client_state(t->client) == QUOLL_STATE_CONNECTED)
+        quoll_close(t->client, NULL, NULL);
+    else if (t->client) /* quoll_close would wait for the server, and the session owns nothing */
+        quoll_detach(t->client, NULL, NULL);
+    t->client = NULL;
+}
+
+void target_free(struct target *t)
+{
+    target_end_session(t);
+    pthread_mutex_destroy(&t->mutex);
+    quoll_result_free(t->membership);
+    quoll_result_free(t->load);
+    free(t->name.host);
+    free(t->text);
+    free(t);
+}
+
+static void target_on_log(quoll_client *c, const char *text, void *data)
+{
+    struct target *t = data;
+
+    pthread_mutex_lock(&t->mutex);
+    failure_set(&t->client_log, 0, "%s", text);
+    pthread_mutex_unlock(&t->mutex);
+}
+
+static void target_open_session(struct target *t)
+{
+    const struct survey *s = t->survey;
+    struct client_settings settings = s->settings;
+    struct quoll_options opt = { .operation_timeout_ms = s->timeout_ms,
+                                 .read_only = t->last.srvr.role == ROLE_READ_ONLY,
+                                 .no_new_session = true,
+                                 .max_buffer = RESPONSE_BYTES_MAX,
+                                 .on_log = target_on_log,
+                                 .data = t };
+
+    settings.servers = s->tls ? t->text : t->last.address; /* a certificate is checked against the name */
+    t->client_log.text[0] = '\0';
+    if (client_settings_open(&settings, &opt, &t->client, &t->session_problem) < 0)
+        return;
+    int err = quoll_wait_connected(t->client, s->timeout_ms);
+    if (err != 0) {
+        target_end_session(t);
+        failure_set(&t->session_problem, 0, "%s", t->client_log.text[0] ? t->client_log.text : quoll_strerror(err));
+        return;
+    }
+    t->id = (int)((uint64_t)quoll_session_id(t->client) >> 56);
+    t->new_session = true;
+    memccpy(t->connected, quoll_server(t->client), '\0', sizeof(t->connected) - 1);
+    for (size_t i = 0; settings.auth && i < settings.auth->len; i++) /* a refusal fails the next request */
+        (void)client_settings_add_auth(t->client, settings.auth->items[i], NULL, NULL, NULL);
+}
+
+/* A session that has moved to another address of the name still has the ID of its first server. */
+static bool target_has_session(const struct target *t)
+{
+    enum quoll_state state = t->client ? quoll_client_state(t->client) : QUOLL_STATE_CLOSED;
+
+    return (state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY) &&
+           strcmp(t->connected, quoll_server(t->client)) == 0;
+}
+
+static void target_probe(struct target *t)
+{
+    const struct probe p = { t->name, target_has_session(t) ? t->connected : NULL, t->survey->tls,
+                             t->survey->timeout_ms };
+
+    probe_server(&p, &t->last);
+}
+
+static struct quoll_result *target_read(const struct target *t, const char *path)
+{
+    struct quoll_result *res;
+
+    if (quoll_get_sync(t->client, path, &res) != 0 && quoll_client_state(t->client) == QUOLL_STATE_AUTH_FAILED)
+        res->err = QUOLL_AUTH_FAILED;
+    return res;
+}
+
+void target_visit(struct target *t)
+{
+    if (t->visited)
+        return;
+    t->visited = true;
+    t->new_session = false;
+    t->session_problem.text[0] = '\0';
+    quoll_result_free(t->membership);
+    t->membership = NULL;
+    target_probe(t);
+    if (!target_serves(t) || !target_has_session(t))
+        target_end_session(t);
+    if (target_serves(t) && !t->client)
+        target_open_session(t);
+    if (t->client && t->last.srvr.role != ROLE_STANDALONE && (t->new_session || t->survey->wants_members))
+        t->membership = target_read(t, "/zookeeper/config");
+}
+
+void target_measure(struct target *t)
+{
+    quoll_result_free(t->load);
+    t->load = NULL;
+    if (t->survey->probes_again && target_serves(t))
+        target_probe(t);
+    if (t->survey->wants_load && t->client)
+        t->load = target_read(t, ZK_TOP_PATH);
+}
