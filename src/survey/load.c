@@ -57,7 +57,7 @@ static void load_append_clients(json_t *clients, const json_t *rows, json_t *ser
 }
 
 /* From srvr's counter, so Apache ZooKeeper has it too. null in the first report. */
-static json_t *load_packet_rate(struct target *t)
+static json_t *load_packet_rate(struct survey_target *t)
 {
     int64_t now_ms = clock_mono_ms(), packets = t->last.srvr.received - t->received;
     json_t *rate = t->received >= 0 && packets >= 0 && now_ms > t->received_ms
@@ -101,7 +101,7 @@ void load_add_to_report(json_t *report, const struct status_rows *rows)
     const char *key;
 
     for (size_t i = 0; i < rows->len; i++) {
-        struct target *t = rows->items[i].target;
+        struct survey_target *t = rows->items[i].target;
         json_t *server = json_array_get(json_object_get(report, "servers"), i);
         const char *gap = NULL;
         json_t *doc = t && t->load ? load_parse(t->load, &gap) : NULL, *total = doc ? json_object() : json_null();

@@ -26,7 +26,10 @@ static bool probe_await(int fd, short events, int64_t until_ms)
 
 static int probe_wait(const struct exchange *x, short events)
 {
-    return probe_await(x->fd, events, x->until_ms) ? 0 : failure_set(x->err, RC_IO, "no response in time");
+    if (probe_await(x->fd, events, x->until_ms))
+        return 0;
+    return failure_set(x->err, RC_IO, "no response in time%s",
+                       events == POLLIN && !x->tls ? ": the server is stalled, or its port needs --tls-ca" : "");
 }
 
 static int probe_connect(struct exchange *x, const struct sockaddr_storage *sa)

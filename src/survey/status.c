@@ -6,7 +6,7 @@
 
 /* ---- rows ---- */
 
-static bool targets_are_one_server(const struct target *a, const struct target *b)
+static bool targets_are_one_server(const struct survey_target *a, const struct survey_target *b)
 {
     if (a == b || strcmp(a->text, b->text) == 0)
         return true;
@@ -16,7 +16,7 @@ static bool targets_are_one_server(const struct target *a, const struct target *
            a->last.srvr.role != ROLE_STANDALONE;
 }
 
-static bool rows_have(const struct status_rows *rows, const struct target *t)
+static bool rows_have(const struct status_rows *rows, const struct survey_target *t)
 {
     for (size_t i = 0; i < rows->len; i++)
         if (rows->items[i].target && targets_are_one_server(rows->items[i].target, t))
@@ -25,12 +25,12 @@ static bool rows_have(const struct status_rows *rows, const struct target *t)
 }
 
 /* A server that has told its ID is that member. Any other is taken for the member that should be at its address. */
-static struct target *target_of_member(const struct survey *s, const struct quorum_member *m)
+static struct survey_target *target_of_member(const struct surveyor *s, const struct quorum_member *m)
 {
-    struct target *best = NULL;
+    struct survey_target *best = NULL;
 
     for (size_t i = 0; i < s->targets.len; i++) {
-        struct target *t = s->targets.items[i];
+        struct survey_target *t = s->targets.items[i];
         bool matches = t->id >= 0 ? t->id == (m->sid & 0xff) : t->member == m->sid;
 
         if (matches && t->last.srvr.role != ROLE_STANDALONE && (!best || t->last.srvr.role > best->last.srvr.role))
@@ -39,7 +39,7 @@ static struct target *target_of_member(const struct survey *s, const struct quor
     return best;
 }
 
-static void rows_find(const struct survey *s, struct status_rows *rows)
+static void rows_find(const struct surveyor *s, struct status_rows *rows)
 {
     size_t members = s->members ? s->members->members_len : 0, unplaced = 0, last_unplaced = 0;
 
@@ -66,7 +66,7 @@ static enum server_role row_role(const struct status_row *row)
 /* ---- the report ---- */
 
 /* Takes the text, which may quote a server and need not be UTF-8. */
-static json_t *status_text(char *text)
+static json_t *escaped_json_string(char *text)
 {
     char *escaped = escape_line_dup(buf_str(text));
     json_t *j = json_string(escaped);
@@ -81,19 +81,19 @@ void status_note(json_t *report, const char *fmt, ...)
     va_list ap;
 
     va_start(ap, fmt);
-    json_array_append_new(json_object_get(report, "notes"), status_text(x_vasprintf(fmt, ap)));
+    json_array_append_new(json_object_get(report, "notes"), escaped_json_string(x_vasprintf(fmt, ap)));
     va_end(ap);
 }
 
-static json_t *status_number(int64_t value)
+static json_t *number_or_null(int64_t value)
 {
     return value < 0 ? json_null() : json_integer(value);
 }
 
 /* Owned; NULL: nothing is wrong. */
-static char *row_problem(const struct survey *s, const struct status_row *row)
+static char *row_problem(const struct surveyor *s, const struct status_row *row)
 {
-    const struct target *t = row->target;
+    const struct survey_target *t = row->target;
 
     if (!t)
         return x_strdup("client address unknown: the membership does not list it; add this server to --zk");
@@ -119,10 +119,10 @@ static int64_t status_lag(const struct srvr *leader, const struct srvr *server)
 
 static json_t *row_id(const struct status_row *row)
 {
-    return status_number(row->member ? row->member->sid : row_role(row) == ROLE_STANDALONE ? -1 : row->target->id);
+    return number_or_null(row->member ? row->member->sid : row_role(row) == ROLE_STANDALONE ? -1 : row->target->id);
 }
 
-static json_t *row_report(const struct survey *s, const struct status_row *row, const struct srvr *leader)
+static json_t *row_report(const struct surveyor *s, const struct status_row *row, const struct srvr *leader)
 {
     struct srvr v = row->target ? row->target->last.srvr : srvr_without_response(ROLE_UNKNOWN);
     char *problem = row_problem(s, row);
@@ -131,12 +131,12 @@ static json_t *row_report(const struct survey *s, const struct status_row *row, 
                                                       "max", v.latency_ms[2]);
 
     return json_pack("{s:o, s:o?, s:s, s:o?, s:o, s:o?, s:o, s:o, s:o, s:s?, s:o?}", "id", row_id(row), "address",
-                     row->target ? status_text(x_strdup(row->target->text)) : NULL, "role", srvr_role_name(v.role),
-                     "zxid", v.zxid < 0 ? NULL : json_sprintf("0x%" PRIx64, (uint64_t)v.zxid), "lag",
-                     status_number(status_lag(leader, &v)), "latency_ms", latency, "connections",
-                     status_number(v.connections), "outstanding", status_number(v.outstanding), "znodes",
-                     status_number(v.znodes), "version", v.version[0] ? v.version : NULL, "problem",
-                     problem ? status_text(problem) : NULL);
+                     row->target ? escaped_json_string(x_strdup(row->target->text)) : NULL, "role",
+                     srvr_role_name(v.role), "zxid", v.zxid < 0 ? NULL : json_sprintf("0x%" PRIx64, (uint64_t)v.zxid),
+                     "lag", number_or_null(status_lag(leader, &v)), "latency_ms", latency, "connections",
+                     number_or_null(v.connections), "outstanding", number_or_null(v.outstanding), "znodes",
+                     number_or_null(v.znodes), "version", v.version[0] ? v.version : NULL, "problem",
+                     problem ? escaped_json_string(problem) : NULL);
 }
 
 struct status_counts {
@@ -144,7 +144,7 @@ struct status_counts {
     const struct status_row *leader;
 };
 
-static struct status_counts status_count(const struct survey *s, const struct status_rows *rows)
+static struct status_counts status_count(const struct surveyor *s, const struct status_rows *rows)
 {
     struct status_counts n = { 0 };
 
@@ -164,7 +164,7 @@ static struct status_counts status_count(const struct survey *s, const struct st
     return n;
 }
 
-static json_t *status_verdict(const struct survey *s, const struct status_counts *n, const char **ret_health)
+static json_t *status_verdict(const struct surveyor *s, const struct status_counts *n, const char **ret_health)
 {
     *ret_health = n->writable == 0 ? "unavailable" : "degraded";
     if (n->writable == 0)
@@ -183,7 +183,7 @@ static json_t *status_verdict(const struct survey *s, const struct status_counts
     return json_sprintf("%zu of %zu servers serve clients", n->sound, n->servers);
 }
 
-json_t *status_report(const struct survey *s, struct status_rows *ret)
+json_t *status_report(const struct surveyor *s, struct status_rows *ret)
 {
     const char *health;
     json_t *servers = json_array();

@@ -8,7 +8,8 @@ enum {
     MEMBERS_REREAD_MS = 10000, /* not for every report: the survey's own requests show up as load */
 };
 
-int survey_open(const struct client_settings *settings, int32_t timeout_ms, struct survey **ret, struct failure *err)
+int surveyor_open(const struct client_settings *settings, int32_t timeout_ms, struct surveyor **ret,
+                  struct failure *err)
 {
     struct connstr given;
 
@@ -19,7 +20,7 @@ int survey_open(const struct client_settings *settings, int32_t timeout_ms, stru
         return failure_set(err, RC_INVAL, "--tls-key needs --tls-cert");
     if (connstr_parse(settings->servers, &given, err) < 0)
         return failure_set(err, RC_INVAL, "--zk: %s", err->text);
-    struct survey *s = x_calloc(1, sizeof(*s));
+    struct surveyor *s = x_calloc(1, sizeof(*s));
     s->settings = *settings;
     s->timeout_ms = timeout_ms;
     for (size_t i = 0; i < given.servers.len; i++) {
@@ -31,7 +32,7 @@ int survey_open(const struct client_settings *settings, int32_t timeout_ms, stru
                                            .key_file = (char *)settings->tls_key,
                                            .trust.path = (char *)settings->tls_ca };
     if ((settings->tls_ca || settings->tls_cert) && tls_context_new(&s->tls_options, &s->tls, err) < 0) {
-        survey_close(s);
+        surveyor_close(s);
         return RC_INVAL;
     }
     *ret = s;
@@ -41,8 +42,8 @@ int survey_open(const struct client_settings *settings, int32_t timeout_ms, stru
 /* ---- steps ---- */
 
 struct survey_job {
-    void (*step)(struct target *t);
-    struct target *target;
+    void (*step)(struct survey_target *t);
+    struct survey_target *target;
     pthread_t thread;
     bool started;
 };
@@ -56,7 +57,7 @@ static void *survey_job_main(void *data)
 }
 
 /* Runs the step for all targets at once. */
-static void survey_each(const struct survey *s, void (*step)(struct target *t))
+static void survey_each(const struct surveyor *s, void (*step)(struct survey_target *t))
 {
     struct survey_job *jobs = x_calloc(s->targets.len, sizeof(*jobs));
 
@@ -73,11 +74,11 @@ static void survey_each(const struct survey *s, void (*step)(struct target *t))
     free(jobs);
 }
 
-void survey_close(struct survey *s)
+void surveyor_close(struct surveyor *s)
 {
     survey_each(s, target_end_session);
     for (size_t i = 0; i < s->targets.len; i++)
-        target_free(s->targets.items[i]);
+        target_release(s->targets.items[i]);
     VEC_DONE(&s->targets);
     quorum_config_unref(s->members);
     tls_context_free(s->tls);
@@ -86,7 +87,7 @@ void survey_close(struct survey *s)
 
 /* ---- the membership ---- */
 
-static void survey_take_members(struct survey *s, const struct quoll_result *res)
+static void survey_take_members(struct surveyor *s, const struct quoll_result *res)
 {
     const struct quorum_options any = { .multi_address = true };
     struct quorum_config *members;
@@ -104,10 +105,11 @@ static void survey_take_members(struct survey *s, const struct quoll_result *res
     }
 }
 
-static void survey_add_target(struct survey *s, const struct quorum_member *m, const char *host, int port, bool assumed)
+static void survey_add_target(struct surveyor *s, const struct quorum_member *m, const char *host, int port,
+                              bool assumed)
 {
     for (size_t i = 0; i < s->targets.len; i++) {
-        struct target *t = s->targets.items[i];
+        struct survey_target *t = s->targets.items[i];
 
         if (t->name.port == port && strcasecmp(t->name.host, host) == 0) {
             t->member = m->sid;
@@ -116,7 +118,7 @@ static void survey_add_target(struct survey *s, const struct quorum_member *m, c
     }
     if (s->targets.len == TARGETS_MAX)
         return;
-    struct target *t = target_new(s, host, port);
+    struct survey_target *t = target_new(s, host, port);
     t->member = m->sid;
     t->assumed = assumed;
     VEC_PUSH(&s->targets, t);
@@ -138,7 +140,7 @@ static bool member_shares_host(const struct quorum_config *all, const struct quo
 }
 
 /* Servers on different hosts usually have the same client port. */
-static void survey_assume_ports(struct survey *s, const struct quorum_member *m)
+static void survey_assume_ports(struct surveyor *s, const struct quorum_member *m)
 {
     const char *host = member_client_host(m, m->client_host);
     bool named = false;
@@ -153,7 +155,7 @@ static void survey_assume_ports(struct survey *s, const struct quorum_member *m)
         survey_add_target(s, m, host, s->targets.items[i]->name.port, true);
 }
 
-static void survey_find_member(struct survey *s, const struct quorum_member *m)
+static void survey_find_member(struct surveyor *s, const struct quorum_member *m)
 {
     for (size_t i = 0; i < s->targets.len; i++)
         if (s->targets.items[i]->id == (m->sid & 0xff) && target_serves(s->targets.items[i]))
@@ -169,22 +171,22 @@ static void survey_find_member(struct survey *s, const struct quorum_member *m)
 }
 
 /* Forgets the addresses of members that have left. */
-static void survey_drop_former(struct survey *s)
+static void survey_drop_former(struct surveyor *s)
 {
     size_t kept = 0;
 
     for (size_t i = 0; i < s->targets.len; i++) {
-        struct target *t = s->targets.items[i];
+        struct survey_target *t = s->targets.items[i];
 
         if (t->given || quorum_config_member(s->members, t->member))
             s->targets.items[kept++] = t;
         else
-            target_free(t);
+            target_release(t);
     }
     s->targets.len = kept;
 }
 
-static json_t *survey_run(struct survey *s, bool with_load)
+static json_t *survey_run(struct surveyor *s, bool with_load)
 {
     struct status_rows rows = { 0 };
 
@@ -216,12 +218,12 @@ static json_t *survey_run(struct survey *s, bool with_load)
     return report;
 }
 
-json_t *survey_status(struct survey *s)
+json_t *survey_status(struct surveyor *s)
 {
     return survey_run(s, false);
 }
 
-json_t *survey_top(struct survey *s)
+json_t *survey_top(struct surveyor *s)
 {
     return survey_run(s, true);
 }

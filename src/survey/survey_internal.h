@@ -9,8 +9,8 @@
 #include "zab/quorum.h"
 
 /* An address at which a server may be. During a step of the survey, each target has its own thread. */
-struct target {
-    const struct survey *survey;
+struct survey_target {
+    const struct surveyor *survey;
     struct net_name name;
     char *text;     /* "host:port" */
     int64_t member; /* the member whose address this should be; -1: not known */
@@ -32,13 +32,13 @@ struct target {
     struct quoll_result *load;       /* the same */
 };
 
-struct survey {
+struct surveyor {
     struct client_settings settings;
     int32_t timeout_ms;
     struct tls_options tls_options;
     struct tls_context *tls;
-    struct VEC(struct target *) targets; /* those of the connect string first */
-    struct quorum_config *members;       /* the last known; NULL: none */
+    struct VEC(struct survey_target *) targets; /* those of the connect string first */
+    struct quorum_config *members;              /* the last known; NULL: none */
     struct failure members_problem;
     int64_t members_due_ms; /* when to read them again */
     bool wants_members, wants_load;
@@ -46,12 +46,12 @@ struct survey {
 };
 
 /* target.c: the steps block. */
-struct target *target_new(const struct survey *s, const char *host, int port);
-void target_free(struct target *t);
-void target_visit(struct target *t);   /* probes, has a session, and reads the membership */
-void target_measure(struct target *t); /* after all visits: probes again if needed, and reads the load */
-void target_end_session(struct target *t);
-static inline bool target_serves(const struct target *t)
+struct survey_target *target_new(const struct surveyor *s, const char *host, int port);
+void target_release(struct survey_target *t);
+void target_visit(struct survey_target *t);   /* probes, has a session, and reads the membership */
+void target_measure(struct survey_target *t); /* after all visits: probes again if needed, and reads the load */
+void target_end_session(struct survey_target *t);
+static inline bool target_serves(const struct survey_target *t)
 {
     return t->last.srvr.role >= ROLE_READ_ONLY;
 }
@@ -59,11 +59,11 @@ static inline bool target_serves(const struct target *t)
 /* A line of the report. */
 struct status_row {
     const struct quorum_member *member; /* NULL: a server of the connect string that is no known member */
-    struct target *target;              /* NULL: a member without a known client address */
+    struct survey_target *target;       /* NULL: a member without a known client address */
 };
 struct status_rows VEC(struct status_row);
 /* status.c. The rows correspond to the report's "servers", and are the caller's: VEC_DONE. */
-json_t *status_report(const struct survey *s, struct status_rows *ret);
+json_t *status_report(const struct surveyor *s, struct status_rows *ret);
 void status_note(json_t *report, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* load.c: adds the rates, paths and clients to a report. */
 void load_add_to_report(json_t *report, const struct status_rows *rows);

@@ -4,9 +4,9 @@
 
 enum { RESPONSE_BYTES_MAX = 4 << 20 };
 
-struct target *target_new(const struct survey *s, const char *host, int port)
+struct survey_target *target_new(const struct surveyor *s, const char *host, int port)
 {
-    struct target *t = x_calloc(1, sizeof(*t));
+    struct survey_target *t = x_calloc(1, sizeof(*t));
 
     t->survey = s;
     t->name = (struct net_name){ x_strdup(host), (uint16_t)port };
@@ -16,7 +16,7 @@ struct target *target_new(const struct survey *s, const char *host, int port)
     return t;
 }
 
-void target_end_session(struct target *t)
+void target_end_session(struct survey_target *t)
 {
     if (t->client && target_serves(t) && quoll_client_state(t->client) == QUOLL_STATE_CONNECTED)
         quoll_close(t->client, NULL, NULL);
@@ -25,7 +25,7 @@ void target_end_session(struct target *t)
     t->client = NULL;
 }
 
-void target_free(struct target *t)
+void target_release(struct survey_target *t)
 {
     target_end_session(t);
     pthread_mutex_destroy(&t->mutex);
@@ -38,16 +38,16 @@ void target_free(struct target *t)
 
 static void target_on_log(quoll_client *c, const char *text, void *data)
 {
-    struct target *t = data;
+    struct survey_target *t = data;
 
     pthread_mutex_lock(&t->mutex);
     failure_set(&t->client_log, 0, "%s", text);
     pthread_mutex_unlock(&t->mutex);
 }
 
-static void target_open_session(struct target *t)
+static void target_open_session(struct survey_target *t)
 {
-    const struct survey *s = t->survey;
+    const struct surveyor *s = t->survey;
     struct client_settings settings = s->settings;
     struct quoll_options opt = { .operation_timeout_ms = s->timeout_ms,
                                  .read_only = t->last.srvr.role == ROLE_READ_ONLY,
@@ -74,7 +74,7 @@ static void target_open_session(struct target *t)
 }
 
 /* A session that has moved to another address of the name still has the ID of its first server. */
-static bool target_has_session(const struct target *t)
+static bool target_has_session(const struct survey_target *t)
 {
     enum quoll_state state = t->client ? quoll_client_state(t->client) : QUOLL_STATE_CLOSED;
 
@@ -82,7 +82,7 @@ static bool target_has_session(const struct target *t)
            strcmp(t->connected, quoll_server(t->client)) == 0;
 }
 
-static void target_probe(struct target *t)
+static void target_probe(struct survey_target *t)
 {
     const struct probe p = { t->name, target_has_session(t) ? t->connected : NULL, t->survey->tls,
                              t->survey->timeout_ms };
@@ -90,7 +90,7 @@ static void target_probe(struct target *t)
     probe_server(&p, &t->last);
 }
 
-static struct quoll_result *target_read(const struct target *t, const char *path)
+static struct quoll_result *target_read(const struct survey_target *t, const char *path)
 {
     struct quoll_result *res;
 
@@ -99,7 +99,7 @@ static struct quoll_result *target_read(const struct target *t, const char *path
     return res;
 }
 
-void target_visit(struct target *t)
+void target_visit(struct survey_target *t)
 {
     if (t->visited)
         return;
@@ -117,7 +117,7 @@ void target_visit(struct target *t)
         t->membership = target_read(t, "/zookeeper/config");
 }
 
-void target_measure(struct target *t)
+void target_measure(struct survey_target *t)
 {
     quoll_result_free(t->load);
     t->load = NULL;

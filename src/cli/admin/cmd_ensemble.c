@@ -82,21 +82,21 @@ static int64_t find_leader(void)
 {
     enum { LEADER_WAIT_MS = 1000 };
     const struct client_settings settings = zk_settings();
-    struct survey *survey;
+    struct surveyor *survey;
     struct failure err;
 
-    if (survey_open(&settings, (int32_t)MIN(zk_timeout_ms, (int64_t)LEADER_WAIT_MS), &survey, &err) < 0)
+    if (surveyor_open(&settings, (int32_t)MIN(zk_timeout_ms, (int64_t)LEADER_WAIT_MS), &survey, &err) < 0)
         return -1;
     json_t *report = survey_status(survey);
     const json_t *id = json_object_get(report, "leader");
     int64_t leader = json_is_integer(id) ? json_integer_value(id) : -1;
     json_decref(report);
-    survey_close(survey);
+    surveyor_close(survey);
     return leader;
 }
 
 /* Scripts parse the table, so this line goes to stdout only on a terminal. */
-static void show_leader(int64_t leader)
+static void show_ensemble_leader(int64_t leader)
 {
     FILE *to = isatty(STDOUT_FILENO) ? stdout : stderr;
 
@@ -138,7 +138,7 @@ static void show_members(const char *text, int format, bool changed)
         wr_printf(&table, "version %s\n", version);
         print_stored_data(buf_of(table.p, table.n));
         if (!changed)
-            show_leader(leader);
+            show_ensemble_leader(leader);
     }
     wr_done(&table);
     str_split_free(lines);

@@ -22,13 +22,13 @@ static int status_run(int argc, char **argv)
     static const char *const formats[] = { "table", "json", NULL };
     int format = output_format(output, formats);
     const struct client_settings settings = zk_settings();
-    struct survey *survey;
+    struct surveyor *survey;
     struct failure err;
     struct wr text = wr_init(0);
 
     if (format < 0)
         return EXIT_USAGE;
-    if (survey_open(&settings, (int32_t)zk_timeout_ms, &survey, &err) < 0)
+    if (surveyor_open(&settings, (int32_t)zk_timeout_ms, &survey, &err) < 0)
         return complain(EXIT_USAGE, "%s", err.text);
     json_t *report = survey_status(survey);
     int code = status_exit_code(report);
@@ -40,7 +40,7 @@ static int status_run(int argc, char **argv)
     }
     wr_done(&text);
     json_decref(report);
-    survey_close(survey);
+    surveyor_close(survey);
     return code;
 }
 

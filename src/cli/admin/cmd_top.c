@@ -38,7 +38,7 @@ struct top {
     uv_work_t work;
     uv_poll_t keys;
     uv_signal_t signals[ARRAY_LEN(top_signals)];
-    struct survey *survey;
+    struct surveyor *survey;
     json_t *report, *next; /* next belongs to the pool */
     const char *sort_key;
     struct screen screen;
@@ -210,11 +210,11 @@ static int top_run(int argc, char **argv)
     if (count < 0)
         count = 1;
     int64_t timeout_ms = t.live ? MIN(zk_timeout_ms, (int64_t)SERVER_WAIT_MS) : zk_timeout_ms;
-    if (survey_open(&settings, (int32_t)timeout_ms, &t.survey, &err) < 0)
+    if (surveyor_open(&settings, (int32_t)timeout_ms, &t.survey, &err) < 0)
         return complain(EXIT_USAGE, "%s", err.text);
     top_loop(&t);
     json_decref(t.report);
-    survey_close(t.survey);
+    surveyor_close(t.survey);
     return t.code;
 }
 

@@ -65,12 +65,13 @@ static size_t screen_fit(const uint8_t *line, size_t len, int columns)
 
     while (at < len) {
         uint32_t c = '?';
-        int bytes = utf8_next(line + at, (int32_t)(len - at), &c), width = wcwidth((wchar_t)c);
+        size_t bytes = utf8_decode(line + at, len - at, &c);
+        int width = wcwidth((wchar_t)c);
 
         columns -= width < 0 ? 1 : width;
         if (columns < 0)
             break;
-        at += (size_t)MAX(bytes, 1);
+        at += MAX(bytes, (size_t)1);
     }
     return at;
 }

@@ -11,16 +11,17 @@
 
 #include "client/settings.h"
 
-struct survey;
+struct surveyor;
 
 /* Contacts no server yet. What the settings point to must outlive the survey. timeout_ms limits each exchange with a
  * server; all servers are queried at once. RC_INVAL: the settings cannot be used. */
-int survey_open(const struct client_settings *settings, int32_t timeout_ms, struct survey **ret, struct failure *err);
-void survey_close(struct survey *s);
+int surveyor_open(const struct client_settings *settings, int32_t timeout_ms, struct surveyor **ret,
+                  struct failure *err);
+void surveyor_close(struct surveyor *s);
 
 /* Both return a new report. Sessions stay open for the next call. */
-json_t *survey_status(struct survey *s);
-json_t *survey_top(struct survey *s); /* the status, and the busiest paths and clients, sorted by "requests" */
+json_t *survey_status(struct surveyor *s);
+json_t *survey_top(struct surveyor *s); /* the status, and the busiest paths and clients, sorted by "requests" */
 
 /* What the paths and clients of a report can be sorted by; ended by NULL. "requests" is reads plus writes. */
 extern const char *const survey_sort_keys[];
