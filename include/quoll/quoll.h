@@ -351,6 +351,31 @@ struct quoll_resolve_options {
 QUOLL_API int quoll_resolve_sync(quoll_client *c, const char *name, const struct quoll_resolve_options *opt,
                                  struct quoll_result **ret);
 
+/* ---- following a Service ---- */
+
+typedef struct quoll_service quoll_service;
+
+/* Follows the addresses that quoll_resolve_sync would give, and returns at once. opt may be NULL. A result is
+ * delivered when the addresses are first known, and whenever they differ from the last result; changes in quick
+ * succession may be delivered as one. Its err is:
+ *   0              addresses has the whole list. It is empty if no endpoint is ready.
+ *   QUOLL_NO_NODE  there is no such Service or port. Following continues.
+ *   QUOLL_NO_AUTH  this client may not read the Service. It tries again every minute.
+ *   other          the client has ended: QUOLL_CLOSING, _AUTH_FAILED or _SESSION_EXPIRED. This is the last result.
+ * While ZooKeeper is unreachable or the registry is incomplete, the last result stands: neither an empty list nor
+ * QUOLL_NO_NODE is delivered. Following survives reconnects and new sessions.
+ * on_change runs on the client's thread or loop. With NULL, use quoll_service_wait; that needs a client with its own
+ * thread. QUOLL_BAD_ARGUMENTS: the name or the registry is invalid. */
+QUOLL_API int quoll_service_open(quoll_client *c, const char *name, const struct quoll_resolve_options *opt,
+                                 quoll_done_fn on_change, void *data, quoll_service **ret);
+/* Waits for a result that it has not returned yet, and returns its err; of several, it returns the latest.
+ * QUOLL_OPERATION_TIMEOUT: none within timeout_ms (-1: no limit). *ret is always set; free it with
+ * quoll_result_free. Never call it from a callback. */
+QUOLL_API int quoll_service_wait(quoll_service *service, int32_t timeout_ms, struct quoll_result **ret);
+/* on_change is not called after the return: a call in progress on another thread is waited for. A waiting thread gets
+ * QUOLL_CLOSING. Close it before its client, at any time after, or from on_change. NULL is fine. */
+QUOLL_API void quoll_service_close(quoll_service *service);
+
 /* ---- locks ---- */
 
 /* Excludes `quoll lock`, and the locks of Curator, kazoo and go-zookeeper at the same path

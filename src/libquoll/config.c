@@ -1,15 +1,14 @@
 /* config.c - follows a configuration on a client with its own thread, for those who wait on another one.
  *
- * Threading  All that is read belongs to the client's thread. Other threads see `news`.
+ * Threading  All that is read belongs to the client's thread. Other threads see the mailbox.
  * Ownership  Each side has a reference: the caller until quoll_config_close, the client's thread until it has stopped. So
  *            has each thread in quoll_config_wait. */
 #include <stdatomic.h>
 #include <uv.h>
 
-#include "base/clock.h"
 #include "client/inside.h"
 #include "recipes/followed.h"
-#include "result.h"
+#include "mailbox.h"
 
 struct quoll_config {
     quoll_client *client;
@@ -26,34 +25,19 @@ struct quoll_config {
     struct values seen;
     bool told; /* the caller knows of `seen`, and of nothing since */
 
-    uv_mutex_t mutex;
-    uv_cond_t changed;
-    struct quoll_result *news; /* NULL: all was given to the caller */
-    int end;                   /* not 0: why there will be no news */
+    struct mailbox mailbox;
 };
 
 static void config_unref(quoll_config *f)
 {
     if (atomic_fetch_sub(&f->references, 1) > 1)
         return;
-    uv_cond_destroy(&f->changed);
-    uv_mutex_destroy(&f->mutex);
-    quoll_result_free(f->news);
+    mailbox_done(&f->mailbox);
     free(f->root);
     free(f);
 }
 
 /* ---- on the client's thread ---- */
-
-static void config_tell(quoll_config *f, struct quoll_result *news, int end)
-{
-    uv_mutex_lock(&f->mutex);
-    quoll_result_free(f->news);
-    f->news = news;
-    f->end = end;
-    uv_cond_broadcast(&f->changed);
-    uv_mutex_unlock(&f->mutex);
-}
 
 static struct quoll_result *result_of_values(const struct values *l)
 {
@@ -85,7 +69,7 @@ static void config_take(quoll_config *f)
     values_done(&f->seen);
     f->seen = now;
     if (!f->told || differences > 0)
-        config_tell(f, result_of_values(&now), 0);
+        mailbox_put(&f->mailbox, result_of_values(&now), 0);
     f->told = true;
 }
 
@@ -126,7 +110,7 @@ static void config_on_read(int err, const char *path, void *data)
     if (err == 0) {
         config_take(f);
     } else if (!is_about_connection(f->client, err)) {
-        config_tell(f, result_copy(&(struct quoll_result){ .err = err, .zxid = -1 }), 0);
+        mailbox_put(&f->mailbox, result_copy(&(struct quoll_result){ .err = err, .zxid = -1 }), 0);
         f->told = false;
     }
     if (f->again || err == QUOLL_OPERATION_TIMEOUT)
@@ -149,7 +133,7 @@ static void config_on_client(struct state_listener *listener, enum quoll_state s
     quoll_config *f = CONTAINER_OF(listener, quoll_config, listener);
 
     if (client_is_over(f->client))
-        config_tell(f, NULL, client_end_error(state));
+        mailbox_put(&f->mailbox, NULL, client_end_error(state));
     else
         followed_on_state(&f->trees, state);
 }
@@ -170,7 +154,7 @@ static void config_begin(void *data)
     f->listener = (struct state_listener){ .fn = config_on_client, .gone = config_on_gone };
     client_listen(f->client, &f->listener);
     if (client_is_over(f->client)) /* which nobody will tell us any more */
-        config_tell(f, NULL, client_end_error(quoll_client_state(f->client)));
+        mailbox_put(&f->mailbox, NULL, client_end_error(quoll_client_state(f->client)));
     else
         config_follow(f);
 }
@@ -180,7 +164,7 @@ static void config_leave(void *data)
     quoll_config *f = data;
 
     f->left = true;
-    config_tell(f, NULL, QUOLL_CLOSING); /* to those who still wait */
+    mailbox_put(&f->mailbox, NULL, QUOLL_CLOSING); /* to those who still wait */
     if (!f->reads)
         config_stop(f);
     config_unref(f);
@@ -201,8 +185,7 @@ int config_open(quoll_client *c, const char *root, bool may_be_missing, quoll_co
     f->root = x_strdup(root);
     f->may_be_missing = may_be_missing;
     f->references = 2;
-    uv_mutex_init(&f->mutex);
-    uv_cond_init(&f->changed);
+    mailbox_init(&f->mailbox);
     err = client_call(c, config_begin, f);
     if (err == 0) {
         *ret = f;
@@ -220,23 +203,9 @@ int quoll_config_open(quoll_client *c, const char *root, quoll_config **ret)
 
 int quoll_config_wait(quoll_config *f, int32_t timeout_ms, struct quoll_result **ret)
 {
-    int64_t until = timeout_ms < 0 ? INT64_MAX : clock_mono_ms() + timeout_ms;
-
     atomic_fetch_add(&f->references, 1); /* another thread may close it meanwhile */
-    uv_mutex_lock(&f->mutex);
-    for (int64_t left; !f->news && f->end == 0 && (left = until - clock_mono_ms()) > 0;)
-        (void)uv_cond_timedwait(&f->changed, &f->mutex, (uint64_t)MIN(left, 3600000) * 1000000);
-    struct quoll_result *res = f->news;
-    int err = res ? res->err : f->end ? f->end : QUOLL_OPERATION_TIMEOUT;
-    f->news = NULL;
-    uv_mutex_unlock(&f->mutex);
+    int err = mailbox_wait(&f->mailbox, timeout_ms, ret);
     config_unref(f);
-    if (!res)
-        res = result_copy(&(struct quoll_result){ .err = err, .zxid = -1 });
-    if (ret)
-        *ret = res;
-    else
-        quoll_result_free(res);
     return err;
 }
 

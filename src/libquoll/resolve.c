@@ -93,7 +93,7 @@ static int read_services(quoll_client *c, const char *registry, char *const *ser
     return err;
 }
 
-static struct quoll_result *result_of(const struct resolve_result *found)
+struct quoll_result *result_of_addresses(const struct resolve_result *found)
 {
     const char *external_name = found->entry->svc->external_name;
     size_t n = external_name[0] ? 1 : found->count;
@@ -117,7 +117,7 @@ static struct quoll_result *result_of(const struct resolve_result *found)
     return res;
 }
 
-static struct quoll_result *result_of_error(int err)
+struct quoll_result *result_of_error(int err)
 {
     return result_copy(&(struct quoll_result){ .err = err, .zxid = -1 });
 }
@@ -138,7 +138,7 @@ static struct quoll_result *look_up(quoll_client *c, const struct resolve_query 
     } else if (resolve(t, q, &found, NULL) < 0) { /* its name was fine */
         res = result_of_error(table_complete(t) ? QUOLL_NO_NODE : QUOLL_OPERATION_TIMEOUT);
     } else {
-        res = result_of(&found);
+        res = result_of_addresses(&found);
         resolve_done(&found);
     }
     table_free(t);

@@ -8,6 +8,9 @@
 
 /* A copy with all that it points to, but without ACLs. quoll_result_free frees it. */
 struct quoll_result *result_copy(const struct quoll_result *res);
+struct quoll_result *result_of_error(int err);
+struct resolve_result;
+struct quoll_result *result_of_addresses(const struct resolve_result *found);
 
 /* Lets one thread wait until another has finished something. */
 struct latch {

@@ -20,6 +20,8 @@ import weakref
 
 import cffi
 
+from .services import Service, follow  # noqa: F401  pylint: disable=unused-import
+
 ffi = cffi.FFI()
 ffi.cdef(pathlib.Path(__file__).with_name("quoll.cdef").read_text(encoding="utf-8"))
 lib = ffi.dlopen("libquoll.so.0")
@@ -61,11 +63,11 @@ ANSWER_S = 10  # the longest wait for ZooKeeper of a lock that waits for nobody 
 Address = collections.namedtuple("Address", "host port name protocol")
 
 
-def _text(p):
+def _text(p: typing.Any) -> str:
     return ffi.string(p).decode()
 
 
-def _check(code, what):
+def _check(code: int, what: str) -> None:
     if code:
         raise _ERRORS.get(code, Error)(code, what)
 
@@ -105,7 +107,7 @@ def _field(value: typing.Any) -> typing.Any:
     return ffi.NULL if value is None else ffi.new("char[]", _c_string(value)) if isinstance(value, str) else value
 
 
-def _struct(kind, **fields):
+def _struct(kind: str, **fields: typing.Any) -> tuple[typing.Any, list[typing.Any]]:
     """A struct of options, and the texts that it points to, which have to live as long."""
     texts = [_field(v) for v in fields.values()]
     return ffi.new(f"struct {kind} *", {"size": ffi.sizeof(f"struct {kind}"), **dict(zip(fields, texts))}), texts
@@ -114,6 +116,11 @@ def _struct(kind, **fields):
 def _stat(res):
     """With the fields of struct quoll_stat; None: the server did not say."""
     return types.SimpleNamespace(**{name: getattr(res.stat, name) for name, _ in ffi.typeof("struct quoll_stat").fields}) if res.stat else None
+
+
+def _addresses(res: typing.Any) -> list[Address]:
+    found = (res.addresses[i] for i in range(res.address_count))
+    return [Address(_text(a.host), a.port, _text(a.port_name), _text(a.protocol)) for a in found]
 
 
 def _close_client(client: typing.Any, _fields: list[typing.Any]) -> None:
@@ -127,7 +134,8 @@ class Client:
     can be given by name: session_timeout_ms=30000, tls_ca="/etc/zk/ca.pem".
     """
 
-    def __init__(self, servers=None, auth=None, timeout=10, **options):
+    def __init__(self, servers: typing.Optional[str] = None, auth: typing.Optional[str] = None, timeout: float = 10,
+                 **options: typing.Any) -> None:
         servers = servers or os.environ.get("QUOLL_ZK") or "127.0.0.1:2181"
         # The library calls on_state and on_log until it is closed, so `fields` has to live that long.
         opt, fields = _struct("quoll_options", servers=servers, operation_timeout_ms=_ms(timeout), **options)
@@ -205,9 +213,7 @@ class Client:
     def resolve(self, name, **options):
         """As quoll.resolve."""
         opt, _texts = _struct("quoll_resolve_options", **options)
-        res = self._call(lib.quoll_resolve_sync, _c_string(name), opt)
-        found = (res.addresses[i] for i in range(res.address_count))
-        return [Address(_text(a.host), a.port, _text(a.port_name), _text(a.protocol)) for a in found]
+        return _addresses(self._call(lib.quoll_resolve_sync, _c_string(name), opt))
 
 
 def op(kind, path, value=b"", version=-1):
