@@ -1,5 +1,5 @@
-# Of quoll-sync.service. All names: quoll sync --help
+# Settings of quoll-sync.service. The keys are the flags of 'quoll sync --help'.
 zk: 127.0.0.1:2181
 http-listen: 127.0.0.1:8081
-# The cluster; the user quoll has to be able to read the file.
+# The cluster to sync. The user quoll must be able to read this file.
 #kubeconfig: /etc/quoll/kubeconfig

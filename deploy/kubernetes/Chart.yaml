@@ -1,4 +1,4 @@
 apiVersion: v2
 name: quoll
-description: An ensemble of Quoll, which serves clients of ZooKeeper
+description: A ZooKeeper-compatible ensemble of Quoll servers
 version: 0.1.0

@@ -32,7 +32,7 @@ int main(int argc, char **argv)
             fflush(stdout);
             while (quoll_lock_valid_ms(lock) > 0)
                 usleep(100000); /* a step of the leader's work */
-            puts("leads no more");
+            puts("leadership lost");
             fflush(stdout);
         }
         quoll_lock_close(lock);

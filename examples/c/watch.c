@@ -29,7 +29,7 @@ static void on_synced(quoll_cache *cache, void *data)
 
 static void on_stale(quoll_cache *cache, void *data)
 {
-    puts("-- connection lost; the copy stands");
+    puts("-- connection lost; keeping the cached copy");
 }
 
 static void on_log(quoll_client *client, const char *text, void *data)

@@ -26,7 +26,7 @@ static int listen_at(const char *text)
     if (colon && (size_t)(colon - text) < sizeof(address))
         memcpy(address, text, (size_t)(colon - text));
     if (inet_pton(AF_INET, address, &at.sin_addr) != 1) {
-        fprintf(stderr, "backends: %s is not ADDRESS:PORT\n", text);
+        fprintf(stderr, "backends: invalid address %s: expected ADDRESS:PORT\n", text);
         exit(2);
     }
     at.sin_port = htons((uint16_t)atoi(colon + 1));
@@ -34,7 +34,7 @@ static int listen_at(const char *text)
     if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
         bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0 && listen(fd, 128) == 0)
         return fd;
-    fprintf(stderr, "backends: %s: %s; this endpoint of cart.shop does not run\n", text, strerror(errno));
+    fprintf(stderr, "backends: cannot listen on %s: %s; skipping this endpoint of cart.shop\n", text, strerror(errno));
     if (fd >= 0)
         close(fd);
     return -1;
@@ -46,7 +46,8 @@ static void answer(int client, const char *at)
     char request[4096], body[256], reply[512];
     ssize_t got = recv(client, request, sizeof(request), 0);
     int n =
-        snprintf(body, sizeof(body), "Hello from cart, at %s. 'kill %d' ends me; then ask again.\n", at, (int)getpid());
+        snprintf(body, sizeof(body), "Hello from cart, at %s. Run 'kill %d' to stop this backend, then try again.\n",
+                 at, (int)getpid());
 
     n = snprintf(reply, sizeof(reply),
                  "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", n,

@@ -99,9 +99,10 @@ static void client_on_certificates(void *ctx, const char *text)
 static int client_read_certificates(quoll_client *c, const struct quoll_options *opt, struct failure *err)
 {
     if (!opt->tls_ca && !opt->tls_cert)
-        return opt->tls_key ? failure_set(err, QUOLL_BAD_ARGUMENTS,
-                                          "TLS key without a certificate: %s; set tls-cert too", opt->tls_key)
-                            : 0;
+        return opt->tls_key
+                   ? failure_set(err, QUOLL_BAD_ARGUMENTS,
+                                 "TLS key without a certificate: %s; set --tls-cert (tls_cert) too", opt->tls_key)
+                   : 0;
     c->tls_options = (struct tls_options){ .key.path = x_strdup(opt->tls_cert),
                                            .key_file = x_strdup(opt->tls_key),
                                            .trust.path = x_strdup(opt->tls_ca),

@@ -381,7 +381,7 @@ static size_t take_frame(struct client_session *s, const uint8_t *p, size_t avai
         return 0;
     }
     if (s->phase == PHASE_HANDSHAKE && n > HANDSHAKE_MAX) {
-        session_drop(s, p[0] == 0x15 && p[1] == 3 ? "the port requires TLS; set tls-ca"
+        session_drop(s, p[0] == 0x15 && p[1] == 3 ? "the port requires TLS; set --tls-ca (tls_ca)"
                                                   : "not a ZooKeeper server; check the port");
         return 0;
     }

@@ -147,7 +147,7 @@ int daemon_start_server(struct daemon *d)
     if (cfg->listen_count == 0 && server_port(st.server, 0) >= 0)
         VEC_PUSH(&d->listening, x_asprintf("ZooKeeper clients   port %d", server_port(st.server, 0)));
     if (server_secure_port(st.server) >= 0)
-        VEC_PUSH(&d->listening, x_asprintf("ZooKeeper clients   port %d, by TLS", server_secure_port(st.server)));
+        VEC_PUSH(&d->listening, x_asprintf("ZooKeeper clients   port %d (TLS)", server_secure_port(st.server)));
     for (size_t i = 0; i < cfg->listen_count; i++) {
         char *at = daemon_bound_address(cfg->listen[i], server_port(st.server, i));
         VEC_PUSH(&d->listening, x_asprintf("ZooKeeper clients   %s", at));

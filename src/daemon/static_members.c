@@ -41,7 +41,7 @@ static int add_entry(struct server_config *cfg, const char *entry, struct failur
         colons += *p == ':';
     if ((colons != 0 && colons != 2) || strpbrk(entry, ";| ") || (!bracket && strstr(entry, "::")))
         return failure_set(err, RC_INVAL,
-                           "invalid entry '%s': expected HOST or HOST:PEERPORT:ELECTIONPORT, such as "
+                           "invalid entry '%s': expected HOST or HOST:QUORUM_PORT:ELECTION_PORT, such as "
                            "zk1:2888:3888 or [fd00::1]. Set the client port with --client-listen",
                            entry);
     if (cfg->member_lines.len == ENTRIES_MAX)

@@ -276,7 +276,7 @@ static void take_nearly_known(struct manifest_reading *r, json_t *json, const st
                               const char *api)
 {
     char *key = object_key(k->as, json);
-    char *text = x_asprintf("there is no %s in %s, but a %s in %s", kind, api, k->kind, k->api[0]);
+    char *text = x_asprintf("unknown kind %s in %s; did you mean %s in %s?", kind, api, k->kind, k->api[0]);
 
     report_path(r, *api ? "kind" : "apiVersion", *api ? text : "missing");
     if (strcasecmp(kind, k->kind) == 0)

@@ -201,7 +201,7 @@ static json_t *alias(struct builder *b, const yaml_event_t *ev, uint32_t depth, 
     b->bytes += a->bytes;
     if (a->nodes > b->budget->nodes || a->bytes > b->budget->bytes || depth + a->depth > YAML_DEPTH_MAX)
         return yaml_fail(b, ev->start_mark,
-                         x_asprintf("aliases expand to too much: the limits of a file are %d values, %u MiB and %d "
+                         x_asprintf("alias expansion too large: the limits of a file are %d values, %u MiB and %d "
                                     "levels; use fewer aliases or split the file",
                                     YAML_ALIAS_NODES_MAX, YAML_ALIAS_BYTES_MAX >> 20, YAML_DEPTH_MAX));
     b->budget->nodes -= a->nodes;

@@ -26,7 +26,7 @@ static void uuid_new(char text[CONTENDER_UUID_LEN + 1])
     size_t n = 0;
 
     if (getrandom(b, sizeof(b), 0) != (ssize_t)sizeof(b))
-        ASSERT(!"no random numbers");
+        ASSERT(!"cannot get random numbers");
     b[6] = (uint8_t)((b[6] & 0x0f) | 0x40); /* RFC 9562, version 4 */
     b[8] = (uint8_t)((b[8] & 0x3f) | 0x80);
     for (size_t i = 0; i < sizeof(b); i++)

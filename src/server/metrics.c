@@ -15,7 +15,7 @@ static const struct {
 #define X(id, name, help) [CTR_##id] = { name, help },
     COUNTERS(X)
 #undef X
-#define X(id, name) [CTR_OP_##id] = { name, "Requests of this kind from clients" },
+#define X(id, name) [CTR_OP_##id] = { name, "Client requests of this type" },
         OP_COUNTERS(X)
 #undef X
 };

@@ -44,31 +44,31 @@
     X(WHO_AM_I, "op_count_who_am_i")
 
 /* X(ID, name, help): only ever grow, but for a reset. */
-#define COUNTERS(X)                                                                                               \
-    X(PACKETS_RECEIVED, "packets_received", "Packets received from clients")                                      \
-    X(PACKETS_SENT, "packets_sent", "Packets sent to clients: replies and watch events")                          \
-    X(BYTES_RECEIVED, "bytes_received_count", "Bytes received from clients")                                      \
-    X(RESPONSE_BYTES, "response_bytes", "Bytes sent to clients in replies")                                       \
-    X(WATCH_BYTES, "watch_bytes", "Bytes sent to clients in watch events")                                        \
-    X(CONNECTION_REQUESTS, "connection_request_count", "Connect requests: new sessions and returning ones")       \
-    X(REVALIDATIONS, "connection_revalidate_count", "Connect requests that name a session")                       \
-    X(CONNECTIONS_REJECTED, "connection_rejected", "Connections refused: by a limit, or for lack of descriptors") \
-    X(CONNECTIONS_DROPPED, "connection_drop_count", "Connections closed for a malformed or refused packet")       \
-    X(SESSIONLESS_EXPIRED, "sessionless_connections_expired", "Connections closed for lack of a session")         \
-    X(STALE_SESSIONS, "stale_sessions_expired", "Connections closed because their session ended")                 \
-    X(SLOW_CLIENTS, "slow_clients_closed", "Connections closed at the client memory limit")                       \
-    X(LARGE_REQUESTS, "large_requests_rejected", "Packets longer than jute.maxbuffer or negative")                \
-    X(AUTH_FAILED, "auth_failed_count", "Auth packets refused")                                                   \
-    X(FAILED_HANDSHAKES, "unsuccessful_handshake", "TLS handshakes of clients that failed")                       \
-    X(NODE_CREATED_WATCHES, "node_created_watch_count", "NodeCreated events sent")                                \
-    X(NODE_DELETED_WATCHES, "node_deleted_watch_count", "NodeDeleted events sent")                                \
-    X(NODE_CHANGED_WATCHES, "node_changed_watch_count", "NodeDataChanged events sent")                            \
-    X(NODE_CHILDREN_WATCHES, "node_children_watch_count", "NodeChildrenChanged events sent")                      \
-    X(PROPOSALS, "proposal_count", "Transactions proposed")                                                       \
-    X(COMMITS, "commit_count", "Transactions committed")                                                          \
-    X(SNAPSHOTS, "snap_written_count", "Snapshots written")                                                       \
-    X(SNAPSHOT_ERRORS, "snapshot_error_count", "Snapshots that failed")                                           \
-    X(LOG_QUEUED, "sync_processor_request_queued", "Transactions given to the log")                               \
+#define COUNTERS(X)                                                                                                  \
+    X(PACKETS_RECEIVED, "packets_received", "Packets received from clients")                                         \
+    X(PACKETS_SENT, "packets_sent", "Packets sent to clients: replies and watch events")                             \
+    X(BYTES_RECEIVED, "bytes_received_count", "Bytes received from clients")                                         \
+    X(RESPONSE_BYTES, "response_bytes", "Bytes sent to clients in replies")                                          \
+    X(WATCH_BYTES, "watch_bytes", "Bytes sent to clients in watch events")                                           \
+    X(CONNECTION_REQUESTS, "connection_request_count", "Connect requests, for new and existing sessions")            \
+    X(REVALIDATIONS, "connection_revalidate_count", "Connect requests that name a session")                          \
+    X(CONNECTIONS_REJECTED, "connection_rejected", "Connections refused at a limit or for lack of file descriptors") \
+    X(CONNECTIONS_DROPPED, "connection_drop_count", "Connections closed for a malformed or refused packet")          \
+    X(SESSIONLESS_EXPIRED, "sessionless_connections_expired", "Connections closed for lack of a session")            \
+    X(STALE_SESSIONS, "stale_sessions_expired", "Connections closed because their session ended")                    \
+    X(SLOW_CLIENTS, "slow_clients_closed", "Connections closed at the client memory limit")                          \
+    X(LARGE_REQUESTS, "large_requests_rejected", "Packets whose length is negative or exceeds jute.maxbuffer")       \
+    X(AUTH_FAILED, "auth_failed_count", "Auth packets refused")                                                      \
+    X(FAILED_HANDSHAKES, "unsuccessful_handshake", "TLS handshakes of clients that failed")                          \
+    X(NODE_CREATED_WATCHES, "node_created_watch_count", "NodeCreated events sent")                                   \
+    X(NODE_DELETED_WATCHES, "node_deleted_watch_count", "NodeDeleted events sent")                                   \
+    X(NODE_CHANGED_WATCHES, "node_changed_watch_count", "NodeDataChanged events sent")                               \
+    X(NODE_CHILDREN_WATCHES, "node_children_watch_count", "NodeChildrenChanged events sent")                         \
+    X(PROPOSALS, "proposal_count", "Transactions proposed")                                                          \
+    X(COMMITS, "commit_count", "Transactions committed")                                                             \
+    X(SNAPSHOTS, "snap_written_count", "Snapshots written")                                                          \
+    X(SNAPSHOT_ERRORS, "snapshot_error_count", "Snapshots that failed")                                              \
+    X(LOG_QUEUED, "sync_processor_request_queued", "Transactions queued for the log")                                \
     X(FSYNC_SLOW, "fsync_threshold_exceed_count", "Log syncs slower than fsync.warningthresholdms")
 
 enum counter {
@@ -84,21 +84,21 @@ enum counter {
 
 /* X(ID, name, unit, detailed, help). unit: US is recorded in microseconds and shown in
  * milliseconds; N is a plain number. detailed: quantiles too. */
-#define SUMMARIES(X)                                                                                  \
-    X(READ_LATENCY, "readlatency", US, true, "From a read's arrival to its reply")                    \
-    X(UPDATE_LATENCY, "updatelatency", US, true, "From a write's arrival to its reply")               \
-    X(FSYNC_TIME, "fsynctime", US, true, "One sync of the transaction log")                           \
-    X(SNAPSHOT_TIME, "snapshottime", US, false, "Writing one snapshot")                               \
-    X(DB_INIT_TIME, "dbinittime", US, false, "Recovery at start")                                     \
-    X(STARTUP_TXNS, "startup_txns_loaded", N, false, "Transactions replayed at start")                \
-    X(BATCH_SIZE, "sync_processor_batch_size", N, false, "Transactions per log sync")                 \
-    X(STARTUP_SNAP_TIME, "startup_snap_load_time", US, false, "Loading the snapshot at start")        \
-    X(STARTUP_TXNS_TIME, "startup_txns_load_time", US, false, "Replaying the log at start")           \
-    X(QUEUE_TIME, "sync_processor_queue_time_ms", US, true, "From proposal to the start of its sync") \
-    X(FLUSH_TIME, "sync_processor_queue_flush_time_ms", US, true, "Writing and syncing one batch")    \
-    X(QUEUE_FLUSH_TIME, "sync_processor_queue_and_flush_time_ms", US, true,                           \
-      "From proposal to the end of its sync, of the oldest in each batch")                            \
-    X(APPLY_TIME, "write_batch_apply_time_ms", US, false, "Tree lock held for one batch of commits")
+#define SUMMARIES(X)                                                                                                 \
+    X(READ_LATENCY, "readlatency", US, true, "Time from the arrival of a read to its reply, in ms")                  \
+    X(UPDATE_LATENCY, "updatelatency", US, true, "Time from the arrival of a write to its reply, in ms")             \
+    X(FSYNC_TIME, "fsynctime", US, true, "Time per fsync of the transaction log, in ms")                             \
+    X(SNAPSHOT_TIME, "snapshottime", US, false, "Time to write a snapshot, in ms")                                   \
+    X(DB_INIT_TIME, "dbinittime", US, false, "Time to load the data at startup, in ms")                              \
+    X(STARTUP_TXNS, "startup_txns_loaded", N, false, "Transactions replayed at start")                               \
+    X(BATCH_SIZE, "sync_processor_batch_size", N, false, "Transactions per log sync")                                \
+    X(STARTUP_SNAP_TIME, "startup_snap_load_time", US, false, "Time to load the snapshot at startup, in ms")         \
+    X(STARTUP_TXNS_TIME, "startup_txns_load_time", US, false, "Time to replay the log at startup, in ms")            \
+    X(QUEUE_TIME, "sync_processor_queue_time_ms", US, true, "Time from a proposal to the start of its fsync, in ms") \
+    X(FLUSH_TIME, "sync_processor_queue_flush_time_ms", US, true, "Time to write and sync a batch, in ms")           \
+    X(QUEUE_FLUSH_TIME, "sync_processor_queue_and_flush_time_ms", US, true,                                          \
+      "Time from the oldest proposal of a batch to the end of its fsync, in ms")                                     \
+    X(APPLY_TIME, "write_batch_apply_time_ms", US, false, "Time for which a batch of commits locks the tree, in ms")
 
 enum summary_id {
 #define X(id, name, unit, detailed, help) SUM_##id,
@@ -141,7 +141,7 @@ void stats_catch_up(struct thread_stats *st, uint32_t generation);
     X(ttl_node_created_count, "TTL nodes created since the start")                                \
     X(ttl_node_deleted_count, "TTL nodes deleted since the start, expired or by clients")         \
     X(approximate_data_size, "Bytes of paths and data in the tree")                               \
-    X(tree_memory_bytes, "Bytes of memory that the tree takes")                                   \
+    X(tree_memory_bytes, "Memory used by the tree, in bytes")                                     \
     X(tree_memory_limit_bytes, "Memory limit of the tree in bytes; writes beyond it are refused") \
     X(client_memory_bytes, "Bytes held for clients: unread responses, requests and watches")      \
     X(memory_refused_count, "Writes refused at the tree's memory limit")                          \

@@ -65,15 +65,15 @@ static void spans_of(const struct peer_info *info, struct named_span out[PEER_SP
     static const struct figure_summary none;
     const struct peer_counts *c = &info->counts;
     const struct named_span all[PEER_SPANS] = {
-        { "election_time", "From looking for a leader to its election", &c->election, false },
-        { "follower_sync_time", "From the choice of a leader to serving as its follower",
+        { "election_time", "Duration of leader elections, in ms", &c->election, false },
+        { "follower_sync_time", "Time from the end of an election to serving as a follower, in ms",
           info->observer ? &none : &c->sync, false },
-        { "observer_sync_time", "From the choice of a leader to serving as its observer",
+        { "observer_sync_time", "Time from the end of an election to serving as an observer, in ms",
           info->observer ? &c->sync : &none, false },
         { "unavailable_time", "Time without service before following again, in ms", &c->unavailable, false },
         { "leader_unavailable_time", "Time without service before leading again, in ms", &c->leader_unavailable,
           false },
-        { "quorum_ack_latency", "At the leader, from a proposal to the acknowledgement of a quorum", &c->quorum_ack,
+        { "quorum_ack_latency", "Time from a proposal to its acknowledgement by a quorum, in ms", &c->quorum_ack,
           true },
         { "propagation_latency", "Time from proposal at the leader to apply on this server, in ms", &c->propagation,
           true },
@@ -134,7 +134,7 @@ static void put_learners(const struct peer *p, struct wr *w)
     for (size_t i = 0; i < n; i++)
         if (l[i].lag >= 0)
             put_learner(w, "learner_lag", &l[i], l[i].lag);
-    prom_describe(w, "learner_silent_ms", "gauge", "Time since a learner was heard from");
+    prom_describe(w, "learner_silent_ms", "gauge", "Time since the last packet from a learner, in ms");
     for (size_t i = 0; i < n; i++)
         put_learner(w, "learner_silent_ms", &l[i], l[i].silent_ms);
     prom_describe(w, "learner_synced", "gauge", "1 if the follower or observer is in sync");

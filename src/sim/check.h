@@ -17,18 +17,18 @@
  * consequences. */
 #define SIM_CHECKS(X)                                                                                         \
     X(protocol, "history.protocol", "replies come in order and are well-formed")                              \
-    X(log, "log.valid", "zxids rise without gaps; each transaction follows from the state before it")         \
-    X(replicas, "final.replicas", "all servers end with the same tree, and it is what the log says")          \
-    X(session_order, "history.session-order", "what a session sees never goes back, on whatever server")      \
-    X(acknowledged, "history.acknowledged", "no acknowledged write is lost, none invented, none done twice")  \
-    X(reconfig, "history.reconfig", "a change of the members is the one that was asked for")                  \
+    X(log, "log.valid", "zxids increase without gaps; each transaction follows from the state before it")     \
+    X(replicas, "final.replicas", "the final trees of all servers match each other and the log")              \
+    X(session_order, "history.session-order", "a session never sees older data than before, on any server")   \
+    X(acknowledged, "history.acknowledged", "no acknowledged write is lost, invented or applied twice")       \
+    X(reconfig, "history.reconfig", "each reconfiguration applies the requested change")                      \
     X(reads, "history.reads", "a read shows the state at the zxid of its reply")                              \
-    X(linear, "history.linearizable", "writes and reads behind a sync are linearizable for each key")         \
-    X(sequential, "history.sequential", "sequential names are unique and rise")                               \
+    X(linear, "history.linearizable", "writes and reads after a sync are linearizable for each key")          \
+    X(sequential, "history.sequential", "sequential names are unique and increasing")                         \
     X(ephemerals, "history.ephemerals", "ephemerals neither outlive their session nor vanish while it lives") \
-    X(watches, "history.watches", "no watch event is missed, early, late, or for what was not watched")       \
-    X(sessions, "history.sessions", "no session expires that was heard from in time")                         \
-    X(locks, "history.locks", "no two clients that exclude each other may believe to hold the lock")
+    X(watches, "history.watches", "no watch event is missed, early, late, or sent without a watch")           \
+    X(sessions, "history.sessions", "no session expires while its client is active")                          \
+    X(locks, "history.locks", "two conflicting clients never hold a lock at the same time")
 
 struct check_replica {
     uint32_t server;

@@ -35,9 +35,9 @@ static bool same_config_stat(const struct zk_stat *a, const struct zk_stat *b)
 static const char *wrong_result(const struct hist_step *s, const struct model_effect *e)
 {
     if (s->made.p && !jstr_eq(s->made, e->path))
-        return "the answer names another znode than was made";
+        return "the response has a different path than the created znode";
     if (s->has_stat && !(s->op == ZK_OP_RECONFIG ? same_config_stat : check_same_stat)(&s->stat, &e->stat))
-        return "the answer's stat is not the znode's";
+        return "the stat in the response differs from the znode's";
     return NULL;
 }
 
@@ -54,7 +54,7 @@ static void check_answer(struct acknowledged_check *c, const struct hist_op *op,
     int32_t err = t->failed ? error_of(t) : ZK_OK;
 
     if (err != op->err)
-        acknowledged_complain(c, op, "answered with another outcome than was committed");
+        acknowledged_complain(c, op, "the response differs from the committed result");
     for (uint32_t i = 0; op->outcome == HIST_OK && err == ZK_OK && i < t->step_count; i++) {
         const char *wrong = wrong_result(op->arg.op == ZK_OP_MULTI ? &op->steps[i] : &op->arg, &t->steps[i]);
 
@@ -68,7 +68,7 @@ static void check_answer(struct acknowledged_check *c, const struct hist_op *op,
     if (due != op->err && !(op->err == ZK_UNIMPLEMENTED && c->in->settings_differ && zk_flag_is_ttl(op->arg.flags))) {
         struct wr w = wr_init(0);
 
-        wr_printf(&w, "the state before calls for %s", zk_error_name(due));
+        wr_printf(&w, "the previous state requires the result %s", zk_error_name(due));
         acknowledged_complain(c, op, wr_cstr(&w));
         wr_done(&w);
     }
@@ -82,10 +82,10 @@ static void check_op(struct acknowledged_check *c, const struct hist_op *op)
     if (!t)
         acknowledged_complain(c, op,
                               op->outcome == HIST_OK ? "acknowledged, but not in the committed log: a lost write"
-                                                     : "answered with a zxid that was not committed");
+                                                     : "the response has an uncommitted zxid");
     else if (!check_same_request(op, t))
         acknowledged_complain(c, op,
-                              "the committed log has another transaction at the zxid of the answer: a lost write");
+                              "the committed log has another transaction at the zxid of the response: a lost write");
     else
         check_answer(c, op, t);
 }
@@ -105,7 +105,7 @@ static void check_txn(struct acknowledged_check *c, const struct model_txn *t, c
         return;
     if (!op) {
         (void)check_add(c->ret, NAME, t->at_us,
-                        "transaction 0x%llx (%s, session 0x%llx, cxid %d) was asked for by nobody",
+                        "transaction 0x%llx (%s, session 0x%llx, cxid %d) was requested by no client",
                         (unsigned long long)t->zxid, zk_op_name(t->type), (unsigned long long)t->session_id, t->cxid);
         return;
     }
@@ -127,7 +127,7 @@ static void check_session_writes(struct acknowledged_check *c)
         const struct hist_op *before = u64map_set(&last, (uint64_t)t->session_id, c->in->h->ops.items[op->id]);
         if (before && before->id > op->id) {
             struct check_finding *f =
-                check_add(c->ret, NAME, t->at_us, "a write counts behind one that its session has sent later");
+                check_add(c->ret, NAME, t->at_us, "two writes of one session were committed out of order");
             check_involve(f, op);
             check_involve(f, before);
         }
@@ -153,8 +153,9 @@ static void check_real_time(struct acknowledged_check *c)
             before[op->id] = holder;
         } else {
             if (op->zxid <= floor[op->id]) {
-                struct check_finding *f = check_add(
-                    c->ret, NAME, op->done_us, "a write was sent after another was answered, and has no higher zxid");
+                struct check_finding *f =
+                    check_add(c->ret, NAME, op->done_us,
+                              "a write was sent after another was acknowledged, but has no higher zxid");
                 check_involve(f, before[op->id]);
                 check_involve(f, op);
             }

@@ -70,7 +70,7 @@ static void check_outlived(struct ephemerals_check *c, const struct hist_op *op)
         return;
     if (life_of(c, owner)->closed < asked(c, op))
         check_involve(check_add(c->ret, NAME, op->done_us,
-                                "%.*s is there, although the session 0x%llx that it belongs to was closed before",
+                                "ephemeral znode %.*s still exists, although its session 0x%llx was closed",
                                 op->arg.path.n, op->arg.path.p, (unsigned long long)owner),
                       op);
 }
@@ -114,7 +114,8 @@ static void check_vanished(struct ephemerals_check *c, const struct hist_op *op)
         life_of(c, made->session_id)->last_alive <= op->done)
         return;
     struct check_finding *f =
-        check_add(c->ret, NAME, op->done_us, "%.*s is not there, although its session lives on and nobody deleted it",
+        check_add(c->ret, NAME, op->done_us,
+                  "ephemeral znode %.*s is missing, although its session is open and no client deleted it",
                   op->arg.path.n, op->arg.path.p);
     check_involve(f, made);
     check_involve(f, op);
@@ -155,7 +156,7 @@ static void check_owner(void *data, int64_t session, size_t count)
     if (tree_session_known(o->r->tree, session))
         return;
     struct check_finding *f =
-        check_add(o->c->ret, NAME, 0, "server %u ends with %zu ephemerals of session 0x%llx, which it does not know",
+        check_add(o->c->ret, NAME, 0, "server %u still has %zu ephemeral znodes of the unknown session 0x%llx",
                   o->r->server, count, (unsigned long long)session);
     if (f)
         f->server = o->r->server;

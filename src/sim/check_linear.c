@@ -555,8 +555,8 @@ static void linear_report(struct linear_check *c, const struct linear_key *k, en
     const struct hist_op *at = v == IMPOSSIBLE ? stuck->op : breaks->op;
     struct check_finding *f =
         check_add(c->ret, NAME, at->done_us == INT64_MAX ? at->invoke_us : at->done_us,
-                  "%.*s: no order of %zu operations %sexplains the answers", k->path.n, k->path.p, k->events.len,
-                  v == UNDECIDED ? "that has the writes as the log has them " : "");
+                  "%.*s: no order of %zu operations %sexplains the responses", k->path.n, k->path.p, k->events.len,
+                  v == UNDECIDED ? "with the writes in log order " : "");
     check_involve(f, at);
     if (v == IMPOSSIBLE && breaks->op != at)
         check_involve(f, breaks->op);

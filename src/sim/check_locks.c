@@ -48,8 +48,8 @@ static void check_fence(struct locks_check *c, const struct hist_mark *k)
         if (c->holders.items[i]->client == k->client)
             return; /* it goes on */
     if (k->zxid <= highest)
-        (void)check_add(c->ret, NAME, k->at_us, "the fence of client %u is 0x%llx, after 0x%llx", k->client,
-                        (unsigned long long)k->zxid, (unsigned long long)highest);
+        (void)check_add(c->ret, NAME, k->at_us, "fencing token did not increase: client %u has 0x%llx, after 0x%llx",
+                        k->client, (unsigned long long)k->zxid, (unsigned long long)highest);
     if (together)
         c->shared_fence = MAX(c->shared_fence, k->zxid);
     else

@@ -74,8 +74,8 @@ static void check_read(struct reads_check *c, const struct hist_op *op)
     }
     if (verdict(op, n) != op->err) {
         reads_complain(c, op,
-                       n ? "the znode was there at the zxid of the reply"
-                         : "the znode was not there at the zxid of the reply");
+                       n ? "the znode existed at the zxid of the reply"
+                         : "the znode did not exist at the zxid of the reply");
         return;
     }
     if (op->err != ZK_OK)
@@ -89,15 +89,15 @@ static void check_read(struct reads_check *c, const struct hist_op *op)
         return;
     }
     if (s->has_stat && !check_same_stat(&stat, &s->stat))
-        reads_complain(c, op, "the stat is not the znode's at the zxid of the reply");
+        reads_complain(c, op, "the stat differs from the znode's at the zxid of the reply");
     else if (s->op == ZK_OP_GET_DATA &&
              !buf_eq(buf_of(s->got.p, (size_t)MAX(s->got.n, 0)), buf_of(n->data.p, (size_t)MAX(n->data.n, 0))))
-        reads_complain(c, op, "the data is not the znode's at the zxid of the reply");
+        reads_complain(c, op, "the data differs from the znode's at the zxid of the reply");
     else if ((s->op == ZK_OP_GET_CHILDREN || s->op == ZK_OP_GET_CHILDREN2) &&
              !same_children(model_path(c->m, s->path), op->zxid, s->children))
-        reads_complain(c, op, "the children are not the znode's at the zxid of the reply");
+        reads_complain(c, op, "the children differ from the znode's at the zxid of the reply");
     else if (s->op == ZK_OP_GET_ACL && n->acl.n >= 0 && !acl_same(s->got_acl, n->acl))
-        reads_complain(c, op, "the ACL is not the znode's at the zxid of the reply");
+        reads_complain(c, op, "the ACL differs from the znode's at the zxid of the reply");
 }
 
 void check_reads(const struct check_input *in, const struct model *m, struct check_report *ret)

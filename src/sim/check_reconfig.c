@@ -57,11 +57,11 @@ static void check_members(struct reconfig_check *ctx, const struct hist_op *op, 
 
     for (char **line = lines; *line && !q->new_members.p; line++)
         if (**line && !line_joined(c, *line))
-            reconfig_complain(ctx, op, "who was to join is not what it was to be");
+            reconfig_complain(ctx, op, "a joining server is missing or differs from the request");
     for (char **sid = sids; *sid && !q->new_members.p; sid++) {
         char *again = x_asprintf("server.%s=", *sid);
         if (**sid && !strstr(joining, again) && quorum_config_member(c, strtoll(*sid, NULL, 10)))
-            reconfig_complain(ctx, op, "who was to leave is a member");
+            reconfig_complain(ctx, op, "a leaving server is still a member");
         free(again);
     }
     str_split_free(lines);
@@ -80,16 +80,16 @@ static void check_change(struct reconfig_check *ctx, const struct hist_op *op)
     if (!n || n->zxid != op->zxid)
         return; /* check_acknowledged says so */
     if (!buf_eq(got, buf_of(n->data.p, (size_t)MAX(n->data.n, 0)))) {
-        reconfig_complain(ctx, op, "the answer is not the configuration that was committed");
+        reconfig_complain(ctx, op, "the response differs from the committed configuration");
         return;
     }
     if (quorum_config_parse(got, &opt, &c, NULL) < 0 || c->version != op->zxid)
-        reconfig_complain(ctx, op, "the answer is no configuration of its zxid");
+        reconfig_complain(ctx, op, "the response is not a valid configuration for its zxid");
     else
         check_members(ctx, op, c);
     quorum_config_unref(c);
     if (op->change->cur_config_id != -1 && !names_version(ctx, op, op->zxid - 1))
-        reconfig_complain(ctx, op, "it was made of another configuration than it was asked of");
+        reconfig_complain(ctx, op, "the change was applied to a different version than requested");
 }
 
 void check_reconfig(const struct check_input *in, const struct model *m, struct check_report *ret)
@@ -105,6 +105,6 @@ void check_reconfig(const struct check_input *in, const struct model *m, struct 
             check_change(&c, op);
         else if (op->outcome == HIST_ERROR && op->err == ZK_BADVERSION &&
                  (op->change->cur_config_id == -1 || (version_at(m, op->zxid) != 0 && names_version(&c, op, op->zxid))))
-            reconfig_complain(&c, op, "refused for a version that was the right one");
+            reconfig_complain(&c, op, "refused with a version mismatch, although the version matched");
     }
 }

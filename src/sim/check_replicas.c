@@ -58,7 +58,7 @@ static void compare_node(struct replicas_check *c, const struct znode *x)
     struct zk_stat_persisted p, q;
 
     if (!y) {
-        differ(c, "only the first has a znode", path);
+        differ(c, "a znode exists only on the first", path);
         return;
     }
     znode_stat_persisted(x, &p);
@@ -84,7 +84,7 @@ static void compare_with_model(struct replicas_check *c, const struct znode *x)
     if (own_business(path))
         return;
     if (!n) {
-        differ(c, "a znode that the log did not make:", path);
+        differ(c, "a znode that the log did not create:", path);
         return;
     }
     znode_stat_persisted(x, &p);

@@ -60,13 +60,14 @@ static void see(struct sequential_check *c, const struct hist_op *op, const stru
         return;
     const struct hist_op *other = strmap_set(&p->names, buf_of(s->made.p, (size_t)s->made.n), (void *)(uintptr_t)op);
     if (other) {
-        struct check_finding *f = check_add(c->ret, NAME, op->done_us, "%.*s was made twice", s->made.n, s->made.p);
+        struct check_finding *f = check_add(c->ret, NAME, op->done_us, "%.*s was created twice", s->made.n, s->made.p);
         check_involve(f, other);
         check_involve(f, op);
     }
     if (n <= floor) {
-        struct check_finding *f = check_add(
-            c->ret, NAME, op->done_us, "%.*s was asked for after a higher number was given out", s->made.n, s->made.p);
+        struct check_finding *f =
+            check_add(c->ret, NAME, op->done_us, "%.*s was requested after a higher sequence number was issued",
+                      s->made.n, s->made.p);
         check_involve(f, below);
         check_involve(f, op);
     }

@@ -56,7 +56,7 @@ static void check_one_session(struct sessions_check *c, const struct model_sessi
             !calm_between(c->in, x->sent_us, s->closed_us))
             continue;
         (void)check_add(ret, NAME, s->closed_us,
-                        "session 0x%llx (timeout %d ms) expired at %.6f, although its client was heard at %.6f",
+                        "session 0x%llx (timeout %d ms) expired at %.6f, although its client was active at %.6f",
                         (unsigned long long)s->id, s->timeout_ms, (double)s->closed_us / 1e6, (double)x->sent_us / 1e6);
         return;
     }

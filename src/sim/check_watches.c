@@ -143,7 +143,8 @@ static void stream_settle(struct watches_check *c, struct watch_stream *s, const
         if (d->zxid > zxid)
             s->due.items[kept++] = *d;
         else if (!d->matched)
-            watches_complain(c, k, "missed, or too late for what was shown next", d->event, d->path, d->zxid, op);
+            watches_complain(c, k, "event missed, or delivered after a response that shows the change", d->event,
+                             d->path, d->zxid, op);
     }
     s->due.len = kept;
 }
@@ -157,7 +158,7 @@ static void stream_got_event(struct watches_check *c, struct watch_stream *s, co
         return;
     }
     if (k->zxid < s->zxid) {
-        watches_complain(c, k, "came after something newer was shown", k->event, k->path, k->zxid, s->last);
+        watches_complain(c, k, "event delivered after newer data", k->event, k->path, k->zxid, s->last);
         return;
     }
     advance(c, s, k->zxid - 1);
@@ -171,9 +172,8 @@ static void stream_got_event(struct watches_check *c, struct watch_stream *s, co
             return;
         }
     }
-    watches_complain(
-        c, k, model_txn(c->m, k->zxid) ? "not called for by any watch" : "of a transaction that was never committed",
-        k->event, k->path, k->zxid, NULL);
+    watches_complain(c, k, model_txn(c->m, k->zxid) ? "event without a watch" : "event for an uncommitted transaction",
+                     k->event, k->path, k->zxid, NULL);
 }
 
 /* What setWatches calls for on the state of its reply; the others are watches from then on. */
@@ -208,11 +208,11 @@ static void stream_set_watches(struct watches_check *c, struct watch_stream *s, 
                          *g = i < s->catch_up.len ? &s->catch_up.items[i] : NULL;
 
         if (!g)
-            watches_complain(c, k, "setWatches did not say what was missed", w->event, w->path, -1, op);
+            watches_complain(c, k, "setWatches did not replay a missed event", w->event, w->path, -1, op);
         else if (!w)
-            watches_complain(c, k, "setWatches says what did not happen", g->event, g->path, -1, op);
+            watches_complain(c, k, "setWatches replayed an event that did not happen", g->event, g->path, -1, op);
         else if (w->event != g->event || !jstr_eq(w->path, g->path))
-            watches_complain(c, k, "setWatches says something else than what was missed", g->event, g->path, -1, op);
+            watches_complain(c, k, "setWatches replayed the wrong event", g->event, g->path, -1, op);
     }
     s->catch_up.len = 0;
     VEC_DONE(&want);

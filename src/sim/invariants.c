@@ -181,7 +181,7 @@ void inv_appended(struct node *n, int64_t zxid, struct buf txn)
             world_finding(n->w, "zab.integrity", n->sid, "0x%llx is proposed twice, as two different transactions",
                           u(zxid));
         if (zxid_epoch(shadow_last(s)) == n->led_epoch && zxid != shadow_last(s) + 1)
-            world_finding(n->w, "zab.primary-order", n->sid, "0x%llx is proposed behind 0x%llx", u(zxid),
+            world_finding(n->w, "zab.primary-order", n->sid, "0x%llx is proposed after 0x%llx", u(zxid),
                           u(shadow_last(s)));
         if (!p) {
             proposal_add(n, zxid, shadow_last(s), txn);
@@ -192,7 +192,7 @@ void inv_appended(struct node *n, int64_t zxid, struct buf txn)
                       p ? " like that" : "");
     }
     if (zxid <= shadow_last(s))
-        world_finding(n->w, "zab.primary-order", n->sid, "0x%llx is logged behind 0x%llx", u(zxid), u(shadow_last(s)));
+        world_finding(n->w, "zab.primary-order", n->sid, "0x%llx is logged after 0x%llx", u(zxid), u(shadow_last(s)));
     VEC_PUSH(&s->log, ((struct shadow_entry){ zxid, hash, SIM_NEVER }));
     n->shadow_peak = MAX(n->shadow_peak, zxid);
     world_mix(n->w, (uint64_t)zxid ^ hash);
@@ -221,7 +221,7 @@ static void check_durability(struct node *n, int64_t at_us)
         if (on_quorum(cl, INT64_MAX, c->zxid, c->hash, MAX(at_us, c->known_us)))
             continue;
         world_finding(n->w, "zab.durability", n->sid,
-                      "0x%llx was committed, and is on no quorum's disks any more: this server is back at 0x%llx",
+                      "0x%llx was committed, but no quorum still has it on disk: this server is back at 0x%llx",
                       u(c->zxid), u(shadow_last(&n->shadow)));
         return;
     }
@@ -272,7 +272,7 @@ static void inv_commit_first(struct node *n, int64_t zxid, uint64_t hash)
         c.at_us = p->at_us;
     }
     if (!on_quorum(cl, zxid, zxid, hash, node_time(n)))
-        world_finding(n->w, "zab.commit-quorum", n->sid, "0x%llx is committed, but durable on no quorum", u(zxid));
+        world_finding(n->w, "zab.commit-quorum", n->sid, "0x%llx is committed, but not durable on a quorum", u(zxid));
     VEC_PUSH(&cl->commits, c);
     reconf_committed(cl, zxid);
     cl->result_commits++;
@@ -295,10 +295,11 @@ static void inv_deliver(struct node *n, int64_t zxid, uint64_t hash)
     if (!next) {
         inv_commit_first(n, zxid, hash);
     } else if (next->zxid != zxid) {
-        world_finding(n->w, "zab.agreement", n->sid, "delivers 0x%llx behind 0x%llx, where others delivered 0x%llx",
+        world_finding(n->w, "zab.agreement", n->sid, "delivers 0x%llx after 0x%llx, where others delivered 0x%llx",
                       u(zxid), u(n->delivered), u(next->zxid));
     } else if (next->hash != hash) {
-        world_finding(n->w, "zab.agreement", n->sid, "delivers another transaction as 0x%llx than others did", u(zxid));
+        world_finding(n->w, "zab.agreement", n->sid, "delivers a different transaction for 0x%llx than other servers",
+                      u(zxid));
     }
     n->delivered = zxid;
 }
@@ -336,7 +337,8 @@ void inv_applied(struct node *n)
     inv_deliver(n, zxid, e ? e->hash : p->hash);
     inv_check_digest(n, zxid);
     if (core_digest_mismatches(n->core) != 0)
-        world_finding(n->w, "tree.digest", n->sid, "at 0x%llx the tree is not what its transaction says", u(zxid));
+        world_finding(n->w, "tree.digest", n->sid, "at 0x%llx the tree does not match the transaction's digest",
+                      u(zxid));
 }
 
 /* ---- roles ---- */
@@ -377,7 +379,7 @@ static void deliver_base(struct node *n)
         VEC_PUSH(&newest_first, p);
     if (zxid != committed && zxid_counter(zxid) != 0)
         world_finding(n->w, "zab.agreement", n->sid,
-                      "leads with a snapshot that goes on from 0x%llx, not from 0x%llx, which was committed", u(zxid),
+                      "leads with a snapshot that continues from 0x%llx, not from 0x%llx, which was committed", u(zxid),
                       u(committed));
     n->delivered = MAX(n->delivered, committed);
     for (size_t i = newest_first.len; i-- > 0;)
@@ -477,30 +479,32 @@ static void check_crash(struct node *n, int64_t zxid)
     int rc = storage_recover(&cfg, NULL, NULL, &r, &err);
     if (rc < 0)
         world_finding(n->w, "disk.crash-keeps", n->sid,
-                      "were the power cut at the acknowledgement of epoch %lld, the server could not start: %s",
+                      "after a power failure at the acknowledgement of epoch %lld, the server could not start: %s",
                       (long long)zxid_epoch(zxid), err.text);
     else if (r.last_zxid < last && zxid_counter(last) != 0)
-        world_finding(n->w, "disk.crash-keeps", n->sid,
-                      "were the power cut at the acknowledgement of epoch %lld, 0x%llx would be left of 0x%llx",
-                      (long long)zxid_epoch(zxid), u(r.last_zxid), u(last));
+        world_finding(
+            n->w, "disk.crash-keeps", n->sid,
+            "after a power failure at the acknowledgement of epoch %lld, the log would end at 0x%llx instead of 0x%llx",
+            (long long)zxid_epoch(zxid), u(r.last_zxid), u(last));
     else if (r.last_zxid > shadow_last(&n->shadow) && zxid_counter(r.last_zxid) != 0)
-        world_finding(n->w, "disk.crash-keeps", n->sid,
-                      "were the power cut at the acknowledgement of epoch %lld, 0x%llx would be back, behind 0x%llx",
-                      (long long)zxid_epoch(zxid), u(r.last_zxid), u(shadow_last(&n->shadow)));
+        world_finding(
+            n->w, "disk.crash-keeps", n->sid,
+            "after a power failure at the acknowledgement of epoch %lld, the truncated 0x%llx would return after 0x%llx",
+            (long long)zxid_epoch(zxid), u(r.last_zxid), u(shadow_last(&n->shadow)));
     else {
         struct storage_epochs e = { 0, 0 };
         if (storage_epochs_load(&cfg, r.last_zxid, &e, &err) < 0)
-            world_finding(n->w, "disk.crash-keeps", n->sid, "were the power cut now, the server could not start: %s",
+            world_finding(n->w, "disk.crash-keeps", n->sid, "after a power failure now, the server could not start: %s",
                           err.text);
         else if (e.current < zxid_epoch(zxid))
             world_finding(n->w, "disk.crash-keeps", n->sid,
-                          "were the power cut now, currentEpoch would be %lld instead of %lld", (long long)e.current,
+                          "after a power failure now, currentEpoch would be %lld instead of %lld", (long long)e.current,
                           (long long)zxid_epoch(zxid));
     }
     const struct commit *c = rc == 0 ? commit_find(n->cl, r.last_zxid) : NULL;
     if (c && c->has_digest && c->digest != tree_digest(r.tree))
         world_finding(n->w, "disk.crash-keeps", n->sid,
-                      "were the power cut at the acknowledgement of epoch %lld, the tree at 0x%llx would be another",
+                      "after a power failure at the acknowledgement of epoch %lld, the tree at 0x%llx would differ",
                       (long long)zxid_epoch(zxid), u(r.last_zxid));
     if (rc == 0)
         tree_free(r.tree);

@@ -253,11 +253,11 @@ static void replay_create(struct model_replay *r, const struct creation *c)
     const struct model_node *parent = replay_now(r, up);
 
     if (replay_now(r, c->path)) {
-        replay_problem(r, "creates %.*s, which is there", c->path.n, c->path.p);
+        replay_problem(r, "creates %.*s, which already exists", c->path.n, c->path.p);
         return;
     }
     if (!parent) {
-        replay_problem(r, "creates %.*s, whose parent is not there", c->path.n, c->path.p);
+        replay_problem(r, "creates %.*s, whose parent does not exist", c->path.n, c->path.p);
         return;
     }
     if (model_is_ephemeral(r->m, parent->stat.ephemeral_owner))
@@ -295,7 +295,7 @@ static void replay_delete(struct model_replay *r, struct jstr path)
     struct model_path *p = replay_path(r->m, path), *q = replay_path(r->m, model_parent(path));
 
     if (!there) {
-        replay_problem(r, "deletes %.*s, which is not there", path.n, path.p);
+        replay_problem(r, "deletes %.*s, which does not exist", path.n, path.p);
         return;
     }
     if (there->children > 0)
@@ -315,7 +315,7 @@ static void replay_delete_container(struct model_replay *r, struct jstr path)
     const struct model_node *n = replay_now(r, path);
 
     if (n && (n->stat.ephemeral_owner == 0 || model_is_ephemeral(r->m, n->stat.ephemeral_owner)))
-        replay_problem(r, "reaps %.*s, which is no container and has no TTL", path.n, path.p);
+        replay_problem(r, "reaps %.*s, which is neither a container nor a TTL znode", path.n, path.p);
     replay_delete(r, path);
 }
 
@@ -336,7 +336,7 @@ static void replay_set_data(struct model_replay *r, const struct set_data_reques
     const struct model_node *there = replay_now(r, q->path);
 
     if (!there) {
-        replay_problem(r, "writes %.*s, which is not there", q->path.n, q->path.p);
+        replay_problem(r, "writes %.*s, which does not exist", q->path.n, q->path.p);
         return;
     }
     if (q->version != there->stat.version + 1)
@@ -349,7 +349,7 @@ static void replay_set_acl(struct model_replay *r, const struct set_acl_request 
     const struct model_node *there = replay_now(r, q->path);
 
     if (!there) {
-        replay_problem(r, "sets the ACL of %.*s, which is not there", q->path.n, q->path.p);
+        replay_problem(r, "sets the ACL of %.*s, which does not exist", q->path.n, q->path.p);
         return;
     }
     if (q->version != there->stat.aversion + 1)
@@ -389,7 +389,7 @@ static void replay_close_session(struct model_replay *r, struct jstrs paths)
         const struct model_node *n = replay_now(r, paths.v[i]);
 
         if (!n || n->stat.ephemeral_owner != r->h.client_id)
-            replay_problem(r, "closing the session deletes %.*s, which is not its", paths.v[i].n, paths.v[i].p);
+            replay_problem(r, "closing the session deletes %.*s, which it does not own", paths.v[i].n, paths.v[i].p);
         if (n)
             replay_delete(r, paths.v[i]);
     }
@@ -487,7 +487,7 @@ static void replay_step(struct model_replay *r, int32_t type, struct rd *in, str
         e->version = check.version;
         n = in->rc == 0 ? replay_now(r, check.path) : NULL;
         if (!n || check.version != n->stat.version + 1)
-            replay_problem(r, "checks %.*s for what it is not", e->path.n, e->path.p);
+            replay_problem(r, "the version check of %.*s should have failed", e->path.n, e->path.p);
         break;
     case ZK_OP_CREATE_SESSION:
         replay_create_session(r, rd_i32(in));
@@ -550,7 +550,7 @@ static void replay_txn(struct model *m, const struct check_commit *c)
     txn_header_read(&in, &m->arena, &r.h);
     if (in.rc != 0 || r.h.zxid != c->zxid) {
         r.h.zxid = c->zxid;
-        replay_problem(&r, "its header is not what it was committed as");
+        replay_problem(&r, "its header differs from the committed one");
         return;
     }
     check_zxid(&r);

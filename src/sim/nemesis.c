@@ -221,10 +221,10 @@ static void on_boot(void *data, uint64_t arg)
     if (n->state == NODE_BROKEN && n->rotten && n->damaged) {
         if (reconf_needs(n->cl,
                          n)) { /* it was one of many when its disk was damaged; by now there is none to do without it */
-            world_line(n->w, SIM_LINE_FAULT, n->sid, 0, "the damaged disk is mended");
+            world_line(n->w, SIM_LINE_FAULT, n->sid, 0, "the corrupt disk is repaired");
             vdisk_mend(n->disk);
         } else {
-            world_line(n->w, SIM_LINE_FAULT, n->sid, 0, "the damaged disk is replaced by an empty one");
+            world_line(n->w, SIM_LINE_FAULT, n->sid, 0, "the corrupt disk is replaced by an empty one");
             replace_disk(n, NULL, NULL, true);
         }
         n->rotten = false;
@@ -250,8 +250,8 @@ void nemesis_process_ended(struct node *n)
     struct cluster *cl = n->cl;
 
     if (n->state == NODE_BROKEN && !n->rotten && !nemesis_disk_fails(n))
-        world_finding(cl->w, "server.start", n->sid, "the server does not start, though nobody damaged its disk: %s",
-                      n->broken_why);
+        world_finding(cl->w, "server.start", n->sid,
+                      "the server does not start, although no fault corrupted its disk: %s", n->broken_why);
     world_at(cl->w, cl->w->now_us + rng_range(&cl->nemesis->rng, 100, 3000) * MS_US, TAG_BOOT, on_boot, n, 0);
 }
 
@@ -576,7 +576,7 @@ static void on_asked(void *data, uint64_t life)
         return;
     }
     node_crash(n, false, n->w->now_us);
-    world_line(n->w, SIM_LINE_FAULT, n->sid, 0, "the operator accepts what it has");
+    world_line(n->w, SIM_LINE_FAULT, n->sid, 0, "the operator accepts the data loss");
     reconf_accept(n);
     world_at(n->w, n->w->now_us, TAG_BOOT, on_boot, n, 0);
 }
@@ -1023,7 +1023,7 @@ static void plan_one(struct nemesis *m, enum sim_fault kind, int64_t at_us, int6
         snprintf(shape, sizeof(shape), " (%s)", shapes[f->shape]);
     }
     static const char *const places[] = { "", " (in a synchronisation)", " (when a leader begins)",
-                                          " (when a history is changed)", " (when the members change)" };
+                                          " (when a log is truncated or replaced)", " (during a reconfiguration)" };
     if (ambush_of(f) != AMBUSH_NONE)
         snprintf(shape, sizeof(shape), "%s", places[ambush_of(f)]);
     if (is_for_all(f))

@@ -164,7 +164,7 @@ static void node_host_fatal(void *data, int exit_code, const char *text)
      * that a fault may lead to. */
     bool failing = exit_code == ZAB_EXIT_TRUNCATE && nemesis_disk_fails(n); /* as it should */
     if (exit_code != 0 && !failing && !n->dying)
-        world_finding(n->w, "server.fatal", n->sid, "the server ended with exit code %d: %s", exit_code, text);
+        world_finding(n->w, "server.fatal", n->sid, "the server exited with status %d: %s", exit_code, text);
     node_die_at(n, node_time(n), false, text);
 }
 

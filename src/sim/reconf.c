@@ -170,7 +170,7 @@ void reconf_accept(struct node *n)
     vdisk_at(n->disk, n->w->now_us);
     if (storage_reached_set(&n->storage, inv_last_durable(n), &err) < 0 ||
         dynconf_remember(&n->storage, n->sid, MEMORY_ACCEPTED, n->cfg.members, &known, &err) < 0)
-        world_finding(n->w, "server.start", n->sid, "its history cannot be accepted: %s", err.text);
+        world_finding(n->w, "server.start", n->sid, "forced recovery failed: %s", err.text);
 }
 
 /* As config.c reads it, but for what no simulated file holds. */
@@ -239,7 +239,7 @@ int reconf_load(struct node *n, struct failure *err)
     int rc = load(n, err);
     if (rc < 0 || node_is_listed(n))
         return rc;
-    world_line(n->w, SIM_LINE_LIFE, n->sid, 0, "is in no list that it has: the operator writes it a new one");
+    world_line(n->w, SIM_LINE_LIFE, n->sid, 0, "is missing from its own configuration: the operator writes a new one");
     write_files(n);
     dynconf_drop_next(n->storage.vfs, n->cfg.path);
     quorum_config_unref(n->held);
@@ -270,7 +270,7 @@ static void reconf_host_config_seen(void *data, struct quorum_config *c)
 
     dynconf_seen(&n->keeper, c);
     world_line(n->w, SIM_LINE_ROLE, n->sid, 0,
-               c ? "counts with the proposed configuration 0x%llx" : "counts with no proposed configuration%.0llu",
+               c ? "uses the proposed configuration 0x%llx" : "uses no proposed configuration%.0llu",
                c ? u(c->version) : 0);
     if (c && n->serving && n->role == CORE_LEADER)
         nemesis_lurks(n, AMBUSH_CHANGE);
@@ -283,7 +283,7 @@ static void reconf_host_config_active(void *data, struct quorum_config *c)
     struct node *n = data;
 
     dynconf_active(&n->keeper, c);
-    world_line(n->w, SIM_LINE_ROLE, n->sid, 0, "goes by the configuration 0x%llx", u(c->version));
+    world_line(n->w, SIM_LINE_ROLE, n->sid, 0, "uses the configuration 0x%llx", u(c->version));
 }
 
 void reconf_host(struct node *n, struct peer_host *host)
@@ -318,8 +318,8 @@ void reconf_proposed(struct node *n, int64_t zxid, struct buf txn)
         return;
     }
     if (quorum_config_parse(zab_txn_config(t), &opt, &c, &err) < 0 || c->version != zxid) {
-        world_finding(cl->w, "config.agreement", n->sid, "0x%llx proposes what is no configuration of that version",
-                      u(zxid));
+        world_finding(cl->w, "config.agreement", n->sid,
+                      "0x%llx does not propose a valid configuration of that version", u(zxid));
     } else {
         size_t i = cl->reconf->changes.len;
 
@@ -390,7 +390,7 @@ static void note_held(struct node *n)
     const struct config_change *known;
 
     if (n->held && n->held->version > c->version && n->held->version <= n->kept_version && !is_left_out(n))
-        world_finding(n->w, "config.monotonic", n->sid, "goes by the configuration 0x%llx, after 0x%llx", u(c->version),
+        world_finding(n->w, "config.monotonic", n->sid, "uses the configuration 0x%llx, after 0x%llx", u(c->version),
                       u(n->held->version));
     if (n->held == c)
         return;
@@ -402,11 +402,11 @@ static void note_held(struct node *n)
         return; /* from a file, or the first version of that */
     known = change_at(n->cl, c->version);
     if (!known || !buf_eq(known->config->text, c->text))
-        world_finding(n->w, "config.agreement", n->sid, "goes by a configuration 0x%llx that nobody proposed",
+        world_finding(n->w, "config.agreement", n->sid, "uses a configuration 0x%llx that was never proposed",
                       u(c->version));
     else if (!known->committed &&
              !inv_on_quorums(n, c->version)) /* a leader may end between its file and the delivery that would be seen */
-        world_finding(n->w, "config.agreement", n->sid, "goes by the configuration 0x%llx, which is not committed",
+        world_finding(n->w, "config.agreement", n->sid, "uses the configuration 0x%llx, which is not committed",
                       u(c->version));
 }
 
@@ -423,7 +423,7 @@ void reconf_booted(struct node *n)
                       u(newest_held(n)), u(logged));
     if (vquorum_view(n->net).committed->version < n->kept_version && !is_left_out(n))
         world_finding(n->w, "config.monotonic", n->sid,
-                      "starts with the configuration 0x%llx, when its files were made to keep 0x%llx",
+                      "starts with the configuration 0x%llx, although its files had stored 0x%llx",
                       u(vquorum_view(n->net).committed->version), u(n->kept_version));
 }
 
@@ -454,10 +454,10 @@ static void check_shown(struct node *n)
                       u(tree_last_zxid(n->tree)), u(due->version), (int)shown(n).n, (const char *)shown(n).p,
                       (int)want.n, (const char *)want.p);
     else if (due->version != 0 && n->held->version != due->version)
-        world_finding(n->w, "config.shown", n->sid, "at 0x%llx goes by the configuration 0x%llx instead of 0x%llx",
+        world_finding(n->w, "config.shown", n->sid, "at 0x%llx uses the configuration 0x%llx instead of 0x%llx",
                       u(tree_last_zxid(n->tree)), u(n->held->version), u(due->version));
     else if (due->version == 0 && !is_own_list(n) && !quorum_config_same_members(n->held, due->config))
-        world_finding(n->w, "config.shown", n->sid, "goes by other members than there ever were");
+        world_finding(n->w, "config.shown", n->sid, "uses a membership that never existed");
 }
 
 void reconf_turn(struct node *n)
@@ -542,7 +542,7 @@ void reconf_final(struct cluster *cl)
                           u(v.last_seen->version));
         if (last->version != 0 && v.committed->version != last->version)
             world_finding(cl->w, "config.converged", n->sid,
-                          "goes by the configuration 0x%llx in the end instead of 0x%llx", u(v.committed->version),
+                          "uses the configuration 0x%llx in the end instead of 0x%llx", u(v.committed->version),
                           u(last->version));
         if (n->serving)
             check_shown(n);

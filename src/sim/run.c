@@ -220,10 +220,10 @@ static void make_peace(struct cluster *cl)
     while (!cl->w->stopped && world_step(cl->w, cl->calm_from_us + MIN(15 * (int64_t)cl->tick_ms * MS_US, 10 * SEC_US)))
         ;
     load_stop(cl);
-    require(cl, all_idle, bound, "liveness.answers", "not all clients are answered");
+    require(cl, all_idle, bound, "liveness.answers", "not all clients get responses");
     if (!cl->w->stopped)
         (void)run_until(cl, all_equal, bound);
-    require(cl, all_equal, bound, "liveness.converged", "not all servers have the same history");
+    require(cl, all_equal, bound, "liveness.converged", "not all servers have the same data");
 }
 
 /* ---- the verdict ---- */

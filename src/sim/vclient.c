@@ -436,7 +436,7 @@ static void note_watch(struct vclient *v, const struct hist_op *op)
 static void got_reply(struct vclient *v, const struct reply_header *h, struct rd *r, int64_t now_us)
 {
     if (vclient_pending(v) == 0 || v->pending.items[v->pending_head]->xid != h->xid) {
-        vclient_break(v, "a reply that is not the next one", now_us);
+        vclient_break(v, "a reply out of order", now_us);
         return;
     }
     struct hist_op *op = v->pending.items[v->pending_head++];
@@ -470,7 +470,7 @@ static void got_reply(struct vclient *v, const struct reply_header *h, struct rd
 static void got_pong(struct vclient *v, const struct reply_header *h, int64_t now_us)
 {
     if (v->pings_head == v->pings.len) {
-        vclient_break(v, "an answer to a ping that was not sent", now_us);
+        vclient_break(v, "a reply to a ping that was not sent", now_us);
         return;
     }
     vclient_mark(v,
@@ -496,7 +496,7 @@ static void got_session(struct vclient *v, struct rd *r, int64_t now_us)
         return;
     }
     if ((v->session != 0 && a.session_id != v->session) || a.session_id == 0 || a.passwd.n != ZK_PASSWORD_LEN) {
-        vclient_break(v, "another session than was asked for", now_us);
+        vclient_break(v, "a different session than requested", now_us);
         return;
     }
     bool fresh = v->session == 0;
@@ -551,7 +551,7 @@ void vclient_bytes(struct vclient *v, const void *p, size_t n, int64_t now_us)
         uint32_t len = load_u32(v->in.p + at);
 
         if (len > MAX_REPLY) {
-            vclient_break(v, "a frame of impossible length", now_us);
+            vclient_break(v, "a frame with an invalid length", now_us);
             return;
         }
         if (v->in.n - at - 4 < len)

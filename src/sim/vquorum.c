@@ -221,7 +221,7 @@ static void vqconn_send(struct vqconn *c, const void *p, size_t n)
     if (c->dead || c->broken || n == 0)
         return;
     if (queue_len(&c->out) + queue_len(&c->behind) + n > QNET_MAX_QUEUE_DEFAULT)
-        c->broken = "it does not take what is sent to it: too much is waiting";
+        c->broken = "the send buffer is full: the other server is not reading";
     else
         queue_put(c->streaming ? &c->behind : &c->out, p, n);
 }
@@ -390,7 +390,7 @@ static bool read_election(struct qnet *q, struct vqconn *c)
     if (rc == RC_SHORT)
         return false;
     if (rc != 0) {
-        vqconn_fail(q, c, "wrong length of a message");
+        vqconn_fail(q, c, "invalid message length");
         return true;
     }
     c->in.off += used;
@@ -656,7 +656,7 @@ static bool read_raw(struct qnet *q, struct vqconn *c)
     if (c->dead || c->role != VQ_LEADER)
         return false;
     if (used < 0) {
-        vqconn_fail(q, c, "the snapshot stream is not right");
+        vqconn_fail(q, c, "the snapshot stream is corrupt");
         return false;
     }
     c->in.off += (size_t)used;
@@ -675,7 +675,7 @@ static bool read_packet(struct qnet *q, struct vqconn *c)
     if (rc == RC_SHORT)
         return false;
     if (rc != 0) {
-        vqconn_fail(q, c, "it sent what is no packet");
+        vqconn_fail(q, c, "it sent an invalid packet");
         return false;
     }
     c->in.off += used;
@@ -744,7 +744,7 @@ static void vqconn_pump(struct qnet *q, struct vqconn *c)
             queue_put(&c->out, piece, (size_t)n);
         if (n < 0) {
             vqconn_stream_done(c, (int)n);
-            vqconn_fail(q, c, "the stream to it failed");
+            vqconn_fail(q, c, "cannot send the snapshot");
             return;
         }
         c->stream_ended = end;
@@ -837,7 +837,7 @@ static void q_run(struct qnet *q, int64_t now_ms)
             vqconn_fail(q, c, "timed out");
         if (!c->dead && c->role == VQ_ELECTION && vsock_stuck_us(c->s) > 0 &&
             q->opt.w->now_us - vsock_stuck_us(c->s) > MAX(q->opt.cnx_timeout_ms, q->opt.hello_timeout_ms) * MS_US)
-            vqconn_fail(q, c, "what was sent is not taken");
+            vqconn_fail(q, c, "the other server is not reading");
     }
     for (size_t i = 0; i < q->conns.len; i++)
         vqconn_flush(q, q->conns.items[i]);

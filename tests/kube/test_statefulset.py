@@ -226,7 +226,7 @@ def test_26_28_the_leader_goes(make):
     e.cp.kubectl("delete", "pod", other.name, "--wait=false", "-n", e.ns)
     e.nodes.wait(lambda: other.uid not in nodes.pods, "a new pod")
     e.wait_members(3)
-    assert "it does not wait" not in nodes.logs(1000)
+    assert "shutting down without the leader's consent" not in nodes.logs(1000)
     check_writer(e, load)
 
 
@@ -276,7 +276,7 @@ def test_13_14_most_data_is_lost(make, build_dir):
         nodes.wait(lambda n=name: "joining the ensemble" in nodes.by_name(n).readyz()[1], "the empty server")
     nodes.wait(lambda: not [p for p in nodes.pods.values() if p.ready], "the end of the service")
     last.broken = False
-    nodes.wait(lambda: "Without data, so without a vote: server 1, server 2" in nodes.by_name("quoll-2").readyz()[1], "the reason why nobody serves")
+    nodes.wait(lambda: "Not voting for lack of data: server 1, server 2" in nodes.by_name("quoll-2").readyz()[1], "the reason why nobody serves")
     assert not [p.name for p in nodes.pods.values() if p.ready]
 
     e.scale(0)

@@ -168,15 +168,15 @@ static void info_plain(const struct snapshot_source *s, const struct tree_stats 
     clock_rfc3339(changed_ms, changed);
     printf("zxid         0x%" PRIx64 "\n", (uint64_t)s->zxid);
     if (s->is_dir)
-        printf("from         snapshot 0x%" PRIx64 " and %" PRIu64 " transactions behind it\n",
-               (uint64_t)s->snapshot_zxid, s->txns);
+        printf("from         snapshot 0x%" PRIx64 " and %" PRIu64 " later transactions\n", (uint64_t)s->snapshot_zxid,
+               s->txns);
     printf("last change  %s\n", changed_ms > 0 ? changed : "none");
     printf("znodes       %" PRIu64 "\n", stats->nodes);
     printf("ephemerals   %" PRIu64 "\n", stats->ephemerals);
     printf("sessions     %zu\n", tree_session_count(s->tree));
     printf("data         %" PRIu64 " bytes, with paths\n", stats->data_bytes);
     if (n > 0)
-        printf("\nlargest subtrees, by the memory that they need:\n%12s %9s  PATH\n", "BYTES", "ZNODES");
+        printf("\nlargest subtrees, by memory use:\n%12s %9s  PATH\n", "BYTES", "ZNODES");
     for (size_t i = 0; i < n; i++) {
         struct wr path = wr_init(0);
         path_text(&path, jstr_of(largest[i].path));
@@ -222,8 +222,8 @@ static void print_report(void *data, const struct snapshot_report *r)
 {
     static const char *const digests[] = {
         [SNAPSHOT_DIGEST_NONE] = "no digest",
-        [SNAPSHOT_DIGEST_FUZZY] = "its digest can be compared with the log only",
-        [SNAPSHOT_DIGEST_RIGHT] = "its digest fits",
+        [SNAPSHOT_DIGEST_FUZZY] = "its digest can be checked only with the transaction log",
+        [SNAPSHOT_DIGEST_RIGHT] = "its digest matches",
         [SNAPSHOT_DIGEST_WRONG] = "its DIGEST DIFFERS",
     };
     (void)data;
@@ -231,7 +231,7 @@ static void print_report(void *data, const struct snapshot_report *r)
     if (r->damaged)
         printf("DAMAGED: %s\n", r->damaged); /* which names the file */
     else if (r->incomplete)
-        printf("%s: incomplete, as a crash leaves it: servers pass it over\n", r->path);
+        printf("%s: incomplete, which is normal after a crash; servers skip it\n", r->path);
     else
         printf("%s: %" PRIu64 " znodes, %s\n", r->path, r->znodes, digests[r->facts.digest]);
 }
@@ -256,7 +256,7 @@ static int verify_dir(const char *name, const char *log_name)
         tree_free(s.tree);
         return EXIT_FAILED;
     }
-    printf("A server starts with zxid 0x%" PRIx64 ": snapshot 0x%" PRIx64 " and %" PRIu64 " transactions behind it\n",
+    printf("A server starts with zxid 0x%" PRIx64 ": snapshot 0x%" PRIx64 " and %" PRIu64 " later transactions\n",
            (uint64_t)s.zxid, (uint64_t)s.snapshot_zxid, s.txns);
     tree_free(s.tree);
     if (s.digest_mismatches > 0)
@@ -423,12 +423,12 @@ static void restore_report(const struct snapshot_source *s, const char *dir, int
     clock_rfc3339(changed_ms, changed);
     tree_stats(s->tree, &stats);
     printf("%s holds %" PRIu64 " znodes, as they were at zxid 0x%" PRIx64 "; the last change was at %s.\n", dir,
-           stats.nodes, (uint64_t)s->zxid, changed_ms > 0 ? changed : "no known time");
+           stats.nodes, (uint64_t)s->zxid, changed_ms > 0 ? changed : "an unknown time");
     printf("New zxids continue from 0x%" PRIx64 ", above any that clients have seen, so clients can reconnect.\n",
            (uint64_t)tree_last_zxid(s->tree));
-    printf("All sessions have ended (%zu), with their ephemeral znodes (%zu). Later writes are lost, and the\n"
-           "versions and sequence numbers that they used will be issued again.\n",
-           sessions, ephemerals);
+    printf(
+        "Closed %zu sessions and deleted %zu ephemeral znodes. Later writes are lost, and the\nversions and sequence numbers that they used will be issued again.\n",
+        sessions, ephemerals);
     puts("Start this server. Start the other members with empty data directories: they copy its data.");
 }
 

@@ -13,9 +13,8 @@ static int64_t from, to = INT64_MAX, after = -1;
 static char *znode, *output;
 
 static const struct flag print_flags[] = {
-    { "from", 0, FLAG_HEX, "ZXID", "first transaction to print, in hexadecimal (default: the first there is)", &from, 0,
-      0 },
-    { "to", 0, FLAG_HEX, "ZXID", "last transaction to print, in hexadecimal (default: the last there is)", &to, 0, 0 },
+    { "from", 0, FLAG_HEX, "ZXID", "first transaction to print, in hexadecimal (default: the oldest)", &from, 0, 0 },
+    { "to", 0, FLAG_HEX, "ZXID", "last transaction to print, in hexadecimal (default: the newest)", &to, 0, 0 },
     { "path", 0, FLAG_TEXT, "PATH", "print only transactions that created, changed or deleted this znode", &znode, 0,
       0 },
     { "output", 'o', FLAG_TEXT, "FORMAT", "print one transaction per line as plain or json (default: plain)", &output,
@@ -113,7 +112,7 @@ static void print_file(void *data, const struct txnlog_file_report *r)
     else
         printf("no transaction");
     if (r->why && !r->damaged)
-        printf("; then a write that a crash left unfinished, at offset %" PRId64, r->end);
+        printf("; then an incomplete write, which is normal after a crash, at offset %" PRId64, r->end);
     putchar('\n');
 }
 
@@ -122,7 +121,7 @@ static void print_gap(void *data, const struct txnlog_gap *g)
     (void)data;
     progress_end();
     printf("%s between 0x%" PRIx64 " and 0x%" PRIx64 "%s\n", g->covered ? "nothing" : "MISSING: the transactions",
-           (uint64_t)g->after, (uint64_t)g->before, g->covered ? ", but a snapshot holds what was there" : "");
+           (uint64_t)g->after, (uint64_t)g->before, g->covered ? ", but a snapshot covers the gap" : "");
 }
 
 static int txnlog_check(const struct storage_config *cfg, const char *const *names, size_t count)

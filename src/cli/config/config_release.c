@@ -81,7 +81,7 @@ static bool try_release(struct release_run *r)
 static void print_release(const struct release_run *r)
 {
     if (r->recovered) {
-        puts("released; only the answer was lost");
+        puts("release created: the connection broke, but the write succeeded");
     } else if (r->plan.ops.len == 0) {
         puts("nothing to change");
     } else {

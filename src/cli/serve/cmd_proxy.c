@@ -21,8 +21,8 @@ static const struct flag status_flags[] = {
 };
 static const struct flag status_settings[] = {
     { "http-listen", 0, FLAG_TEXT, "ADDR:PORT",
-      "address to query without --http, so that the proxy's own settings can be used", &daemon_options.http_listen, 0,
-      0 },
+      "the proxy's own HTTP address, which 'proxy status' queries unless --http is given", &daemon_options.http_listen,
+      0, 0 },
     { 0 },
 };
 static const struct flag *const status_groups[] = { status_settings, log_flags, NULL };

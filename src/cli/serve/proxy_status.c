@@ -153,7 +153,7 @@ static int status_print_table(const char *address, const struct wr *page)
         json_decref(root);
         return complain(
             EXIT_FAILED,
-            "unexpected response from %s: not a proxy status; set --http to the --http-listen address of a quoll",
+            "unexpected response from %s: not a proxy status; set --http to the --http-listen address of the proxy",
             address);
     }
     if (maps) {
@@ -182,12 +182,12 @@ int proxy_status_print(const char *address, bool as_json)
     if (status < 0)
         code = -status;
     else if (status == 404)
-        code = complain(EXIT_NOT_FOUND, "no port mappings: the quoll at %s runs no proxy", address);
+        code = complain(EXIT_NOT_FOUND, "no port mappings: the process at %s runs no proxy", address);
     else if (status != 200)
-        code =
-            complain(EXIT_FAILED,
-                     "unexpected response from %s: HTTP status %d; set --http to the --http-listen address of a quoll",
-                     address, status);
+        code = complain(
+            EXIT_FAILED,
+            "unexpected response from %s: HTTP status %d; set --http to the --http-listen address of the proxy",
+            address, status);
     else if (as_json)
         print_json_text(buf_of(page.p, page.n));
     else

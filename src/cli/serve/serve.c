@@ -139,12 +139,11 @@ const struct flag kernel_flags[] = {
       "with --kernel, also serve externalIPs. Anyone who can create a Service can then intercept any address",
       &O.external_ips, 0, 0 },
     { "node-port-range", 0, FLAG_LIST, "CIDR",
-      "with --kernel, serve node ports on this host's addresses in CIDR instead of its outbound address; "
-      "repeatable (default: the one from which it reaches others)",
+      "with --kernel, serve node ports on this host's addresses in CIDR (repeatable; default: its outbound address)",
       &O.node_port_ranges, 0, 0 },
     { "inside", 0, FLAG_LIST, "CIDR",
       "with --kernel, preserve the source IP of clients in CIDR, typically the pod CIDR; other clients "
-      "are masqueraded; repeatable (default: endpoints see this machine as the client)",
+      "are masqueraded; repeatable (default: all clients are masqueraded)",
       &O.inside, 0, 0 },
     { "service-range", 0, FLAG_LIST, "CIDR",
       "with --kernel, the CIDR of cluster IPs; adds a route for it if there is none (repeatable)", &O.service_ranges, 0,

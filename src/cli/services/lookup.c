@@ -34,7 +34,7 @@ void lookup_explain_empty(struct lookup *l, const char *root, const char *cluste
     if (table_service_count(l->table) > 0)
         return;
     if ((chroot = zk_missing_chroot(&l->zk)) != NULL)
-        complain(0, "%s, the chroot of --zk, does not exist", chroot);
+        complain(0, "the chroot of --zk does not exist: %s", chroot);
     else
         complain(0,
                  "no Services are stored below %s/%s; check that 'quoll sync' runs with the same --cluster and "

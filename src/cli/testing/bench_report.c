@@ -135,13 +135,13 @@ static void print_worst(const struct bench_result *r)
 void bench_print_text(const struct bench_options *opt, const struct bench_result *r)
 {
     if (r->prepared)
-        printf("made %llu znodes in %.1f s\n", (unsigned long long)r->prepared, (double)r->prepare_us / 1e6);
+        printf("created %llu znodes in %.1f s\n", (unsigned long long)r->prepared, (double)r->prepare_us / 1e6);
     if (opt->prepare_only)
         return;
     printf("%u connections, %u in flight each, %u znodes, %.2f s measured after %.2f s of warm-up", opt->connections,
            opt->in_flight, opt->keys, (double)r->elapsed_us / 1e6, (double)opt->warm_up_ms / 1e3);
     if (opt->rate)
-        printf(", %llu operations due per second", (unsigned long long)opt->rate);
+        printf(", %llu operations scheduled per second", (unsigned long long)opt->rate);
     printf("\n\n");
     print_ops(r);
     if (r->server_count > 1)
@@ -152,9 +152,9 @@ void bench_print_text(const struct bench_options *opt, const struct bench_result
         printf("%llu operations: %s\n", (unsigned long long)r->errors.items[i].count,
                zk_error_text(r->errors.items[i].code));
     if (r->unsent)
-        printf("%llu operations were due and could not be sent\n", (unsigned long long)r->unsent);
+        printf("%llu scheduled operations could not be sent\n", (unsigned long long)r->unsent);
     if (r->reconnects || r->sessions_expired)
-        printf("connections made again: %llu; sessions expired: %llu\n", (unsigned long long)r->reconnects,
+        printf("reconnections: %llu; sessions expired: %llu\n", (unsigned long long)r->reconnects,
                (unsigned long long)r->sessions_expired);
 }
 

@@ -36,16 +36,16 @@ static int refuse_reintroduce(const char *bug, struct failure *ret_failure)
 static const struct flag flags[] = {
     { "seed", 0, FLAG_INT, "N", "seed to run, or the first seed with --seeds N (default: 1)", &seed, 0, INT64_MAX },
     { "seeds", 0, FLAG_TEXT, "N|A-B", "number of seeds to run, or a range of seeds (default: one)", &seeds, 0, 0 },
-    { "servers", 0, FLAG_INT, "N", "number of voters (default: 3 or 5, as the seed says)", &servers, 1, 9 },
-    { "observers", 0, FLAG_INT, "N", "number of observers (default: 0 to 2, as the seed says)", &observers, 0, 5 },
-    { "clients", 0, FLAG_INT, "N", "number of simulated clients (default: as the seed says)", &clients, 1, 64 },
+    { "servers", 0, FLAG_INT, "N", "number of voters (default: 3 or 5, chosen by the seed)", &servers, 1, 9 },
+    { "observers", 0, FLAG_INT, "N", "number of observers (default: 0 to 2, chosen by the seed)", &observers, 0, 5 },
+    { "clients", 0, FLAG_INT, "N", "number of simulated clients (default: chosen by the seed)", &clients, 1, 64 },
     { "groups", 0, FLAG_BOOL, NULL, "let some seeds use hierarchical quorums with groups and weights (default: true)",
       &with_groups, 0, 0 },
     { "duration", 0, FLAG_TIME, "TIME",
       "simulated time with faults, before a phase without faults: seconds, or a duration such as 5m (default: 60s)",
       &duration_ms, 1, DURATION_MAX_MS, .unit_ms = 1000 },
     { "faults", 0, FLAG_LIST, "NAME[,NAME]",
-      "allow only these kinds of faults, or none (default: each seed takes some)", &faults, 0, 0 },
+      "allow only these kinds of faults, or none (default: each seed picks some)", &faults, 0, 0 },
     { "all-faults", 0, FLAG_BOOL, NULL, "inject every allowed kind of fault in every seed", &all_faults, 0, 0 },
     { "reconfig", 0, FLAG_BOOL, NULL,
       "let clients change the membership, with one or two spare servers; implied by --all-faults without --faults",
@@ -328,7 +328,7 @@ static void print_plan(const struct apart_result *r)
 
     for (size_t i = 0; i < r->plan_len; i++)
         carried_out += !r->plan[i].skipped;
-    printf("  Schedule of faults (%zu):\n", carried_out);
+    printf("  Fault schedule (%zu):\n", carried_out);
     for (size_t i = 0; i < r->plan_len; i++) {
         const struct apart_plan *p = &r->plan[i];
         if (p->skipped)
@@ -409,12 +409,12 @@ static void print_found(const struct found *f, const struct replay *rp, const st
         printf("    and %zu more in this run\n", f->more);
     printf("  Again:  %s\n", rp->command);
     if (rp->shrunk.runs > 0)
-        printf("  Made smaller: %zu of %zu faults are enough (%" PRIu64 " runs)\n", rp->shrunk.left, rp->shrunk.faults,
+        printf("  Minimized: %zu of %zu faults are enough (%" PRIu64 " runs)\n", rp->shrunk.left, rp->shrunk.faults,
                rp->shrunk.runs);
     if (r->plan_len > 0)
         print_plan(r);
     if (shown_lines > 0 && r->story.count + r->chatter.count > 0) {
-        printf("  Timeline (the end; all of it: --timeline FILE):\n");
+        printf("  End of the timeline (--timeline FILE writes all of it):\n");
         timeline_text(stdout, r, (size_t)shown_lines, messages, terminal_style());
     }
     printf("\n");
@@ -443,14 +443,14 @@ static void print_summary(const struct search *s, const struct swarm_stats *t)
            t->seeds == 1 ? "" : "s", twice ? ", each twice," : "", sec, (double)t->seeds / sec,
            (double)t->virtual_ms / 3.6e6, events, per_s);
     printf("%" PRIu64 " elections, %" PRIu64 " crashes, %" PRIu64 " transactions committed, %" PRIu64
-           " requests of clients, of which %" PRIu64 " without an answer\n",
+           " client requests, %" PRIu64 " of them without a response\n",
            t->elections, t->crashes, t->commits, t->operations, t->unknown_operations);
     if (t->config_changes > 0)
-        printf("%" PRIu64 " changes of the members committed\n", t->config_changes);
+        printf("%" PRIu64 " reconfigurations committed\n", t->config_changes);
     printf("trace %016" PRIx64 "\n", t->trace_hash);
     if (t->undecided > 0)
-        printf("%" PRIu64 " znode%s of which it could not be decided whether its history is linearizable\n",
-               t->undecided, t->undecided == 1 ? "" : "s");
+        printf("%" PRIu64 " znode%s whose linearizability could not be decided\n", t->undecided,
+               t->undecided == 1 ? "" : "s");
     if (t->broken == 0) {
         printf("nothing found\n");
         return;

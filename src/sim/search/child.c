@@ -196,14 +196,15 @@ void apart_reap(struct apart *a, int status)
     }
     copy_text(f->name, sizeof(f->name), hung ? "process.hang" : assertion ? "process.assertion" : "process.crash");
     if (hung)
-        (void)snprintf(f->text, sizeof(f->text), "the run does not end: more than %d s of processor time\n%s",
-                       CPU_LIMIT_S, words);
+        (void)snprintf(f->text, sizeof(f->text), "the run does not finish: more than %d s of CPU time\n%s", CPU_LIMIT_S,
+                       words);
     else if (assertion)
         copy_text(f->text, sizeof(f->text), words);
     else if (sig)
-        (void)snprintf(f->text, sizeof(f->text), "the process died of signal %d (%s)\n%s", sig, strsignal(sig), words);
+        (void)snprintf(f->text, sizeof(f->text), "the process was killed by signal %d (%s)\n%s", sig, strsignal(sig),
+                       words);
     else
-        (void)snprintf(f->text, sizeof(f->text), "the process ended with status %d\n%s", WEXITSTATUS(status), words);
+        (void)snprintf(f->text, sizeof(f->text), "the process exited with status %d\n%s", WEXITSTATUS(status), words);
     r->findings_len = 1;
 }
 

@@ -31,7 +31,7 @@ static const struct {
     { SIM_LINE_ROLE, "serves as leader", LANE_LEADING },
     { SIM_LINE_ROLE, "serves as learner", LANE_FOLLOWING },
     { SIM_LINE_ROLE, "serves as observer", LANE_OBSERVING },
-    { SIM_LINE_ROLE, "serves no longer", LANE_LOOKING },
+    { SIM_LINE_ROLE, "stops serving", LANE_LOOKING },
 };
 
 static void note_state(enum lane_state states[SERVERS_MAX + 1], const struct apart_line *l)

@@ -54,7 +54,7 @@ def shop(build_dir, tmp_path):
 def ask(address):
     """Which backend answered, and its process."""
     with urllib.request.urlopen(f"http://{address}/", timeout=30) as r:
-        found = re.fullmatch(r"Hello from cart, at (\S+)\. 'kill (\d+)' ends me; then ask again\.\n", r.read().decode())
+        found = re.fullmatch(r"Hello from cart, at (\S+)\. Run 'kill (\d+)' to stop this backend, then try again\.\n", r.read().decode())
     return found[1], int(found[2])
 
 

@@ -174,7 +174,7 @@ def test_answer_lost(config, root, zk, held_put):
     config("put", root, "a=2")
     gate.drop()
     gate.open()
-    assert p.communicate(timeout=WAIT_S) == ("released; only the answer was lost\n", "")
+    assert p.communicate(timeout=WAIT_S) == ("release created: the connection broke, but the write succeeded\n", "")
     assert len(config("log", root).splitlines()) == 3
     assert config("get", root, "a") == "2"
 

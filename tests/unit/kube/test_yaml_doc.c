@@ -175,7 +175,7 @@ static void test_limits(void **state)
         wr_printf(&w, "a%d: &a%d [*a%d,*a%d,*a%d,*a%d,*a%d,*a%d,*a%d,*a%d,*a%d,*a%d]\n", i, i, i - 1, i - 1, i - 1,
                   i - 1, i - 1, i - 1, i - 1, i - 1, i - 1, i - 1);
     char *got = load(wr_cstr(&w), false);
-    assert_non_null(strstr(got, "aliases expand to too much"));
+    assert_non_null(strstr(got, "alias expansion too large"));
     free(got);
 
     wr_reset(&w);
@@ -191,7 +191,7 @@ static void test_limits(void **state)
     for (int i = 1; i < YAML_DEPTH_MAX + 8; i++)
         wr_printf(&w, "- &a%d [*a%d]\n", i, i - 1);
     got = load(wr_cstr(&w), false);
-    assert_non_null(strstr(got, "aliases expand to too much"));
+    assert_non_null(strstr(got, "alias expansion too large"));
     free(got);
     wr_done(&w);
 }

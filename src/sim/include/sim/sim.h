@@ -20,29 +20,29 @@
 #include "base/base.h"
 
 /* X(ID, name, what it is) */
-#define SIM_FAULTS(X)                                                                                            \
-    X(PARTITION, "partition", "servers divided into groups that cannot reach each other, of any shape")          \
-    X(ONE_WAY, "one-way", "some directions between servers carry nothing")                                       \
-    X(SILENCE, "silence", "connections that stay open and carry nothing")                                        \
-    X(RESET, "reset", "connections reset")                                                                       \
-    X(DELAY, "delay", "slow links")                                                                              \
-    X(KILL, "kill", "processes killed and started again")                                                        \
-    X(POWER, "power", "power cuts: what was not synced is lost, in parts, torn")                                 \
-    X(PAUSE, "pause", "processes stopped for a while (SIGSTOP)")                                                 \
-    X(SLOW_DISK, "slow-disk", "syncs that take long, or hang for seconds")                                       \
-    X(FULL_DISK, "full-disk", "disks that run full")                                                             \
-    X(DISK_ERROR, "disk-error", "writes and syncs that fail")                                                    \
-    X(BIT_ROT, "bit-rot", "bytes of files at rest that change, on one server at a time")                         \
-    X(CLOCK, "clock", "clocks that run fast or slow; wall clocks that jump")                                     \
-    X(CLIENTS, "clients", "clients cut off from servers; those that lock also stopped or killed")                \
-    X(OLD_FILES, "old-files", "restarts with the configuration files of the beginning, also read-only ones")     \
-    X(LOST_DISK, "lost-disk", "data directories lost, of a minority at a time")                                  \
-    X(LOST_QUORUM, "lost-quorum", "data directories of a majority lost, until an operator accepts what is left") \
-    X(OTHER_DISK, "other-disk", "servers started on an older copy of another one's data directory")              \
-    X(NAMES, "names", "names of servers that lead to other servers for a while")                                 \
-    X(SETTINGS, "settings", "extendedTypesEnabled or reconfigEnabled missing on some servers for a while")       \
-    X(LISTS, "lists", "ensembles that begin with fewer members, and grow by longer lists and restarts")          \
-    X(HAND_OVER, "hand-over", "leaders that are asked to give their role away; some are stopped behind that")
+#define SIM_FAULTS(X)                                                                                    \
+    X(PARTITION, "partition", "network partitions of any shape between servers")                         \
+    X(ONE_WAY, "one-way", "links between servers that drop traffic in one direction")                    \
+    X(SILENCE, "silence", "connections that stay open but deliver nothing")                              \
+    X(RESET, "reset", "connection resets")                                                               \
+    X(DELAY, "delay", "slow links")                                                                      \
+    X(KILL, "kill", "servers are killed and restarted")                                                  \
+    X(POWER, "power", "power failures: unsynced writes are lost or torn")                                \
+    X(PAUSE, "pause", "servers are paused (SIGSTOP)")                                                    \
+    X(SLOW_DISK, "slow-disk", "fsyncs that are slow or stall for seconds")                               \
+    X(FULL_DISK, "full-disk", "disks that fill up")                                                      \
+    X(DISK_ERROR, "disk-error", "I/O errors in writes and fsyncs")                                       \
+    X(BIT_ROT, "bit-rot", "corrupt bytes in stored files, on one server at a time")                      \
+    X(CLOCK, "clock", "clocks that run fast or slow; wall clocks that jump")                             \
+    X(CLIENTS, "clients", "clients are disconnected; lock clients are also paused or killed")            \
+    X(OLD_FILES, "old-files", "restarts with the original configuration files, sometimes read-only")     \
+    X(LOST_DISK, "lost-disk", "a minority of the servers loses its data directories")                    \
+    X(LOST_QUORUM, "lost-quorum", "a majority loses its data directories; an operator accepts the loss") \
+    X(OTHER_DISK, "other-disk", "a server starts on an older copy of another server's data directory")   \
+    X(NAMES, "names", "a host name temporarily resolves to the wrong server")                            \
+    X(SETTINGS, "settings", "some servers temporarily lack extendedTypesEnabled or reconfigEnabled")     \
+    X(LISTS, "lists", "the ensemble grows by restarts with a longer server list")                        \
+    X(HAND_OVER, "hand-over", "leadership transfers, after which the old leader may be stopped")
 enum sim_fault {
 #define X(id, name, text) SIM_FAULT_##id,
     SIM_FAULTS(X)
