@@ -1,4 +1,4 @@
-# What each part is for, and what may be changed: docs/kubernetes.md.
+# docs/kubernetes.md describes how to deploy and change this ensemble.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: quoll}
@@ -68,7 +68,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       affinity:
-        podAntiAffinity: # two of three on one node would fall with it
+        podAntiAffinity: # losing a node with two of three servers would lose the quorum
           requiredDuringSchedulingIgnoredDuringExecution:
           - topologyKey: kubernetes.io/hostname
             labelSelector: {matchLabels: {app.kubernetes.io/name: quoll, app.kubernetes.io/component: server}}

@@ -1,4 +1,4 @@
-# Only servers may speak to servers; everybody may be a client. Nothing is limited where the network does not know policies.
+# Only servers may reach the quorum ports; any pod may be a client. This needs a network plugin that enforces policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: quoll}

@@ -88,7 +88,7 @@ static int check_entries(const struct quorum_config *list, struct failure *err)
                            m->addrs[0].host);
     for (m = list->members; m < list->members + list->members_len; m++)
         if (entry_like(list, m) != m)
-            return failure_set(err, RC_INVAL, "duplicate entry: %s is listed twice with the same peer port",
+            return failure_set(err, RC_INVAL, "duplicate entry: %s is listed twice with the same quorum port",
                                m->addrs[0].host);
     return 0;
 }

@@ -1,4 +1,4 @@
-# A server on each node. The zone is not the cluster's own: that one must not depend on ZooKeeper.
+# A DNS server on each node. It serves a separate zone, so that cluster.local never depends on ZooKeeper.
 apiVersion: v1
 kind: Service
 metadata: {name: quoll-dns}
@@ -24,7 +24,7 @@ spec:
       containers:
       - name: dns
         image: quoll
-        # The cluster's DNS is asked for other names, since CoreDNS would not look up what an ExternalName stands for.
+        # Forward other names to the cluster's DNS, because CoreDNS does not resolve the target of an ExternalName.
         args: [dns, "--zk=quoll:2181", "--zone=quoll.internal", "--forward=/etc/resolv.conf", "--dns-listen=:1053", "--http-listen=:8080"]
         ports:
         - {name: dns, protocol: UDP, containerPort: 1053}

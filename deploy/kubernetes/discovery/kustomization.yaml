@@ -1,4 +1,4 @@
-# The Services of this cluster in ZooKeeper, and DNS that answers for them.
+# Copies this cluster's Services to ZooKeeper and serves them by DNS.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [sync.yaml, dns.yaml]

@@ -13,7 +13,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: quoll-sync}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: quoll-sync}
-subjects: [{kind: ServiceAccount, name: quoll-sync, namespace: default}] # kustomize puts yours here
+subjects: [{kind: ServiceAccount, name: quoll-sync, namespace: default}] # kustomize sets your namespace
 ---
 apiVersion: apps/v1
 kind: Deployment

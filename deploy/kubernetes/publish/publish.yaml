@@ -1,4 +1,4 @@
-# The Services are made in the namespace that this runs in. If that is not "zookeeper", change the two lines that name it.
+# The Services are created in the publisher's own namespace. If that is not "zookeeper", change the two lines that name it.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: quoll-publish}
@@ -14,10 +14,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata: {name: quoll-publish}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: quoll-publish}
-subjects: [{kind: ServiceAccount, name: quoll-publish, namespace: default}] # kustomize puts yours here
+subjects: [{kind: ServiceAccount, name: quoll-publish, namespace: default}] # kustomize sets your namespace
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole # no Role can let a namespace be watched
+kind: ClusterRole # a Role cannot grant watch on a Namespace
 metadata: {name: quoll-publish}
 rules:
 - {apiGroups: [""], resources: [namespaces], resourceNames: [zookeeper], verbs: [list, watch]}
@@ -26,7 +26,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: quoll-publish}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: quoll-publish}
-subjects: [{kind: ServiceAccount, name: quoll-publish, namespace: default}] # kustomize puts yours here
+subjects: [{kind: ServiceAccount, name: quoll-publish, namespace: default}] # kustomize sets your namespace
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -163,7 +163,7 @@ def test_own_entry_changes(machines, build_dir, tmp_path):
 
 @pytest.mark.parametrize("flags, why", [
     (["127.0.0.1,127.0.0.2"], "entries 1 (127.0.0.1) and 2 (127.0.0.2) are both this machine"),
-    (["zk1:2181,zk2:2181"], "invalid entry 'zk1:2181': expected HOST or HOST:PEERPORT:ELECTIONPORT"),
+    (["zk1:2181,zk2:2181"], "invalid entry 'zk1:2181': expected HOST or HOST:QUORUM_PORT:ELECTION_PORT"),
     (["2001::1"], "or [fd00::1]"),
     (["zk1:2888:port"], "server.1"),
     (["zk1,,zk3"], "has an empty entry"),
