@@ -246,14 +246,14 @@ int config_recover(struct peer *p, struct failure *err)
     if (!p->host.memory.members && all_moved(c, p->committed)) {
         quorum_config_unref(c);
         return failure_set(err, RC_INVAL,
-                           "data of another ensemble in %s: none of its members has the address that zoo.cfg gives. "
+                           "data of another ensemble in %s: its membership shares no address with zoo.cfg. "
                            "To bootstrap a new ensemble from this data, use 'quoll snapshot restore'",
                            p->host.cfg->data_dir);
     }
-    log_warn("quorum",
-             "configuration recovered from the transaction log: version %llx is in no configuration "
-             "file and counts as proposed",
-             (unsigned long long)c->version);
+    log_warn(
+        "quorum",
+        "configuration recovered from the transaction log: version %llx is not in any configuration file and is treated as proposed",
+        (unsigned long long)c->version);
     quorum_config_unref(p->seen);
     p->seen = c;
     return 0;

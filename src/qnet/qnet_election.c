@@ -324,9 +324,7 @@ static void greeted(struct qconn *c, const struct hello *h)
     /* A server that nobody has configured yet may be about to join. It can ask, and decides
      * nothing. */
     if (!is_member(q, sid) && !qserver_find(q, sid) && strangers(q) >= QNET_STRANGERS_MAX) {
-        qnet_gripe(q,
-                   "too many unknown servers: refusing %s, which claims to be server %lld and is in no "
-                   "configuration",
+        qnet_gripe(q, "too many unknown servers: refusing %s, which claims to be server %lld and is not a member",
                    c->from, (long long)sid);
         qconn_close(c, 0);
         return;
@@ -447,7 +445,8 @@ void qnet_election_send(struct qnet *q, int64_t sid, const struct notification *
 {
     ASSERT(sid != q->opt.my_sid);
     if (!is_member(q, sid) && !qserver_find(q, sid)) {
-        qnet_gripe(q, "nothing sent to server %lld: it is in no configuration and not connected", (long long)sid);
+        qnet_gripe(q, "election notification not sent: server %lld is not a member and is not connected",
+                   (long long)sid);
         return;
     }
     struct qserver *s = qserver_need(q, sid);

@@ -175,7 +175,7 @@ void qport_resolved(struct qport *p, const struct resolver_answer *a)
          * soon will, so we do not wait for it. */
         log_warn("quorum",
                  "listening on all addresses for the %s port: %s is not an address of this machine (%s). "
-                 "Set quorumListenOnAllIPs=true to make this the intended behaviour",
+                 "Set quorumListenOnAllIPs=true if this is intended",
                  port_name(p), p->names[0].host, err.text);
         bind_wildcard(p);
     } else {

@@ -448,7 +448,7 @@ static int check_voters(const struct quorum_config *c, const struct quorum_optio
     if (c->voters.len == 0)
         return failure_set(err, RC_INVAL, "the configuration has no participants");
     if (c->voters.len == 1 && c->observers.len > 0 && opt->standalone_enabled)
-        return failure_set(err, RC_INVAL, "observers beside a single participant need standaloneEnabled=false");
+        return failure_set(err, RC_INVAL, "observers with a single participant need standaloneEnabled=false");
     return 0;
 }
 

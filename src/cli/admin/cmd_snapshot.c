@@ -427,7 +427,7 @@ static void restore_report(const struct snapshot_source *s, const char *dir, int
     printf("New zxids continue from 0x%" PRIx64 ", above any that clients have seen, so clients can reconnect.\n",
            (uint64_t)tree_last_zxid(s->tree));
     printf(
-        "Closed %zu sessions and deleted %zu ephemeral znodes. Later writes are lost, and the\nversions and sequence numbers that they used will be issued again.\n",
+        "Sessions closed: %zu. Ephemeral znodes deleted: %zu. Later writes are lost, and the\nversions and sequence numbers that they used will be issued again.\n",
         sessions, ephemerals);
     puts("Start this server. Start the other members with empty data directories: they copy its data.");
 }
@@ -539,11 +539,11 @@ static const struct command cmd_snapshot_save = {
     .name = "snapshot save",
     .args = "FILE",
     .summary = "back up a running server",
-    .text = "Writes the state of a running server at one zxid to FILE, while clients keep writing. The backup "
-            "is verified before it replaces FILE. FILE may also be a pipe, or - for standard output. Exit "
-            "status 0 means that a complete backup was written. The caller needs permission to read every "
-            "znode, as the superuser has.\n\n"
-            "  QUOLL_AUTH=digest:super:secret quoll snapshot save /backup/zk-monday --http https://zk1:8080",
+    .text =
+        "Writes the state of a running server at one zxid to FILE, while clients keep writing. The backup "
+        "is verified before it replaces FILE. FILE may also be a pipe, or - for standard output. Exit "
+        "status 0 means that a complete backup was written. The caller needs all permissions on / and READ on every znode, or must be the superuser.\n\n"
+        "  QUOLL_AUTH=digest:super:secret quoll snapshot save /backup/zk-monday --http https://zk1:8080",
     .flags = save_flags,
     .groups = save_groups,
     .min_args = 1,

@@ -110,7 +110,7 @@ def test_apaches_server_begins_with_a_backup(build_dir, alone, tmp_path):
     client.add_auth("digest", "u:p")
     save(build_dir, alone, tmp_path / "backup", env=AS_SUPER)
     report = quoll(build_dir, "snapshot", "restore", tmp_path / "backup", tmp_path / "apache" / "data").stdout
-    assert "Closed 1 sessions and deleted 1 ephemeral znodes" in report
+    assert "Sessions closed: 1. Ephemeral znodes deleted: 1." in report
     before = dump(client)
     close(client)
     with ApacheServer(datadir=tmp_path / "apache") as server:
