@@ -17,16 +17,17 @@ struct anchor {
     uint32_t depth; /* of nesting below it */
 };
 
-/* What aliases may still add. All documents of a text share it, because they are in memory together. */
-struct alias_budget {
-    size_t nodes, bytes;
+/* All documents of a text share it, because they are in memory together. */
+struct yaml_budget {
+    size_t nodes, bytes; /* what aliases may still add */
+    size_t maps;         /* maps and anchors that may still be allocated */
 };
 
 struct builder {
     yaml_parser_t parser;
     uint32_t first_line; /* line of the text's first byte */
     struct strmap anchors;
-    struct alias_budget *budget;
+    struct yaml_budget *budget;
     size_t nodes, bytes;
     char *error, *repeated;
     uint32_t error_line, repeated_line;
@@ -46,6 +47,25 @@ static json_t *yaml_fail(struct builder *b, yaml_mark_t mark, char *owned_text)
     b->error = owned_text;
     b->error_line = line_of(b, mark);
     return NULL;
+}
+
+static char *document_too_large(void)
+{
+    return x_asprintf("the document is too large: the limits are %d values and %u MiB; split it", YAML_NODES_MAX,
+                      YAML_BYTES_MAX >> 20);
+}
+
+static char *too_many_maps(void)
+{
+    return x_asprintf("the file is too large: the limit is %d maps and anchors; split it", YAML_MAPS_MAX);
+}
+
+static bool spend_maps(struct yaml_budget *budget, size_t count)
+{
+    bool enough = count <= budget->maps;
+
+    budget->maps -= enough ? count : 0;
+    return enough;
 }
 
 static bool next_event(struct builder *b, yaml_event_t *ev)
@@ -336,9 +356,7 @@ static json_t *yaml_value(struct builder *b, yaml_event_t *ev, uint32_t depth, u
 
     *ret_depth = 0;
     if (++b->nodes > YAML_NODES_MAX || b->bytes > YAML_BYTES_MAX)
-        return yaml_fail(b, ev->start_mark,
-                         x_asprintf("the document is too large: the limits are %d values and %u MiB; split it",
-                                    YAML_NODES_MAX, YAML_BYTES_MAX >> 20));
+        return yaml_fail(b, ev->start_mark, document_too_large());
     if (depth > YAML_DEPTH_MAX)
         return yaml_fail(b, ev->start_mark, x_asprintf("nested deeper than %d", YAML_DEPTH_MAX));
     switch (ev->type) {
@@ -354,10 +372,14 @@ static json_t *yaml_value(struct builder *b, yaml_event_t *ev, uint32_t depth, u
         break;
     case YAML_MAPPING_START_EVENT:
         anchor = (const char *)ev->data.mapping_start.anchor;
-        v = mapping(b, depth, ret_depth);
+        v = spend_maps(b->budget, 1) ? mapping(b, depth, ret_depth) : yaml_fail(b, ev->start_mark, too_many_maps());
         break;
     default:
         return yaml_fail(b, ev->start_mark, x_asprintf("not a document"));
+    }
+    if (v && anchor && !spend_maps(b->budget, 1)) {
+        json_decref(v);
+        return yaml_fail(b, ev->start_mark, too_many_maps());
     }
     if (v && anchor)
         anchor_remember(b, anchor, v, b->nodes - nodes, b->bytes - bytes, *ret_depth);
@@ -384,7 +406,7 @@ static void builder_close(struct builder *b)
 }
 
 /* One slice of a file; usually exactly one document. */
-static void load_yaml_slice(const char *text, size_t n, uint32_t line, struct alias_budget *budget,
+static void load_yaml_slice(const char *text, size_t n, uint32_t line, struct yaml_budget *budget,
                             struct yaml_docs *ret)
 {
     struct builder b;
@@ -454,6 +476,33 @@ static void docs_truncate(struct yaml_docs *docs, size_t len)
     }
 }
 
+/* The objects of a JSON text, and whether one of its documents has too many values. jansson has no limit of
+ * its own. */
+static size_t count_json_maps(const char *text, size_t n, bool *ret_too_many_values)
+{
+    size_t maps = 0;
+    size_t values = 0;
+    size_t depth = 0;
+    bool quoted = false;
+
+    for (size_t i = 0; i < n && values <= YAML_NODES_MAX; i++) {
+        char c = text[i];
+        if (quoted || c == '"') {
+            i += c == '\\';
+            quoted ^= c == '"';
+        } else if (c == '{' || c == '[') {
+            maps += c == '{';
+            values = depth++ == 0 ? 1 : values + 1;
+        } else if ((c == '}' || c == ']') && depth > 0) {
+            depth--;
+        } else {
+            values += c == ',';
+        }
+    }
+    *ret_too_many_values = values > YAML_NODES_MAX;
+    return maps;
+}
+
 /* Tries the slice as JSON values one behind the other. On failure nothing is added and *err says
  * why. */
 static bool load_json_slice(const char *text, size_t n, uint32_t line, struct yaml_docs *ret, struct yaml_doc *err)
@@ -484,7 +533,7 @@ static bool load_json_slice(const char *text, size_t n, uint32_t line, struct ya
     return true;
 }
 
-static void load_slice(const char *text, size_t n, uint32_t line, enum yaml_kind kind, struct alias_budget *budget,
+static void load_slice(const char *text, size_t n, uint32_t line, enum yaml_kind kind, struct yaml_budget *budget,
                        struct yaml_docs *ret)
 {
     struct yaml_doc err = { 0 };
@@ -495,8 +544,15 @@ static void load_slice(const char *text, size_t n, uint32_t line, enum yaml_kind
     /* JSON is nearly YAML: libyaml refuses surrogate pairs and tabs. So what looks like JSON is
      * tried as such. */
     if (kind == YAML_JSON || text[skip] == '{') {
-        if (load_json_slice(text, n, line, ret, &err))
+        bool too_many_values;
+        size_t maps = count_json_maps(text, n, &too_many_values);
+        if (too_many_values || maps > budget->maps) {
+            err = (struct yaml_doc){ .line = line, .text = text, .text_len = n, .text_line = line };
+            err.error = maps > budget->maps ? too_many_maps() : document_too_large();
+        } else if (load_json_slice(text, n, line, ret, &err)) {
+            budget->maps -= maps;
             return;
+        }
         if (kind == YAML_JSON) {
             VEC_PUSH(ret, err);
             return;
@@ -517,7 +573,7 @@ void yaml_load(const char *text, size_t n, enum yaml_kind kind, struct yaml_docs
 {
     size_t start = 0, at = 0;
     uint32_t line = 1, start_line = 1;
-    struct alias_budget budget = { YAML_ALIAS_NODES_MAX, YAML_ALIAS_BYTES_MAX };
+    struct yaml_budget budget = { YAML_ALIAS_NODES_MAX, YAML_ALIAS_BYTES_MAX, YAML_MAPS_MAX };
     bool only_directives = true; /* a "---" behind directives belongs to them */
 
     *ret = (struct yaml_docs){ 0 };

@@ -150,6 +150,37 @@ static void test_aliases_of_all_documents_share_one_limit(void **state)
     wr_done(&w);
 }
 
+static void test_expensive_shapes_are_refused(void **state)
+{
+    static const struct {
+        enum yaml_kind kind;
+        const char *head, *item, *tail;
+        size_t count;
+        const char *error; /* of the last document; NULL: none */
+    } cases[] = {
+        { YAML_TYPED, "a: [", "&a {},", "]", YAML_MAPS_MAX / 2, "maps and anchors" },
+        { YAML_JSON, "", "{}", "", YAML_MAPS_MAX + 1, "maps and anchors" },
+        { YAML_JSON, "[", "1,", "1]", YAML_NODES_MAX, "1000000 values" },
+        { YAML_JSON, "[\"\\\"", "{,", "\"]", YAML_NODES_MAX, NULL },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct wr w = wr_init(0);
+        struct yaml_docs docs;
+
+        wr_text(&w, cases[i].head);
+        for (size_t k = 0; k < cases[i].count; k++)
+            wr_text(&w, cases[i].item);
+        wr_text(&w, cases[i].tail);
+        yaml_load(wr_cstr(&w), w.n, cases[i].kind, &docs);
+        const char *error = docs.items[docs.len - 1].error;
+        if (cases[i].error ? !error || !strstr(error, cases[i].error) : error != NULL)
+            fail_msg("case %zu: %s", i, error ? error : "accepted");
+        yaml_docs_done(&docs);
+        wr_done(&w);
+    }
+}
+
 /* Quadratic line counting would take minutes here and run into the test's timeout. */
 static void test_json_stream_is_read_in_linear_time(void **state)
 {
@@ -272,6 +303,7 @@ int main(void)
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_aliases_of_all_documents_share_one_limit),
         cmocka_unit_test(test_json_stream_is_read_in_linear_time),
+        cmocka_unit_test(test_expensive_shapes_are_refused),
         cmocka_unit_test(test_lines),
         cmocka_unit_test(test_every_prefix),
     };

@@ -22,6 +22,7 @@
 /* What aliases may add to all documents of a file together. Above this many values kubectl begins to refuse, too. */
 #define YAML_ALIAS_NODES_MAX 400000
 #define YAML_ALIAS_BYTES_MAX (32u << 20)
+#define YAML_MAPS_MAX        500000 /* maps and anchors of a file; even an empty map takes 230 bytes of memory */
 
 struct yaml_doc {
     json_t *json;   /* never null JSON; NULL when .error is set */
