@@ -164,6 +164,8 @@ static void daemon_may_end(void *data)
 static void daemon_on_signal(uv_signal_t *s, int number)
 {
     struct daemon *d = s->data;
+    if (last_signal_is_duplicate(&d->last_signal, number))
+        return;
     if (number == SIGTERM && handover_drains())
         return;
     log_info("main", "stopping: received %s", number == SIGINT ? "SIGINT" : "SIGTERM");

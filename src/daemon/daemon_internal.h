@@ -11,6 +11,7 @@
 #include "client/outage.h"
 #include "daemon/daemon.h"
 #include "parts.h"
+#include "process/last_signal.h"
 #include "server/server.h"
 
 struct daemon {
@@ -18,6 +19,7 @@ struct daemon {
     struct failure err;         /* why the last function that failed did */
     uv_loop_t loop;
     uv_signal_t sigint, sigterm;
+    struct last_signal last_signal;
     uv_timer_t settling;
     bool settled; /* the table has been complete, and the same, for SETTLED_MS */
     uint64_t seen_generation;

@@ -7,10 +7,7 @@
 #include "base/clock.h"
 #include "base/failure.h"
 
-enum {
-    GRACE_MS = 10000, /* for COMMAND after the first signal that ends it */
-    REPEAT_MS = 500,  /* the same signal within this time is a duplicate */
-};
+enum { GRACE_MS = 10000 }; /* for COMMAND after the first signal that ends it */
 
 int subprocess_prepare(struct subprocess *s, int argc, char **argv, struct failure *err)
 {
@@ -23,26 +20,13 @@ int subprocess_prepare(struct subprocess *s, int argc, char **argv, struct failu
     return rc;
 }
 
-/* timeout(1) signals its child and then its process group, so one request arrives twice. Passed on, the second
- * would interrupt COMMAND's clean-up. */
-static bool subprocess_is_duplicate(struct subprocess *s, int number)
-{
-    int64_t now = clock_boot_ms();
-
-    if (number == s->last_signal && now - s->last_signal_ms < REPEAT_MS)
-        return true;
-    s->last_signal = number;
-    s->last_signal_ms = now;
-    return false;
-}
-
 static void on_own_signal(uv_signal_t *handle, int number)
 {
     struct subprocess *s = handle->data;
     bool asks = number == SIGTERM || number == SIGINT || number == SIGQUIT;
     bool ends = asks || number == SIGHUP;
 
-    if (asks && subprocess_is_duplicate(s, number))
+    if (asks && last_signal_is_duplicate(&s->last_signal, number))
         return;
     if (!s->runs) {
         if (ends)

@@ -352,11 +352,19 @@ def test_an_end_of_its_container(build_dir, up):
     with proxy:
         first = int(subprocess.run(["pgrep", "-P", str(proxy.pid)], capture_output=True, check=True).stdout)
         held = Held(port)
+        sent = time.monotonic()
         os.kill(first, signal.SIGTERM)
         eventually(lambda: refused(port), what="a closed port")
-        assert held.works()
-        os.kill(first, signal.SIGTERM)
-        assert proxy.process.wait(WAIT_S) == 0
+        if time.monotonic() - sent < 0.3:
+            os.kill(first, signal.SIGTERM)  # a duplicate, as timeout(1) sends it
+        assert held.works() and held.works()
+
+        def ends_at_a_later_signal():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(first, signal.SIGTERM)
+            return proxy.process.poll() is not None
+        eventually(ends_at_a_later_signal, what="the exit")
+        assert proxy.process.returncode == 0
 
 
 def test_systemd_passes_the_socket_and_hears_which_process_serves(build_dir, up, tmp_path):

@@ -73,7 +73,7 @@ static void test_duplicate_signal_is_dropped(void **state)
 {
     receive(SIGTERM);
     expect_byte('t');
-    sub.last_signal_ms += 3600000; /* however slow this machine is, the next one follows at once */
+    sub.last_signal.at_ms += 3600000; /* however slow this machine is, the next one follows at once */
     receive(SIGTERM);
     assert_true(sub.asked_to_end);
     assert_int_equal(terms_counted(), 1);
@@ -83,7 +83,7 @@ static void test_later_signal_is_passed_on_and_does_not_kill(void **state)
 {
     receive(SIGTERM);
     expect_byte('t');
-    sub.last_signal_ms -= 1000;
+    sub.last_signal.at_ms -= 1000;
     receive(SIGTERM);
     expect_byte('t');
     assert_int_equal(terms_counted(), 2);

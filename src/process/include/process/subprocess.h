@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "process/guard.h"
+#include "process/last_signal.h"
 
 struct subprocess {
     struct guard *guard; /* NULL: there is no COMMAND */
@@ -19,9 +20,8 @@ struct subprocess {
     void (*on_signal)(void *data, int number);
     void *data;
     bool runs;
-    bool asked_to_end; /* by a signal from outside */
-    int last_signal;   /* the last TERM, INT or QUIT that was acted on; 0: none */
-    int64_t last_signal_ms;
+    bool asked_to_end;              /* by a signal from outside */
+    struct last_signal last_signal; /* of TERM, INT and QUIT */
     uv_poll_t news;
     uv_signal_t signals[8];
 };
