@@ -96,6 +96,7 @@ struct publish {
 
 static void publish_problem(void *data, const char *text)
 {
+    ((struct publish *)data)->stats.problems++;
     log_warn("publish", "%s", text);
 }
 

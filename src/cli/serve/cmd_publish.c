@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "serve.h"
+#include "base/clock.h"
 #include "publish/publish.h"
 #include "sync/sync.h"
 #include "zk.h"
@@ -47,6 +48,9 @@ static struct publish_options publish_settings(void)
 
 struct progress {
     bool changes, done, closed;
+    struct publish_stats seen;
+    int64_t failing_ms;   /* the first failure since the last progress; 0: none */
+    int64_t connected_ms; /* when ZooKeeper was last seen connected */
 };
 
 static void on_request(void *data, const char *text)
@@ -73,6 +77,32 @@ static int exit_code_for(const struct publish *p, const struct progress *at)
     return !stats.known ? EXIT_ACCESS : dry_run && at->changes ? 1 : EXIT_OK;
 }
 
+/* EXIT_OK while waiting can help. A slow request is awaited: only a further failure ends the wait for the API server. */
+static int check_patience(const struct publish *p, const quoll_client *client, struct progress *at)
+{
+    int64_t now = clock_mono_ms();
+    struct publish_stats stats;
+
+    publish_stats(p, &stats);
+    bool failed = stats.errors + stats.problems > at->seen.errors + at->seen.problems;
+    if (stats.writes > at->seen.writes || stats.known != at->seen.known)
+        at->failing_ms = 0;
+    at->seen = stats;
+    if (quoll_client_state(client) == QUOLL_STATE_CONNECTED)
+        at->connected_ms = now;
+    if (now - at->connected_ms > zk_timeout_ms)
+        return complain(EXIT_UNREACHABLE, "connection to ZooKeeper lost: %s; run the command again",
+                        zk_connect_string());
+    if (failed && at->failing_ms == 0)
+        at->failing_ms = now;
+    if (failed && now - at->failing_ms >= zk_timeout_ms)
+        return complain(EXIT_ACCESS,
+                        "giving up: requests to the Kubernetes API have failed for %lld s; fix the cause that is "
+                        "logged above, and run the command again",
+                        (long long)(now - at->failing_ms + 999) / 1000);
+    return EXIT_OK;
+}
+
 static int publish_once(void)
 {
     struct zk z = { 0 };
@@ -87,9 +117,13 @@ static int publish_once(void)
     opt.on_request = on_request;
     opt.data = &at;
     int rc = publish_open(&z.loop, z.client, &opt, &p, &err);
-    while (rc == 0 && !at.done)
+    if (rc < 0)
+        code = complain(exit_code_of(rc), "%s", err.text);
+    at.connected_ms = clock_mono_ms();
+    while (code == EXIT_OK && !at.done && (code = check_patience(p, z.client, &at)) == EXIT_OK)
         uv_run(&z.loop, UV_RUN_ONCE);
-    code = rc < 0 ? complain(exit_code_of(rc), "%s", err.text) : exit_code_for(p, &at);
+    if (code == EXIT_OK)
+        code = exit_code_for(p, &at);
     if (p)
         publish_close(p, on_closed, &at);
     while (p && !at.closed)

@@ -11,7 +11,7 @@ import pytest
 
 from harness.kube_api import ApiServer, Dump, PublishedCluster, event, list_of, service, status, write_kubeconfig
 from harness.pki import Pki
-from harness.quollproc import QuollProcess
+from harness.quollproc import QuollProcess, quoll
 from harness.zkserver import eventually, free_port
 
 ODD_JSON = [b'{"f:a\\u0000b": {}}', b"[" * 9000 + b"]" * 9000, b'"\\ud800"', b"1e999", b"1" * 30, b'"\xff"']
@@ -258,3 +258,9 @@ def test_watch_events_on_http2_do_not_wait_for_further_traffic(cluster, http2, t
             assert time.monotonic() - began < 20, "it came only with the health check"
     finally:
         assert dump.close() == 0
+
+
+def test_a_dry_run_gives_up_on_a_failing_api_server(build_dir, server, tmp_path):
+    config = write_kubeconfig(tmp_path / "config", f"https://127.0.0.1:{free_port()}")
+    done = quoll(build_dir, "publish", "--dry-run", "--zk", server.address, "--kubeconfig", config, check=False)
+    assert done.returncode == 3 and "giving up" in done.stderr, done.stderr

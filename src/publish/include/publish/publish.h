@@ -36,6 +36,7 @@ struct publish_stats {
     bool in_step;             /* active, and nothing waits to be written */
     bool holding;             /* active, but nothing is removed yet */
     uint64_t writes, errors;  /* requests that were carried out, and that failed */
+    uint64_t problems;        /* failed lists and watches, and other warnings about either side */
 };
 
 /* RC_INVAL, RC_NOTFOUND, RC_MALFORMED, RC_IO, with the reason in err. *ret, NULL before, has to be closed then too,
