@@ -11,7 +11,7 @@
 
 #include "functions.h"
 
-enum { DEPTH_MAX = 100, REAL_TEXT_MAX = 32 };
+enum { DEPTH_MAX = 100, VALUES_MAX = 2000000, REAL_TEXT_MAX = 32 };
 
 #define READ_REALS "quoll.reals" /* in the registry: the set of numbers that json() has read */
 
@@ -167,6 +167,11 @@ int json_to_lua(lua_State *L)
 
 /* ---- tojson() ---- */
 
+struct json_output {
+    struct wr text;
+    size_t values; /* a table counts each time that it is referred to */
+};
+
 static int add_dumped(const char *p, size_t n, void *data)
 {
     struct wr *out = data;
@@ -187,7 +192,7 @@ static void write_json_string(lua_State *L, struct wr *out)
     json_decref(j);
 }
 
-static void write_json_value(lua_State *L, struct wr *out, int depth);
+static void write_json_value(lua_State *L, struct json_output *out, int depth);
 
 /* Pushes a table that has every key of the map at `at`, also those whose value is null. */
 static void push_map_keys(lua_State *L, int at)
@@ -208,20 +213,20 @@ static void push_map_keys(lua_State *L, int at)
     lua_settop(L, keys);
 }
 
-static void write_json_fields(lua_State *L, int at, struct wr *out, int depth)
+static void write_json_fields(lua_State *L, int at, struct json_output *out, int depth)
 {
     push_map_keys(L, at);
     lua_Integer count = order_push_keys(L, lua_gettop(L));
-    wr_u8(out, '{');
+    wr_u8(&out->text, '{');
     for (lua_Integer i = 1; i <= count; i++) {
-        wr_text(out, i > 1 ? "," : "");
+        wr_text(&out->text, i > 1 ? "," : "");
         lua_rawgeti(L, -1, i);
-        write_json_string(L, out);
-        wr_u8(out, ':');
+        write_json_string(L, &out->text);
+        wr_u8(&out->text, ':');
         lua_rawget(L, at);
         write_json_value(L, out, depth);
     }
-    wr_u8(out, '}');
+    wr_u8(&out->text, '}');
 }
 
 /* Whether all keys of the table are among 1 to length. */
@@ -235,7 +240,7 @@ static bool is_list(lua_State *L, int at, lua_Integer length)
     return list;
 }
 
-static void write_json_table(lua_State *L, int at, struct wr *out, int depth)
+static void write_json_table(lua_State *L, int at, struct json_output *out, int depth)
 {
     lua_Integer length = list_length(L, at);
 
@@ -246,49 +251,51 @@ static void write_json_table(lua_State *L, int at, struct wr *out, int depth)
         write_json_fields(L, at, out, depth);
         return;
     }
-    wr_u8(out, '[');
+    wr_u8(&out->text, '[');
     for (lua_Integer i = 1; i <= length; i++) {
-        wr_text(out, i > 1 ? "," : "");
+        wr_text(&out->text, i > 1 ? "," : "");
         lua_rawgeti(L, at, i);
         write_json_value(L, out, depth);
     }
-    wr_u8(out, ']');
+    wr_u8(&out->text, ']');
 }
 
 /* Pops the value. */
-static void write_json_value(lua_State *L, struct wr *out, int depth)
+static void write_json_value(lua_State *L, struct json_output *out, int depth)
 {
     const int at = lua_gettop(L);
     const int type = lua_type(L, at);
 
+    if (++out->values > VALUES_MAX)
+        luaL_error(L, "output too large: tojson encodes at most %d values", VALUES_MAX);
     luaL_checkstack(L, 10, "JSON");
     if (type == LUA_TNIL) {
-        wr_text(out, "null");
+        wr_text(&out->text, "null");
     } else if (type == LUA_TBOOLEAN || lua_isinteger(L, at)) {
-        wr_text(out, luaL_tolstring(L, at, NULL));
+        wr_text(&out->text, luaL_tolstring(L, at, NULL));
     } else if (type == LUA_TNUMBER && isfinite(lua_tonumber(L, at))) {
         push_real_text(L, lua_tonumber(L, at));
-        wr_text(out, lua_tostring(L, -1));
+        wr_text(&out->text, lua_tostring(L, -1));
     } else if (type == LUA_TSTRING) {
-        write_json_string(L, out);
+        write_json_string(L, &out->text);
     } else if (type == LUA_TTABLE) {
         write_json_table(L, at, out, depth + 1);
     } else {
         luaL_error(L, "tojson cannot encode %s", type == LUA_TNUMBER ? "infinity or NaN" : "a function");
     }
-    if (out->rc < 0)
+    if (out->text.rc < 0)
         luaL_error(L, "output too large: the result of tojson exceeds %d MiB", RENDERING_TEXT_MAX >> 20);
     lua_settop(L, at - 1);
 }
 
 int json_from_lua(lua_State *L)
 {
-    struct wr out = wr_init(RENDERING_TEXT_MAX); /* an error ends the process, which frees it */
+    struct json_output out = { .text = wr_init(RENDERING_TEXT_MAX) }; /* an error ends the process, which frees it */
 
     luaL_checkany(L, 1);
     lua_settop(L, 1);
     write_json_value(L, &out, 0);
-    lua_pushlstring(L, (const char *)out.p, out.n);
-    wr_done(&out);
+    lua_pushlstring(L, (const char *)out.text.p, out.text.n);
+    wr_done(&out.text);
     return 1;
 }

@@ -47,8 +47,12 @@ int template_open(const char *path, struct template **ret, struct failure *err)
     rc = template_translate(path, buf_of(file.text, file.len), &t->program, err);
     free(file.text);
     lua_State *L = luaL_newstate();
-    if (rc == 0 && program_load(L, t) != LUA_OK)
-        rc = failure_set(err, RC_MALFORMED, "%s", lua_tostring(L, -1));
+    if (rc == 0 && program_load(L, t) != LUA_OK) {
+        const char *why = lua_tostring(L, -1);
+        rc = strcmp(why, "C stack overflow") == 0 /* Lua's only syntax error without a position */
+                 ? failure_set(err, RC_MALFORMED, "%s: expressions or blocks are nested too deeply", path)
+                 : failure_set(err, RC_MALFORMED, "%s", why);
+    }
     lua_close(L);
     if (rc < 0)
         template_free(t);

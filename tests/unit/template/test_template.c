@@ -241,6 +241,8 @@ static void test_69_bounds(void **state)
         { "{% x = \"x\" while true do x = x .. x end %}", " not enough memory: a template may use 256 MiB" },
         { "{% x = {('x'):rep(1e6)} for i = 1, 20 do x = {x, x} end x = tojson(x) %}",
           "1: output too large: the result of tojson exceeds 64 MiB" },
+        { "{% x = true for i = 1, 40 do x = {x, x, x, x} end x = tojson(x) %}",
+          "1: output too large: tojson encodes at most 2000000 values" },
         { "{% x = ('x'):rep(1e8) y = json('[' .. ('{},'):rep(1e6) .. '1]') %}",
           " not enough memory: a template may use 256 MiB" },
     };
@@ -254,6 +256,11 @@ static void test_69_bounds(void **state)
         assert_int_equal(render(&w->data, cases[i][0], got, sizeof(got)), TEMPLATE_FAILED);
         assert_string_equal(got, cases[i][1]);
     }
+    char deep[400] = "{{ ";
+    memset(deep + strlen(deep), '(', 300);
+    strcpy(deep + strlen(deep), " }}");
+    assert_int_equal(render(&w->data, deep, got, sizeof(got)), TEMPLATE_FAILED);
+    assert_string_equal(got, " expressions or blocks are nested too deeply");
     for (size_t i = 0; i < ARRAY_LEN(missing); i++) {
         (void)snprintf(source, sizeof(source), "{{ %s == nil }}", missing[i]);
         assert_int_equal(render(&w->data, source, got, sizeof(got)), TEMPLATE_DONE);
