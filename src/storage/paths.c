@@ -7,9 +7,10 @@
 int storage_fail_io(struct failure *err, int rc, const char *what, const char *path)
 {
     /* The rc says more where a disk other than the real one answered. */
-    const char *text = rc == RC_IO && errno != 0 ? strerror(errno)
-                       : rc == RC_NOSPACE        ? "no space left on the disk"
-                                                 : rc_str(rc);
+    const char *text = rc == RC_IO && errno == ESPIPE ? "it is a pipe; save the data to a file first"
+                       : rc == RC_IO && errno != 0    ? strerror(errno)
+                       : rc == RC_NOSPACE             ? "no space left on the disk"
+                                                      : rc_str(rc);
     return failure_set(err, rc, "cannot %s %s: %s", what, path, text);
 }
 

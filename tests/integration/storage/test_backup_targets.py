@@ -104,3 +104,8 @@ def test_an_output_that_takes_nothing_is_a_failure(save):
 def test_the_address_may_be_a_url(save, address):
     finish(save("backup", http=f"http://{address}/"))
     assert "invalid --http" in finish(save("backup", http=f"ftp://{address}"), 2)[1]
+
+
+def test_a_backup_in_a_pipe_is_refused_with_the_remedy(build_dir):
+    done = quoll(build_dir, "snapshot", "verify", "/dev/stdin", stdin="ZKSN", check=False)
+    assert done.returncode == 3 and "it is a pipe; save the data to a file" in done.stderr, done.stderr
