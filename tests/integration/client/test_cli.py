@@ -73,6 +73,13 @@ def test_large_values(cli, build_dir, server):
         assert done.returncode == 1 and "jute.maxbuffer" in done.stderr and str(len(value)) in done.stderr
 
 
+def test_parents_without_a_value_accepts_an_existing_znode(cli, zk):
+    zk.create("/there", b"kept")
+    assert cli("create", "-p", "/there").returncode == 0
+    assert cli("create", "-p", "/there", "").returncode == 1
+    assert zk.get("/there")[0] == b"kept"
+
+
 def test_parents(cli, zk):
     """What exists needs no right to be made; what is missing is, the chroot included. Who only reads is told that it is missing."""
     locked = [make_digest_acl("bob", "secret", all=True)]
