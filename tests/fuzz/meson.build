@@ -1,6 +1,7 @@
 # One libFuzzer target per decoder of outside bytes: its module, and other libraries that it needs. It sees the module's
 # private headers. Without libFuzzer each is an ordinary program that reads files: a test runs it on its seeds.
 fuzz_targets = {
+  'archive': ['znodes', []],
   'auth_to_local': ['secure', []],
   'bench': ['bench', []],
   'client': ['client', []],

@@ -9,6 +9,7 @@ from harness.ownhosts import OwnHosts
 from harness.quollproc import QuollProcess, quoll
 from harness.quollsrv import QuollServer
 from harness.skipping import skip_loudly
+from harness.subtrees import fill
 from harness.zkserver import eventually, free_port
 
 
@@ -24,15 +25,6 @@ def fixture_cli(build_dir, server):
         return quoll(build_dir, *args, **{"check": False, **kw, "env": {"QUOLL_ZK": server.address + chroot, **kw.get("env", {})}})
 
     return run
-
-
-def fill(zk, path, names):
-    zk.ensure_path(path)
-    for i in range(0, len(names), 2000):
-        t = zk.transaction()
-        for name in names[i:i + 2000]:
-            t.create(f"{path}/{name}")
-        assert not any(isinstance(r, Exception) for r in t.commit())
 
 
 def test_large_tree(cli, server, zk):

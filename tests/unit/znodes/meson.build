@@ -1,0 +1,3 @@
+foreach name : ['acl_list', 'archive']
+  test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'znodes')
+endforeach

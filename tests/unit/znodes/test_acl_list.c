@@ -1,0 +1,55 @@
+/* The notation of ACLs, and changes to a list. */
+#include "unit.h"
+
+#include "znodes/acl_list.h"
+
+static void assert_acl(struct acl_list *l, const char *expected)
+{
+    struct wr text = wr_init(0);
+
+    acl_list_format(&text, l->items, l->len);
+    assert_string_equal(wr_cstr(&text), expected);
+    wr_done(&text);
+    acl_list_done(l);
+}
+
+static void test_ids_may_contain_colons_and_commas(void **state)
+{
+    struct acl_list l = { 0 };
+
+    assert_int_equal(acl_list_parse(&l, "x509:CN=a,O=b:wr, ip:fd00::/8:a,auth::dc", NULL), 0);
+    assert_string_equal(l.items[0].id, "CN=a,O=b");
+    assert_string_equal(l.items[1].id, "fd00::/8");
+    assert_acl(&l, "x509:CN=a,O=b:rw,ip:fd00::/8:a,auth::cd");
+}
+
+static void test_malformed_entries_are_refused(void **state)
+{
+    static const char *const texts[] = { "", "world", "world:r", ":a:r", "a:b:rx", "a:b:r,", "x509:CN=a" };
+
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        struct acl_list l = { 0 };
+        assert_int_equal(acl_list_parse(&l, texts[i], NULL), RC_INVAL);
+        acl_list_done(&l);
+    }
+}
+
+static void test_grant_merges_and_revoke_matches_a_whole_user(void **state)
+{
+    struct acl_list l = { 0 };
+
+    assert_int_equal(acl_list_parse(&l, "digest:bob:1:r,digest:bobby:2:r,digest:bob:3:rw", NULL), 0);
+    acl_list_grant(&l, &(struct quoll_acl){ QUOLL_PERM_ADMIN, "digest", "bobby:2" });
+    acl_list_revoke(&l, &(struct quoll_acl){ QUOLL_PERM_READ, "digest", "bob" });
+    assert_acl(&l, "digest:bobby:2:ra,digest:bob:3:w");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_ids_may_contain_colons_and_commas),
+        cmocka_unit_test(test_malformed_entries_are_refused),
+        cmocka_unit_test(test_grant_merges_and_revoke_matches_a_whole_user),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
