@@ -31,6 +31,14 @@ void json_quote(struct wr *w, struct buf text)
 {
     wr_u8(w, '"');
     for (size_t i = 0; i < text.n;) {
+        size_t plain = i;
+        while (plain < text.n && text.p[plain] >= ' ' && text.p[plain] < 0x7f && text.p[plain] != '"' &&
+               text.p[plain] != '\\')
+            plain++;
+        wr_bytes(w, text.p + i, plain - i);
+        i = plain;
+        if (i == text.n)
+            break;
         uint32_t c = UTF8_REPLACEMENT;
         size_t n = utf8_decode(text.p + i, text.n - i, &c);
 

@@ -182,7 +182,10 @@ static int archive_read_header(struct archive *a, struct failure *err)
     if (!buf_is(archive_string(json_object_get(a->record, "format")), ARCHIVE_FORMAT))
         return archive_invalid(a, err, "%s: expected the header that 'quoll export' writes",
                                a->record ? "unknown format" : "the file is empty");
-    if (json_integer_value(json_object_get(a->record, "version")) != ARCHIVE_VERSION)
+    const json_t *version = json_object_get(a->record, "version");
+    if (!json_is_number(version))
+        return archive_invalid(a, err, "expected a number in \"version\"");
+    if (json_number_value(version) != ARCHIVE_VERSION)
         return archive_invalid(a, err, "unsupported format version: this release reads version %d; upgrade Quoll",
                                ARCHIVE_VERSION);
     rc = archive_check_path(a, "root", &root, err);

@@ -17,10 +17,14 @@ struct export_run {
 
 static bool export_is_text(struct buf data)
 {
-    for (size_t i = 0; i < data.n; i++)
+    unsigned bits = 0;
+
+    for (size_t i = 0; i < data.n; i++) {
+        bits |= data.p[i];
         if (data.p[i] < ' ' && data.p[i] != '\n' && data.p[i] != '\r' && data.p[i] != '\t')
             return false;
-    return utf8_valid(data);
+    }
+    return bits < 0x80 || utf8_valid(data);
 }
 
 static void export_data(struct wr *out, struct buf data)

@@ -72,15 +72,6 @@ static bool copy_interim_acl(const struct copy_run *run, const struct quoll_op *
     return true;
 }
 
-static bool copy_is_sequential(const char *path)
-{
-    enum { SEQUENCE_DIGITS = 10 };
-    size_t n = strlen(path);
-
-    return n > SEQUENCE_DIGITS && path[n - SEQUENCE_DIGITS] == '0' &&
-           strspn(path + n - SEQUENCE_DIGITS, "0123456789") == SEQUENCE_DIGITS;
-}
-
 static int copy_create(struct copy_run *run, struct quoll_op op)
 {
     struct acl_list interim = { 0 };
@@ -94,8 +85,7 @@ static int copy_create(struct copy_run *run, struct quoll_op op)
         op.acls = interim.items;
         op.acl_count = interim.len;
     }
-    if (copy_is_sequential(op.path))
-        job_report(run->job, JOB_SEQUENTIAL, op.path);
+    job_check_sequential(run->job, op.path);
     int err = batcher_add(run->batcher, &op, JOB_CREATED);
     acl_list_done(&interim);
     return err;

@@ -16,6 +16,17 @@ void job_report(struct subtree_job *job, enum job_event event, const char *path)
         job->on_event(job, event, path, NULL);
 }
 
+void job_check_sequential(struct subtree_job *job, const char *path)
+{
+    enum { SEQUENCE_DIGITS = 10 };
+    size_t n = strlen(path);
+
+    /* The leading zero tells a sequence number from a Unix time. */
+    if (n > SEQUENCE_DIGITS && path[n - SEQUENCE_DIGITS] == '0' &&
+        strspn(path + n - SEQUENCE_DIGITS, "0123456789") == SEQUENCE_DIGITS)
+        job_report(job, JOB_SEQUENTIAL, path);
+}
+
 size_t job_obstacles(const struct subtree_job *job)
 {
     size_t sum = 0;

@@ -18,6 +18,7 @@ static int move_visit(const struct walk_node *node, void *data)
         job_report(m->job, JOB_OWNED, node->path);
     else if (acl_list_is_masked(node->acls, node->acl_count))
         job_report(m->job, JOB_MASKED, node->path);
+    job_check_sequential(m->job, node->path);
     char *path = walk_join(m->to, node->relative);
     struct quoll_op add = { .type = QUOLL_OP_CREATE,
                             .path = path,

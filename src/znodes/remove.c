@@ -1,7 +1,7 @@
 /* remove.c - deletes a subtree, or the znodes in it that match a filter. */
 #include "batch.h"
 #include "znodes/change.h"
-#include "znodes/survey.h"
+#include "znodes/query.h"
 
 struct removal {
     const struct subtree *tree;

@@ -2,7 +2,7 @@
 #include "acl_argument.h"
 #include "report.h"
 #include "znodes/change.h"
-#include "znodes/survey.h"
+#include "znodes/query.h"
 
 static bool recursive, dry_run, force;
 

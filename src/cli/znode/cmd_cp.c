@@ -141,11 +141,7 @@ static int cp_write(struct tool *t, const struct subtree *from, const struct sub
     t->job.dry_run = dry_run;
     report_summary(t,
                    (const enum job_event[]){ JOB_CREATED, JOB_UPDATED, JOB_UNCHANGED, JOB_EPHEMERAL, JOB_EVENT_COUNT });
-    tool_warn_of_quota(from);
-    if (t->job.counts[JOB_SEQUENTIAL] > 0)
-        print_warning("sequence counters are not copied: new sequential znodes in the target may get lower numbers "
-                      "than the %zu that were copied",
-                      t->job.counts[JOB_SEQUENTIAL]);
+    tool_warn_of_omissions(t, from);
     if (t->job.counts[JOB_UNVERIFIED] > 0)
         return complain(EXIT_FAILED,
                         "existing subtrees not checked: %zu; their ACLs do not let you read them; authenticate with "

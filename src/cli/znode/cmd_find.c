@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "report.h"
 #include "znodes/change.h"
-#include "znodes/survey.h"
+#include "znodes/query.h"
 
 static char *name, *size, *minutes, *owner;
 static bool ephemeral, empty, deletes, force;

@@ -38,7 +38,7 @@ static int mv_subtree(struct tool *t, const struct subtree *from, const char *to
         report_json(json_pack("{s:I}", "moved", (json_int_t)t->job.counts[JOB_CREATED]));
     else
         report_line("%zu moved", t->job.counts[JOB_CREATED]);
-    tool_warn_of_quota(from);
+    tool_warn_of_omissions(t, from);
     return EXIT_OK;
 }
 

@@ -2,7 +2,7 @@
 #include <langinfo.h>
 
 #include "report.h"
-#include "znodes/survey.h"
+#include "znodes/query.h"
 
 static int64_t tree_depth = INT32_MAX, du_depth = 1;
 

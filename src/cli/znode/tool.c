@@ -198,8 +198,11 @@ void tool_arm(struct tool *t)
     job_reset(&t->job);
 }
 
-void tool_warn_of_quota(const struct subtree *tree)
+void tool_warn_of_omissions(const struct tool *t, const struct subtree *tree)
 {
+    if (t->job.counts[JOB_SEQUENTIAL] > 0)
+        print_warning("sequence counters do not follow the znodes: new sequential znodes in the target may get lower "
+                      "numbers than the existing ones");
     if (tree->archive || tree->chrooted)
         return;
     char *path = walk_join("/zookeeper/quota", walk_relative("/", tree->root));

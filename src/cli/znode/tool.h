@@ -63,7 +63,7 @@ int tool_end(struct tool *t, int code);
 
 /* Call between the dry run and the real one. */
 void tool_arm(struct tool *t);
-/* Warns if a quota is set on the subtree, because it does not follow the znodes. */
-void tool_warn_of_quota(const struct subtree *tree);
+/* Warns of what has not followed the znodes of a copy or a move: quotas and sequence counters. */
+void tool_warn_of_omissions(const struct tool *t, const struct subtree *tree);
 
 #endif

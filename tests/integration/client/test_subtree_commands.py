@@ -15,7 +15,7 @@ from harness.subtrees import ALICE, ALICE_ID, ALICE_ONLY, READ_ONLY, contents, f
 from harness.subtrees import fixture_cli, fixture_top  # noqa: F401
 from harness.zkserver import WAIT_S, eventually
 
-server = server_of_each_kind(forceSync="no", enforceQuota="true")
+server = server_of_each_kind(forceSync="no", enforceQuota="true", extendedTypesEnabled="true")
 ODD = {"binary": bytes(range(256)), "null": None, "empty": b"", "a b": b"crlf\r\n", "a": b"\xff", "a/x": b"1",
        "a-": b"2", 'q"\\': "é\u2028".encode(), "日本": b"\xef\xbb\xbfbom", "-r": b"x" * 900_000, "...": b"null"}
 
@@ -152,6 +152,14 @@ def test_a_copy_overwrites_only_with_force_and_never_deletes(cli, zk, top):
     assert objects(cli.lines("cp", "-r", "-f", a, b, "-o", "json")) == [
         {"dryRun": False, "created": 1, "updated": 2, "unchanged": 0, "ephemeral": 0}]
     assert [d["right"]["path"] for d in objects(cli.lines("diff", a, b, "-o", "json", status=1))] == [f"{b}/3"]
+
+
+def test_containers_ttl_and_sequential_znodes_are_copied_as_persistent(cli, zk, top):
+    cli("create", "-c", f"{top}/a")
+    cli("create", "-s", "-t", "1h", f"{top}/a/ttl-", "x")
+    assert "sequence counters" in cli("cp", "-r", f"{top}/a", f"{top}/b").stderr
+    assert "sequence counters" in cli("mv", f"{top}/b", f"{top}/c").stderr
+    assert contents(zk, f"{top}/c") == contents(zk, f"{top}/a")
 
 
 def test_copies_that_are_refused(cli, server, zk, top):

@@ -58,6 +58,8 @@ struct subtree_job {
 
 void job_reset(struct subtree_job *job); /* frees and clears the results */
 void job_report(struct subtree_job *job, enum job_event event, const char *path);
+/* Reports JOB_SEQUENTIAL if the path ends in a sequence number. */
+void job_check_sequential(struct subtree_job *job, const char *path);
 size_t job_obstacles(const struct subtree_job *job);
 /* Records where the first error occurred, unless err is 0. Returns err. */
 int job_fail(struct subtree_job *job, int err, struct channel *ch, const char *path);

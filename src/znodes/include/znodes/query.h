@@ -1,6 +1,6 @@
-/* survey.h - questions about a subtree: which znodes match, how large it is, and who may change it. */
-#ifndef ZNODES_SURVEY_H
-#define ZNODES_SURVEY_H
+/* query.h - questions about a subtree: which znodes match, how large it is, and who may change it. */
+#ifndef ZNODES_QUERY_H
+#define ZNODES_QUERY_H
 
 #include "znodes/job.h"
 

@@ -1,5 +1,5 @@
-/* survey.c - see znodes/survey.h. */
-#include "znodes/survey.h"
+/* query.c - see znodes/query.h. */
+#include "znodes/query.h"
 
 #include <fnmatch.h>
 
@@ -54,24 +54,24 @@ bool find_filter_matches(const struct find_filter *f, const struct walk_node *no
            (!f->name || fnmatch(f->name, strrchr(node->path, '/') + 1, 0) == 0);
 }
 
-struct survey_level {
+struct query_level {
     struct subtree_total total;
     size_t region; /* audit: the level of the region's top znode */
 };
 
-struct survey_run {
-    struct VEC(struct survey_level) levels; /* one for each znode on the current path */
+struct query_run {
+    struct VEC(struct query_level) levels; /* one for each znode on the current path */
     size_t depth;
     subtree_total_fn fn;
     void *data;
 };
 
-static int survey_measure_visit(const struct walk_node *node, void *data)
+static int query_measure_visit(const struct walk_node *node, void *data)
 {
-    struct survey_run *run = data;
+    struct query_run *run = data;
 
     while (run->levels.len <= node->depth)
-        VEC_PUSH(&run->levels, (struct survey_level){ 0 });
+        VEC_PUSH(&run->levels, (struct query_level){ 0 });
     struct subtree_total total = run->levels.items[node->depth].total;
     run->levels.len = node->depth;
     total.path = node->path;
@@ -88,14 +88,14 @@ static int survey_measure_visit(const struct walk_node *node, void *data)
 
 int subtree_measure(struct subtree_job *job, const struct subtree *tree, size_t depth, subtree_total_fn fn, void *data)
 {
-    struct survey_run run = { .depth = depth, .fn = fn, .data = data };
-    int err = job_walk(job, tree, (struct walk_options){ .children_first = true }, survey_measure_visit, &run);
+    struct query_run run = { .depth = depth, .fn = fn, .data = data };
+    int err = job_walk(job, tree, (struct walk_options){ .children_first = true }, query_measure_visit, &run);
 
     VEC_DONE(&run.levels);
     return err;
 }
 
-static void survey_close_regions(struct survey_run *run, size_t depth)
+static void query_close_regions(struct query_run *run, size_t depth)
 {
     while (run->levels.len > depth) {
         struct subtree_total *total = &run->levels.items[--run->levels.len].total;
@@ -105,15 +105,15 @@ static void survey_close_regions(struct survey_run *run, size_t depth)
     }
 }
 
-static int survey_audit_visit(const struct walk_node *node, void *data)
+static int query_audit_visit(const struct walk_node *node, void *data)
 {
-    struct survey_run *run = data;
-    struct survey_level level = { .region = node->depth };
+    struct query_run *run = data;
+    struct query_level level = { .region = node->depth };
 
-    survey_close_regions(run, node->depth);
+    query_close_regions(run, node->depth);
     if (node->acl_count > 0 || !node->denied)
         level.total.perms = acl_list_public_perms(node->acls, node->acl_count) & ~QUOLL_PERM_READ;
-    const struct survey_level *parent = run->levels.len ? &run->levels.items[run->levels.len - 1] : NULL;
+    const struct query_level *parent = run->levels.len ? &run->levels.items[run->levels.len - 1] : NULL;
     if (parent && parent->total.perms == level.total.perms)
         level.region = parent->region;
     else if (level.total.perms)
@@ -125,10 +125,10 @@ static int survey_audit_visit(const struct walk_node *node, void *data)
 
 int subtree_audit(struct subtree_job *job, const struct subtree *tree, subtree_total_fn fn, void *data)
 {
-    struct survey_run run = { .fn = fn, .data = data };
-    int err = job_walk(job, tree, (struct walk_options){ .acl = true }, survey_audit_visit, &run);
+    struct query_run run = { .fn = fn, .data = data };
+    int err = job_walk(job, tree, (struct walk_options){ .acl = true }, query_audit_visit, &run);
 
-    survey_close_regions(&run, 0);
+    query_close_regions(&run, 0);
     VEC_DONE(&run.levels);
     return err;
 }
