@@ -400,8 +400,9 @@ static struct unanswered conn_take_unanswered(struct conn *c)
     return oldest;
 }
 
-static void conn_note_queued(struct conn *c, uint32_t reserved)
+static void conn_note_queued(struct net *n, struct conn *c, const struct client_request *q, uint32_t reserved)
 {
+    top_note_request(n, c, q, TRAFFIC_READ, reserved);
     VEC_PUSH(&c->sent, ((struct unanswered){ c->in_since_us, reserved, NULL }));
     c->queued++;
     c->outstanding_bytes += reserved;
@@ -431,6 +432,7 @@ static void conn_write(struct net *n, struct conn *c, const struct client_reques
     wr_bytes(&n->batch->bytes, q->body.p, q->body.n);
     VEC_PUSH(&c->sent, sent);
     read_queue_submitted(&c->reads, q);
+    top_note_request(n, c, q, TRAFFIC_WRITE, q->body.n);
     c->outstanding++;
     c->outstanding_bytes += q->body.n;
     atomic_store_explicit(&c->stats.outstanding, c->outstanding, RELAXED);
@@ -504,7 +506,8 @@ static void conn_refuse_stranger(struct net *n, struct conn *c, const struct cli
     conn_close_after_flush(n, c);
 }
 
-static void conn_read(struct net *n, struct conn *c, const struct client_request *q, int64_t since_us)
+/* Returns the size of the response. */
+static size_t conn_read(struct net *n, struct conn *c, const struct client_request *q, int64_t since_us)
 {
     size_t at = c->out.n;
     int64_t zxid = tree_last_zxid(n->s->tree), waited_us = 0;
@@ -520,10 +523,12 @@ static void conn_read(struct net *n, struct conn *c, const struct client_request
         waited_us = clock_mono_us() - since_us;
         stats_record(&n->stats, SUM_READ_LATENCY, (uint64_t)waited_us);
     }
-    conn_note_reply(n, c, c->out.n - at, zxid, waited_us);
+    size_t bytes = c->out.n - at;
+    conn_note_reply(n, c, bytes, zxid, waited_us);
     net_want_flush(n, c);
     if (err > 0)
         conn_close_after_flush(n, c);
+    return bytes;
 }
 
 /* False: the request is an ordinary read after all. */
@@ -585,21 +590,17 @@ static bool conn_request(struct net *n, struct conn *c, struct buf frame)
     enum request_route route = conn_route(n, c, &q, &reserved);
     if (route == ROUTE_WAIT)
         return false;
-    size_t at = c->out.n;
     conn_note_request(n, c, q.xid, q.op);
     if (route == ROUTE_QUEUE) /* not a stranger's: its earlier write was accepted */
-        conn_note_queued(c, reserved);
+        conn_note_queued(n, c, &q, reserved);
     else if (client_is_stranger(&q, c->watcher.ids, n->s->enforced))
         conn_refuse_stranger(n, c, &q);
     else if (q.class == CLIENT_SUBMITTED)
         conn_write(n, c, &q);
     else if (q.class == CLIENT_AUTH)
         conn_auth(n, c, &q);
-    else if (UNLIKELY(top_is_asked(&q)) && conn_top(n, c, &q))
-        return true;
-    else
-        conn_read(n, c, &q, c->in_since_us);
-    top_note_request(n, c, &q, reserved ? reserved : frame.n + c->out.n - at);
+    else if (LIKELY(!top_is_asked(&q)) || !conn_top(n, c, &q))
+        top_note_request(n, c, &q, TRAFFIC_READ, q.body.n + conn_read(n, c, &q, c->in_since_us));
     return true;
 }
 

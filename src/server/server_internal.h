@@ -17,7 +17,7 @@
  *                   work. A thread that brings work hands it over, then looks at the flag. All of
  *                   this is sequentially consistent, so at least one of the two notices the other.
  * Locks             No thread takes a mutex while it holds either side of the tree lock, nor two
- *                   mutexes at once. */
+ *                   mutexes at once. The samplers of traffic.h only try theirs. */
 #ifndef SERVER_INTERNAL_H
 #define SERVER_INTERNAL_H
 

@@ -12,10 +12,10 @@ void top_sample_request(struct net *n, const struct conn *c, const struct client
 void top_sample_event(struct net *n, const struct conn *c, struct buf frame);
 
 /* bytes: of the request and, for a read, its response. */
-static inline void top_note_request(struct net *n, const struct conn *c, const struct client_request *q, size_t bytes)
+static inline void top_note_request(struct net *n, const struct conn *c, const struct client_request *q,
+                                    enum traffic_kind kind, size_t bytes)
 {
-    if (q->class != CLIENT_AUTH &&
-        traffic_is_due(&n->traffic[q->class == CLIENT_READ ? TRAFFIC_READ : TRAFFIC_WRITE], bytes, n->now_us))
+    if (traffic_is_due(&n->traffic[kind], bytes, n->now_us))
         top_sample_request(n, c, q, bytes);
 }
 

@@ -23,15 +23,24 @@ void traffic_done(struct traffic_sampler *t)
     free(t->ring);
 }
 
+/* Puts the next sample so many units later. */
+static void traffic_advance(struct traffic_sampler *t, uint64_t units)
+{
+    t->next += units;
+    t->left += (int64_t)units;
+}
+
+/* The request of so many units is the first of the period. */
 static void traffic_begin_period(struct traffic_sampler *t, uint64_t units, int64_t now_us)
 {
-    uint64_t elapsed_us = (uint64_t)(now_us - t->until_us) + PERIOD_US;
+    uint64_t elapsed_us = (uint64_t)(now_us - t->until_us) + PERIOD_US, seen = t->next - (uint64_t)t->left - units;
 
-    t->stride = MAX((t->seen - units) * (PERIOD_US / PERIOD_SAMPLES) / elapsed_us, (uint64_t)1);
+    t->stride = MAX(seen * (PERIOD_US / PERIOD_SAMPLES) / elapsed_us, (uint64_t)1);
     t->until_us = now_us + PERIOD_US;
     t->budget = FIRST_BUDGET;
-    t->seen = units;
-    t->next = 1 + random_below(&t->random, t->stride);
+    t->next = 0;
+    t->left = -(int64_t)units;
+    traffic_advance(t, 1 + random_below(&t->random, t->stride));
 }
 
 /* The gaps are random: a fixed one would always hit the same request of a client's loop. */
@@ -47,13 +56,13 @@ float traffic_weigh(struct traffic_sampler *t, size_t bytes, int64_t now_us)
 
     if (now_us >= t->until_us)
         traffic_begin_period(t, units, now_us);
-    if (t->seen < t->next)
+    if (t->left > 0)
         return 0;
     if (units >= 2 * t->stride) { /* longer than any gap, so it was certain to be sampled */
         weight = 1;
-        t->next = t->seen + 1 + random_below(&t->random, t->stride);
+        traffic_advance(t, (uint64_t)-t->left + 1 + random_below(&t->random, t->stride));
     }
-    for (; t->next <= t->seen; t->next += traffic_gap(t))
+    for (; t->left <= 0; traffic_advance(t, traffic_gap(t)))
         weight += (float)t->stride / (float)units;
     if (--t->budget == 0) {
         t->stride *= 2;

@@ -34,7 +34,8 @@ struct traffic_sample {
 struct traffic_samples VEC(struct traffic_sample);
 
 struct traffic_sampler {
-    uint64_t seen, next;         /* units in this period: so far, and at the next sample */
+    int64_t left;                /* units until the next sample */
+    uint64_t next;               /* units from the start of the period to the next sample */
     int64_t until_us;            /* the end of the period */
     uint64_t stride, random;     /* stride: units from one sample to the next, on average */
     uint32_t budget;             /* samples until the stride doubles */
@@ -48,8 +49,8 @@ void traffic_done(struct traffic_sampler *t);
 /* Counts a request. If true, call traffic_weigh. */
 static inline bool traffic_is_due(struct traffic_sampler *t, size_t bytes, int64_t now_us)
 {
-    t->seen += 1 + bytes / TRAFFIC_UNIT_BYTES;
-    return UNLIKELY(t->seen >= t->next || now_us >= t->until_us);
+    t->left -= (int64_t)(1 + bytes / TRAFFIC_UNIT_BYTES);
+    return UNLIKELY(t->left <= 0) || UNLIKELY(now_us >= t->until_us);
 }
 float traffic_weigh(struct traffic_sampler *t, size_t bytes, int64_t now_us); /* 0: it is not sampled after all */
 /* A path that is too long is cut after a slash. Text that is no path counts as "/". */
