@@ -119,7 +119,9 @@ static int64_t status_lag(const struct srvr *leader, const struct srvr *server)
 
 static json_t *row_id(const struct status_row *row)
 {
-    return number_or_null(row->member ? row->member->sid : row_role(row) == ROLE_STANDALONE ? -1 : row->target->id);
+    if (row->member)
+        return json_integer(row->member->sid);
+    return number_or_null(row->target && row_role(row) != ROLE_STANDALONE ? row->target->id : -1);
 }
 
 static json_t *row_report(const struct surveyor *s, const struct status_row *row, const struct srvr *leader)

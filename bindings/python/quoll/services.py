@@ -30,7 +30,8 @@ class Service:
         self.addresses: list[quoll.Address] | None = None
         self.exists = False
         c_name = quoll._c_string(name)
-        options, _texts = quoll._struct("quoll_resolve_options", endpoints=endpoints, outside=outside, registry=registry)
+        options, _texts = quoll._struct("quoll_resolve_options", endpoints=endpoints, outside=outside,
+                                        registry=registry)
         self.client: quoll.Client = client or quoll.Client()
         handle = quoll.ffi.new("quoll_service **")
         code = quoll.lib.quoll_service_open(self.client.c, c_name, options, quoll.ffi.NULL, quoll.ffi.NULL, handle)
