@@ -24,7 +24,7 @@ from .services import Service, follow  # noqa: F401  pylint: disable=unused-impo
 
 ffi = cffi.FFI()
 ffi.cdef(pathlib.Path(__file__).with_name("quoll.cdef").read_text(encoding="utf-8"))
-lib: typing.Any = ffi.dlopen("libquoll.so.0")
+lib = typing.cast(typing.Any, ffi.dlopen("libquoll.so.0"))
 
 
 class Error(Exception):
