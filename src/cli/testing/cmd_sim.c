@@ -414,7 +414,7 @@ static void print_found(const struct found *f, const struct replay *rp, const st
     if (r->plan_len > 0)
         print_plan(r);
     if (shown_lines > 0 && r->story.count + r->chatter.count > 0) {
-        printf("  End of the timeline (--timeline FILE writes all of it):\n");
+        printf("  Timeline, last lines (--timeline FILE writes all):\n");
         timeline_text(stdout, r, (size_t)shown_lines, messages, terminal_style());
     }
     printf("\n");
