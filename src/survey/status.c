@@ -172,7 +172,7 @@ static json_t *status_verdict(const struct surveyor *s, const struct status_coun
     if (n->writable == 0)
         return json_string("no server that was reached accepts writes");
     if (n->leaders > 1)
-        return json_string("several servers lead or are standalone; they are not one ensemble");
+        return json_string("not one ensemble: several servers are leaders or standalone");
     if (n->sound < n->servers)
         return json_sprintf("%zu of %zu servers are confirmed to serve clients", n->sound, n->servers);
     if (!s->members && n->standalone == 0)

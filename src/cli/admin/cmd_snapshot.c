@@ -168,8 +168,8 @@ static void info_plain(const struct snapshot_source *s, const struct tree_stats 
     clock_rfc3339(changed_ms, changed);
     printf("zxid         0x%" PRIx64 "\n", (uint64_t)s->zxid);
     if (s->is_dir)
-        printf("from         snapshot 0x%" PRIx64 " and %" PRIu64 " later transactions\n", (uint64_t)s->snapshot_zxid,
-               s->txns);
+        printf("from         snapshot 0x%" PRIx64 " and %" PRIu64 " transactions after it\n",
+               (uint64_t)s->snapshot_zxid, s->txns);
     printf("last change  %s\n", changed_ms > 0 ? changed : "none");
     printf("znodes       %" PRIu64 "\n", stats->nodes);
     printf("ephemerals   %" PRIu64 "\n", stats->ephemerals);
@@ -256,7 +256,7 @@ static int verify_dir(const char *name, const char *log_name)
         tree_free(s.tree);
         return EXIT_FAILED;
     }
-    printf("A server starts with zxid 0x%" PRIx64 ": snapshot 0x%" PRIx64 " and %" PRIu64 " later transactions\n",
+    printf("A server starts with zxid 0x%" PRIx64 ": snapshot 0x%" PRIx64 " and %" PRIu64 " transactions after it\n",
            (uint64_t)s.zxid, (uint64_t)s.snapshot_zxid, s.txns);
     tree_free(s.tree);
     if (s.digest_mismatches > 0)

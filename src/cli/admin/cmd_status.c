@@ -49,7 +49,7 @@ const struct command cmd_status = {
     .args = "",
     .summary = "show the state of every member and the health of the ensemble",
     .text = "Prints each member's role, last zxid, lag behind the leader in transactions, average latency, "
-            "connections, znodes and version. Lines below the table say what could not be learned, and why.\n\n"
+            "connections, znodes and version. Lines below the table explain any missing values.\n\n"
             "The exit status is 0 if the ensemble is healthy, 1 if it is degraded (it accepts writes, but not every "
             "member is confirmed to serve), and 5 if it is unavailable.\n\n"
             "One server in --zk is enough to find the others. If the membership lists no client addresses, the "
