@@ -27,7 +27,7 @@ static const struct {
                                  "Its data is used only if no other voter has data" },
     [DATADIR_EMPTY] = { LOG_INFO, "data directory is empty", WAITS },
     [DATADIR_EMPTIED] = { LOG_WARN, "data directory has lost its data or its epoch files", WAITS },
-    [DATADIR_OTHER_ID] = { LOG_WARN, "data directory belongs to another server ID than myid",
+    [DATADIR_OTHER_ID] = { LOG_WARN, "server ID in the members file differs from myid in data directory",
                            WAITS ". If directories were swapped, put them back and change one server at a time" },
     [DATADIR_CUT_SHORT] = { LOG_WARN, "data directory has lost transactions", WAITS },
     [DATADIR_OTHER_LOG_DIR] = { LOG_WARN, "members file missing in dataLogDir of data directory",

@@ -909,7 +909,7 @@ static int put_pod(struct svc_table *t, const char *path, struct buf data, int64
     int rc = pod_set_put(&t->pods, p.part[0], p.part[1], data.p, data.n);
     if (rc > 0)
         table_changed(t, now_wall_ms);
-    return rc < 0 ? failure_set(err, rc, "not the JSON of a Pod") : 0;
+    return rc < 0 ? failure_set(err, rc, "invalid Pod JSON") : 0;
 }
 
 int table_try_put(struct svc_table *t, const char *path, struct buf data, int64_t now_wall_ms, struct failure *err)

@@ -498,7 +498,7 @@ static int tls_check_peer(struct tls *t)
     else
         failure_set(
             &why, RC_IO,
-            "hostname mismatch: the peer certificate (%s) names no ensemble member, such as %s; see %sclientHostnameVerification",
+            "hostname mismatch: the peer certificate (%s) names no ensemble member (expected a host such as %s); see %sclientHostnameVerification",
             who, t->hosts.items[0], t->ctx->opt->prefix);
     free(who);
     return tls_break(t, why.text);

@@ -140,7 +140,7 @@ def test_only_members_may_call(build_dir, pki, keys):
         guest.config.write_text(guest.config.read_text().replace(str(keys[0]), str(pki.key("guest", f"IP:{host}")[0])))
         guest.start(wait=False)
         ens.servers.append(guest)
-        logs_say(ens.servers[:3], "(CN=guest) names no ensemble member, such as 127.0.0.1")
+        logs_say(ens.servers[:3], "(CN=guest) names no ensemble member (expected a host such as 127.0.0.1)")
         assert guest.mode() is None
         ens.reconfig(joining=f"server.4={line}", hosts=ens.servers[0].address)
         guest.wait_ready()

@@ -226,7 +226,7 @@ static void test_who_may_call(void **state)
     } cases[] = {
         { 3, false, NULL },
         { 2, false,
-          "TLS: hostname mismatch: the peer certificate (CN=client) names no ensemble member, such as zk1.example; see ssl.clientHostnameVerification" },
+          "TLS: hostname mismatch: the peer certificate (CN=client) names no ensemble member (expected a host such as zk1.example); see ssl.clientHostnameVerification" },
         { 2, true, NULL },
         { 0, false, "TLS: hostname mismatch: the peer certificate (CN=client) does not name 10.0.0.1" },
     };
