@@ -15,7 +15,7 @@ static const struct {
     [DATADIR_FROM_APACHE] = { LOG_INFO, "data directory taken over from Apache ZooKeeper or an early Quoll release",
                               "The server votes at once" },
     [DATADIR_FORCED] = { LOG_INFO, "data directory accepted as complete",
-                         "The server votes at once, as recorded by 'quoll ensemble recover' or by its previous start" },
+                         "It was accepted by 'quoll ensemble recover' or at the previous start, so the server votes at once" },
     [DATADIR_RESTORED] = { LOG_INFO, "data directory holds a restored backup",
                            "The backup is used only if no other voter has data" },
     [DATADIR_STANDALONE] = { LOG_INFO, "data directory comes from a standalone server",

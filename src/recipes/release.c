@@ -449,7 +449,7 @@ static int check_message(const char *text, struct failure *why)
     json_t *j = text ? json_string(text) : json_null();
 
     json_decref(j);
-    return j ? 0 : failure_set(why, RC_INVAL, "invalid message: not UTF-8");
+    return j ? 0 : failure_set(why, RC_INVAL, "invalid release message: not UTF-8");
 }
 
 int release_plan(const struct release_state *now, const struct values *wanted, const char *root,
