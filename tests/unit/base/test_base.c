@@ -347,7 +347,7 @@ static void test_failure(void **state)
     assert_int_equal(failure_set(&f, RC_IO, "two\nlines\x1b%d", 7), RC_IO);
     assert_string_equal(f.text, "two lines\\x1b7");
     assert_int_equal(failure_set(&f, RC_INVAL, "/etc/x: %s", f.text), RC_INVAL);
-    assert_string_equal(f.text, "/etc/x: two lines?7");
+    assert_string_equal(f.text, "/etc/x: two lines\\x1b7");
     memset(path + 5, 'x', sizeof(path) - 6);
     for (size_t n = 490; n < sizeof(path); n++) {
         failure_set(&f, RC_IO, "%.*s: not found", (int)n, path);

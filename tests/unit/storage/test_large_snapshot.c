@@ -91,7 +91,8 @@ static void test_twice(void **state)
         struct failure err = { "" };
 
         assert_int_equal(load(order, &t, &err), RC_CORRUPT);
-        assert_non_null(strstr(err.text, "/snapshot.1: damaged"));
+        assert_non_null(strstr(err.text, "corrupt snapshot"));
+        assert_non_null(strstr(err.text, "/snapshot.1"));
     }
 }
 

@@ -243,7 +243,7 @@ static void test_69_bounds(void **state)
           "1: output too large: the result of tojson exceeds 64 MiB" },
         { "{% x = true for i = 1, 40 do x = {x, x, x, x} end x = tojson(x) %}",
           "1: output too large: tojson encodes at most 2000000 values" },
-        { "{% x = ('x'):rep(1e8) y = json('[' .. ('{},'):rep(1e6) .. '1]') %}",
+        { "{% x = {} for i = 1, 24 do x[i] = ('x'):rep(1e4):rep(1e3) end y = json('[' .. ('{},'):rep(2e5) .. '1]') %}",
           " not enough memory: a template may use 256 MiB" },
     };
     static const char *const missing[] = { "pcall",  "xpcall",       "coroutine",      "load",  "loadfile",
