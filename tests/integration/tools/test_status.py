@@ -59,22 +59,48 @@ def test_health_follows_the_members(build_dir, kinds):
         assert sorted(s["role"] for s in report["servers"]) == ["not-serving", "unreachable", "unreachable"]
 
 
-def test_members_without_client_addresses_are_found_by_the_port(build_dir, tmp_path):
+@pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
+def test_members_without_client_addresses_are_found_by_the_port(build_dir, tmp_path, tls):
     members = ",".join(f"127.0.0.{n}:{free_port()}:{free_port()}" for n in (1, 2, 3))
     usual = free_port()
     clients = [f"127.0.0.1:{usual}", f"127.0.0.2:{usual}", f"127.0.0.3:{free_port()}"]
+    pki = Pki(tmp_path, "authority")
+    key = pki.key("server", san="IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3")[0]
+    secure = ["--tls-ca", pki.ca, "--tls-cert", key] if tls else []
+
+    def listen(address):
+        if not tls:
+            return ["--client-listen", address]
+        host, port = address.split(":")
+        props = {"secureClientPortAddress": host, "secureClientPort": port, "ssl.keyStore.location": key,
+                 "ssl.trustStore.location": pki.ca}
+        return [arg for name, value in props.items() for arg in ("--set", f"{name}={value}")]
+
     with contextlib.ExitStack() as stack:
-        servers = [stack.enter_context(QuollProcess(build_dir, "server", "--members", members, "--data",
-                                                    tmp_path / str(n), "--client-listen", address).start(ready=False))
-                   for n, address in enumerate(clients)]
+        servers = []
+        for n, address in enumerate(clients, 1):
+            (tmp_path / str(n)).mkdir()
+            (tmp_path / str(n) / "myid").write_text(f"{n}\n")
+            server = QuollProcess(build_dir, "server", "--members", members, "--data", tmp_path / str(n),
+                                  *listen(address))
+            servers.append(stack.enter_context(server.start(ready=False)))
         for server in servers:
             eventually(server.ready, what=server.log_tail)
-        code, report = status(build_dir, clients[0])
+        code, report = status(build_dir, clients[0], *secure)
         assert code == DEGRADED and [s["address"] for s in report["servers"][:2]] == clients[:2]
         assert [s["problem"] is None for s in report["servers"]] == [True, True, False]
         assert "the port is assumed" in report["servers"][2]["problem"]
-        code, report = status(build_dir, f"{clients[2]},{clients[0]}")
+        code, report = status(build_dir, f"{clients[2]},{clients[0]}", *secure)
         assert code == HEALTHY and [s["address"] for s in report["servers"]] == clients
+
+
+def test_a_read_only_server_shows_the_members_without_a_quorum(build_dir):
+    with Ensemble(build_dir, "qqq", {"readonlymode.enabled": "true"}) as e:
+        for server in e.servers[1:]:
+            server.kill9()
+        eventually(lambda: e.servers[0].mode() == "read-only", what="read-only mode")
+        code, report = status(build_dir, e.servers[0].address)
+        assert (code, roles(report)) == (UNAVAILABLE, {1: "read-only", 2: "unknown", 3: "unknown"}), report
 
 
 def test_a_stalled_member_and_an_unreadable_membership(build_dir):
