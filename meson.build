@@ -28,6 +28,7 @@ curl_dep = dependency('libcurl')
 jansson_dep = dependency('jansson')
 yaml_dep = dependency('yaml-0.1')
 lua_dep = dependency('lua5.4')
+edit_dep = dependency('libedit')
 mhd_dep = dependency('libmicrohttpd')
 deflate_dep = dependency('libdeflate')
 zlib_dep = dependency('zlib')
@@ -44,7 +45,7 @@ public_dep = declare_dependency(include_directories: 'include') # quoll/quoll.h,
 all_headers = [include_directories('include')]
 pure = ['-include', meson.current_source_dir() / 'src/pure.h'] # no threads, sockets, files or clock
 foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server',
-                  'client', 'znodes', 'recipes', 'registry', 'discovery', 'libquoll', 'survey', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy', 'daemon', 'bench', 'sim',
+                  'client', 'znodes', 'shell', 'recipes', 'registry', 'discovery', 'libquoll', 'survey', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy', 'daemon', 'bench', 'sim',
                   'cli']
   folder = 'src' / module
   headers = include_directories(fs.is_dir(folder / 'include') ? folder / 'include' : folder)
@@ -61,12 +62,18 @@ any_dep = declare_dependency(include_directories: all_headers)
 if get_option('tests') or get_option('fuzz')
   subdir('tests/support')
 endif
-executable('quoll', 'src/cli/main.c', include_directories: 'src/cli', dependencies: [cli_dep, base_dep, jansson_dep], install: true)
+quoll = executable('quoll', 'src/cli/main.c', include_directories: 'src/cli', dependencies: [cli_dep, base_dep, jansson_dep], install: true)
 # The man page is generated from the descriptions of the commands, so that it cannot differ from --help.
 man_tool = executable('quoll-man', 'src/cli/man_main.c', include_directories: 'src/cli',
   dependencies: [cli_dep, base_dep, jansson_dep])
 custom_target('man', input: 'docs/man/quoll.1.in', output: 'quoll.1', command: [man_tool, '@INPUT@'], capture: true,
   install: true, install_dir: get_option('mandir') / 'man1')
+# TAB completion. Debian's zsh searches another folder below /usr: see debian/quoll.install.
+foreach shell, place : {'bash': ['quoll.bash', 'bash-completion/completions'],
+                        'fish': ['quoll.fish', 'fish/vendor_completions.d'], 'zsh': ['_quoll', 'zsh/site-functions']}
+  custom_target('completion-' + shell, output: place[0], command: [quoll, 'completion', shell],
+    capture: true, install: true, install_dir: get_option('datadir') / place[1])
+endforeach
 
 subdir('examples/c')
 subdir('examples/shop')

@@ -10,6 +10,7 @@ const struct command_group command_groups[] = {
     { "Subtrees, on Quoll or Apache ZooKeeper",
       { &cmd_tree, &cmd_du, &cmd_find, &cmd_grep, &cmd_cp, &cmd_mv, &cmd_diff, &cmd_export, &cmd_import } },
     { "Monitoring", { &cmd_status, &cmd_top } },
+    { "Interactive use", { &cmd_shell, &cmd_completion } },
     { "Application configuration", { &cmd_config } },
     { "Locks, leader election and group membership", { &cmd_lock, &cmd_elect, &cmd_member } },
     { "Backups and data directories", { &cmd_snapshot, &cmd_txnlog } },

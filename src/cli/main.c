@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "help.h"
+#include "shell/entry.h"
+#include "shell/guests.h"
 #include "suggest.h"
 
 /* A closed descriptor would be given to the first file that we open, which then would be taken for standard
@@ -97,6 +99,10 @@ static bool asks_for_help(const char *arg)
 
 static int dispatch(int argc, char **argv)
 {
+    if (argc > 0 && zkcli_is_program(argv[0]))
+        return zkcli_main(argc - 1, argv + 1);
+    if (argc > 1 && strcmp(argv[1], COMPLETION_REQUEST) == 0)
+        return completion_answer(argc - 2, argv + 2);
     if (argc < 2)
         return show_help(stderr, NULL, EXIT_USAGE);
     bool help = asks_for_help(argv[1]);
@@ -124,5 +130,6 @@ int main(int argc, char **argv)
     fill_standard_descriptors();
     if (argc > 0)
         program_path = argv[0];
+    guest_apply_restrictions();
     return output_finish(dispatch(argc, argv));
 }

@@ -64,6 +64,13 @@ sources += files(
   'services/lookup.c',
 )
 sources += files(
+  'shell/arguments.c',
+  'shell/cmd_completion.c',
+  'shell/cmd_shell.c',
+  'shell/guests.c',
+  'shell/posix_words.c',
+)
+sources += files(
   'testing/bench_report.c',
   'testing/cmd_bench.c',
   'testing/cmd_sim.c',
@@ -87,5 +94,5 @@ sources += files(
   'znode/report.c',
   'znode/tool.c',
 )
-uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, recipes_dep, survey_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, ssl_dep, yaml_dep, jansson_dep, curl_dep]
+uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, shell_dep, recipes_dep, survey_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, ssl_dep, yaml_dep, jansson_dep, curl_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

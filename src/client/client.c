@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "client/elsewhere.h"
+#include "client/settings.h"
 #include "ops.h"
 #include "options.h"
 
@@ -378,8 +379,26 @@ static int32_t current_deadline(quoll_client *c)
 
 /* ---- submitting ---- */
 
+static bool writes_refused;
+
+void client_refuse_writes(void)
+{
+    writes_refused = true;
+}
+
+static bool opcode_writes(int32_t opcode)
+{
+    return opcode == ZK_OP_CREATE || opcode == ZK_OP_CREATE2 || opcode == ZK_OP_CREATE_CONTAINER ||
+           opcode == ZK_OP_CREATE_TTL || opcode == ZK_OP_DELETE || opcode == ZK_OP_SET_DATA ||
+           opcode == ZK_OP_SET_ACL || opcode == ZK_OP_MULTI || opcode == ZK_OP_RECONFIG;
+}
+
 int client_submit(quoll_client *c, struct request *r)
 {
+    if (writes_refused && opcode_writes(r->type)) {
+        request_free(r);
+        return QUOLL_NOT_READ_ONLY;
+    }
     if (client_is_copy(c)) {
         request_free(r);
         return QUOLL_CLOSING;

@@ -29,6 +29,8 @@ fuzz_targets = {
   'srvr': ['survey', []],
   'traffic': ['server', []],
   'sasl': ['secure', []],
+  'shell_words': ['shell', []],
+  'posix_words': ['cli', []],
   'key_store': ['secure', [ssl_dep, tls_dep]],
   'zoo_cfg': ['config', []],
   'config_format': ['cli', []],

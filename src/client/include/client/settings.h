@@ -22,4 +22,8 @@ int client_settings_add_auth(quoll_client *client, const char *identity, quoll_d
 /* The chroot of the connect string, "/a/b"; NULL if it has none. */
 const char *client_settings_chroot(const char *servers);
 
+/* From now on, the writes of every client of this process fail with QUOLL_NOT_READ_ONLY before they are sent. Call it
+ * before there are other threads. */
+void client_refuse_writes(void);
+
 #endif

@@ -1,0 +1,310 @@
+/* console.c - see console.h. */
+#include "console.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/escape.h"
+#include "base/str.h"
+#include "words.h"
+
+enum { FLUSH_BYTES = 32768, POLL_MAX_MS = 250 };
+
+/* ---- signals and waiting ---- */
+
+static void console_on_signal(uv_signal_t *handle, int number)
+{
+    struct shell *sh = handle->data;
+
+    if (number == SIGWINCH) {
+        sh->resized = true;
+    } else if (number == SIGCONT) {
+        sh->resumed = true;
+    } else {
+        sh->interrupted = true;
+        if (number == SIGINT && sh->interactive)
+            return; /* the terminal has sent it to a child too */
+        sh->quit = true;
+        sh->fatal_signal = number;
+        if (sh->foreground)
+            (void)uv_process_kill(sh->foreground, number);
+    }
+}
+
+void console_init(struct shell *sh)
+{
+    static const int numbers[SHELL_SIGNALS] = { SIGINT, SIGTERM, SIGHUP, SIGWINCH, SIGCONT };
+
+    uv_loop_init(&sh->loop);
+    uv_timer_init(&sh->loop, &sh->timer);
+    for (size_t i = 0; i < SHELL_SIGNALS; i++) {
+        struct sigaction inherited;
+
+        uv_signal_init(&sh->loop, &sh->signals[i]);
+        sh->signals[i].data = sh;
+        if (sigaction(numbers[i], NULL, &inherited) != 0 || inherited.sa_handler != SIG_IGN) /* nohup */
+            uv_signal_start(&sh->signals[i], console_on_signal, numbers[i]);
+    }
+    sh->out_fd = STDOUT_FILENO;
+    sh->out_is_terminal = isatty(STDOUT_FILENO);
+}
+
+void console_done(struct shell *sh)
+{
+    for (size_t i = 0; i < SHELL_SIGNALS; i++)
+        uv_close((uv_handle_t *)&sh->signals[i], NULL);
+    uv_close((uv_handle_t *)&sh->timer, NULL);
+    uv_run(&sh->loop, UV_RUN_DEFAULT);
+    (void)uv_loop_close(&sh->loop);
+    wr_done(&sh->out);
+}
+
+/* A timer that is already due would fire before the loop blocks, and so not limit the wait. */
+static void console_on_timer(uv_timer_t *timer)
+{
+    uv_stop(timer->loop);
+}
+
+void console_pause(struct shell *sh, int64_t ms)
+{
+    uv_update_time(&sh->loop);
+    uv_timer_start(&sh->timer, console_on_timer, (uint64_t)MAX(ms, 1), 0);
+    uv_run(&sh->loop, UV_RUN_ONCE);
+    uv_timer_stop(&sh->timer);
+}
+
+/* uv_poll would make the descriptor non-blocking, also for the other processes that share it. */
+bool console_poll(struct shell *sh, int fd, short events)
+{
+    struct pollfd fds[] = { { fd, events, 0 }, { uv_backend_fd(&sh->loop), POLLIN, 0 } };
+    int ms = uv_backend_timeout(&sh->loop);
+
+    (void)poll(fds, ARRAY_LEN(fds), ms < 0 ? POLL_MAX_MS : MIN(ms, POLL_MAX_MS));
+    uv_run(&sh->loop, UV_RUN_NOWAIT);
+    return fds[0].revents != 0 && !sh->interrupted;
+}
+
+bool console_cancelled(const struct shell *sh)
+{
+    return sh->interrupted || sh->out_error != 0;
+}
+
+/* ---- output ---- */
+
+void console_flush(struct shell *sh)
+{
+    struct wr escaped = wr_init(0);
+    struct buf text = buf_of(sh->out.p, sh->out.n);
+
+    if (sh->out_is_terminal) {
+        escape_lines(&escaped, text);
+        text = buf_of(escaped.p, escaped.n);
+    }
+    for (size_t at = 0; at < text.n && !console_cancelled(sh);) {
+        if (!console_poll(sh, sh->out_fd, POLLOUT))
+            continue;
+        ssize_t n = write(sh->out_fd, text.p + at, MIN(text.n - at, (size_t)PIPE_BUF)); /* more could block */
+        if (n >= 0)
+            at += (size_t)n;
+        else if (errno != EINTR && errno != EAGAIN)
+            sh->out_error = errno;
+    }
+    wr_done(&escaped);
+    wr_reset(&sh->out);
+}
+
+void console_print(struct shell *sh, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    char *text = x_vasprintf(fmt, ap);
+    va_end(ap);
+    wr_text(&sh->out, text);
+    free(text);
+    if (sh->out.n >= FLUSH_BYTES)
+        console_flush(sh);
+}
+
+void console_print_data(struct shell *sh, struct buf data)
+{
+    wr_bytes(&sh->out, data.p, data.n);
+    console_print(sh, "\n");
+}
+
+void console_print_name(struct shell *sh, const char *name)
+{
+    if (sh->out_is_terminal)
+        (void)words_quote(&sh->out, name);
+    else
+        wr_text(&sh->out, name);
+}
+
+int console_error(struct shell *sh, const char *fmt, ...)
+{
+    struct wr line = wr_init(0);
+    va_list ap;
+
+    console_flush(sh);
+    va_start(ap, fmt);
+    char *text = x_vasprintf(fmt, ap);
+    va_end(ap);
+    escape_lines(&line, buf_str(text));
+    wr_u8(&line, '\n');
+    (void)fd_write_all(STDERR_FILENO, buf_of(line.p, line.n));
+    wr_done(&line);
+    free(text);
+    return STATUS_FAILED;
+}
+
+bool console_confirm(struct shell *sh, const char *question)
+{
+    struct wr prompt = wr_init(0);
+    char answer[64];
+
+    escape_line(&prompt, buf_str(question));
+    wr_text(&prompt, " [y/N] ");
+    (void)fd_write_all(STDERR_FILENO, buf_of(prompt.p, prompt.n));
+    wr_done(&prompt);
+    while (!console_poll(sh, STDIN_FILENO, POLLIN))
+        if (sh->interrupted)
+            return false;
+    return read(STDIN_FILENO, answer, sizeof(answer)) > 0 && (answer[0] == 'y' || answer[0] == 'Y');
+}
+
+/* ---- child processes ---- */
+
+struct console_child {
+    uv_process_t process;
+    bool closed;
+    int status;
+};
+
+static void console_child_closed(uv_handle_t *handle)
+{
+    CONTAINER_OF(handle, struct console_child, process)->closed = true;
+}
+
+static void console_child_exited(uv_process_t *process, int64_t status, int signal_number)
+{
+    struct shell *sh = process->data;
+
+    if (sh->foreground == process)
+        sh->foreground = NULL;
+    CONTAINER_OF(process, struct console_child, process)->status = signal_number ? 128 + signal_number : (int)status;
+    uv_close((uv_handle_t *)process, console_child_closed);
+}
+
+/* The caller frees the array only. */
+static char **null_terminated(const struct strs *list)
+{
+    char **array = x_calloc(list->len + 1, sizeof(*array));
+
+    for (size_t i = 0; i < list->len; i++)
+        array[i] = list->items[i];
+    return array;
+}
+
+/* fds are the child's first four descriptors; -1 is /dev/null or none. console_wait must follow in any case. */
+static bool console_spawn(struct shell *sh, const struct shell_program *program, const int fds[4],
+                          struct console_child *child)
+{
+    uv_stdio_container_t stdio[4];
+    uv_process_options_t options = { .exit_cb = console_child_exited,
+                                     .file = program->file,
+                                     .args = null_terminated(&program->argv),
+                                     .env = program->env.len ? null_terminated(&program->env) : NULL,
+                                     .stdio_count = ARRAY_LEN(stdio),
+                                     .stdio = stdio };
+
+    for (size_t i = 0; i < ARRAY_LEN(stdio); i++)
+        stdio[i] = (uv_stdio_container_t){ .flags = fds[i] < 0 ? UV_IGNORE : UV_INHERIT_FD, .data.fd = fds[i] };
+    *child = (struct console_child){ .process.data = sh };
+    int rc = uv_spawn(&sh->loop, &child->process, &options);
+    free(options.args);
+    free(options.env);
+    if (rc < 0) {
+        uv_close((uv_handle_t *)&child->process, console_child_closed);
+        child->status = console_error(sh, "cannot run %s: %s", program->file, uv_strerror(rc));
+    }
+    return rc == 0;
+}
+
+static int console_wait(struct shell *sh, struct console_child *child)
+{
+    if (!uv_is_closing((uv_handle_t *)&child->process))
+        sh->foreground = &child->process;
+    while (!child->closed)
+        uv_run(&sh->loop, UV_RUN_ONCE);
+    sh->foreground = NULL;
+    return child->status;
+}
+
+int console_run(struct shell *sh, const struct shell_program *program)
+{
+    bool script_on_stdin = !sh->interactive && !sh->opt->commands && !sh->opt->file && !sh->opt->words;
+    int fds[4] = { script_on_stdin ? -1 : STDIN_FILENO, sh->out_fd, STDERR_FILENO, -1 };
+    struct console_child child;
+
+    console_flush(sh);
+    if (program->input.n > 0) {
+        fds[3] = memfd_create("input", MFD_CLOEXEC);
+        if (fds[3] < 0 || pwrite(fds[3], program->input.p, program->input.n, 0) != (ssize_t)program->input.n) {
+            console_error(sh, "cannot run %s: %s", program->file, strerror(errno));
+            if (fds[3] >= 0)
+                close(fds[3]);
+            return STATUS_FAILED;
+        }
+    }
+    (void)console_spawn(sh, program, fds, &child);
+    if (fds[3] >= 0)
+        close(fds[3]);
+    return console_wait(sh, &child);
+}
+
+int console_pipe(struct shell *sh, const char *tail, int (*run)(struct shell *sh, const struct strs *words),
+                 const struct strs *words)
+{
+    struct shell_program program = { .file = "/bin/sh" };
+    struct console_child child;
+    int status = STATUS_FAILED;
+    int ends[2];
+
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return console_error(sh, "cannot create a pipe: %s", strerror(errno));
+    char *script = *tail == '|' ? x_asprintf(" %s", tail + 1) : x_asprintf("cat %s", tail);
+    strs_add(&program.argv, "sh");
+    strs_add(&program.argv, "-c");
+    strs_add(&program.argv, script);
+    free(script);
+    bool started = console_spawn(sh, &program, (int[]){ ends[0], STDOUT_FILENO, STDERR_FILENO, -1 }, &child);
+    shell_program_done(&program);
+    close(ends[0]);
+    if (started) {
+        bool terminal = sh->out_is_terminal;
+
+        sh->out_fd = ends[1];
+        sh->out_is_terminal = false;
+        status = run(sh, words);
+        console_flush(sh);
+        if (sh->out_error == EPIPE) /* a reader such as head(1) has had enough */
+            status = STATUS_OK;
+        sh->out_error = 0;
+        sh->out_fd = STDOUT_FILENO;
+        sh->out_is_terminal = terminal;
+    }
+    close(ends[1]);
+    int child_status = console_wait(sh, &child);
+    return child_status != 0 ? child_status : status;
+}
+
+void shell_program_done(struct shell_program *program)
+{
+    strs_done(&program->argv);
+    strs_done(&program->env);
+    wr_done(&program->input);
+}

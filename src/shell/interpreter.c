@@ -1,0 +1,198 @@
+/* interpreter.c - the table of commands, and the execution of one line. */
+#include <unistd.h>
+
+#include "base/str.h"
+#include "commands.h"
+#include "words.h"
+
+const struct shell_command shell_commands[] = {
+    { "addWatch",
+      "[-m mode] path # optional mode is one of [PERSISTENT, PERSISTENT_RECURSIVE] - default is PERSISTENT_RECURSIVE",
+      "m:", 1, TAKES_PATH, zkcli_add_watch, "set a persistent watch" },
+    { "addauth", "scheme auth", "", 1, 0, zkcli_add_auth, "authenticate, as in: addauth digest USER:PASSWORD" },
+    { "close", "", NULL, 0, 0, zkcli_close, "close the session" },
+    { "config", "[-c] [-w] [-s]", "c w s", 0, 0, zkcli_config, "print the ensemble's membership" },
+    { "connect", "host:port", NULL, 0, OFFLINE, zkcli_connect, "open a new session" },
+    { "create", "[-s] [-e] [-c] [-t ttl] path [data] [acl]", "s e c t:", 1, TAKES_PATH | WRITES | JOINS_MULTI,
+      zkcli_create, "create a znode: -s sequential, -e ephemeral, -c container, -t TTL in ms" },
+    { "delete", "[-v version] path", "v:", 1, TAKES_PATH | WRITES | JOINS_MULTI, zkcli_delete, "delete a znode" },
+    { "deleteall", "path [-b batch size]", "b:", 1, TAKES_PATH | WRITES, zkcli_delete_all, "delete a subtree" },
+    { "delquota", "[-n|-b|-N|-B] path", "|n b N B", 1, TAKES_PATH | WRITES, zkcli_delete_quota, "remove a quota" },
+    { "get", "[-s] [-w] path", "s w b x", 1, TAKES_PATH, zkcli_get,
+      "print a znode's data: -s stat, -w watch, -b base64, -x hex dump" },
+    { "getAcl", "[-s] path", "s", 1, TAKES_PATH, zkcli_get_acl, "print a znode's ACL" },
+    { "getAllChildrenNumber", "path", "", 1, TAKES_PATH, zkcli_count_children, "count a znode's descendants" },
+    { "getEphemerals", "path", "", 0, TAKES_PATH, zkcli_get_ephemerals, "list this session's ephemeral znodes" },
+    { "history", "", NULL, 0, OFFLINE, zkcli_history, "list the last commands" },
+    { "listquota", "path", "", 1, TAKES_PATH, zkcli_list_quota, "print a quota and its usage" },
+    { "ls", "[-s] [-w] [-R] path", "s w R ?", 0, TAKES_PATH, zkcli_ls,
+      "list children: -s stat, -w watch, -R the whole subtree" },
+    { "printwatches", "on|off", NULL, 0, OFFLINE, zkcli_print_watches, "show or hide watch events" },
+    { "quit", "", NULL, 0, OFFLINE, zkcli_quit, "close the session and exit" },
+    { "reconfig",
+      "[-s] [-v version] [[-file path] | [-members serverID=host:port1:port2;port3[,...]*]] | "
+      "[-add serverId=host:port1:port2;port3[,...]]* [-remove serverId[,...]*]",
+      "s v: file: members: add: remove:", 0, WRITES, zkcli_reconfig, "change the ensemble's membership" },
+    { "redo", "cmdno", NULL, 0, OFFLINE, zkcli_redo, "repeat a command by its number" },
+    { "removewatches", "path [-c|-d|-a] [-l]", "c d a l p r", 1, TAKES_PATH, zkcli_remove_watches,
+      "remove this session's watches on a znode" },
+    { "set", "[-s] [-v version] path data", "s v: b", 2, TAKES_PATH | WRITES | JOINS_MULTI, zkcli_set,
+      "replace a znode's data: -s stat, -v expected version, -b base64" },
+    { "setAcl", "[-s] [-v version] [-R] path acl", "s v: R", 2, TAKES_PATH | WRITES, zkcli_set_acl,
+      "replace a znode's ACL" },
+    { "setquota", "-n|-b|-N|-B val path", "|n: b: N: B:", 0, TAKES_PATH | WRITES, zkcli_set_quota,
+      "limit a subtree: -n znodes, -b bytes; -N and -B are hard limits" },
+    { "stat", "[-w] path", "w", 1, TAKES_PATH, zkcli_stat, "print a znode's metadata" },
+    { "sync", "path", "", 1, TAKES_PATH, zkcli_sync, "wait until this server has caught up with the leader" },
+    { "version", "", "", 0, 0, zkcli_version, "print the shell's version" },
+    { "whoami", "", NULL, 0, 0, zkcli_whoami, "list this session's identities" },
+
+    { "begin", "", NULL, 0, EXTENSION | OFFLINE, shell_begin, "queue create, set and delete until commit" },
+    { "cd", "[path]", NULL, 0, EXTENSION | OFFLINE, shell_cd, "change the base of relative paths" },
+    { "commit", "", NULL, 0, EXTENSION | OFFLINE, shell_commit, "apply all queued writes, or none" },
+    { "edit", "path", "", 1, EXTENSION | TAKES_PATH | WRITES, shell_edit, "change a znode's data in $EDITOR" },
+    { "exit", "", NULL, 0, EXTENSION | OFFLINE, zkcli_quit, "the same as quit" },
+    { "help", "[command]", NULL, 0, EXTENSION | OFFLINE, shell_help, "list the commands, or describe one" },
+    { "pwd", "", NULL, 0, EXTENSION | OFFLINE, shell_pwd, "print the base of relative paths" },
+    { "rollback", "", NULL, 0, EXTENSION | OFFLINE, shell_rollback, "discard the queued writes" },
+    { 0 },
+};
+
+const struct shell_command *shell_command_named(const char *name)
+{
+    for (const struct shell_command *cmd = shell_commands; cmd->name; cmd++)
+        if (strcmp(cmd->name, name) == 0)
+            return cmd;
+    return NULL;
+}
+
+bool shell_has_command(const char *name)
+{
+    return shell_command_named(name) != NULL;
+}
+
+int shell_usage_error(struct shell *sh, const char *name)
+{
+    return console_error(sh, "%s %s", name, shell_command_named(name)->usage);
+}
+
+static int report_unknown_command(struct shell *sh, const char *name)
+{
+    if (sh->interactive) {
+        console_error(sh, "Command not found: %s; 'help' lists the commands", name);
+        return STATUS_UNKNOWN_COMMAND;
+    }
+    console_error(sh, "ZooKeeper -server host:port -client-configuration properties-file cmd args");
+    for (const struct shell_command *cmd = shell_commands; !(cmd->traits & EXTENSION); cmd++)
+        console_error(sh, "\t%s %s", cmd->name, cmd->usage);
+    console_error(sh, "Command not found: Command not found %s", name);
+    return STATUS_UNKNOWN_COMMAND;
+}
+
+/* A script's absolute path stays as it is: "deleteall /app/$NAME" must fail when NAME is empty. NULL after a message. */
+static char *resolve_path_argument(struct shell *sh, const char *arg, bool sequential)
+{
+    char *path;
+
+    if (*arg == 0 || (*arg == '/' ? !sh->interactive : !sh->relative_paths)) {
+        path = x_strdup(arg);
+    } else {
+        char *joined = shell_join_path(sh->cwd, arg);
+        bool keeps_slash = (sequential || !sh->interactive) && str_has_suffix(arg, "/") && joined[1] != 0;
+
+        path = x_asprintf("%s%s", joined, keeps_slash ? "/" : "");
+        free(joined);
+    }
+    if (zkcli_check_path(sh, path, sequential))
+        return path;
+    free(path);
+    return NULL;
+}
+
+static int execute_own(struct shell *sh, const struct shell_command *cmd, const struct strs *words)
+{
+    struct failure err = { "" };
+    struct shell_call call;
+    char *path = NULL;
+
+    if (!(cmd->traits & OFFLINE) && !shell_is_alive(sh)) {
+        console_print(sh, "Not connected\n");
+        return sh->closed_on_request && !sh->transaction.open ? STATUS_OK : STATUS_FAILED;
+    }
+    if (call_parse(cmd->options, words, &call, &err) < 0)
+        return console_error(sh, "%s", err.text);
+    if (call.count < cmd->min_args)
+        return shell_usage_error(sh, cmd->name);
+    if ((cmd->traits & WRITES) && sh->opt->read_only)
+        return console_error(sh, "read-only shell: %s is refused; start the shell without --read-only", cmd->name);
+    if ((cmd->traits & (WRITES | JOINS_MULTI)) == WRITES && sh->transaction.open)
+        return console_error(sh, "not allowed in a transaction: %s; only create, set and delete can be queued",
+                             cmd->name);
+    if ((cmd->traits & TAKES_PATH) && call.count > 0) {
+        path = resolve_path_argument(sh, call.args[0], cmd->run == zkcli_create && call_option(&call, "s"));
+        if (!path)
+            return STATUS_FAILED;
+    }
+    call.path = path;
+    int status = cmd->run(sh, &call);
+    free(path);
+    return status;
+}
+
+static int execute_guest(struct shell *sh, const struct strs *words)
+{
+    struct shell_context context = { sh->opt->settings, sh->relative_paths ? sh->cwd : NULL,
+                                     sh->opt->read_only || sh->transaction.open };
+    struct shell_program program = { 0 };
+
+    context.settings.servers = sh->servers;
+    context.settings.auth = &sh->identities;
+    if (!sh->opt->guests->prepare(words, &context, &program))
+        return report_unknown_command(sh, words->items[0]);
+    int status = shell_is_alive(sh) ? console_run(sh, &program) : console_error(sh, "Not connected");
+    shell_program_done(&program);
+    return status;
+}
+
+int shell_execute_words(struct shell *sh, const struct strs *words)
+{
+    const struct shell_command *cmd = shell_command_named(words->items[0]);
+
+    return cmd ? execute_own(sh, cmd, words) : execute_guest(sh, words);
+}
+
+static int execute_command_line(struct shell *sh, const struct command_line *line)
+{
+    int status;
+
+    if (line->open_quote)
+        return console_error(sh, "unterminated quote: the command was not run");
+    if (line->too_many)
+        return console_error(sh, "too many words in one command: the limit is %d", WORDS_MAX);
+    if (line->tail && sh->out_fd == STDOUT_FILENO) /* a piped redo keeps its own pipe */
+        status = console_pipe(sh, line->tail, shell_execute_words, &line->words);
+    else
+        status = shell_execute_words(sh, &line->words);
+    console_flush(sh);
+    return sh->interrupted ? STATUS_INTERRUPTED : status;
+}
+
+void shell_execute_line(struct shell *sh, const char *text)
+{
+    while (text && !sh->quit && !console_cancelled(sh)) {
+        struct command_line line;
+
+        words_split(text, sh->syntax, &line);
+        if (line.words.len > 0) {
+            VEC_PUSH(&sh->lines, x_strndup(text, line.next ? (size_t)(line.next - 1 - text) : strlen(text)));
+            sh->status = execute_command_line(sh, &line);
+            /* A script cannot react to an error, and must not commit the other writes without the failed one. */
+            if (sh->status != STATUS_OK && sh->transaction.open && !sh->interactive)
+                sh->transaction.failed = true;
+            if (!sh->redoing)
+                shell_print_events(sh);
+        }
+        strs_done(&line.words);
+        text = line.next;
+    }
+}

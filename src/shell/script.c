@@ -1,0 +1,151 @@
+/* script.c - the shell from start to end, and its sources of commands other than a terminal. */
+#include <errno.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "base/textfile.h"
+#include "commands.h"
+#include "editor.h"
+#include "words.h"
+
+enum { SCRIPT_MAX = 32 << 20, READ_BYTES = 65536 };
+#define SCRIPT_DECODING TEXTFILE_KEEP_BYTES /* values are passed on as they are */
+
+static bool script_continues(const struct shell *sh)
+{
+    return !sh->quit && !console_cancelled(sh);
+}
+
+/* Overwrites the newlines of text. */
+static void script_run_text(struct shell *sh, char *text)
+{
+    while (text && script_continues(sh))
+        shell_execute_line(sh, strsep(&text, "\n"));
+}
+
+/* Appends what standard input has next. Returns the number of bytes, 0 at the end, or RC_IO. */
+static ssize_t script_read_more(struct shell *sh, struct wr *input)
+{
+    while (script_continues(sh)) {
+        shell_print_events(sh);
+        if (!console_poll(sh, STDIN_FILENO, POLLIN))
+            continue;
+        ssize_t n = read(STDIN_FILENO, wr_room(input, READ_BYTES), READ_BYTES);
+        input->n -= READ_BYTES - (size_t)MAX(n, 0);
+        if (n >= 0 || (errno != EINTR && errno != EAGAIN))
+            return n < 0 ? RC_IO : n;
+    }
+    return 0;
+}
+
+/* Runs each line when it is complete, since the writer may be waiting for its output. UTF-16 is decoded as a whole. */
+static int script_run_stdin(struct shell *sh, struct failure *err)
+{
+    struct wr input = wr_init(0);
+    bool wide = false;
+    size_t total = 0;
+    int rc = 0;
+
+    for (ssize_t n = 1; n > 0 && rc == 0 && script_continues(sh);) {
+        n = script_read_more(sh, &input);
+        total += (size_t)MAX(n, 0);
+        if (n < 0 || total > SCRIPT_MAX) {
+            rc = textfile_failed(n < 0 ? RC_IO : RC_TOOBIG, "script", "from standard input", SCRIPT_MAX, err);
+            break;
+        }
+        if (total == input.n && total >= 2)
+            wide = input.p[0] >= 0xfe || input.p[0] == 0 || input.p[1] == 0;
+        const uint8_t *newline = n > 0 && !wide ? memrchr(input.p + input.n - n, '\n', (size_t)n) : NULL;
+        size_t complete = newline ? (size_t)(newline + 1 - input.p) : n == 0 ? input.n : 0;
+        struct textfile lines;
+        if (complete == 0)
+            continue;
+        rc = textfile_decode(buf_of(input.p, complete), SCRIPT_DECODING, &lines, err);
+        if (rc < 0) {
+            failure_set(err, rc, "cannot read script from standard input: %s", err->text);
+            break;
+        }
+        input.n -= complete;
+        memmove(input.p, input.p + complete, input.n);
+        script_run_text(sh, lines.text);
+        free(lines.text);
+    }
+    wr_done(&input);
+    return rc;
+}
+
+static void shell_choose_mode(struct shell *sh)
+{
+    const struct shell_options *opt = sh->opt;
+
+    sh->interactive = !opt->commands && !opt->file && !opt->words && isatty(STDIN_FILENO);
+    sh->relative_paths = sh->interactive || opt->commands;
+    sh->syntax = sh->interactive || !opt->zkcli ? SYNTAX_PIPES : 0;
+    if (sh->relative_paths)
+        sh->syntax |= opt->commands ? SYNTAX_TYPED | SYNTAX_SEMICOLONS : SYNTAX_TYPED;
+    sh->print_watches = true;
+    sh->print_states = !opt->commands && !opt->file;
+}
+
+static void shell_greet(struct shell *sh)
+{
+    if (!sh->print_states)
+        return;
+    console_print(sh, "Connecting to %s\n", sh->opt->settings.servers);
+    if (sh->interactive)
+        console_print(sh, "Type 'help' for the commands. TAB completes commands, options and paths.\n");
+    else if (!sh->opt->words)
+        console_print(sh, "Welcome to ZooKeeper!\nJLine support is disabled\n");
+    console_flush(sh);
+}
+
+/* script: the text of -c or -f, or NULL. */
+static int shell_run_input(struct shell *sh, char *script, struct failure *err)
+{
+    if (sh->interactive && !sh->opt->zkcli)
+        wr_reset(&sh->events); /* the prompt shows the state */
+    shell_print_events(sh);
+    if (script) {
+        script_run_text(sh, script);
+    } else if (sh->opt->words) {
+        sh->status = shell_execute_words(sh, sh->opt->words);
+        shell_print_events(sh);
+    } else if (sh->interactive && sh->out_is_terminal) {
+        editor_run(sh);
+    } else {
+        return script_run_stdin(sh, err);
+    }
+    return 0;
+}
+
+int shell_main(const struct shell_options *opt, struct failure *err)
+{
+    struct textfile script = { x_strdup(opt->commands), 0 };
+    int rc = opt->file ? textfile_read("script", opt->file, SCRIPT_MAX, SCRIPT_DECODING, &script, err) : 0;
+
+    if (rc < 0)
+        return rc;
+    struct shell sh = { .opt = opt, .cwd = x_strdup("/") };
+    console_init(&sh);
+    shell_choose_mode(&sh);
+    shell_greet(&sh);
+    rc = shell_connect(&sh, opt->settings.servers, err);
+    if (rc == 0)
+        rc = shell_run_input(&sh, script.text, err);
+    if (sh.transaction.open)
+        sh.status = console_error(&sh, "transaction discarded: the input ended before commit; nothing was changed");
+    if (sh.out_error != 0 && sh.out_error != EPIPE)
+        console_error(&sh, "cannot write to standard output: %s", strerror(sh.out_error));
+    shell_drop_transaction(&sh);
+    shell_disconnect(&sh);
+    console_done(&sh);
+    strs_done(&sh.lines);
+    wr_done(&sh.events);
+    wr_done(&sh.last_event);
+    free(sh.servers);
+    free(sh.cwd);
+    free(script.text);
+    if (sh.fatal_signal != 0)
+        return 128 + sh.fatal_signal;
+    return rc < 0 ? rc : sh.out_error != 0 ? STATUS_FAILED : sh.status;
+}

@@ -1,0 +1,60 @@
+/* state.h - the state of a running shell. */
+#ifndef SHELL_STATE_H
+#define SHELL_STATE_H
+
+#include <uv.h>
+
+#include "base/arena.h"
+#include "shell/shell.h"
+
+/* The exit statuses of zkCli.sh, and that of a command that a signal has interrupted. */
+enum { STATUS_OK = 0, STATUS_FAILED = 1, STATUS_UNKNOWN_COMMAND = 127, STATUS_INTERRUPTED = 130 };
+
+enum { SHELL_SIGNALS = 5 };
+
+struct shell {
+    const struct shell_options *opt;
+    uv_loop_t loop;
+    uv_timer_t timer;
+
+    /* console.c */
+    uv_signal_t signals[SHELL_SIGNALS];
+    bool interrupted;      /* the current command or line is to be abandoned */
+    bool resized, resumed; /* SIGWINCH, SIGCONT */
+    int fatal_signal;      /* that ends the shell; 0: none */
+    uv_process_t *foreground;
+    struct wr out; /* not yet written to out_fd */
+    int out_fd;
+    bool out_is_terminal;
+    int out_error; /* errno of a failed write */
+
+    /* session.c */
+    quoll_client *client; /* NULL: closed */
+    bool closed_on_request;
+    char *servers;
+    struct strs identities; /* each SCHEME:CREDENTIALS */
+    struct failure problem; /* the last connection error */
+    enum quoll_state state;
+    struct wr events; /* printed between commands */
+    size_t events_dropped, watches_removed;
+    struct wr last_event; /* since the last response, and the kinds of watch that have reported it */
+    unsigned last_event_kinds;
+    bool print_watches, print_states;
+
+    /* interpreter.c */
+    bool interactive, quit, redoing;
+    unsigned syntax; /* enum words_syntax */
+    char *cwd;
+    bool relative_paths;
+    struct strs lines; /* for `history` and `redo` */
+    int status;
+
+    struct {
+        bool open, failed;
+        struct VEC(struct quoll_op) ops;
+        struct arena arena;
+        size_t bytes;
+    } transaction;
+};
+
+#endif

@@ -1,0 +1,258 @@
+/* zkcli_tree.c - the commands of zkCli.sh that concern a subtree: ls, setAcl and deleteall. */
+#include "base/clock.h"
+#include "base/str.h"
+#include "commands.h"
+#include "znodes/walk.h"
+
+enum {
+    LISTS_IN_FLIGHT = 256, /* on each level */
+    BATCH_DEFAULT = 1000,
+    BATCH_MAX_BYTES = 512 << 10, /* well below the servers' default jute.maxbuffer */
+    DELETE_OVERHEAD_BYTES = 64,
+    CONFIRM_ABOVE = 100,
+};
+
+/* ---- the order of "ls -R" ----
+ * zkCli.sh visits all children of a znode before it descends into the first, and may set watches on the way. The walk
+ * of the znodes module does neither. */
+
+struct visit_level {
+    char *path;
+    struct shell_reply *listing;
+    size_t requested, next; /* indexes of children */
+    struct shell_reply *pending[LISTS_IN_FLIGHT];
+};
+
+struct tree_visit {
+    struct shell *sh;
+    quoll_watch_fn watch;
+    void (*visit)(struct shell *, const char *, void *);
+    void *data;
+    struct VEC(struct visit_level *) levels;
+};
+
+static char *level_child_path(const struct visit_level *level, size_t i)
+{
+    return x_asprintf("%s/%s", level->path[1] ? level->path : "", level->listing->res.children[i]);
+}
+
+static struct shell_reply *request_listing(struct tree_visit *v, const char *path)
+{
+    struct shell_reply *r = shell_reply_new(v->sh);
+
+    shell_reply_sent(r, quoll_get_children(v->sh->client, path, v->watch, v->sh, shell_reply_store, r));
+    return r;
+}
+
+/* Takes path and listing. Visits the children, and pushes a level for them. */
+static int enter_level(struct tree_visit *v, char *path, struct shell_reply *listing)
+{
+    int err = shell_await(listing, 0);
+
+    if (err != 0 || listing->res.child_count == 0) {
+        int status = zkcli_report(v->sh, err == QUOLL_NO_NODE ? 0 : err, path);
+
+        shell_reply_free(listing);
+        free(path);
+        return status;
+    }
+    struct visit_level *level = x_calloc(1, sizeof(*level));
+    level->path = path;
+    level->listing = listing;
+    VEC_PUSH(&v->levels, level);
+    zkcli_sort_names(&listing->res);
+    for (size_t i = 0; i < listing->res.child_count && !console_cancelled(v->sh); i++) {
+        char *child = level_child_path(level, i);
+
+        v->visit(v->sh, child, v->data);
+        free(child);
+    }
+    return STATUS_OK;
+}
+
+static void leave_level(struct tree_visit *v)
+{
+    struct visit_level *level = v->levels.items[--v->levels.len];
+
+    for (size_t i = level->next; i < level->requested; i++)
+        shell_reply_free(level->pending[i % LISTS_IN_FLIGHT]);
+    shell_reply_free(level->listing);
+    free(level->path);
+    free(level);
+}
+
+static int zkcli_visit(struct shell *sh, const char *root, bool watch,
+                       void (*visit)(struct shell *, const char *, void *), void *data)
+{
+    struct tree_visit v = { sh, watch ? shell_on_child_event : NULL, visit, data };
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(r, quoll_get(sh->client, root, watch ? shell_on_data_event : NULL, sh, shell_reply_store, r));
+
+    shell_reply_free(r);
+    if (err != 0)
+        return zkcli_report(sh, err, root);
+    visit(sh, root, data);
+    int status = enter_level(&v, x_strdup(root), request_listing(&v, root));
+    while (v.levels.len > 0) {
+        struct visit_level *level = v.levels.items[v.levels.len - 1];
+        size_t count = level->listing->res.child_count;
+
+        if (level->next == count || status != STATUS_OK || console_cancelled(sh)) {
+            leave_level(&v);
+            continue;
+        }
+        for (; level->requested < MIN(count, level->next + LISTS_IN_FLIGHT); level->requested++) {
+            char *child = level_child_path(level, level->requested);
+
+            level->pending[level->requested % LISTS_IN_FLIGHT] = request_listing(&v, child);
+            free(child);
+        }
+        size_t i = level->next++;
+        status = enter_level(&v, level_child_path(level, i), level->pending[i % LISTS_IN_FLIGHT]);
+    }
+    VEC_DONE(&v.levels);
+    return status;
+}
+
+/* ---- ls ---- */
+
+static void print_visited(struct shell *sh, const char *path, void *data)
+{
+    console_print_name(sh, path);
+    console_print(sh, "\n");
+}
+
+int zkcli_ls(struct shell *sh, const struct shell_call *call)
+{
+    if (call_option(call, "?"))
+        console_print(sh, "usage: ls [options] path\n -?   help\n -R   recurse\n -s   stat\n -w   watch\n");
+    if (!call->path && !sh->relative_paths)
+        return shell_usage_error(sh, "ls");
+    struct shell_call listed = *call;
+    bool watch = zkcli_wants_watch(sh, call, "ls", "[-w]");
+    listed.path = call->path ? call->path : sh->cwd;
+    if (call_option(call, "R"))
+        return zkcli_visit(sh, listed.path, watch, print_visited, NULL);
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(
+        r, quoll_get_children(sh->client, listed.path, watch ? shell_on_child_event : NULL, sh, shell_reply_store, r));
+    if (err == 0)
+        zkcli_print_names(sh, &r->res);
+    return zkcli_finish(r, err, &listed);
+}
+
+/* ---- setAcl ---- */
+
+struct acl_change_request {
+    struct acl_list acl;
+    int32_t version;
+};
+
+static int send_acl(struct shell_reply *r, const char *path, const struct acl_change_request *change)
+{
+    return shell_await(r, quoll_set_acl(r->shell->client, path, change->acl.items, change->acl.len, change->version,
+                                        shell_reply_store, r));
+}
+
+static void set_visited_acl(struct shell *sh, const char *path, void *change)
+{
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = send_acl(r, path, change);
+
+    if (err != 0)
+        console_print(sh, "KeeperErrorCode = %s for %s%s", zkcli_code_name(err), path, sh->interactive ? "\n" : "");
+    shell_reply_free(r);
+}
+
+int zkcli_set_acl(struct shell *sh, const struct shell_call *call)
+{
+    struct acl_change_request change = { 0 };
+    int status;
+
+    if (!zkcli_version_option(sh, call, &change.version) || !zkcli_parse_acl(sh, call->args[1], false, &change.acl))
+        return STATUS_FAILED;
+    if (call_option(call, "R")) {
+        status = zkcli_visit(sh, call->path, false, set_visited_acl, &change);
+    } else {
+        struct shell_reply *r = shell_reply_new(sh);
+
+        status = zkcli_finish(r, send_acl(r, call->path, &change), call);
+    }
+    acl_list_done(&change.acl);
+    return status;
+}
+
+/* ---- deleteall ---- */
+
+struct shell_channel {
+    struct channel channel;
+    uint64_t responses; /* at since_ms */
+    int64_t since_ms;
+};
+
+static int shell_channel_wait(struct channel *channel)
+{
+    struct shell_channel *c = CONTAINER_OF(channel, struct shell_channel, channel);
+
+    if (c->responses != channel->responses) {
+        c->responses = channel->responses;
+        c->since_ms = clock_mono_ms();
+    }
+    return shell_wait_step(channel->data, c->since_ms);
+}
+
+/* Children precede their parents. Nothing is deleted unless the whole subtree can be listed. */
+static int list_for_deletion(struct shell *sh, const char *root, struct strs *ret)
+{
+    struct shell_channel c = { { .client = sh->client, .wait = shell_channel_wait, .data = sh }, 0, clock_mono_ms() };
+    struct walk *walk = walk_new(&c.channel, root, &(struct walk_options){ .children_first = true });
+    const struct walk_node *node = NULL;
+    int err;
+
+    while ((err = walk_next(walk, &node)) == 0 && node && !node->denied)
+        strs_add(ret, node->path);
+    int status = err == 0 && node ? zkcli_report(sh, QUOLL_NO_AUTH, node->path) : zkcli_report(sh, err, root);
+    walk_free(walk);
+    return status;
+}
+
+static int delete_in_batches(struct shell *sh, const struct strs *paths, size_t batch)
+{
+    struct quoll_op *ops = x_calloc(MIN(batch, paths->len) + 1, sizeof(*ops));
+    int err = 0;
+
+    for (size_t at = 0; at < paths->len && err == 0;) {
+        struct shell_reply *r = shell_reply_new(sh);
+        size_t n = 0;
+
+        for (size_t bytes = 0; at < paths->len && n < batch && bytes < BATCH_MAX_BYTES; at++) {
+            ops[n++] = (struct quoll_op){ .type = QUOLL_OP_DELETE, .path = paths->items[at], .version = -1 };
+            bytes += strlen(paths->items[at]) + strlen(sh->servers) + DELETE_OVERHEAD_BYTES; /* servers: the chroot */
+        }
+        err = shell_await(r, quoll_multi(sh->client, ops, n, shell_reply_store, r));
+        shell_reply_free(r);
+    }
+    free(ops);
+    return err;
+}
+
+int zkcli_delete_all(struct shell *sh, const struct shell_call *call)
+{
+    const char *size = call_option(call, "b");
+    int64_t batch = BATCH_DEFAULT;
+    struct strs paths = { 0 };
+
+    if (size && str_to_i64(size, INT32_MIN, INT32_MAX, &batch) < 0)
+        return console_error(sh, "-b argument must be an int value");
+    int status = list_for_deletion(sh, call->path, &paths);
+    if (status == STATUS_OK && sh->interactive && paths.len > CONFIRM_ABOVE) {
+        char *question = x_asprintf("Delete %zu znodes at %s?", paths.len, call->path);
+
+        status = console_confirm(sh, question) ? STATUS_OK : console_error(sh, "Nothing was deleted");
+        free(question);
+    }
+    if (status == STATUS_OK && delete_in_batches(sh, &paths, batch > 0 ? (size_t)batch : SIZE_MAX) != 0)
+        console_error(sh, "Failed to delete some node(s) in the subtree!"); /* zkCli.sh still reports success */
+    strs_done(&paths);
+    return status;
+}

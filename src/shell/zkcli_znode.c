@@ -1,0 +1,225 @@
+/* zkcli_znode.c - the commands of zkCli.sh that concern one znode. */
+#include "base/str.h"
+#include "commands.h"
+
+#define TTL_MAX_MS ((INT64_C(1) << 40) - 1)
+
+/* Fills the mode and the TTL. Returns NULL, or the message. */
+static const char *zkcli_create_mode(const struct shell_call *call, struct quoll_op *op)
+{
+    bool ephemeral = call_option(call, "e") != NULL;
+    bool sequential = call_option(call, "s") != NULL;
+    bool container = call_option(call, "c") != NULL;
+    const char *ttl = call_option(call, "t");
+
+    if (container && (ephemeral || sequential))
+        return "-c cannot be combined with -s or -e. Containers cannot be ephemeral or sequential.";
+    if (ttl && str_to_i64(ttl, INT64_MIN, INT64_MAX, &op->ttl_ms) < 0)
+        return "-t argument must be a long value";
+    if (ttl && (ephemeral || container))
+        return ephemeral ? "TTLs cannot be used with Ephemeral znodes" : "TTLs cannot be used with Container znodes";
+    if (ttl && (op->ttl_ms <= 0 || op->ttl_ms > TTL_MAX_MS))
+        return "ttl must be positive and cannot be larger than: 1099511627775";
+    if (container)
+        op->mode = QUOLL_CONTAINER;
+    else if (ephemeral)
+        op->mode = sequential ? QUOLL_EPHEMERAL_SEQUENTIAL : QUOLL_EPHEMERAL;
+    else if (ttl)
+        op->mode = sequential ? QUOLL_PERSISTENT_SEQUENTIAL_TTL : QUOLL_PERSISTENT_TTL;
+    else
+        op->mode = sequential ? QUOLL_PERSISTENT_SEQUENTIAL : QUOLL_PERSISTENT;
+    return NULL;
+}
+
+static int zkcli_send_create(struct shell *sh, const struct quoll_op *op)
+{
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(r, quoll_create(sh->client, op->path, op->value, op->len, op->acls, op->acl_count, op->mode,
+                                          op->ttl_ms, shell_reply_store, r));
+
+    if (err == 0)
+        console_error(sh, "Created %s", r->res.path);
+    else if (err == QUOLL_INVALID_ACL)
+        console_error(sh, "KeeperErrorCode = InvalidACL for %s", op->path);
+    shell_reply_free(r);
+    return zkcli_report(sh, err, op->path);
+}
+
+int zkcli_create(struct shell *sh, const struct shell_call *call)
+{
+    struct buf data = buf_str(call->args[1]);
+    struct quoll_op op = { .type = QUOLL_OP_CREATE, .path = call->path, .value = data.p, .len = data.n };
+    struct acl_list acl = { 0 };
+    const char *problem = zkcli_create_mode(call, &op);
+
+    if (problem)
+        return console_error(sh, "%s", problem);
+    if (call->args[2] && !zkcli_parse_acl(sh, call->args[2], true, &acl))
+        return STATUS_FAILED;
+    op.acls = acl.items;
+    op.acl_count = acl.len;
+    int status = sh->transaction.open ? shell_queue_op(sh, &op) : zkcli_send_create(sh, &op);
+    acl_list_done(&acl);
+    return status;
+}
+
+int zkcli_delete(struct shell *sh, const struct shell_call *call)
+{
+    struct quoll_op op = { .type = QUOLL_OP_DELETE, .path = call->path };
+
+    if (call->count > 1)
+        console_error(sh,
+                      "'delete path [version]' has been deprecated. Please use 'delete [-v version] path' instead.");
+    if (!zkcli_version_option(sh, call, &op.version))
+        return STATUS_FAILED;
+    if (sh->transaction.open)
+        return shell_queue_op(sh, &op);
+    struct shell_reply *r = shell_reply_new(sh);
+    return zkcli_finish(r, shell_await(r, quoll_delete(sh->client, op.path, op.version, shell_reply_store, r)), call);
+}
+
+int zkcli_set(struct shell *sh, const struct shell_call *call)
+{
+    struct quoll_op op = { .type = QUOLL_OP_SET, .path = call->path, .value = call->args[1] };
+    uint8_t *decoded = NULL;
+    int status;
+
+    op.len = strlen(call->args[1]);
+    if (!zkcli_version_option(sh, call, &op.version))
+        return STATUS_FAILED;
+    if (call_option(call, "b") && op.len > 0) {
+        int64_t n = base64_decode(call->args[1], op.len, &decoded);
+
+        if (n < 0)
+            return console_error(sh, "-b requires data in base64");
+        op.value = decoded;
+        op.len = (size_t)n;
+    }
+    if (sh->transaction.open) {
+        status = shell_queue_op(sh, &op);
+    } else {
+        struct shell_reply *r = shell_reply_new(sh);
+        int rc = quoll_set(sh->client, op.path, op.value, op.len, op.version, shell_reply_store, r);
+
+        status = zkcli_finish(r, shell_await(r, rc), call);
+    }
+    free(decoded);
+    return status;
+}
+
+/* Any second argument also sets a watch, as in ZooKeeper 3.4. */
+bool zkcli_wants_watch(struct shell *sh, const struct shell_call *call, const char *name, const char *options)
+{
+    if (call->count > 1)
+        console_error(sh, "'%s path [watch]' has been deprecated. Please use '%s %s path' instead.", name, name,
+                      options);
+    return call->count > 1 || call_option(call, "w");
+}
+
+int zkcli_get(struct shell *sh, const struct shell_call *call)
+{
+    quoll_watch_fn watch = zkcli_wants_watch(sh, call, "get", "[-s] [-w]") ? shell_on_data_event : NULL;
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(r, quoll_get(sh->client, call->path, watch, sh, shell_reply_store, r));
+    struct buf data = buf_of(r->res.data, r->res.data_len);
+
+    if (err != 0)
+        return zkcli_finish(r, err, call);
+    if (!data.p) {
+        console_print(sh, "null\n");
+    } else if (call_option(call, "x")) {
+        zkcli_print_hex(sh, data);
+    } else if (call_option(call, "b")) {
+        char *text = base64_encode(data.p, data.n);
+
+        console_print(sh, "%s\n", text);
+        free(text);
+    } else {
+        console_print_data(sh, data);
+    }
+    return zkcli_finish(r, 0, call);
+}
+
+int zkcli_stat(struct shell *sh, const struct shell_call *call)
+{
+    quoll_watch_fn watch = zkcli_wants_watch(sh, call, "stat", "[-w]") ? shell_on_data_event : NULL;
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(r, quoll_exists(sh->client, call->path, watch, sh, shell_reply_store, r));
+
+    if (err == 0)
+        zkcli_print_stat(sh, r->res.stat);
+    return zkcli_finish(r, err, call);
+}
+
+int zkcli_get_acl(struct shell *sh, const struct shell_call *call)
+{
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(r, quoll_get_acl(sh->client, call->path, shell_reply_store, r));
+
+    for (size_t i = 0; err == 0 && i < r->res.acl_count; i++) {
+        const struct quoll_acl *acl = &r->res.acls[i];
+        char perms[6];
+
+        console_print(sh, "'%s,'%s\n: %s\n", acl->scheme, acl->id, acl_perms_text(acl->perms, perms));
+    }
+    return zkcli_finish(r, err, call);
+}
+
+int zkcli_count_children(struct shell *sh, const struct shell_call *call)
+{
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(r, quoll_get_all_children_number(sh->client, call->path, shell_reply_store, r));
+
+    if (err == 0)
+        console_print(sh, "%d\n", r->res.count);
+    return zkcli_finish(r, err, call);
+}
+
+int zkcli_get_ephemerals(struct shell *sh, const struct shell_call *call)
+{
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(r, quoll_get_ephemerals(sh->client, call->path ? call->path : "/", shell_reply_store, r));
+
+    if (err == 0)
+        zkcli_print_names(sh, &r->res);
+    return zkcli_finish(r, err, call);
+}
+
+int zkcli_sync(struct shell *sh, const struct shell_call *call)
+{
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(r, quoll_sync(sh->client, call->path, shell_reply_store, r));
+
+    if (err == 0)
+        console_print(sh, "Sync is OK\n");
+    else
+        console_print(sh, "Sync has failed. rc=%d\n", err);
+    shell_reply_free(r);
+    return err == 0 ? STATUS_OK : STATUS_FAILED;
+}
+
+int zkcli_add_watch(struct shell *sh, const struct shell_call *call)
+{
+    const char *mode = call_option(call, "m");
+    bool recursive = !mode || str_ieq(mode, "PERSISTENT_RECURSIVE");
+
+    if (call->count != 1 || (!recursive && !str_ieq(mode, "PERSISTENT")))
+        return shell_usage_error(sh, "addWatch");
+    struct shell_reply *r = shell_reply_new(sh);
+    int rc = quoll_add_watch(sh->client, call->path, recursive, shell_on_persistent_event, sh, shell_reply_store, r);
+    return zkcli_finish(r, shell_await(r, rc), call);
+}
+
+int zkcli_remove_watches(struct shell *sh, const struct shell_call *call)
+{
+    enum quoll_watcher_kind kind = call_option(call, "c")   ? QUOLL_WATCHER_CHILDREN
+                                   : call_option(call, "d") ? QUOLL_WATCHER_DATA
+                                   : call_option(call, "p") ? QUOLL_WATCHER_PERSISTENT
+                                   : call_option(call, "r") ? QUOLL_WATCHER_RECURSIVE
+                                                            : QUOLL_WATCHER_ANY;
+    size_t before = sh->watches_removed;
+    struct shell_reply *r = shell_reply_new(sh);
+    int err = shell_await(r, quoll_remove_watches(sh->client, call->path, kind, NULL, NULL, shell_reply_store, r));
+
+    return zkcli_finish(r, err == 0 && sh->watches_removed == before ? QUOLL_NO_WATCHER : err, call);
+}

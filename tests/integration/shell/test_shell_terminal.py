@@ -1,0 +1,128 @@
+"""`quoll shell` on a terminal: completion, history, ctrl-C, watch events and escaping."""
+import pytest
+
+from harness.quollproc import quoll
+from harness.tmux import Screen
+from harness.zkserver import eventually
+
+MANY = 100_000
+UP, CTRL_C, CTRL_D, CTRL_U = "\x1b[A", "\x03", "\x04", "\x15"
+
+
+def open_shell(build_dir, server, folder, *args, **options):
+    screen = Screen(folder, [build_dir / "quoll", "shell", "--zk", server.address, *args], **options)
+    screen.shows("(CONNECTED) 0")
+    return screen
+
+
+@pytest.fixture
+def screen(build_dir, server, tmp_path):
+    with open_shell(build_dir, server, tmp_path) as s:
+        yield s
+
+
+@pytest.fixture(scope="module")
+def large(build_dir, server):
+    lines = ["create /large"]
+    for start in range(0, MANY, 5000):
+        lines += ["begin", *(f"create /large/n{i:06}" for i in range(start, start + 5000)), "commit"]
+    quoll(build_dir, "shell", "--zk", server.address, stdin="\n".join(lines))
+
+
+def test_tab_completes_commands_options_and_paths(screen, zk):
+    zk.create("/tab/it's \"odd\"/ünter", b"found", makepath=True)
+    zk.create("/tab/alpha")
+    zk.create("/tab/alps")
+    screen.type("getAl\t/ta\t\ta\t")
+    screen.ends_with("] getAllChildrenNumber /tab/alp")
+    screen.type("\t")
+    screen.shows("alpha  alps")
+    screen.type(CTRL_U + "reconfig -me\tx")
+    screen.ends_with("] reconfig -members x")
+    screen.type(CTRL_U + "rm --recu\t/tab/alph\t")
+    screen.ends_with("] rm --recursive /tab/alpha")
+    screen.type(CTRL_U + "cd /tab\nget i\t\t\n")
+    screen.until(lambda lines: "found" in lines)
+
+
+def test_printed_names_can_be_pasted(screen, zk):
+    zk.create("/paste/two words", b"\x1b]0;title\x07pasted", makepath=True)
+    screen.type("ls -R /paste\n")
+    screen.shows('"/paste/two words"')
+    screen.type('get "/paste/two words"\n')
+    screen.shows(r"\x1b]0;title\x07pasted")
+
+
+def test_tab_does_not_wait_for_a_silent_server(screen, server):
+    server.pause()
+    try:
+        screen.type("ls /zoo\tX")
+        eventually(lambda: screen.lines()[-1].endswith("] ls /zooX"), timeout=5)  # requests time out after 10 s
+    finally:
+        server.resume()
+
+
+def test_tab_among_many_children(screen, large):
+    screen.type("ls /large/n0")
+    eventually(lambda: screen.type("\t") or f"{MANY} matches; type more of the name" in screen.lines())
+    screen.type("9999\t")
+    screen.shows("n099990  n099991")
+
+
+def test_ctrl_c_ends_a_walk_and_keeps_the_session(screen, server, zk, large):
+    screen.type("create -e /mine\nls -R /large\n")
+    screen.shows("/large/n0")
+    server.pause()  # so that the walk cannot have ended
+    try:
+        screen.type(CTRL_C)
+        eventually(lambda: screen.lines()[-1].endswith("(CONNECTED) 2]"), timeout=5)
+    finally:
+        server.resume()
+    screen.type("delete /mine")
+    screen.ends_with("delete /mine")
+    screen.type(CTRL_C)
+    screen.until(lambda lines: lines[-1].endswith(" 2]") and "delete /mine" in lines[-2])
+    screen.type("getEphemerals /\n")
+    screen.shows("[/mine]")
+    screen.type(CTRL_D)
+    eventually(lambda: not screen.is_open() and not zk.exists("/mine"))
+
+
+def test_deleting_many_znodes_asks_first(screen, zk, large):
+    screen.type("deleteall /large\n")
+    screen.ends_with(f"Delete {MANY + 1} znodes at /large? [y/N]")
+    screen.type("n\n")
+    screen.shows("Nothing was deleted")
+    assert zk.exists("/large").numChildren == MANY
+
+
+@pytest.mark.parametrize("value", ("short", "long" * 40))
+def test_watch_event_appears_above_the_typed_line(screen, zk, value):
+    path = zk.create("/watched-", b"old", sequence=True)
+    screen.type(f"get -w {path}\nset {path} {value}")
+    screen.until(lambda lines: "".join(lines).endswith(f"1] set {path} {value}"))
+    zk.set(path, b"new")
+    event = f"WatchedEvent state:SyncConnected type:NodeDataChanged path:{path}"
+    screen.until(lambda lines: "".join(lines).endswith(f"{event}[zk: {zk.hosts[0][0]}:{zk.hosts[0][1]}(CONNECTED) 1] "
+                                                       f"set {path} {value}"))
+    assert "".join(screen.lines()).count(f"set {path}") == 1
+    screen.type("!\n")
+    eventually(lambda: zk.get(path)[0] == f"{value}!".encode())
+
+
+def test_history_survives_without_secrets(build_dir, server, tmp_path):
+    state = {"XDG_STATE_HOME": str(tmp_path / "state")}
+    with open_shell(build_dir, server, tmp_path, **state) as first:
+        first.type("ls /zookeeper\naddauth digest joe:hunter2\nquoll ls --auth=x:hunter2 --help | true\n")
+        first.shows(" 3]")
+        first.type("create /db-password hunter2\n create /hidden hunter2\n")
+        first.ends_with(" 5]")
+        first.type(CTRL_D)
+        eventually(lambda: not first.is_open())
+    history = tmp_path / "state/quoll/history"
+    assert history.read_text() == "ls /zookeeper\n" and history.stat().st_mode & 0o777 == 0o600
+    history.write_text("pwd\n" * 3000 + "ls /zookeeper\n")
+    with open_shell(build_dir, server, tmp_path, **state) as second:
+        second.type(UP)
+        second.ends_with("] ls /zookeeper")
+    assert len(history.read_text().splitlines()) == 1000

@@ -1,0 +1,75 @@
+"""Scripts written for Apache's zkCli.sh, run by it and by `quoll shell`."""
+import os
+import pathlib
+import re
+import subprocess
+
+import pytest
+
+from harness.either import either_server
+from harness.quollproc import quoll
+from harness.skipping import need_apache
+from harness.zkserver import free_port
+
+SCRIPT = (pathlib.Path(__file__).parent / "every_command.zk").read_text(encoding="utf-8")
+ZKCLI = "/usr/share/zookeeper/bin/zkCli.sh"
+
+
+def transcript(command, script):
+    """Output without times and ids. Events are listed apart, because zkCli.sh prints them from another thread."""
+    done = subprocess.run(command, input=script, capture_output=True, encoding="utf-8", timeout=120, check=False,
+                          env={**os.environ, "LC_ALL": "C.UTF-8"})
+    out = re.sub(r"\nWATCHER::\n|\nWatchedEvent .*\n", "", done.stdout)
+    out = re.sub(r"(?m)^([cm]time = )\w{3} \w{3} \d\d \d\d:\d\d:\d\d \S+ \d{4}$", r"\1TIME", out)
+    out = re.sub(r"(?m)^(ephemeralOwner = 0x)[1-9a-f]\w*|^(Connecting to |ZooKeeper CLI version: 3.8).*", r"\1\2", out)
+    out = re.sub(r"(?m)^([cmp]Zxid = 0x)\w+", r"\1", out)
+    errors = [line for line in done.stderr.splitlines() if not line.startswith("SLF4J")]
+    events = re.findall(r"WatchedEvent .*path:/.*", done.stdout)
+    return out.splitlines(), errors, events, done.returncode
+
+
+@pytest.fixture(scope="module")
+def expected(build_dir):
+    need_apache()
+    with either_server(build_dir, "quoll", extendedTypesEnabled="true") as server:
+        return transcript([ZKCLI, "-server", server.address], SCRIPT)
+
+
+@pytest.fixture
+def zkcli(build_dir, tmp_path):
+    link = tmp_path / "zkCli.sh"
+    link.symlink_to(build_dir / "quoll")
+    return link
+
+
+@pytest.mark.parametrize("kind", ("quoll", "apache"))
+def test_every_command_prints_what_zkcli_prints(build_dir, expected, kind):
+    server = either_server(build_dir, kind, extendedTypesEnabled="true")
+    with server:
+        out, errors, events, status = transcript([build_dir / "quoll", "shell", "--zk", server.address], SCRIPT)
+    assert out == expected[0]
+    assert errors == expected[1]
+    assert events == expected[2]
+    assert status == expected[3] == 1
+
+
+@pytest.mark.parametrize("words, status", [(["get", "/zookeeper/quota"], 0), (["bogus"], 127)])
+def test_one_command_on_the_command_line(server, zkcli, words, status):
+    need_apache()
+    args = ["-timeout", "20000", "-waitforconnection", "-server", server.address, *words]
+    ours = transcript([zkcli, *args], "")
+    assert ours == transcript([ZKCLI, *args], "") and ours[3] == status
+
+
+def test_zkcli_scripts_never_reach_a_shell(server, zk, zkcli, tmp_path):
+    script = f"create /plain | \nget /plain > {tmp_path}/file\nls / | touch {tmp_path}/file\n"
+    assert transcript([zkcli, "-server", server.address], script)[3] == 0
+    assert zk.get("/plain")[0] == b"|" and not (tmp_path / "file").exists()
+
+
+def test_no_server(build_dir, zkcli):
+    address = f"127.0.0.1:{free_port()}"
+    _, errors, _, status = transcript([zkcli, "-server", address, "-timeout", "200", "ls", "/"], "")
+    assert status == 1 and errors[0] == "KeeperErrorCode = ConnectionLoss"
+    done = quoll(build_dir, "shell", "--zk", address, "--timeout", 200, "-c", "ls /", check=False)
+    assert done.returncode == 5 and "no ZooKeeper server answered" in done.stderr
