@@ -1,6 +1,8 @@
 /* Any bytes as what a peer sends to the election port: the initial message, then frames, each of
- * which goes through a machine that looks for a leader and one that has found it. */
+ * which goes through a machine that looks for a leader and one that has found it, and through
+ * the failure detector of a follower. */
 #include "zab/election.h"
+#include "zab/liveness.h"
 
 static const char config_text[] = "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\nserver.9=o:1:2:observer\nversion=5";
 
@@ -39,13 +41,30 @@ static void check_effects(struct election *e)
     election_effects_clear(e);
 }
 
+static void detect(struct liveness *l, struct quorum_view view, int64_t from, struct notification msg, int64_t now)
+{
+    enum heartbeat_kind kind;
+    int64_t to;
+
+    msg.from = from;
+    msg.to = 2;
+    liveness_tick(l, now * 20);
+    liveness_receive(l, from, &msg);
+    if (liveness_check(l, view))
+        liveness_begin(l, from);
+    while (liveness_next_message(l, &to, &kind))
+        ASSERT(to != 2 && liveness_stamp(l, to, kind).timeout_ms >= 0);
+}
+
 static void frames(const uint8_t *p, size_t n, struct election *looking, struct election *settled)
 {
     struct notification msg;
     struct buf payload;
     int64_t now = 10;
     size_t used;
+    struct liveness *detector = liveness_new(&(struct liveness_options){ 2, 100, 1000, 3000 }, 0);
 
+    liveness_begin(detector, 3);
     while (election_frame_decode(p, n, &payload, &used) == 0) {
         ASSERT(used <= n);
         if (notification_decode(payload, &msg) == 0) {
@@ -53,6 +72,7 @@ static void frames(const uint8_t *p, size_t n, struct election *looking, struct 
 
             election_receive(looking, from == 2 ? 3 : from, &msg, now);
             election_receive(settled, from == 2 ? 3 : from, &msg, now);
+            detect(detector, election_view(settled), from == 2 ? 3 : from, msg, now);
             check_effects(settled);
             check_effects(looking);
             if (msg.round % 5 == 0) {
@@ -64,6 +84,7 @@ static void frames(const uint8_t *p, size_t n, struct election *looking, struct 
         p += used;
         n -= used;
     }
+    liveness_free(detector);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -61,6 +61,19 @@ def test_members_change(build_dir):
     assert sim_json(build_dir, "--seeds", 2)["reconfigurations"] == 0
 
 
+@pytest.mark.parametrize("fault, expected, excluded", [("pause", "heartbeat timeout", None),
+                                                       ("one-way", "heartbeat timeout", None),
+                                                       ("slow-disk", "slow disk on the leader", "heartbeat timeout")])
+def test_faults_reach_the_failure_detectors(build_dir, tmp_path, fault, expected, excluded):
+    text = ""
+    for seed in (1, 2, 3, 4):
+        r = sim(build_dir, "--seed", seed, "--servers", 3, "--faults", fault, "--all-faults", "--log-level", "info",
+                "--timeline", tmp_path / "timeline.txt")
+        text += r.stderr + (tmp_path / "timeline.txt").read_text()
+    assert expected in text
+    assert excluded is None or excluded not in text
+
+
 @pytest.mark.parametrize("bug", sorted(p.stem for p in (TOP / "tests/relapses").glob("*.patch")))
 def test_finds_historical_bug(build_dir, bug):
     relapses(build_dir, bug)
