@@ -295,12 +295,14 @@ enum ambush {
     AMBUSH_LEAD,   /* a server was elected, and waits for learners */
     AMBUSH_MOVE,   /* a server is about to change its history on disk: a truncation, a snapshot in its place */
     AMBUSH_CHANGE, /* a leader proposes another list of members */
+    AMBUSH_STREAM, /* a leader has sent a whole snapshot, and nothing after it yet */
 };
 /* asks: the server cannot serve until an operator accepts its history. False: it need not wait any
  * more. */
 void nemesis_asked(struct node *n, bool asks);
 /* The server has reached the moment `where`. A fault may have waited for this. */
 void nemesis_lurks(struct node *n, enum ambush where);
+bool nemesis_cuts_stream(struct node *n); /* at AMBUSH_STREAM. True: the connection ends here */
 
 /* ---- load.c ---- */
 void load_begin(struct cluster *cl);

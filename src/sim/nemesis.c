@@ -307,7 +307,10 @@ static enum ambush ambush_of(const struct fault *f)
 {
     switch (f->kind) {
     case SIM_FAULT_RESET:
-        return f->shape % 3 == 1 ? AMBUSH_SYNC : f->shape % 6 == 2 ? AMBUSH_LEAD : AMBUSH_NONE;
+        return f->shape % 3 == 1   ? AMBUSH_SYNC
+               : f->shape % 6 == 2 ? AMBUSH_LEAD
+               : f->shape == 5     ? AMBUSH_STREAM
+                                   : AMBUSH_NONE;
     case SIM_FAULT_DISK_ERROR:
         return f->shape % 3 == 1 ? AMBUSH_SYNC : f->shape % 3 == 2 ? AMBUSH_MOVE : AMBUSH_NONE;
     case SIM_FAULT_KILL:
@@ -444,6 +447,15 @@ void nemesis_lurks(struct node *n, enum ambush where)
                  n->w->now_us +
                      (where == AMBUSH_SYNC ? rng_skewed(&f->rng, 50, 40 * MS_US) : rng_range(&f->rng, 500, 12 * MS_US)),
                  TAG_FAULT, on_ambush, f, n->index);
+}
+
+bool nemesis_cuts_stream(struct node *n)
+{
+    const struct fault *f = n->cl->calm ? NULL : take_ambush(n->cl->nemesis, AMBUSH_STREAM);
+
+    if (f)
+        world_line(n->w, SIM_LINE_FAULT, n->sid, 0, "fault %u strikes: %s", f->number, sim_fault_name(f->kind));
+    return f != NULL;
 }
 
 /* ---- all of them at once ---- */
@@ -1022,8 +1034,12 @@ static void plan_one(struct nemesis *m, enum sim_fault kind, int64_t at_us, int6
                                               "ring",    "flapping",     "leader deposed" };
         snprintf(shape, sizeof(shape), " (%s)", shapes[f->shape]);
     }
-    static const char *const places[] = { "", " (in a synchronisation)", " (when a leader begins)",
-                                          " (when a log is truncated or replaced)", " (during a reconfiguration)" };
+    static const char *const places[] = { "",
+                                          " (in a synchronisation)",
+                                          " (when a leader begins)",
+                                          " (when a log is truncated or replaced)",
+                                          " (during a reconfiguration)",
+                                          " (after a snapshot)" };
     if (ambush_of(f) != AMBUSH_NONE)
         snprintf(shape, sizeof(shape), "%s", places[ambush_of(f)]);
     if (is_for_all(f))

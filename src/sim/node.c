@@ -452,6 +452,11 @@ static void on_leading(void *data)
     nemesis_lurks(data, AMBUSH_LEAD);
 }
 
+static bool on_stream_sent(void *data)
+{
+    return nemesis_cuts_stream(data);
+}
+
 static const struct vnet_ops node_ops = { on_accepted, on_look, on_lag };
 
 /* ---- life ---- */
@@ -485,6 +490,7 @@ static void start_process(struct node *n, struct tree *tree)
         .now_ms = node_host_now_ms,
         .sending = on_sending,
         .leading = on_leading,
+        .cuts_stream = on_stream_sent,
         .data = n,
         .events = peer_net_events(n->peer),
     };

@@ -750,7 +750,11 @@ static void vqconn_pump(struct qnet *q, struct vqconn *c)
         c->stream_ended = end;
         c->stream_idle = n == 0 && !end;
     }
-    if (c->stream_ended && queue_len(&c->out) == 0)
+    if (!c->stream_ended || queue_len(&c->out) > 0)
+        return;
+    if (q->opt.cuts_stream && q->opt.cuts_stream(q->opt.data))
+        vqconn_fail(q, c, "connection lost after the snapshot");
+    else
         vqconn_stream_done(c, 0);
 }
 

@@ -22,7 +22,8 @@ struct vquorum_options {
     int64_t (*now_ms)(void *data);
     /* Before packets leave for the leader (to_leader), or for a learner. For those who check. */
     void (*sending)(void *data, bool to_leader, struct buf packets);
-    void (*leading)(void *data); /* it was elected, and begins to wait for learners; may be NULL */
+    void (*leading)(void *data);     /* it was elected, and begins to wait for learners; may be NULL */
+    bool (*cuts_stream)(void *data); /* a snapshot is sent: does the connection end here? May be NULL */
     void *data;
     struct qnet_events events;
 };
