@@ -218,6 +218,7 @@ static void request_send(struct client_session *s, struct request *r)
         wr_done(&r->frame);
     list_push_back(&s->sent, &r->link);
     s->last_send_ms = s->now_ms;
+    silence_expect(s);
 }
 
 static void use_create1(struct request *r)
@@ -434,6 +435,7 @@ void exchange_ping(struct client_session *s)
     size_t at = jute_frame_begin(&s->out);
     request_header_write(&s->out, &(struct request_header){ ZK_XID_PING, ZK_OP_PING });
     jute_frame_end(&s->out, at);
+    silence_expect(s);
 }
 
 void exchange_send_close(struct client_session *s)

@@ -12,6 +12,7 @@
 #define ISRO_DELAY_MAX_MS 60000
 #define DIAL_DELAY_MAX_MS 1000
 #define PING_IDLE_MAX_MS  10000
+#define PING_PROMPT_MS    3000
 #define LOG_REPEAT_MS     30000
 #define LAST_LOOK_MS      100  /* for the shell to read what has come */
 #define HANDSHAKE_MAX     1024 /* bytes of a connect response: about 40 in fact */
@@ -113,11 +114,13 @@ static int64_t read_timeout(const struct client_session *s)
 }
 
 /* When a connection that sends nothing pings: well before the server's read timeout, with up to a
- * second to spare. */
+ * second to spare. Only a ping reveals a silent server to an idle client, so a long session that can
+ * move to another server pings up to twice as often. */
 static int64_t ping_after(const struct client_session *s)
 {
     int64_t half = read_timeout(s) / 2;
-    return MIN(half > 1000 ? MAX(half - 1000, 1000) : MAX(half, 1), PING_IDLE_MAX_MS);
+    int64_t usual = MIN(half > 1000 ? MAX(half - 1000, 1000) : MAX(half, 1), PING_IDLE_MAX_MS);
+    return silence_can_leave(s) ? MIN(usual, MAX(half / 2, PING_PROMPT_MS)) : usual;
 }
 
 /* When a connection is given up from which nothing comes. */
@@ -177,6 +180,7 @@ static void forget_connection(struct client_session *s)
     s->phase = PHASE_WAITING;
     s->io_hang_up = true;
     s->io_dial = s->io_probe = s->probing = false;
+    silence_reset(s);
     s->skip = 0;
     s->elsewhere = false;
     s->set_watches_sent = 0;
@@ -279,6 +283,7 @@ static void session_dial(struct client_session *s)
         s->last_zxid = s->zxid_reset_ms = 0;
     s->phase = PHASE_DIALING;
     s->ever_dialed = true;
+    s->dialed_ms = s->now_ms;
     s->io_dial = true;
     *s->address = 0;
     share_time(s);
@@ -290,8 +295,10 @@ void session_resolved(struct client_session *s, size_t addresses, const char *ad
     if (s->phase != PHASE_DIALING)
         return;
     s->addresses = addresses;
+    s->dialed_ms = s->now_ms;
     snprintf(s->address, sizeof(s->address), "%s", address);
     share_time(s);
+    silence_expect(s);
 }
 
 void session_connected(struct client_session *s, int64_t now_ms)
@@ -300,6 +307,7 @@ void session_connected(struct client_session *s, int64_t now_ms)
     if (s->phase != PHASE_DIALING)
         return;
     s->phase = PHASE_HANDSHAKE;
+    s->silence.connect_ms = s->now_ms - s->dialed_ms;
     ASSERT(s->out.n == 0); /* the server reads the ConnectRequest first */
     /* An id from a read-only server means nothing to others. */
     static const uint8_t no_passwd[ZK_PASSWORD_LEN];
@@ -424,6 +432,7 @@ void session_input(struct client_session *s, const void *p, size_t n, int64_t no
             break;
         used += step;
     }
+    silence_reset(s);
     if (!connection_open(s)) {
         wr_reset(&s->in);
         return;
@@ -458,9 +467,21 @@ void session_close(struct client_session *s, bool detach, int64_t now_ms)
         exchange_send_close(s);
 }
 
-void session_probed(struct client_session *s, bool writes, int64_t now_ms)
+void session_move_to_probed(struct client_session *s, const char *why)
 {
-    set_now(s, now_ms);
+    size_t target = s->probe_pos;
+    session_drop(s, why);
+    s->pos = target;
+    s->tried = 0;
+    s->dial_at_ms = s->now_ms;
+}
+
+static void probe_ended(struct client_session *s, bool answered, bool writes)
+{
+    if (silence_probes(s)) {
+        silence_probed(s, answered);
+        return;
+    }
     if (!s->probing)
         return;
     s->probing = false;
@@ -469,11 +490,19 @@ void session_probed(struct client_session *s, bool writes, int64_t now_ms)
         s->probe_at_ms = s->now_ms + s->probe_delay_ms;
         return;
     }
-    size_t target = s->probe_pos;
-    session_drop(s, "leaving the read-only server for a read-write server");
-    s->pos = target;
-    s->tried = 0;
-    s->dial_at_ms = s->now_ms;
+    session_move_to_probed(s, "a server that writes was found");
+}
+
+void session_probed(struct client_session *s, bool writes, int64_t now_ms)
+{
+    set_now(s, now_ms);
+    probe_ended(s, true, writes);
+}
+
+void session_probe_failed(struct client_session *s, int64_t now_ms)
+{
+    set_now(s, now_ms);
+    probe_ended(s, false, false);
 }
 
 static void tick_up(struct client_session *s)
@@ -516,6 +545,7 @@ void session_tick(struct client_session *s, int64_t now_ms)
     else if ((s->phase == PHASE_DIALING || s->phase == PHASE_HANDSHAKE) && s->now_ms >= s->connect_deadline_ms)
         session_drop(s, s->phase == PHASE_DIALING ? "connecting timed out"
                                                   : "connected, but the session handshake timed out");
+    silence_tick(s);
     /* Only a server can say that a session is over, but after this long without contact it must be.
      * Whoever holds something under the session has to learn that, even if no server can be
      * reached. */
@@ -534,7 +564,7 @@ int64_t session_wake_ms(const struct client_session *s)
         return s->now_ms;
     if (s->heap.len)
         at = s->heap.items[0]->deadline_ms;
-    at = MIN(at, finish_at(s));
+    at = MIN(at, MIN(finish_at(s), silence_wake_ms(s)));
     switch (s->phase) {
     case PHASE_WAITING:
         at = MIN(at, s->dial_at_ms);
@@ -571,7 +601,7 @@ enum session_io session_poll(struct client_session *s, size_t *ret_server)
     if (s->io_probe) {
         s->io_probe = false;
         *ret_server = s->order[s->probe_pos];
-        return SESSION_PROBE;
+        return s->silence.step == SILENCE_PROBES_OWN ? SESSION_PROBE_OWN : SESSION_PROBE;
     }
     return SESSION_NOTHING;
 }

@@ -87,6 +87,16 @@ struct auth {
     struct client_login *sasl; /* of scheme "sasl": the login that is under way */
 };
 
+/* The check of a server whose response is late: see silence.c. */
+enum silence_step { SILENCE_IDLE, SILENCE_WAITS, SILENCE_PROBES_OWN, SILENCE_PROBES_OTHER };
+struct silence {
+    enum silence_step step;
+    int64_t due_ms;     /* when the step ends */
+    int64_t connect_ms; /* how long it took to open the connection: at least one round trip */
+    int doublings;      /* of the wait before the next check */
+    size_t others_probed;
+};
+
 struct client_session {
     struct session_config cfg;
     enum session_phase phase;
@@ -103,7 +113,7 @@ struct client_session {
     char address[ADDR_TEXT_MAX]; /* of the current or last attempt; "" until it is known */
     bool ever_dialed;
     bool io_dial, io_hang_up; /* what session_poll reports */
-    int64_t dial_at_ms, connect_deadline_ms;
+    int64_t dial_at_ms, dialed_ms, connect_deadline_ms;
 
     int64_t id;
     uint8_t passwd[64];
@@ -151,6 +161,7 @@ struct client_session {
     int64_t probe_at_ms;
     int32_t probe_delay_ms;
     bool probing, io_probe;
+    struct silence silence; /* uses probe_pos and io_probe too, never in the read-only state */
 
     struct arena arena; /* of the reply being delivered */
     char *last_log;
@@ -185,17 +196,20 @@ void session_connected(struct client_session *s, int64_t now_ms);
 void session_input(struct client_session *s, const void *p, size_t n, int64_t now_ms);
 /* The attempt failed or the connection ended; why is for people. */
 void session_disconnected(struct client_session *s, const char *why, int64_t now_ms);
-/* Answer to SESSION_PROBE. */
+/* The probed server has answered. */
 void session_probed(struct client_session *s, bool writes, int64_t now_ms);
+/* The probe's connection failed, or was closed without an answer. */
+void session_probe_failed(struct client_session *s, int64_t now_ms);
 void session_tick(struct client_session *s, int64_t now_ms);
 /* When session_tick is due; INT64_MAX: never. */
 int64_t session_wake_ms(const struct client_session *s);
 
 enum session_io {
     SESSION_NOTHING,
-    SESSION_HANG_UP, /* drop the connection or the attempt; forget its bytes */
-    SESSION_DIAL,    /* connect to server *ret_server, to the next address in turn if its name has several */
-    SESSION_PROBE,   /* ask server *ret_server "isro" on a connection of its own; the same */
+    SESSION_HANG_UP,   /* drop the connection or the attempt; forget its bytes */
+    SESSION_DIAL,      /* connect to server *ret_server, to the next address in turn if its name has several */
+    SESSION_PROBE,     /* ask server *ret_server "isro" on a connection of its own; the same. Ends an earlier probe */
+    SESSION_PROBE_OWN, /* SESSION_PROBE for the address that the session is connected to */
 };
 /* The next thing to do; call until SESSION_NOTHING. */
 enum session_io session_poll(struct client_session *s, size_t *ret_server);

@@ -12,6 +12,19 @@ void session_set_state(struct client_session *s, enum quoll_state state, unsigne
 /* Every request fails with err; final. */
 void session_die(struct client_session *s, enum quoll_state state, int err);
 void session_finish(struct client_session *s);
+void session_move_to_probed(struct client_session *s, const char *why);
+
+/* silence.c */
+bool silence_can_leave(const struct client_session *s); /* is there another server to go to? */
+static inline bool silence_probes(const struct client_session *s)
+{
+    return s->silence.step == SILENCE_PROBES_OWN || s->silence.step == SILENCE_PROBES_OTHER;
+}
+void silence_expect(struct client_session *s); /* something was sent that the server has to answer */
+void silence_reset(struct client_session *s);  /* bytes have arrived, or the connection has ended */
+void silence_probed(struct client_session *s, bool answered);
+int64_t silence_wake_ms(const struct client_session *s);
+void silence_tick(struct client_session *s);
 
 /* exchange.c */
 void exchange_frame(struct client_session *s, const uint8_t *p, size_t n);

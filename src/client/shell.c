@@ -21,6 +21,7 @@ struct shell_conn {
     quoll_client *c;       /* NULL once detached */
     quoll_client *counted; /* whose c->handles counts us */
     bool probe;
+    bool own; /* a probe of the server that the session is connected to */
     const struct server_addr *server;
     struct turns *turns;
     uv_getaddrinfo_t lookup;
@@ -108,7 +109,7 @@ static void shell_conn_failed(struct shell_conn *k, const char *why)
     bool probe = k->probe;
     shell_conn_detach(k);
     if (probe)
-        session_probed(&c->session, false, clock_mono_ms());
+        session_probe_failed(&c->session, clock_mono_ms());
     else
         session_disconnected(&c->session, why, clock_mono_ms());
     shell_run(c);
@@ -130,7 +131,7 @@ static void probe_input(struct shell_conn *k, const char *p, size_t n)
         return;
     quoll_client *c = k->c;
     bool writes = memcmp(k->probe_answer, "rw", 2) == 0;
-    k->turns->probed_writes = writes;
+    k->turns->probed_writes = writes && !k->own;
     shell_conn_detach(k);
     session_probed(&c->session, writes, clock_mono_ms());
     shell_run(c);
@@ -391,6 +392,19 @@ static void shell_conn_start(struct shell_conn *k)
     }
 }
 
+static void shell_probe(quoll_client *c, size_t server, bool own)
+{
+    shell_conn_detach(c->probe);
+    struct shell_conn *k = c->probe = shell_conn_new(c, server, true);
+    if (!own) {
+        shell_conn_start(k);
+        return;
+    }
+    k->own = true;
+    k->turns->probed = k->turns->dialed;
+    shell_conn_dial(k, (const struct sockaddr *)&k->turns->probed);
+}
+
 static void shell_on_handle_closed(uv_handle_t *h)
 {
     handle_gone(h->data);
@@ -438,10 +452,11 @@ static void shell_run(quoll_client *c)
         if (io == SESSION_HANG_UP) {
             shell_conn_detach(c->conn);
             shell_conn_detach(c->probe);
+        } else if (io == SESSION_DIAL) {
+            c->conn = shell_conn_new(c, server, false);
+            shell_conn_start(c->conn);
         } else {
-            struct shell_conn *k = shell_conn_new(c, server, io == SESSION_PROBE);
-            *(io == SESSION_PROBE ? &c->probe : &c->conn) = k;
-            shell_conn_start(k);
+            shell_probe(c, server, io == SESSION_PROBE_OWN);
         }
     }
     if (session_finished(&c->session)) {
