@@ -285,6 +285,28 @@ static void test_revalidation(void **state)
     assert_int_equal(ensemble_count(&e, 1, CORE_SESSION_READY, 31), 1);
 }
 
+/* The learner that it leaves finds the move in the log, even if the leader dies before telling it. */
+static void test_move_is_logged_before_the_client_is_admitted(void **state)
+{
+    int64_t s = ensemble_connect(&e, 1, 1, 10000);
+    size_t logged = e.log.len;
+    struct txn_header h;
+
+    ensemble_attach(&e, 1, 2, s, 10000);
+    ensemble_settle(&e);
+    assert_int_equal(e.log.len, logged); /* the same server: no move */
+    ensemble_attach(&e, 0, 3, s, 10000);
+    assert_int_equal(e.log.len, logged + 1);
+    assert_int_equal(ensemble_count(&e, 0, CORE_SESSION_READY, 3), 0);
+    ensemble_settle(&e);
+    assert_int_equal(ensemble_count(&e, 0, CORE_SESSION_READY, 3), 1);
+    struct rd txn = rd_buf(e.log.items[logged]);
+    txn_header_read(&txn, NULL, &h);
+    assert_int_equal(h.type, ZK_OP_ERROR);
+    assert_int_equal(h.client_id, s);
+    assert_int_equal(h.cxid, CORE_MOVE_CXID);
+}
+
 /* A server that is behind does not know the session yet. */
 static void test_revalidation_ahead(void **state)
 {
@@ -824,6 +846,7 @@ int main(void)
         CASE(test_malformed_writes),
         CASE(test_learner_refuses_garbage),
         CASE(test_session_moves),
+        CASE(test_move_is_logged_before_the_client_is_admitted),
         CASE(test_answer_to_an_earlier_connection),
         CASE(test_hand_over),
         CASE(test_left_over_connections),
