@@ -476,7 +476,7 @@ void session_move_to_probed(struct client_session *s, const char *why)
     s->dial_at_ms = s->now_ms;
 }
 
-static void probe_ended(struct client_session *s, bool answered, bool writes)
+static void session_probe_ended(struct client_session *s, bool answered, bool writes)
 {
     if (silence_probes(s)) {
         silence_probed(s, answered);
@@ -496,13 +496,13 @@ static void probe_ended(struct client_session *s, bool answered, bool writes)
 void session_probed(struct client_session *s, bool writes, int64_t now_ms)
 {
     set_now(s, now_ms);
-    probe_ended(s, true, writes);
+    session_probe_ended(s, true, writes);
 }
 
 void session_probe_failed(struct client_session *s, int64_t now_ms)
 {
     set_now(s, now_ms);
-    probe_ended(s, false, false);
+    session_probe_ended(s, false, false);
 }
 
 static void tick_up(struct client_session *s)

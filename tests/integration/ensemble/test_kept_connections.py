@@ -90,9 +90,22 @@ def test_sessions_and_watches_stay_on_every_kind_of_server(build_dir, props):
             assert client.call(rawzk.create(2, f"/after/{i}"))[2] == 0
 
 
+def test_clients_stay_when_a_silent_leader_is_replaced(build_dir):
+    with Ensemble(build_dir, "qqq", PROPS) as e:
+        leader, followers = e.leader(), e.followers()
+        clients = [watcher_of(s, "/after") for s in followers]
+        leader.pause()
+        eventually(lambda: {s.mode() for s in followers} == {"leader", "follower"}, what="a new leader")
+        clients[0].send(rawzk.create(2, "/after"))
+        for client in clients:
+            assert_told_of_creation(client, "/after")
+        assert clients[0].reply()[2] == 0
+        leader.resume()
+
+
 def test_write_in_flight_closes_its_connection_and_fires_watches_once_committed(build_dir):
-    """Of five voters, two have the write when the leader dies, and two others are down."""
-    with Ensemble(build_dir, "qqqqq", PROPS) as e:
+    """Of five voters, only the leader and one follower have the write when the leader dies."""
+    with Ensemble(build_dir, "qqqqq", {**PROPS, "quoll.leaderTimeoutMs": 0}) as e:
         leader = e.leader()
         survivor, *others = e.followers()
         writer, watcher = client_of(survivor), watcher_of(survivor, "/doubtful")
