@@ -52,6 +52,7 @@ static void silence_probe_other(struct client_session *s)
 {
     size_t others = s->cfg.server_count - 1 + (s->addresses > 1 ? s->addresses - 1 : 0);
 
+    ASSERT(s->cfg.server_count > 0);
     if (s->silence.others_probed >= others) {
         silence_stay(s);
         return;
