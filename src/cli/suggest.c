@@ -23,7 +23,8 @@ static size_t suggest_distance(struct buf a, struct buf b)
                 d[i][k] = i + k;
                 continue;
             }
-            d[i][k] = MIN(MIN(d[i - 1][k], d[i][k - 1]) + 1, d[i - 1][k - 1] + (tolower(a.p[i - 1]) != b.p[k - 1]));
+            d[i][k] =
+                MIN(MIN(d[i - 1][k], d[i][k - 1]) + 1, d[i - 1][k - 1] + (tolower(a.p[i - 1]) != tolower(b.p[k - 1])));
             if (i > 1 && k > 1 && a.p[i - 1] == b.p[k - 2] && a.p[i - 2] == b.p[k - 1])
                 d[i][k] = MIN(d[i][k], d[i - 2][k - 2] + 1);
         }
@@ -67,6 +68,15 @@ const char *suggest_command(const char *typed)
     for (size_t i = 0; i < ARRAY_LEN(synonyms); i++)
         if (strcmp(typed, synonyms[i][0]) == 0)
             s.best = synonyms[i][1];
+    return suggest_text(&s, "");
+}
+
+const char *suggest_among(const char *typed, const struct strs *names)
+{
+    struct suggestion s = { buf_str(typed) };
+
+    for (size_t i = 0; i < names->len; i++)
+        suggest_consider(&s, names->items[i]);
     return suggest_text(&s, "");
 }
 

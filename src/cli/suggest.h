@@ -6,6 +6,7 @@
 
 /* Each returns " (did you mean 'NAME'?)", or "" if no name is close. The text is valid until the next call. */
 const char *suggest_command(const char *typed);
+const char *suggest_among(const char *typed, const struct strs *names);
 const char *suggest_subcommand(const struct command *cmd, const char *typed);
 const char *suggest_flag(const struct command *cmd, const char *typed); /* with its dashes, and maybe =VALUE */
 

@@ -31,7 +31,8 @@ int zkcli_history(struct shell *sh, const struct shell_call *call)
     for (size_t i = sh->lines.len - MIN(sh->lines.len, (size_t)HISTORY_SHOWN); i < sh->lines.len; i++) {
         const char *line = sh->lines.items[i];
 
-        console_print(sh, "%zu - %s\n", i, history_has_credentials(line) ? "(a line with credentials)" : line);
+        console_print(sh, "%zu - %s\n", sh->first_line + i,
+                      history_has_credentials(line) ? "(a line with credentials)" : line);
     }
     return STATUS_OK;
 }
@@ -42,11 +43,11 @@ int zkcli_redo(struct shell *sh, const struct shell_call *call)
 
     if (call->count == 0)
         return STATUS_OK;
-    if (str_to_i64(call->args[0], 0, (int64_t)sh->lines.len - 2, &number) < 0)
+    if (str_to_i64(call->args[0], (int64_t)sh->first_line, (int64_t)(sh->first_line + sh->lines.len) - 2, &number) < 0)
         return console_error(sh, "Command index out of range");
     if (sh->redoing)
         return console_error(sh, "No redoing redos");
-    char *line = x_strdup(sh->lines.items[number]);
+    char *line = x_strdup(sh->lines.items[(size_t)number - sh->first_line]);
     free(sh->lines.items[--sh->lines.len]); /* the repeated line takes the place of this one */
     sh->redoing = true;
     shell_execute_line(sh, line);

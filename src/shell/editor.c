@@ -45,9 +45,9 @@ static char *editor_prompt(EditLine *el)
 static void editor_update_prompt(struct line_editor *ed)
 {
     const struct shell *sh = ed->sh;
-    char *text = x_asprintf("[zk: %s(%s) %zu%s%s%s%s] ", sh->servers, shell_state_name(sh), sh->lines.len,
-                            sh->cwd[1] ? " " : "", sh->cwd[1] ? sh->cwd : "", sh->opt->read_only ? " read-only" : "",
-                            sh->transaction.open ? " transaction" : "");
+    char *text = x_asprintf("[zk: %s(%s) %zu%s%s%s%s] ", sh->servers, shell_state_name(sh),
+                            sh->first_line + sh->lines.len, sh->cwd[1] ? " " : "", sh->cwd[1] ? sh->cwd : "",
+                            sh->opt->read_only ? " read-only" : "", sh->transaction.open ? " transaction" : "");
 
     wr_reset(&ed->prompt);
     escape_line(&ed->prompt, buf_str(text));

@@ -3,6 +3,7 @@
 
 #include "base/str.h"
 #include "commands.h"
+#include "history.h"
 #include "words.h"
 
 const struct shell_command shell_commands[] = {
@@ -79,7 +80,14 @@ int shell_usage_error(struct shell *sh, const char *name)
 static int report_unknown_command(struct shell *sh, const char *name)
 {
     if (sh->interactive) {
-        console_error(sh, "Command not found: %s; 'help' lists the commands", name);
+        struct strs names = { 0 };
+
+        for (const struct shell_command *cmd = shell_commands; cmd->name; cmd++)
+            strs_add(&names, cmd->name);
+        (void)sh->opt->guests->complete(&(struct strs){ (char *[]){ (char *)name }, 1, 1 }, &names);
+        console_error(sh, "Command not found: %s%s; 'help' lists the commands", name,
+                      sh->opt->guests->nearest(name, &names));
+        strs_done(&names);
         return STATUS_UNKNOWN_COMMAND;
     }
     console_error(sh, "ZooKeeper -server host:port -client-configuration properties-file cmd args");
@@ -177,6 +185,19 @@ static int execute_command_line(struct shell *sh, const struct command_line *lin
     return sh->interrupted ? STATUS_INTERRUPTED : status;
 }
 
+static void remember_command(struct shell *sh, const char *text, size_t n)
+{
+    if (sh->lines.len == 2 * (size_t)HISTORY_LINES) {
+        for (size_t i = 0; i < HISTORY_LINES; i++) {
+            free(sh->lines.items[i]);
+            sh->lines.items[i] = sh->lines.items[i + HISTORY_LINES];
+        }
+        sh->lines.len = HISTORY_LINES;
+        sh->first_line += HISTORY_LINES;
+    }
+    VEC_PUSH(&sh->lines, x_strndup(text, n));
+}
+
 void shell_execute_line(struct shell *sh, const char *text)
 {
     while (text && !sh->quit && !console_cancelled(sh)) {
@@ -184,7 +205,7 @@ void shell_execute_line(struct shell *sh, const char *text)
 
         words_split(text, sh->syntax, &line);
         if (line.words.len > 0) {
-            VEC_PUSH(&sh->lines, x_strndup(text, line.next ? (size_t)(line.next - 1 - text) : strlen(text)));
+            remember_command(sh, text, line.next ? (size_t)(line.next - 1 - text) : strlen(text));
             sh->status = execute_command_line(sh, &line);
             /* A script cannot react to an error, and must not commit the other writes without the failed one. */
             if (sh->status != STATUS_OK && sh->transaction.open && !sh->interactive)

@@ -38,7 +38,8 @@ static ssize_t script_read_more(struct shell *sh, struct wr *input)
     return 0;
 }
 
-/* Runs each line when it is complete, since the writer may be waiting for its output. UTF-16 is decoded as a whole. */
+/* Runs each line when it is complete, since the writer may be waiting for its output. A stream may be endless, so
+ * the size limit applies to one line. UTF-16 is decoded as a whole. */
 static int script_run_stdin(struct shell *sh, struct failure *err)
 {
     struct wr input = wr_init(0);
@@ -49,7 +50,7 @@ static int script_run_stdin(struct shell *sh, struct failure *err)
     for (ssize_t n = 1; n > 0 && rc == 0 && script_continues(sh);) {
         n = script_read_more(sh, &input);
         total += (size_t)MAX(n, 0);
-        if (n < 0 || total > SCRIPT_MAX) {
+        if (n < 0 || input.n > SCRIPT_MAX) {
             rc = textfile_failed(n < 0 ? RC_IO : RC_TOOBIG, "script", "from standard input", SCRIPT_MAX, err);
             break;
         }

@@ -46,7 +46,8 @@ struct shell {
     unsigned syntax; /* enum words_syntax */
     char *cwd;
     bool relative_paths;
-    struct strs lines; /* for `history` and `redo` */
+    struct strs lines; /* the latest commands, for `history` and `redo` */
+    size_t first_line; /* the number of the first of them */
     int status;
 
     struct {

@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "client/settings.h"
 #include "shell/shell.h"
+#include "suggest.h"
 #include "zk.h"
 
 #define READ_ONLY_VARIABLE "QUOLL_SHELL_READ_ONLY"
@@ -123,4 +124,4 @@ static void guest_list(struct wr *out)
                           shell_has_command((*cmd)->name) ? 15 : 21, (*cmd)->name, (*cmd)->summary);
 }
 
-const struct shell_guests quoll_guests = { guest_prepare, guest_complete, guest_list };
+const struct shell_guests quoll_guests = { guest_prepare, guest_complete, guest_list, suggest_among };

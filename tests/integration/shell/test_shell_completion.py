@@ -7,8 +7,8 @@ from harness.quollproc import quoll
 from harness.tmux import Screen
 
 CTRL_U = "\x15"
-ODD_NAMES = ["a$(touch ran)", "b`touch ran`", "c;touch ran", "d'; touch ran #", 'e"; touch ran #', "f * ~ {x,y} !! $HOME",
-             "g(touch ran)\\", "h:=@ é>ran"]
+ODD_NAMES = ["a$(touch ran)", "b`touch ran`", "c;touch ran", "d'; touch ran #", 'e"; touch ran #',
+             "f * ~ {x,y} !! $HOME", "g(touch ran)\\", "h:=@ é>ran"]
 
 
 @pytest.fixture(params=("bash", "zsh", "fish"))

@@ -29,10 +29,31 @@ def test_relative_paths(run, zk, root):
     assert done.stdout == f"{root}/a\n[b]\nx; y\nx; y\nb\n[]\n" and done.returncode == 0
 
 
+def test_subtree_commands_use_the_current_path(run, zk, root, tmp_path):
+    done = run("-c", f"cd {root}; create a; create a/x needle; cp -r a b; mv b c; acl add c ip:10.0.0.1:r; "
+                     f"export a {tmp_path}/a; cd c; grep needle | cat >{tmp_path}/grep\nfind -name x >{tmp_path}/find\n"
+                     f"diff @{tmp_path}/a ../a")
+    assert done.returncode == 0, done.stderr
+    assert sorted(zk.get_children(root)) == ["a", "c"] and len(zk.get_acls(f"{root}/c")[0]) == 2
+    assert (tmp_path / "find").read_text() == f"{root}/c/x\n"
+    assert [line[:len(root) + 4] for line in (tmp_path / "grep").read_text().splitlines()] == [f"{root}/c/x"]
+    for command in "find -name x -delete", "cp -r a d", "mv a d", f"import {tmp_path}/a d", "acl add a ip:10.0.0.2:r":
+        done = run("--read-only", "-c", f"cd {root}; {command}")
+        assert done.returncode == 1 and "read-only" in done.stderr, command
+    assert sorted(zk.get_children(root)) == ["a", "c"] and zk.exists(f"{root}/a/x")
+
+
+def test_redo_in_a_long_script(run):
+    done = run(stdin="printwatches on\n" * 2500 + "pwd\nredo 2500\nhistory\nredo 0\n")
+    assert "\n/\n/\n" in done.stdout and done.stdout.endswith("2501 - pwd\n2502 - history\n")
+    assert done.stderr == "Command index out of range\n"
+
+
 def test_a_script_deletes_nothing_by_a_wrong_path(run, zk, root):
     zk.create(f"{root}/keep")
-    for script in (f"deleteall {root[1:]}", f"deleteall {root}/", f"cd {root}\ndeleteall keep/", f"cd {root}\nrm -r keep/",
-                   f"cd {root}\ndeleteall ''", f"cd {root}\ncd missing\ndeleteall keep"):
+    for script in (f"deleteall {root[1:]}", f"deleteall {root}/", f"cd {root}\ndeleteall keep/",
+                   f"cd {root}\nrm -r keep/", f"cd {root}\ndeleteall ''",
+                   f"cd {root}\ncd missing\ndeleteall keep"):
         assert run(stdin=script).returncode != 0 and zk.exists(f"{root}/keep"), script
 
 
@@ -103,11 +124,12 @@ def test_tls_and_sasl(build_dir, tmp_path):
              "ssl.keyStore.location": tmp_path / "server-both.pem"}
     (tmp_path / "jaas").write_text(f'Server {{ {client_sasl.MODULE} required user_ann="pw"; }};')
     (tmp_path / "zkCli").symlink_to(build_dir / "quoll")
-    (tmp_path / "client.properties").write_text(f"zookeeper.client.secure=true\nzookeeper.ssl.keyStore.location={client}\n"
-                                                f"zookeeper.ssl.trustStore.location={pki.ca}\n")
+    (tmp_path / "client.properties").write_text(
+        f"zookeeper.client.secure=true\nzookeeper.ssl.keyStore.location={client}\n"
+        f"zookeeper.ssl.trustStore.location={pki.ca}\n")
     with client_sasl.server(build_dir, "q", tmp_path / "jaas", props):
-        done = quoll(build_dir, "shell", "--zk", f"127.0.0.1:{port}", "--tls-ca", pki.ca, "--tls-cert", client, "--auth",
-                     "sasl:ann:pw", "-c", "create /a guarded sasl:ann:r; whoami; quoll get /a")
+        done = quoll(build_dir, "shell", "--zk", f"127.0.0.1:{port}", "--tls-ca", pki.ca, "--tls-cert", client,
+                     "--auth", "sasl:ann:pw", "-c", "create /a guarded sasl:ann:r; whoami; quoll get /a")
         assert "sasl: ann" in done.stdout and "x509: CN=client" in done.stdout and done.stdout.endswith("guarded")
         out = subprocess.check_output([tmp_path / "zkCli", "-server", f"127.0.0.1:{port}", "-client-configuration",
                                        tmp_path / "client.properties", "get", "/a"], text=True,
@@ -120,7 +142,8 @@ def test_reconfig(build_dir, tmp_path):
         (tmp_path / "members").write_bytes("server.1=127.0.0.1:1:2;3\r\n".encode("utf-16"))
         for command in f"reconfig -file {tmp_path}/members", "reconfig -add server.2=127.0.0.1:1:2;3":
             done = quoll(build_dir, "shell", "--zk", server.address, "-c", command, check=False)
-            assert done.returncode == 1 and done.stderr.startswith("KeeperErrorCode = ") and "not found" not in done.stderr
+            assert done.returncode == 1 and done.stderr.startswith("KeeperErrorCode = ")
+            assert "not found" not in done.stderr
 
 
 def test_commands_run_as_they_arrive_and_a_signal_closes_the_session(build_dir, server, zk, root):

@@ -45,6 +45,20 @@ def test_tab_completes_commands_options_and_paths(screen, zk):
     screen.until(lambda lines: "found" in lines)
 
 
+def test_mistyped_command(screen):
+    screen.type("getacl /\ntre\n")
+    screen.shows("Command not found: getacl (did you mean 'getAcl'?)")
+    screen.shows("Command not found: tre (did you mean 'tree'?)")
+
+
+def test_ctrl_c_ends_one_of_quolls_commands(screen, zk):
+    path = zk.create("/followed-", sequence=True)
+    screen.type(f"cd {path}\nwatch .\n")
+    eventually(lambda: zk.set(path, b"x") and any("changed" in line.lower() for line in screen.lines()))
+    screen.type(CTRL_C)
+    screen.ends_with(f" 2 {path}]")
+
+
 def test_printed_names_can_be_pasted(screen, zk):
     zk.create("/paste/two words", b"\x1b]0;title\x07pasted", makepath=True)
     screen.type("ls -R /paste\n")

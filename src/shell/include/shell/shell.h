@@ -29,6 +29,8 @@ struct shell_guests {
     /* Appends the candidates for the last word, which may be empty. True: that word is a znode path. */
     bool (*complete)(const struct strs *words, struct strs *ret);
     void (*list)(struct wr *out); /* one line for each command, for `help` */
+    /* A hint such as " (did you mean 'ls'?)" for a mistyped name, or "". */
+    const char *(*nearest)(const char *typed, const struct strs *names);
 };
 
 struct shell_options {
