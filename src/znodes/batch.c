@@ -117,6 +117,7 @@ static struct write_batch *batcher_pop(struct batcher *b)
     struct write_batch *batch = CONTAINER_OF(b->sent.next, struct write_batch, link);
 
     list_remove(&batch->link);
+    ASSERT(b->sent.next != &batch->link); /* for the static analyzer */
     b->sent_count--;
     b->sent_ops -= batch->ops.len;
     b->sent_bytes -= batch->bytes;

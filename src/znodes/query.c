@@ -113,6 +113,8 @@ static int query_audit_visit(const struct walk_node *node, void *data)
     query_close_regions(run, node->depth);
     if (node->acl_count > 0 || !node->denied)
         level.total.perms = acl_list_public_perms(node->acls, node->acl_count) & ~QUOLL_PERM_READ;
+    VEC_RESERVE(&run->levels, node->depth + 1);
+    ASSERT(run->levels.items && run->levels.len == node->depth);
     const struct query_level *parent = run->levels.len ? &run->levels.items[run->levels.len - 1] : NULL;
     if (parent && parent->total.perms == level.total.perms)
         level.region = parent->region;

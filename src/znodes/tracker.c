@@ -179,6 +179,7 @@ static void tracker_drop_event(struct tracker *t)
     struct tracker_event *e = CONTAINER_OF(t->events.next, struct tracker_event, link);
 
     list_remove(&e->link);
+    ASSERT(t->events.next != &e->link); /* for the static analyzer */
     t->event_count--;
     if (e->reply)
         channel_reply_free(e->reply);

@@ -12,7 +12,8 @@ enum {
     WALK_WINDOW_BYTES = 8 << 20,
     WALK_REFILL = WALK_WINDOW / 4, /* znodes consumed between two scans of the window */
 };
-enum walk_read { WALK_PROBE = 1, WALK_NAMES = 2, WALK_DATA = 4 };
+/* In the order of sending. The names come last, so that no child is queued for a znode that has vanished. */
+enum walk_read { WALK_PROBE = 1, WALK_DATA = 2, WALK_NAMES = 4 };
 
 struct walk_slot {
     struct list link;
@@ -95,6 +96,7 @@ static struct walk_slot *walk_pop(struct walk *w)
     struct walk_slot *slot = CONTAINER_OF(w->queue.next, struct walk_slot, link);
 
     list_remove(&slot->link);
+    ASSERT(w->queue.next != &slot->link); /* for the static analyzer */
     return slot;
 }
 
@@ -210,7 +212,7 @@ static void walk_on_names(quoll_client *c, const struct quoll_result *res, void 
 {
     struct walk_entry *e = data;
 
-    if (!walk_received(e, WALK_NAMES, res->err) || res->child_count == 0)
+    if (!walk_received(e, WALK_NAMES, res->err) || res->child_count == 0 || e->vanished)
         return;
     bool skips_system = e->walk->opt.skip_system && !e->path[1];
     size_t size = res->child_count * sizeof(char *);

@@ -38,7 +38,7 @@ static int grep_visit(const struct walk_node *node, void *data)
     char *text = buf_dup(node->data);
     bool binary = text && strlen(text) < node->data.n;
 
-    for (size_t at = 0, number = 1; at < node->data.n; number++) {
+    for (size_t at = 0, number = 1; text && at < node->data.n; number++) {
         char *end = memchr(text + at, '\n', node->data.n - at);
         size_t len = end ? (size_t)(end - text) - at : node->data.n - at;
         regmatch_t range = { .rm_eo = (regoff_t)len };
