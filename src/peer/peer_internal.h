@@ -141,6 +141,7 @@ struct peer {
     bool kept;              /* between two roles, with clients connected */
     int64_t hand_over_to;   /* as a client asked; -1: nobody did */
     int64_t kept_until_ms;  /* then the clients are disconnected */
+    int64_t kept_check_ms;  /* then the clients with short sessions are */
     bool kept_planned;      /* kept through a hand-over, not through an election */
     int64_t kept_epoch;     /* in which the kept clients were served last */
     bool claims_answered;   /* learner: the leader knows our sessions, and logs it when one moves away */

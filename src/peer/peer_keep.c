@@ -19,6 +19,7 @@
 enum {
     KEEP_TRANSFER_MS = 2000, /* as long as several elections */
     KEEP_ELECTION_MS = 1000,
+    FIRST_CHECK_MS = 125, /* of the sessions' timeouts in a transfer; the interval doubles */
     LATER_BYTES = 8 << 20 /* of deferred transactions: a server that is further behind disconnects its clients */
 };
 
@@ -40,6 +41,7 @@ static void keep_begin(struct peer *p, bool planned)
     p->kept_planned = planned;
     p->kept_epoch = p->epochs.current;
     p->unserved_ms = p->now_ms;
+    p->kept_check_ms = planned ? p->now_ms + FIRST_CHECK_MS : INT64_MAX;
     keep_set_deadline(p, p->now_ms + (planned ? KEEP_TRANSFER_MS : KEEP_ELECTION_MS));
 }
 
@@ -202,9 +204,20 @@ static void give_up_transfer(struct peer *p)
         p->stop.stop = ZAB_STOP_LOST; /* role_over comes, once the log is durable */
 }
 
+/* The successor may serve without this server, which waits for its disk for example, and then hears nothing of
+ * the sessions here. Closes those that would have less than a third of their timeout left at the next check. */
+static void close_before_expiry(struct peer *p)
+{
+    int64_t next_ms = MIN(2 * (p->now_ms - p->unserved_ms), KEEP_TRANSFER_MS);
+
+    p->kept_check_ms = p->unserved_ms + next_ms;
+    core_close_shorter_than(p->core, next_ms * 3 / 2);
+    p->host.drain(p->host.data);
+}
+
 int64_t keep_next_wake(const struct peer *p)
 {
-    return p->kept ? p->kept_until_ms : INT64_MAX;
+    return p->kept ? MIN(p->kept_until_ms, p->kept_check_ms) : INT64_MAX;
 }
 
 void keep_poll(struct peer *p)
@@ -215,6 +228,8 @@ void keep_poll(struct peer *p)
         p->resumed_ms = p->now_ms;
     if (p->serving && p->leader && !zab_leader_is_alone(p->leader))
         p->contact_ms = p->polled_ms;
+    if (p->kept && p->now_ms >= p->kept_check_ms)
+        close_before_expiry(p);
     if (!p->kept || p->now_ms < p->kept_until_ms)
         return;
     if (p->kept_planned) {

@@ -144,6 +144,34 @@ def test_a_leader_with_a_stalled_disk_transfers_leadership_once(build_dir, stall
         assert load.finish() <= assert_equal_trees(e).keys()
 
 
+def test_a_leader_with_a_stalled_disk_disconnects_short_sessions_before_they_expire(build_dir, stallable):
+    """Curator and kazoo trust a lock for as long as their pings are answered."""
+    with Ensemble(build_dir, "qqq", {**PROPS, "tickTime": 200, "syncLimit": 3000, "initLimit": 100}) as e:
+        old = wait_for_heartbeats(e)
+        identity(e)
+        rival = connect(e.followers()[0].address)
+        holder = rawzk.RawClient(old.port, timeout_ms=1000)
+        assert holder.call(rawzk.create(1, "/lock", flags=1))[2] == 0
+        stallable(old).touch()
+        rival.create_async("/write")
+
+        def holder_is_disconnected():
+            is_free = not rival.exists("/lock")
+            try:
+                holder.call(rawzk.with_watch(2, rawzk.EXISTS, "/lock", False))
+            except ConnectionError:
+                return True
+            if is_free:
+                pytest.fail(f"the old leader serves a session that has expired\n{e.logs()}")
+            return False
+
+        try:
+            eventually(holder_is_disconnected, what=e.logs)
+        finally:
+            stallable(old).unlink()
+            close(rival)
+
+
 def test_disks_that_all_stall_cause_no_election_even_during_a_reconfiguration(build_dir, stallable):
     """The thread that sends heartbeats writes the proposed membership itself."""
     props = {**PROPS, "reconfigEnabled": "true", "DigestAuthenticationProvider.superDigest": SUPER_DIGEST}
