@@ -51,7 +51,7 @@ static void guest_pass_identities(const struct strs *identities, struct shell_pr
         json_array_append_new(list, json_string(identities->items[i]));
     char *text = json_dumps(list, 0);
     wr_printf(&ret->input, "auth: %s\n", text ? text : "[]");
-    guest_set_variable(&ret->env, "QUOLL_CONFIG", "/dev/fd/3");
+    guest_set_variable(&ret->env, "QUOLL_CONFIG", "/proc/self/fd/3");
     free(text);
     json_decref(list);
 }

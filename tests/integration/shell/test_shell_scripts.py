@@ -6,8 +6,8 @@ import subprocess
 import pytest
 
 from harness import client_sasl
-from harness.either import either_server
 from harness.pki import Pki
+from harness.quollens import QuollMember
 from harness.quollproc import quoll
 from harness.zkserver import eventually, free_port
 
@@ -138,12 +138,19 @@ def test_tls_and_sasl(build_dir, tmp_path):
 
 
 def test_reconfig(build_dir, tmp_path):
-    with either_server(build_dir, "quoll") as server:
-        (tmp_path / "members").write_bytes("server.1=127.0.0.1:1:2;3\r\n".encode("utf-16"))
-        for command in f"reconfig -file {tmp_path}/members", "reconfig -add server.2=127.0.0.1:1:2;3":
-            done = quoll(build_dir, "shell", "--zk", server.address, "-c", command, check=False)
-            assert done.returncode == 1 and done.stderr.startswith("KeeperErrorCode = ")
-            assert "not found" not in done.stderr
+    own, other = (f"127.0.0.1:{free_port()}:{free_port()}" for _ in range(2))
+    props = {"server.1": own, "standaloneEnabled": "false", "reconfigEnabled": "true", "skipACL": "yes",
+             "initLimit": 10, "syncLimit": 5, "admin.enableServer": "false"}
+    with QuollMember(build_dir, 1, props) as server:
+        def shell(commands):
+            return quoll(build_dir, "shell", "--zk", server.address, "-c", commands).stdout
+
+        port = free_port()
+        added = shell(f"reconfig -add server.2={other}:observer;127.0.0.1:{port}; config -c")
+        assert added.startswith("Committed new configuration:\nserver.1=") and added.endswith(f"127.0.0.1:{port}\n")
+        (tmp_path / "members").write_bytes(f"{added.splitlines()[1]}\r\nversion=1\r\n".encode("utf-16"))
+        replaced = shell(f"reconfig -s -v {added.splitlines()[-1].split()[0]} -file {tmp_path}/members")
+        assert "server.1=" in replaced and "server.2" not in replaced and "numChildren = 0" in replaced
 
 
 def test_commands_run_as_they_arrive_and_a_signal_closes_the_session(build_dir, server, zk, root):

@@ -6,7 +6,7 @@ from harness.tmux import Screen
 from harness.zkserver import eventually
 
 MANY = 100_000
-UP, CTRL_C, CTRL_D, CTRL_U = "\x1b[A", "\x03", "\x04", "\x15"
+UP, CTRL_C, CTRL_D, CTRL_U, CTRL_Z = "\x1b[A", "\x03", "\x04", "\x15", "\x1a"
 
 
 def open_shell(build_dir, server, folder, *args, **options):
@@ -122,6 +122,21 @@ def test_watch_event_appears_above_the_typed_line(screen, zk, value):
     assert "".join(screen.lines()).count(f"set {path}") == 1
     screen.type("!\n")
     eventually(lambda: zk.get(path)[0] == f"{value}!".encode())
+
+
+def test_editing_continues_after_a_suspension_and_a_resize(build_dir, server, tmp_path):
+    with Screen(tmp_path, ["PS1=ready>", "bash", "--norc"]) as screen:
+        screen.type(f"{build_dir}/quoll shell --zk {server.address}\n")
+        screen.ends_with(" 0]")
+        screen.type("ls /zooke")
+        screen.ends_with("] ls /zooke")
+        screen.type(CTRL_Z)
+        screen.ends_with("ready>")
+        screen.type("fg\n")
+        screen.ends_with("] ls /zooke")
+        screen.tmux("resize-window", "-x", 70)
+        screen.type("\t")
+        screen.ends_with("] ls /zookeeper")
 
 
 def test_history_survives_without_secrets(build_dir, server, tmp_path):
