@@ -1,4 +1,7 @@
 /* cmd_rm.c - quoll rm: delete a znode, or a subtree. */
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include "report.h"
 #include "znodes/change.h"
 
@@ -14,11 +17,25 @@ static const struct flag flags[] = {
     { 0 },
 };
 
+/* A script that runs in a terminal must not stop at a question. An interactive shell makes each command
+ * the leader of a process group; a script does not. `quoll shell` does not either, so it is recognized as the parent. */
+static bool rm_runs_in_script(void)
+{
+    struct stat self, parent;
+
+    if (tcgetpgrp(STDIN_FILENO) < 0 || getpgrp() == getpid())
+        return false;
+    char *path = x_asprintf("/proc/%d/exe", (int)getppid());
+    bool known = stat(path, &parent) == 0 && stat("/proc/self/exe", &self) == 0;
+    free(path);
+    return !known || parent.st_dev != self.st_dev || parent.st_ino != self.st_ino;
+}
+
 static int rm_subtree(struct tool *t, const struct subtree *tree)
 {
     t->job.dry_run = true;
     int code = report_write_result(t, subtree_remove(&t->job, tree, (int32_t)version));
-    if (code == EXIT_OK && !force)
+    if (code == EXIT_OK && !force && !rm_runs_in_script())
         code = tool_confirm("Delete", t->job.counts[JOB_DELETED], tree->root);
     if (code != EXIT_OK)
         return code;

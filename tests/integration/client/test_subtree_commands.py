@@ -250,6 +250,18 @@ def test_a_large_deletion_asks_on_a_terminal(cli, zk, top, answer, status):
     assert b"Delete 101 znodes" in shown and bool(zk.exists(top)) == bool(status)
 
 
+def test_a_script_in_a_terminal_is_not_asked(build_dir, server, zk, top):
+    fill(zk, top, [str(i) for i in range(100)])
+    ours, theirs = os.openpty()
+    os.write(ours, b"n\n")
+    script = f"{build_dir}/quoll rm -r {top} --zk {server.address} || exit 1; exit 0"
+    done = subprocess.run(["setsid", "--ctty", "--wait", "sh", "-c", script],
+                          stdin=theirs, stdout=theirs, stderr=theirs, timeout=WAIT_S, check=False)
+    os.close(theirs)
+    os.close(ours)
+    assert done.returncode == 0 and not zk.exists(top)
+
+
 # ---- ACLs ----
 
 def test_acls_are_changed_without_locking_the_caller_out(cli, zk, top):
