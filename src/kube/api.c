@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "base/process.h"
-#include "credentials.h"
+#include "access/credentials.h"
 #include "http.h"
 #include "informer.h"
 #include "source.h"

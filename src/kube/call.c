@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "credentials.h"
+#include "access/credentials.h"
 #include "http.h"
 #include "kube/kube.h"
 #include "kube/lenient_json.h"

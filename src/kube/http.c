@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/list.h"
 #include "base/str.h"
-#include "proxy_choice.h"
+#include "access/proxy_choice.h"
 
 #define CONNECT_TIMEOUT_MS   30000L
 #define PROBE_IDLE_MS        30000 /* silence before a health check; client-go's ReadIdleTimeout */

@@ -15,7 +15,7 @@
 #include <uv.h>
 
 #include "base/bytes.h"
-#include "kubeconfig.h"
+#include "access/kubeconfig.h"
 
 struct http;
 struct kube_request;

@@ -18,7 +18,7 @@
 #include "base/map.h"
 #include "base/random.h"
 #include "kube/lenient_json.h"
-#include "normalize.h"
+#include "manifests/normalize.h"
 #include "stream.h"
 
 #define PAGE_BYTES_MAX        ((size_t)128 << 20) /* one page of a list */

@@ -19,7 +19,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "top.h"
+#include "admin/top.h"
 
 uint64_t conn_id(uint32_t net, uint32_t generation, uint32_t slot)
 {

@@ -1,8 +1,9 @@
 # The shell: threads, client sockets, four-letter words, metrics.
-sources = files('auditlog.c', 'command_answers.c', 'commands.c', 'conn.c', 'corethread.c', 'fourletter.c', 'fullness.c', 'host.c', 'inspect.c',
-  'listen.c', 'logthread.c', 'metrics.c', 'net.c', 'outbox.c', 'passed_reads.c', 'peer_figures.c', 'server.c', 'snapthread.c', 'transport.c',
-  'treelock.c', 'window.c')
-sources += files('privileges.c', 'top.c', 'traffic.c', 'traffic_summary.c')
+sources = files('auditlog.c', 'conn.c', 'corethread.c', 'fullness.c', 'host.c', 'listen.c', 'logthread.c', 'net.c',
+  'outbox.c', 'passed_reads.c', 'server.c', 'snapthread.c', 'transport.c', 'treelock.c', 'admin/command_answers.c',
+  'admin/commands.c', 'admin/fourletter.c', 'admin/inspect.c', 'admin/metrics.c', 'admin/peer_figures.c',
+  'admin/window.c')
+sources += files('admin/privileges.c', 'admin/top.c', 'admin/traffic.c', 'admin/traffic_summary.c')
 uses = [base_dep, jute_dep, tree_dep, zab_dep, storage_dep, core_dep, secure_dep, config_dep, datadir_dep, qnet_dep, peer_dep, uv_dep, jansson_dep,
   threads_dep]
 # As the reference prints it, in the answer of srvr; SOURCE_DATE_EPOCH makes builds repeatable.

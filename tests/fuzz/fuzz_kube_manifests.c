@@ -2,7 +2,7 @@
  * problems. */
 #include <stdint.h>
 
-#include "manifest_file.h"
+#include "manifests/manifest_file.h"
 #include "base/str.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

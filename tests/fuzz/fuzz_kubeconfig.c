@@ -2,9 +2,9 @@
  * 'x'). The text also serves as a JWT, a proxy and a NO_PROXY list. */
 #include <stdint.h>
 
-#include "credentials.h"
-#include "oidc.h"
-#include "proxy_choice.h"
+#include "access/credentials.h"
+#include "access/oidc.h"
+#include "access/proxy_choice.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

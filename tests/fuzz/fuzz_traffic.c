@@ -1,5 +1,5 @@
 /* Any lines as the paths of sampled requests: their summary is made without reading past a path. */
-#include "traffic.h"
+#include "admin/traffic.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

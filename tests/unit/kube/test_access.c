@@ -1,8 +1,8 @@
 /* The choice of a proxy, and the tokens of an OIDC user. */
 #include "cmocka_all.h"
 
-#include "oidc.h"
-#include "proxy_choice.h"
+#include "access/oidc.h"
+#include "access/proxy_choice.h"
 
 static void test_no_proxy(void **state)
 {

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/str.h"
-#include "credentials.h"
-#include "kubeconfig.h"
+#include "access/credentials.h"
+#include "access/kubeconfig.h"
 
 static char dir[] = "/tmp/quoll-kubeconfig-XXXXXX";
 

@@ -8,7 +8,7 @@
 
 #include "base/str.h"
 #include "kube/kube.h"
-#include "manifest_file.h"
+#include "manifests/manifest_file.h"
 
 #define DEADLINE_MS 10000
 

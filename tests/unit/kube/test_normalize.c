@@ -2,7 +2,7 @@
 #include "cmocka_all.h"
 
 #include "base/str.h"
-#include "normalize.h"
+#include "manifests/normalize.h"
 
 static json_t *parse(const char *text)
 {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/str.h"
-#include "validate.h"
+#include "manifests/validate.h"
 #include "kube/yaml_doc.h"
 
 static void collect(void *data, const char *path, const char *what)

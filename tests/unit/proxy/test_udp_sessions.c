@@ -4,7 +4,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
-#include "udp_sessions.h"
+#include "udp/udp_sessions.h"
 
 #define START 1000000 /* ms: an ordinary moment of the monotonic clock */
 

@@ -2,7 +2,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "traffic.h"
+#include "admin/traffic.h"
 #include "unit.h"
 
 enum { START_US = 10000000 };
