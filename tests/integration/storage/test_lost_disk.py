@@ -478,6 +478,8 @@ def test_two_of_three_disks_lost(build_dir):
                 for s in emptied:
                     s.kill9()
                     lose_disk(s)
+                # It may have been elected between the two kills, and a leader could sync the empty servers safely.
+                eventually(lambda s=survivor: s.mode() is None, what="the survivor's loss of its quorum")
                 started(*emptied)
 
 
