@@ -116,9 +116,14 @@ void load_add_to_report(json_t *report, const struct status_rows *rows)
         load_append_clients(clients, json_object_get(doc, "clients"), json_object_get(server, "id"));
         json_decref(doc);
     }
-    json_object_foreach(by_path, key, value) json_array_append(paths, value);
+    json_object_foreach(by_path, key, value)
+    {
+        json_array_append(paths, value);
+    }
     json_object_foreach(gaps, key, value)
+    {
         status_note(report, "paths and clients are missing: %s (%s)", key, json_string_value(value));
+    }
     json_object_set_new(report, "paths", paths);
     json_object_set_new(report, "clients", clients);
     survey_sort(report, survey_sort_keys[0]);

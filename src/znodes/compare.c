@@ -25,11 +25,12 @@ static int compare_visit(const struct walk_node *left, const struct walk_node *r
         return 0;
     }
     if (d.left && d.right) {
-        d.data = !pairing_same_data(left->data, right->data);
-        d.acl = run->how->acl && !pairing_same_acl(left->acls, left->acl_count, right->acls, right->acl_count);
+        d.data = !pairing_same_data(d.left->data, d.right->data);
+        d.acl = run->how->acl && !pairing_same_acl(d.left->acls, d.left->acl_count, d.right->acls, d.right->acl_count);
         if (run->how->acl && !d.acl &&
-            (acl_list_is_masked(left->acls, left->acl_count) || acl_list_is_masked(right->acls, right->acl_count)))
-            job_report(run->job, JOB_UNVERIFIED, left->path);
+            (acl_list_is_masked(d.left->acls, d.left->acl_count) ||
+             acl_list_is_masked(d.right->acls, d.right->acl_count)))
+            job_report(run->job, JOB_UNVERIFIED, d.left->path);
     }
     if (d.data || d.acl || !d.left != !d.right)
         run->how->on_difference(&d, run->how->data);

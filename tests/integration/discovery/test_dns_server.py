@@ -266,7 +266,7 @@ def test_replies_come_from_the_address_that_was_asked(listen, family, address, f
 def test_port_in_use_and_bad_flags_are_named(server):
     fixture = BUILD / "tests/drivers/dns_fixture_server"
     for flags, said in [(["--listen", f"127.0.0.1:{server.port}"], "already in use"), (["--forward", "nonsense"], "'nonsense'"),
-                        (["--forward", "/none"], "/none: not found"), (["--forward", "/dev/null"], "/dev/null names no nameserver"),
+                        (["--forward", "/none"], "/none: No such file"), (["--forward", "/dev/null"], "/dev/null names no nameserver"),
                         (["--zone", "a..b"], "'a..b'"), (["--zone", "10.in-addr.arpa"], "reverse")]:
         run = subprocess.run([fixture, FIXTURES / "registry.json", *flags], capture_output=True, text=True, stdin=subprocess.PIPE)
         assert run.returncode == 2 and said in run.stderr

@@ -93,7 +93,7 @@ def test_23_writes_of_the_holder(lock, zk, build_dir):
     write = f'{build_dir}/quoll set /data "$0" --while "$QUOLL_LOCK_NODE"'
     assert lock(PATH, "--", "sh", "-c", write, "first").returncode == 0
     late = lock(PATH, "--", "sh", "-c", f'export QUOLL_LOCK_NODE="$QUOLL_LOCK_NODE-old"; {write}', "late")
-    assert late.returncode == 1 and "-old is gone" in late.stderr
+    assert late.returncode == 1 and "-old of --while does not exist" in late.stderr
     assert zk.get("/data")[0] == b"first"
     zk.delete("/data")
     assert lock(PATH, "--", "sh", "-c", write, "second").returncode == 4

@@ -8,7 +8,7 @@ from harness.zkserver import WAIT_S, free_port
 
 
 def test_tls_walk_through(build_dir, tmp_path):
-    certificates, server, client = re.findall(r"(?s)```sh\n(.*?)```", (TOP / "docs" / "security.md").read_text())
+    certificates, server, client = re.findall(r"(?s)```sh\n(.*?)```", (TOP / "docs" / "security.md").read_text())[:3]
     ready = "trap 'kill $!; wait' EXIT\n" \
             "until curl -sf --cacert ca.crt --cert admin.crt --key admin.key https://localhost:8443/readyz; do\n" \
             "  kill -0 $!; sleep 0.05\ndone\n"

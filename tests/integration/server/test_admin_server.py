@@ -269,4 +269,4 @@ def test_off_unless_the_file_says_so(build_dir):
         assert fetch(port, "/commands/ruok")[0] == 404
         with QuollMember(build_dir, 0, {**OPEN, "admin.serverPort": port}, args=["--http-listen", "off"]) as other:
             assert other.mode() == "standalone"
-            assert f"admin.serverPort: 127.0.0.1:{port}: " in other.log_path.read_text()
+            assert f"cannot listen on admin.serverPort 127.0.0.1:{port}: " in other.log_path.read_text()
