@@ -103,7 +103,7 @@ def test_a_backend_whose_port_is_taken(build_dir, tmp_path):
         taken.listen()
         u.start()
     with u:
-        assert f"backends: {u.backends[0]}: Address already in use; this endpoint" in u.err.read_text()
+        assert f"cannot listen on {u.backends[0]}: Address already in use; skipping" in u.err.read_text()
         assert ask(f"127.0.0.1:{u.node_port}")[0] == u.backends[1]
 
 
