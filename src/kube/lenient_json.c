@@ -63,7 +63,7 @@ static void repair_string(struct wr *out, struct buf string, bool is_key)
         long unit = escaped_unit(string, at);
         bool valid = true;
 
-        if (unit >> 10 == 0xd800 >> 10 && escaped_unit(string, at + 6) >> 10 == 0xdc00 >> 10) {
+        if (unit / 0x400 == 0xd800 / 0x400 && escaped_unit(string, at + 6) / 0x400 == 0xdc00 / 0x400) {
             n = 12;
         } else if (unit >= 0) {
             n = 6;

@@ -41,7 +41,7 @@ static int acl_get_run(int argc, char **argv)
 {
     const struct walk_options opt = { .acl = true, .levels = recursive ? 0 : 1 };
     struct tool t;
-    struct subtree tree;
+    struct subtree tree = { 0 };
     int code = tool_start(&t, argv[0], &tree);
 
     if (code == EXIT_OK)
@@ -70,7 +70,7 @@ static int acl_edit_command(char **argv, struct acl_edit edit)
     struct acl_list entries = { 0 };
     struct caller caller = { 0 };
     struct tool t;
-    struct subtree tree;
+    struct subtree tree = { 0 };
     int code = tool_begin(&t);
 
     edit.entries = &entries;
@@ -122,7 +122,7 @@ static void acl_audit_print(const struct subtree_total *region, void *data)
 static int acl_audit_run(int argc, char **argv)
 {
     struct tool t;
-    struct subtree tree;
+    struct subtree tree = { 0 };
     int code = tool_start(&t, argc ? argv[0] : "/", &tree);
 
     if (code == EXIT_OK)

@@ -97,13 +97,14 @@ static void report_change(const struct tool *t, enum job_event event, const char
 void report_event(struct subtree_job *job, enum job_event event, const char *path, const char *acl)
 {
     const struct tool *t = job->data;
+    size_t count = job->counts[event];
     const char *alternative = event == t->waivable ? t->waiver : NULL;
 
     if (event <= JOB_DELETED && t->lists_changes)
         report_change(t, event, path, acl);
-    if (event < JOB_DENIED || job->counts[event] > REPORT_OBSTACLES_SHOWN + 1)
+    if (event < JOB_DENIED || count > REPORT_OBSTACLES_SHOWN + 1)
         return;
-    if (job->counts[event] > REPORT_OBSTACLES_SHOWN)
+    if (count > REPORT_OBSTACLES_SHOWN)
         complain(0, "%s: further znodes are not listed", event_texts[event].phrase);
     else
         complain(0, "%s: %s; %s%s%s", event_texts[event].phrase, path, event_texts[event].remedy,

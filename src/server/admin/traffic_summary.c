@@ -103,6 +103,7 @@ static struct rates search_subtree(struct path_search *search, const sample_ref 
     struct buf path = buf_of(samples[0]->path, len);
     size_t i = 0;
 
+    /* cppcheck-suppress arrayIndexOutOfBoundsCond ; len never passes the NUL of the path */
     while (i < count && len > 0 && samples[i]->path[len] == '\0')
         i++;
     struct rates rest = rates_of_samples(samples, i);
