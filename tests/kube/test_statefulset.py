@@ -248,7 +248,8 @@ def test_27_stop_without_permission(make):
     take_away("quoll-0")
     old = delete_last()
     nodes.wait(lambda: "delaying shutdown" in old.readyz()[1], "the pod that has to wait")
-    old.process.terminate()
+    # A signal within 500 ms of the first one is dropped as a duplicate.
+    nodes.wait(lambda: old.process.terminate() or "shutting down immediately" in old.log(), "the second signal")
     nodes.wait(lambda: nodes.by_name("quoll-2") not in (None, old), "the next pod")
     assert "shutting down immediately" in old.log()
 
