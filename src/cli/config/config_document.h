@@ -2,7 +2,7 @@
  *
  * Manifests have a reader of their own (kube/yaml_doc.h), because kubectl types its scalars and departs from the
  * specification of merge keys. Here a scalar is its text as written, null is empty text, and a map's own keys take
- * precedence over merged ones. An alias shares the value of its anchor, so whoever walks the result bounds that walk.
+ * precedence over merged ones. An alias shares the value of its anchor, so the caller must bound a walk of the result.
  * Source  YAML 1.2.2; yaml.org/type/merge.html; RFC 8259. */
 #ifndef CLI_CONFIG_DOCUMENT_H
 #define CLI_CONFIG_DOCUMENT_H
