@@ -30,6 +30,8 @@ yaml_dep = dependency('yaml-0.1')
 lua_dep = dependency('lua5.4')
 edit_dep = dependency('libedit')
 mhd_dep = dependency('libmicrohttpd')
+nghttp2_dep = dependency('libnghttp2')
+protobuf_dep = dependency('libprotobuf-c')
 deflate_dep = dependency('libdeflate')
 zlib_dep = dependency('zlib')
 xxhash_dep = dependency('libxxhash')
@@ -39,14 +41,16 @@ m_dep = cc.find_library('m', required: false)
 
 public_dep = declare_dependency(include_directories: 'include') # quoll/quoll.h, the C library's header
 
+subdir('web') # the console's files, which the module `console` embeds
+
 # One static library per module. A module's meson.build makes `lib`, and says which others it `uses`; only their public headers
 # (src/<module>/include) are on its include path, not those that these use in turn. <module>_headers is for who
 # uses only types, and must not be able to call. The order is the order of the layers.
 all_headers = [include_directories('include')]
 pure = ['-include', meson.current_source_dir() / 'src/pure.h'] # no threads, sockets, files or clock
 foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server',
-                  'client', 'znodes', 'shell', 'recipes', 'registry', 'discovery', 'libquoll', 'survey', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy', 'daemon', 'bench', 'sim',
-                  'cli']
+                  'client', 'znodes', 'shell', 'recipes', 'registry', 'discovery', 'libquoll', 'survey', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy',
+                  'grpc', 'etcd', 'console', 'daemon', 'bench', 'sim', 'cli']
   folder = 'src' / module
   headers = include_directories(fs.is_dir(folder / 'include') ? folder / 'include' : folder)
   arguments = []

@@ -49,7 +49,9 @@ sources += files(
   'lock/member_list.c',
 )
 sources += files(
+  'serve/cmd_console.c',
   'serve/cmd_dns.c',
+  'serve/cmd_etcd.c',
   'serve/cmd_proxy.c',
   'serve/cmd_publish.c',
   'serve/cmd_server.c',
@@ -94,5 +96,5 @@ sources += files(
   'znode/report.c',
   'znode/tool.c',
 )
-uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, shell_dep, recipes_dep, survey_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, daemon_dep, bench_dep, sim_dep, ssl_dep, yaml_dep, jansson_dep, curl_dep]
+uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, shell_dep, recipes_dep, survey_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, sync_dep, publish_dep, proxy_dep, etcd_dep, console_dep, daemon_dep, bench_dep, sim_dep, ssl_dep, yaml_dep, jansson_dep, curl_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

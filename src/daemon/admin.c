@@ -145,6 +145,16 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
         bool ready = proxy_ready(p->proxy, &why);
         ready_line(res, "proxy", ready, why.text);
     }
+    if (p->etcd) {
+        struct failure state = { "" };
+        bool ready = admin_etcd_ready(p, &state);
+        ready_line(res, "etcd", ready, state.text);
+    }
+    if (p->console && !p->server) { /* beside a server, the console does not decide whether the process is of use */
+        struct failure state = { "" };
+        bool ready = admin_console_ready(p, &state);
+        ready_line(res, "console", ready, state.text);
+    }
 }
 
 /* Adds what the kernel serves to the object in `page`, which may be empty. */
@@ -214,6 +224,10 @@ static void page_metrics(void *data, const struct http_request *req, struct http
         netfilter_metrics(p->netfilter, w);
     if (p->proxy)
         proxy_metrics(p->proxy, &res->body);
+    if (p->etcd)
+        admin_etcd_metrics(p, w);
+    if (p->console)
+        admin_console_metrics(p, w);
 }
 
 /* ---- the commands of Apache's AdminServer ---- */

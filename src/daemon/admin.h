@@ -2,6 +2,7 @@
 #ifndef DAEMON_ADMIN_H
 #define DAEMON_ADMIN_H
 
+#include "base/failure.h"
 #include "http/http.h"
 #include "parts.h"
 
@@ -11,6 +12,12 @@ struct http_route *admin_metrics_route(struct parts *p); /* /metrics alone */
 
 /* The answer {"error": why}, for a page of JSON. */
 void admin_refuse(struct http_response *res, int status, const char *why);
+
+/* console.c and etcd.c: their lines of /readyz and /metrics. */
+bool admin_console_ready(const struct parts *p, struct failure *state);
+void admin_console_metrics(const struct parts *p, struct wr *page);
+bool admin_etcd_ready(const struct parts *p, struct failure *state);
+void admin_etcd_metrics(const struct parts *p, struct wr *page);
 
 /* services_page.c */
 #define SERVICES_URL "/v1/services"

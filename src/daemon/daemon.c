@@ -188,6 +188,8 @@ static void wait_closed(struct daemon *d)
 static void stop_all(struct daemon *d)
 {
     struct parts *p = &d->parts;
+    daemon_close_console(d);
+    daemon_close_etcd(d);
     if (p->server)
         server_commands_end(p->server);
     d->closing += apache_ports_close(&d->apache_ports, daemon_part_closed, d);
@@ -240,6 +242,8 @@ static int start_all(struct daemon *d, unsigned which)
     int rc = daemon_check_pods(d);
     if (rc == 0)
         rc = daemon_check_clusters(d, which);
+    if (rc == 0 && which & PART_CONSOLE)
+        rc = daemon_check_console(d);
     if (rc == 0 && which & PART_SERVER) {
         rc = daemon_configure_server(d, &d->server_cfg);
         d->configured = true;
@@ -275,6 +279,10 @@ static int start_all(struct daemon *d, unsigned which)
     if (rc == 0 && which & PART_PROXY &&
         (d->opt->maps.len || daemon_has_node_ports(d) || d->loopback || daemon_relay_port(d)))
         rc = daemon_start_proxy(d);
+    if (rc == 0 && which & PART_ETCD)
+        rc = daemon_start_etcd(d);
+    if (rc == 0 && which & PART_CONSOLE)
+        rc = daemon_start_console(d, which);
     tell_http(d);
     return rc;
 }

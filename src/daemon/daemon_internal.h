@@ -78,6 +78,15 @@ int daemon_start_table(struct daemon *d);
 void daemon_close_table(struct svc_table *t);
 int daemon_start_dns(struct daemon *d);
 
+/* console.c. Each close adds to `closing`. */
+int daemon_check_console(struct daemon *d); /* before anything is started */
+int daemon_start_console(struct daemon *d, unsigned which);
+void daemon_close_console(struct daemon *d);
+
+/* etcd.c */
+int daemon_start_etcd(struct daemon *d);
+void daemon_close_etcd(struct daemon *d);
+
 /* proxy.c */
 bool daemon_has_node_ports(const struct daemon *d);
 uint16_t daemon_relay_port(const struct daemon *d);

@@ -22,6 +22,8 @@ struct parts {
     const struct strs *zones; /* of --zone */
     struct netfilter *netfilter;
     struct proxy *proxy;
+    struct console *console;
+    struct etcd_adapter *etcd;
     struct http_server *http;
     /* "/commands": below it are those of Apache's AdminServer; and the same with an asterisk, for the
      * route. Owned; NULL: they are not served */

@@ -11,8 +11,18 @@
 #define HTTP_LISTEN_DEFAULT   "127.0.0.1:8080"
 
 /* Which components a subcommand has. */
-enum daemon_part { PART_SERVER = 1, PART_SYNC = 2, PART_DNS = 4, PART_PROXY = 8, PART_PUBLISH = 16 };
+enum daemon_part {
+    PART_SERVER = 1,
+    PART_SYNC = 2,
+    PART_DNS = 4,
+    PART_PROXY = 8,
+    PART_PUBLISH = 16,
+    PART_CONSOLE = 32,
+    PART_ETCD = 64
+};
 
+struct console_options;
+struct etcd_options;
 struct publish_options;
 
 /* Most fields hold the flag of the same name. */
@@ -51,6 +61,10 @@ struct daemon_options {
     char *http_listen;
     /* publish */
     const struct publish_options *publish;
+    /* console */
+    const struct console_options *console;
+    /* etcd */
+    const struct etcd_options *etcd;
     /* the ZooKeeper client of all parts but the server */
     struct client_settings client;
     /* The program and its arguments, ended by NULL: for a hot restart, and for the examples in the banner. */

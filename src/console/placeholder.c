@@ -1,0 +1,1 @@
+/* placeholder.c - keeps the library non-empty until its first source file. */

@@ -1,0 +1,1 @@
+lib = static_library(module, files('placeholder.c'), pic: true)
