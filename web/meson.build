@@ -1,1 +1,7 @@
-# The web console.
+# The web console's files. The module `console` embeds them and serves them below /ui/.
+web_bundle = custom_target('web-console',
+  input: 'src/main.tsx',
+  output: ['console.js', 'console.css'],
+  depfile: 'console.d',
+  command: [find_program('bundle'), find_program('esbuild'), '@INPUT@', '@OUTPUT0@', '@DEPFILE@'])
+web_files = [files('index.html', 'icon.svg'), web_bundle[0], web_bundle[1]]
