@@ -1,1 +1,10 @@
-lib = static_library(module, files('placeholder.c'), pic: true)
+# The HTTP API, and the server of the web console.
+subdir('views')
+embedded = custom_target('embedded.c', output: 'embedded.c',
+  input: [files('openapi/core.json', 'openapi/views.json'), get_variable('web_files', [])],
+  command: [find_program('/usr/bin/python3', 'python3'), files('embed.py'), '@OUTPUT@', '@INPUT@'])
+sources = []
+uses = [base_dep, jute_dep, public_dep, secure_tls_dep, client_dep, znodes_dep, recipes_dep, registry_dep, discovery_dep,
+  libquoll_dep, survey_dep, http_dep, jansson_dep, uv_dep, ssl_dep, zlib_dep, threads_dep]
+lib = static_library(module, sources, views_sources, embedded, include_directories: headers, dependencies: uses,
+  c_args: arguments, pic: true)
