@@ -1,1 +1,12 @@
-lib = static_library(module, files('placeholder.c'), pic: true)
+# The etcd v3 API on ZooKeeper: a core without I/O in core/, and the shell around it in shell/.
+etcd_proto = custom_target('etcd-proto', input: 'etcd.proto', output: ['etcd.pb-c.c', 'etcd.pb-c.h'],
+  command: [find_program('protoc-c'), '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])
+# For the core, and for tests that build requests and read responses.
+etcd_proto_dep = declare_dependency(sources: etcd_proto[1], include_directories: '.', dependencies: protobuf_dep)
+etcd_core_lib = static_library('etcd_core', etcd_proto[0], files('core/method.c'),
+  dependencies: [base_dep, public_dep, etcd_proto_dep], c_args: pure, pic: true)
+
+# shell/meson.build sets `sources` and `uses`. The shell includes "core/etcd_core.h".
+subdir('shell')
+lib = static_library(module, sources, include_directories: headers, dependencies: uses, link_with: etcd_core_lib,
+  c_args: arguments, pic: true)

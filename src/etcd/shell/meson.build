@@ -1,0 +1,2 @@
+sources = files()
+uses = [base_dep, public_dep]
