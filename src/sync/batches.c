@@ -1,0 +1,496 @@
+/* batches.c - plans the dirty paths, writes the plan one multi at a time, and handles what fails. */
+#include "sync_internal.h"
+
+#include "base/log.h"
+#include "client/inside.h"
+#include "copies.h"
+#include "identity.h"
+
+/* ---- the trees as they are ---- */
+
+static struct plan_want world_want(void *data, const char *path)
+{
+    const struct sync *s = data;
+    return desired_want(&s->desired, path);
+}
+
+/* Is this what we last wrote there, without fields of others? */
+static bool is_as_sent(const struct path_state *st, const struct quoll_cache_node *node)
+{
+    return st && st->sent_pure && st->sent_hash == hash_bytes(node->data, node->data_len);
+}
+
+static bool world_actual(void *data, const char *path, struct plan_actual *ret)
+{
+    struct sync *s = data;
+    const struct sync_tree *t = tree_of(s, path);
+    char *abs = tree_absolute(t, path);
+    const struct quoll_cache_node *node = quoll_cache_get(t->cache, abs);
+
+    free(abs);
+    if (node)
+        *ret = (struct plan_actual){ node->data ? node->data : "", node->data_len, node->stat.version,
+                                     .ours = is_as_sent(desired_get(&s->desired, path), node) };
+    return node != NULL;
+}
+
+struct world_children_arg {
+    void (*fn)(void *arg, const char *name);
+    void *arg;
+};
+
+static void world_child(const struct quoll_cache_node *node, void *data)
+{
+    struct world_children_arg *a = data;
+    a->fn(a->arg, strrchr(node->path, '/') + 1);
+}
+
+static void world_children(void *data, const char *path, void (*fn)(void *arg, const char *name), void *arg)
+{
+    const struct sync_tree *t = tree_of(data, path);
+    char *abs = tree_absolute(t, path);
+    struct world_children_arg a = { fn, arg };
+    quoll_cache_children(t->cache, abs, world_child, &a);
+    free(abs);
+}
+
+static void world_conflict(void *data, const char *path, const char *manager)
+{
+    sync_problem(data, "znode not overwritten: %s is managed by %s; delete it to let sync write it", path, manager);
+}
+
+static void ignore_conflict(void *data, const char *path, const char *manager)
+{
+}
+
+/* ---- writing ---- */
+
+static void plan_drop(struct sync *s)
+{
+    ASSERT(!s->in_flight); /* the answer would be taken for that of the next plan */
+    for (size_t i = s->first_op; i < s->plan.ops.len; i++)
+        desired_mark(&s->desired, desired_need(&s->desired, s->plan.ops.items[i].path));
+    if (s->first_op < s->plan.ops.len) {
+        s->planned = REGISTRY_INCOMPLETE;
+        s->planned_pods = false;
+    }
+    plan_done(&s->plan);
+    s->plan = (struct plan){ 0 };
+    s->batch = s->first_op = 0;
+}
+
+/* ".pods" and the like are not copied; of a slice the Service is. */
+static char *service_of(const char *path)
+{
+    size_t ns = strcspn(path, "/");
+    return path[0] == '.' || !path[ns] ? NULL : x_strndup(path, ns + 1 + strcspn(path + ns + 1, "/"));
+}
+
+static void on_name_collision(void *data, const char *service, const char *name, const char *owner)
+{
+    const struct sync_tree *t = data;
+
+    sync_problem(t->s,
+                 "name collision: Service %s is omitted from %s because %s has the name %s; use --format with %s/%s",
+                 service, t->path, owner, name, t->path, FORMAT_NAMES_DEFAULT);
+}
+
+static void copy_services(struct sync *s, struct sync_tree *t, const struct strmap *services)
+{
+    const struct copy_rules rules = { t->format, s->mark, t->names, on_name_collision, t };
+
+    copies_update(&s->desired, &rules, services, may_remove_services(s), clock_mono_ms());
+    /* What was stored by another writer, or could not be judged before, is known to the cache alone. */
+    STRMAP_EACH(slot, services)
+    {
+        char *copy = copies_path(&rules, slot->key), *path = tree_absolute(t, copy);
+        report_dubbo_name(s, t, copy);
+        quoll_cache_children(t->cache, path, mark_unwanted, t);
+        free(path);
+        free(copy);
+    }
+}
+
+/* Services that may have changed are made anew in the other formats. */
+static void copy_dirty(struct sync *s)
+{
+    struct strmap services = { 0 };
+
+    LIST_EACH(it, &s->desired.dirty)
+    {
+        char *service = service_of(CONTAINER_OF(it, struct path_state, dirty)->path);
+        if (service)
+            strmap_set_s(&services, service, s);
+        free(service);
+    }
+    for (size_t i = 1; i < s->tree_count; i++)
+        copy_services(s, &s->trees[i], &services);
+    strmap_done(&services, NULL);
+}
+
+/* Takes what is dirty, and not on its way, into a new plan; what needs no write is settled. */
+static void plan_next(struct sync *s)
+{
+    ASSERT(s->plan.ops.len == 0);
+    struct plan_world w = { s,
+                            world_want,
+                            world_actual,
+                            world_children,
+                            world_conflict,
+                            .may_remove = may_remove_services(s),
+                            .may_remove_pods = may_remove_pods(s),
+                            .mark = s->mark };
+    struct VEC(char *) paths = { 0 };
+
+    if (s->tree_count > 1)
+        copy_dirty(s);
+    LIST_EACH_SAFE(it, &s->desired.dirty)
+    {
+        struct path_state *st = CONTAINER_OF(it, struct path_state, dirty);
+        if (list_empty(&st->sent))
+            VEC_PUSH(&paths, x_strdup(st->path));
+    }
+    plan_make(&w, (const char *const *)paths.items, paths.len, &s->limits, &s->plan);
+    s->planned = source_progress(s);
+    s->planned_pods = pods_synced(s);
+    for (size_t i = 0; i < s->plan.ops.len; i++) {
+        struct path_state *st = desired_need(&s->desired, s->plan.ops.items[i].path);
+        list_remove(&st->dirty);
+        list_push_back(&s->desired.sent, &st->sent); /* also keeps it from being settled below */
+        st->sent_ms = INT64_MAX;                     /* not before it has really been sent */
+    }
+    for (size_t i = 0; i < paths.len; i++) {
+        struct path_state *st = desired_get(&s->desired, paths.items[i]);
+        if (st && list_empty(&st->sent))
+            desired_settle(&s->desired, st);
+        free(paths.items[i]);
+    }
+    VEC_DONE(&paths);
+    for (size_t i = 0; i < s->plan.ops.len; i++)
+        list_remove(&desired_get(&s->desired, s->plan.ops.items[i].path)->sent);
+    s->batch = s->first_op = 0;
+}
+
+static void note_lag(struct sync *s, const struct path_state *st, int64_t now)
+{
+    if (st->since_ms == 0)
+        return;
+    s->stats.last_lag_ms = now - st->since_ms;
+    s->stats.max_lag_ms = MAX(s->stats.max_lag_ms, s->stats.last_lag_ms);
+}
+
+static void batch_written(struct sync *s, size_t end)
+{
+    int64_t now = clock_mono_ms();
+
+    for (size_t i = s->first_op; i < end; i++) {
+        struct path_state *st = desired_need(&s->desired, s->plan.ops.items[i].path);
+        note_lag(s, st, now);
+        st->failures = 0;
+        /* A change that came while this write was on its way has its own start: the touch that it
+         * made. */
+        st->since_ms = list_empty(&st->dirty) ? 0 : now;
+        if (list_empty(&st->sent) && list_empty(&st->dirty))
+            desired_settle(&s->desired, st); /* the cache was faster than the answer */
+    }
+    s->stats.writes += end - s->first_op;
+    s->stats.batches++;
+    s->retry_ms = RETRY_MIN_MS;
+    s->limits.bytes = MIN(s->limits.bytes * 2, (size_t)BATCH_BYTES_MAX);
+    s->first_op = end;
+    s->batch++;
+}
+
+/* A server with a smaller jute.maxbuffer drops the connection over a request that is too large for
+ * it: send less at a time, and give up on a node that is too large alone. */
+static void connection_lost(struct sync *s, size_t end)
+{
+    s->limits.bytes = MAX(s->limits.bytes / 2, (size_t)BATCH_BYTES_MIN);
+    if (end - s->first_op != 1 || s->plan.ops.items[s->first_op].len < BATCH_BYTES_MIN)
+        return;
+    struct path_state *st = desired_get(&s->desired, s->plan.ops.items[s->first_op].path);
+    if (!st || !st->data || !desired_failed(&s->desired, st, clock_mono_ms()))
+        return;
+    sync_problem(s,
+                 "znode skipped: %s: the connection broke %d times while writing its %zu bytes; check the server's "
+                 "jute.maxbuffer",
+                 st->path, DESIRED_FAILURES_MAX, s->plan.ops.items[s->first_op].len);
+    s->stats.skipped_objects++;
+}
+
+static void on_tree_made(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    if (res->err != 0 && !client_is_outage(res->err))
+        log_warn("sync", "cannot create znode %s: %s", res->path, quoll_strerror(res->err));
+}
+
+/* The roots of the other formats. That of the registry is the writer's. */
+static void make_trees(struct sync *s)
+{
+    for (size_t i = 1; i < s->tree_count; i++)
+        (void)quoll_ensure_path(s->client, s->trees[i].path, on_tree_made, NULL); /* else the next write fails */
+}
+
+/* Has the registry changed under the plan? Then comparing again helps, once the cache has seen it. */
+static bool is_overtaken(int err)
+{
+    return err == QUOLL_NO_NODE || err == QUOLL_NODE_EXISTS || err == QUOLL_BAD_VERSION || err == QUOLL_NOT_EMPTY;
+}
+
+/* Leaves out what failed. Who cannot create a node can create none beside it either: one after the other, a whole tree
+ * of them would hold up all others for minutes. */
+static void leave_out_with_siblings(struct sync *s, const struct plan_op *failed, int err)
+{
+    const struct path_state *parent = desired_need(&s->desired, failed->path)->parent;
+    bool all = failed->type == PLAN_CREATE && (err == QUOLL_NO_AUTH || err == QUOLL_NO_NODE);
+
+    for (size_t i = s->first_op; i < s->plan.ops.len; i++) {
+        const struct plan_op *op = &s->plan.ops.items[i];
+        struct path_state *st = desired_need(&s->desired, op->path);
+        if (op != failed && !(all && op->type == PLAN_CREATE && st->parent == parent))
+            continue;
+        desired_leave_out(&s->desired, st, clock_mono_ms());
+        s->stats.skipped_objects++;
+    }
+}
+
+/* A batch is written as a whole, so one node that may not be written would hold up all others for good. Returns whether
+ * the batch failed over such a node, which is left out from now on. */
+static bool leave_out_culprit(struct sync *s, const struct quoll_result *res)
+{
+    /* A request that is refused as a whole, as too large, names no step. A large node has a batch of its own. */
+    bool alone = s->plan.batch_ends.items[s->batch] == s->first_op + 1;
+    bool refused =
+        alone && res->result_count == 0 && (res->err == QUOLL_BAD_ARGUMENTS || res->err == QUOLL_MARSHALLING_ERROR);
+    size_t i = refused ? 1 : client_failed_step(res);
+    if (!refused && (i == 0 || i >= res->result_count)) /* the fence, or no word about any of them */
+        return false;
+    const struct plan_op *op = &s->plan.ops.items[s->first_op + i - 1];
+    const struct sync_tree *t = tree_of(s, op->path);
+    char *abs = tree_absolute(t, op->path);
+    /* The cache never sees what it may not read, and does not even hear of every such node. So these count as well:
+     * children that it does not know of although it has read everything, and a difference that outlives the longest
+     * back-off. */
+    bool hidden_child = res->err == QUOLL_NOT_EMPTY && !cache_is_reading(t->cache);
+    bool lasting = hidden_child || cache_is_refused(t->cache, abs) || s->retry_ms >= RETRY_MAX_MS;
+    bool hopeless = !is_overtaken(res->err) ||
+                    (lasting && desired_failed(&s->desired, desired_need(&s->desired, op->path), clock_mono_ms()));
+    if (hopeless) {
+        leave_out_with_siblings(s, op, res->err);
+        sync_problem(s, "znode skipped: %s cannot be written: %s", abs, quoll_strerror(res->err));
+    }
+    free(abs);
+    return hopeless;
+}
+
+static void batch_failed(struct sync *s, const struct quoll_result *res, size_t end)
+{
+    bool fence =
+        res->result_count > 0 && (res->results[0].err == QUOLL_BAD_VERSION || res->results[0].err == QUOLL_NO_NODE);
+    bool left_out = leave_out_culprit(s, res);
+
+    s->stats.write_errors++;
+    for (size_t i = s->first_op; i < end; i++)
+        list_remove(&desired_need(&s->desired, s->plan.ops.items[i].path)->sent);
+    if (res->err == QUOLL_CONNECTION_LOSS)
+        connection_lost(s, end);
+    if (!left_out && !is_overtaken(res->err) && !client_is_outage(res->err))
+        sync_problem(s, "cannot write below %s: %s", s->base, quoll_strerror(res->err));
+    plan_drop(s);
+    if (fence)
+        writer_deposed(s->writer);
+    else if (res->err == QUOLL_NO_NODE)
+        make_trees(s);
+    if (left_out)
+        s->retry_ms = RETRY_MIN_MS; /* the others need not wait */
+    else
+        sync_back_off(s);
+}
+
+static void sync_on_batch(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct in_flight *f = data;
+    struct sync *s = f->s;
+
+    free(f);
+    if (!s)
+        return;
+    ASSERT(s->in_flight);
+    ASSERT(s->batch < s->plan.batch_ends.len);
+    s->in_flight_ref = NULL;
+    s->in_flight = false;
+    size_t end = s->plan.batch_ends.items[s->batch];
+    if (res->err == 0)
+        batch_written(s, end);
+    else
+        batch_failed(s, res, end);
+    sync_step(s);
+}
+
+static struct quoll_op client_op(struct sync *s, const struct plan_op *op)
+{
+    static const enum quoll_op_type types[] = { QUOLL_OP_CREATE, QUOLL_OP_SET, QUOLL_OP_DELETE };
+    return (struct quoll_op){ .type = types[op->type],
+                              .path = tree_absolute(tree_of(s, op->path), op->path),
+                              .value = op->data,
+                              .len = op->len,
+                              .version = op->version,
+                              .mode = QUOLL_PERSISTENT };
+}
+
+static void send_batch(struct sync *s)
+{
+    size_t end = s->plan.batch_ends.items[s->batch], count = end - s->first_op + 1;
+    struct quoll_op *ops = x_calloc(count, sizeof(*ops));
+    int64_t now = clock_mono_ms();
+
+    ASSERT(!s->in_flight); /* batches build on each other */
+    ASSERT(s->first_op < end);
+    ops[0] = writer_fence(s->writer);
+    for (size_t i = s->first_op; i < end; i++) {
+        const struct plan_op *op = &s->plan.ops.items[i];
+        struct path_state *st = desired_need(&s->desired, op->path);
+        ops[i - s->first_op + 1] = client_op(s, op);
+        writer_give_acls(s->writer, &ops[i - s->first_op + 1]);
+        st->sent_present = op->type != PLAN_REMOVE;
+        st->sent_hash = hash_bytes(op->data, op->len);
+        st->sent_pure = op->data && st->data && strcmp(op->data, st->data) == 0;
+        st->sent_ms = now;
+        list_remove(&st->sent);
+        list_push_back(&s->desired.sent, &st->sent);
+    }
+    struct in_flight *f = x_malloc(sizeof(*f));
+    f->s = s;
+    int rc = quoll_multi(s->client, ops, count, sync_on_batch, f);
+    for (size_t i = 1; i < count; i++)
+        free((char *)ops[i].path);
+    free(ops);
+    if (rc == 0) {
+        s->in_flight = true;
+        s->in_flight_ref = f;
+    } else {
+        free(f);
+        batch_failed(s, &(struct quoll_result){ .err = rc }, end);
+    }
+}
+
+/* Writes that the cache has not shown in time: somebody changed them at once, or it missed them.
+ * Look again. */
+static void recheck_sent(struct sync *s, int64_t now)
+{
+    bool reading = false;
+
+    for (size_t i = 0; i < s->tree_count; i++)
+        reading |= cache_is_reading(s->trees[i].cache);
+    LIST_EACH_SAFE(it, &s->desired.sent)
+    {
+        struct path_state *st = CONTAINER_OF(it, struct path_state, sent);
+        if (now - st->sent_ms < (reading ? CONFIRM_MAX_MS : CONFIRM_MS))
+            continue;
+        list_remove(&st->sent);
+        desired_mark(&s->desired, st);
+    }
+}
+
+/* Manifests that say exactly what the registry holds are the ones that it was written from. They
+ * were only moved, or are on another machine. For an API server only the uid decides, because two
+ * new clusters may well hold the same. */
+enum same_cluster sync_same_cluster(void *data, const char *owner)
+{
+    struct sync *s = data;
+    struct plan_world w = { s, world_want, world_actual, world_children, ignore_conflict, true, s->pods, s->mark };
+    struct VEC(const char *) paths = { 0 };
+    struct plan plan;
+
+    if (!s->manifests || !str_has_prefix(owner, IDENTITY_MANIFESTS))
+        return CLUSTER_OTHER;
+    if (!s->fresh || !s->stats.kinds_synced)
+        return CLUSTER_UNSURE;
+    desired_mark_all(&s->desired);
+    quoll_cache_children(s->trees[0].cache, s->base, mark_node, &s->trees[0]);
+    LIST_EACH_SAFE(it, &s->desired.dirty)
+    {
+        const char *path = CONTAINER_OF(it, struct path_state, dirty)->path;
+        if (tree_of(s, path) == &s->trees[0]) /* the others may be new */
+            VEC_PUSH(&paths, path);
+    }
+    plan_make(&w, paths.items, paths.len, &s->limits, &plan);
+    enum same_cluster same = plan.ops.len == 0 && s->desired.services > 0 ? CLUSTER_SAME : CLUSTER_OTHER;
+    plan_done(&plan);
+    VEC_DONE(&paths);
+    return same;
+}
+
+/* Tells readers how far the plan that has just been finished took the registry. Returns whether that is a write. */
+static bool record_progress(struct sync *s)
+{
+    enum registry_progress progress = MAX(s->planned, writer_progress(s->writer));
+    enum registry_pods pods = s->planned_pods ? REGISTRY_PODS_COMPLETE : writer_pods(s->writer);
+
+    if (s->plan.ops.len > 0 || (progress == writer_progress(s->writer) && pods == writer_pods(s->writer)))
+        return false;
+    writer_record(s->writer, progress, pods);
+    return true;
+}
+
+void sync_on_recorded(void *data)
+{
+    sync_step(data);
+}
+
+/* Writes the plan's next batch; without a plan, makes one first. Does nothing if it has to wait. */
+void sync_step(struct sync *s)
+{
+    int64_t now = clock_mono_ms();
+
+    if (s->manifests && writer_owner(s->writer))
+        writer_look(s->writer); /* they may have become the same: see sync_same_cluster */
+    if (s->closing || s->in_flight || !s->fresh || !writer_active(s->writer) || writer_is_recording(s->writer))
+        return;
+    if (now < s->not_before_ms) {
+        sync_wake_in(s, s->not_before_ms - now);
+        return;
+    }
+    /* What changed while a plan is carried out may contradict what is left of it: plan again. */
+    if (s->plan.ops.len > 0 && (s->batch == s->plan.batch_ends.len || (!list_empty(&s->desired.dirty) && !s->touched)))
+        plan_drop(s);
+    if (record_progress(s))
+        return;
+    if (s->plan.ops.len == 0) {
+        s->touched = false;
+        recheck_sent(s, now);
+        s->stats.skipped_objects -= desired_retry(&s->desired, now);
+        plan_next(s);
+        if (s->plan.ops.len == 0)
+            plan_drop(s);
+        if (record_progress(s))
+            return;
+    }
+    if (s->plan.ops.len > 0)
+        send_batch(s);
+    else if (!list_empty(&s->desired.sent))
+        sync_wake_in(s, CONFIRM_MS);
+    else if (s->desired.retry_ms)
+        sync_wake_in(s, s->desired.retry_ms - now);
+}
+
+void sync_on_writer(void *data, bool active)
+{
+    struct sync *s = data;
+
+    s->planned = REGISTRY_INCOMPLETE;
+    s->planned_pods = false;
+    if (active) {
+        log_info("sync", "elected leader: writing %s, epoch %llu", s->base,
+                 (unsigned long long)writer_epoch(s->writer));
+        make_trees(s);
+        if (s->fresh)
+            sync_compare_all(s);
+        return;
+    }
+    log_info("sync", "leadership lost: no longer writing %s", s->base);
+    while (!list_empty(&s->desired.sent))
+        list_remove(s->desired.sent.next);
+    if (!s->in_flight)
+        plan_drop(s);
+}

@@ -1,0 +1,232 @@
+/* objects.c - takes the objects of the source into what is desired, and knows whether the source is complete. */
+#include "sync_internal.h"
+
+#include "base/log.h"
+#include "skipped.h"
+
+static void on_upsert_service(struct sync *s, const struct kube_object *obj)
+{
+    char *json = NULL;
+    struct failure why = { "" };
+    int rc = convert_service(obj->json, obj->ns, obj->name, &s->convert, &json, &why);
+
+    if (rc == 0 && strlen(json) > NODE_BYTES_MAX) {
+        rc = failure_set(&why, RC_TOOBIG, "%zu bytes exceed the size limit of a znode", strlen(json));
+        free(json);
+    }
+    if (rc == 0) {
+        if (desired_service(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
+            sync_touch(s);
+        return;
+    }
+    s->stats.skipped_objects++;
+    sync_problem(s, "Service skipped: %s/%s: %s", obj->ns, obj->name, why.text);
+    if (name_is_label(obj->ns, strlen(obj->ns)) && name_is_label(obj->name, strlen(obj->name)))
+        desired_hold(&s->desired, obj->ns, obj->name, NULL);
+}
+
+static void on_upsert_slice(struct sync *s, const struct kube_object *obj)
+{
+    char *json = NULL, *service = NULL;
+    struct failure why = { "" };
+    int rc = convert_slice(obj->json, obj->name, &json, &service, &why);
+
+    if (rc == 0 && strlen(json) > NODE_BYTES_MAX) {
+        rc = failure_set(&why, RC_TOOBIG, "%zu bytes exceed the size limit of a znode", strlen(json));
+        free(json);
+    }
+    if (rc == 0) {
+        if (desired_slice(&s->desired, obj->ns, obj->name, service, json, clock_mono_ms()))
+            sync_touch(s);
+    } else if (rc == RC_UNSUPPORTED) { /* FQDN, or of no Service any more */
+        log_info("sync", "EndpointSlice not stored: %s/%s has addressType FQDN or no label " CONVERT_SERVICE_LABEL,
+                 obj->ns, obj->name);
+        s->stats.skipped_objects++;
+        if (desired_slice(&s->desired, obj->ns, obj->name, NULL, NULL, clock_mono_ms()))
+            sync_touch(s);
+    } else {
+        s->stats.skipped_objects++;
+        sync_problem(s, "EndpointSlice skipped: %s/%s: %s", obj->ns, obj->name, why.text);
+        if (service && name_is_label(service, strlen(service)) && name_is_object(obj->name, strlen(obj->name)))
+            desired_hold(&s->desired, obj->ns, obj->name, service);
+    }
+    free(service);
+}
+
+static void on_upsert_pod(struct sync *s, const struct kube_object *obj)
+{
+    char *json = NULL;
+    struct failure why = { "" };
+    int rc = convert_pod(obj->json, obj->name, &json, &why);
+
+    if (rc == 0 || rc == RC_UNSUPPORTED) { /* without an address it is as if it were not there */
+        if (desired_pod(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
+            sync_touch(s);
+        return;
+    }
+    s->stats.skipped_objects++;
+    sync_problem(s, "Pod skipped: %s/%s: %s", obj->ns, obj->name, why.text);
+    if (name_is_object(obj->name, strlen(obj->name)))
+        desired_hold_pod(&s->desired, obj->ns, obj->name);
+}
+
+/* The source has said what is wrong with it. What the registry has of it stands. */
+static void hold_unreadable(struct sync *s, const struct kube_object *obj)
+{
+    const json_t *labels = json_object_get(json_object_get(obj->json, "metadata"), "labels");
+    const char *service = json_string_value(json_object_get(labels, CONVERT_SERVICE_LABEL));
+
+    s->stats.skipped_objects++;
+    if (obj->kind == KUBE_SERVICE)
+        desired_hold(&s->desired, obj->ns, obj->name, NULL);
+    else if (obj->kind == KUBE_POD)
+        desired_hold_pod(&s->desired, obj->ns, obj->name);
+    else if (obj->kind == KUBE_ENDPOINT_SLICE && service && name_is_label(service, strlen(service)))
+        desired_hold(&s->desired, obj->ns, obj->name, service);
+}
+
+/* The age of a Service decides who has a name in another format. */
+static void note_service_age(struct sync *s, const struct kube_object *obj)
+{
+    const char *time = json_string_value(json_object_get(json_object_get(obj->json, "metadata"), "creationTimestamp"));
+
+    if (desired_service_created(&s->desired, obj->ns, obj->name, time ? time : ""))
+        sync_touch(s);
+}
+
+static void upsert_object(struct sync *s, const struct kube_object *obj)
+{
+    const char *ns = obj->kind == KUBE_NAMESPACE ? obj->name : obj->ns;
+
+    if (obj->kind == KUBE_POD && !s->pods)
+        return;
+    if (obj->kind == KUBE_NAMESPACE && !s->manifests && obj->uid[0] && strcmp(obj->name, "kube-system") == 0)
+        writer_identify(s->writer, obj->uid);
+    if (!name_is_label(ns, strlen(ns))) {
+        s->stats.skipped_objects++;
+        sync_problem(s, "%s skipped: %s/%s: its namespace is not a DNS label", kube_kind_name(obj->kind), obj->ns,
+                     obj->name);
+        return;
+    }
+    if (obj->unreadable && obj->kind != KUBE_NAMESPACE) /* of a Namespace the name is all that counts */
+        hold_unreadable(s, obj);
+    else if (obj->kind == KUBE_SERVICE)
+        on_upsert_service(s, obj);
+    else if (obj->kind == KUBE_ENDPOINT_SLICE)
+        on_upsert_slice(s, obj);
+    else if (obj->kind == KUBE_POD)
+        on_upsert_pod(s, obj);
+    else if (desired_namespace(&s->desired, obj->name, true, clock_mono_ms()))
+        sync_touch(s);
+    if (obj->kind == KUBE_SERVICE)
+        note_service_age(s, obj);
+}
+
+static void on_upsert(void *data, const struct kube_object *obj)
+{
+    struct sync *s = data;
+    uint64_t skipped = s->stats.skipped_objects;
+
+    upsert_object(s, obj);
+    skipped_note(&s->skipped, obj->kind, obj->ns, obj->name, s->stats.skipped_objects != skipped);
+}
+
+static void on_delete(void *data, enum kube_kind kind, const char *ns, const char *name)
+{
+    struct sync *s = data;
+    int64_t now = clock_mono_ms();
+    bool changed = kind == KUBE_NAMESPACE ? desired_namespace(&s->desired, name, false, now)
+                   : kind == KUBE_SERVICE ? desired_service(&s->desired, ns, name, NULL, now)
+                   : kind == KUBE_POD     ? desired_pod(&s->desired, ns, name, NULL, now)
+                                          : desired_slice(&s->desired, ns, name, NULL, NULL, now);
+    skipped_note(&s->skipped, kind, ns, name, false);
+    if (changed)
+        sync_touch(s);
+}
+
+/* Services, slices and namespaces depend on each other. Pods are counted apart: without the right
+ * to list them, everything else is still tidied up. */
+static bool services_synced(const struct sync *s)
+{
+    return s->kind_synced[KUBE_NAMESPACE] && s->kind_synced[KUBE_SERVICE] && s->kind_synced[KUBE_ENDPOINT_SLICE];
+}
+
+bool pods_synced(const struct sync *s)
+{
+    return s->pods && s->kind_synced[KUBE_POD];
+}
+
+/* What is not wanted may only be removed if all that could be wanted is known. */
+bool may_remove_services(const struct sync *s)
+{
+    return services_synced(s) && !s->gap[KUBE_NAMESPACE] && !s->gap[KUBE_SERVICE] && !s->gap[KUBE_ENDPOINT_SLICE];
+}
+
+bool may_remove_pods(const struct sync *s)
+{
+    return pods_synced(s) && !s->gap[KUBE_POD];
+}
+
+/* What the registry reaches when all that is wanted now is written. Namespaces do not count: a role may lack the
+ * right to list them, and those that have Services are stored anyway. */
+enum registry_progress source_progress(const struct sync *s)
+{
+    if (!s->kind_synced[KUBE_SERVICE] || !s->kind_synced[KUBE_ENDPOINT_SLICE])
+        return REGISTRY_INCOMPLETE;
+    return s->unreadable ? REGISTRY_PARTIAL : REGISTRY_COMPLETE;
+}
+
+static void on_kind_synced(void *data, enum kube_kind kind)
+{
+    struct sync *s = data;
+    bool services = services_synced(s), pods = pods_synced(s);
+
+    if (kind == KUBE_NAMESPACE && !s->kind_synced[kind] && !writer_identified(s->writer))
+        sync_problem(s, "cannot identify the cluster: the API server lists no Namespace kube-system");
+    s->kind_synced[kind] = true;
+    sync_touch(s); /* the registry may be complete now */
+    s->stats.kinds_synced = services_synced(s) && (!s->pods || pods_synced(s));
+    if (services == services_synced(s) && pods == pods_synced(s))
+        return;
+    if (s->fresh)
+        sync_compare_all(s); /* from now on what is not wanted may go */
+    writer_look(s->writer);  /* and it can be told whose manifests these are */
+}
+
+static void on_gap(void *data, enum kube_kind kind, bool open)
+{
+    struct sync *s = data;
+    bool services = may_remove_services(s), pods = may_remove_pods(s);
+
+    s->gap[kind] = open;
+    if (open && s->plan.ops.len > 0) { /* its removals were right when it was made */
+        for (size_t i = s->first_op; i < s->plan.ops.len; i++)
+            desired_mark(&s->desired, desired_need(&s->desired, s->plan.ops.items[i].path));
+        sync_touch(s);
+    }
+    if (s->tree_count > 1 && may_remove_services(s) && !services)
+        desired_mark_all(&s->desired); /* names in other formats may have waited for their owners */
+    if (s->fresh && writer_active(s->writer) &&
+        ((may_remove_services(s) && !services) || (may_remove_pods(s) && !pods)))
+        mark_trees(s, mark_unwanted);
+}
+
+static void on_source_unreadable(void *data, bool unreadable)
+{
+    struct sync *s = data;
+
+    if (s->unreadable != unreadable)
+        sync_touch(s);
+    s->unreadable = unreadable;
+}
+
+void on_source_problem(void *data, const char *text)
+{
+    sync_problem(data, "%s", text);
+}
+
+struct kube_handler sync_source_handler(struct sync *s)
+{
+    return (struct kube_handler){ s,      on_upsert,           on_delete, on_kind_synced, on_source_problem,
+                                  on_gap, on_source_unreadable };
+}

@@ -1,0 +1,120 @@
+/* sync_internal.h - the state that sync.c, objects.c, trees.c and batches.c share. */
+#ifndef SYNC_SYNC_INTERNAL_H
+#define SYNC_SYNC_INTERNAL_H
+
+#include "base/clock.h"
+#include "base/str.h"
+#include "convert.h"
+#include "desired.h"
+#include "plan.h"
+#include "registry/model.h"
+#include "sync/formats.h"
+#include "sync/sync.h"
+#include "sync/writer.h"
+
+/* Changes that come while a long plan is carried out make a new plan of what is left, but not each
+ * of them its own. */
+#define REPLAN_MS 100
+/* A write that the cache does not show is checked again: after CONFIRM_MS, or if the cache is still reading then,
+ * after CONFIRM_MAX_MS. */
+#define CONFIRM_MS      1000
+#define CONFIRM_MAX_MS  10000
+#define RETRY_MIN_MS    50
+#define RETRY_MAX_MS    5000
+#define BATCH_OPS_MAX   128
+#define BATCH_BYTES_MAX (512 * 1024)
+#define BATCH_BYTES_MIN (16 * 1024)
+/* ZooKeeper's default jute.maxbuffer is 1 MiB - 1, for the whole request. */
+#define NODE_BYTES_MAX (0xfffff - 4096)
+
+/* A tree of znodes that is written: the registry, or Services in another format. */
+struct sync_tree {
+    struct sync *s;
+    enum format format;
+    const char *name; /* what the plan calls it: ".curator"; "" : the registry */
+    char *path;
+    char *names; /* the template for the names of Services; NULL in the registry */
+    quoll_cache *cache;
+    bool fresh; /* the cache is complete and the connection is there */
+};
+
+struct sync {
+    uv_loop_t *loop;
+    quoll_client *client;
+    struct sync_tree trees[1 + FORMAT_COUNT]; /* the registry is the first */
+    size_t tree_count;
+    char *mark;                 /* of our nodes in other formats */
+    quoll_cache *dubbo_mapping; /* NULL: no tree is where Dubbo has its providers by default */
+    struct writer *writer;
+    struct kube_handler handler;
+    const char *base; /* <root>/<cluster> */
+    char **label_prefixes, **annotation_prefixes;
+    struct convert_options convert;
+    void (*on_problem)(void *data, const char *text);
+    void *data;
+    bool pods;      /* are stored */
+    bool manifests; /* are the source: no object of theirs says which cluster this is */
+
+    struct desired desired;
+    bool kind_synced[KUBE_KIND_COUNT];
+    bool gap[KUBE_KIND_COUNT]; /* objects of the kind may exist of which the source cannot tell */
+    bool unreadable;           /* the gap is caused by manifests that cannot be read */
+    bool fresh;                /* all trees are */
+
+    uv_timer_t timer;
+    bool touched;          /* the timer will see to the changes */
+    int64_t not_before_ms; /* back-off after a failure */
+    uint32_t retry_ms;
+
+    struct plan plan;               /* being carried out */
+    enum registry_progress planned; /* what the registry has reached once that is done */
+    bool planned_pods;              /* and whether it has all Pods then */
+    size_t batch, first_op;         /* its next batch, and that one's first op */
+    bool in_flight;
+    struct in_flight *in_flight_ref;
+    struct plan_limits limits;
+
+    struct sync_stats stats;
+    struct strmap skipped; /* see skipped.h */
+    bool closing;
+    unsigned handles_open;
+    void (*closed)(void *data);
+    void *closed_data;
+};
+
+/* What a multi's answer needs when it may come after sync_close: not the sync itself. */
+struct in_flight {
+    struct sync *s; /* NULL: closed meanwhile */
+};
+
+/* sync.c */
+void sync_problem(struct sync *s, const char *fmt, ...) PRINTF_LIKE(2, 3);
+void sync_wake_in(struct sync *s, int64_t ms);
+void sync_touch(struct sync *s);
+void sync_back_off(struct sync *s);
+
+/* objects.c */
+bool pods_synced(const struct sync *s);
+bool may_remove_services(const struct sync *s);
+bool may_remove_pods(const struct sync *s);
+enum registry_progress source_progress(const struct sync *s);
+void on_source_problem(void *data, const char *text);
+struct kube_handler sync_source_handler(struct sync *s);
+
+/* trees.c */
+struct sync_tree *tree_of(struct sync *s, const char *path);
+char *tree_absolute(const struct sync_tree *t, const char *path);
+void mark_trees(struct sync *s, void (*mark)(const struct quoll_cache_node *node, void *data));
+void mark_node(const struct quoll_cache_node *node, void *data);
+void sync_compare_all(struct sync *s);
+void mark_unwanted(const struct quoll_cache_node *node, void *data);
+void report_dubbo_name(struct sync *s, const struct sync_tree *t, const char *path);
+int trees_open(struct sync *s, const struct sync_options *opt);
+
+/* batches.c */
+enum same_cluster sync_same_cluster(void *data, const char *owner);
+void sync_on_recorded(void *data);
+void sync_step(struct sync *s);
+void sync_on_writer(void *data, bool active);
+
+#endif

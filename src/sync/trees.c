@@ -1,0 +1,249 @@
+/* trees.c - the cached trees of znodes: their paths, and which paths a change in them makes dirty. */
+#include "sync_internal.h"
+
+#include "dubbo.h"
+
+struct sync_tree *tree_of(struct sync *s, const char *path)
+{
+    for (size_t i = 1; i < s->tree_count; i++) {
+        enum format f;
+        if (format_of_path(path, &f) && s->trees[i].format == f)
+            return &s->trees[i];
+    }
+    return &s->trees[0];
+}
+
+char *tree_absolute(const struct sync_tree *t, const char *path)
+{
+    return x_asprintf("%s%s%s", t->path, t->name[0] ? "" : "/", path + strlen(t->name));
+}
+
+/* What the plan calls this node, owned; NULL for the root of the registry. */
+static char *tree_relative(const struct sync_tree *t, const char *path)
+{
+    const char *below = path + strlen(t->path);
+
+    if (t->name[0])
+        return x_asprintf("%s%s", t->name, below);
+    return below[0] ? x_strdup(below + 1) : NULL;
+}
+
+/* In the registry itself, what begins with a dot is not ours, but for Pods that we were asked for. */
+static bool is_written_path(const struct sync_tree *t, const char *path)
+{
+    bool hidden = !t->name[0] && path[0] == '.' && !(t->s->pods && registry_in_pods(path));
+    return !hidden && plan_is_known_path(path);
+}
+
+/* Calls mark for all nodes right below the roots; it goes on from there. */
+void mark_trees(struct sync *s, void (*mark)(const struct quoll_cache_node *node, void *data))
+{
+    for (size_t i = 0; i < s->tree_count; i++)
+        quoll_cache_children(s->trees[i].cache, s->trees[i].path, mark, &s->trees[i]);
+    sync_touch(s);
+}
+
+/* Everything is compared: what the trees have, and what is wanted. */
+void mark_node(const struct quoll_cache_node *node, void *data)
+{
+    struct sync_tree *t = data;
+    char *path = tree_relative(t, node->path);
+
+    if (is_written_path(t, path)) {
+        desired_mark(&t->s->desired, desired_need(&t->s->desired, path));
+        quoll_cache_children(t->cache, node->path, mark_node, t);
+    }
+    free(path);
+}
+
+void sync_compare_all(struct sync *s)
+{
+    desired_mark_all(&s->desired);
+    mark_trees(s, mark_node);
+}
+
+void mark_unwanted(const struct quoll_cache_node *node, void *data)
+{
+    struct sync_tree *t = data;
+    struct desired *d = &t->s->desired;
+    char *path = tree_relative(t, node->path);
+
+    if (is_written_path(t, path)) {
+        struct plan_want want = desired_want(d, path);
+        if (!want.wanted && !want.hold)
+            desired_mark(d, desired_need(d, path));
+        quoll_cache_children(t->cache, node->path, mark_unwanted, t);
+    }
+    free(path);
+}
+
+/* Is this node what we wrote? */
+static bool shows_sent(const struct path_state *st, enum quoll_cache_change change, const struct quoll_cache_node *node)
+{
+    if (!st->sent_present || change == QUOLL_CACHE_REMOVED)
+        return !st->sent_present && change == QUOLL_CACHE_REMOVED;
+    return st->sent_hash == hash_bytes(node->data, node->data_len);
+}
+
+static void path_changed(struct sync *s, const char *path, enum quoll_cache_change change,
+                         const struct quoll_cache_node *node)
+{
+    struct path_state *st = desired_get(&s->desired, path);
+
+    if (st && !list_empty(&st->sent) && shows_sent(st, change, node)) {
+        list_remove(&st->sent);
+        if (change == QUOLL_CACHE_REMOVED && st->parent && !st->parent->data)
+            desired_mark(&s->desired, st->parent); /* it may have waited for its last child to go */
+        if (list_empty(&st->dirty))
+            desired_settle(&s->desired, st);
+    } else { /* somebody else's hand */
+        st = desired_need(&s->desired, path);
+        desired_mark(&s->desired, st);
+        desired_mark_slices(&s->desired, st); /* if another manager has let go of their Service, they may be written */
+        if (st->parent)
+            desired_mark(&s->desired, st->parent);
+    }
+    if (!list_empty(&s->desired.dirty))
+        sync_touch(s);
+}
+
+/* ---- names that are Dubbo's ---- */
+
+static char dubbo_untold, dubbo_told; /* values in desired.reserved */
+
+/* Logs, once, that a Service wants this reserved name. path: ".curator/order". */
+void report_dubbo_name(struct sync *s, const struct sync_tree *t, const char *path)
+{
+    if (strmap_get_s(&s->desired.reserved, path) != &dubbo_untold || !strmap_get_s(&s->desired.names, path))
+        return;
+    strmap_set_s(&s->desired.reserved, path, &dubbo_told);
+    sync_problem(s,
+                 "name is used by Dubbo: no instances are written to %s%s, because Dubbo's consumers cannot parse "
+                 "them; choose another path or name template with --format",
+                 t->path, strchr(path, '/'));
+}
+
+/* The name stays reserved while this process runs: consumers keep watching it when all providers are down. */
+static void reserve_dubbo_name(struct sync_tree *t, const char *name, size_t len)
+{
+    struct sync *s = t->s;
+    char *path = x_asprintf("%s/%.*s", t->name, (int)len, name), *abs = tree_absolute(t, path);
+    const struct quoll_cache_node *node = quoll_cache_get(t->cache, abs);
+
+    if (!strmap_get_s(&s->desired.reserved, path)) {
+        strmap_set_s(&s->desired.reserved, path, &dubbo_untold);
+        report_dubbo_name(s, t, path);
+        if (node)
+            mark_node(node, t);
+        sync_touch(s);
+    }
+    free(abs);
+    free(path);
+}
+
+static void note_dubbo_instance(struct sync_tree *t, const struct quoll_cache_node *node)
+{
+    const char *below = node->path + strlen(t->path), *instance = below[0] ? strchr(below + 1, '/') : NULL;
+
+    if (t->name[0] && instance && dubbo_is_instance(buf_of(node->data, node->data_len)))
+        reserve_dubbo_name(t, below + 1, (size_t)(instance - below - 1));
+}
+
+static void on_dubbo_mapping(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
+                             void *data)
+{
+    char **names = dubbo_applications(buf_of(node->data, node->data_len));
+
+    for (char **name = names; *name; name++)
+        reserve_dubbo_name(data, *name, strlen(*name));
+    str_split_free(names);
+}
+
+/* ---- what the caches tell ---- */
+
+static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
+                            void *data)
+{
+    struct sync_tree *t = data;
+    struct sync *s = t->s;
+    char *path = tree_relative(t, node->path);
+
+    note_dubbo_instance(t, node);
+    if (!path || str_has_prefix(path, REGISTRY_LEADER))
+        writer_look(s->writer); /* the root says which cluster all of this belongs to */
+    if (path && is_written_path(t, path) && s->fresh && writer_active(s->writer))
+        path_changed(s, path, change, node); /* otherwise whoever leads next compares everything */
+    free(path);
+}
+
+static void on_cache_synced(quoll_cache *cache, void *data)
+{
+    struct sync_tree *t = data;
+    struct sync *s = t->s;
+
+    t->fresh = s->fresh = true;
+    for (size_t i = 0; i < s->tree_count; i++)
+        s->fresh &= s->trees[i].fresh;
+    if (!s->fresh)
+        return;
+    while (!list_empty(&s->desired.sent)) /* what we wrote before, the caches have seen by now */
+        list_remove(s->desired.sent.next);
+    writer_look(s->writer);
+    sync_compare_all(s);
+}
+
+static void on_cache_stale(quoll_cache *cache, void *data)
+{
+    struct sync_tree *t = data;
+    t->fresh = t->s->fresh = false;
+    t->s->planned = REGISTRY_INCOMPLETE;
+    t->s->planned_pods = false;
+}
+
+/* ---- opening ---- */
+
+/* Takes the path. */
+static int tree_open(struct sync *s, enum format f, const char *name, char *path, const char *names)
+{
+    struct sync_tree *t = &s->trees[s->tree_count++];
+    struct quoll_cache_handler h = { t, on_cache_change, on_cache_synced, on_cache_stale };
+
+    *t = (struct sync_tree){ .s = s, .format = f, .name = name, .path = path, .names = x_strdup(names) };
+    for (size_t i = 0; i + 1 < s->tree_count; i++) {
+        if (path_is_within(path, s->trees[i].path) || path_is_within(s->trees[i].path, path))
+            return RC_INVAL;
+    }
+    if (name[0] && strcmp(path, DUBBO_SERVICES) == 0 &&
+        quoll_cache_open(s->client, DUBBO_MAPPING, &(struct quoll_cache_handler){ t, on_dubbo_mapping },
+                         &s->dubbo_mapping) != 0)
+        return RC_INVAL;
+    return quoll_cache_open(s->client, path, &h, &t->cache) == 0 ? 0 : RC_INVAL;
+}
+
+int trees_open(struct sync *s, const struct sync_options *opt)
+{
+    const char *root = opt->root ? opt->root : REGISTRY_ROOT_DEFAULT;
+    const char *cluster = opt->cluster ? opt->cluster : REGISTRY_CLUSTER_DEFAULT;
+    size_t n = strlen(root);
+
+    while (n > 0 && root[n - 1] == '/')
+        n--;
+    if (root[0] != '/' || !cluster[0] || strchr(cluster, '/') || cluster[0] == '.')
+        return RC_INVAL;
+    int rc = tree_open(s, 0, "", x_asprintf("%.*s/%s", (int)n, root, cluster), NULL);
+    s->base = s->trees[0].path;
+    s->mark = format_mark(s->base);
+    for (size_t i = 0; rc == 0 && i < opt->format_count; i++) {
+        enum format f;
+        const char *path, *names;
+        size_t len;
+        rc = format_parse(opt->formats[i], &f, &path, NULL);
+        if (rc == 0)
+            rc = format_split_path(path, &len, &names, NULL);
+        if (rc == 0 && tree_of(s, format_tree(f)) != &s->trees[0])
+            rc = RC_INVAL; /* twice */
+        if (rc == 0)
+            rc = tree_open(s, f, format_tree(f), x_strndup(path, len), names);
+    }
+    return rc;
+}
