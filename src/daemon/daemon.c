@@ -170,6 +170,7 @@ static void daemon_on_signal(uv_signal_t *s, int number)
         return;
     log_info("main", "stopping: received %s", number == SIGINT ? "SIGINT" : "SIGTERM");
     supervisor_tell("STOPPING=1");
+    d->restarts = false;
     if (d->parts.membership && d->parts.server && !d->leaving) {
         d->leaving = true; /* a second signal does not wait */
         membership_leave(d->parts.membership, daemon_may_end, d);
@@ -190,6 +191,7 @@ static void stop_all(struct daemon *d)
     struct parts *p = &d->parts;
     daemon_close_console(d);
     daemon_close_etcd(d);
+    kubernetes_end(d);
     if (p->server)
         server_commands_end(p->server);
     d->closing += apache_ports_close(&d->apache_ports, daemon_part_closed, d);
@@ -314,6 +316,8 @@ int daemon_run(unsigned which, struct daemon_options *opt, struct failure *err)
         uv_run(&d.loop, UV_RUN_DEFAULT);
     handover_end();
     stop_all(&d);
+    if (d.restarts)
+        rc = kubernetes_restart(&d);
     *err = d.err;
     return rc;
 }

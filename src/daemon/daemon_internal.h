@@ -24,8 +24,10 @@ struct daemon {
     bool settled; /* the table has been complete, and the same, for SETTLED_MS */
     uint64_t seen_generation;
     bool stopping;
-    bool leaving; /* the members have been told that this server stops */
-    bool writes;  /* the registry */
+    bool leaving;  /* the members have been told that this server stops */
+    bool restarts; /* after the stop, in the same process */
+    uv_timer_t pause_timer;
+    bool writes; /* the registry */
     struct parts parts;
     struct loopback *loopback; /* NULL: DNS answers with the cluster's addresses */
     struct svc_table *first;   /* of several clusters, alone; NULL: there is one */
@@ -63,6 +65,9 @@ int members_configure(struct daemon *d, struct server_config *cfg);
  * The second waits until the members are known, and names them in cfg. */
 int kubernetes_configure(struct daemon *d, struct server_config *cfg);
 int kubernetes_begin(struct daemon *d, struct server_config *cfg);
+void kubernetes_end(struct daemon *d);
+/* After a pause (datadir/pause.h). The container, and the tool in it, would end with this process. */
+int kubernetes_restart(struct daemon *d);
 
 /* client.c */
 int daemon_start_client(struct daemon *d);

@@ -1,9 +1,14 @@
 /* kubernetes.c - quoll server --kubernetes: what is different when the server is a pod. */
 #include "daemon_internal.h"
 
+#include <errno.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "datadir/pause.h"
 #include "statefulset/membership.h"
+
+enum { PAUSE_LOOK_MS = 200 };
 
 int kubernetes_configure(struct daemon *d, struct server_config *cfg)
 {
@@ -28,18 +33,52 @@ int kubernetes_configure(struct daemon *d, struct server_config *cfg)
     return 0;
 }
 
+/* A server that is serving has a quorum, so a forced recovery could only split its ensemble. */
+static void look_for_pause(uv_timer_t *timer)
+{
+    struct daemon *d = timer->data;
+
+    if (!d->parts.server || d->stopping || d->leaving || server_serving(d->parts.server) ||
+        !datadir_pause_requested(d->server_cfg.data_dir))
+        return;
+    log_info("main", "pausing: 'quoll ensemble recover' needs the data directory");
+    d->restarts = true;
+    daemon_stop(d);
+}
+
 int kubernetes_begin(struct daemon *d, struct server_config *cfg)
 {
     struct parts *p = &d->parts;
-    int rc = membership_open(&d->loop, cfg, &p->membership, &d->err);
 
+    uv_timer_init(&d->loop, &d->pause_timer);
+    d->pause_timer.data = d;
+    uv_timer_start(&d->pause_timer, look_for_pause, PAUSE_LOOK_MS, PAUSE_LOOK_MS);
+    p->recovering_ms = clock_mono_ms(); /* while it waits, the server is alive but not ready */
+    while (datadir_pause_requested(cfg->data_dir) && !d->stopping)
+        uv_run(&d->loop, UV_RUN_ONCE);
+    p->recovering_ms = 0;
+    int rc = d->stopping ? 0 : membership_open(&d->loop, cfg, &p->membership, &d->err);
     if (rc < 0)
         return failure_set(&d->err, rc, "--kubernetes: %s", d->err.text);
-    while (!membership_knows(p->membership) && !d->stopping)
+    while (!d->stopping && !membership_knows(p->membership))
         uv_run(&d->loop, UV_RUN_ONCE);
     if (d->stopping) {
         log_info("main", "stopped while waiting for the members of the StatefulSet");
         _exit(0); /* there is nothing to close in order yet */
     }
+    datadir_pause_offer(cfg->data_dir);
     return 0;
+}
+
+void kubernetes_end(struct daemon *d)
+{
+    if (d->pause_timer.data)
+        uv_close((uv_handle_t *)&d->pause_timer, NULL);
+}
+
+int kubernetes_restart(struct daemon *d)
+{
+    execvp(d->opt->command_line[0], d->opt->command_line);
+    return failure_set(&d->err, RC_IO, "cannot restart %s after the pause: %s", d->opt->command_line[0],
+                       strerror(errno));
 }

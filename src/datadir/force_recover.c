@@ -10,6 +10,7 @@
 #include "config/defaults.h"
 #include "config/config.h"
 #include "datadir/members_file.h"
+#include "datadir/pause.h"
 #include "storage/inspect.h"
 #include "zab/quorum.h"
 #include "zab/window.h"
@@ -175,7 +176,7 @@ int server_accept_history(const char *path, bool accepted, struct wr *report, st
         rc = l.cfg.members ? storage_myid(&l.storage, &l.sid, err) : 0;
     }
     if (rc == 0)
-        rc = storage_lock(&l.storage, err);
+        rc = datadir_lock_pausing(&l.storage, err);
     if (rc == 0)
         rc = look_at_disk(&l, accepted, err);
     if (rc == 0 && l.last_zxid == 0 && l.cfg.members)

@@ -52,6 +52,30 @@ json_t *founding_config_map(const char *name, const struct founding *f)
     return map;
 }
 
+enum map_owner founding_owner(const json_t *config_map, const char *set_uid)
+{
+    const json_t *owners = json_object_get(json_object_get(config_map, "metadata"), "ownerReferences");
+    enum map_owner found = MAP_OWNER_NONE;
+
+    for (size_t i = 0; i < json_array_size(owners); i++) {
+        const char *kind = json_string_value(json_object_get(json_array_get(owners, i), "kind"));
+        const char *uid = json_string_value(json_object_get(json_array_get(owners, i), "uid"));
+        if (!kind || !uid || strcmp(kind, "StatefulSet") != 0)
+            continue;
+        if (strcmp(uid, set_uid) == 0)
+            return MAP_OWNER_THIS;
+        found = MAP_OWNER_DELETED;
+    }
+    return found;
+}
+
+void founding_set_owner(json_t *config_map, const char *set_name, const char *set_uid)
+{
+    json_object_set_new(json_object_get(config_map, "metadata"), "ownerReferences",
+                        json_pack("[{s:s, s:s, s:s, s:s}]", "apiVersion", "apps/v1", "kind", "StatefulSet", "name",
+                                  set_name, "uid", set_uid));
+}
+
 bool founding_allows(const struct founding *f, int64_t ordinal)
 {
     return !f->over && ordinals_have(f->founders, ordinal);

@@ -6,6 +6,8 @@
  * serves, its leader writes that the founding is over. From then on, a server without data has lost
  * it, or is new: it joins and never votes before.
  *
+ * The StatefulSet owns the ConfigMap, so that a new installation under the same name starts without it.
+ *
  * Threading  None: plain functions. */
 #ifndef STATEFULSET_FOUNDING_H
 #define STATEFULSET_FOUNDING_H
@@ -23,6 +25,15 @@ struct founding {
 int founding_read(const json_t *config_map, struct founding *ret, struct failure *err);
 /* Returns a reference to a whole ConfigMap. */
 json_t *founding_config_map(const char *name, const struct founding *f);
+
+enum map_owner {
+    MAP_OWNER_NONE, /* written by an earlier release, or orphaned: it applies */
+    MAP_OWNER_THIS,
+    MAP_OWNER_DELETED, /* an earlier StatefulSet; the garbage collector has not removed the ConfigMap yet */
+};
+enum map_owner founding_owner(const json_t *config_map, const char *set_uid);
+/* Adds the owner to a ConfigMap that is to be written. */
+void founding_set_owner(json_t *config_map, const char *set_name, const char *set_uid);
 
 /* May a server without data vote? */
 bool founding_allows(const struct founding *f, int64_t ordinal);

@@ -7,6 +7,7 @@
 #include "statefulset/membership.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -40,6 +41,7 @@ struct membership {
     bool asking;                                      /* a round of questions is under way */
     int64_t ask_ms;                                   /* the next one is due */
     struct ordinals wanted;                           /* of this round */
+    char set_uid[64];                                 /* the same; "": unknown */
     struct failure waits;
     void (*may_end)(void *data); /* not NULL: the process is asked to end */
     void *end_data;
@@ -182,11 +184,17 @@ static void on_map_written(void *data, const struct kube_answer *answer)
         m->ask_ms = 0;
 }
 
-static void write_map(struct membership *m, const char *method, const char *path, const struct founding *f)
+/* old: the ConfigMap as it was read, which must not have changed since; NULL: there is none. */
+static void write_map(struct membership *m, const json_t *old, const struct founding *f, bool with_owner)
 {
     json_t *map = founding_config_map(m->map_name, f);
+    json_t *version = json_object_get(json_object_get(old, "metadata"), "resourceVersion");
 
-    kube_call(m->caller, method, path, map, on_map_written, m);
+    if (with_owner && m->set_uid[0])
+        founding_set_owner(map, m->pod.set, m->set_uid);
+    if (version)
+        json_object_set(json_object_get(map, "metadata"), "resourceVersion", version);
+    kube_call(m->caller, old ? "PATCH" : "POST", old ? m->map_path : m->maps_path, map, on_map_written, m);
     json_decref(map);
 }
 
@@ -207,11 +215,16 @@ static void on_map(void *data, const struct kube_answer *answer)
     struct founding f = { .over = m->server != NULL, .founders = m->wanted };
 
     if (answer->status == 404) {
-        write_map(m, "POST", m->maps_path, &f);
+        write_map(m, NULL, &f, true);
         return;
     }
     if (answer->status != 200) {
         round_answered(m, answer);
+        return;
+    }
+    enum map_owner owner = m->set_uid[0] ? founding_owner(answer->object, m->set_uid) : MAP_OWNER_THIS;
+    if (owner == MAP_OWNER_DELETED) {
+        write_map(m, answer->object, &f, true);
         return;
     }
     if (founding_read(answer->object, &f, &err) < 0) {
@@ -220,10 +233,14 @@ static void on_map(void *data, const struct kube_answer *answer)
         begin_without_data(m, &f);
     } else if (!f.over) { /* first this, then other members: a founder that loses its data must not begin anew */
         f.over = true;
-        write_map(m, "PATCH", m->map_path, &f);
+        write_map(m, answer->object, &f, false);
         return;
     } else {
         want_members(m);
+        if (owner == MAP_OWNER_NONE) { /* last, since some clusters refuse it without the right to delete */
+            write_map(m, answer->object, &f, true);
+            return;
+        }
     }
     round_over(m, err.text);
 }
@@ -282,6 +299,8 @@ static void on_statefulset(void *data, const struct kube_answer *answer)
     int status = answer->status;
 
     m->wanted = status == 200 ? statefulset_pods(answer->object) : (struct ordinals){ 0, 0 };
+    const char *uid = json_string_value(json_object_get(json_object_get(answer->object, "metadata"), "uid"));
+    (void)snprintf(m->set_uid, sizeof(m->set_uid), "%s", uid && strlen(uid) < sizeof(m->set_uid) ? uid : "");
     if (m->end_asked)
         m->api_deadline_ms = 0;
     bool waits = m->surplus || m->answered_ms > 0;

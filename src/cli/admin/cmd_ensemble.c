@@ -8,6 +8,7 @@
 #include "base/str.h"
 #include "base/textfile.h"
 #include "datadir/force_recover.h"
+#include "datadir/pause.h"
 #include "server/server.h"
 #include "survey/survey.h"
 #include "zk.h"
@@ -321,6 +322,7 @@ static int ensemble_recover(int argc, char **argv)
     struct failure err = { "" };
     struct wr report = wr_init(0);
     int rc = server_accept_history(argv[0], accept_loss, &report, &err), code = EXIT_OK;
+    bool in_pod = datadir_pause_requested(argv[0]);
 
     fputs(wr_cstr(&report), stdout);
     if (rc < 0)
@@ -331,7 +333,8 @@ static int ensemble_recover(int argc, char **argv)
                      "nothing was changed: compare the other servers' data first, because writes that only they hold "
                      "will be lost permanently. Then add --accept-loss");
     else
-        puts("Start this server. Start the others with empty data directories: they copy its data.");
+        puts(in_pod ? "The server continues from this data, at once if its pod is running. Empty servers copy it."
+                    : "Start this server. Start the others with empty data directories: they copy its data.");
     wr_done(&report);
     return code;
 }
@@ -368,7 +371,9 @@ static const struct command cmd_ensemble_recover = {
             "again with --accept-loss on the server with the most recent data. At its next start, that server "
             "treats its data as complete and the servers in ZOO.CFG as the membership.\n\n"
             "Name a server without ZOO.CFG, as in Kubernetes, by its data directory. It is then the only "
-            "member until the others join.\n\n"
+            "member until the others join. In Kubernetes, run the command in the server's pod: a server that "
+            "is not serving pauses for it, and restarts afterwards.\n\n"
+            "  kubectl exec quoll-2 -- quoll ensemble recover /data\n"
             "  quoll ensemble recover /etc/zookeeper/conf/zoo.cfg\n"
             "  quoll ensemble recover /etc/zookeeper/conf/zoo.cfg --accept-loss",
     .flags = recover_flags,

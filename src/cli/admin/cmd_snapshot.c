@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "backup.h"
+#include "backup_series.h"
 #include "base/str.h"
 #include "cli.h"
 #include "client/stat.h"
@@ -17,12 +18,19 @@
 
 #define LARGEST 10 /* subtrees shown */
 
-static char *output, *server_http, *moment;
+static char *output, *server_http, *moment, *source_log_dir;
+static int64_t backups_kept;
 
 static const char at_help[] = "read a data directory as it was after this transaction (hexadecimal) or at this time "
                               "(2026-12-17T19:22:11Z), as far back as its files reach";
 static const struct flag at_flags[] = {
     { "at", 0, FLAG_TEXT, "ZXID|TIME", at_help, &moment, 0, 0 },
+    { 0 },
+};
+static const struct flag restore_flags[] = {
+    { "at", 0, FLAG_TEXT, "ZXID|TIME", at_help, &moment, 0, 0 },
+    { "log-dir", 0, FLAG_TEXT, "DIR", "dataLogDir of the server whose data directory is restored, if it has one",
+      &source_log_dir, 0, 0 },
     { 0 },
 };
 static const struct flag report_flags[] = {
@@ -35,6 +43,9 @@ static const struct flag save_flags[] = {
       "AdminServer or --http-listen address of the server to back up; the --tls flags apply only with https:// "
       "(default: " HTTP_LISTEN_DEFAULT ")",
       &server_http, 0, 0 },
+    { "keep", 0, FLAG_INT, "N",
+      "after a backup into DIR, remove all but the newest N backups there (default: keep all)", &backups_kept, 1,
+      INT32_MAX },
     { 0 },
 };
 static const struct flag *const save_groups[] = { auth_flags, tls_flags, log_flags, NULL };
@@ -400,7 +411,8 @@ static int restore_check(const struct snapshot_source *s)
                         (uint64_t)s->zxid);
     if (s->no_log)
         return complain(EXIT_FAILED,
-                        "nothing was restored: to restore a backup, name its file instead of its directory");
+                        "nothing was restored: to restore a backup, name its file instead of its directory; for a "
+                        "server with a separate dataLogDir, add --log-dir");
     if (!s->is_dir && s->facts.digest == SNAPSHOT_DIGEST_FUZZY)
         return complain(
             EXIT_FAILED,
@@ -437,7 +449,7 @@ static int snapshot_restore(const char *name, const char *target)
     struct snapshot_source s;
     struct failure err = { "" };
     size_t ephemerals = 0;
-    int code = source_load(name, NULL, moment, &s);
+    int code = source_load(name, source_log_dir, moment, &s);
 
     if (code != EXIT_OK)
         return code;
@@ -472,6 +484,8 @@ static int snapshot_check_flags(bool has_past)
 
     if (server_http)
         return complain(-1, "--http applies only to 'quoll snapshot save'");
+    if (backups_kept)
+        return complain(-1, "--keep applies only to 'quoll snapshot save'");
     if (moment && !has_past)
         return complain(-1, "--at applies only to a data directory, and not to 'quoll snapshot verify'");
     return output_format(output, formats);
@@ -480,6 +494,9 @@ static int snapshot_check_flags(bool has_past)
 /* The same for the arguments FILE|DIR [LOGDIR]. */
 static int snapshot_check_source(int argc, char **argv, bool has_past)
 {
+    if (source_log_dir)
+        return complain(
+            -1, "--log-dir applies only to 'quoll snapshot restore': give the dataLogDir as the second argument");
     if (argc > 1 && !is_directory(argv[1]))
         return complain(-1, "not a directory: %s; the second argument is the server's dataLogDir", argv[1]);
     return snapshot_check_flags(has_past);
@@ -489,12 +506,46 @@ static int snapshot_save_run(int argc, char **argv)
 {
     if (moment)
         print_warning("ignoring --at: a backup holds the server's current state");
-    return backup_save(server_http ? server_http : HTTP_LISTEN_DEFAULT, argv[0]);
+    const char *address = server_http ? server_http : HTTP_LISTEN_DEFAULT;
+    if (strcmp(argv[0], "-") != 0 && is_directory(argv[0])) {
+        char *dir = data_dir_of(argv[0]);
+        int code = backup_series_save(address, dir, backups_kept);
+        free(dir);
+        return code;
+    }
+    if (backups_kept)
+        return complain(EXIT_USAGE, "--keep needs a directory: create %s, or name an existing one", argv[0]);
+    return backup_save(address, argv[0]);
+}
+
+static bool holds_server_data(const char *dir)
+{
+    char *inner = x_asprintf("%s/version-2", dir);
+    bool found = is_directory(inner);
+
+    free(inner);
+    return found;
 }
 
 static int snapshot_restore_run(int argc, char **argv)
 {
-    return snapshot_check_flags(is_directory(argv[0])) < 0 ? EXIT_USAGE : snapshot_restore(argv[0], argv[1]);
+    char *newest = holds_server_data(argv[0]) ? NULL : backup_series_newest(argv[0]);
+    const char *source = newest ? newest : argv[0];
+    int code = EXIT_OK;
+
+    if (snapshot_check_flags(is_directory(source)) < 0)
+        code = EXIT_USAGE;
+    else if (source_log_dir && !(is_directory(source) && is_directory(source_log_dir)))
+        code = complain(EXIT_USAGE,
+                        "invalid --log-dir '%s': SOURCE must be a server's dataDir, and --log-dir its "
+                        "dataLogDir",
+                        source_log_dir);
+    if (code == EXIT_OK && newest)
+        printf("Restoring the newest backup, %s.\n", newest);
+    if (code == EXIT_OK)
+        code = snapshot_restore(source, argv[1]);
+    free(newest);
+    return code;
 }
 
 static int snapshot_info_run(int argc, char **argv)
@@ -537,13 +588,14 @@ static int snapshot_export_run(int argc, char **argv)
 
 static const struct command cmd_snapshot_save = {
     .name = "snapshot save",
-    .args = "FILE",
+    .args = "FILE|DIR",
     .summary = "back up a running server",
-    .text =
-        "Writes the state of a running server at one zxid to FILE, while clients keep writing. The backup "
-        "is verified before it replaces FILE. FILE may also be a pipe, or - for standard output. Exit "
-        "status 0 means that a complete backup was written. The caller needs all permissions on / and READ on every znode, or must be the superuser.\n\n"
-        "  QUOLL_AUTH=digest:super:secret quoll snapshot save /backup/zk-monday --http https://zk1:8080",
+    .text = "Writes the state of a running server at one zxid to FILE, while clients keep writing. The backup "
+            "is verified before it replaces FILE. FILE may also be a pipe, or - for standard output. In a "
+            "directory DIR, the file is named after the current time. Exit status 0 means that a complete backup was "
+            "written. The caller needs all permissions on / and READ on every znode, or must be the superuser.\n\n"
+            "  quoll snapshot save /backup --keep 168\n"
+            "  QUOLL_AUTH=digest:super:secret quoll snapshot save /backup/zk-monday --http https://zk1:8080",
     .flags = save_flags,
     .groups = save_groups,
     .min_args = 1,
@@ -555,12 +607,13 @@ static const struct command cmd_snapshot_restore = {
     .name = "snapshot restore",
     .args = "SOURCE DIR",
     .summary = "restore a backup into an empty data directory",
-    .text = "Restores SOURCE into DIR, the empty data directory of a stopped server: a standalone server, or "
-            "one member of an ensemble. SOURCE is a backup file or another data directory. All sessions expire "
-            "and their ephemeral znodes are deleted. Clients reconnect by themselves.\n\n"
-            "  quoll snapshot restore /backup/zk-monday /var/lib/zookeeper\n"
-            "  quoll snapshot restore /var/lib/zookeeper/old /var/lib/zookeeper --at 2026-12-17T19:22:10Z",
-    .flags = at_flags,
+    .text =
+        "Restores SOURCE into DIR, the empty data directory of a stopped server: a standalone server, or "
+        "one member of an ensemble. SOURCE is a backup file, a directory of backups whose newest is used, "
+        "or a data directory of Quoll or Apache ZooKeeper. All sessions expire and their ephemeral znodes are deleted. Clients reconnect by themselves.\n\n"
+        "  quoll snapshot restore /backup/zk-monday /var/lib/zookeeper\n"
+        "  quoll snapshot restore /var/lib/zookeeper/old /var/lib/zookeeper --at 2026-12-17T19:22:10Z",
+    .flags = restore_flags,
     .groups = groups,
     .min_args = 2,
     .max_args = 2,

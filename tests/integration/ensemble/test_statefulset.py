@@ -21,23 +21,30 @@ class ClusterApi(ApiServer):
 
     def __init__(self):
         super().__init__()
-        self.replicas, self.maps, self.away = 1, {}, False
+        self.replicas, self.maps, self.away, self.uid = 1, {}, False, "first"
         self.before = self.serve
 
     def serve(self, r):
         if self.away:
             r.answer({"message": "etcdserver: leader changed"}, 503)
         elif r.resource == "quoll":
-            r.answer({"spec": {"replicas": self.replicas}})
+            r.answer({"metadata": {"uid": self.uid}, "spec": {"replicas": self.replicas}})
         elif r.method == "GET":
             r.answer(self.maps.get("map", {}), 200 if self.maps else 404)
         elif r.method == "POST":
             made = json.loads(r.body)
             r.answer(made, 201 if self.maps.setdefault("map", made) is made else 409)
         else:
-            self.maps["map"] = json.loads(r.body)
-            r.answer(self.maps["map"])
+            self.patch(r, self.maps["map"], json.loads(r.body))
         return True
+
+    def patch(self, r, old, new):
+        version = old["metadata"].get("resourceVersion", "0")
+        if new["metadata"].get("resourceVersion", version) != version:
+            return r.answer({"message": "the object has been modified"}, 409)
+        new["metadata"] = {**old["metadata"], **new["metadata"], "resourceVersion": str(int(version) + 1)}
+        self.maps["map"] = new
+        return r.answer(new)
 
 
 class Pod(ZkServer):
@@ -192,8 +199,56 @@ def test_volume_of_apache_without_its_log(cluster):
 
     pod.kill9()
     shutil.rmtree(data)
+    assert "--log-dir" in quoll(cluster.program.parent, "snapshot", "restore", aside, data, check=False).stderr
+    quoll(cluster.program.parent, "snapshot", "restore", aside, data, "--log-dir", logs)
+    cluster.api.maps.clear()
+    cluster.start(1)
+    assert_kept(pod)
+
+    pod.kill9()
+    shutil.rmtree(data)
     aside.rename(data)
     cluster.api.maps.clear()
     pod.args = ["--set", f"dataLogDir={logs}"]
     cluster.start(1)
     assert_kept(pod)
+
+
+def owners(cluster):
+    return [owner["uid"] for owner in cluster.api.maps["map"]["metadata"].get("ownerReferences", [])]
+
+
+def test_new_statefulset_on_new_volumes_bootstraps_despite_the_old_config_map(cluster):
+    cluster.start(1)
+    assert owners(cluster) == ["first"]
+    del cluster.api.maps["map"]["metadata"]["ownerReferences"]  # as an earlier release wrote it
+    eventually(lambda: owners(cluster) == ["first"], what="the adoption")
+    cluster.pods[0].kill9()
+    shutil.rmtree(cluster.pods[0].datadir / "data")
+    cluster.api.uid = "second"
+    cluster.start(3)
+    assert owners(cluster) == ["second"] and cluster.api.maps["map"]["data"]["founders"] == "1-3"
+
+
+def test_lost_quorum_is_recovered_beside_the_running_server(cluster):
+    cluster.start(3)
+    *lost, survivor = cluster.pods
+    recover = cluster.program.parent, "ensemble", "recover", survivor.datadir / "data"
+    write(survivor, "/kept")
+    refused = quoll(*recover, "--accept-loss", check=False, timeout=60)
+    assert refused.returncode != 0 and "needs no recovery" in refused.stderr
+    assert "pausing" not in survivor.log_tail()
+
+    for pod in lost:
+        pod.kill9()
+        shutil.rmtree(pod.datadir / "data")
+    eventually(lambda: "not currently serving" in survivor.four_letter("srvr"), what="the loss of the quorum")
+    for pod in lost:
+        pod.start(wait=False)
+    report = quoll(*recover, check=False, timeout=60)
+    assert "last served by the voters 1, 2, 3" in report.stdout and "nothing was changed" in report.stderr
+    eventually(lambda: "not currently serving" in survivor.four_letter("srvr"), what="the restart")
+    assert "at once if its pod is running" in quoll(*recover, "--accept-loss", timeout=60).stdout
+    for pod in cluster.pods:
+        pod.wait_ready()
+        assert_kept(pod)

@@ -8,7 +8,8 @@
 /* After a quorum has lost its data: one line into report about what a server has. path: its zoo.cfg,
  * or its data directory. accepted: its next start takes that for the whole history, and the file's
  * list for the members; by its data directory, it is the only member until others join. Its zxids go
- * on above all that clients can have seen. RC_BUSY: the server runs. RC_NOTFOUND: a member that has nothing. */
+ * on above all that clients can have seen. RC_BUSY: the server runs, and does not pause
+ * (pause.h). RC_NOTFOUND: a member that has nothing. */
 int server_accept_history(const char *path, bool accepted, struct wr *report, struct failure *err);
 
 #endif
