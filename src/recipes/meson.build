@@ -1,4 +1,5 @@
 # Locks, groups and configurations: what ZooKeeper's users write again and again.
-sources = files('config_reader.c', 'contender.c', 'followed.c', 'lock.c', 'member.c', 'release.c', 'release_run.c', 'subtrees.c', 'values.c')
-uses = [base_dep, jute_dep, public_dep, client_dep, jansson_dep]
+sources = files('config_reader.c', 'contender.c', 'followed.c', 'history.c', 'lock.c', 'lock_queue.c', 'member.c',
+                'release.c', 'release_run.c', 'subtrees.c', 'values.c')
+uses = [base_dep, jute_dep, public_dep, client_dep, znodes_dep, jansson_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

@@ -95,7 +95,24 @@ static void load_note_gap(json_t *gaps, const char *reason, const char *server)
     json_object_set_new(gaps, reason, json_sprintf("%s%s%s", others ? others : "", others ? ", " : "", server));
 }
 
-void load_add_to_report(json_t *report, const struct status_rows *rows)
+/* doc: the server's load report, if it has one. */
+static void load_add_details(json_t *server, const struct status_row *row, const json_t *doc)
+{
+    const struct survey_target *t = row->target;
+    const char *gap = NULL;
+
+    if (doc && !json_object_get(doc, "paths"))
+        gap = "denied";
+    else if (!doc && t && t->load)
+        gap = t->load->err == QUOLL_NO_NODE ? "unsupported" : "unreadable";
+    json_object_set_new(server, "roundTripMs", t && t->round_trip_ms >= 0 ? json_real(t->round_trip_ms) : json_null());
+    json_object_set_new(server, "details",
+                        json_pack("{s:b, s:b, s:s*, s:o*}", "member", row->member != NULL, "voter",
+                                  row->member && row->member->role != MEMBER_OBSERVER, "gap", gap, "sessions",
+                                  t && t->cons ? cons_sessions(t->cons) : NULL));
+}
+
+void load_add_to_report(json_t *report, const struct status_rows *rows, bool details)
 {
     json_t *by_path = json_object(), *gaps = json_object(), *paths = json_array(), *clients = json_array(), *value;
     const char *key;
@@ -112,6 +129,8 @@ void load_add_to_report(json_t *report, const struct status_rows *rows)
             load_add_rates(total, json_object_get(doc, "total"));
         json_object_set_new(server, "packets", t ? load_packet_rate(t) : json_null());
         json_object_set_new(server, "load", total);
+        if (details)
+            load_add_details(server, &rows->items[i], doc);
         load_merge_paths(by_path, json_object_get(doc, "paths"));
         load_append_clients(clients, json_object_get(doc, "clients"), json_object_get(server, "id"));
         json_decref(doc);

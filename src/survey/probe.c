@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 
-enum { RESPONSE_MAX = 4096 };
+enum { SRVR_BYTES_MAX = 4096 };
 
 struct exchange {
     int fd;
@@ -62,17 +62,17 @@ static ssize_t probe_transfer(const struct exchange *x, bool sending, uint8_t *p
 }
 
 /* Reads until the server closes the connection. A failure after some text leaves that text to be parsed. */
-static int probe_converse(const struct exchange *x, char response[RESPONSE_MAX])
+static int probe_converse(const struct exchange *x, const char *letters, char *response, size_t size)
 {
-    uint8_t word[] = { 's', 'r', 'v', 'r' };
+    uint8_t word[] = { (uint8_t)letters[0], (uint8_t)letters[1], (uint8_t)letters[2], (uint8_t)letters[3] };
     size_t got = 0;
     ssize_t r;
 
     while ((r = probe_transfer(x, true, word, sizeof(word))) == RC_BUSY)
         if (probe_wait(x, x->tls && tls_send_waits_for_input(x->tls) ? POLLIN : POLLOUT) < 0)
             return RC_IO;
-    while (r > 0 && got < RESPONSE_MAX - 1) {
-        while ((r = probe_transfer(x, false, (uint8_t *)response + got, RESPONSE_MAX - 1 - got)) == RC_BUSY)
+    while (r > 0 && got < size - 1) {
+        while ((r = probe_transfer(x, false, (uint8_t *)response + got, size - 1 - got)) == RC_BUSY)
             if (probe_wait(x, POLLIN) < 0)
                 break;
         got += r > 0 ? (size_t)r : 0;
@@ -80,22 +80,44 @@ static int probe_converse(const struct exchange *x, char response[RESPONSE_MAX])
     return got > 0 || r == 0 ? 0 : RC_IO;
 }
 
+/* response: `size` zeroed bytes. */
+static int probe_exchange(const struct probe *p, const struct sockaddr_storage *sa, struct exchange *x,
+                          const char *word, char *response, size_t size)
+{
+    const char *host = p->name.host;
+    int rc = probe_connect(x, sa);
+
+    if (rc == 0 && p->tls)
+        x->tls = tls_connect(p->tls, x->fd, &host, 1, host);
+    if (rc == 0)
+        rc = probe_converse(x, word, response, size);
+    tls_free(x->tls);
+    if (x->fd >= 0)
+        close(x->fd);
+    return rc;
+}
+
+char *probe_word(const struct probe *p, const char *word, size_t max)
+{
+    struct exchange x = { .until_ms = clock_mono_ms() + p->timeout_ms };
+    struct sockaddr_storage sa;
+    socklen_t len;
+    char *response = x_calloc(1, max + 1);
+
+    if (addr_parse(p->address, &sa, &len) == 0 && probe_exchange(p, &sa, &x, word, response, max + 1) == 0)
+        return response;
+    free(response);
+    return NULL;
+}
+
 static void probe_address(const struct probe *p, const struct sockaddr_storage *sa, int64_t until_ms,
                           struct probe_result *ret)
 {
     struct exchange x = { .until_ms = until_ms, .err = &ret->problem };
-    const char *host = p->name.host;
-    char response[RESPONSE_MAX] = "";
+    char response[SRVR_BYTES_MAX] = "";
 
     addr_format((const struct sockaddr *)sa, ret->address);
-    int rc = probe_connect(&x, sa);
-    if (rc == 0 && p->tls)
-        x.tls = tls_connect(p->tls, x.fd, &host, 1, host);
-    if (rc == 0)
-        rc = probe_converse(&x, response);
-    tls_free(x.tls);
-    if (x.fd >= 0)
-        close(x.fd);
+    int rc = probe_exchange(p, sa, &x, "srvr", response, sizeof(response));
     ret->srvr = rc < 0 ? srvr_without_response(ROLE_UNREACHABLE) : srvr_parse(response);
     if (ret->srvr.role == ROLE_UNKNOWN)
         failure_set(&ret->problem, 0, "%s: check that this is a client port, and whether it uses TLS (--tls-ca)",

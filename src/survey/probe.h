@@ -1,4 +1,4 @@
-/* probe.h - sends `srvr` to one server and waits for the response. Any thread. */
+/* probe.h - sends a four-letter word to one server and waits for the response. Any thread. */
 #ifndef SURVEY_PROBE_H
 #define SURVEY_PROBE_H
 
@@ -20,5 +20,7 @@ struct probe_result {
 };
 /* Of a name with several addresses, the first that accepts clients is reported. */
 void probe_server(const struct probe *p, struct probe_result *ret);
+/* Sends any word to p->address. Returns the first `max` bytes of the response as owned text, or NULL. */
+char *probe_word(const struct probe *p, const char *word, size_t max);
 
 #endif

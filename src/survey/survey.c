@@ -213,7 +213,7 @@ static json_t *survey_run(struct surveyor *s, bool with_load)
     survey_each(s, target_measure);
     json_t *report = status_report(s, &rows);
     if (with_load)
-        load_add_to_report(report, &rows);
+        load_add_to_report(report, &rows, s->wants_details);
     VEC_DONE(&rows);
     return report;
 }
@@ -221,6 +221,16 @@ static json_t *survey_run(struct surveyor *s, bool with_load)
 json_t *survey_status(struct surveyor *s)
 {
     return survey_run(s, false);
+}
+
+json_t *survey_sample(struct surveyor *s, bool sessions)
+{
+    s->wants_details = true;
+    s->wants_sessions = sessions;
+    json_t *report = survey_run(s, true);
+    s->wants_details = s->wants_sessions = false;
+    json_object_set_new(report, "membership", json_boolean(s->members != NULL));
+    return report;
 }
 
 json_t *survey_top(struct surveyor *s)

@@ -30,6 +30,8 @@ struct survey_target {
     struct failure client_log;
     struct quoll_result *membership; /* read for this report; NULL: not read */
     struct quoll_result *load;       /* the same */
+    double round_trip_ms;            /* of one read for this report; negative: not measured */
+    char *cons;                      /* the response to `cons` for this report; NULL: none */
 };
 
 struct surveyor {
@@ -41,7 +43,7 @@ struct surveyor {
     struct quorum_config *members;              /* the last known; NULL: none */
     struct failure members_problem;
     int64_t members_due_ms; /* when to read them again */
-    bool wants_members, wants_load;
+    bool wants_members, wants_load, wants_details, wants_sessions;
     bool probes_again; /* new sessions are transactions, so the zxids of the visits cannot be compared */
 };
 
@@ -65,7 +67,9 @@ struct status_rows VEC(struct status_row);
 /* status.c. The rows correspond to the report's "servers", and are the caller's: VEC_DONE. */
 json_t *status_report(const struct surveyor *s, struct status_rows *ret);
 void status_note(json_t *report, const char *fmt, ...) PRINTF_LIKE(2, 3);
-/* load.c: adds the rates, paths and clients to a report. */
-void load_add_to_report(json_t *report, const struct status_rows *rows);
+/* load.c: adds the rates, paths and clients to a report. details: as survey_sample has them. */
+void load_add_to_report(json_t *report, const struct status_rows *rows, bool details);
+/* cons.c: the sessions in a response to `cons`; null if the server has refused the word. */
+json_t *cons_sessions(const char *text);
 
 #endif

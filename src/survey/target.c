@@ -1,8 +1,9 @@
 /* target.c - the exchanges with one server: srvr, and a session that is tied to that server. */
+#include "base/clock.h"
 #include "jute/top_path.h"
 #include "survey_internal.h"
 
-enum { RESPONSE_BYTES_MAX = 4 << 20 };
+enum { RESPONSE_BYTES_MAX = 4 << 20, CONS_BYTES_MAX = 4 << 20 };
 
 struct survey_target *target_new(const struct surveyor *s, const char *host, int port)
 {
@@ -31,6 +32,7 @@ void target_release(struct survey_target *t)
     pthread_mutex_destroy(&t->mutex);
     quoll_result_free(t->membership);
     quoll_result_free(t->load);
+    free(t->cons);
     free(t->name.host);
     free(t->text);
     free(t);
@@ -117,12 +119,28 @@ void target_visit(struct survey_target *t)
         t->membership = target_read(t, "/zookeeper/config");
 }
 
+/* Negative: the server has not responded. */
+static double target_time_read(const struct survey_target *t)
+{
+    int64_t start_us = clock_mono_us();
+    int err = quoll_exists_sync(t->client, "/", NULL);
+
+    return err == 0 || err == QUOLL_NO_NODE || err == QUOLL_NO_AUTH ? (double)(clock_mono_us() - start_us) / 1000 : -1;
+}
+
 void target_measure(struct survey_target *t)
 {
+    const struct surveyor *s = t->survey;
+
+    free(t->cons);
+    t->cons = NULL;
     quoll_result_free(t->load);
     t->load = NULL;
     if (t->survey->probes_again && target_serves(t))
         target_probe(t);
     if (t->survey->wants_load && t->client)
         t->load = target_read(t, ZK_TOP_PATH);
+    t->round_trip_ms = s->wants_details && t->client ? target_time_read(t) : -1;
+    if (s->wants_sessions && target_serves(t))
+        t->cons = probe_word(&(struct probe){ t->name, t->last.address, s->tls, s->timeout_ms }, "cons", CONS_BYTES_MAX);
 }

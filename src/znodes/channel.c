@@ -42,6 +42,10 @@ void channel_on_reply(quoll_client *c, const struct quoll_result *res, void *rep
     if (res->acl_count)
         r->acls = client_copy_acls(&r->arena, res->acls, res->acl_count);
     r->acl_count = res->acl_count;
+    if (res->child_count)
+        r->children = arena_calloc(&r->arena, res->child_count, sizeof(*r->children));
+    for (; r->child_count < res->child_count; r->child_count++)
+        r->children[r->child_count] = arena_strdup(&r->arena, buf_str(res->children[r->child_count]));
 }
 
 void channel_sent(struct channel_reply *r, int rc)
@@ -93,4 +97,43 @@ int channel_stat(struct channel *ch, const char *path, struct quoll_stat *ret)
 int channel_sync(struct channel *ch)
 {
     return channel_read(ch, NULL, NULL);
+}
+
+int channel_get_all(struct channel *ch, const struct strs *paths, channel_znode_fn fn, void *data, size_t *ret_failed)
+{
+    enum { WINDOW = 64 };
+    struct channel_reply *replies[WINDOW];
+    size_t sent = 0, taken = 0;
+    int err = 0;
+
+    while (taken < paths->len && err == 0) {
+        for (; sent < paths->len && sent - taken < WINDOW; sent++) {
+            struct channel_reply *r = replies[sent % WINDOW] = channel_reply_new(ch);
+            channel_sent(r, quoll_get(ch->client, paths->items[sent], NULL, NULL, channel_on_reply, r));
+        }
+        struct channel_reply *next = replies[taken % WINDOW];
+        err = channel_wait(next, 0);
+        if (err == 0)
+            fn(paths->items[taken], next, data);
+        else if (err == QUOLL_NO_NODE)
+            err = 0;
+        else
+            *ret_failed = taken;
+        channel_reply_free(next);
+        taken++;
+    }
+    for (; taken < sent; taken++)
+        channel_reply_free(replies[taken % WINDOW]);
+    return err;
+}
+
+int channel_list(struct channel *ch, const char *path, struct strs *ret)
+{
+    struct channel_reply *r = channel_reply_new(ch);
+    int err = channel_wait(r, quoll_get_children(ch->client, path, NULL, NULL, channel_on_reply, r));
+
+    for (size_t i = 0; i < r->child_count; i++)
+        VEC_PUSH(ret, x_asprintf("%s/%s", path[1] ? path : "", r->children[i]));
+    channel_reply_free(r);
+    return err == QUOLL_NO_NODE ? 0 : err;
 }

@@ -219,7 +219,7 @@ static int config_log_run(int argc, char **argv)
 {
     struct textgrid g = { 0 };
     struct release_state now = { 0 };
-    struct config_notes notes = { 0 };
+    struct history_notes notes = { 0 };
     struct arena memory = arena_init();
     struct wr text = wr_init(0);
     struct zk z;

@@ -5,42 +5,29 @@
 #include "base/textgrid.h"
 #include "config_parts.h"
 #include "config_zk.h"
-#include "recipes/config_reader.h"
+#include "zk_channel.h"
 
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
 
-static void add_reader(const char *path, const struct zk_result *a, void *rows)
+static int add_readers(struct zk *z, const char *root, struct textgrid *rows)
 {
-    if (!a->stat.ephemeral_owner)
-        return; /* the directory of another configuration */
     struct arena memory = arena_init();
-    struct buf data = buf_of(a->data, a->data_len);
-    struct release_note note = { 0 };
-    char number[24] = "", since[21];
-    int64_t release;
+    struct channel ch = zk_channel(z);
+    struct history h = { .channel = &ch, .root = root, .memory = &memory };
+    struct history_readers readers = { 0 };
+    int err = history_read_readers(&h, &readers);
+    int code = zk_complain(z, err, h.failed_path);
 
-    if (release_read_head(data, &release) == 0) /* else there was none yet */
-        snprintf(number, sizeof(number), "%lld", (long long)release);
-    if (release_read_note(data, &memory, &note) == 0) {
-        clock_rfc3339(a->stat.mtime, since);
-        textgrid_row(rows, (const char *[]){ number, since, note.by, NULL });
+    for (size_t i = 0; i < readers.len; i++) {
+        char number[24] = "", since[21];
+
+        if (readers.items[i].release >= 0)
+            snprintf(number, sizeof(number), "%lld", (long long)readers.items[i].release);
+        clock_rfc3339(readers.items[i].since_ms, since);
+        textgrid_row(rows, (const char *[]){ number, since, readers.items[i].program, NULL });
     }
+    VEC_DONE(&readers);
     arena_done(&memory);
-}
-
-static int add_readers(struct zk *z, const char *directory, struct textgrid *rows)
-{
-    struct zk_result list = { 0 };
-    struct strs paths = { 0 };
-    int err = zk_wait(z, quoll_get_children(z->client, directory, NULL, NULL, zk_answer, &list), &list);
-    int code = err == QUOLL_NO_NODE ? EXIT_OK : zk_complain(z, err, directory);
-
-    for (size_t i = 0; i < list.children.len; i++)
-        VEC_PUSH(&paths, x_asprintf("%s/%s", directory, list.children.items[i]));
-    if (code == EXIT_OK)
-        code = config_get_all(z, &paths, add_reader, rows);
-    strs_done(&paths);
-    zk_result_done(&list);
     return code;
 }
 
@@ -54,15 +41,13 @@ static int config_status_run(int argc, char **argv)
     int code = config_check_root(argv[0]);
     if (code != EXIT_OK || (code = zk_open(&z)) != EXIT_OK)
         return code;
-    char *directory = config_readers_path(argv[0]);
     textgrid_row(&rows, (const char *[]){ "RELEASE", "SINCE", "PROGRAM", NULL });
-    code = add_readers(&z, directory, &rows);
+    code = add_readers(&z, argv[0], &rows);
     zk_close(&z);
     textgrid_write(&rows, &text);
     if (code == EXIT_OK)
         fwrite(text.p, 1, text.n, stdout);
     wr_done(&text);
-    free(directory);
     return code;
 }
 

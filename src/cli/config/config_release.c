@@ -31,7 +31,7 @@ static char *user_at_host(void)
 /* Says who has changed the key after release `since`, if that was done by a release. */
 static int complain_changed(struct zk *z, const char *root, const char *key, int64_t since, int64_t last)
 {
-    struct config_notes notes = { 0 };
+    struct history_notes notes = { 0 };
     struct arena memory = arena_init();
     const struct release_note *its = NULL;
     int code = config_read_notes(z, root, MAX(since + 1, last - RELEASES_KEPT), last, &memory, &notes);

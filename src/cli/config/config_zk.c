@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "base/textfile.h"
 #include "recipes/subtrees.h"
+#include "zk_channel.h"
 
 int config_check_root(const char *root)
 {
@@ -186,57 +187,14 @@ void config_overlay_root(struct values *l, const struct values *all, const char 
     values_done(&layer);
 }
 
-int config_get_all(struct zk *z, const struct strs *paths,
-                   void (*fn)(const char *path, const struct zk_result *znode, void *data), void *data)
-{
-    struct zk_result *answers = x_calloc(paths->len + 1, sizeof(*answers));
-    int code = EXIT_OK;
-
-    for (size_t i = 0; i < paths->len; i++) {
-        answers[i].err = quoll_get(z->client, paths->items[i], NULL, NULL, zk_answer, &answers[i]);
-        answers[i].done = answers[i].err != 0;
-    }
-    for (size_t i = 0; i < paths->len && code == EXIT_OK; i++) {
-        int err = zk_wait(z, 0, &answers[i]);
-        if (err == 0)
-            fn(paths->items[i], &answers[i], data);
-        else if (err != QUOLL_NO_NODE)
-            code = zk_complain(z, err, paths->items[i]);
-    }
-    if (code != EXIT_OK)
-        zk_end_client(z); /* answers are still under way to what is freed here */
-    for (size_t i = 0; i < paths->len; i++)
-        zk_result_done(&answers[i]);
-    free(answers);
-    return code;
-}
-
-struct reading_notes {
-    struct arena *memory;
-    struct config_notes *notes;
-};
-
-static void add_note_of(const char *path, const struct zk_result *znode, void *data)
-{
-    const struct reading_notes *r = data;
-    struct release_note note;
-
-    if (release_read_note(buf_of(znode->data, znode->data_len), r->memory, &note) < 0)
-        return;
-    note.number = strtoll(strrchr(path, '/') + 1, NULL, 10);
-    VEC_PUSH(r->notes, note);
-}
-
 int config_read_notes(struct zk *z, const char *root, int64_t from, int64_t to, struct arena *memory,
-                      struct config_notes *ret)
+                      struct history_notes *ret)
 {
-    struct strs paths = { 0 };
+    struct channel ch = zk_channel(z);
+    struct history h = { .channel = &ch, .root = root, .memory = memory };
+    int err = history_read_notes(&h, from, to, ret);
 
-    for (int64_t i = from; i <= to; i++)
-        VEC_PUSH(&paths, release_path(root, i));
-    int code = config_get_all(z, &paths, add_note_of, &(struct reading_notes){ memory, ret });
-    strs_done(&paths);
-    return code;
+    return zk_complain(z, err, h.failed_path);
 }
 
 /* ---- printing ---- */

@@ -3,6 +3,7 @@
 #define CLI_CONFIG_ZK_H
 
 #include "config_format.h"
+#include "recipes/history.h"
 #include "recipes/release_run.h"
 #include "zk.h"
 
@@ -14,13 +15,9 @@ int config_read_trees(struct zk *z, const char *const *roots, size_t count, stru
 int config_read(struct zk *z, const char *root, struct release_state *ret);
 /* "ROOT", or "ROOT@N" for the values after release N. */
 int config_load(struct zk *z, const char *name, struct values *ret);
-/* Asks for all these znodes at once, and hands over those that there are, in this order. */
-int config_get_all(struct zk *z, const struct strs *paths,
-                   void (*fn)(const char *path, const struct zk_result *znode, void *data), void *data);
 /* Notes of the releases from..to that are still there; their strings are in memory. */
-struct config_notes VEC(struct release_note);
 int config_read_notes(struct zk *z, const char *root, int64_t from, int64_t to, struct arena *memory,
-                      struct config_notes *ret);
+                      struct history_notes *ret);
 /* Lays the configuration at root, which `all` holds with whole paths, over l: see values_overlay. */
 void config_overlay_root(struct values *l, const struct values *all, const char *root);
 int config_check_root(const char *root);

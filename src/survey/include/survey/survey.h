@@ -22,6 +22,13 @@ void surveyor_close(struct surveyor *s);
 /* Both return a new report. Sessions stay open for the next call. */
 json_t *survey_status(struct surveyor *s);
 json_t *survey_top(struct surveyor *s); /* the status, and the busiest paths and clients, sorted by "requests" */
+/* survey_top for a program. "membership" tells whether the members are known. Each server also has "roundTripMs", the
+ * time of one read, and "details":
+ *   member, voter  booleans
+ *   gap            why it reports no paths and clients: "unsupported", "denied" or "unreadable"; absent if it does
+ *   sessions       if asked for, and the server responds: [{id, address, timeoutMs, established}] from the word
+ *                  `cons`, or null if that word is not in its whitelist */
+json_t *survey_sample(struct surveyor *s, bool sessions);
 
 /* What the paths and clients of a report can be sorted by; ended by NULL. "requests" is reads plus writes. */
 extern const char *const survey_sort_keys[];

@@ -9,6 +9,7 @@
 #define ZNODES_CHANNEL_H
 
 #include "base/arena.h"
+#include "base/strs.h"
 #include "quoll/quoll.h"
 
 struct channel {
@@ -29,6 +30,8 @@ struct channel_reply {
     struct quoll_stat stat;
     const struct quoll_acl *acls;
     size_t acl_count;
+    const char **children; /* unsorted */
+    size_t child_count;
     struct arena arena;
 };
 
@@ -45,5 +48,12 @@ bool channel_may_retry(int err);
 /* These two retry after a lost connection. ret may be NULL. */
 int channel_stat(struct channel *ch, const char *path, struct quoll_stat *ret);
 int channel_sync(struct channel *ch);
+
+/* Reads these znodes with many requests in flight, and calls fn in order for those that exist. After an error,
+ * *ret_failed is the index of the path. */
+typedef void (*channel_znode_fn)(const char *path, const struct channel_reply *znode, void *data);
+int channel_get_all(struct channel *ch, const struct strs *paths, channel_znode_fn fn, void *data, size_t *ret_failed);
+/* Appends the paths of the znode's children, unsorted. A missing znode has none. */
+int channel_list(struct channel *ch, const char *path, struct strs *ret);
 
 #endif

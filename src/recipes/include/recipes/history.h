@@ -1,0 +1,28 @@
+/* history.h - reads what is recorded about a configuration: its releases (release.h) and its readers
+ * (config_reader.h). The functions wait through a channel and return ZooKeeper codes. */
+#ifndef RECIPES_HISTORY_H
+#define RECIPES_HISTORY_H
+
+#include "recipes/release.h"
+#include "znodes/channel.h"
+
+struct history {
+    struct channel *channel;
+    const char *root;
+    struct arena *memory;    /* receives every string of the results */
+    const char *failed_path; /* set with an error */
+};
+
+struct history_notes VEC(struct release_note);
+/* Appends the notes of the releases from..to that are still kept, oldest first. */
+int history_read_notes(struct history *h, int64_t from, int64_t to, struct history_notes *ret);
+
+struct history_reader {
+    int64_t session, since_ms;
+    int64_t release; /* -1: there was none when it read the values */
+    const char *program;
+};
+struct history_readers VEC(struct history_reader);
+int history_read_readers(struct history *h, struct history_readers *ret);
+
+#endif
