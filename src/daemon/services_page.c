@@ -3,21 +3,7 @@
 #include <string.h>
 
 #include "admin.h"
-#include "discovery/resolve.h"
-
-/* ?output=FORMAT, as --output; JSON if it is not said. */
-static bool choose_format(const struct http_request *req, struct http_response *res, enum list_format *ret)
-{
-    const char *text = req->query(req, "output");
-
-    if (list_format_parse(text ? text : "json", ret) < 0) {
-        admin_refuse(res, 400, "invalid output: expected table, json, plain or env");
-        return false;
-    }
-    if (*ret == LIST_JSON)
-        res->content_type = "application/json";
-    return true;
-}
+#include "discovery/page.h"
 
 static bool asks_for(const struct http_request *req, const char *what)
 {
@@ -26,18 +12,8 @@ static bool asks_for(const struct http_request *req, const char *what)
     return value && strcmp(value, "true") == 0;
 }
 
-static void answer_all(const struct svc_table *t, const struct http_request *req, struct http_response *res)
-{
-    enum list_format format;
-
-    if (!table_synced(t))
-        admin_refuse(res, 503, table_why_incomplete(t));
-    else if (choose_format(req, res, &format))
-        services_format(t, NULL, format, &res->body);
-}
-
-static void answer_one(const struct parts *p, const char *name, const struct http_request *req,
-                       struct http_response *res)
+static void answer_services(const struct parts *p, const char *name, const struct http_request *req,
+                            struct http_response *res)
 {
     const struct resolve_query q = {
         .name = name,
@@ -46,19 +22,14 @@ static void answer_one(const struct parts *p, const char *name, const struct htt
         .endpoints = asks_for(req, "endpoints"),
         .outside = asks_for(req, "outside"),
     };
-    struct resolve_result found;
-    struct failure why = { "" };
+    struct failure why;
     enum list_format format;
+    int status = services_page_write(p->table, &q, req->query(req, "output"), &res->body, &format, &why);
 
-    if (!choose_format(req, res, &format))
-        return;
-    int rc = resolve(p->table, &q, &found, &why);
-    if (rc < 0) {
-        admin_refuse(res, rc == RC_NOTFOUND ? 404 : rc == RC_UNAVAIL ? 503 : 400, why.text);
-        return;
-    }
-    resolve_format(&found, format, &res->body);
-    resolve_done(&found);
+    if (status != 200)
+        admin_refuse(res, status, why.text);
+    else if (format == LIST_JSON)
+        res->content_type = "application/json";
 }
 
 void page_services(void *data, const struct http_request *req, struct http_response *res)
@@ -68,10 +39,8 @@ void page_services(void *data, const struct http_request *req, struct http_respo
 
     if (!p->table)
         admin_refuse(res, 404, "this process does not read the registry: query quoll dns, quoll proxy or quoll up");
-    else if (name[0] == '/' && name[1])
-        answer_one(p, name + 1, req, res);
     else if (!name[0] || name[0] == '/')
-        answer_all(p->table, req, res);
+        answer_services(p, name[0] && name[1] ? name + 1 : NULL, req, res);
     else
         admin_refuse(res, 404, "no such page");
 }

@@ -264,11 +264,18 @@ static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, c
         feed_judge_soon(c);
 }
 
+static void feed_set_refused(struct feed_cluster *c, bool refused)
+{
+    if (c->refused != refused)
+        schedule(c->feed);
+    c->refused = refused;
+}
+
 static void on_synced(quoll_cache *cache, void *data)
 {
     struct feed_cluster *c = data;
 
-    c->refused = false;
+    feed_set_refused(c, false);
     c->due_ms = 0;
     feed_judge_soon(c);
 }
@@ -278,7 +285,7 @@ static void on_stale(quoll_cache *cache, void *data)
     struct feed_cluster *c = data;
     enum quoll_state state = quoll_client_state(c->feed->client);
 
-    c->refused = state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY;
+    feed_set_refused(c, state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY);
     c->now = REGISTRY_INCOMPLETE;
     if (table_stale_ms(c->feed->table) == 0)
         table_set_stale(c->feed->table, clock_mono_ms() - MAX(quoll_cache_stale_ms(cache), 0));
@@ -362,6 +369,16 @@ int table_attach(struct svc_table *t, struct quoll_client *client, const char *r
     *slot = f;
     table_set_scheduler(t, schedule, f);
     return 0;
+}
+
+bool table_is_refused(struct svc_table *t)
+{
+    const struct table_feed *f = *table_feed_slot(t);
+
+    for (size_t i = 0; f && i < f->count; i++)
+        if (!f->clusters[i].refused)
+            return false;
+    return f != NULL;
 }
 
 void table_detach(struct svc_table *t)

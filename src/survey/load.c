@@ -107,9 +107,8 @@ static void load_add_details(json_t *server, const struct status_row *row, const
         gap = t->load->err == QUOLL_NO_NODE ? "unsupported" : "unreadable";
     json_object_set_new(server, "roundTripMs", t && t->round_trip_ms >= 0 ? json_real(t->round_trip_ms) : json_null());
     json_object_set_new(server, "details",
-                        json_pack("{s:b, s:b, s:s*, s:o*}", "member", row->member != NULL, "voter",
-                                  row->member && row->member->role != MEMBER_OBSERVER, "gap", gap, "sessions",
-                                  t && t->cons ? cons_sessions(t->cons) : NULL));
+                        json_pack("{s:b, s:b, s:s*}", "member", row->member != NULL, "voter",
+                                  row->member && row->member->role != MEMBER_OBSERVER, "gap", gap));
 }
 
 void load_add_to_report(json_t *report, const struct status_rows *rows, bool details)

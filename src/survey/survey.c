@@ -1,5 +1,6 @@
 /* survey.c - finds the members of an ensemble, starting from a connect string; see survey/survey.h. */
 #include "base/clock.h"
+#include "base/escape.h"
 #include "client/connstr.h"
 #include "survey_internal.h"
 
@@ -223,14 +224,32 @@ json_t *survey_status(struct surveyor *s)
     return survey_run(s, false);
 }
 
-json_t *survey_sample(struct surveyor *s, bool sessions)
+json_t *survey_sample(struct surveyor *s)
 {
     s->wants_details = true;
-    s->wants_sessions = sessions;
     json_t *report = survey_run(s, true);
-    s->wants_details = s->wants_sessions = false;
+    s->wants_details = false;
     json_object_set_new(report, "membership", json_boolean(s->members != NULL));
     return report;
+}
+
+json_t *survey_sessions(struct surveyor *s)
+{
+    json_t *servers = json_array();
+
+    survey_each(s, target_list_sessions);
+    for (size_t i = 0; i < s->targets.len; i++) {
+        struct survey_target *t = s->targets.items[i];
+        char *address = escape_line_dup(buf_str(t->text));
+
+        if (target_serves(t))
+            json_array_append_new(servers, json_pack("{s:s, s:o*}", "address", address, "sessions",
+                                                     t->cons ? cons_sessions(t->cons) : NULL));
+        free(address);
+        free(t->cons);
+        t->cons = NULL;
+    }
+    return servers;
 }
 
 json_t *survey_top(struct surveyor *s)

@@ -31,7 +31,7 @@ struct survey_target {
     struct quoll_result *membership; /* read for this report; NULL: not read */
     struct quoll_result *load;       /* the same */
     double round_trip_ms;            /* of one read for this report; negative: not measured */
-    char *cons;                      /* the response to `cons` for this report; NULL: none */
+    char *cons;                      /* the response to `cons`, during survey_sessions */
 };
 
 struct surveyor {
@@ -43,7 +43,7 @@ struct surveyor {
     struct quorum_config *members;              /* the last known; NULL: none */
     struct failure members_problem;
     int64_t members_due_ms; /* when to read them again */
-    bool wants_members, wants_load, wants_details, wants_sessions;
+    bool wants_members, wants_load, wants_details;
     bool probes_again; /* new sessions are transactions, so the zxids of the visits cannot be compared */
 };
 
@@ -52,6 +52,7 @@ struct survey_target *target_new(const struct surveyor *s, const char *host, int
 void target_release(struct survey_target *t);
 void target_visit(struct survey_target *t);   /* probes, has a session, and reads the membership */
 void target_measure(struct survey_target *t); /* after all visits: probes again if needed, and reads the load */
+void target_list_sessions(struct survey_target *t); /* sets `cons` */
 void target_end_session(struct survey_target *t);
 static inline bool target_serves(const struct survey_target *t)
 {

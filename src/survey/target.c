@@ -32,7 +32,6 @@ void target_release(struct survey_target *t)
     pthread_mutex_destroy(&t->mutex);
     quoll_result_free(t->membership);
     quoll_result_free(t->load);
-    free(t->cons);
     free(t->name.host);
     free(t->text);
     free(t);
@@ -130,17 +129,19 @@ static double target_time_read(const struct survey_target *t)
 
 void target_measure(struct survey_target *t)
 {
-    const struct surveyor *s = t->survey;
-
-    free(t->cons);
-    t->cons = NULL;
     quoll_result_free(t->load);
     t->load = NULL;
     if (t->survey->probes_again && target_serves(t))
         target_probe(t);
     if (t->survey->wants_load && t->client)
         t->load = target_read(t, ZK_TOP_PATH);
-    t->round_trip_ms = s->wants_details && t->client ? target_time_read(t) : -1;
-    if (s->wants_sessions && target_serves(t))
+    t->round_trip_ms = t->survey->wants_details && t->client ? target_time_read(t) : -1;
+}
+
+void target_list_sessions(struct survey_target *t)
+{
+    const struct surveyor *s = t->survey;
+
+    if (target_serves(t))
         t->cons = probe_word(&(struct probe){ t->name, t->last.address, s->tls, s->timeout_ms }, "cons", CONS_BYTES_MAX);
 }

@@ -132,5 +132,7 @@ void table_check(const struct svc_table *t);
  * "/quoll/registry"; clusters: "default", or several, the nearest first: "east,west". RC_INVAL. */
 int table_attach(struct svc_table *t, struct quoll_client *client, const char *root, const char *clusters);
 void table_detach(struct svc_table *t);
+/* Does an ACL hide the registry of every cluster from the attached client? Listeners are called when that changes. */
+bool table_is_refused(struct svc_table *t);
 
 #endif

@@ -25,10 +25,12 @@ json_t *survey_top(struct surveyor *s); /* the status, and the busiest paths and
 /* survey_top for a program. "membership" tells whether the members are known. Each server also has "roundTripMs", the
  * time of one read, and "details":
  *   member, voter  booleans
- *   gap            why it reports no paths and clients: "unsupported", "denied" or "unreadable"; absent if it does
- *   sessions       if asked for, and the server responds: [{id, address, timeoutMs, established}] from the word
- *                  `cons`, or null if that word is not in its whitelist */
-json_t *survey_sample(struct surveyor *s, bool sessions);
+ *   gap            why it reports no paths and clients: "unsupported", "denied" or "unreadable"; absent if it does */
+json_t *survey_sample(struct surveyor *s);
+/* Sends the word `cons` to the servers that served clients in the last report. Returns [{address, sessions}], where
+ * "sessions" is [{id, address, timeoutMs, established}], null if the word is not in the server's whitelist, and absent
+ * if the server has not responded. */
+json_t *survey_sessions(struct surveyor *s);
 
 /* What the paths and clients of a report can be sorted by; ended by NULL. "requests" is reads plus writes. */
 extern const char *const survey_sort_keys[];
