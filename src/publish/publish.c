@@ -822,6 +822,8 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
     int rc = format_parse(opt->format ? opt->format : "curator", &format, &tree, err);
     if (rc < 0)
         return rc;
+    if (format == FORMAT_DUBBO)
+        return failure_set(err, RC_INVAL, "invalid --from dubbo: use curator for Dubbo's instances");
     if (strchr(tree, '{'))
         return failure_set(err, RC_INVAL,
                            "invalid --from path %s: only quoll sync accepts a name template; give the parent znode",

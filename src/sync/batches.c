@@ -443,6 +443,7 @@ void sync_step(struct sync *s)
 {
     int64_t now = clock_mono_ms();
 
+    dubbo_sync_wake(s->dubbo);
     if (s->manifests && writer_owner(s->writer))
         writer_look(s->writer); /* they may have become the same: see sync_same_cluster */
     if (s->closing || s->in_flight || !s->fresh || !writer_active(s->writer) || writer_is_recording(s->writer))

@@ -18,9 +18,7 @@ static void copy_instance(void *data, const char *name, char *json)
     free(path);
 }
 
-/* The Service as every reader of the registry will see it. *ret_entry is borrowed from the table. */
-static struct svc_table *table_with(const struct path_state *service, bool endpoints,
-                                    const struct svc_entry **ret_entry)
+struct svc_table *copies_table(const struct path_state *service, bool endpoints, const struct svc_entry **ret_entry)
 {
     struct svc_table *t = table_new();
     const char *slash = strchr(service->path, '/');
@@ -46,7 +44,7 @@ static void copy_owner(struct desired *d, const struct copy_rules *r, const char
     desired_copy(d, path, owner ? x_strdup(r->mark) : NULL, now_ms);
     if (owner) {
         const struct svc_entry *e;
-        struct svc_table *t = table_with(owner, true, &e);
+        struct svc_table *t = copies_table(owner, true, &e);
         format_instances(r->format, r->mark, strchr(path, '/') + 1, e, copy_instance, &c);
         table_free(t);
     }
@@ -73,7 +71,7 @@ static bool wants_name(const struct path_state *service)
 
     if (!service || !service->data)
         return service && service->hold;
-    struct svc_table *t = table_with(service, false, &e);
+    struct svc_table *t = copies_table(service, false, &e);
     bool wants = format_has_service(e->svc);
     table_free(t);
     return wants;

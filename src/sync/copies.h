@@ -29,4 +29,7 @@ void copies_update(struct desired *d, const struct copy_rules *r, const struct s
 /* Where the Service is in that format: ".curator/web.shop", owned. */
 char *copies_path(const struct copy_rules *r, const char *service);
 
+/* The Service as every reader of the registry will see it. *ret_entry is borrowed from the table, which is owned. */
+struct svc_table *copies_table(const struct path_state *service, bool endpoints, const struct svc_entry **ret_entry);
+
 #endif

@@ -347,9 +347,7 @@ void desired_copy(struct desired *d, const char *path, char *data, int64_t now_m
         (void)set_data(d, st, data, now_ms);
 }
 
-/* Can the Service, or one of its slices, not be read? Then it is not known which instances have
- * gone. */
-static bool service_unclear(const struct desired *d, const char *path)
+bool desired_service_unclear(const struct desired *d, const char *path)
 {
     const struct path_state *st = strmap_get_s(&d->states, path);
     bool unclear = st && st->hold;
@@ -373,7 +371,7 @@ static struct plan_want want_copy(const struct desired *d, const char *path, con
         return (struct plan_want){ .wanted = true, .data = st->data };
     /* What no Service is called goes, if it bears our mark: another template may have made it. */
     const struct copy_name *name = strmap_get(&d->names, buf_of(path, n));
-    return (struct plan_want){ .hold = name && (!name->owner || service_unclear(d, name->owner)) };
+    return (struct plan_want){ .hold = name && (!name->owner || desired_service_unclear(d, name->owner)) };
 }
 
 struct plan_want desired_want(const struct desired *d, const char *path)

@@ -89,6 +89,8 @@ size_t desired_retry(struct desired *d, int64_t now_ms);
 /* Not dirty any more, and in the registry. Forgets states of which nothing is known; st may be gone
  * afterwards. */
 void desired_settle(struct desired *d, struct path_state *st);
+/* Can the Service ("shop/web"), or one of its slices, not be read? Then it is not known which instances have gone. */
+bool desired_service_unclear(const struct desired *d, const char *path);
 struct plan_want desired_want(const struct desired *d, const char *path);
 
 #endif

@@ -7,10 +7,9 @@
 #ifndef SYNC_DUBBO_H
 #define SYNC_DUBBO_H
 
-#include "base/bytes.h"
+#include "sync/dubbo_url.h"
 
-#define DUBBO_SERVICES "/services"
-#define DUBBO_MAPPING  "/dubbo/mapping"
+#define DUBBO_MAPPING DUBBO_ROOT "/mapping"
 
 /* Is this the data of an instance that a Dubbo provider has registered? */
 bool dubbo_is_instance(struct buf data);

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "discovery/select.h"
 #include "registry/model.h"
+#include "sync/dubbo_url.h"
 
 static const struct {
     const char *name, *tree, *path;
@@ -16,6 +17,7 @@ static const struct {
     [FORMAT_CURATOR] = { "curator", ".curator", "/services" }, /* as Spring Cloud has it */
     [FORMAT_SERVERSET] = { "serverset", ".serverset", "/serversets" },
     [FORMAT_NERVE] = { "nerve", ".nerve", "/nerve/services" },
+    [FORMAT_DUBBO] = { "dubbo", ".dubbo", DUBBO_ROOT },
 };
 
 int format_parse(const char *text, enum format *ret, const char **ret_path, struct failure *err)
@@ -29,11 +31,13 @@ int format_parse(const char *text, enum format *ret, const char **ret_path, stru
         if (path && (path[1] != '/' || path[2] == '\0' || str_has_suffix(path, "/")))
             return failure_set(err, RC_INVAL,
                                "invalid znode path '%s': it must begin with a slash and not end with one", text);
+        if (path && f == FORMAT_DUBBO && strpbrk(path, "{}"))
+            return failure_set(err, RC_INVAL, "invalid znode path '%s': the dubbo format takes no name template", text);
         *ret = f;
         *ret_path = path ? path + 1 : formats[f].path;
         return 0;
     }
-    return failure_set(err, RC_INVAL, "unknown format '%s': expected curator, serverset or nerve", text);
+    return failure_set(err, RC_INVAL, "unknown format '%s': expected curator, serverset, nerve or dubbo", text);
 }
 
 char *format_name(const char *names, const char *service)
@@ -127,16 +131,36 @@ static const struct svc_port *main_port(const struct svc *s)
     return NULL;
 }
 
-bool format_has_service(const struct svc *s)
+bool format_is_published(const struct svc *s)
 {
     for (size_t i = 0; i < s->labels.n; i++) {
         if (strcmp(s->labels.v[i].key, FORMAT_MANAGED_BY) == 0 && strcmp(s->labels.v[i].value, PUBLISH_MANAGED_BY) == 0)
-            return false;
+            return true;
     }
-    return s->type != SVC_EXTERNAL_NAME && main_port(s);
+    return false;
 }
 
-static char *format_text(json_t *o)
+bool format_has_service(const struct svc *s)
+{
+    return !format_is_published(s) && s->type != SVC_EXTERNAL_NAME && main_port(s);
+}
+
+struct format_target *format_targets(const struct svc_entry *e, const struct svc_port *port, size_t *ret_count)
+{
+    struct selection s;
+
+    select_endpoints(e, port, select_family(e), SELECT_AT_MAP, &(struct select_place){ 0 }, &s);
+    struct format_target *targets = x_calloc(s.used + 1, sizeof(*targets));
+    for (size_t i = 0; i < s.used; i++) {
+        targets[i] = (struct format_target){ .port = s.items[i].port, .endpoint = s.items[i].endpoint };
+        ip_format(&s.items[i].endpoint->addr, targets[i].address);
+    }
+    *ret_count = s.used;
+    selection_done(&s);
+    return targets;
+}
+
+char *format_text(json_t *o)
 {
     char *text = json_dumps(o, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL); /* texts are names and addresses, which have been checked */
@@ -205,15 +229,15 @@ void format_instances(enum format f, const char *mark, const char *service, cons
                       void (*fn)(void *arg, const char *name, char *data), void *arg)
 {
     const struct svc_port *port = main_port(e->svc);
-    struct selection s;
+    size_t count;
 
     ASSERT(port != NULL);
-    select_endpoints(e, port, select_family(e), SELECT_AT_MAP, &(struct select_place){ 0 }, &s);
-    for (size_t i = 0; i < s.used; i++) {
-        const struct svc_endpoint *ep = s.items[i].endpoint;
-        uint16_t number = s.items[i].port;
-        char address[IP_TEXT_MAX], *name, *data;
-        ip_format(&ep->addr, address);
+    struct format_target *targets = format_targets(e, port, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct svc_endpoint *ep = targets[i].endpoint;
+        const char *address = targets[i].address;
+        uint16_t number = targets[i].port;
+        char *name, *data;
         if (f == FORMAT_SERVERSET) {
             data = serverset_data(mark, address, number, ep);
             name = serverset_name(data);
@@ -225,7 +249,7 @@ void format_instances(enum format f, const char *mark, const char *service, cons
         fn(arg, name, data);
         free(name);
     }
-    selection_done(&s);
+    free(targets);
 }
 
 /* Of a member of a ServerSet, owned; "" : nobody's. */

@@ -17,6 +17,8 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
     if (rc == 0) {
         if (desired_service(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
             sync_touch(s);
+        if (!dubbo_sync_service(s->dubbo, obj->ns, obj->name, obj->json))
+            s->stats.skipped_objects++;
         return;
     }
     s->stats.skipped_objects++;
@@ -139,6 +141,8 @@ static void on_delete(void *data, enum kube_kind kind, const char *ns, const cha
                    : kind == KUBE_SERVICE ? desired_service(&s->desired, ns, name, NULL, now)
                    : kind == KUBE_POD     ? desired_pod(&s->desired, ns, name, NULL, now)
                                           : desired_slice(&s->desired, ns, name, NULL, NULL, now);
+    if (kind == KUBE_SERVICE)
+        (void)dubbo_sync_service(s->dubbo, ns, name, NULL);
     skipped_note(&s->skipped, kind, ns, name, false);
     if (changed)
         sync_touch(s);

@@ -171,14 +171,15 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->wanted_namespaces = s->desired.namespaces;
     ret->wanted_pods = s->desired.pods;
     ret->name_collisions = s->desired.claims - s->desired.names.len;
-    ret->in_step = ret->active && ret->kinds_synced && s->fresh && !s->in_flight && s->plan.ops.len == 0 &&
-                   list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
+    ret->in_step = ret->active && ret->kinds_synced && s->fresh && !dubbo_sync_busy(s->dubbo) && !s->in_flight &&
+                   s->plan.ops.len == 0 && list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
                    writer_progress(s->writer) >= source_progress(s) &&
                    writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE;
 }
 
 void sync_each_refused(const struct sync *s, void (*fn)(const char *path, void *data), void *data)
 {
+    dubbo_sync_each_refused(s->dubbo, fn, data);
     if (s->desired.retry_ms == 0)
         return; /* ZooKeeper has refused nothing */
     STRMAP_EACH(slot, &s->desired.states)
@@ -230,6 +231,8 @@ void sync_close(struct sync *s, void (*closed)(void *data), void *data)
     }
     quoll_cache_close(s->dubbo_mapping);
     s->dubbo_mapping = NULL;
+    dubbo_sync_close(s->dubbo);
+    s->dubbo = NULL;
     uv_close((uv_handle_t *)&s->timer, sync_on_timer_closed);
     writer_close(s->writer, on_writer_closed, s);
 }

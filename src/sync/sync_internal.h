@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "convert.h"
 #include "desired.h"
+#include "dubbo_sync.h"
 #include "plan.h"
 #include "registry/model.h"
 #include "sync/formats.h"
@@ -45,6 +46,7 @@ struct sync {
     size_t tree_count;
     char *mark;                 /* of our nodes in other formats */
     quoll_cache *dubbo_mapping; /* NULL: no tree is where Dubbo has its providers by default */
+    struct dubbo_sync *dubbo;   /* NULL: without --format dubbo */
     struct writer *writer;
     struct kube_handler handler;
     const char *base; /* <root>/<cluster> */

@@ -220,10 +220,30 @@ static int tree_open(struct sync *s, enum format f, const char *name, char *path
     return quoll_cache_open(s->client, path, &h, &t->cache) == 0 ? 0 : RC_INVAL;
 }
 
+static struct dubbo_source source_for_dubbo(void *data)
+{
+    const struct sync *s = data;
+    return (struct dubbo_source){ s->writer, source_progress(s) != REGISTRY_INCOMPLETE, may_remove_services(s) };
+}
+
+/* Comes last: once it is open, only the loop can free it. Its instances may share a tree with Curator's. */
+static int dubbo_tree_open(struct sync *s, const char *root)
+{
+    const struct dubbo_sync_options opt = { root, s->mark, &s->desired, &s->stats, source_for_dubbo, on_source_problem,
+                                            s };
+
+    for (size_t i = 0; i < s->tree_count; i++) {
+        if (path_is_within(root, s->trees[i].path) || path_is_within(s->trees[i].path, root))
+            return RC_INVAL;
+    }
+    return dubbo_sync_open(s->client, &opt, &s->dubbo);
+}
+
 int trees_open(struct sync *s, const struct sync_options *opt)
 {
     const char *root = opt->root ? opt->root : REGISTRY_ROOT_DEFAULT;
     const char *cluster = opt->cluster ? opt->cluster : REGISTRY_CLUSTER_DEFAULT;
+    const char *dubbo_root = NULL;
     size_t n = strlen(root);
 
     while (n > 0 && root[n - 1] == '/')
@@ -240,10 +260,12 @@ int trees_open(struct sync *s, const struct sync_options *opt)
         rc = format_parse(opt->formats[i], &f, &path, NULL);
         if (rc == 0)
             rc = format_split_path(path, &len, &names, NULL);
-        if (rc == 0 && tree_of(s, format_tree(f)) != &s->trees[0])
+        if (rc == 0 && (tree_of(s, format_tree(f)) != &s->trees[0] || (f == FORMAT_DUBBO && dubbo_root)))
             rc = RC_INVAL; /* twice */
-        if (rc == 0)
+        if (rc == 0 && f == FORMAT_DUBBO)
+            dubbo_root = path;
+        else if (rc == 0)
             rc = tree_open(s, f, format_tree(f), x_strndup(path, len), names);
     }
-    return rc;
+    return rc == 0 && dubbo_root ? dubbo_tree_open(s, dubbo_root) : rc;
 }

@@ -3,6 +3,7 @@
  *
  * Layout     All formats have <name>/<instance> below a znode of their own. A template makes the name
  *            of a Service. There is an instance for each endpoint that new connections go to.
+ *            Dubbo has a layout and a writer of its own (dubbo_url.h, dubbo_sync.h).
  * Paths      In the plan, ".curator", ".serverset" and ".nerve" stand for that znode.
  * Ours       These trees are shared with programs that register themselves. So each node of ours
  *            bears a mark, "quoll-sync@<cluster>": a service in its data, a member of a ServerSet in
@@ -14,11 +15,13 @@
 #ifndef SYNC_FORMATS_H
 #define SYNC_FORMATS_H
 
+#include <jansson.h>
+
 #include "base/bytes.h"
 #include "base/failure.h"
 #include "discovery/table.h"
 
-enum format { FORMAT_CURATOR, FORMAT_SERVERSET, FORMAT_NERVE, FORMAT_COUNT };
+enum format { FORMAT_CURATOR, FORMAT_SERVERSET, FORMAT_NERVE, FORMAT_DUBBO, FORMAT_COUNT };
 
 /* "curator" or "curator=/services". *ret_path borrows from the text, or is the format's usual znode. */
 int format_parse(const char *text, enum format *ret, const char **ret_path, struct failure *err);
@@ -35,6 +38,18 @@ char *format_mark(const char *registry); /* "/quoll/registry/default"; owned */
 /* Label and value of Services that `quoll publish` has made of such registrations. */
 #define FORMAT_MANAGED_BY  "app.kubernetes.io/managed-by"
 #define PUBLISH_MANAGED_BY "quoll-publish"
+bool format_is_published(const struct svc *s);
+
+/* An address at which clients of any format reach a port of a Service. */
+struct format_target {
+    char address[IP_TEXT_MAX];
+    uint16_t port;
+    const struct svc_endpoint *endpoint; /* borrowed from the table */
+};
+/* Returns an owned array, sorted by address. port: one of e->svc's. */
+struct format_target *format_targets(const struct svc_entry *e, const struct svc_port *port, size_t *ret_count);
+/* Takes o, and returns it as owned, canonical JSON. */
+char *format_text(json_t *o);
 
 /* Services without a TCP port, names for something outside of Kubernetes, and what comes from such
  * a registry itself have no instances. */

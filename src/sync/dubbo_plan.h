@@ -1,0 +1,62 @@
+/* dubbo_plan.h - the writes that register the annotated Services with Dubbo (layout: sync/dubbo_url.h). It reads the
+ * caches and does no I/O.
+ *
+ * Ownership  Providers share these trees, so each znode of ours is marked: a URL by a parameter, an instance and a
+ *            revision by the end of their names, an application's directory by its data, and an entry of a mapping by
+ *            the default name of the application. Nothing else is changed or removed. The directories of an interface
+ *            are never removed, because consumers watch them.
+ * Parts      dubbo_wanted.c decides which znodes should exist; dubbo_plan.c compares them with the caches. */
+#ifndef SYNC_DUBBO_PLAN_H
+#define SYNC_DUBBO_PLAN_H
+
+#include "base/map.h"
+#include "discovery/table.h"
+#include "dubbo_annotation.h"
+#include "quoll/quoll.h"
+
+#define DUBBO_REVISION_KEY "dubbo.metadata.revision"
+
+struct dubbo_provider {
+    const struct svc_entry *entry;
+    const struct dubbo_exports *exports;
+};
+
+struct dubbo_world {
+    const char *root, *applications;
+    const quoll_cache *root_cache, *applications_cache;
+    const char *owner;           /* the mark in the characters that Dubbo allows in names: "quoll-sync.default" */
+    const char *instance_suffix; /* of the names of our instances */
+    struct VEC(struct dubbo_provider) providers; /* sorted; of two with the same address, the first is registered */
+    const struct strmap *refused;                /* paths that are not written for now, with everything below them */
+    bool may_remove;                             /* no Service can be missing */
+    /* Is it unknown what this Service ("web.shop") provides? Then its znodes remain. */
+    bool (*is_unclear)(void *data, struct buf service);
+    void *data;
+};
+
+/* In the order of writing: a consumer that sees a znode finds everything that the znode refers to. */
+enum dubbo_node { DUBBO_NODE_DIRECTORY, DUBBO_NODE_METADATA, DUBBO_NODE_INSTANCE, DUBBO_NODE_MAPPING, DUBBO_NODE_URL };
+
+struct dubbo_op {
+    enum quoll_op_type type;
+    enum dubbo_node node;
+    char *path, *data; /* data NULL: QUOLL_OP_DELETE */
+    int32_t version;
+};
+struct dubbo_plan {
+    struct VEC(struct dubbo_op) ops; /* removals come last */
+};
+void dubbo_plan_make(const struct dubbo_world *w, struct dubbo_plan *ret);
+void dubbo_plan_done(struct dubbo_plan *plan);
+
+/* ---- between the two parts ---- */
+
+struct dubbo_wanted {
+    enum dubbo_node node;
+    char data[]; /* of a mapping: our applications alone */
+};
+/* Fills the map from paths to struct dubbo_wanted. Free it with strmap_done(map, free). */
+void dubbo_wanted_make(const struct dubbo_world *w, struct strmap *ret);
+bool dubbo_is_refused(const struct dubbo_world *w, const char *path);
+
+#endif

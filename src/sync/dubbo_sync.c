@@ -1,0 +1,506 @@
+/* dubbo_sync.c - see dubbo_sync.h. Any relevant change leads to a new plan of everything. */
+#include "dubbo_sync.h"
+
+#include <ctype.h>
+
+#include "base/clock.h"
+#include "base/str.h"
+#include "client/inside.h"
+#include "copies.h"
+#include "dubbo_plan.h"
+#include "sync/dubbo_url.h"
+
+enum {
+    BATCH_OPS = 128,
+    BATCH_BYTES = 256 * 1024,
+    PLAN_PAUSE_FACTOR =
+        4,             /* the pause after a plan, in multiples of its duration: planning takes 20% of a core at most */
+    CONFIRM_MS = 1000, /* how long the next plan waits for the caches to show the last writes */
+    RETRY_MIN_MS = 50,
+    RETRY_MAX_MS = 5000,
+    REFUSED_MS = 60 * 1000, /* until refused znodes are tried again */
+};
+
+/* A Service that has the annotation. */
+struct annotated {
+    struct dubbo_exports exports; /* of its last valid annotation */
+    bool unclear;                 /* there has been no valid one since this process started */
+    char *complaint;              /* logged for the current annotation; NULL: it is valid */
+    uint64_t digest;              /* of the Service and its slices, as the table has them */
+    struct svc_table *table;      /* NULL: the Service cannot be read */
+    const struct svc_entry *entry;
+};
+
+struct dubbo_sync {
+    quoll_client *client;
+    struct dubbo_sync_options opt;
+    char *root, *owner, *instance_suffix;
+    quoll_cache *root_cache, *applications_cache; /* the same cache if the paths are the same */
+    struct strmap services;                       /* "shop/web" -> struct annotated */
+    uv_timer_t timer;
+
+    bool woken;      /* the Services may have changed */
+    bool dirty;      /* a new plan is needed */
+    bool may_remove; /* when the plan was made */
+    bool held;       /* the plan has left znodes alone because a Service was unclear */
+    struct dubbo_plan plan;
+    size_t next, batch_end; /* its first op that is not written; the end of the multi in flight */
+    bool in_flight;
+    struct strmap unconfirmed; /* paths that were written, and that the caches have not reported since */
+    struct strmap refused;
+    int64_t not_before_ms, confirm_by_ms, refused_until_ms, retry_ms;
+    bool closing, timer_closed;
+};
+
+static void dubbo_step(uv_timer_t *timer);
+
+static void dubbo_wake_at(struct dubbo_sync *d, int64_t ms)
+{
+    uv_update_time(d->timer.loop);
+    uv_timer_start(&d->timer, dubbo_step, (uint64_t)MAX(ms - clock_mono_ms(), 0), 0);
+}
+
+static void dubbo_touch(struct dubbo_sync *d)
+{
+    d->dirty = true;
+    dubbo_wake_at(d, 0);
+}
+
+/* ---- the Services ---- */
+
+static void annotated_free(void *data)
+{
+    struct annotated *a = data;
+
+    if (a->table)
+        table_free(a->table);
+    dubbo_exports_done(&a->exports);
+    free(a->complaint);
+    free(a);
+}
+
+static void annotated_read(struct dubbo_sync *d, struct annotated *a, const struct svc *s, const char *text)
+{
+    struct dubbo_exports exports;
+    struct failure why, line;
+
+    if (dubbo_annotation_parse(text, s, &exports, &why) == 0) {
+        dubbo_exports_done(&a->exports);
+        a->exports = exports;
+        a->unclear = false;
+        free(a->complaint);
+        a->complaint = NULL;
+    } else if (!a->complaint || strcmp(a->complaint, why.text) != 0) {
+        free(a->complaint);
+        a->complaint = x_strdup(why.text);
+        failure_set(&line, 0, "invalid annotation " DUBBO_ANNOTATION " ignored: Service %s/%s: %s", s->ns, s->name,
+                    why.text);
+        d->opt.on_problem(d->opt.data, line.text);
+    }
+}
+
+bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, const json_t *object)
+{
+    if (!d)
+        return true;
+    const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
+    const char *text = json_string_value(json_object_get(annotations, DUBBO_ANNOTATION));
+    char *path = x_asprintf("%s/%s", ns, name);
+    const struct path_state *st = desired_get(d->opt.desired, path);
+    struct annotated *a = strmap_get_s(&d->services, path);
+    struct svc *s = NULL;
+
+    if (a || text || d->held)
+        dubbo_touch(d);
+    if (text && st && st->data && svc_decode(ns, name, st->data, strlen(st->data), &s, NULL) == 0 &&
+        !format_is_published(s)) {
+        if (!a) {
+            a = x_malloc(sizeof(*a));
+            *a = (struct annotated){ .unclear = true };
+            strmap_set_s(&d->services, path, a);
+        }
+        annotated_read(d, a, s, text);
+    } else if (a) {
+        annotated_free(strmap_del_s(&d->services, path));
+        a = NULL;
+    }
+    svc_free(s);
+    free(path);
+    return !a || !a->complaint;
+}
+
+static uint64_t service_digest(const struct path_state *service)
+{
+    uint64_t digest = hash_bytes(service->data, strlen(service->data));
+
+    LIST_EACH(it, &service->slices)
+    {
+        const struct path_state *slice = CONTAINER_OF(it, struct path_state, sibling);
+        if (slice->data)
+            digest += hash_bytes(slice->data, strlen(slice->data));
+    }
+    return digest;
+}
+
+/* Rebuilds the tables of the annotated Services that have changed. */
+static void dubbo_refresh(struct dubbo_sync *d)
+{
+    STRMAP_EACH(slot, &d->services)
+    {
+        struct annotated *a = slot->value;
+        const struct path_state *st = desired_get(d->opt.desired, slot->key);
+        uint64_t digest = st && st->data ? service_digest(st) : 0;
+        if (digest == a->digest)
+            continue;
+        if (a->table)
+            table_free(a->table);
+        a->table = digest ? copies_table(st, true, &a->entry) : NULL;
+        a->digest = digest;
+        d->dirty = true;
+    }
+    d->dirty |= d->held;
+    d->woken = false;
+}
+
+static bool dubbo_service_unclear(void *data, struct buf service)
+{
+    struct dubbo_sync *d = data;
+    char *ns = buf_dup(service), *name = strsep(&ns, "."), *path = x_asprintf("%s/%s", ns ? ns : "", name);
+    const struct annotated *a = strmap_get_s(&d->services, path);
+    bool unclear = (a && a->unclear) || desired_service_unclear(d->opt.desired, path);
+
+    d->held |= unclear;
+    free(path);
+    free(name);
+    return unclear;
+}
+
+/* ---- planning ---- */
+
+static int dubbo_provider_cmp(const void *x, const void *y)
+{
+    const struct svc *a = ((const struct dubbo_provider *)x)->entry->svc;
+    const struct svc *b = ((const struct dubbo_provider *)y)->entry->svc;
+    int order = strcmp(a->ns, b->ns);
+
+    return order ? order : strcmp(a->name, b->name);
+}
+
+static void dubbo_drop_plan(struct dubbo_sync *d)
+{
+    dubbo_plan_done(&d->plan);
+    d->next = 0;
+}
+
+static void dubbo_replan(struct dubbo_sync *d)
+{
+    int64_t start = clock_mono_ms();
+    struct dubbo_world w = { .root = d->root,
+                             .applications = dubbo_applications_root(d->root),
+                             .root_cache = d->root_cache,
+                             .applications_cache = d->applications_cache,
+                             .owner = d->owner,
+                             .instance_suffix = d->instance_suffix,
+                             .refused = &d->refused,
+                             .may_remove = d->may_remove,
+                             .is_unclear = dubbo_service_unclear,
+                             .data = d };
+
+    STRMAP_EACH(slot, &d->services)
+    {
+        const struct annotated *a = slot->value;
+        if (a->table)
+            VEC_PUSH(&w.providers, ((struct dubbo_provider){ a->entry, &a->exports }));
+    }
+    if (w.providers.len > 0)
+        qsort(w.providers.items, w.providers.len, sizeof(*w.providers.items), dubbo_provider_cmp);
+    strmap_done(&d->unconfirmed, NULL);
+    d->dirty = d->held = false;
+    dubbo_plan_make(&w, &d->plan);
+    VEC_DONE(&w.providers);
+    int64_t now = clock_mono_ms();
+    d->not_before_ms = now + PLAN_PAUSE_FACTOR * (now - start);
+}
+
+/* ---- writing ---- */
+
+static void dubbo_free(struct dubbo_sync *d)
+{
+    if (d->in_flight || !d->timer_closed)
+        return;
+    dubbo_drop_plan(d);
+    strmap_done(&d->services, annotated_free);
+    strmap_done(&d->unconfirmed, NULL);
+    strmap_done(&d->refused, NULL);
+    free(d->root);
+    free(d->owner);
+    free(d->instance_suffix);
+    free(d);
+}
+
+/* A multi is written as a whole, so a znode that cannot be written would hold up all others. If the ACL of a parent
+ * denies one child, it denies the others too. */
+static void dubbo_refuse(struct dubbo_sync *d, const struct dubbo_op *failed, int err)
+{
+    size_t parent = (size_t)(strrchr(failed->path, '/') - failed->path) + 1;
+    bool siblings = err == QUOLL_NO_AUTH && failed->type != QUOLL_OP_SET;
+    struct failure line;
+
+    for (size_t i = d->next; i < d->plan.ops.len; i++) {
+        const struct dubbo_op *op = &d->plan.ops.items[i];
+        if (op == failed || (siblings && op->type == failed->type && strncmp(op->path, failed->path, parent) == 0 &&
+                             !strchr(op->path + parent, '/')))
+            strmap_set_s(&d->refused, op->path, d);
+    }
+    if (!d->refused_until_ms)
+        d->refused_until_ms = clock_mono_ms() + REFUSED_MS;
+    failure_set(&line, 0, "znode skipped: %s cannot be written: %s", failed->path, quoll_strerror(err));
+    d->opt.on_problem(d->opt.data, line.text);
+}
+
+static void dubbo_on_root_made(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    /* If this has failed, the next multi fails too, and is reported. */
+}
+
+static void dubbo_batch_failed(struct dubbo_sync *d, const struct quoll_result *res)
+{
+    size_t step = client_failed_step(res);
+    const struct dubbo_op *op = step > 0 && step < res->result_count ? &d->plan.ops.items[d->next + step - 1] : NULL;
+    bool overtaken = res->err == QUOLL_NO_NODE || res->err == QUOLL_NODE_EXISTS || res->err == QUOLL_BAD_VERSION ||
+                     res->err == QUOLL_NOT_EMPTY;
+    bool unreadable =
+        op && (cache_is_refused(d->root_cache, op->path) || cache_is_refused(d->applications_cache, op->path));
+    struct failure line;
+
+    d->opt.stats->write_errors++;
+    if (op && (!overtaken || unreadable || d->retry_ms >= RETRY_MAX_MS)) {
+        dubbo_refuse(d, op, res->err);
+        d->retry_ms = RETRY_MIN_MS;
+    } else {
+        d->not_before_ms = clock_mono_ms() + d->retry_ms;
+        d->retry_ms = MIN(d->retry_ms * 2, (int64_t)RETRY_MAX_MS);
+    }
+    if (!op && overtaken) {
+        writer_deposed(d->opt.source(d->opt.data).writer);
+    } else if (!op && !client_is_outage(res->err)) {
+        failure_set(&line, 0, "cannot write below %s: %s", d->root, quoll_strerror(res->err));
+        d->opt.on_problem(d->opt.data, line.text);
+    } else if (op && res->err == QUOLL_NO_NODE && strcmp(op->path, d->root) == 0) {
+        (void)quoll_ensure_path(d->client, d->root, dubbo_on_root_made, NULL);
+    }
+    for (size_t i = d->next; i < d->batch_end; i++)
+        strmap_del_s(&d->unconfirmed, d->plan.ops.items[i].path);
+    dubbo_drop_plan(d);
+    d->dirty = true;
+}
+
+static void dubbo_on_batch(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct dubbo_sync *d = data;
+
+    d->in_flight = false;
+    if (d->closing) {
+        dubbo_free(d);
+        return;
+    }
+    if (res->err == 0) {
+        d->opt.stats->writes += d->batch_end - d->next;
+        d->opt.stats->batches++;
+        d->retry_ms = RETRY_MIN_MS;
+        d->next = d->batch_end;
+        d->confirm_by_ms = clock_mono_ms() + CONFIRM_MS;
+        d->dirty = true;
+    } else {
+        dubbo_batch_failed(d, res);
+    }
+    dubbo_wake_at(d, 0);
+}
+
+static void dubbo_send_batch(struct dubbo_sync *d, const struct writer *writer)
+{
+    struct quoll_op ops[1 + BATCH_OPS] = { writer_fence(writer) };
+    size_t count = 1, bytes = 0;
+
+    for (d->batch_end = d->next; d->batch_end < d->plan.ops.len && count < ARRAY_LEN(ops); d->batch_end++) {
+        const struct dubbo_op *op = &d->plan.ops.items[d->batch_end];
+        size_t len = op->data ? strlen(op->data) : 0;
+        bytes += len + strlen(op->path);
+        if (count > 1 && bytes > BATCH_BYTES)
+            break;
+        ops[count] = (struct quoll_op){ .type = op->type,
+                                        .path = op->path,
+                                        .value = op->data,
+                                        .len = len,
+                                        .version = op->version,
+                                        .mode = QUOLL_PERSISTENT };
+        /* Consumers and other providers must be able to write in the directories and mappings. */
+        if (op->node != DUBBO_NODE_DIRECTORY && op->node != DUBBO_NODE_MAPPING)
+            writer_give_acls(writer, &ops[count]);
+        strmap_set_s(&d->unconfirmed, op->path, d);
+        count++;
+    }
+    int rc = quoll_multi(d->client, ops, count, dubbo_on_batch, d);
+    d->in_flight = true;
+    if (rc != 0)
+        dubbo_on_batch(d->client, &(struct quoll_result){ .err = rc }, d);
+}
+
+static bool dubbo_caches_fresh(const struct dubbo_sync *d)
+{
+    return quoll_cache_stale_ms(d->root_cache) == 0 && quoll_cache_stale_ms(d->applications_cache) == 0;
+}
+
+static void dubbo_step(uv_timer_t *timer)
+{
+    struct dubbo_sync *d = timer->data;
+    struct dubbo_source source = d->opt.source(d->opt.data);
+    bool may_write = source.listed && writer_active(source.writer) && dubbo_caches_fresh(d);
+    int64_t now = clock_mono_ms();
+
+    if (d->in_flight)
+        return;
+    if (!may_write || source.may_remove != d->may_remove || d->next == d->plan.ops.len) {
+        d->dirty |= !may_write || source.may_remove != d->may_remove;
+        d->may_remove = source.may_remove;
+        dubbo_drop_plan(d);
+    }
+    if (!may_write || writer_is_recording(source.writer))
+        return;
+    if (d->refused_until_ms && now >= d->refused_until_ms) {
+        strmap_done(&d->refused, NULL);
+        d->refused_until_ms = 0;
+        d->dirty = true;
+    }
+    if (d->plan.ops.len == 0) {
+        int64_t due_ms = MAX(d->not_before_ms, d->unconfirmed.len > 0 ? d->confirm_by_ms : 0);
+        if (now < due_ms) {
+            dubbo_wake_at(d, due_ms);
+            return;
+        }
+        if (d->woken || d->dirty)
+            dubbo_refresh(d);
+        if (d->dirty)
+            dubbo_replan(d);
+    }
+    if (d->plan.ops.len > 0)
+        dubbo_send_batch(d, source.writer);
+    else if (d->refused_until_ms)
+        dubbo_wake_at(d, d->refused_until_ms);
+}
+
+/* ---- the caches ---- */
+
+static void dubbo_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
+                            void *data)
+{
+    struct dubbo_sync *d = data;
+
+    if (strmap_del_s(&d->unconfirmed, node->path) || !strstr(node->path, "/consumers/consumer%3A"))
+        dubbo_touch(d);
+}
+
+static void dubbo_on_synced(quoll_cache *cache, void *data)
+{
+    dubbo_touch(data);
+}
+
+static void dubbo_on_stale(quoll_cache *cache, void *data)
+{
+    struct dubbo_sync *d = data;
+    struct failure line;
+
+    if (quoll_client_state(d->client) != QUOLL_STATE_CONNECTED)
+        return;
+    failure_set(&line, 0, "nothing is registered with Dubbo: the ACL of %s denies reading; check --auth",
+                cache == d->root_cache ? d->root : dubbo_applications_root(d->root));
+    d->opt.on_problem(d->opt.data, line.text);
+}
+
+/* ---- interface ---- */
+
+/* "quoll-sync@east" becomes "quoll-sync.east". Different marks give different owners. */
+static char *dubbo_owner(const char *mark)
+{
+    struct wr w = wr_init(0);
+
+    for (const char *p = mark; *p; p++) {
+        if (isalnum((unsigned char)*p) || *p == '-' || *p == '@')
+            wr_u8(&w, *p == '@' ? '.' : (uint8_t)*p);
+        else
+            wr_printf(&w, "_%02x", (unsigned char)*p);
+    }
+    return wr_take(&w);
+}
+
+int dubbo_sync_open(quoll_client *client, const struct dubbo_sync_options *opt, struct dubbo_sync **ret)
+{
+    struct dubbo_sync *d = x_calloc(1, sizeof(*d));
+    const struct quoll_cache_handler h = { d, dubbo_on_change, dubbo_on_synced, dubbo_on_stale };
+    const char *applications = dubbo_applications_root(opt->root);
+
+    if (quoll_cache_open(client, opt->root, &h, &d->root_cache) != 0) {
+        free(d);
+        return RC_INVAL;
+    }
+    d->applications_cache = d->root_cache;
+    if (applications != opt->root && quoll_cache_open(client, applications, &h, &d->applications_cache) != 0) {
+        quoll_cache_close(d->root_cache);
+        free(d);
+        return RC_INVAL;
+    }
+    d->client = client;
+    d->opt = *opt;
+    d->root = x_strdup(opt->root);
+    d->owner = dubbo_owner(opt->mark);
+    /* With the mark, `quoll publish` skips the instance. With the ending, `--format curator` does not prune it. */
+    d->instance_suffix = x_asprintf("-%s+dubbo", opt->mark);
+    d->retry_ms = RETRY_MIN_MS;
+    d->dirty = true;
+    uv_timer_init(client_loop(client), &d->timer);
+    d->timer.data = d;
+    *ret = d;
+    return 0;
+}
+
+void dubbo_sync_wake(struct dubbo_sync *d)
+{
+    if (!d)
+        return;
+    d->woken = true;
+    dubbo_wake_at(d, 0);
+}
+
+bool dubbo_sync_busy(const struct dubbo_sync *d)
+{
+    return d && (d->woken || d->dirty || d->plan.ops.len > 0 || !dubbo_caches_fresh(d));
+}
+
+void dubbo_sync_each_refused(const struct dubbo_sync *d, void (*fn)(const char *path, void *data), void *data)
+{
+    if (!d)
+        return;
+    STRMAP_EACH(slot, &d->refused)
+    {
+        fn(slot->key, data);
+    }
+}
+
+static void dubbo_on_timer_closed(uv_handle_t *handle)
+{
+    struct dubbo_sync *d = handle->data;
+
+    d->timer_closed = true;
+    dubbo_free(d);
+}
+
+void dubbo_sync_close(struct dubbo_sync *d)
+{
+    if (!d)
+        return;
+    d->closing = true;
+    if (d->applications_cache != d->root_cache)
+        quoll_cache_close(d->applications_cache);
+    quoll_cache_close(d->root_cache);
+    uv_close((uv_handle_t *)&d->timer, dubbo_on_timer_closed);
+}

@@ -1,0 +1,47 @@
+/* dubbo_sync.h - `--format dubbo`: keeps the annotated Services registered with Dubbo.
+ *
+ * The other formats depend on a Service alone. Dubbo's znodes also depend on what other providers have registered, so
+ * they have their own caches, plan (dubbo_plan.h) and multis. The election and its fence are those of the sync.
+ * Threading  The client's loop. */
+#ifndef SYNC_DUBBO_SYNC_H
+#define SYNC_DUBBO_SYNC_H
+
+#include "desired.h"
+#include "sync/sync.h"
+#include "sync/writer.h"
+
+struct dubbo_sync;
+
+/* What the sync knows at the moment. */
+struct dubbo_source {
+    struct writer *writer;
+    bool listed;     /* the Services and EndpointSlices have been delivered */
+    bool may_remove; /* none of them can be missing */
+};
+
+struct dubbo_sync_options {
+    const char *root, *mark;
+    struct desired *desired;  /* borrowed, and only read */
+    struct sync_stats *stats; /* borrowed; its counters of writes and errors are increased */
+    struct dubbo_source (*source)(void *data);
+    void (*on_problem)(void *data, const char *text);
+    void *data;
+};
+
+/* RC_INVAL: the root is not a valid path. */
+int dubbo_sync_open(quoll_client *client, const struct dubbo_sync_options *opt, struct dubbo_sync **ret);
+
+/* The functions below accept NULL for d, and do nothing then. */
+
+/* After desired_service: reads the annotation. object NULL: the Service is deleted. Returns false if the annotation is
+ * invalid; the last valid one then still applies. */
+bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, const json_t *object);
+/* Services, endpoints or the dubbo_source may have changed. */
+void dubbo_sync_wake(struct dubbo_sync *d);
+bool dubbo_sync_busy(const struct dubbo_sync *d); /* something may be left to write */
+/* The znodes that are skipped now because ZooKeeper refuses to write them. */
+void dubbo_sync_each_refused(const struct dubbo_sync *d, void (*fn)(const char *path, void *data), void *data);
+/* No callback after the return. The loop frees d later. */
+void dubbo_sync_close(struct dubbo_sync *d);
+
+#endif

@@ -1,0 +1,150 @@
+/* dubbo_url.c - see dubbo_url.h. */
+#include "sync/dubbo_url.h"
+
+#include <ctype.h>
+
+#include "base/str.h"
+
+const char *dubbo_applications_root(const char *root)
+{
+    return strcmp(root, DUBBO_ROOT) == 0 ? DUBBO_SERVICES : root;
+}
+
+const char *dubbo_provider_name(const char *root, const char *path)
+{
+    if (!path_is_within(path, root) || !path[strlen(root)])
+        return NULL;
+    const char *category = strchr(path + strlen(root) + 1, '/');
+    if (!category || !str_has_prefix(category, "/providers/"))
+        return NULL;
+    const char *name = category + strlen("/providers/");
+    return strchr(name, '/') ? NULL : name;
+}
+
+char *dubbo_url_encode(const char *text)
+{
+    struct wr w = wr_init(0);
+
+    for (const char *p = text; *p; p++) {
+        if (isalnum((unsigned char)*p) || strchr(".-*_", *p))
+            wr_u8(&w, (uint8_t)*p);
+        else if (*p == ' ')
+            wr_u8(&w, '+');
+        else
+            wr_printf(&w, "%%%02X", (unsigned char)*p);
+    }
+    char *encoded = x_strdup(wr_cstr(&w));
+    wr_done(&w);
+    return encoded;
+}
+
+static int url_unescape(char *text, struct failure *err)
+{
+    char *out = text;
+
+    for (const char *p = text; *p; p++) {
+        if (*p != '%') {
+            *out++ = *p == '+' ? (char)' ' : *p;
+            continue;
+        }
+        long byte = 0;
+        if (isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]))
+            byte = strtol((char[]){ p[1], p[2], '\0' }, NULL, 16);
+        if (byte == 0)
+            return failure_set(err, RC_MALFORMED, "invalid percent-encoding at byte %td of the URL", p - text + 1);
+        *out++ = (char)byte;
+        p += 2;
+    }
+    *out = '\0';
+    return 0;
+}
+
+static int url_read_params(struct dubbo_url *u, char *query, struct failure *err)
+{
+    for (char *key; (key = strsep(&query, "&"));) {
+        char *equals = strchr(key, '=');
+        if (!equals)
+            continue;
+        if (u->params.len == DUBBO_URL_PARAMS_MAX)
+            return failure_set(err, RC_TOOBIG, "the URL has more than %d parameters", DUBBO_URL_PARAMS_MAX);
+        *equals = '\0';
+        VEC_PUSH(&u->params, ((struct kv){ key, equals + 1 }));
+    }
+    return 0;
+}
+
+/* text: PROTOCOL://[USER:PASSWORD@]HOST:PORT[/PATH] */
+static int url_read_address(struct dubbo_url *u, char *text, struct failure *err)
+{
+    char *host = strstr(text, "://");
+    int64_t port;
+
+    if (!host || host == text)
+        return failure_set(err, RC_MALFORMED, "the URL does not begin with PROTOCOL://");
+    *host = '\0';
+    host += strlen("://");
+    host[strcspn(host, "/")] = '\0';
+    char *at = strrchr(host, '@');
+    if (at)
+        host = at + 1;
+    char *colon = strrchr(host, ':');
+    if (!colon || str_to_i64(colon + 1, 1, UINT16_MAX, &port) < 0)
+        return failure_set(err, RC_MALFORMED, "the URL has no port from 1 to 65535");
+    *colon = '\0';
+    host += *host == '[';
+    host[strcspn(host, "%]")] = '\0';
+    if (!*host)
+        return failure_set(err, RC_MALFORMED, "the URL has no host");
+    u->protocol = text;
+    u->host = host;
+    u->port = (uint16_t)port;
+    return 0;
+}
+
+int dubbo_url_decode(const char *name, struct dubbo_url *ret, struct failure *err)
+{
+    if (strlen(name) > DUBBO_URL_BYTES_MAX)
+        return failure_set(err, RC_TOOBIG, "the URL is longer than %d bytes", DUBBO_URL_BYTES_MAX);
+    struct dubbo_url u = { .text = x_strdup(name) };
+    int rc = url_unescape(u.text, err);
+    char *query = strchr(u.text, '?');
+
+    if (rc == 0 && query) {
+        *query = '\0';
+        rc = url_read_params(&u, query + 1, err);
+    }
+    if (rc == 0)
+        rc = url_read_address(&u, u.text, err);
+    if (rc == 0)
+        *ret = u;
+    else
+        dubbo_url_done(&u);
+    return rc;
+}
+
+void dubbo_url_done(struct dubbo_url *u)
+{
+    VEC_DONE(&u->params);
+    free(u->text);
+}
+
+const char *dubbo_url_param(const struct dubbo_url *u, const char *key)
+{
+    const char *value = NULL, *fallback = "";
+
+    for (size_t i = 0; i < u->params.len; i++) { /* the last of several applies */
+        const struct kv *p = &u->params.items[i];
+        if (strcmp(p->key, key) == 0)
+            value = p->value;
+        else if (str_has_prefix(p->key, "default.") && strcmp(p->key + strlen("default."), key) == 0)
+            fallback = p->value;
+    }
+    return value ? value : fallback;
+}
+
+bool dubbo_url_enabled(const struct dubbo_url *u)
+{
+    const char *disabled = dubbo_url_param(u, "disabled"), *enabled = dubbo_url_param(u, "enabled");
+
+    return disabled[0] ? !str_ieq(disabled, "true") : !enabled[0] || str_ieq(enabled, "true");
+}

@@ -1,0 +1,255 @@
+"""quoll sync --format dubbo. The znodes are checked as data, the way Dubbo's consumers read them."""
+import json
+from urllib.parse import parse_qsl, quote_plus, unquote_plus, urlsplit
+
+import pytest
+from kazoo.exceptions import NoAuthError, NoNodeError
+from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
+
+from harness import clients, manifests
+from harness.quollproc import QuollProcess, quoll
+from harness.zkserver import eventually
+
+API = "org.demo.OrderApi"
+APP = "order.shop.quoll-sync.default"
+PORTS = {"dubbo": (80, 20880)}
+PAYLOAD = "org.apache.dubbo.registry.zookeeper.ZookeeperInstance"
+
+
+def service(annotation, addresses=("10.1.0.1",), name="order", ports=PORTS):
+    objects = manifests.service(name, addresses, ports)
+    objects[0]["metadata"]["annotations"] = {"quoll.dev/dubbo": annotation}
+    return objects
+
+
+class Registry:
+    """One test's chroot and manifests."""
+
+    def __init__(self, build_dir, address, source):
+        self.build_dir, self.address, self.source = build_dir, address, source
+        self.zk = clients.connect(address)
+        self.root, self.applications = "/dubbo", "/services"
+
+    def write(self, *services):
+        manifests.write(self.source, *services)
+
+    def sync(self, *flags, form="dubbo"):
+        return QuollProcess(self.build_dir, "sync", "--zk", self.address, "--manifests", self.source, "--format", form,
+                            *flags)
+
+    def children(self, path):
+        try:
+            return self.zk.get_children(path)
+        except NoNodeError:
+            return []
+
+    def mapping(self, interface=API):
+        try:
+            return self.zk.get(f"{self.root}/mapping/{interface}")[0].decode().split(",")
+        except NoNodeError:
+            return []
+
+    def urls(self, interface=API, group=None, version=None):
+        """What a consumer finds at the interface level."""
+        found = []
+        for name in self.children(f"{self.root}/{quote_plus(interface)}/providers"):
+            url = urlsplit(unquote_plus(name))
+            params = dict(parse_qsl(url.query))
+            if (params["interface"], params.get("group"), params.get("version")) == (interface, group, version):
+                found.append(f"{url.scheme}://{url.netloc}")
+        return sorted(found)
+
+    def instances(self, interface=API, group=None, version=None):
+        """What a consumer finds at the application level; None if a znode went away meanwhile."""
+        found = []
+        try:
+            for app in self.mapping(interface):
+                for name in self.children(f"{self.applications}/{app}"):
+                    instance = json.loads(self.zk.get(f"{self.applications}/{app}/{name}")[0])
+                    assert instance["payload"]["@class"] == PAYLOAD
+                    metadata = instance["payload"]["metadata"]
+                    if metadata.get("dubbo.metadata.storage-type") != "remote":
+                        continue
+                    revision = metadata["dubbo.metadata.revision"]
+                    info = json.loads(self.zk.get(f"{self.root}/metadata/{app}/{revision}")[0])
+                    assert (info["app"], info["revision"]) == (app, revision)
+                    found += [f"{s['protocol']}://{instance['address']}:{instance['port']}"
+                              for s in info["services"].values()
+                              if (s["name"], s.get("group"), s.get("version")) == (interface, group, version)]
+        except NoNodeError:
+            return None
+        return sorted(found)
+
+    def expect(self, urls, instances=None, **key):
+        wanted = (urls, urls if instances is None else instances)
+        eventually(lambda: (self.urls(**key), self.instances(**key)) == wanted,
+                   what=lambda: f"{wanted}, not {self.urls(**key), self.instances(**key)}")
+
+    def register_url(self, address, more=""):
+        url = f"dubbo://{address}/{API}?application=legacy&interface={API}&side=provider{more}"
+        return self.zk.create(f"/dubbo/{API}/providers/{quote_plus(url)}", b"10.9.9.9", ephemeral=True, makepath=True)
+
+    def register_instance(self, host):
+        data = {"name": "legacy", "address": host, "port": 20880, "payload": {"@class": PAYLOAD, "metadata": {}}}
+        return self.zk.create(f"/services/legacy/{host}:20880", json.dumps(data).encode(), ephemeral=True,
+                              makepath=True)
+
+    def snapshot(self, paths=("/dubbo", "/services")):
+        found = {}
+        for path in paths:
+            found[path] = self.zk.exists(path).mzxid
+            found.update(self.snapshot([f"{path}/{name}" for name in self.children(path)]))
+        return found
+
+
+@pytest.fixture
+def registry(build_dir, server, zk, tmp_path):
+    zk.create(f"/{tmp_path.name}")
+    r = Registry(build_dir, f"{server.address}/{tmp_path.name}", tmp_path / "shop.yaml")
+    yield r
+    clients.close(r.zk)
+
+
+def settle(process):
+    eventually(lambda: process.metric("quoll_sync_in_step") == 1, what=process.log_tail)
+
+
+def at(*hosts):
+    return [f"dubbo://10.1.0.{host}:20880" for host in hosts]
+
+
+def test_interfaces_follow_the_service_and_a_restart_writes_nothing(registry):
+    annotation = f"""{API}?group=eu&version=1.0.0&protocol=dubbo&serialization=fastjson2,
+                     org.demo.Stock$Api?port=grpc&protocol=tri"""
+    ports = {"metrics": (9090, 9090), **PORTS, "grpc": (81, 50051)}
+    plain = manifests.service("web", ["10.1.0.9"])
+    registry.write(service(annotation, ["10.1.0.1", "10.1.0.2"], ports=ports), plain)
+    with registry.sync() as sync:
+        registry.expect(at(1, 2), group="eu", version="1.0.0")
+        registry.expect(["tri://10.1.0.1:50051", "tri://10.1.0.2:50051"], interface="org.demo.Stock$Api")
+        assert registry.children("/services") == registry.mapping() == [APP]
+        assert all("serialization%3Dfastjson2" in name for name in registry.children(f"/dubbo/{API}/providers"))
+        registry.write(service(annotation, ["10.1.0.2", "10.1.0.3"], ports=ports), plain)
+        registry.expect(at(2, 3), group="eu", version="1.0.0")
+        settle(sync)
+    before = registry.snapshot()
+    with registry.sync() as sync:
+        settle(sync)
+        assert registry.snapshot() == before and sync.metric("quoll_sync_writes_total") == 0
+        registry.write(service(f"{API}?version=2", ports=ports), plain)
+        registry.expect(at(1), version="2")
+        registry.expect([], group="eu", version="1.0.0")
+        assert len(registry.children(f"/dubbo/metadata/{APP}")) == 1 and registry.children("/dubbo/mapping") == [API]
+        registry.write(plain)
+        registry.expect([], version="2")
+        assert [registry.children(p) for p in ("/services", "/dubbo/metadata", "/dubbo/mapping")] == [[], [], []]
+        assert registry.zk.exists(f"/dubbo/{API}/providers"), "consumers watch it"
+
+
+def test_self_registered_providers_keep_their_znodes_and_their_share_of_calls(registry):
+    zk = registry.zk
+    zk.create(f"/dubbo/mapping/{API}", b"legacy", makepath=True)
+    own = [registry.register_url("10.1.0.1:20880"), registry.register_instance("10.1.0.1")]
+    stats = [zk.exists(path) for path in own]
+    registry.write(service(API, ["10.1.0.1", "10.1.0.2"]), service(API, ["10.1.0.2"], name="twin"))
+    with registry.sync() as sync:
+        eventually(lambda: registry.urls() == at(1, 2) and set(registry.instances() or []) == set(at(2)))
+        zk.set(f"/dubbo/mapping/{API}", b"legacy,late")  # a writer that does not compare versions
+        eventually(lambda: registry.mapping()[:3] == ["legacy", "late", APP])
+        second = registry.register_url("10.1.0.2:20880")
+        registry.expect(at(1, 2), at(2, 2))  # consumers count an instance's address once
+        zk.delete(second)
+        eventually(lambda: registry.urls() == at(1, 2))
+        registry.write(manifests.service("web"))
+        registry.expect(at(1), [])
+        settle(sync)
+    assert registry.mapping() == ["legacy", "late"] and [zk.exists(path) for path in own] == stats
+
+
+def test_no_instance_is_written_while_other_providers_have_only_urls(registry):
+    """Dubbo 3 consumers would call the instance alone."""
+    registry.write(service(f"{API} {API}?version=2"))
+    with registry.sync():
+        registry.expect(at(1))
+        old = registry.register_url("10.1.0.7:20880")
+        registry.expect(at(1, 7), [])
+        registry.expect(at(1), version="2")
+        new = registry.register_url("10.1.0.8:20880", "&service-name-mapping=true")
+        registry.expect(at(1, 7, 8), at(1))
+        registry.zk.delete(new)
+        registry.expect(at(1, 7), [])
+        registry.zk.delete(old)
+        registry.expect(at(1))
+
+
+def test_invalid_annotation_is_reported_and_withdraws_nothing(registry):
+    invalid = f"{API}?verison=2"
+    registry.write(service(API))
+    with registry.sync() as sync:
+        registry.expect(at(1))
+        registry.write(service(invalid, ["10.1.0.2"]))
+        registry.expect(at(2))
+        assert sync.log_tail().count(f"invalid annotation quoll.dev/dubbo ignored: Service shop/order: entry 1 ({API}): "
+                                     "unknown key 'verison'") == 1
+        settle(sync)
+    before = registry.snapshot()
+    with registry.sync() as sync:
+        settle(sync)
+        assert registry.snapshot() == before
+        registry.write(manifests.service("order", ["10.1.0.2"]))
+        registry.expect([])
+
+
+def test_clusters_share_an_interface_and_prune_only_their_own(registry, tmp_path):
+    west = Registry(registry.build_dir, registry.address, tmp_path / "west.yaml")
+    registry.write(service(API, ["10.1.0.1", "10.1.0.2"]))
+    west.write(service(API, ["10.1.0.2", "10.1.0.3"]))
+    with registry.sync() as first, west.sync("--cluster", "west") as second:
+        registry.expect(at(1, 2, 3), at(1, 2, 2, 3))
+        settle(first)
+        settle(second)
+        registry.write(manifests.service("web"))
+        registry.expect(at(2, 3))
+        assert registry.mapping() == ["order.shop.quoll-sync.west"]
+    clients.close(west.zk)
+
+
+def test_registry_group_and_application_name(registry):
+    registry.root = registry.applications = "/teams/eu"
+    registry.write(service(f"{API}?application=order"))
+    with registry.sync(form="dubbo=/teams/eu"):
+        registry.expect(at(1))
+        registry.write(manifests.service("web"))
+        registry.expect([])
+    assert registry.mapping() == ["order"] and not registry.zk.exists("/services")
+
+
+def test_curator_format_shares_the_services_znode(registry):
+    registry.write(service(API))
+    with registry.sync("--format", "curator") as sync:
+        registry.expect(at(1))
+        settle(sync)
+        assert len(registry.children("/services/order.shop")) == 1 and registry.instances() == at(1)
+        assert "name is used by Dubbo" not in sync.log_tail()
+
+
+def test_consumers_and_providers_can_write_beside_a_protected_registry(registry):
+    readable = make_acl("world", "anyone", read=True)
+    registry.zk.ensure_path("/quoll/registry")
+    registry.zk.create("/quoll/registry/default", acl=[readable, make_digest_acl("sync", "secret", all=True)])
+    registry.zk.ensure_path("/dubbo/org.demo.Closed")
+    registry.zk.create("/dubbo/org.demo.Closed/providers", acl=[readable])
+    registry.write(service(f"org.demo.Closed {API}", ["10.1.0.1", "10.1.0.2"]))
+    with registry.sync("--auth", "digest:sync:secret") as sync:
+        registry.expect(at(1, 2))
+        settle(sync)
+        assert sync.log_tail().count("znode skipped: /dubbo/org.demo.Closed/providers/") == 1
+    for path in f"/dubbo/{API}", f"/dubbo/{API}/providers", f"/dubbo/mapping/{API}", "/dubbo/metadata", "/services":
+        assert registry.zk.get_acls(path)[0] == OPEN_ACL_UNSAFE, path
+    with pytest.raises(NoAuthError):
+        registry.zk.set(f"/services/{APP}/{registry.children(f'/services/{APP}')[0]}", b"{}")
+
+
+def test_name_template_is_refused(build_dir):
+    result = quoll(build_dir, "sync", "--format", "dubbo=/dubbo/{name}", check=False)
+    assert result.returncode == 2 and "the dubbo format takes no name template" in result.stderr
