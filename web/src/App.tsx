@@ -1,0 +1,162 @@
+// The frame around the screens: login, navigation and the banners.
+import { useEffect, useRef } from "react";
+import { apiUrl, send } from "./api/http";
+import { Remote, useAction, useGet } from "./api/remote";
+import { SessionContext } from "./api/session";
+import { Session, Status } from "./api/types";
+import { language, t } from "./lib/preferences";
+import { href, Link, Route, useRoute } from "./lib/router";
+import { useStore } from "./lib/store";
+import { Activity } from "./screens/activity/Activity";
+import { Configuration } from "./screens/config/Configuration";
+import { Configurations } from "./screens/config/Configurations";
+import { LoginDialog, LoginPage } from "./screens/Login";
+import { HEALTH_TONES, Overview, useStatus } from "./screens/overview/Overview";
+import { ServicePage } from "./screens/services/ServicePage";
+import { Services } from "./screens/services/Services";
+import { Explorer } from "./screens/tree/Explorer";
+import { Badge, Button } from "./ui/controls";
+import { Toast } from "./ui/Dialog";
+import { Icon } from "./ui/Icon";
+import { Page } from "./ui/layout";
+import { PreferenceButtons } from "./ui/PreferenceButtons";
+import { Boundary, Empty, Loaded } from "./ui/states";
+
+const SCREENS = ["overview", "services", "tree", "activity", "config"] as const;
+
+export function App(): JSX.Element {
+  useStore(language);
+  const remote = useGet<Session>(apiUrl("session"), 2000);
+  // If the login expires, the screens stay behind a dialog, so that an unsaved edit is not lost.
+  const admitted = useRef(false);
+  return (
+    <Loaded remote={remote}>
+      {(session) => {
+        const locked = session.login_required && !session.logged_in;
+        admitted.current ||= !locked;
+        return (
+          <SessionContext.Provider value={session}>
+            {session.insecure && (
+              <div className="banner insecure" role="alert">
+                <Icon name="warning" />
+                <span><strong>{t.shell.insecure}</strong> {t.shell.insecureText}</span>
+              </div>
+            )}
+            {admitted.current ? <Shell session={session} offline={!!remote.error} /> : <LoginPage onLogin={remote.reload} />}
+            {admitted.current && locked && <LoginDialog onLogin={remote.reload} />}
+          </SessionContext.Provider>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function focusFilter(event: KeyboardEvent): void {
+  if (event.key !== "/" || event.ctrlKey || event.metaKey) return;
+  if (event.target instanceof Element && event.target.closest("input, textarea, select, dialog")) return;
+  const filter = document.querySelector<HTMLInputElement>("[data-filter]");
+  if (!filter) return;
+  event.preventDefault();
+  filter.focus();
+}
+
+function Shell({ session, offline }: { session: Session; offline: boolean }): JSX.Element {
+  const route = useRoute();
+  const status = useStatus();
+  const main = useRef<HTMLElement>(null);
+  useEffect(() => {
+    document.addEventListener("keydown", focusFilter);
+    return () => document.removeEventListener("keydown", focusFilter);
+  }, []);
+
+  // After a navigation, the keyboard continues in the new screen. The tree keeps its own focus.
+  const page = route.screen === "tree" ? "tree" : [route.screen, ...route.rest].join("/");
+  const shown = useRef(page);
+  useEffect(() => {
+    if (shown.current !== page) main.current?.focus();
+    shown.current = page;
+  }, [page]);
+
+  return (
+    <div className="shell">
+      <button type="button" className="button skip" onClick={() => main.current?.focus()}>{t.shell.skip}</button>
+      <Sidebar screen={route.screen || "overview"} session={session} status={offline ? undefined : status.data} />
+      <div className="content">
+        {(offline || !session.connected) && (
+          <div className="banner disconnected" role="alert">
+            <Icon name="offline" />
+            <span><strong>{offline ? t.shell.offline : t.shell.disconnected}</strong> {t.shell.reconnecting}</span>
+          </div>
+        )}
+        <main ref={main} tabIndex={-1} key={page}>
+          <Boundary><Screen route={route} status={status} /></Boundary>
+        </main>
+      </div>
+      <Toast />
+    </div>
+  );
+}
+
+function Sidebar({ screen, session, status }: { screen: string; session: Session; status?: Status }): JSX.Element {
+  const logout = useAction();
+  async function logOut(): Promise<void> {
+    await send("DELETE", apiUrl("session"));
+    location.reload();
+  }
+  return (
+    <header className="sidebar">
+      <div className="brand">
+        <img src="/ui/icon.svg" alt="" />
+        Quoll
+        <small>{session.version}</small>
+      </div>
+      <nav aria-label={t.shell.navigation}>
+        {SCREENS.map((name) => (
+          <Link key={name} to={href(name === "overview" ? "" : name)} aria-current={name === screen ? "page" : undefined}>
+            <Icon name={name} />
+            <span>{t.screens[name]}</span>
+          </Link>
+        ))}
+      </nav>
+      <div className="ensemble">
+        <div>
+          <span className={`dot ${status ? HEALTH_TONES[status.health] : "neutral"}`} />
+          <strong>{status ? t.health[status.health] : t.roles.unknown}</strong>
+          <Badge icon={session.writable ? "edit" : "eye"}>{session.writable ? t.shell.writable : t.shell.readOnly}</Badge>
+        </div>
+        <p className="mono" title={session.servers ?? ""}>{session.servers}</p>
+      </div>
+      <div className="toolbar">
+        <PreferenceButtons />
+        {session.login_required && (
+          <Button kind="ghost" icon="logout" label={t.login.logOut} onClick={() => logout.run(logOut)} />
+        )}
+      </div>
+    </header>
+  );
+}
+
+function Screen({ route, status }: { route: Route; status: Remote<Status> }): JSX.Element {
+  const path = `/${route.rest.join("/")}`;
+  const [namespace, name] = route.rest;
+  switch (route.screen) {
+    case "":
+      return <Overview remote={status} />;
+    case "services":
+      return namespace && name ? <ServicePage namespace={namespace} name={name} /> : <Services />;
+    case "tree":
+      return <Explorer path={path} />;
+    case "activity":
+      return <Activity />;
+    case "config":
+      return path === "/" ? <Configurations /> : <Configuration root={path} />;
+    default:
+      return (
+        <Page title={t.shell.notFound}>
+          <Empty icon="search" title={t.shell.notFoundText}>
+            <Link className="button" to={href("")}>{t.screens.overview}</Link>
+          </Empty>
+        </Page>
+      );
+  }
+}

@@ -1,0 +1,82 @@
+import { encodePath, encodeQuery, Query } from "../lib/router";
+
+export class ApiError extends Error {
+  constructor(
+    /** 0 if there was no response. */
+    readonly status: number,
+    readonly code: string,
+    message: string,
+    /** The write may or may not have been applied. */
+    readonly unknown = false,
+  ) {
+    super(message);
+  }
+
+  /** The request may succeed later, so data that was read earlier is still worth showing. */
+  get transient(): boolean {
+    return this.status === 0 || this.status >= 500 || this.status === 429 || this.code === "login_required";
+  }
+}
+
+/** What is not an ApiError comes from a connection that broke during the response. */
+export function asApiError(error: unknown): ApiError {
+  return error instanceof ApiError ? error : new ApiError(0, "offline", String(error));
+}
+
+export function apiUrl(route: string, path = "", query: Query = {}): string {
+  return `/v1/${route}${encodePath(path)}${encodeQuery(query)}`;
+}
+
+/** Rejects with an ApiError unless the status is 2xx or 304. */
+export async function request(url: string, init: RequestInit = {}): Promise<Response> {
+  // Browsers log every 4xx response as an error, so the API is asked to put the status in a header.
+  const headers = { "X-Requested-By": "console", "X-Quoll-Errors": "200", ...init.headers };
+  const response = await fetch(url, { cache: "no-store", ...init, headers }).catch(() => {
+    throw new ApiError(0, "offline", "", init.method !== undefined);
+  });
+  const status = Number(response.headers.get("X-Quoll-Status") ?? response.status);
+  if (status < 400) return response;
+  const body = (await response.json().catch(() => ({}))) as { error?: string; code?: string; unknown?: boolean };
+  throw new ApiError(status, body.code ?? "", body.error ?? `HTTP ${status}`, body.unknown);
+}
+
+export async function get<T>(url: string, signal?: AbortSignal): Promise<T> {
+  return (await request(url, { signal })).json() as Promise<T>;
+}
+
+/** A blocking query: the first response after `previous`, or null if nothing changes for 30 s. */
+export async function getNewer<T>(
+  route: string,
+  query: Query,
+  previous: { index: string } | undefined,
+  signal: AbortSignal,
+): Promise<T | null> {
+  const response = await request(apiUrl(route, "", { ...query, after: previous?.index }), { signal });
+  return response.status === 304 ? null : (response.json() as Promise<T>);
+}
+
+export async function send<T>(
+  method: "PUT" | "POST" | "DELETE",
+  url: string,
+  body?: Uint8Array | Blob | Record<string, unknown>,
+  headers: Record<string, string> = {},
+): Promise<T> {
+  const raw = body === undefined || body instanceof Uint8Array || body instanceof Blob;
+  const type = { "Content-Type": raw ? "application/octet-stream" : "application/json" };
+  const response = await request(url, { method, body: raw ? body : JSON.stringify(body), headers: { ...type, ...headers } });
+  return response.json() as Promise<T>;
+}
+
+/** The lines of a streamed response, in the batches in which they arrive. */
+export async function* streamLines(url: string, signal: AbortSignal): AsyncGenerator<string[]> {
+  const { body } = await request(url, { signal });
+  if (!body) return;
+  const reader = body.getReader();
+  const decoder = new TextDecoder();
+  let rest = "";
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const lines = (rest + decoder.decode(chunk.value, { stream: true })).split("\n");
+    rest = lines.pop() ?? "";
+    yield lines.filter(Boolean);
+  }
+}

@@ -1,0 +1,317 @@
+// The parts of the API's responses that the console uses. src/console/openapi describes them.
+
+export interface Session {
+  version: string;
+  writable: boolean;
+  insecure: boolean;
+  login_required: boolean;
+  logged_in: boolean;
+  connected: boolean;
+  servers: string | null;
+}
+
+export interface Stat {
+  czxid: string;
+  mzxid: string;
+  pzxid: string;
+  ctime: number;
+  mtime: number;
+  version: number;
+  cversion: number;
+  aversion: number;
+  ephemeral_owner: string | null;
+  data_length: number;
+  num_children: number;
+}
+
+export interface Child {
+  name: string;
+  num_children?: number;
+  data_length?: number;
+  ephemeral?: boolean;
+  error?: string;
+}
+
+export interface Children {
+  stat: Stat;
+  total: number;
+  children: Child[];
+  located?: number | null;
+}
+
+export interface AclEntry {
+  scheme: string;
+  id: string;
+  perms: string;
+  password?: string;
+}
+
+export interface Acl {
+  etag: string;
+  stat: Stat;
+  acl: AclEntry[];
+}
+
+/** Text, or binary data. */
+export type Bytes = string | { base64: string };
+
+export interface Need {
+  code: "quoll-server" | "permission" | "four-letter-word" | "unreadable";
+  feature: "load" | "paths-and-clients" | "connections";
+  word?: string;
+  message: string;
+  remedy: string;
+}
+
+export interface Load {
+  reads: number;
+  writes: number;
+  bytes: number;
+  watches: number;
+}
+
+export type Role =
+  | "unknown" | "unreachable" | "not-serving" | "read-only" | "observer" | "follower" | "leader" | "standalone";
+
+export interface Member {
+  id: number | null;
+  address: string | null;
+  role: Role;
+  zxid: string | null;
+  lag: number | null;
+  latency_ms: { min: number; avg: number; max: number } | null;
+  connections: number | null;
+  outstanding: number | null;
+  znodes: number | null;
+  version: string | null;
+  problem: string | null;
+  packets: number | null;
+  load: Load | null;
+}
+
+export type WarningCode =
+  | "unavailable" | "several-leaders" | "no-leader" | "membership-unknown" | "member-down" | "member-not-serving"
+  | "member-read-only" | "member-problem" | "no-fault-tolerance" | "even-voters" | "lag" | "backlog"
+  | "mixed-versions" | "frequent-elections";
+
+export interface Warning {
+  code: WarningCode;
+  severity: "critical" | "warning" | "info";
+  params: { id?: number | null; address?: string | null; count?: number };
+  message: string;
+  remedy: string;
+}
+
+export interface Sample {
+  time: number;
+  requests: number | null;
+  latencyMs: number | null;
+  connections: number | null;
+  znodes: number | null;
+}
+
+export interface Survey {
+  index: string;
+  intervalMs: number;
+  health: "healthy" | "degraded" | "unavailable";
+  servers: Member[];
+  needs: Need[];
+}
+
+export interface Status extends Survey {
+  warnings: Warning[];
+  leaderChanges: { time: number; leader: number | null; previous: number | null; epoch: number | null }[];
+  history: Sample[];
+}
+
+export interface BusyPath extends Load {
+  path: string;
+  subtree: boolean;
+}
+
+export interface BusyClient extends Load {
+  address: string | null;
+  session: string | null;
+  identity: string | null;
+  server: number | null;
+  path: string | null;
+  subtree: boolean;
+}
+
+export interface Top extends Survey {
+  paths: BusyPath[];
+  clients: BusyClient[];
+}
+
+/** How a walk of the tree ended. */
+export interface Walk {
+  denied: number;
+  stopped: string | null;
+}
+
+export interface ClientSession {
+  id: string;
+  server: number;
+  address: string | null;
+  timeoutMs: number | null;
+  established: number | null;
+  ephemeralCount: number;
+  ephemerals: { path: string; created: number; bytes: number }[];
+}
+
+export interface ClientSessions extends Walk {
+  sessions: ClientSession[];
+  total: number;
+  needs: Need[];
+}
+
+export interface Contender {
+  held: boolean;
+  shared: boolean;
+  id: Bytes | null;
+  since: number;
+  fence: string;
+  node: string;
+  session: string | null;
+}
+
+export interface Lock {
+  contenders: Contender[];
+  truncated: boolean;
+}
+
+export interface Port {
+  name: string;
+  protocol: string;
+  port: number;
+  nodePort?: number;
+  targetPort?: string;
+}
+
+export interface Service {
+  namespace: string;
+  name: string;
+  type: string;
+  headless: boolean;
+  clusterIPs: string[];
+  external: string[];
+  ports: Port[];
+  ready: number;
+  total: number;
+}
+
+export interface Registry {
+  state: "unread" | "forbidden" | "unwritten" | "incomplete" | "partial" | "complete";
+  stale: boolean;
+  path: string;
+}
+
+export interface ServiceChanges {
+  index: string;
+  full: boolean;
+  registry: Registry;
+  services: Service[];
+  removed: { namespace: string; name: string }[];
+}
+
+export interface Endpoint {
+  ip: string;
+  hostname: string;
+  pod: string;
+  node: string;
+  zone: string;
+  ready: boolean;
+  terminating: boolean;
+  ports: Port[];
+}
+
+export interface ServiceDetail extends Service {
+  index: string;
+  registry: Registry;
+  labels: Record<string, string>;
+  annotations: Record<string, string>;
+  managedBy: string;
+  znode: string;
+  endpoints: Endpoint[];
+  reach: {
+    name: string;
+    dnsName: string;
+    dnsServer: { host: string; port: number } | null;
+    mappings: { address: string; to: string }[];
+  };
+}
+
+export interface ConfigRoots extends Walk {
+  roots: { root: string; release: number; time: number; readers: number }[];
+}
+
+export interface ConfigValue {
+  key: string;
+  value: Bytes;
+  secret: boolean;
+}
+
+export interface Release {
+  release: number;
+  time: number;
+  by: string;
+  op: string;
+  message: string | null;
+  keys: string[];
+}
+
+export interface ConfigLog {
+  last: number;
+  releases: Release[];
+  unreleased: string[];
+}
+
+export interface ConfigChange {
+  key: string;
+  change: "added" | "changed" | "removed";
+  secret: boolean;
+  before?: Bytes;
+  after?: Bytes;
+}
+
+export interface ConfigReader {
+  session: string;
+  program: string;
+  release: number | null;
+  since: number;
+}
+
+export interface SearchMatch {
+  type: "match";
+  path: string;
+  bytes: number;
+  excerpt?: { before: string; match: string; after: string };
+}
+
+export type SearchLine =
+  | SearchMatch
+  | { type: "progress"; scanned: number }
+  | ({ type: "end"; scanned: number } & Walk)
+  | { type: "error"; message: string };
+
+export interface Size {
+  znodes: number;
+  bytes: number;
+}
+
+export interface Sizes extends Size, Walk {
+  children: ({ name: string } & Size)[];
+  others: { children: number } & Size;
+}
+
+export type Obstacle = "denied" | "masked" | "conflict" | "owned" | "lockout" | "empty-acl" | "not-empty" | "raced";
+
+export interface ImportResult {
+  path: string;
+  created: number;
+  updated: number;
+  unchanged: number;
+  changes: { path: string; change: "created" | "updated" }[];
+  obstacleCount: number;
+  obstacles: { path: string; reason: Obstacle }[];
+}

@@ -1,0 +1,61 @@
+import { FormEvent, useState } from "react";
+import { apiUrl, send } from "../api/http";
+import { useAction } from "../api/remote";
+import { t } from "../lib/preferences";
+import { Button, Field } from "../ui/controls";
+import { Dialog } from "../ui/Dialog";
+import { useTitle } from "../ui/layout";
+import { PreferenceButtons } from "../ui/PreferenceButtons";
+import { ErrorNotice } from "../ui/states";
+
+interface Props {
+  onLogin: () => void;
+}
+
+function useLogin(onLogin: () => void): { field: JSX.Element; logIn: () => Promise<void> } {
+  const [password, setPassword] = useState("");
+  async function logIn(): Promise<void> {
+    await send("POST", apiUrl("session"), { password });
+    onLogin();
+  }
+  const field = (
+    <Field label={t.login.password}>
+      <input type="password" autoComplete="current-password" autoFocus required value={password}
+        onChange={(event) => setPassword(event.target.value)} />
+    </Field>
+  );
+  return { field, logIn };
+}
+
+export function LoginPage({ onLogin }: Props): JSX.Element {
+  const { field, logIn } = useLogin(onLogin);
+  const action = useAction();
+  useTitle(t.login.logIn);
+  function submit(event: FormEvent): void {
+    event.preventDefault();
+    action.run(logIn);
+  }
+  return (
+    <main className="login">
+      <form className="card" onSubmit={submit}>
+        <img src="/ui/icon.svg" alt="" />
+        <h1>{t.login.title}</h1>
+        <p className="muted">{t.login.text}</p>
+        {field}
+        <ErrorNotice error={action.error} />
+        <Button type="submit" kind="primary" aria-busy={action.busy}>{t.login.logIn}</Button>
+      </form>
+      <div className="toolbar"><PreferenceButtons /></div>
+    </main>
+  );
+}
+
+export function LoginDialog({ onLogin }: Props): JSX.Element {
+  const { field, logIn } = useLogin(onLogin);
+  const action = useAction();
+  return (
+    <Dialog title={t.login.expired} action={action} submitLabel={t.login.logIn} onSubmit={logIn} onClose={() => location.reload()}>
+      {field}
+    </Dialog>
+  );
+}

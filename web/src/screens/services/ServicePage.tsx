@@ -1,0 +1,139 @@
+import { getNewer } from "../../api/http";
+import { useRemote } from "../../api/remote";
+import { useSession } from "../../api/session";
+import { Endpoint, Port, ServiceDetail } from "../../api/types";
+import { UNKNOWN } from "../../lib/format";
+import { t } from "../../lib/preferences";
+import { href, replaceQuery, useRoute } from "../../lib/router";
+import { shellWord } from "../../lib/text";
+import { Badge, oneOf, Tabs } from "../../ui/controls";
+import { Card, Column, Facts, Page, Table } from "../../ui/layout";
+import { Empty, Loaded } from "../../ui/states";
+import { PathLink, Plain, Snippet } from "../../ui/text";
+import { HEALTH_LOOKS, healthOf, portText, RegistryNotice } from "./parts";
+
+export function ServicePage({ namespace, name }: { namespace: string; name: string }): JSX.Element {
+  const route = `services/${encodeURIComponent(`${name}.${namespace}`)}`;
+  const remote = useRemote<ServiceDetail>(route, (signal, previous) => getNewer(route, { output: "detail" }, previous, signal), 200);
+  const health = remote.data && healthOf(remote.data);
+  return (
+    <Page title={`${name}.${namespace}`} parent={{ label: t.screens.services, to: href("services") }}
+      badges={health && <Badge {...HEALTH_LOOKS[health]}>{t.services.health[health]}</Badge>}>
+      {remote.error?.status === 404
+        ? <Empty icon="search" title={t.services.missing} text={t.services.missingText} />
+        : <Loaded remote={remote}>{(service) => <Detail service={service} />}</Loaded>}
+    </Page>
+  );
+}
+
+function chips(texts: string[]): JSX.Element | null {
+  if (texts.length === 0) return null;
+  return <span className="chips">{texts.map((text, at) => <span key={at} className="chip"><Plain text={text} /></span>)}</span>;
+}
+
+function pairs(entries: Record<string, string>): JSX.Element | null {
+  return chips(Object.entries(entries).map(([key, value]) => `${key}=${value}`));
+}
+
+function Detail({ service }: { service: ServiceDetail }): JSX.Element {
+  return (
+    <>
+      <RegistryNotice registry={service.registry} />
+      <div className="columns">
+        <div className="stack">
+          {service.type !== "ExternalName" && (
+            <Card title={t.columns.endpoints} aside={<span className="muted">{t.services.readyOf(service.ready, service.total)}</span>}>
+              {service.endpoints.length > 0
+                ? <Table label={t.columns.endpoints} rows={service.endpoints} columns={endpointColumns()} />
+                : <Empty title={t.services.noEndpoints} text={t.services.noEndpointsText} />}
+            </Card>
+          )}
+          <Card title={t.services.reach}><Reach service={service} /></Card>
+        </div>
+        <div className="stack">
+          <Card title={t.services.details}>
+            <Facts facts={[
+              [t.columns.type, service.headless ? t.services.headless : service.type],
+              [t.services.clusterIp, chips(service.clusterIPs)],
+              [t.services.externalAddress, chips(service.external)],
+              [t.services.labels, pairs(service.labels)],
+              [t.services.annotations, pairs(service.annotations)],
+              [t.services.managedBy, service.managedBy && <Plain text={service.managedBy} />],
+              [t.columns.znode, <PathLink path={service.znode} />],
+            ]} />
+          </Card>
+          {service.ports.length > 0 && (
+            <Card title={t.columns.ports}><Table label={t.columns.ports} rows={service.ports} columns={portColumns()} /></Card>
+          )}
+        </div>
+      </div>
+    </>
+  );
+}
+
+function readiness({ ready, terminating }: Endpoint): JSX.Element {
+  if (terminating) return <Badge tone="warn" icon="clock">{t.services.terminating}</Badge>;
+  return ready ? <Badge tone="good" icon="ok">{t.services.health.ready}</Badge> : <Badge tone="bad" icon="error">{t.services.notReady}</Badge>;
+}
+
+function endpointColumns(): Column<Endpoint>[] {
+  return [
+    { title: t.columns.address, className: "mono", cell: ({ ip }) => ip },
+    { title: t.columns.status, cell: readiness },
+    { title: t.columns.ports, className: "optional", cell: ({ ports }) => chips(ports.map(portText)) },
+    { title: "Pod", className: "optional", cell: ({ pod, hostname }) => <Plain text={pod || hostname || UNKNOWN} /> },
+    { title: t.columns.node, cell: ({ node }) => <Plain text={node || UNKNOWN} /> },
+    { title: t.columns.zone, cell: ({ zone }) => <Plain text={zone || UNKNOWN} /> },
+  ];
+}
+
+function portColumns(): Column<Port>[] {
+  return [
+    { title: t.columns.name, cell: ({ name }) => <Plain text={name || UNKNOWN} /> },
+    { title: t.columns.port, className: "mono", cell: portText },
+    { title: t.columns.targetPort, className: "mono", cell: ({ port, targetPort }) => <Plain text={targetPort ?? String(port)} /> },
+    { title: t.columns.nodePort, className: "mono", cell: ({ nodePort }) => nodePort ?? UNKNOWN },
+  ];
+}
+
+const WAYS = ["dns", "mapping", "cli", "python"] as const;
+
+/** Examples for each way to reach the Service. */
+function examples({ reach, ports }: ServiceDetail, servers: string): Record<typeof WAYS[number], string[]> {
+  const zk = `--zk ${shellWord(servers)}`;
+  const dig = `dig +short${reach.dnsServer ? ` @${reach.dnsServer.host} -p ${reach.dnsServer.port}` : ""}`;
+  const named = ports.find(({ name }) => name !== "");
+  const tcp = ports.find(({ protocol }) => protocol === "TCP");
+  const target = tcp ? `${reach.name}:${tcp.name || tcp.port}` : reach.name;
+  const localPort = tcp && tcp.port >= 1024 ? tcp.port : 8080;
+  return {
+    dns: [`${dig} ${reach.dnsName}`, ...(named ? [`${dig} _${named.name}._${named.protocol.toLowerCase()}.${reach.dnsName} SRV`] : [])],
+    mapping: [`quoll proxy ${zk} --map ${shellWord(`${localPort}=${target}`)}`],
+    cli: [`quoll resolve ${zk} ${reach.name}`, `quoll resolve ${zk} --endpoints ${reach.name}`],
+    python: [
+      "import quoll",
+      "",
+      `with quoll.Client(${JSON.stringify(servers)}) as client:`,
+      `    for address in client.resolve(${JSON.stringify(reach.name)}):`,
+      "        print(address.host, address.port)",
+    ],
+  };
+}
+
+function Reach({ service }: { service: ServiceDetail }): JSX.Element {
+  const way = oneOf(WAYS, useRoute().query.get("reach"));
+  const { servers } = useSession();
+  const { mappings, dnsServer } = service.reach;
+  return (
+    <Tabs label={t.services.reach} value={way} onChange={(key) => replaceQuery({ reach: key })}
+      choices={WAYS.map((key) => ({ key, label: t.services.ways[key] }))}>
+      <div className="stack padded">
+        {way === "mapping" && mappings.length > 0 && (
+          <div>{t.services.listening} {chips(mappings.map(({ address, to }) => `${address} → ${to}`))}</div>
+        )}
+        <p className="muted">{way === "dns" && !dnsServer ? t.services.noDns : t.services.wayTexts[way]}</p>
+        <Snippet code={examples(service, servers ?? "")[way].join("\n")} />
+      </div>
+    </Tabs>
+  );
+}

@@ -1,0 +1,94 @@
+import { useEffect, useMemo, useRef, useState } from "react";
+import { useSession } from "../../api/session";
+import { Znode } from "../../api/znode";
+import { detectFormat, Format, FORMATS, GUNZIP_LIMIT, hexBytes, indentJson, indentXml, saveFile } from "../../lib/data";
+import { size } from "../../lib/format";
+import { t } from "../../lib/preferences";
+import { replaceQuery, useRoute } from "../../lib/router";
+import { baseName } from "../../lib/text";
+import { Badge, Button, Segments } from "../../ui/controls";
+import { Editor } from "../../ui/Editor";
+import { Empty, Loading } from "../../ui/states";
+import { CopyButton } from "../../ui/text";
+import { VirtualList } from "../../ui/VirtualList";
+import { Content, contentOf } from "./content";
+import { DataEditor } from "./DataEditor";
+
+function useContent(znode: Znode): Content | undefined {
+  const [content, setContent] = useState<Content>();
+  useEffect(() => {
+    let current = true;
+    void contentOf(znode).then((next) => current && setContent(next));
+    return () => {
+      current = false;
+    };
+  }, [znode]);
+  return content;
+}
+
+export function DataView({ znode, onChange }: { znode: Znode; onChange: () => void }): JSX.Element {
+  const { writable } = useSession();
+  const requested = useRoute().query.get("as");
+  const content = useContent(znode);
+  const [editing, setEditing] = useState<Content>();
+  const text = content?.text ?? null;
+  const detected = useMemo(() => detectFormat(znode.path, text), [znode.path, text]);
+  const format = FORMATS.find((key) => key === requested) ?? detected;
+
+  const toolbar = useRef<HTMLDivElement>(null);
+  const wasEditing = useRef(false);
+  useEffect(() => {
+    if (wasEditing.current && !editing) toolbar.current?.querySelector<HTMLElement>("button:last-of-type:not([role])")?.focus();
+    wasEditing.current = editing !== undefined;
+  }, [editing]);
+
+  if (!content) return <Loading />;
+  if (editing) {
+    return <DataEditor initial={editing} latest={znode} format={format} onChange={onChange} onClose={() => setEditing(undefined)} />;
+  }
+  const { bytes, packing } = content;
+  const edit = writable && packing !== "truncated" && <Button icon="edit" onClick={() => setEditing(content)}>{t.common.edit}</Button>;
+  return (
+    <>
+      <div className="toolbar" ref={toolbar}>
+        <Segments label={t.data.format} value={format} onChange={(key) => replaceQuery({ as: key })}
+          choices={FORMATS.map((key) => ({ key, label: t.data.formats[key] }))} />
+        {packing === "gzip" && <Badge tone="info">{t.data.unpacked(size(bytes.length))}</Badge>}
+        {packing === "truncated" && <Badge tone="warn">{t.data.truncated(size(GUNZIP_LIMIT))}</Badge>}
+        {packing === "corrupt" && <Badge tone="warn">{t.data.corrupt}</Badge>}
+        <span className="push" />
+        {!!text && <CopyButton text={text} label={t.common.copy} />}
+        {bytes.length > 0 && (
+          <Button kind="ghost" icon="file" label={t.data.download} onClick={() => saveFile(baseName(znode.path), znode.data ?? "")} />
+        )}
+        {edit}
+      </div>
+      {bytes.length === 0
+        ? <Empty icon="file" title={t.data.none} text={znode.data === null ? t.data.isNull : t.data.isEmpty} />
+        : format === "hex" ? <HexDump bytes={bytes} /> : <TextView content={content} format={format} />}
+    </>
+  );
+}
+
+function TextView({ content, format }: { content: Content; format: Format }): JSX.Element {
+  const text = content.text ?? new TextDecoder().decode(content.bytes);
+  const shown = useMemo(() => (format === "json" ? indentJson(text) : format === "xml" ? indentXml(text) : text), [text, format]);
+  return <Editor label={t.znode.tabs.data} value={shown} format={format} />;
+}
+
+function HexDump({ bytes }: { bytes: Uint8Array }): JSX.Element {
+  const width = matchMedia("(max-width: 1100px)").matches ? 8 : 16;
+  return (
+    <VirtualList className="hex mono" role="table" aria-label={t.data.formats.hex} count={Math.ceil(bytes.length / width)} rowHeight={22}
+      row={(index, attributes) => {
+        const line = bytes.subarray(index * width, (index + 1) * width);
+        return (
+          <div key={index} role="row" {...attributes}>
+            <span role="rowheader" className="muted">{(index * width).toString(16).padStart(6, "0")}</span>
+            <span role="cell">{hexBytes(line).padEnd(3 * width - 1)}</span>
+            <span role="cell" className="muted">{String.fromCharCode(...line).replace(/[^ -~]/g, "·")}</span>
+          </div>
+        );
+      }} />
+  );
+}

@@ -1,0 +1,80 @@
+import { useState } from "react";
+import { apiUrl, send } from "../../api/http";
+import { useAction } from "../../api/remote";
+import { ImportResult } from "../../api/types";
+import { t } from "../../lib/preferences";
+import { href, navigate } from "../../lib/router";
+import { Badge, Checkbox, Field } from "../../ui/controls";
+import { announce, Dialog } from "../../ui/Dialog";
+import { Table } from "../../ui/layout";
+import { Notice } from "../../ui/states";
+import { Plain } from "../../ui/text";
+import { DialogHandlers } from "./dialogs";
+
+interface Options {
+  file?: File;
+  path: string;
+  acl: string;
+  force: boolean;
+}
+
+/** The first submission is a dry run. Only its options can then be applied. */
+export function ImportDialog({ onChange, onClose }: DialogHandlers): JSX.Element {
+  const action = useAction();
+  const [options, setOptions] = useState<Options>({ path: "", acl: "", force: false });
+  const [preview, setPreview] = useState<{ options: Options; result: ImportResult }>();
+  const result = preview?.options === options ? preview.result : undefined;
+  const set = (changes: Partial<Options>): void => setOptions({ ...options, ...changes });
+  function run(dryRun: boolean): Promise<ImportResult> {
+    const { file, path, acl, force } = options;
+    return send("POST", apiUrl("import", "", { path, acl, force: String(force), dryRun: String(dryRun) }), file);
+  }
+  async function submit(): Promise<void> {
+    if (!result) {
+      setPreview({ options, result: await run(true) });
+      return;
+    }
+    setPreview(undefined);
+    const { path, created, updated } = await run(false).finally(onChange);
+    announce(t.import.done(created, updated));
+    onClose();
+    navigate(href("tree", path));
+  }
+  return (
+    <Dialog wide title={t.import.title} action={action} submitLabel={result ? t.import.submit : t.import.preview}
+      disabled={!options.file || !!result?.obstacleCount} onSubmit={submit} onClose={onClose}>
+      <Field label={t.import.file} hint={t.import.fileHint}>
+        <input type="file" onChange={(event) => set({ file: event.target.files?.[0] })} />
+      </Field>
+      <Field label={t.import.target} hint={t.import.targetHint}>
+        <input className="mono" spellCheck={false} value={options.path} onChange={(event) => set({ path: event.target.value })} />
+      </Field>
+      <Field label={t.znode.tabs.acl} hint={t.import.aclHint}>
+        <input className="mono" spellCheck={false} value={options.acl} onChange={(event) => set({ acl: event.target.value })} />
+      </Field>
+      <Checkbox label={t.import.force} checked={options.force} onChange={(force) => set({ force })} />
+      {result && <Preview result={result} />}
+    </Dialog>
+  );
+}
+
+function Preview({ result }: { result: ImportResult }): JSX.Element {
+  const blocked = result.obstacleCount > 0;
+  const rows = blocked
+    ? result.obstacles.map(({ path, reason }) => ({ path, badge: <Badge tone="bad">{t.import.obstacles[reason]}</Badge> }))
+    : result.changes.map(({ path, change }) => ({ path, badge: <Badge tone="info">{t.import.changes[change]}</Badge> }));
+  return (
+    <>
+      <Notice tone={blocked ? "bad" : "info"}
+        title={blocked ? t.import.blocked(result.obstacleCount) : t.import.plan(result.created, result.updated, result.unchanged)} />
+      {rows.length > 0 && (
+        <div className="card">
+          <Table label={t.import.preview} rows={rows} columns={[
+            { title: t.columns.path, className: "mono grow", cell: ({ path }) => <Plain text={path} /> },
+            { title: t.columns.status, cell: ({ badge }) => badge },
+          ]} />
+        </div>
+      )}
+    </>
+  );
+}

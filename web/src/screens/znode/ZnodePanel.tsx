@@ -1,0 +1,155 @@
+import { Fragment, ReactNode, useState } from "react";
+import { apiUrl, get, request } from "../../api/http";
+import { Remote, useAction, useGet, useRemote } from "../../api/remote";
+import { useSession } from "../../api/session";
+import { Acl, Children, Lock, Stat } from "../../api/types";
+import { Znode } from "../../api/znode";
+import { saveFile } from "../../lib/data";
+import { size } from "../../lib/format";
+import { t } from "../../lib/preferences";
+import { href, Link, navigate, useRoute, withQuery } from "../../lib/router";
+import { baseName } from "../../lib/text";
+import { Badge, Button, oneOf, Tabs } from "../../ui/controls";
+import { PathForm } from "../../ui/PathForm";
+import { Empty, ErrorNotice, Loaded } from "../../ui/states";
+import { Ago, CopyButton, Plain } from "../../ui/text";
+import { Search } from "../tree/Search";
+import { SizeView } from "../tree/SizeView";
+import { AclView } from "./AclView";
+import { DataView } from "./DataView";
+import { CreateDialog, DeleteDialog } from "./dialogs";
+import { ImportDialog } from "./ImportDialog";
+import { LockView, StatView } from "./views";
+
+const TABS = ["data", "stat", "acl", "lock", "size", "search"] as const;
+/** A znode with more children is not examined for a lock, unless the URL asks for that tab. */
+const LOCK_CHILDREN_LIMIT = 1000;
+
+interface Props {
+  path: string;
+  remote: Remote<Znode>;
+  onTreeChange: () => void;
+}
+
+/** Reading a lock reads all its children, so a sample must show ephemerals first. */
+async function readLock(path: string, signal: AbortSignal): Promise<Lock> {
+  const sample = await get<Children>(apiUrl("node", path, { children: "true", details: "true", limit: 10 }), signal);
+  const possible = sample.children.some((child) => child.ephemeral || child.name === "leases");
+  return possible ? get<Lock>(apiUrl("locks", path), signal) : { contenders: [], truncated: false };
+}
+
+export function ZnodePanel({ path, remote, onTreeChange }: Props): JSX.Element {
+  const tab = oneOf(TABS, useRoute().query.get("tab"));
+  const unreadable = remote.error?.code === "no_auth";
+  const missing = remote.error?.code === "no_node";
+  // The ACL comes with a stat, and may be readable although the data is not.
+  const acl = useGet<Acl>(tab === "acl" || unreadable ? apiUrl("acl", path) : null, 3000);
+  const stat = remote.data?.stat ?? acl.data?.stat;
+  const mayBeLock = stat !== undefined && stat.num_children > 0 && stat.num_children <= LOCK_CHILDREN_LIMIT;
+  const lock = useRemote(tab === "lock" || mayBeLock ? path : null, (signal) => readLock(path, signal), tab === "lock" ? 2000 : undefined);
+  const contenders = lock.data?.contenders.length;
+  const tabs = TABS.filter((key) => key !== "lock" || tab === "lock" || contenders);
+
+  function reloadAll(): void {
+    acl.reload();
+    remote.reload();
+    onTreeChange();
+  }
+
+  function content(): ReactNode {
+    if (tab === "size") return <SizeView path={path} />;
+    if (tab === "search") return <Search path={path} />;
+    if (tab === "stat" && stat) return <StatView stat={stat} />;
+    if (unreadable && !(tab === "acl" && acl.data)) return <Unreadable path={path} />;
+    if (tab === "acl") return <Loaded remote={acl}>{(data) => <AclView path={path} acl={data} onChange={reloadAll} />}</Loaded>;
+    if (tab === "lock") return <Loaded remote={lock}>{(data) => <LockView path={path} lock={data} />}</Loaded>;
+    return <Loaded remote={remote}>{(znode) => <DataView znode={znode} onChange={remote.reload} />}</Loaded>;
+  }
+
+  return (
+    <section className="card znode" aria-label={t.columns.znode}>
+      <header>
+        <div>
+          <Breadcrumbs path={path} />
+          <Summary stat={stat} />
+        </div>
+        <Actions path={path} znode={remote.data} missing={missing} onTreeChange={onTreeChange} />
+      </header>
+      {missing ? <Empty icon="search" title={t.errors.codes.no_node} text={t.znode.missingText} /> : (
+        <Tabs label={t.columns.znode} value={tab} onChange={(key) => navigate(withQuery({ tab: key }))}
+          choices={tabs.map((key) => ({ key, label: t.znode.tabs[key], count: key === "lock" ? contenders : undefined }))}>
+          {content()}
+        </Tabs>
+      )}
+    </section>
+  );
+}
+
+function Breadcrumbs({ path }: { path: string }): JSX.Element {
+  const names = path.split("/").filter(Boolean);
+  return (
+    <div className="breadcrumbs">
+      <h2 className="mono">
+        {names.length === 0 ? "/" : <Link to={href("tree")} aria-label={t.znode.root}>/</Link>}
+        {names.map((name, at) => (at === names.length - 1 ? <Plain key={at} text={name} /> : (
+          <Fragment key={at}>
+            <Link to={href("tree", `/${names.slice(0, at + 1).join("/")}`)}><Plain text={name} /></Link>
+            <span className="separator">/</span>
+          </Fragment>
+        )))}
+      </h2>
+      <CopyButton text={path} label={t.znode.copyPath} />
+    </div>
+  );
+}
+
+function Summary({ stat }: { stat?: Stat }): JSX.Element {
+  return (
+    <p className="summary muted">
+      {stat?.ephemeral_owner && <Badge tone="info" icon="clock">{t.znode.ephemeral}</Badge>}
+      {stat && <span>{size(stat.data_length)}</span>}
+      {stat && <span>{t.znode.children(stat.num_children)}</span>}
+      {stat && <span>{t.znode.version(stat.version)}</span>}
+      {!!stat?.mtime && <span>{t.znode.modified} <Ago ms={stat.mtime} /></span>}
+    </p>
+  );
+}
+
+function Unreadable({ path }: { path: string }): JSX.Element {
+  const { login_required: hasIdentity } = useSession();
+  return (
+    <Empty icon="lock" title={t.znode.unreadable} text={hasIdentity ? t.znode.deniedIdentity : t.znode.deniedAnonymous}>
+      <p>{t.znode.childrenReachable}</p>
+      <PathForm label={t.znode.childName} base={path} onOpen={(child) => navigate(href("tree", child))} />
+    </Empty>
+  );
+}
+
+function Actions(props: { path: string; znode?: Znode; missing: boolean; onTreeChange: () => void }): JSX.Element {
+  const { path, znode, missing, onTreeChange } = props;
+  const { writable } = useSession();
+  const [dialog, setDialog] = useState<"create" | "import" | "delete">();
+  const exporting = useAction();
+  async function exportSubtree(): Promise<void> {
+    const response = await request(apiUrl("export", path));
+    saveFile(`${path === "/" ? "root" : baseName(path)}.jsonl`, await response.blob());
+  }
+  const handlers = { onChange: onTreeChange, onClose: () => setDialog(undefined) };
+  const deletable = path !== "/" && !`${path}/`.startsWith("/zookeeper/");
+  return (
+    <>
+      <div className="toolbar">
+        {writable && !znode?.stat.ephemeral_owner && (
+          <Button icon="plus" onClick={() => setDialog("create")}>{missing ? t.create.submit : t.create.child}</Button>
+        )}
+        {writable && <Button icon="upload" label={t.import.title} onClick={() => setDialog("import")} />}
+        {!missing && <Button icon="download" label={t.znode.export} aria-busy={exporting.busy} onClick={() => exporting.run(exportSubtree)} />}
+        {writable && znode && deletable && <Button icon="trash" label={t.delete.submit} onClick={() => setDialog("delete")} />}
+      </div>
+      <ErrorNotice error={exporting.error} />
+      {dialog === "create" && <CreateDialog initialPath={missing || path === "/" ? path : `${path}/`} {...handlers} />}
+      {dialog === "import" && <ImportDialog {...handlers} />}
+      {dialog === "delete" && znode && <DeleteDialog znode={znode} {...handlers} />}
+    </>
+  );
+}

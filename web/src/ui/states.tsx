@@ -1,0 +1,104 @@
+// What a view shows instead of its data, or above it.
+import { Component, ReactNode } from "react";
+import { ApiError } from "../api/http";
+import { Remote } from "../api/remote";
+import { Need, Walk } from "../api/types";
+import { t } from "../lib/preferences";
+import { visible } from "../lib/text";
+import { Icon, IconName } from "./Icon";
+
+export function Loading({ label = t.common.loading }: { label?: string }): JSX.Element {
+  return (
+    <div className="state loading" role="status">
+      <span className="spinner" />
+      <p>{label}</p>
+    </div>
+  );
+}
+
+export function Empty(props: { icon?: IconName; title: string; text?: string; children?: ReactNode }): JSX.Element {
+  return (
+    <div className="state">
+      <span className="state-icon"><Icon name={props.icon ?? "empty"} /></span>
+      <h3>{props.title}</h3>
+      {props.text && <p>{visible(props.text)}</p>}
+      {props.children}
+    </div>
+  );
+}
+
+const NOTICE_ICONS = { info: "info", warn: "warning", bad: "error", good: "ok" } as const;
+
+interface NoticeProps {
+  tone: keyof typeof NOTICE_ICONS;
+  title: string;
+  text?: string;
+  children?: ReactNode;
+}
+
+export function Notice({ tone, title, text, children }: NoticeProps): JSX.Element {
+  return (
+    <div className={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
+      <Icon name={NOTICE_ICONS[tone]} />
+      <div>
+        <strong>{visible(title)}</strong>
+        {text && <p>{visible(text)}</p>}
+      </div>
+      {children}
+    </div>
+  );
+}
+
+function explain(error: ApiError): { icon: IconName; title: string; text: string } {
+  if (error.unknown) return { icon: "warning", title: t.errors.unknown, text: t.errors.unknownText };
+  if (error.status === 0) return { icon: "offline", title: t.errors.offline, text: t.errors.offlineText };
+  const titles: Record<string, string | undefined> = t.errors.codes;
+  const icon = error.status === 403 ? "lock" : error.status === 503 ? "offline" : error.status === 404 ? "search" : "error";
+  return { icon, title: titles[error.code] ?? t.errors.failed, text: error.message };
+}
+
+/** Why a view has no data. */
+export function Failure({ error }: { error: ApiError }): JSX.Element {
+  return <Empty {...explain(error)} />;
+}
+
+/** Why an action failed. */
+export function ErrorNotice({ error }: { error?: ApiError }): JSX.Element | null {
+  if (!error) return null;
+  const { title, text } = explain(error);
+  return <Notice tone="bad" title={title} text={text} />;
+}
+
+export function Loaded<T>(props: { remote: Remote<T>; label?: string; children: (data: T) => ReactNode }): JSX.Element {
+  const { data, error } = props.remote;
+  if (data !== undefined) return <>{props.children(data)}</>;
+  return error ? <Failure error={error} /> : <Loading label={props.label} />;
+}
+
+/** What Apache ZooKeeper or the console's identity lacks for a view. */
+export function Needs({ needs }: { needs: Need[] }): JSX.Element {
+  return <>{needs.map((need, at) => <Notice key={at} tone="info" {...t.need(need)} />)}</>;
+}
+
+export function WalkNotices({ walk }: { walk: Walk }): JSX.Element {
+  return (
+    <>
+      {walk.stopped && <Notice tone="warn" title={t.common.walkStopped} text={t.common.walkStoppedText} />}
+      {walk.denied > 0 && <p className="footnote"><Icon name="lock" />{t.common.walkDenied(walk.denied)}</p>}
+    </>
+  );
+}
+
+/** Keeps the navigation usable if a screen throws. */
+export class Boundary extends Component<{ children: ReactNode }, { message?: string }> {
+  override state: { message?: string } = {};
+
+  static getDerivedStateFromError(error: unknown): { message: string } {
+    return { message: String(error) };
+  }
+
+  override render(): ReactNode {
+    const { message } = this.state;
+    return message === undefined ? this.props.children : <Empty icon="error" title={t.errors.crashed} text={message} />;
+  }
+}
