@@ -24,8 +24,16 @@
 /* The process answers, so it lives: whether it is of use is /readyz's matter. */
 static void page_healthz(void *data, const struct http_request *req, struct http_response *res)
 {
-    (void)data, (void)req;
-    wr_text(&res->body, "ok\n");
+    const struct parts *p = data;
+    struct sync_stats st = { 0 };
+
+    (void)req;
+    if (p->sync)
+        sync_stats(p->sync, &st);
+    if (st.login_refused) /* during a rollout, the next server may know the password */
+        res->status = 503;
+    wr_text(&res->body,
+            st.login_refused ? "ZooKeeper rejected the credentials of --auth; restart to try again\n" : "ok\n");
 }
 
 static void ready_line(struct http_response *res, const char *part, bool ready, const char *text)
@@ -99,6 +107,7 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
         const char *state =
             st.owner           ? "not writing: the registry belongs to another cluster; use a different --cluster, or "
                                  "start once with --adopt"
+            : st.unprotectable ? "not writing: the registry cannot be protected with this identity; see the log"
             : waiting          ? waiting
             : !p->zk_connected ? "ZooKeeper is unreachable"
             : !st.identified && !st.active

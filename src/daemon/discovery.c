@@ -2,6 +2,7 @@
 #include "daemon_internal.h"
 
 #include "base/addr.h"
+#include "base/str.h"
 #include "discovery/table.h"
 #include "dns/dns.h"
 #include "kube/kube.h"
@@ -50,6 +51,17 @@ static bool have_api(const struct daemon *d)
     return d->opt->kubeconfig || getenv("KUBECONFIG") || getenv("KUBERNETES_SERVICE_HOST");
 }
 
+/* Does --auth have an identity that begins like this? */
+static bool has_auth(const struct daemon *d, const char *prefix)
+{
+    const struct strs *auth = d->opt->client.auth;
+
+    for (size_t i = 0; auth && i < auth->len; i++)
+        if (str_has_prefix(auth->items[i], prefix))
+            return true;
+    return false;
+}
+
 int daemon_start_sync(struct daemon *d, bool required)
 {
     if (!required && !d->opt->manifests && !have_api(d)) {
@@ -58,6 +70,10 @@ int daemon_start_sync(struct daemon *d, bool required)
     }
     if (d->opt->manifests && d->opt->kubeconfig)
         return failure_set(&d->err, RC_INVAL, "conflicting flags: use either --manifests or --kubeconfig");
+    if (d->opt->protect && !has_auth(d, "") && !d->opt->client.tls_cert)
+        return failure_set(
+            &d->err, RC_INVAL,
+            "--protect needs an identity: set QUOLL_AUTH or --auth to digest:USER:PASSWORD or sasl:USER:PASSWORD, or give a client certificate with --tls-cert");
     bool pods = pods_mode(d) == DNS_PODS_VERIFIED;
     /* A standalone server is the registry's only server. So this process decides what the registry
      * holds, and no other process can be the writer. */
@@ -68,6 +84,9 @@ int daemon_start_sync(struct daemon *d, bool required)
                                 .format_count = d->opt->formats.len,
                                 .manifests = d->opt->manifests,
                                 .adopt = d->opt->adopt || d->standalone,
+                                .protect = d->opt->protect,
+                                .certificate = has_auth(d, "x509:"),
+                                .warn_open = !d->own_server,
                                 .instance = d->standalone ? "embedded" : NULL };
     int rc = sync_open(&d->loop, d->parts.client, &opt, &d->parts.sync);
     if (rc < 0)

@@ -1,10 +1,12 @@
 /* batches.c - plans the dirty paths, writes the plan one multi at a time, and handles what fails. */
 #include "sync_internal.h"
 
+#include "base/escape.h"
 #include "base/log.h"
 #include "client/inside.h"
 #include "copies.h"
 #include "identity.h"
+#include "sweep.h"
 
 /* ---- the trees as they are ---- */
 
@@ -57,6 +59,16 @@ static void world_children(void *data, const char *path, void (*fn)(void *arg, c
 static void world_conflict(void *data, const char *path, const char *manager)
 {
     sync_problem(data, "znode not overwritten: %s is managed by %s; delete it to let sync write it", path, manager);
+}
+
+static void world_displace(void *data, const char *path, const struct plan_actual *a)
+{
+    const struct sync *s = data;
+    char *text = escape_line_dup(buf_of(a->data, MIN(a->len, (size_t)300)));
+
+    sync_problem(data, "replacing or removing foreign znode: %s/%s was not written by sync; its data was %s", s->base,
+                 path, text);
+    free(text);
 }
 
 static void ignore_conflict(void *data, const char *path, const char *manager)
@@ -139,7 +151,9 @@ static void plan_next(struct sync *s)
                             world_conflict,
                             .may_remove = may_remove_services(s),
                             .may_remove_pods = may_remove_pods(s),
-                            .mark = s->mark };
+                            .mark = s->mark,
+                            .exclusive = s->protect,
+                            .on_displace = world_displace };
     struct VEC(char *) paths = { 0 };
 
     if (s->tree_count > 1)
@@ -351,7 +365,7 @@ static void send_batch(struct sync *s)
         const struct plan_op *op = &s->plan.ops.items[i];
         struct path_state *st = desired_need(&s->desired, op->path);
         ops[i - s->first_op + 1] = client_op(s, op);
-        writer_give_acls(s->writer, &ops[i - s->first_op + 1]);
+        sweep_give_acls(tree_of(s, op->path), &ops[i - s->first_op + 1]);
         st->sent_present = op->type != PLAN_REMOVE;
         st->sent_hash = hash_bytes(op->data, op->len);
         st->sent_pure = op->data && st->data && strcmp(op->data, st->data) == 0;
@@ -452,6 +466,8 @@ void sync_step(struct sync *s)
         sync_wake_in(s, s->not_before_ms - now);
         return;
     }
+    if (!sweep_step(s))
+        return;
     /* What changed while a plan is carried out may contradict what is left of it: plan again. */
     if (s->plan.ops.len > 0 && (s->batch == s->plan.batch_ends.len || (!list_empty(&s->desired.dirty) && !s->touched)))
         plan_drop(s);
@@ -475,10 +491,17 @@ void sync_step(struct sync *s)
         sync_wake_in(s, s->desired.retry_ms - now);
 }
 
+void sync_on_protected(void *data)
+{
+    sweep_reset(data);
+    sync_touch(data);
+}
+
 void sync_on_writer(void *data, bool active)
 {
     struct sync *s = data;
 
+    sweep_reset(s);
     s->planned = REGISTRY_INCOMPLETE;
     s->planned_pods = false;
     if (active) {

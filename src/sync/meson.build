@@ -1,7 +1,7 @@
 # Kubernetes into the registry.
 sources = files('convert.c', 'copies.c', 'desired.c', 'formats.c', 'identity.c', 'plan.c', 'sync.c', 'writer.c')
-sources += files('batches.c', 'objects.c', 'trees.c')
+sources += files('batches.c', 'gate.c', 'objects.c', 'sweep.c', 'trees.c')
 sources += files('dubbo.c', 'metrics.c', 'skipped.c')
 sources += files('dubbo_annotation.c', 'dubbo_plan.c', 'dubbo_sync.c', 'dubbo_url.c', 'dubbo_wanted.c')
-uses = [base_dep, public_dep, client_dep, registry_dep, discovery_dep, kube_dep, jansson_dep, xxhash_dep]
+uses = [base_dep, public_dep, client_dep, znodes_dep, registry_dep, discovery_dep, kube_dep, jansson_dep, xxhash_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

@@ -77,10 +77,12 @@ static bool is_foreign(struct planner *p, const char *path, const struct plan_ac
         return false;
     char *by = node_managed_by(a->data, a->len);
     bool foreign = by && strcmp(by, SYNC_MANAGED_BY) != 0;
-    if (foreign)
+    if (foreign && p->w->exclusive)
+        p->w->on_displace(p->w->data, path, a);
+    else if (foreign)
         p->w->on_conflict(p->w->data, path, by);
     free(by);
-    return foreign;
+    return foreign && !p->w->exclusive;
 }
 
 /* A service that we emptied stays only as a parent of other nodes. It is removed when nothing is
@@ -100,7 +102,7 @@ static bool is_ours(const struct plan_actual *a, enum node_kind kind)
 static bool parent_foreign(struct planner *p, const char *path)
 {
     struct plan_actual a;
-    if (kind_of(path) != NODE_SLICE && kind_of(path) != NODE_POD)
+    if (p->w->exclusive || (kind_of(path) != NODE_SLICE && kind_of(path) != NODE_POD))
         return false;
     char *parent = x_strndup(path, (size_t)(strrchr(path, '/') - path));
     bool foreign = p->w->actual(p->w->data, parent, &a) && is_foreign(p, parent, &a);
@@ -163,6 +165,17 @@ static bool may_remove(const struct planner *p, const char *path)
     return allowed && shown_part(path)[0] != '\0' && plan_is_known_path(path);
 }
 
+/* Is this a slice or a Pod of somebody else that has to go? */
+static bool is_displaced(const struct planner *p, const char *path)
+{
+    if (!p->w->exclusive || depth_of(path) != 3)
+        return false;
+    char *parent = x_strndup(path, (size_t)(strrchr(path, '/') - path));
+    bool displaced = p->w->want(p->w->data, parent).wanted;
+    free(parent);
+    return displaced;
+}
+
 /* Returns whether the node will not be there afterwards. */
 static bool decide_unwanted(struct planner *p, const char *path, bool evict)
 {
@@ -172,11 +185,15 @@ static bool decide_unwanted(struct planner *p, const char *path, bool evict)
     if (!p->w->actual(p->w->data, path, &a))
         return true;
     bool copy = format_of_path(path, &f);
-    if (!(evict || may_remove(p, path)) ||
-        !(copy ? format_is_ours(f, p->w->mark, path, a.data, a.len) : is_ours(&a, kind_of(path))))
+    if (!(evict || may_remove(p, path)))
+        return false;
+    bool ours = copy ? format_is_ours(f, p->w->mark, path, a.data, a.len) : is_ours(&a, kind_of(path));
+    if (!ours && (copy || !is_displaced(p, path)))
         return false;
     struct children_arg arg = { p, path, true };
     p->w->children(p->w->data, path, decide_child, &arg);
+    if (arg.all_gone && !ours)
+        p->w->on_displace(p->w->data, path, &a);
     if (arg.all_gone)
         add_op(p, PLAN_REMOVE, path, NULL, a.version);
     else if (!copy && kind_of(path) == NODE_SERVICE && a.len > 0)

@@ -40,6 +40,9 @@ struct plan_world {
     void (*on_conflict)(void *data, const char *path, const char *manager);
     bool may_remove, may_remove_pods; /* all that could be wanted of them is known */
     const char *mark;                 /* of our nodes in the trees of other formats; NULL: there are none */
+    /* A wanted node is taken over from another manager, and a wanted service has no slices but ours. */
+    bool exclusive;
+    void (*on_displace)(void *data, const char *path, const struct plan_actual *a); /* with exclusive */
 };
 
 enum plan_op_type { PLAN_CREATE, PLAN_SET, PLAN_REMOVE };

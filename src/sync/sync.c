@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "identity.h"
 #include "skipped.h"
+#include "sweep.h"
 
 void sync_problem(struct sync *s, const char *fmt, ...)
 {
@@ -101,6 +102,7 @@ static void sync_free(struct sync *s)
     }
     quoll_cache_close(s->dubbo_mapping);
     free(s->mark);
+    acl_list_done(&s->shared_acl);
     free(s);
 }
 
@@ -117,6 +119,7 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     init_prefixes(s, opt);
     desired_init(&s->desired);
     s->pods = opt->pods;
+    s->protect = opt->protect;
     if (s->pods)
         desired_pods_begin(&s->desired, clock_mono_ms());
 
@@ -129,10 +132,17 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     s->timer.data = s;
     char *identity = opt->manifests ? identity_of_manifests(opt->manifests) : NULL;
     s->manifests = identity != NULL;
-    struct writer_options wo = { s->base, identity, opt->instance, opt->adopt, opt->pods };
-    s->writer = writer_open(
-        loop, client, &wo,
-        &(struct writer_handler){ s, sync_on_writer, on_source_problem, sync_same_cluster, sync_on_recorded });
+    struct writer_options wo = { s->base,
+                                 identity,
+                                 opt->instance,
+                                 opt->adopt,
+                                 opt->pods,
+                                 .protect = opt->protect,
+                                 .certificate = opt->certificate,
+                                 .warn_open = opt->warn_open };
+    s->writer = writer_open(loop, client, &wo,
+                            &(struct writer_handler){ s, sync_on_writer, on_source_problem, sync_same_cluster,
+                                                      sync_on_recorded, sync_on_protected });
     free(identity);
     s->handles_open = 2;
     *ret = s;
@@ -171,10 +181,14 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->wanted_namespaces = s->desired.namespaces;
     ret->wanted_pods = s->desired.pods;
     ret->name_collisions = s->desired.claims - s->desired.names.len;
-    ret->in_step = ret->active && ret->kinds_synced && s->fresh && !dubbo_sync_busy(s->dubbo) && !s->in_flight &&
-                   s->plan.ops.len == 0 && list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
-                   writer_progress(s->writer) >= source_progress(s) &&
-                   writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE;
+    ret->login_refused = s->protect && quoll_client_state(s->client) == QUOLL_STATE_AUTH_FAILED;
+    ret->unprotectable = writer_unprotectable(s->writer);
+    ret->protected =
+        writer_is_closed(s->writer) && (!s->protect || !ret->active || s->swept) && s->unprotected_znodes == 0;
+    ret->in_step =
+        ret->active && (!s->protect || s->swept) && ret->kinds_synced && s->fresh && !dubbo_sync_busy(s->dubbo) &&
+        !s->in_flight && s->plan.ops.len == 0 && list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
+        writer_progress(s->writer) >= source_progress(s) && writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE;
 }
 
 void sync_each_refused(const struct sync *s, void (*fn)(const char *path, void *data), void *data)
@@ -221,6 +235,7 @@ void sync_close(struct sync *s, void (*closed)(void *data), void *data)
     if (!s)
         return;
     s->closing = true;
+    sweep_reset(s);
     s->closed = closed;
     s->closed_data = data;
     if (s->in_flight_ref)

@@ -12,6 +12,7 @@
 #include "sync/formats.h"
 #include "sync/sync.h"
 #include "sync/writer.h"
+#include "znodes/acl_list.h"
 
 /* Changes that come while a long plan is carried out make a new plan of what is left, but not each
  * of them its own. */
@@ -36,7 +37,8 @@ struct sync_tree {
     char *path;
     char *names; /* the template for the names of Services; NULL in the registry */
     quoll_cache *cache;
-    bool fresh; /* the cache is complete and the connection is there */
+    bool fresh;  /* the cache is complete and the connection is there */
+    bool shared; /* with --protect: anybody may register in this tree, so its names stay open */
 };
 
 struct sync {
@@ -62,6 +64,12 @@ struct sync {
     bool gap[KUBE_KIND_COUNT]; /* objects of the kind may exist of which the source cannot tell */
     bool unreadable;           /* the gap is caused by manifests that cannot be read */
     bool fresh;                /* all trees are */
+
+    bool protect;               /* see gate.h and sweep.h */
+    struct sweep *sweep;        /* running */
+    bool swept;                 /* since the election */
+    size_t unprotected_znodes;  /* that the sweep could not repair */
+    struct acl_list shared_acl; /* of the names in a shared tree */
 
     uv_timer_t timer;
     bool touched;          /* the timer will see to the changes */
@@ -106,6 +114,7 @@ struct kube_handler sync_source_handler(struct sync *s);
 /* trees.c */
 struct sync_tree *tree_of(struct sync *s, const char *path);
 char *tree_absolute(const struct sync_tree *t, const char *path);
+char *tree_relative(const struct sync_tree *t, const char *path);
 void mark_trees(struct sync *s, void (*mark)(const struct quoll_cache_node *node, void *data));
 void mark_node(const struct quoll_cache_node *node, void *data);
 void sync_compare_all(struct sync *s);
@@ -116,6 +125,7 @@ int trees_open(struct sync *s, const struct sync_options *opt);
 /* batches.c */
 enum same_cluster sync_same_cluster(void *data, const char *owner);
 void sync_on_recorded(void *data);
+void sync_on_protected(void *data);
 void sync_step(struct sync *s);
 void sync_on_writer(void *data, bool active);
 

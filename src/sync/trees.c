@@ -19,7 +19,7 @@ char *tree_absolute(const struct sync_tree *t, const char *path)
 }
 
 /* What the plan calls this node, owned; NULL for the root of the registry. */
-static char *tree_relative(const struct sync_tree *t, const char *path)
+char *tree_relative(const struct sync_tree *t, const char *path)
 {
     const char *below = path + strlen(t->path);
 

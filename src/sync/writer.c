@@ -2,6 +2,7 @@
  * from the top, after a while.
  *
  *   (our cluster is not known yet: wait)
+ *   (with `protect`, gate.h comes between cluster and candidates, once)
  *   parents -> ACL -> cluster -> candidates -> (the registry is another cluster's: take ours away; wait)
  *                                           -> (none of them ours: enrol -> candidates)
  *                                           -> (ours is first: mark the cluster -> read the epoch -> claim it: active)
@@ -14,6 +15,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/addr.h"
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/clock.h"
@@ -22,6 +24,7 @@
 #include "base/process.h"
 #include "base/str.h"
 #include "client/inside.h"
+#include "gate.h"
 #include "identity.h"
 
 #define RETRY_MIN_MS 100
@@ -52,6 +55,13 @@ struct writer {
     bool adopt, reported;
     bool unmarked; /* <base> may not be written */
     bool open;     /* said: see why_open */
+    bool closed_to_world, warn_open, warned_open;
+    bool protect, certificate;
+    struct gate *gate;         /* running */
+    bool gated, unprotectable; /* how the last one ended */
+    int64_t gated_czxid;       /* of the <base> that it was about */
+    struct acl_list protected_acl;
+    struct strs ignored; /* children of .leader that are no candidates */
     char *instance, *process;
     char id[17]; /* prefix of our nodes: finds a create whose answer was lost */
     char *own;   /* our node's whole path; NULL: not known */
@@ -93,6 +103,8 @@ static void maybe_free(struct writer *w)
     free(w->process);
     free(w->own);
     arena_done(&w->acl_memory);
+    acl_list_done(&w->protected_acl);
+    strs_done(&w->ignored);
     free(w);
 }
 
@@ -144,8 +156,29 @@ static void again_later(struct writer *w)
     w->retry_ms = MIN(w->retry_ms * 2, (uint32_t)RETRY_MAX_MS);
 }
 
+static void protection_failed(struct writer *w, const char *path, int err)
+{
+    char *text =
+        err == QUOLL_INVALID_ACL
+            ? x_strdup(
+                  "cannot protect the registry: the server knows no identity of this client; use --auth, or a client certificate on a port that asks for one")
+            : x_asprintf(
+                  "cannot protect the registry: the ACL of %s does not grant sync's identity all permissions. Add the previous identity to --auth, or remove the znode with 'quoll rm -r' as the superuser",
+                  path);
+
+    if (!w->unprotectable)
+        w->h.on_problem(w->h.data, text);
+    free(text);
+    w->unprotectable = true;
+    again_later(w);
+}
+
 static void writer_failed(struct writer *w, const char *what, int err)
 {
+    if (err == QUOLL_NO_AUTH && w->protect && w->unmarked) {
+        protection_failed(w, w->base, err);
+        return;
+    }
     if (err == QUOLL_NO_NODE && w->base_czxid != 0) { /* it has been removed since the last look */
         w->base_czxid = 0;
         step_parents(w);
@@ -203,6 +236,8 @@ static void on_lock(quoll_client *c, const struct quoll_result *res, void *data)
     struct writer *w = data;
     if (!called_back(w))
         return;
+    if (res->err == 0)
+        w->gated = false; /* a new .leader has the ACL of <base>, whatever that is now */
     if (res->err == 0 || res->err == QUOLL_NODE_EXISTS)
         step_cluster(w);
     else
@@ -220,6 +255,32 @@ static const char *why_open(const struct writer *w, const struct quoll_result *r
         if (client_acl_is_hidden(&res->acls[i]))
             return "this identity cannot see the whole ACL; grant it the admin permission (a) on that znode";
     return NULL;
+}
+
+static bool server_is_loopback(const struct writer *w)
+{
+    struct sockaddr_storage sa;
+    socklen_t len;
+    char ip[ADDR_TEXT_MAX];
+
+    if (addr_parse(quoll_server(w->client), &sa, &len) < 0)
+        return false;
+    addr_format_ip((struct sockaddr *)&sa, ip);
+    return str_has_prefix(ip, "127.") || strcmp(ip, "::1") == 0;
+}
+
+static void note_openness(struct writer *w, bool open)
+{
+    w->closed_to_world = !open && !w->open;
+    w->gated &= !open;
+    if (open && w->warn_open && !w->protect && !w->warned_open && !server_is_loopback(w)) {
+        char *text = x_asprintf(
+            "registry is world-writable: any ZooKeeper client can change %s and so redirect any Service; run quoll sync with --protect",
+            w->base);
+        w->h.on_problem(w->h.data, text);
+        free(text);
+    }
+    w->warned_open = open;
 }
 
 /* ZooKeeper passes no ACL on to what is created below a node. Without that, closing <base> would close nothing. */
@@ -244,12 +305,15 @@ static void on_acls(quoll_client *c, const struct quoll_result *res, void *data)
     arena_reset(&w->acl_memory);
     w->acls = why ? NULL : client_copy_acls(&w->acl_memory, res->acls, res->acl_count);
     w->acl_count = why ? 0 : res->acl_count;
-    if (why && !w->open) {
+    if (why && !w->open && !w->protect) {
         char *text = x_asprintf("registry is unprotected: new znodes below %s are world-writable: %s", w->base, why);
         w->h.on_problem(w->h.data, text);
         free(text);
     }
     w->open = why != NULL;
+    w->gated &= !why && w->gated_czxid == res->stat->czxid;
+    w->gated_czxid = res->stat->czxid;
+    note_openness(w, gate_acl_is_open(res->acls, res->acl_count));
     started(w, quoll_create(w->client, w->lock, NULL, 0, w->acls, w->acl_count, QUOLL_PERSISTENT, 0, on_lock, w),
             "creating");
 }
@@ -286,6 +350,59 @@ static void step_parents(struct writer *w)
     free(path);
     started(w, quoll_set(w->client, w->base, NULL, 0, INT32_MAX, on_tried, w),
             "checking write access to the parent of");
+}
+
+/* ---- protection ---- */
+
+static void on_gate(void *data, struct gate_result *result)
+{
+    struct writer *w = data;
+
+    w->gate = NULL;
+    if (result->err == QUOLL_NO_AUTH || result->err == QUOLL_INVALID_ACL) {
+        protection_failed(w, result->path, result->err);
+        return;
+    }
+    if (result->err == QUOLL_NO_NODE) {
+        again_later(w);
+        return;
+    }
+    if (result->err != 0) {
+        writer_failed(w, "protecting", result->err);
+        return;
+    }
+    acl_list_done(&w->protected_acl);
+    acl_list_append(&w->protected_acl, result->acl.items, result->acl.len);
+    strs_done(&w->ignored);
+    w->ignored = result->ignored;
+    result->ignored = (struct strs){ 0 };
+    for (size_t i = 0; i < w->ignored.len; i++) {
+        char *text =
+            x_asprintf("foreign znode in the election: %s/%s is ignored; remove it with 'quoll rm -r' as the superuser",
+                       w->lock, w->ignored.items[i]);
+        w->h.on_problem(w->h.data, text);
+        free(text);
+    }
+    w->gated = w->closed_to_world = true;
+    w->unprotectable = false;
+    w->h.on_protected(w->h.data);
+    step_cluster(w); /* <base> could be written until now */
+}
+
+static void step_gate(struct writer *w)
+{
+    w->gate = gate_start(w->client, &(struct gate_options){ w->base, w->id, w->certificate }, on_gate, w);
+    if (!w->gate)
+        again_later(w);
+}
+
+static bool is_ignored_candidate(const struct writer *w, const char *name)
+{
+    for (size_t i = 0; i < w->ignored.len; i++) {
+        if (strcmp(w->ignored.items[i], name) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* ---- whose registry it is ---- */
@@ -366,7 +483,10 @@ static void on_cluster(quoll_client *c, const struct quoll_result *res, void *da
         report_owner(w);
     else
         w->reported = false;
-    step_candidates(w);
+    if (w->protect && !w->gated && !w->owner) /* the registry of another cluster is not ours to close */
+        step_gate(w);
+    else
+        step_candidates(w);
 }
 
 static void step_cluster(struct writer *w)
@@ -524,9 +644,11 @@ static void enrol(struct writer *w)
 {
     ASSERT(!w->owner); /* a writer of another cluster would remove what it does not know */
     char *path = x_asprintf("%s/%s-", w->lock, w->id);
+    struct quoll_op op = { 0 };
 
+    writer_give_acls(w, &op);
     started(w,
-            quoll_create(w->client, path, w->process, strlen(w->process), w->acls, w->acl_count,
+            quoll_create(w->client, path, w->process, strlen(w->process), op.acls, op.acl_count,
                          QUOLL_EPHEMERAL_SEQUENTIAL, 0, on_enrolled, w),
             "joining the election at");
     free(path);
@@ -621,7 +743,7 @@ static void on_candidates(quoll_client *c, const struct quoll_result *res, void 
         return;
     }
     for (size_t i = 0; i < res->child_count; i++) {
-        if (strcmp(sequence_of(res->children[i]), sequence_of(own)) < 0) {
+        if (strcmp(sequence_of(res->children[i]), sequence_of(own)) < 0 && !is_ignored_candidate(w, res->children[i])) {
             first = false;
             look_at_rival(w, res->children[i]);
         }
@@ -662,6 +784,9 @@ struct writer *writer_open(uv_loop_t *loop, quoll_client *client, const struct w
     w->instance = opt->instance ? x_strdup(opt->instance) : NULL;
     w->process = identity_process(opt->instance);
     w->adopt = opt->adopt;
+    w->protect = opt->protect;
+    w->certificate = opt->certificate;
+    w->warn_open = opt->warn_open;
     w->stores_pods = opt->pods;
     w->retry_ms = RETRY_MIN_MS;
     (void)snprintf(w->id, sizeof(w->id), "%016llx", (unsigned long long)process_seed()); /* fits: 16 digits */
@@ -695,6 +820,16 @@ const char *writer_owner(const struct writer *w)
     return w->reported ? w->owner : NULL;
 }
 
+bool writer_is_closed(const struct writer *w)
+{
+    return w->closed_to_world;
+}
+
+bool writer_unprotectable(const struct writer *w)
+{
+    return w->unprotectable;
+}
+
 bool writer_active(const struct writer *w)
 {
     return w->active;
@@ -712,8 +847,8 @@ uint64_t writer_epoch(const struct writer *w)
 
 void writer_give_acls(const struct writer *w, struct quoll_op *op)
 {
-    op->acls = w->acls;
-    op->acl_count = w->acl_count;
+    op->acls = w->protect ? w->protected_acl.items : w->acls;
+    op->acl_count = w->protect ? w->protected_acl.len : w->acl_count;
 }
 
 struct quoll_op writer_fence(const struct writer *w)
@@ -764,6 +899,7 @@ static void on_released(quoll_client *c, const struct quoll_result *res, void *d
 void writer_close(struct writer *w, void (*closed)(void *data), void *data)
 {
     w->closing = true;
+    gate_cancel(w->gate);
     w->closed = closed;
     w->closed_data = data;
     if (w->own && quoll_delete(w->client, w->own, -1, on_released, w) == 0)

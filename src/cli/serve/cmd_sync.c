@@ -2,9 +2,16 @@
 #include "serve.h"
 #include "zk.h"
 
-static const struct flag *const groups[] = { sync_flags,     kubeconfig_flags, pods_flags,
-                                             registry_flags, zk_flags,         tls_flags,
-                                             http_flags,     log_flags,        NULL };
+/* Not for quoll up, whose client has no identity. */
+static const struct flag protect_flags[] = {
+    { "protect", 0, FLAG_BOOL, NULL,
+      "let only this identity (--auth, or else --tls-cert) write to the registry, and everybody read it; also converts an existing registry",
+      &daemon_options.protect, 0, 0 },
+    { 0 },
+};
+
+static const struct flag *const groups[] = { sync_flags, protect_flags, kubeconfig_flags, pods_flags, registry_flags,
+                                             zk_flags,   tls_flags,     http_flags,       log_flags,  NULL };
 
 static int sync_run(int argc, char **argv)
 {
@@ -22,6 +29,7 @@ const struct command cmd_sync = {
             "its contents when sync stops or the API server is unreachable.\n\n"
             "  quoll sync --zk zk1:2181,zk2:2181\n"
             "  quoll sync --manifests examples/shop\n"
+            "  QUOLL_AUTH=digest:sync:PASSWORD quoll sync --protect\n"
             "  quoll sync --format 'curator=/services/{name}'    # also for Spring Cloud",
     .flags = adopt_flags,
     .groups = groups,

@@ -38,7 +38,7 @@ struct daemon_options {
     /* sync */
     char *manifests, *kubeconfig, *context;
     struct strs formats;
-    bool adopt;
+    bool adopt, protect;
     /* registry */
     char *root, *cluster;
     /* dns */

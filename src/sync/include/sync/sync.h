@@ -34,6 +34,10 @@ struct sync_options {
      * another cluster is not written, unless `adopt` takes it over. */
     const char *manifests;
     bool adopt;
+    /* Only the client's identity may write the registry, and everybody may read it. That is its password, if
+     * it has one; with `certificate`, also its client certificate. */
+    bool protect, certificate;
+    bool warn_open; /* report a world-writable registry, unless the server is on the loopback interface */
     /* A name that at most one process has at any time, or NULL. Another candidate with this name
      * has ended, so nobody waits for its session. */
     const char *instance;
@@ -48,10 +52,13 @@ struct sync_stats {
     bool standing_by; /* another one is, and this would follow it. Neither: the election is under way */
     const char
         *owner; /* the other cluster that the registry belongs to, so that nothing is written; else NULL. Borrowed */
-    bool identified;   /* it is known which cluster this is: before, nothing is written, but with an `instance` */
-    bool kinds_synced; /* the source has delivered every kind that is stored */
-    bool in_step;      /* active, everything wanted is written and nothing waits */
-    uint64_t epoch;    /* of the writer, fences deposed ones; 0: never led */
+    bool identified;    /* it is known which cluster this is: before, nothing is written, but with an `instance` */
+    bool kinds_synced;  /* the source has delivered every kind that is stored */
+    bool in_step;       /* active, everything wanted is written and nothing waits */
+    bool protected;     /* no anonymous client may write the registry, as far as this instance has checked */
+    bool unprotectable; /* `protect` has failed, so nothing is written */
+    bool login_refused; /* with `protect`: the client has ended, so only a restart helps */
+    uint64_t epoch;     /* of the writer, fences deposed ones; 0: never led */
     uint64_t wanted_services, wanted_slices, wanted_namespaces, wanted_pods;
     uint64_t writes, batches, write_errors, skipped_objects;
     uint64_t name_collisions;        /* Services that are left out of a format because another one has their name */

@@ -34,7 +34,8 @@ struct writer_handler {
     /* The registry names a cluster that we do not know. May it be ours all the same? Asked at each
      * look. */
     enum same_cluster (*same_cluster)(void *data, const char *owner);
-    void (*on_recorded)(void *data); /* writer_record has finished; may be NULL if that is never called */
+    void (*on_recorded)(void *data);  /* writer_record has finished; may be NULL if that is never called */
+    void (*on_protected)(void *data); /* with `protect`: <base> has been closed, and writer_give_acls may differ */
 };
 
 struct writer_options {
@@ -43,6 +44,7 @@ struct writer_options {
     const char *instance; /* for identity_process; NULL: others may write too. Else `cluster` is not waited for */
     bool adopt;           /* the registry of another cluster is taken over, once */
     bool pods;            /* Pods are stored, so .leader says whether they are complete */
+    bool protect, certificate, warn_open; /* as in struct sync_options */
 };
 
 /* Starts at once. */
@@ -54,6 +56,8 @@ bool writer_identified(const struct writer *w);
 /* The other cluster that the registry belongs to: as long as it does we are no candidate. NULL: it
  * is ours or nobody's, or that is not certain yet. */
 const char *writer_owner(const struct writer *w);
+bool writer_is_closed(const struct writer *w);     /* anonymous clients may write neither <base> nor new znodes */
+bool writer_unprotectable(const struct writer *w); /* the server has refused the last attempt to close <base> */
 bool writer_active(const struct writer *w);
 bool writer_standing_by(const struct writer *w); /* another one is active, and we are enrolled */
 uint64_t writer_epoch(const struct writer *w);   /* of the last time that we were active; 0: never */

@@ -1,0 +1,22 @@
+/* sweep.h - the second half of --protect (see gate.h): the elected leader gives every znode of the
+ * registry, and its own znodes in other formats, the protected ACL.
+ *
+ * A znode is closed before its children are listed, so no child can be added unseen. The sweep keeps no
+ * state in ZooKeeper: every new leader repeats it, and writes only what differs. */
+#ifndef SYNC_SWEEP_H
+#define SYNC_SWEEP_H
+
+#include "quoll/quoll.h"
+
+struct sync;
+struct sync_tree;
+
+/* Starts the sweep if one is due. Call it while leading, with fresh caches. False: nothing may be written
+ * yet, because the ACL of new znodes is not known. */
+bool sweep_step(struct sync *s);
+/* Stops a running sweep, and makes a new one due. */
+void sweep_reset(struct sync *s);
+/* Gives a step that creates a znode in this tree its ACL, which is borrowed from the sync. */
+void sweep_give_acls(const struct sync_tree *t, struct quoll_op *op);
+
+#endif

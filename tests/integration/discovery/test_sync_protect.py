@@ -1,0 +1,256 @@
+"""quoll sync --protect: everybody may read the registry, and only sync may write it."""
+import contextlib
+import json
+
+import pytest
+from kazoo.exceptions import NoAuthError, NotEmptyError
+from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
+
+from harness import client_sasl, clients, netlab
+from harness.either import either_server
+from harness.pki import Pki
+from harness.quollproc import QuollProcess, quoll
+from harness.quollsrv import QuollServer
+from harness.skipping import skip_loudly
+from harness.zkserver import eventually, free_port
+
+READ = make_acl("world", "anyone", read=True)
+SYNC = make_digest_acl("sync", "one", all=True)
+STRANGER = make_digest_acl("stranger", "x", all=True)
+MANIFEST = """
+apiVersion: v1
+kind: Service
+metadata: {name: NAME, namespace: shop}
+spec: {clusterIP: 10.96.0.9, ports: [{name: http, port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: NAME-a, namespace: shop, labels: {kubernetes.io/service-name: NAME}}
+addressType: IPv4
+ports: [{name: http, port: 8080}]
+endpoints: [{addresses: [10.0.0.1]}]
+"""
+FOREIGN_SLICE = b'{"schema":1,"addressType":"IPv4","endpoints":[{"address":"10.6.6.6"}]}'
+
+
+class Registry:
+    """A cluster name of its own on a shared server. `zk` is an anonymous client."""
+
+    def __init__(self, build_dir, server, zk, tmp_path):
+        self.build_dir, self.address, self.zk, self.source = build_dir, server.address, zk, tmp_path / "manifests"
+        self.cluster = tmp_path.name
+        self.base = f"/quoll/registry/{self.cluster}"
+        self.source.mkdir()
+        self.add("web")
+
+    def add(self, name):
+        (self.source / f"{name}.yaml").write_text(MANIFEST.replace("NAME", name))
+
+    def sync(self, *args, auth="digest:sync:one"):
+        return QuollProcess(self.build_dir, "sync", "--zk", self.address, "--manifests", self.source, "--cluster", self.cluster, *args,
+                            env={"QUOLL_AUTH": auth} if auth else {})
+
+    def znodes(self, path=None):
+        path = path or self.base
+        return [path, *(p for child in self.zk.get_children(path) for p in self.znodes(f"{path}/{child}"))]
+
+    def acls(self):
+        """The distinct ACLs of all znodes, without the hashes of passwords."""
+        return {tuple(sorted((a.id.scheme, a.id.id.split(":")[0], a.perms) for a in self.zk.get_acls(p)[0])) for p in self.znodes()}
+
+    def wait_for_writers(self, *identities):
+        wanted = {tuple(sorted([("world", "anyone", 1), *((scheme, name, 31) for scheme, name in identities)]))}
+        eventually(lambda: self.acls() == wanted, what=lambda: f"{wanted}, not {self.acls()}")
+
+    def wait_for(self, path):
+        eventually(lambda: self.zk.exists(f"{self.base}/{path}"), what=path)
+
+
+@pytest.fixture(scope="module", params=("quoll", "apache"), name="either")
+def either_fixture(request, build_dir):
+    with either_server(build_dir, request.param) as s:
+        yield s
+
+
+@pytest.fixture(name="anywhere")
+def anywhere_fixture(build_dir, either, tmp_path):
+    return Registry(build_dir, either, clients.connect(either.address), tmp_path)
+
+
+@pytest.fixture(name="registry")
+def registry_fixture(build_dir, server, zk, tmp_path):
+    return Registry(build_dir, server, zk, tmp_path)
+
+
+def test_an_anonymous_client_reads_and_cannot_write(anywhere):
+    r, zk = anywhere, anywhere.zk
+    with r.sync("--protect") as sync:
+        assert json.loads(zk.get(f"{r.base}/shop/web")[0])["clusterIPs"] == ["10.96.0.9"]
+        for path in r.znodes():
+            with pytest.raises(NoAuthError):
+                zk.set(path, b"{}")
+            with pytest.raises(NoAuthError):
+                zk.create(f"{path}/more")
+            with pytest.raises(NoAuthError):
+                zk.set_acls(path, OPEN_ACL_UNSAFE)
+            with pytest.raises(NotEmptyError if path == r.base else NoAuthError):
+                zk.delete(path)
+        assert sync.metric("quoll_sync_registry_protected") == 1
+        zk.create(f"/quoll/etcd/{r.cluster}", makepath=True)
+        with r.sync("--protect", "--cluster", r.cluster + "-west", auth="digest:west:two"):
+            assert zk.exists(f"{r.base}-west/shop/web")
+
+
+def test_conversion_repairs_or_reports_what_was_planted(anywhere):
+    r, zk, shop = anywhere, anywhere.zk, anywhere.base + "/shop"
+    r.add("db")
+    with r.sync(auth=None) as old:
+        assert old.metric("quoll_sync_registry_protected") == 0
+        assert old.end() == 0
+    zk.create(f"{r.base}/.leader/a-0000000000", ephemeral=True, acl=[SYNC, READ])
+    zk.create(f"{r.base}/.leader/b-0000000000/child", makepath=True)
+    zk.create(f"{shop}/web/extra", FOREIGN_SLICE)
+    zk.create(f"{shop}/web/lookalike", FOREIGN_SLICE, acl=[SYNC, READ])
+    zk.create(f"{shop}/web/locked", FOREIGN_SLICE, acl=[STRANGER, READ])
+    zk.set_acls(f"{shop}/web/web-a", [STRANGER])
+    zk.set(f"{shop}/db", b'{"schema":1,"managedBy":"stranger","clusterIPs":["10.6.6.6"]}')
+    zk.create(f"{shop}/fleeting", b'{"schema":1}', ephemeral=True)
+    zk.create(f"{shop}/legacy", b'{"schema":1}')
+    zk.create(f"{shop}/stuck/child", makepath=True)
+    zk.set_acls(f"{shop}/stuck", [STRANGER, READ])
+
+    with r.sync("--protect") as sync:
+        eventually(lambda: zk.get_children(f"{shop}/web") == ["web-a"], what=sync.log_tail)
+        assert b"10.0.0.1" in zk.get(f"{shop}/web/web-a")[0]
+        assert json.loads(zk.get(f"{shop}/db")[0])["clusterIPs"] == ["10.96.0.9"]
+        assert sorted(zk.get_children(shop)) == ["db", "legacy", "stuck", "web"]
+        log = sync.log_tail(100)
+        assert f"foreign znode in the registry: {shop}/legacy" in log
+        assert f"cannot protect znode: {shop}/stuck" in log
+        assert f"foreign znode in the election: {r.base}/.leader/b-0000000000" in log
+        assert f"{shop}/web/extra was not written by sync; its data was {FOREIGN_SLICE.decode()}" in log
+        assert sync.metric("quoll_sync_registry_protected") == 0
+        for path in "legacy", "stuck/child":
+            with pytest.raises(NoAuthError):
+                zk.set(f"{shop}/{path}", b"")
+
+
+def test_an_unprotected_leader_is_replaced_and_nothing_disappears(registry):
+    r = registry
+    with r.sync(auth=None) as old:
+        created = r.zk.exists(f"{r.base}/shop/web/web-a").czxid
+        with r.sync("--protect") as new:
+            assert new.metric("quoll_sync_leading") == 1
+            eventually(lambda: old.metric("quoll_sync_leading") == 0, what="the end of the old leadership")
+            r.add("db")
+            r.wait_for("shop/db/db-a")
+            r.wait_for_writers(("digest", "sync"))
+            assert r.zk.exists(f"{r.base}/shop/web/web-a").czxid == created
+            epoch = new.metric("quoll_sync_epoch")
+            with r.sync("--protect") as standby:
+                assert "standing by" in standby.http("/readyz")[1]
+                assert (new.metric("quoll_sync_leading"), new.metric("quoll_sync_epoch")) == (1, epoch)
+
+
+def test_an_interrupted_conversion_is_finished_by_the_next_start(registry):
+    r = registry
+    with r.sync(auth=None) as old:
+        assert old.end() == 0
+    r.zk.create(f"{r.base}/.leader/a-0000000000", ephemeral=True, acl=[SYNC, READ])
+    r.zk.set_acls(f"{r.base}/.leader", [SYNC, READ, make_acl("ip", "127.0.0.1", read=True)])
+    r.zk.set_acls(r.base, [SYNC, READ])
+    with r.sync("--protect") as sync:
+        assert sync.metric("quoll_sync_leading") == 1
+        r.wait_for_writers(("digest", "sync"))
+
+
+def test_the_password_is_rotated_and_the_protection_undone(registry):
+    r, running = registry, None
+    with contextlib.ExitStack() as stack:
+        for auth, users in (("digest:sync:one", ["sync"]), ("digest:sync:one,digest:next:two", ["sync", "next"]),
+                            ("digest:next:two", ["next"])):
+            started = stack.enter_context(r.sync("--protect", auth=auth))
+            if running:
+                assert running.end() == 0
+            running = started
+            r.wait_for_writers(*(("digest", user) for user in users))
+        with r.sync("--protect").start(ready=False) as outdated:
+            eventually(lambda: "cannot be protected" in outdated.http("/readyz")[1], what=outdated.log_tail)
+            assert f"cannot protect the registry: the ACL of {r.base} " in outdated.log_tail()
+        assert running.end() == 0
+    quoll(r.build_dir, "acl", "set", "-R", r.base, "world:anyone:cdrwa", "--zk", r.address, "--auth", "digest:next:two")
+    r.add("db")
+    with r.sync(auth=None):
+        r.wait_for("shop/db")
+
+
+def test_the_registry_of_another_cluster_is_left_open(registry, tmp_path):
+    r = registry
+    with r.sync(auth=None):
+        r.source = tmp_path / "other"
+        r.source.mkdir()
+        r.add("mail")
+        with r.sync("--protect").start(ready=False) as other:
+            eventually(lambda: "belongs to another cluster" in other.http("/readyz")[1], what=other.log_tail)
+            assert r.acls() == {(("world", "anyone", 31),)}
+
+
+def test_programs_register_themselves_unless_the_tree_is_closed(registry):
+    r, zk = registry, registry.zk
+    formats = ["--format", "curator=/open", "--format", "nerve=/closed"]
+    with r.sync(*formats, auth=None) as old:
+        assert old.end() == 0
+    zk.set_acls("/closed", [SYNC, READ])
+    r.add("db")
+    with r.sync("--protect", *formats):
+        for name in "web.shop", "db.shop":
+            (instance,) = zk.get_children(f"/open/{name}")
+            zk.delete(zk.create(f"/open/{name}/self", ephemeral=True))
+            with pytest.raises(NoAuthError):
+                zk.set(f"/open/{name}/{instance}", b"{}")
+            with pytest.raises(NoAuthError):
+                zk.create(f"/closed/{name}/self")
+        zk.create("/open/application/self", makepath=True)
+
+
+def test_protection_needs_an_identity(registry):
+    r = registry
+    done = quoll(r.build_dir, "sync", "--protect", "--zk", r.address, "--manifests", r.source, "--http-listen", "off", check=False)
+    assert done.returncode == 2 and "--protect needs an identity" in done.stderr
+    with r.sync("--protect", auth="ip:127.0.0.1").start(ready=False) as sync:
+        eventually(lambda: "the server knows no identity of this client" in sync.log_tail(), what=sync.log_tail)
+        assert sync.http("/readyz")[0] == 503 and not r.zk.exists(f"{r.base}/shop")
+
+
+def test_a_password_takes_precedence_over_a_certificate(build_dir, tmp_path):
+    pki, port = Pki(tmp_path, "ca"), free_port()
+    jaas = tmp_path / "jaas.conf"
+    jaas.write_text(f'Server {{ {client_sasl.MODULE} required user_sync="secret"; }};')
+    props = {**client_sasl.PROVIDER, "java.security.auth.login.config": jaas, "secureClientPort": port, "secureClientPortAddress": "127.0.0.1",
+             "ssl.keyStore.location": pki.key("server")[0], "ssl.trustStore.location": pki.ca}
+    pki.key("client")
+    tls = ["--protect", "--tls-ca", pki.ca, "--tls-cert", tmp_path / "client.crt"]
+    with either_server(build_dir, "quoll", **props) as server:
+        r = Registry(build_dir, server, clients.connect(server.address), tmp_path)
+        r.address = f"127.0.0.1:{port}"
+        certificate, password = ("x509", "CN=client"), ("sasl", "sync")
+        for auth, writers in (None, [certificate]), ("sasl:sync:secret,x509:", [certificate, password]), ("sasl:sync:secret", [password]):
+            with r.sync(*tls, auth=auth) as sync:
+                r.wait_for_writers(*writers)
+                assert sync.end() == 0
+        with r.sync(*tls, auth="sasl:sync:wrong").start(ready=False) as refused:
+            eventually(lambda: refused.http("/healthz")[0] == 503, what="a liveness probe that asks for a restart")
+
+
+def test_an_open_registry_is_reported_unless_it_is_on_loopback(build_dir, tmp_path):
+    if reason := netlab.missing():
+        skip_loudly(reason)
+    with contextlib.closing(netlab.Lab()) as lab, lab.node.inside(), QuollServer(build_dir, args=["--client-listen", "10.66.1.1:2181"]) as server:
+        r = Registry(build_dir, server, None, tmp_path)
+        with r.sync(auth=None) as local:
+            assert "world-writable" not in local.log_tail()
+        r.address = "10.66.1.1:2181"
+        with r.sync(auth=None) as remote:
+            assert remote.log_tail().count(f"registry is world-writable: any ZooKeeper client can change {r.base} ") == 1
+        with r.sync("--protect") as protected:
+            assert "world-writable" not in protected.log_tail()
