@@ -1,1 +1,4 @@
-lib = static_library(module, files('placeholder.c'), pic: true)
+# A gRPC server: HTTP/2 sessions without I/O (session.c), and their sockets (server.c).
+sources = files('server.c', 'session.c')
+uses = [base_dep, secure_tls_dep, nghttp2_dep, uv_dep]
+lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

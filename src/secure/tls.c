@@ -169,6 +169,25 @@ int tls_load_files(void *ssl_ctx, const struct tls_options *opt, struct failure 
     return rc < 0 ? rc : trust_use(ssl_ctx, opt, err);
 }
 
+/* A client that offers only other protocols gets no ALPN response, and decides for itself (RFC 7301, 3.1). */
+static int select_alpn(SSL *ssl, const uint8_t **ret, uint8_t *ret_len, const uint8_t *offered, unsigned offered_len,
+                       void *protocol)
+{
+    struct rd r = rd_init(offered, offered_len);
+
+    while (rd_left(&r) > 0) {
+        uint8_t len = rd_u8(&r);
+        const uint8_t *name = rd_take(&r, len);
+
+        if (buf_is(buf_of(name, len), protocol)) {
+            *ret = name;
+            *ret_len = len;
+            return SSL_TLSEXT_ERR_OK;
+        }
+    }
+    return SSL_TLSEXT_ERR_NOACK;
+}
+
 static int new_ssl(const struct tls_options *opt, SSL_CTX **ret, struct failure *err)
 {
     enum tls_client_auth auth = TLS_CLIENT_NEED;
@@ -195,6 +214,8 @@ static int new_ssl(const struct tls_options *opt, SSL_CTX **ret, struct failure 
     SSL_CTX_set_num_tickets(ssl, opt->resume);
     SSL_CTX_set_options(ssl, opt->resume ? 0 : SSL_OP_NO_TICKET);
     (void)SSL_CTX_set_session_id_context(ssl, (const uint8_t *)"quoll", 5); /* needed with client certificates */
+    if (opt->alpn)
+        SSL_CTX_set_alpn_select_cb(ssl, select_alpn, (void *)opt->alpn);
     /* For the side that accepts; the one that connects always looks at the certificate. */
     SSL_CTX_set_verify(ssl,
                        auth == TLS_CLIENT_NONE   ? SSL_VERIFY_NONE

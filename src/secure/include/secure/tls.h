@@ -56,6 +56,7 @@ struct tls_options {
     /* Callers may come back by a ticket, which saves most of the handshake. It ends with the
      * caller's certificate, and with the files that it was issued under. */
     bool resume;
+    const char *alpn; /* of a server: the application protocol to select if a client offers it, "h2"; NULL: none */
 };
 
 struct tls_context;

@@ -1,1 +1,0 @@
-/* placeholder.c - keeps the library non-empty until its first source file. */

@@ -1,0 +1,34 @@
+/* session.h - the server side of one HTTP/2 connection that carries gRPC: bytes in, bytes out, no I/O. */
+#ifndef GRPC_SESSION_H
+#define GRPC_SESSION_H
+
+#include "grpc/call.h"
+
+/* What the sessions of one server share. Zero it and set the handler. */
+struct grpc_service {
+    struct grpc_handler handler;
+    size_t calls;       /* at most GRPC_CALLS_MAX */
+    size_t input_bytes; /* at most GRPC_INPUT_MAX */
+};
+
+struct grpc_session;
+
+/* on_output: a call has new output, so grpc_session_output should be called soon, but not from on_output. */
+struct grpc_session *grpc_session_new(struct grpc_service *service, void (*on_output)(void *data), void *data);
+void grpc_session_free(struct grpc_session *s); /* closes its calls. NULL is fine */
+
+/* Takes bytes from the client. A protocol error makes the session end after its last output. */
+void grpc_session_input(struct grpc_session *s, struct buf bytes);
+/* Appends bytes for the client, and stops once out holds `limit` or more. Returns whether it stopped for that reason. */
+bool grpc_session_output(struct grpc_session *s, struct wr *out, size_t limit);
+/* Asks the client to open no more calls (GOAWAY). Calls that are already on their way are still served. */
+void grpc_session_drain(struct grpc_session *s);
+void grpc_session_ping(struct grpc_session *s);
+/* Has the client acknowledged the drain and every ping? */
+bool grpc_session_is_confirmed(const struct grpc_session *s);
+
+bool grpc_session_is_established(const struct grpc_session *s); /* the client's preface has arrived */
+bool grpc_session_is_over(const struct grpc_session *s);        /* no more output follows: close the connection */
+const char *grpc_session_error(const struct grpc_session *s);   /* the client's protocol error; NULL: none */
+
+#endif
