@@ -214,6 +214,7 @@ void contender_release(struct contender *c)
 void contender_again(struct contender *c)
 {
     c->lost = c->leaving = false;
+    c->err = 0;
     go(c, PHASE_FIND); /* of the nodes some may be left */
 }
 

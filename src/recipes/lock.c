@@ -14,6 +14,8 @@ struct lock {
     quoll_client *client;
     struct contender *contender;
     char *id;
+    const struct quoll_acl *acl;
+    bool must_exist;
     char *watched;       /* the last one; NULL: none */
     const char *missing; /* a directory that is being made; borrowed */
     void (*on_change)(void *data);
@@ -43,6 +45,8 @@ struct lock *lock_open(quoll_client *c, const struct lock_options *opt, void (*o
     *l = (struct lock){ .client = c,
                         .contender = contender_new(opt->path, uuid, opt->shared, opt->holders),
                         .id = x_strdup(opt->id),
+                        .acl = opt->acl,
+                        .must_exist = opt->must_exist,
                         .on_change = on_change,
                         .data = data };
     contender_session(l->contender, quoll_session_timeout_ms(c));
@@ -159,7 +163,9 @@ static int ask_multi(struct lock *l, const struct contender_request *r, enum quo
                                     .value = l->id,
                                     .len = strlen(l->id),
                                     .version = -1,
-                                    .mode = QUOLL_EPHEMERAL_SEQUENTIAL };
+                                    .mode = QUOLL_EPHEMERAL_SEQUENTIAL,
+                                    .acls = l->acl,
+                                    .acl_count = l->acl != NULL };
     return quoll_multi(l->client, ops, n, done, l);
 }
 
@@ -171,7 +177,9 @@ static int ask_lease(struct lock *l, const char *node, const char *lease)
           .path = lease,
           .value = l->id,
           .len = strlen(l->id),
-          .mode = QUOLL_EPHEMERAL_SEQUENTIAL },
+          .mode = QUOLL_EPHEMERAL_SEQUENTIAL,
+          .acls = l->acl,
+          .acl_count = l->acl != NULL },
     };
     return quoll_multi(l->client, ops, ARRAY_LEN(ops), on_lease, l);
 }
@@ -194,7 +202,7 @@ static int lock_ask(struct lock *l, const struct contender_request *r)
     case ASK_CREATE:
         return ask_multi(l, r, QUOLL_OP_CREATE, on_created);
     case ASK_PARENTS:
-        return ask_parents(l, r->paths[0]);
+        return l->must_exist ? QUOLL_BAD_ARGUMENTS : ask_parents(l, r->paths[0]);
     case ASK_SYNC:
         (void)quoll_sync(l->client, r->paths[0], NULL, NULL); /* what comes next fails as it does */
         return quoll_get_children(l->client, r->paths[0], NULL, NULL, on_answer, l);

@@ -30,6 +30,9 @@ struct lock_options {
     const char *id;   /* data of our nodes, for people */
     bool shared;      /* with others who share it; else alone */
     uint32_t holders; /* so many at a time, as Curator's InterProcessSemaphoreV2; 0 or 1: a lock */
+    /* The ACL of our nodes, one entry; borrowed for the life of the lock. NULL: they are open. */
+    const struct quoll_acl *acl;
+    bool must_exist; /* the caller creates the directory; if it is missing, lock_error is QUOLL_BAD_ARGUMENTS */
 };
 
 /* c is connected. The first lock_run begins. on_change: look at the lock. It is called from lock_run and the client's callbacks,
@@ -42,7 +45,8 @@ void lock_run(struct lock *l);
 int64_t lock_wake_ms(const struct lock *l); /* INT64_MAX: something else comes first */
 void lock_on_state(struct lock *l, enum quoll_state state);
 void lock_release(struct lock *l); /* also while it waits */
-/* In place of lock_release, once the holder has stopped because the lock was lost or in doubt: contends again. */
+/* In place of lock_release, once the holder has stopped because the lock was lost or in doubt, or after a
+ * lock_error: contends again. */
 void lock_again(struct lock *l);
 
 enum lock_state lock_state(const struct lock *l);
