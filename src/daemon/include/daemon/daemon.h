@@ -22,7 +22,7 @@ enum daemon_part {
 };
 
 struct console_options;
-struct etcd_options;
+struct etcd_settings;
 struct publish_options;
 
 /* Most fields hold the flag of the same name. */
@@ -64,7 +64,7 @@ struct daemon_options {
     /* console */
     const struct console_options *console;
     /* etcd */
-    const struct etcd_options *etcd;
+    const struct etcd_settings *etcd;
     /* the ZooKeeper client of all parts but the server */
     struct client_settings client;
     /* The program and its arguments, ended by NULL: for a hot restart, and for the examples in the banner. */

@@ -1,0 +1,162 @@
+/* endpoint.c - see endpoint.h. */
+#include "endpoint.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <unistd.h>
+
+#include "base/addr.h"
+#include "base/log.h"
+#include "base/str.h"
+
+enum { HOST_MAX = 253 };
+
+int etcd_address_parse(const char *text, struct net_name *ret)
+{
+    static const char name_bytes[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
+    const char *colon = strrchr(text, ':');
+    int64_t port;
+
+    if (!colon || str_to_i64(colon + 1, 1, UINT16_MAX, &port) < 0)
+        return RC_INVAL;
+    size_t n = (size_t)(colon - text);
+    bool bracketed = n > 2 && text[0] == '[' && text[n - 1] == ']';
+    if (bracketed) {
+        text++;
+        n -= 2;
+    }
+    if (n == 0 || n > HOST_MAX || strspn(text, bracketed ? "0123456789abcdefABCDEF:." : name_bytes) != n)
+        return RC_INVAL;
+    *ret = (struct net_name){ x_strndup(text, n), (uint16_t)port };
+    return 0;
+}
+
+static bool address_is_loopback(const struct sockaddr *sa)
+{
+    char ip[ADDR_TEXT_MAX];
+
+    addr_format_ip(sa, ip);
+    return str_has_prefix(ip, "127.") || strcmp(ip, "::1") == 0;
+}
+
+static bool ip_is_wildcard(const char *ip)
+{
+    return strcmp(ip, "0.0.0.0") == 0 || strcmp(ip, "::") == 0;
+}
+
+static int endpoint_check_advertise(const char *text, struct failure *err)
+{
+    struct net_name name = { 0 };
+    bool valid = etcd_address_parse(text, &name) == 0 && !ip_is_wildcard(name.host);
+
+    free(name.host);
+    return valid ? 0
+                 : failure_set(err, RC_INVAL,
+                               "invalid --etcd-advertise '%s': expected the HOST:PORT at which other adapters reach "
+                               "this one, such as cp1.example.com:2379",
+                               text);
+}
+
+/* Access to the znodes or to the port is access to the whole cluster. */
+static int endpoint_check_safety(const struct etcd_settings *s, const struct sockaddr *sa, bool has_identity,
+                                 struct failure *err)
+{
+    bool port_is_open = !address_is_loopback(sa) && !s->client_ca;
+
+    if (!s->insecure && !has_identity)
+        return failure_set(
+            err, RC_INVAL,
+            "no ZooKeeper identity: every ZooKeeper client could read and change all keys, including "
+            "Secrets. Set QUOLL_AUTH=digest:USER:PASSWORD or --tls-cert, or accept this with --insecure");
+    if (!s->insecure && port_is_open)
+        return failure_set(err, RC_INVAL,
+                           "unprotected port: anyone who can reach --etcd-listen %s could read and change all keys, "
+                           "including Secrets. Require client certificates with --etcd-cert and --etcd-client-ca, "
+                           "listen on loopback, or accept this with --insecure",
+                           s->listen);
+    if (!has_identity)
+        log_warn("etcd", "no ZooKeeper identity: every ZooKeeper client can read and change all keys; set QUOLL_AUTH");
+    if (port_is_open)
+        log_warn("etcd", "unprotected port: anyone who can reach %s can read and change all keys; set --etcd-client-ca",
+                 s->listen);
+    return 0;
+}
+
+static int endpoint_load_tls(struct etcd_endpoint *e, const struct etcd_settings *s, struct failure *err)
+{
+    static char need[] = "need", none[] = "none";
+
+    e->tls_options = (struct tls_options){ .key.path = s->cert,
+                                           .key_file = s->key,
+                                           .trust.path = s->client_ca,
+                                           .port = TLS_PORT_CLIENT,
+                                           .client_auth = s->client_ca ? need : none,
+                                           .alpn = "h2" };
+    int rc = tls_context_new(&e->tls_options, &e->tls, err);
+    return rc < 0 ? failure_set(err, rc, "cannot use --etcd-cert, --etcd-key or --etcd-client-ca: %s", err->text) : 0;
+}
+
+/* Accepted sockets inherit the options. TCP keep-alive finds the clients whose machine has vanished. */
+static int endpoint_listen(struct etcd_endpoint *e, struct sockaddr_storage *sa, socklen_t len)
+{
+    const int on = 1, idle_s = 30, interval_s = 10, probes = 3;
+
+    e->fd = addr_socket(sa, &len, SOCK_STREAM);
+    if (e->fd < 0 || setsockopt(e->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0 ||
+        setsockopt(e->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on)) != 0 ||
+        setsockopt(e->fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s)) != 0 ||
+        setsockopt(e->fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s)) != 0 ||
+        setsockopt(e->fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes)) != 0 ||
+        bind(e->fd, (struct sockaddr *)sa, len) != 0 || listen(e->fd, SOMAXCONN) != 0 ||
+        getsockname(e->fd, (struct sockaddr *)sa, &len) != 0)
+        return errno == EADDRINUSE ? RC_INUSE : RC_IO;
+    return 0;
+}
+
+static char *endpoint_default_address(const struct sockaddr *bound)
+{
+    char text[HOST_MAX + 1] = "";
+
+    addr_format_ip(bound, text);
+    if (ip_is_wildcard(text) && gethostname(text, sizeof(text) - 1) == 0)
+        return x_asprintf("%s:%d", text, addr_port(bound));
+    addr_format(bound, text);
+    return x_strdup(text);
+}
+
+int etcd_endpoint_init(struct etcd_endpoint *e, const struct etcd_settings *s, bool has_identity, struct failure *err)
+{
+    const char *listen_at = s->listen ? s->listen : ETCD_LISTEN_DEFAULT;
+    struct sockaddr_storage sa;
+    socklen_t len;
+
+    *e = (struct etcd_endpoint){ .fd = -1 };
+    if (addr_parse(listen_at, &sa, &len) < 0)
+        return failure_set(err, RC_INVAL,
+                           "invalid --etcd-listen '%s': expected ADDR:PORT, such as " ETCD_LISTEN_DEFAULT, listen_at);
+    if (!s->cert && (s->key || s->client_ca))
+        return failure_set(err, RC_INVAL, "%s needs --etcd-cert", s->key ? "--etcd-key" : "--etcd-client-ca");
+    int rc = s->advertise ? endpoint_check_advertise(s->advertise, err) : 0;
+    if (rc == 0)
+        rc = endpoint_check_safety(s, (struct sockaddr *)&sa, has_identity, err);
+    if (rc == 0 && s->cert)
+        rc = endpoint_load_tls(e, s, err);
+    if (rc < 0)
+        return rc;
+    rc = endpoint_listen(e, &sa, len);
+    if (rc < 0)
+        return failure_set(err, rc, "cannot listen on --etcd-listen %s: %s", listen_at, strerror(errno));
+    e->address = s->advertise ? x_strdup(s->advertise) : endpoint_default_address((struct sockaddr *)&sa);
+    e->url = x_asprintf("%s://%s", e->tls ? "https" : "http", e->address);
+    return 0;
+}
+
+void etcd_endpoint_done(struct etcd_endpoint *e)
+{
+    if (e->fd >= 0)
+        close(e->fd);
+    tls_context_free(e->tls);
+    free(e->address);
+    free(e->url);
+}
