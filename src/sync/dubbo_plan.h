@@ -31,6 +31,8 @@ struct dubbo_world {
     bool may_remove;                             /* no Service can be missing */
     /* Is it unknown what this Service ("web.shop") provides? Then its znodes remain. */
     bool (*is_unclear)(void *data, struct buf service);
+    /* No instances are wanted for this "group/interface:version", because other providers have only URLs. */
+    void (*on_withheld)(void *data, const char *key);
     void *data;
 };
 

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/str.h"
 #include "client/inside.h"
 #include "copies.h"
@@ -48,6 +49,7 @@ struct dubbo_sync {
     bool in_flight;
     struct strmap unconfirmed; /* paths that were written, and that the caches have not reported since */
     struct strmap refused;
+    struct strmap withheld, withheld_before; /* service keys without instances, in this plan and in the last one */
     int64_t not_before_ms, confirm_by_ms, refused_until_ms, retry_ms;
     bool closing, timer_closed;
 };
@@ -186,6 +188,15 @@ static int dubbo_provider_cmp(const void *x, const void *y)
     return order ? order : strcmp(a->name, b->name);
 }
 
+static void dubbo_on_withheld(void *data, const char *key)
+{
+    struct dubbo_sync *d = data;
+
+    if (!strmap_set_s(&d->withheld, key, d) && !strmap_get_s(&d->withheld_before, key))
+        log_info("sync", "registering at the interface level only: the other Dubbo providers of %s have no instances",
+                 key);
+}
+
 static void dubbo_drop_plan(struct dubbo_sync *d)
 {
     dubbo_plan_done(&d->plan);
@@ -204,6 +215,7 @@ static void dubbo_replan(struct dubbo_sync *d)
                              .refused = &d->refused,
                              .may_remove = d->may_remove,
                              .is_unclear = dubbo_service_unclear,
+                             .on_withheld = dubbo_on_withheld,
                              .data = d };
 
     STRMAP_EACH(slot, &d->services)
@@ -216,7 +228,10 @@ static void dubbo_replan(struct dubbo_sync *d)
         qsort(w.providers.items, w.providers.len, sizeof(*w.providers.items), dubbo_provider_cmp);
     strmap_done(&d->unconfirmed, NULL);
     d->dirty = d->held = false;
+    d->withheld_before = d->withheld;
+    d->withheld = (struct strmap){ 0 };
     dubbo_plan_make(&w, &d->plan);
+    strmap_done(&d->withheld_before, NULL);
     VEC_DONE(&w.providers);
     int64_t now = clock_mono_ms();
     d->not_before_ms = now + PLAN_PAUSE_FACTOR * (now - start);
@@ -232,6 +247,7 @@ static void dubbo_free(struct dubbo_sync *d)
     strmap_done(&d->services, annotated_free);
     strmap_done(&d->unconfirmed, NULL);
     strmap_done(&d->refused, NULL);
+    strmap_done(&d->withheld, NULL);
     free(d->root);
     free(d->owner);
     free(d->instance_suffix);
@@ -265,6 +281,7 @@ static void dubbo_on_root_made(quoll_client *c, const struct quoll_result *res, 
 
 static void dubbo_batch_failed(struct dubbo_sync *d, const struct quoll_result *res)
 {
+    ASSERT(d->plan.ops.items != NULL);
     size_t step = client_failed_step(res);
     const struct dubbo_op *op = step > 0 && step < res->result_count ? &d->plan.ops.items[d->next + step - 1] : NULL;
     bool overtaken = res->err == QUOLL_NO_NODE || res->err == QUOLL_NODE_EXISTS || res->err == QUOLL_BAD_VERSION ||

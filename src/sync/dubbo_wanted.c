@@ -141,7 +141,7 @@ static struct interface_view *view_of(struct wanted_builder *b, const char *inte
     return v;
 }
 
-static void view_free(void *data)
+static void interface_view_free(void *data)
 {
     struct interface_view *v = data;
 
@@ -259,7 +259,9 @@ static void want_target(struct wanted_builder *b, const struct export_names *n, 
 
     if (!strmap_set_s(&v->urls, both, &present)) /* a second URL would double the address's share of calls */
         want_url(b, n, address);
-    if (view_allows_instances(v, n->key) && !strmap_get_s(&v->instances, address))
+    if (!view_allows_instances(v, n->key))
+        b->w->on_withheld(b->w->data, n->key);
+    else if (!strmap_get_s(&v->instances, address))
         collect_instance(b, n, t);
     free(both);
     free(address);
@@ -334,5 +336,5 @@ void dubbo_wanted_make(const struct dubbo_world *w, struct strmap *ret)
         want_instance(&b, path, collected);
     }
     json_decref(b.instances);
-    strmap_done(&b.views, view_free);
+    strmap_done(&b.views, interface_view_free);
 }

@@ -7,7 +7,7 @@ from kazoo.exceptions import NoAuthError, NoNodeError
 from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 
 from harness import clients, manifests
-from harness.quollproc import QuollProcess, quoll
+from harness.quollproc import QuollProcess
 from harness.zkserver import eventually
 
 API = "org.demo.OrderApi"
@@ -169,11 +169,12 @@ def test_self_registered_providers_keep_their_znodes_and_their_share_of_calls(re
 def test_no_instance_is_written_while_other_providers_have_only_urls(registry):
     """Dubbo 3 consumers would call the instance alone."""
     registry.write(service(f"{API} {API}?version=2"))
-    with registry.sync():
+    with registry.sync() as sync:
         registry.expect(at(1))
         old = registry.register_url("10.1.0.7:20880")
         registry.expect(at(1, 7), [])
         registry.expect(at(1), version="2")
+        assert sync.log_tail().count("registering at the interface level only") == 1
         new = registry.register_url("10.1.0.8:20880", "&service-name-mapping=true")
         registry.expect(at(1, 7, 8), at(1))
         registry.zk.delete(new)
@@ -189,8 +190,8 @@ def test_invalid_annotation_is_reported_and_withdraws_nothing(registry):
         registry.expect(at(1))
         registry.write(service(invalid, ["10.1.0.2"]))
         registry.expect(at(2))
-        assert sync.log_tail().count(f"invalid annotation quoll.dev/dubbo ignored: Service shop/order: entry 1 ({API}): "
-                                     "unknown key 'verison'") == 1
+        assert sync.log_tail().count(f"invalid annotation quoll.dev/dubbo ignored: Service shop/order: "
+                                     f"entry 1 ({API}): unknown key 'verison'") == 1
         settle(sync)
     before = registry.snapshot()
     with registry.sync() as sync:
@@ -248,8 +249,3 @@ def test_consumers_and_providers_can_write_beside_a_protected_registry(registry)
         assert registry.zk.get_acls(path)[0] == OPEN_ACL_UNSAFE, path
     with pytest.raises(NoAuthError):
         registry.zk.set(f"/services/{APP}/{registry.children(f'/services/{APP}')[0]}", b"{}")
-
-
-def test_name_template_is_refused(build_dir):
-    result = quoll(build_dir, "sync", "--format", "dubbo=/dubbo/{name}", check=False)
-    assert result.returncode == 2 and "the dubbo format takes no name template" in result.stderr

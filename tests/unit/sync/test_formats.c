@@ -21,6 +21,8 @@ static void test_parse(void **state)
         { "curator=/a/b", "/a/b", FORMAT_CURATOR },
         { "serverset", "/serversets", FORMAT_SERVERSET },
         { "nerve", "/nerve/services", FORMAT_NERVE },
+        { "dubbo", "/dubbo", FORMAT_DUBBO },
+        { "dubbo=/dubbo/{name}", NULL, 0 },
         { "curato", NULL, 0 },
         { "curators", NULL, 0 },
         { "curator=", NULL, 0 },
