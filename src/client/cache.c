@@ -731,6 +731,16 @@ bool cache_is_refused(const quoll_cache *k, const char *path)
     return false;
 }
 
+bool cache_any_refused(const quoll_cache *k, bool (*matches)(const char *path, const void *data), const void *data)
+{
+    LIST_EACH(it, &k->refused)
+    {
+        if (matches(CONTAINER_OF(it, struct cache_node, refused)->path, data))
+            return true;
+    }
+    return false;
+}
+
 bool cache_is_reading(const quoll_cache *k)
 {
     return k->in_flight > 0; /* if anything waits to be read, so many reads are */

@@ -10,11 +10,13 @@
 #include "base/log.h"
 #include "base/prometheus.h"
 #include "client/inside.h"
+#include "dubbo_providers.h"
 #include "hosts.h"
 #include "kube/call.h"
 #include "kube/kube.h"
 #include "refusals.h"
 #include "requests.h"
+#include "sync/dubbo_url.h"
 #include "sync/writer.h"
 
 #define LOCKS      "/quoll/publish"
@@ -55,13 +57,16 @@ struct publish {
     uv_loop_t *loop;
     quoll_client *client;
     enum format format;
-    char *tree, *ns;
+    char *from; /* the path of --from */
+    char *tree; /* the parent of the registered names: `from`, except in Dubbo's default layout */
+    char *ns;
     int64_t settle_ms;
     bool purge, dry_run;
     void (*on_request)(void *data, const char *text); /* not NULL: everything is done once */
     void *data;
 
-    quoll_cache *cache; /* of the tree */
+    quoll_cache *cache;            /* of the tree */
+    struct dubbo_providers *dubbo; /* NULL in other formats */
     bool fresh;
     int64_t settled_ms; /* from then on programs have had time to register */
     bool mostly_empty;  /* more than half of the Services have lost all of their programs */
@@ -183,14 +188,27 @@ static void tree_on_change(quoll_cache *cache, enum quoll_cache_change change, c
     struct publish *p = data;
     size_t parent = (size_t)(strrchr(node->path, '/') - node->path);
 
-    if (parent > strlen(p->tree)) /* any node that is deep enough may be a registration */
+    if (parent <= strlen(p->tree))
+        return;
+    /* Any node that is deep enough may be a registration, but Dubbo's applications are never nested. */
+    if (p->format != FORMAT_DUBBO || !memchr(node->path + strlen(p->tree) + 1, '/', parent - strlen(p->tree) - 1))
         mark_source(p, node->path, parent);
+}
+
+/* The source of an application is the znode of its instances, whether or not it has any. */
+static void tree_on_application(void *data, const char *application)
+{
+    struct publish *p = data;
+    char *source = x_asprintf("%s/%s", p->tree, application);
+
+    mark_source(p, source, strlen(source));
+    free(source);
 }
 
 static void tree_on_synced(quoll_cache *cache, void *data)
 {
     struct publish *p = data;
-    p->fresh = true;
+    p->fresh = quoll_cache_stale_ms(p->cache) == 0 && (!p->dubbo || dubbo_providers_fresh(p->dubbo));
     p->settled_ms = clock_mono_ms() + p->settle_ms;
     mark_all(p);
 }
@@ -200,7 +218,8 @@ static void tree_on_stale(quoll_cache *cache, void *data)
     struct publish *p = data;
     p->fresh = false;
     if (p->on_request && quoll_client_state(p->client) == QUOLL_STATE_CONNECTED) {
-        log_warn("publish", "cannot read %s: its ACL denies access; check --auth", p->tree);
+        log_warn("publish", "cannot read %s: its ACL denies access; check --auth",
+                 cache == p->cache ? p->tree : p->from);
         p->on_request(p->data, NULL);
     }
 }
@@ -209,7 +228,7 @@ static void tree_on_stale(quoll_cache *cache, void *data)
 struct gathering {
     struct publish *p;
     struct publish_service *s;
-    struct VEC(struct registration *) registrations;
+    struct registrations registrations;
     struct published *t;
     struct strmap complaints;
 };
@@ -286,8 +305,27 @@ static void gather(const struct quoll_cache_node *node, void *data)
     }
     for (size_t i = 0; i < r->notes.len; i++)
         gather_complain(g, "skipping a port of registration %s: %s", node->path, r->notes.items[i]);
-    VEC_PUSH(&g->registrations, r);
-    gather_endpoints(g, node->path, r);
+    VEC_PUSH(&g->registrations.list, r);
+    if (!g->p->dubbo)
+        gather_endpoints(g, node->path, r);
+}
+
+/* After the instances have been gathered. */
+static void gather_dubbo(struct gathering *g, const char *source)
+{
+    const struct publish *p = g->p;
+
+    if (!path_is_within(source, p->tree) || strcmp(source, p->tree) == 0)
+        return;
+    if (dubbo_providers_refused(p->dubbo)) {
+        g->s->unclear = true;
+        gather_complain(
+            g, "cannot read all registrations of %s: an ACL below %s denies access; no endpoint is removed meanwhile",
+            source, p->from);
+    }
+    dubbo_providers_merge(p->dubbo, source + strlen(p->tree) + 1, &g->registrations);
+    for (size_t i = 0; i < g->registrations.list.len; i++)
+        gather_endpoints(g, source, g->registrations.list.items[i]);
 }
 
 /* ---- one step for one Service ---- */
@@ -359,9 +397,11 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
         gather_complain(
             &g, "cannot read all registrations of %s: an ACL denies access; no endpoint is removed meanwhile", source);
     quoll_cache_children(p->cache, source, gather, &g);
+    if (p->dubbo)
+        gather_dubbo(&g, source);
     if (s.endpoints.len > 0) /* children have no order of their own */
         qsort(s.endpoints.items, s.endpoints.len, sizeof(*s.endpoints.items), endpoint_order);
-    int64_t removal = removal_ms(p, t, g.registrations.len > 0 || s.unclear);
+    int64_t removal = removal_ms(p, t, g.registrations.list.len > 0 || s.unclear);
     s.source = target_gone(p, t) ? NULL : source;
     p->view.may_remove = p->on_request || clock_mono_ms() >= removal;
     t->again_ms = !p->view.may_remove ? removal : t->empty_ms && s.source ? t->empty_ms + BELIEVE_MS : 0;
@@ -370,9 +410,7 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
         gather_complain(&g, "%s", err.text);
     strmap_done(&t->complaints, NULL);
     t->complaints = g.complaints;
-    for (size_t i = 0; i < g.registrations.len; i++)
-        registration_free(g.registrations.items[i]);
-    VEC_DONE(&g.registrations);
+    registrations_done(&g.registrations);
     VEC_DONE(&s.endpoints);
     return found;
 }
@@ -634,7 +672,7 @@ static void leave_election(struct publish *p)
  * another uid. */
 static void stand_for_election(struct publish *p, const char *ns_uid)
 {
-    char *source = x_asprintf("%s%s", format_tree(p->format), p->tree), *name = registration_service(source);
+    char *source = x_asprintf("%s%s", format_tree(p->format), p->from), *name = registration_service(source);
     char *lock = x_asprintf(LOCKS "/%s/%s", ns_uid, name);
     const struct quoll_cache_handler h = { p, election_on_change, election_on_synced, NULL };
 
@@ -747,6 +785,7 @@ static void publish_free(struct publish *p)
 {
     strmap_done(&p->targets, target_free);
     publish_view_done(&p->view);
+    free(p->from);
     free(p->tree);
     free(p->ns);
     free(p);
@@ -803,6 +842,7 @@ void publish_close(struct publish *p, void (*closed)(void *data), void *data)
     p->open_parts += 3 + (p->hosts != NULL) + (p->caller != NULL) + (p->source != NULL);
     leave_election(p);
     quoll_cache_close(p->cache);
+    dubbo_providers_close(p->dubbo);
     uv_close((uv_handle_t *)&p->collect, publish_on_timer_closed);
     uv_close((uv_handle_t *)&p->retry, publish_on_timer_closed);
     uv_close((uv_handle_t *)&p->tick, publish_on_timer_closed);
@@ -822,8 +862,6 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
     int rc = format_parse(opt->format ? opt->format : "curator", &format, &tree, err);
     if (rc < 0)
         return rc;
-    if (format == FORMAT_DUBBO)
-        return failure_set(err, RC_INVAL, "invalid --from dubbo: use curator for Dubbo's instances");
     if (strchr(tree, '{'))
         return failure_set(err, RC_INVAL,
                            "invalid --from path %s: only quoll sync accepts a name template; give the parent znode",
@@ -834,7 +872,8 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
     *p = (struct publish){ .loop = loop,
                            .client = client,
                            .format = format,
-                           .tree = x_strdup(tree),
+                           .from = x_strdup(tree),
+                           .tree = x_strdup(format == FORMAT_DUBBO ? dubbo_applications_root(tree) : tree),
                            .ns = x_strdup(opt->ns ? opt->ns : NS_DEFAULT),
                            .settle_ms = opt->settle_ms,
                            .retry_ms = RETRY_MIN_MS,
@@ -860,7 +899,9 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
         rc = kube_api_open(loop, &api, &kh, &p->source, err);
     }
     const struct quoll_cache_handler h = { p, tree_on_change, tree_on_synced, tree_on_stale };
-    if (rc == 0 && quoll_cache_open(client, p->tree, &h, &p->cache) != 0)
+    const struct dubbo_providers_handler dh = { p, tree_on_application, tree_on_synced, tree_on_stale };
+    if (rc == 0 && (quoll_cache_open(client, p->tree, &h, &p->cache) != 0 ||
+                    (format == FORMAT_DUBBO && !(p->dubbo = dubbo_providers_open(client, p->from, &dh)))))
         rc = failure_set(err, RC_INVAL, "invalid --from path %s: expected an absolute znode path", tree);
     if (rc == 0 && !(p->hosts = hosts_open(loop, publish_on_hosts, p)))
         rc = failure_set(err, RC_IO, "cannot start the host name resolver: out of file descriptors");

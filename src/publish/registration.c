@@ -7,10 +7,11 @@
 #include "base/str.h"
 #include "kube/lenient_json.h"
 #include "registry/jread.h"
+#include "sync/dubbo_url.h"
 
 #define PORTS_MAX 100
 #define LABEL_MAX 63
-#define MAIN_PORT "main" /* of a port that the registration gives no name */
+#define MAIN_PORT REGISTRATION_MAIN_PORT
 
 /* ---- names ---- */
 
@@ -178,6 +179,70 @@ static void read_nerve(struct jread *in, const json_t *o, struct registration *r
     add_port(r, MAIN_PORT, json_object_get(o, "port"));
 }
 
+/* ---- Dubbo ---- */
+
+#define APPLICATION_MAX 255
+
+/* An instance in Curator's format. Its metadata has the ports as JSON text: [{"port":20880,"protocol":"dubbo"}]. */
+static void read_dubbo(struct jread *in, const json_t *o, struct registration *r)
+{
+    const json_t *metadata = json_object_get(json_object_get(o, "payload"), "metadata");
+    const char *text = json_string_value(json_object_get(metadata, "dubbo.endpoints"));
+    json_t *endpoints = text ? json_loads(text, 0, NULL) : NULL, *endpoint;
+    size_t i;
+
+    r->host = read_host(in, o, "", "address");
+    r->state = is_in_service(o) ? REGISTRATION_READY : REGISTRATION_NOT_READY;
+    if (text && text[0] && !json_is_array(endpoints))
+        note_port(r, "dubbo.endpoints", "expected a JSON array");
+    json_array_foreach(endpoints, i, endpoint)
+    {
+        const char *protocol = json_string_value(json_object_get(endpoint, "protocol"));
+        add_port(r, protocol ? protocol : MAIN_PORT, json_object_get(endpoint, "port"));
+    }
+    json_decref(endpoints);
+    if (r->port_count == 0)
+        add_port(r, MAIN_PORT, json_object_get(o, "port"));
+}
+
+/* The name becomes part of a znode path and of a JSON string. */
+static bool is_application_name(const char *name)
+{
+    json_t *valid_utf8 = json_string(name);
+    bool valid = valid_utf8 && name[0] && !strchr(name, '/') && strlen(name) <= APPLICATION_MAX;
+
+    json_decref(valid_utf8);
+    return valid;
+}
+
+int registration_decode_url(const char *name, struct registration **ret, char **ret_application, struct failure *err)
+{
+    struct dubbo_url u;
+
+    if (dubbo_url_decode(name, &u, err) < 0)
+        return RC_MALFORMED;
+    const char *application = dubbo_url_param(&u, "application");
+    char *protocol = label_of(u.protocol);
+    int rc = 0;
+
+    if (dubbo_url_param(&u, DUBBO_OWNER_KEY)[0]) {
+        rc = RC_UNSUPPORTED;
+    } else if (!is_application_name(application)) {
+        rc = failure_set(err, RC_MALFORMED,
+                         "the URL of %.80s port %u needs a parameter `application` of 1 to %d bytes without a slash",
+                         u.host, u.port, APPLICATION_MAX);
+    } else if (!protocol[0] || strlen(protocol) > LABEL_MAX) {
+        rc = failure_set(err, RC_MALFORMED, "the URL of %.80s port %u needs a protocol of 1 to 63 letters or digits",
+                         u.host, u.port);
+    } else {
+        *ret = registration_new(u.host, protocol, u.port, dubbo_url_enabled(&u));
+        *ret_application = x_strdup(application);
+    }
+    free(protocol);
+    dubbo_url_done(&u);
+    return rc;
+}
+
 /* ---- all of them ---- */
 
 /* The data without a byte order mark and leading white space. */
@@ -195,6 +260,8 @@ static bool is_registration(enum format f, const char *name, const void *data, s
 {
     if (f == FORMAT_SERVERSET && !str_has_prefix(name, "member_"))
         return false;
+    if (f == FORMAT_DUBBO && (len == 0 || !memmem(data, len, "org.apache.dubbo.", strlen("org.apache.dubbo."))))
+        return false; /* Spring Cloud registers below the same znode, with another payload class */
     return len > 0 && *(const char *)data == '{' && !format_is_copy(f, name, data, len);
 }
 
@@ -202,6 +269,7 @@ static void (*const readers[])(struct jread *in, const json_t *o, struct registr
     [FORMAT_CURATOR] = read_curator,
     [FORMAT_SERVERSET] = read_serverset,
     [FORMAT_NERVE] = read_nerve,
+    [FORMAT_DUBBO] = read_dubbo,
 };
 
 int registration_decode(enum format f, const char *name, const void *data, size_t len, struct registration **ret,
@@ -230,6 +298,24 @@ int registration_decode(enum format f, const char *name, const void *data, size_
     qsort(r->ports, r->port_count, sizeof(*r->ports), port_cmp);
     *ret = r;
     return 0;
+}
+
+struct registration *registration_new(const char *host, const char *port_name, uint16_t port, bool ready)
+{
+    struct registration *r = x_calloc(1, sizeof(*r));
+
+    r->host = x_strdup(host);
+    r->state = ready ? REGISTRATION_READY : REGISTRATION_NOT_READY;
+    r->ports = x_malloc(sizeof(*r->ports));
+    r->ports[r->port_count++] = (struct registration_port){ x_strdup(port_name), port, false };
+    return r;
+}
+
+void registrations_done(struct registrations *all)
+{
+    for (size_t i = 0; i < all->list.len; i++)
+        registration_free(all->list.items[i]);
+    VEC_DONE(&all->list);
 }
 
 void registration_free(struct registration *r)

@@ -14,6 +14,8 @@ enum registration_state {
     REGISTRATION_ENDING,    /* serves those that it has */
 };
 
+#define REGISTRATION_MAIN_PORT "main" /* the name of a port that the registration gives no name */
+
 struct registration_port {
     char *name; /* a DNS label */
     uint16_t port;
@@ -32,7 +34,17 @@ struct registration {
  * `quoll sync` has made of a Service. RC_MALFORMED: err says what is wrong with it. */
 int registration_decode(enum format f, const char *name, const void *data, size_t len, struct registration **ret,
                         struct failure *err);
+/* The same for the name of a znode below Dubbo's `providers`. Its one port is named after the protocol.
+ * *ret_application is owned. */
+int registration_decode_url(const char *name, struct registration **ret, char **ret_application, struct failure *err);
+/* A registration with one port. port_name: a DNS label. */
+struct registration *registration_new(const char *host, const char *port_name, uint16_t port, bool ready);
 void registration_free(struct registration *r);
+
+struct registrations {
+    struct VEC(struct registration *) list;
+};
+void registrations_done(struct registrations *all);
 
 /* The Service for what is registered below this path: "web" stays, "org.demo.Api" and "a/b" become
  * names that Kubernetes takes, with a digest so that no two meet. Owned. */

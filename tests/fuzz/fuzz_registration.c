@@ -1,5 +1,5 @@
 /* fuzz_registration.c - whatever a program registers: it is refused with a reason, or can be
- * published. The first byte chooses the format: 'c' Curator, 'n' Nerve, anything else a ServerSet. */
+ * published. The first byte chooses the format: 'c' Curator, 'n' Nerve, 'd' Dubbo, anything else a ServerSet. */
 #include "registration.h"
 #include "registry/model.h"
 
@@ -13,6 +13,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     enum format f = data[0] == 'c' ? FORMAT_CURATOR : data[0] == 'n' ? FORMAT_NERVE : FORMAT_SERVERSET;
+    if (data[0] == 'd')
+        f = FORMAT_DUBBO;
     int rc = registration_decode(f, "member_1", data + 1, size - 1, &r, &err);
     ASSERT((rc == 0) == (r != NULL));
     ASSERT((rc == RC_MALFORMED) == (err.text[0] != '\0'));

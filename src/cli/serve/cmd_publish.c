@@ -14,7 +14,7 @@ static bool dry_run, adopt, purge;
 static const struct flag publish_flags[] = {
     { "from", 0, FLAG_TEXT, "FORMAT[=PATH]",
       "registry format to read: curator, also for Spring Cloud (default PATH: /services); serverset "
-      "(/serversets); or nerve (/nerve/services) (default: curator)",
+      "(/serversets); nerve (/nerve/services); or dubbo (/dubbo) (default: curator)",
       &from, 0, 0, .check = sync_check_format },
     { "to", 0, FLAG_TEXT, "NAMESPACE", "Kubernetes namespace for the Services (default: zookeeper)", &to, 0, 0 },
     { "settle", 0, FLAG_TIME, "TIME",
@@ -146,7 +146,8 @@ const struct command cmd_publish = {
     .args = "",
     .summary = "create Kubernetes Services for instances registered in ZooKeeper",
     .text = "Creates and updates a Kubernetes Service for each service that is registered in ZooKeeper by "
-            "Curator, Spring Cloud, ServerSet or Nerve. The instances may run inside or outside the cluster.\n\n"
+            "Curator, Spring Cloud, Dubbo, ServerSet or Nerve. The instances may run inside or outside the "
+            "cluster.\n\n"
             "Several publishers may run, and the elected leader writes. Nothing is removed while ZooKeeper or "
             "the API server is unreachable, and objects created by others are never changed.\n\n"
             "  quoll publish --zk zk1:2181 --dry-run\n"

@@ -33,6 +33,8 @@ void client_forget_watch(quoll_client *c, const char *path, quoll_watch_fn watch
 /* Does the server not let us read `path`, a znode above it, or one below it, for whatever reason? What the cache has
  * there may be old, and znodes may be missing. */
 bool cache_is_refused(const quoll_cache *cache, const char *path);
+/* Does `matches` return true for one of the znodes that the server does not let us read? */
+bool cache_any_refused(const quoll_cache *cache, bool (*matches)(const char *path, const void *data), const void *data);
 /* Is the cache still to show what the server has told of? */
 bool cache_is_reading(const quoll_cache *cache);
 

@@ -1,0 +1,215 @@
+/* dubbo_providers.c - see dubbo_providers.h. */
+#include "dubbo_providers.h"
+
+#include "base/log.h"
+#include "base/map.h"
+#include "client/inside.h"
+#include "sync/dubbo_url.h"
+
+struct dubbo_providers {
+    struct dubbo_providers_handler h;
+    char *root;
+    quoll_cache *cache;
+    struct strmap applications; /* name -> struct strmap: path of a URL -> struct registration */
+};
+
+/* ---- the index ---- */
+
+static void provider_free(void *data)
+{
+    registration_free(data);
+}
+
+static void application_free(void *data)
+{
+    strmap_done(data, provider_free);
+    free(data);
+}
+
+/* r NULL: removes the URL. Takes r. */
+static void providers_put(struct dubbo_providers *d, const char *application, const char *path, struct registration *r)
+{
+    struct strmap *urls = strmap_get_s(&d->applications, application);
+
+    if (!urls) {
+        urls = x_calloc(1, sizeof(*urls));
+        strmap_set_s(&d->applications, application, urls);
+    }
+    registration_free(r ? strmap_set_s(urls, path, r) : strmap_del_s(urls, path));
+    if (urls->len == 0)
+        application_free(strmap_del_s(&d->applications, application));
+}
+
+static void providers_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
+                                void *data)
+{
+    struct dubbo_providers *d = data;
+    const char *name = dubbo_provider_name(d->root, node->path);
+    struct registration *r = NULL;
+    struct failure why;
+    char *application = NULL;
+
+    if (!name || change == QUOLL_CACHE_CHANGED) /* the data means nothing */
+        return;
+    int rc = registration_decode_url(name, &r, &application, &why);
+    if (rc == RC_MALFORMED && change == QUOLL_CACHE_ADDED) {
+        /* The name itself is not logged: a URL may contain a password or a token. */
+        failure_set(&why, rc, "skipping a Dubbo provider below %.*s: %s", (int)(name - node->path - 1), node->path,
+                    why.text);
+        log_warn("publish", "%s", why.text);
+    }
+    if (rc < 0)
+        return;
+    if (change == QUOLL_CACHE_REMOVED) {
+        registration_free(r);
+        r = NULL;
+    }
+    providers_put(d, application, node->path, r);
+    d->h.on_application(d->h.data, application);
+    free(application);
+}
+
+static void providers_on_synced(quoll_cache *cache, void *data)
+{
+    const struct dubbo_providers *d = data;
+    d->h.on_synced(cache, d->h.data);
+}
+
+static void providers_on_stale(quoll_cache *cache, void *data)
+{
+    const struct dubbo_providers *d = data;
+    d->h.on_stale(cache, d->h.data);
+}
+
+struct dubbo_providers *dubbo_providers_open(quoll_client *client, const char *root,
+                                             const struct dubbo_providers_handler *h)
+{
+    struct dubbo_providers *d = x_malloc(sizeof(*d));
+    const struct quoll_cache_handler events = { d, providers_on_change, providers_on_synced, providers_on_stale };
+
+    *d = (struct dubbo_providers){ .h = *h, .root = x_strdup(root) };
+    if (quoll_cache_open(client, root, &events, &d->cache) == 0)
+        return d;
+    dubbo_providers_close(d);
+    return NULL;
+}
+
+void dubbo_providers_close(struct dubbo_providers *d)
+{
+    if (!d)
+        return;
+    quoll_cache_close(d->cache);
+    strmap_done(&d->applications, application_free);
+    free(d->root);
+    free(d);
+}
+
+bool dubbo_providers_fresh(const struct dubbo_providers *d)
+{
+    return quoll_cache_stale_ms(d->cache) == 0;
+}
+
+/* ---- ACLs ---- */
+
+static bool hides_providers(const char *path, const void *data)
+{
+    const struct dubbo_providers *d = data;
+    const char *below = path_is_within(path, d->root) ? path + strlen(d->root) : "";
+
+    if (path_is_within(below, "/config") || path_is_within(below, "/metadata") || path_is_within(below, "/mapping"))
+        return false;
+    const char *category = below[0] ? strchr(below + 1, '/') : NULL;
+    return !category || path_is_within(category, "/providers");
+}
+
+bool dubbo_providers_refused(const struct dubbo_providers *d)
+{
+    return cache_any_refused(d->cache, hides_providers, d);
+}
+
+/* ---- merging ---- */
+
+/* One host and port, with one protocol. */
+struct listener {
+    const char *host;
+    const struct registration_port *port;
+    bool has_url, url_enabled; /* one interface that is enabled is enough */
+    bool instance_disabled;
+};
+
+static char *listener_key(const char *host, uint16_t port, const char *protocol)
+{
+    char text[IP_TEXT_MAX];
+    struct ip ip;
+
+    if (ip_parse(host, &ip) < 0)
+        return x_asprintf("%s %u %s", host, port, protocol);
+    ip_format(&ip, text);
+    return x_asprintf("%s %u %s", text, port, protocol);
+}
+
+/* by_address has the first listener of each host and port. A port whose protocol is unknown joins that one. */
+static struct listener *listener_need(struct strmap *listeners, struct strmap *by_address, const char *host,
+                                      const struct registration_port *port)
+{
+    char *key = listener_key(host, port->port, port->name), *address = listener_key(host, port->port, "");
+    struct listener *first = strmap_get_s(by_address, address), *l = strmap_get_s(listeners, key);
+
+    if (!l && strcmp(port->name, REGISTRATION_MAIN_PORT) == 0)
+        l = first;
+    if (!l) {
+        l = x_malloc(sizeof(*l));
+        *l = (struct listener){ .host = host, .port = port };
+        strmap_set_s(listeners, key, l);
+    }
+    if (!first)
+        strmap_set_s(by_address, address, l);
+    free(address);
+    free(key);
+    return l;
+}
+
+static int merged_cmp(const void *x, const void *y)
+{
+    const struct registration *a = *(struct registration *const *)x, *b = *(struct registration *const *)y;
+    int order = strcmp(a->ports[0].name, b->ports[0].name);
+
+    return order ? order : a->ports[0].port - b->ports[0].port;
+}
+
+/* The registrations have one port each because URLs do not say which ports belong to one process. An endpoint then
+ * also stays in its EndpointSlice when the provider's instance follows its URLs. */
+void dubbo_providers_merge(const struct dubbo_providers *d, const char *application, struct registrations *all)
+{
+    const struct strmap none = { 0 }, *urls = strmap_get_s(&d->applications, application);
+    struct strmap listeners = { 0 }, by_address = { 0 };
+    struct registrations merged = { 0 };
+
+    if (!urls)
+        urls = &none;
+    STRMAP_EACH(slot, urls)
+    {
+        const struct registration *r = slot->value;
+        struct listener *l = listener_need(&listeners, &by_address, r->host, &r->ports[0]);
+        l->has_url = true;
+        l->url_enabled |= r->state == REGISTRATION_READY;
+    }
+    for (size_t i = 0; i < all->list.len; i++) {
+        const struct registration *r = all->list.items[i];
+        for (size_t k = 0; k < r->port_count; k++)
+            listener_need(&listeners, &by_address, r->host, &r->ports[k])->instance_disabled |=
+                r->state != REGISTRATION_READY;
+    }
+    STRMAP_EACH(slot, &listeners)
+    {
+        const struct listener *l = slot->value;
+        bool ready = !l->instance_disabled && (l->url_enabled || !l->has_url);
+        VEC_PUSH(&merged.list, registration_new(l->host, l->port->name, l->port->port, ready));
+    }
+    if (merged.list.len > 0)
+        qsort(merged.list.items, merged.list.len, sizeof(struct registration *), merged_cmp);
+    strmap_done(&by_address, NULL);
+    strmap_done(&listeners, free);
+    registrations_done(all);
+    *all = merged;
+}

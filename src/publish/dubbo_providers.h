@@ -1,0 +1,31 @@
+/* dubbo_providers.h - `--from dubbo`: the providers that register a URL for each interface, sorted by application and
+ * merged with the instances of that application. Layout: sync/dubbo_url.h.
+ *
+ * Threading  The client's loop. */
+#ifndef PUBLISH_DUBBO_PROVIDERS_H
+#define PUBLISH_DUBBO_PROVIDERS_H
+
+#include "quoll/quoll.h"
+#include "registration.h"
+
+struct dubbo_providers;
+
+struct dubbo_providers_handler {
+    void *data;
+    void (*on_application)(void *data, const char *application); /* its URLs have changed */
+    void (*on_synced)(quoll_cache *cache, void *data);           /* as in quoll_cache_handler */
+    void (*on_stale)(quoll_cache *cache, void *data);
+};
+
+/* Returns NULL if the root is not a valid path. */
+struct dubbo_providers *dubbo_providers_open(quoll_client *client, const char *root,
+                                             const struct dubbo_providers_handler *h);
+void dubbo_providers_close(struct dubbo_providers *d); /* accepts NULL */
+bool dubbo_providers_fresh(const struct dubbo_providers *d);
+/* May an ACL hide some URLs? Their application is unknown, so this concerns all applications. */
+bool dubbo_providers_refused(const struct dubbo_providers *d);
+/* `all` has the application's instances. Replaces them with one registration for each host, port and protocol that an
+ * instance or a URL names. */
+void dubbo_providers_merge(const struct dubbo_providers *d, const char *application, struct registrations *all);
+
+#endif
