@@ -53,7 +53,8 @@ static char *unknown_text(const struct kube_source *source)
     if (!k.first_unreadable)
         return x_strdup("");
     char *more = k.unreadable > 1 ? x_asprintf(" (and %llu more)", (unsigned long long)k.unreadable - 1) : x_strdup("");
-    char *text = x_asprintf("; some manifests are unreadable: %s%s", k.first_unreadable, more);
+    char *text = x_asprintf("; some %s are unreadable: %s%s", k.by_namespace ? "namespaces" : "manifests",
+                            k.first_unreadable, more);
     free(more);
     return text;
 }
@@ -70,8 +71,9 @@ static char *waiting_text(const struct kube_source *source, const struct sync_st
             wr_printf(&kinds, "%s%ss", kinds.n ? ", " : "", kube_kind_name((enum kube_kind)i));
     char *text = NULL;
     if (kinds.n > 0)
-        text = x_asprintf("%saccess to %s is forbidden: grant the verbs list and watch on them in all namespaces",
-                          st->identified || st->active ? "" : "not writing: ", wr_cstr(&kinds));
+        text = x_asprintf("%saccess to %s is forbidden: grant the verbs list and watch on them in %s",
+                          st->identified || st->active ? "" : "not writing: ", wr_cstr(&kinds),
+                          k.by_namespace ? "each namespace of --namespace" : "all namespaces, or use --namespace");
     else if (!st->kinds_synced)
         text = x_strdup("waiting for the first complete list of objects");
     wr_done(&kinds);

@@ -2,6 +2,7 @@
 #include "daemon_internal.h"
 
 #include "base/addr.h"
+#include "base/map.h"
 #include "base/str.h"
 #include "discovery/table.h"
 #include "dns/dns.h"
@@ -62,6 +63,34 @@ static bool has_auth(const struct daemon *d, const char *prefix)
     return false;
 }
 
+/* In quoll up, --namespace is the flag of DNS, and the proxy and the HTTP API serve the other namespaces too. So
+ * those are left out only if they are forbidden. */
+static int open_api(struct daemon *d, bool pods)
+{
+    const struct strs *given = d->own_server ? &d->opt->namespaces : &d->opt->sync_namespaces;
+    struct VEC(const char *) names = { 0 };
+    struct strmap seen = { 0 };
+
+    for (size_t i = 0; i < given->len; i++)
+        if (sync_check_namespace(given->items[i], NULL) == 0 && !strmap_set_s(&seen, given->items[i], d))
+            VEC_PUSH(&names, given->items[i]);
+    bool too_many = names.len > KUBE_NAMESPACES_MAX;
+    struct kube_api_options api = { .kubeconfig = d->opt->kubeconfig,
+                                    .context = d->opt->context,
+                                    .pods = pods,
+                                    .namespaces = names.items,
+                                    .namespace_count = too_many ? 0 : names.len,
+                                    .all_if_allowed = d->own_server != NULL };
+    int rc = too_many && !d->own_server
+                 ? failure_set(&d->err, RC_INVAL,
+                               "too many namespaces: the limit of --namespace is %d; use a ClusterRole and --selector",
+                               KUBE_NAMESPACES_MAX)
+                 : kube_api_open(&d->loop, &api, sync_handler(d->parts.sync), &d->parts.source, &d->err);
+    strmap_done(&seen, NULL);
+    VEC_DONE(&names);
+    return rc;
+}
+
 int daemon_start_sync(struct daemon *d, bool required)
 {
     if (!required && !d->opt->manifests && !have_api(d)) {
@@ -80,6 +109,9 @@ int daemon_start_sync(struct daemon *d, bool required)
     struct sync_options opt = { .root = d->opt->root,
                                 .cluster = d->opt->cluster,
                                 .pods = pods,
+                                .namespaces = (const char *const *)d->opt->sync_namespaces.items,
+                                .namespace_count = d->opt->sync_namespaces.len,
+                                .selector = d->opt->selector,
                                 .formats = (const char *const *)d->opt->formats.items,
                                 .format_count = d->opt->formats.len,
                                 .manifests = d->opt->manifests,
@@ -94,8 +126,7 @@ int daemon_start_sync(struct daemon *d, bool required)
     if (d->opt->manifests) {
         rc = kube_manifests_open(&d->loop, d->opt->manifests, sync_handler(d->parts.sync), &d->parts.source, &d->err);
     } else {
-        struct kube_api_options api = { .kubeconfig = d->opt->kubeconfig, .context = d->opt->context, .pods = pods };
-        rc = kube_api_open(&d->loop, &api, sync_handler(d->parts.sync), &d->parts.source, &d->err);
+        rc = open_api(d, pods);
     }
     if (rc < 0) {
         bool asked = d->opt->manifests || d->opt->kubeconfig || have_api(d);

@@ -1,8 +1,10 @@
-/* api.c - the source over an API server: an informer for each kind, their requests, their timers.
- * No decisions are made here. */
+/* api.c - the source over an API server: an informer for each kind, or for each kind and namespace,
+ * their requests and their timers. */
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/process.h"
+#include "base/strs.h"
 #include "access/credentials.h"
 #include "http.h"
 #include "informer.h"
@@ -12,7 +14,12 @@ struct api;
 
 struct api_informer {
     struct api *api;
-    struct informer *informer; /* NULL: this kind is not asked for, and nothing below is used */
+    struct informer *informer;
+    enum kube_kind kind;
+    const char *ns; /* NULL: all */
+    enum kube_listing listing;
+    bool fell_back; /* all namespaces were forbidden, so the named ones have informers of their own */
+    char *problem;  /* the last one */
     uv_timer_t timer;
     struct kube_request *request;   /* running */
     struct informer_action waiting; /* to be sent when there are credentials */
@@ -24,11 +31,16 @@ struct api {
     struct kube_source source; /* first */
     struct kube_cred *cred;
     struct http *http;
-    struct api_informer informers[KUBE_KIND_COUNT];
+    uv_loop_t *loop;
+    char *ns;
+    struct strs namespaces;
+    struct informer_options common;
+    struct VEC(struct api_informer *) informers;
     size_t open_parts;
 };
 
 static void api_pump(struct api_informer *ai);
+static void api_note_failure(struct api_informer *ai);
 
 /* ---- requests ---- */
 
@@ -118,6 +130,7 @@ static void api_pump(struct api_informer *ai)
 
     while (!ai->api->source.closing && informer_take(ai->informer, &act))
         api_carry_out(ai, &act);
+    api_note_failure(ai);
     if (ai->api->source.closing)
         return;
     int64_t wake_ms = informer_wake_ms(ai->informer), now_ms = clock_mono_ms();
@@ -130,32 +143,106 @@ static void api_pump(struct api_informer *ai)
 
 /* ---- the informers' sink: to the user, unless the source was closed from a callback ---- */
 
+/* After a fallback, the named namespaces stay with their own informers, also once all may be listed. */
+static bool api_delivers(const struct api_informer *ai, const char *ns)
+{
+    const struct api *a = ai->api;
+
+    for (size_t i = 0; ai->fell_back && i < a->namespaces.len; i++)
+        if (strcmp(a->namespaces.items[i], ns) == 0)
+            return false;
+    return !a->source.closing;
+}
+
 static void sink_upsert(void *data, const struct kube_object *obj)
 {
-    struct kube_source *s = data;
-    if (!s->closing && s->handler.on_upsert)
-        s->handler.on_upsert(s->handler.data, obj);
+    const struct api_informer *ai = data;
+    const struct kube_handler *h = &ai->api->source.handler;
+    if (api_delivers(ai, obj->ns) && h->on_upsert)
+        h->on_upsert(h->data, obj);
 }
 
 static void sink_remove(void *data, enum kube_kind kind, const char *ns, const char *name)
 {
-    struct kube_source *s = data;
-    if (!s->closing && s->handler.on_delete)
-        s->handler.on_delete(s->handler.data, kind, ns, name);
+    const struct api_informer *ai = data;
+    const struct kube_handler *h = &ai->api->source.handler;
+    if (api_delivers(ai, ns) && h->on_delete)
+        h->on_delete(h->data, kind, ns, name);
+}
+
+static void api_tell_listing(struct api_informer *ai, enum kube_listing state)
+{
+    const struct kube_source *s = &ai->api->source;
+
+    ai->listing = state;
+    if (!s->closing && ai->api->namespaces.len > 0 && s->handler.on_listing)
+        s->handler.on_listing(s->handler.data, ai->kind, ai->ns ? ai->ns : KUBE_OTHER_NAMESPACES, state);
+}
+
+static void api_tell_synced(const struct api_informer *ai)
+{
+    const struct kube_source *s = &ai->api->source;
+    if (!s->closing && s->handler.on_synced)
+        s->handler.on_synced(s->handler.data, ai->kind);
 }
 
 static void sink_synced(void *data, enum kube_kind kind)
 {
-    struct kube_source *s = data;
-    if (!s->closing && s->handler.on_synced)
-        s->handler.on_synced(s->handler.data, kind);
+    struct api_informer *ai = data;
+    if (ai->listing != KUBE_LISTED)
+        api_tell_listing(ai, KUBE_LISTED);
+    api_tell_synced(ai);
+}
+
+static bool api_is_named(const struct api_informer *ai)
+{
+    return ai->api->namespaces.len > 0 && ai->ns && ai->kind != KUBE_NAMESPACE;
 }
 
 static void sink_problem(void *data, const char *text)
 {
-    struct api *a = data;
-    if (!a->source.closing)
-        kube_source_problem(&a->source, "Kubernetes API %s: %s", kube_cred_config(a->cred)->origin, text);
+    struct api_informer *ai = data;
+    struct api *a = ai->api;
+
+    if (a->source.closing)
+        return;
+    free(ai->problem);
+    ai->problem = api_is_named(ai) ? x_asprintf("namespace %s: %s", ai->ns, text) : x_strdup(text);
+    kube_source_problem(&a->source, "Kubernetes API %s: %s", kube_cred_config(a->cred)->origin, ai->problem);
+}
+
+/* ---- namespaces, one by one ---- */
+
+static void start_informer(struct api *a, enum kube_kind kind, const char *ns, bool optional);
+
+static void api_start_named(struct api *a, enum kube_kind kind)
+{
+    for (size_t i = 0; i < a->namespaces.len && !a->source.closing; i++)
+        start_informer(a, kind, a->namespaces.items[i], false);
+}
+
+/* Reports a first list that has failed. If it was for all namespaces, goes on with the named ones. */
+static void api_note_failure(struct api_informer *ai)
+{
+    struct kube_stats st = { 0 };
+
+    if (ai->api->namespaces.len == 0 || ai->listing >= KUBE_FORBIDDEN)
+        return;
+    informer_stats(ai->informer, &st);
+    if (!st.forbidden[ai->kind]) {
+        if (st.errors > 0 && ai->listing == KUBE_PENDING)
+            api_tell_listing(ai, KUBE_FAILED);
+        return;
+    }
+    if (!ai->ns && ai->kind != KUBE_NAMESPACE) {
+        log_info("kube", "listing %ss only in the namespaces of --namespace: access to all namespaces is forbidden",
+                 kube_kind_name(ai->kind));
+        ai->fell_back = true;
+        api_start_named(ai->api, ai->kind);
+    }
+    api_tell_listing(ai, KUBE_FORBIDDEN);
+    if (ai->kind == KUBE_NAMESPACE)
+        api_tell_synced(ai);
 }
 
 /* ---- life ---- */
@@ -163,9 +250,23 @@ static void sink_problem(void *data, const char *text)
 static void api_stats(const struct kube_source *s, struct kube_stats *ret)
 {
     const struct api *a = (const struct api *)s;
-    for (int k = 0; k < KUBE_KIND_COUNT; k++)
-        if (a->informers[k].informer)
-            informer_stats(a->informers[k].informer, ret);
+    bool synced[KUBE_KIND_COUNT] = { 0 }, forbidden[KUBE_KIND_COUNT] = { 0 }, allowed[KUBE_KIND_COUNT] = { 0 };
+
+    for (size_t i = 0; i < a->informers.len; i++) {
+        const struct api_informer *ai = a->informers.items[i];
+        informer_stats(ai->informer, ret); /* sets synced and forbidden to this informer's */
+        bool refused = ret->forbidden[ai->kind];
+        synced[ai->kind] |= ret->synced[ai->kind];
+        forbidden[ai->kind] |= refused && !(ai->kind == KUBE_NAMESPACE && a->namespaces.len > 0);
+        allowed[ai->kind] |= !refused;
+        ret->by_namespace |= api_is_named(ai);
+        if (api_is_named(ai) && (refused || ai->listing == KUBE_FAILED) && ret->unreadable++ == 0)
+            ret->first_unreadable = ai->problem;
+    }
+    for (int k = 0; k < KUBE_KIND_COUNT; k++) {
+        ret->synced[k] = synced[k];
+        ret->forbidden[k] = forbidden[k] && !allowed[k];
+    }
 }
 
 static void api_part_closed(void *data)
@@ -174,8 +275,14 @@ static void api_part_closed(void *data)
     ASSERT(a->open_parts > 0);
     if (--a->open_parts > 0)
         return;
-    for (int k = 0; k < KUBE_KIND_COUNT; k++)
-        informer_free(a->informers[k].informer);
+    for (size_t i = 0; i < a->informers.len; i++) {
+        informer_free(a->informers.items[i]->informer);
+        free(a->informers.items[i]->problem);
+        free(a->informers.items[i]);
+    }
+    VEC_DONE(&a->informers);
+    strs_done(&a->namespaces);
+    free(a->ns);
     kube_source_closed(&a->source);
 }
 
@@ -190,12 +297,10 @@ static void api_close(struct kube_source *s)
     struct api *a = (struct api *)s;
 
     a->open_parts = 2;
-    for (int k = 0; k < KUBE_KIND_COUNT; k++) {
-        if (!a->informers[k].informer)
-            continue;
+    for (size_t i = 0; i < a->informers.len; i++) {
         a->open_parts++;
-        list_remove(&a->informers[k].waiter.link);
-        uv_close((uv_handle_t *)&a->informers[k].timer, api_on_timer_closed);
+        list_remove(&a->informers.items[i]->waiter.link);
+        uv_close((uv_handle_t *)&a->informers.items[i]->timer, api_on_timer_closed);
     }
     kube_cred_close(a->cred, api_part_closed, a);
     http_close(a->http, api_part_closed, a);
@@ -208,32 +313,31 @@ static uint32_t or_default(uint32_t v, uint32_t standard)
     return v ? v : standard;
 }
 
-static void start_informer(struct api *a, uv_loop_t *loop, enum kube_kind kind, const struct kube_api_options *opt,
-                           uint64_t seed)
+/* ns: borrowed from a. */
+static void start_informer(struct api *a, enum kube_kind kind, const char *ns, bool optional)
 {
-    struct api_informer *ai = &a->informers[kind];
-    const struct informer_options o = {
-        .kind = kind,
-        .ns = opt->ns,
-        .seed = seed + (uint64_t)kind * 0x9e3779b97f4a7c15u,
-        .page_limit = or_default(opt->page_limit, 500),
-        .backoff_min_ms = or_default(opt->backoff_min_ms, 800),
-        .backoff_max_ms = or_default(opt->backoff_max_ms, 30000),
-        .watch_timeout_min_s = or_default(opt->watch_timeout_min_s, 300),
-        .watch_grace_ms = or_default(opt->watch_grace_ms, KUBE_RESPONSE_TIMEOUT_MS),
-        .sink = { a, sink_upsert, sink_remove, sink_synced, sink_problem },
-    };
+    struct api_informer *ai = x_calloc(1, sizeof(*ai));
+    struct informer_options o = a->common;
 
+    o.kind = kind;
+    o.ns = ns;
+    o.optional = optional;
+    o.seed += (uint64_t)a->informers.len * 0x9e3779b97f4a7c15u;
+    o.sink = (struct informer_sink){ ai, sink_upsert, sink_remove, sink_synced, sink_problem };
+    VEC_PUSH(&a->informers, ai);
     ai->api = a;
+    ai->kind = kind;
+    ai->ns = ns;
     ai->informer = informer_new(&o);
     list_init(&ai->waiter.link);
     ai->waiter.data = ai;
     ai->waiter.ready = on_credentials;
-    uv_timer_init(loop, &ai->timer);
+    uv_timer_init(a->loop, &ai->timer);
     ai->timer.data = ai;
     /* The first request comes from the loop, as every callback does. */
     informer_start(ai->informer, clock_mono_ms());
     uv_timer_start(&ai->timer, api_on_timer, 0, 0);
+    api_tell_listing(ai, KUBE_PENDING);
 }
 
 int kube_api_open(uv_loop_t *loop, const struct kube_api_options *opt, const struct kube_handler *h,
@@ -250,10 +354,29 @@ int kube_api_open(uv_loop_t *loop, const struct kube_api_options *opt, const str
     a->source.text = x_strdup(kube_cred_config(cred)->text);
     a->cred = cred;
     a->http = http_new(loop, true);
-    uint64_t seed = opt->seed ? opt->seed : process_seed();
-    for (int k = 0; k < KUBE_KIND_COUNT; k++)
-        if (k != KUBE_POD || opt->pods)
-            start_informer(a, loop, (enum kube_kind)k, opt, seed);
+    a->loop = loop;
+    a->ns = x_strdup(opt->ns);
+    for (size_t i = 0; i < opt->namespace_count; i++)
+        strs_add(&a->namespaces, opt->namespaces[i]);
+    a->common = (struct informer_options){
+        .seed = opt->seed ? opt->seed : process_seed(),
+        .page_limit = or_default(opt->page_limit, 500),
+        .backoff_min_ms = or_default(opt->backoff_min_ms, 800),
+        .backoff_max_ms = or_default(opt->backoff_max_ms, 30000),
+        .watch_timeout_min_s = or_default(opt->watch_timeout_min_s, 300),
+        .watch_grace_ms = or_default(opt->watch_grace_ms, KUBE_RESPONSE_TIMEOUT_MS),
+    };
+    const struct kube_config *config = kube_cred_config(cred);
+    if (h->on_server)
+        h->on_server(h->data, config->server, buf_of(config->ca.p, config->ca.n));
+    for (enum kube_kind k = 0; k < (opt->pods ? KUBE_POD + 1 : KUBE_POD); k++) {
+        if (a->namespaces.len == 0 || opt->all_if_allowed)
+            start_informer(a, k, a->ns, a->namespaces.len > 0);
+        else if (k == KUBE_NAMESPACE)
+            start_informer(a, k, "kube-system", true);
+        else
+            api_start_named(a, k);
+    }
     *ret = &a->source;
     return 0;
 }

@@ -341,7 +341,10 @@ static void informer_refused(struct informer *inf, int code, const char *text)
     } else if (code == 404 && inf->opt.kind == KUBE_ENDPOINT_SLICE && !watch && !inf->beta) {
         inf->beta = true;
         request(inf, false);
-    } else if (code == 403 && inf->opt.kind == KUBE_NAMESPACE && inf->opt.ns) {
+    } else if (code == 403 && inf->opt.optional && !inf->stats.synced[inf->opt.kind]) {
+        replace_text(&inf->cont, NULL);
+        wait_ms(inf, inf->opt.kind == KUBE_NAMESPACE ? FORBIDDEN_NS_RETRY_MS : backoff_ms(inf));
+    } else if (code == 403 && inf->opt.kind == KUBE_NAMESPACE && inf->opt.ns && !inf->opt.optional) {
         assume_namespace(inf);
     } else if (code == 429) {
         informer_back_off(inf, text, inf->retry_after_ms);

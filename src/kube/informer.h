@@ -29,6 +29,7 @@ struct informer_sink {
 struct informer_options {
     enum kube_kind kind;
     const char *ns; /* NULL: all; copied */
+    bool optional;  /* a 403 before the first complete list is not reported as a problem */
     uint64_t seed;
     /* As in struct kube_api_options, here all set. */
     uint32_t page_limit, backoff_min_ms, backoff_max_ms, watch_timeout_min_s, watch_grace_ms;

@@ -156,8 +156,10 @@ static void plan_next(struct sync *s)
                             .on_displace = world_displace };
     struct VEC(char *) paths = { 0 };
 
-    if (s->tree_count > 1)
+    if (s->tree_count > 1) {
+        trees_freeze_unknown(s);
         copy_dirty(s);
+    }
     LIST_EACH_SAFE(it, &s->desired.dirty)
     {
         struct path_state *st = CONTAINER_OF(it, struct path_state, dirty);
@@ -166,7 +168,7 @@ static void plan_next(struct sync *s)
     }
     plan_make(&w, (const char *const *)paths.items, paths.len, &s->limits, &s->plan);
     s->planned = source_progress(s);
-    s->planned_pods = pods_synced(s);
+    s->planned_pods = pods_complete(s);
     for (size_t i = 0; i < s->plan.ops.len; i++) {
         struct path_state *st = desired_need(&s->desired, s->plan.ops.items[i].path);
         list_remove(&st->dirty);
@@ -406,6 +408,26 @@ static void recheck_sent(struct sync *s, int64_t now)
     }
 }
 
+/* One of the two IDs is that of an API server, so they may differ although the cluster is the same. The controller
+ * gives slices random names: a registry that has one of ours was written from our cluster. */
+static enum same_cluster same_api_server(struct sync *s, const char *owner)
+{
+    const struct scope *scope = &s->desired.scope;
+    struct plan_actual a;
+
+    if (strcmp(owner, s->server_id) == 0)
+        return CLUSTER_SAME;
+    if (!s->fresh || !s->stats.kinds_synced)
+        return CLUSTER_UNSURE;
+    STRMAP_EACH(slot, &s->desired.states)
+    {
+        const struct path_state *st = slot->value;
+        if (st->generated && world_actual(s, st->path, &a))
+            return CLUSTER_SAME;
+    }
+    return scope_worst(scope, KUBE_ENDPOINT_SLICE) == KUBE_PENDING ? CLUSTER_UNSURE : CLUSTER_OTHER;
+}
+
 /* Manifests that say exactly what the registry holds are the ones that it was written from. They
  * were only moved, or are on another machine. For an API server only the uid decides, because two
  * new clusters may well hold the same. */
@@ -416,6 +438,8 @@ enum same_cluster sync_same_cluster(void *data, const char *owner)
     struct VEC(const char *) paths = { 0 };
     struct plan plan;
 
+    if (s->server_id && (s->by_server_id || str_has_prefix(owner, IDENTITY_SERVER)))
+        return same_api_server(s, owner);
     if (!s->manifests || !str_has_prefix(owner, IDENTITY_MANIFESTS))
         return CLUSTER_OTHER;
     if (!s->fresh || !s->stats.kinds_synced)

@@ -50,6 +50,8 @@ void desired_done(struct desired *d)
     strmap_done(&d->slice_homes, NULL);
     strmap_done(&d->names, copy_name_free);
     strmap_done(&d->reserved, NULL);
+    strmap_done(&d->frozen, NULL);
+    scope_done(&d->scope);
 }
 
 struct path_state *desired_get(struct desired *d, const char *path)
@@ -350,7 +352,7 @@ void desired_copy(struct desired *d, const char *path, char *data, int64_t now_m
 bool desired_service_unclear(const struct desired *d, const char *path)
 {
     const struct path_state *st = strmap_get_s(&d->states, path);
-    bool unclear = st && st->hold;
+    bool unclear = (st && st->hold) || scope_is_unknown(&d->scope, path);
 
     if (st) {
         LIST_EACH(it, &st->slices)
@@ -367,11 +369,26 @@ static struct plan_want want_copy(const struct desired *d, const char *path, con
     size_t n = (size_t)(slash - path) + 1 + strcspn(slash + 1, "/");
     if (strmap_get(&d->reserved, buf_of(path, n)))
         return (struct plan_want){ .evict = true };
+    if (strmap_get(&d->frozen, buf_of(path, n)))
+        return (struct plan_want){ .hold = true };
     if (st && st->data)
         return (struct plan_want){ .wanted = true, .data = st->data };
     /* What no Service is called goes, if it bears our mark: another template may have made it. */
     const struct copy_name *name = strmap_get(&d->names, buf_of(path, n));
     return (struct plan_want){ .hold = name && (!name->owner || desired_service_unclear(d, name->owner)) };
+}
+
+static struct plan_want want_stored(const char *path, const struct path_state *st)
+{
+    if (!st)
+        return (struct plan_want){ 0 };
+    if (registry_in_pods(path))
+        return want_pods(st);
+    if (!st->parent) /* a namespace that is only named by objects in it exists as well */
+        return (struct plan_want){ .wanted = st->data || st->live > 0, .data = namespace_data };
+    if (is_service(st))
+        return (struct plan_want){ st->data != NULL, st->hold, st->data };
+    return (struct plan_want){ st->data && st->parent->data, st->hold || st->parent->hold, st->data };
 }
 
 struct plan_want desired_want(const struct desired *d, const char *path)
@@ -383,13 +400,7 @@ struct plan_want desired_want(const struct desired *d, const char *path)
         return (struct plan_want){ .hold = true };
     if (format_of_path(path, &f))
         return want_copy(d, path, st);
-    if (!st)
-        return (struct plan_want){ 0 };
-    if (registry_in_pods(path))
-        return want_pods(st);
-    if (!st->parent) /* a namespace that is only named by objects in it exists as well */
-        return (struct plan_want){ .wanted = st->data || st->live > 0, .data = namespace_data };
-    if (is_service(st))
-        return (struct plan_want){ st->data != NULL, st->hold, st->data };
-    return (struct plan_want){ st->data && st->parent->data, st->hold || st->parent->hold, st->data };
+    struct plan_want want = want_stored(path, st);
+    want.hold |= !want.wanted && scope_is_unknown(&d->scope, path);
+    return want;
 }

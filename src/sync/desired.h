@@ -9,6 +9,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "plan.h"
+#include "scope.h"
 
 /* After this many writes failed over one node, the node is left out until it changes. It may have been the
  * servers' own trouble, and rights change without notice, so there is one more attempt from time to time. */
@@ -32,6 +33,7 @@ struct path_state {
     int64_t sent_ms;
     int64_t since_ms; /* when the oldest change arrived that is not in the registry; 0: none */
     int failures;     /* how many writes failed over this path alone */
+    bool generated;   /* of a slice: the API server has chosen its name at random */
     char created[24]; /* of a service: "2026-01-31T12:00:00Z", which sorts as text; "": not known */
 };
 
@@ -47,7 +49,9 @@ struct desired {
     struct strmap slice_homes; /* "ns/slice" -> struct path_state: its present path */
     struct strmap names;       /* ".curator/web" -> struct copy_name */
     struct strmap reserved;    /* such names that belong to other programs, so that no copy may be there */
-    size_t claims;             /* of all names together */
+    struct strmap frozen;      /* such names of the stored Services whose namespace is unknown now */
+    struct scope scope;
+    size_t claims; /* of all names together */
     struct list dirty, sent;
     int64_t retry_ms;                          /* when desired_retry is due; 0: nothing is left out */
     size_t services, slices, namespaces, pods; /* wanted */

@@ -136,6 +136,11 @@ char *identity_of_manifests(const char *path)
     return text;
 }
 
+char *identity_of_server(const char *url, struct buf ca)
+{
+    return x_asprintf(IDENTITY_SERVER "%016llx", (unsigned long long)XXH64(ca.p, ca.n, XXH64(url, strlen(url), 0)));
+}
+
 /* ---- processes ---- */
 
 /* State and start of a process, in clock ticks since the machine's start. False: no such process,

@@ -9,7 +9,7 @@
 #ifndef SYNC_IDENTITY_H
 #define SYNC_IDENTITY_H
 
-#include "base/base.h"
+#include "base/bytes.h"
 
 /* The cluster that the node's data names, owned. NULL: none, or no JSON, so the first writer puts its own
  * there. */
@@ -26,6 +26,11 @@ char *identity_mark(const void *data, size_t len, const char *uid, bool same);
  * links are not followed: they are how people switch to the next release. */
 char *identity_of_manifests(const char *path);
 #define IDENTITY_MANIFESTS "manifests:"
+
+/* "server:<digest>", for a cluster whose kube-system may not be read. It is weaker than a uid: it changes with the
+ * API server's address or CA, and stays if a cluster is rebuilt with both. */
+char *identity_of_server(const char *url, struct buf ca);
+#define IDENTITY_SERVER "server:"
 
 /* This process, for identity_process_gone: owned JSON. instance: what no two processes are at one
  * time, or NULL. */

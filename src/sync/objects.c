@@ -2,6 +2,7 @@
 #include "sync_internal.h"
 
 #include "base/log.h"
+#include "identity.h"
 #include "skipped.h"
 
 static void on_upsert_service(struct sync *s, const struct kube_object *obj)
@@ -27,6 +28,15 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
         desired_hold(&s->desired, obj->ns, obj->name, NULL);
 }
 
+static void note_slice_name(struct sync *s, const struct kube_object *obj, const char *service)
+{
+    const char *prefix = json_string_value(json_object_get(json_object_get(obj->json, "metadata"), "generateName"));
+    char *path = x_asprintf("%s/%s/%s", obj->ns, service, obj->name);
+
+    desired_get(&s->desired, path)->generated = prefix && prefix[0];
+    free(path);
+}
+
 static void on_upsert_slice(struct sync *s, const struct kube_object *obj)
 {
     char *json = NULL, *service = NULL;
@@ -40,6 +50,7 @@ static void on_upsert_slice(struct sync *s, const struct kube_object *obj)
     if (rc == 0) {
         if (desired_slice(&s->desired, obj->ns, obj->name, service, json, clock_mono_ms()))
             sync_touch(s);
+        note_slice_name(s, obj, service);
     } else if (rc == RC_UNSUPPORTED) { /* FQDN, or of no Service any more */
         log_info("sync", "EndpointSlice not stored: %s/%s has addressType FQDN or no label " CONVERT_SERVICE_LABEL,
                  obj->ns, obj->name);
@@ -102,8 +113,6 @@ static void upsert_object(struct sync *s, const struct kube_object *obj)
 
     if (obj->kind == KUBE_POD && !s->pods)
         return;
-    if (obj->kind == KUBE_NAMESPACE && !s->manifests && obj->uid[0] && strcmp(obj->name, "kube-system") == 0)
-        writer_identify(s->writer, obj->uid);
     if (!name_is_label(ns, strlen(ns))) {
         s->stats.skipped_objects++;
         sync_problem(s, "%s skipped: %s/%s: its namespace is not a DNS label", kube_kind_name(obj->kind), obj->ns,
@@ -124,11 +133,21 @@ static void upsert_object(struct sync *s, const struct kube_object *obj)
         note_service_age(s, obj);
 }
 
+static void on_delete(void *data, enum kube_kind kind, const char *ns, const char *name);
+
 static void on_upsert(void *data, const struct kube_object *obj)
 {
     struct sync *s = data;
     uint64_t skipped = s->stats.skipped_objects;
 
+    if (obj->kind == KUBE_NAMESPACE && !s->manifests && obj->uid[0] && strcmp(obj->name, "kube-system") == 0) {
+        s->by_server_id = false;
+        writer_identify(s->writer, obj->uid);
+    }
+    if (!scope_includes(&s->desired.scope, obj)) {
+        on_delete(s, obj->kind, obj->ns, obj->name); /* its labels may have changed */
+        return;
+    }
     upsert_object(s, obj);
     skipped_note(&s->skipped, obj->kind, obj->ns, obj->name, s->stats.skipped_objects != skipped);
 }
@@ -160,6 +179,16 @@ bool pods_synced(const struct sync *s)
     return s->pods && s->kind_synced[KUBE_POD];
 }
 
+bool pods_complete(const struct sync *s)
+{
+    return pods_synced(s) && scope_worst(&s->desired.scope, KUBE_POD) == KUBE_LISTED;
+}
+
+bool endpoints_synced(const struct sync *s)
+{
+    return s->kind_synced[KUBE_SERVICE] && s->kind_synced[KUBE_ENDPOINT_SLICE];
+}
+
 /* What is not wanted may only be removed if all that could be wanted is known. */
 bool may_remove_services(const struct sync *s)
 {
@@ -175,9 +204,12 @@ bool may_remove_pods(const struct sync *s)
  * right to list them, and those that have Services are stored anyway. */
 enum registry_progress source_progress(const struct sync *s)
 {
-    if (!s->kind_synced[KUBE_SERVICE] || !s->kind_synced[KUBE_ENDPOINT_SLICE])
+    enum kube_listing services = scope_worst(&s->desired.scope, KUBE_SERVICE);
+    enum kube_listing slices = scope_worst(&s->desired.scope, KUBE_ENDPOINT_SLICE);
+
+    if (!endpoints_synced(s) || services == KUBE_PENDING || slices == KUBE_PENDING)
         return REGISTRY_INCOMPLETE;
-    return s->unreadable ? REGISTRY_PARTIAL : REGISTRY_COMPLETE;
+    return s->unreadable || services != KUBE_LISTED || slices != KUBE_LISTED ? REGISTRY_PARTIAL : REGISTRY_COMPLETE;
 }
 
 static void on_kind_synced(void *data, enum kube_kind kind)
@@ -215,6 +247,39 @@ static void on_gap(void *data, enum kube_kind kind, bool open)
         mark_trees(s, mark_unwanted);
 }
 
+static void on_listing(void *data, enum kube_kind kind, const char *ns, enum kube_listing state)
+{
+    struct sync *s = data;
+
+    if (kind == KUBE_NAMESPACE) {
+        if (state != KUBE_FORBIDDEN)
+            return;
+        log_info(
+            "sync",
+            "cluster identified by its API server's address and CA as %s: access to the Namespace kube-system is forbidden",
+            s->server_id);
+        s->by_server_id = true;
+        writer_identify(s->writer, s->server_id);
+        return;
+    }
+    scope_note(&s->desired.scope, kind, ns, state);
+    if (kind == KUBE_SERVICE && state == KUBE_LISTED && name_is_label(ns, strlen(ns)))
+        (void)desired_namespace(&s->desired, ns, true, clock_mono_ms()); /* its object is not delivered */
+    if (state == KUBE_LISTED && s->fresh)
+        sync_compare_all(s);
+    if (state != KUBE_PENDING && !writer_active(s->writer))
+        writer_look(s->writer); /* it may be known now whose registry this is */
+    sync_touch(s);
+}
+
+static void on_server(void *data, const char *url, struct buf ca)
+{
+    struct sync *s = data;
+
+    free(s->server_id);
+    s->server_id = identity_of_server(url, ca);
+}
+
 static void on_source_unreadable(void *data, bool unreadable)
 {
     struct sync *s = data;
@@ -231,6 +296,7 @@ void on_source_problem(void *data, const char *text)
 
 struct kube_handler sync_source_handler(struct sync *s)
 {
-    return (struct kube_handler){ s,      on_upsert,           on_delete, on_kind_synced, on_source_problem,
-                                  on_gap, on_source_unreadable };
+    return (struct kube_handler){
+        s, on_upsert, on_delete, on_kind_synced, on_source_problem, on_gap, on_source_unreadable, on_listing, on_server
+    };
 }

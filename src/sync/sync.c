@@ -102,6 +102,7 @@ static void sync_free(struct sync *s)
     }
     quoll_cache_close(s->dubbo_mapping);
     free(s->mark);
+    free(s->server_id);
     acl_list_done(&s->shared_acl);
     free(s);
 }
@@ -123,7 +124,11 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     if (s->pods)
         desired_pods_begin(&s->desired, clock_mono_ms());
 
-    int rc = trees_open(s, opt);
+    for (size_t i = 0; i < opt->namespace_count; i++)
+        strmap_set_s(&s->desired.scope.namespaces, opt->namespaces[i], s);
+    int rc = opt->selector ? label_selector_parse(opt->selector, &s->desired.scope.selector, NULL) : 0;
+    if (rc == 0)
+        rc = trees_open(s, opt);
     if (rc < 0) {
         sync_free(s);
         return rc;
@@ -158,6 +163,22 @@ int sync_check_format(const char *text, struct failure *err)
     return rc < 0 ? rc : format_split_path(path, &len, &names, err);
 }
 
+int sync_check_selector(const char *text, struct failure *err)
+{
+    struct label_selector *selector = NULL;
+    int rc = label_selector_parse(text, &selector, err);
+
+    label_selector_free(selector);
+    return rc;
+}
+
+int sync_check_namespace(const char *text, struct failure *err)
+{
+    if (name_is_label(text, strlen(text)))
+        return 0;
+    return failure_set(err, RC_INVAL, "'%.80s' is not the name of a namespace; repeat the flag for several", text);
+}
+
 const struct kube_handler *sync_handler(struct sync *s)
 {
     return &s->handler;
@@ -185,10 +206,11 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->unprotectable = writer_unprotectable(s->writer);
     ret->protected =
         writer_is_closed(s->writer) && (!s->protect || !ret->active || s->swept) && s->unprotected_znodes == 0;
-    ret->in_step =
-        ret->active && (!s->protect || s->swept) && ret->kinds_synced && s->fresh && !dubbo_sync_busy(s->dubbo) &&
-        !s->in_flight && s->plan.ops.len == 0 && list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
-        writer_progress(s->writer) >= source_progress(s) && writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE;
+    ret->in_step = ret->active && (!s->protect || s->swept) && ret->kinds_synced && s->fresh &&
+                   !dubbo_sync_busy(s->dubbo) && !s->in_flight && s->plan.ops.len == 0 &&
+                   list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
+                   writer_progress(s->writer) >= source_progress(s) &&
+                   (writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE || !pods_complete(s));
 }
 
 void sync_each_refused(const struct sync *s, void (*fn)(const char *path, void *data), void *data)

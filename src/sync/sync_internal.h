@@ -59,6 +59,9 @@ struct sync {
     bool pods;      /* are stored */
     bool manifests; /* are the source: no object of theirs says which cluster this is */
 
+    char *server_id;   /* identity_of_server; NULL for manifests */
+    bool by_server_id; /* it identifies the cluster, because kube-system may not be read */
+
     struct desired desired;
     bool kind_synced[KUBE_KIND_COUNT];
     bool gap[KUBE_KIND_COUNT]; /* objects of the kind may exist of which the source cannot tell */
@@ -105,6 +108,8 @@ void sync_back_off(struct sync *s);
 
 /* objects.c */
 bool pods_synced(const struct sync *s);
+bool pods_complete(const struct sync *s);
+bool endpoints_synced(const struct sync *s);
 bool may_remove_services(const struct sync *s);
 bool may_remove_pods(const struct sync *s);
 enum registry_progress source_progress(const struct sync *s);
@@ -120,6 +125,7 @@ void mark_node(const struct quoll_cache_node *node, void *data);
 void sync_compare_all(struct sync *s);
 void mark_unwanted(const struct quoll_cache_node *node, void *data);
 void report_dubbo_name(struct sync *s, const struct sync_tree *t, const char *path);
+void trees_freeze_unknown(struct sync *s);
 int trees_open(struct sync *s, const struct sync_options *opt);
 
 /* batches.c */

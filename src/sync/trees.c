@@ -77,6 +77,36 @@ void mark_unwanted(const struct quoll_cache_node *node, void *data)
     free(path);
 }
 
+static void freeze_service(const struct quoll_cache_node *node, void *data)
+{
+    struct sync *s = data;
+
+    for (size_t i = 1; i < s->tree_count; i++) {
+        char *name = format_name(s->trees[i].names, node->path + strlen(s->base) + 1);
+        char *path = x_asprintf("%s/%s", s->trees[i].name, name);
+        strmap_set_s(&s->desired.frozen, path, s);
+        free(path);
+        free(name);
+    }
+}
+
+static void freeze_namespace(const struct quoll_cache_node *node, void *data)
+{
+    struct sync *s = data;
+    const char *ns = node->path + strlen(s->base) + 1;
+
+    if (ns[0] != '.' && scope_is_unknown(&s->desired.scope, ns))
+        quoll_cache_children(s->trees[0].cache, node->path, freeze_service, s);
+}
+
+/* A name in another format need not say which namespace it is from, but the registry still has the Services. */
+void trees_freeze_unknown(struct sync *s)
+{
+    strmap_done(&s->desired.frozen, NULL);
+    if (s->desired.scope.listings[KUBE_SERVICE].len > 0)
+        quoll_cache_children(s->trees[0].cache, s->base, freeze_namespace, s);
+}
+
 /* Is this node what we wrote? */
 static bool shows_sent(const struct path_state *st, enum quoll_cache_change change, const struct quoll_cache_node *node)
 {
@@ -223,7 +253,7 @@ static int tree_open(struct sync *s, enum format f, const char *name, char *path
 static struct dubbo_source source_for_dubbo(void *data)
 {
     const struct sync *s = data;
-    return (struct dubbo_source){ s->writer, source_progress(s) != REGISTRY_INCOMPLETE, may_remove_services(s) };
+    return (struct dubbo_source){ s->writer, endpoints_synced(s), may_remove_services(s) };
 }
 
 /* Comes last: once it is open, only the loop can free it. Its instances may share a tree with Curator's. */

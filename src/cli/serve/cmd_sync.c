@@ -29,9 +29,10 @@ const struct command cmd_sync = {
             "its contents when sync stops or the API server is unreachable.\n\n"
             "  quoll sync --zk zk1:2181,zk2:2181\n"
             "  quoll sync --manifests examples/shop\n"
+            "  quoll sync --namespace shop --namespace billing --selector expose=true\n"
             "  QUOLL_AUTH=digest:sync:PASSWORD quoll sync --protect\n"
             "  quoll sync --format 'curator=/services/{name}'    # also for Spring Cloud",
-    .flags = adopt_flags,
+    .flags = sync_start_flags,
     .groups = groups,
     .run = sync_run,
 };

@@ -39,6 +39,9 @@ const struct flag sync_flags[] = {
       "Prometheus (/nerve/services); dubbo, for the Services whose annotations name Dubbo interfaces (/dubbo). Except in dubbo, a Service is named {name}.{namespace}, unless PATH ends in another "
       "template: curator=/services/{name}",
       &O.formats, 0, 0, .check = sync_check_format },
+    { "selector", 'l', FLAG_TEXT, "LABELS",
+      "store only the Services that match this label selector, such as 'tier=web,env in (prod,qa)' (default: all)",
+      &O.selector, 0, 0, .check = sync_check_selector },
     { 0 },
 };
 const struct flag kubeconfig_flags[] = {
@@ -51,10 +54,20 @@ const struct flag kubeconfig_flags[] = {
 };
 /* This is no setting, because a setting would take effect at every start. Two clusters with the
  * same name would then remove each other's Services in turn. */
-const struct flag adopt_flags[] = {
-    { "adopt", 0, FLAG_BOOL, NULL,
-      "take over the registry entries that another Kubernetes cluster wrote under the same --cluster name", &O.adopt, 0,
-      0 },
+#define ADOPT_FLAG                                                                                                \
+    {                                                                                                             \
+        "adopt", 0, FLAG_BOOL, NULL,                                                                              \
+            "take over the registry entries that another Kubernetes cluster wrote under the same --cluster name", \
+            &O.adopt, 0, 0                                                                                        \
+    }
+const struct flag adopt_flags[] = { ADOPT_FLAG, { 0 } };
+/* QUOLL_NAMESPACE and the key `namespace` are meant for quoll dns and quoll resolve. If sync obeyed them, it would
+ * remove all other namespaces from the registry. */
+const struct flag sync_start_flags[] = {
+    ADOPT_FLAG,
+    { "namespace", 'n', FLAG_LIST, "NAME",
+      "store only this namespace, and remove all others from the registry; repeatable. A Role in each one is then enough (default: all)",
+      &O.sync_namespaces, 0, 0, .check = sync_check_namespace, .warn_ignored = true },
     { 0 },
 };
 const struct flag dns_flags[] = {
@@ -66,7 +79,8 @@ const struct flag dns_flags[] = {
       &O.zones, 0, 0 },
     { "ttl", 0, FLAG_SECONDS, "TIME",
       "TTL of DNS responses, at most 1h: seconds, or a duration such as 2m (default: 5)", &O.ttl_s, 0, 3600 },
-    { "namespace", 0, FLAG_LIST, "NAME", "serve DNS records for this namespace only; repeatable (default: all)",
+    { "namespace", 0, FLAG_LIST, "NAME",
+      "serve DNS records for this namespace only; repeatable. quoll up also reads only these namespaces from Kubernetes if it may not read all (default: all)",
       &O.namespaces, 0, 0 },
     { "forward", 0, FLAG_LIST, "ADDR[:PORT]|FILE",
       "forward queries for other names to this DNS server, or to the servers in a file such as "

@@ -10,7 +10,8 @@ extern struct daemon_options daemon_options;
 
 extern const struct flag server_flags[], membership_flags[], sync_flags[], kubeconfig_flags[], pods_flags[],
     dns_flags[], loopback_flags[], proxy_flags[], kernel_flags[], http_flags[];
-extern const struct flag adopt_flags[]; /* of one start: for the command's `flags` */
+/* Of one start: for the `flags` of quoll up and of quoll sync. */
+extern const struct flag adopt_flags[], sync_start_flags[];
 
 /* Runs these parts (enum daemon_part) until a signal. Returns the exit status. */
 int serve_run(unsigned parts);

@@ -38,6 +38,8 @@ struct daemon_options {
     /* sync */
     char *manifests, *kubeconfig, *context;
     struct strs formats;
+    struct strs sync_namespaces; /* --namespace of quoll sync */
+    char *selector;
     bool adopt, protect;
     /* registry */
     char *root, *cluster;

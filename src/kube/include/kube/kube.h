@@ -17,6 +17,7 @@
 #include <jansson.h>
 #include <uv.h>
 
+#include "base/bytes.h"
 #include "base/failure.h"
 
 enum kube_kind { KUBE_NAMESPACE, KUBE_SERVICE, KUBE_ENDPOINT_SLICE, KUBE_POD, KUBE_KIND_COUNT };
@@ -31,6 +32,11 @@ struct kube_object {
     json_t *json;                 /* the whole object, normalised as said above */
     bool unreadable;              /* it exists, but what it says cannot be used: json has its metadata only */
 };
+
+/* How far the first list of a kind in one namespace has come. It never goes back from KUBE_LISTED. */
+enum kube_listing { KUBE_PENDING, KUBE_FAILED, KUBE_FORBIDDEN, KUBE_LISTED };
+#define KUBE_OTHER_NAMESPACES "" /* all that have no listing of their own */
+#define KUBE_NAMESPACES_MAX   200
 
 struct kube_handler {
     void *data;
@@ -52,6 +58,12 @@ struct kube_handler {
     /* Is a gap in the Services caused by input that cannot be read? A gap is also open while a new directory of
      * manifests settles. Told before the first on_synced; may repeat. May be NULL. */
     void (*on_unreadable)(void *data, bool unreadable);
+    /* With kube_api_options.namespaces, on_synced is about one namespace only, and this says which ones are
+     * known. Every namespace is reported before the first on_synced of the kind. KUBE_FORBIDDEN for the kind
+     * KUBE_NAMESPACE means that kube-system cannot be read, and is followed by on_synced. May be NULL. */
+    void (*on_listing)(void *data, enum kube_kind kind, const char *ns, enum kube_listing state);
+    /* The API server's URL and the CA that verifies it, which may be empty. Called first. May be NULL. */
+    void (*on_server)(void *data, const char *url, struct buf ca);
 };
 
 struct kube_stats { /* for metrics and readiness */
@@ -59,8 +71,9 @@ struct kube_stats { /* for metrics and readiness */
     int64_t last_contact_ms; /* monotonic time of the last good list, event or bookmark; 0: never */
     bool synced[KUBE_KIND_COUNT];
     bool forbidden[KUBE_KIND_COUNT]; /* a list was answered 403, and none was good since: a right is missing */
-    uint64_t unreadable;             /* files, documents and objects that cannot be used now */
-    const char *first_unreadable;    /* "FILE:LINE: why", borrowed until the loop runs on; NULL when there is none */
+    bool by_namespace;            /* namespaces are listed one by one. A kind is forbidden if it is so in all of them */
+    uint64_t unreadable;          /* files, documents and objects that cannot be used now; or lists of one namespace */
+    const char *first_unreadable; /* "FILE:LINE: why", borrowed until the loop runs on; NULL when there is none */
 };
 
 struct kube_source; /* one of the two below */
@@ -75,7 +88,12 @@ struct kube_api_options {
     const char *context;    /* NULL: current-context */
     const char *ns;         /* NULL: all namespaces */
     bool pods;              /* list and watch Pods too, but for those that have ended: a large cluster has many */
-    uint32_t page_limit;    /* objects a page of a list; 0: 500 */
+    /* Instead of ns: distinct namespaces that are listed one by one, for which a Role in each is enough. Of the
+     * Namespace objects only kube-system is read, if that is allowed. */
+    const char *const *namespaces;
+    size_t namespace_count;
+    bool all_if_allowed; /* list a kind in all namespaces, and in `namespaces` only once that is forbidden */
+    uint32_t page_limit; /* objects a page of a list; 0: 500 */
     /* Timing, 0 = the default in brackets; tests shrink them. */
     uint32_t backoff_min_ms /* [800] */, backoff_max_ms /* [30000] */;
     uint32_t watch_timeout_min_s /* [300], at most twice that */, watch_grace_ms /* [70000] */;

@@ -26,6 +26,11 @@ struct sync_options {
     /* Store Pods too (REGISTRY_PODS), from a source that delivers them. Without it what is stored
      * of Pods is left alone. */
     bool pods;
+    /* Only these namespaces (count 0: all) and the Services that match the selector (NULL: all) are stored.
+     * Sync's znodes of all others are removed. */
+    const char *const *namespaces;
+    size_t namespace_count;
+    const char *selector;
     /* Formats that Services are also stored in (sync_check_format), each at most once. */
     const char *const *formats;
     size_t format_count;
@@ -67,6 +72,8 @@ struct sync_stats {
 
 /* "curator" or "serverset", and "=/path" where it is to be; RC_INVAL. */
 int sync_check_format(const char *text, struct failure *err);
+int sync_check_selector(const char *text, struct failure *err);
+int sync_check_namespace(const char *text, struct failure *err);
 /* Starts. RC_INVAL: a path or a name that cannot be; formats in one tree. The client is borrowed (same loop) and must outlive the sync. */
 int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *opt, struct sync **ret);
 /* What to hand to kube_api_open / kube_manifests_open: valid from sync_open to sync_close. */

@@ -1,0 +1,64 @@
+/* scope.c - see scope.h. */
+#include "scope.h"
+
+#include "registry/model.h"
+
+void scope_done(struct scope *sc)
+{
+    strmap_done(&sc->namespaces, NULL);
+    label_selector_free(sc->selector);
+    for (int k = 0; k < KUBE_KIND_COUNT; k++)
+        strmap_done(&sc->listings[k], free);
+}
+
+bool scope_includes(const struct scope *sc, const struct kube_object *obj)
+{
+    const char *ns = obj->kind == KUBE_NAMESPACE ? obj->name : obj->ns;
+
+    if (sc->namespaces.len > 0 && !strmap_get_s(&sc->namespaces, ns))
+        return false;
+    /* The labels of an unreadable Service may be what is wrong with it. */
+    return obj->kind != KUBE_SERVICE || obj->unreadable ||
+           label_selector_matches(sc->selector, json_object_get(json_object_get(obj->json, "metadata"), "labels"));
+}
+
+void scope_note(struct scope *sc, enum kube_kind kind, const char *ns, enum kube_listing state)
+{
+    free(strmap_set_s(&sc->listings[kind], ns, x_memdup(&state, sizeof(state))));
+}
+
+bool scope_is_unlisted(const struct scope *sc, enum kube_kind kind, struct buf ns)
+{
+    const enum kube_listing *state = strmap_get(&sc->listings[kind], ns);
+
+    if (!state)
+        state = strmap_get_s(&sc->listings[kind], KUBE_OTHER_NAMESPACES);
+    return state && *state != KUBE_LISTED;
+}
+
+bool scope_is_unknown(const struct scope *sc, const char *path)
+{
+    bool pods = registry_in_pods(path);
+    const char *start = pods ? path + strlen(REGISTRY_PODS) : path;
+
+    start += *start == '/';
+    struct buf ns = buf_of(start, strcspn(start, "/"));
+    if (pods)
+        return scope_is_unlisted(sc, KUBE_POD, ns);
+    return scope_is_unlisted(sc, KUBE_SERVICE, ns) || scope_is_unlisted(sc, KUBE_ENDPOINT_SLICE, ns);
+}
+
+enum kube_listing scope_worst(const struct scope *sc, enum kube_kind kind)
+{
+    enum kube_listing worst = KUBE_LISTED;
+
+    STRMAP_EACH(slot, &sc->listings[kind])
+    {
+        enum kube_listing state = *(const enum kube_listing *)slot->value;
+        if (state == KUBE_PENDING)
+            return KUBE_PENDING;
+        if (state == KUBE_FAILED || (state == KUBE_FORBIDDEN && strcmp(slot->key, KUBE_OTHER_NAMESPACES) != 0))
+            worst = KUBE_FAILED;
+    }
+    return worst;
+}
