@@ -3,9 +3,9 @@
 #ifndef TESTS_MODEL_ZK_H
 #define TESTS_MODEL_ZK_H
 
-#include "../../../src/etcd/core/etcd_core.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "core/etcd_core.h"
 
 struct model_znode {
     struct quoll_stat stat;

@@ -179,3 +179,13 @@ void *rig_call_next(struct rig_call *call, const ProtobufCMessageDescriptor *typ
     ASSERT(response);
     return response;
 }
+
+void rig_call_request_progress(struct rig_call *call)
+{
+    Pb__WatchRequest request = PB__WATCH_REQUEST__INIT;
+    Pb__Empty empty = PB__EMPTY__INIT;
+
+    request.request_case = PB__WATCH_REQUEST__REQUEST_PROGRESS;
+    request.progress = &empty;
+    rig_call_send(call, &request.base);
+}

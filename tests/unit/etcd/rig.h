@@ -2,9 +2,8 @@
 #ifndef TESTS_RIG_H
 #define TESTS_RIG_H
 
-#include <protobuf-c/protobuf-c.h>
-
 #include "base/arena.h"
+#include "etcd.pb-c.h"
 #include "model_zk.h"
 
 #define RIG_ROOT "/r"
@@ -45,6 +44,7 @@ struct etcd_stats rig_stats(const struct rig_adapter *adapter);
 void rig_call_open(struct rig_call *call, struct rig_adapter *adapter, enum etcd_method method);
 void rig_call_close(struct rig_call *call);
 void rig_call_send(struct rig_call *call, const ProtobufCMessage *request);
+void rig_call_request_progress(struct rig_call *call);
 /* Reads once, and only if the core has said that the call is ready: a missing wake-up stalls the call. False: it was
  * not ready. */
 bool rig_call_read(struct rig_call *call, size_t room);

@@ -182,7 +182,7 @@ static void world_step_watchers(struct world *world, struct world_adapter *adapt
     if (!stream->call.call && adapter_is(adapter, ETCD_SERVING))
         world_stream_open(world, stream, adapter);
     else if (stream->call.call && world_one_in(world, 6))
-        world_stream_request_progress(stream);
+        rig_call_request_progress(&stream->call);
     else
         world_stream_read(world, stream);
 }

@@ -6,7 +6,6 @@
 #define TESTS_WORLD_H
 
 #include "base/random.h"
-#include "etcd.pb-c.h"
 #include "rig.h"
 
 enum { WORLD_KEYS = 12, WORLD_CLIENTS = 8, WORLD_STREAMS = 3, STREAM_WATCHES = 2, TXN_OPS = 3 };
@@ -136,6 +135,5 @@ void world_client_begin(struct world *world, struct world_client *client, struct
 bool world_client_read(struct world *world, struct world_client *client); /* false: nothing was ready */
 void world_stream_open(struct world *world, struct world_stream *stream, struct world_adapter *adapter);
 bool world_stream_read(struct world *world, struct world_stream *stream);
-void world_stream_request_progress(struct world_stream *stream);
 
 #endif

@@ -56,16 +56,6 @@ void world_stream_open(struct world *world, struct world_stream *stream, struct 
     }
 }
 
-void world_stream_request_progress(struct world_stream *stream)
-{
-    Pb__WatchRequest request = PB__WATCH_REQUEST__INIT;
-    Pb__Empty empty = PB__EMPTY__INIT;
-
-    request.request_case = PB__WATCH_REQUEST__REQUEST_PROGRESS;
-    request.progress = &empty;
-    rig_call_send(&stream->call, &request.base);
-}
-
 /* The copy must equal the range at every revision from the watch's own up to this one: no event is missing, not even a
  * creation and a deletion that cancel each other. */
 static void watcher_check_unchanged(struct world *world, const struct world_watch *watch, int64_t revision)
