@@ -15,7 +15,7 @@
 
 #include "base/arena.h"
 #include "base/list.h"
-#include "client/settings.h"
+#include "console/console.h"
 
 struct api_request;
 struct channel;   /* znodes/channel.h */
@@ -27,6 +27,7 @@ struct api_context {
     quoll_client *client;            /* on the loop. It reconnects and creates new sessions by itself */
     struct client_settings settings; /* for further sessions with the same rights */
     const char *root, *cluster;      /* --root and --cluster; NULL if not given */
+    struct console_source source; /* for its zones, dns, table and proxy. Its client settings are not for routes */
     bool writable;
     struct views *views; /* belongs to views_open and views_close */
 };
@@ -46,15 +47,14 @@ struct api_route {
 enum {
     API_BODY_MAX = 2 << 20,
     API_PATH_MAX = 2048,      /* bytes of a znode path */
-    API_TIMEOUT_MS = 10000,   /* pass it to quoll_set_deadline if you need one; api_client does */
+    API_TIMEOUT_MS = 10000,   /* of each operation of the shared session */
     API_BACKLOG_MAX = 8 << 20 /* unsent bytes of a stream, beyond which its client is disconnected */
 };
 
 /* ---- the request ---- */
 
 struct api_context *api_context_of(const struct api_request *r);
-/* The shared session. Operations that are started now fail after API_TIMEOUT_MS. */
-quoll_client *api_client(const struct api_request *r);
+quoll_client *api_client(const struct api_request *r); /* the shared session */
 struct arena *api_arena(struct api_request *r); /* freed when the request is finished */
 void api_set_data(struct api_request *r, void *data);
 void *api_data(const struct api_request *r);
@@ -73,7 +73,8 @@ bool api_query_int(struct api_request *r, const char *name, int64_t min, int64_t
 json_t *api_body_object(struct api_request *r); /* owned by the request */
 
 /* fn is called at most once, from the loop, if the client disconnects or the console closes before the request is
- * finished. It should cancel the work; the request must still be finished, by fn or later. NULL removes it. */
+ * finished. It should cancel the work; the request must still be finished, by fn or later. NULL removes it. If
+ * you set it after the handler has returned, check api_is_gone first. */
 void api_on_gone(struct api_request *r, api_handler fn);
 bool api_is_gone(const struct api_request *r);
 

@@ -3,50 +3,29 @@
  * Connections are accepted here and handed to it, so that the longest idle one makes room for a new
  * one. With a plain limit, idle connections would keep a liveness probe out, and the server would
  * be killed for it. */
-#include "http/http.h"
+#include "http_internal.h"
 
 #include <errno.h>
-#include <microhttpd.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <unistd.h>
 
 #include "base/addr.h"
 #include "base/fds.h"
-#include "base/list.h"
 #include "base/log.h"
 #include "base/spare.h"
-#include "tunnel.h"
 
 #define CONNECTIONS_MAX 64
 #define BACKLOG         1024 /* a probe must not be lost behind a crowd */
 #define ACCEPT_BATCH    32
 #define ACCEPT_PAUSE_MS 100
 #define IDLE_TIMEOUT_S  30
+#define TUNNELS_SPARE   64 /* beyond the connections: tunnels that wait for the client to close */
 #define HEAD_MAX        ((size_t)32 << 10) /* request line and headers: libmicrohttpd answers 414 or 431 */
 /* So much of a body that is too large is read before the answer: a client that is still sending would lose it. */
 #define DRAIN_MAX ((size_t)1 << 20)
 #define STOPPING  "the process is shutting down\n"
 #define TOO_LARGE "request body too large: the limit is 64 KiB\n"
-
-struct http_server {
-    struct MHD_Daemon *mhd;
-    const struct http_route *routes;
-    uv_poll_t poll, listener;
-    uv_timer_t timer, pause;
-    int listen_fd, open_handles;
-    struct list conns; /* the longest idle first */
-    size_t conn_count;
-    struct list waiting; /* requests that are answered by another thread */
-    size_t waiting_count;
-    struct tunnels tunnels; /* .tls NULL: none */
-    bool closing;
-    void (*closed)(void *data);
-    void *closed_data;
-};
-
-struct http_conn {
-    struct list link; /* empty: it was told to go */
-    int fd;
-};
 
 /* One request, from its headers to its answer. */
 struct http_exchange {
@@ -62,9 +41,6 @@ struct http_exchange {
     struct list waiting; /* while it is */
     uv_work_t work;
 };
-
-static void http_run(struct http_server *s);
-static void http_stop(struct http_server *s);
 
 static const char *query_value(const struct http_request *req, const char *key)
 {
@@ -229,12 +205,7 @@ static enum MHD_Result http_on_request(void *cls, struct MHD_Connection *conn, c
     }
     if (x->answered)
         return respond(x);
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
-    struct http_conn *c = info ? info->socket_context : NULL;
-    if (c && !list_empty(&c->link)) {
-        list_remove(&c->link);
-        list_push_back(&s->conns, &c->link);
-    }
+    http_move_connection(conn, &s->conns);
     http_answer(x, method);
     if (!x->res.later)
         return respond(x);
@@ -246,11 +217,18 @@ static enum MHD_Result http_on_request(void *cls, struct MHD_Connection *conn, c
     return MHD_YES;
 }
 
-static void http_run(struct http_server *s)
+void http_run_soon(struct http_server *s)
 {
+    s->run_again = true;
+    uv_timer_start(&s->timer, s->timer.timer_cb, 0, 0);
+}
+
+void http_run(struct http_server *s)
+{
+    s->run_again = false;
     MHD_run(s->mhd);
-    MHD_UNSIGNED_LONG_LONG wait_ms;
-    if (MHD_get_timeout(s->mhd, &wait_ms) == MHD_YES)
+    MHD_UNSIGNED_LONG_LONG wait_ms = 0;
+    if (s->run_again || MHD_get_timeout(s->mhd, &wait_ms) == MHD_YES)
         uv_timer_start(&s->timer, s->timer.timer_cb, wait_ms, 0);
     else
         uv_timer_stop(&s->timer);
@@ -268,6 +246,16 @@ static void http_on_readable(uv_poll_t *p, int status, int events)
 }
 
 /* ---- connections ---- */
+
+void http_move_connection(struct MHD_Connection *conn, struct list *to)
+{
+    const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+    struct http_conn *c = info ? info->socket_context : NULL;
+    if (c && !list_empty(&c->link)) {
+        list_remove(&c->link);
+        list_push_back(to, &c->link);
+    }
+}
 
 static void http_forget(struct http_server *s, struct http_conn *c)
 {
@@ -319,16 +307,18 @@ static void on_acceptable(uv_poll_t *p, int status, int events)
         }
         if (fd < 0)
             break;
-        bool fits = fds_may_stay(fd, FDS_FOR_FEW);
-        if (!fits && s->conn_count == 0) {
+        bool fits = fds_may_stay(fd, s->calls ? FDS_FOR_CLIENTS : FDS_FOR_FEW) && s->conn_count < s->conns_max;
+        if (!fits && list_empty(&s->conns)) {
             close(fd);
             continue;
         }
-        if (!fits || s->conn_count >= CONNECTIONS_MAX) {
+        if (!fits) {
             close_longest_idle(s);
             fd = fds_renumber(fd);
         }
         if (s->tunnels.tls) {
+            (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int)); /* only affects latency */
+            s->tunnels.max = MAX(s->conn_count, (size_t)CONNECTIONS_MAX) + TUNNELS_SPARE;
             fd = tunnel_open(&s->tunnels, fd, (struct sockaddr *)&from);
             s->open_handles += fd >= 0;
         }
@@ -371,25 +361,27 @@ static int listen_on(const struct sockaddr *addr, socklen_t len, int *ret_port)
     return fd;
 }
 
-int http_server_new(uv_loop_t *loop, const struct sockaddr *addr, socklen_t addr_len, const struct http_route *routes,
-                    struct http_server **ret, int *ret_port)
+int http_server_start(uv_loop_t *loop, const struct sockaddr *addr, socklen_t addr_len, const struct http_style *style,
+                      struct http_server **ret, int *ret_port)
 {
     int port;
     int fd = listen_on(addr, addr_len, &port);
     if (fd < 0)
         return fd;
     struct http_server *s = x_calloc(1, sizeof(*s));
-    s->routes = routes;
+    s->conns_max = style->connections_max;
     list_init(&s->conns);
+    list_init(&s->busy);
     list_init(&s->waiting);
     s->listen_fd = fd;
     /* libmicrohttpd's own limit is higher than ours: it still counts connections that we told to
      * close. */
     s->mhd = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL,
-                              http_on_request, s, MHD_OPTION_CONNECTION_LIMIT, (unsigned)(2 * CONNECTIONS_MAX),
+                              style->on_request, s, MHD_OPTION_CONNECTION_LIMIT, (unsigned)(2 * s->conns_max),
                               MHD_OPTION_NOTIFY_CONNECTION, http_on_connection, s, MHD_OPTION_NOTIFY_COMPLETED,
-                              http_on_completed, s, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_TIMEOUT_S,
-                              MHD_OPTION_CONNECTION_MEMORY_LIMIT, HEAD_MAX, MHD_OPTION_END);
+                              style->on_completed, s, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_TIMEOUT_S,
+                              MHD_OPTION_CONNECTION_MEMORY_LIMIT, style->head_max, MHD_OPTION_UNESCAPE_CALLBACK,
+                              style->unescape, NULL, MHD_OPTION_END);
     if (!s->mhd) {
         close(fd);
         free(s);
@@ -411,6 +403,22 @@ int http_server_new(uv_loop_t *loop, const struct sockaddr *addr, socklen_t addr
     return 0;
 }
 
+static size_t http_unescape(void *cls, struct MHD_Connection *conn, char *text)
+{
+    return MHD_http_unescape(text);
+}
+
+int http_server_new(uv_loop_t *loop, const struct sockaddr *addr, socklen_t addr_len, const struct http_route *routes,
+                    struct http_server **ret, int *ret_port)
+{
+    static const struct http_style pages = { http_on_request, http_on_completed, http_unescape, CONNECTIONS_MAX,
+                                             HEAD_MAX };
+    int rc = http_server_start(loop, addr, addr_len, &pages, ret, ret_port);
+    if (rc == 0)
+        (*ret)->routes = routes;
+    return rc;
+}
+
 static void http_on_closed(void *data)
 {
     struct http_server *s = data;
@@ -422,7 +430,7 @@ static void http_on_closed(void *data)
     free(s);
 }
 
-static void http_on_handle_closed(uv_handle_t *h)
+void http_on_handle_closed(uv_handle_t *h)
 {
     http_on_closed(h->data);
 }
@@ -455,7 +463,7 @@ void http_server_stop_accepting(struct http_server *s)
     s->listen_fd = -1;
 }
 
-static void http_stop(struct http_server *s)
+void http_stop(struct http_server *s)
 {
     uv_poll_stop(&s->poll);
     MHD_stop_daemon(s->mhd);
@@ -473,6 +481,10 @@ void http_server_close(struct http_server *s, void (*closed)(void *data), void *
     s->closed_data = data;
     s->closing = true;
     http_server_stop_accepting(s);
+    if (s->calls) {
+        http_calls_close(s);
+        return;
+    }
     /* Each may wait for seconds, and there are few threads. Those that no thread has yet are told. */
     LIST_EACH(it, &s->waiting)
     {

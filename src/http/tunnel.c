@@ -8,7 +8,6 @@
 #include "base/log.h"
 
 enum {
-    TUNNELS_MAX = 128,     /* twice what is served: the others wait for the client's end */
     RECORD_MAX = 16 << 10, /* of TLS. So no decrypted bytes are left inside OpenSSL, where poll does not see them */
     READS_PER_TURN = 256,
 };
@@ -213,7 +212,7 @@ int tunnel_open(struct tunnels *all, int fd, const struct sockaddr *client)
         close(fd);
         return RC_IO;
     }
-    if (all->count >= TUNNELS_MAX)
+    if (all->count >= all->max)
         tunnel_close(CONTAINER_OF(all->open.next, struct tunnel, link));
     struct tunnel *earlier = tunnel_find(all, pair[1]), *t = x_calloc(1, sizeof(*t));
     if (earlier)

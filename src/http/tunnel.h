@@ -18,7 +18,7 @@ struct tunnels {
     struct tls_context *tls;
     bool plain_too;   /* the first byte of a connection tells whether it is TLS */
     struct list open; /* the first one is closed when there are too many */
-    size_t count;
+    size_t count, max;
     void (*closed)(void *data); /* after tunnel_open, once for each */
     void *data;
 };

@@ -1,4 +1,4 @@
-/* console.h - the HTTP API and the web console: an HTTP server in front of one ZooKeeper session.
+/* console.h - the HTTP API and the web console: an HTTP server in front of a ZooKeeper client.
  *
  * Threading  The caller's loop.
  * Errors     0, or a negative enum rc with the cause in err. */
@@ -20,17 +20,26 @@ struct console_options {
     bool writable, insecure;
 };
 
+struct proxy;
+struct svc_table;
+
 /* What the console shows. */
 struct console_source {
     struct client_settings client;
     const char *root, *cluster; /* of the registry; NULL: the default */
+    /* Other parts of this process; each is NULL if it does not run here. */
+    const struct strs *zones;
+    const char *dns; /* the DNS server's address and port */
+    struct svc_table *table;
+    struct proxy *proxy;
 };
 
 struct console;
 
 /* Checks the options and reads their files, without listening. */
 int console_check(const struct console_options *opt, struct failure *err);
-/* What opt and source point to is borrowed until the console is closed. RC_INUSE: the port is taken. */
+/* What opt and source point to is borrowed until the console is closed; source and its dns are copied.
+ * RC_INUSE: the port is taken. */
 int console_open(uv_loop_t *loop, const struct console_options *opt, const struct console_source *source,
                  struct console **ret, struct failure *err);
 void console_close(struct console *c, void (*closed)(void *data), void *data);

@@ -1,0 +1,193 @@
+/* dispatch.c - decides whether a request may be served, and by which route. All checks precede the body. */
+#include "console_internal.h"
+
+#include "base/str.h"
+#include "views/views.h"
+#include "znode/routes.h"
+
+enum { PARAMETERS_MAX = 32, LOGIN_BODY_MAX = 8192 };
+
+/* These need neither a login nor --writable. */
+static const struct api_route open_routes[] = {
+    { "GET", "/", page_redirect },
+    { "GET", "/ui/*", page_asset },
+    { "GET", "/favicon.ico", page_asset },
+    { "GET", "/v1/openapi.json", page_openapi },
+    { "GET", "/v1/session", session_get },
+    { "POST", "/v1/session", session_login, NULL, LOGIN_BODY_MAX },
+    { "DELETE", "/v1/session", session_logout },
+    { 0 },
+};
+static const struct api_route *const route_tables[] = { open_routes, znode_routes, views_routes };
+
+static bool dispatch_path_matches(const struct api_route *route, const char *path)
+{
+    size_t n = strlen(route->path);
+
+    if (!str_has_suffix(route->path, "/*"))
+        return strcmp(route->path, path) == 0;
+    return strncmp(route->path, path, n - 2) == 0 && (path[n - 2] == '/' || path[n - 2] == 0);
+}
+
+/* Sets r->route, and returns the table that has it. NULL: the request is finished. */
+static const struct api_route *dispatch_find_route(struct api_request *r, const char *method)
+{
+    const char *allowed = NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(route_tables); i++) {
+        for (const struct api_route *route = route_tables[i]; route->method; route++) {
+            if (!dispatch_path_matches(route, r->path))
+                continue;
+            if (strcmp(route->method, method) == 0) {
+                r->route = route;
+                return route_tables[i];
+            }
+            allowed = allowed ? arena_printf(&r->arena, "%s, %s", allowed, route->method) : route->method;
+        }
+    }
+    if (allowed) {
+        api_add_header(r, "Allow", allowed);
+        api_fail(r, 405, "method_not_allowed", "method not allowed: %s; this route accepts %s", method, allowed);
+    } else {
+        api_fail(r, 404, "no_route", "no such route: %s; /v1/openapi.json lists the routes", r->path);
+    }
+    return NULL;
+}
+
+static bool dispatch_check_site(struct api_request *r, const char *path)
+{
+    const struct console *c = r->console;
+    const char *host = api_header(r, "Host"), *origin = api_header(r, "Origin");
+    const char *site = api_header(r, "Sec-Fetch-Site");
+    /* A browser sends no Origin with an image or a link. Other sites may link to pages, but not to the API. */
+    bool is_page = strcmp(path, "/") == 0 || str_has_prefix(path, "/ui");
+    bool foreign = site && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0 && !is_page;
+
+    if (!host || !syntax_host_allowed(host, (const struct sockaddr *)&c->address, &c->opt->hosts))
+        api_fail(r, 421, "unknown_host", "unknown Host '%s': allow the name with --console-host", host ? host : "");
+    else if (origin ? !syntax_same_origin(origin, host, c->tls) : foreign)
+        api_fail(r, 403, "foreign_origin", "cross-origin request refused: only the console's own pages may use the API");
+    else
+        return true;
+    return false;
+}
+
+static bool dispatch_accepts_parameter(const struct api_route *route, const char *name)
+{
+    for (const char *word = route->parameters; word && *word; word += strspn(word, " ")) {
+        size_t n = strcspn(word, " ");
+        if (buf_is(buf_of(word, n), name))
+            return true;
+        word += n;
+    }
+    return false;
+}
+
+static bool dispatch_read_parameters(struct api_request *r)
+{
+    const char *name, *value;
+
+    for (size_t i = 0; (name = http_call_parameter(r->call, i, &value)); i++) {
+        if (i == PARAMETERS_MAX) {
+            api_fail(r, 400, "bad_request", "too many query parameters: the limit is %d", PARAMETERS_MAX);
+            return false;
+        }
+        if (!*name && !*value) /* as in "?a&&b" */
+            continue;
+        if (!dispatch_accepts_parameter(r->route, name)) {
+            api_fail(r, 400, "bad_request", "unknown query parameter '%s': this route accepts %s", name,
+                     r->route->parameters ? r->route->parameters : "none");
+            return false;
+        }
+        char *decoded = syntax_percent_decode(value);
+        if (!decoded) {
+            api_fail(r, 400, "bad_request", "invalid value of '%s': expected percent-encoded UTF-8 without NUL", name);
+            return false;
+        }
+        VEC_PUSH(&r->parameters, ((struct api_parameter){ x_strdup(name), decoded }));
+    }
+    return true;
+}
+
+static bool dispatch_admit(struct api_request *r, const char *method, const char *path)
+{
+    if (r->console->closing) {
+        request_fail_closing(r);
+        return false;
+    }
+    if (!dispatch_check_site(r, path))
+        return false;
+    r->path = syntax_percent_decode(path);
+    if (!r->path) {
+        api_fail(r, 400, "bad_request", "invalid URL path: expected percent-encoded UTF-8 without NUL");
+        return false;
+    }
+    const struct api_route *table = dispatch_find_route(r, strcmp(method, "HEAD") == 0 ? "GET" : method);
+    if (!table)
+        return false;
+    bool writes = strcmp(r->route->method, "GET") != 0;
+    if (writes && !api_header(r, "X-Requested-By")) {
+        api_fail(r, 403, "missing_header", "missing header: %s requests need X-Requested-By, with any value", method);
+        return false;
+    }
+    if (table == open_routes) /* the query of a page belongs to the web application */
+        return true;
+    if (!login_admit(r))
+        return false;
+    if (writes && !r->console->ctx.writable) {
+        api_fail(r, 403, "read_only", "the console is read-only: start it with --writable");
+        return false;
+    }
+    return dispatch_read_parameters(r);
+}
+
+static size_t dispatch_body_max(const struct api_request *r)
+{
+    if (strcmp(r->route->method, "GET") == 0 || strcmp(r->route->method, "DELETE") == 0)
+        return LOGIN_BODY_MAX; /* the body is ignored */
+    return r->route->body_max ? r->route->body_max : API_BODY_MAX;
+}
+
+static size_t dispatch_on_head(void *data, struct http_call *call, const char *method, const char *path)
+{
+    struct api_request *r = request_new(data, call);
+
+    return dispatch_admit(r, method, path) ? dispatch_body_max(r) : 0;
+}
+
+static void dispatch_on_body(struct http_call *call, int rc)
+{
+    struct api_request *r = http_call_data(call);
+
+    r->started = true;
+    if (rc == RC_TOOBIG)
+        api_fail(r, 413, "too_large", "request body too large: the limit is %zu bytes", dispatch_body_max(r));
+    else if (rc < 0)
+        api_fail(r, 503, "throttled", "too many uploads are in progress; try again");
+    else
+        r->route->handle(r);
+}
+
+static void dispatch_on_gone(struct http_call *call)
+{
+    struct api_request *r = http_call_data(call);
+
+    r->gone = true;
+    if (!r->started)
+        api_stream_abort(r);
+    else if (r->on_gone)
+        r->on_gone(r);
+}
+
+static void dispatch_on_drained(struct http_call *call)
+{
+    struct api_request *r = http_call_data(call);
+
+    if (r->on_drained)
+        r->on_drained(r);
+}
+
+struct http_call_handler dispatch_handler(struct console *c)
+{
+    return (struct http_call_handler){ dispatch_on_head, dispatch_on_body, dispatch_on_gone, dispatch_on_drained, c };
+}

@@ -1,0 +1,30 @@
+/* syntax.h - decodes the parts of an HTTP request that the console depends on. No I/O. */
+#ifndef CONSOLE_SYNTAX_H
+#define CONSOLE_SYNTAX_H
+
+#include <sys/socket.h>
+
+#include "base/bytes.h"
+#include "base/strs.h"
+
+/* Returns the owned text. NULL: a malformed escape, a NUL or invalid UTF-8. */
+char *syntax_percent_decode(const char *text);
+void syntax_percent_encode_path(struct wr *out, const char *path);
+/* A zxid or another index: hexadecimal after 0x, else decimal. */
+bool syntax_index(const char *text, int64_t *ret);
+/* The value of the first cookie of that name in a Cookie header; .p is NULL if there is none. */
+struct buf syntax_cookie(const char *header, const char *name);
+/* The owned password of an Authorization header with the scheme Bearer or Basic; NULL if it has none. */
+char *syntax_password(const char *header);
+/* Whether an If-Match or If-None-Match header is * or lists the etag, which is in quotes. */
+bool syntax_etag_matches(const char *header, const char *etag);
+bool syntax_accepts_gzip(const char *header);
+
+bool syntax_is_loopback(const struct sockaddr *address);
+/* Whether a Host header names localhost, a loopback address, an address of the listener or one of the names. The port
+ * is ignored, because a tunnel or a container may change it. */
+bool syntax_host_allowed(const char *header, const struct sockaddr *listener, const struct strs *names);
+/* Whether an Origin header names the site of this Host header. Without tls, a proxy may have added it. */
+bool syntax_same_origin(const char *origin, const char *host, bool tls);
+
+#endif

@@ -1,0 +1,76 @@
+/* routes.c - see routes.h. */
+#include "routes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "watched.h"
+
+enum { VALUE_MAX = 1 << 20 };
+
+const struct api_route znode_routes[] = {
+    { "GET", "/v1/node/*", node_get, "format children offset limit filter locate details after wait" },
+    { "PUT", "/v1/node/*", node_put, "parents container ttl acl", VALUE_MAX },
+    { "POST", "/v1/node/*", node_post, "parents ttl acl", VALUE_MAX },
+    { "DELETE", "/v1/node/*", node_delete, "recursive" },
+    { "GET", "/v1/acl/*", acl_route_get },
+    { "PUT", "/v1/acl/*", acl_route_put, "force" },
+    { "POST", "/v1/multi", multi_post },
+    { "GET", "/v1/events/*", events_get, "recursive after" },
+    { 0 },
+};
+
+void znode_routes_open(struct console *c)
+{
+    c->watched = watched_set_new();
+    c->feeds = feeds_new(c);
+}
+
+void znode_routes_free(struct console *c)
+{
+    watched_set_free(c->watched);
+    feeds_free(c->feeds);
+}
+
+quoll_client *znode_begin(struct api_request *r)
+{
+    return api_check_path(r, api_rest(r)) ? zk_session_require(r, SESSION_ZNODES) : NULL;
+}
+
+void znode_catch_up(quoll_client *client, const char *path)
+{
+    (void)quoll_sync(client, path, NULL, NULL); /* whatever makes it fail makes the read fail too */
+}
+
+const char *znode_etag(const struct quoll_stat *stat, char out[ETAG_SIZE])
+{
+    (void)snprintf(out, ETAG_SIZE, "\"0x%" PRIx64 "\"", (uint64_t)stat->mzxid);
+    return out;
+}
+
+void znode_fail(struct api_request *r, int err, const char *path, bool writing)
+{
+    int status;
+    json_t *body = request_zk_error(err, path, writing, &status);
+
+    if ((err == QUOLL_NO_NODE && api_header(r, "If-Match")) ||
+        (err == QUOLL_NODE_EXISTS && api_header(r, "If-None-Match")))
+        status = 412;
+    api_reply_json(r, status, body);
+}
+
+void znode_fail_too_large(struct api_request *r)
+{
+    api_fail(r, 413, "too_large", "request too large for ZooKeeper: paths, data and ACLs must total less than 1 MiB");
+}
+
+void znode_reply_written(struct api_request *r, int status, const char *path, const struct quoll_stat *stat,
+                         const char *etag)
+{
+    json_t *body = json_pack("{so ss* so*}", "path", api_json_text(buf_str(path)), "etag", etag, "stat",
+                             stat ? api_json_stat(stat) : NULL);
+
+    if (etag)
+        api_add_header(r, "ETag", etag);
+    api_reply_json(r, status, body);
+}

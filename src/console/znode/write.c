@@ -1,0 +1,181 @@
+/* write.c - PUT and POST /v1/node/PATH: set or create a znode. */
+#include "routes.h"
+
+#include "base/str.h"
+#include "client/inside.h"
+#include "operations.h"
+
+enum { WRITE_ROUNDS_MAX = 6 }; /* against a client that keeps creating and deleting the znode */
+
+struct node_write {
+    struct quoll_op op; /* the path and the value, and how to create the znode */
+    const char *if_match;
+    bool may_create, may_set, parents;
+    int rounds;
+};
+
+static void write_create(struct api_request *r);
+static void write_set(struct api_request *r, int32_t version);
+
+/* rc: of a call that submits an operation. If it failed, nothing was sent. */
+static void write_check_sent(struct api_request *r, int rc)
+{
+    if (rc == QUOLL_BAD_ARGUMENTS) /* everything else about it has been checked */
+        znode_fail_too_large(r);
+    else if (rc != 0)
+        znode_fail(r, rc, api_rest(r), false);
+}
+
+static void write_reply(struct api_request *r, int status, const char *path, const struct quoll_stat *stat)
+{
+    char etag[ETAG_SIZE];
+
+    if (status == 201) {
+        struct wr location = wr_init(0);
+        wr_text(&location, "/v1/node");
+        syntax_percent_encode_path(&location, path);
+        if (location.n <= API_PATH_MAX) /* the response's headers share the connection's memory with the request's */
+            api_add_header(r, "Location", wr_cstr(&location));
+        wr_done(&location);
+    }
+    znode_reply_written(r, status, path, stat, stat ? znode_etag(stat, etag) : NULL);
+}
+
+static void write_on_parents(quoll_client *client, const struct quoll_result *res, void *data)
+{
+    if (res->err != 0)
+        znode_fail(data, res->err, res->path, false);
+    else
+        write_create(data);
+}
+
+static void write_on_created(quoll_client *client, const struct quoll_result *res, void *data)
+{
+    struct api_request *r = data;
+    struct node_write *write = api_data(r);
+    const char *path = write->op.path;
+    size_t parent_len = MAX((size_t)(strrchr(path, '/') - path), (size_t)1);
+    const char *parent = arena_strdup(api_arena(r), buf_of(path, parent_len));
+    bool may_continue = ++write->rounds < WRITE_ROUNDS_MAX;
+
+    if (res->err == 0)
+        write_reply(r, 201, res->path ? res->path : path, res->stat);
+    else if (res->err == QUOLL_NODE_EXISTS && write->may_set && may_continue)
+        write_set(r, -1);
+    else if (res->err == QUOLL_NO_NODE && write->parents && may_continue)
+        write_check_sent(r, quoll_ensure_path(client, parent, write_on_parents, r));
+    else
+        znode_fail(r, res->err, res->err == QUOLL_NO_NODE ? parent : path, true);
+}
+
+static void write_create(struct api_request *r)
+{
+    const struct quoll_op *op = &((const struct node_write *)api_data(r))->op;
+
+    write_check_sent(r, quoll_create(r->session->client, op->path, op->value, op->len, op->acls, op->acl_count,
+                                     op->mode, op->ttl_ms, write_on_created, r));
+}
+
+static void write_on_set(quoll_client *client, const struct quoll_result *res, void *data)
+{
+    struct api_request *r = data;
+    const struct node_write *write = api_data(r);
+
+    if (res->err == 0)
+        write_reply(r, 200, write->op.path, res->stat);
+    else if (res->err == QUOLL_NO_NODE && write->may_create)
+        write_create(r);
+    else
+        znode_fail(r, res->err, write->op.path, true);
+}
+
+static void write_set(struct api_request *r, int32_t version)
+{
+    const struct quoll_op *op = &((const struct node_write *)api_data(r))->op;
+
+    write_check_sent(r, quoll_set(r->session->client, op->path, op->value, op->len, version, write_on_set, r));
+}
+
+/* ZooKeeper can check only the version, which restarts at 0 in a znode that is created again. So the ETag is compared
+ * here, and the version protects the round trip that follows. */
+static void write_on_stat(quoll_client *client, const struct quoll_result *res, void *data)
+{
+    struct api_request *r = data;
+    const struct node_write *write = api_data(r);
+    char etag[ETAG_SIZE];
+
+    if (res->err != 0)
+        znode_fail(r, res->err, write->op.path, false);
+    else if (!syntax_etag_matches(write->if_match, znode_etag(res->stat, etag)))
+        znode_fail(r, QUOLL_BAD_VERSION, write->op.path, false);
+    else
+        write_set(r, res->stat->version);
+}
+
+static int write_read_options(struct api_request *r, struct node_write *write, bool sequential, struct failure *why)
+{
+    const char *if_match = api_header(r, "If-Match"), *if_none_match = api_header(r, "If-None-Match");
+    const char *acl_text = api_query(r, "acl");
+    struct acl_list acl = { 0 };
+    int rc = operation_set_mode(&write->op, sequential, api_flag(r, "container"), api_query(r, "ttl"), why);
+
+    if (rc < 0)
+        return rc;
+    if (if_none_match && strcmp(if_none_match, "*") != 0)
+        return failure_set(why, RC_INVAL, "invalid If-None-Match: a write accepts only *");
+    if (if_match && (if_none_match || sequential))
+        return failure_set(why, RC_INVAL, "invalid If-Match: this request only creates a znode");
+    write->if_match = if_match ? arena_strdup(api_arena(r), buf_str(if_match)) : NULL;
+    write->may_create = !if_match;
+    write->may_set = !if_none_match && !sequential;
+    write->parents = api_flag(r, "parents");
+    if (write->may_set && (acl_text || write->op.mode != QUOLL_PERSISTENT)) /* or a secret could land in an open znode */
+        return failure_set(why, RC_INVAL, "acl, container and ttl apply only to a new znode: add 'If-None-Match: *'");
+    if (!acl_text)
+        return 0;
+    rc = acl_list_parse(&acl, acl_text, why);
+    if (rc == 0) {
+        write->op.acls = client_copy_acls(api_arena(r), acl.items, acl.len);
+        write->op.acl_count = acl.len;
+    }
+    acl_list_done(&acl);
+    return rc;
+}
+
+static void write_begin(struct api_request *r, bool sequential)
+{
+    struct node_write *write = arena_calloc(api_arena(r), 1, sizeof(*write));
+    const char *path = api_rest(r);
+    struct failure why;
+
+    write->op = (struct quoll_op){ .path = path, .value = api_body(r).p, .len = api_body(r).n };
+    api_set_data(r, write);
+    if (write_read_options(r, write, sequential, &why) < 0) {
+        api_fail(r, 400, "bad_request", "%s", why.text);
+        return;
+    }
+    bool only_counter = sequential && str_has_suffix(path, "/");
+    if (!api_check_path(r, only_counter ? arena_printf(api_arena(r), "%s0", path) : path))
+        return;
+    quoll_client *client = zk_session_require(r, SESSION_ZNODES);
+    if (!client)
+        return;
+    if (!write->may_set) {
+        write_create(r);
+    } else if (!write->if_match || strcmp(write->if_match, "*") == 0) {
+        write_set(r, -1);
+    } else {
+        znode_catch_up(client, path);
+        write_check_sent(r, quoll_exists(client, path, NULL, NULL, write_on_stat, r));
+    }
+}
+
+void node_put(struct api_request *r)
+{
+    write_begin(r, false);
+}
+
+void node_post(struct api_request *r)
+{
+    write_begin(r, true);
+}
