@@ -101,7 +101,8 @@ json_t *api_json_stat(const struct quoll_stat *stat);
 
 /* ---- streams ---- */
 
-/* Sends status 200 and the headers. False: there are too many streams, and the request is finished with 503. */
+/* Sends status 200 and the headers. False: there are too many streams, and the request is finished with 503.
+ * A request with a job is never refused. */
 bool api_stream_begin(struct api_request *r, const char *content_type);
 void api_stream_write(struct api_request *r, struct buf bytes);
 size_t api_stream_backlog(const struct api_request *r);            /* bytes that the client has yet to take */
@@ -133,13 +134,13 @@ void api_wake(struct api_waiters *w);
 /* ---- blocking work ---- */
 
 struct api_job {
-    /* Runs on a thread of its own, with a session of its own, for the operations of the module znodes. The channel's
+    /* Runs on a worker thread with its own session, for the operations of the module znodes. The channel's
      * wait fails with QUOLL_CLOSING once the HTTP client is gone. It must not use the request. */
     void (*work)(struct channel *ch, void *data);
     api_handler done; /* then, on the loop; finishes the request */
     void *data;
 };
-/* It uses api_on_gone. False: too many jobs are running; neither function is called, and the request is finished. */
+/* It uses api_on_gone. False: too many jobs are queued; neither function is called, and the request is finished. */
 bool api_run_job(struct api_request *r, struct api_job job);
 
 #endif

@@ -72,7 +72,7 @@ int console_check(const struct console_options *opt, struct failure *err)
 
 /* ---- start and stop ---- */
 
-static void console_on_part_closed(void *data)
+void console_on_part_closed(void *data)
 {
     struct console *c = data;
 
@@ -96,9 +96,9 @@ static void console_close_sessions(void *data)
 static void console_close_server(struct console *c)
 {
     c->closing = true;
-    c->open_parts = 1 + (int)ARRAY_LEN(c->sessions);
     http_server_close(c->http, console_on_part_closed, c);
     feeds_stop(c->feeds);
+    jobs_close(c);
 }
 
 /* The link that a browser on this host can open. */
@@ -133,7 +133,10 @@ int console_open(uv_loop_t *loop, const struct console_options *opt, const struc
     struct console *c = x_calloc(1, sizeof(*c));
 
     c->opt = opt;
+    c->open_parts = 1 + SESSION_KINDS;
     list_init(&c->requests);
+    list_init(&c->queued_jobs);
+    list_init(&c->idle_workers);
     int rc = console_configure(c, err);
     if (rc == 0)
         rc = console_listen(c, loop, err);
@@ -196,6 +199,8 @@ void console_metrics(const struct console *c, struct wr *page)
                     (double)c->responses[i]);
     prom_gauge(page, "quoll_console_waiters", "Blocking queries that are waiting.", (double)c->waiter_count);
     prom_gauge(page, "quoll_console_streams", "Open streams, such as server-sent events.", (double)c->stream_count);
+    prom_gauge(page, "quoll_console_jobs", "Long operations, such as searches, that are running or queued.",
+               (double)c->job_count);
     prom_gauge(page, "quoll_console_cache_bytes", "Memory of cached child lists and znode data.",
                (double)watched_bytes(c->watched));
     prom_counter(page, "quoll_console_failed_logins_total", "Requests with a wrong password.",

@@ -45,14 +45,14 @@ struct console {
     struct logins *logins;   /* NULL: there is no password */
     struct zk_session sessions[SESSION_KINDS];
     struct http_blob *openapi, **assets; /* created on first use; each file has a plain and a compressed asset */
-    struct list requests;
+    struct list requests, queued_jobs, idle_workers;
     struct watched_set *watched;
     struct feeds *feeds;
-    size_t waiter_count, stream_count, job_count;
+    size_t waiter_count, stream_count, job_count, worker_count;
     uint64_t responses[6]; /* by the first digit of the status */
     uint64_t failed_logins;
     bool closing;
-    int open_parts;
+    int open_parts; /* the HTTP server, the sessions and the workers */
     void (*closed)(void *data);
     void *closed_data;
 };
@@ -85,6 +85,12 @@ struct api_request {
     bool has_index;
     int64_t index;
 };
+
+/* console.c */
+void console_on_part_closed(void *console);
+
+/* job.c */
+void jobs_close(struct console *c); /* each worker exits once no job is left */
 
 /* zk_session.c */
 struct client_settings zk_session_settings(const struct console *c, struct client_settings given);

@@ -1,4 +1,5 @@
-/* job.c - runs the sequential operations of the module znodes on a thread, with its own loop and session. */
+/* job.c - runs the sequential operations of the module znodes on worker threads. Each worker has its own loop and
+ * session, and keeps them for the next job, since every new session costs the ensemble two writes. */
 #include "console_internal.h"
 
 #include <stdatomic.h>
@@ -6,72 +7,192 @@
 #include "base/clock.h"
 #include "znodes/channel.h"
 
-enum { JOBS_MAX = 16, JOB_TICK_MS = 100 };
+enum { WORKERS_MAX = 8, JOBS_MAX = 256, WORKER_IDLE_MS = 30000, WORKER_TICK_MS = 100 };
 
 struct console_job {
+    struct list link; /* in the queue */
     struct api_job job;
     struct api_request *request;
-    struct client_settings settings;
+    atomic_bool cancelled; /* set by the console's loop, read by worker_wait */
+};
+
+struct job_worker {
+    /* Owned by the console's loop: */
+    struct list link; /* in console.idle_workers */
+    struct console *console;
+    struct console_job *job;
     uv_thread_t thread;
-    uv_async_t finished;   /* on the console's loop */
-    atomic_bool cancelled; /* set by the console's loop, read by job_wait */
+    uv_timer_t idle;
+    /* Shared. Each side sets its atomic, then signals the other's async handle. */
+    _Atomic(struct console_job *) order; /* NULL when signalled: exit */
+    uv_async_t ordered;
+    atomic_bool exited; /* false when signalled: the job is done */
+    uv_async_t reported;
     /* Owned by the thread: */
     uv_loop_t loop;
     uv_timer_t tick;
     struct channel channel;
+    struct console_job *running;
+    bool exits;
     uint64_t seen_responses;
     int64_t heard_ms;
 };
 
-static int job_wait(struct channel *ch)
-{
-    struct console_job *j = ch->data;
+/* ---- the worker's thread ---- */
 
-    uv_run(&j->loop, UV_RUN_ONCE);
-    if (ch->responses != j->seen_responses) {
-        j->seen_responses = ch->responses;
-        j->heard_ms = clock_mono_ms();
-    }
-    if (atomic_load(&j->cancelled))
+static int worker_wait(struct channel *ch)
+{
+    struct job_worker *w = ch->data;
+
+    if (atomic_load(&w->running->cancelled))
         return QUOLL_CLOSING;
-    return clock_mono_ms() - j->heard_ms > API_TIMEOUT_MS ? QUOLL_OPERATION_TIMEOUT : 0;
+    uv_run(&w->loop, UV_RUN_ONCE);
+    if (ch->responses != w->seen_responses) {
+        w->seen_responses = ch->responses;
+        w->heard_ms = clock_mono_ms();
+    }
+    return clock_mono_ms() - w->heard_ms > API_TIMEOUT_MS ? QUOLL_OPERATION_TIMEOUT : 0;
 }
 
-static void job_on_tick(uv_timer_t *t)
+static void worker_on_tick(uv_timer_t *t)
 {
-    uv_stop(t->loop); /* returns to job_wait without waiting for input */
+    uv_stop(t->loop); /* returns to worker_wait without waiting for input */
 }
 
-static void job_thread(void *data)
+static void worker_on_ordered(uv_async_t *a)
 {
-    struct console_job *j = data;
+    struct job_worker *w = a->data;
 
-    j->heard_ms = clock_mono_ms();
-    uv_timer_start(&j->tick, job_on_tick, JOB_TICK_MS, JOB_TICK_MS);
-    j->job.work(&j->channel, j->job.data);
-    uv_close((uv_handle_t *)&j->tick, NULL);
-    quoll_close(j->channel.client, NULL, NULL);
-    uv_run(&j->loop, UV_RUN_DEFAULT);
-    (void)uv_loop_close(&j->loop); /* every handle is closed */
-    uv_async_send(&j->finished);
+    w->running = atomic_exchange(&w->order, NULL);
+    w->exits = !w->running;
 }
 
-static void job_on_closed(uv_handle_t *h)
+static void worker_thread(void *data)
 {
-    free(h->data);
+    struct job_worker *w = data;
+
+    for (;;) {
+        while (!w->running && !w->exits)
+            uv_run(&w->loop, UV_RUN_ONCE);
+        if (!w->running)
+            break;
+        w->heard_ms = clock_mono_ms();
+        uv_timer_start(&w->tick, worker_on_tick, WORKER_TICK_MS, WORKER_TICK_MS);
+        (void)quoll_sync(w->channel.client, "/", NULL, NULL); /* the job sees the writes of the other sessions */
+        w->running->job.work(&w->channel, w->running->job.data);
+        uv_timer_stop(&w->tick);
+        w->running = NULL;
+        atomic_store(&w->exited, false); /* publishes the job's results */
+        uv_async_send(&w->reported);
+    }
+    uv_close((uv_handle_t *)&w->tick, NULL);
+    uv_close((uv_handle_t *)&w->ordered, NULL);
+    quoll_close(w->channel.client, NULL, NULL);
+    uv_run(&w->loop, UV_RUN_DEFAULT);
+    (void)uv_loop_close(&w->loop); /* every handle is closed */
+    atomic_store(&w->exited, true);
+    uv_async_send(&w->reported);
 }
 
-static void job_on_finished(uv_async_t *a)
-{
-    struct console_job *j = a->data;
-    struct api_request *r = j->request;
+/* ---- the console's loop ---- */
 
-    uv_thread_join(&j->thread);
-    uv_close((uv_handle_t *)a, job_on_closed);
-    r->console->job_count--;
+static void worker_order(struct job_worker *w, struct console_job *job)
+{
+    list_remove(&w->link);
+    uv_timer_stop(&w->idle);
+    w->job = job;
+    w->console->worker_count -= !job;
+    atomic_store(&w->order, job);
+    uv_async_send(&w->ordered);
+}
+
+static void worker_on_idle(uv_timer_t *t)
+{
+    worker_order(t->data, NULL);
+}
+
+static void worker_take_next(struct job_worker *w)
+{
+    struct console *c = w->console;
+
+    if (!list_empty(&c->queued_jobs)) {
+        struct console_job *job = CONTAINER_OF(c->queued_jobs.next, struct console_job, link);
+        list_remove(&job->link);
+        worker_order(w, job);
+    } else if (c->closing) {
+        worker_order(w, NULL);
+    } else {
+        list_push_front(&c->idle_workers, &w->link);
+        uv_timer_start(&w->idle, worker_on_idle, WORKER_IDLE_MS, 0);
+    }
+}
+
+static void worker_on_closed(uv_handle_t *h)
+{
+    struct job_worker *w = h->data;
+    struct console *c = w->console;
+
+    free(w);
+    console_on_part_closed(c);
+}
+
+static void worker_on_timer_closed(uv_handle_t *h)
+{
+    struct job_worker *w = h->data;
+
+    uv_close((uv_handle_t *)&w->reported, worker_on_closed);
+}
+
+static void worker_on_reported(uv_async_t *a)
+{
+    struct job_worker *w = a->data;
+
+    if (atomic_load(&w->exited)) {
+        uv_thread_join(&w->thread);
+        uv_close((uv_handle_t *)&w->idle, worker_on_timer_closed);
+        return;
+    }
+    struct api_request *r = w->job->request;
+    api_handler done = w->job->job.done;
+    free(w->job);
+    w->console->job_count--;
     r->job = NULL;
     api_on_gone(r, NULL);
-    j->job.done(r);
+    worker_take_next(w);
+    done(r);
+}
+
+static int worker_start(struct console *c, struct failure *err)
+{
+    struct job_worker *w = x_calloc(1, sizeof(*w));
+    struct quoll_options opt = { .loop = &w->loop, .operation_timeout_ms = API_TIMEOUT_MS };
+
+    if (uv_loop_init(&w->loop) < 0) {
+        free(w);
+        return failure_set(err, RC_IO, "out of file descriptors");
+    }
+    w->channel = (struct channel){ .wait = worker_wait, .data = w };
+    int rc = console_connect(&c->ctx.settings, &opt, &w->channel.client, err);
+    if (rc < 0) {
+        if (w->channel.client)
+            quoll_close(w->channel.client, NULL, NULL);
+        uv_run(&w->loop, UV_RUN_DEFAULT);
+        (void)uv_loop_close(&w->loop);
+        free(w);
+        return rc;
+    }
+    w->console = c;
+    uv_timer_init(&w->loop, &w->tick);
+    uv_async_init(&w->loop, &w->ordered, worker_on_ordered);
+    uv_timer_init(c->ctx.loop, &w->idle);
+    uv_async_init(c->ctx.loop, &w->reported, worker_on_reported);
+    w->ordered.data = w->idle.data = w->reported.data = w;
+    c->worker_count++;
+    c->open_parts++;
+    list_push_front(&c->idle_workers, &w->link);
+    rc = uv_thread_create(&w->thread, worker_thread, w);
+    ASSERT(rc == 0);
+    return 0;
 }
 
 static void job_cancel(struct api_request *r)
@@ -79,48 +200,37 @@ static void job_cancel(struct api_request *r)
     atomic_store(&r->job->cancelled, true);
 }
 
-static int job_connect(struct console_job *j, struct failure *err)
-{
-    if (uv_loop_init(&j->loop) < 0)
-        return failure_set(err, RC_IO, "out of file descriptors");
-    struct quoll_options opt = { .loop = &j->loop };
-    int rc = console_connect(&j->settings, &opt, &j->channel.client, err);
-    if (rc < 0) {
-        if (j->channel.client)
-            quoll_close(j->channel.client, NULL, NULL);
-        uv_run(&j->loop, UV_RUN_DEFAULT);
-        (void)uv_loop_close(&j->loop);
-    }
-    return rc;
-}
-
 bool api_run_job(struct api_request *r, struct api_job job)
 {
     struct console *c = r->console;
     struct failure err;
 
-    if (c->job_count >= JOBS_MAX) {
-        api_fail(r, 503, "throttled", "too many long operations are running: the limit is %d; try again", JOBS_MAX);
+    if (c->closing) {
+        request_fail_closing(r);
         return false;
     }
-    struct console_job *j = x_calloc(1, sizeof(*j));
-    j->job = job;
-    j->request = r;
-    j->settings = c->ctx.settings;
-    j->channel = (struct channel){ .wait = job_wait, .data = j };
-    atomic_init(&j->cancelled, r->gone);
-    if (job_connect(j, &err) < 0) {
-        free(j);
+    if (c->job_count >= JOBS_MAX) {
+        api_fail(r, 503, "throttled", "too many long operations are waiting: the limit is %d; try again", JOBS_MAX);
+        return false;
+    }
+    if (list_empty(&c->idle_workers) && c->worker_count < WORKERS_MAX && worker_start(c, &err) < 0) {
         api_fail(r, 503, "unavailable", "cannot open a ZooKeeper session: %s", err.text);
         return false;
     }
-    uv_timer_init(&j->loop, &j->tick);
-    uv_async_init(c->ctx.loop, &j->finished, job_on_finished);
-    j->finished.data = j;
-    c->job_count++;
-    r->job = j;
+    r->job = x_calloc(1, sizeof(*r->job));
+    r->job->job = job;
+    r->job->request = r;
+    atomic_init(&r->job->cancelled, r->gone);
     api_on_gone(r, job_cancel);
-    int rc = uv_thread_create(&j->thread, job_thread, j);
-    ASSERT(rc == 0);
+    c->job_count++;
+    list_push_back(&c->queued_jobs, &r->job->link);
+    if (!list_empty(&c->idle_workers))
+        worker_take_next(CONTAINER_OF(c->idle_workers.next, struct job_worker, link));
     return true;
+}
+
+void jobs_close(struct console *c)
+{
+    while (!list_empty(&c->idle_workers))
+        worker_order(CONTAINER_OF(c->idle_workers.next, struct job_worker, link), NULL);
 }

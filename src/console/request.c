@@ -280,7 +280,7 @@ void request_fail_closing(struct api_request *r)
     api_fail(r, 503, "unavailable", "the console is shutting down");
 }
 
-static const struct zk_error {
+static const struct zk_outcome {
     int err, status;
     const char *code, *text;
 } zk_errors[] = {
@@ -301,14 +301,14 @@ static const struct zk_error {
 
 json_t *request_zk_error(int err, const char *path, bool writing, int *ret_status)
 {
-    struct zk_error found = { err, 502, "zookeeper_error", quoll_strerror(err) };
+    struct zk_outcome found = { err, 502, "zookeeper_error", quoll_strerror(err) };
     bool unknown = writing && client_is_outage(err);
 
     if (unknown)
-        found = (struct zk_error){ err, 504, "connection_loss",
+        found = (struct zk_outcome){ err, 504, "connection_loss",
                                    "no response from ZooKeeper, so the write may or may not have been applied" };
     else if (client_is_outage(err))
-        found = (struct zk_error){ err, 503, "unavailable", "no response from ZooKeeper" };
+        found = (struct zk_outcome){ err, 503, "unavailable", "no response from ZooKeeper" };
     for (size_t i = 0; i < ARRAY_LEN(zk_errors); i++)
         if (zk_errors[i].err == err)
             found = zk_errors[i];
@@ -345,7 +345,7 @@ void api_fail_zk_read(struct api_request *r, int err, const char *path)
 
 bool api_stream_begin(struct api_request *r, const char *content_type)
 {
-    if (r->console->stream_count >= STREAMS_MAX) {
+    if (r->console->stream_count >= STREAMS_MAX && !r->job) { /* jobs have their own limit */
         api_fail(r, 503, "too_many_streams", "too many open streams: the limit is %d", STREAMS_MAX);
         return false;
     }
