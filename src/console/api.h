@@ -27,7 +27,7 @@ struct api_context {
     quoll_client *client;            /* on the loop. It reconnects and creates new sessions by itself */
     struct client_settings settings; /* for further sessions with the same rights */
     const char *root, *cluster;      /* --root and --cluster; NULL if not given */
-    struct console_source source; /* for its zones, dns, table and proxy. Its client settings are not for routes */
+    struct console_source source;    /* for its zones, dns, table and proxy. Its client settings are not for routes */
     bool writable;
     struct views *views; /* belongs to views_open and views_close */
 };
@@ -55,7 +55,7 @@ enum {
 
 struct api_context *api_context_of(const struct api_request *r);
 quoll_client *api_client(const struct api_request *r); /* the shared session */
-struct arena *api_arena(struct api_request *r); /* freed when the request is finished */
+struct arena *api_arena(struct api_request *r);        /* freed when the request is finished */
 void api_set_data(struct api_request *r, void *data);
 void *api_data(const struct api_request *r);
 

@@ -105,7 +105,7 @@ int console_connect(const struct client_settings *settings, struct quoll_options
                     struct failure *err);
 
 /* request.c */
-struct api_request *request_new(struct console *c, struct http_call *call);
+struct api_request *api_request_new(struct console *c, struct http_call *call);
 json_t *request_zk_error(int err, const char *path, bool writing, int *ret_status);
 struct http_blob *request_json_blob(json_t *body); /* takes body */
 void request_fail_closing(struct api_request *r);
@@ -122,9 +122,9 @@ struct http_call_handler dispatch_handler(struct console *c);
 int logins_open(const char *password_file, struct logins **ret, struct failure *err);
 void logins_close(struct logins *l);
 bool login_admit(struct api_request *r); /* false: the request is finished */
-void session_get(struct api_request *r);
-void session_login(struct api_request *r);
-void session_logout(struct api_request *r);
+void login_route_get(struct api_request *r);
+void login_route_post(struct api_request *r);
+void login_route_delete(struct api_request *r);
 
 /* pages.c */
 void pages_open(struct console *c);

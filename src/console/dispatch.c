@@ -13,9 +13,9 @@ static const struct api_route open_routes[] = {
     { "GET", "/ui/*", page_asset },
     { "GET", "/favicon.ico", page_asset },
     { "GET", "/v1/openapi.json", page_openapi },
-    { "GET", "/v1/session", session_get },
-    { "POST", "/v1/session", session_login, NULL, LOGIN_BODY_MAX },
-    { "DELETE", "/v1/session", session_logout },
+    { "GET", "/v1/session", login_route_get },
+    { "POST", "/v1/session", login_route_post, NULL, LOGIN_BODY_MAX },
+    { "DELETE", "/v1/session", login_route_delete },
     { 0 },
 };
 static const struct api_route *const route_tables[] = { open_routes, znode_routes, views_routes };
@@ -66,7 +66,8 @@ static bool dispatch_check_site(struct api_request *r, const char *path)
     if (!host || !syntax_host_allowed(host, (const struct sockaddr *)&c->address, &c->opt->hosts))
         api_fail(r, 421, "unknown_host", "unknown Host '%s': allow the name with --console-host", host ? host : "");
     else if (origin ? !syntax_same_origin(origin, host, c->tls) : foreign)
-        api_fail(r, 403, "foreign_origin", "cross-origin request refused: only the console's own pages may use the API");
+        api_fail(r, 403, "foreign_origin",
+                 "cross-origin request refused: only the console's own pages may use the API");
     else
         return true;
     return false;
@@ -150,7 +151,7 @@ static size_t dispatch_body_max(const struct api_request *r)
 
 static size_t dispatch_on_head(void *data, struct http_call *call, const char *method, const char *path)
 {
-    struct api_request *r = request_new(data, call);
+    struct api_request *r = api_request_new(data, call);
 
     return dispatch_admit(r, method, path) ? dispatch_body_max(r) : 0;
 }

@@ -194,7 +194,7 @@ bool login_admit(struct api_request *r)
 
 /* ---- /v1/session ---- */
 
-static void session_reply(struct api_request *r, bool logged_in)
+static void login_route_reply(struct api_request *r, bool logged_in)
 {
     const struct console *c = r->console;
     bool admitted = logged_in || !c->logins, connected = console_ready(c, NULL);
@@ -208,15 +208,15 @@ static void session_reply(struct api_request *r, bool logged_in)
                              api_json_text(buf_str(server))));
 }
 
-void session_get(struct api_request *r)
+void login_route_get(struct api_request *r)
 {
     enum login_state state = login_identify(r);
 
     if (state != LOGIN_REFUSED)
-        session_reply(r, state == LOGIN_VALID);
+        login_route_reply(r, state == LOGIN_VALID);
 }
 
-void session_login(struct api_request *r)
+void login_route_post(struct api_request *r)
 {
     struct logins *l = r->console->logins;
     uint8_t random[TOKEN_BYTES];
@@ -243,10 +243,10 @@ void session_login(struct api_request *r)
     l->browsers[l->serial % LOGINS_MAX] =
         (struct browser_login){ secret_of(buf_str(token)), l->serial, clock_boot_ms() + LOGIN_LIFETIME_S * 1000L };
     login_set_cookie(r, token, LOGIN_LIFETIME_S);
-    session_reply(r, true);
+    login_route_reply(r, true);
 }
 
-void session_logout(struct api_request *r)
+void login_route_delete(struct api_request *r)
 {
     struct browser_login *browser = login_of_cookie(r);
 
@@ -260,5 +260,5 @@ void session_logout(struct api_request *r)
         }
     }
     login_set_cookie(r, "", 0);
-    session_reply(r, false);
+    login_route_reply(r, false);
 }

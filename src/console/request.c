@@ -14,7 +14,7 @@
     "base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 #define DATA_POLICY "default-src 'none'; frame-ancestors 'none'; sandbox"
 
-struct api_request *request_new(struct console *c, struct http_call *call)
+struct api_request *api_request_new(struct console *c, struct http_call *call)
 {
     struct api_request *r = x_calloc(1, sizeof(*r));
 
@@ -26,7 +26,7 @@ struct api_request *request_new(struct console *c, struct http_call *call)
     return r;
 }
 
-static void request_free(struct api_request *r)
+static void api_request_free(struct api_request *r)
 {
     blocking_release(r);
     list_remove(&r->link);
@@ -192,7 +192,7 @@ void api_reply_blob(struct api_request *r, int status, const char *content_type,
         status = 200;
     }
     http_call_respond(r->call, status, body);
-    request_free(r);
+    api_request_free(r);
 }
 
 void api_reply(struct api_request *r, int status, const char *content_type, struct buf body)
@@ -306,7 +306,7 @@ json_t *request_zk_error(int err, const char *path, bool writing, int *ret_statu
 
     if (unknown)
         found = (struct zk_outcome){ err, 504, "connection_loss",
-                                   "no response from ZooKeeper, so the write may or may not have been applied" };
+                                     "no response from ZooKeeper, so the write may or may not have been applied" };
     else if (client_is_outage(err))
         found = (struct zk_outcome){ err, 503, "unavailable", "no response from ZooKeeper" };
     for (size_t i = 0; i < ARRAY_LEN(zk_errors); i++)
@@ -378,11 +378,11 @@ void api_stream_on_drained(struct api_request *r, api_handler fn)
 void api_stream_end(struct api_request *r)
 {
     http_call_end(r->call);
-    request_free(r);
+    api_request_free(r);
 }
 
 void api_stream_abort(struct api_request *r)
 {
     http_call_abort(r->call);
-    request_free(r);
+    api_request_free(r);
 }

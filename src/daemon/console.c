@@ -23,9 +23,9 @@ int daemon_start_console(struct daemon *d, unsigned which)
 
     if (!daemon_has_console(d))
         return 0;
-    char *dns = p->dns ? daemon_bound_address(opt->dns_listen.len ? opt->dns_listen.items[0] : DNS_LISTEN_DEFAULT,
-                                              p->dns_port)
-                       : NULL;
+    char *dns =
+        p->dns ? daemon_bound_address(opt->dns_listen.len ? opt->dns_listen.items[0] : DNS_LISTEN_DEFAULT, p->dns_port)
+               : NULL;
     const struct console_source source = { .client = opt->client,
                                            .root = opt->root,
                                            .cluster = opt->cluster,

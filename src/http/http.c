@@ -20,7 +20,7 @@
 #define ACCEPT_BATCH    32
 #define ACCEPT_PAUSE_MS 100
 #define IDLE_TIMEOUT_S  30
-#define TUNNELS_SPARE   64 /* beyond the connections: tunnels that wait for the client to close */
+#define TUNNELS_SPARE   64                 /* beyond the connections: tunnels that wait for the client to close */
 #define HEAD_MAX        ((size_t)32 << 10) /* request line and headers: libmicrohttpd answers 414 or 431 */
 /* So much of a body that is too large is read before the answer: a client that is still sending would lose it. */
 #define DRAIN_MAX ((size_t)1 << 20)

@@ -32,7 +32,7 @@ class QuollProcess(Measured):
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="quoll-proc-"))
         self.http_port = free_port()
         self.args = [str(self.program), command, *map(str, args), "--http-listen", f"127.0.0.1:{self.http_port}"]
-        self.env = {**os.environ, **(env or {})}
+        self.env = {**os.environ, "QUOLL_CONSOLE_LISTEN": "off", **(env or {})}  # tests leave the default port alone
         self.process = None
         self.pass_fds = ()
         self.out, self.err = self.dir / "out", self.dir / "err"

@@ -28,8 +28,8 @@ struct child_read {
 static json_t *node_json(const char *path, const char *etag, const struct znode_copy *copy)
 {
     char *data = copy->data ? base64_encode(copy->data->bytes, copy->data->len) : NULL;
-    json_t *node = json_pack("{ss ss so ss?}", "path", path, "etag", etag, "stat", api_json_stat(&copy->stat), "data",
-                             data);
+    json_t *node =
+        json_pack("{ss ss so ss?}", "path", path, "etag", etag, "stat", api_json_stat(&copy->stat), "data", data);
 
     free(data);
     return node;

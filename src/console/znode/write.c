@@ -129,7 +129,8 @@ static int write_read_options(struct api_request *r, struct node_write *write, b
     write->may_create = !if_match;
     write->may_set = !if_none_match && !sequential;
     write->parents = api_flag(r, "parents");
-    if (write->may_set && (acl_text || write->op.mode != QUOLL_PERSISTENT)) /* or a secret could land in an open znode */
+    if (write->may_set &&
+        (acl_text || write->op.mode != QUOLL_PERSISTENT)) /* or a secret could land in an open znode */
         return failure_set(why, RC_INVAL, "acl, container and ttl apply only to a new znode: add 'If-None-Match: *'");
     if (!acl_text)
         return 0;
