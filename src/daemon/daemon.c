@@ -319,5 +319,5 @@ int daemon_run(unsigned which, struct daemon_options *opt, struct failure *err)
     if (d.restarts)
         rc = kubernetes_restart(&d);
     *err = d.err;
-    return rc;
+    return rc < 0 ? rc : d.fatal_rc;
 }

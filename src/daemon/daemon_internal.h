@@ -23,6 +23,7 @@ struct daemon {
     uv_timer_t settling;
     bool settled; /* the table has been complete, and the same, for SETTLED_MS */
     uint64_t seen_generation;
+    int fatal_rc; /* a part cannot continue: the result of daemon_run, with its cause in err */
     bool stopping;
     bool leaving;  /* the members have been told that this server stops */
     bool restarts; /* after the stop, in the same process */
