@@ -43,7 +43,7 @@ fuzz_targets = {
   'proxy_protocol': ['proxy', []],
   'relay': ['proxy', []],
   'grpc_session': ['grpc', []],
-  'etcd_call': ['etcd', [protobuf_dep]],
+  'etcd_call': ['etcd', [etcd_proto_dep, client_dep]],
   'console_request': ['console', []],
   'dubbo_url': ['publish', []],
   'dubbo_annotation': ['sync', []],
