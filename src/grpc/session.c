@@ -333,7 +333,7 @@ static int h2_on_frame_sent(nghttp2_session *h2, const nghttp2_frame *frame, voi
     return 0;
 }
 
-static void call_free(struct grpc_call *call)
+static void grpc_call_free(struct grpc_call *call)
 {
     struct grpc_service *service = call->session->service;
 
@@ -353,7 +353,7 @@ static int h2_on_stream_closed(nghttp2_session *h2, int32_t stream, uint32_t err
     struct grpc_call *call = nghttp2_session_get_stream_user_data(h2, stream);
 
     if (call)
-        call_free(call);
+        grpc_call_free(call);
     return 0;
 }
 
@@ -409,7 +409,7 @@ void grpc_session_free(struct grpc_session *s)
     s->broken = true;
     LIST_EACH_SAFE(it, &s->calls)
     {
-        call_free(CONTAINER_OF(it, struct grpc_call, link));
+        grpc_call_free(CONTAINER_OF(it, struct grpc_call, link));
     }
     nghttp2_session_del(s->h2);
     free(s);

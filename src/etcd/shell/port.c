@@ -9,7 +9,12 @@
 #include "endpoint.h"
 #include "relay.h"
 
-enum { RETRY_MS = 200, WARNING_INTERVAL_MS = 10000, ACCEPTS_PER_TURN = 64 };
+enum {
+    RETRY_MS = 200,
+    QUIET_ATTEMPTS = 10, /* a planned stop of the active adapter is over by then */
+    WARNING_INTERVAL_MS = 10000,
+    ACCEPTS_PER_TURN = 64,
+};
 
 struct etcd_port {
     struct grpc_server *server;
@@ -58,7 +63,7 @@ static void etcd_port_on_failure(void *data, const char *why)
 {
     struct etcd_port *p = data;
 
-    if (etcd_port_may_warn(p))
+    if (p->attempt >= QUIET_ATTEMPTS && etcd_port_may_warn(p))
         log_warn("etcd", "cannot reach the active adapter at %s: %s; holding connections and retrying", p->destination,
                  why);
     etcd_port_retry_later(p);

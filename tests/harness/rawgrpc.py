@@ -1,0 +1,50 @@
+"""A gRPC client on bare HTTP/2 frames, for tests that control the flow-control window themselves."""
+import struct
+
+from harness.link import Link
+
+DATA, HEADERS, SETTINGS, PING, WINDOW_UPDATE = 0, 1, 4, 6, 8
+ACK, END_HEADERS = 1, 4
+STREAM = 1
+
+
+class RawCall:
+    """One streaming call on its own connection. The server may send `window` bytes, and more only as read() asks."""
+
+    def __init__(self, port: int, path: str, window: int) -> None:
+        self.link = Link(port)
+        self.body = b""
+        self.window = self.open_window = window
+        fields = {b":method": b"POST", b":scheme": b"http", b":path": path.encode(), b"content-type": b"application/grpc"}
+        self.link.send(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+        self.frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window))
+        self.frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30))
+        self.frame(HEADERS, END_HEADERS, STREAM,
+                   b"".join(bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in fields.items()))
+
+    def frame(self, kind: int, flags: int, stream: int, payload: bytes = b"") -> None:
+        self.link.send(struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload)
+
+    def send(self, message: bytes) -> None:
+        self.frame(DATA, 0, STREAM, struct.pack(">BI", 0, len(message)) + message)
+
+    def read(self) -> bytes:
+        """The next response message."""
+        while len(self.body) < 5 or len(self.body) < 5 + int.from_bytes(self.body[1:5], "big"):
+            if self.open_window == 0:
+                self.frame(WINDOW_UPDATE, 0, STREAM, struct.pack(">I", self.window))
+                self.open_window = self.window
+            header = self.link.receive(9)
+            payload = self.link.receive(int.from_bytes(header[:3], "big"))
+            if header[3] == DATA:
+                self.body += payload
+                self.open_window -= len(payload)
+                assert self.open_window >= 0, "the server ignores the window"
+            elif header[3] in (SETTINGS, PING) and not header[4] & ACK:
+                self.frame(header[3], ACK, 0, payload if header[3] == PING else b"")
+        end = 5 + int.from_bytes(self.body[1:5], "big")
+        message, self.body = self.body[5:end], self.body[end:]
+        return message
+
+    def close(self) -> None:
+        self.link.socket.close()

@@ -1,0 +1,220 @@
+"""`quoll etcd` when adapters, connections and ZooKeeper fail."""
+import contextlib
+import shutil
+import signal
+
+import grpc
+import pytest
+
+from harness.etcd import IDENTITY
+from harness.etcd_store import Store, Writers, compacted_revision, etcd_server
+from harness.gate import Gate
+from harness.quollproc import quoll
+from harness.zkserver import eventually
+
+
+@pytest.fixture
+def gate(server):
+    with contextlib.closing(Gate(server.port)) as g:
+        yield g
+
+
+def changes(events):
+    return [(e.kv.mod_revision, e.kv.key, e.kv.value) for e in events]
+
+
+@pytest.mark.parametrize("lost", ["requests", "replies"])
+def test_writes_whose_connection_is_cut_happen_once(gate, store, lost):
+    adapter = store.adapter(zk=gate.address)
+    client = store.client(adapter)
+    client.put(b"/k/updated", b"old")
+    client.put(b"/k/deleted")
+    watch = client.watch(b"/k/")
+    (gate.forth if lost == "requests" else gate.back).clear()
+    calls = [client.begin("Put", key=b"/k/updated", value=b"new"), client.begin("DeleteRange", key=b"/k/deleted"),
+             client.begin("Put", key=b"/k/new/created", value=b"1")]
+    eventually(lambda: adapter.metric("quoll_etcd_writes_pending") == 3)
+    if lost == "replies":
+        keys = f"{store.root}/keys/k"
+        eventually(lambda: sorted(store.znodes().get_children(keys)) == ["new", "updated"]
+                   and store.znodes().get(f"{keys}/updated")[0] == b"new")
+    gate.drop()
+    gate.open()
+    revisions = [call.result().header.revision for call in calls]
+    last = client.put(b"/k/last")
+    expected = sorted(zip(revisions, (b"/k/updated", b"/k/deleted", b"/k/new/created"), (b"new", b"", b"1")))
+    assert changes(watch.events(4)) == expected + [(last, b"/k/last", b"")]
+    assert [kv.version for kv in client.under(b"/k/")] == [1, 1, 2]
+    assert (adapter.metric("quoll_etcd_terms_total"), adapter.metric("quoll_etcd_recoveries_total")) == (1, 1)
+
+
+def test_server_restart_under_load_keeps_the_term_and_every_event(build_dir):
+    with etcd_server(build_dir) as server, Store(build_dir, server.address) as store:
+        adapter = store.adapter()
+        client = store.client(adapter)
+        watch = client.watch(b"/load/")
+        with Writers(client, b"/load/") as writers:
+            writers.progress()
+            server.kill9()
+            eventually(lambda: adapter.metric("quoll_zookeeper_connected") == 0)
+            server.start()
+            writers.progress()
+            written = writers.finish()
+        assert writers.errors == []
+        assert changes(watch.events(len(written))) == written
+
+
+def test_failover_keeps_writes_and_resumes_only_quiet_ranges(store):
+    active, standby = store.adapter(), store.adapter()
+    client = store.client(standby)
+    for key in (b"/quiet/a", b"/put/a", b"/deleted/a", b"/deleted/b", b"/load/start"):
+        seen = client.put(key)
+    client.put(b"/put/a", b"undelivered")
+    client.delete(b"/deleted/a")
+    with Writers(client, b"/load/") as writers:
+        writers.progress()
+        before = list(writers.acknowledged)
+        store.crash(active)
+        standby.wait_active()
+        writers.progress()
+        written = writers.finish()
+    for kv in client.under(b"/load/")[:-1]:
+        own = [(revision, value) for revision, key, value in written if key == kv.key]
+        assert (kv.mod_revision, kv.value) >= own[-1] and kv.version >= len(own) > 0
+    assert len(written) > len(before)
+    quiet = client.watch(b"/quiet/", start_revision=seen + 1)
+    revision = client.put(b"/quiet/b")
+    assert changes(quiet.events(1)) == [(revision, b"/quiet/b", b"")]
+    for prefix in (b"/put/", b"/deleted/"):
+        assert compacted_revision(client.watch(prefix, start_revision=seen + 1)) > seen
+
+
+@pytest.mark.parametrize("route", ["direct", "relayed"])
+def test_planned_stop_fails_no_write_and_compacts_no_watch(store, route):
+    active, standby = store.adapter(), store.adapter()
+    endpoints = (active, standby) if route == "direct" else (standby,)
+    client = store.client(*endpoints)
+    client.put(b"/quiet/a")
+    client.put(b"/load/start")
+    watcher = store.client(endpoints[0])
+    watches = {prefix: watcher.watch(prefix, progress_notify=True) for prefix in (b"/load/", b"/quiet/")}
+    with Writers(client, b"/load/") as writers:
+        writers.progress()
+        assert active.end() == 0
+        writers.progress()
+        written = writers.finish()
+    assert writers.errors == []
+    written.append((client.put(b"/quiet/b"), b"/quiet/b", b""))
+    for prefix, watch in watches.items():
+        responses = list(watch.rest())
+        assert not responses[-1].events, "the last response is a progress notification"
+        events = [event for response in responses for event in response.events]
+        expected = [write for write in written if write[1].startswith(prefix)]
+        resumed = client.watch(prefix, start_revision=responses[-1].header.revision + 1)
+        assert changes(events + resumed.events(len(expected) - len(events))) == expected
+
+
+def test_paused_adapter_neither_writes_nor_answers_from_its_old_state(store):
+    paused = store.adapter("--session-timeout", "3s")
+    old = store.client(paused)
+    eventually(lambda: old.put(b"/k", b"old"))
+    paused.pause()
+    calls = [old.begin("Put", key=b"/k", value=b"late")]
+    successor = store.adapter(ready=False)
+    new = store.client(successor)  # relayed to the paused adapter, which does not answer, and then served
+    new.put(b"/k", b"new")
+    assert successor.is_active()
+    calls.append(old.begin("Range", key=b"/k"))
+    paused.resume()
+    for call in calls:
+        assert call.exception().code() == grpc.StatusCode.UNAVAILABLE
+    assert eventually(lambda: old.get(b"/k")).value == b"new"
+    eventually(lambda: "relaying" in paused.http("/readyz")[1])
+
+
+def test_connections_are_held_until_an_adapter_serves(gate, store):
+    gate.shut()
+    adapter = store.adapter(zk=gate.address, ready=False)
+    eventually(lambda: adapter.http("/readyz") == (503, "etcd     not ready: ZooKeeper is unreachable\n"))
+    call = store.client(adapter).begin("Put", key=b"/k")
+    eventually(lambda: adapter.metric('quoll_etcd_connections{state="held"}') == 1)
+    gate.open()
+    assert call.result().header.revision > 0
+
+
+def test_restarted_adapter_does_not_relay_to_itself(store):
+    first = store.adapter()
+    first.end(signal.SIGKILL)
+    again = store.adapter("--etcd-listen", first.address, "--etcd-advertise", f"localhost:{first.port}", ready=False)
+    eventually(lambda: "relaying" in again.http("/readyz")[1])
+    call = store.client(first).begin("Put", key=b"/k")
+    eventually(lambda: "own address" in again.http("/readyz")[1])
+    assert again.metric('quoll_etcd_connections{state="held"}') == 1
+    for name in store.znodes().get_children(f"{store.root}/lock"):
+        if store.znodes().get(f"{store.root}/lock/{name}")[0] == first.address.encode():
+            store.znodes().delete(f"{store.root}/lock/{name}")
+    assert call.result().header.revision > 0
+    standby = store.adapter()  # it resolves the host name
+    assert store.client(standby).get(b"/k")
+
+
+def test_leases_outlive_terms(store):
+    active, standby = store.adapter(), store.adapter()
+    client = store.client(active)
+    long, interrupted = (client.call("LeaseGrant", ttl=600).id for _ in range(2))
+    client.put(b"/k/long", lease=long)
+    client.put(b"/k/interrupted", lease=interrupted)
+    short = client.call("LeaseGrant", ttl=3).id
+    client.put(b"/k/expires", lease=short)
+    client.put(b"/k/detached", lease=short)
+    client.put(b"/k/detached")
+    active.pause()
+    store.znodes().set(f"{store.root}/leases/{interrupted:016x}", b"0")  # the first step of a revocation
+    store.crash(active)
+    client = store.client(standby)
+    eventually(lambda: [lease.id for lease in client.call("LeaseLeases").leases] == [long])
+    assert [(kv.key, kv.lease) for kv in client.under(b"/k/")] == [(b"/k/detached", 0), (b"/k/long", long)]
+    eventually(lambda: store.znodes().get_children(f"{store.root}/leases") == [f"{long:016x}"])
+
+
+def test_watcher_that_missed_a_foreign_change_is_told_compacted(build_dir, store):
+    adapter = store.adapter()
+    client = store.client(adapter)
+    client.put(b"/changed/a", b"old")
+    seen = client.put(b"/quiet/a")
+    watch = client.watch(b"/changed/")
+    quoll(build_dir, "set", f"{store.root}/keys/changed/a", "foreign", "--zk", store.zk, "--auth", f"digest:{IDENTITY}")
+    assert list(watch.rest()) == []
+    assert eventually(lambda: client.get(b"/changed/a")).value == b"foreign"
+    assert compacted_revision(client.watch(b"/changed/", start_revision=seen + 1)) > seen
+    quiet = client.watch(b"/quiet/", start_revision=seen + 1)
+    assert client.put(b"/quiet/b") == quiet.events(1)[0].kv.mod_revision
+    assert "foreign change" in adapter.log_tail()
+
+
+def test_deleted_store_is_created_again_with_its_format_and_acl(store):
+    adapter = store.adapter("--session-timeout", "5s")
+    client = store.client(adapter)
+    eventually(lambda: client.put(b"/k"))
+    adapter.pause()
+    store.znodes().delete(store.root, recursive=True)
+    adapter.resume()
+    eventually(lambda: client.under(b"") == [])
+    assert store.znodes().get(store.root)[0] == b'{"format":1}'
+    assert [acl.id.scheme for acl in store.znodes().get_acls(store.root)[0]] == ["digest"]
+
+
+def test_watcher_that_saw_a_write_lost_by_a_restore_is_told_compacted(build_dir, tmp_path):
+    with etcd_server(build_dir, tmp_path) as server, Store(build_dir, server.address) as store:
+        adapter = store.adapter()
+        client = store.client(adapter)
+        kept = client.put(b"/k/kept")
+        shutil.copytree(tmp_path / "data", tmp_path / "backup")
+        lost = client.put(b"/k/lost")
+        server.kill9()
+        shutil.rmtree(tmp_path / "data")
+        quoll(build_dir, "snapshot", "restore", tmp_path / "backup", tmp_path / "data", "--at", f"{kept:#x}")
+        server.start()
+        eventually(lambda: [kv.key for kv in client.under(b"/k/")] == [b"/k/kept"])
+        assert client.revision() > lost
+        assert compacted_revision(client.watch(b"/k/", start_revision=lost + 1)) > lost
