@@ -8,8 +8,7 @@ static void daemon_on_etcd_fatal(void *data, int rc, const char *why)
 {
     struct daemon *d = data;
 
-    log_error("etcd", "%s", why);
-    *d->opt->etcd->ret_fatal_rc = rc;
+    d->fatal_rc = failure_set(&d->err, rc, "%s", why);
     daemon_stop(d);
 }
 

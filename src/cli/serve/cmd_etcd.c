@@ -76,12 +76,8 @@ static const struct flag *const groups[] = { etcd_flags, zk_flags, tls_flags, ht
 static int etcd_run(int argc, char **argv)
 {
     (void)argc, (void)argv;
-    static int fatal_rc;
-
-    settings.ret_fatal_rc = &fatal_rc;
     daemon_options.etcd = &settings;
-    int code = serve_run(PART_ETCD);
-    return fatal_rc < 0 ? exit_code_of(fatal_rc) : code;
+    return serve_run(PART_ETCD);
 }
 
 const struct command cmd_etcd = {

@@ -1,5 +1,6 @@
 """`quoll etcd` as its clients see it while nothing fails."""
 import json
+import pathlib
 import subprocess
 import urllib.error
 import urllib.request
@@ -144,13 +145,12 @@ def test_watchers_that_do_not_read_cost_no_memory_and_are_told_compacted(store):
     adapter = store.adapter("--history-bytes", 1 << 20)
     client = store.client(adapter)
     value = b"x" * 100_000
-    for _ in range(30):
-        client.put(b"/big", value)
-    before_kb = adapter.rss_kb()
     stalled = [raw_watch(adapter, b"/big", 1000) for _ in range(50)]
-    revisions = [client.put(b"/big", value) for _ in range(100)]
-    if b"libasan" not in open(f"/proc/{adapter.process.pid}/maps", "rb").read():  # its quarantine keeps freed memory
-        assert adapter.rss_kb() - before_kb < 4000  # one queue would hold 10 MB
+    revisions = [client.put(b"/big", value) for _ in range(30)]  # the history is full, and each watch is inside an event
+    before_kb = adapter.rss_kb()
+    revisions += [client.put(b"/big", value) for _ in range(100)]
+    if "libasan" not in pathlib.Path(f"/proc/{adapter.process.pid}/maps").read_text():  # it keeps freed memory
+        assert adapter.rss_kb() - before_kb < 2000  # one queue would hold 10 MB
     seen = []
     while not (response := pb.WatchResponse.FromString(stalled[0].read())).canceled:
         seen += [event.kv.mod_revision for event in response.events]

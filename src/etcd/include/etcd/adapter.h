@@ -23,7 +23,6 @@ struct etcd_settings {
     bool insecure;
     int64_t max_buffer, history_bytes;
     int64_t progress_interval_ms, session_timeout_ms;
-    int *ret_fatal_rc; /* the daemon stores the rc of on_fatal here */
 };
 
 struct etcd_adapter;
