@@ -27,9 +27,9 @@ static json_t *cons_session(const char *line)
     if (!address || !end || end < address || id == 0 || !str_has_suffix(line, ")"))
         return NULL;
     char *text = escape_line_dup(buf_of(address + 1, (size_t)(end - address - 1)));
-    json_t *session = json_pack("{s:o, s:s, s:I, s:I}", "id", json_sprintf("0x%" PRIx64, id), "address", text,
-                                "timeoutMs", (json_int_t)cons_field(line, ",to=", 10), "established",
-                                (json_int_t)cons_field(line, ",est=", 10));
+    json_t *session =
+        json_pack("{s:o, s:s, s:I, s:I}", "id", json_sprintf("0x%" PRIx64, id), "address", text, "timeoutMs",
+                  (json_int_t)cons_field(line, ",to=", 10), "established", (json_int_t)cons_field(line, ",est=", 10));
     free(text);
     return session;
 }

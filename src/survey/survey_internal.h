@@ -50,8 +50,8 @@ struct surveyor {
 /* target.c: the steps block. */
 struct survey_target *target_new(const struct surveyor *s, const char *host, int port);
 void target_release(struct survey_target *t);
-void target_visit(struct survey_target *t);   /* probes, has a session, and reads the membership */
-void target_measure(struct survey_target *t); /* after all visits: probes again if needed, and reads the load */
+void target_visit(struct survey_target *t);         /* probes, has a session, and reads the membership */
+void target_measure(struct survey_target *t);       /* after all visits: probes again if needed, and reads the load */
 void target_list_sessions(struct survey_target *t); /* sets `cons` */
 void target_end_session(struct survey_target *t);
 static inline bool target_serves(const struct survey_target *t)

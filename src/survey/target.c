@@ -143,5 +143,6 @@ void target_list_sessions(struct survey_target *t)
     const struct surveyor *s = t->survey;
 
     if (target_serves(t))
-        t->cons = probe_word(&(struct probe){ t->name, t->last.address, s->tls, s->timeout_ms }, "cons", CONS_BYTES_MAX);
+        t->cons =
+            probe_word(&(struct probe){ t->name, t->last.address, s->tls, s->timeout_ms }, "cons", CONS_BYTES_MAX);
 }

@@ -29,10 +29,9 @@ static void lock_row_print(const struct lock_row *m)
 
 static json_t *lock_row_json(const struct lock_row *m)
 {
-    return json_pack("{s:b, s:o, s:s, s:I, s:o, s:s}", "held", m->held, "id",
-                     zk_data_json(m->id.p, m->id.n), "kind", m->name.kind, "since",
-                     (json_int_t)m->stat.ctime, "fence", json_sprintf("%lld", (long long)m->stat.czxid),
-                     "node", m->path);
+    return json_pack("{s:b, s:o, s:s, s:I, s:o, s:s}", "held", m->held, "id", zk_data_json(m->id.p, m->id.n), "kind",
+                     m->name.kind, "since", (json_int_t)m->stat.ctime, "fence",
+                     json_sprintf("%lld", (long long)m->stat.czxid), "node", m->path);
 }
 
 static void lock_rows_show(const struct lock_queue *c, bool as_json)

@@ -1,0 +1,274 @@
+/* config_read.c - see config_read.h. */
+#include "config_read.h"
+
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "recipes/subtrees.h"
+
+/* An operation in progress. If the job stops waiting, the operation's last callback frees it. */
+struct config_call {
+    struct channel *channel; /* NULL: abandoned */
+    bool done;
+    struct arena memory;
+
+    /* subtrees_read: */
+    int err;
+    const char *path;
+    struct values trees;
+
+    /* release_run: */
+    struct release_run run;
+    struct values base, wanted;
+    struct release_note note;
+    int64_t if_release;
+    bool dry_run;
+    int status; /* of a refusal */
+    const char *code;
+    struct failure refusal;
+};
+
+static struct config_call *config_call_new(const struct view_job *job)
+{
+    struct config_call *call = x_calloc(1, sizeof(*call));
+
+    call->channel = job->tree.channel;
+    return call;
+}
+
+static void config_call_free(struct config_call *call)
+{
+    call->channel = NULL;
+    if (!call->done)
+        return;
+    release_run_done(&call->run);
+    values_done(&call->trees);
+    values_done(&call->base);
+    values_done(&call->wanted);
+    arena_done(&call->memory);
+    free(call);
+}
+
+static void config_call_finish(struct config_call *call)
+{
+    call->done = true;
+    if (call->channel)
+        call->channel->responses++;
+    else
+        config_call_free(call);
+}
+
+static int config_call_wait(const struct config_call *call)
+{
+    int err = 0;
+
+    while (!call->done && err == 0)
+        err = call->channel->wait(call->channel);
+    return call->done ? 0 : err;
+}
+
+static bool config_check_read(struct view_job *job, int err, const char *path)
+{
+    if (err == QUOLL_BAD_ARGUMENTS)
+        view_job_fail(job, 422, "too_large", "%s: %s", job->tree.root, subtrees_too_large);
+    else if (err == QUOLL_MARSHALLING_ERROR && path)
+        view_job_fail(job, 422, "corrupt", "corrupt release log %s: expected {\"last\": N} as its data", path);
+    else if (err)
+        view_job_fail_zk(job, err, path);
+    return err == 0;
+}
+
+/* ---- values ---- */
+
+static void config_on_trees(int err, const char *path, struct values *values, void *data)
+{
+    struct config_call *call = data;
+
+    call->err = err;
+    call->path = path ? arena_strdup(&call->memory, buf_str(path)) : NULL;
+    call->trees = *values;
+    config_call_finish(call);
+}
+
+static bool config_take_release(struct view_job *job, const struct values *record, const char *path, int64_t release,
+                                struct values *ret)
+{
+    if (record->len == 0)
+        view_job_fail(job, 404, "no_release", "no such release: %s@%lld; the last %d releases are kept", job->tree.root,
+                      (long long)release, RELEASES_KEPT);
+    else if (release_read_values(record, path, ret) < 0)
+        view_job_fail(job, 422, "corrupt",
+                      "corrupt release record %s: expected JSON objects of keys and values below it", path);
+    else
+        return true;
+    return false;
+}
+
+bool config_view_load(struct view_job *job, int64_t release, struct values *ret)
+{
+    if (release == 0)
+        return true;
+    struct config_call *call = config_call_new(job);
+    char *own = release == CONFIG_CURRENT ? x_strdup(job->tree.root) : release_path(job->tree.root, release);
+    const char **root = arena_alloc(&call->memory, sizeof(*root));
+
+    *root = arena_strdup(&call->memory, buf_str(own));
+    free(own);
+    subtrees_read(call->channel->client, root, 1, NULL, NULL, config_on_trees, call);
+    int err = config_call_wait(call);
+    bool ok = config_check_read(job, err ? err : call->err, call->path);
+    if (ok && release != CONFIG_CURRENT)
+        ok = config_take_release(job, &call->trees, *root, release, ret);
+    else if (ok && call->trees.len == 0)
+        ok = config_check_read(job, QUOLL_NO_NODE, *root);
+    else if (ok)
+        values_add_below(ret, &call->trees, *root);
+    config_call_free(call);
+    return ok;
+}
+
+static void config_add_change(const struct value *a, const struct value *b, void *list)
+{
+    bool secret = (a && a->secret) || (b && b->secret);
+    const char *change = a ? "removed" : "added";
+
+    json_array_append_new(list, json_pack("{s:o, s:s, s:b, s:o*, s:o*}", "key", view_json_text(a ? a->key : b->key),
+                                          "change", a && b ? "changed" : change, "secret", secret, "before",
+                                          a && !secret ? view_json_bytes(buf_of(a->data, a->len)) : NULL, "after",
+                                          b && !secret ? view_json_bytes(buf_of(b->data, b->len)) : NULL));
+}
+
+json_t *config_view_changes(const struct values *before, const struct values *after)
+{
+    json_t *list = json_array();
+
+    values_compare(before, after, config_add_change, list);
+    return list;
+}
+
+/* ---- releases ---- */
+
+static void config_on_response(struct release_run *run)
+{
+    const struct config_call *call = run->data;
+
+    if (call->channel)
+        call->channel->responses++;
+}
+
+static void config_on_run_done(struct release_run *run)
+{
+    config_call_finish(run->data);
+}
+
+static bool config_call_run(struct view_job *job, struct config_call *call)
+{
+    struct release_run *run = &call->run;
+
+    run->client = call->channel->client;
+    run->root = arena_strdup(&call->memory, buf_str(job->tree.root));
+    run->may_create_root = true;
+    run->on_response = config_on_response;
+    run->done = config_on_run_done;
+    run->data = call;
+    release_run_start(run);
+    int err = config_call_wait(call);
+    job->wrote = !call->dry_run && (run->wrote || run->plan.ops.len > 0 || run->tries.unanswered);
+    if (err == 0 && run->wrote && run->err) {
+        view_job_fail_zk(job, run->err, run->path);
+        return false;
+    }
+    return config_check_read(job, err ? err : run->err, run->path);
+}
+
+bool config_view_read_state(struct view_job *job, struct release_state *ret)
+{
+    struct config_call *call = config_call_new(job);
+    bool ok = config_call_run(job, call);
+
+    if (ok) {
+        *ret = call->run.now;
+        call->run.now = (struct release_state){ 0 };
+    }
+    config_call_free(call);
+    return ok;
+}
+
+static bool config_prepare_rollback(struct release_run *run)
+{
+    struct config_call *call = run->data;
+    struct values merged = { 0 };
+    const char *conflict = release_merge(&call->base, &call->wanted, &run->now.values, &merged);
+
+    if (call->if_release >= 0 && run->now.last != call->if_release) {
+        call->code = "release_mismatch";
+        call->status = failure_set(&call->refusal, 412, "the last release of %s is %lld, not %lld; nothing was written",
+                                   run->root, (long long)run->now.last, (long long)call->if_release);
+    } else if (conflict) {
+        call->code = "conflict";
+        call->status = failure_set(&call->refusal, 409,
+                                   "write conflict on %s: changed by another client; nothing was written", conflict);
+    } else if (release_plan(&run->now, &merged, run->root, &call->note, &run->plan, &call->refusal) < 0) {
+        call->code = "failed";
+        call->status = 422;
+    }
+    values_done(&merged);
+    return call->channel && call->status == 0 && !call->dry_run;
+}
+
+static json_t *config_rollback_response(const struct config_call *call)
+{
+    const struct release_run *run = &call->run;
+    bool planned = run->plan.ops.len > 0;
+    int64_t number = planned && !call->dry_run ? run->plan.number : 0;
+    json_t *changes = NULL;
+
+    if (run->recovered) { /* the write has succeeded, and its response was lost */
+        number = run->tries.unanswered;
+        changes = config_view_changes(&call->base, &call->wanted);
+    } else {
+        changes = planned ? config_view_changes(&run->now.values, &run->plan.future) : json_array();
+    }
+    return json_pack("{s:s, s:b, s:o?, s:o}", "root", run->root, "dryRun", call->dry_run, "release",
+                     number ? json_integer(number) : NULL, "changes", changes);
+}
+
+static json_t *config_release_values(struct view_job *job, const struct config_rollback *how, struct values *base,
+                                     struct values *wanted)
+{
+    struct config_call *call = config_call_new(job);
+    char host[256] = "";
+    json_t *response = NULL;
+
+    (void)gethostname(host, sizeof(host) - 1);
+    call->base = *base;
+    call->wanted = *wanted;
+    *base = *wanted = (struct values){ 0 };
+    call->note = (struct release_note){
+        .time_ms = clock_wall_ms(),
+        .by = arena_printf(&call->memory, "console@%s", host),
+        .op = arena_printf(&call->memory, "rollback to %lld", (long long)how->release),
+        .message = how->message ? arena_strdup(&call->memory, buf_str(how->message)) : NULL,
+    };
+    call->if_release = how->if_release;
+    call->dry_run = how->dry_run;
+    call->run.prepare = config_prepare_rollback;
+    if (config_call_run(job, call))
+        response = call->status ? view_job_fail(job, call->status, call->code, "%s", call->refusal.text)
+                                : config_rollback_response(call);
+    config_call_free(call);
+    return response;
+}
+
+json_t *config_view_roll_back(struct view_job *job, const struct config_rollback *how)
+{
+    struct release_state base = { 0 };
+    struct values wanted = { 0 };
+    json_t *response = NULL;
+
+    if (config_view_read_state(job, &base) && config_view_load(job, how->release, &wanted))
+        response = config_release_values(job, how, &base.values, &wanted);
+    values_done(&wanted);
+    release_state_done(&base);
+    return response;
+}

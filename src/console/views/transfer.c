@@ -1,0 +1,230 @@
+/* transfer.c - /v1/export/PATH and /v1/import: as `quoll export` and `quoll import`, for files that fit in memory.
+ *
+ * An export is collected before it is sent. An unreadable znode therefore gives an error, and not a truncated file. */
+#include <ctype.h>
+
+#include "view_job.h"
+#include "znodes/archive.h"
+#include "znodes/change.h"
+
+enum { IMPORT_PATHS_LISTED = 200, EXPORT_FILE_NAME_MAX = 100 };
+
+static const struct {
+    const char *code, *phrase;
+} transfer_events[JOB_EVENT_COUNT] = {
+    [JOB_CREATED] = { "created" },
+    [JOB_UPDATED] = { "updated" },
+    [JOB_DENIED] = { "denied", "permission denied by the ACL" },
+    [JOB_MASKED] = { "masked", "the admin permission is needed to read the ACL" },
+    [JOB_CONFLICT] = { "conflict", "the znode exists with other data or another ACL (force=true overwrites it)" },
+    [JOB_OWNED] = { "owned", "the znode is ephemeral or reserved" },
+    [JOB_LOCKOUT] = { "lockout", "the new ACL would lock the console out" },
+    [JOB_EMPTY_ACL] = { "empty-acl", "the new ACL would be empty" },
+    [JOB_NOT_EMPTY] = { "not-empty", "the znode has children" },
+    [JOB_RACED] = { "raced", "the znode was changed by another client" },
+};
+
+/* ---- export ---- */
+
+struct export_job {
+    struct view_job job;
+    bool acl;
+    struct wr file;
+    struct failure obstacle; /* the first */
+};
+
+static void export_on_event(struct subtree_job *walk, enum job_event event, const char *path, const char *acl)
+{
+    struct export_job *e = walk->data;
+
+    if (event >= JOB_DENIED && !e->obstacle.text[0])
+        failure_set(&e->obstacle, 0, "cannot export %s: %s%s", path, transfer_events[event].phrase,
+                    event == JOB_MASKED ? "; acl=false leaves the ACLs out" : "");
+}
+
+static int export_collect(struct buf lines, void *data, struct failure *err)
+{
+    struct export_job *e = data;
+
+    if (lines.n > TRANSFER_BYTES_MAX - e->file.n)
+        return failure_set(err, RC_TOOBIG, "export too large: the limit is %d MiB; use 'quoll export'",
+                           TRANSFER_BYTES_MAX >> 20);
+    wr_bytes(&e->file, lines.p, lines.n);
+    return 0;
+}
+
+static json_t *export_work(struct view_job *job)
+{
+    struct export_job *e = CONTAINER_OF(job, struct export_job, job);
+
+    job->walk = (struct subtree_job){ .on_event = export_on_event, .data = e };
+    int err = archive_export(&job->walk, &job->tree, e->acl, export_collect, e);
+    if (err == JOB_REFUSED)
+        view_job_fail(job, 403, "no_auth", "%s", e->obstacle.text);
+    else if (view_job_check(job, err))
+        return json_null();
+    wr_done(&e->file);
+    return NULL;
+}
+
+static void export_reply(struct view_job *job)
+{
+    struct export_job *e = CONTAINER_OF(job, struct export_job, job);
+    struct wr file = e->file; /* the job ends with the request */
+    const char *last = strrchr(job->tree.root, '/') + 1;
+    char *name = arena_printf(api_arena(job->request), "%.*s", EXPORT_FILE_NAME_MAX, *last ? last : "root");
+
+    for (char *c = name; *c; c++)
+        if (!isascii(*c) || !(isalnum(*c) || *c == '-'))
+            *c = '_';
+    api_add_header(job->request, "Content-Disposition",
+                   arena_printf(api_arena(job->request), "attachment; filename=\"%s.jsonl\"", name));
+    api_reply(job->request, 200, "application/x-ndjson", buf_of(file.p, file.n));
+    wr_done(&file);
+}
+
+void route_export(struct api_request *r)
+{
+    struct export_job *e = arena_calloc(api_arena(r), 1, sizeof(*e));
+
+    e->job = (struct view_job){ .work = export_work, .reply = export_reply };
+    e->acl = !api_query(r, "acl") || api_flag(r, "acl");
+    view_job_start(r, &e->job, api_rest(r));
+}
+
+/* ---- import ---- */
+
+struct import_job {
+    struct view_job job;
+    struct buf file;
+    const char *acl_text; /* may be NULL */
+    const struct strs *credentials;
+    bool has_target, dry_run, force;
+
+    struct archive *archive;
+    struct acl_list acl;
+    struct caller caller;
+    json_t *changes, *obstacles;
+    struct failure obstacle; /* the first */
+};
+
+static void import_on_event(struct subtree_job *walk, enum job_event event, const char *path, const char *acl)
+{
+    struct import_job *im = walk->data;
+    bool obstacle = event >= JOB_DENIED;
+    json_t *list = obstacle ? im->obstacles : im->changes;
+
+    if (transfer_events[event].code && json_array_size(list) < IMPORT_PATHS_LISTED)
+        json_array_append_new(list, json_pack("{s:o, s:s}", "path", view_json_text(path),
+                                              obstacle ? "reason" : "change", transfer_events[event].code));
+    if (obstacle && !im->obstacle.text[0])
+        failure_set(&im->obstacle, 0, "%s: %s", path, transfer_events[event].phrase);
+}
+
+static bool import_open(struct import_job *im)
+{
+    struct view_job *job = &im->job;
+    FILE *file = fmemopen((void *)im->file.p, im->file.n, "r");
+    struct failure why = { "cannot open the request's body" };
+
+    if (!file || archive_open(file, "export file", &im->archive, &why) < 0 ||
+        (im->acl_text && acl_list_parse(&im->acl, im->acl_text, &why) < 0)) {
+        view_job_fail(job, 400, "bad_request", "%s", why.text);
+        return false;
+    }
+    if (!im->has_target)
+        job->tree.root = archive_root(im->archive);
+    if (!im->acl_text && !archive_has_acls(im->archive))
+        view_job_fail(job, 400, "acl_required", "the export file has no ACLs; add one, such as acl=world:anyone:cdrwa");
+    else if (subtree_is_system(&job->tree, job->tree.root))
+        view_job_fail(job, 400, "bad_request", "refusing to write to %s: it belongs to the server", job->tree.root);
+    else
+        return true;
+    return false;
+}
+
+static bool import_check_target(struct import_job *im)
+{
+    struct view_job *job = &im->job;
+    const char *root = job->tree.root;
+    char *parent = x_strndup(root, MAX((size_t)(strrchr(root, '/') - root), (size_t)1));
+    int err = channel_stat(job->tree.channel, parent, NULL);
+
+    if (err == 0 || err == QUOLL_NO_AUTH)
+        err = caller_load(&im->caller, job->tree.channel, im->credentials);
+    if (err)
+        view_job_fail_zk(job, err, parent);
+    free(parent);
+    if (err || caller_expand(&im->caller, &im->acl))
+        return err == 0;
+    view_job_fail(job, 400, "bad_request", "invalid ACL: auth:: stands for the console's identities, and it has none");
+    return false;
+}
+
+static int import_copy(struct import_job *im, bool dry_run)
+{
+    const struct subtree from = { .root = archive_root(im->archive), .archive = im->archive };
+    const struct copy_options options = { &im->caller, im->acl_text ? &im->acl : NULL, im->force };
+
+    job_reset(&im->job.walk);
+    im->job.walk = (struct subtree_job){ .dry_run = dry_run, .on_event = import_on_event, .data = im };
+    im->job.wrote = !dry_run;
+    json_array_clear(im->changes);
+    return subtree_copy(&im->job.walk, &from, &im->job.tree, &options);
+}
+
+static json_t *import_run(struct import_job *im)
+{
+    struct view_job *job = &im->job;
+    const size_t *counts = job->walk.counts;
+    int err = import_copy(im, true);
+
+    if (err == 0 && !im->dry_run && counts[JOB_CREATED] + counts[JOB_UPDATED] > 0)
+        err = import_copy(im, false);
+    if (err == JOB_REFUSED && !im->dry_run)
+        return view_job_fail(job, 409, "import_refused", "import refused: %s; %s", im->obstacle.text,
+                             job->wrote ? "some znodes were written, and a repeated import continues"
+                                        : "nothing was changed");
+    if (!view_job_check(job, err))
+        return NULL;
+    return json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:O, s:o, s:O}", "path", job->tree.root, "dryRun",
+                     im->dry_run, "applied", !im->dry_run, "created", view_json_count(counts[JOB_CREATED]), "updated",
+                     view_json_count(counts[JOB_UPDATED]), "unchanged", view_json_count(counts[JOB_UNCHANGED]),
+                     "unverified", view_json_count(counts[JOB_UNVERIFIED]), "changes", im->changes, "obstacleCount",
+                     view_json_count(job_obstacles(&job->walk)), "obstacles", im->obstacles);
+}
+
+static json_t *import_work(struct view_job *job)
+{
+    struct import_job *im = CONTAINER_OF(job, struct import_job, job);
+
+    im->changes = json_array();
+    im->obstacles = json_array();
+    json_t *response = import_open(im) && import_check_target(im) ? import_run(im) : NULL;
+    json_decref(im->changes);
+    json_decref(im->obstacles);
+    caller_done(&im->caller);
+    acl_list_done(&im->acl);
+    archive_free(im->archive);
+    return response;
+}
+
+void route_import(struct api_request *r)
+{
+    struct import_job *im = arena_calloc(api_arena(r), 1, sizeof(*im));
+    const char *target = api_query(r, "path");
+
+    *im = (struct import_job){
+        .job.work = import_work,
+        .file = api_body(r),
+        .acl_text = api_query(r, "acl"),
+        .credentials = api_context_of(r)->settings.auth,
+        .has_target = target != NULL,
+        .dry_run = api_flag(r, "dryRun"),
+        .force = api_flag(r, "force"),
+    };
+    if (im->file.n == 0)
+        api_fail(r, 400, "bad_request", "empty body: expected a file of 'quoll export'");
+    else
+        view_job_start(r, &im->job, target ? target : "/");
+}

@@ -1,0 +1,91 @@
+"""/v1/config, compared with `quoll config`."""
+import json
+
+import pytest
+
+from harness.console import Console
+from harness.subtrees import fixture_cli, fixture_top  # noqa: F401
+from harness.views import ask
+from harness.zkserver import eventually
+
+
+@pytest.fixture(name="console", scope="module")
+def fixture_console(build_dir, server):
+    with Console(build_dir, server.address, "--writable") as console:
+        yield console
+
+
+@pytest.fixture(name="root")
+def fixture_root(cli, top):
+    cli("config", "put", f"{top}/orders", "db/pool=10", "old=x", "-m", "first")
+    cli("config", "put", f"{top}/orders", "db/pool=20", "new=<b>", "--delete", "old")
+    return f"{top}/orders"
+
+
+def values(console, rest):
+    return {v["key"]: v["value"] for v in ask(console, f"/v1/config{rest}")["values"]}
+
+
+def roll_back(console, root, status=200, **body):
+    return ask(console, f"/v1/config{root}/rollback", method="POST", body=json.dumps(body), status=status)
+
+
+def test_values_log_and_diff(console, root, zk):
+    zk.create(f"{root}/binary", b"\0\xff")
+    assert values(console, root) == {"db/pool": "20", "new": "<b>", "binary": {"base64": "AP8="}}
+    assert values(console, f"{root}?release=1") == {"db/pool": "10", "old": "x"}
+    log = ask(console, f"/v1/config{root}/log")
+    assert [(r["release"], r["op"], r["message"], r["keys"]) for r in log["releases"]] == \
+        [(2, "put", None, ["db/pool", "new", "old"]), (1, "put", "first", ["db/pool", "old"])]
+    assert (log["last"], log["unreleased"]) == (2, ["binary"]) and zk.exists(log["logZnode"])
+    assert ask(console, f"/v1/config{root}/diff?from=1&to=2")["changes"] == [
+        {"key": "db/pool", "change": "changed", "secret": False, "before": "10", "after": "20"},
+        {"key": "new", "change": "added", "secret": False, "after": "<b>"},
+        {"key": "old", "change": "removed", "secret": False, "before": "x"}]
+    assert [c["key"] for c in ask(console, f"/v1/config{root}/diff?from=2")["changes"]] == ["binary"]
+    assert [c["change"] for c in ask(console, f"/v1/config{root}/diff?from=0&to=1")["changes"]] == ["added"] * 2
+
+
+def test_a_rollback_is_a_release(console, cli, root):
+    planned = roll_back(console, root, release=1, dryRun=True)
+    assert (planned["release"], len(planned["changes"]), values(console, root)["db/pool"]) == (None, 3, "20")
+    assert roll_back(console, root, 412, release=1, ifRelease=1)["code"] == "release_mismatch"
+
+    done = roll_back(console, root, release=1, ifRelease=2, message="too many")
+    assert (done["release"], done["changes"]) == (3, planned["changes"])
+    cli("config", "diff", f"{root}@1", root, "--exit-code")
+    assert all(text in cli.lines("config", "log", root)[-1] for text in ("console@", "rollback to 1", "too many"))
+    assert roll_back(console, root, release=1) == {"root": root, "dryRun": False, "release": None, "changes": []}
+
+
+def test_bad_requests_name_their_cause(console, root, zk):
+    for rest, status, text in [(f"{root}?release=9", 404, "no such release"), (f"{root}?release=0", 400, "release"),
+                               (f"{root}/log?release=1", 400, "release"), (f"{root}?from=1", 400, "diff"),
+                               (f"{root}x", 404, f"{root}x"), (f"{root}x/log", 404, f"{root}x"),
+                               (f"{root}/rollback", 405, "POST")]:
+        assert text in ask(console, f"/v1/config{rest}", status=status)["error"]
+    for body in {}, {"release": "1"}, {"release": 0}, {"release": 1, "dryrun": True}, {"release": 1, "message": "m" * 5000}:
+        assert "invalid rollback" in roll_back(console, root, 400, **body)["error"]
+    assert roll_back(console, root, 404, release=9)["code"] == "no_release"
+    zk.set(f"/quoll/config-log{root}", b"{")
+    assert ask(console, f"/v1/config{root}/log", status=422)["code"] == "corrupt"
+
+
+def test_a_trailing_slash_ends_the_root(console, cli, top):
+    cli("config", "put", f"{top}/log", "level=debug")
+    cli("config", "put", top, "other=1")
+    assert values(console, f"{top}/log/") == {"level": "debug"}
+    assert ask(console, f"/v1/config{top}/log/log")["root"] == f"{top}/log"
+    assert ask(console, f"/v1/config{top}/log")["root"] == top
+    assert [r["root"] for r in ask(console, "/v1/config")["roots"] if r["root"].startswith(top)] == [top, f"{top}/log"]
+
+
+def test_readers_and_their_releases(console, cli, root):
+    with cli.start("config", "watch", root, "--", "true") as reader:
+        try:
+            found, = eventually(lambda: ask(console, f"/v1/config{root}/readers")["readers"])
+            assert found["release"] == 2 and found["program"].endswith(f":{reader.pid}")
+            listed, = (r for r in ask(console, "/v1/config")["roots"] if r["root"] == root)
+            assert (listed["release"], listed["readers"]) == (2, 1)
+        finally:
+            reader.terminate()

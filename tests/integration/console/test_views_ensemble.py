@@ -1,0 +1,129 @@
+"""/v1/status, /v1/top, /v1/sessions and /v1/locks."""
+import contextlib
+
+import pytest
+
+from harness.clients import close, connect
+from harness.console import Console
+from harness.locking import QuollLock
+from harness.quollens import Ensemble
+from harness.quollsrv import QuollServer
+from harness.views import ask
+from harness.zkserver import eventually, free_port
+
+
+@pytest.fixture(name="server", scope="module")
+def fixture_server(build_dir):
+    with QuollServer(build_dir, args=["--http-listen", "off", "--set", "4lw.commands.whitelist=*"]) as server:
+        yield server
+
+
+@pytest.fixture(name="console", scope="module")
+def fixture_console(build_dir, server):
+    with Console(build_dir, server.address) as console:
+        yield console
+
+
+def sample_until(console, check, route="/v1/status"):
+    """Follows the samples as the web console does."""
+    seen = [ask(console, route)]
+
+    def next_passes():
+        if check(seen[-1]):
+            return seen[-1]
+        seen.append(ask(console, f"{route}?after={seen[-1]['index']}"))
+        return None
+
+    return eventually(next_passes, what=lambda: seen[-1])
+
+
+def codes(status):
+    return {warning["code"] for warning in status["warnings"]}
+
+
+def test_status_follows_the_loss_of_the_leader_and_of_the_quorum(build_dir):
+    with Ensemble(build_dir) as ensemble, Console(build_dir, ensemble.hosts) as console:
+        first = ensemble.leader()
+        status = sample_until(console, lambda s: s["health"] == "healthy")
+        assert (status["leader"], status["warnings"], status["leaderChanges"]) == (first.myid, [], [])
+        assert sorted(s["role"] for s in status["servers"]) == ["follower", "follower", "leader"]
+
+        first.kill()
+        second = ensemble.leader()
+        status = sample_until(console, lambda s: s["leader"] == second.myid and "no-fault-tolerance" in codes(s))
+        down, = (w for w in status["warnings"] if w["code"] == "member-down")
+        assert down["params"] == {"id": first.myid, "address": first.address}
+        assert status["leaderChanges"][0]["leader"] == second.myid
+        assert status["leaderChanges"][0]["epoch"] == second.zxid() >> 32
+        assert status["leaderChanges"][-1]["previous"] == first.myid
+
+        second.kill()
+        status = sample_until(console, lambda s: s["health"] == "unavailable")
+        assert (status["warnings"][0]["code"], status["leaderChanges"][0]["leader"]) == ("unavailable", None)
+
+
+def test_a_console_without_any_server_reports_that(build_dir):
+    console = Console(build_dir, f"127.0.0.1:{free_port()}")
+    with console.start(ready=False):
+        eventually(lambda: console.out.read_text().endswith("stops it.\n"))
+        assert codes(ask(console, "/v1/status")) == {"unavailable", "member-down"}
+        assert console.end() == 0
+
+
+def test_viewers_share_samples_and_get_only_new_points(console, zk):
+    first = ask(console, "/v1/status")
+    for _ in range(20):
+        zk.create("/counted", sequence=True)
+        ask(console, "/v1/top")
+    later = ask(console, f"/v1/status?after={first['index']}")
+    taken = int(later["index"], 16) - int(first["index"], 16)
+    assert len(later["history"]) == taken <= (later["time"] - first["time"]) / first["intervalMs"] + 0.5
+    assert any(point["transactions"] > 0 and point["requests"] > 0 for point in later["history"])
+    assert later["history"][-1]["latencyMs"] == later["servers"][0]["roundTripMs"] > 0
+    assert later["history"][-1]["znodes"] > first["history"][-1]["znodes"]
+    assert ask(console, f"/v1/status?after={int(later['index'], 16) + 100}&wait=10ms", status=304) is None
+
+
+def test_top_names_the_busiest_client(console, zk):
+    zk.create("/hot", bytes(50000))
+
+    def busy(top):
+        for _ in range(30):
+            zk.get("/hot")
+        return top["clients"] and top["clients"][0]["path"] == "/hot"
+
+    top = sample_until(console, busy, "/v1/top")
+    assert top["clients"][0]["session"] == hex(zk.client_id[0]) and top["needs"] == []
+    by_bytes = [row["bytes"] for row in ask(console, "/v1/top?sort=bytes")["paths"]]
+    assert by_bytes == sorted(by_bytes, reverse=True)
+    assert "expected requests, reads, writes, bytes or watches" in ask(console, "/v1/top?sort=x", status=400)["error"]
+
+
+def test_sessions_have_their_ephemerals_and_addresses(console, server, zk):
+    idle = connect(server.address, timeout=12)
+    for n in range(102):
+        zk.create(f"/owned/{n:03}", b"xy", ephemeral=True, makepath=True)
+    zk.create("/elsewhere", ephemeral=True)
+
+    found = ask(console, "/v1/sessions")
+    busiest, by_id = found["sessions"][0], {s["id"]: s for s in found["sessions"]}
+    assert (found["needs"], found["stopped"]) == ([], None)
+    assert (busiest["id"], busiest["ephemeralCount"], len(busiest["ephemerals"])) == (hex(zk.client_id[0]), 103, 100)
+    assert busiest["ephemerals"][1] == {"path": "/owned/000", "bytes": 2, "created": zk.exists("/owned/000").ctime}
+    quiet = by_id[hex(idle.client_id[0])]
+    assert (quiet["ephemerals"], quiet["timeoutMs"]) == ([], 12000) and quiet["address"].startswith("127.0.0.1:")
+    assert ask(console, "/v1/sessions?path=/owned")["sessions"][0]["ephemeralCount"] == 102
+    assert ask(console, "/v1/sessions?path=/missing", status=404)["path"] == "/missing"
+    ask(console, "/v1/sessions?path=owned", status=400)
+    close(idle)
+
+
+def test_a_lock_shows_its_holder_and_its_queue(build_dir, console, server, zk):
+    assert ask(console, "/v1/locks/jobs/nightly")["contenders"] == []
+    with zk.Lock("/jobs/nightly", "<b>first</b>"), \
+            contextlib.closing(QuollLock(build_dir, server.address, "/jobs/nightly", "--id", "second")):
+        eventually(lambda: len(ask(console, "/v1/locks/jobs/nightly")["contenders"]) == 2)
+        holder, waiter = ask(console, "/v1/locks/jobs/nightly")["contenders"]
+        assert (holder["held"], holder["id"], holder["kind"]) == (True, "<b>first</b>", "kazoo")
+        assert (holder["session"], holder["fence"]) == (hex(zk.client_id[0]), str(zk.exists(holder["node"]).czxid))
+        assert (waiter["held"], waiter["id"], waiter["kind"]) == (False, "second", "quoll")
