@@ -40,7 +40,7 @@ def test_search_by_name_and_data(console, zk, top):
     assert text["excerpt"] == {"before": "é" * 19 + "x", "match": "NEEDLE", "after": "!" + "é" * 19}
     assert binary["excerpt"]["before"] == "\0\ufffd"
     assert end == {"type": "end", "scanned": 4, "matches": 3, "denied": 0, "stopped": None}
-    assert [search(console, top, q="y", limit=1, **{"in": where})[1]["stopped"] for where in ("name", "both")] == \
+    assert [search(console, top, q="hay", limit=1, **{"in": where})[1]["stopped"] for where in ("name", "both")] == \
         [None, "matches"]
     for rest, status in (top, 400), (f"{top}?q=", 400), (f"{top}?q=a&in=acl", 400), (f"{top}x?q=a", 404):
         ask(console, f"/v1/search{rest}", status=status)
