@@ -3,6 +3,7 @@ import os
 import pathlib
 import shutil
 
+from harness.paths import TOP
 from harness.zkserver import ZkServer, free_port
 
 JAR = pathlib.Path("/usr/share/java/zookeeper.jar")
@@ -21,7 +22,8 @@ def available():
     return None
 
 
-STARTS_SOON = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+CLASS_ARCHIVE = TOP / "build" / "apache-server.jsa"  # see archive_classes; the JVM ignores a missing or outdated one
+STARTS_SOON = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", f"-XX:SharedArchiveFile={CLASS_ARCHIVE}")
 
 
 def java_command(config, system, heap="256m"):
@@ -30,7 +32,7 @@ def java_command(config, system, heap="256m"):
     args += [f"-Dzookeeper.{k}={v}" for k, v in system.items()]
     # Which way a learner is synchronised is partly said at this level only.
     args += ["-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.quorum.LearnerHandler=debug"]
-    path = ":".join(map(str, ["/etc/zookeeper/conf", JAR, LOGGER, *NETTY, *SERVLET]))
+    path = ":".join(map(str, [JAR, LOGGER, *NETTY, *SERVLET, "/etc/zookeeper/conf"]))
     return args + ["-cp", path, "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(config)]
 
 
@@ -73,3 +75,19 @@ def ensemble(size=3, **kwargs):
     peers = {f"server.{i}": f"127.0.0.1:{free_port()}:{free_port()}" for i in range(1, size + 1)}
     props = {"initLimit": 20, "syncLimit": 10, **peers, **kwargs.pop("props", {})}
     return [ApacheServer(props=props, myid=i, **kwargs) for i in range(1, size + 1)]
+
+
+def archive_classes():
+    """Runs a server once and saves its loaded classes, which saves CPU time at every later start."""
+    class Recorded(ApacheServer):
+        def command_for(self, config):
+            args, env = super().command_for(config)
+            return [a.replace("-XX:SharedArchiveFile=", "-XX:ArchiveClassesAtExit=") for a in args], env
+
+    props = {"standaloneEnabled": "false", "initLimit": 20, "syncLimit": 10, "server.1": f"127.0.0.1:{free_port()}:{free_port()}"}
+    with Recorded(props=props, myid=1) as server:
+        server.stop()
+
+
+if __name__ == "__main__":
+    archive_classes()

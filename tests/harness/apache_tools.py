@@ -10,6 +10,8 @@ def java(cls, *args):
         [
             "java",
             "-Xmx128m",
+            "-XX:TieredStopAtLevel=1",
+            "-XX:+UseSerialGC",
             "-cp",
             f"/etc/zookeeper/conf:{apache.JAR}",
             f"org.apache.zookeeper.server.{cls}",

@@ -20,5 +20,5 @@ def missing(jars=JARS[:2], package="libzookeeper-java"):
 def command(source, out, jars=JARS, heap="128m"):
     """Compiles the source into the folder; the command that runs its class of the same name, without arguments."""
     path = ":".join(str(FOLDER / f"{j}.jar") for j in jars if (FOLDER / f"{j}.jar").exists())
-    subprocess.run(["javac", "-proc:none", "-nowarn", "-cp", path, "-d", out, source], check=True, timeout=300)
+    subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none", "-nowarn", "-cp", path, "-d", out, source], check=True, timeout=300)
     return ["java", f"-Xmx{heap}", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Duser.language=en", "-cp", f"{out}:{path}", source.stem]
