@@ -50,11 +50,15 @@ static char *unknown_text(const struct kube_source *source)
     struct kube_stats k = { 0 };
     if (source)
         kube_source_stats(source, &k);
+    const char *nodes =
+        k.forbidden[KUBE_NODE]
+            ? "; node ports are not updated: access to Nodes is forbidden: grant the verbs list and watch on them in a ClusterRole"
+            : "";
     if (!k.first_unreadable)
-        return x_strdup("");
+        return x_strdup(nodes);
     char *more = k.unreadable > 1 ? x_asprintf(" (and %llu more)", (unsigned long long)k.unreadable - 1) : x_strdup("");
-    char *text = x_asprintf("; some %s are unreadable: %s%s", k.by_namespace ? "namespaces" : "manifests",
-                            k.first_unreadable, more);
+    char *text = x_asprintf("; some %s are unreadable: %s%s%s", k.by_namespace ? "namespaces" : "manifests",
+                            k.first_unreadable, more, nodes);
     free(more);
     return text;
 }
@@ -67,7 +71,7 @@ static char *waiting_text(const struct kube_source *source, const struct sync_st
     if (source)
         kube_source_stats(source, &k);
     for (int i = 0; i < KUBE_KIND_COUNT; i++)
-        if (k.forbidden[i])
+        if (k.forbidden[i] && i != KUBE_NODE)
             wr_printf(&kinds, "%s%ss", kinds.n ? ", " : "", kube_kind_name((enum kube_kind)i));
     char *text = NULL;
     if (kinds.n > 0)

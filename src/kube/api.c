@@ -36,11 +36,13 @@ struct api {
     struct strs namespaces;
     struct informer_options common;
     struct VEC(struct api_informer *) informers;
+    bool has_nodes;
     size_t open_parts;
 };
 
 static void api_pump(struct api_informer *ai);
 static void api_note_failure(struct api_informer *ai);
+static void api_offer_nodes(struct api *a);
 
 /* ---- requests ---- */
 
@@ -131,6 +133,7 @@ static void api_pump(struct api_informer *ai)
     while (!ai->api->source.closing && informer_take(ai->informer, &act))
         api_carry_out(ai, &act);
     api_note_failure(ai);
+    api_offer_nodes(ai->api);
     if (ai->api->source.closing)
         return;
     int64_t wake_ms = informer_wake_ms(ai->informer), now_ms = clock_mono_ms();
@@ -175,7 +178,7 @@ static void api_tell_listing(struct api_informer *ai, enum kube_listing state)
     const struct kube_source *s = &ai->api->source;
 
     ai->listing = state;
-    if (!s->closing && ai->api->namespaces.len > 0 && s->handler.on_listing)
+    if (!s->closing && ai->api->namespaces.len > 0 && ai->kind != KUBE_NODE && s->handler.on_listing)
         s->handler.on_listing(s->handler.data, ai->kind, ai->ns ? ai->ns : KUBE_OTHER_NAMESPACES, state);
 }
 
@@ -226,7 +229,7 @@ static void api_note_failure(struct api_informer *ai)
 {
     struct kube_stats st = { 0 };
 
-    if (ai->api->namespaces.len == 0 || ai->listing >= KUBE_FORBIDDEN)
+    if (ai->api->namespaces.len == 0 || ai->kind == KUBE_NODE || ai->listing >= KUBE_FORBIDDEN)
         return;
     informer_stats(ai->informer, &st);
     if (!st.forbidden[ai->kind]) {
@@ -243,6 +246,19 @@ static void api_note_failure(struct api_informer *ai)
     api_tell_listing(ai, KUBE_FORBIDDEN);
     if (ai->kind == KUBE_NAMESPACE)
         api_tell_synced(ai);
+}
+
+/* ---- Nodes ---- */
+
+static void api_offer_nodes(struct api *a)
+{
+    const struct kube_handler *h = &a->source.handler;
+
+    if (a->has_nodes || a->source.closing || !h->wants_nodes || !h->wants_nodes(h->data))
+        return;
+    a->has_nodes = true;
+    log_info("kube", "watching Nodes, because a Service is registered with its node ports");
+    start_informer(a, KUBE_NODE, NULL, false);
 }
 
 /* ---- life ---- */

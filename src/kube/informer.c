@@ -104,6 +104,7 @@ static const char *what(const struct informer *inf)
         [KUBE_SERVICE] = { "list services", "watch services" },
         [KUBE_ENDPOINT_SLICE] = { "list endpointslices", "watch endpointslices" },
         [KUBE_POD] = { "list pods", "watch pods" },
+        [KUBE_NODE] = { "list nodes", "watch nodes" },
     };
     return names[inf->opt.kind][inf->state == INF_WATCH];
 }
@@ -125,16 +126,15 @@ static void url_escape(struct wr *w, const char *s)
 static void put_path(const struct informer *inf, struct wr *w)
 {
     static const char *const roots[KUBE_KIND_COUNT] = {
-        [KUBE_NAMESPACE] = "/api/v1",
-        [KUBE_SERVICE] = "/api/v1",
-        [KUBE_ENDPOINT_SLICE] = "/apis/discovery.k8s.io/v1",
-        [KUBE_POD] = "/api/v1",
+        [KUBE_NAMESPACE] = "/api/v1", [KUBE_SERVICE] = "/api/v1", [KUBE_ENDPOINT_SLICE] = "/apis/discovery.k8s.io/v1",
+        [KUBE_POD] = "/api/v1",       [KUBE_NODE] = "/api/v1",
     };
     static const char *const resources[KUBE_KIND_COUNT] = {
         [KUBE_NAMESPACE] = "/namespaces",
         [KUBE_SERVICE] = "/services",
         [KUBE_ENDPOINT_SLICE] = "/endpointslices",
         [KUBE_POD] = "/pods",
+        [KUBE_NODE] = "/nodes",
     };
     wr_text(w, roots[inf->opt.kind]);
     if (inf->beta)

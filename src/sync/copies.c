@@ -45,7 +45,8 @@ static void copy_owner(struct desired *d, const struct copy_rules *r, const char
     if (owner) {
         const struct svc_entry *e;
         struct svc_table *t = copies_table(owner, true, &e);
-        format_instances(r->format, r->mark, strchr(path, '/') + 1, e, copy_instance, &c);
+        format_instances(r->format, r->mark, strchr(path, '/') + 1, e, outside_route(&d->outside, owner->path),
+                         copy_instance, &c);
         table_free(t);
     }
     struct path_state *copy = desired_get(d, path);
@@ -138,7 +139,7 @@ static void update_name(struct desired *d, const struct copy_rules *r, const cha
         choose_owner(d, r, path, name);
     const struct path_state *owner =
         name->owner && strmap_get_s(&name->claims, name->owner) ? desired_get(d, name->owner) : NULL;
-    if (owner && !owner->hold)
+    if (owner && !owner->hold && !outside_is_unclear(&d->outside, owner->path))
         copy_owner(d, r, path, owner, now_ms);
 }
 

@@ -52,6 +52,7 @@ void desired_done(struct desired *d)
     strmap_done(&d->reserved, NULL);
     strmap_done(&d->frozen, NULL);
     scope_done(&d->scope);
+    outside_done(&d->outside);
 }
 
 struct path_state *desired_get(struct desired *d, const char *path)
@@ -352,7 +353,7 @@ void desired_copy(struct desired *d, const char *path, char *data, int64_t now_m
 bool desired_service_unclear(const struct desired *d, const char *path)
 {
     const struct path_state *st = strmap_get_s(&d->states, path);
-    bool unclear = (st && st->hold) || scope_is_unknown(&d->scope, path);
+    bool unclear = (st && st->hold) || scope_is_unknown(&d->scope, path) || outside_is_unclear(&d->outside, path);
 
     if (st) {
         LIST_EACH(it, &st->slices)

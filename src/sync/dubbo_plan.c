@@ -209,12 +209,17 @@ static int dubbo_op_cmp(const void *x, const void *y)
     return a->data ? order : -order;
 }
 
+char *dubbo_url_mark(const char *owner)
+{
+    return x_asprintf("%%26" DUBBO_OWNER_KEY "%%3D%s%%26" DUBBO_SERVICE_KEY "%%3D", owner);
+}
+
 void dubbo_plan_make(const struct dubbo_world *w, struct dubbo_plan *ret)
 {
     struct dubbo_planner p = { .w = w, .plan = ret };
 
     *ret = (struct dubbo_plan){ 0 };
-    p.url_mark = x_asprintf("%%26" DUBBO_OWNER_KEY "%%3D%s%%26" DUBBO_SERVICE_KEY "%%3D", w->owner);
+    p.url_mark = dubbo_url_mark(w->owner);
     dubbo_wanted_make(w, &p.wanted);
     STRMAP_EACH(slot, &p.wanted)
     {

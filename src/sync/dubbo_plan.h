@@ -13,12 +13,15 @@
 #include "discovery/table.h"
 #include "dubbo_annotation.h"
 #include "quoll/quoll.h"
+#include "sync/formats.h"
 
-#define DUBBO_REVISION_KEY "dubbo.metadata.revision"
+#define DUBBO_REVISION_KEY    "dubbo.metadata.revision"
+#define DUBBO_REVISION_DIGITS 16 /* in the name of a revision of ours, in front of "-" and the owner */
 
 struct dubbo_provider {
     const struct svc_entry *entry;
     const struct dubbo_exports *exports;
+    struct format_route route;
 };
 
 struct dubbo_world {
@@ -49,6 +52,7 @@ struct dubbo_plan {
     struct VEC(struct dubbo_op) ops; /* removals come last */
 };
 void dubbo_plan_make(const struct dubbo_world *w, struct dubbo_plan *ret);
+char *dubbo_url_mark(const char *owner); /* what the names of our URLs contain; owned */
 void dubbo_plan_done(struct dubbo_plan *plan);
 
 /* ---- between the two parts ---- */

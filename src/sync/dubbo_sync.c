@@ -40,10 +40,11 @@ struct dubbo_sync {
     struct strmap services;                       /* "shop/web" -> struct annotated */
     uv_timer_t timer;
 
-    bool woken;      /* the Services may have changed */
-    bool dirty;      /* a new plan is needed */
-    bool may_remove; /* when the plan was made */
-    bool held;       /* the plan has left znodes alone because a Service was unclear */
+    bool woken;             /* the Services may have changed */
+    bool dirty;             /* a new plan is needed */
+    bool may_remove;        /* when the plan was made */
+    bool held;              /* the plan has left znodes alone because a Service was unclear */
+    uint64_t nodes_version; /* of the Nodes that the plan has seen */
     struct dubbo_plan plan;
     size_t next, batch_end; /* its first op that is not written; the end of the multi in flight */
     bool in_flight;
@@ -160,7 +161,8 @@ static void dubbo_refresh(struct dubbo_sync *d)
         a->digest = digest;
         d->dirty = true;
     }
-    d->dirty |= d->held;
+    d->dirty |= d->held || d->nodes_version != d->opt.desired->outside.nodes_version;
+    d->nodes_version = d->opt.desired->outside.nodes_version;
     d->woken = false;
 }
 
@@ -221,8 +223,10 @@ static void dubbo_replan(struct dubbo_sync *d)
     STRMAP_EACH(slot, &d->services)
     {
         const struct annotated *a = slot->value;
-        if (a->table)
-            VEC_PUSH(&w.providers, ((struct dubbo_provider){ a->entry, &a->exports }));
+        const struct outside *outside = &d->opt.desired->outside;
+        if (a->table && !outside_is_unclear(outside, slot->key))
+            VEC_PUSH(&w.providers,
+                     ((struct dubbo_provider){ a->entry, &a->exports, outside_route(outside, slot->key) }));
     }
     if (w.providers.len > 0)
         qsort(w.providers.items, w.providers.len, sizeof(*w.providers.items), dubbo_provider_cmp);
@@ -419,7 +423,10 @@ static void dubbo_on_change(quoll_cache *cache, enum quoll_cache_change change, 
 
 static void dubbo_on_synced(quoll_cache *cache, void *data)
 {
-    dubbo_touch(data);
+    struct dubbo_sync *d = data;
+
+    dubbo_touch(d);
+    d->opt.on_read(d->opt.data);
 }
 
 static void dubbo_on_stale(quoll_cache *cache, void *data)
@@ -491,6 +498,41 @@ void dubbo_sync_wake(struct dubbo_sync *d)
 bool dubbo_sync_busy(const struct dubbo_sync *d)
 {
     return d && (d->woken || d->dirty || d->plan.ops.len > 0 || !dubbo_caches_fresh(d));
+}
+
+struct dubbo_leaf_search {
+    const quoll_cache *cache;
+    const struct dubbo_sync *d;
+    char *url_mark, *revision_suffix;
+    void (*fn)(const char *path, void *data);
+    void *data;
+};
+
+static void dubbo_find_leaves(const struct quoll_cache_node *node, void *data)
+{
+    struct dubbo_leaf_search *q = data;
+    const char *name = strrchr(node->path, '/') + 1;
+    bool revision =
+        strlen(name) == DUBBO_REVISION_DIGITS + strlen(q->revision_suffix) && str_has_suffix(name, q->revision_suffix);
+
+    if (revision || strstr(name, q->url_mark) || str_has_suffix(name, q->d->instance_suffix))
+        q->fn(node->path, q->data);
+    else
+        quoll_cache_children(q->cache, node->path, dubbo_find_leaves, q);
+}
+
+bool dubbo_sync_each_leaf(const struct dubbo_sync *d, void (*fn)(const char *path, void *data), void *data)
+{
+    if (!d || !dubbo_caches_fresh(d))
+        return !d;
+    struct dubbo_leaf_search q = { d->root_cache, d, dubbo_url_mark(d->owner), x_asprintf("-%s", d->owner), fn, data };
+    quoll_cache_children(q.cache, d->root, dubbo_find_leaves, &q);
+    q.cache = d->applications_cache;
+    if (q.cache != d->root_cache)
+        quoll_cache_children(q.cache, dubbo_applications_root(d->root), dubbo_find_leaves, &q);
+    free(q.url_mark);
+    free(q.revision_suffix);
+    return true;
 }
 
 void dubbo_sync_each_refused(const struct dubbo_sync *d, void (*fn)(const char *path, void *data), void *data)

@@ -26,6 +26,7 @@ struct dubbo_sync_options {
     struct dubbo_source (*source)(void *data);
     void (*on_problem)(void *data, const char *text);
     void *data;
+    void (*on_read)(void *data); /* a cache has caught up */
 };
 
 /* RC_INVAL: the root is not a valid path. */
@@ -39,6 +40,8 @@ bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, 
 /* Services, endpoints or the dubbo_source may have changed. */
 void dubbo_sync_wake(struct dubbo_sync *d);
 bool dubbo_sync_busy(const struct dubbo_sync *d); /* something may be left to write */
+/* The URLs, instances and revisions of ours that exist. False: the caches are not up to date, and fn is not called. */
+bool dubbo_sync_each_leaf(const struct dubbo_sync *d, void (*fn)(const char *path, void *data), void *data);
 /* The znodes that are skipped now because ZooKeeper refuses to write them. */
 void dubbo_sync_each_refused(const struct dubbo_sync *d, void (*fn)(const char *path, void *data), void *data);
 /* No callback after the return. The loop frees d later. */

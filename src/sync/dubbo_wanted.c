@@ -267,9 +267,9 @@ static void want_target(struct wanted_builder *b, const struct export_names *n, 
     free(address);
 }
 
-static void want_export(struct wanted_builder *b, const struct svc_entry *e, const struct dubbo_export *x)
+static void want_export(struct wanted_builder *b, const struct dubbo_provider *p, const struct dubbo_export *x)
 {
-    const struct svc *s = e->svc;
+    const struct svc *s = p->entry->svc;
     struct export_names n = { .x = x, .service = x_asprintf("%s.%s", s->name, s->ns) };
 
     n.key = dubbo_service_key(x->values[DUBBO_GROUP], x->interface, x->values[DUBBO_VERSION]);
@@ -280,7 +280,7 @@ static void want_export(struct wanted_builder *b, const struct svc_entry *e, con
         if (s->ports[i].proto != PROTO_TCP || strcmp(s->ports[i].name, x->values[DUBBO_PORT]) != 0)
             continue;
         size_t count;
-        struct format_target *targets = format_targets(e, &s->ports[i], &count);
+        struct format_target *targets = format_targets(p->route, p->entry, &s->ports[i], &count);
         for (size_t k = 0; k < count; k++)
             want_target(b, &n, &targets[k]);
         free(targets);
@@ -329,7 +329,7 @@ void dubbo_wanted_make(const struct dubbo_world *w, struct strmap *ret)
     for (size_t i = 0; i < w->providers.len; i++) {
         const struct dubbo_provider *p = &w->providers.items[i];
         for (size_t k = 0; k < p->exports->list.len; k++)
-            want_export(&b, p->entry, &p->exports->list.items[k]);
+            want_export(&b, p, &p->exports->list.items[k]);
     }
     json_object_foreach(b.instances, path, collected)
     {

@@ -8,6 +8,7 @@
 
 #include "base/str.h"
 #include "discovery/select.h"
+#include "outside.h"
 #include "registry/model.h"
 #include "sync/dubbo_url.h"
 
@@ -145,15 +146,25 @@ bool format_has_service(const struct svc *s)
     return !format_is_published(s) && s->type != SVC_EXTERNAL_NAME && main_port(s);
 }
 
-struct format_target *format_targets(const struct svc_entry *e, const struct svc_port *port, size_t *ret_count)
+uint16_t format_route_port(struct format_route route, const struct svc_port *port)
+{
+    return route.address == ADDRESS_NODE_PORT ? port->node_port : port->port;
+}
+
+struct format_target *format_targets(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
+                                     size_t *ret_count)
 {
     struct selection s;
 
+    if (route.address != ADDRESS_POD)
+        return outside_targets(route, e, port, ret_count);
     select_endpoints(e, port, select_family(e), SELECT_AT_MAP, &(struct select_place){ 0 }, &s);
     struct format_target *targets = x_calloc(s.used + 1, sizeof(*targets));
     for (size_t i = 0; i < s.used; i++) {
-        targets[i] = (struct format_target){ .port = s.items[i].port, .endpoint = s.items[i].endpoint };
-        ip_format(&s.items[i].endpoint->addr, targets[i].address);
+        const struct svc_endpoint *ep = s.items[i].endpoint;
+        targets[i] =
+            (struct format_target){ .name = ep->pod[0] ? ep->pod : ep->label, .port = s.items[i].port, .endpoint = ep };
+        ip_format(&ep->addr, targets[i].address);
     }
     *ret_count = s.used;
     selection_done(&s);
@@ -193,16 +204,24 @@ static json_t *host_port(const char *address, uint16_t port)
     return json_pack("{s:s,s:i}", "host", address, "port", port);
 }
 
-static char *serverset_data(const char *mark, const char *address, uint16_t port, const struct svc_endpoint *ep)
+static char *serverset_data(const char *mark, const struct format_target *t, const struct svc *s,
+                            struct format_route route)
 {
+    const struct svc_endpoint *ep = t->endpoint;
+    const char *address = t->address;
     json_t *others = json_object();
 
-    for (size_t i = 0; i < ep->port_count; i++) {
+    for (size_t i = 0; !ep && i < s->port_count; i++) {
+        const struct svc_port *p = &s->ports[i];
+        if (p->name[0] && p->proto == PROTO_TCP && format_route_port(route, p))
+            json_object_set_new(others, p->name, host_port(address, format_route_port(route, p)));
+    }
+    for (size_t i = 0; ep && i < ep->port_count; i++) {
         const struct slice_port *p = &ep->ports[i];
         if (p->name[0] && p->proto == PROTO_TCP && p->port)
             json_object_set_new(others, p->name, host_port(address, p->port));
     }
-    return format_text(json_pack("{s:o,s:o,s:s,s:{s:s}}", "serviceEndpoint", host_port(address, port),
+    return format_text(json_pack("{s:o,s:o,s:s,s:{s:s}}", "serviceEndpoint", host_port(address, t->port),
                                  "additionalEndpoints", others, "status", "ALIVE", "metadata", "managedBy", mark));
 }
 
@@ -217,34 +236,31 @@ static char *serverset_name(const char *data)
 
 /* Synapse may keep what it has read of an instance, which is why a change of its address or port makes
  * another one. The name is for people. */
-static char *nerve_data(const char *address, uint16_t port, const struct svc_endpoint *ep)
+static char *nerve_data(const struct format_target *t)
 {
-    return format_text(
-        json_pack("{s:s,s:i,s:s}", "host", address, "port", port, "name", ep->pod[0] ? ep->pod : ep->label));
+    return format_text(json_pack("{s:s,s:i,s:s}", "host", t->address, "port", t->port, "name", t->name));
 }
 
 /* ---- all of them ---- */
 
 void format_instances(enum format f, const char *mark, const char *service, const struct svc_entry *e,
-                      void (*fn)(void *arg, const char *name, char *data), void *arg)
+                      struct format_route route, void (*fn)(void *arg, const char *name, char *data), void *arg)
 {
     const struct svc_port *port = main_port(e->svc);
     size_t count;
 
     ASSERT(port != NULL);
-    struct format_target *targets = format_targets(e, port, &count);
+    struct format_target *targets = format_targets(route, e, port, &count);
     for (size_t i = 0; i < count; i++) {
-        const struct svc_endpoint *ep = targets[i].endpoint;
         const char *address = targets[i].address;
         uint16_t number = targets[i].port;
         char *name, *data;
         if (f == FORMAT_SERVERSET) {
-            data = serverset_data(mark, address, number, ep);
+            data = serverset_data(mark, &targets[i], e->svc, route);
             name = serverset_name(data);
         } else {
             name = x_asprintf("%s:%u-%s", address, number, mark);
-            data = f == FORMAT_CURATOR ? curator_data(service, name, address, port, number)
-                                       : nerve_data(address, number, ep);
+            data = f == FORMAT_CURATOR ? curator_data(service, name, address, port, number) : nerve_data(&targets[i]);
         }
         fn(arg, name, data);
         free(name);

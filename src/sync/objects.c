@@ -5,6 +5,53 @@
 #include "identity.h"
 #include "skipped.h"
 
+/* ---- addresses outside the cluster ---- */
+
+/* object NULL: the Service is deleted. Returns false if its annotation is invalid. */
+static bool note_service_route(struct sync *s, const char *ns, const char *name, const json_t *object)
+{
+    struct failure problem = { "" };
+
+    if (s->tree_count == 1 && !s->dubbo)
+        return true;
+    char *path = x_asprintf("%s/%s", ns, name);
+    if (outside_put_service(&s->desired.outside, path, object, &problem)) {
+        desired_mark(&s->desired, desired_need(&s->desired, path));
+        sync_touch(s);
+    }
+    if (problem.text[0])
+        sync_problem(s, "%s", problem.text);
+    bool valid = !outside_is_invalid(&s->desired.outside, path);
+    free(path);
+    return valid;
+}
+
+static void mark_node_port_services(struct sync *s)
+{
+    const struct outside *o = &s->desired.outside;
+
+    STRMAP_EACH(slot, &o->services)
+    {
+        if (outside_route(o, slot->key).address == ADDRESS_NODE_PORT)
+            desired_mark(&s->desired, desired_need(&s->desired, slot->key));
+    }
+    sync_touch(s);
+}
+
+static void note_kube_node(struct sync *s, const char *name, const json_t *object)
+{
+    if (outside_put_node(&s->desired.outside, name, object) && s->desired.outside.nodes_listed)
+        mark_node_port_services(s);
+}
+
+static bool wants_nodes(void *data)
+{
+    const struct sync *s = data;
+    return s->desired.outside.nodes_wanted;
+}
+
+/* ---- objects ---- */
+
 static void on_upsert_service(struct sync *s, const struct kube_object *obj)
 {
     char *json = NULL;
@@ -18,7 +65,8 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
     if (rc == 0) {
         if (desired_service(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
             sync_touch(s);
-        if (!dubbo_sync_service(s->dubbo, obj->ns, obj->name, obj->json))
+        bool route_valid = note_service_route(s, obj->ns, obj->name, obj->json);
+        if (!dubbo_sync_service(s->dubbo, obj->ns, obj->name, obj->json) || !route_valid)
             s->stats.skipped_objects++;
         return;
     }
@@ -140,6 +188,10 @@ static void on_upsert(void *data, const struct kube_object *obj)
     struct sync *s = data;
     uint64_t skipped = s->stats.skipped_objects;
 
+    if (obj->kind == KUBE_NODE) {
+        note_kube_node(s, obj->name, obj->json);
+        return;
+    }
     if (obj->kind == KUBE_NAMESPACE && !s->manifests && obj->uid[0] && strcmp(obj->name, "kube-system") == 0) {
         s->by_server_id = false;
         writer_identify(s->writer, obj->uid);
@@ -156,12 +208,19 @@ static void on_delete(void *data, enum kube_kind kind, const char *ns, const cha
 {
     struct sync *s = data;
     int64_t now = clock_mono_ms();
+
+    if (kind == KUBE_NODE) {
+        note_kube_node(s, name, NULL);
+        return;
+    }
     bool changed = kind == KUBE_NAMESPACE ? desired_namespace(&s->desired, name, false, now)
                    : kind == KUBE_SERVICE ? desired_service(&s->desired, ns, name, NULL, now)
                    : kind == KUBE_POD     ? desired_pod(&s->desired, ns, name, NULL, now)
                                           : desired_slice(&s->desired, ns, name, NULL, NULL, now);
-    if (kind == KUBE_SERVICE)
+    if (kind == KUBE_SERVICE) {
+        (void)note_service_route(s, ns, name, NULL);
         (void)dubbo_sync_service(s->dubbo, ns, name, NULL);
+    }
     skipped_note(&s->skipped, kind, ns, name, false);
     if (changed)
         sync_touch(s);
@@ -219,6 +278,11 @@ static void on_kind_synced(void *data, enum kube_kind kind)
 
     if (kind == KUBE_NAMESPACE && !s->kind_synced[kind] && !writer_identified(s->writer))
         sync_problem(s, "cannot identify the cluster: the API server lists no Namespace kube-system");
+    if (kind == KUBE_NODE && !s->desired.outside.nodes_listed) {
+        s->desired.outside.nodes_listed = true;
+        s->desired.outside.nodes_version++;
+        mark_node_port_services(s);
+    }
     s->kind_synced[kind] = true;
     sync_touch(s); /* the registry may be complete now */
     s->stats.kinds_synced = services_synced(s) && (!s->pods || pods_synced(s));
@@ -296,7 +360,14 @@ void on_source_problem(void *data, const char *text)
 
 struct kube_handler sync_source_handler(struct sync *s)
 {
-    return (struct kube_handler){
-        s, on_upsert, on_delete, on_kind_synced, on_source_problem, on_gap, on_source_unreadable, on_listing, on_server
-    };
+    return (struct kube_handler){ .data = s,
+                                  .on_upsert = on_upsert,
+                                  .on_delete = on_delete,
+                                  .on_synced = on_kind_synced,
+                                  .on_problem = on_source_problem,
+                                  .on_gap = on_gap,
+                                  .on_unreadable = on_source_unreadable,
+                                  .on_listing = on_listing,
+                                  .on_server = on_server,
+                                  .wants_nodes = wants_nodes };
 }

@@ -25,6 +25,7 @@ struct sweep_item {
 struct sweep {
     struct sync *s; /* NULL: cancelled */
     struct VEC(struct sweep_item *) waiting;
+    struct sync_tree dubbo_leaves; /* stands for the trees of dubbo_sync.h */
     size_t running, roots_unread;
     size_t converted, removed, stuck, reports;
 };
@@ -313,6 +314,13 @@ static void sweep_add_copies(const struct quoll_cache_node *node, void *data)
     free(path);
 }
 
+static void sweep_add_dubbo_leaf(const char *path, void *data)
+{
+    struct sweep *w = data;
+
+    sweep_add(w, (struct sweep_item){ .tree = &w->dubbo_leaves, .path = x_strdup(path), .depth = 2 });
+}
+
 static void sweep_on_root(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct sweep_item *it = data;
@@ -359,6 +367,8 @@ static void sweep_start(struct sync *s)
     w->s = s;
     s->sweep = w;
     sweep_add(w, (struct sweep_item){ .tree = &s->trees[0], .path = x_strdup(s->base) });
+    w->dubbo_leaves = (struct sync_tree){ .s = s, .name = format_tree(FORMAT_DUBBO) };
+    s->dubbo_unswept = !dubbo_sync_each_leaf(s->dubbo, sweep_add_dubbo_leaf, w);
     for (size_t i = 1; i < s->tree_count && w->s; i++)
         sweep_read_root(w, &s->trees[i]);
     sweep_advance(w);

@@ -71,6 +71,7 @@ struct sync {
     bool protect;               /* see gate.h and sweep.h */
     struct sweep *sweep;        /* running */
     bool swept;                 /* since the election */
+    bool dubbo_unswept;         /* the last sweep began before Dubbo's znodes were known */
     size_t unprotected_znodes;  /* that the sweep could not repair */
     struct acl_list shared_acl; /* of the names in a shared tree */
 

@@ -256,11 +256,20 @@ static struct dubbo_source source_for_dubbo(void *data)
     return (struct dubbo_source){ s->writer, endpoints_synced(s), may_remove_services(s) };
 }
 
+static void on_dubbo_read(void *data)
+{
+    struct sync *s = data;
+
+    if (s->dubbo_unswept)
+        sync_on_protected(s);
+}
+
 /* Comes last: once it is open, only the loop can free it. Its instances may share a tree with Curator's. */
 static int dubbo_tree_open(struct sync *s, const char *root)
 {
-    const struct dubbo_sync_options opt = { root, s->mark, &s->desired, &s->stats, source_for_dubbo, on_source_problem,
-                                            s };
+    const struct dubbo_sync_options opt = { root,      s->mark,          &s->desired,
+                                            &s->stats, source_for_dubbo, on_source_problem,
+                                            s,         on_dubbo_read };
 
     for (size_t i = 0; i < s->tree_count; i++) {
         if (path_is_within(root, s->trees[i].path) || path_is_within(s->trees[i].path, root))

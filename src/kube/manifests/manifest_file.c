@@ -255,6 +255,16 @@ static void take_known(struct manifest_reading *r, json_t *json, enum manifest_k
     free(key);
 }
 
+/* Only Services that are registered with node ports need Nodes, so a mistake in one must not hold up anything else. */
+static void take_node(struct manifest_reading *r, json_t *json)
+{
+    if (kube_normalize(json, KUBE_NODE) != 0)
+        return;
+    json_object_del(json_object_get(json, "metadata"), "namespace");
+    manifest_add(
+        r, (struct manifest_object){ MANIFEST_NODE, object_key(MANIFEST_NODE, json), json_incref(json), r->doc->line });
+}
+
 static bool takes_api(const struct known_kind *k, const char *api)
 {
     for (size_t i = 0; i < ARRAY_LEN(k->api) && k->api[i]; i++)
@@ -335,6 +345,8 @@ static void take_object(struct manifest_reading *r, json_t *json)
         take_list(r, json, k < end ? k : NULL);
     } else if (right && strcmp(kind, k->kind) == 0) {
         take_known(r, json, k->as); /* changes the object: kind and api are no more */
+    } else if (strcmp(kind, "Node") == 0 && strcmp(api, "v1") == 0) {
+        take_node(r, json);
     } else if (k < end) {
         take_nearly_known(r, json, k, kind, api);
     } else if (typo_in_kind(kind, api)) {

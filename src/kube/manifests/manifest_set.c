@@ -32,6 +32,7 @@ static void add_object(struct manifest_set *set, const char *file, const struct 
         [MANIFEST_SERVICE] = KUBE_SERVICE,
         [MANIFEST_SLICE] = KUBE_ENDPOINT_SLICE,
         [MANIFEST_POD] = KUBE_POD,
+        [MANIFEST_NODE] = KUBE_NODE,
     };
     const char *ns = kube_meta(o->json, "namespace"), *name = kube_meta(o->json, "name");
     bool is_endpoints = o->kind == MANIFEST_ENDPOINTS;

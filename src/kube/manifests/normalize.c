@@ -12,6 +12,7 @@ static const struct {
     [KUBE_SERVICE] = { "Service", "v1" },
     [KUBE_ENDPOINT_SLICE] = { "EndpointSlice", "discovery.k8s.io/v1" },
     [KUBE_POD] = { "Pod", "v1" },
+    [KUBE_NODE] = { "Node", "v1" },
 };
 
 const char *kube_kind_name(enum kube_kind kind)

@@ -13,7 +13,14 @@
 
 #include "base/base.h"
 
-enum manifest_kind { MANIFEST_NAMESPACE, MANIFEST_SERVICE, MANIFEST_SLICE, MANIFEST_ENDPOINTS, MANIFEST_POD };
+enum manifest_kind {
+    MANIFEST_NAMESPACE,
+    MANIFEST_SERVICE,
+    MANIFEST_SLICE,
+    MANIFEST_ENDPOINTS,
+    MANIFEST_POD,
+    MANIFEST_NODE /* is not validated */
+};
 
 struct validate_sink {
     void *data;

@@ -213,6 +213,22 @@ def test_programs_register_themselves_unless_the_tree_is_closed(registry):
         zk.create("/open/application/self", makepath=True)
 
 
+def test_dubbo_providers_are_protected_and_consumers_still_register(registry):
+    r, zk, flags = registry, registry.zk, ["--format", "dubbo=/rpc"]
+    (r.source / "web.yaml").write_text(MANIFEST.replace("{name: NAME,", "{annotations: {quoll.dev/dubbo: org.Web}, name: NAME,").replace("NAME", "web"))
+    with r.sync(*flags, auth=None) as old:
+        assert old.end() == 0
+    leaves = [path for path in r.znodes("/rpc") if not zk.get_children(path) and "/mapping/" not in path]
+    assert len(leaves) == 3  # a URL, an instance and its metadata
+    with r.sync("--protect", *flags):
+        for path in leaves:
+            with pytest.raises(NoAuthError):
+                zk.set(path, b"")
+        zk.create("/rpc/org.Web/consumers/self", ephemeral=True, makepath=True)
+        zk.create("/rpc/org.Web/providers/self", ephemeral=True)
+        zk.set("/rpc/mapping/org.Web", zk.get("/rpc/mapping/org.Web")[0] + b",self")
+
+
 def test_protection_needs_an_identity(registry):
     r = registry
     done = quoll(r.build_dir, "sync", "--protect", "--zk", r.address, "--manifests", r.source, "--http-listen", "off", check=False)

@@ -40,14 +40,25 @@ char *format_mark(const char *registry); /* "/quoll/registry/default"; owned */
 #define PUBLISH_MANAGED_BY "quoll-publish"
 bool format_is_published(const struct svc *s);
 
+/* How clients reach a Service: see outside.h. { 0 } is by its Pods. */
+enum format_address { ADDRESS_POD, ADDRESS_NODE_PORT, ADDRESS_LOAD_BALANCER };
+struct format_route {
+    enum format_address address;
+    const struct outside *outside; /* has the Nodes */
+};
+/* The number of the port on a node or a load balancer; 0: it has none. */
+uint16_t format_route_port(struct format_route route, const struct svc_port *port);
+
 /* An address at which clients of any format reach a port of a Service. */
 struct format_target {
-    char address[IP_TEXT_MAX];
+    char address[256]; /* an IP address, or the host name of a load balancer */
+    const char *name;  /* for people: of the Pod or the node; borrowed */
     uint16_t port;
-    const struct svc_endpoint *endpoint; /* borrowed from the table */
+    const struct svc_endpoint *endpoint; /* borrowed from the table; NULL unless the address is a Pod's */
 };
 /* Returns an owned array, sorted by address. port: one of e->svc's. */
-struct format_target *format_targets(const struct svc_entry *e, const struct svc_port *port, size_t *ret_count);
+struct format_target *format_targets(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
+                                     size_t *ret_count);
 /* Takes o, and returns it as owned, canonical JSON. */
 char *format_text(json_t *o);
 
@@ -56,7 +67,7 @@ char *format_text(json_t *o);
 bool format_has_service(const struct svc *s);
 /* Calls fn with each instance's name and data, which is owned by fn. service: its name in this format. */
 void format_instances(enum format f, const char *mark, const char *service, const struct svc_entry *e,
-                      void (*fn)(void *arg, const char *name, char *data), void *arg);
+                      struct format_route route, void (*fn)(void *arg, const char *name, char *data), void *arg);
 /* Does the node at this path bear the mark? */
 bool format_is_ours(enum format f, const char *mark, const char *path, const void *data, size_t len);
 /* Has a sync, of whichever cluster, made this instance? name: the znode's own. */

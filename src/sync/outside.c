@@ -1,0 +1,291 @@
+/* outside.c - see outside.h. */
+#include "outside.h"
+
+#include <stdio.h>
+
+#include "discovery/select.h"
+#include "kube/address.h"
+
+#define EXCLUDE_LABEL "node.kubernetes.io/exclude-from-external-load-balancers"
+#define LEAVING_TAINT "ToBeDeletedByClusterAutoscaler"
+
+struct outside_service {
+    enum format_address address; /* of its last valid annotation */
+    bool unclear;                /* there has been no valid one since this process started */
+    bool invalid;
+    char *problem; /* logged for the current version; NULL: none */
+};
+
+struct outside_node {
+    struct ip v4, v6;
+    bool avoided; /* load balancers would leave it out */
+};
+
+static const char *text_at(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "";
+}
+
+/* ---- Services ---- */
+
+static void outside_service_free(void *data)
+{
+    struct outside_service *s = data;
+
+    if (s)
+        free(s->problem);
+    free(s);
+}
+
+void outside_done(struct outside *o)
+{
+    strmap_done(&o->services, outside_service_free);
+    strmap_done(&o->nodes, free);
+}
+
+static bool address_parse(const char *text, enum format_address *ret)
+{
+    static const char *const names[] = {
+        [ADDRESS_POD] = "pod", [ADDRESS_NODE_PORT] = "node-port", [ADDRESS_LOAD_BALANCER] = "load-balancer"
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (strcmp(text, names[i]) == 0) {
+            *ret = (enum format_address)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Why the Service has no address of this kind; NULL: it has one. */
+static const char *address_missing(enum format_address address, const json_t *object)
+{
+    const json_t *spec = json_object_get(object, "spec"), *ports = json_object_get(spec, "ports");
+    const json_t *balancer = json_object_get(json_object_get(object, "status"), "loadBalancer");
+    bool node_port = false;
+
+    for (size_t i = 0; i < json_array_size(ports); i++)
+        node_port |= json_integer_value(json_object_get(json_array_get(ports, i), "nodePort")) > 0;
+    if (address == ADDRESS_NODE_PORT && !node_port)
+        return "it has no nodePort; set its type to NodePort";
+    if (address == ADDRESS_LOAD_BALANCER && strcmp(text_at(spec, "type"), "LoadBalancer") != 0)
+        return "its type is not LoadBalancer";
+    if (address == ADDRESS_LOAD_BALANCER && json_array_size(json_object_get(balancer, "ingress")) == 0)
+        return "its load balancer has no address yet";
+    return NULL;
+}
+
+static void outside_read(struct outside_service *s, const char *path, const char *text, const json_t *object,
+                         struct failure *ret_problem)
+{
+    struct failure problem = { "" };
+
+    s->invalid = !address_parse(text, &s->address);
+    s->unclear &= s->invalid;
+    const char *missing = address_missing(s->address, object);
+    if (s->invalid)
+        failure_set(&problem, 0,
+                    "invalid annotation " ADDRESS_ANNOTATION " ignored: Service %s: expected pod, node-port or "
+                    "load-balancer, not '%.80s'",
+                    path, text);
+    else if (missing)
+        failure_set(&problem, 0,
+                    "no instances registered: Service %s has the annotation " ADDRESS_ANNOTATION "=%s, but %s", path,
+                    text, missing);
+    if (problem.text[0] && (!s->problem || strcmp(s->problem, problem.text) != 0))
+        *ret_problem = problem;
+    free(s->problem);
+    s->problem = problem.text[0] ? x_strdup(problem.text) : NULL;
+}
+
+bool outside_put_service(struct outside *o, const char *path, const json_t *object, struct failure *ret_problem)
+{
+    const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
+    const char *text = json_string_value(json_object_get(annotations, ADDRESS_ANNOTATION));
+    struct outside_service *s = strmap_get_s(&o->services, path);
+
+    if (!text) {
+        bool had = s != NULL;
+        outside_service_free(strmap_del_s(&o->services, path));
+        return had;
+    }
+    if (!s) {
+        s = x_malloc(sizeof(*s));
+        *s = (struct outside_service){ .unclear = true };
+        strmap_set_s(&o->services, path, s);
+    }
+    struct outside_service before = *s;
+    outside_read(s, path, text, object, ret_problem);
+    o->nodes_wanted |= s->address == ADDRESS_NODE_PORT;
+    return s->address != before.address || s->unclear != before.unclear;
+}
+
+struct format_route outside_route(const struct outside *o, const char *path)
+{
+    const struct outside_service *s = strmap_get_s(&o->services, path);
+
+    return (struct format_route){ s ? s->address : ADDRESS_POD, o };
+}
+
+bool outside_is_unclear(const struct outside *o, const char *path)
+{
+    const struct outside_service *s = strmap_get_s(&o->services, path);
+
+    return s && (s->unclear || (s->address == ADDRESS_NODE_PORT && !o->nodes_listed));
+}
+
+bool outside_is_invalid(const struct outside *o, const char *path)
+{
+    const struct outside_service *s = strmap_get_s(&o->services, path);
+
+    return s && s->invalid;
+}
+
+/* ---- Nodes ---- */
+
+/* The first element of the list in which this key has this value; NULL: none. */
+static const json_t *element_with(const json_t *list, const char *key, const char *value)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (strcmp(text_at(json_array_get(list, i), key), value) == 0)
+            return json_array_get(list, i);
+    }
+    return NULL;
+}
+
+/* Fills the families that are still empty. */
+static void node_add_addresses(struct outside_node *n, const json_t *addresses, const char *type)
+{
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        const json_t *entry = json_array_get(addresses, i);
+        char clean[KUBE_ADDRESS_MAX];
+        struct ip ip;
+        if (strcmp(text_at(entry, "type"), type) != 0 ||
+            ip_parse(kube_address_clean(text_at(entry, "address"), clean), &ip) < 0)
+            continue;
+        struct ip *slot = ip.family == 4 ? &n->v4 : &n->v6;
+        if (slot->family == 0)
+            *slot = ip;
+    }
+}
+
+/* False: it is not ready. A Node in a manifest need not have conditions. */
+static bool node_read(const json_t *object, struct outside_node *ret)
+{
+    const json_t *meta = json_object_get(object, "metadata"), *status = json_object_get(object, "status");
+    const json_t *ready = element_with(json_object_get(status, "conditions"), "type", "Ready");
+
+    node_add_addresses(ret, json_object_get(status, "addresses"), "InternalIP");
+    node_add_addresses(ret, json_object_get(status, "addresses"), "ExternalIP");
+    ret->avoided = json_object_get(json_object_get(meta, "labels"), EXCLUDE_LABEL) ||
+                   text_at(meta, "deletionTimestamp")[0] ||
+                   element_with(json_object_get(json_object_get(object, "spec"), "taints"), "key", LEAVING_TAINT);
+    return object && (!ready || strcmp(text_at(ready, "status"), "True") == 0);
+}
+
+bool outside_put_node(struct outside *o, const char *name, const json_t *object)
+{
+    const struct outside_node *before = strmap_get_s(&o->nodes, name);
+    struct outside_node now = { 0 };
+    bool ready = node_read(object, &now);
+
+    if (ready ? before && memcmp(before, &now, sizeof(now)) == 0 : !before) /* it has only bytes, so no padding */
+        return false;
+    free(ready ? strmap_set_s(&o->nodes, name, x_memdup(&now, sizeof(now))) : strmap_del_s(&o->nodes, name));
+    o->nodes_version++;
+    return true;
+}
+
+/* ---- targets ---- */
+
+struct outside_target_list VEC(struct format_target);
+
+static void add_node_target(struct outside_target_list *list, const char *name, const struct outside_node *n,
+                            uint8_t family)
+{
+    const struct ip *ip = family == 6 ? &n->v6 : &n->v4;
+    struct format_target t = { .name = name };
+
+    if (ip->family == 0)
+        return;
+    ip_format(ip, t.address);
+    VEC_PUSH(list, t);
+}
+
+static void add_node_targets(struct outside_target_list *list, const struct outside *o, const struct svc *s,
+                             const struct selection *serving)
+{
+    uint8_t family = s->cluster_ip_count > 0 ? s->cluster_ips[0].family : serving->items[0].endpoint->addr.family;
+
+    if (s->external_local) { /* the other nodes drop the connection */
+        for (size_t i = 0; i < serving->used; i++) {
+            const char *name = serving->items[i].endpoint->node;
+            const struct outside_node *n = strmap_get_s(&o->nodes, name);
+            if (n)
+                add_node_target(list, name, n, family);
+        }
+        return;
+    }
+    /* The only node of a small cluster may be one that is avoided, and its node ports work all the same. */
+    for (int avoided = 0; avoided <= 1 && list->len == 0; avoided++) {
+        STRMAP_EACH(slot, &o->nodes)
+        {
+            const struct outside_node *n = slot->value;
+            if (n->avoided == avoided)
+                add_node_target(list, slot->key, n, family);
+        }
+    }
+}
+
+/* An entry of status.loadBalancer.ingress may have both an address and a host name, which must not count twice. */
+static void add_balancer_targets(struct outside_target_list *list, const struct svc *s)
+{
+    for (int names = 0; names <= 1 && list->len == 0; names++) {
+        for (size_t i = 0; i < s->ingress_count; i++) {
+            const char *text = s->ingress[i];
+            struct format_target t = { .name = text };
+            struct ip ip;
+            if (!names && ip_parse(text, &ip) == 0)
+                ip_format(&ip, t.address);
+            else if (names && name_is_dns(text, strlen(text)))
+                (void)snprintf(t.address, sizeof(t.address), "%s", text); /* fits: it is a DNS name */
+            if (t.address[0])
+                VEC_PUSH(list, t);
+        }
+    }
+}
+
+static int outside_target_cmp(const void *x, const void *y)
+{
+    const struct format_target *a = x, *b = y;
+    int order = strcmp(a->address, b->address);
+
+    return order ? order : strcmp(a->name, b->name);
+}
+
+struct format_target *outside_targets(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
+                                      size_t *ret_count)
+{
+    struct outside_target_list list = { 0 };
+    uint16_t number = format_route_port(route, port);
+    struct selection serving;
+    size_t count = 0;
+
+    select_endpoints(e, port, select_family(e), SELECT_AT_MAP, &(struct select_place){ 0 }, &serving);
+    if (serving.used > 0 && number != 0 && route.address == ADDRESS_NODE_PORT)
+        add_node_targets(&list, route.outside, e->svc, &serving);
+    else if (serving.used > 0 && route.address == ADDRESS_LOAD_BALANCER && e->svc->type == SVC_LOAD_BALANCER)
+        add_balancer_targets(&list, e->svc);
+    selection_done(&serving);
+    if (list.len > 0)
+        qsort(list.items, list.len, sizeof(*list.items), outside_target_cmp);
+    for (size_t i = 0; i < list.len; i++) {
+        list.items[i].port = number;
+        if (count == 0 || strcmp(list.items[count - 1].address, list.items[i].address) != 0)
+            list.items[count++] = list.items[i];
+    }
+    *ret_count = count;
+    return list.items;
+}

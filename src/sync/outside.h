@@ -1,0 +1,36 @@
+/* outside.h - addresses for clients outside the cluster: the annotation that registers a Service in the other
+ * formats with its node ports or its load balancer, and the Nodes. Pure. Starts as { 0 }. */
+#ifndef SYNC_OUTSIDE_H
+#define SYNC_OUTSIDE_H
+
+#include "base/map.h"
+#include "sync/formats.h"
+
+#define ADDRESS_ANNOTATION "quoll.dev/address"
+
+struct outside {
+    struct strmap services; /* "shop/web" -> struct outside_service; only those that have the annotation */
+    struct strmap nodes;    /* name -> struct outside_node; only ready ones */
+    bool nodes_wanted;      /* a Service has asked for node ports since the start */
+    bool nodes_listed;
+    uint64_t nodes_version; /* changes with `nodes` */
+};
+
+void outside_done(struct outside *o);
+
+/* Reads the annotation of a Service; object NULL: it is deleted. Returns whether its format_route has changed.
+ * ret_problem gets a line for the log if there is a new one, and is left alone otherwise. */
+bool outside_put_service(struct outside *o, const char *path, const json_t *object, struct failure *ret_problem);
+/* object NULL: the Node is deleted. Returns whether the addresses of node ports may have changed. */
+bool outside_put_node(struct outside *o, const char *name, const json_t *object);
+
+struct format_route outside_route(const struct outside *o, const char *path);
+/* Are the addresses of this Service unknown? Its instances then have to remain. */
+bool outside_is_unclear(const struct outside *o, const char *path);
+bool outside_is_invalid(const struct outside *o, const char *path); /* its current annotation */
+
+/* format_targets for a route other than ADDRESS_POD. */
+struct format_target *outside_targets(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
+                                      size_t *ret_count);
+
+#endif
