@@ -90,6 +90,8 @@ class Api:
     def operation(self, method: str, url: str) -> Any:
         """The operation with the longest matching template. A parameter in a path may span several segments."""
         path = url.split("?")[0]
+        if method.lower() in self.document["paths"].get(path.rstrip("/"), {}):
+            return self.document["paths"][path.rstrip("/")][method.lower()]
         for template in sorted(self.document["paths"], key=lambda t: -len(re.sub(r"\{\w+\}", "", t))):
             item = self.document["paths"][template]
             if method.lower() in item and re.fullmatch(re.sub(r"/\{\w+\}", "(/.*)?", template), path):
