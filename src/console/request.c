@@ -178,10 +178,10 @@ static void request_add_common_headers(struct api_request *r, int status, const 
     api_add_header(r, "X-Content-Type-Options", "nosniff");
     api_add_header(r, "Cross-Origin-Resource-Policy", "same-origin");
     if (r->cacheable)
-        api_add_header(r, "Referrer-Policy", "same-origin");
+        api_add_header(r, "Referrer-Policy", "strict-origin");
 }
 
-void api_reply_blob(struct api_request *r, int status, const char *content_type, struct http_blob *body)
+static void request_respond(struct api_request *r, int status, const char *content_type, struct http_blob *body)
 {
     const char *errors = status >= 400 ? api_header(r, "X-Quoll-Errors") : NULL;
 
@@ -193,6 +193,21 @@ void api_reply_blob(struct api_request *r, int status, const char *content_type,
     }
     http_call_respond(r->call, status, body);
     api_request_free(r);
+}
+
+void api_reply_blob(struct api_request *r, int status, const char *content_type, struct http_blob *body)
+{
+    /* The response to a write is always sent: it reports an outcome. */
+    if (status != 200 || r->cacheable || strcmp(r->route->method, "GET") != 0 || http_call_has_room(r->call, body)) {
+        request_respond(r, status, content_type, body);
+        return;
+    }
+    struct http_blob *error = request_json_blob(json_pack(
+        "{ss ss}", "error", "too many large responses are waiting for slow clients; try again", "code", "throttled"));
+    r->has_index = false; /* a client must not continue from data that it has not received */
+    http_call_clear_headers(r->call);
+    request_respond(r, 503, JSON_TYPE, error);
+    http_blob_unref(error);
 }
 
 void api_reply(struct api_request *r, int status, const char *content_type, struct buf body)

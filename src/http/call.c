@@ -12,6 +12,7 @@
 enum {
     /* So much of a refused body is read before the response, which a client that is still sending would lose. */
     DISCARD_MAX = 4 << 20,
+    SMALL_RESPONSE = 16 << 10,
     STREAM_BLOCK = 4096,
     HANGUP_BATCH = 256,
     FINAL_RUNS = 4, /* of libmicrohttpd, to send the last responses */
@@ -20,7 +21,7 @@ enum {
 struct http_calls {
     struct http_call_handler handler;
     struct list unfinished; /* without those that have been told that their client is gone */
-    size_t unfinished_count, body_bytes;
+    size_t unfinished_count, body_bytes, response_bytes;
     int hangup_fd;
     uv_poll_t hangups;
     uv_timer_t last; /* stops a closing server */
@@ -38,6 +39,7 @@ struct http_call {
     struct wr headers; /* name, NUL, value, NUL, ... */
     struct MHD_Response *response;
     int status;
+    size_t response_bytes; /* its share of the server's */
     struct wr backlog;
     size_t backlog_sent;
     bool delivered, suspended, finished, aborted;
@@ -113,6 +115,7 @@ static void call_drop_body(struct http_call *c)
 
 static void call_free(struct http_call *c)
 {
+    c->server->calls->response_bytes -= c->response_bytes;
     if (c->response)
         MHD_destroy_response(c->response);
     wr_done(&c->headers);
@@ -341,6 +344,23 @@ void http_call_add_header(struct http_call *call, const char *name, const char *
     wr_bytes(&call->headers, value, strlen(value) + 1);
 }
 
+void http_call_clear_headers(struct http_call *call)
+{
+    wr_done(&call->headers);
+    call->headers = wr_init(0);
+}
+
+/* A shared body is charged only to the first response that uses it. */
+static size_t call_charge(const struct http_blob *body)
+{
+    return body && body->refs == 1 ? body->len : 0;
+}
+
+bool http_call_has_room(const struct http_call *call, const struct http_blob *body)
+{
+    return call_charge(body) <= SMALL_RESPONSE || call->server->calls->response_bytes < HTTP_CALL_RESPONSES_MAX;
+}
+
 static void call_set_response(struct http_call *c, int status, struct MHD_Response *response)
 {
     ASSERT(c->status == 0);
@@ -351,8 +371,7 @@ static void call_set_response(struct http_call *c, int status, struct MHD_Respon
         (void)MHD_add_response_header(response, name, value); /* it refuses a value with a line break */
         at += strlen(name) + strlen(value) + 2;
     }
-    wr_done(&c->headers);
-    c->headers = wr_init(0);
+    http_call_clear_headers(c);
     c->status = status;
     c->response = response;
 }
@@ -364,6 +383,8 @@ static void call_release_blob(void *blob)
 
 void http_call_respond(struct http_call *call, int status, struct http_blob *body)
 {
+    call->response_bytes = call_charge(body);
+    call->server->calls->response_bytes += call->response_bytes;
     if (body)
         body->refs++;
     call_set_response(call, status,

@@ -12,7 +12,7 @@ enum {
     JOURNAL_BYTES_MIN = 16 << 10,
     READER_BACKLOG = 16 << 10, /* the rest waits in the journal */
     HEARTBEAT_MS = 15000,      /* keeps proxies from closing an idle stream */
-    LINGER_MS = 60000,         /* a feed outlives its last reader, who may come back to resume */
+    LINGER_MS = 60000,         /* a feed outlives its last reader, which may come back to resume */
     LINGERING_FEEDS_MAX = 256,
 };
 
@@ -64,6 +64,14 @@ static void feed_drop(struct feed *f)
     feed_free(f);
 }
 
+static void feed_drop_if_surplus(struct feed *f)
+{
+    const struct feeds *all = f->all;
+
+    if (list_empty(&f->readers) && !f->busy && all->by_path[0].len + all->by_path[1].len > LINGERING_FEEDS_MAX)
+        feed_drop(f);
+}
+
 static void feed_send_all(struct feed *f, struct buf text)
 {
     LIST_EACH(it, &f->readers)
@@ -99,7 +107,6 @@ static void reader_on_gone(struct api_request *r)
 {
     struct feed_reader *reader = api_data(r);
     struct feed *f = reader->feed;
-    const struct feeds *all = f->all;
 
     list_remove(&reader->link);
     if (r->streaming)
@@ -107,8 +114,7 @@ static void reader_on_gone(struct api_request *r)
     else
         request_fail_closing(r);
     f->unread_since_ms = clock_mono_ms();
-    if (list_empty(&f->readers) && !f->busy && all->by_path[0].len + all->by_path[1].len > LINGERING_FEEDS_MAX)
-        feed_drop(f);
+    feed_drop_if_surplus(f);
 }
 
 static void reader_start(struct feed_reader *reader)
@@ -200,6 +206,7 @@ static void feed_on_zxid(quoll_client *client, const struct quoll_result *res, v
         else
             reader_start(reader);
     }
+    feed_drop_if_surplus(f);
 }
 
 /* May free the feed. */

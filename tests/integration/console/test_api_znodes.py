@@ -1,6 +1,7 @@
 """The HTTP API's routes that read, write and watch znodes."""
 import base64
 import contextlib
+import resource
 import socket
 import urllib.parse
 
@@ -343,6 +344,27 @@ def test_a_slow_reader_is_reset_and_does_not_delay_others(api, zk, top):
             multi.commit()
             assert {next(fast)["type"] for _ in range(100)} == {"changed"}
         assert next(event for event in slow if event["type"] not in ("ready", "changed"))["type"] == "reset"
+
+
+# ---- limits ----
+
+def test_streams_are_limited(console, api, top):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    wait_for_gauge(console, "streams", 0)
+    streams = [api.send("GET", f"/v1/events{top}/{i % 300}") for i in range(1000)]
+    wait_for_gauge(console, "streams", 1000)
+    assert api.get(f"/v1/events{top}").error == (503, "too_many_streams")
+    for stream in streams:
+        stream.close()
+    wait_for_gauge(console, "streams", 0)
+
+
+def test_the_longest_path_fits_beside_a_browsers_headers(api, top):
+    url = "/v1/node" + urllib.parse.quote(top + "/" + "\u00e9" * ((2047 - len(top)) // 2))
+    headers = {"Cookie": "other=" + "c" * 1000, "User-Agent": "u" * 1000}
+    assert api.request("PUT", url, b"x" * 100_000, headers).status == 201
+    assert len(api.get(url, headers).body) == 100_000
+    assert api.receive(api.send("GET", "/v1/session", None, {"Padding": "x" * 13_000})).status == 431
 
 
 # ---- outages ----

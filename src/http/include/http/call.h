@@ -11,8 +11,9 @@
 
 enum {
     HTTP_CALL_CONNECTIONS_MAX = 12000,
-    HTTP_CALL_HEAD_MAX = 12 << 10,   /* the request line and the headers; this is also the memory of a connection */
-    HTTP_CALL_BODIES_MAX = 128 << 20 /* the request bodies of all calls together */
+    HTTP_CALL_HEAD_MAX = 12 << 10,    /* the request line and the headers; this is also the memory of a connection */
+    HTTP_CALL_BODIES_MAX = 128 << 20, /* the request bodies of all calls together */
+    HTTP_CALL_RESPONSES_MAX = 256 << 20,
 };
 
 struct http_call;
@@ -51,6 +52,9 @@ const char *http_call_parameter(const struct http_call *call, size_t index, cons
 struct buf http_call_body(const struct http_call *call);
 
 void http_call_add_header(struct http_call *call, const char *name, const char *value);
+void http_call_clear_headers(struct http_call *call);
+/* False if the body is large and not shared, and unsent responses already exceed HTTP_CALL_RESPONSES_MAX. */
+bool http_call_has_room(const struct http_call *call, const struct http_blob *body);
 void http_call_respond(struct http_call *call, int status, struct http_blob *body); /* shares body; NULL: none */
 
 void http_call_stream(struct http_call *call); /* responds with status 200 and a body of unknown length */
