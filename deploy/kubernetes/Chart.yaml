@@ -1,4 +1,4 @@
 apiVersion: v2
 name: quoll
-description: A ZooKeeper-compatible ensemble of Quoll servers
+description: A ZooKeeper-compatible ensemble, and Kubernetes service discovery through it
 version: 0.1.0

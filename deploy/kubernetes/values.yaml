@@ -1,5 +1,227 @@
-# Empty values keep the defaults of ensemble.yaml.
-image: # registry.example.org/quoll:0.1.0
-replicas: # 3
-storage: # 10Gi per server
-resources: # {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 1Gi}}
+# docs/kubernetes.md explains these values. Unknown keys are refused, and null removes a default.
+
+# Required, such as registry.example.org/quoll:0.1.0.
+image:
+imagePullPolicy:
+imagePullSecrets: [] # [{name: registry}]
+
+# Prefix of all names. Default: the release name, plus "-quoll" unless it contains "quoll".
+fullnameOverride: ""
+commonLabels: {}
+commonAnnotations: {}
+# The cluster's DNS domain, for the names in TLS certificates.
+clusterDomain: cluster.local
+# The name of this Kubernetes cluster in the registry. Empty means "default".
+clusterName: ""
+
+# For all pods except the kernel proxy. On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+containerSecurityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+rbac:
+  create: true
+serviceAccount:
+  annotations: {}
+
+# ---- Servers ----
+
+replicas: 3
+# Size of each server's volume. This and `persistence` cannot change after the installation.
+storage: 10Gi
+persistence:
+  storageClass: "" # empty: the cluster's default; "-": no class
+  labels: {}
+  annotations: {}
+resources:
+  requests: {cpu: 250m, memory: 512Mi}
+  limits: {memory: 1Gi}
+# Keys of zoo.cfg, such as {maxClientCnxns: 200, jute.maxbuffer: 4194304}.
+config: {}
+
+# hard: each server needs its own node. soft: servers share nodes if necessary. `affinity` can
+# replace it with its own podAntiAffinity.
+podAntiAffinityPreset: hard
+terminationGracePeriodSeconds: 300
+minReadySeconds: 5
+updateStrategy: {}
+startupProbe: {periodSeconds: 5, failureThreshold: 360}
+livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+readinessProbe: {periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2}
+
+# These apply to the servers. sync, dns, console, proxy, kernelProxy, publish, backup and restore
+# accept the same keys, and `resources`.
+podLabels: {}
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}
+topologySpreadConstraints: [] # an entry without labelSelector selects the component's own pods
+priorityClassName: ""
+extraArgs: []
+extraEnvVars: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# For clients, on port 2181. dns, console and proxy accept the same keys under `service`.
+service:
+  type: # ClusterIP
+  clusterIP:
+  annotations: {}
+  externalTrafficPolicy:
+  loadBalancerClass:
+  loadBalancerSourceRanges: []
+pdb:
+  create: true
+  maxUnavailable: 1
+# Only servers may reach the quorum ports.
+networkPolicy:
+  enabled: true
+  # NetworkPolicy peers that may reach the client port and the HTTP port, besides the pods of this
+  # release. Empty: everyone.
+  clientsFrom: []
+  httpFrom: []
+
+# ---- Security ----
+
+auth:
+  # A Secret to use instead of the generated one. Set it with Argo CD or `helm template`, which
+  # would generate new passwords each time.
+  existingSecret: ""
+
+tls:
+  # TLS for clients and between servers. cert-manager issues the certificates, unless
+  # existingSecret is set.
+  enabled: false
+  # To turn on TLS in a running ensemble, upgrade once per mode: accept, prefer, require.
+  mode: require
+  # Require client certificates.
+  clientAuth: false
+  # Secrets with tls.crt, tls.key and ca.crt: for the servers, and with clientAuth for the other pods.
+  existingSecret: ""
+  existingClientSecret: ""
+  certManager:
+    issuerRef: {} # {kind: ClusterIssuer, name: internal}. Empty: a CA for this release alone.
+    duration: ""
+    renewBefore: ""
+    extraDnsNames: []
+
+# ---- Service discovery ----
+
+# `sync.enabled`, `sync.protect` and `dns.enabled` default to true, but to false in a release that
+# was installed with a chart that had only the ensemble.
+sync:
+  enabled:
+  # Everyone may read the registry, and only sync may write.
+  protect:
+  replicas: 2 # one is elected to write
+  # Watch only these namespaces, with a Role in each instead of a ClusterRole.
+  namespaces: []
+  # Copy only Services with these labels, such as "tier=web,env!=test".
+  selector: ""
+  # Also register Services in these formats, such as [curator, dubbo].
+  formats: []
+  # Also store Pods, for verified pod names in DNS.
+  pods: false
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
+
+dns:
+  enabled:
+  # A separate zone, so that cluster.local never depends on ZooKeeper.
+  zones: [quoll.internal]
+  # Clusters to serve, nearest first. Empty: clusterName.
+  clusters: []
+  tolerations: [{operator: Exists}]
+  resources:
+    requests: {cpu: 50m, memory: 32Mi}
+    limits: {memory: 256Mi}
+
+# Forwards ports of its own Service to Services in the registry, such as another cluster's.
+proxy:
+  enabled: false
+  replicas: 2
+  clusters: []
+  maps: [] # [{name: tcp-db, port: 5432, target: "db.shop:sql"}]; protocol: UDP is optional
+  resources:
+    requests: {cpu: 50m, memory: 32Mi}
+    limits: {memory: 256Mi}
+
+# Serves cluster IPs with nftables on each node. It needs the Pod Security level "privileged", and an
+# image from `make image WITH_NFT=1`.
+kernelProxy:
+  enabled: false
+  clusters: []
+  httpPort: 10280 # on the node, for probes and metrics
+  tolerations: [{operator: Exists}]
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
+
+# Creates Kubernetes Services for instances that register themselves in ZooKeeper.
+publish:
+  enabled: false
+  replicas: 2 # one is elected to write
+  from: curator
+  to: "" # namespace of the Services. Empty: the release's.
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
+
+# ---- Operations ----
+
+console:
+  enabled: false
+  writable: false
+  # Further host names under which browsers reach the console, such as that of an Ingress.
+  hosts: []
+  # A Secret with tls.crt and tls.key for HTTPS. With tls.enabled, cert-manager issues one.
+  tlsSecret: ""
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
+
+# A PodMonitor and alerts for the Prometheus Operator, and a dashboard for Grafana's sidecar.
+monitoring:
+  enabled: false
+  labels: {} # that your Prometheus selects, such as {release: kube-prometheus-stack}
+  interval: ""
+  alerts: true
+  dashboard: true
+
+backup:
+  enabled: false
+  schedule: "7 * * * *"
+  keep: 48
+  # Any volume source, such as {nfs: {server: nas, path: /quoll}}. Empty: a new claim of this size.
+  volume: {}
+  storage: 10Gi
+  storageClass: ""
+  # Verifying a backup loads it into memory.
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+
+# Initial data of a new installation: a backup, or a data directory of Quoll or Apache ZooKeeper.
+restore:
+  # Any volume source, such as {persistentVolumeClaim: {claimName: quoll-backup}}.
+  volume: {}
+  # File or directory in that volume. In a directory of backups, the newest is used.
+  path: ""
+  # A separate dataLogDir: its volume, if that is another one, and its path.
+  logVolume: {}
+  logPath: ""
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+
+# Do not set. The templates detect by its absence that `helm upgrade --reuse-values` has dropped
+# the defaults in this file.
+defaultsLoaded: true

@@ -77,13 +77,13 @@ class Load:
     """Writers that create numbered nodes below /load, and remember what was acknowledged, and the longest wait of one for the next
     acknowledgement."""
 
-    def __init__(self, hosts, writers=3, timeout=30.0):
-        self.acked = set()
+    def __init__(self, hosts, writers=3, timeout=30.0, **options):
+        self.acked, self.failures, self.options = set(), 0, options
         self.stop = threading.Event()
         self.lost_sessions = 0
         self.longest, self.timeout = 0.0, timeout
         self.problems = []
-        first = connect(hosts)
+        first = connect(hosts, **options)
         first.ensure_path("/load")
         close(first)
         loads.add(self)
@@ -93,7 +93,7 @@ class Load:
 
     def run(self, hosts, writer):
         try:
-            client = connect(hosts, self.timeout)
+            client = connect(hosts, self.timeout, **self.options)
             self.write(client, writer)
             close(client)
         except Exception as e:  # told by whoever waits for progress, and in the end
@@ -107,6 +107,7 @@ class Load:
             try:
                 client.create(path, b"x" * 50)
             except (KazooException, KazooTimeoutError):
+                self.failures += 1
                 time.sleep(0.005)  # a client's pace while its connection comes back; it is unknown whether the node is there
                 continue
             self.acked.add(path)

@@ -18,6 +18,7 @@ sys.path.insert(0, str(HERE.parent))
 from harness import clients  # noqa: E402
 from harness import netlab  # noqa: E402
 from harness.skipping import skip_loudly  # noqa: E402
+from release import Namespace  # noqa: E402
 from statefulset import Ensemble  # noqa: E402
 from harness.zkserver import free_port  # noqa: E402
 
@@ -38,7 +39,7 @@ class ControlPlane:
     def call(self, program, *args, stdin=None):
         """kubectl or helm: what it prints."""
         return subprocess.run([program, "--kubeconfig", self.kubeconfig, *args], env=self.env, input=stdin, capture_output=True, text=True,
-                              check=True, timeout=60).stdout
+                              check=True, timeout=600).stdout
 
     def kubectl(self, *args, stdin=None):
         return self.call("kubectl", *args, stdin=stdin)
@@ -129,3 +130,20 @@ def make(control_plane, build_dir, tmp_path):
     clients.close_left()
     for e in made:
         e.close()
+
+
+@pytest.fixture
+def namespace(control_plane, build_dir, tmp_path):
+    """namespace(): a new namespace whose pods run, for releases of the chart."""
+    if reason := netlab.missing():
+        skip_loudly(reason)
+    made = []
+
+    def function(**options):
+        made.append(Namespace(control_plane, build_dir, tmp_path, len(made), **options))
+        return made[-1]
+
+    yield function
+    clients.close_left()
+    for ns in made:
+        ns.close()

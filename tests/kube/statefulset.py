@@ -27,7 +27,7 @@ class Ensemble:
         cp.kubectl("create", "namespace", self.ns)
         self.apply()
         (directory / "nodes").mkdir()
-        self.nodes = Nodes(cp, build_dir, directory / "nodes", self.ns, "quoll", **nodes)
+        self.nodes = Nodes(cp, build_dir, directory / "nodes", self.ns, **nodes)
 
     def apply(self):
         self.cp.kubectl("apply", "-k", self.dir)

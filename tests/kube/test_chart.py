@@ -1,7 +1,6 @@
 """The Helm chart and the kustomizations of deploy/kubernetes, and the dashboard."""
 import json
 import pathlib
-import shutil
 import subprocess
 
 import pytest
@@ -15,17 +14,12 @@ def objects(text):
     return {(o["kind"], o["metadata"]["name"]): o for o in yaml.safe_load_all(text)}
 
 
-def test_76_chart(control_plane, tmp_path):
-    """It makes what kustomize makes, with the values put in, and a real API server takes it."""
+def test_76_chart(control_plane):
+    """The kustomize bases are what the chart generates, and a real API server takes the chart with the values put in."""
     cp = control_plane
     cp.call("helm", "lint", "--strict", DEPLOY)
-    shutil.copytree(DEPLOY, tmp_path / "kubernetes")
-    (tmp_path / "kustomization.yaml").write_text(json.dumps({
-        "namespace": "chart", "resources": ["kubernetes"], "replicas": [{"name": "quoll", "count": 5}],
-        "images": [{"name": "quoll", "newName": IMAGE, "newTag": "1"}]}))
+    subprocess.run([DEPLOY.parents[1] / "scripts/manifests", "--check"], env=cp.env, check=True)
     values = ["--namespace", "chart", "--set", f"image={IMAGE}:1,replicas=5"]
-    assert objects(cp.call("helm", "template", "quoll", DEPLOY, *values)) == objects(cp.kubectl("kustomize", tmp_path))
-
     cp.call("helm", "install", "quoll", DEPLOY, *values, "--create-namespace", "--set", "storage=2Gi,resources.limits.memory=3Gi")
     made = cp.get("/apis/apps/v1/namespaces/chart/statefulsets/quoll")["spec"]
     assert made["replicas"] == 5 and made["volumeClaimTemplates"][0]["spec"]["resources"]["requests"] == {"storage": "2Gi"}

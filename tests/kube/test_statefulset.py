@@ -46,8 +46,8 @@ def test_2_4_founding(make):
     nodes = e.nodes
     nodes.wait(lambda: len([p for p in nodes.pods.values() if "Missing: server" in p.readyz()[1]]) == 3, "three pods that wait")
     assert not [p.name for p in nodes.pods.values() if p.ready]
-    nodes.dns = True
-    nodes.write_hosts()
+    nodes.network.dns = True
+    nodes.network.write_hosts()
     e.wait_members(3)
     for replicas in (1, 3, 5) * 2:
         found_anew(e, replicas)

@@ -1,3 +1,5 @@
+# Generated from the Helm chart by scripts/manifests.
+# Any client can change the registry until you protect it: see docs/security.md.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: quoll-sync}
@@ -6,33 +8,59 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: quoll-sync}
 rules:
-- {apiGroups: [""], resources: [namespaces, services], verbs: [get, list, watch]}
-- {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [get, list, watch]}
+- apiGroups: ['']
+  resources: [namespaces, services]
+  verbs: [get, list, watch]
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: quoll-sync}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: quoll-sync}
-subjects: [{kind: ServiceAccount, name: quoll-sync, namespace: default}] # kustomize sets your namespace
+subjects:
+- {kind: ServiceAccount, name: quoll-sync, namespace: default}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: quoll-sync}
 spec:
-  replicas: 2 # one is elected to write
-  selector: {matchLabels: {app.kubernetes.io/name: quoll, app.kubernetes.io/component: sync}}
+  replicas: 2
+  selector:
+    matchLabels: {app.kubernetes.io/name: quoll, app.kubernetes.io/component: sync}
   template:
-    metadata: {labels: {app.kubernetes.io/name: quoll, app.kubernetes.io/component: sync}}
+    metadata:
+      labels: {app.kubernetes.io/component: sync, app.kubernetes.io/name: quoll}
     spec:
-      serviceAccountName: quoll-sync
-      enableServiceLinks: false
-      securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
-      - name: sync
+      - args: [sync, '--zk=quoll:2181', '--http-listen=:8080']
         image: quoll
-        args: [sync, "--zk=quoll:2181", "--http-listen=:8080"]
-        ports: [{name: http, protocol: TCP, containerPort: 8080}]
-        livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
-        readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5}
-        resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 512Mi}}
-        securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+        livenessProbe:
+          failureThreshold: 6
+          httpGet: {path: /healthz, port: http}
+          periodSeconds: 10
+          timeoutSeconds: 5
+        name: sync
+        ports:
+        - {containerPort: 8080, name: http, protocol: TCP}
+        readinessProbe:
+          httpGet: {path: /readyz, port: http}
+          periodSeconds: 5
+        resources:
+          limits: {memory: 512Mi}
+          requests: {cpu: 50m, memory: 64Mi}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop: [ALL]
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile: {type: RuntimeDefault}
+      serviceAccountName: quoll-sync

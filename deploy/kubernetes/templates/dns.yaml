@@ -1,0 +1,37 @@
+{{- include "quoll.init" . }}
+
+{{- define "quoll.dns.pod" }}
+client: zk
+probes: true
+container:
+  args:
+  - dns
+  {{ include "quoll.clusterArg" (list . .Values.dns.clusters) }}
+  {{- range .Values.dns.zones }}
+  - {{ print "--zone=" . | quote }}
+  {{- end }}
+  {{- if .Values.sync.pods }}
+  - --pods=verified
+  {{- end }}
+  # Forward other names to the cluster's DNS, because CoreDNS does not resolve the target of an ExternalName.
+  - --forward=/etc/resolv.conf
+  - --dns-listen=:1053
+  ports:
+  - {name: dns, protocol: UDP, containerPort: 1053}
+  - {name: dns-tcp, protocol: TCP, containerPort: 1053}
+{{- end }}
+
+{{- if .Quoll.dns }}
+{{- $name := print .Quoll.name "-dns" }}
+{{- $ports := list (dict "name" "dns" "protocol" "UDP" "port" 53 "targetPort" "dns") (dict "name" "dns-tcp" "protocol" "TCP" "port" 53 "targetPort" "dns-tcp") }}
+{{- include "quoll.service" (list . "dns" $name .Values.dns.service $ports) }}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+{{ include "quoll.metadata" (list . "dns" $name) }}
+spec:
+  updateStrategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
+  selector:
+    matchLabels: {{- include "quoll.selector" (list . "dns") | nindent 6 }}
+  template: {{- include "quoll.pod" (list . "dns" .Values.dns (include "quoll.dns.pod" .)) | nindent 4 }}
+{{- end }}

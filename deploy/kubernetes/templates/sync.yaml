@@ -1,0 +1,51 @@
+{{- include "quoll.init" . }}
+
+{{- define "quoll.sync.rules" }}
+rules:
+- apiGroups: [""]
+  resources: [{{ if not .namespaces }}namespaces, {{ end }}services{{ if .pods }}, pods{{ end }}{{ if and .formats (not .namespaces) }}, nodes{{ end }}]
+  verbs: [get, list, watch]
+- {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [get, list, watch]}
+{{- end }}
+
+{{- define "quoll.sync.pod" }}
+{{- $values := .Values.sync }}
+client: zk
+probes: true
+spec:
+  serviceAccountName: {{ .Quoll.name }}-sync
+container:
+  args:
+  - sync
+  {{ include "quoll.clusterArg" (list . list) }}
+  {{- range $values.namespaces }}
+  - {{ print "--namespace=" . | quote }}
+  {{- end }}
+  {{- with $values.selector }}
+  - {{ print "--selector=" . | quote }}
+  {{- end }}
+  {{- range $values.formats }}
+  - {{ print "--format=" . | quote }}
+  {{- end }}
+  {{- if $values.pods }}
+  - --pods=verified
+  {{- end }}
+{{- if .Quoll.protect }}
+  - --protect
+  env:
+  - {{ include "quoll.secretVariable" (list . "SYNC_PASSWORD" "sync-password") }}
+  - {name: QUOLL_AUTH, value: "sasl:sync:$(SYNC_PASSWORD)"}
+annotations:
+  {{ include "quoll.passwordChecksum" . }}
+{{- end }}
+{{- end }}
+
+{{- if .Quoll.sync }}
+{{- $name := print .Quoll.name "-sync" }}
+{{- include "quoll.serviceAccount" (list . "sync" $name) }}
+{{- range .Values.sync.namespaces | default (list "-") }}
+{{- include "quoll.grant" (list $ "sync" $name . (include "quoll.sync.rules" $.Values.sync | fromYaml).rules) }}
+{{- end }}
+---
+{{ include "quoll.deployment" (list . "sync" .Values.sync (include "quoll.sync.pod" .)) }}
+{{- end }}

@@ -1,0 +1,174 @@
+"""The recovery procedures of docs/kubernetes.md. The commands are taken from that page."""
+import json
+import re
+import shlex
+import shutil
+
+import pytest
+from kazoo.security import make_digest_acl
+
+from harness.apache import ApacheServer
+from harness.clients import Load
+from harness.paths import TOP
+from release import ROLLOUT_S, Refused, Release, assert_read_only
+from statefulset import DEPLOY
+
+SMALL = {"sync": {"enabled": False}, "dns": {"enabled": False}}
+
+
+def documented(ns, heading):
+    """The commands below a heading, for this namespace."""
+    section = (TOP / "docs/kubernetes.md").read_text().split(f"# {heading}\n")[1].split("\n#")[0]
+    commands = [shlex.split(line) for line in re.findall(r"^ +\$ (.*)", section.replace("\\\n", ""), re.M)]
+    words = {"zookeeper": ns.name, "deploy/kubernetes": DEPLOY, "values.yaml": ns.nodes.dir / "values.yaml"}
+    (ns.nodes.dir / "values.yaml").write_text("image: registry.example.org/quoll:1\n")
+    return [[words.get(word, word) for word in command] for command in commands]
+
+
+def run_install(ns, command, *more):
+    assert command[:2] == ["helm", "install"]
+    ns.helm(*command[1:], "--wait", f"--timeout={ROLLOUT_S}s", *more)
+    return Release(ns, "quoll", "quoll")
+
+
+def test_scheduled_backup_is_restored_into_an_empty_namespace(namespace):
+    old = namespace()
+    backups = old.shares / "quoll"
+    release = old.install(
+        backup={
+            "enabled": True,
+            "schedule": "* * * * *",
+            "keep": 2,
+            "volume": {"nfs": {"server": "nas", "path": "/quoll"}},
+        }
+    )
+    release.check_discovery("my-service")
+    owner = release.connect(auth_data=[("digest", "app:secret")])
+    owner.create("/private", b"only app reads this", acl=[make_digest_acl("app", "secret", all=True)])
+    release.run_backup("first")
+    release.run_backup("second")
+    load = release.load()
+    acked, earlier = set(load.acked), {job["metadata"]["name"] for job in old.get("jobs")["items"]}
+
+    def scheduled():
+        return [
+            j for j in old.get("jobs")["items"] if j["metadata"]["name"] not in earlier and j["status"].get("succeeded")
+        ]
+
+    old.wait(scheduled, "the next scheduled backup")
+    load.finish()
+    password = release.password("sync")
+    release.uninstall(keep_volumes=False)
+    assert len(list(backups.glob("*.snapshot"))) == 2
+
+    new = namespace()
+    restored = run_install(new, documented(new, "Restore a backup")[0])
+    restored.assert_has(acked)
+    assert restored.connect(auth_data=[("digest", "app:secret")]).get("/private")[0] == b"only app reads this"
+    assert restored.password("sync") != password
+    restored.check_discovery("new-service")
+    assert_read_only(restored.connect(), restored.znode("new-service"))
+
+    # The value stays in the release, and restores nothing again.
+    restored.connect().delete("/load", recursive=True)
+    restored.upgrade(podAnnotations={"restart": "1"})
+    assert not restored.connect().exists("/load")
+
+
+def test_restore_never_replaces_data(namespace):
+    ns = namespace()
+    release = ns.install(backup={"enabled": True}, **SMALL)
+    load = release.load()
+    acked = load.finish()
+    release.run_backup("last")
+    release.connect().create("/later")
+    restore = {
+        "restore": {"volume": {"persistentVolumeClaim": {"claimName": "quoll-backup"}}},
+        "backup": {"enabled": True},
+        **SMALL,
+    }
+    with pytest.raises(Refused, match="applies only to a new installation"):
+        release.upgrade(**restore)
+    release.uninstall(keep_volumes=True)
+    with pytest.raises(Refused, match="the claim data-quoll-1 exists"):
+        ns.install(**restore)
+
+    ns.kubectl("delete", "pvc", "data-quoll-1", "data-quoll-2")
+    claim = ns.get("pvc", "data-quoll-0")["metadata"]["uid"]
+    with pytest.raises(Refused, match="quoll-restore"):
+        ns.install(**restore)
+    assert ns.get("pvc", "data-quoll-0")["metadata"]["uid"] == claim
+    assert not ns.get("statefulsets")["items"]
+
+    ns.kubectl("delete", "job", "quoll-restore")
+    ns.kubectl("delete", "pvc", "data-quoll-0")
+    ns.helm("upgrade", "--install", "quoll", DEPLOY, "--wait", f"--timeout={ROLLOUT_S}s")
+    release.assert_has(acked)
+    assert not release.connect().exists("/later")
+
+
+def test_reinstallation_without_volumes_bootstraps(namespace):
+    ns = namespace()
+    ns.install(**SMALL).connect().create("/old")
+    for command in documented(ns, "Uninstall"):
+        ns.cp.call(*command)
+    assert not ns.install(**SMALL).connect().exists("/old")
+
+
+def test_lost_quorum_is_recovered_by_one_command(namespace):
+    ns = namespace()
+    release = ns.install(**SMALL)
+    acked = release.load().finish()
+    servers = release.pods("server")
+    ns.wait(
+        lambda: all(
+            pod.exec("quoll", "stat", max(acked, key=lambda p: int(p.split("-")[1]))).returncode == 0 for pod in servers
+        ),
+        "all writes everywhere",
+    )
+    for pod in servers[:2]:
+        pod.broken = True
+        pod.lose_disk()
+    for pod in servers[:2]:
+        pod.broken = False
+    ns.wait(
+        lambda: "Not voting for lack of data" in servers[2].readyz()[1], "the reason why the ensemble is unavailable"
+    )
+
+    for command in documented(ns, "Recover from a lost quorum"):
+        _, _, _, verb, pod, _, *args = command
+        assert verb == "exec"
+        done = ns.nodes.by_name(pod).exec(*args)
+        assert "last served by the voters 1, 2, 3" in done.stdout, done.stderr
+    assert done.returncode == 0
+    ns.wait(lambda: all(pod.serves for pod in servers), "three servers")
+    release.assert_has(acked)
+
+
+def test_volumes_of_apache_zookeeper_are_adopted(namespace, tmp_path):
+    """The official image has one volume for snapshots and one for logs."""
+    ns = namespace()
+    with ApacheServer(props={"dataLogDir": tmp_path / "datalog"}) as apache:
+        load = Load(apache.address, writers=1)
+        load.progress()
+        acked = load.finish()
+        apache.stop()
+        (snapshots,) = apache.datadir.rglob("version-2")
+        for claim, files in ("data-zk-0", snapshots), ("datalog-zk-0", tmp_path / "datalog/version-2"):
+            ns.kubectl(
+                "create",
+                "-f",
+                "-",
+                stdin=json.dumps(
+                    {
+                        "apiVersion": "v1",
+                        "kind": "PersistentVolumeClaim",
+                        "metadata": {"name": claim},
+                        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+                    }
+                ),
+            )
+            shutil.copytree(files, ns.nodes.volumes.claim(claim) / "version-2")
+    release = run_install(ns, documented(ns, "Adopt the volumes of Apache ZooKeeper")[0])
+    release.assert_has(acked)
+    release.check_discovery("my-service")

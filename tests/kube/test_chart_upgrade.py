@@ -1,0 +1,93 @@
+"""Releases of the first chart, which had four values and only the ensemble, upgrade in place."""
+import pathlib
+import subprocess
+
+import pytest
+
+from harness.paths import TOP
+from release import IMAGE, ROLLOUT_S, Refused, assert_read_only
+from statefulset import DEPLOY
+
+
+@pytest.fixture(scope="module")
+def first_chart(tmp_path_factory):
+    where = tmp_path_factory.mktemp("first-chart")
+    archive = subprocess.run(
+        ["git", "-C", TOP, "archive", "eedffe4a", "deploy/kubernetes"], capture_output=True, check=True
+    ).stdout
+    subprocess.run(["tar", "-x", "-C", where], input=archive, check=True)
+    return pathlib.Path(where, "deploy/kubernetes")
+
+
+def identities(ns):
+    return {
+        (o["kind"], o["metadata"]["name"]): o["metadata"]["uid"]
+        for o in ns.get("statefulset,service,pvc,pdb,deployment,daemonset")["items"]
+    }
+
+
+@pytest.mark.parametrize(
+    "name, flags",
+    (("quoll", ["--set", f"image={IMAGE},storage=2Gi,resources.limits.memory=2Gi"]), ("zk", ["--reuse-values"])),
+    ids=("same-values", "reuse-values"),
+)
+def test_upgrade_under_load_keeps_data_names_and_values(namespace, first_chart, name, flags):
+    ns = namespace()
+    release = ns.install(name, "quoll", first_chart, storage="2Gi", resources={"limits": {"memory": "2Gi"}})
+    load, before, pods = release.load(), identities(ns), set(ns.nodes.pods)
+    writer = release.connect()
+    writer.create("/quoll/registry/default/shop", b'{"schema":1}', makepath=True)
+
+    for _ in range(2):  # the second time, the release has the current chart
+        ns.helm("upgrade", name, DEPLOY, "--wait", f"--timeout={ROLLOUT_S}s", *flags)
+        load.progress()
+        assert identities(ns) == before
+    assert not pods & set(ns.nodes.pods)
+    assert [p.container["resources"] for p in release.pods("server")] == [
+        {"requests": {"cpu": "250m", "memory": "512Mi"}, "limits": {"memory": "2Gi"}}
+    ] * 3
+    release.helm_test()
+
+    if name == "zk":
+        with pytest.raises(Refused, match="cannot rename"):
+            release.upgrade(fullnameOverride="zk")
+        without_user = ns.helm(
+            "upgrade", name, DEPLOY, "--reuse-values", "--dry-run=server", "--set=podSecurityContext.runAsUser=null"
+        )
+        assert "runAsGroup" in without_user and "runAsUser" not in without_user
+        release.upgrade(sync={"enabled": True}, dns={"enabled": True})
+        release.check_discovery("open")
+        writer.set("/quoll/registry/default/shop", b'{"schema":1}')
+        release.upgrade(sync={"protect": True})
+        release.check_discovery("protected")
+        assert_read_only(release.connect(), release.znode("open"))
+    else:
+        second = ns.install("second", "second-quoll", replicas=1, sync={"enabled": False}, dns={"enabled": False})
+        assert (
+            len(second.pods("server")) == 1
+            and len(ns.nodes.select(ns.get("service", "quoll")["spec"]["selector"])) == 3
+        )
+        ns.helm("rollback", name, "1", "--wait", f"--timeout={ROLLOUT_S}s")
+    load.progress()
+    release.assert_has(load.finish())
+    assert load.lost_sessions == 0
+
+
+def test_documented_values_keep_a_release_without_lookup(namespace, first_chart):
+    """As with Argo CD: the manifests are rendered without the cluster, and applied."""
+    ns = namespace()
+    ns.kubectl("apply", "-f", "-", stdin=ns.helm("template", "zk", first_chart, values={"image": IMAGE, "replicas": 1}))
+    ns.wait(lambda: ns.nodes.by_name("quoll-0").serves, "the server")
+    before = identities(ns)
+    values = {
+        "image": IMAGE,
+        "replicas": 1,
+        "fullnameOverride": "quoll",
+        "sync": {"enabled": False},
+        "dns": {"enabled": False},
+    }
+    manifests = ns.helm("template", "zk", DEPLOY, "--skip-tests", values=values)
+    assert manifests == ns.helm("template", "zk", DEPLOY, "--skip-tests", values=values)
+    ns.kubectl("apply", "-f", "-", stdin=manifests)
+    ns.kubectl("rollout", "status", "statefulset/quoll", f"--timeout={ROLLOUT_S}s")
+    assert identities(ns) == before

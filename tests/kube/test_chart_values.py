@@ -1,0 +1,281 @@
+"""What the chart's values render. No pod runs."""
+import base64
+import copy
+import hashlib
+import json
+import os
+import shutil
+import subprocess
+
+import pytest
+import yaml
+
+from conftest import CACHE
+from harness.skipping import skip_loudly
+from release import IMAGE
+from statefulset import DEPLOY
+
+CUSTOM = ("PodMonitor", "PrometheusRule", "Certificate", "Issuer")  # the API server lacks their definitions
+EVERYTHING = {
+    "auth": {"existingSecret": "passwords"},
+    "tls": {"enabled": True, "clientAuth": True},
+    "console": {"enabled": True},
+    "publish": {"enabled": True},
+    "proxy": {"enabled": True, "maps": [{"name": "dns", "port": 53, "protocol": "UDP", "target": "dns.shop"}]},
+    "kernelProxy": {"enabled": True},
+    "monitoring": {"enabled": True},
+    "backup": {"enabled": True},
+    "restore": {"volume": {"persistentVolumeClaim": {"claimName": "old"}}},
+}
+POD = {
+    "podLabels": {"team": "x"},
+    "podAnnotations": {"team": "x"},
+    "nodeSelector": {"disk": "ssd"},
+    "tolerations": [{"key": "x", "operator": "Exists"}],
+    "affinity": {
+        "podAffinity": {
+            "requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone", "labelSelector": {}}]
+        }
+    },
+    "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "ScheduleAnyway"}],
+    "priorityClassName": "system-cluster-critical",
+    "extraArgs": ["--log-json"],
+    "extraEnvVars": [{"name": "X", "value": "1"}],
+    "extraVolumes": [{"name": "x", "emptyDir": {}}],
+    "extraVolumeMounts": [{"name": "x", "mountPath": "/x"}],
+    "resources": {"limits": {"cpu": 2}},
+}
+COMPONENTS = ("sync", "dns", "console", "proxy", "kernelProxy", "publish", "backup", "restore")
+
+
+@pytest.fixture
+def render():
+    helm = shutil.which("helm", path=f"{CACHE}/bin:{os.environ['PATH']}") or skip_loudly(
+        "helm is missing; run tests/kube/control-plane install"
+    )
+
+    def function(values, release="quoll", namespace="values"):
+        text = subprocess.run(
+            [helm, "template", release, DEPLOY, "-n", namespace, "--values", "-"],
+            input=json.dumps({"image": IMAGE, **values}),
+            capture_output=True,
+            text=True,
+            check=True,
+        ).stdout
+        return [o for o in yaml.load_all(text, yaml.CSafeLoader) if o]
+
+    return function
+
+
+def pod_of(o):
+    spec = o.get("spec", {})
+    return o if o["kind"] == "Pod" else spec.get("jobTemplate", o).get("spec", {}).get("template")
+
+
+def server(objects):
+    return next(o for o in objects if o["kind"] == "StatefulSet")["spec"]
+
+
+def changed(values, path, value):
+    result = inner = copy.deepcopy(values)
+    for key in path[:-1]:
+        inner = inner.setdefault(key, {})
+    inner[path[-1]] = value
+    return result
+
+
+def leaves(values, path=()):
+    for key, value in values.items():
+        yield from leaves(value, (*path, key)) if isinstance(value, dict) and value else [((*path, key), value)]
+
+
+@pytest.mark.parametrize(
+    "path",
+    (
+        "replicaCount",
+        "storageClass",
+        "persistence.size",
+        "tls.client",
+        "sync.namespace",
+        "dns.service.typ",
+        "resources.limit",
+        "backup.nodeSelectors",
+        "podSecurityContext.enabled",
+        "tls.certManager.issuer",
+        "readinessProbe.period",
+    ),
+)
+def test_misspelt_value_is_refused(render, path):
+    with pytest.raises(subprocess.CalledProcessError) as refused:
+        render(changed({}, path.split("."), {}))
+    assert path.split(".")[-1] in refused.value.stderr
+
+
+def test_every_value_has_an_effect(render):
+    """Each value in values.yaml gets another one, which must change the manifests."""
+    names = {
+        "mode": "accept",
+        "podAntiAffinityPreset": "soft",
+        "imagePullPolicy": "Always",
+        "type": "NodePort",
+        "externalTrafficPolicy": "Local",
+        "imagePullSecrets": [{"name": "x"}],
+        "updateStrategy": {"type": "OnDelete"},
+        "issuerRef": {"name": "x"},
+        "clientsFrom": [{"podSelector": {}}],
+        "httpFrom": [{"podSelector": {}}],
+        "volume": {"emptyDir": {}},
+        "logVolume": {"emptyDir": {}},
+        "storage": "1Gi",
+        "memory": "3Gi",
+        "cpu": 3,
+        "maps": [{"name": "x", "port": 1, "target": "x.x"}],
+        "enabled": False,
+        "protect": False,
+        "clientAuth": False,
+        **POD,
+    }
+    base = changed(EVERYTHING, ("tls", "existingClientSecret"), "client")
+    plain = render(base)
+    assert plain == render(base)
+    for path, default in leaves(yaml.safe_load((DEPLOY / "values.yaml").read_text())):
+        if path in (("defaultsLoaded",), ("tls", "enabled")):
+            continue
+        others = {bool: not default, int: 7, list: ["x"], dict: {"x": "y"}}
+        assert render(changed(base, path, names.get(path[-1], others.get(type(default), "x")))) != plain, path
+
+
+def test_null_removes_a_default(render):
+    nulls = {
+        "resources": {"limits": {"memory": None}},
+        "podSecurityContext": dict.fromkeys(("runAsUser", "runAsGroup", "fsGroup")),
+        "livenessProbe": None,
+        "dns": {"tolerations": None, "resources": None},
+        "pdb": None,
+    }
+    objects = render(nulls)
+    assert "null" not in json.dumps(objects) and "PodDisruptionBudget" not in [o["kind"] for o in objects]
+    container = server(objects)["template"]["spec"]["containers"][0]
+    assert not container["resources"].get("limits") and "livenessProbe" not in container
+    assert all(
+        set(pod_of(o)["spec"]["securityContext"]) == {"runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"}
+        for o in objects
+        if pod_of(o)
+    )
+    for key in yaml.safe_load((DEPLOY / "values.yaml").read_text()).keys() - {"image"}:
+        text = json.dumps(render({**EVERYTHING, key: None}))
+        assert "<nil>" not in text and "<no value>" not in text, key
+
+
+def test_empty_values_of_the_first_chart_mean_the_defaults(render):
+    fixed = {"auth": {"existingSecret": "x"}}
+    assert (
+        render({**fixed, "replicas": None, "storage": None, "resources": None})
+        == render({**fixed, "storage": "", "resources": {}})
+        == render(fixed)
+    )
+    assert server(render({"replicas": 0}))["replicas"] == 0
+
+
+def test_names_follow_the_release(render):
+    def names(release, namespace):
+        objects = render(changed(EVERYTHING, ("publish", "to"), "shared") | {"auth": {}}, release, namespace)
+        found = {(o["kind"], o["metadata"].get("namespace"), o["metadata"]["name"]) for o in objects}
+        assert len(found) == len(objects)
+        assert all(len(name) <= 52 for kind, _, name in found if kind in ("StatefulSet", "CronJob"))
+        return found
+
+    installations = [
+        names(*where)
+        for where in (("quoll", "a"), ("quoll", "b"), ("zk", "a"), ("x" * 52 + "1", "a"), ("x" * 52 + "2", "a"))
+    ]
+    assert len(set.union(*installations)) == sum(map(len, installations))
+
+
+def test_all_pods_except_the_kernel_proxy_pass_pod_security_restricted(control_plane, render):
+    cp = control_plane
+    cp.kubectl("create", "namespace", "values")
+    cp.kubectl("label", "namespace", "values", "pod-security.kubernetes.io/enforce=restricted")
+    values = {
+        **EVERYTHING,
+        **POD,
+        **{c: {**EVERYTHING.get(c, {}), **POD} for c in COMPONENTS},
+        "commonLabels": {"team": "1"},
+    }
+    objects = [o for o in render(values) if o["kind"] not in CUSTOM]
+    cp.kubectl(
+        "apply", "--server-side", "--dry-run=server", "--validate=strict", "-f", "-", stdin=yaml.dump_all(objects)
+    )
+
+    admitted, refused = set(), set()
+    for o in filter(pod_of, objects):
+        component, spec = o["metadata"]["labels"]["app.kubernetes.io/component"], pod_of(o)["spec"]
+        if component != "test":
+            assert spec["nodeSelector"] == POD["nodeSelector"] and spec["containers"][0]["args"][-1] == "--log-json"
+            assert (
+                spec["topologySpreadConstraints"][0]["labelSelector"]["matchLabels"]["app.kubernetes.io/component"]
+                == component
+            )
+        if component == "server":
+            spec["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "data"}})
+        try:
+            cp.kubectl(
+                "create",
+                "-n",
+                "values",
+                "--dry-run=server",
+                "-f",
+                "-",
+                stdin=json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "pod"}, "spec": spec}),
+            )
+            admitted.add(component)
+        except subprocess.CalledProcessError as e:
+            assert "violates PodSecurity" in e.stderr
+            refused.add(component)
+    assert (admitted, refused) == (
+        {"server", "sync", "dns", "console", "proxy", "publish", "backup", "restore", "test"},
+        {"kernel-proxy"},
+    )
+
+
+def test_super_digest_matches_the_password(render):
+    for _ in range(5):
+        data = {
+            key: base64.b64decode(value)
+            for o in render({})
+            if o["kind"] == "Secret"
+            for key, value in o["data"].items()
+        }
+        assert data["super-digest"] == base64.b64encode(hashlib.sha1(b"super:" + data["super-password"]).digest())
+
+
+def test_alerts_of_a_release_fire_for_it_alone(render, tmp_path):
+    """Two releases have no leader, and their volumes fill. The Prometheus Operator names a job NAMESPACE/NAME."""
+    (rules,) = (
+        o["spec"] for o in render({"monitoring": {"enabled": True}}, "a-quoll", "zk") if o["kind"] == "PrometheusRule"
+    )
+    (tmp_path / "rules.yaml").write_text(yaml.dump(rules))
+    series = [
+        {"series": text, "values": values}
+        for name in ("a-quoll", "quoll")
+        for text, values in (
+            (f'up{{namespace="zk", job="zk/{name}", container="quoll"}}', "1x60"),
+            (
+                f'kubelet_volume_stats_available_bytes{{namespace="zk", persistentvolumeclaim="data-{name}-0"}}',
+                "1000-10x60",
+            ),
+        )
+    ]
+    firing = [
+        {"labels": f"{{{labels}}}", "value": 1}
+        for labels in ('job="zk/a-quoll"', 'persistentvolumeclaim="data-a-quoll-0"')
+    ]
+    check = {
+        "expr": "count by (job, persistentvolumeclaim) "
+        '(ALERTS{alertstate="firing", alertname=~"QuollNoLeader|QuollVolumeFills"})',
+        "eval_time": "1h",
+        "exp_samples": firing,
+    }
+    case = {"interval": "1m", "input_series": series, "promql_expr_test": [check]}
+    (tmp_path / "cases.yaml").write_text(yaml.dump({"rule_files": ["rules.yaml"], "tests": [case]}))
+    subprocess.run(["promtool", "test", "rules", tmp_path / "cases.yaml"], check=True)
