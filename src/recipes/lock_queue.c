@@ -45,20 +45,31 @@ static void queue_add_znode(const char *path, const struct channel_reply *znode,
 
     if (znode->data.p)
         row.id = buf_of(arena_strdup(&q->memory, znode->data), znode->data.n);
+    q->bytes += znode->data.n;
     VEC_PUSH(&q->rows, row);
 }
 
+struct queue_limits {
+    size_t znodes, bytes;
+};
+
 static int queue_add_directory(struct lock_queue *q, struct channel *ch, const char *directory, bool leases,
-                               size_t znodes_max)
+                               struct queue_limits max)
 {
+    enum { BATCH = 32 };
     struct strs paths = { 0 };
     size_t failed;
     int err = queue_list(ch, directory, leases, &paths);
-    const struct strs first = { .items = paths.items, .len = MIN(paths.len, znodes_max - q->rows.len) };
 
-    q->truncated |= first.len < paths.len;
-    if (err == 0)
-        err = channel_get_all(ch, &first, queue_add_znode, q, &failed);
+    for (size_t at = 0; at < paths.len && err == 0 && !q->truncated;) {
+        const struct strs batch = { paths.items + at,
+                                    MIN(MIN(paths.len - at, (size_t)BATCH), max.znodes - q->rows.len) };
+
+        q->truncated = batch.len == 0 || q->bytes > max.bytes;
+        if (!q->truncated)
+            err = channel_get_all(ch, &batch, queue_add_znode, q, &failed);
+        at += batch.len;
+    }
     strs_done(&paths);
     return err;
 }
@@ -88,17 +99,18 @@ static void queue_judge(struct lock_queue *q, size_t leases)
 }
 
 /* A semaphore's holders come first, then a lock's contenders, then those that wait for the semaphore. */
-int lock_queue_read(struct channel *ch, const char *path, size_t znodes_max, struct lock_queue *ret)
+int lock_queue_read(struct channel *ch, const char *path, size_t znodes_max, size_t bytes_max, struct lock_queue *ret)
 {
+    const struct queue_limits max = { znodes_max, bytes_max };
     char *leases = x_asprintf("%s/leases", path);
     char *locks = x_asprintf("%s/locks", path);
-    int err = path[1] ? queue_add_directory(ret, ch, leases, true, znodes_max) : 0;
+    int err = path[1] ? queue_add_directory(ret, ch, leases, true, max) : 0;
     size_t lease_count = ret->rows.len;
 
     if (err == 0)
-        err = queue_add_directory(ret, ch, path, false, znodes_max);
+        err = queue_add_directory(ret, ch, path, false, max);
     if (err == 0 && path[1])
-        err = queue_add_directory(ret, ch, locks, false, znodes_max);
+        err = queue_add_directory(ret, ch, locks, false, max);
     queue_judge(ret, lease_count);
     free(leases);
     free(locks);

@@ -1,13 +1,14 @@
-/* cons.c - parses the response to the four-letter word `cons`, which has a line for each connection:
+/* cons.c - see cons.h. The response has a line for each connection:
  *
  *      /127.0.0.1:50000[1](queued=0,recved=1,sent=1,sid=0x100000000000001,lop=PING,est=1700000000000,to=30000,...)
  *
  * Source  org.apache.zookeeper.server.ServerCnxn.dumpConnectionInfo (3.9). */
+#include "cons.h"
+
 #include <inttypes.h>
 
 #include "base/escape.h"
 #include "base/str.h"
-#include "survey_internal.h"
 
 /* 0 if the line has no such field. */
 static uint64_t cons_field(const char *line, const char *label, int base)

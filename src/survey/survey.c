@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "base/escape.h"
 #include "client/connstr.h"
+#include "cons.h"
 #include "survey_internal.h"
 
 enum {

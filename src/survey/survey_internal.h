@@ -70,7 +70,5 @@ json_t *status_report(const struct surveyor *s, struct status_rows *ret);
 void status_note(json_t *report, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* load.c: adds the rates, paths and clients to a report. details: as survey_sample has them. */
 void load_add_to_report(json_t *report, const struct status_rows *rows, bool details);
-/* cons.c: the sessions in a response to `cons`; null if the server has refused the word. */
-json_t *cons_sessions(const char *text);
 
 #endif

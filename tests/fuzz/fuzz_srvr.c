@@ -1,4 +1,6 @@
-/* Any text as a response to srvr: a server without a role has no figures, and its version is printable. */
+/* Any text as a response to srvr: a server without a role has no figures, and its version is printable.
+ * As a response to cons: every session has an ID and an address. */
+#include "cons.h"
 #include "srvr.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -12,6 +14,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ASSERT(s.zxid >= -1 && s.connections >= -1 && s.latency_ms[1] >= -1);
     for (const char *p = s.version; *p; p++)
         ASSERT(*p >= ' ' && *p <= '~');
+    json_t *sessions = cons_sessions(text);
+    for (size_t i = 0; i < json_array_size(sessions); i++)
+        ASSERT(json_is_string(json_object_get(json_array_get(sessions, i), "id")) &&
+               json_is_string(json_object_get(json_array_get(sessions, i), "address")));
+    json_decref(sessions);
     free(text);
     return 0;
 }

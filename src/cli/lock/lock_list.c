@@ -12,7 +12,7 @@ static int lock_rows_read(struct lock_queue *q, struct zk *z, const char *path)
 {
     struct channel ch = zk_channel(z);
 
-    return lock_queue_read(&ch, path, SIZE_MAX, q);
+    return lock_queue_read(&ch, path, SIZE_MAX, SIZE_MAX, q);
 }
 
 /* ---- --list ---- */

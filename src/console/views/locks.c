@@ -2,7 +2,8 @@
 #include "recipes/lock_queue.h"
 #include "view_job.h"
 
-enum { LOCK_ZNODES_MAX = 10000 };
+/* Any directory of sequential znodes looks like a lock, such as a queue of large messages. */
+enum { LOCK_ZNODES_MAX = 10000, LOCK_BYTES_MAX = 1 << 20 };
 
 static json_t *lock_contender_json(const struct lock_row *row)
 {
@@ -17,7 +18,7 @@ static json_t *lock_contender_json(const struct lock_row *row)
 static json_t *lock_view_work(struct view_job *job)
 {
     struct lock_queue queue = { 0 };
-    int err = lock_queue_read(job->tree.channel, job->tree.root, LOCK_ZNODES_MAX, &queue);
+    int err = lock_queue_read(job->tree.channel, job->tree.root, LOCK_ZNODES_MAX, LOCK_BYTES_MAX, &queue);
     json_t *response = NULL;
 
     if (view_job_check(job, err)) {

@@ -48,7 +48,7 @@ def test_status_follows_the_loss_of_the_leader_and_of_the_quorum(build_dir):
         assert (status["leader"], status["warnings"], status["leaderChanges"]) == (first.myid, [], [])
         assert sorted(s["role"] for s in status["servers"]) == ["follower", "follower", "leader"]
 
-        first.kill()
+        first.kill9()
         second = ensemble.leader()
         status = sample_until(console, lambda s: s["leader"] == second.myid and "no-fault-tolerance" in codes(s))
         down, = (w for w in status["warnings"] if w["code"] == "member-down")
@@ -57,7 +57,7 @@ def test_status_follows_the_loss_of_the_leader_and_of_the_quorum(build_dir):
         assert status["leaderChanges"][0]["epoch"] == second.zxid() >> 32
         assert status["leaderChanges"][-1]["previous"] == first.myid
 
-        second.kill()
+        second.kill9()
         status = sample_until(console, lambda s: s["health"] == "unavailable")
         assert (status["warnings"][0]["code"], status["leaderChanges"][0]["leader"]) == ("unavailable", None)
 
@@ -127,3 +127,10 @@ def test_a_lock_shows_its_holder_and_its_queue(build_dir, console, server, zk):
         assert (holder["held"], holder["id"], holder["kind"]) == (True, "<b>first</b>", "kazoo")
         assert (holder["session"], holder["fence"]) == (hex(zk.client_id[0]), str(zk.exists(holder["node"]).czxid))
         assert (waiter["held"], waiter["id"], waiter["kind"]) == (False, "second", "quoll")
+
+
+def test_a_queue_of_large_messages_is_not_read_whole(console, zk):
+    for _ in range(40):
+        zk.create("/messages/m-", b"x" * 40000, sequence=True, makepath=True)
+    queue = ask(console, "/v1/locks/messages")
+    assert queue["truncated"] and 0 < len(queue["contenders"]) < 40

@@ -49,7 +49,7 @@ def bodies(console, **options):
 def test_a_visitor_without_a_login_has_no_identity(build_dir, server, protected, tmp_path):
     (tmp_path / "password").write_text("correct horse\n")
     with Console(build_dir, server.address, *ALICE) as public, \
-            Console(build_dir, server.address, *ALICE, "--password-file", tmp_path / "password") as private:
+            Console(build_dir, server.address, *ALICE, "--console-password-file", tmp_path / "password") as private:
         login = {"Authorization": "Bearer correct horse"}
         for _ in range(50):
             protected.get("/app/hidden")

@@ -18,13 +18,14 @@ struct lock_row {
 /* Starts as { 0 }. */
 struct lock_queue {
     struct VEC(struct lock_row) rows; /* in the order of their turns */
+    size_t bytes;                     /* of their data */
     bool truncated;
     struct arena memory;
 };
 
-/* Reads the first znodes_max znodes of the queue. A missing path has no contenders. Returns a ZooKeeper code; the queue
- * is to be freed in any case. */
-int lock_queue_read(struct channel *ch, const char *path, size_t znodes_max, struct lock_queue *ret);
+/* Reads the queue from its head. It is truncated after znodes_max znodes, or soon after bytes_max bytes of data. A missing
+ * path has no contenders. Returns a ZooKeeper code; the queue is to be freed in any case. */
+int lock_queue_read(struct channel *ch, const char *path, size_t znodes_max, size_t bytes_max, struct lock_queue *ret);
 void lock_queue_done(struct lock_queue *q);
 
 #endif
