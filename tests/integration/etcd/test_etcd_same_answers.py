@@ -1,0 +1,253 @@
+"""Seeded random calls get the same answers and watch events from `quoll etcd` as from a real etcd.
+
+Requests are written in etcd's revisions and translated to the adapter's, which have gaps; the adapter's responses are
+translated back. QUOLL_ETCD_CALLS and QUOLL_ETCD_SEED choose another run.
+
+The calls avoid these bugs of etcd 3.4, in which the adapter follows the API's documentation:
+- A sort target without an order is applied after the limit.
+- A watch that starts at the compacted revision misses a deletion there (etcd-io/etcd#18089).
+- A Txn may put a key and also delete it, if the deleted range has no end.
+"""
+import collections
+import os
+import random
+
+import grpc
+
+from harness.etcd import METHODS, Adapter, EtcdClient, RealEtcd, pb
+
+CALLS = int(os.environ.get("QUOLL_ETCD_CALLS", "2000"))
+SEED = int(os.environ.get("QUOLL_ETCD_SEED", "1"))
+
+# At most 12: Go sorts longer lists with an unspecified order of equal elements.
+KEYS = [b"/", b"/a", b"/a-b/y", b"/a/", b"/a/x", b"/a/x/../z", b"/b/%self", b"/b/c/d", b"\0", b"k", b"k/l", b"\xff\n "]
+BOUNDS = [*KEYS, b"/a0", b"/b", b"/b/c", b"0", b"\xff\xff"]
+VALUES = [b"", b"\0", b"a", b"ab", b"b", b"x" * 300]
+LEASES = [1, 2, 3, -4]
+NO_END = b"\0"
+REVISION_FIELDS = {"revision", "create_revision", "mod_revision", "start_revision", "compact_revision",
+                   "min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"}
+
+
+def renumber(message, translate):
+    """Changes all revisions in a message, and drops the fields that name the server."""
+    for field, value in message.ListFields():
+        if field.name in REVISION_FIELDS:
+            setattr(message, field.name, translate(value))
+        elif field.name in ("cluster_id", "member_id", "raft_term"):
+            message.ClearField(field.name)
+        elif field.message_type:
+            for part in value if field.label == field.LABEL_REPEATED else [value]:
+                renumber(part, translate)
+    return message
+
+
+class Side:
+    """One of the two servers, seen in etcd's revisions."""
+
+    def __init__(self, client):
+        self.client = client
+        self.revisions = [0, client.revision()]  # its own, by etcd's number
+        self.numbers = {self.revisions[1]: 1}
+        self.stubs = {method: client.stub(method) for method in METHODS}
+        self.watch_stream = client.stream("Watch")
+        self.keep_alive_stream = client.stream("LeaseKeepAlive")
+        self.logs = collections.defaultdict(list)  # by watch ID: its events, and its compact_revision
+
+    def outgoing(self, request):
+        def translate(number):
+            beyond = max(number - len(self.revisions) + 1, 0)
+            return number if number < 0 else self.revisions[number - beyond] + beyond
+
+        copy = type(request)()
+        copy.CopyFrom(request)
+        return renumber(copy, translate)
+
+    def incoming(self, response):
+        if response.header.revision > self.revisions[-1]:
+            self.numbers[response.header.revision] = len(self.revisions)
+            self.revisions.append(response.header.revision)
+        return renumber(response, self.numbers.__getitem__)
+
+    def call(self, method, request):
+        if method == "LeaseKeepAlive":
+            self.keep_alive_stream.requests.put(request)
+            return self.incoming(self.keep_alive_stream.next())
+        if method == "Watch":
+            self.watch_stream.requests.put(self.outgoing(request))
+            return next(response for response in iter(self.read_watch, False) if response)
+        try:
+            response = self.incoming(self.stubs[method](self.outgoing(request), timeout=60))
+        except grpc.RpcError as error:
+            return error.code(), error.details()
+        if method == "LeaseTimeToLive":
+            response.ttl = min(response.ttl, 1)  # the two clocks differ
+            response.keys.sort()
+        elif method == "LeaseLeases":
+            response.leases.sort(key=lambda lease: lease.id)
+        return response
+
+    def read_watch(self):
+        """Reads one response. Returns it if it answers a request; logs it if the server chose its moment."""
+        response = self.incoming(self.watch_stream.next())
+        if response.compact_revision:
+            self.logs[response.watch_id].append(response.compact_revision)
+        elif response.events:
+            self.logs[response.watch_id] += response.events
+        else:
+            return response
+        return None
+
+
+class Comparison:
+    def __init__(self, etcd, adapter):
+        self.etcd, self.adapter = Side(etcd), Side(adapter)
+        self.random = random.Random(SEED)
+        self.compacted = 0
+        self.put_revisions = set()
+        self.watches = []
+        self.seen = collections.Counter()
+
+    @property
+    def revision(self):
+        return len(self.etcd.revisions) - 1
+
+    def call(self, method, request):
+        expected = self.etcd.call(method, request)
+        assert self.adapter.call(method, request) == expected, f"{method} {request}"
+        self.seen["calls"] += 1
+        self.seen[expected[1] if isinstance(expected, tuple) else method] += 1
+        if method == "Put" and not isinstance(expected, tuple):
+            self.put_revisions.add(self.revision)
+        return expected
+
+    def compare_events(self):
+        """The adapter's progress notification says when it has sent everything. That of etcd 3.4 may overtake events."""
+        key = self.random.choice(KEYS)
+        self.call("Put", pb.PutRequest(key=key))  # so that no watch starts in the future
+        # etcd catches up with all watches of the past at once, so this one's event shows that it has done so.
+        last = self.call("Watch", pb.WatchRequest(create=pb.WatchCreate(key=key, start_revision=self.revision)))
+        self.watches.append(last.watch_id)
+        self.adapter.call("Watch", pb.WatchRequest(progress=pb.Empty()))
+        while any(len(self.etcd.logs[watch]) < len(log) for watch, log in self.adapter.logs.items()):
+            assert not self.etcd.read_watch()
+        for watch in {*self.etcd.logs, *self.adapter.logs}:
+            log = self.etcd.logs.pop(watch, [])
+            assert self.adapter.logs.pop(watch, []) == log, f"watch {watch}"
+            if log and isinstance(log[-1], int):
+                self.watches.remove(watch)
+                self.seen["compacted watches"] += 1
+            else:
+                self.seen["events"] += len(log)
+
+    # ---- random requests ----
+
+    def sometimes(self, share, value, otherwise=None):
+        return value if self.random.random() < share else otherwise
+
+    def some_key(self):
+        return self.sometimes(0.005, b"", self.random.choice(KEYS))
+
+    def some_range(self, share):
+        if self.random.random() > share:
+            return {"key": self.some_key()}
+        key, end = sorted(self.random.sample(BOUNDS, 2), reverse=self.random.random() < 0.05)
+        return {"key": key, "range_end": self.sometimes(0.2, NO_END, end)}
+
+    def some_revision(self):
+        return max(1, self.revision + 1 - int(self.random.expovariate(1 / self.random.choice([3, 40]))))
+
+    def some_flags(self, **shares):
+        return {name: self.random.random() < share for name, share in shares.items()}
+
+    def range_request(self):
+        request = pb.RangeRequest(**self.some_range(0.7), limit=self.sometimes(0.4, self.random.randint(-1, 5)),
+                                  revision=self.sometimes(0.35, self.some_revision()),
+                                  **self.some_flags(keys_only=0.15, count_only=0.1, serializable=0.2))
+        if self.random.random() < 0.4:
+            request.sort_target = self.random.randrange(5)
+            request.sort_order = self.random.randint(1 if request.limit > 0 else 0, 2)
+        for name in ("min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"):
+            setattr(request, name, self.sometimes(0.07, self.some_revision(), 0))
+        return request
+
+    def put_request(self):
+        flags = self.some_flags(prev_kv=0.4, ignore_value=0.08, ignore_lease=0.08)
+        return pb.PutRequest(key=self.some_key(), **flags,
+                             value=self.sometimes(0.1 if flags["ignore_value"] else 1, self.random.choice(VALUES)),
+                             lease=self.sometimes(0.25, self.random.choice(LEASES)))
+
+    def delete_request(self):
+        return pb.DeleteRequest(**self.some_range(0.2), **self.some_flags(prev_kv=0.5))
+
+    def comparison(self):
+        operands = {"version": self.random.randrange(4),
+                    "create_revision": self.sometimes(0.7, self.some_revision(), 0),
+                    "mod_revision": self.sometimes(0.7, self.some_revision(), 0),
+                    "value": self.random.choice(VALUES), "lease": self.random.choice([0, *LEASES])}
+        target, name = self.random.choice(list(enumerate(operands)))
+        return pb.Compare(**self.some_range(0.2), result=self.random.randrange(4), target=target, **{name: operands[name]})
+
+    def branch(self):
+        makers = [("range", self.range_request), ("put", self.put_request), ("delete_range", self.delete_request)]
+        chosen = self.random.choices(makers, [3, 4, 1], k=self.random.randrange(5))
+        ops = [pb.RequestOp(**{name: make()}) for name, make in chosen]
+        puts = any(op.HasField("put") for op in ops)
+        return [op for op in ops if not (puts and op.delete_range.range_end == NO_END)]
+
+    def txn_request(self):
+        compares = [self.comparison() for _ in range(self.sometimes(0.005, 129, self.random.randrange(3)))]
+        return pb.TxnRequest(compare=compares, success=self.branch(), failure=self.branch())
+
+    def grant_request(self):
+        return pb.GrantRequest(id=self.random.choice(LEASES), ttl=self.random.choice([3600, 9 * 10**9, 9 * 10**9 + 1]))
+
+    def lease_request(self):
+        return pb.LeaseRequest(id=self.random.choice(LEASES))
+
+    # ---- steps ----
+
+    def create_watch(self):
+        start = self.random.choice([0, self.some_revision(), self.compacted, max(self.compacted - 1, 0)])
+        if start == self.compacted and start not in self.put_revisions:
+            start = 0
+        chosen_id = self.random.choice([0, 0, 0, 10**6 + self.seen["calls"], *self.watches[:1]])
+        create = pb.WatchCreate(**self.some_range(0.8), start_revision=start, watch_id=chosen_id,
+                                filters=[kind for kind in (0, 1) if self.random.random() < 0.15],
+                                **self.some_flags(prev_kv=0.6))
+        response = self.call("Watch", pb.WatchRequest(create=create))
+        if not response.canceled:
+            self.watches.append(response.watch_id)
+
+    def renew_watches_and_compact(self):
+        self.compare_events()  # etcd catches up with a watch at its own pace, which a compaction would make visible
+        for watch in {self.watches[-1], *self.random.sample(self.watches, max(len(self.watches) - 4, 0))}:
+            self.watches.remove(watch)
+            self.call("Watch", pb.WatchRequest(cancel=pb.WatchCancel(watch_id=watch)))
+        revision = self.sometimes(0.2, self.compacted or 1, self.some_revision())
+        if not isinstance(self.call("Compact", pb.CompactRequest(revision=revision)), tuple):
+            self.compacted = revision
+        for _ in range(4):
+            self.create_watch()
+
+    def run(self):
+        choices = [(25, "Range", self.range_request), (25, "Put", self.put_request), (30, "Txn", self.txn_request),
+                   (7, "DeleteRange", self.delete_request), (6, "LeaseGrant", self.grant_request),
+                   (2, "LeaseRevoke", self.lease_request), (2, "LeaseKeepAlive", self.lease_request),
+                   (2, "LeaseTimeToLive", lambda: pb.LeaseRequest(id=self.random.choice(LEASES), keys=True)),
+                   (1, "LeaseLeases", pb.Empty)]
+        while self.seen["calls"] < CALLS:
+            self.renew_watches_and_compact()
+            for _, method, make in self.random.choices(choices, [choice[0] for choice in choices], k=100):
+                self.call(method, make())
+        self.compare_events()
+
+
+def test_random_calls_get_the_answers_of_etcd(build_dir, server):
+    with RealEtcd("--unsafe-no-fsync") as etcd, Adapter(build_dir, server.address) as adapter:
+        with EtcdClient(etcd.address) as etcd_client, EtcdClient(adapter.address) as adapter_client:
+            comparison = Comparison(etcd_client, adapter_client)
+            comparison.run()
+    print(comparison.seen)
+    assert comparison.seen["events"] > CALLS / 3
+    assert comparison.seen["compacted watches"] > 0
