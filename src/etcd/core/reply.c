@@ -3,12 +3,13 @@
 
 #include "etcd.pb-c.h"
 
-enum { HEAD_MAX = 11, WIRE_TYPE_BYTES = 2 };
+enum { HEAD_MAX = 11, WIRE_TYPE_BYTES = 2, FIELD_VALUE = 5 };
 
 void etcd_reply_done(struct etcd_reply *reply)
 {
     for (size_t i = reply->refs_read; i < reply->refs.len; i++)
         etcd_kv_unref(reply->refs.items[i].kv);
+    etcd_kv_unref(reply->partial);
     VEC_DONE(&reply->refs);
     wr_done(&reply->bytes);
     wr_done(&reply->piece);
@@ -99,32 +100,65 @@ void etcd_reply_append(struct etcd_reply *reply, struct etcd_reply *tail)
     etcd_reply_done(tail);
 }
 
-/* Copies from bytes[*at, end) what fits. */
-static size_t reply_copy_out(const struct wr *bytes, size_t *at, size_t end, uint8_t *out, size_t room)
+/* Moves what fits from the front of `left`. */
+static size_t reply_copy_out(struct buf *left, uint8_t *out, size_t room)
 {
-    size_t n = MIN(end - *at, room);
+    size_t n = MIN(left->n, room);
 
-    memcpy(out, bytes->p + *at, n);
-    *at += n;
+    memcpy(out, left->p, n);
+    *left = buf_of(left->p + n, left->n - n);
     return n;
 }
 
-/* Encodes the next reference: into `out` if it fits, else into reply->piece. Returns the bytes written to `out`. */
+/* Makes a reference, whose message has `len` bytes, the partial one. Its value is not copied: many streams may be
+ * stalled in the same large value. */
+static void reply_begin_partial(struct etcd_reply *reply, const struct etcd_reply_ref *ref, size_t len)
+{
+    Pb__KeyValue message = reply_kv_message(ref->kv, true);
+    struct wr *piece = &reply->piece;
+    uint8_t head[HEAD_MAX];
+
+    etcd_kv_unref(reply->partial);
+    reply->partial = ref->kv;
+    reply->value_left = ref->keys_only ? buf_str(NULL) : etcd_kv_value(ref->kv);
+    wr_reset(piece);
+    wr_bytes(piece, head, reply_encode_head(head, ref->field, len));
+    pb__key_value__pack(&message, wr_room(piece, pb__key_value__get_packed_size(&message)));
+    if (reply->value_left.n > 0)
+        wr_bytes(piece, head, reply_encode_head(head, FIELD_VALUE, reply->value_left.n));
+    reply->piece_left = buf_of(piece->p, piece->n);
+}
+
+/* Encodes the next reference if it fits, and returns the number of bytes written. */
 static size_t reply_encode_ref(struct etcd_reply *reply, uint8_t *out, size_t room)
 {
     const struct etcd_reply_ref *ref = &reply->refs.items[reply->refs_read++];
     Pb__KeyValue message = reply_kv_message(ref->kv, ref->keys_only);
     size_t len = pb__key_value__get_packed_size(&message), size = etcd_reply_field_size(len);
-    bool fits = size <= room;
 
-    if (!fits) {
-        wr_reset(&reply->piece);
-        reply->piece_read = 0;
-        out = wr_room(&reply->piece, size);
+    if (size > room) {
+        reply_begin_partial(reply, ref, len);
+        return 0;
     }
     pb__key_value__pack(&message, out + reply_encode_head(out, ref->field, len));
     etcd_kv_unref(ref->kv);
-    return fits ? size : 0;
+    return size;
+}
+
+static size_t reply_read_next_part(struct etcd_reply *reply, uint8_t *out, size_t room)
+{
+    size_t until = reply->refs_read < reply->refs.len ? reply->refs.items[reply->refs_read].at : reply->bytes.n;
+
+    if (reply->piece_left.n > 0)
+        return reply_copy_out(&reply->piece_left, out, room);
+    if (reply->value_left.n > 0)
+        return reply_copy_out(&reply->value_left, out, room);
+    if (reply->bytes_read == until)
+        return reply_encode_ref(reply, out, room);
+    struct buf bytes = buf_of(reply->bytes.p + reply->bytes_read, until - reply->bytes_read);
+    size_t n = reply_copy_out(&bytes, out, room);
+    reply->bytes_read += n;
+    return n;
 }
 
 size_t etcd_reply_read(struct etcd_reply *reply, uint8_t *out, size_t room)
@@ -132,16 +166,8 @@ size_t etcd_reply_read(struct etcd_reply *reply, uint8_t *out, size_t room)
     size_t n = 0;
 
     room = MIN(room, reply->size);
-    while (n < room) {
-        size_t until = reply->refs_read < reply->refs.len ? reply->refs.items[reply->refs_read].at : reply->bytes.n;
-
-        if (reply->piece_read < reply->piece.n)
-            n += reply_copy_out(&reply->piece, &reply->piece_read, reply->piece.n, out + n, room - n);
-        else if (reply->bytes_read < until)
-            n += reply_copy_out(&reply->bytes, &reply->bytes_read, until, out + n, room - n);
-        else
-            n += reply_encode_ref(reply, out + n, room - n);
-    }
+    while (n < room)
+        n += reply_read_next_part(reply, out + n, room - n);
     reply->size -= n;
     if (reply->size == 0)
         etcd_reply_done(reply);

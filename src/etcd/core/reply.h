@@ -22,9 +22,11 @@ struct etcd_reply {
     struct wr bytes;
     struct VEC(struct etcd_reply_ref) refs;
     size_t size; /* of everything, encoded */
-    /* How far it has been read. `piece` is a KeyValue that did not fit in the reader's room. */
-    size_t bytes_read, refs_read, piece_read;
+    size_t bytes_read, refs_read;
+    /* A KeyValue that did not fit in the reader's room: `piece` has all but the bytes of its value, which follow. */
+    struct etcd_kv *partial;
     struct wr piece;
+    struct buf piece_left, value_left;
 };
 
 void etcd_reply_done(struct etcd_reply *reply); /* leaves it empty */

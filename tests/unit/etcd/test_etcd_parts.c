@@ -154,6 +154,21 @@ static void test_reply_is_the_same_however_it_is_cut(void **state)
     etcd_kv_unref(kv);
 }
 
+static void test_stalled_reply_holds_no_copy_of_its_value(void **state)
+{
+    static const uint8_t value[100000];
+    struct etcd_kv *kv = etcd_kv_new(buf_str("key"), buf_of(value, sizeof(value)));
+    struct etcd_reply reply = { 0 };
+    uint8_t bytes[100];
+
+    etcd_reply_add_kv(&reply, 2, kv, false);
+    assert_int_equal(etcd_reply_read(&reply, bytes, sizeof(bytes)), sizeof(bytes));
+    assert_true(reply.piece.cap + reply.bytes.cap < 1000);
+    etcd_reply_done(&reply);
+    assert_int_equal(kv->refs, 1);
+    etcd_kv_unref(kv);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +177,7 @@ int main(void)
         cmocka_unit_test(test_a_key_has_no_second_path),
         cmocka_unit_test(test_index_agrees_with_a_table),
         cmocka_unit_test(test_reply_is_the_same_however_it_is_cut),
+        cmocka_unit_test(test_stalled_reply_holds_no_copy_of_its_value),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
