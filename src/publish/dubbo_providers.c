@@ -130,7 +130,7 @@ bool dubbo_providers_refused(const struct dubbo_providers *d)
 /* ---- merging ---- */
 
 /* One host and port, with one protocol. */
-struct listener {
+struct dubbo_listener {
     const char *host;
     const struct registration_port *port;
     bool has_url, url_enabled; /* one interface that is enabled is enough */
@@ -149,17 +149,17 @@ static char *listener_key(const char *host, uint16_t port, const char *protocol)
 }
 
 /* by_address has the first listener of each host and port. A port whose protocol is unknown joins that one. */
-static struct listener *listener_need(struct strmap *listeners, struct strmap *by_address, const char *host,
-                                      const struct registration_port *port)
+static struct dubbo_listener *listener_need(struct strmap *listeners, struct strmap *by_address, const char *host,
+                                            const struct registration_port *port)
 {
     char *key = listener_key(host, port->port, port->name), *address = listener_key(host, port->port, "");
-    struct listener *first = strmap_get_s(by_address, address), *l = strmap_get_s(listeners, key);
+    struct dubbo_listener *first = strmap_get_s(by_address, address), *l = strmap_get_s(listeners, key);
 
     if (!l && strcmp(port->name, REGISTRATION_MAIN_PORT) == 0)
         l = first;
     if (!l) {
         l = x_malloc(sizeof(*l));
-        *l = (struct listener){ .host = host, .port = port };
+        *l = (struct dubbo_listener){ .host = host, .port = port };
         strmap_set_s(listeners, key, l);
     }
     if (!first)
@@ -190,7 +190,7 @@ void dubbo_providers_merge(const struct dubbo_providers *d, const char *applicat
     STRMAP_EACH(slot, urls)
     {
         const struct registration *r = slot->value;
-        struct listener *l = listener_need(&listeners, &by_address, r->host, &r->ports[0]);
+        struct dubbo_listener *l = listener_need(&listeners, &by_address, r->host, &r->ports[0]);
         l->has_url = true;
         l->url_enabled |= r->state == REGISTRATION_READY;
     }
@@ -202,7 +202,7 @@ void dubbo_providers_merge(const struct dubbo_providers *d, const char *applicat
     }
     STRMAP_EACH(slot, &listeners)
     {
-        const struct listener *l = slot->value;
+        const struct dubbo_listener *l = slot->value;
         bool ready = !l->instance_disabled && (l->url_enabled || !l->has_url);
         VEC_PUSH(&merged.list, registration_new(l->host, l->port->name, l->port->port, ready));
     }

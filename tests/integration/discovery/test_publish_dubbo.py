@@ -69,7 +69,8 @@ def test_each_register_mode_gives_one_endpoint_and_the_output_of_sync_none(lab, 
 
 def test_ports_readiness_and_removal_follow_urls_and_instances(lab):
     ports = json.dumps([{"port": 20880, "protocol": "dubbo"}, {"port": 50051, "protocol": "tri"}])
-    payload = {"@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance", "metadata": {"dubbo.endpoints": ports}}
+    payload = {"@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance",
+               "metadata": {"dubbo.endpoints": ports}}
     lab.zk.create("/eu/order/1", json.dumps({"address": "10.0.0.1", "port": 20880, "payload": payload}).encode(),
                   makepath=True)
     lab.register("dubbo://10.0.0.1:20880/a.Api?application=order", root="/eu")
