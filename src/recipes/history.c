@@ -4,7 +4,7 @@
 #include "recipes/config_reader.h"
 
 struct history_read {
-    struct history *history;
+    struct config_history *history;
     struct history_notes *notes;
     struct history_readers *readers;
 };
@@ -12,7 +12,7 @@ struct history_read {
 /* Frees the paths. */
 static int history_get_all(struct history_read *read, struct strs *paths, channel_znode_fn fn)
 {
-    struct history *h = read->history;
+    struct config_history *h = read->history;
     size_t failed = 0;
     int err = channel_get_all(h->channel, paths, fn, read, &failed);
 
@@ -33,7 +33,7 @@ static void history_add_note(const char *path, const struct channel_reply *znode
     VEC_PUSH(read->notes, note);
 }
 
-int history_read_notes(struct history *h, int64_t from, int64_t to, struct history_notes *ret)
+int history_read_notes(struct config_history *h, int64_t from, int64_t to, struct history_notes *ret)
 {
     struct strs paths = { 0 };
 
@@ -57,7 +57,7 @@ static void history_add_reader(const char *path, const struct channel_reply *zno
     VEC_PUSH(read->readers, reader);
 }
 
-int history_read_readers(struct history *h, struct history_readers *ret)
+int history_read_readers(struct config_history *h, struct history_readers *ret)
 {
     char *directory = config_readers_path(h->root);
     struct strs paths = { 0 };

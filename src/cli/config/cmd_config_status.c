@@ -13,7 +13,7 @@ static int add_readers(struct zk *z, const char *root, struct textgrid *rows)
 {
     struct arena memory = arena_init();
     struct channel ch = zk_channel(z);
-    struct history h = { .channel = &ch, .root = root, .memory = &memory };
+    struct config_history h = { .channel = &ch, .root = root, .memory = &memory };
     struct history_readers readers = { 0 };
     int err = history_read_readers(&h, &readers);
     int code = zk_complain(z, err, h.failed_path);

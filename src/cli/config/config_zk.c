@@ -191,7 +191,7 @@ int config_read_notes(struct zk *z, const char *root, int64_t from, int64_t to, 
                       struct history_notes *ret)
 {
     struct channel ch = zk_channel(z);
-    struct history h = { .channel = &ch, .root = root, .memory = memory };
+    struct config_history h = { .channel = &ch, .root = root, .memory = memory };
     int err = history_read_notes(&h, from, to, ret);
 
     return zk_complain(z, err, h.failed_path);

@@ -94,7 +94,7 @@ static json_t *config_log_json(const char *root, const struct release_state *now
 static json_t *config_log_work(struct view_job *job)
 {
     struct arena memory = arena_init();
-    struct history h = { .channel = job->tree.channel, .root = job->tree.root, .memory = &memory };
+    struct config_history h = { .channel = job->tree.channel, .root = job->tree.root, .memory = &memory };
     struct history_notes notes = { 0 };
     struct release_state now = { 0 };
     json_t *response = NULL;
@@ -114,7 +114,7 @@ static json_t *config_log_work(struct view_job *job)
 static json_t *config_readers_work(struct view_job *job)
 {
     struct arena memory = arena_init();
-    struct history h = { .channel = job->tree.channel, .root = job->tree.root, .memory = &memory };
+    struct config_history h = { .channel = job->tree.channel, .root = job->tree.root, .memory = &memory };
     struct history_readers readers = { 0 };
     int err = history_read_readers(&h, &readers);
     json_t *list = json_array();
@@ -153,7 +153,7 @@ static int config_compare_descending(const void *a, const void *b)
 static int config_search_add_root(struct config_search *s, const char *root, int64_t release, int64_t time_ms)
 {
     struct arena memory = arena_init();
-    struct history h = { .channel = s->job->tree.channel, .root = root, .memory = &memory };
+    struct config_history h = { .channel = s->job->tree.channel, .root = root, .memory = &memory };
     struct history_readers readers = { 0 };
     int err = history_read_readers(&h, &readers);
 

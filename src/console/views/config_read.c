@@ -127,15 +127,21 @@ bool config_view_load(struct view_job *job, int64_t release, struct values *ret)
     return ok;
 }
 
+static json_t *config_side_json(const struct value *v, bool secret)
+{
+    return v && !secret ? view_json_bytes(buf_of(v->data, v->len)) : NULL;
+}
+
 static void config_add_change(const struct value *a, const struct value *b, void *list)
 {
-    bool secret = (a && a->secret) || (b && b->secret);
-    const char *change = a ? "removed" : "added";
+    const struct value *either = a ? a : b;
 
-    json_array_append_new(list, json_pack("{s:o, s:s, s:b, s:o*, s:o*}", "key", view_json_text(a ? a->key : b->key),
-                                          "change", a && b ? "changed" : change, "secret", secret, "before",
-                                          a && !secret ? view_json_bytes(buf_of(a->data, a->len)) : NULL, "after",
-                                          b && !secret ? view_json_bytes(buf_of(b->data, b->len)) : NULL));
+    ASSERT(either);
+    bool secret = either->secret || (b && b->secret);
+    const char *change = a ? "removed" : "added";
+    json_array_append_new(list, json_pack("{s:o, s:s, s:b, s:o*, s:o*}", "key", view_json_text(either->key), "change",
+                                          a && b ? "changed" : change, "secret", secret, "before",
+                                          config_side_json(a, secret), "after", config_side_json(b, secret)));
 }
 
 json_t *config_view_changes(const struct values *before, const struct values *after)

@@ -20,7 +20,7 @@ enum {
     SEARCH_STOP = 100,
 };
 
-struct search {
+struct search_job {
     struct api_request *request;
     uv_timer_t timer;
     bool streaming;
@@ -49,7 +49,7 @@ static void search_fold(uint8_t *p, size_t n)
 }
 
 /* The offset of the first match; -1: none. */
-static ptrdiff_t search_find(struct search *s, struct buf text)
+static ptrdiff_t search_find(struct search_job *s, struct buf text)
 {
     if (text.n < s->needle.n)
         return -1;
@@ -84,7 +84,7 @@ static json_t *search_excerpt(struct buf data, size_t at, size_t len)
 }
 
 /* Takes the line. */
-static void search_emit(struct search *s, json_t *line)
+static void search_emit(struct search_job *s, json_t *line)
 {
     pthread_mutex_lock(&s->mutex);
     size_t before = s->lines.n;
@@ -96,7 +96,7 @@ static void search_emit(struct search *s, json_t *line)
 
 static int search_visit(const struct walk_node *node, void *data)
 {
-    struct search *s = data;
+    struct search_job *s = data;
     bool in_name = s->in_name && search_find(s, buf_str(strrchr(node->path, '/') + 1)) >= 0;
     ptrdiff_t at = s->in_data ? search_find(s, node->data) : -1;
     bool matches = in_name || at >= 0;
@@ -126,7 +126,7 @@ static int search_visit(const struct walk_node *node, void *data)
 
 static void search_work(struct channel *ch, void *data)
 {
-    struct search *s = data;
+    struct search_job *s = data;
 
     s->tree.channel = ch;
     s->start_ms = s->progress_ms = clock_mono_ms();
@@ -145,7 +145,7 @@ static void search_work(struct channel *ch, void *data)
 /* ---- the loop ---- */
 
 /* The stream begins with its first line, so that an earlier error has its own status. */
-static void search_flush(struct search *s)
+static void search_flush(struct search_job *s)
 {
     pthread_mutex_lock(&s->mutex);
     struct wr lines = s->lines;
@@ -165,7 +165,7 @@ static void search_on_timer(uv_timer_t *timer)
 
 static void search_on_closed(uv_handle_t *timer)
 {
-    struct search *s = timer->data;
+    struct search_job *s = timer->data;
 
     pthread_mutex_destroy(&s->mutex);
     wr_done(&s->lines);
@@ -175,7 +175,7 @@ static void search_on_closed(uv_handle_t *timer)
 
 static void search_done(struct api_request *r)
 {
-    struct search *s = api_data(r);
+    struct search_job *s = api_data(r);
 
     uv_close((uv_handle_t *)&s->timer, search_on_closed);
     if (s->streaming) {
@@ -188,7 +188,7 @@ static void search_done(struct api_request *r)
     }
 }
 
-static void search_start(struct api_request *r, struct search *s)
+static void search_start(struct api_request *r, struct search_job *s)
 {
     s->request = r;
     s->err = QUOLL_CLOSING; /* if it never runs */
@@ -215,7 +215,7 @@ void route_search(struct api_request *r)
         api_fail(r, 400, "bad_request", "invalid q: expected the text to search for, 1 to %d bytes", SEARCH_QUERY_MAX);
         return;
     }
-    struct search *s = x_calloc(1, sizeof(*s));
+    struct search_job *s = x_calloc(1, sizeof(*s));
     uint8_t *needle = arena_memdup(api_arena(r), q, strlen(q));
     s->needle = buf_of(needle, strlen(q));
     s->in_name = in != IN_DATA;

@@ -173,7 +173,7 @@ static int import_copy(struct import_job *im, bool dry_run)
     return subtree_copy(&im->job.walk, &from, &im->job.tree, &options);
 }
 
-static json_t *import_run(struct import_job *im)
+static json_t *import_apply(struct import_job *im)
 {
     struct view_job *job = &im->job;
     const size_t *counts = job->walk.counts;
@@ -200,7 +200,7 @@ static json_t *import_work(struct view_job *job)
 
     im->changes = json_array();
     im->obstacles = json_array();
-    json_t *response = import_open(im) && import_check_target(im) ? import_run(im) : NULL;
+    json_t *response = import_open(im) && import_check_target(im) ? import_apply(im) : NULL;
     json_decref(im->changes);
     json_decref(im->obstacles);
     caller_done(&im->caller);

@@ -64,7 +64,8 @@ def test_bad_requests_name_their_cause(console, root, zk):
                                (f"{root}x", 404, f"{root}x"), (f"{root}x/log", 404, f"{root}x"),
                                (f"{root}/rollback", 405, "POST")]:
         assert text in ask(console, f"/v1/config{rest}", status=status)["error"]
-    for body in {}, {"release": "1"}, {"release": 0}, {"release": 1, "dryrun": True}, {"release": 1, "message": "m" * 5000}:
+    for body in ({}, {"release": "1"}, {"release": 0}, {"release": 1, "dryrun": True},
+                 {"release": 1, "message": "m" * 5000}):
         assert "invalid rollback" in roll_back(console, root, 400, **body)["error"]
     assert roll_back(console, root, 404, release=9)["code"] == "no_release"
     zk.set(f"/quoll/config-log{root}", b"{")

@@ -55,7 +55,7 @@ def test_a_visitor_without_a_login_has_no_identity(build_dir, server, protected,
             protected.get("/app/hidden")
         shown = bodies(private, headers=login)
         assert {response.status for response in shown.values()} == {200}
-        assert [route for route, response in shown.items() if b"hidden" not in response.body and route != "/v1/top"] == \
+        assert [route for route, r in shown.items() if b"hidden" not in r.body and route != "/v1/top"] == \
             ["/v1/status", "/v1/config", "/v1/config/app/config/log", "/v1/config/app/config/diff?from=0",
              "/v1/config/app/config/readers"]
         assert json.loads(shown["/v1/top"].body)["needs"] == []

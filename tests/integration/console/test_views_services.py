@@ -1,5 +1,6 @@
 """/v1/services and /v1/prometheus/targets."""
 import concurrent.futures
+import contextlib
 import json
 
 import pytest
@@ -9,6 +10,7 @@ from harness.console import Console, UpWithConsole
 from harness.prometheus import Prometheus
 from harness.proxying import Registry
 from harness.quollproc import QuollProcess, dig
+from harness.quollsrv import QuollServer
 from harness.subtrees import fill
 from harness.views import ask
 from harness.zkserver import eventually, free_port
@@ -25,7 +27,8 @@ def fixture_registry(server):
                    {"address": "10.0.0.2", "ready": False})
     registry.service("db", 5432)
     registry.put("shop/db/a", {"addressType": "IPv6", "endpoints": [{"address": "fd00::1"}],
-                               "ports": [{"name": "tcp", "port": 5432}, {"name": "dns", "port": 53, "protocol": "UDP"}]})
+                               "ports": [{"name": "tcp", "port": 5432},
+                                         {"name": "dns", "port": 53, "protocol": "UDP"}]})
     yield registry
     registry.close()
 
@@ -39,20 +42,22 @@ def fixture_console(build_dir, server, registry):
 
 def test_the_formats_of_the_admin_port_are_the_same(build_dir, server, console):
     with QuollProcess(build_dir, "dns", "--zk", server.address, "--dns-listen", f"127.0.0.1:{free_port()}") as dns:
-        for rest in "", "/", "?output=table", "/cart.shop", "/cart.shop?endpoints=true&output=plain", "/db.shop?output=env":
+        for rest in ("", "/", "?output=table", "/cart.shop", "/cart.shop?endpoints=true&output=plain",
+                     "/db.shop?output=env"):
             response = console.api.get(f"/v1/services{rest}")
             assert (response.status, response.body.decode()) == dns.http(f"/v1/services{rest}")
         for rest, status in ("/none.shop", 404), ("/a b", 400):
             path = "/v1/services" + rest.replace(" ", "%20")
             assert ask(console, path, status=status)["error"] == json.loads(dns.http(path)[1])["error"]
-    assert "expected json, table, plain, env or changes" in ask(console, "/v1/services?output=detail", status=400)["error"]
+    assert "plain, env or changes" in ask(console, "/v1/services?output=detail", status=400)["error"]
 
 
 def test_the_detail_has_every_endpoint(console, zk):
     detail = ask(console, "/v1/services/cart.shop?output=detail")
     assert (detail["ready"], detail["total"], detail["clusterIPs"]) == (1, 2, ["10.96.0.1"])
-    assert [(e["ip"], e["ready"], e["zone"], e["node"], e["pod"], e["ports"][0]["port"]) for e in detail["endpoints"]] == \
-        [("10.0.0.1", True, "east", "n1", "cart-0", 8080), ("10.0.0.2", False, "", "", "", 8080)]
+    assert [(e["ip"], e["ready"], e["zone"], e["node"], e["pod"], e["ports"][0]["port"])
+            for e in detail["endpoints"]] == [("10.0.0.1", True, "east", "n1", "cart-0", 8080),
+                                              ("10.0.0.2", False, "", "", "", 8080)]
     assert detail["reach"] == {"name": "cart.shop", "dnsName": "cart.shop.svc.cluster.local", "dnsServer": None,
                                "mappings": []}
     assert zk.exists(detail["znode"])
@@ -150,6 +155,24 @@ def test_an_unwritten_registry_is_not_an_empty_list_of_targets(build_dir, server
         assert ask(console, CHANGES)["registry"]["state"] == "unwritten"
 
 
+def test_services_remain_while_the_ensemble_is_down(build_dir):
+    with QuollServer(build_dir) as server, Console(build_dir, server.address) as console:
+        with contextlib.closing(Registry(server.address)) as registry:
+            registry.service("cart")
+            registry.serve("cart", 8080, "10.0.0.1")
+        targets = eventually(lambda: ask(console, "/v1/prometheus/targets"))
+        fresh = ask(console, "/v1/services/cart.shop?output=detail")
+        url = f"/v1/services/cart.shop?output=detail&after={fresh['index']}"
+        waiter = console.api.send("GET", url)
+        eventually(lambda: console.metric("quoll_console_waiters") == 1)
+        server.kill9()
+        stale = console.api.receive(waiter, "GET", url).json
+        assert (fresh["registry"]["stale"], stale["registry"]["stale"], stale["ready"]) == (False, True, 1)
+        assert ask(console, "/v1/prometheus/targets") == targets
+        server.start()
+        assert not ask(console, f"{CHANGES}&after={stale['index']}")["registry"]["stale"]
+
+
 def test_prometheus_scrapes_an_endpoint_that_it_found(console, registry, tmp_path):
     registry.service("metrics")
     registry.serve("metrics", console.http_port, "127.0.0.1")
@@ -158,8 +181,9 @@ def test_prometheus_scrapes_an_endpoint_that_it_found(console, registry, tmp_pat
            "http_sd_configs": [{"url": f"{console.api.url}/v1/prometheus/targets?service=metrics"}],
            "relabel_configs": [{"source_labels": ["__meta_quoll_service_name"], "target_label": "service"}]}
     with Prometheus(tmp_path, job) as prometheus:
-        scraped, = eventually(lambda: prometheus.ask("query", query="quoll_console_connected")["result"], what="a scrape")
-    assert (scraped["metric"]["service"], scraped["metric"]["instance"]) == ("metrics", f"127.0.0.1:{console.http_port}")
+        scraped, = eventually(lambda: prometheus.ask("query", query="quoll_console_connected")["result"])
+    assert scraped["metric"]["service"] == "metrics"
+    assert scraped["metric"]["instance"] == f"127.0.0.1:{console.http_port}"
     registry.remove("metrics")
 
 

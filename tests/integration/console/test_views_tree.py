@@ -122,7 +122,8 @@ def test_bad_imports_write_nothing(console, cli, zk, top, source):
     send(console, file, 400, path="/zookeeper/copy")
     assert send(console, file, 404, path=f"{target}/below")["path"] == target
     assert not zk.exists(target)
-    assert send(console, b"\xef\xbb\xbf" + bare.replace(b"\n", b"\r\n"), path=target, acl="world:anyone:cdrwa")["created"] == 3
+    saved_on_windows = b"\xef\xbb\xbf" + bare.replace(b"\n", b"\r\n")
+    assert send(console, saved_on_windows, path=target, acl="world:anyone:cdrwa")["created"] == 3
 
 
 def test_an_export_has_a_size_limit(console, zk, top):

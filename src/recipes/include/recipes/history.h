@@ -6,7 +6,7 @@
 #include "recipes/release.h"
 #include "znodes/channel.h"
 
-struct history {
+struct config_history {
     struct channel *channel;
     const char *root;
     struct arena *memory;    /* receives every string of the results */
@@ -15,7 +15,7 @@ struct history {
 
 struct history_notes VEC(struct release_note);
 /* Appends the notes of the releases from..to that are still kept, oldest first. */
-int history_read_notes(struct history *h, int64_t from, int64_t to, struct history_notes *ret);
+int history_read_notes(struct config_history *h, int64_t from, int64_t to, struct history_notes *ret);
 
 struct history_reader {
     int64_t session, since_ms;
@@ -23,6 +23,6 @@ struct history_reader {
     const char *program;
 };
 struct history_readers VEC(struct history_reader);
-int history_read_readers(struct history *h, struct history_readers *ret);
+int history_read_readers(struct config_history *h, struct history_readers *ret);
 
 #endif
