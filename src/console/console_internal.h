@@ -41,8 +41,8 @@ struct console {
     char *url, *dns;
     struct http_server *http;
     struct tls_options tls_options;
-    struct tls_context *tls; /* NULL: plain HTTP */
-    struct logins *logins;   /* NULL: there is no password */
+    struct tls_context *tls;       /* NULL: plain HTTP */
+    struct console_logins *logins; /* NULL: there is no password */
     struct zk_session sessions[SESSION_KINDS];
     struct http_blob *openapi, **assets; /* created on first use; each file has a plain and a compressed asset */
     struct list requests, queued_jobs, idle_workers;
@@ -119,8 +119,8 @@ void blocking_release(struct api_request *r);
 struct http_call_handler dispatch_handler(struct console *c);
 
 /* login.c */
-int logins_open(const char *password_file, struct logins **ret, struct failure *err);
-void logins_close(struct logins *l);
+int logins_open(const char *password_file, struct console_logins **ret, struct failure *err);
+void logins_close(struct console_logins *l);
 bool login_admit(struct api_request *r); /* false: the request is finished */
 void login_route_get(struct api_request *r);
 void login_route_post(struct api_request *r);

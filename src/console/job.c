@@ -162,7 +162,7 @@ static void worker_on_reported(uv_async_t *a)
     done(r);
 }
 
-static int worker_start(struct console *c, struct failure *err)
+static int worker_spawn(struct console *c, struct failure *err)
 {
     struct job_worker *w = x_calloc(1, sizeof(*w));
     struct quoll_options opt = { .loop = &w->loop, .operation_timeout_ms = API_TIMEOUT_MS };
@@ -213,7 +213,7 @@ bool api_run_job(struct api_request *r, struct api_job job)
         api_fail(r, 503, "throttled", "too many long operations are waiting: the limit is %d; try again", JOBS_MAX);
         return false;
     }
-    if (list_empty(&c->idle_workers) && c->worker_count < WORKERS_MAX && worker_start(c, &err) < 0) {
+    if (list_empty(&c->idle_workers) && c->worker_count < WORKERS_MAX && worker_spawn(c, &err) < 0) {
         api_fail(r, 503, "unavailable", "cannot open a ZooKeeper session: %s", err.text);
         return false;
     }

@@ -33,7 +33,7 @@ struct browser_login {
     int64_t expires_ms; /* 0: unused */
 };
 
-struct logins {
+struct console_logins {
     struct secret password;
     struct browser_login browsers[LOGINS_MAX];
     uint64_t serial;
@@ -53,7 +53,7 @@ static bool secret_equal(const struct secret *a, const struct secret *b)
     return CRYPTO_memcmp(a->hash, b->hash, sizeof(a->hash)) == 0;
 }
 
-int logins_open(const char *password_file, struct logins **ret, struct failure *err)
+int logins_open(const char *password_file, struct console_logins **ret, struct failure *err)
 {
     struct textfile file;
     int rc = textfile_read("--console-password-file", password_file, TEXTFILE_MAX, 0, &file, err);
@@ -78,7 +78,7 @@ int logins_open(const char *password_file, struct logins **ret, struct failure *
     return rc;
 }
 
-void logins_close(struct logins *l)
+void logins_close(struct console_logins *l)
 {
     free(l);
 }
@@ -86,7 +86,7 @@ void logins_close(struct logins *l)
 /* ---- passwords ---- */
 
 /* One host usually has a whole /64 of IPv6 addresses. */
-static int64_t *login_bucket(struct logins *l, const struct sockaddr *peer)
+static int64_t *login_bucket(struct console_logins *l, const struct sockaddr *peer)
 {
     const struct in6_addr *v6 = &((const struct sockaddr_in6 *)peer)->sin6_addr;
     uint64_t hash;
@@ -107,7 +107,7 @@ static void login_refuse(struct api_request *r, const char *code, const char *te
 /* False: the request is finished. Beyond the rate limit the password is not even compared. */
 static bool login_check_password(struct api_request *r, const char *password)
 {
-    struct logins *l = r->console->logins;
+    struct console_logins *l = r->console->logins;
     const struct sockaddr *peer = http_call_peer(r->call);
     int64_t now = clock_mono_ms(), *forgiven_ms = login_bucket(l, peer);
     int64_t wait_ms = *forgiven_ms - now - (int64_t)(FAILURE_BURST - 1) * FAILURE_COST_MS;
@@ -140,7 +140,7 @@ static const char *login_cookie_name(struct api_request *r)
 
 static struct browser_login *login_of_cookie(struct api_request *r)
 {
-    struct logins *l = r->console->logins;
+    struct console_logins *l = r->console->logins;
     const char *header = api_header(r, "Cookie");
     struct buf token = l && header ? syntax_cookie(header, login_cookie_name(r)) : (struct buf){ 0 };
 
@@ -218,7 +218,7 @@ void login_route_get(struct api_request *r)
 
 void login_route_post(struct api_request *r)
 {
-    struct logins *l = r->console->logins;
+    struct console_logins *l = r->console->logins;
     uint8_t random[TOKEN_BYTES];
     char token[2 * TOKEN_BYTES + 1];
 

@@ -113,7 +113,7 @@ static void call_drop_body(struct http_call *c)
     c->body = wr_init(0);
 }
 
-static void call_free(struct http_call *c)
+static void http_call_free(struct http_call *c)
 {
     c->server->calls->response_bytes -= c->response_bytes;
     if (c->response)
@@ -158,7 +158,7 @@ static void calls_stop_if_done(struct http_server *s)
         uv_timer_start(&s->calls->last, calls_on_last, 0, 0);
 }
 
-static void call_finish(struct http_call *c)
+static void http_call_finish(struct http_call *c)
 {
     struct http_server *s = c->server;
 
@@ -170,7 +170,7 @@ static void call_finish(struct http_call *c)
     if (c->conn)
         call_resume(c);
     else
-        call_free(c);
+        http_call_free(c);
     calls_stop_if_done(s);
 }
 
@@ -193,7 +193,7 @@ static void call_on_completed(void *cls, struct MHD_Connection *conn, void **sta
     c->conn = NULL;
     http_move_connection(conn, &c->server->conns);
     if (c->finished)
-        call_free(c);
+        http_call_free(c);
     else
         call_tell_gone(c);
 }
@@ -390,7 +390,7 @@ void http_call_respond(struct http_call *call, int status, struct http_blob *bod
     call_set_response(call, status,
                       MHD_create_response_from_buffer_with_free_callback_cls(
                           body ? body->len : 0, body ? body->bytes : NULL, call_release_blob, body));
-    call_finish(call);
+    http_call_finish(call);
 }
 
 size_t http_call_backlog(const struct http_call *call)
@@ -442,7 +442,7 @@ void http_call_write(struct http_call *call, struct buf bytes)
 
 void http_call_end(struct http_call *call)
 {
-    call_finish(call);
+    http_call_finish(call);
 }
 
 void http_call_disconnect(struct http_call *call)
@@ -455,7 +455,7 @@ void http_call_disconnect(struct http_call *call)
 void http_call_abort(struct http_call *call)
 {
     http_call_disconnect(call);
-    call_finish(call);
+    http_call_finish(call);
 }
 
 /* The application decodes, because libmicrohttpd would hide a %00 and accept malformed escapes. */

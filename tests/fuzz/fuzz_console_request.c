@@ -53,7 +53,7 @@ static void as_multi(const uint8_t *data, size_t size)
 
     ASSERT(count > 0 || why.text[0]);
     for (int i = 0; i < count; i++) {
-        ASSERT(ops[i].path[0] == '/' && ops[i].version >= -1 && operation_name(ops[i].type));
+        ASSERT(ops[i].path[0] == '/' && ops[i].version >= -1 && operation_word(ops[i].type));
         ASSERT(ops[i].mode != QUOLL_EPHEMERAL && ops[i].mode != QUOLL_EPHEMERAL_SEQUENTIAL);
     }
     arena_done(&arena);

@@ -69,7 +69,8 @@ class Api:
             self.validate(method, url, response)
         return response
 
-    def request(self, method: str, url: str, body: Any = None, headers: dict[str, str | None] | None = None) -> Response:
+    def request(self, method: str, url: str, body: Any = None,
+                headers: dict[str, str | None] | None = None) -> Response:
         return self.receive(self.send(method, url, body, headers), method, url)
 
     def get(self, url: str, headers: dict[str, str | None] | None = None) -> Response:
@@ -151,11 +152,13 @@ class Events:
 
 
 class Console(QuollProcess):
-    """`quoll console` for the ensemble at `zk`, on a free port. Use it in a `with` statement; `api` is its client."""
+    """`quoll console` for the ensemble at `zk`, on a free port. `api` is its client."""
 
-    def __init__(self, build_dir: pathlib.Path, zk: str, *args: Any, tls: ssl.SSLContext | None = None, **kw: Any) -> None:
+    def __init__(self, build_dir: pathlib.Path, zk: str, *args: Any, tls: ssl.SSLContext | None = None,
+                 **kw: Any) -> None:
         self.api = Api(free_port(), tls)
-        super().__init__(build_dir, "console", "--zk", zk, "--console-listen", f"127.0.0.1:{self.api.port}", *args, **kw)
+        listen = f"127.0.0.1:{self.api.port}"
+        super().__init__(build_dir, "console", "--zk", zk, "--console-listen", listen, *args, **kw)
 
 
 class UpWithConsole(QuollUp):

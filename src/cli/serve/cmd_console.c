@@ -40,7 +40,7 @@ static const struct flag own_flags[] = { CONSOLE_INSECURE_FLAG, { 0 } };
 static const struct flag *const groups[] = { console_flags, registry_flags, zk_flags, tls_flags,
                                              http_flags,    log_flags,      NULL };
 
-static int console_run(int argc, char **argv)
+static int web_console_run(int argc, char **argv)
 {
     (void)argc, (void)argv;
     if (console_options.listen && strcmp(console_options.listen, "off") == 0)
@@ -62,5 +62,5 @@ const struct command cmd_console = {
             "the console ignores --auth and --tls-cert, and shows only what an anonymous client may read.",
     .flags = own_flags,
     .groups = groups,
-    .run = console_run,
+    .run = web_console_run,
 };

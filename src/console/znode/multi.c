@@ -9,7 +9,7 @@ struct multi_request {
     size_t count;
 };
 
-static void multi_fail(struct api_request *r, const struct quoll_result *res)
+static void multi_reply_error(struct api_request *r, const struct quoll_result *res)
 {
     const struct multi_request *multi = api_data(r);
     size_t step = client_failed_step(res);
@@ -28,13 +28,13 @@ static void multi_on_done(quoll_client *client, const struct quoll_result *res, 
     const struct multi_request *multi = api_data(r);
 
     if (res->err != 0) {
-        multi_fail(r, res);
+        multi_reply_error(r, res);
         return;
     }
     json_t *results = json_array();
     for (size_t i = 0; i < MIN(multi->count, res->result_count); i++) {
         const struct quoll_result *one = &res->results[i];
-        json_array_append_new(results, json_pack("{ss so so*}", "op", operation_name(multi->ops[i].type), "path",
+        json_array_append_new(results, json_pack("{ss so so*}", "op", operation_word(multi->ops[i].type), "path",
                                                  api_json_text(buf_str(one->path ? one->path : multi->ops[i].path)),
                                                  "stat", one->stat ? api_json_stat(one->stat) : NULL));
     }

@@ -12,7 +12,7 @@ static const char *const operation_names[] = {
     [QUOLL_OP_CREATE] = "create", [QUOLL_OP_DELETE] = "delete", [QUOLL_OP_SET] = "set", [QUOLL_OP_CHECK] = "check"
 };
 
-const char *operation_name(enum quoll_op_type type)
+const char *operation_word(enum quoll_op_type type)
 {
     ASSERT(type < ARRAY_LEN(operation_names));
     return operation_names[type];

@@ -16,6 +16,6 @@ int operation_set_mode(struct quoll_op *op, bool sequential, bool container, con
 int operation_decode_acl(const json_t *entries, struct acl_list *acl, struct failure *err);
 /* The body of POST /v1/multi. The operations point into the arena and into body. Returns their number. */
 int operations_decode(json_t *body, struct arena *a, struct quoll_op **ret, struct failure *err);
-const char *operation_name(enum quoll_op_type type);
+const char *operation_word(enum quoll_op_type type);
 
 #endif

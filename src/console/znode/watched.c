@@ -17,7 +17,7 @@ struct watched_set {
     size_t bytes;
 };
 
-struct watched {
+struct watched_znode {
     struct watched_set *set;
     quoll_client *client;
     enum watched_kind kind;
@@ -51,7 +51,7 @@ void znode_copy_done(struct znode_copy *copy)
 
 static void watched_on_event(quoll_client *client, const struct quoll_event *ev, void *data);
 
-static void watched_unload(struct watched *w)
+static void watched_unload(struct watched_znode *w)
 {
     znode_copy_done(&w->copy);
     list_remove(&w->link);
@@ -61,14 +61,14 @@ static void watched_unload(struct watched *w)
 
 static void watched_free(void *data)
 {
-    struct watched *w = data;
+    struct watched_znode *w = data;
 
     watched_unload(w);
     free(w->path);
     free(w);
 }
 
-static void watched_drop_if_unused(struct watched *w)
+static void watched_drop_if_unused(struct watched_znode *w)
 {
     bool is_cache = w->copy.children && w->copy.stat.num_children >= CACHED_CHILDREN_MIN;
 
@@ -82,7 +82,7 @@ static void watched_drop_if_unused(struct watched *w)
 }
 
 /* After a copy was used. May free it. */
-static void watched_account(struct watched *w)
+static void watched_account(struct watched_znode *w)
 {
     struct watched_set *set = w->set;
     const struct znode_copy *copy = &w->copy;
@@ -95,7 +95,7 @@ static void watched_account(struct watched *w)
     list_push_back(&set->loaded, &w->link);
     LIST_EACH_SAFE(it, &set->loaded)
     {
-        struct watched *oldest = CONTAINER_OF(it, struct watched, link);
+        struct watched_znode *oldest = CONTAINER_OF(it, struct watched_znode, link);
         if (set->bytes <= CACHE_BYTES_MAX || oldest == w)
             break;
         watched_unload(oldest); /* its waiters need only the watch */
@@ -106,7 +106,7 @@ static void watched_account(struct watched *w)
 
 static void watched_on_empty(struct api_waiters *waiters)
 {
-    watched_drop_if_unused(CONTAINER_OF(waiters, struct watched, waiters));
+    watched_drop_if_unused(CONTAINER_OF(waiters, struct watched_znode, waiters));
 }
 
 struct watched_set *watched_set_new(void)
@@ -134,7 +134,7 @@ size_t watched_bytes(const struct watched_set *set)
 static void watched_serve(struct api_request *r)
 {
     const struct watched_read *read = api_data(r);
-    struct watched *w = read->from;
+    struct watched_znode *w = read->from;
     const struct quoll_stat *stat = &w->copy.stat;
     int64_t after, wait_ms;
 
@@ -162,9 +162,9 @@ static struct api_request *watched_pop(struct list *requests)
 
 /* ---- reading ---- */
 
-static void watched_load(struct watched *w);
+static void watched_load(struct watched_znode *w);
 
-static void watched_fail(struct watched *w, int err, bool may_retry)
+static void watched_fail(struct watched_znode *w, int err, bool may_retry)
 {
     w->reading = false;
     for (struct api_request *r; (r = watched_pop(&w->arriving));)
@@ -178,7 +178,7 @@ static void watched_fail(struct watched *w, int err, bool may_retry)
     watched_drop_if_unused(w);
 }
 
-static void watched_publish(struct watched *w)
+static void watched_publish(struct watched_znode *w)
 {
     w->reading = false;
     api_wake(&w->waiters);
@@ -189,7 +189,7 @@ static void watched_publish(struct watched *w)
 
 static void watched_on_absence(quoll_client *client, const struct quoll_result *res, void *data)
 {
-    struct watched *w = data;
+    struct watched_znode *w = data;
 
     if (res->err == 0 || res->err == QUOLL_NO_NODE)
         w->armed |= ARMED_DATA;
@@ -203,7 +203,7 @@ static void watched_on_absence(quoll_client *client, const struct quoll_result *
 
 static void watched_on_read(quoll_client *client, const struct quoll_result *res, void *data)
 {
-    struct watched *w = data;
+    struct watched_znode *w = data;
 
     if (res->err == QUOLL_NO_NODE) { /* only `exists` can watch a missing znode */
         int rc = quoll_exists(client, w->path, watched_on_event, w, watched_on_absence, w);
@@ -225,7 +225,7 @@ static void watched_on_read(quoll_client *client, const struct quoll_result *res
 }
 
 /* May free w. */
-static void watched_load(struct watched *w)
+static void watched_load(struct watched_znode *w)
 {
     watched_unload(w);
     w->reading = true;
@@ -237,7 +237,7 @@ static void watched_load(struct watched *w)
 
 static void watched_on_event(quoll_client *client, const struct quoll_event *ev, void *data)
 {
-    struct watched *w = data;
+    struct watched_znode *w = data;
 
     if (ev->type == QUOLL_EVENT_SESSION && ev->state != QUOLL_STATE_EXPIRED)
         return; /* after a reconnection, the server reports what was missed */
@@ -258,10 +258,10 @@ static void watched_on_event(quoll_client *client, const struct quoll_event *ev,
 
 /* ---- requests ---- */
 
-static struct watched *watched_for(struct api_request *r, enum watched_kind kind)
+static struct watched_znode *watched_for(struct api_request *r, enum watched_kind kind)
 {
     struct watched_set *set = r->console->watched;
-    struct watched *w = strmap_get_s(&set->by_path[kind], api_rest(r));
+    struct watched_znode *w = strmap_get_s(&set->by_path[kind], api_rest(r));
 
     if (w)
         return w;
@@ -279,7 +279,7 @@ static struct watched *watched_for(struct api_request *r, enum watched_kind kind
 }
 
 /* Whether the copy still holds. If so, it takes the other fields of the stat. now is NULL for a missing znode. */
-static bool watched_confirm(struct watched *w, const struct quoll_stat *now)
+static bool watched_confirm(struct watched_znode *w, const struct quoll_stat *now)
 {
     const struct quoll_stat *had = &w->copy.stat;
 
@@ -305,7 +305,7 @@ static void watched_on_stat(quoll_client *client, const struct quoll_result *res
         api_fail_zk(r, res->err, api_rest(r));
         return;
     }
-    struct watched *w = read->from = watched_for(r, read->kind);
+    struct watched_znode *w = read->from = watched_for(r, read->kind);
     if (watched_confirm(w, res->err ? NULL : res->stat)) {
         watched_serve(r);
         watched_account(w);

@@ -24,7 +24,7 @@ struct watched_read {
     enum watched_kind kind;
     /* Finishes the request, now or later. The copy is borrowed, and its znode exists. */
     void (*respond)(struct api_request *r, struct znode_copy *copy);
-    struct watched *from; /* private */
+    struct watched_znode *from; /* private */
 };
 
 struct watched_set *watched_set_new(void);

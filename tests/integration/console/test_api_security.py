@@ -135,11 +135,17 @@ def test_an_anonymous_visitor_does_not_get_the_consoles_identity(build_dir, serv
                 assert api.get(url % path, BASIC).error == (403, "no_auth")
             open_acl = {"acl": [{"scheme": "world", "id": "anyone", "perms": "cdrwa"}]}
             assert api.request("PUT", "/v1/acl" + path, open_acl).error == (403, "no_auth")  # a worker's session
+        with api.events("/v1/events/?recursive") as events:
+            owner = connect(server.address, auth_data=[("digest", "owner:secret")])
+            owner.create("/digest/hidden-name", acl=[PROTECTED["/digest"]])
+            owner.set("/public", b"public")
+            assert events.take(2) == [("ready", "/"), ("changed", "/public")]
         assert api.request("POST", "/v1/session", {"password": ""}).status == 400
 
 
 def test_a_password_guards_every_route_and_grants_the_identity(build_dir, server, pki, password_file):
-    with Console(build_dir, server.secure_address, "--console-password-file", password_file, *identities(pki)) as console:
+    flags = ["--console-password-file", password_file, *identities(pki)]
+    with Console(build_dir, server.secure_address, *flags) as console:
         api = console.api
         cookie, attributes = log_in(api)
         assert "HttpOnly" in attributes and "SameSite=Strict" in attributes and "Secure" not in attributes
@@ -207,16 +213,18 @@ def test_bad_options_are_refused_with_the_remedy(build_dir, server, tmp_path):
     (tmp_path / "empty").write_text("\n")
     (tmp_path / "two").write_text("user\nsecret\n")
     for flags, status, cause in (
-            (["--console-listen", "off"], 2, "nothing to serve"), (["--console-listen", "8081"], 2, "expected ADDR:PORT"),
+            (["--console-listen", "off"], 2, "nothing to serve"),
+            (["--console-listen", "8081"], 2, "expected ADDR:PORT"),
             (["--console-listen", server.address], 3, "choose another port with --console-listen"),
             (["--console-password-file", tmp_path / "none"], 3, "cannot read --console-password-file"),
             (["--console-password-file", tmp_path / "empty"], 2, "one line with a password"),
             (["--console-password-file", tmp_path / "two"], 2, "one line with a password"),
             (["--console-key", tmp_path / "two"], 2, "needs --console-cert"),
             (["--console-cert", tmp_path / "two"], 2, "invalid --console-cert"),
-            (["--console-host", "https://zk.example.com"], 2, "without a scheme"), (["--zk", "a:b"], 2, "--zk")):
-        done = quoll(build_dir, "console", "--zk", server.address, "--console-listen", "127.0.0.1:0", "--http-listen", "off",
-                     *flags, check=False)
+            (["--console-host", "https://zk.example.com"], 2, "without a scheme"),
+            (["--zk", "a:b"], 2, "--zk")):
+        done = quoll(build_dir, "console", "--zk", server.address, "--console-listen", "127.0.0.1:0",
+                     "--http-listen", "off", *flags, check=False)
         assert (done.returncode, cause in done.stderr, "secret" in done.stderr) == (status, True, False), done.stderr
 
 

@@ -85,7 +85,8 @@ def test_null_data_differs_from_empty_data(api, zk, top):
     pytest.param("/v1/node/?" + "details&" * 40, "the limit is 32", id="many"),
     ("/v1/node/?chidlren", "unknown query parameter 'chidlren'"), ("/v1/node/?format=xml", "expected raw or json"),
     ("/v1/node/?children&limit=-1", "invalid limit"), ("/v1/node/?children&details&limit=1001", "0 to 1000"),
-    ("/v1/node/?children&filter=%ff", "invalid value of 'filter'"), ("/v1/node/?offset=1", "needs the parameter 'children'"),
+    ("/v1/node/?children&filter=%ff", "invalid value of 'filter'"),
+    ("/v1/node/?offset=1", "needs the parameter 'children'"),
     ("/v1/node/?after=x", "invalid after"), ("/v1/node/?after=0&wait=11m", "at most 10m"),
     ("/v1/events/?after=-1", "invalid event ID")])
 def test_a_bad_request_names_its_cause(api, url, cause):
@@ -219,11 +220,13 @@ def test_an_acl_is_replaced_with_a_version_check_and_without_a_lockout(api, zk, 
 
 
 def test_multi_is_all_or_nothing(api, zk, top):
-    ops = [{"op": "create", "path": top + "/a", "data": "AP8="}, {"op": "create", "path": top + "/", "sequential": True},
+    ops = [{"op": "create", "path": top + "/a", "data": "AP8="},
+           {"op": "create", "path": top + "/", "sequential": True},
            {"op": "set", "path": top, "text": "\u00e9", "version": 0}, {"op": "check", "path": top, "version": 7}]
     failed = api.request("POST", "/v1/multi", {"ops": ops})
     assert (failed.error, failed.json["op"], zk.get_children(top)) == ((412, "bad_version"), 3, [])
-    results = api.request("POST", "/v1/multi", {"ops": ops[:3] + [{"op": "delete", "path": top + "/0000000001"}]}).json["results"]
+    ops[3] = {"op": "delete", "path": top + "/0000000001"}
+    results = api.request("POST", "/v1/multi", {"ops": ops}).json["results"]
     assert [r["path"] for r in results] == [top + "/a", top + "/0000000001", top, top + "/0000000001"]
     assert (zk.get(top + "/a")[0], zk.get(top)[0].decode()) == (b"\0\xff", "\u00e9")
     huge = [{"op": "set", "path": top, "text": "x" * 600_000}] * 2
@@ -231,10 +234,13 @@ def test_multi_is_all_or_nothing(api, zk, top):
 
 
 @pytest.mark.parametrize("body, cause", [
-    (b"", "invalid JSON"), (b"[]", "expected a JSON object"), (b'\xef\xbb\xbf{"ops": []}', "1 to 10000 operations"),
-    ({"ops": [1]}, "ops[0]: expected an object"), ({"ops": [{"op": "delete", "path": "/a", "verison": 1}]}, "'verison'"),
+    (b"", "invalid JSON"), (b"[]", "expected a JSON object"),
+    (b'\xef\xbb\xbf{"ops": []}', "1 to 10000 operations"),
+    ({"ops": [1]}, "ops[0]: expected an object"),
+    ({"ops": [{"op": "delete", "path": "/a", "verison": 1}]}, "'verison'"),
     ({"ops": [{"op": "delete", "path": "/a", "version": 1 << 32}]}, "'version' must be"),
-    ({"ops": [{"op": "set", "path": "/a"}]}, "needs 'data' or 'text'"), ({"ops": [{"op": "check", "path": "a"}]}, "invalid path"),
+    ({"ops": [{"op": "set", "path": "/a"}]}, "needs 'data' or 'text'"),
+    ({"ops": [{"op": "check", "path": "a"}]}, "invalid path"),
     ({"ops": [{"op": "create", "path": "/a", "data": "a b!"}]}, "not base64")])
 def test_a_bad_multi_names_its_cause(api, body, cause):
     response = api.request("POST", "/v1/multi", body)
@@ -420,7 +426,8 @@ def test_shutdown_answers_waiters_and_ends_streams(build_dir, server, top):
         api = console.api
         waiters = [api.send("GET", f"/v1/node{top}/a?after=0") for _ in range(50)]
         upload = api.send("PUT", f"/v1/node{top}", b"half", {"Content-Length": "8"})
-        assert api.request("PUT", f"/v1/acl{top}", {"acl": [{"scheme": "world", "id": "anyone", "perms": "ra"}]}).status == 200
+        acl = [{"scheme": "world", "id": "anyone", "perms": "ra"}]
+        assert api.request("PUT", f"/v1/acl{top}", {"acl": acl}).status == 200  # leaves an idle worker
         wait_for_gauge(console, "waiters", 50)
         assert console.end() == 0, console.log_tail()
         assert {api.receive(waiter).error for waiter in waiters} == {(503, "unavailable")}
@@ -429,16 +436,19 @@ def test_shutdown_answers_waiters_and_ends_streams(build_dir, server, top):
 
 
 def test_a_chroot_is_the_root(build_dir, server, zk, top):
-    with Console(build_dir, server.address + top, "--writable") as console, console.api.events("/v1/events/?recursive") as events:
+    with Console(build_dir, server.address + top, "--writable") as console, \
+            console.api.events("/v1/events/?recursive") as events:
         events.take()
-        assert console.api.request("POST", "/v1/node/zookeeper/a?parents", b"x").json["path"] == "/zookeeper/a0000000000"
+        created = console.api.request("POST", "/v1/node/zookeeper/a?parents", b"x")
+        assert created.json["path"] == "/zookeeper/a0000000000"
         assert events.take() == [("created", "/zookeeper")] and zk.get_children(top) == ["zookeeper"]
         assert console.api.request("DELETE", "/v1/node/zookeeper?recursive").json["deleted"] == 2
 
 
 def test_the_routes_work_on_apache_zookeeper(build_dir):
     """Before 3.9, its events have no zxid, and a watch on a path replaces the session's other watch there."""
-    with either_server(build_dir, "apache", forceSync="no") as server, Console(build_dir, server.address, "--writable") as console:
+    with either_server(build_dir, "apache", forceSync="no") as server, \
+            Console(build_dir, server.address, "--writable") as console:
         api = console.api
         etag = api.request("PUT", "/v1/node/a", b"1").json["etag"]
         with api.events("/v1/events/a?recursive") as recursive, api.events("/v1/events/a") as plain:
