@@ -129,8 +129,10 @@ void etcd_index_remove(struct etcd_index *index, struct buf key)
     if (leaf->len == 0) {
         index_drop_leaf(index, position.leaf);
     } else if (position.leaf > 0 && leaf[-1].len + leaf->len <= LEAF_MAX / 2) {
-        memcpy(leaf[-1].items + leaf[-1].len, leaf->items, leaf->len * sizeof(struct etcd_kv *));
-        leaf[-1].len += leaf->len;
+        struct etcd_leaf *left = leaf - 1;
+
+        for (size_t i = 0; i < leaf->len; i++)
+            left->items[left->len++] = leaf->items[i];
         index_drop_leaf(index, position.leaf);
     }
 }

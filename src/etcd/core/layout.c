@@ -63,6 +63,14 @@ void etcd_layout_attachment_path(struct wr *out, int64_t lease, struct buf key)
     layout_add_segment(out, key);
 }
 
+/* -1: it is not a digit of an escape, which has capitals. */
+static int layout_digit_value(uint8_t digit)
+{
+    const char *found = digit ? strchr(hex_digits, digit) : NULL;
+
+    return found ? (int)(found - hex_digits) : -1;
+}
+
 bool etcd_layout_segment_bytes(struct wr *out, struct buf segment)
 {
     if (buf_is(segment, "%"))
@@ -74,11 +82,10 @@ bool etcd_layout_segment_bytes(struct wr *out, struct buf segment)
         if (!layout_is_plain(byte)) {
             if (byte != '%' || segment.n - i < 3)
                 return false;
-            const char *high = memchr(hex_digits, segment.p[i + 1], 16),
-                       *low = memchr(hex_digits, segment.p[i + 2], 16);
-            if (!high || !low)
+            int high = layout_digit_value(segment.p[i + 1]), low = layout_digit_value(segment.p[i + 2]);
+            if (high < 0 || low < 0)
                 return false;
-            byte = (uint8_t)((high - hex_digits) << 4 | (low - hex_digits));
+            byte = (uint8_t)(high << 4 | low);
             if (layout_is_plain(byte) && !dots)
                 return false;
             i += 2;

@@ -122,7 +122,7 @@ class Comparison:
         return expected
 
     def compare_events(self):
-        """The adapter's progress notification says when it has sent everything. That of etcd 3.4 may overtake events."""
+        """The adapter's progress notification follows all its events. That of etcd 3.4 may overtake them."""
         key = self.random.choice(KEYS)
         self.call("Put", pb.PutRequest(key=key))  # so that no watch starts in the future
         # etcd catches up with all watches of the past at once, so this one's event shows that it has done so.
@@ -186,7 +186,8 @@ class Comparison:
                     "mod_revision": self.sometimes(0.7, self.some_revision(), 0),
                     "value": self.random.choice(VALUES), "lease": self.random.choice([0, *LEASES])}
         target, name = self.random.choice(list(enumerate(operands)))
-        return pb.Compare(**self.some_range(0.2), result=self.random.randrange(4), target=target, **{name: operands[name]})
+        return pb.Compare(**self.some_range(0.2), result=self.random.randrange(4), target=target,
+                          **{name: operands[name]})
 
     def branch(self):
         makers = [("range", self.range_request), ("put", self.put_request), ("delete_range", self.delete_request)]
