@@ -27,6 +27,7 @@ struct grpc_session {
     void *data;
     size_t received; /* counts up to the length of the client's magic */
     bool established;
+    bool client_left; /* by a GOAWAY that libnghttp2 rejects */
     bool draining, last_goaway_queued;
     size_t pings_unanswered;
     bool not_http2;    /* http1_refusal is still to be sent */
@@ -317,6 +318,15 @@ static int h2_on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *da
     return 0;
 }
 
+/* grpc-go closes a connection with a GOAWAY that names one of its own streams. That is invalid, but not worth a warning. */
+static int h2_on_invalid_frame(nghttp2_session *h2, const nghttp2_frame *frame, int error, void *data)
+{
+    struct grpc_session *s = data;
+
+    s->client_left |= frame->hd.type == NGHTTP2_GOAWAY;
+    return 0;
+}
+
 static int h2_on_frame_sent(nghttp2_session *h2, const nghttp2_frame *frame, void *data)
 {
     struct grpc_session *s = data;
@@ -326,7 +336,7 @@ static int h2_on_frame_sent(nghttp2_session *h2, const nghttp2_frame *frame, voi
         (void)nghttp2_submit_rst_stream(h2, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
     if (frame->hd.type != NGHTTP2_GOAWAY)
         return 0;
-    if (frame->goaway.error_code != NGHTTP2_NO_ERROR)
+    if (frame->goaway.error_code != NGHTTP2_NO_ERROR && !s->client_left)
         s->error = nghttp2_http2_strerror(frame->goaway.error_code);
     else if (frame->goaway.last_stream_id == INT32_MAX)
         (void)nghttp2_submit_ping(h2, NGHTTP2_FLAG_NONE, NULL); /* queued earlier, it would overtake the GOAWAY */
@@ -375,6 +385,7 @@ static nghttp2_session *h2_new(struct grpc_session *s)
     nghttp2_session_callbacks_set_on_header_callback(callbacks, h2_on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, h2_on_data);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, h2_on_frame);
+    nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(callbacks, h2_on_invalid_frame);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, h2_on_frame_sent);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, h2_on_stream_closed);
     /* Older etcd clients send a URL as :authority, which the library's HTTP checks reject. */

@@ -419,6 +419,18 @@ static void test_thousands_of_canceled_calls_keep_the_connection(void **state)
     assert_int_equal(goaways, 0);
 }
 
+static void test_goaway_of_grpc_go_is_an_ordinary_end(void **state)
+{
+    static const uint8_t goaway_naming_stream_1[] = { 0, 0, 8, NGHTTP2_GOAWAY, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0 };
+
+    connect_with_window(65535);
+    exchange();
+    grpc_session_input(session, buf_of(goaway_naming_stream_1, sizeof(goaway_naming_stream_1)));
+    send_to_client(SIZE_MAX);
+    assert_true(grpc_session_is_over(session));
+    assert_null(grpc_session_error(session));
+}
+
 static void test_http1_client_gets_a_readable_refusal(void **state)
 {
     struct wr out = wr_init(0);
@@ -444,6 +456,7 @@ int main(void)
         TEST(test_shared_limits_refuse_calls_and_input),
         TEST(test_drain_serves_the_call_that_is_already_on_its_way),
         TEST(test_thousands_of_canceled_calls_keep_the_connection),
+        TEST(test_goaway_of_grpc_go_is_an_ordinary_end),
         TEST(test_http1_client_gets_a_readable_refusal),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
