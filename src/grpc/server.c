@@ -306,6 +306,14 @@ void grpc_server_ping(struct grpc_server *server)
     }
 }
 
+void grpc_server_finish_calls(struct grpc_server *server, int status, const char *message)
+{
+    LIST_EACH(it, &server->connections)
+    {
+        grpc_session_finish_calls(CONTAINER_OF(it, struct grpc_connection, link)->session, status, message);
+    }
+}
+
 void grpc_server_disconnect(struct grpc_server *server)
 {
     LIST_EACH_SAFE(it, &server->connections)

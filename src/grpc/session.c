@@ -486,6 +486,14 @@ void grpc_session_ping(struct grpc_session *s)
     s->on_output(s->data);
 }
 
+void grpc_session_finish_calls(struct grpc_session *s, int status, const char *message)
+{
+    LIST_EACH(it, &s->calls)
+    {
+        grpc_call_finish(CONTAINER_OF(it, struct grpc_call, link), status, message);
+    }
+}
+
 bool grpc_session_is_confirmed(const struct grpc_session *s)
 {
     return s->pings_unanswered == 0;

@@ -284,28 +284,33 @@ static void etcd_adapter_leave(struct etcd_adapter *a)
         etcd_adapter_on_session_closed(a);
 }
 
-/* Each phase ends when its work is done, or at its deadline. Clients that do not acknowledge GOAWAY delay the stop by
- * STOP_EVENTS_MS only; a write in progress is waited for longer. */
+/* No call can arrive any more, and all output has been written. */
+static bool etcd_adapter_is_quiet(const struct etcd_adapter *a)
+{
+    return grpc_server_is_settled(a->grpc) && a->unary_calls == 0 && etcd_core_drained(a->core);
+}
+
+/* The phases after the writes share one deadline, so clients that do not read delay the stop by STOP_EVENTS_MS only. */
 static void etcd_adapter_step_stop(struct etcd_adapter *a)
 {
     int64_t now_ms = clock_boot_ms();
+    bool overdue = now_ms >= a->stop_by_ms;
 
-    if (!a->serving) {
+    etcd_adapter_due(a, now_ms + STOP_POLL_MS);
+    if (a->serving && a->stop == ETCD_STOP_WRITES) {
+        if (overdue || !etcd_core_writing(a->core)) {
+            a->stop = ETCD_STOP_EVENTS;
+            a->stop_by_ms = now_ms + STOP_EVENTS_MS;
+        }
+    } else if (!a->serving || overdue || (a->stop == ETCD_STOP_STREAMS && grpc_server_is_settled(a->grpc))) {
         etcd_adapter_leave(a);
-        return;
-    }
-    bool overdue = now_ms >= a->stop_by_ms, settled = grpc_server_is_settled(a->grpc);
-    if (a->stop == ETCD_STOP_WRITES && (overdue || !etcd_core_writing(a->core))) {
-        a->stop = ETCD_STOP_EVENTS;
-        a->stop_by_ms = now_ms + STOP_EVENTS_MS;
-    } else if (a->stop == ETCD_STOP_EVENTS && !overdue && settled && a->unary_calls == 0 &&
-               etcd_core_drained(a->core)) {
+    } else if (a->stop == ETCD_STOP_EVENTS && etcd_adapter_is_quiet(a)) {
         a->stop = ETCD_STOP_RECEIPT;
         grpc_server_ping(a->grpc);
-    } else if (a->stop != ETCD_STOP_WRITES && (overdue || (a->stop == ETCD_STOP_RECEIPT && settled))) {
-        etcd_adapter_leave(a);
+    } else if (a->stop == ETCD_STOP_RECEIPT && etcd_adapter_is_quiet(a)) {
+        a->stop = ETCD_STOP_STREAMS;
+        grpc_server_finish_calls(a->grpc, GRPC_UNAVAILABLE, "the adapter is stopping");
     }
-    etcd_adapter_due(a, now_ms + STOP_POLL_MS);
 }
 
 void etcd_adapter_close(struct etcd_adapter *a, void (*closed)(void *data), void *data)

@@ -36,6 +36,7 @@ enum etcd_stop_phase {
     ETCD_STOP_WRITES,  /* GOAWAY is sent; calls in progress finish */
     ETCD_STOP_EVENTS,  /* watches get their remaining events */
     ETCD_STOP_RECEIPT, /* clients confirm that they have read them */
+    ETCD_STOP_STREAMS, /* streams get a status: some clients discard unread messages if only the connection ends */
     ETCD_STOP_SESSION, /* the session is being closed, which releases the lock */
 };
 

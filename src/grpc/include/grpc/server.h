@@ -26,6 +26,8 @@ void grpc_server_adopt(struct grpc_server *server, int fd, struct buf received);
 void grpc_server_drain(struct grpc_server *server);
 /* Sends PING. A client that acknowledges it has read all earlier output. */
 void grpc_server_ping(struct grpc_server *server);
+/* grpc_call_finish of every open call. */
+void grpc_server_finish_calls(struct grpc_server *server, int status, const char *message);
 /* Closes all connections and their calls, without any more output. */
 void grpc_server_disconnect(struct grpc_server *server);
 
