@@ -144,10 +144,16 @@ static void etcd_adapter_run_term(struct etcd_adapter *a)
 static void etcd_adapter_route(struct etcd_adapter *a)
 {
     const char *to = a->active_address;
+    bool is_own = to && strcmp(to, a->endpoint.address) == 0;
 
-    if (to && (etcd_adapter_holds_lock(a) || strcmp(to, a->endpoint.address) == 0))
-        to = NULL;
-    etcd_port_relay(a->port, to);
+    if (is_own && a->terms == 0 && a->lock && lock_is_behind(a->lock) && !a->reported_own_address) {
+        log_info("etcd",
+                 "waiting for the lock, which is held under this adapter's own address %s: by an earlier process until "
+                 "its session expires, or by another adapter that needs a different --etcd-advertise",
+                 to);
+        a->reported_own_address = true;
+    }
+    etcd_port_relay(a->port, is_own || etcd_adapter_holds_lock(a) ? NULL : to);
 }
 
 static void etcd_adapter_step_stop(struct etcd_adapter *a);

@@ -60,8 +60,9 @@ struct etcd_adapter {
     enum etcd_root_state root_state;
     bool root_acl_checked;
     char *active_address; /* in `term`; NULL: unknown */
-    struct lock *lock;    /* NULL before the root is checked */
-    bool lock_spent;      /* the last term found it lost */
+    bool reported_own_address;
+    struct lock *lock; /* NULL before the root is checked */
+    bool lock_spent;   /* the last term found it lost */
 
     struct etcd_core *core; /* NULL: no term */
     bool serving;           /* the port passes connections to the core */

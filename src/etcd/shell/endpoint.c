@@ -97,13 +97,15 @@ static int endpoint_load_tls(struct etcd_endpoint *e, const struct etcd_settings
     return rc < 0 ? failure_set(err, rc, "cannot use --etcd-cert, --etcd-key or --etcd-client-ca: %s", err->text) : 0;
 }
 
-/* Accepted sockets inherit the options. TCP keep-alive finds the clients whose machine has vanished. */
+/* Accepted sockets inherit the options. TCP keep-alive finds the clients whose machine has vanished. Little
+ * unsent data in the kernel keeps a watch event from queuing behind megabytes of a list. */
 static int endpoint_listen(struct etcd_endpoint *e, struct sockaddr_storage *sa, socklen_t len)
 {
-    const int on = 1, idle_s = 30, interval_s = 10, probes = 3;
+    const int on = 1, idle_s = 30, interval_s = 10, probes = 3, unsent_bytes = 128 << 10;
 
     e->fd = addr_socket(sa, &len, SOCK_STREAM);
     if (e->fd < 0 || setsockopt(e->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0 ||
+        setsockopt(e->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof(unsent_bytes)) != 0 ||
         setsockopt(e->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on)) != 0 ||
         setsockopt(e->fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s)) != 0 ||
         setsockopt(e->fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s)) != 0 ||

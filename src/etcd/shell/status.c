@@ -36,9 +36,7 @@ bool etcd_adapter_ready(const struct etcd_adapter *a, struct failure *ret_state)
     else if (a->core)
         failure_set(ret_state, 0, "%s", a->serving ? "waiting for ZooKeeper to confirm the lock" : "loading the keys");
     else if (a->lock && lock_is_behind(a->lock) && a->active_address)
-        failure_set(ret_state, 0,
-                    "the lock is held under this adapter's own address %s: by an earlier process until its session "
-                    "expires, or by another adapter that needs a different --etcd-advertise",
+        failure_set(ret_state, 0, "waiting for the lock, which is held under this adapter's own address %s",
                     a->active_address);
     else
         failure_set(ret_state, 0, "waiting for the lock");

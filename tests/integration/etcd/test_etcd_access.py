@@ -8,7 +8,10 @@ import pytest
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_digest_acl
 
+from harness import clients
+from harness.either import either_server
 from harness.etcd import IDENTITY, etcdctl, pb
+from harness.etcd_store import Store
 from harness.paths import TOP
 from harness.pki import Pki
 from harness.quollproc import QuollProcess, quoll
@@ -75,6 +78,17 @@ def test_every_endpoint_works_with_tls_and_needs_a_client_certificate(store, pki
     assert late.result().kvs[0].value == b"v"
 
 
+def test_client_certificate_is_a_zookeeper_identity(build_dir, pki):
+    port = free_port()
+    keys = {"secureClientPort": port, "secureClientPortAddress": "127.0.0.1", "ssl.trustStore.location": pki.ca,
+            "ssl.keyStore.location": pki.dir / "server-both.pem"}
+    with either_server(build_dir, "quoll", **keys) as server, Store(build_dir, f"127.0.0.1:{port}") as store:
+        adapter = store.adapter("--tls-ca", pki.ca, "--tls-cert", pki.dir / "client.crt", auth=None)
+        store.client(adapter).put(b"/k", b"secret")
+        with pytest.raises(NoAuthError):
+            clients.connect(server.address).get(f"{store.root}/keys/k")
+
+
 def test_renewed_certificate_is_used_without_a_restart(store, pki, tmp_path):
     def handshake():
         context = ssl.create_default_context(cafile=pki.ca)
@@ -104,6 +118,8 @@ def test_renewed_certificate_is_used_without_a_restart(store, pki, tmp_path):
     ((*AUTH, "--etcd-root", "etcd/"), 2, "invalid --etcd-root"),
     ((*AUTH, "--public", ""), 2, "invalid --public"),
     (("--auth", "kube"), 2, "invalid --auth"),
+    (("--auth", "ip:127.0.0.1"), 2, "no ZooKeeper identity"),
+    (("--auth", "unknown:kube"), 3, "authentication failed"),
 ])
 def test_invalid_or_unsafe_settings_are_refused(store, zk, args, status, text):
     code, error = refusal(store, *args)

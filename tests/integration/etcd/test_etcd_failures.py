@@ -158,6 +158,13 @@ def test_restarted_adapter_does_not_relay_to_itself(store):
     assert store.client(standby).get(b"/k")
 
 
+def test_adapter_whose_address_is_already_active_says_so(store):
+    active = store.adapter()
+    twin = store.adapter("--etcd-advertise", active.address, ready=False)
+    eventually(lambda: "needs a different --etcd-advertise" in twin.log_tail())
+    assert twin.http("/readyz")[0] == 503
+
+
 def test_leases_outlive_terms(store):
     active, standby = store.adapter(), store.adapter()
     client = store.client(active)
