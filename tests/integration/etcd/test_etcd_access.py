@@ -53,6 +53,16 @@ def test_anonymous_client_reads_public_keys_only_and_can_run_sync(build_dir, sto
         assert zk.get_children("/quoll/registry")
 
 
+@pytest.mark.parametrize("first", ["sync", "etcd"])
+def test_protected_sync_of_another_identity_shares_the_parent(build_dir, server, first):
+    with Store(build_dir, f"{server.address}/{first}-first") as store:
+        if first == "etcd":
+            store.adapter()
+        with QuollProcess(build_dir, "sync", "--protect", "--auth", "digest:sync:other", "--zk", store.zk,
+                          "--manifests", TOP / "examples/shop"):
+            assert store.client(store.adapter()).put(b"/k") > 0
+
+
 def test_every_endpoint_works_with_tls_and_needs_a_client_certificate(store, pki, tmp_path):
     flags = ("--etcd-cert", pki.dir / "server.crt", "--etcd-key", pki.dir / "server.key", "--etcd-client-ca", pki.ca)
     active, standby = store.adapter(*flags), store.adapter(*flags)
