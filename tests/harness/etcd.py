@@ -123,7 +123,8 @@ class EtcdClient:
         if tls:
             ca, cert, key = ([path.read_bytes() for path in tls] + [b"", b""])[:3]
             options.append(("grpc.ssl_target_name_override", "localhost"))
-            self.channel = grpc.secure_channel(target, grpc.ssl_channel_credentials(ca, key or None, cert or None), options)
+            credentials = grpc.ssl_channel_credentials(ca, key or None, cert or None)
+            self.channel = grpc.secure_channel(target, credentials, options)
         else:
             self.channel = grpc.insecure_channel(target, options)
         self.streams: list[Stream] = []
@@ -187,7 +188,8 @@ class EtcdClient:
 class Adapter(QuollProcess):
     """`quoll etcd` on free ports, authenticated as IDENTITY unless auth says otherwise. start() waits for /readyz."""
 
-    def __init__(self, build_dir: pathlib.Path, zk: str, *args: object, auth: str | None = f"digest:{IDENTITY}") -> None:
+    def __init__(self, build_dir: pathlib.Path, zk: str, *args: object,
+                 auth: str | None = f"digest:{IDENTITY}") -> None:
         self.port = free_port()
         self.address = f"127.0.0.1:{self.port}"
         super().__init__(build_dir, "etcd", "--zk", zk, "--etcd-listen", self.address, *args,
@@ -243,7 +245,8 @@ class RealEtcd(Measured):
         self.dir.cleanup()
 
 
-def etcdctl(address: str, *args: object, stdin: str | None = None, check: bool = True) -> subprocess.CompletedProcess[str]:
+def etcdctl(address: str, *args: object, stdin: str | None = None,
+            check: bool = True) -> subprocess.CompletedProcess[str]:
     done = subprocess.run(etcdctl_command(address, *args), input=stdin or "", capture_output=True, text=True,
                           timeout=WAIT_S, check=False)
     assert not check or done.returncode == 0, f"etcdctl {args}: {done.stderr}"

@@ -20,10 +20,10 @@ from harness.zkserver import eventually
 numbers = itertools.count()
 
 
-def etcd_server(build_dir: pathlib.Path, datadir: pathlib.Path | None = None, port: int | None = None) -> QuollServer:
+def etcd_server(build_dir: pathlib.Path, datadir: pathlib.Path | None = None) -> QuollServer:
     """A server that grants short and long sessions, and takes Kubernetes' largest objects; not started."""
     keys = ("tickTime=200", "maxSessionTimeout=60000", "jute.maxbuffer=2097152", "preAllocSize=1024")
-    return QuollServer(build_dir, datadir, port, ["--http-listen", "off", *(arg for key in keys for arg in ("--set", key))])
+    return QuollServer(build_dir, datadir, args=["--http-listen", "off", *(f"--set={key}" for key in keys)])
 
 
 class Store:
@@ -37,7 +37,8 @@ class Store:
         self.admin: Any = None
 
     def adapter(self, *args: object, zk: str | None = None, ready: bool = True, **options: Any) -> Adapter:
-        adapter = Adapter(self.build_dir, zk or self.zk, "--etcd-root", self.root, "--session-timeout", "40s", *args, **options)
+        adapter = Adapter(self.build_dir, zk or self.zk, "--etcd-root", self.root, "--session-timeout", "40s",
+                          *args, **options)
         self.adapters.append(adapter)
         adapter.start(ready)
         return adapter
@@ -98,7 +99,8 @@ class Writers:
         self.acknowledged: list[tuple[int, bytes, bytes]] = []  # revision, key, value
         self.errors: list[Any] = []
         self.stopping = threading.Event()
-        self.threads = [threading.Thread(target=self.run, args=(prefix + b"%d" % i,), daemon=True) for i in range(count)]
+        self.threads = [threading.Thread(target=self.run, args=(prefix + b"%d" % i,), daemon=True)
+                        for i in range(count)]
         for thread in self.threads:
             thread.start()
 
@@ -108,8 +110,9 @@ class Writers:
             if self.stopping.wait(0.002):  # limits the CPU time of a test that waits for something else
                 return
             value = b"%d" % n
+            unchanged = pb.Compare(key=key, target=pb.Compare.MOD, mod_revision=revision)
             try:
-                done = self.client.call("Txn", compare=[pb.Compare(key=key, target=pb.Compare.MOD, mod_revision=revision)],
+                done = self.client.call("Txn", compare=[unchanged],
                                         success=[pb.RequestOp(put=pb.PutRequest(key=key, value=value))],
                                         failure=[pb.RequestOp(range=pb.RangeRequest(key=key))])
             except grpc.RpcError as e:

@@ -15,12 +15,13 @@ class RawCall:
         self.link = Link(port)
         self.body = b""
         self.window = self.open_window = window
-        fields = {b":method": b"POST", b":scheme": b"http", b":path": path.encode(), b"content-type": b"application/grpc"}
+        fields = {b":method": b"POST", b":scheme": b"http", b":path": path.encode(),
+                  b"content-type": b"application/grpc"}
         self.link.send(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
         self.frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window))
         self.frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30))
-        self.frame(HEADERS, END_HEADERS, STREAM,
-                   b"".join(bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in fields.items()))
+        literals = (bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in fields.items())
+        self.frame(HEADERS, END_HEADERS, STREAM, b"".join(literals))
 
     def frame(self, kind: int, flags: int, stream: int, payload: bytes = b"") -> None:
         self.link.send(struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload)

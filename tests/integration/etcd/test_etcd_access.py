@@ -44,8 +44,10 @@ def test_anonymous_client_reads_public_keys_only_and_can_run_sync(build_dir, sto
     assert zk.get(f"{keys}/services/specs/default/web")[0] == b"service"
     holder = f"{lock}/{store.znodes().get_children(lock)[0]}"
     for denied in (lambda: zk.get(f"{keys}/secrets/default/token"), lambda: zk.get_children(keys),
-                   lambda: zk.get_children(f"{store.root}/leases"), lambda: zk.set(f"{keys}/services/specs/default/web", b""),
-                   lambda: zk.create(f"{lock}/x-lock-", sequence=True), lambda: zk.delete(holder), lambda: zk.set(holder, b""),
+                   lambda: zk.get_children(f"{store.root}/leases"),
+                   lambda: zk.set(f"{keys}/services/specs/default/web", b""),
+                   lambda: zk.create(f"{lock}/x-lock-", sequence=True), lambda: zk.delete(holder),
+                   lambda: zk.set(holder, b""),
                    lambda: zk.set(f"{store.root}/term", b""), lambda: zk.create(f"{store.root}/other")):
         with pytest.raises(NoAuthError):
             denied()
@@ -103,7 +105,8 @@ def test_renewed_certificate_is_used_without_a_restart(store, pki, tmp_path):
     def handshake():
         context = ssl.create_default_context(cafile=pki.ca)
         context.set_alpn_protocols(["http/1.1", "h2"])
-        with context.wrap_socket(socket.create_connection(("127.0.0.1", adapter.port)), server_hostname="localhost") as s:
+        plain = socket.create_connection(("127.0.0.1", adapter.port))
+        with context.wrap_socket(plain, server_hostname="localhost") as s:
             return s.selected_alpn_protocol(), s.getpeercert()["subject"][0][0][1]
 
     shutil.copy(pki.dir / "server-both.pem", tmp_path / "tls.pem")
@@ -156,7 +159,8 @@ def test_port_in_use_and_another_identity_exit_with_status_3(store):
 
 
 @pytest.mark.parametrize("data, child, text", [(b'{"format":2}', False, "unsupported store format"),
-                                               (b"settings", False, "not an etcd store"), (b"", True, "not an etcd store")])
+                                               (b"settings", False, "not an etcd store"),
+                                               (b"", True, "not an etcd store")])
 def test_root_with_other_content_is_refused_and_left_alone(store, zk, data, child, text):
     zk.create(store.root, data, makepath=True)
     if child:

@@ -14,13 +14,15 @@ from harness.etcd_store import Store, Writers, compacted_revision, fails_with
 from harness.rawgrpc import RawCall
 from harness.zkserver import eventually
 
-AWKWARD = [b"/a", b"/a/", b"/a//b", b"/a/b", b"/a-b/y", b"/a/.", b"/a/..", b"/d/x/y", b"/d/x", b"/d", b"/d/%self", b"/", b"//",
-           b"%", b"%2F", b"bare", b"bare/below", b"\0", b"/\xff\xfe\0\n", "/größe/😀".encode(), b"/zookeeper", b"/a b"]
+AWKWARD = [b"/a", b"/a/", b"/a//b", b"/a/b", b"/a-b/y", b"/a/.", b"/a/..", b"/d/x/y", b"/d/x", b"/d", b"/d/%self",
+           b"/", b"//", b"%", b"%2F", b"bare", b"bare/below", b"\0", b"/\xff\xfe\0\n",
+           "/größe/😀".encode(), b"/zookeeper", b"/a b"]
 
 
 def raw_watch(adapter, prefix, window, **fields):
     call = RawCall(adapter.port, method_path("Watch"), window)
-    call.send(pb.WatchRequest(create=pb.WatchCreate(key=prefix, range_end=prefix_end(prefix), **fields)).SerializeToString())
+    create = pb.WatchCreate(key=prefix, range_end=prefix_end(prefix), **fields)
+    call.send(pb.WatchRequest(create=create).SerializeToString())
     assert pb.WatchResponse.FromString(call.read()).created
     return call
 
@@ -29,7 +31,8 @@ def test_etcdctl_reads_and_writes(store):
     at = store.adapter().address
     assert etcdctl(at, "put", "/app/a", "1").stdout == "OK\n"
     first = json.loads(etcdctl(at, "put", "/app/b", "2", "-w", "json").stdout)["header"]["revision"]
-    assert etcdctl(at, "get", "/app/", "--prefix", "--order", "DESCEND").stdout.split() == ["/app/b", "2", "/app/a", "1"]
+    listed = etcdctl(at, "get", "/app/", "--prefix", "--order", "DESCEND")
+    assert listed.stdout.split() == ["/app/b", "2", "/app/a", "1"]
     done = etcdctl(at, "txn", stdin='value("/app/b") = "2"\n\nput /app/b 3\nget /app/b\n\nput /app/b no\n\n')
     assert done.stdout.split() == ["SUCCESS", "OK", "/app/b", "3"]
     assert etcdctl(at, "get", "/app/b", "--rev", first).stdout.split() == ["/app/b", "2"]
@@ -146,7 +149,7 @@ def test_watchers_that_do_not_read_cost_no_memory_and_are_told_compacted(store):
     client = store.client(adapter)
     value = b"x" * 100_000
     stalled = [raw_watch(adapter, b"/big", 1000) for _ in range(50)]
-    revisions = [client.put(b"/big", value) for _ in range(30)]  # the history is full, and each watch is inside an event
+    revisions = [client.put(b"/big", value) for _ in range(30)]  # fills the history, and stalls each watch
     before_kb = adapter.rss_kb()
     revisions += [client.put(b"/big", value) for _ in range(100)]
     if "libasan" not in pathlib.Path(f"/proc/{adapter.process.pid}/maps").read_text():  # it keeps freed memory
@@ -203,8 +206,8 @@ def test_malformed_requests_fail_and_change_nothing(store):
     for method, fields, code, text in [
             ("Put", {"value": b"v"}, StatusCode.INVALID_ARGUMENT, "etcdserver: key is not provided"),
             ("Put", {"key": b"/k", "lease": 7}, StatusCode.NOT_FOUND, "etcdserver: requested lease not found"),
-            ("Txn", {"success": [put, put]}, StatusCode.INVALID_ARGUMENT, "etcdserver: duplicate key given in txn request"),
-            ("Txn", {"success": [put] * 129}, StatusCode.INVALID_ARGUMENT, "etcdserver: too many operations in txn request"),
+            ("Txn", {"success": [put, put]}, StatusCode.INVALID_ARGUMENT, "duplicate key given in txn request"),
+            ("Txn", {"success": [put] * 129}, StatusCode.INVALID_ARGUMENT, "too many operations in txn request"),
             ("Txn", {"success": [pb.RequestOp(txn=b"")]}, StatusCode.UNIMPLEMENTED, ""),
             ("Range", {"key": b"/k", "revision": revision + 1000}, StatusCode.OUT_OF_RANGE, "is a future revision")]:
         with fails_with(code, text):
@@ -229,8 +232,9 @@ def test_metrics_and_readiness_show_the_roles(store):
     client.watch(b"/")
     assert active.http("/readyz") == (200, "etcd     ready: serving\n")
     assert standby.http("/readyz") == (200, f"etcd     ready: relaying to {active.address}\n")
-    expected = {"revision": revision, "keys": 1, "leases": 1, "watches": 1, "history_events": 1, 'role{role="active"}': 1,
-                'call_duration_seconds_count{method="Put"}': 1, 'connections{state="served"}': 1}
+    expected = {"revision": revision, "keys": 1, "leases": 1, "watches": 1, "history_events": 1,
+                'role{role="active"}': 1, 'call_duration_seconds_count{method="Put"}': 1,
+                'connections{state="served"}': 1}
     assert {name: active.metric("quoll_etcd_" + name) for name in expected} == expected
     expected = {"keys": 0, 'role{role="standby"}': 1, 'connections{state="relayed"}': 1, "terms_total": 0}
     assert {name: standby.metric("quoll_etcd_" + name) for name in expected} == expected
