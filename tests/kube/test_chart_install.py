@@ -91,7 +91,10 @@ def test_optional_components_work_with_an_arbitrary_user(namespace):
         )
 
     ns.wait(lambda: curl("quoll-proxy", 80, "/commands/ruok") == "200", "a server's response through the proxy")
-    ns.wait(lambda: curl("quoll-console", 8081, "/") == "200", "the console")
+    login = "-HAuthorization: Bearer " + release.password("console")
+    ns.wait(lambda: curl("quoll-console", 8081, "/v1/node/large", login) == "200", "the console")
+    assert curl("quoll-console", 8081, "/v1/node/large") == "401"
+    assert curl("quoll-console", 8081, "/v1/node/large", login, "-XDELETE") == "403"
     ns.wait(lambda: list((ns.nodes.dir / "quoll-backup").glob("*.snapshot")), "the first backup")
 
 

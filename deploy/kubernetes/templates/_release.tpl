@@ -31,10 +31,9 @@ Every template includes quoll.init first. It completes .Values and sets .Quoll, 
 {{- define "quoll.completeValues" }}
 {{- $defaults := .Files.Get "files/defaults.yaml" | fromYaml }}
 {{- /* For these three, an empty value has always meant the default. */}}
-{{- range list "replicas" "storage" "resources" }}
-  {{- $value := index $.Values . }}
+{{- range $key, $value := dict "replicas" .Values.replicas "storage" .Values.storage "resources" .Values.resources }}
   {{- if or (kindIs "invalid" $value) (eq (toString $value) "") }}
-    {{- $_ := set $.Values . (index $defaults .) }}
+    {{- $_ := set $.Values $key (index $defaults $key) }}
   {{- end }}
 {{- end }}
 {{- if not .Values.defaultsLoaded }}
