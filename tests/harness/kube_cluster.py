@@ -11,8 +11,11 @@ Json = dict[str, Any]
 
 def selects(request: Request, resource: str, obj: Json) -> bool:
     meta = obj["metadata"]
-    return (request.resource == resource and namespace_of(request) in ("", meta.get("namespace"))
-            and request.query.get("fieldSelector", "").removeprefix("metadata.name=") in ("", meta["name"]))
+    return (
+        request.resource == resource
+        and namespace_of(request) in ("", meta.get("namespace"))
+        and request.query.get("fieldSelector", "").removeprefix("metadata.name=") in ("", meta["name"])
+    )
 
 
 def namespace_of(request: Request) -> str:
@@ -38,7 +41,8 @@ class Cluster(ApiServer):
         with self.changing:
             if code == 200 and request.watch:
                 request.begin_stream()
-                for kind, resource, obj in self.history[int(request.query["resourceVersion"]):]:
+                since = int(request.query["resourceVersion"])
+                for kind, resource, obj in self.history[since:]:
                     self.tell(request, kind, resource, obj)
                 self.watches.append(request)
             elif code == 200:
@@ -65,7 +69,9 @@ class Cluster(ApiServer):
 
     def put(self, resource: str, obj: Json) -> None:
         with self.changing:
-            self.stored[resource, obj["metadata"].get("namespace", ""), obj["metadata"]["name"]] = self.change("MODIFIED", resource, obj)
+            self.stored[resource, obj["metadata"].get("namespace", ""), obj["metadata"]["name"]] = self.change(
+                "MODIFIED", resource, obj
+            )
 
     def delete(self, resource: str, namespace: str, name: str) -> None:
         with self.changing:
@@ -73,11 +79,28 @@ class Cluster(ApiServer):
 
     def put_service(self, namespace: str, name: str, **metadata: Any) -> None:
         """With one slice, named as the controller would."""
-        self.put("services", {"metadata": {"name": name, "namespace": namespace, **metadata},
-                              "spec": {"clusterIP": "10.96.0.9", "ports": [{"name": "http", "port": 80}]}})
+        self.put(
+            "services",
+            {
+                "metadata": {"name": name, "namespace": namespace, **metadata},
+                "spec": {"clusterIP": "10.96.0.9", "ports": [{"name": "http", "port": 80}]},
+            },
+        )
         self.put_slice(namespace, name, [{"addresses": ["10.0.0.1"]}])
 
     def put_slice(self, namespace: str, service: str, endpoints: list[Json]) -> None:
-        meta = {"name": f"{service}-{self.port}", "generateName": f"{service}-", "namespace": namespace,
-                "labels": {"kubernetes.io/service-name": service}}
-        self.put("endpointslices", {"metadata": meta, "addressType": "IPv4", "ports": [{"name": "http", "port": 8080}], "endpoints": endpoints})
+        meta = {
+            "name": f"{service}-{self.port}",
+            "generateName": f"{service}-",
+            "namespace": namespace,
+            "labels": {"kubernetes.io/service-name": service},
+        }
+        self.put(
+            "endpointslices",
+            {
+                "metadata": meta,
+                "addressType": "IPv4",
+                "ports": [{"name": "http", "port": 8080}],
+                "endpoints": endpoints,
+            },
+        )

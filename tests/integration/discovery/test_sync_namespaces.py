@@ -29,10 +29,17 @@ class Setup:
 
     def sync(self, *args, api=None, env=None):
         source = [] if "--manifests" in args else ["--kubeconfig", self.kubeconfig(api)]
-        return QuollProcess(self.build_dir, "sync", "--zk", self.server.address, "--cluster", self.dir.name, *source, *args, env=env)
+        return QuollProcess(
+            self.build_dir, "sync", "--zk", self.server.address, "--cluster", self.dir.name, *source, *args, env=env
+        )
 
     def services(self):
-        return sorted(f"{name}.{ns}" for ns in self.zk.get_children(self.base) if ns[0] != "." for name in self.zk.get_children(f"{self.base}/{ns}"))
+        return sorted(
+            f"{name}.{ns}"
+            for ns in self.zk.get_children(self.base)
+            if ns[0] != "."
+            for name in self.zk.get_children(f"{self.base}/{ns}")
+        )
 
     def wait_for(self, *services):
         eventually(lambda: self.services() == sorted(services), what=lambda: f"{services}, not {self.services()}")
@@ -89,7 +96,10 @@ def test_a_first_sync_without_one_namespace_is_partial(s):
     with s.sync("-n", "shop", "-n", "mail", "--pods"):
         eventually(lambda: s.state() == "partial", what="a registry in which no name is denied")
     with s.sync("-n", "mail").start(ready=False) as sync:
-        eventually(lambda: "list and watch on them in each namespace of --namespace" in sync.http("/readyz")[1], what=sync.log_tail)
+        eventually(
+            lambda: "list and watch on them in each namespace of --namespace" in sync.http("/readyz")[1],
+            what=sync.log_tail,
+        )
         assert sync.http("/readyz")[0] == 503 and s.services() == ["web.shop"]
 
 
@@ -152,17 +162,40 @@ def test_services_follow_their_labels(s):
 
 
 def test_manifests_are_selected_too(s):
-    (s.dir / "all.yaml").write_text("---\n".join(
-        f"apiVersion: v1\nkind: Service\nmetadata: {{name: {name}, namespace: {ns}, labels: {{tier: {tier}}}}}\nspec: {{ports: [{{port: 80}}]}}\n"
-        for ns, name, tier in (("shop", "web", "front"), ("shop", "db", "back"), ("mail", "web", "front"))))
+    (s.dir / "all.yaml").write_text(
+        "---\n".join(
+            f"apiVersion: v1\nkind: Service\nspec: {{ports: [{{port: 80}}]}}\n"
+            f"metadata: {{name: {name}, namespace: {ns}, labels: {{tier: {tier}}}}}\n"
+            for ns, name, tier in (("shop", "web", "front"), ("shop", "db", "back"), ("mail", "web", "front"))
+        )
+    )
     with s.sync("--manifests", s.dir / "all.yaml", "-l", "tier!=back", "-n", "shop"):
         assert s.services() == ["web.shop"]
 
 
-@pytest.mark.parametrize("flags, error", [
-    (["--selector", "app in web"], "invalid --selector: expected '(' at position 8 of 'app in web'"),
-    (["--namespace", "shop,mail"], "invalid --namespace: 'shop,mail' is not the name of a namespace; repeat the flag"),
-    ([f"--namespace=n{i}" for i in range(201)], "the limit of --namespace is 200")], ids=["selector", "namespace", "limit"])
+@pytest.mark.parametrize(
+    "flags, error",
+    [
+        (["--selector", "app in web"], "invalid --selector: expected '(' at position 8 of 'app in web'"),
+        (
+            ["--namespace", "shop,mail"],
+            "invalid --namespace: 'shop,mail' is not the name of a namespace; repeat the flag",
+        ),
+        ([f"--namespace=n{i}" for i in range(201)], "the limit of --namespace is 200"),
+    ],
+    ids=["selector", "namespace", "limit"],
+)
 def test_invalid_flags_are_refused(s, flags, error):
-    done = quoll(s.build_dir, "sync", "--zk", s.server.address, "--kubeconfig", s.kubeconfig(), "--http-listen", "off", *flags, check=False)
+    done = quoll(
+        s.build_dir,
+        "sync",
+        "--zk",
+        s.server.address,
+        "--kubeconfig",
+        s.kubeconfig(),
+        "--http-listen",
+        "off",
+        *flags,
+        check=False,
+    )
     assert done.returncode == 2 and error in done.stderr

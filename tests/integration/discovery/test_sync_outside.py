@@ -16,14 +16,30 @@ PODS = ["10.0.0.1:8080", "10.0.0.2:8080"]
 def service(address, kind="LoadBalancer", ingress=(), **spec):
     annotations = {"quoll.dev/dubbo": "org.Web?port=http", **({"quoll.dev/address": address} if address else {})}
     ports = [{"name": "http", "port": 80, "nodePort": 30080}, {"name": "metrics", "port": 90, "nodePort": 30090}]
-    return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop", "annotations": annotations},
-            "spec": {"type": kind, "clusterIP": "10.96.0.9", "ports": ports, **spec}, "status": {"loadBalancer": {"ingress": list(ingress)}}}
+    return {
+        "apiVersion": "v1",
+        "kind": "Service",
+        "metadata": {"name": "web", "namespace": "shop", "annotations": annotations},
+        "spec": {"type": kind, "clusterIP": "10.96.0.9", "ports": ports, **spec},
+        "status": {"loadBalancer": {"ingress": list(ingress)}},
+    }
 
 
 def node(number, ready="True", addresses=None, **metadata):
-    addresses = addresses or [("ExternalIP", f"203.0.113.{number}"), ("InternalIP", f"fd00::{number}"), ("InternalIP", f"192.0.2.{number}")]
-    return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": f"node-{number}", **metadata},
-            "status": {"conditions": [{"type": "Ready", "status": ready}], "addresses": [{"type": t, "address": a} for t, a in addresses]}}
+    addresses = addresses or [
+        ("ExternalIP", f"203.0.113.{number}"),
+        ("InternalIP", f"fd00::{number}"),
+        ("InternalIP", f"192.0.2.{number}"),
+    ]
+    return {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": f"node-{number}", **metadata},
+        "status": {
+            "conditions": [{"type": "Ready", "status": ready}],
+            "addresses": [{"type": t, "address": a} for t, a in addresses],
+        },
+    }
 
 
 def endpoint(number, on, ready=True):
@@ -45,9 +61,20 @@ class Formats:
             self.api.put("nodes", node(number))
 
     def sync(self, *flags):
-        source = [] if "--manifests" in flags else ["--kubeconfig", write_kubeconfig(self.dir / "kubeconfig", self.api.url)]
-        return QuollProcess(self.build_dir, "sync", "--zk", self.server.address, "--cluster", self.dir.name, *source, *flags,
-                            *(f"--format={f}={self.root}/{f}" for f in FORMATS))
+        source = (
+            [] if "--manifests" in flags else ["--kubeconfig", write_kubeconfig(self.dir / "kubeconfig", self.api.url)]
+        )
+        return QuollProcess(
+            self.build_dir,
+            "sync",
+            "--zk",
+            self.server.address,
+            "--cluster",
+            self.dir.name,
+            *source,
+            *flags,
+            *(f"--format={f}={self.root}/{f}" for f in FORMATS),
+        )
 
     def children(self, path):
         return self.zk.get_children(f"{self.root}/{path}") if self.zk.exists(f"{self.root}/{path}") else []
@@ -57,11 +84,18 @@ class Formats:
 
     def addresses(self):
         """As the readers of each format see them; Dubbo has URLs and instances."""
-        found = [[f"{i['address']}:{i['port']}" for i in self.instances("curator/web.shop")],
-                 ["{host}:{port}".format(**i["serviceEndpoint"]) for i in self.instances("serverset/web.shop")],
-                 ["{host}:{port}".format(**i) for i in self.instances("nerve/web.shop")],
-                 [urllib.parse.unquote(url).split("/")[2] for url in self.children("dubbo/org.Web/providers")],
-                 [i["id"] for app in self.children("dubbo") if app.startswith("web.shop") for i in self.instances(f"dubbo/{app}")]]
+        found = [
+            [f"{i['address']}:{i['port']}" for i in self.instances("curator/web.shop")],
+            ["{host}:{port}".format(**i["serviceEndpoint"]) for i in self.instances("serverset/web.shop")],
+            ["{host}:{port}".format(**i) for i in self.instances("nerve/web.shop")],
+            [urllib.parse.unquote(url).split("/")[2] for url in self.children("dubbo/org.Web/providers")],
+            [
+                i["id"]
+                for app in self.children("dubbo")
+                if app.startswith("web.shop")
+                for i in self.instances(f"dubbo/{app}")
+            ],
+        ]
         return [sorted(a.replace("[", "").replace("]", "") for a in addresses) for addresses in found]
 
     def wait_for(self, addresses):
@@ -106,11 +140,22 @@ def test_node_ports_follow_nodes_endpoints_and_the_traffic_policy(f):
 def test_a_load_balancer_has_addresses_a_host_name_or_nothing_yet(f):
     f.api.put("services", service("load-balancer"))
     with f.sync() as sync:
-        assert "no instances registered: Service shop/web has the annotation quoll.dev/address=load-balancer, but its load" in sync.log_tail()
+        assert (
+            "no instances registered: Service shop/web has the annotation quoll.dev/address=load-balancer, but its load"
+            in sync.log_tail()
+        )
         f.wait_for([])
-        f.api.put("services", service("load-balancer", ingress=[{"hostname": "a1.elb.example.com"}, {"hostname": "not/a/name"}]))
+        f.api.put(
+            "services",
+            service("load-balancer", ingress=[{"hostname": "a1.elb.example.com"}, {"hostname": "not/a/name"}]),
+        )
         f.wait_for(["a1.elb.example.com:80"])
-        f.api.put("services", service("load-balancer", ingress=[{"ip": "198.51.100.1", "hostname": "lb.example.com"}, {"ip": "198.51.100.2"}]))
+        f.api.put(
+            "services",
+            service(
+                "load-balancer", ingress=[{"ip": "198.51.100.1", "hostname": "lb.example.com"}, {"ip": "198.51.100.2"}]
+            ),
+        )
         f.wait_for(["198.51.100.1:80", "198.51.100.2:80"])
         f.api.put_slice("shop", "web", [])
         f.wait_for([])
@@ -127,12 +172,18 @@ def test_instances_remain_while_their_addresses_are_unknown(f):
         assert sync.end() == 0
     f.api.put("services", service("NodePort"))
     with f.sync("-n", "shop") as sync:
-        assert "invalid annotation quoll.dev/address ignored: Service shop/web: expected pod, node-port or load-balancer" in sync.log_tail()
+        assert (
+            "invalid annotation quoll.dev/address ignored: Service shop/web: expected pod, node-port or load-balancer"
+            in sync.log_tail()
+        )
         assert f.addresses() == [node_ports(1, 2, 3)] * 5
         f.api.answer = lambda resource, namespace: 403 if resource == "nodes" else 200
         f.api.delete("nodes", "", "node-3")
         f.api.put("services", service("node-port"))
-        eventually(lambda: "access to Nodes is forbidden: grant the verbs list and watch" in sync.http("/readyz")[1], what=sync.log_tail)
+        eventually(
+            lambda: "access to Nodes is forbidden: grant the verbs list and watch" in sync.http("/readyz")[1],
+            what=sync.log_tail,
+        )
         eventually(sync.ready, what="readiness, since all else works")
         assert f.addresses() == [node_ports(1, 2, 3)] * 5
         f.api.answer = lambda resource, namespace: 200
@@ -140,11 +191,22 @@ def test_instances_remain_while_their_addresses_are_unknown(f):
 
 
 def test_manifests_have_their_own_nodes(f):
-    endpoints = {"apiVersion": "v1", "kind": "Endpoints", "metadata": {"name": "web", "namespace": "shop"},
-                 "subsets": [{"addresses": [{"ip": "10.0.0.1"}], "ports": [{"name": "http", "port": 8080}]}]}
-    broken = [{"apiVersion": "v1", "kind": "Node"}, {**node(7), "status": {"addresses": [5, {"type": "InternalIP", "address": "x"}]}}]
+    endpoints = {
+        "apiVersion": "v1",
+        "kind": "Endpoints",
+        "metadata": {"name": "web", "namespace": "shop"},
+        "subsets": [{"addresses": [{"ip": "10.0.0.1"}], "ports": [{"name": "http", "port": 8080}]}],
+    }
+    broken = [
+        {"apiVersion": "v1", "kind": "Node"},
+        {**node(7), "status": {"addresses": [5, {"type": "InternalIP", "address": "x"}]}},
+    ]
     path = f.dir / "all.json"
-    path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": [service("node-port"), endpoints, node(5), node(6), *broken]}))
+    path.write_text(
+        json.dumps(
+            {"apiVersion": "v1", "kind": "List", "items": [service("node-port"), endpoints, node(5), node(6), *broken]}
+        )
+    )
     with f.sync("--manifests", path) as sync:
         f.wait_for(node_ports(5, 6))
         assert "unreadable" not in sync.http("/readyz")[1]

@@ -47,8 +47,18 @@ class Registry:
         (self.source / f"{name}.yaml").write_text(MANIFEST.replace("NAME", name))
 
     def sync(self, *args, auth="digest:sync:one"):
-        return QuollProcess(self.build_dir, "sync", "--zk", self.address, "--manifests", self.source, "--cluster", self.cluster, *args,
-                            env={"QUOLL_AUTH": auth} if auth else {})
+        return QuollProcess(
+            self.build_dir,
+            "sync",
+            "--zk",
+            self.address,
+            "--manifests",
+            self.source,
+            "--cluster",
+            self.cluster,
+            *args,
+            env={"QUOLL_AUTH": auth} if auth else {},
+        )
 
     def znodes(self, path=None):
         path = path or self.base
@@ -56,7 +66,10 @@ class Registry:
 
     def acls(self):
         """The distinct ACLs of all znodes, without the hashes of passwords."""
-        return {tuple(sorted((a.id.scheme, a.id.id.split(":")[0], a.perms) for a in self.zk.get_acls(p)[0])) for p in self.znodes()}
+        return {
+            tuple(sorted((a.id.scheme, a.id.id.split(":")[0], a.perms) for a in self.zk.get_acls(p)[0]))
+            for p in self.znodes()
+        }
 
     def wait_for_writers(self, *identities):
         wanted = {tuple(sorted([("world", "anyone", 1), *((scheme, name, 31) for scheme, name in identities)]))}
@@ -99,6 +112,17 @@ def test_an_anonymous_client_reads_and_cannot_write(anywhere):
         zk.create(f"/quoll/etcd/{r.cluster}", makepath=True)
         with r.sync("--protect", "--cluster", r.cluster + "-west", auth="digest:west:two"):
             assert zk.exists(f"{r.base}-west/shop/web")
+
+
+def test_closing_the_parent_shuts_out_neither_sync_nor_readers(anywhere):
+    r, root = anywhere, ["--registry-root", "/seized"]
+    with r.sync("--protect", *root) as sync:
+        assert sync.end() == 0
+    r.zk.set_acls("/seized", [STRANGER])
+    r.add("db")
+    with r.sync("--protect", *root):
+        listed = quoll(r.build_dir, "services", "-o", "plain", "--zk", r.address, "--cluster", r.cluster, *root)
+        assert listed.stdout.split() == ["db.shop", "web.shop"]
 
 
 def test_conversion_repairs_or_reports_what_was_planted(anywhere):
@@ -167,8 +191,11 @@ def test_an_interrupted_conversion_is_finished_by_the_next_start(registry):
 def test_the_password_is_rotated_and_the_protection_undone(registry):
     r, running = registry, None
     with contextlib.ExitStack() as stack:
-        for auth, users in (("digest:sync:one", ["sync"]), ("digest:sync:one,digest:next:two", ["sync", "next"]),
-                            ("digest:next:two", ["next"])):
+        for auth, users in (
+            ("digest:sync:one", ["sync"]),
+            ("digest:sync:one,digest:next:two", ["sync", "next"]),
+            ("digest:next:two", ["next"]),
+        ):
             started = stack.enter_context(r.sync("--protect", auth=auth))
             if running:
                 assert running.end() == 0
@@ -215,7 +242,9 @@ def test_programs_register_themselves_unless_the_tree_is_closed(registry):
 
 def test_dubbo_providers_are_protected_and_consumers_still_register(registry):
     r, zk, flags = registry, registry.zk, ["--format", "dubbo=/rpc"]
-    (r.source / "web.yaml").write_text(MANIFEST.replace("{name: NAME,", "{annotations: {quoll.dev/dubbo: org.Web}, name: NAME,").replace("NAME", "web"))
+    (r.source / "web.yaml").write_text(
+        MANIFEST.replace("{name: NAME,", "{annotations: {quoll.dev/dubbo: org.Web}, name: NAME,").replace("NAME", "web")
+    )
     with r.sync(*flags, auth=None) as old:
         assert old.end() == 0
     leaves = [path for path in r.znodes("/rpc") if not zk.get_children(path) and "/mapping/" not in path]
@@ -231,7 +260,18 @@ def test_dubbo_providers_are_protected_and_consumers_still_register(registry):
 
 def test_protection_needs_an_identity(registry):
     r = registry
-    done = quoll(r.build_dir, "sync", "--protect", "--zk", r.address, "--manifests", r.source, "--http-listen", "off", check=False)
+    done = quoll(
+        r.build_dir,
+        "sync",
+        "--protect",
+        "--zk",
+        r.address,
+        "--manifests",
+        r.source,
+        "--http-listen",
+        "off",
+        check=False,
+    )
     assert done.returncode == 2 and "--protect needs an identity" in done.stderr
     with r.sync("--protect", auth="ip:127.0.0.1").start(ready=False) as sync:
         eventually(lambda: "the server knows no identity of this client" in sync.log_tail(), what=sync.log_tail)
@@ -242,15 +282,25 @@ def test_a_password_takes_precedence_over_a_certificate(build_dir, tmp_path):
     pki, port = Pki(tmp_path, "ca"), free_port()
     jaas = tmp_path / "jaas.conf"
     jaas.write_text(f'Server {{ {client_sasl.MODULE} required user_sync="secret"; }};')
-    props = {**client_sasl.PROVIDER, "java.security.auth.login.config": jaas, "secureClientPort": port, "secureClientPortAddress": "127.0.0.1",
-             "ssl.keyStore.location": pki.key("server")[0], "ssl.trustStore.location": pki.ca}
+    props = {
+        **client_sasl.PROVIDER,
+        "java.security.auth.login.config": jaas,
+        "secureClientPort": port,
+        "secureClientPortAddress": "127.0.0.1",
+        "ssl.keyStore.location": pki.key("server")[0],
+        "ssl.trustStore.location": pki.ca,
+    }
     pki.key("client")
     tls = ["--protect", "--tls-ca", pki.ca, "--tls-cert", tmp_path / "client.crt"]
     with either_server(build_dir, "quoll", **props) as server:
         r = Registry(build_dir, server, clients.connect(server.address), tmp_path)
         r.address = f"127.0.0.1:{port}"
         certificate, password = ("x509", "CN=client"), ("sasl", "sync")
-        for auth, writers in (None, [certificate]), ("sasl:sync:secret,x509:", [certificate, password]), ("sasl:sync:secret", [password]):
+        for auth, writers in (
+            (None, [certificate]),
+            ("sasl:sync:secret,x509:", [certificate, password]),
+            ("sasl:sync:secret", [password]),
+        ):
             with r.sync(*tls, auth=auth) as sync:
                 r.wait_for_writers(*writers)
                 assert sync.end() == 0
@@ -261,12 +311,16 @@ def test_a_password_takes_precedence_over_a_certificate(build_dir, tmp_path):
 def test_an_open_registry_is_reported_unless_it_is_on_loopback(build_dir, tmp_path):
     if reason := netlab.missing():
         skip_loudly(reason)
-    with contextlib.closing(netlab.Lab()) as lab, lab.node.inside(), QuollServer(build_dir, args=["--client-listen", "10.66.1.1:2181"]) as server:
+    with contextlib.closing(netlab.Lab()) as lab, lab.node.inside(), QuollServer(
+        build_dir, args=["--client-listen", "10.66.1.1:2181"]
+    ) as server:
         r = Registry(build_dir, server, None, tmp_path)
         with r.sync(auth=None) as local:
             assert "world-writable" not in local.log_tail()
         r.address = "10.66.1.1:2181"
         with r.sync(auth=None) as remote:
-            assert remote.log_tail().count(f"registry is world-writable: any ZooKeeper client can change {r.base} ") == 1
+            assert (
+                remote.log_tail().count(f"registry is world-writable: any ZooKeeper client can change {r.base} ") == 1
+            )
         with r.sync("--protect") as protected:
             assert "world-writable" not in protected.log_tail()
