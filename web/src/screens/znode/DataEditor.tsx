@@ -2,7 +2,7 @@
 import { KeyboardEvent, useState } from "react";
 import { ApiError, apiUrl, send } from "../../api/http";
 import { useAction } from "../../api/remote";
-import { readZnode, Znode } from "../../api/znode";
+import { readZnode } from "../../api/znode";
 import { encodeText, Format, fromHex, gzip, indentJson, jsonError } from "../../lib/data";
 import { t } from "../../lib/preferences";
 import { useLeaveGuard } from "../../lib/router";
@@ -16,13 +16,13 @@ import { Content, contentOf, editableText } from "./content";
 interface Props {
   /** The version that the edit started from. */
   initial: Content;
-  latest: Znode;
+  outdated: boolean;
   format: Format;
   onChange: () => void;
   onClose: () => void;
 }
 
-export function DataEditor({ initial, latest, onChange, onClose, ...props }: Props): JSX.Element {
+export function DataEditor({ initial, outdated, onChange, onClose, ...props }: Props): JSX.Element {
   const [format] = useState(initial.text === null ? "hex" : props.format);
   const hex = format === "hex";
   const [original] = useState(() => editableText(initial, hex));
@@ -51,7 +51,7 @@ export function DataEditor({ initial, latest, onChange, onClose, ...props }: Pro
         <Editor label={t.edit.editor} value={draft} format={format} onChange={setDraft} autoFocus />
         <div className="toolbar">
           <strong>{t.edit.editing(initial.znode.stat.version)}</strong>
-          {latest.etag !== initial.znode.etag && <Badge tone="warn" icon="warning">{t.edit.changedMeanwhile}</Badge>}
+          {outdated && <Badge tone="warn" icon="warning">{t.edit.changedMeanwhile}</Badge>}
           {!valid && <Badge tone="bad" icon="error">{t.edit.invalidHex}</Badge>}
           <span className="push" />
           {format === "json" && <Button kind="ghost" onClick={() => setDraft(indentJson(draft))}>{t.edit.indent}</Button>}

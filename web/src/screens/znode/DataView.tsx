@@ -26,7 +26,15 @@ function useContent(znode: Znode): Content | undefined {
   return content;
 }
 
-export function DataView({ znode, onChange }: { znode: Znode; onChange: () => void }): JSX.Element {
+interface Props {
+  znode: Znode;
+  /** The znode's current ETag; undefined if it can no longer be read. */
+  etag?: string;
+  onEditing: (znode?: Znode) => void;
+  onChange: () => void;
+}
+
+export function DataView({ znode, etag, onEditing, onChange }: Props): JSX.Element {
   const { writable } = useSession();
   const requested = useRoute().query.get("as");
   const content = useContent(znode);
@@ -35,16 +43,22 @@ export function DataView({ znode, onChange }: { znode: Znode; onChange: () => vo
   const detected = useMemo(() => detectFormat(znode.path, text), [znode.path, text]);
   const format = FORMATS.find((key) => key === requested) ?? detected;
 
+  useEffect(() => {
+    onEditing(editing?.znode);
+    return () => onEditing(undefined);
+  }, [editing, onEditing]);
+
+  // The focus returns to the Edit button.
   const toolbar = useRef<HTMLDivElement>(null);
   const wasEditing = useRef(false);
   useEffect(() => {
-    if (wasEditing.current && !editing) toolbar.current?.querySelector<HTMLElement>("button:last-of-type:not([role])")?.focus();
+    if (wasEditing.current && !editing) toolbar.current?.querySelector<HTMLElement>(":scope > button:last-child")?.focus();
     wasEditing.current = editing !== undefined;
   }, [editing]);
 
   if (!content) return <Loading />;
   if (editing) {
-    return <DataEditor initial={editing} latest={znode} format={format} onChange={onChange} onClose={() => setEditing(undefined)} />;
+    return <DataEditor initial={editing} outdated={etag !== editing.znode.etag} format={format} onChange={onChange} onClose={() => setEditing(undefined)} />;
   }
   const { bytes, packing } = content;
   const edit = writable && packing !== "truncated" && <Button icon="edit" onClick={() => setEditing(content)}>{t.common.edit}</Button>;

@@ -40,8 +40,10 @@ async function readLock(path: string, signal: AbortSignal): Promise<Lock> {
 
 export function ZnodePanel({ path, remote, onTreeChange }: Props): JSX.Element {
   const tab = oneOf(TABS, useRoute().query.get("tab"));
-  const unreadable = remote.error?.code === "no_auth";
-  const missing = remote.error?.code === "no_node";
+  // An edit stays open, with its draft, even if the znode is deleted or becomes unreadable.
+  const [editing, setEditing] = useState<Znode>();
+  const unreadable = remote.error?.code === "no_auth" && !editing;
+  const missing = remote.error?.code === "no_node" && !editing;
   // The ACL comes with a stat, and may be readable although the data is not.
   const acl = useGet<Acl>(tab === "acl" || unreadable ? apiUrl("acl", path) : null, 3000);
   const stat = remote.data?.stat ?? acl.data?.stat;
@@ -63,7 +65,11 @@ export function ZnodePanel({ path, remote, onTreeChange }: Props): JSX.Element {
     if (unreadable && !(tab === "acl" && acl.data)) return <Unreadable path={path} />;
     if (tab === "acl") return <Loaded remote={acl}>{(data) => <AclView path={path} acl={data} onChange={reloadAll} />}</Loaded>;
     if (tab === "lock") return <Loaded remote={lock}>{(data) => <LockView path={path} lock={data} />}</Loaded>;
-    return <Loaded remote={remote}>{(znode) => <DataView znode={znode} onChange={remote.reload} />}</Loaded>;
+    return (
+      <Loaded remote={{ ...remote, data: remote.data ?? editing }}>
+        {(znode) => <DataView znode={znode} etag={remote.data?.etag} onEditing={setEditing} onChange={remote.reload} />}
+      </Loaded>
+    );
   }
 
   return (
