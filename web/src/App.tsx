@@ -5,7 +5,7 @@ import { Remote, useAction, useGet } from "./api/remote";
 import { SessionContext } from "./api/session";
 import { Session, Status } from "./api/types";
 import { language, t } from "./lib/preferences";
-import { href, Link, Route, useRoute } from "./lib/router";
+import { href, Link, mayLeave, Route, useRoute } from "./lib/router";
 import { useStore } from "./lib/store";
 import { Activity } from "./screens/activity/Activity";
 import { Configuration } from "./screens/config/Configuration";
@@ -20,7 +20,7 @@ import { Toast } from "./ui/Dialog";
 import { Icon } from "./ui/Icon";
 import { Page } from "./ui/layout";
 import { PreferenceButtons } from "./ui/PreferenceButtons";
-import { Boundary, Empty, Loaded } from "./ui/states";
+import { Boundary, Empty, ErrorNotice, Loaded, Loading } from "./ui/states";
 
 const SCREENS = ["overview", "services", "tree", "activity", "config"] as const;
 
@@ -29,6 +29,14 @@ export function App(): JSX.Element {
   const remote = useGet<Session>(apiUrl("session"), 2000);
   // If the login expires, the screens stay behind a dialog, so that an unsaved edit is not lost.
   const admitted = useRef(false);
+  // The screens are closed first, because a logout breaks their open requests.
+  const logout = useAction();
+  async function logOut(): Promise<void> {
+    await send("DELETE", apiUrl("session"));
+    location.reload();
+    await new Promise(() => undefined); // stays busy until the page is gone
+  }
+  if (logout.busy) return <Loading />;
   return (
     <Loaded remote={remote}>
       {(session) => {
@@ -42,7 +50,10 @@ export function App(): JSX.Element {
                 <span><strong>{t.shell.insecure}</strong> {t.shell.insecureText}</span>
               </div>
             )}
-            {admitted.current ? <Shell session={session} offline={!!remote.error} /> : <LoginPage onLogin={remote.reload} />}
+            <ErrorNotice error={logout.error} />
+            {admitted.current
+              ? <Shell session={session} offline={!!remote.error} onLogout={() => mayLeave() && logout.run(logOut)} />
+              : <LoginPage onLogin={remote.reload} />}
             {admitted.current && locked && <LoginDialog onLogin={remote.reload} />}
           </SessionContext.Provider>
         );
@@ -60,7 +71,7 @@ function focusFilter(event: KeyboardEvent): void {
   filter.focus();
 }
 
-function Shell({ session, offline }: { session: Session; offline: boolean }): JSX.Element {
+function Shell({ session, offline, onLogout }: { session: Session; offline: boolean; onLogout: () => void }): JSX.Element {
   const route = useRoute();
   const status = useStatus();
   const main = useRef<HTMLElement>(null);
@@ -80,7 +91,7 @@ function Shell({ session, offline }: { session: Session; offline: boolean }): JS
   return (
     <div className="shell">
       <button type="button" className="button skip" onClick={() => main.current?.focus()}>{t.shell.skip}</button>
-      <Sidebar screen={route.screen || "overview"} session={session} status={offline ? undefined : status.data} />
+      <Sidebar screen={route.screen || "overview"} session={session} status={offline ? undefined : status.data} onLogout={onLogout} />
       <div className="content">
         {(offline || !session.connected) && (
           <div className="banner disconnected" role="alert">
@@ -97,12 +108,8 @@ function Shell({ session, offline }: { session: Session; offline: boolean }): JS
   );
 }
 
-function Sidebar({ screen, session, status }: { screen: string; session: Session; status?: Status }): JSX.Element {
-  const logout = useAction();
-  async function logOut(): Promise<void> {
-    await send("DELETE", apiUrl("session"));
-    location.reload();
-  }
+function Sidebar(props: { screen: string; session: Session; status?: Status; onLogout: () => void }): JSX.Element {
+  const { screen, session, status, onLogout } = props;
   return (
     <header className="sidebar">
       <div className="brand">
@@ -128,9 +135,7 @@ function Sidebar({ screen, session, status }: { screen: string; session: Session
       </div>
       <div className="toolbar">
         <PreferenceButtons />
-        {session.login_required && (
-          <Button kind="ghost" icon="logout" label={t.login.logOut} onClick={() => logout.run(logOut)} />
-        )}
+        {session.login_required && <Button kind="ghost" icon="logout" label={t.login.logOut} onClick={onLogout} />}
       </div>
     </header>
   );

@@ -1,4 +1,4 @@
-import { useEffect } from "react";
+import { MutableRefObject, useEffect, useRef } from "react";
 import { decodeBase64 } from "../lib/data";
 import { apiUrl, get, streamLines } from "./http";
 import { Remote, sleep, usePageVisible, useRemote } from "./remote";
@@ -21,31 +21,35 @@ export async function readZnode(path: string, signal?: AbortSignal): Promise<Zno
 const THROTTLE_MS = 500;
 const RECONNECT_MS = 3000;
 
-/** The znode, read again after each of its events. If there is no event stream, it is polled. */
+/** Counts the znode's events. A stream that ends counts as one, so that without a stream the znode is polled. */
+async function countEvents(path: string, events: MutableRefObject<number>, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      for await (const lines of streamLines(apiUrl("events", path), signal)) {
+        if (lines.some((line) => line.startsWith("data:"))) events.current++;
+      }
+    } catch {
+      // The next read reports the cause.
+    }
+    await sleep(RECONNECT_MS, signal);
+    if (!signal.aborted) events.current++;
+  }
+}
+
+/** The znode, read again after its data or its children change. */
 export function useZnode(path: string): Remote<Znode> {
-  const remote = useRemote(path, (signal) => readZnode(path, signal));
-  const { reload } = remote;
+  const events = useRef(0);
+  const seen = useRef(0);
   const visible = usePageVisible();
   useEffect(() => {
-    if (!visible) return undefined;
     const controller = new AbortController();
-    const { signal } = controller;
-    void (async () => {
-      while (!signal.aborted) {
-        try {
-          for await (const lines of streamLines(apiUrl("events", path), signal)) {
-            if (!lines.some((line) => line.startsWith("data:"))) continue;
-            await sleep(THROTTLE_MS, signal);
-            reload();
-          }
-        } catch {
-          // The read below reports the cause.
-        }
-        await sleep(RECONNECT_MS, signal);
-        if (!signal.aborted) reload();
-      }
-    })();
+    if (visible) void countEvents(path, events, controller.signal);
     return () => controller.abort();
-  }, [path, visible, reload]);
-  return remote;
+  }, [path, visible]);
+  async function load(signal: AbortSignal, previous?: Znode): Promise<Znode | null> {
+    if (previous && seen.current === events.current) return null;
+    seen.current = events.current;
+    return readZnode(path, signal);
+  }
+  return useRemote(path, load, THROTTLE_MS);
 }

@@ -29,7 +29,8 @@ function current(): Route {
 const route = new Store(current());
 let unsavedChanges = 0;
 
-function mayLeave(): boolean {
+/** Asks the visitor if there are unsaved changes. */
+export function mayLeave(): boolean {
   return unsavedChanges === 0 || confirm(t.common.discardChanges);
 }
 

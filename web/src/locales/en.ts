@@ -223,6 +223,7 @@ export const en = {
     root: "Root",
     copyPath: "Copy the path",
     export: "Export this subtree",
+    exportShort: "Export",
     ephemeral: "Ephemeral",
     children: (children: number) => plural(children, "child", "children"),
     version: (version: number) => `version ${version}`,

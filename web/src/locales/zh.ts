@@ -9,13 +9,13 @@ function warning({ code, params: { id, address, count = 0 } }: Warning): { title
   const server = `服务器 ${id ?? address ?? ""} `;
   const texts: Record<WarningCode, [string, string]> = {
     unavailable: ["集群不可用：没有服务器接受写入", "请启动过半数的投票成员，并检查它们之间的网络。"],
-    "several-leaders": ["有多台服务器自称 Leader", "如果持续出现，请检查这些服务器是否属于同一个集群。"],
-    "no-leader": ["无法确认 Leader", "请在 --zk 中列出所有服务器，并检查 Leader 是否可达。"],
+    "several-leaders": ["有多台服务器自称 Leader", "请检查 --zk 列出的服务器是否属于同一个集群。"],
+    "no-leader": ["无法确认 Leader", "如果持续出现，请检查各服务器的日志和选举端口。"],
     "membership-unknown": ["无法读取成员列表", "请允许读取 /zookeeper/config，或在 --zk 中列出所有服务器。"],
     "member-down": [`${server}不可达`, "请检查该服务器的进程、日志和网络，然后重新启动它。"],
     "member-not-serving": [`${server}未在服务客户端`, "它可能正在选举或同步。如果持续出现，请查看它的日志。"],
     "member-read-only": [`${server}处于只读模式`, "它与多数成员失去了联系。请检查它与其他成员之间的网络。"],
-    "member-problem": [`无法确认${server}的状态`, "请运行 quoll status 查看原因。"],
+    "member-problem": [`无法确认${server}的状态`, "请检查 --zk、TLS 参数和该服务器的日志。"],
     "no-fault-tolerance": [`只有 ${count} 个投票成员在服务，再有一个故障集群就会不可用`, "请恢复故障成员，或运行至少三个投票成员。在此之前不要重启任何服务器。"],
     "even-voters": [`投票成员为偶数（${count} 个）`, "偶数个成员不能容忍更多故障。请增加或移除一个投票成员。"],
     lag: [`${server}落后 Leader ${number(count)} 个事务`, "请检查它的磁盘、CPU 以及到 Leader 的网络。"],
@@ -31,7 +31,7 @@ function need({ code, feature, word = "" }: Need): { title: string; text: string
   const what = { load: "读写速率", "paths-and-clients": "最繁忙的路径和客户端", connections: "客户端地址以及没有临时节点的会话" }[feature];
   return {
     "quoll-server": { title: `Apache ZooKeeper 不提供${what}`, text: "此视图需要 Quoll 服务器。" },
-    permission: { title: `控制台无权查看${what}`, text: "请为控制台设置密码，并让它使用特权身份。" },
+    permission: { title: `控制台无权查看${what}`, text: "请为控制台设置密码文件，并通过 --auth 使用超级用户或有权创建快照的身份。" },
     "four-letter-word": { title: `查看${what}需要四字命令 ${word}`, text: `请在 zoo.cfg 的 4lw.commands.whitelist 中加入 ${word}。` },
     unreadable: { title: `无法读取${what}`, text: "服务器没有给出可用的响应，请查看它的日志。" },
   }[code];
@@ -246,6 +246,7 @@ export const zh: Messages = {
     root: "根节点",
     copyPath: "复制路径",
     export: "导出此子树",
+    exportShort: "导出",
     ephemeral: "临时节点",
     children: (children) => `${number(children)} 个子节点`,
     version: (version) => `版本 ${version}`,

@@ -1,4 +1,4 @@
-import { FormEvent, ReactNode, useEffect, useId, useLayoutEffect, useRef } from "react";
+import { FormEvent, ReactNode, useId, useLayoutEffect, useRef } from "react";
 import { Action } from "../api/remote";
 import { t } from "../lib/preferences";
 import { Store, useStore } from "../lib/store";
@@ -29,7 +29,7 @@ export function Dialog(props: Props): JSX.Element {
     dialog?.showModal();
     return () => dialog?.close(); // returns the focus to where it was
   }, []);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const dialog = element.current;
     dialog?.addEventListener("close", onClose);
     return () => dialog?.removeEventListener("close", onClose);

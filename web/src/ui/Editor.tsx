@@ -79,7 +79,13 @@ export function Editor({ label, value, format, onChange, autoFocus = false }: Pr
     view.setOption("mode", MODES[format]);
     view.setOption("readOnly", readOnly);
     view.setOption("screenReaderLabel", label);
-    if (view.getValue() === value && view.getOption("lineSeparator")) return;
+    if (view.getOption("lineSeparator")) {
+      if (view.getValue() === value) return;
+      if (!readOnly) {
+        view.replaceRange(value.split(/\r?\n/), { line: 0, ch: 0 }, { line: view.lineCount(), ch: 0 }); // can be undone
+        return;
+      }
+    }
     const { left, top } = view.getScrollInfo();
     view.setValue("");
     view.setOption("lineSeparator", lineSeparator(value));

@@ -1,4 +1,4 @@
-import { ReactNode, useEffect, useState } from "react";
+import { Fragment, ReactNode, useEffect, useState } from "react";
 import { Bytes } from "../api/types";
 import { decodeBase64 } from "../lib/data";
 import { ago, dateTime, size } from "../lib/format";
@@ -40,7 +40,7 @@ export function Value({ bytes }: { bytes: Bytes }): JSX.Element {
 export function PathLink({ path, label = path }: { path: string; label?: string }): JSX.Element {
   return (
     <Link className="mono" to={href("tree", path)} title={visible(path)}>
-      <Plain text={label} />
+      {label.split(/(?<=\/)/).map((part, at) => <Fragment key={at}><Plain text={part} /><wbr /></Fragment>)}
     </Link>
   );
 }

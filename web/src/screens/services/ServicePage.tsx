@@ -82,7 +82,7 @@ function endpointColumns(): Column<Endpoint>[] {
     { title: t.columns.status, cell: readiness },
     { title: t.columns.ports, className: "optional", cell: ({ ports }) => chips(ports.map(portText)) },
     { title: "Pod", className: "optional", cell: ({ pod, hostname }) => <Plain text={pod || hostname || UNKNOWN} /> },
-    { title: t.columns.node, cell: ({ node }) => <Plain text={node || UNKNOWN} /> },
+    { title: t.columns.node, className: "optional", cell: ({ node }) => <Plain text={node || UNKNOWN} /> },
     { title: t.columns.zone, cell: ({ zone }) => <Plain text={zone || UNKNOWN} /> },
   ];
 }

@@ -12,7 +12,7 @@ import { ZnodePanel } from "../znode/ZnodePanel";
 import { TreeModel } from "./model";
 import { TreeView } from "./TreeView";
 
-const REFRESH_MS = 5000;
+const REFRESH_MS = 3000;
 
 export function Explorer({ path }: { path: string }): JSX.Element {
   const { query } = useRoute();
@@ -50,7 +50,7 @@ export function Explorer({ path }: { path: string }): JSX.Element {
             <FilterField label={t.tree.filter(visible(baseName(filtered)))} value={filter}
               onChange={(value) => replaceQuery({ filter: value, of: value && filtered })} />
           </div>
-          <TreeView model={model} selected={path} onSelect={select} />
+          <TreeView model={model} selected={path} filtered={filtered} filter={filter} onSelect={select} />
         </div>
         <ZnodePanel key={path} path={path} remote={znode} onTreeChange={model.refresh} />
       </div>

@@ -16,6 +16,9 @@ const INDENT_LIMIT = 12;
 interface Props {
   model: TreeModel;
   selected: string;
+  /** The znode whose children are filtered, and the filter. */
+  filtered: string;
+  filter: string;
   onSelect: (path: string) => void;
 }
 
@@ -38,22 +41,27 @@ function noteOf(branch: Branch): string {
   return branch.forbidden ? t.tree.mayNotList : t.tree.unavailable;
 }
 
-export function TreeView({ model, selected, onSelect }: Props): JSX.Element {
+export function TreeView({ model, selected, filtered, filter, onSelect }: Props): JSX.Element {
   useStore(model.version);
   const [cursor, setCursor] = useState(0);
-  const [revealed, setRevealed] = useState("");
+  const [jumps, setJumps] = useState(0);
+  // The znode that the cursor jumps to as soon as it has a row.
+  const [target, setTarget] = useState<string>();
   useEffect(() => {
     let current = true;
-    void model.reveal(selected).then(() => {
-      const index = model.indexOf(selected);
-      if (!current || index < 0) return;
-      setCursor(index);
-      setRevealed(selected);
-    });
+    void model.reveal(selected).then(() => current && setTarget(selected));
     return () => {
       current = false;
     };
   }, [model, selected]);
+  useEffect(() => {
+    if (filter) setTarget(filtered);
+  }, [filtered, filter]);
+  const targetIndex = target === undefined ? -1 : model.indexOf(target);
+  if (targetIndex >= 0) {
+    setTarget(undefined);
+    jumpTo(targetIndex);
+  }
 
   const total = model.count;
   const at = Math.min(cursor, total - 1);
@@ -76,7 +84,7 @@ export function TreeView({ model, selected, onSelect }: Props): JSX.Element {
 
   function jumpTo(index: number): void {
     setCursor(index);
-    setRevealed(`${index} ${at}`);
+    setJumps(jumps + 1);
   }
 
   function renderRow(index: number, attributes: RowAttributes): JSX.Element {
@@ -119,6 +127,6 @@ export function TreeView({ model, selected, onSelect }: Props): JSX.Element {
 
   return (
     <VirtualList className="tree" role="tree" aria-label={t.screens.tree} count={total} rowHeight={ROW_HEIGHT} row={renderRow}
-      cursor={at} onCursor={setCursor} reveal={revealed} onRange={model.setRange} onKeyDown={onKeyDown} />
+      cursor={at} onCursor={setCursor} reveal={jumps} onRange={model.setRange} onKeyDown={onKeyDown} />
   );
 }

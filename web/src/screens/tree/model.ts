@@ -174,6 +174,10 @@ export class TreeModel {
   async reveal(path: string): Promise<void> {
     let parent = this.root;
     for (const name of path.split("/").filter(Boolean)) {
+      // A leaf is expanded only while it is selected. Otherwise its position would be kept current for ever.
+      for (const [other, { total, filter }] of parent.open) {
+        if (other !== name && total === 0 && !filter) parent.open.delete(other);
+      }
       const branch = this.openBranch(parent, name);
       if (branch.position < 0) {
         await this.load(parent, 0);

@@ -73,7 +73,7 @@ export function DataView({ znode, etag, onEditing, onChange }: Props): JSX.Eleme
         <span className="push" />
         {!!text && <CopyButton text={text} label={t.common.copy} />}
         {bytes.length > 0 && (
-          <Button kind="ghost" icon="file" label={t.data.download} onClick={() => saveFile(baseName(znode.path), znode.data ?? "")} />
+          <Button kind="ghost" icon="download" label={t.data.download} onClick={() => saveFile(baseName(znode.path), znode.data ?? "")} />
         )}
         {edit}
       </div>

@@ -64,7 +64,7 @@ export function ZnodePanel({ path, remote, onTreeChange }: Props): JSX.Element {
     if (tab === "stat" && stat) return <StatView stat={stat} />;
     if (unreadable && !(tab === "acl" && acl.data)) return <Unreadable path={path} />;
     if (tab === "acl") return <Loaded remote={acl}>{(data) => <AclView path={path} acl={data} onChange={reloadAll} />}</Loaded>;
-    if (tab === "lock") return <Loaded remote={lock}>{(data) => <LockView path={path} lock={data} />}</Loaded>;
+    if (tab === "lock") return <Loaded remote={lock}>{(data) => <LockView lock={data} />}</Loaded>;
     return (
       <Loaded remote={{ ...remote, data: remote.data ?? editing }}>
         {(znode) => <DataView znode={znode} etag={remote.data?.etag} onEditing={setEditing} onChange={remote.reload} />}
@@ -148,8 +148,16 @@ function Actions(props: { path: string; znode?: Znode; missing: boolean; onTreeC
         {writable && !znode?.stat.ephemeral_owner && (
           <Button icon="plus" onClick={() => setDialog("create")}>{missing ? t.create.submit : t.create.child}</Button>
         )}
-        {writable && <Button icon="upload" label={t.import.title} onClick={() => setDialog("import")} />}
-        {!missing && <Button icon="download" label={t.znode.export} aria-busy={exporting.busy} onClick={() => exporting.run(exportSubtree)} />}
+        {writable && (
+          <Button icon="upload" label={t.import.title} onClick={() => setDialog("import")}>
+            <span className="collapsible">{t.import.submit}</span>
+          </Button>
+        )}
+        {!missing && (
+          <Button icon="download" label={t.znode.export} aria-busy={exporting.busy} onClick={() => exporting.run(exportSubtree)}>
+            <span className="collapsible">{t.znode.exportShort}</span>
+          </Button>
+        )}
         {writable && znode && deletable && <Button icon="trash" label={t.delete.submit} onClick={() => setDialog("delete")} />}
       </div>
       <ErrorNotice error={exporting.error} />

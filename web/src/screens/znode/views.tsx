@@ -3,11 +3,11 @@ import { ReactNode } from "react";
 import { Contender, Lock, Stat } from "../../api/types";
 import { count, dateTime, UNKNOWN } from "../../lib/format";
 import { t } from "../../lib/preferences";
-import { childPath } from "../../lib/text";
+import { baseName } from "../../lib/text";
 import { Badge } from "../../ui/controls";
 import { Column, Table } from "../../ui/layout";
 import { Empty } from "../../ui/states";
-import { Ago, PathLink, Value } from "../../ui/text";
+import { Ago, PathLink } from "../../ui/text";
 import { SessionLink } from "../activity/Sessions";
 
 function moment(ms: number): ReactNode {
@@ -37,7 +37,7 @@ export function StatView({ stat }: { stat: Stat }): JSX.Element {
   return <Table label={t.znode.tabs.stat} rows={rows} columns={columns} />;
 }
 
-export function LockView({ path, lock }: { path: string; lock: Lock }): JSX.Element {
+export function LockView({ lock }: { lock: Lock }): JSX.Element {
   const { contenders } = lock;
   if (contenders.length === 0) return <Empty icon="lock" title={t.lock.free} />;
   const holders = contenders.filter(({ held }) => held).length;
@@ -50,7 +50,7 @@ export function LockView({ path, lock }: { path: string; lock: Lock }): JSX.Elem
     {
       title: t.lock.contender,
       className: "grow",
-      cell: ({ id, node }) => <>{id && <div><Value bytes={id} /></div>}<PathLink path={node.startsWith("/") ? node : childPath(path, node)} label={node} /></>,
+      cell: ({ id, node }) => <PathLink path={node} label={id && typeof id === "string" ? id : baseName(node)} />,
     },
     { title: t.columns.since, cell: ({ since }) => <Ago ms={since} /> },
     { title: t.lock.fence, className: "mono optional", cell: ({ fence }) => fence },

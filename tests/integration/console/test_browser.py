@@ -1,0 +1,444 @@
+"""The web console in headless Chromium. Every test also fails if the browser's console shows an error."""
+import gzip
+import json
+import urllib.parse
+
+import pytest
+from kazoo.security import make_acl, make_digest_acl
+from selenium.webdriver.common.keys import Keys
+
+from harness import clients, manifests
+from harness.apache import ApacheServer
+from harness.browser import Browser
+from harness.console import Console
+from harness.quollens import Ensemble
+from harness.quollproc import QuollProcess, quoll
+from harness.skipping import need_apache
+from harness.zkserver import eventually
+
+CART = manifests.service("cart", ["10.0.0.1", "10.0.0.2"])
+
+
+@pytest.fixture(scope="module")
+def downloads(tmp_path_factory):
+    return tmp_path_factory.mktemp("downloads")
+
+
+@pytest.fixture(scope="module")
+def manifest(tmp_path_factory):
+    return manifests.write(tmp_path_factory.mktemp("manifests") / "shop.json", CART)
+
+
+@pytest.fixture(scope="module")
+def ensemble(build_dir, manifest):
+    with Ensemble(build_dir) as e, QuollProcess(build_dir, "sync", "--zk", e.hosts, "--manifests", manifest):
+        yield e
+
+
+@pytest.fixture(scope="module")
+def console(build_dir, ensemble):
+    with Console(build_dir, ensemble.hosts, "--writable") as c:
+        yield c
+
+
+@pytest.fixture(scope="module")
+def browser(downloads):
+    with Browser(downloads) as b:
+        yield b
+
+
+@pytest.fixture
+def page(browser, console):
+    """The browser, with the writable console open."""
+    if not browser.driver.current_url.startswith(console.api.url):
+        browser.open(f"{console.api.url}/ui/")
+    browser.find("nav")
+    yield browser
+    browser.run("const ask = confirm; window.confirm = () => true; history.pushState(null, '', '/ui/none');"
+                "dispatchEvent(new PopStateEvent('popstate')); window.confirm = ask")
+    assert browser.errors() == []
+
+
+@pytest.fixture
+def other_console(browser, build_dir):
+    """Starts another console, and opens it. The page is closed before the console stops."""
+    started = []
+
+    def start(hosts, *args):
+        started.append(Console(build_dir, hosts, *args).start())
+        browser.open(f"{started[-1].api.url}/ui/")
+        return started[-1]
+
+    yield start
+    browser.open("about:blank")
+    errors = browser.errors()
+    for c in started:
+        c.close()
+    assert errors == []
+
+
+@pytest.fixture
+def zk(ensemble):
+    client = clients.connect(ensemble.hosts)
+    yield client
+    clients.close(client)
+
+
+def stored(zk, path):
+    zk.sync(path)
+    return zk.get(path)[0]
+
+
+def put_config(build_dir, ensemble, root, *args):
+    quoll(build_dir, "config", "put", "--zk", ensemble.hosts, root, *args)
+
+
+def edit(page, text):
+    page.click("button", "Edit")
+    page.find(".editing .CodeMirror-focused")
+    page.replace_text(text)
+
+
+def save(page):
+    page.click("button", "Review changes")
+    page.click("dialog button", "Save")
+    page.gone(".editing")
+
+
+def test_an_edited_manifest_shows_in_services_without_a_reload(page, manifest):
+    page.visit("/ui/services")
+    page.find(".services .row", "2/2")
+    page.run("window.sameDocument = true")
+    manifests.write(manifest, manifests.service("cart", ["10.0.0.1", "10.0.0.2", "10.0.0.3"]), manifests.service("pay"))
+    page.find(".services .row", "3/3")
+    page.click("[role=radio]", "Down")
+    page.gone(".services .row", "cart")
+    page.find(".services .row", "pay")
+
+    page.click("[role=radio]", "All")
+    page.click(".services a", "cart")
+    page.find("td", "10.0.0.3")
+    page.find("pre", "cart.shop.svc.cluster.local")
+    manifests.write(manifest, CART)
+    page.gone("td", "10.0.0.3")
+    page.visit("/ui/services/shop/pay")
+    page.find("h3", "This Service does not exist")
+    assert page.run("return window.sameDocument")
+
+
+def test_an_edit_is_saved_and_a_concurrent_change_is_refused_with_a_diff(page, zk):
+    zk.create("/edited", b"pool=10\r\nlevel=info\r\n")
+    page.visit("/ui/tree/edited")
+    edit(page, "pool=20\nlevel=info\n")
+    save(page)
+    assert stored(zk, "/edited") == b"pool=20\r\nlevel=info\r\n"
+
+    page.find(".CodeMirror-line", "pool=20")
+    page.find(".summary", "version 1")
+    edit(page, "pool=30\nlevel=info\n")
+    page.click("button", "Review changes")
+    page.find("dialog .added", "pool=30")
+    zk.set("/edited", b"pool=20\r\nlevel=debug\r\n")
+    page.click("dialog button", "Save")
+    page.find("dialog [role=alert]", "Not saved: another client has changed this znode")
+    assert page.texts("dialog .diff:first-of-type :is(.removed, .added) td:last-child") == ["level=info\\r", "level=debug\\r"]
+    assert stored(zk, "/edited") == b"pool=20\r\nlevel=debug\r\n"
+    page.click("dialog button", "Overwrite version 2")
+    page.gone(".editing")
+    assert stored(zk, "/edited") == b"pool=30\r\nlevel=info\r\n"
+
+
+def test_an_unsaved_edit_survives_the_deletion_of_its_znode_and_a_declined_navigation(page, zk):
+    zk.create("/vanishing", b"old")
+    page.visit("/ui/tree/vanishing")
+    edit(page, "my draft")
+    page.click("nav a", "Services")
+    page.driver.switch_to.alert.dismiss()
+    zk.delete("/vanishing")
+    page.find(".editing", "Changed by another client")
+    page.find(".editing .CodeMirror-line", "my draft")
+
+
+def test_data_is_shown_in_its_format_and_gzip_stays_packed(page, zk):
+    zk.create("/formats/json", b'{"id":9007199254740993,"a":[]}', makepath=True)
+    zk.create("/formats/packed", gzip.compress(b"<a><b>text</b></a>"))
+    zk.create("/formats/binary", b"\x00\xffAB")
+    page.visit("/ui/tree/formats/json")
+    page.find(".CodeMirror-line", '  "id": 9007199254740993,')
+    page.click("[role=treeitem]", "binary")
+    page.find(".hex .row", "00 ff 41 42")
+    edit(page, "00 fe")
+    save(page)
+    assert stored(zk, "/formats/binary") == b"\x00\xfe"
+    page.click("[role=treeitem]", "packed")
+    page.find(".CodeMirror-line", "  <b>text</b>")
+    edit(page, "<a/>")
+    save(page)
+    assert gzip.decompress(stored(zk, "/formats/packed")) == b"<a/>"
+
+
+def test_a_subtree_is_created_exported_deleted_and_imported(page, zk, downloads):
+    page.visit("/ui/tree")
+    page.click("button", "New child")
+    page.find("dialog input:focus")
+    page.press("made/child", Keys.TAB, "hello")
+    page.click("dialog button", "Create")
+    page.find("[role=treeitem][aria-selected=true]", "child")
+    assert stored(zk, "/made/child") == b"hello"
+
+    page.click(".breadcrumbs a", "made")
+    page.find(".summary", "1 child")
+    page.click("button", "Export this subtree")
+    eventually((downloads / "made.jsonl").exists, what="the download")
+    page.click("button", "Delete")
+    page.find("dialog", "This deletes 2 znodes")
+    assert not page.find("dialog button", "Delete").is_enabled()
+    page.press("made", Keys.ENTER)
+    page.gone("[role=treeitem]", "made")
+    eventually(lambda: not zk.exists("/made"), what="the deletion")
+
+    page.click("button", "Import a subtree")
+    page.find("input[type=file]").send_keys(str(downloads / "made.jsonl"))
+    page.click("dialog button", "Preview")
+    page.find("dialog", "2 znodes to create")
+    assert not zk.exists("/made")
+    page.click("dialog button", "Import")
+    page.find("[role=treeitem]", "child")
+    assert stored(zk, "/made/child") == b"hello"
+
+
+def test_an_acl_that_locks_the_console_out_needs_a_confirmation(page, zk):
+    zk.create("/guarded")
+    page.visit("/ui/tree/guarded?tab=acl")
+    page.click("button", "Edit ACL")
+    page.click("dialog label", "Admin")
+    page.click("dialog button", "Save")
+    page.find("dialog [role=alert]", "locks the console out")
+    assert zk.get_acls("/guarded")[0][0].perms == 31
+    page.click("dialog label", "Apply it anyway")
+    page.click("dialog button", "Save")
+    page.gone(".permissions", "Admin")
+    eventually(lambda: zk.get_acls("/guarded")[0][0].perms == 15, what="the new ACL")
+
+
+def test_an_unreadable_znode_says_why_and_its_children_stay_reachable(page, zk):
+    zk.create("/vault/open", b"for everybody", makepath=True)
+    zk.set("/vault", b"hidden value")
+    zk.set_acls("/vault", [make_digest_acl("owner", "secret", all=True)])
+    page.visit("/ui/tree/vault")
+    page.find(".znode", "Its ACL denies anonymous clients")
+    assert "hidden value" not in page.text()
+    page.find(".znode input").send_keys("open", Keys.ENTER)
+    page.find(".CodeMirror-line", "for everybody")
+    page.find("[role=treeitem][aria-selected=true]", "open")
+    zk.add_auth("digest", "owner:secret")
+    zk.delete("/vault", recursive=True)  # an unreadable znode hides the busiest paths from anonymous clients
+
+
+def test_a_long_list_of_children_is_loaded_only_where_it_is_in_view(page, zk):
+    zk.create("/wide")
+    for first in (0, 1000):
+        transaction = zk.transaction()
+        for n in range(first, first + 1000):
+            transaction.create(f"/wide/n{n:04}")
+        transaction.commit()
+    page.visit("/ui/tree/wide/n1500")
+    assert page.find("[role=treeitem][aria-selected=true]", "n1500").get_attribute("aria-posinset") == "1501"
+    assert len(page.all("[role=treeitem]")) < 100
+    page.find(".summary", "0 children")
+    page.press("/", "n199")
+    page.find("[role=treeitem][aria-setsize='10']", "n1999")
+    page.click("[role=treeitem]", "n1995")
+    page.find("h2", "/wide/n1995")
+    zk.delete("/wide/n1990")
+    page.find("[role=treeitem][aria-setsize='9'][aria-posinset='5'][aria-selected=true]", "n1995")
+
+
+def test_a_configuration_is_rolled_back(page, build_dir, ensemble, zk):
+    put_config(build_dir, ensemble, "/config/orders", "db/pool=10", "-m", "first")
+    put_config(build_dir, ensemble, "/config/orders", "db/pool=20", "cache=on", "-m", "second")
+    page.visit("/ui/config")
+    page.click("a", "/config/orders")
+    page.click("[role=tab]", "Releases")
+    page.find(".diff .added", "20")
+    page.click(".releases a", "first")
+    page.click("button", "Roll back to release 1")
+    page.find("dialog .removed", "20")
+    page.click("dialog button", "Roll back")
+    page.find(".releases a[aria-current=true]", "#3")
+    assert stored(zk, "/config/orders/db/pool") == b"10"
+    assert not zk.exists("/config/orders/cache")
+
+
+def test_every_screen_works_by_keyboard(page, build_dir, ensemble, zk):
+    put_config(build_dir, ensemble, "/app", "key=old")
+    zk.create("/aaa/leaf", b"before", makepath=True)
+
+    def go(screen):
+        page.tab_to("nav a", screen)
+        assert page.run("return getComputedStyle(document.activeElement).outlineStyle") == "solid"
+        page.press(Keys.ENTER)
+        page.find("h1", screen)
+
+    go("Overview")
+    page.find(".member[data-role=leader]")
+    go("Services")
+    page.tab_to("[role=grid]")
+    page.press(Keys.HOME, Keys.ENTER)
+    page.tab_to("[role=tab]", "DNS")
+    page.press(Keys.END)
+    page.find("pre", 'client.resolve("cart.shop")')
+
+    go("Tree")
+    page.find("[role=treeitem]", "aaa")
+    page.tab_to("[role=tree]")
+    page.press(Keys.HOME, Keys.DOWN, Keys.RIGHT)
+    page.find("[role=treeitem]", "leaf")
+    page.press(Keys.RIGHT, Keys.ENTER)
+    page.find(".CodeMirror-line", "before")
+    page.tab_to("button", "Edit")
+    page.press(Keys.ENTER)
+    page.find(".editing .CodeMirror-focused")
+    page.replace_text("after")
+    page.tab_to("button", "Review changes")
+    page.press(Keys.ENTER)
+    page.find("dialog")
+    page.press(Keys.ESCAPE)
+    page.find("button:focus", "Review changes")
+    page.press(Keys.ENTER)
+    page.tab_to("dialog button", "Save")
+    page.press(Keys.ENTER)
+    page.gone(".editing")
+    page.find("button:focus", "Edit")
+    assert stored(zk, "/aaa/leaf") == b"after"
+
+    go("Activity")
+    page.tab_to("[role=tab]", "Load")
+    page.press(Keys.RIGHT)
+    page.find("td a", "/.leader/")
+    go("Configuration")
+    page.tab_to("td a", "/app")
+    page.press(Keys.ENTER)
+    page.tab_to("[role=tab]", "Values")
+    page.press(Keys.RIGHT)
+    page.find(".diff .added", "old")
+
+
+def test_html_and_script_stay_text_on_every_screen(page, build_dir, ensemble, zk):
+    name = "<img src=x onerror=window.ran=1><b id=injected>\"'&amp;%2F?#"
+    data = "<script>window.ran=1</script><b id=injected>"
+    root = f"/{name}"
+    url = urllib.parse.quote(root)
+    put_config(build_dir, ensemble, root, f"<b>={data}", "-m", data)
+    zk.set(root, data.encode())
+    zk.add_auth("digest", f"{name}:password")
+    zk.set_acls(root, [make_acl("world", "anyone", all=True), make_digest_acl(name, "password", read=True)])
+    zk.Lock(f"{root}/lock", data).acquire()
+    zk.create(f"{root}/a\u202egpj.exe", "x\u202ey\x1b".encode())
+    zk.create("/quoll/registry/default/shop/hostile", json.dumps({"schema": 1, "managedBy": name, "labels": {"k": data}}).encode())
+
+    for view, selector, text in [
+        (f"tree{url}", "[role=treeitem]", name), (f"tree{url}?as=text", ".CodeMirror-line", data),
+        (f"tree{url}?as=xml", ".CodeMirror-line", "<script>"), (f"tree{url}?tab=acl", "td", name),
+        (f"tree{url}/lock?tab=lock", "td", data), (f"tree{url}?tab=search&q=script", ".excerpt", "<script>"),
+        ("tree?tab=size", "td", name), ("activity?tab=sessions", "td", name), ("services/shop/hostile", "dd", data),
+        ("config", "td", name), (f"config{url}", "td", data), (f"config{url}?tab=releases", ".releases a", data),
+        (f"tree{url}/a%E2%80%AEgpj.exe", ".CodeMirror-line", "xU+202EyU+001B"), (f"tree{url}", "[role=treeitem]", "aU+202Egpj.exe"),
+    ]:
+        page.visit(f"/ui/{view}")
+        page.find(selector, text)
+        assert page.all("#injected, main img, main script") == [], view
+        assert "\u202e" not in page.text() + page.driver.title, view
+
+    page.visit("/ui/activity")
+    eventually(lambda: [zk.get(root) for _ in range(20)] and any(name in cell for cell in page.texts("td")), what="the busy path")
+    assert page.all("#injected, main img") == []
+    assert page.run("return window.ran") is None
+
+
+def test_the_language_and_the_theme_are_remembered_and_a_phone_needs_no_sideways_scrolling(page):
+    background = "return getComputedStyle(document.body).backgroundColor"
+    light = page.run(background)
+    page.click("button", "Use the dark theme")
+    page.click("button", "中文")
+    page.driver.refresh()
+    page.find("nav a", "节点树")
+    assert page.run(background) != light
+    page.click("button", "English")
+    page.resize(360, 740)
+    try:
+        for view, ready in [("", ".member"), ("services", ".services .row"), ("services/shop/cart", "pre"), ("tree/quoll", ".segments"),
+                            ("activity", "td"), ("config", ".card")]:
+            page.visit(f"/ui/{view}")
+            page.find(ready)
+            assert page.run("return [document.body, document.querySelector('main')].map((e) => e.scrollWidth - e.clientWidth)") == [0, 0], view
+    finally:
+        page.resize(1280, 800)
+
+
+def test_a_killed_leader_and_a_lost_quorum_show_in_overview(page, ensemble):
+    page.visit("/ui/")
+    old = ensemble.leader()
+    page.find(f".member[data-role=leader][data-id='{old.myid}']")
+    page.find("h1 + .badge", "Healthy")
+    old.kill9()
+    page.find(f".member[data-role=unreachable][data-id='{old.myid}']")
+    new = ensemble.leader()
+    page.find(".timeline", f"Server {new.myid} became the leader")
+    page.find("h1 + .badge", "Degraded")
+    assert page.find("[aria-label=Warnings] .notice p").text
+
+    new.kill9()
+    page.find("h1 + .badge", "Unavailable")
+    page.find(".banner", "ZooKeeper is unreachable")
+    page.visit("/ui/tree")
+    page.find(".znode h3", "ZooKeeper is unreachable")
+    old.start(wait=False)
+    new.start()
+    page.find("[role=treeitem]", "zookeeper")
+    page.find(".znode .summary", "children")
+    page.gone(".banner")
+
+
+def test_a_console_with_a_password_asks_for_it_and_is_read_only(browser, other_console, ensemble, tmp_path):
+    (tmp_path / "password").write_text("correct horse battery\n")
+    other_console(ensemble.hosts, "--console-password-file", tmp_path / "password")
+    browser.find("input:focus")
+    browser.press("wrong", Keys.ENTER)
+    browser.find("[role=alert]", "Wrong password")
+    browser.replace_text("correct horse battery")
+    browser.press(Keys.ENTER)
+    browser.click("nav a", "Tree")
+    browser.find(".znode .segments")
+    assert not {"Edit", "New child"} & set(browser.texts("button"))
+    browser.driver.delete_all_cookies()
+    browser.find("dialog", "Your login has expired")
+    browser.press("correct horse battery", Keys.ENTER)
+    browser.gone("dialog")
+    browser.click("button", "Log out")
+    browser.find("h1", "Log in to Quoll")
+
+
+def test_on_apache_with_its_default_whitelist_the_views_work_or_say_what_they_need(browser, other_console):
+    need_apache()
+    server = ApacheServer()
+    del server.system["4lw.commands.whitelist"]
+    with server:
+        zk = clients.connect(server.address)
+        zk.Lock("/lock", "worker-1").acquire()
+        other_console(server.address, "--insecure")
+        browser.find(".banner", "This console is not protected")
+        browser.find(".member[data-role=standalone]")
+        browser.visit("/ui/tree/lock")
+        browser.click("[role=tab]", "Lock")
+        browser.find("tr", "Holderworker-1")
+        browser.visit("/ui/activity")
+        browser.find(".notice", "Apache ZooKeeper")
+        browser.click("[role=tab]", "Sessions")
+        browser.find(".notice", "4lw.commands.whitelist")
+        browser.find("td", f"{zk.client_id[0]:#x}")
+        browser.visit("/ui/services")
+        browser.find("h3", "No Services yet")
+        browser.visit("/ui/config")
+        browser.find("h3", "No configuration has a release yet")
+        clients.close(zk)
