@@ -43,8 +43,9 @@ static int console_configure(struct console *c, struct failure *err)
     if (rc < 0 || !opt->cert)
         return rc;
     static char no_client_certificates[] = "none";
-    c->tls_options =
-        (struct tls_options){ .key.path = opt->cert, .key_file = opt->key, .client_auth = no_client_certificates };
+    c->tls_options = (struct tls_options){
+        .key.path = opt->cert, .key_file = opt->key, .port = TLS_PORT_CLIENT, .client_auth = no_client_certificates
+    };
     rc = tls_context_new(&c->tls_options, &c->tls, err);
     return rc < 0 ? failure_set(err, rc, "invalid --console-cert or --console-key: %s", err->text) : 0;
 }
