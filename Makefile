@@ -107,6 +107,7 @@ bench: build
 	@bench/size
 	@bench/dns
 	@bench/ensemble
+	@bench/console
 
 sim: build
 	@$(BUILD)/quoll sim --seeds $${SIM_SEEDS:-1000} --servers 5
