@@ -167,8 +167,9 @@ class Comparison:
         if self.random.random() < 0.4:
             request.sort_target = self.random.randrange(5)
             request.sort_order = self.random.randint(1 if request.limit > 0 else 0, 2)
+        # Never the next revision: a Txn's own puts have it, and its zxid is not known in advance.
         for name in ("min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"):
-            setattr(request, name, self.sometimes(0.07, self.some_revision(), 0))
+            setattr(request, name, self.sometimes(0.07, min(self.some_revision(), self.revision), 0))
         return request
 
     def put_request(self):
@@ -245,7 +246,8 @@ class Comparison:
 
 
 def test_random_calls_get_the_answers_of_etcd(build_dir, server):
-    with RealEtcd("--unsafe-no-fsync") as etcd, Adapter(build_dir, server.address) as adapter:
+    long_session = ("--session-timeout", "40s")  # so that a busy machine ends no term
+    with RealEtcd("--unsafe-no-fsync") as etcd, Adapter(build_dir, server.address, *long_session) as adapter:
         with EtcdClient(etcd.address) as etcd_client, EtcdClient(adapter.address) as adapter_client:
             comparison = Comparison(etcd_client, adapter_client)
             comparison.run()
