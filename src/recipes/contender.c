@@ -45,7 +45,7 @@ struct contender {
     int64_t fence;
     char *blocker; /* a path */
     int32_t timeout_ms;
-    int64_t asked_ms, confirmed_ms, pause_until_ms;
+    int64_t asked_ms, confirmed_ms, pause_until_ms, progress_ms;
 };
 
 enum {
@@ -241,6 +241,11 @@ void contender_changed(struct contender *c)
         go(c, PHASE_LOOK);
 }
 
+void contender_progress(struct contender *c, int64_t now_ms)
+{
+    c->progress_ms = now_ms;
+}
+
 /* ---- what to ask ---- */
 
 static int64_t beat_ms(const struct contender *c)
@@ -251,7 +256,7 @@ static int64_t beat_ms(const struct contender *c)
 int64_t contender_wake_ms(const struct contender *c)
 {
     if (is_asked(c) && c->phase == PHASE_HOLD && !c->given_up)
-        return c->asked_ms + c->timeout_ms * 3 / 20;
+        return MAX(c->asked_ms, c->progress_ms) + c->timeout_ms * 3 / 20;
     if (is_asked(c) || c->phase == PHASE_NO_SESSION || c->phase == PHASE_WAIT || c->phase == PHASE_LOST ||
         c->phase == PHASE_DONE)
         return CONTENDER_NEVER;

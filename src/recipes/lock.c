@@ -251,6 +251,11 @@ void lock_on_state(struct lock *l, enum quoll_state state)
     lock_run(l);
 }
 
+void lock_on_progress(struct lock *l)
+{
+    contender_progress(l->contender, clock_boot_ms());
+}
+
 void lock_release(struct lock *l)
 {
     contender_release(l->contender);

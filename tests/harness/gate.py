@@ -2,6 +2,7 @@
 import contextlib
 import socket
 import threading
+import time
 
 from harness.zkserver import free_port
 
@@ -13,6 +14,7 @@ class Gate:
         self.target = port
         self.forth, self.back, self.stopped = threading.Event(), threading.Event(), threading.Event()
         self.stop_before = None
+        self.bytes_per_s = None  # of each direction; None: unlimited
         self.sockets = []
         self.listener = listener or socket.create_server(("127.0.0.1", free_port()))
         self.port = self.listener.getsockname()[1]
@@ -63,6 +65,8 @@ class Gate:
                     may.clear()
                     self.stopped.set()
                 may.wait()
+                if self.bytes_per_s:
+                    time.sleep(len(data) / self.bytes_per_s)
                 sink.sendall(data)
         for s in (source, sink):
             with contextlib.suppress(OSError):

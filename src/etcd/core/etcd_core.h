@@ -60,7 +60,7 @@ struct etcd_host {
 struct etcd_options {
     const char *root;       /* "/quoll/etcd"; it exists. The core creates keys, bare, leases and term below it */
     const char *lock_node;  /* lock_node() of the held lock */
-    const char *term_data;  /* {"address":"HOST:PORT"} */
+    const char *term_data;  /* of the znode `term`, for standbys */
     const char *name;       /* for MemberList */
     const char *client_url; /* for MemberList: "http://HOST:PORT" */
     bool closed;            /* new znodes get the ACL auth::cdrwa; false: they are open */

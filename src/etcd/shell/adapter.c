@@ -163,6 +163,9 @@ static void etcd_adapter_on_timer(uv_timer_t *timer)
     struct etcd_adapter *a = timer->data;
 
     a->due_ms = INT64_MAX;
+    /* One list of children may take long, and leaving the server would restart the load, perhaps for ever. */
+    if (a->core && etcd_core_state(a->core) == ETCD_LOADING)
+        lock_on_progress(a->lock);
     if (a->lock && clock_boot_ms() >= lock_wake_ms(a->lock))
         lock_run(a->lock);
     if (a->core)

@@ -59,7 +59,7 @@ struct etcd_adapter {
     char *lock_path, *term_path;
     enum etcd_root_state root_state;
     bool root_acl_checked;
-    char *active_address; /* in `term`; NULL: unknown */
+    char *active_address; /* in `term`; NULL: unknown, or not to be relayed to */
     bool reported_own_address;
     struct lock *lock; /* NULL before the root is checked */
     bool lock_spent;   /* the last term found it lost */
@@ -90,6 +90,7 @@ void etcd_adapter_fail(struct etcd_adapter *a, int rc, const char *fmt, ...) PRI
 const struct quoll_acl *etcd_root_acl(const struct etcd_adapter *a); /* one entry; NULL: open */
 void etcd_root_check(struct etcd_adapter *a);                        /* creates what is missing; sets root_state */
 void etcd_root_follow_term(struct etcd_adapter *a);                  /* after each connect; sets active_address */
+char *etcd_root_term_data(const struct etcd_adapter *a);             /* the lock is held. Returns owned */
 
 /* host.c */
 void etcd_host_begin_term(struct etcd_adapter *a);

@@ -20,6 +20,8 @@ static void etcd_host_on_result(quoll_client *c, const struct quoll_result *resu
 {
     struct etcd_adapter *a = quoll_client_data(c);
 
+    if (!client_is_outage(result->err))
+        lock_on_progress(a->lock);
     if (!a->core || (uintptr_t)data != (uintptr_t)a->terms)
         return;
     etcd_core_result(a->core, result, clock_boot_ms());
@@ -80,8 +82,8 @@ static void etcd_host_warn(void *data, const char *text)
 void etcd_host_begin_term(struct etcd_adapter *a)
 {
     const struct etcd_settings *s = a->config.settings;
-    const char *address = a->endpoint.address; /* it has no character that JSON escapes */
-    char *term_data = x_asprintf("{\"address\":\"%s\"}", address);
+    const char *address = a->endpoint.address;
+    char *term_data = etcd_root_term_data(a);
     const struct etcd_host host = { a, etcd_host_request, etcd_calls_on_ready, etcd_host_warn };
     struct etcd_options options = {
         .root = a->root,

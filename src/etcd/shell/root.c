@@ -145,20 +145,76 @@ void etcd_root_check(struct etcd_adapter *a)
 
 /* ---- term ---- */
 
+/* What `term` says about the adapter that wrote it. */
+struct etcd_claim {
+    char *address;
+    bool client_auth;
+};
+
+char *etcd_root_term_data(const struct etcd_adapter *a)
+{
+    /* Neither text has a character that JSON escapes. */
+    return x_asprintf("{\"address\":\"%s\",\"lock\":\"%s\",\"client_auth\":%s}", a->endpoint.address,
+                      strrchr(lock_node(a->lock), '/') + 1, a->config.settings->client_ca ? "true" : "false");
+}
+
+static void etcd_root_set_active(struct etcd_adapter *a, const char *address)
+{
+    free(a->active_address);
+    a->active_address = x_strdup(address);
+    etcd_adapter_due(a, 0);
+}
+
+static void etcd_root_on_claim(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct etcd_adapter *a = quoll_client_data(c);
+    struct etcd_claim *claim = data;
+    /* A relay does not end TLS, so this port would be as open as the active adapter's. */
+    bool is_weaker = a->config.settings->client_ca && !claim->client_auth;
+
+    if (res->err == 0 && is_weaker)
+        log_warn("etcd",
+                 "not relaying: the active adapter at %s does not require client certificates, but this one does; "
+                 "holding connections until it is restarted with --etcd-client-ca",
+                 claim->address);
+    if (!client_is_outage(res->err))
+        etcd_root_set_active(a, res->err == 0 && !is_weaker ? claim->address : NULL);
+    free(claim->address);
+    free(claim);
+}
+
+/* `term` outlives its adapter, whose address may since belong to another store. It applies while its lock node exists. */
+static bool etcd_root_verify_claim(struct etcd_adapter *a, const json_t *term)
+{
+    const char *address = json_string_value(json_object_get(term, "address"));
+    const char *node = json_string_value(json_object_get(term, "lock"));
+    struct net_name name;
+
+    if (!address || !node || etcd_address_parse(address, &name) < 0)
+        return false;
+    free(name.host);
+    struct etcd_claim *claim = x_malloc(sizeof(*claim));
+    *claim = (struct etcd_claim){ x_strdup(address), json_is_true(json_object_get(term, "client_auth")) };
+    char *path = x_asprintf("%s/%s", a->lock_path, node);
+    bool sent = quoll_exists(a->client, path, NULL, NULL, etcd_root_on_claim, claim) == 0;
+    free(path);
+    if (!sent) {
+        free(claim->address);
+        free(claim);
+    }
+    return sent;
+}
+
 static void etcd_root_on_term(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct etcd_adapter *a = data;
-    struct net_name name = { 0 };
 
     if (client_is_outage(res->err))
         return; /* the last address stays in use */
     json_t *document = res->data ? json_loadb(res->data, res->data_len, 0, NULL) : NULL;
-    const char *address = json_string_value(json_object_get(document, "address"));
-    free(a->active_address);
-    a->active_address = address && etcd_address_parse(address, &name) == 0 ? x_strdup(address) : NULL;
-    free(name.host);
+    if (!etcd_root_verify_claim(a, document))
+        etcd_root_set_active(a, NULL);
     json_decref(document);
-    etcd_adapter_due(a, 0);
 }
 
 /* A refused request means that the client is closing. */

@@ -90,6 +90,20 @@ def test_every_endpoint_works_with_tls_and_needs_a_client_certificate(store, pki
     assert late.result().kvs[0].value == b"v"
 
 
+def test_standby_that_needs_client_certificates_relays_to_no_adapter_that_does_not(store, pki):
+    active = store.adapter()
+    standby = store.adapter("--etcd-cert", pki.dir / "server.crt", "--etcd-client-ca", pki.ca,
+                            "--etcd-key", pki.dir / "server.key", ready=False)
+    call = store.client(standby).begin("Put", key=b"/without-certificate")
+    eventually(lambda: call.done() or "not relaying" in standby.log_tail())
+    assert store.client(active).under(b"") == []
+    assert standby.http("/readyz")[0] == 503
+    assert active.end() == 0
+    client = store.client(standby, tls=(pki.ca, pki.dir / "client.crt", pki.dir / "client.key"))
+    assert client.under(b"") == []
+    call.cancel()
+
+
 def test_client_certificate_is_a_zookeeper_identity(build_dir, pki):
     port = free_port()
     keys = {"secureClientPort": port, "secureClientPortAddress": "127.0.0.1", "ssl.trustStore.location": pki.ca,

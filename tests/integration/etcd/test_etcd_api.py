@@ -96,11 +96,30 @@ def test_awkward_keys_survive_a_new_term_and_leave_no_directory(store):
     check_awkward_keys(store)
 
 
+def check_revisions_are_zxids(store, client):
+    """The reply to a creation or a deletion has no stat, so the revision is the zxid in the reply's header."""
+    znodes, keys = store.znodes(), [b"/zxid/%d/k" % i for i in range(40)]
+    noise = znodes.create(f"{store.root}-noise")
+
+    def pipelined(method, keys):
+        calls = [(client.begin(method, key=key), znodes.set_async(noise, b""))[0] for key in keys]
+        return [call.result().header.revision for call in calls]
+
+    assert pipelined("Put", keys) == [znodes.exists(f"{store.root}/keys{key.decode()}").czxid for key in keys]
+    pipelined("Put", [key + b"eep" for key in keys])
+    assert pipelined("DeleteRange", keys) == [znodes.exists(f"{store.root}/keys/zxid/{i}").pzxid for i in range(len(keys))]
+
+
+def test_revisions_are_zxids_amid_other_traffic(store):
+    check_revisions_are_zxids(store, store.client(store.adapter()))
+
+
 def test_apache_zookeeper_can_be_the_store(build_dir):
     with either_server(build_dir, "apache") as apache, Store(build_dir, apache.address + "/chroot") as store:
         check_awkward_keys(store)
         adapter = store.adapters[-1]
         client = store.client(adapter)
+        check_revisions_are_zxids(store, client)
         watch = client.watch(b"/load/")
         with Writers(client, b"/load/") as writers:
             writers.progress()

@@ -10,7 +10,7 @@ from harness.etcd import IDENTITY
 from harness.etcd_store import Store, Writers, compacted_revision, etcd_server
 from harness.gate import Gate
 from harness.quollproc import quoll
-from harness.zkserver import eventually
+from harness.zkserver import WAIT_S, eventually
 
 
 @pytest.fixture
@@ -46,6 +46,19 @@ def test_writes_whose_connection_is_cut_happen_once(gate, store, lost):
     assert changes(watch.events(4)) == expected + [(last, b"/k/last", b"")]
     assert [kv.version for kv in client.under(b"/k/")] == [1, 1, 2]
     assert (adapter.metric("quoll_etcd_terms_total"), adapter.metric("quoll_etcd_recoveries_total")) == (1, 1)
+
+
+def test_slow_link_breaks_neither_writes_nor_the_load(gate, store):
+    """Each transfer takes 4 s. The lock's confirmation waits behind it, and would give up the server after 1.5 s."""
+    gate.bytes_per_s = 1_000_000
+    adapter = store.adapter("--session-timeout", "10s", zk=gate.address)
+    client = store.client(adapter)
+    for call in [client.begin("Put", key=b"/k/%d" % i, value=b"x" * 100_000) for i in range(40)]:
+        call.result()
+    assert adapter.metric("quoll_etcd_recoveries_total") == 0
+    store.znodes().set(f"{store.root}/keys/k/0", b"begins the next term")
+    eventually(lambda: client.get(b"/k/0", keys_only=True).version == 2)
+    assert adapter.metric("quoll_etcd_terms_total") == 2
 
 
 def test_server_restart_under_load_keeps_the_term_and_every_event(build_dir):
@@ -156,6 +169,23 @@ def test_restarted_adapter_does_not_relay_to_itself(store):
     assert call.result().header.revision > 0
     standby = store.adapter()  # it resolves the host name
     assert store.client(standby).get(b"/k")
+
+
+def test_address_of_an_ended_term_gets_no_connection(build_dir, gate, store):
+    """The address now belongs to another store, as after the reuse of a pod's IP or the restore of a backup elsewhere."""
+    former = store.adapter()
+    assert former.end() == 0
+    with Store(build_dir, store.zk) as other:
+        stranger = other.adapter("--etcd-listen", former.address)
+        gate.stop_before = b"-latch-"  # the creation of the lock's nodes
+        adapter = store.adapter(zk=gate.address, ready=False)
+        assert gate.stopped.wait(WAIT_S)
+        call = store.client(adapter).begin("Put", key=b"/k")
+        eventually(lambda: call.done() or adapter.metric('quoll_etcd_connections{state="held"}') == 1)
+        assert "relaying connections" not in adapter.log_tail()
+        gate.open()
+        assert call.result().header.revision == store.znodes().exists(f"{store.root}/keys/k").czxid
+        assert stranger.metric("quoll_etcd_keys") == 0
 
 
 def test_adapter_whose_address_is_already_active_says_so(store):

@@ -81,6 +81,8 @@ struct contender_request contender_next(struct contender *c, int64_t now_ms);
 void contender_answer(struct contender *c, const struct contender_answer *a, int64_t now_ms);
 /* The watch has told something. */
 void contender_changed(struct contender *c);
+/* The server is busy with the session's earlier requests, so the 0.15 T begin again. The other deadlines do not move. */
+void contender_progress(struct contender *c, int64_t now_ms);
 /* Gives up, or gives back. */
 void contender_release(struct contender *c);
 /* The holder has stopped because the lock was lost or in doubt: contends again, behind the others. */
