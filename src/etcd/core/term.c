@@ -105,7 +105,7 @@ void etcd_term_multi_failed(struct etcd_core *core, const struct quoll_result *r
     core->distrust = true;
     etcd_term_end(core, ETCD_END_ERROR,
                   "write failed unexpectedly: %s: %s. All clients will list again. Change keys only through the etcd "
-                  "API, and set no hard quota on %s",
+                  "API, set no hard quota on %s, and keep the servers below their data limit",
                   path, quoll_strerror(result->err), core->options.root);
 }
 

@@ -113,6 +113,21 @@ void etcd_host_begin_term(struct etcd_adapter *a)
     free(term_data);
 }
 
+/* A change may have been missed. After one more write of `term`, no adapter resumes a watch of the ended term. The
+ * request may be lost, so this adapter's next term does not rely on it. */
+static void etcd_host_disown_history(struct etcd_adapter *a)
+{
+    if (lock_state(a->lock) != LOCK_HELD || !a->connected)
+        return;
+    char *data = etcd_root_term_data(a);
+    const struct quoll_op ops[] = {
+        { .type = QUOLL_OP_CHECK, .path = lock_node(a->lock), .version = -1 },
+        { .type = QUOLL_OP_SET, .path = a->term_path, .value = data, .len = strlen(data), .version = -1 },
+    };
+    (void)quoll_multi(a->client, ops, ARRAY_LEN(ops), NULL, NULL);
+    free(data);
+}
+
 void etcd_host_end_term(struct etcd_adapter *a, const char *why)
 {
     struct etcd_stats stats;
@@ -130,6 +145,8 @@ void etcd_host_end_term(struct etcd_adapter *a, const char *why)
     a->past_terms.watches_compacted += stats.watches_compacted;
     a->past_terms.recoveries += stats.recoveries;
     a->distrust = etcd_core_distrust(a->core);
+    if (a->distrust)
+        etcd_host_disown_history(a);
     etcd_core_free(a->core);
     a->core = NULL;
     a->serving = false;

@@ -107,7 +107,8 @@ def check_revisions_are_zxids(store, client):
 
     assert pipelined("Put", keys) == [znodes.exists(f"{store.root}/keys{key.decode()}").czxid for key in keys]
     pipelined("Put", [key + b"eep" for key in keys])
-    assert pipelined("DeleteRange", keys) == [znodes.exists(f"{store.root}/keys/zxid/{i}").pzxid for i in range(len(keys))]
+    deletions = pipelined("DeleteRange", keys)
+    assert deletions == [znodes.exists(f"{store.root}/keys/zxid/{i}").pzxid for i in range(len(keys))]
 
 
 def test_revisions_are_zxids_amid_other_traffic(store):

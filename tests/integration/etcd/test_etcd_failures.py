@@ -172,7 +172,7 @@ def test_restarted_adapter_does_not_relay_to_itself(store):
 
 
 def test_address_of_an_ended_term_gets_no_connection(build_dir, gate, store):
-    """The address now belongs to another store, as after the reuse of a pod's IP or the restore of a backup elsewhere."""
+    """The address now belongs to another store, as after the reuse of an IP or the restore of a backup elsewhere."""
     former = store.adapter()
     assert former.end() == 0
     with Store(build_dir, store.zk) as other:
@@ -227,6 +227,22 @@ def test_watcher_that_missed_a_foreign_change_is_told_compacted(build_dir, store
     quiet = client.watch(b"/quiet/", start_revision=seen + 1)
     assert client.put(b"/quiet/b") == quiet.events(1)[0].kv.mod_revision
     assert "foreign change" in adapter.log_tail()
+
+
+def test_missed_change_makes_clients_list_again_although_another_adapter_takes_over(gate, store):
+    active, standby = store.adapter(zk=gate.address), store.adapter()
+    client = store.client(active)
+    client.put(b"/changed/a", b"old")
+    gate.shut()
+    gate.drop()
+    store.znodes().set(f"{store.root}/keys/changed/a", b"missed")
+    gate.open()
+    seen = client.put(b"/other/a")
+    assert client.begin("Put", key=b"/changed/a").exception().code() == grpc.StatusCode.UNAVAILABLE
+    assert active.end() == 0
+    watch = store.client(standby).watch(b"/changed/", start_revision=seen + 1)
+    store.client(standby).put(b"/changed/b")
+    assert compacted_revision(watch) > seen
 
 
 def test_deleted_store_is_created_again_with_its_format_and_acl(store):
