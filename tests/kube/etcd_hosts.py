@@ -15,7 +15,7 @@ MAX_BUFFER = 2097152
 ZOO_CFG = {"tickTime": 2000, "jute.maxbuffer": MAX_BUFFER}
 KEYS = "/quoll/etcd/keys/registry"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
-CHECK_PERIOD_S = 300  # of the watch cache consistency checker, from the API server's start; it has no setting
+CHECK_PERIOD_S = 450  # the consistency checker compares each cache every 300 to 450 s; that has no setting
 
 
 def need_kubernetes():

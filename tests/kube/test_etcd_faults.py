@@ -1,7 +1,7 @@
 """Two control plane hosts take writes while their adapters and ZooKeeper's leader are killed and paused.
 
 The test runs each fault once, and continues until KUBE_SECONDS have passed. The API server's consistency checker runs
-only every five minutes, so it takes part from KUBE_SECONDS=300 on. Ten minutes:
+only every few minutes, so the test insists on its verdict only from KUBE_SECONDS=450 on. Ten minutes:
 
     KUBE_SECONDS=600 QUOLL_TEST_SECONDS=1500 /usr/bin/python3 -m pytest -s tests/kube/test_etcd_faults.py
 """
@@ -43,6 +43,10 @@ class Worker(threading.Thread):
                 self.step()
         except Exception as e:
             self.error = e
+        self.finish()
+
+    def finish(self):
+        pass
 
     def check(self):
         if self.error:
@@ -109,6 +113,9 @@ class Writer(Worker):
             self.write()
             self.longest = max(self.longest, time.monotonic() - began)
             self.writes += 1
+
+    def finish(self):
+        self.connection.close()
 
 
 def updates(config_map):
