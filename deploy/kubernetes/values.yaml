@@ -202,7 +202,7 @@ backup:
   enabled: false
   schedule: "7 * * * *"
   keep: 48
-  # Any volume source, such as {nfs: {server: nas, path: /quoll}}. Empty: a new claim of this size.
+  # Any volume source, such as {persistentVolumeClaim: {claimName: x}}. Empty: a new claim.
   volume: {}
   storage: 10Gi
   storageClass: ""

@@ -28,8 +28,8 @@ class Volumes:
     def directory(self, pod, volume):
         if "persistentVolumeClaim" in volume:
             return self.claim(volume["persistentVolumeClaim"]["claimName"])
-        if "nfs" in volume:
-            return self.shares / volume["nfs"]["path"].lstrip("/")
+        if "csi" in volume:
+            return self.shares / volume["csi"]["volumeAttributes"]["share"].lstrip("/")
         path = self.dir / "secrets" / f"{pod}-{volume['name']}"
         self.project(path, volume["secret"])
         return path

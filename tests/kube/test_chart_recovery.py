@@ -34,14 +34,8 @@ def run_install(ns, command, *more):
 def test_scheduled_backup_is_restored_into_an_empty_namespace(namespace):
     old = namespace()
     backups = old.shares / "quoll"
-    release = old.install(
-        backup={
-            "enabled": True,
-            "schedule": "* * * * *",
-            "keep": 2,
-            "volume": {"nfs": {"server": "nas", "path": "/quoll"}},
-        }
-    )
+    volume = {"csi": {"driver": "nfs.csi.k8s.io", "volumeAttributes": {"server": "nas", "share": "/quoll"}}}
+    release = old.install(backup={"enabled": True, "schedule": "* * * * *", "keep": 2, "volume": volume})
     release.check_discovery("my-service")
     owner = release.connect(auth_data=[("digest", "app:secret")])
     owner.create("/private", b"only app reads this", acl=[make_digest_acl("app", "secret", all=True)])
