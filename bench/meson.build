@@ -2,3 +2,5 @@
 executable('tree_bench', 'tree_bench.c', dependencies: [any_dep, tree_dep])
 executable('tcp_load', 'tcp_load.c')
 executable('floor', 'floor.c')
+executable('etcd_load', 'etcd_load.c', link_with: etcd_core_lib,
+  dependencies: [base_dep, bench_dep, etcd_proto_dep, nghttp2_dep])
