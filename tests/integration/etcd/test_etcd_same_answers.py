@@ -7,6 +7,7 @@ The calls avoid these bugs of etcd 3.4, in which the adapter follows the API's d
 - A sort target without an order is applied after the limit.
 - A watch that starts at the compacted revision misses a deletion there (etcd-io/etcd#18089).
 - A Txn may put a key and also delete it, if the deleted range has no end.
+- The ID of a watch that was canceled as compacted stays in use.
 """
 import collections
 import os
@@ -209,11 +210,11 @@ class Comparison:
 
     # ---- steps ----
 
-    def create_watch(self):
+    def create_watch(self, ids_in_use):
         start = self.random.choice([0, self.some_revision(), self.compacted, max(self.compacted - 1, 0)])
         if start == self.compacted and start not in self.put_revisions:
             start = 0
-        chosen_id = self.random.choice([0, 0, 0, 10**6 + self.seen["calls"], *self.watches[:1]])
+        chosen_id = self.random.choice([0, 0, 0, 10**6 + self.seen["calls"], *ids_in_use])
         create = pb.WatchCreate(**self.some_range(0.8), start_revision=start, watch_id=chosen_id,
                                 filters=[kind for kind in (0, 1) if self.random.random() < 0.15],
                                 **self.some_flags(prev_kv=0.6))
@@ -229,8 +230,9 @@ class Comparison:
         revision = self.sometimes(0.2, self.compacted or 1, self.some_revision())
         if not isinstance(self.call("Compact", pb.CompactRequest(revision=revision)), tuple):
             self.compacted = revision
+        ids_in_use = self.watches[:1]  # none of the new ones, which may be compacted
         for _ in range(4):
-            self.create_watch()
+            self.create_watch(ids_in_use)
 
     def run(self):
         choices = [(25, "Range", self.range_request), (25, "Put", self.put_request), (30, "Txn", self.txn_request),
