@@ -1,5 +1,6 @@
 # A short way to the common jobs; the build itself is Meson's (meson.build).
 #   make run    everything on this machine: server, sync of examples/shop, DNS, port mapping, HTTP
+#   make run-kubernetes   a real kube-apiserver that stores its state in Quoll, with sync and DNS
 #   make check  the quick tests, for every small step
 #   make test   all tests
 #   make test-migration   an Apache ensemble replaced by Quoll, server by server, and back
@@ -10,13 +11,19 @@ MANIFESTS ?= examples/shop
 DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
-.PHONY: run check test build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages image deb chaos bench sim fuzz lint format install clean deps
+.PHONY: run run-kubernetes check test build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages image deb chaos bench sim fuzz lint format install clean deps
 
 run:
 	@scripts/deps run
 	@$(MAKE) --no-print-directory build
 	@exec $(if $(filter examples/shop,$(MANIFESTS)),$(BUILD)/examples/shop/backends 127.0.0.2:8080 127.0.0.3:8080 --) \
 	    $(BUILD)/quoll up --data $(DATA) --manifests $(MANIFESTS)
+
+# Fetches Kubernetes once into ~/.cache/quoll-kube. `scripts/run-kubernetes --help` lists the variables.
+run-kubernetes:
+	@scripts/deps run
+	@$(MAKE) --no-print-directory build
+	@BUILD=$(BUILD) exec scripts/run-kubernetes
 
 # Unit tests, twenty seeds of the simulator and lint: under two minutes once the build is warm.
 check:
@@ -39,7 +46,7 @@ build: deps
 # warnings are the other build's.
 sanitize:
 	@scripts/deps test
-	@scripts/build build-asan -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=g -Dwarning_level=0 -Dc_args=-g1 -Dtests=true
+	@scripts/build build-asan -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=g -Dwarning_level=0 -Dc_args='-g1 -fno-sanitize-recover=all' -Dtests=true
 	@ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 meson test -C build-asan --no-rebuild --print-errorlogs
 
 # The threaded parts under ThreadSanitizer.
@@ -108,6 +115,7 @@ bench: build
 	@bench/dns
 	@bench/ensemble
 	@bench/console
+	@bench/etcd
 
 sim: build
 	@$(BUILD)/quoll sim --seeds $${SIM_SEEDS:-1000} --servers 5

@@ -51,9 +51,6 @@ fuzz_targets = {
 }
 fuzzer = get_option('fuzz') ? ['-fsanitize=fuzzer,address,undefined'] : []
 foreach name, t : fuzz_targets
-  if not fs.exists('fuzz_' + name + '.c')
-    continue
-  endif
   target = executable('fuzz_' + name, ['fuzz_' + name + '.c'] + (get_option('fuzz') ? [] : ['replay.c']),
     dependencies: [get_variable(t[0] + '_dep'), any_dep, t[1], declare_dependency(include_directories: '../../src' / t[0])],
     c_args: fuzzer, link_args: fuzzer)
