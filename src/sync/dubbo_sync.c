@@ -14,8 +14,8 @@
 enum {
     BATCH_OPS = 128,
     BATCH_BYTES = 256 * 1024,
-    PLAN_PAUSE_FACTOR =
-        4,             /* the pause after a plan, in multiples of its duration: planning takes 20% of a core at most */
+    PLAN_PAUSE_FACTOR = 4, /* the pause after a plan, in multiples of its duration */
+    PLAN_PAUSE_MAX_MS = 1000,
     CONFIRM_MS = 1000, /* how long the next plan waits for the caches to show the last writes */
     RETRY_MIN_MS = 50,
     RETRY_MAX_MS = 5000,
@@ -30,6 +30,12 @@ struct annotated {
     uint64_t digest;              /* of the Service and its slices, as the table has them */
     struct svc_table *table;      /* NULL: the Service cannot be read */
     const struct svc_entry *entry;
+};
+
+struct dubbo_write {
+    enum dubbo_node node;
+    bool removal;
+    uint64_t digest; /* of the data */
 };
 
 struct dubbo_sync {
@@ -48,7 +54,7 @@ struct dubbo_sync {
     struct dubbo_plan plan;
     size_t next, batch_end; /* its first op that is not written; the end of the multi in flight */
     bool in_flight;
-    struct strmap unconfirmed; /* paths that were written, and that the caches have not reported since */
+    struct strmap unconfirmed; /* written, and not reported by the caches since: path -> struct dubbo_write */
     struct strmap refused;
     struct strmap withheld, withheld_before; /* service keys without instances, in this plan and in the last one */
     int64_t not_before_ms, confirm_by_ms, refused_until_ms, retry_ms;
@@ -230,7 +236,7 @@ static void dubbo_replan(struct dubbo_sync *d)
     }
     if (w.providers.len > 0)
         qsort(w.providers.items, w.providers.len, sizeof(*w.providers.items), dubbo_provider_cmp);
-    strmap_done(&d->unconfirmed, NULL);
+    strmap_done(&d->unconfirmed, free);
     d->dirty = d->held = false;
     d->withheld_before = d->withheld;
     d->withheld = (struct strmap){ 0 };
@@ -238,7 +244,7 @@ static void dubbo_replan(struct dubbo_sync *d)
     strmap_done(&d->withheld_before, NULL);
     VEC_DONE(&w.providers);
     int64_t now = clock_mono_ms();
-    d->not_before_ms = now + PLAN_PAUSE_FACTOR * (now - start);
+    d->not_before_ms = now + MIN(PLAN_PAUSE_FACTOR * (now - start), (int64_t)PLAN_PAUSE_MAX_MS);
 }
 
 /* ---- writing ---- */
@@ -249,7 +255,7 @@ static void dubbo_free(struct dubbo_sync *d)
         return;
     dubbo_drop_plan(d);
     strmap_done(&d->services, annotated_free);
-    strmap_done(&d->unconfirmed, NULL);
+    strmap_done(&d->unconfirmed, free);
     strmap_done(&d->refused, NULL);
     strmap_done(&d->withheld, NULL);
     free(d->root);
@@ -311,7 +317,7 @@ static void dubbo_batch_failed(struct dubbo_sync *d, const struct quoll_result *
         (void)quoll_ensure_path(d->client, d->root, dubbo_on_root_made, NULL);
     }
     for (size_t i = d->next; i < d->batch_end; i++)
-        strmap_del_s(&d->unconfirmed, d->plan.ops.items[i].path);
+        free(strmap_del_s(&d->unconfirmed, d->plan.ops.items[i].path));
     dubbo_drop_plan(d);
     d->dirty = true;
 }
@@ -331,7 +337,6 @@ static void dubbo_on_batch(quoll_client *c, const struct quoll_result *res, void
         d->retry_ms = RETRY_MIN_MS;
         d->next = d->batch_end;
         d->confirm_by_ms = clock_mono_ms() + CONFIRM_MS;
-        d->dirty = true;
     } else {
         dubbo_batch_failed(d, res);
     }
@@ -358,7 +363,9 @@ static void dubbo_send_batch(struct dubbo_sync *d, const struct writer *writer)
         /* Consumers and other providers must be able to write in the directories and mappings. */
         if (op->node != DUBBO_NODE_DIRECTORY && op->node != DUBBO_NODE_MAPPING)
             writer_give_acls(writer, &ops[count]);
-        strmap_set_s(&d->unconfirmed, op->path, d);
+        struct dubbo_write *sent = x_malloc(sizeof(*sent));
+        *sent = (struct dubbo_write){ op->node, !op->data, hash_bytes(op->data ? op->data : "", len) };
+        free(strmap_set_s(&d->unconfirmed, op->path, sent));
         count++;
     }
     int rc = quoll_multi(d->client, ops, count, dubbo_on_batch, d);
@@ -399,6 +406,7 @@ static void dubbo_step(uv_timer_t *timer)
             dubbo_wake_at(d, due_ms);
             return;
         }
+        d->dirty |= d->unconfirmed.len > 0;
         if (d->woken || d->dirty)
             dubbo_refresh(d);
         if (d->dirty)
@@ -417,8 +425,15 @@ static void dubbo_on_change(quoll_cache *cache, enum quoll_cache_change change, 
 {
     struct dubbo_sync *d = data;
 
-    if (strmap_del_s(&d->unconfirmed, node->path) || !strstr(node->path, "/consumers/consumer%3A"))
-        dubbo_touch(d);
+    if (strstr(node->path, "/consumers/consumer%3A"))
+        return;
+    struct dubbo_write *sent = strmap_del_s(&d->unconfirmed, node->path);
+    bool as_sent = sent && sent->removal == (change == QUOLL_CACHE_REMOVED) &&
+                   (sent->removal || sent->digest == hash_bytes(node->data ? node->data : "", node->data_len));
+    /* Our own writes need no new plan, except that a mapping decides whose instances count. */
+    d->dirty |= !as_sent || sent->node == DUBBO_NODE_MAPPING;
+    free(sent);
+    dubbo_wake_at(d, 0);
 }
 
 static void dubbo_on_synced(quoll_cache *cache, void *data)
@@ -497,7 +512,7 @@ void dubbo_sync_wake(struct dubbo_sync *d)
 
 bool dubbo_sync_busy(const struct dubbo_sync *d)
 {
-    return d && (d->woken || d->dirty || d->plan.ops.len > 0 || !dubbo_caches_fresh(d));
+    return d && (d->woken || d->dirty || d->plan.ops.len > 0 || d->unconfirmed.len > 0 || !dubbo_caches_fresh(d));
 }
 
 struct dubbo_leaf_search {
