@@ -8,7 +8,12 @@
 #include "datadir/pause.h"
 #include "statefulset/membership.h"
 
-enum { PAUSE_LOOK_MS = 200 };
+enum {
+    PAUSE_LOOK_MS = 200,
+    PAUSE_LEADERLESS_MS = 5000, /* longer than an election, and shorter than the tool waits */
+};
+
+static int64_t may_pause_ms; /* from then on, unless the server serves again before */
 
 int kubernetes_configure(struct daemon *d, struct server_config *cfg)
 {
@@ -33,13 +38,15 @@ int kubernetes_configure(struct daemon *d, struct server_config *cfg)
     return 0;
 }
 
-/* A server that is serving has a quorum, so a forced recovery could only split its ensemble. */
+/* A server that is serving, or that is only in an election, has a quorum: a forced recovery would split its ensemble. */
 static void look_for_pause(uv_timer_t *timer)
 {
     struct daemon *d = timer->data;
+    int64_t now = clock_mono_ms();
 
-    if (!d->parts.server || d->stopping || d->leaving || server_serving(d->parts.server) ||
-        !datadir_pause_requested(d->server_cfg.data_dir))
+    if (!d->parts.server || server_serving(d->parts.server))
+        may_pause_ms = now + PAUSE_LEADERLESS_MS;
+    if (now < may_pause_ms || d->stopping || d->leaving || !datadir_pause_requested(d->server_cfg.data_dir))
         return;
     log_info("main", "pausing: 'quoll ensemble recover' needs the data directory");
     d->restarts = true;
@@ -52,6 +59,7 @@ int kubernetes_begin(struct daemon *d, struct server_config *cfg)
 
     uv_timer_init(&d->loop, &d->pause_timer);
     d->pause_timer.data = d;
+    may_pause_ms = clock_mono_ms() + PAUSE_LEADERLESS_MS;
     uv_timer_start(&d->pause_timer, look_for_pause, PAUSE_LOOK_MS, PAUSE_LOOK_MS);
     p->recovering_ms = clock_mono_ms(); /* while it waits, the server is alive but not ready */
     while (datadir_pause_requested(cfg->data_dir) && !d->stopping)

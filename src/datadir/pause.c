@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/str.h"
 
-enum { PAUSE_WAIT_MS = 10000, PAUSE_POLL_MS = 50 };
+enum { PAUSE_WAIT_MS = 15000, PAUSE_POLL_MS = 50 };
 
 static int pause_file_open(const char *data_dir, int flags)
 {

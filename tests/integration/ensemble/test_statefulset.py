@@ -4,6 +4,7 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 
 from harness import apache
 import pytest
@@ -239,6 +240,7 @@ def test_lost_quorum_is_recovered_beside_the_running_server(cluster):
     assert refused.returncode != 0 and "needs no recovery" in refused.stderr
     assert "pausing" not in survivor.log_tail()
 
+    served = time.monotonic()
     for pod in lost:
         pod.kill9()
         shutil.rmtree(pod.datadir / "data")
@@ -246,6 +248,7 @@ def test_lost_quorum_is_recovered_beside_the_running_server(cluster):
     for pod in lost:
         pod.start(wait=False)
     report = quoll(*recover, check=False, timeout=60)
+    assert time.monotonic() - served > 4, "a server that may only be in an election has paused"
     assert "last served by the voters 1, 2, 3" in report.stdout and "nothing was changed" in report.stderr
     eventually(lambda: "not currently serving" in survivor.four_letter("srvr"), what="the restart")
     assert "at once if its pod is running" in quoll(*recover, "--accept-loss", timeout=60).stdout
