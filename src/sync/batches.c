@@ -12,8 +12,8 @@
 
 static struct plan_want world_want(void *data, const char *path)
 {
-    const struct sync *s = data;
-    return desired_want(&s->desired, path);
+    struct sync *s = data;
+    return tree_of(s, path)->hidden ? (struct plan_want){ .hold = true } : desired_want(&s->desired, path);
 }
 
 /* Is this what we last wrote there, without fields of others? */

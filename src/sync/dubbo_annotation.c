@@ -90,6 +90,13 @@ static bool export_fits_port(const struct dubbo_export *x, const struct svc_port
     return hint != NULL;
 }
 
+static void export_use_port(struct dubbo_export *x, const struct svc_port *port)
+{
+    free(x->values[DUBBO_PORT]);
+    x->values[DUBBO_PORT] = x_strdup(port->name);
+    x->port = port->port;
+}
+
 /* Never guesses among several ports: consumers would send their calls to, for example, the metrics port. */
 static int export_choose_port(struct dubbo_export *x, const struct svc *s, struct failure *err)
 {
@@ -115,8 +122,7 @@ static int export_choose_port(struct dubbo_export *x, const struct svc *s, struc
         return failure_set(err, RC_MALFORMED, "the Service has several TCP ports: choose one with port=NAME");
     if (!chosen)
         chosen = last;
-    free(x->values[DUBBO_PORT]);
-    x->values[DUBBO_PORT] = x_strdup(chosen->name);
+    export_use_port(x, chosen);
     if (!x->values[DUBBO_PROTOCOL])
         x->values[DUBBO_PROTOCOL] = x_strdup(protocol_of_port(chosen) ? protocol_of_port(chosen) : "dubbo");
     return 0;
@@ -159,6 +165,30 @@ int dubbo_annotation_parse(const char *text, const struct svc *s, struct dubbo_e
     else
         dubbo_exports_done(&all);
     return rc;
+}
+
+static bool export_follow(struct dubbo_export *x, const struct svc *s)
+{
+    const struct svc_port *found = NULL;
+
+    for (size_t i = 0; i < s->port_count; i++) {
+        const struct svc_port *port = &s->ports[i];
+        if (port->proto == PROTO_TCP &&
+            (strcmp(port->name, x->values[DUBBO_PORT]) == 0 || (!found && port->port == x->port)))
+            found = port;
+    }
+    if (found)
+        export_use_port(x, found);
+    return found != NULL;
+}
+
+bool dubbo_exports_follow(struct dubbo_exports *exports, const struct svc *s)
+{
+    bool all = true;
+
+    for (size_t i = 0; i < exports->list.len; i++)
+        all &= export_follow(&exports->list.items[i], s);
+    return all;
 }
 
 void dubbo_exports_done(struct dubbo_exports *exports)

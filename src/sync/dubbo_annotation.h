@@ -29,6 +29,7 @@ struct dubbo_export {
     /* NULL: not given. The protocol is always set, and DUBBO_PORT is always the name of a TCP port of the Service,
      * which may be empty. */
     char *values[DUBBO_KEY_COUNT];
+    uint16_t port; /* the number of that port */
 };
 struct dubbo_exports {
     struct VEC(struct dubbo_export) list;
@@ -36,6 +37,8 @@ struct dubbo_exports {
 
 /* RC_MALFORMED: err names the entry and the remedy. Free *ret with dubbo_exports_done. */
 int dubbo_annotation_parse(const char *text, const struct svc *s, struct dubbo_exports *ret, struct failure *err);
+/* Finds the ports of the entries in a later version of the Service, by name or else by number. False: one is gone. */
+bool dubbo_exports_follow(struct dubbo_exports *exports, const struct svc *s);
 void dubbo_exports_done(struct dubbo_exports *exports);
 
 #endif

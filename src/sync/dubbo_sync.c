@@ -25,7 +25,7 @@ enum {
 /* A Service that has the annotation. */
 struct annotated {
     struct dubbo_exports exports; /* of its last valid annotation */
-    bool unclear;                 /* there has been no valid one since this process started */
+    bool unclear;                 /* there has been no valid one since this process started, or its port is gone */
     char *complaint;              /* logged for the current annotation; NULL: it is valid */
     uint64_t digest;              /* of the Service and its slices, as the table has them */
     struct svc_table *table;      /* NULL: the Service cannot be read */
@@ -99,7 +99,11 @@ static void annotated_read(struct dubbo_sync *d, struct annotated *a, const stru
         a->unclear = false;
         free(a->complaint);
         a->complaint = NULL;
-    } else if (!a->complaint || strcmp(a->complaint, why.text) != 0) {
+        return;
+    }
+    /* A change of the ports can make the annotation invalid, such as a second port that forces a name on the first. */
+    a->unclear |= !dubbo_exports_follow(&a->exports, s);
+    if (!a->complaint || strcmp(a->complaint, why.text) != 0) {
         free(a->complaint);
         a->complaint = x_strdup(why.text);
         failure_set(&line, 0, "invalid annotation " DUBBO_ANNOTATION " ignored: Service %s/%s: %s", s->ns, s->name,

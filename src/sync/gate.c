@@ -262,7 +262,7 @@ struct gate *gate_start(quoll_client *client, const struct gate_options *opt,
     g->data = data;
     g->base = x_strdup(opt->base);
     g->lock = x_asprintf("%s/" REGISTRY_LEADER, opt->base);
-    g->probe = x_asprintf("%s/.protect-%s", opt->base, opt->id);
+    g->probe = x_asprintf("%s/" GATE_PROBE "%s", opt->base, opt->id);
     g->certificate = opt->certificate;
     if (quoll_create(client, g->probe, NULL, 0, acl, ARRAY_LEN(acl), QUOLL_EPHEMERAL, 0, gate_on_probe, g) != 0) {
         gate_end(g, QUOLL_CLOSING, NULL);

@@ -14,6 +14,8 @@
 #include "base/strs.h"
 #include "znodes/acl_list.h"
 
+#define GATE_PROBE ".protect-" /* a child of <base> that exists for a moment; the ID of the process follows */
+
 struct gate_options {
     const char *base; /* it and its .leader exist */
     const char *id;   /* of this process */

@@ -8,14 +8,14 @@
 /* ---- addresses outside the cluster ---- */
 
 /* object NULL: the Service is deleted. Returns false if its annotation is invalid. */
-static bool note_service_route(struct sync *s, const char *ns, const char *name, const json_t *object)
+static bool note_service_route(struct sync *s, const char *ns, const char *name, const json_t *object, bool known)
 {
     struct failure problem = { "" };
 
     if (s->tree_count == 1 && !s->dubbo)
         return true;
     char *path = x_asprintf("%s/%s", ns, name);
-    if (outside_put_service(&s->desired.outside, path, object, &problem)) {
+    if (outside_put_service(&s->desired.outside, path, object, known, &problem)) {
         desired_mark(&s->desired, desired_need(&s->desired, path));
         sync_touch(s);
     }
@@ -44,6 +44,22 @@ static void note_kube_node(struct sync *s, const char *name, const json_t *objec
         mark_node_port_services(s);
 }
 
+static void note_nodes_listed(struct sync *s)
+{
+    struct outside *o = &s->desired.outside;
+    bool lacking = outside_lacks_nodes(o);
+
+    if (lacking && !s->lacks_nodes)
+        sync_problem(s, "no instances registered: a Service asks for node ports, but no ready Node has an InternalIP "
+                        "or ExternalIP in status.addresses");
+    s->lacks_nodes = lacking;
+    if (o->nodes_listed)
+        return;
+    o->nodes_listed = true;
+    o->nodes_version++;
+    mark_node_port_services(s);
+}
+
 static bool wants_nodes(void *data)
 {
     const struct sync *s = data;
@@ -51,6 +67,15 @@ static bool wants_nodes(void *data)
 }
 
 /* ---- objects ---- */
+
+static bool service_is_known(struct sync *s, const struct kube_object *obj)
+{
+    char *path = x_asprintf("%s/%s", obj->ns, obj->name);
+    const struct path_state *st = desired_get(&s->desired, path);
+
+    free(path);
+    return st && st->data;
+}
 
 static void on_upsert_service(struct sync *s, const struct kube_object *obj)
 {
@@ -63,9 +88,10 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
         free(json);
     }
     if (rc == 0) {
+        bool known = service_is_known(s, obj);
         if (desired_service(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
             sync_touch(s);
-        bool route_valid = note_service_route(s, obj->ns, obj->name, obj->json);
+        bool route_valid = note_service_route(s, obj->ns, obj->name, obj->json, known);
         if (!dubbo_sync_service(s->dubbo, obj->ns, obj->name, obj->json) || !route_valid)
             s->stats.skipped_objects++;
         return;
@@ -218,7 +244,7 @@ static void on_delete(void *data, enum kube_kind kind, const char *ns, const cha
                    : kind == KUBE_POD     ? desired_pod(&s->desired, ns, name, NULL, now)
                                           : desired_slice(&s->desired, ns, name, NULL, NULL, now);
     if (kind == KUBE_SERVICE) {
-        (void)note_service_route(s, ns, name, NULL);
+        (void)note_service_route(s, ns, name, NULL, true);
         (void)dubbo_sync_service(s->dubbo, ns, name, NULL);
     }
     skipped_note(&s->skipped, kind, ns, name, false);
@@ -278,11 +304,8 @@ static void on_kind_synced(void *data, enum kube_kind kind)
 
     if (kind == KUBE_NAMESPACE && !s->kind_synced[kind] && !writer_identified(s->writer))
         sync_problem(s, "cannot identify the cluster: the API server lists no Namespace kube-system");
-    if (kind == KUBE_NODE && !s->desired.outside.nodes_listed) {
-        s->desired.outside.nodes_listed = true;
-        s->desired.outside.nodes_version++;
-        mark_node_port_services(s);
-    }
+    if (kind == KUBE_NODE)
+        note_nodes_listed(s);
     s->kind_synced[kind] = true;
     sync_touch(s); /* the registry may be complete now */
     s->stats.kinds_synced = services_synced(s) && (!s->pods || pods_synced(s));

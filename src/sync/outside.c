@@ -100,7 +100,8 @@ static void outside_read(struct outside_service *s, const char *path, const char
     s->problem = problem.text[0] ? x_strdup(problem.text) : NULL;
 }
 
-bool outside_put_service(struct outside *o, const char *path, const json_t *object, struct failure *ret_problem)
+bool outside_put_service(struct outside *o, const char *path, const json_t *object, bool known,
+                         struct failure *ret_problem)
 {
     const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
     const char *text = json_string_value(json_object_get(annotations, ADDRESS_ANNOTATION));
@@ -113,7 +114,7 @@ bool outside_put_service(struct outside *o, const char *path, const json_t *obje
     }
     if (!s) {
         s = x_malloc(sizeof(*s));
-        *s = (struct outside_service){ .unclear = true };
+        *s = (struct outside_service){ .address = ADDRESS_POD, .unclear = !known };
         strmap_set_s(&o->services, path, s);
     }
     struct outside_service before = *s;
@@ -196,6 +197,22 @@ bool outside_put_node(struct outside *o, const char *name, const json_t *object)
     free(ready ? strmap_set_s(&o->nodes, name, x_memdup(&now, sizeof(now))) : strmap_del_s(&o->nodes, name));
     o->nodes_version++;
     return true;
+}
+
+bool outside_lacks_nodes(const struct outside *o)
+{
+    STRMAP_EACH(slot, &o->nodes)
+    {
+        const struct outside_node *n = slot->value;
+        if (n->v4.family || n->v6.family)
+            return false;
+    }
+    STRMAP_EACH(slot, &o->services)
+    {
+        if (outside_route(o, slot->key).address == ADDRESS_NODE_PORT)
+            return true;
+    }
+    return false;
 }
 
 /* ---- targets ---- */

@@ -19,10 +19,13 @@ struct outside {
 void outside_done(struct outside *o);
 
 /* Reads the annotation of a Service; object NULL: it is deleted. Returns whether its format_route has changed.
- * ret_problem gets a line for the log if there is a new one, and is left alone otherwise. */
-bool outside_put_service(struct outside *o, const char *path, const json_t *object, struct failure *ret_problem);
+ * known: an earlier version of it was read. ret_problem gets a line for the log if there is a new one. */
+bool outside_put_service(struct outside *o, const char *path, const json_t *object, bool known,
+                         struct failure *ret_problem);
 /* object NULL: the Node is deleted. Returns whether the addresses of node ports may have changed. */
 bool outside_put_node(struct outside *o, const char *name, const json_t *object);
+
+bool outside_lacks_nodes(const struct outside *o); /* a Service asks for node ports, and no Node has an address */
 
 struct format_route outside_route(const struct outside *o, const char *path);
 /* Are the addresses of this Service unknown? Its instances then have to remain. */

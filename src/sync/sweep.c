@@ -262,8 +262,8 @@ static void sweep_on_data(quoll_client *c, const struct quoll_result *res, void 
         return;
     struct quoll_op wanted = sweep_wanted_acl(it);
     sweep_note_data(it, res);
-    if (it->ephemeral && !it->differs && it->depth == 1)
-        sweep_item_end(it); /* the probe of another instance's gate */
+    if (it->ephemeral && it->depth == 1 && str_has_prefix(strrchr(it->path, '/') + 1, GATE_PROBE))
+        sweep_item_end(it); /* of another instance */
     else if (it->ephemeral) /* its owner can delete it, whatever the ACL says */
         sweep_remove(it);
     else if (it->differs || res->err != 0)

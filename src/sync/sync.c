@@ -206,7 +206,7 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->unprotectable = writer_unprotectable(s->writer);
     ret->protected =
         writer_is_closed(s->writer) && (!s->protect || !ret->active || s->swept) && s->unprotected_znodes == 0;
-    ret->in_step = ret->active && (!s->protect || s->swept) && ret->kinds_synced && s->fresh &&
+    ret->in_step = ret->active && (!s->protect || s->swept) && ret->kinds_synced && s->fresh && !trees_any_hidden(s) &&
                    !dubbo_sync_busy(s->dubbo) && !s->in_flight && s->plan.ops.len == 0 &&
                    list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
                    writer_progress(s->writer) >= source_progress(s) &&

@@ -38,6 +38,7 @@ struct sync_tree {
     char *names; /* the template for the names of Services; NULL in the registry */
     quoll_cache *cache;
     bool fresh;  /* the cache is complete and the connection is there */
+    bool hidden; /* an ACL denies reading the root of this format, so nothing is written in it */
     bool shared; /* with --protect: anybody may register in this tree, so its names stay open */
 };
 
@@ -66,7 +67,8 @@ struct sync {
     bool kind_synced[KUBE_KIND_COUNT];
     bool gap[KUBE_KIND_COUNT]; /* objects of the kind may exist of which the source cannot tell */
     bool unreadable;           /* the gap is caused by manifests that cannot be read */
-    bool fresh;                /* all trees are */
+    bool lacks_nodes;          /* has been logged */
+    bool fresh;                /* all trees are, except hidden ones */
 
     bool protect;               /* see gate.h and sweep.h */
     struct sweep *sweep;        /* running */
@@ -121,6 +123,7 @@ struct kube_handler sync_source_handler(struct sync *s);
 struct sync_tree *tree_of(struct sync *s, const char *path);
 char *tree_absolute(const struct sync_tree *t, const char *path);
 char *tree_relative(const struct sync_tree *t, const char *path);
+bool trees_any_hidden(const struct sync *s);
 void mark_trees(struct sync *s, void (*mark)(const struct quoll_cache_node *node, void *data));
 void mark_node(const struct quoll_cache_node *node, void *data);
 void sync_compare_all(struct sync *s);

@@ -2,6 +2,7 @@
 #include "sync_internal.h"
 
 #include "dubbo.h"
+#include "sweep.h"
 
 struct sync_tree *tree_of(struct sync *s, const char *path)
 {
@@ -206,14 +207,20 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
     free(path);
 }
 
-static void on_cache_synced(quoll_cache *cache, void *data)
+bool trees_any_hidden(const struct sync *s)
 {
-    struct sync_tree *t = data;
-    struct sync *s = t->s;
+    for (size_t i = 0; i < s->tree_count; i++) {
+        if (s->trees[i].hidden)
+            return true;
+    }
+    return false;
+}
 
-    t->fresh = s->fresh = true;
+static void trees_resume(struct sync *s)
+{
+    s->fresh = true;
     for (size_t i = 0; i < s->tree_count; i++)
-        s->fresh &= s->trees[i].fresh;
+        s->fresh &= s->trees[i].fresh || s->trees[i].hidden;
     if (!s->fresh)
         return;
     while (!list_empty(&s->desired.sent)) /* what we wrote before, the caches have seen by now */
@@ -222,12 +229,33 @@ static void on_cache_synced(quoll_cache *cache, void *data)
     sync_compare_all(s);
 }
 
+static void on_cache_synced(quoll_cache *cache, void *data)
+{
+    struct sync_tree *t = data;
+
+    if (t->hidden)
+        sweep_reset(t->s); /* it has seen neither this tree's znodes nor its ACL */
+    t->hidden = false;
+    t->fresh = true;
+    trees_resume(t->s);
+}
+
+/* Anybody may change the ACL of a format's open root, which must not hold up the registry. */
 static void on_cache_stale(quoll_cache *cache, void *data)
 {
     struct sync_tree *t = data;
+    bool hidden = t->name[0] && quoll_client_state(t->s->client) == QUOLL_STATE_CONNECTED;
+
+    if (hidden && t->hidden)
+        return;
+    t->hidden = hidden;
     t->fresh = t->s->fresh = false;
     t->s->planned = REGISTRY_INCOMPLETE;
     t->s->planned_pods = false;
+    if (!hidden)
+        return;
+    sync_problem(t->s, "format not written: the ACL of %s denies reading; check --auth", t->path);
+    trees_resume(t->s);
 }
 
 /* ---- opening ---- */

@@ -201,6 +201,20 @@ def test_invalid_annotation_is_reported_and_withdraws_nothing(registry):
         registry.expect([])
 
 
+def test_a_second_port_that_makes_the_annotation_ambiguous_withdraws_no_provider(registry):
+    registry.write(service(API, ports={"main": (80, 20880)}))
+    with registry.sync() as sync:
+        registry.expect(at(1))
+        registry.write(service(API, ["10.1.0.2"], ports={"rpc": (80, 20880), "metrics": (90, 9090)}))
+        registry.expect(at(2))
+        assert "the Service has several TCP ports" in sync.log_tail()
+        registry.write(service(API, ["10.1.0.3"], ports={"other": (81, 20880), "metrics": (90, 9090)}),
+                       service("org.demo.Marker", name="marker"))
+        eventually(lambda: registry.urls("org.demo.Marker"), what="the next plan")
+        settle(sync)
+        registry.expect(at(2))
+
+
 def test_clusters_share_an_interface_and_prune_only_their_own(registry, tmp_path):
     west = Registry(registry.build_dir, registry.address, tmp_path / "west.yaml")
     registry.write(service(API, ["10.1.0.1", "10.1.0.2"]))

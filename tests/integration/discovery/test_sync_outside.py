@@ -190,6 +190,23 @@ def test_instances_remain_while_their_addresses_are_unknown(f):
         f.wait_for(node_ports(1, 2))
 
 
+def test_a_misspelt_annotation_leaves_a_running_service_with_its_pods(f):
+    f.api.put("services", service(None))
+    with f.sync() as sync:
+        f.wait_for(PODS)
+        f.api.put("services", service("NodePort"))
+        eventually(lambda: "invalid annotation quoll.dev/address" in sync.log_tail(), what=sync.log_tail)
+        f.api.put_slice("shop", "web", [endpoint(3, on=1)])
+        f.wait_for(["10.0.0.3:8080"])
+
+
+def test_node_ports_without_a_usable_node_are_reported(f):
+    path = f.dir / "all.json"
+    path.write_text(json.dumps(service("node-port")) + json.dumps(node(1, addresses=[("Hostname", "one")])))
+    with f.sync("--manifests", path) as sync:
+        assert "no instances registered: a Service asks for node ports, but no ready Node has" in sync.log_tail()
+
+
 def test_manifests_have_their_own_nodes(f):
     endpoints = {
         "apiVersion": "v1",

@@ -159,6 +159,32 @@ def test_conversion_repairs_or_reports_what_was_planted(anywhere):
                 zk.set(f"{shop}/{path}", b"")
 
 
+def test_an_ephemeral_namespace_with_the_protected_acl_is_replaced(registry):
+    r = registry
+    r.zk.create(f"{r.base}/shop", ephemeral=True, makepath=True)
+    r.zk.set_acls(f"{r.base}/shop", [SYNC, READ])
+    with r.sync("--protect"):
+        r.wait_for("shop/web/web-a")
+
+
+def test_a_hidden_format_holds_up_neither_the_registry_nor_other_formats(registry):
+    r, flags = registry, ["--protect", "--format", "curator=/hidden", "--format", "nerve=/visible"]
+    with r.sync(*flags) as sync:
+        assert sync.end() == 0
+    r.zk.set_acls("/hidden", [make_acl("world", "anyone", admin=True)])
+    r.add("db")
+    with r.sync(*flags).start(ready=False) as sync:
+        r.wait_for("shop/db/db-a")
+        eventually(lambda: r.zk.exists("/visible/db.shop"), what="the other format")
+        assert sync.log_tail().count("format not written: the ACL of /hidden denies reading") == 1
+        assert sync.http("/readyz")[0] == 503
+        r.zk.set_acls("/hidden", OPEN_ACL_UNSAFE)
+        assert r.zk.get_children("/hidden") == ["web.shop"]
+        r.zk.set("/hidden", b"")  # an event, so that sync does not wait a minute to read it again
+        eventually(sync.ready, what=sync.log_tail)
+        r.zk.create("/hidden/db.shop/self", ephemeral=True)
+
+
 def test_an_unprotected_leader_is_replaced_and_nothing_disappears(registry):
     r = registry
     with r.sync(auth=None) as old:
