@@ -3,23 +3,14 @@
  *   cache of the registry  -> due Services --100 ms--> publish_next (pure) -> API server
  *   watches of the API     -> the view, and due Services
  *   writer (of sync)       -> only the elected one sends requests */
-#include "publish/publish.h"
+#include "publish_internal.h"
 
 #include "base/clock.h"
-#include "base/list.h"
 #include "base/log.h"
 #include "base/prometheus.h"
 #include "client/inside.h"
-#include "dubbo_providers.h"
-#include "hosts.h"
-#include "kube/call.h"
-#include "kube/kube.h"
-#include "refusals.h"
-#include "requests.h"
 #include "sync/dubbo_url.h"
-#include "sync/writer.h"
 
-#define LOCKS      "/quoll/publish"
 #define NS_DEFAULT "zookeeper"
 
 enum {
@@ -36,70 +27,7 @@ enum {
     IN_FLIGHT_MAX = 16, /* then so many at once; retries get half of them */
 };
 
-/* A Service that programs register for, or that we have published. */
-struct published {
-    struct publish *publish;
-    char *name;
-    char *source;          /* the znode; NULL: not seen since we run */
-    struct list due;       /* in publish.due, or alone */
-    int64_t empty_ms;      /* since when nobody is registered; 0: somebody is */
-    int64_t settled_ms;    /* after that: from then on all have had time to come back */
-    int64_t again_ms;      /* when something may be removed that may not be now; 0: nothing */
-    int64_t not_before_ms; /* all of its requests are held until then; 0: none is */
-    struct refusals refusals;
-    struct publish_request request; /* in flight, if .path is set */
-    struct list flying;             /* in publish.flying, or alone */
-    int64_t sent_ms;
-    struct strmap complaints; /* the lines that were logged, and are still true */
-};
-
-struct publish {
-    uv_loop_t *loop;
-    quoll_client *client;
-    enum format format;
-    char *from; /* the path of --from */
-    char *tree; /* the parent of the registered names: `from`, except in Dubbo's default layout */
-    char *ns;
-    int64_t settle_ms;
-    bool purge, dry_run;
-    void (*on_request)(void *data, const char *text); /* not NULL: everything is done once */
-    void *data;
-
-    quoll_cache *cache;            /* of the tree */
-    struct dubbo_providers *dubbo; /* NULL in other formats */
-    bool fresh;
-    int64_t settled_ms; /* from then on programs have had time to register */
-    bool mostly_empty;  /* more than half of the Services have lost all of their programs */
-    struct host_table *hosts;
-
-    struct kube_source *source;
-    struct kube_caller *caller;
-    bool known[KUBE_KIND_COUNT];
-    bool ns_hidden; /* we may not see whether the namespace is there */
-    struct publish_view view;
-    char *registry, *former; /* of the view. registry NULL: not known yet */
-
-    char *lock;
-    quoll_cache *lock_cache;
-    bool lock_seen;
-    struct writer *writer; /* NULL: the namespace is not known yet, or everything is done once */
-
-    struct strmap targets;
-    struct list due;
-    struct list flying; /* targets with a request in flight, the oldest first */
-    size_t flying_count;
-    int64_t not_before_ms, retry_ms; /* after a failure that concerns all */
-    int requests_left;               /* until the next tick */
-    uv_timer_t collect, tick, retry;
-    int64_t compared_ms;
-    struct publish_stats stats;
-
-    int open_parts; /* that are being closed */
-    void (*closed)(void *data);
-    void *closed_data;
-};
-
-static void publish_problem(void *data, const char *text)
+void publish_problem(void *data, const char *text)
 {
     ((struct publish *)data)->stats.problems++;
     log_warn("publish", "%s", text);
@@ -114,7 +42,7 @@ static void publish_on_collected(uv_timer_t *timer)
 
 /* ---- which Services are due ---- */
 
-static struct published *target_need(struct publish *p, const char *name)
+struct published *target_need(struct publish *p, const char *name)
 {
     struct published *t = strmap_get_s(&p->targets, name);
 
@@ -140,7 +68,7 @@ static void target_free(void *data)
     free(t);
 }
 
-static void target_mark(struct publish *p, struct published *t)
+void target_mark(struct publish *p, struct published *t)
 {
     t->not_before_ms = 0; /* the change may concern an object that is not held */
     if (list_empty(&t->due))
@@ -160,172 +88,13 @@ static void target_settle(struct publish *p, struct published *t)
     }
 }
 
-static void mark_all(struct publish *p)
+void mark_all(struct publish *p)
 {
     p->compared_ms = clock_mono_ms();
     STRMAP_EACH(slot, &p->targets)
     {
         target_mark(p, slot->value);
     }
-}
-
-/* ---- the registry ---- */
-
-static void mark_source(struct publish *p, const char *path, size_t n)
-{
-    char *source = x_strndup(path, n), *name = registration_service(source + strlen(p->tree) + 1);
-    struct published *t = target_need(p, name);
-
-    free(t->source);
-    t->source = source;
-    target_mark(p, t);
-    free(name);
-}
-
-static void tree_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
-                           void *data)
-{
-    struct publish *p = data;
-    size_t parent = (size_t)(strrchr(node->path, '/') - node->path);
-
-    if (parent <= strlen(p->tree))
-        return;
-    /* Any node that is deep enough may be a registration, but Dubbo's applications are never nested. */
-    if (p->format != FORMAT_DUBBO || !memchr(node->path + strlen(p->tree) + 1, '/', parent - strlen(p->tree) - 1))
-        mark_source(p, node->path, parent);
-}
-
-/* The source of an application is the znode of its instances, whether or not it has any. */
-static void tree_on_application(void *data, const char *application)
-{
-    struct publish *p = data;
-    char *source = x_asprintf("%s/%s", p->tree, application);
-
-    mark_source(p, source, strlen(source));
-    free(source);
-}
-
-static void tree_on_synced(quoll_cache *cache, void *data)
-{
-    struct publish *p = data;
-    p->fresh = quoll_cache_stale_ms(p->cache) == 0 && (!p->dubbo || dubbo_providers_fresh(p->dubbo));
-    p->settled_ms = clock_mono_ms() + p->settle_ms;
-    mark_all(p);
-}
-
-static void tree_on_stale(quoll_cache *cache, void *data)
-{
-    struct publish *p = data;
-    p->fresh = false;
-    if (p->on_request && quoll_client_state(p->client) == QUOLL_STATE_CONNECTED) {
-        log_warn("publish", "cannot read %s: its ACL denies access; check --auth",
-                 cache == p->cache ? p->tree : p->from);
-        p->on_request(p->data, NULL);
-    }
-}
-
-/* Everything that is registered for one Service. */
-struct gathering {
-    struct publish *p;
-    struct publish_service *s;
-    struct registrations registrations;
-    struct published *t;
-    struct strmap complaints;
-};
-
-/* Logs a line, unless the last look at this Service has done so. */
-static void gather_complain(struct gathering *g, const char *fmt, ...) PRINTF_LIKE(2, 3);
-static void gather_complain(struct gathering *g, const char *fmt, ...)
-{
-    struct failure line;
-    va_list ap;
-
-    va_start(ap, fmt);
-    failure_vset(&line, 0, fmt, ap);
-    va_end(ap);
-    if (!strmap_set_s(&g->complaints, line.text, g->t) && !strmap_get_s(&g->t->complaints, line.text))
-        log_warn("publish", "%s", line.text);
-}
-
-/* The API server refuses a whole slice for one unspecified, loopback or link-local address, and for no other.
- * Source: Kubernetes' ValidateEndpointIP. */
-static bool is_usable(const struct ip *ip)
-{
-    static const char *const refused[] = { "0.0.0.0/32",   "127.0.0.0/8", "169.254.0.0/16",
-                                           "224.0.0.0/24", "::/127",      "fe80::/10" };
-    for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
-        struct cidr range;
-        if (cidr_parse(refused[i], &range) == 0 && cidr_has(&range, ip))
-            return false;
-    }
-    bool link_multicast = ip->family == 6 && ip->b[0] == 0xff && (ip->b[1] & 0x0f) == 2;
-    return ip->family != 0 && !link_multicast;
-}
-
-static void gather_endpoints(struct gathering *g, const char *path, const struct registration *r)
-{
-    const struct ip *ips;
-    size_t n;
-    int rc = hosts_lookup(g->p->hosts, r->host, &ips, &n);
-
-    if (rc < 0)
-        g->s->unclear = true;
-    if (rc == RC_UNAVAIL)
-        gather_complain(g, "skipping registration %s: no name server has answered for %s yet", path, r->host);
-    else if (n == 0 && hosts_denied(g->p->hosts, r->host))
-        gather_complain(g, "skipping registration %s: the host name %s has no address", path, r->host);
-    for (size_t i = 0; i < n; i++) {
-        if (is_usable(&ips[i]))
-            VEC_PUSH(&g->s->endpoints, ((struct publish_endpoint){ ips[i], r->state, r }));
-        else
-            gather_complain(g, "skipping an address of registration %s: %s is loopback, link-local or unspecified",
-                            path, r->host);
-    }
-}
-
-static void gather(const struct quoll_cache_node *node, void *data)
-{
-    struct gathering *g = data;
-    struct registration *r = NULL;
-    struct failure err = { "" };
-    const char *name = strrchr(node->path, '/') + 1;
-    int rc = registration_decode(g->p->format, name, node->data, node->data_len, &r, &err);
-
-    /* A persistent znode may be the parent of other Services. */
-    if (rc == RC_UNSUPPORTED && node->stat.ephemeral_owner != 0 &&
-        !format_is_copy(g->p->format, name, node->data, node->data_len))
-        gather_complain(g, "skipping znode %s: it is not a registration in the format of --from", node->path);
-    if (rc == RC_UNSUPPORTED)
-        return;
-    if (rc < 0) { /* what it had stands */
-        g->s->unclear = true;
-        gather_complain(g, "skipping registration %s: %s; no endpoint of its Service is removed meanwhile", node->path,
-                        err.text);
-        return;
-    }
-    for (size_t i = 0; i < r->notes.len; i++)
-        gather_complain(g, "skipping a port of registration %s: %s", node->path, r->notes.items[i]);
-    VEC_PUSH(&g->registrations.list, r);
-    if (!g->p->dubbo)
-        gather_endpoints(g, node->path, r);
-}
-
-/* After the instances have been gathered. */
-static void gather_dubbo(struct gathering *g, const char *source)
-{
-    const struct publish *p = g->p;
-
-    if (!path_is_within(source, p->tree) || strcmp(source, p->tree) == 0)
-        return;
-    if (dubbo_providers_refused(p->dubbo)) {
-        g->s->unclear = true;
-        gather_complain(
-            g, "cannot read all registrations of %s: an ACL below %s denies access; no endpoint is removed meanwhile",
-            source, p->from);
-    }
-    dubbo_providers_merge(p->dubbo, source + strlen(p->tree) + 1, &g->registrations);
-    for (size_t i = 0; i < g->registrations.list.len; i++)
-        gather_endpoints(g, source, g->registrations.list.items[i]);
 }
 
 /* ---- one step for one Service ---- */
@@ -583,202 +352,6 @@ static void publish_on_hosts(void *data)
     mark_all(data);
 }
 
-/* ---- who writes ---- */
-
-static void registry_set(struct publish *p, char *registry, char *former)
-{
-    free(p->former);
-    p->view.registry = p->registry = registry;
-    p->view.former = p->former = former;
-}
-
-static void registry_found(struct publish *p, char *id)
-{
-    if (p->registry && strcmp(p->registry, id) == 0) {
-        free(id);
-        return;
-    }
-    if (p->registry)
-        log_info("publish",
-                 "ZooKeeper data was replaced: relabelling the published Services with " PUBLISH_REGISTRY_LABEL "=%s",
-                 id);
-    registry_set(p, id, p->registry);
-    mark_all(p);
-}
-
-/* The registry is known by the znode that is made when something is published from it for the first
- * time. */
-static void lock_look(struct publish *p)
-{
-    const struct quoll_cache_node *node = quoll_cache_get(p->lock_cache, p->lock);
-
-    if (!p->lock_seen)
-        return;
-    if (node)
-        registry_found(p, x_asprintf("%llx-%llx", (long long)node->stat.czxid, (long long)node->stat.ctime));
-    else if (p->on_request && !p->registry)
-        registry_found(p, x_strdup("new"));
-}
-
-static void election_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
-                               void *data)
-{
-    struct publish *p = data;
-    lock_look(p);
-    if (p->writer)
-        writer_look(p->writer);
-}
-
-static void election_on_synced(quoll_cache *cache, void *data)
-{
-    struct publish *p = data;
-    p->lock_seen = true;
-    election_on_change(cache, QUOLL_CACHE_CHANGED, NULL, data);
-}
-
-static void publish_on_writer(void *data, bool active)
-{
-    struct publish *p = data;
-    log_info("publish", "%s", active ? "elected leader: publishing" : "leadership lost: no longer publishing");
-    if (active)
-        mark_all(p);
-}
-
-static enum same_cluster same_target(void *data, const char *owner)
-{
-    return CLUSTER_SAME; /* the path says it all */
-}
-
-static void publish_part_closed(void *data);
-
-/* Nothing is written before the next election. */
-static void leave_election(struct publish *p)
-{
-    quoll_cache_close(p->lock_cache);
-    if (p->writer) {
-        p->open_parts++;
-        writer_close(p->writer, publish_part_closed, p);
-    }
-    free(p->lock);
-    free(p->registry);
-    registry_set(p, NULL, NULL);
-    p->lock_cache = NULL;
-    p->writer = NULL;
-    p->lock = NULL;
-    p->lock_seen = false;
-}
-
-/* Among those that publish the same tree into the same namespace. A namespace that was made anew has
- * another uid. */
-static void stand_for_election(struct publish *p, const char *ns_uid)
-{
-    char *source = x_asprintf("%s%s", format_tree(p->format), p->from), *name = registration_service(source);
-    char *lock = x_asprintf(LOCKS "/%s/%s", ns_uid, name);
-    const struct quoll_cache_handler h = { p, election_on_change, election_on_synced, NULL };
-
-    free(source);
-    free(name);
-    if (p->lock && strcmp(p->lock, lock) == 0) {
-        free(lock);
-        return;
-    }
-    leave_election(p);
-    p->lock = lock;
-    int rc = quoll_cache_open(p->client, p->lock, &h, &p->lock_cache);
-    ASSERT(rc == 0); /* a plain path */
-    if (!p->on_request)
-        p->writer = writer_open(p->loop, p->client, &(struct writer_options){ .base = p->lock, .cluster = ns_uid },
-                                &(struct writer_handler){ p, publish_on_writer, publish_problem, same_target });
-}
-
-/* ---- the API server ---- */
-
-/* What people do to a Service of ours stays. We neither set a selector nor change the number of a port. */
-static void tell_changes_by_hand(const struct publish *p, const char *name, const json_t *before, const json_t *now)
-{
-    const json_t *was = json_object_get(before, "spec"), *is = json_object_get(now, "spec");
-    size_t i, k;
-    json_t *old, *port;
-
-    if (json_object_size(json_object_get(is, "selector")) && !json_object_size(json_object_get(was, "selector")))
-        log_warn("publish", "published Service has a selector: %s/%s also forwards to the selected Pods", p->ns, name);
-    json_array_foreach(json_object_get(was, "ports"), i, old)
-    {
-        json_array_foreach(json_object_get(is, "ports"), k, port)
-        {
-            long long from = json_integer_value(json_object_get(old, "port")),
-                      to = json_integer_value(json_object_get(port, "port"));
-            if (from != to && json_equal(json_object_get(old, "name"), json_object_get(port, "name")))
-                log_info("publish", "keeping a manually changed port: Service %s/%s, from %lld to %lld", p->ns, name,
-                         from, to);
-        }
-    }
-}
-
-static void object_changed(struct publish *p, enum kube_kind kind, const char *name, const json_t *object)
-{
-    struct strmap *objects = kind == KUBE_SERVICE ? &p->view.services : &p->view.slices;
-    const json_t *before = strmap_get_s(objects, name);
-    const char *service =
-        kind == KUBE_SERVICE ? name : publish_label(object ? object : before, "kubernetes.io/service-name");
-
-    if (service[0] && (publish_is_managed(object) || publish_is_managed(before) || strmap_get_s(&p->targets, service)))
-        target_mark(p, target_need(p, service));
-    if (kind == KUBE_SERVICE && publish_is_managed(object))
-        tell_changes_by_hand(p, name, before, object);
-    publish_view_put(objects, name, object);
-}
-
-/* In a namespace that is being deleted nothing can be made. */
-static void namespace_changed(struct publish *p, const struct kube_object *ns)
-{
-    p->ns_hidden = ns->uid[0] == '\0';
-    if (p->ns_hidden) {
-        log_warn("publish", "not publishing: RBAC denies list and watch on Namespace %s; grant both to this user",
-                 p->ns);
-        if (p->on_request)
-            p->on_request(p->data, NULL);
-    } else if (publish_meta(ns->json, "deletionTimestamp")[0]) {
-        leave_election(p);
-    } else {
-        stand_for_election(p, ns->uid);
-    }
-}
-
-static void publish_on_upsert(void *data, const struct kube_object *obj)
-{
-    struct publish *p = data;
-
-    if (obj->kind == KUBE_SERVICE || obj->kind == KUBE_ENDPOINT_SLICE)
-        object_changed(p, obj->kind, obj->name, obj->json);
-    else if (obj->kind == KUBE_NAMESPACE && strcmp(obj->name, p->ns) == 0)
-        namespace_changed(p, obj);
-}
-
-static void publish_on_delete(void *data, enum kube_kind kind, const char *ns, const char *name)
-{
-    struct publish *p = data;
-
-    if (kind == KUBE_SERVICE || kind == KUBE_ENDPOINT_SLICE)
-        object_changed(p, kind, name, NULL);
-    else if (kind == KUBE_NAMESPACE && strcmp(name, p->ns) == 0)
-        leave_election(p);
-}
-
-static void publish_on_synced(void *data, enum kube_kind kind)
-{
-    struct publish *p = data;
-
-    if (kind == KUBE_NAMESPACE && !p->lock && !p->ns_hidden && !p->known[kind]) {
-        log_warn("publish", "not publishing: namespace %s does not exist; create it, or pass --to", p->ns);
-        if (p->on_request)
-            registry_found(p, x_strdup("new"));
-    }
-    if (!p->known[kind])
-        mark_all(p);
-    p->known[kind] = true;
-}
-
 /* ---- interface ---- */
 
 static void publish_free(struct publish *p)
@@ -817,7 +390,7 @@ void publish_failing_metrics(const struct publish *p, struct wr *w)
     }
 }
 
-static void publish_part_closed(void *data)
+void publish_part_closed(void *data)
 {
     struct publish *p = data;
 

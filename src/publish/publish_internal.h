@@ -1,0 +1,110 @@
+/* publish_internal.h - the state that publish.c, gather.c and namespace.c share. */
+#ifndef PUBLISH_PUBLISH_INTERNAL_H
+#define PUBLISH_PUBLISH_INTERNAL_H
+
+#include "base/list.h"
+#include "dubbo_providers.h"
+#include "hosts.h"
+#include "kube/call.h"
+#include "kube/kube.h"
+#include "publish/publish.h"
+#include "refusals.h"
+#include "requests.h"
+#include "sync/writer.h"
+
+/* A Service that programs register for, or that we have published. */
+struct published {
+    struct publish *publish;
+    char *name;
+    char *source;          /* the znode; NULL: not seen since we run */
+    struct list due;       /* in publish.due, or alone */
+    int64_t empty_ms;      /* since when nobody is registered; 0: somebody is */
+    int64_t settled_ms;    /* after that: from then on all have had time to come back */
+    int64_t again_ms;      /* when something may be removed that may not be now; 0: nothing */
+    int64_t not_before_ms; /* all of its requests are held until then; 0: none is */
+    struct refusals refusals;
+    struct publish_request request; /* in flight, if .path is set */
+    struct list flying;             /* in publish.flying, or alone */
+    int64_t sent_ms;
+    struct strmap complaints; /* the lines that were logged, and are still true */
+};
+
+struct publish {
+    uv_loop_t *loop;
+    quoll_client *client;
+    enum format format;
+    char *from; /* the path of --from */
+    char *tree; /* the parent of the registered names: `from`, except in Dubbo's default layout */
+    char *ns;
+    int64_t settle_ms;
+    bool purge, dry_run;
+    void (*on_request)(void *data, const char *text); /* not NULL: everything is done once */
+    void *data;
+
+    quoll_cache *cache;            /* of the tree */
+    struct dubbo_providers *dubbo; /* NULL in other formats */
+    bool fresh;
+    int64_t settled_ms; /* from then on programs have had time to register */
+    bool mostly_empty;  /* more than half of the Services have lost all of their programs */
+    struct host_table *hosts;
+
+    struct kube_source *source;
+    struct kube_caller *caller;
+    bool known[KUBE_KIND_COUNT];
+    bool ns_hidden; /* we may not see whether the namespace is there */
+    struct publish_view view;
+    char *registry, *former; /* of the view. registry NULL: not known yet */
+
+    char *lock;
+    quoll_cache *lock_cache;
+    bool lock_seen;
+    struct writer *writer; /* NULL: the namespace is not known yet, or everything is done once */
+
+    struct strmap targets;
+    struct list due;
+    struct list flying; /* targets with a request in flight, the oldest first */
+    size_t flying_count;
+    int64_t not_before_ms, retry_ms; /* after a failure that concerns all */
+    int requests_left;               /* until the next tick */
+    uv_timer_t collect, tick, retry;
+    int64_t compared_ms;
+    struct publish_stats stats;
+
+    int open_parts; /* that are being closed */
+    void (*closed)(void *data);
+    void *closed_data;
+};
+
+/* Everything that is registered for one Service. */
+struct gathering {
+    struct publish *p;
+    struct publish_service *s;
+    struct registrations registrations;
+    struct published *t;
+    struct strmap complaints;
+};
+
+/* publish.c */
+void publish_problem(void *data, const char *text);
+struct published *target_need(struct publish *p, const char *name);
+void target_mark(struct publish *p, struct published *t);
+void mark_all(struct publish *p);
+void publish_part_closed(void *data);
+
+/* gather.c */
+void tree_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
+                    void *data);
+void tree_on_application(void *data, const char *application);
+void tree_on_synced(quoll_cache *cache, void *data);
+void tree_on_stale(quoll_cache *cache, void *data);
+void gather_complain(struct gathering *g, const char *fmt, ...) PRINTF_LIKE(2, 3);
+void gather(const struct quoll_cache_node *node, void *data);
+void gather_dubbo(struct gathering *g, const char *source);
+
+/* namespace.c */
+void leave_election(struct publish *p);
+void publish_on_upsert(void *data, const struct kube_object *obj);
+void publish_on_delete(void *data, enum kube_kind kind, const char *ns, const char *name);
+void publish_on_synced(void *data, enum kube_kind kind);
+
+#endif
