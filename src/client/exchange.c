@@ -346,7 +346,7 @@ static void forget_pending(struct list *requests, struct client_watcher w)
 void session_forget(struct client_session *s, const char *path, struct client_watcher w, int64_t now_ms)
 {
     bool had = watches_kinds(&s->watches, path, &w) != 0;
-    watches_forget(&s->watches, w);
+    watches_forget(&s->watches, path, w);
     forget_pending(&s->sent, w);
     forget_pending(&s->queue, w);
     if (!had || s->phase != PHASE_UP || watches_count(&s->watches, path, WATCH_ALL) || watcher_comes(s, path))

@@ -26,6 +26,7 @@ void watches_done(struct watches *t)
 {
     ASSERT(t->dispatching == NULL);
     strmap_done(&t->paths, path_free);
+    strmap_done(&t->entries, free);
     *t = (struct watches){ 0 };
 }
 
@@ -35,6 +36,45 @@ static size_t list_find(const struct watcher_list *l, struct client_watcher w)
     while (i < l->len && (l->items[i].fn != w.fn || l->items[i].data != w.data))
         i++;
     return i;
+}
+
+/* The key of a watcher in watches.entries. It borrows from w. */
+static struct buf watcher_key(const struct client_watcher *w)
+{
+    _Static_assert(offsetof(struct client_watcher, server_path) == sizeof(w->fn) + sizeof(w->data), "no padding");
+    return buf_of(w, sizeof(w->fn) + sizeof(w->data));
+}
+
+static void watchers_push(struct watches *t, struct client_watch_path *wp, int kind, struct client_watcher w)
+{
+    size_t *entries = strmap_get(&t->entries, watcher_key(&w));
+
+    if (!entries) {
+        entries = x_calloc(1, sizeof(*entries));
+        strmap_set(&t->entries, watcher_key(&w), entries);
+    }
+    ++*entries;
+    t->counts[kind]++;
+    VEC_PUSH(&wp->lists[kind], w);
+}
+
+static void watchers_remove_at(struct watches *t, struct client_watch_path *wp, int kind, size_t i)
+{
+    struct watcher_list *l = &wp->lists[kind];
+    size_t *entries = strmap_get(&t->entries, watcher_key(&l->items[i]));
+
+    ASSERT(entries && t->counts[kind] > 0);
+    if (--*entries == 0)
+        free(strmap_del(&t->entries, watcher_key(&l->items[i])));
+    t->counts[kind]--;
+    l->items[i] = l->items[--l->len];
+}
+
+static void watchers_clear(struct watches *t, struct client_watch_path *wp, int kind)
+{
+    while (wp->lists[kind].len > 0)
+        watchers_remove_at(t, wp, kind, wp->lists[kind].len - 1);
+    VEC_DONE(&wp->lists[kind]);
 }
 
 static bool path_empty(const struct client_watch_path *wp)
@@ -61,10 +101,8 @@ void watches_add(struct watches *t, const char *path, enum watch_kind kind, stru
         wp = x_calloc(1, sizeof(*wp));
         strmap_set_s(&t->paths, path, wp);
     }
-    if (list_find(&wp->lists[kind], w) < wp->lists[kind].len)
-        return;
-    VEC_PUSH(&wp->lists[kind], w);
-    t->counts[kind]++;
+    if (list_find(&wp->lists[kind], w) == wp->lists[kind].len)
+        watchers_push(t, wp, kind, w);
 }
 
 unsigned watches_kinds(const struct watches *t, const char *path, const struct client_watcher *w)
@@ -97,11 +135,8 @@ static void todo_add(struct watch_dispatch *d, const struct watcher_list *l)
 /* Moves a list into the dispatch: what a one-shot watcher is. */
 static void todo_take(struct watches *t, struct watch_dispatch *d, struct client_watch_path *wp, enum watch_kind kind)
 {
-    struct watcher_list *l = &wp->lists[kind];
-    todo_add(d, l);
-    ASSERT(t->counts[kind] >= l->len);
-    t->counts[kind] -= l->len;
-    VEC_DONE(l);
+    todo_add(d, &wp->lists[kind]);
+    watchers_clear(t, wp, kind);
 }
 
 /* path: the server's, of an event about a node; NULL: none */
@@ -186,11 +221,8 @@ static void drop_kinds(struct watches *t, unsigned kinds)
     {
         struct client_watch_path *wp = slot->value;
         for (int k = 0; k < WATCH_KINDS; k++)
-            if (kinds & WATCH_BIT(k)) {
-                ASSERT(t->counts[k] >= wp->lists[k].len);
-                t->counts[k] -= wp->lists[k].len;
-                VEC_DONE(&wp->lists[k]);
-            }
+            if (kinds & WATCH_BIT(k))
+                watchers_clear(t, wp, k);
         if (path_empty(wp))
             VEC_PUSH(&empty, x_strndup(slot->key, slot->key_len));
     }
@@ -239,8 +271,7 @@ size_t watches_remove(struct watches *t, quoll_client *c, const char *path, unsi
             continue;
         if (list_find(&d.todo, *w) == d.todo.len)
             VEC_PUSH(&d.todo, *w);
-        l->items[i] = l->items[--l->len];
-        t->counts[k]--;
+        watchers_remove_at(t, wp, k, i);
     }
     if (wp)
         path_drop_if_empty(t, buf_str(path));
@@ -262,32 +293,27 @@ void watches_remove_kinds(struct watches *t, quoll_client *c, unsigned kinds, st
     VEC_DONE(&paths);
 }
 
-void watches_forget(struct watches *t, struct client_watcher w)
+static void path_forget(struct watches *t, struct client_watch_path *wp, struct client_watcher w)
 {
-    struct VEC(char *) empty = { 0 };
+    for (int k = 0; wp && k < WATCH_KINDS; k++) {
+        size_t i = list_find(&wp->lists[k], w);
+        if (i < wp->lists[k].len)
+            watchers_remove_at(t, wp, k, i);
+    }
+}
+
+void watches_forget(struct watches *t, const char *path, struct client_watcher w)
+{
     for (struct watch_dispatch *d = t->dispatching; d; d = d->outer)
         for (size_t i = 0; i < d->todo.len; i++)
             if (d->todo.items[i].fn == w.fn && d->todo.items[i].data == w.data)
                 d->todo.items[i].fn = NULL;
-    STRMAP_EACH(slot, &t->paths)
-    {
-        struct client_watch_path *wp = slot->value;
-        for (int k = 0; k < WATCH_KINDS; k++) {
-            struct watcher_list *l = &wp->lists[k];
-            size_t i = list_find(l, w);
-            if (i < l->len) {
-                l->items[i] = l->items[--l->len];
-                t->counts[k]--;
-            }
-        }
-        if (path_empty(wp))
-            VEC_PUSH(&empty, x_strndup(slot->key, slot->key_len));
-    }
-    for (size_t i = 0; i < empty.len; i++) {
-        path_drop_if_empty(t, buf_str(empty.items[i]));
-        free(empty.items[i]);
-    }
-    VEC_DONE(&empty);
+    path_forget(t, strmap_get_s(&t->paths, path), w);
+    path_drop_if_empty(t, buf_str(path));
+    if (!strmap_get(&t->entries, watcher_key(&w)))
+        return;
+    STRMAP_EACH(slot, &t->paths) path_forget(t, slot->value, w);
+    drop_kinds(t, 0); /* only the empty paths */
 }
 
 struct watch_batch {

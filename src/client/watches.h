@@ -34,6 +34,7 @@ struct watch_dispatch;
 struct watches {
     struct strmap paths; /* path -> struct client_watch_path */
     size_t counts[WATCH_KINDS];
+    struct strmap entries;              /* watcher -> size_t: the number of lists that have it */
     struct watch_dispatch *dispatching; /* innermost dispatch in progress */
 };
 
@@ -58,8 +59,8 @@ size_t watches_remove(struct watches *t, quoll_client *c, const char *path, unsi
  * the path without its first skip bytes when it has more than that. */
 void watches_remove_kinds(struct watches *t, quoll_client *c, unsigned kinds, struct quoll_event ev, size_t skip);
 /* Removes a pair everywhere without telling it; it is not called any more, not even by a dispatch
- * in progress. */
-void watches_forget(struct watches *t, struct client_watcher w);
+ * in progress. Other paths are searched only if the pair is also registered elsewhere than at `path`. */
+void watches_forget(struct watches *t, const char *path, struct client_watcher w);
 /* Appends the setWatches / setWatches2 frames that register everything again, each cut after about
  * batch_bytes of path text. Sets *ret_lasting when one of them is a setWatches2. Returns the number
  * of frames. */

@@ -88,7 +88,7 @@ static void test_one_pair_hears_an_event_once(void **state)
 static void forget_second(quoll_client *c, const struct quoll_event *ev, void *data)
 {
     wr_text(&heard, "first ");
-    watches_forget(table, named("second"));
+    watches_forget(table, "/a", named("second"));
     watches_add(table, "/a", WATCH_DATA, named("third"));
 }
 
@@ -100,6 +100,23 @@ static void test_changes_while_dispatching(void **state)
     watches_add(&t, "/a", WATCH_DATA, named("second"));
     assert_string_equal(fire(&t, QUOLL_EVENT_DATA_CHANGED, "/a"), "first ");
     assert_string_equal(fire(&t, QUOLL_EVENT_DATA_CHANGED, "/a"), "third ");
+    watches_done(&t);
+}
+
+static void test_a_watcher_is_forgotten_at_every_path(void **state)
+{
+    struct watches t = { 0 };
+    watches_add(&t, "/a", WATCH_DATA, named("everywhere"));
+    watches_add(&t, "/b", WATCH_CHILD, named("everywhere"));
+    watches_add(&t, "/c", WATCH_DATA, named("everywhere"));
+    watches_add(&t, "/a", WATCH_DATA, named("local"));
+    watches_add(&t, "/a", WATCH_PERSISTENT, named("local"));
+    assert_string_equal(fire(&t, QUOLL_EVENT_DATA_CHANGED, "/c"), "everywhere ");
+    watches_forget(&t, "/a", named("local"));
+    assert_int_equal(watches_count(&t, "/a", WATCH_ALL), 1);
+    watches_forget(&t, "/a", named("everywhere"));
+    assert_int_equal(t.paths.len, 0);
+    assert_int_equal(t.entries.len, 0);
     watches_done(&t);
 }
 
@@ -178,6 +195,7 @@ int main(void)
         cmocka_unit_test(test_dispatch),
         cmocka_unit_test(test_one_pair_hears_an_event_once),
         cmocka_unit_test(test_changes_while_dispatching),
+        cmocka_unit_test(test_a_watcher_is_forgotten_at_every_path),
         cmocka_unit_test(test_remove),
         cmocka_unit_test(test_set_frames),
     };
