@@ -8,6 +8,7 @@
 #include "discovery/resolve.h"
 #include "base/textgrid.h"
 #include "base/utf8.h"
+#include "table_internal.h"
 
 int list_format_parse(const char *text, enum list_format *ret)
 {
@@ -309,7 +310,7 @@ static void service_row(const struct svc_entry *e, void *data)
     free(ready);
 }
 
-static void service_object(const struct svc_entry *e, void *data)
+static json_t *service_object(const struct svc_entry *e)
 {
     char *text = svc_encode(e->svc);
     json_t *o = json_object(), *model = json_loads(text, 0, NULL), *v;
@@ -331,7 +332,28 @@ static void service_object(const struct svc_entry *e, void *data)
     }
     json_decref(model);
     free(text);
-    json_array_append_new(data, o);
+    return o;
+}
+
+struct json_listing {
+    struct wr *out;
+    size_t count;
+};
+
+static void service_element(const struct svc_entry *e, void *data)
+{
+    struct json_listing *listing = data;
+    char **text = table_json_slot(e);
+
+    if (!*text) { /* a list of one has the right indentation */
+        struct wr one = wr_init(0);
+        json_write(json_pack("[o]", service_object(e)), &one);
+        *text = x_strndup((const char *)one.p + strlen("["), one.n - strlen("[\n]\n"));
+        wr_done(&one);
+    }
+    if (listing->count++ > 0)
+        wr_text(listing->out, ",");
+    wr_text(listing->out, *text);
 }
 
 static void service_line(const struct svc_entry *e, void *data)
@@ -348,7 +370,7 @@ void services_format(const struct svc_table *t, const char *ns, enum list_format
 {
     static const char *const head[] = { "NAMESPACE", "NAME", "TYPE", "CLUSTER-IP", "EXTERNAL", "PORTS", "READY", NULL };
     struct textgrid g = { 0 };
-    json_t *list;
+    struct json_listing listing = { .out = out };
 
     switch (format) {
     case LIST_TABLE:
@@ -357,9 +379,9 @@ void services_format(const struct svc_table *t, const char *ns, enum list_format
         textgrid_write(&g, out);
         break;
     case LIST_JSON:
-        list = json_array();
-        table_each_service(t, buf_str(ns), service_object, list);
-        json_write(list, out);
+        wr_text(out, "[");
+        table_each_service(t, buf_str(ns), service_element, &listing);
+        wr_text(out, listing.count > 0 ? "\n]\n" : "]\n");
         break;
     case LIST_PLAIN:
         table_each_service(t, buf_str(ns), service_line, out);

@@ -66,6 +66,7 @@ static void svc_node_free(struct svc_table *t, struct svc_node *n)
     VEC_DONE(&n->raw);
     VEC_DONE(&n->rev);
     free(n->endpoints);
+    free(n->json);
     free(n->ns);
     free(n->name);
     free(n);
@@ -371,6 +372,8 @@ static void rebuild_rev(struct svc_table *t, struct svc_node *n)
 static void mark_dirty(struct svc_table *t, struct svc_node *n)
 {
     n->generation = t->generation + 1; /* table_changed comes next, once for the whole change */
+    free(n->json);
+    n->json = NULL;
     if (list_empty(&n->dirty))
         list_push_back(&t->dirty, &n->dirty);
     list_remove(&n->changed);
@@ -528,6 +531,11 @@ void table_each_service(const struct svc_table *t, struct buf ns, void (*fn)(con
     for (size_t i = 0; i < t->namespaces.len; i++)
         each_service_of(t, strmap_get_s(&t->namespaces, keys[i]), fn, data);
     free(keys);
+}
+
+char **table_json_slot(const struct svc_entry *e)
+{
+    return &CONTAINER_OF(e, struct svc_node, entry)->json;
 }
 
 void table_each_changed(const struct svc_table *t, uint64_t since, void (*fn)(const struct svc_entry *e, void *data),

@@ -1,4 +1,4 @@
-/* table_internal.h - what the feed from ZooKeeper needs of the table beyond its contract. */
+/* table_internal.h - what the feed from ZooKeeper and the listings need of the table beyond its contract. */
 #ifndef DISCOVERY_TABLE_INTERNAL_H
 #define DISCOVERY_TABLE_INTERNAL_H
 
@@ -11,5 +11,8 @@ struct table_feed;
 void table_set_scheduler(struct svc_table *t, void (*schedule)(void *data), void *data);
 void table_notify(struct svc_table *t);
 struct table_feed **table_feed_slot(struct svc_table *t);
+/* For an entry of table_each_service: a place for its JSON text, which the table frees and clears when the Service
+ * changes. Encoding 10,000 Services again would block the loop, and DNS with it, for a quarter of a second. */
+char **table_json_slot(const struct svc_entry *e);
 
 #endif

@@ -46,6 +46,7 @@ struct svc_node {
     struct rev_vec rev;     /* sorted by address: exactly what the reverse index holds for us */
     struct svc_entry entry; /* good while not dirty */
     struct svc_endpoint *endpoints;
+    char *json;          /* see table_json_slot */
     struct list dirty;   /* in svc_table.dirty, or alone */
     struct list changed; /* in svc_table.changed */
 };
