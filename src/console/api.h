@@ -29,6 +29,7 @@ struct api_context {
     const char *root, *cluster;      /* --root and --cluster; NULL if not given */
     struct console_source source;    /* for its zones, dns, table and proxy. Its client settings are not for routes */
     bool writable;
+    bool is_public;      /* other hosts can reach it without a password */
     struct views *views; /* belongs to views_open and views_close */
 };
 
@@ -42,6 +43,7 @@ struct api_route {
     api_handler handle;
     const char *parameters; /* the accepted query parameters, separated by spaces; NULL: none. Others give 400 */
     size_t body_max;        /* in bytes; 0: API_BODY_MAX */
+    const char *flags;      /* further parameters, which are booleans for api_flag */
 };
 
 enum {
@@ -62,7 +64,7 @@ void *api_data(const struct api_request *r);
 /* What the route's asterisk matched, with its leading slash, decoded and valid UTF-8: "/a/b". "/" if nothing. */
 const char *api_rest(const struct api_request *r);
 const char *api_query(const struct api_request *r, const char *name);  /* decoded; "" without a value; NULL: absent */
-bool api_flag(const struct api_request *r, const char *name);          /* present, and neither "false" nor "0" */
+bool api_flag(const struct api_request *r, const char *name);          /* one of the route's flags: present and true */
 const char *api_header(const struct api_request *r, const char *name); /* NULL: absent */
 struct buf api_body(const struct api_request *r);
 
@@ -140,7 +142,8 @@ struct api_job {
     api_handler done; /* then, on the loop; finishes the request */
     void *data;
 };
-/* It uses api_on_gone. False: too many jobs are queued; neither function is called, and the request is finished. */
+/* It uses api_on_gone. False: ZooKeeper is unreachable, or too many jobs are queued; neither function is called, and
+ * the request is finished. */
 bool api_run_job(struct api_request *r, struct api_job job);
 
 #endif

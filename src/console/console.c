@@ -144,12 +144,14 @@ int console_open(uv_loop_t *loop, const struct console_options *opt, const struc
         console_free(c);
         return rc;
     }
+    bool loopback = syntax_is_loopback((struct sockaddr *)&c->address);
     c->ctx = (struct api_context){ .loop = loop,
                                    .settings = zk_session_settings(c, source->client),
                                    .root = source->root,
                                    .cluster = source->cluster,
                                    .source = *source,
-                                   .writable = opt->writable };
+                                   .writable = opt->writable,
+                                   .is_public = !loopback && !c->logins };
     c->ctx.source.client = c->ctx.settings;
     c->ctx.source.dns = c->dns = x_strdup(source->dns);
     znode_routes_open(c);
@@ -160,7 +162,7 @@ int console_open(uv_loop_t *loop, const struct console_options *opt, const struc
         console_close_sessions(c);
         return rc;
     }
-    if (opt->insecure && !syntax_is_loopback((struct sockaddr *)&c->address) && !(c->logins && c->tls))
+    if (!loopback && !(c->logins && c->tls))
         log_warn("console", "the console is insecure: it listens on %s without %s", console_listen_text(opt),
                  c->logins ? "TLS" : "a password");
     pages_open(c);

@@ -73,9 +73,10 @@ static bool dispatch_check_site(struct api_request *r, const char *path)
     return false;
 }
 
-static bool dispatch_accepts_parameter(const struct api_route *route, const char *name)
+/* words: separated by spaces; may be NULL. */
+static bool dispatch_lists(const char *words, const char *name)
 {
-    for (const char *word = route->parameters; word && *word; word += strspn(word, " ")) {
+    for (const char *word = words; word && *word; word += strspn(word, " ")) {
         size_t n = strcspn(word, " ");
         if (buf_is(buf_of(word, n), name))
             return true;
@@ -84,28 +85,52 @@ static bool dispatch_accepts_parameter(const struct api_route *route, const char
     return false;
 }
 
+static const char *dispatch_accepted(struct api_request *r)
+{
+    const char *parameters = r->route->parameters, *flags = r->route->flags;
+
+    if (parameters && flags)
+        return arena_printf(&r->arena, "%s %s", flags, parameters);
+    if (flags)
+        return flags;
+    return parameters ? parameters : "none";
+}
+
+/* Whatever would be ignored or guessed is an error: ?recursive=no must not delete a subtree. */
+static bool dispatch_add_parameter(struct api_request *r, const char *name, const char *value)
+{
+    bool is_flag = dispatch_lists(r->route->flags, name);
+    char *decoded = syntax_percent_decode(value);
+
+    if (!is_flag && !dispatch_lists(r->route->parameters, name)) {
+        api_fail(r, 400, "bad_request", "unknown query parameter '%s': this route accepts %s", name,
+                 dispatch_accepted(r));
+    } else if (api_query(r, name)) {
+        api_fail(r, 400, "bad_request", "repeated query parameter '%s': give it once", name);
+    } else if (!decoded) {
+        api_fail(r, 400, "bad_request", "invalid value of '%s': expected percent-encoded UTF-8 without NUL", name);
+    } else if (is_flag && syntax_boolean(decoded) < 0) {
+        api_fail(r, 400, "bad_request", "invalid %s '%s': expected true or false", name, decoded);
+    } else {
+        VEC_PUSH(&r->parameters, ((struct api_parameter){ x_strdup(name), decoded }));
+        return true;
+    }
+    free(decoded);
+    return false;
+}
+
 static bool dispatch_read_parameters(struct api_request *r)
 {
     const char *name, *value;
 
+    if (http_call_parameter(r->call, PARAMETERS_MAX, &value)) {
+        api_fail(r, 400, "bad_request", "too many query parameters: the limit is %d", PARAMETERS_MAX);
+        return false;
+    }
     for (size_t i = 0; (name = http_call_parameter(r->call, i, &value)); i++) {
-        if (i == PARAMETERS_MAX) {
-            api_fail(r, 400, "bad_request", "too many query parameters: the limit is %d", PARAMETERS_MAX);
+        bool empty = !*name && !*value; /* as in "?a&&b" */
+        if (!empty && !dispatch_add_parameter(r, name, value))
             return false;
-        }
-        if (!*name && !*value) /* as in "?a&&b" */
-            continue;
-        if (!dispatch_accepts_parameter(r->route, name)) {
-            api_fail(r, 400, "bad_request", "unknown query parameter '%s': this route accepts %s", name,
-                     r->route->parameters ? r->route->parameters : "none");
-            return false;
-        }
-        char *decoded = syntax_percent_decode(value);
-        if (!decoded) {
-            api_fail(r, 400, "bad_request", "invalid value of '%s': expected percent-encoded UTF-8 without NUL", name);
-            return false;
-        }
-        VEC_PUSH(&r->parameters, ((struct api_parameter){ x_strdup(name), decoded }));
     }
     return true;
 }

@@ -209,6 +209,8 @@ bool api_run_job(struct api_request *r, struct api_job job)
         request_fail_closing(r);
         return false;
     }
+    if (!zk_session_require(r, SESSION_SHARED)) /* or each job would hold a worker until it times out */
+        return false;
     if (c->job_count >= JOBS_MAX) {
         api_fail(r, 503, "throttled", "too many long operations are waiting: the limit is %d; try again", JOBS_MAX);
         return false;

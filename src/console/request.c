@@ -90,7 +90,7 @@ bool api_flag(const struct api_request *r, const char *name)
 {
     const char *value = api_query(r, name);
 
-    return value && !str_ieq(value, "false") && strcmp(value, "0") != 0;
+    return value && syntax_boolean(value) == 1;
 }
 
 const char *api_header(const struct api_request *r, const char *name)

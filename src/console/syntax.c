@@ -58,6 +58,13 @@ bool syntax_index(const char *text, int64_t *ret)
     return errno == 0;
 }
 
+int syntax_boolean(const char *text)
+{
+    if (!*text || str_ieq(text, "true") || strcmp(text, "1") == 0)
+        return 1;
+    return str_ieq(text, "false") || strcmp(text, "0") == 0 ? 0 : RC_INVAL;
+}
+
 /* The next item of a list, without surrounding blanks. Advances *cursor; .p is NULL after the last item. */
 static struct buf syntax_next_item(const char **cursor, char separator)
 {

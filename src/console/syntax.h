@@ -12,6 +12,8 @@ char *syntax_percent_decode(const char *text);
 void syntax_percent_encode_path(struct wr *out, const char *path);
 /* A zxid or another index: hexadecimal after 0x, else decimal. */
 bool syntax_index(const char *text, int64_t *ret);
+/* The value of a flag: 1 for "", "true" and "1"; 0 for "false" and "0"; otherwise RC_INVAL. */
+int syntax_boolean(const char *text);
 /* The value of the first cookie of that name in a Cookie header; .p is NULL if there is none. */
 struct buf syntax_cookie(const char *header, const char *name);
 /* The owned password of an Authorization header with the scheme Bearer or Basic; NULL if it has none. */

@@ -21,7 +21,7 @@ struct session_row {
 
 struct sessions_job {
     struct view_job job;
-    const char *servers; /* survey_sessions as text, so that no JSON value is shared between threads */
+    const char *servers; /* survey_sessions as text, so that no JSON value is shared between threads; NULL: withheld */
     struct u64map by_id;
     struct VEC(struct session_row *) rows;
     struct arena memory;
@@ -73,6 +73,13 @@ static void sessions_add_need(json_t *needs, json_t *servers, bool refused)
                       refused ? "add cons to 4lw.commands.whitelist on these servers"
                               : "these servers have not responded to it; try again"));
     json_decref(servers);
+}
+
+static json_t *sessions_need_password(void)
+{
+    return json_pack("[{s:s, s:s, s:[], s:s, s:s}]", "code", "permission", "feature", "connections", "servers",
+                     "message", "a console that other hosts can reach without a password does not list connections",
+                     "remedy", "start the console with --console-password-file");
 }
 
 /* Returns the needs. */
@@ -129,8 +136,8 @@ static json_t *session_row_json(const struct session_row *row)
 
 static json_t *sessions_response(struct sessions_job *s)
 {
-    json_t *servers = json_loads(s->servers, 0, NULL);
-    json_t *needs = sessions_add_connections(s, servers);
+    json_t *servers = s->servers ? json_loads(s->servers, 0, NULL) : NULL;
+    json_t *needs = servers ? sessions_add_connections(s, servers) : sessions_need_password();
     json_t *sessions = json_array();
 
     if (s->rows.len > 1)
@@ -165,16 +172,22 @@ static const char *sessions_path(const struct api_request *r)
 static void sessions_start_walk(struct api_request *r)
 {
     struct sessions_job *s = arena_calloc(api_arena(r), 1, sizeof(*s));
-    char *servers = json_dumps(sampler_sessions(r), JSON_COMPACT);
 
-    s->servers = arena_strdup(api_arena(r), buf_str(servers));
-    free(servers);
+    if (!api_context_of(r)->is_public) {
+        char *servers = json_dumps(sampler_sessions(r), JSON_COMPACT);
+        s->servers = arena_strdup(api_arena(r), buf_str(servers));
+        free(servers);
+    }
     s->job.work = sessions_work;
     view_job_start(r, &s->job, sessions_path(r));
 }
 
 void route_sessions(struct api_request *r)
 {
-    if (api_check_path(r, sessions_path(r)))
+    /* A server answers `cons` on loopback because a session ID is enough to close that session. A console on the
+     * server's host must not pass that right on to the network. */
+    if (api_context_of(r)->is_public)
+        sessions_start_walk(r);
+    else if (api_check_path(r, sessions_path(r)))
         sampler_list_sessions(r, sessions_start_walk);
 }

@@ -127,7 +127,7 @@ static bool import_open(struct import_job *im)
     FILE *file = fmemopen((void *)im->file.p, im->file.n, "r");
     struct failure why = { "cannot open the request's body" };
 
-    if (!file || archive_open(file, "export file", &im->archive, &why) < 0 ||
+    if (!file || archive_open(file, "(request body)", &im->archive, &why) < 0 ||
         (im->acl_text && acl_list_parse(&im->acl, im->acl_text, &why) < 0)) {
         view_job_fail(job, 400, "bad_request", "%s", why.text);
         return false;

@@ -12,14 +12,14 @@ const struct api_route views_routes[] = {
     { "GET", "/v1/top", route_top, "after wait sort" },
     { "GET", "/v1/sessions", route_sessions, "path" },
     { "GET", "/v1/locks/*", route_lock },
-    { "GET", "/v1/services/*", route_services, "after wait output endpoints outside" },
+    { "GET", "/v1/services/*", route_services, "after wait output", .flags = "endpoints outside" },
     { "GET", "/v1/prometheus/targets", route_prometheus_targets, "namespace service port label ready" },
     { "GET", "/v1/config/*", route_config, "release from to" },
     { "POST", "/v1/config/*", route_config_rollback },
-    { "GET", "/v1/search/*", route_search, "q in case limit" },
+    { "GET", "/v1/search/*", route_search, "q in limit", .flags = "case" },
     { "GET", "/v1/sizes/*", route_sizes },
-    { "GET", "/v1/export/*", route_export, "acl" },
-    { "POST", "/v1/import", route_import, "path dryRun force acl", TRANSFER_BYTES_MAX },
+    { "GET", "/v1/export/*", route_export, .flags = "acl" },
+    { "POST", "/v1/import", route_import, "path acl", TRANSFER_BYTES_MAX, .flags = "dryRun force" },
     { 0 },
 };
 

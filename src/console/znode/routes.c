@@ -9,14 +9,14 @@
 enum { VALUE_MAX = 1 << 20 };
 
 const struct api_route znode_routes[] = {
-    { "GET", "/v1/node/*", node_get, "format children offset limit filter locate details after wait" },
-    { "PUT", "/v1/node/*", node_put, "parents container ttl acl", VALUE_MAX },
-    { "POST", "/v1/node/*", node_post, "parents ttl acl", VALUE_MAX },
-    { "DELETE", "/v1/node/*", node_delete, "recursive" },
+    { "GET", "/v1/node/*", node_get, "format offset limit filter locate after wait", .flags = "children details" },
+    { "PUT", "/v1/node/*", node_put, "ttl acl", VALUE_MAX, .flags = "parents container" },
+    { "POST", "/v1/node/*", node_post, "ttl acl", VALUE_MAX, .flags = "parents" },
+    { "DELETE", "/v1/node/*", node_delete, .flags = "recursive" },
     { "GET", "/v1/acl/*", acl_route_get },
-    { "PUT", "/v1/acl/*", acl_route_put, "force" },
+    { "PUT", "/v1/acl/*", acl_route_put, .flags = "force" },
     { "POST", "/v1/multi", multi_post },
-    { "GET", "/v1/events/*", events_get, "recursive after" },
+    { "GET", "/v1/events/*", events_get, "after", .flags = "recursive" },
     { 0 },
 };
 

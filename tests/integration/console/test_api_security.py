@@ -235,6 +235,18 @@ def test_up_prints_the_link_first(build_dir):
         assert up.end() == 0, up.log_tail()
 
 
+@pytest.mark.parametrize("address, listed", [("127.0.0.1", True), ("0.0.0.0", False)])
+def test_up_lists_connections_only_to_its_own_host(build_dir, address, listed):
+    """The server answers `cons` only on loopback, and the console of `quoll up` is a loopback client."""
+    api = Api(free_port())
+    with QuollUp(build_dir, "--console-listen", f"{address}:{api.port}", "--insecure") as up:
+        zk = connect(up.zk)
+        eventually(lambda: api.get("/v1/session").json["connected"])
+        view = api.get("/v1/sessions").json
+        assert (hex(zk.client_id[0]) in [session["id"] for session in view["sessions"]]) == listed
+        assert [need["code"] for need in view["needs"]] == ([] if listed else ["permission"])
+
+
 def test_up_continues_if_the_default_port_is_taken(build_dir):
     try:
         holder = socket.create_server(("127.0.0.1", 8081))

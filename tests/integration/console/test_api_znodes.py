@@ -203,6 +203,21 @@ def test_recursive_delete_removes_all_or_names_the_obstacle(api, zk, top):
         assert api.request("DELETE", f"/v1/node{protected}?recursive").status == 400
 
 
+def test_an_ambiguous_parameter_changes_nothing(api, zk, top):
+    zk.create(f"{top}/child")
+    for query, cause in (("recursive=no", "invalid recursive 'no': expected true or false"),
+                         ("recursive&recursive=false", "repeated query parameter 'recursive'")):
+        refused = api.request("DELETE", f"/v1/node{top}?{query}")
+        assert refused.status == 400 and cause in refused.json["error"]
+    assert api.request("DELETE", f"/v1/node{top}?recursive=False").error == (409, "not_empty")
+    flags = [(method.upper(), path.replace("{path}", top[1:]).replace("{name}", "a"), parameter["name"])
+             for path, item in api.document["paths"].items() for method in set(item) - {"parameters"}
+             for parameter in item[method].get("parameters", ()) if parameter.get("schema", {}).get("type") == "boolean"]
+    assert len(flags) >= 10
+    for method, url, name in flags:
+        assert f"invalid {name} 'off'" in api.request(method, f"{url}?{name}=off").json["error"]
+
+
 def test_an_acl_is_replaced_with_a_version_check_and_without_a_lockout(api, zk, top):
     url = f"/v1/acl{top}"
     before = api.get(url).json
@@ -393,6 +408,8 @@ def test_a_write_during_an_outage_is_unknown_or_refused(build_dir, server, zk, t
             eventually(lambda: console.http("/readyz")[0] == 503 and not api.get("/v1/session").json["connected"])
             refused = api.request("PUT", url, b"late")
             assert refused.error == (503, "unavailable") and "unknown" not in refused.json
+            queued = api.request("POST", f"/v1/config{top}/rollback", {"release": 1})  # a route with a worker
+            assert queued.status == 503 and "ZooKeeper is unreachable" in queued.json["error"]
             zk.set(top, b"meanwhile")
             gate.open()
             assert api.receive(waiter).body == b"meanwhile"

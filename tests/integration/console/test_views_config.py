@@ -1,12 +1,14 @@
 """/v1/config, compared with `quoll config`."""
+import contextlib
 import json
 
 import pytest
 
 from harness.console import Console
+from harness.gate import Gate
 from harness.subtrees import fixture_cli, fixture_top  # noqa: F401
 from harness.views import ask
-from harness.zkserver import eventually
+from harness.zkserver import WAIT_S, eventually
 
 
 @pytest.fixture(name="console", scope="module")
@@ -90,3 +92,20 @@ def test_readers_and_their_releases(console, cli, root):
             assert (listed["release"], listed["readers"]) == (2, 1)
         finally:
             reader.terminate()
+
+
+def test_a_rollback_whose_response_is_lost_is_applied_once(build_dir, server, zk, root):
+    with contextlib.closing(Gate(server.port)) as gate, Console(build_dir, gate.address, "--writable") as console:
+        url = f"/v1/config{root}/rollback"
+        gate.stop_before = b"rollback to"
+        rollback = console.api.send("POST", url, {"release": 1, "ifRelease": 2})
+        assert gate.stopped.wait(WAIT_S)
+        gate.back.clear()
+        gate.forth.set()
+        eventually(lambda: zk.get(f"{root}/db/pool")[0] == b"10")
+        gate.drop()
+        gate.open()
+        done = console.api.receive(rollback, "POST", url)
+        assert (done.status, done.json.get("release")) == (200, 3), done.body
+        assert [change["key"] for change in done.json["changes"]] == ["db/pool", "new", "old"]
+        assert eventually(lambda: console.api.get(f"/v1/config{root}/log").json.get("last")) == 3
