@@ -212,7 +212,8 @@ def test_an_ambiguous_parameter_changes_nothing(api, zk, top):
     assert api.request("DELETE", f"/v1/node{top}?recursive=False").error == (409, "not_empty")
     flags = [(method.upper(), path.replace("{path}", top[1:]).replace("{name}", "a"), parameter["name"])
              for path, item in api.document["paths"].items() for method in set(item) - {"parameters"}
-             for parameter in item[method].get("parameters", ()) if parameter.get("schema", {}).get("type") == "boolean"]
+             for parameter in item[method].get("parameters", ())
+             if parameter.get("schema", {}).get("type") == "boolean"]
     assert len(flags) >= 10
     for method, url, name in flags:
         assert f"invalid {name} 'off'" in api.request(method, f"{url}?{name}=off").json["error"]
