@@ -45,7 +45,7 @@ function TopView(): JSX.Element {
             <div className="toolbar spread">
               <Segments label={t.activity.sortBy} value={sort} onChange={(key) => replaceQuery({ sort: key })}
                 choices={SORT_KEYS.map((key) => ({ key, label: t.activity.sortKeys[key] }))} />
-              <Button icon={frozen ? "activity" : "stop"} onClick={() => setFrozen(frozen ? undefined : top)}>
+              <Button icon={frozen ? "play" : "pause"} onClick={() => setFrozen(frozen ? undefined : top)}>
                 {frozen ? t.activity.resume : t.activity.pause}
               </Button>
             </div>
@@ -99,6 +99,7 @@ function clientColumns(): Column<BusyClient>[] {
   return [
     {
       title: t.columns.client,
+      className: "client",
       cell: ({ address, identity }) => (
         <>
           <span className="mono"><Plain text={address ?? UNKNOWN} /></span>

@@ -33,7 +33,7 @@ export function Sessions(): JSX.Element {
               <div className="toolbar">
                 <FilterField label={t.activity.filter} value={filter} onChange={(value) => replaceQuery({ filter: value })} />
                 <span className="muted push">{t.activity.sessionCount(rows.length, data.total)}</span>
-                <Button icon="undo" onClick={remote.reload}>{t.common.refresh}</Button>
+                <Button icon="refresh" onClick={remote.reload}>{t.common.refresh}</Button>
               </div>
               {rows.length > 0
                 ? <Table label={t.activity.tabs.sessions} rows={rows} columns={sessionColumns()} />

@@ -46,7 +46,7 @@ function Dashboard({ status }: { status: Status }): JSX.Element {
   return (
     <>
       {status.warnings.length > 0 && (
-        <section className="stack" aria-label={t.overview.warnings}>
+        <section className="stack warnings" aria-label={t.overview.warnings}>
           {status.warnings.map((warning, at) => <Notice key={at} tone={SEVERITY_TONES[warning.severity]} {...t.warning(warning)} />)}
         </section>
       )}

@@ -12,7 +12,7 @@ import { ZnodePanel } from "../znode/ZnodePanel";
 import { TreeModel } from "./model";
 import { TreeView } from "./TreeView";
 
-const REFRESH_MS = 3000;
+const REFRESH_MS = 5000;
 
 export function Explorer({ path }: { path: string }): JSX.Element {
   const { query } = useRoute();
