@@ -177,6 +177,18 @@ def test_data_is_shown_in_its_format_and_gzip_stays_packed(page, zk):
     assert gzip.decompress(stored(zk, "/formats/packed")) == b"<a/>"
 
 
+def test_data_that_would_hang_the_editor_is_shown_as_hex_or_as_an_excerpt(page, zk):
+    zk.create("/controls", b"\x01" * 300_000)
+    page.visit("/ui/tree/controls")
+    page.find(".hex .row", "01 01")
+    zk.create("/bomb", gzip.compress(b"a" * (17 << 20), 1))
+    page.visit("/ui/tree/bomb")
+    page.find(".badge", "only the first 16.0 MiB")
+    page.find(".footnote", "Only the first 4.0 KiB")
+    zk.delete("/controls")
+    zk.delete("/bomb")
+
+
 def test_a_subtree_is_created_exported_deleted_and_imported(page, zk, downloads):
     page.visit("/ui/tree")
     page.click("button", "New child")

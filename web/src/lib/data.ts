@@ -1,9 +1,11 @@
 // Decoding and formatting of a znode's bytes.
+import { INVISIBLE } from "./text";
 
 /** Unpacked gzip data is cut off here, since a megabyte can unpack to a gigabyte. */
 export const GUNZIP_LIMIT = 16 << 20;
 /** Indentation grows with the depth, so deeper levels are not indented further. */
 const INDENT_LIMIT = 32;
+const INVISIBLE_LIMIT = 2000;
 
 export const FORMATS = ["text", "json", "yaml", "xml", "hex"] as const;
 export type Format = typeof FORMATS[number];
@@ -17,11 +19,18 @@ export function encodeText(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
+/** The editor renders an element for each invisible character and each tab of a line, so many would hang the page. */
+function isMostlyVisible(text: string): boolean {
+  const invisibles = text.replace(/\r?\n|\t/g, "").match(INVISIBLE)?.length ?? 0;
+  return invisibles <= INVISIBLE_LIMIT && text.split("\n").every((line) => line.split("\t").length <= INVISIBLE_LIMIT);
+}
+
 /** The bytes as text, or null if they are binary. A byte order mark is kept, so that an edit preserves it. */
 export function decodeText(bytes: Uint8Array): string | null {
   if (bytes.includes(0)) return null;
   try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+    return isMostlyVisible(text) ? text : null;
   } catch {
     return null;
   }

@@ -240,6 +240,7 @@ export const en = {
     formats: { text: "Text", json: "JSON", yaml: "YAML", xml: "XML", hex: "Hex" },
     unpacked: (size: string) => `gzip, unpacked to ${size}`,
     truncated: (size: string) => `gzip, only the first ${size}`,
+    excerpt: (size: string) => `Only the first ${size} are shown as text. Hex shows all of the data.`,
     corrupt: "Corrupt gzip data",
     download: "Download the data",
     none: "No data",

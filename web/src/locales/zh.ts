@@ -263,6 +263,7 @@ export const zh: Messages = {
     formats: { text: "文本", json: "JSON", yaml: "YAML", xml: "XML", hex: "十六进制" },
     unpacked: (size) => `gzip，解压后 ${size}`,
     truncated: (size) => `gzip，仅显示前 ${size}`,
+    excerpt: (size) => `仅以文本显示前 ${size}。十六进制视图会显示全部数据。`,
     corrupt: "gzip 数据已损坏",
     download: "下载数据",
     none: "没有数据",

@@ -8,6 +8,8 @@ import { codePoint, INVISIBLE, visible } from "../lib/text";
 import { Icon } from "./Icon";
 
 const LENGTH_LIMIT = 4000;
+/** Further invisible characters are spelled out without an element of their own. */
+const MARK_LIMIT = 100;
 
 /** Untrusted text. It cannot reorder its surroundings, and its invisible characters are shown. Long text is cut
  * off unless `whole` is set. */
@@ -16,6 +18,7 @@ export function Plain({ text, whole }: { text: string; whole?: boolean }): JSX.E
   const parts: ReactNode[] = [];
   let end = 0;
   for (const { 0: character = "", index = 0 } of shown.matchAll(INVISIBLE)) {
+    if (parts.length >= 2 * MARK_LIMIT) break;
     parts.push(
       shown.slice(end, index),
       <span key={index} className="invisible-character">
@@ -27,7 +30,7 @@ export function Plain({ text, whole }: { text: string; whole?: boolean }): JSX.E
   return (
     <bdi dir="ltr">
       {parts}
-      {shown.slice(end)}
+      {visible(shown.slice(end))}
     </bdi>
   );
 }
@@ -40,7 +43,7 @@ export function Value({ bytes }: { bytes: Bytes }): JSX.Element {
 export function PathLink({ path, label = path }: { path: string; label?: string }): JSX.Element {
   return (
     <Link className="mono" to={href("tree", path)} title={visible(path)}>
-      {label.split(/(?<=\/)/).map((part, at) => <Fragment key={at}><Plain text={part} /><wbr /></Fragment>)}
+      {label.slice(0, LENGTH_LIMIT).split(/(?<=\/)/).map((part, at) => <Fragment key={at}><Plain text={part} /><wbr /></Fragment>)}
     </Link>
   );
 }

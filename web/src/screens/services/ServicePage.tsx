@@ -105,10 +105,10 @@ function examples({ reach, ports }: ServiceDetail, servers: string): Record<type
   const named = ports.find(({ name }) => name !== "");
   const tcp = ports.find(({ protocol }) => protocol === "TCP");
   const target = tcp ? `${reach.name}:${tcp.name || tcp.port}` : reach.name;
-  const localPort = tcp && tcp.port >= 1024 ? tcp.port : 8080;
+  const localPort = 10000 + ((tcp?.port ?? 80) % 10000); // needs no privilege
   return {
     dns: [`${dig} ${reach.dnsName}`, ...(named ? [`${dig} _${named.name}._${named.protocol.toLowerCase()}.${reach.dnsName} SRV`] : [])],
-    mapping: [`quoll proxy ${zk} --map ${shellWord(`${localPort}=${target}`)}`],
+    mapping: [`quoll proxy ${zk} --http-listen off --map ${shellWord(`${localPort}=${target}`)}`],
     cli: [`quoll resolve ${zk} ${reach.name}`, `quoll resolve ${zk} --endpoints ${reach.name}`],
     python: [
       "import quoll",

@@ -14,6 +14,11 @@ import { VirtualList } from "../../ui/VirtualList";
 import { Content, contentOf } from "./content";
 import { DataEditor } from "./DataEditor";
 
+/** The most bytes that can be edited, and the longest line that is shown. Only unpacked data is this large. */
+const EDITOR_LIMIT = 2 << 20;
+/** How much is shown as text of data that the editor cannot show whole. */
+const EXCERPT = 4096;
+
 function useContent(znode: Znode): Content | undefined {
   const [content, setContent] = useState<Content>();
   useEffect(() => {
@@ -61,7 +66,7 @@ export function DataView({ znode, etag, onEditing, onChange }: Props): JSX.Eleme
     return <DataEditor initial={editing} outdated={etag !== editing.znode.etag} format={format} onChange={onChange} onClose={() => setEditing(undefined)} />;
   }
   const { bytes, packing } = content;
-  const edit = writable && packing !== "truncated" && <Button icon="edit" onClick={() => setEditing(content)}>{t.common.edit}</Button>;
+  const edit = writable && bytes.length <= EDITOR_LIMIT && <Button icon="edit" onClick={() => setEditing(content)}>{t.common.edit}</Button>;
   return (
     <>
       <div className="toolbar" ref={toolbar}>
@@ -85,9 +90,17 @@ export function DataView({ znode, etag, onEditing, onChange }: Props): JSX.Eleme
 }
 
 function TextView({ content, format }: { content: Content; format: Format }): JSX.Element {
-  const text = content.text ?? new TextDecoder().decode(content.bytes);
-  const shown = useMemo(() => (format === "json" ? indentJson(text) : format === "xml" ? indentXml(text) : text), [text, format]);
-  return <Editor label={t.znode.tabs.data} value={shown} format={format} />;
+  const { bytes, text } = content;
+  const whole = useMemo(() => {
+    const indented = text && (format === "json" ? indentJson(text) : format === "xml" ? indentXml(text) : text);
+    return indented?.split("\n").every((line) => line.length <= EDITOR_LIMIT) ? indented : null;
+  }, [text, format]);
+  return (
+    <>
+      {whole === null && bytes.length > EXCERPT && <p className="footnote padded">{t.data.excerpt(size(EXCERPT))}</p>}
+      <Editor label={t.znode.tabs.data} value={whole ?? new TextDecoder().decode(bytes.subarray(0, EXCERPT))} format={format} />
+    </>
+  );
 }
 
 function HexDump({ bytes }: { bytes: Uint8Array }): JSX.Element {
