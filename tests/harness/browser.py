@@ -65,7 +65,8 @@ class Browser:
     def emulate(self, theme="light"):
         """Sets the system's theme. Animations are off, since a spinner costs CPU time."""
         features = {"prefers-color-scheme": theme, "prefers-reduced-motion": "reduce"}
-        self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": k, "value": v} for k, v in features.items()]})
+        self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia",
+                                    {"features": [{"name": k, "value": v} for k, v in features.items()]})
 
     def open(self, url):
         self.driver.get(url)
@@ -80,7 +81,8 @@ class Browser:
     def find(self, selector, text=""):
         """Waits for the element."""
         found = self.driver.execute_async_script(WAIT, selector, text, True, WAIT_S * 1000)
-        assert found, f"no {selector!r} with {text!r} at {self.driver.current_url}:\n{self.text()[:3000]}\n{self.errors()}"
+        assert found, \
+            f"no {selector!r} with {text!r} at {self.driver.current_url}:\n{self.text()[:3000]}\n{self.errors()}"
         return found
 
     def gone(self, selector, text=""):

@@ -17,6 +17,7 @@ from harness.skipping import need_apache
 from harness.zkserver import eventually
 
 CART = manifests.service("cart", ["10.0.0.1", "10.0.0.2"])
+OVERFLOW = "return [document.body, document.querySelector('main')].map((e) => e.scrollWidth - e.clientWidth)"
 
 
 @pytest.fixture(scope="module")
@@ -141,7 +142,8 @@ def test_an_edit_is_saved_and_a_concurrent_change_is_refused_with_a_diff(page, z
     zk.set("/edited", b"pool=20\r\nlevel=debug\r\n")
     page.click("dialog button", "Save")
     page.find("dialog [role=alert]", "Not saved: another client has changed this znode")
-    assert page.texts("dialog .diff:first-of-type :is(.removed, .added) td:last-child") == ["level=info\\r", "level=debug\\r"]
+    their_change = page.texts("dialog .diff:first-of-type :is(.removed, .added) td:last-child")
+    assert their_change == ["level=info\\r", "level=debug\\r"]
     assert stored(zk, "/edited") == b"pool=20\r\nlevel=debug\r\n"
     page.click("dialog button", "Overwrite version 2")
     page.gone(".editing")
@@ -347,7 +349,8 @@ def test_html_and_script_stay_text_on_every_screen(page, build_dir, ensemble, zk
     zk.set_acls(root, [make_acl("world", "anyone", all=True), make_digest_acl(name, "password", read=True)])
     zk.Lock(f"{root}/lock", data).acquire()
     zk.create(f"{root}/a\u202egpj.exe", "x\u202ey\x1b".encode())
-    zk.create("/quoll/registry/default/shop/hostile", json.dumps({"schema": 1, "managedBy": name, "labels": {"k": data}}).encode())
+    service = {"schema": 1, "managedBy": name, "labels": {"k": data}}
+    zk.create("/quoll/registry/default/shop/hostile", json.dumps(service).encode())
 
     for view, selector, text in [
         (f"tree{url}", "[role=treeitem]", name), (f"tree{url}?as=text", ".CodeMirror-line", data),
@@ -355,7 +358,8 @@ def test_html_and_script_stay_text_on_every_screen(page, build_dir, ensemble, zk
         (f"tree{url}/lock?tab=lock", "td", data), (f"tree{url}?tab=search&q=script", ".excerpt", "<script>"),
         ("tree?tab=size", "td", name), ("activity?tab=sessions", "td", name), ("services/shop/hostile", "dd", data),
         ("config", "td", name), (f"config{url}", "td", data), (f"config{url}?tab=releases", ".releases a", data),
-        (f"tree{url}/a%E2%80%AEgpj.exe", ".CodeMirror-line", "xU+202EyU+001B"), (f"tree{url}", "[role=treeitem]", "aU+202Egpj.exe"),
+        (f"tree{url}/a%E2%80%AEgpj.exe", ".CodeMirror-line", "xU+202EyU+001B"),
+        (f"tree{url}", "[role=treeitem]", "aU+202Egpj.exe"),
     ]:
         page.visit(f"/ui/{view}")
         page.find(selector, text)
@@ -363,7 +367,8 @@ def test_html_and_script_stay_text_on_every_screen(page, build_dir, ensemble, zk
         assert "\u202e" not in page.text() + page.driver.title, view
 
     page.visit("/ui/activity")
-    eventually(lambda: [zk.get(root) for _ in range(20)] and any(name in cell for cell in page.texts("td")), what="the busy path")
+    eventually(lambda: [zk.get(root) for _ in range(20)] and any(name in cell for cell in page.texts("td")),
+               what="the busy path")
     assert page.all("#injected, main img") == []
     assert page.run("return window.ran") is None
 
@@ -379,11 +384,11 @@ def test_the_language_and_the_theme_are_remembered_and_a_phone_needs_no_sideways
     page.click("button", "English")
     page.resize(360, 740)
     try:
-        for view, ready in [("", ".member"), ("services", ".services .row"), ("services/shop/cart", "pre"), ("tree/quoll", ".segments"),
-                            ("activity", "td"), ("config", ".card")]:
+        for view, ready in [("", ".member"), ("services", ".services .row"), ("services/shop/cart", "pre"),
+                            ("tree/quoll", ".segments"), ("activity", "td"), ("config", ".card")]:
             page.visit(f"/ui/{view}")
             page.find(ready)
-            assert page.run("return [document.body, document.querySelector('main')].map((e) => e.scrollWidth - e.clientWidth)") == [0, 0], view
+            assert page.run(OVERFLOW) == [0, 0], view
     finally:
         page.resize(1280, 800)
 

@@ -99,7 +99,9 @@ function Readers({ root, readers, last }: { root: string; readers: ConfigReader[
   }
   function state({ release }: ConfigReader): JSX.Element | string {
     if (release === null || last === undefined) return UNKNOWN;
-    return release >= last ? <Badge tone="good" icon="ok">{t.config.upToDate}</Badge> : <Badge tone="warn" icon="clock">{t.config.behind(last - release)}</Badge>;
+    return release >= last
+      ? <Badge tone="good" icon="ok">{t.config.upToDate}</Badge>
+      : <Badge tone="warn" icon="clock">{t.config.behind(last - release)}</Badge>;
   }
   const columns: Column<ConfigReader>[] = [
     { title: t.columns.program, className: "mono", cell: ({ program }) => <Plain text={program} /> },

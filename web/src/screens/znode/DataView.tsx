@@ -63,7 +63,10 @@ export function DataView({ znode, etag, onEditing, onChange }: Props): JSX.Eleme
 
   if (!content) return <Loading />;
   if (editing) {
-    return <DataEditor initial={editing} outdated={etag !== editing.znode.etag} format={format} onChange={onChange} onClose={() => setEditing(undefined)} />;
+    return (
+      <DataEditor initial={editing} outdated={etag !== editing.znode.etag} format={format} onChange={onChange}
+        onClose={() => setEditing(undefined)} />
+    );
   }
   const { bytes, packing } = content;
   const edit = writable && bytes.length <= EDITOR_LIMIT && <Button icon="edit" onClick={() => setEditing(content)}>{t.common.edit}</Button>;
