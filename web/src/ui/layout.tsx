@@ -86,12 +86,14 @@ interface TableProps<Row> {
   label: string;
   columns: Column<Row>[];
   rows: readonly Row[];
+  /** Further rows appear on request. */
+  firstRows?: number;
 }
 
 const TABLE_PAGE = 200;
 
-export function Table<Row>({ label, columns, rows }: TableProps<Row>): JSX.Element {
-  const [limit, setLimit] = useState(TABLE_PAGE);
+export function Table<Row>({ label, columns, rows, firstRows = TABLE_PAGE }: TableProps<Row>): JSX.Element {
+  const [limit, setLimit] = useState(firstRows);
   return (
     <div className="table">
       <table aria-label={label}>
@@ -108,7 +110,7 @@ export function Table<Row>({ label, columns, rows }: TableProps<Row>): JSX.Eleme
       </table>
       {rows.length > limit && (
         <footer>
-          <Button onClick={() => setLimit(limit + 5 * TABLE_PAGE)}>{t.common.showMore(rows.length - limit)}</Button>
+          <Button kind="ghost" onClick={() => setLimit(limit + 5 * TABLE_PAGE)}>{t.common.showMore(rows.length - limit)}</Button>
         </footer>
       )}
     </div>

@@ -82,7 +82,9 @@ function Ranking<Row extends Load>(props: { title: string; rows: Row[]; sort: So
   ];
   return (
     <Card title={title}>
-      {rows.length > 0 ? <Table label={title} rows={rows} columns={columns} /> : <Empty icon="activity" title={t.activity.idle} />}
+      {rows.length > 0
+        ? <Table label={title} rows={rows} columns={columns} firstRows={6} />
+        : <Empty icon="activity" title={t.activity.idle} />}
     </Card>
   );
 }
