@@ -183,7 +183,8 @@ static bool node_read(const json_t *object, struct outside_node *ret)
     ret->avoided = json_object_get(json_object_get(meta, "labels"), EXCLUDE_LABEL) ||
                    text_at(meta, "deletionTimestamp")[0] ||
                    element_with(json_object_get(json_object_get(object, "spec"), "taints"), "key", LEAVING_TAINT);
-    return object && (!ready || strcmp(text_at(ready, "status"), "True") == 0);
+    return object && (!ready || strcmp(text_at(ready, "status"), "True") == 0 ||
+                      json_is_true(json_object_get(ready, "status"))); /* YAML without the quotes */
 }
 
 bool outside_put_node(struct outside *o, const char *name, const json_t *object)

@@ -127,10 +127,10 @@ void writer_failed(struct writer *w, const char *what, int err)
     }
     /* A connection that is gone is told of by the client; what the server refuses is ours to tell. */
     if (!client_is_outage(err)) {
-        char text[256];
-        (void)snprintf(text, sizeof(text), "leader election failed: %s %s: %s", what, w->lock,
-                       quoll_strerror(err)); /* for people: may be cut */
+        char *text = x_asprintf("leader election failed: %s %s: %s%s", what, w->lock, quoll_strerror(err),
+                                err == QUOLL_NO_AUTH ? "; set --auth or QUOLL_AUTH to an identity in its ACL" : "");
         w->h.on_problem(w->h.data, text);
+        free(text);
     }
     again_later(w);
 }

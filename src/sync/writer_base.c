@@ -22,10 +22,18 @@ static void on_lock(quoll_client *c, const struct quoll_result *res, void *data)
         return;
     if (res->err == 0)
         w->gated = false; /* a new .leader has the ACL of <base>, whatever that is now */
-    if (res->err == 0 || res->err == QUOLL_NODE_EXISTS)
-        step_cluster(w);
-    else
+    if (res->err != 0 && res->err != QUOLL_NODE_EXISTS) {
         writer_failed(w, "creating", res->err);
+        return;
+    }
+    if (w->unsaid_open) {
+        char *text =
+            x_asprintf("registry is unprotected: new znodes below %s are world-writable: %s", w->base, w->unsaid_open);
+        w->h.on_problem(w->h.data, text);
+        free(text);
+        w->unsaid_open = NULL;
+    }
+    step_cluster(w);
 }
 
 /* Why what is created below <base> cannot have its ACL; NULL: it can. It is open to everybody then, as all nodes are to
@@ -89,11 +97,8 @@ static void on_acls(quoll_client *c, const struct quoll_result *res, void *data)
     arena_reset(&w->acl_memory);
     w->acls = why ? NULL : client_copy_acls(&w->acl_memory, res->acls, res->acl_count);
     w->acl_count = why ? 0 : res->acl_count;
-    if (why && !w->open && !w->protect) {
-        char *text = x_asprintf("registry is unprotected: new znodes below %s are world-writable: %s", w->base, why);
-        w->h.on_problem(w->h.data, text);
-        free(text);
-    }
+    if (!why || !w->open)
+        w->unsaid_open = w->protect ? NULL : why;
     w->open = why != NULL;
     w->gated &= !why && w->gated_czxid == res->stat->czxid;
     w->gated_czxid = res->stat->czxid;

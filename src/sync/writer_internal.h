@@ -26,8 +26,9 @@ struct writer {
     size_t acl_count;
     struct arena acl_memory;
     bool adopt, reported;
-    bool unmarked; /* <base> may not be written */
-    bool open;     /* said: see why_open */
+    bool unmarked;           /* <base> may not be written */
+    bool open;               /* see why_open */
+    const char *unsaid_open; /* the reason, until it is certain that anything may be created */
     bool closed_to_world, warn_open, warned_open;
     bool protect, certificate;
     struct gate *gate;         /* running */

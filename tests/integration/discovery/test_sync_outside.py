@@ -214,6 +214,7 @@ def test_manifests_have_their_own_nodes(f):
         "metadata": {"name": "web", "namespace": "shop"},
         "subsets": [{"addresses": [{"ip": "10.0.0.1"}], "ports": [{"name": "http", "port": 8080}]}],
     }
+    nodes = node(5), node(6, ready=True)  # YAML makes a boolean of an unquoted True
     broken = [
         {"apiVersion": "v1", "kind": "Node"},
         {**node(7), "status": {"addresses": [5, {"type": "InternalIP", "address": "x"}]}},
@@ -221,7 +222,7 @@ def test_manifests_have_their_own_nodes(f):
     path = f.dir / "all.json"
     path.write_text(
         json.dumps(
-            {"apiVersion": "v1", "kind": "List", "items": [service("node-port"), endpoints, node(5), node(6), *broken]}
+            {"apiVersion": "v1", "kind": "List", "items": [service("node-port"), endpoints, *nodes, *broken]}
         )
     )
     with f.sync("--manifests", path) as sync:

@@ -196,6 +196,8 @@ def test_an_unprotected_leader_is_replaced_and_nothing_disappears(registry):
             r.wait_for("shop/db/db-a")
             r.wait_for_writers(("digest", "sync"))
             assert r.zk.exists(f"{r.base}/shop/web/web-a").czxid == created
+            eventually(lambda: "set --auth or QUOLL_AUTH" in old.log_tail(), what=old.log_tail)
+            assert "world-writable" not in old.log_tail()
             epoch = new.metric("quoll_sync_epoch")
             with r.sync("--protect") as standby:
                 assert "standing by" in standby.http("/readyz")[1]
