@@ -57,8 +57,9 @@ static char *unknown_text(const struct kube_source *source)
     if (!k.first_unreadable)
         return x_strdup(nodes);
     char *more = k.unreadable > 1 ? x_asprintf(" (and %llu more)", (unsigned long long)k.unreadable - 1) : x_strdup("");
-    char *text = x_asprintf("; some %s are unreadable: %s%s%s", k.by_namespace ? "namespaces" : "manifests",
-                            k.first_unreadable, more, nodes);
+    char *text =
+        x_asprintf("; %s: %s%s%s", k.by_namespace ? "some namespaces are unreadable" : "some manifests are unreadable",
+                   k.first_unreadable, more, nodes);
     free(more);
     return text;
 }
