@@ -82,16 +82,16 @@ class Nodes:
         wanted = {p["metadata"]["uid"]: p for p in self.cp.get(f"{self.path}/pods")["items"]}
         if time.monotonic() > self.refreshed + 1:
             self.refresh()
+        for pod in [p for uid, p in self.pods.items() if uid not in wanted]:  # deleted by force, or after its end
+            pod.kill()
+            self.forget(pod)
         for uid, manifest in random.sample(list(wanted.items()), len(wanted)):
             if "deletionTimestamp" in manifest["metadata"]:
                 self.end(uid, manifest)
             elif uid not in self.pods and for_our_node(manifest["spec"]):
                 self.begin(manifest)
-        for uid, pod in list(self.pods.items()):
-            if uid not in wanted:  # deleted by force
-                pod.kill()
-                self.forget(pod)
-            elif not pod.finished:
+        for pod in list(self.pods.values()):
+            if not pod.finished:
                 self.supervise(pod)
 
     def supervise(self, pod):

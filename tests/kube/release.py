@@ -136,8 +136,7 @@ class Release:
         self.ns.wait(lambda: self.dig(f"{service}.{self.ns.name}.svc.quoll.internal") == [address], f"{service} in DNS")
 
     def helm_test(self):
-        """Sync copies the Service's endpoints soon after they are ready, not at once."""
-        return self.ns.wait(lambda: self.ns.helm("test", self.name), "a successful helm test")
+        return self.ns.helm("test", self.name)
 
 
 def assert_read_only(client, path):

@@ -64,9 +64,9 @@ def test_scheduled_backup_is_restored_into_an_empty_namespace(namespace):
     assert_read_only(restored.connect(), restored.znode("new-service"))
 
     # The value stays in the release, and restores nothing again.
-    restored.connect().delete("/load", recursive=True)
+    restored.connect().delete("/private")
     restored.upgrade(podAnnotations={"restart": "1"})
-    assert not restored.connect().exists("/load")
+    assert not restored.connect().exists("/private")
 
 
 def test_restore_never_replaces_data(namespace):
