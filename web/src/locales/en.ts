@@ -323,6 +323,7 @@ export const en = {
     title: "Import a subtree",
     file: "File",
     fileHint: "An export from this console or from quoll export, of at most 32 MiB.",
+    tooLarge: "The file is larger than 32 MiB; import it with quoll import",
     target: "Target path",
     targetHint: "If it is empty, the path that was exported.",
     aclHint: "If it is empty, the ACLs in the file.",

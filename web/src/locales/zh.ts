@@ -31,7 +31,10 @@ function need({ code, feature, word = "" }: Need): { title: string; text: string
   const what = { load: "读写速率", "paths-and-clients": "最繁忙的路径和客户端", connections: "客户端地址以及没有临时节点的会话" }[feature];
   return {
     "quoll-server": { title: `Apache ZooKeeper 不提供${what}`, text: "此视图需要 Quoll 服务器。" },
-    permission: { title: `控制台无权查看${what}`, text: "请为控制台设置密码文件，并通过 --auth 使用超级用户或有权创建快照的身份。" },
+    permission: {
+      title: `控制台无权查看${what}`,
+      text: `请为控制台设置密码文件${feature === "connections" ? "" : "，并通过 --auth 使用超级用户或有权创建快照的身份"}。`,
+    },
     "four-letter-word": { title: `查看${what}需要四字命令 ${word}`, text: `请在 zoo.cfg 的 4lw.commands.whitelist 中加入 ${word}。` },
     unreadable: { title: `无法读取${what}`, text: "服务器没有给出可用的响应，请查看它的日志。" },
   }[code];
@@ -346,6 +349,7 @@ export const zh: Messages = {
     title: "导入子树",
     file: "文件",
     fileHint: "由此控制台或 quoll export 导出的文件，最大 32 MiB。",
+    tooLarge: "文件超过 32 MiB，请使用 quoll import 导入",
     target: "目标路径",
     targetHint: "留空则使用导出时的路径。",
     aclHint: "留空则使用文件中的 ACL。",

@@ -1,16 +1,17 @@
-import { KeyboardEvent, useMemo, useState } from "react";
+import { KeyboardEvent, memo, useMemo, useState } from "react";
 import { getNewer } from "../../api/http";
 import { useRemote } from "../../api/remote";
 import { Registry, Service, ServiceChanges } from "../../api/types";
 import { count, UNKNOWN } from "../../lib/format";
 import { t } from "../../lib/preferences";
 import { href, Link, navigate, replaceQuery, useRoute } from "../../lib/router";
+import { Messages } from "../../locales/en";
 import { Bar, FilterField, oneOf, Segments } from "../../ui/controls";
 import { Icon } from "../../ui/Icon";
 import { Page } from "../../ui/layout";
 import { Empty, Loaded, Loading } from "../../ui/states";
 import { Plain, Snippet } from "../../ui/text";
-import { RowAttributes, VirtualList } from "../../ui/VirtualList";
+import { VirtualList } from "../../ui/VirtualList";
 import { HEALTH_LOOKS, healthOf, portText, RegistryNotice } from "./parts";
 
 const HEALTH_FILTERS = ["all", "ready", "degraded", "down"] as const;
@@ -112,23 +113,28 @@ function ServiceList({ services, namespaces }: { services: Service[]; namespaces
         <VirtualList key={`${filter} ${namespace} ${health}`} className="services" role="grid" aria-label={t.screens.services}
           aria-rowcount={rows.length + 1} count={rows.length} rowHeight={44} cursor={current} onCursor={setCursor} onKeyDown={open}
           header={<div role="row" aria-rowindex={1}>{titles.map((title) => <span key={title} role="columnheader">{title}</span>)}</div>}
-          row={(index, attributes) => rows[index] && serviceRow(rows[index] as Service, index, attributes)} />
+          row={(index, attributes) => (
+            <div key={index} role="row" aria-rowindex={index + 2} {...attributes}>
+              <Cells service={rows[index] as Service} messages={t} />
+            </div>
+          )} />
       )}
     </div>
   );
 }
 
-function serviceRow(service: Service, index: number, attributes: RowAttributes): JSX.Element {
+/** Memoised, so that scrolling renders only the rows that come into view. */
+const Cells = memo(function Cells({ service, messages }: { service: Service; messages: Messages }): JSX.Element {
   const health = healthOf(service);
   const { tone, icon } = HEALTH_LOOKS[health];
   return (
-    <div key={keyOf(service)} role="row" aria-rowindex={index + 2} {...attributes}>
+    <>
       <span role="gridcell">
-        <span className={`status-icon ${tone}`} role="img" aria-label={t.services.health[health]}><Icon name={icon} /></span>
+        <span className={`status-icon ${tone}`} role="img" aria-label={messages.services.health[health]}><Icon name={icon} /></span>
         <Link to={serviceUrl(service)} tabIndex={-1}><Plain text={service.name} /></Link>
       </span>
       <span role="gridcell"><Plain text={service.namespace} /></span>
-      <span role="gridcell" className="muted">{service.headless ? t.services.headless : service.type}</span>
+      <span role="gridcell" className="muted">{service.headless ? messages.services.headless : service.type}</span>
       <span role="gridcell" className="mono"><Plain text={service.clusterIPs[0] ?? service.external[0] ?? UNKNOWN} /></span>
       <span role="gridcell">
         {service.ports.slice(0, 3).map((port, at) => <span key={at} className="chip">{portText(port)}</span>)}
@@ -137,6 +143,6 @@ function serviceRow(service: Service, index: number, attributes: RowAttributes):
       <span role="gridcell">
         {health === "external" ? UNKNOWN : <><Bar share={service.ready / service.total} tone={tone} />{service.ready}/{service.total}</>}
       </span>
-    </div>
+    </>
   );
-}
+});

@@ -11,6 +11,8 @@ import { Notice } from "../../ui/states";
 import { Plain } from "../../ui/text";
 import { DialogHandlers } from "./dialogs";
 
+const FILE_LIMIT = 32 << 20;
+
 interface Options {
   file?: File;
   path: string;
@@ -24,6 +26,7 @@ export function ImportDialog({ onChange, onClose }: DialogHandlers): JSX.Element
   const [options, setOptions] = useState<Options>({ path: "", acl: "", force: false });
   const [preview, setPreview] = useState<{ options: Options; result: ImportResult }>();
   const result = preview?.options === options ? preview.result : undefined;
+  const tooLarge = (options.file?.size ?? 0) > FILE_LIMIT;
   const set = (changes: Partial<Options>): void => setOptions({ ...options, ...changes });
   function run(dryRun: boolean): Promise<ImportResult> {
     const { file, path, acl, force } = options;
@@ -42,10 +45,11 @@ export function ImportDialog({ onChange, onClose }: DialogHandlers): JSX.Element
   }
   return (
     <Dialog wide title={t.import.title} action={action} submitLabel={result ? t.import.submit : t.import.preview}
-      disabled={!options.file || !!result?.obstacleCount} onSubmit={submit} onClose={onClose}>
+      disabled={!options.file || tooLarge || !!result?.obstacleCount} onSubmit={submit} onClose={onClose}>
       <Field label={t.import.file} hint={t.import.fileHint}>
         <input type="file" onChange={(event) => set({ file: event.target.files?.[0] })} />
       </Field>
+      {tooLarge && <Notice tone="bad" title={t.import.tooLarge} />}
       <Field label={t.import.target} hint={t.import.targetHint}>
         <input className="mono" spellCheck={false} value={options.path} onChange={(event) => set({ path: event.target.value })} />
       </Field>
