@@ -73,7 +73,7 @@ class Network:
             "-",
             input=f"address add {address}/24 dev eth0\nlink set eth0 up\n" f"route add 10.96.0.0/16 via {SWITCH}\n",
         )
-        full_name = f"{name}.{subdomain}.{self.namespace}.svc.cluster.local\t" if subdomain else ""
+        full_name = f"{name}.{subdomain}.{self.namespace}.svc.cluster.local\t{name}.{subdomain}\t" if subdomain else ""
         self.pod_lines[name] = f"{address}\t{full_name}{name}"
         self.write_hosts()
         return address

@@ -13,7 +13,8 @@ def test_defaults_give_dns_and_a_registry_that_only_sync_writes(namespace):
     assert [len(release.pods(c)) for c in ("server", "sync", "dns")] == [3, 2, 1]
     release.check_discovery("my-service")
     assert_read_only(release.connect(), release.znode("my-service"))
-    assert release.helm_test().count("Succeeded") == 2
+    for _ in range(4):  # the Service leads to another server each time
+        assert release.helm_test().count("Succeeded") == 2
 
     superuser = release.connect(auth_data=[("digest", "super:" + release.password("super"))])
     superuser.create(release.znode("added"), b'{"schema":1,"type":"ExternalName","externalName":"erp.example.net"}')

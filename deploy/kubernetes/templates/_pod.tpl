@@ -5,7 +5,8 @@ the pod's own parts as YAML:
   container    fields of the container. Its args, env and volumeMounts are extended.
   spec         fields of the pod. Its volumes are extended.
   annotations
-  client       "zk" adds the flags that connect to the ensemble; "admin" adds only the TLS flags
+  client       "zk" adds the flags that connect to the ensemble's Service. "members" connects to pods instead, for commands
+               that report on each server. "admin" adds only the TLS flags.
   probes       adds the usual HTTP port and probes
 */}}
 {{- define "quoll.pod" }}
@@ -24,6 +25,14 @@ the pod's own parts as YAML:
 {{- if eq (toString $own.client) "zk" }}
   {{- $host := ternary (include "quoll.fqdn" (list $root $root.Quoll.name)) $root.Quoll.name (not (empty $tls)) }}
   {{- $args = concat (list (first $args) (printf "--zk=%s:2181" $host)) (rest $args) }}
+{{- else if eq (toString $own.client) "members" }}
+  {{- $peers := print $root.Quoll.name "-peers" }}
+  {{- $domain := ternary (include "quoll.fqdn" (list $root $peers)) $peers (not (empty $tls)) }}
+  {{- $hosts := list }}
+  {{- range until (int (max 1 (min 3 $root.Values.replicas))) }}
+    {{- $hosts = append $hosts (printf "%s-%d.%s:2181" $root.Quoll.name . $domain) }}
+  {{- end }}
+  {{- $args = concat (list (first $args) (print "--zk=" (join "," $hosts))) (rest $args) }}
 {{- end }}
 {{- if $tls }}
   {{- /* Clients never get the servers' key, with which they could join the quorum. */}}

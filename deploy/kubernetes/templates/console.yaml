@@ -7,7 +7,7 @@
 {{- define "quoll.console.pod" }}
 {{- $name := print .Quoll.name "-console" }}
 {{- $tls := include "quoll.console.tlsSecret" . }}
-client: zk
+client: members
 probes: true
 annotations:
   {{ include "quoll.passwordChecksum" . }}
