@@ -1,5 +1,4 @@
 """Writes a C file that contains the given files, for embedded.h. Usage: embed.py OUTPUT FILE..."""
-import gzip
 import hashlib
 import pathlib
 import sys
@@ -18,7 +17,7 @@ def main(output: str, *inputs: str) -> None:
     for path in map(pathlib.Path, inputs):
         data = path.read_bytes()
         digest = hashlib.sha256(data).hexdigest()[:16]
-        text += f'{{ "{path.name}", "{digest}", {c_buffer(data)}, {c_buffer(gzip.compress(data, mtime=0))} }},\n'
+        text += f'{{ "{path.name}", "{digest}", {c_buffer(data)} }},\n'
     pathlib.Path(output).write_text(text + "{ 0 } };\n")
 
 

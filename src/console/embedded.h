@@ -7,7 +7,7 @@
 struct embedded_file {
     const char *name; /* without a directory */
     const char *digest;
-    struct buf plain, gzip;
+    struct buf plain;
 };
 extern const struct embedded_file embedded_files[]; /* ended by a NULL name */
 

@@ -1,6 +1,8 @@
 /* pages.c - serves the embedded files: the web application and the OpenAPI document. */
 #include "console_internal.h"
 
+#include <libdeflate.h>
+
 #include "base/str.h"
 #include "embedded.h"
 
@@ -27,6 +29,21 @@ static const char *asset_type(const char *name)
         if (str_has_suffix(name, asset_types[i].suffix))
             return asset_types[i].type;
     return NULL;
+}
+
+static struct http_blob *asset_compress(struct buf plain)
+{
+    struct libdeflate_compressor *compressor = libdeflate_alloc_compressor(6);
+
+    if (!compressor)
+        abort(); /* no memory */
+    size_t room = libdeflate_gzip_compress_bound(compressor, plain.n);
+    uint8_t *packed = x_malloc(room);
+    struct http_blob *blob =
+        http_blob_new(buf_of(packed, libdeflate_gzip_compress(compressor, plain.p, plain.n, packed, room)));
+    free(packed);
+    libdeflate_free_compressor(compressor);
+    return blob;
 }
 
 void page_redirect(struct api_request *r)
@@ -60,7 +77,7 @@ void page_asset(struct api_request *r)
         api_add_header(r, "Content-Encoding", "gzip");
     struct http_blob **shared = &r->console->assets[2 * (file - embedded_files) + gzip];
     if (!*shared)
-        *shared = http_blob_new(gzip ? file->gzip : file->plain);
+        *shared = gzip ? asset_compress(file->plain) : http_blob_new(file->plain);
     api_reply_blob(r, 200, asset_type(file->name), *shared);
 }
 
