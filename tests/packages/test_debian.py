@@ -7,6 +7,7 @@ import pytest
 
 import machine
 from harness.skipping import skip_loudly
+from harness.zkserver import eventually
 
 
 @pytest.fixture(scope="module")
@@ -59,6 +60,12 @@ def test_75_services(debian, packages):
         started = debian.run("systemctl", "start", unit)
         assert started.returncode == 0, debian.run("journalctl", "--no-pager", "--unit", unit).stdout
     debian.run("quoll", "create", "/a", "text", check=True)
+
+    debian.run("systemd-run", "--unit=console", "quoll", "console", "--console-listen=127.0.0.1:8089", "--http-listen=off", check=True)
+    for path, text in ("/ui/", "console.js"), ("/ui/console.js", "Overview"), ("/v1/node/a", "text"):
+        get = f"exec 3<>/dev/tcp/127.0.0.1/8089; printf 'GET {path} HTTP/1.0\\r\\nHost: localhost:8089\\r\\n\\r\\n' >&3; cat <&3"
+        eventually(lambda: text in debian.run("bash", "-c", get).stdout.partition("\n\n")[2], what=path)
+    debian.run("systemctl", "stop", "console", check=True)
 
     before = pid("quoll-server")
     debian.run("systemctl", "stop", "quoll-proxy", check=True)
