@@ -6,12 +6,21 @@
 
 /* ---- rows ---- */
 
+/* The membership tells a member from another ensemble's server with the same ID. */
+static bool sessions_share_server(const struct survey_target *a, const struct survey_target *b)
+{
+    return a->id == b->id && a->membership_text && b->membership_text &&
+           strcmp(a->membership_text, b->membership_text) == 0;
+}
+
 static bool targets_are_one_server(const struct survey_target *a, const struct survey_target *b)
 {
     if (a == b || strcmp(a->text, b->text) == 0)
         return true;
     if (a->last.address[0] && strcmp(a->last.address, b->last.address) == 0)
         return true;
+    if (a->membership_text && b->membership_text)
+        return sessions_share_server(a, b);
     return a->id >= 0 && a->id == b->id && a->last.srvr.role == b->last.srvr.role && target_serves(a) &&
            a->last.srvr.role != ROLE_STANDALONE;
 }
@@ -35,6 +44,14 @@ static struct survey_target *target_of_member(const struct surveyor *s, const st
 
         if (matches && t->last.srvr.role != ROLE_STANDALONE && (!best || t->last.srvr.role > best->last.srvr.role))
             best = t;
+    }
+    /* Any other address than the member's own may be a load balancer's, where `srvr` describes another server. */
+    for (size_t i = 0; best && best->member != m->sid && i < s->targets.len; i++) {
+        struct survey_target *own = s->targets.items[i];
+
+        if (own->member == m->sid && sessions_share_server(own, best) &&
+            strcmp(own->last.address, best->last.address) != 0)
+            return own;
     }
     return best;
 }

@@ -157,11 +157,31 @@ static void survey_assume_ports(struct surveyor *s, const struct quorum_member *
         survey_add_target(s, m, host, s->targets.items[i]->name.port, true);
 }
 
+/* Whether the targets are one server for each member, with one leader. Otherwise an address may be a load balancer's,
+ * where `srvr` and the session reach different servers, so each member is queried at its own address too. */
+static bool survey_is_complete(const struct surveyor *s)
+{
+    size_t leaders = 0;
+
+    for (size_t m = 0; m < s->members->members_len; m++) {
+        size_t found = 0;
+
+        for (size_t i = 0; i < s->targets.len; i++) {
+            const struct survey_target *t = s->targets.items[i];
+
+            if (t->id == (s->members->members[m].sid & 0xff) && target_serves(t)) {
+                found++;
+                leaders += t->last.srvr.role == ROLE_LEADER;
+            }
+        }
+        if (found != 1)
+            return false;
+    }
+    return leaders == 1;
+}
+
 static void survey_find_member(struct surveyor *s, const struct quorum_member *m)
 {
-    for (size_t i = 0; i < s->targets.len; i++)
-        if (s->targets.items[i]->id == (m->sid & 0xff) && target_serves(s->targets.items[i]))
-            return;
     if (s->tls && m->secure_port) {
         survey_add_target(s, m, member_client_host(m, m->secure_host), m->secure_port, false);
         return;
@@ -198,14 +218,15 @@ static json_t *survey_run(struct surveyor *s, bool with_load)
         s->members_due_ms = clock_mono_ms() + MEMBERS_REREAD_MS;
     failure_set(&s->members_problem, 0, "no server accepts a session");
     for (size_t i = 0; i < s->targets.len; i++)
-        s->targets.items[i]->visited = false;
+        s->targets.items[i]->visited = s->targets.items[i]->has_row = false;
     survey_each(s, target_visit);
     for (size_t i = 0; i < s->targets.len; i++)
         if (s->targets.items[i]->membership)
             survey_take_members(s, s->targets.items[i]->membership);
     if (s->members) {
         survey_drop_former(s);
-        for (size_t i = 0; i < s->members->members_len; i++)
+        bool complete = survey_is_complete(s);
+        for (size_t i = 0; !complete && i < s->members->members_len; i++)
             survey_find_member(s, &s->members->members[i]);
         survey_each(s, target_visit);
     }
@@ -214,6 +235,9 @@ static json_t *survey_run(struct surveyor *s, bool with_load)
         s->probes_again |= s->targets.items[i]->new_session;
     survey_each(s, target_measure);
     json_t *report = status_report(s, &rows);
+    for (size_t i = 0; i < rows.len; i++)
+        if (rows.items[i].target)
+            rows.items[i].target->has_row = true;
     if (with_load)
         load_add_to_report(report, &rows, s->wants_details);
     VEC_DONE(&rows);
@@ -243,7 +267,7 @@ json_t *survey_sessions(struct surveyor *s)
         struct survey_target *t = s->targets.items[i];
         char *address = escape_line_dup(buf_str(t->text));
 
-        if (target_serves(t))
+        if (t->has_row && target_serves(t))
             json_array_append_new(servers, json_pack("{s:s, s:o*}", "address", address, "sessions",
                                                      t->cons ? cons_sessions(t->cons) : NULL));
         free(address);

@@ -20,6 +20,7 @@ struct survey_target {
     struct probe_result last;
     int64_t received, received_ms; /* srvr's count of packets at the previous report, and when that was */
     bool visited;                  /* for this report */
+    bool has_row;                  /* in the last report */
 
     quoll_client *client;           /* NULL: no session */
     char connected[ADDR_TEXT_MAX];  /* where the session was created */
@@ -30,6 +31,7 @@ struct survey_target {
     struct failure client_log;
     struct quoll_result *membership; /* read for this report; NULL: not read */
     struct quoll_result *load;       /* the same */
+    char *membership_text;           /* as this session last read it; NULL: never */
     double round_trip_ms;            /* of one read for this report; negative: not measured */
     char *cons;                      /* the response to `cons`, during survey_sessions */
 };

@@ -24,6 +24,8 @@ void target_end_session(struct survey_target *t)
     else if (t->client) /* quoll_close would wait for the server, and the session owns nothing */
         quoll_detach(t->client, NULL, NULL);
     t->client = NULL;
+    free(t->membership_text);
+    t->membership_text = NULL;
 }
 
 void target_release(struct survey_target *t)
@@ -100,6 +102,15 @@ static struct quoll_result *target_read(const struct survey_target *t, const cha
     return res;
 }
 
+static void target_read_membership(struct survey_target *t)
+{
+    t->membership = target_read(t, "/zookeeper/config");
+    if (t->membership->err != 0 || t->membership->data_len == 0)
+        return;
+    free(t->membership_text);
+    t->membership_text = x_asprintf("%.*s", (int)t->membership->data_len, (const char *)t->membership->data);
+}
+
 void target_visit(struct survey_target *t)
 {
     if (t->visited)
@@ -115,7 +126,7 @@ void target_visit(struct survey_target *t)
     if (target_serves(t) && !t->client)
         target_open_session(t);
     if (t->client && t->last.srvr.role != ROLE_STANDALONE && (t->new_session || t->survey->wants_members))
-        t->membership = target_read(t, "/zookeeper/config");
+        target_read_membership(t);
 }
 
 /* Negative: the server has not responded. */
@@ -133,6 +144,8 @@ void target_measure(struct survey_target *t)
     t->load = NULL;
     if (t->survey->probes_again && target_serves(t))
         target_probe(t);
+    if (t->survey->probes_again && t->membership_text && !t->membership)
+        target_read_membership(t); /* the text is compared with that of a new session */
     if (t->survey->wants_load && t->client)
         t->load = target_read(t, ZK_TOP_PATH);
     t->round_trip_ms = t->survey->wants_details && t->client ? target_time_read(t) : -1;
@@ -142,7 +155,7 @@ void target_list_sessions(struct survey_target *t)
 {
     const struct surveyor *s = t->survey;
 
-    if (target_serves(t))
+    if (t->has_row && target_serves(t))
         t->cons =
             probe_word(&(struct probe){ t->name, t->last.address, s->tls, s->timeout_ms }, "cons", CONS_BYTES_MAX);
 }

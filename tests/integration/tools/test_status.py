@@ -1,11 +1,14 @@
 """quoll status: every member is found, and the exit status tells the ensemble's health."""
 import contextlib
+import itertools
 import json
+import socket
 
 import pytest
 
 from harness import client_sasl
 from harness.clients import close, connect
+from harness.gate import Gate
 from harness.pki import PASSWORD, Pki
 from harness.quollens import Ensemble
 from harness.quollproc import QuollProcess, quoll
@@ -92,6 +95,44 @@ def test_members_without_client_addresses_are_found_by_the_port(build_dir, tmp_p
         assert "the port is assumed" in report["servers"][2]["problem"]
         code, report = status(build_dir, f"{clients[2]},{clients[0]}", *secure)
         assert code == HEALTHY and [s["address"] for s in report["servers"]] == clients
+
+
+class Balancer(Gate):
+    """Each connection goes to the next of `backends`, as through a Service."""
+
+    backends = None
+
+    def connect(self):
+        return socket.create_connection((next(self.backends), self.target))
+
+
+def test_a_load_balancer_does_not_mix_up_the_servers(build_dir, tmp_path):
+    hosts, port = [f"127.0.0.{n}" for n in (1, 2, 3)], free_port()
+    members = ",".join(f"{host}:{free_port()}:{free_port()}" for host in hosts)
+    direct, balanced = [f"{host}:{port}" for host in hosts], f"127.0.0.9:{port}"
+    with contextlib.ExitStack() as stack:
+        servers = []
+        for n, address in enumerate(direct, 1):
+            (tmp_path / str(n)).mkdir()
+            (tmp_path / str(n) / "myid").write_text(f"{n}\n")
+            server = QuollProcess(build_dir, "server", "--members", members, "--data", tmp_path / str(n),
+                                  "--client-listen", address)
+            servers.append(stack.enter_context(server.start(ready=False)))
+        for server in servers:
+            eventually(server.ready, what=server.log_tail)
+        balancer = Balancer(port, socket.create_server(("127.0.0.9", port)))
+        stack.callback(balancer.close)
+        expected = roles(status(build_dir, ",".join(direct))[1])
+        for first, also in itertools.product(range(3), ([], direct)):
+            balancer.backends = itertools.cycle(hosts[first:] + hosts[:first])
+            code, report = status(build_dir, ",".join([balanced, *also]))
+            assert (code, roles(report)) == (HEALTHY, expected), report
+            assert [s["address"] for s in report["servers"]] == direct
+
+        # Another ensemble's server is no alias of the member with its ID.
+        other = stack.enter_context(Ensemble(build_dir, "qqq"))
+        code, report = status(build_dir, ",".join([*direct, other.leader().address]))
+        assert code == DEGRADED and "not one ensemble" in report["reason"], report
 
 
 def test_a_read_only_server_shows_the_members_without_a_quorum(build_dir):
