@@ -16,5 +16,4 @@ spec:
         matchLabels: {app.kubernetes.io/component: server, app.kubernetes.io/name: quoll}
   - ports:
     - {protocol: TCP, port: client}
-  - ports:
     - {protocol: TCP, port: http}

@@ -70,11 +70,14 @@ extraArgs: []
 extraEnvVars: []
 extraVolumes: []
 extraVolumeMounts: []
+initContainers: []
+sidecars: [] # in backup and restore, use an init container with restartPolicy: Always
 
 # For clients, on port 2181. dns, console and proxy accept the same keys under `service`.
 service:
   type: # ClusterIP
   clusterIP:
+  nodePort:
   annotations: {}
   externalTrafficPolicy:
   loadBalancerClass:
@@ -86,7 +89,8 @@ pdb:
 networkPolicy:
   enabled: true
   # NetworkPolicy peers that may reach the client port and the HTTP port, besides the pods of this
-  # release. Empty: everyone.
+  # release. Empty: everyone. Include Prometheus in httpFrom. For the kernel proxy, which uses the
+  # host's network, include the nodes' addresses in clientsFrom.
   clientsFrom: []
   httpFrom: []
 

@@ -27,6 +27,7 @@ EVERYTHING = {
     "backup": {"enabled": True},
     "restore": {"volume": {"persistentVolumeClaim": {"claimName": "old"}}},
 }
+RESTRICTED = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
 POD = {
     "podLabels": {"team": "x"},
     "podAnnotations": {"team": "x"},
@@ -43,6 +44,8 @@ POD = {
     "extraEnvVars": [{"name": "X", "value": "1"}],
     "extraVolumes": [{"name": "x", "emptyDir": {}}],
     "extraVolumeMounts": [{"name": "x", "mountPath": "/x"}],
+    "initContainers": [{"name": "before", "image": IMAGE, "securityContext": RESTRICTED}],
+    "sidecars": [{"name": "beside", "image": IMAGE, "securityContext": RESTRICTED}],
     "resources": {"limits": {"cpu": 2}},
 }
 COMPONENTS = ("sync", "dns", "console", "proxy", "kernelProxy", "publish", "backup", "restore")
@@ -118,6 +121,7 @@ def test_every_value_has_an_effect(render):
         "podAntiAffinityPreset": "soft",
         "imagePullPolicy": "Always",
         "type": "NodePort",
+        "nodePort": 30000,
         "externalTrafficPolicy": "Local",
         "imagePullSecrets": [{"name": "x"}],
         "updateStrategy": {"type": "OnDelete"},
@@ -192,6 +196,32 @@ def test_names_follow_the_release(render):
     assert len(set.union(*installations)) == sum(map(len, installations))
 
 
+def test_a_name_that_yaml_reads_as_a_boolean_stays_text(render):
+    objects = render({"fullnameOverride": "on"})
+    assert server(objects)["template"]["spec"]["serviceAccountName"] == "on"
+    assert next(o for o in objects if o["kind"] == "Role")["rules"][0]["resourceNames"] == ["on"]
+
+
+def test_several_proxy_ports_cannot_share_a_node_port(render):
+    maps = [{"name": f"p{port}", "port": port, "target": "db.shop"} for port in (1, 2)]
+    with pytest.raises(subprocess.CalledProcessError) as refused:
+        render({"proxy": {"enabled": True, "maps": maps, "service": {"type": "NodePort", "nodePort": 30000}}})
+    assert "proxy.service.nodePort needs a single entry" in refused.value.stderr
+
+
+def test_network_policy_admits_the_release_and_the_listed_peers(render):
+    def rules(**policy):
+        objects = render({**EVERYTHING, "networkPolicy": policy})
+        (ingress,) = (o["spec"]["ingress"] for o in objects if o["kind"] == "NetworkPolicy")
+        return [([p["port"] for p in rule["ports"]], rule.get("from")) for rule in ingress[1:]]
+
+    peer = {"ipBlock": {"cidr": "10.0.0.0/8"}}
+    admitted = [peer, {"podSelector": {"matchLabels": {"app.kubernetes.io/name": "quoll"}}}]
+    assert rules() == [(["client", "http", "https"], None)]
+    assert rules(clientsFrom=[peer]) == [(["client"], admitted), (["http", "https"], None)]
+    assert rules(httpFrom=[peer]) == [(["client"], None), (["http", "https"], admitted)]
+
+
 def test_all_pods_except_the_kernel_proxy_pass_pod_security_restricted(control_plane, render):
     cp = control_plane
     cp.kubectl("create", "namespace", "values")
@@ -201,7 +231,9 @@ def test_all_pods_except_the_kernel_proxy_pass_pod_security_restricted(control_p
         **POD,
         **{c: {**EVERYTHING.get(c, {}), **POD} for c in COMPONENTS},
         "commonLabels": {"team": "1"},
+        "service": {"type": "NodePort", "nodePort": 32181},
     }
+    values["dns"]["service"] = {"type": "NodePort", "nodePort": 32053}  # for UDP and TCP
     objects = [o for o in render(values) if o["kind"] not in CUSTOM]
     cp.kubectl(
         "apply", "--server-side", "--dry-run=server", "--validate=strict", "-f", "-", stdin=yaml.dump_all(objects)
@@ -212,6 +244,7 @@ def test_all_pods_except_the_kernel_proxy_pass_pod_security_restricted(control_p
         component, spec = o["metadata"]["labels"]["app.kubernetes.io/component"], pod_of(o)["spec"]
         if component != "test":
             assert spec["nodeSelector"] == POD["nodeSelector"] and spec["containers"][0]["args"][-1] == "--log-json"
+            assert spec["containers"][1:] == POD["sidecars"] and spec["initContainers"] == POD["initContainers"]
             assert (
                 spec["topologySpreadConstraints"][0]["labelSelector"]["matchLabels"]["app.kubernetes.io/component"]
                 == component

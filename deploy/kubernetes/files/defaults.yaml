@@ -50,9 +50,12 @@ extraArgs: []
 extraEnvVars: []
 extraVolumes: []
 extraVolumeMounts: []
+initContainers: []
+sidecars: []
 service:
   type: null
   clusterIP: null
+  nodePort: null
   annotations: {}
   externalTrafficPolicy: null
   loadBalancerClass: null

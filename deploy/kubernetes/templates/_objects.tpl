@@ -35,12 +35,15 @@ apiVersion: v1
 kind: Service
 {{ include "quoll.metadata" (list (first .) (index . 1) (index . 2) (dict "annotations" $values.annotations)) }}
 spec:
-  {{- range $key, $value := omit $values "annotations" }}
+  {{- range $key, $value := omit $values "annotations" "nodePort" }}
   {{- with $value }}
   {{ $key }}: {{ toJson . }}
   {{- end }}
   {{- end }}
   selector: {{- include "quoll.selector" . | nindent 4 }}
+  {{- range last . }}
+    {{- if $values.nodePort }}{{ $_ := set . "nodePort" (int $values.nodePort) }}{{ end }}
+  {{- end }}
   ports: {{- last . | toYaml | nindent 2 }}
 {{- end }}
 

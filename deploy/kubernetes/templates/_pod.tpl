@@ -1,5 +1,5 @@
 {{- /*
-A pod template with one container. It takes a list: the root context, the component's name, the component's values, and
+A pod template. It takes a list: the root context, the component's name, the component's values, and
 the pod's own parts as YAML:
 
   container    fields of the container. Its args, env and volumeMounts are extended.
@@ -74,7 +74,8 @@ the pod's own parts as YAML:
   {{- if $value }}{{ $_ := set $container $key $value }}{{ end }}
 {{- end }}
 {{- range $key, $value := dict
-      "containers" (list $container)
+      "containers" (concat (list $container) ($values.sidecars | default list))
+      "initContainers" $values.initContainers
       "volumes" (concat $volumes ($values.extraVolumes | default list))
       "imagePullSecrets" $root.Values.imagePullSecrets
       "securityContext" ($spec.securityContext | default $root.Values.podSecurityContext)

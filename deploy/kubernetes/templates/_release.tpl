@@ -144,6 +144,9 @@ therefore locks nobody out: not after a reinstallation on kept volumes, and not 
 {{- if and .Values.proxy.enabled (not .Values.proxy.maps) }}
   {{- fail "proxy.maps is required with proxy.enabled, such as [{name: tcp-db, port: 5432, target: 'db.shop:sql'}]" }}
 {{- end }}
+{{- if and (.Values.proxy.service).nodePort (gt (len (.Values.proxy.maps | default list)) 1) }}
+  {{- fail "proxy.service.nodePort needs a single entry in proxy.maps" }}
+{{- end }}
 {{- if and (not .Values.restore.volume) (or .Values.restore.path .Values.restore.logVolume .Values.restore.logPath) }}
   {{- fail "restore.volume is required with the other restore values" }}
 {{- end }}

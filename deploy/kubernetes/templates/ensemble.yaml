@@ -4,7 +4,7 @@
 
 {{- define "quoll.server.rules" }}
 rules:
-- {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ . }}], verbs: [get]}
+- {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote . }}], verbs: [get]}
 - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ . }}-ensemble], verbs: [get, patch, delete]}
 - {apiGroups: [""], resources: [configmaps], verbs: [create]} # cannot be limited to a name
 {{- end }}
@@ -17,7 +17,7 @@ annotations:
   quoll.dev/tls-mode: {{ . }}
   {{- end }}
 spec:
-  serviceAccountName: {{ $q.name }}
+  serviceAccountName: {{ quote $q.name }}
   {{- if hasKey .Values "terminationGracePeriodSeconds" }}
   terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
   {{- end }}

@@ -11,12 +11,19 @@ spec:
   ingress:
   - ports: [{protocol: TCP, port: quorum}, {protocol: TCP, port: election}]
     from: [{podSelector: {matchLabels: {{ toJson $selector }}}}]
+  {{- $policy := .Values.networkPolicy }}
+  {{- $http := print "{protocol: TCP, port: http}" (ternary ", {protocol: TCP, port: https}" "" (not (empty (and .Quoll.tls .Values.backup.enabled)))) }}
+  {{- if or $policy.clientsFrom $policy.httpFrom }}
   - ports: [{protocol: TCP, port: client}]
-    {{- with .Values.networkPolicy.clientsFrom }}
+    {{- with $policy.clientsFrom }}
     from: {{ append . $release | toJson }}
     {{- end }}
-  - ports: [{protocol: TCP, port: http}{{ if and .Quoll.tls .Values.backup.enabled }}, {protocol: TCP, port: https}{{ end }}]
-    {{- with .Values.networkPolicy.httpFrom }}
+  - ports: [{{ $http }}]
+    {{- with $policy.httpFrom }}
     from: {{ append . $release | toJson }}
     {{- end }}
+  {{- else }}
+  {{- /* One rule: a kustomize patch that adds `from` to it must close both ports. */}}
+  - ports: [{protocol: TCP, port: client}, {{ $http }}]
+  {{- end }}
 {{- end }}

@@ -33,7 +33,7 @@ container:
 {{- range untilStep 1 (int .Values.replicas) 1 }}
   {{- $claim := printf "data-%s-%d" $name . }}
   {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
-    {{- fail (printf "cannot restore while the claim %s exists: its data would replace the restored data. Delete it, or install under another name" $claim) }}
+    {{- fail (printf "cannot restore while the claim %s exists: its data would replace the restored data. To continue with that data, remove restore.volume. To discard it, delete the data claims" $claim) }}
   {{- end }}
 {{- end }}
 {{- /*
