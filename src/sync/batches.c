@@ -13,7 +13,9 @@
 static struct plan_want world_want(void *data, const char *path)
 {
     struct sync *s = data;
-    return tree_of(s, path)->hidden ? (struct plan_want){ .hold = true } : desired_want(&s->desired, path);
+    if (tree_of(s, path)->hidden)
+        return (struct plan_want){ .hold = true };
+    return desired_want(&s->desired, path);
 }
 
 /* Is this what we last wrote there, without fields of others? */
