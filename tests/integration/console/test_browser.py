@@ -1,4 +1,5 @@
 """The web console in headless Chromium. Every test also fails if the browser's console shows an error."""
+import contextlib
 import gzip
 import json
 import urllib.parse
@@ -11,6 +12,7 @@ from harness import clients, manifests
 from harness.apache import ApacheServer
 from harness.browser import Browser
 from harness.console import Console
+from harness.gate import Gate
 from harness.quollens import Ensemble
 from harness.quollproc import QuollProcess, quoll
 from harness.skipping import need_apache
@@ -18,6 +20,15 @@ from harness.zkserver import eventually
 
 CART = manifests.service("cart", ["10.0.0.1", "10.0.0.2"])
 OVERFLOW = "return [document.body, document.querySelector('main')].map((e) => e.scrollWidth - e.clientWidth)"
+# Calls the given function in place of fetch for the next write. `send` makes the real request.
+NEXT_WRITE = """
+const real = fetch;
+window.fetch = (url, init) => {
+    if (!init.method) return real(url, init);
+    window.fetch = real;
+    return (%s)(() => real(url, init));
+};
+"""
 
 
 @pytest.fixture(scope="module")
@@ -179,6 +190,71 @@ def test_data_is_shown_in_its_format_and_gzip_stays_packed(page, zk):
     assert gzip.decompress(stored(zk, "/formats/packed")) == b"<a/>"
 
 
+def test_an_edit_changes_only_the_bytes_that_were_typed(page, zk):
+    zk.create("/exact/mixed", b"\xef\xbb\xbfa\r\nb\nc\rd\xe2\x80\xa8\r\n\t<a>\n\t\t<b>1</b", makepath=True)
+    zk.create("/exact/json", b'\xef\xbb\xbf{"id":9007199254740993,"id":1.0}\r\n')
+    zk.create("/exact/latin1", b"gr\xfc\xdf")
+    before = stored(zk, "/exact/mixed")
+    page.visit("/ui/tree/exact/mixed?as=xml")
+    page.click("button", "Edit")
+    page.find(".editing .CodeMirror-focused")
+    page.press(Keys.PAGE_DOWN, Keys.END, ">")
+    save(page)
+    assert stored(zk, "/exact/mixed") == before + b">"
+
+    page.visit("/ui/tree/exact/json")
+    page.find(".CodeMirror-line", "9007199254740993")
+    page.click("button", "Edit")
+    page.click("button", "Indent")
+    save(page)
+    assert stored(zk, "/exact/json") == b'\xef\xbb\xbf{\r\n  "id": 9007199254740993,\r\n  "id": 1.0\r\n}\r\n'
+
+    page.visit("/ui/tree/exact/latin1")
+    page.find(".hex .row", "67 72 fc df")
+    edit(page, "6 72 fc d")
+    page.find(".editing .badge", "Expected pairs of hex digits")
+
+
+def test_a_write_goes_to_the_znode_that_is_shown(page, zk):
+    name = " 100% a+b?c#d%2F..\\é中"
+    zk.create(f"/odd/{name}", b"old", makepath=True)
+    page.visit("/ui/tree/odd")
+    page.click("[role=treeitem]", name)
+    page.find(".CodeMirror-line", "old")
+    edit(page, "new")
+    save(page)
+    assert stored(zk, f"/odd/{name}") == b"new"
+    page.visit("/ui/tree/harmless%2F..%2Fodd")
+    page.find(".znode h3", "This znode does not exist")
+
+
+def test_a_dialog_stays_open_until_its_write_has_an_outcome(page, zk):
+    zk.create("/slow")
+    page.visit("/ui/tree/slow")
+    page.click("button", "Delete")
+    page.run(NEXT_WRITE % "(send) => send().then(() => new Promise((_, fail) => { window.breakConnection = fail; }))")
+    page.click("dialog button", "Delete")
+    page.find(".znode h3", "This znode does not exist")
+    page.press(Keys.ESCAPE)
+    page.visit("/ui/services")
+    page.run("breakConnection()")
+    page.find("dialog[open] [role=alert]", "The outcome is unknown")
+
+
+def test_a_lost_response_is_an_unknown_outcome_and_no_conflict(page, zk):
+    zk.create("/lost", b"old")
+    page.visit("/ui/tree/lost")
+    edit(page, "new")
+    for response in ['new Response("{")', 'new Response("Bad Gateway", {status: 502})']:
+        page.click("button", "Review changes")
+        page.run(NEXT_WRITE % f"(send) => send().then(() => {response})")
+        page.click("dialog button", "Save")
+        page.find("dialog [role=alert]", "The outcome is unknown")
+        page.click("dialog button", "Cancel")
+    save(page)
+    assert (stored(zk, "/lost"), zk.exists("/lost").version) == (b"new", 1)
+
+
 def test_data_that_would_hang_the_editor_is_shown_as_hex_or_as_an_excerpt(page, zk):
     zk.create("/controls", b"\x01" * 300_000)
     page.visit("/ui/tree/controls")
@@ -278,6 +354,11 @@ def test_a_configuration_is_rolled_back(page, build_dir, ensemble, zk):
     page.click(".releases a", "first")
     page.click("button", "Roll back to release 1")
     page.find("dialog .removed", "20")
+    zk.set("/config/orders/db/pool", b"30")
+    page.click("dialog button", "Roll back")
+    page.find("dialog [role=alert]", "Not rolled back")
+    page.find("dialog .removed", "30")
+    assert stored(zk, "/config/orders/db/pool") == b"30"
     page.click("dialog button", "Roll back")
     page.find(".releases a[aria-current=true]", "#3")
     assert stored(zk, "/config/orders/db/pool") == b"10"
@@ -415,6 +496,26 @@ def test_a_killed_leader_and_a_lost_quorum_show_in_overview(page, ensemble):
     page.find("[role=treeitem]", "zookeeper")
     page.find(".znode .summary", "children")
     page.gone(".banner")
+
+
+def test_a_write_whose_connection_breaks_is_applied_once(browser, console, zk):
+    zk.create("/queue")
+    with contextlib.closing(Gate(console.api.port)) as gate:
+        browser.open(f"http://{gate.address}/ui/tree/queue")
+        browser.click("button", "New child")
+        browser.find("dialog input:focus")
+        browser.press("job-", Keys.TAB, Keys.TAB, "S")
+        gate.back.clear()
+        browser.click("dialog button", "Create")
+        eventually(lambda: zk.get_children("/queue"), what="the new znode")
+        gate.drop()
+        gate.open()
+        browser.gone("dialog [aria-busy=true]")
+        zk.sync("/queue")
+        assert zk.get_children("/queue") == ["job-0000000000"]
+        browser.find("dialog [role=alert]", "The outcome is unknown")
+        browser.open("about:blank")
+    assert [error for error in browser.errors() if "net::ERR_" not in error] == []
 
 
 def test_a_console_with_a_password_asks_for_it_and_is_read_only(browser, other_console, ensemble, tmp_path):
