@@ -32,7 +32,7 @@ export async function request(url: string, init: RequestInit = {}): Promise<Resp
   // Browsers log every 4xx response as an error, so the API is asked to put the status in a header.
   const headers = { "X-Requested-By": "console", "X-Quoll-Errors": "200", ...init.headers };
   const response = await fetch(url, { cache: "no-store", ...init, headers }).catch(() => {
-    throw new ApiError(0, "offline", "", init.method !== undefined);
+    throw new ApiError(0, "offline", "");
   });
   const status = Number(response.headers.get("X-Quoll-Status") ?? response.status);
   if (status < 400) return response;
@@ -55,16 +55,23 @@ export async function getNewer<T>(
   return response.status === 304 ? null : (response.json() as Promise<T>);
 }
 
-export async function send<T>(
-  method: "PUT" | "POST" | "DELETE",
-  url: string,
-  body?: Uint8Array | Blob | Record<string, unknown>,
-  headers: Record<string, string> = {},
-): Promise<T> {
+type Method = "PUT" | "POST" | "DELETE";
+type Body = Uint8Array | Blob | Record<string, unknown>;
+
+/** A request that changes no znode, such as a login or a dry run. */
+export async function send<T>(method: Method, url: string, body?: Body, headers: Record<string, string> = {}): Promise<T> {
   const raw = body === undefined || body instanceof Uint8Array || body instanceof Blob;
   const type = { "Content-Type": raw ? "application/octet-stream" : "application/json" };
   const response = await request(url, { method, body: raw ? body : JSON.stringify(body), headers: { ...type, ...headers } });
   return response.json() as Promise<T>;
+}
+
+/** A request that changes znodes. Its outcome is unknown if the response is lost, or is a proxy's 5xx page. */
+export async function write<T>(method: Method, url: string, body?: Body, headers: Record<string, string> = {}): Promise<T> {
+  return send<T>(method, url, body, headers).catch((caught) => {
+    const { status, code, message, unknown } = asApiError(caught);
+    throw new ApiError(status, code, message, unknown || status === 0 || (status >= 500 && code === ""));
+  });
 }
 
 /** The lines of a streamed response, in the batches in which they arrive. */

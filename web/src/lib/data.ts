@@ -40,6 +40,10 @@ export function decodeBase64(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }
 
+export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, at) => byte === b[at]);
+}
+
 export function isGzip(bytes: Uint8Array): boolean {
   return bytes[0] === 0x1f && bytes[1] === 0x8b;
 }
@@ -90,17 +94,20 @@ function newLine(depth: number): string {
   return `\n${"  ".repeat(Math.max(0, Math.min(depth, INDENT_LIMIT)))}`;
 }
 
-/** Indents valid JSON token by token. Parsing it would round 64-bit numbers and drop duplicate keys. */
+/** Indents valid JSON token by token. Parsing it would round 64-bit numbers and drop duplicate keys.
+ * A byte order mark and the white space at the end are kept. */
 export function indentJson(text: string): string {
   if (jsonError(text) !== null) return text;
   let depth = 0;
-  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, (token) => {
+  const value = text.trimEnd();
+  const indented = value.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[ \t\r\n]+/g, (token) => {
     if (token === "{" || token === "[") return token + newLine(++depth);
     if (token === "}" || token === "]") return newLine(--depth) + token;
     if (token === ",") return token + newLine(depth);
     if (token === ":") return ": ";
     return token.startsWith('"') ? token : token.replace(/\s/g, "");
   });
+  return indented + text.slice(value.length);
 }
 
 /** Breaks XML that is stored on one line between its tags. It is never parsed into a document. */
@@ -126,11 +133,11 @@ export function toHex(bytes: Uint8Array): string {
   return lines.join("\n");
 }
 
-/** Null unless the text is pairs of hex digits and white space. */
+/** Null unless the text is pairs of hex digits and white space. A lone digit would shift all bytes after it. */
 export function fromHex(text: string): Uint8Array | null {
-  const digits = text.replace(/\s/g, "");
-  if (digits.length % 2 !== 0 || /[^0-9a-f]/i.test(digits)) return null;
-  return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
+  const pairs = /[0-9a-f]{2}/gi;
+  if (text.replace(pairs, "").trim() !== "") return null;
+  return Uint8Array.from(text.match(pairs) ?? [], (pair) => parseInt(pair, 16));
 }
 
 export function saveFile(name: string, content: BlobPart): void {

@@ -13,9 +13,10 @@ export interface Route {
   query: URLSearchParams;
 }
 
+/** No name contains a slash. Decoding "a%2F..%2Fb" would show one path, and send requests to another. */
 function decode(segment: string): string {
   try {
-    return decodeURIComponent(segment);
+    return /%2f/i.test(segment) ? segment : decodeURIComponent(segment);
   } catch {
     return segment; // a stray "%", typed into the address bar
   }
@@ -28,6 +29,7 @@ function current(): Route {
 
 const route = new Store(current());
 let unsavedChanges = 0;
+let pendingWrites = 0;
 
 /** Asks the visitor if there are unsaved changes. */
 export function mayLeave(): boolean {
@@ -35,12 +37,12 @@ export function mayLeave(): boolean {
 }
 
 addEventListener("popstate", () => {
-  if (mayLeave()) route.set(current());
+  if (pendingWrites === 0 && mayLeave()) route.set(current());
   else history.pushState(null, "", route.get().url);
 });
 
 addEventListener("beforeunload", (event) => {
-  if (unsavedChanges > 0) event.preventDefault();
+  if (unsavedChanges > 0 || pendingWrites > 0) event.preventDefault();
 });
 
 export function useRoute(): Route {
@@ -54,6 +56,12 @@ export function useLeaveGuard(unsaved: boolean): void {
     unsavedChanges++;
     return () => void unsavedChanges--;
   }, [unsaved]);
+}
+
+/** The Back button does nothing until the write has ended, so that the visitor sees its outcome. */
+export async function stayDuring(write: () => Promise<void>): Promise<void> {
+  pendingWrites++;
+  await write().finally(() => pendingWrites--);
 }
 
 export function encodePath(path: string): string {

@@ -391,6 +391,8 @@ export const en = {
     rollBackText: "These changes become a new release, so the rollback can be undone.",
     message: "Message (optional)",
     newerRelease: (release: number) => `Release ${release} was created after this preview`,
+    overtaken: "Not rolled back: another client has changed the values",
+    overtakenText: "Review the new preview, then roll back again.",
     rolledBack: (release: number) => `Rolled back to release ${release}`,
     readerCount: (readers: number) => plural(readers, "reader"),
     noReaders: "No program follows this configuration",

@@ -416,6 +416,8 @@ export const zh: Messages = {
     rollBackText: "这些修改会成为一个新的发布版本，因此回滚可以撤销。",
     message: "说明（可选）",
     newerRelease: (release) => `生成此预览之后又发布了版本 ${release}`,
+    overtaken: "未回滚：其他客户端已修改配置值",
+    overtakenText: "请查看新的预览，然后再次回滚。",
     rolledBack: (release) => `已回滚到版本 ${release}`,
     readerCount: (readers) => `${number(readers)} 个读取方`,
     noReaders: "没有程序在跟随此配置",

@@ -1,6 +1,7 @@
 import { FormEvent, ReactNode, useId, useLayoutEffect, useRef } from "react";
 import { Action } from "../api/remote";
 import { t } from "../lib/preferences";
+import { stayDuring } from "../lib/router";
 import { Store, useStore } from "../lib/store";
 import { classes, visible } from "../lib/text";
 import { Button } from "./controls";
@@ -19,7 +20,8 @@ interface Props {
   children: ReactNode;
 }
 
-/** A modal form. The browser traps the focus in it, and closes it on Escape. */
+/** A modal form. The browser traps the focus in it, and closes it on Escape.
+ * A write cannot be cancelled, so the dialog stays open until its outcome is known. */
 export function Dialog(props: Props): JSX.Element {
   const { title, wide, action, submitLabel, danger, disabled, onSubmit, onClose, children } = props;
   const element = useRef<HTMLDialogElement>(null);
@@ -31,12 +33,13 @@ export function Dialog(props: Props): JSX.Element {
   }, []);
   useLayoutEffect(() => {
     const dialog = element.current;
-    dialog?.addEventListener("close", onClose);
-    return () => dialog?.removeEventListener("close", onClose);
-  }, [onClose]);
+    const closed = (): void => (action.busy ? dialog?.showModal() : onClose());
+    dialog?.addEventListener("close", closed);
+    return () => dialog?.removeEventListener("close", closed);
+  }, [action.busy, onClose]);
   function submit(event: FormEvent): void {
     event.preventDefault();
-    if (!disabled) action.run(onSubmit);
+    if (!disabled) action.run(() => stayDuring(onSubmit));
   }
   return (
     <dialog ref={element} className={classes(wide && "wide")} aria-labelledby={heading}>
@@ -45,7 +48,7 @@ export function Dialog(props: Props): JSX.Element {
         <div className="dialog-body">{children}</div>
         <ErrorNotice error={action.error} />
         <footer>
-          <Button onClick={onClose}>{t.common.cancel}</Button>
+          <Button disabled={action.busy} onClick={onClose}>{t.common.cancel}</Button>
           <Button type="submit" kind={danger ? "danger" : "primary"} disabled={disabled} aria-busy={action.busy}>
             {submitLabel}
           </Button>

@@ -56,6 +56,7 @@ export function Editor({ label, value, format, onChange, autoFocus = false }: Pr
     const created = CodeMirror(host.current, {
       lineNumbers: true,
       matchBrackets: true,
+      electricChars: false, // typing "}" or a closing tag would change the line's indentation
       specialChars: INVISIBLE_UNITS,
       specialCharPlaceholder: placeholder,
       extraKeys: { Tab: false, "Shift-Tab": false }, // Tab moves the focus

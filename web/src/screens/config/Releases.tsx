@@ -1,6 +1,6 @@
 // The releases of a configuration, the differences between two, and rollback.
 import { useState } from "react";
-import { ApiError, apiUrl, send } from "../../api/http";
+import { ApiError, apiUrl, send, write } from "../../api/http";
 import { useAction, useGet, useRemote } from "../../api/remote";
 import { useSession } from "../../api/session";
 import { Bytes, ConfigChange, ConfigLog, ConfigReader, Release } from "../../api/types";
@@ -140,10 +140,20 @@ function RollbackDialog(props: RollbackProps): JSX.Element {
   // The rollback applies only to the release that was the last when its preview was made.
   const [last, setLast] = useState(props.last);
   const url = apiUrl("config", `${root}/rollback`);
-  const preview = useRemote(`${release} ${last}`, () => send<{ changes: ConfigChange[] }>("POST", url, { release, dryRun: true }));
+  const dryRun = (): Promise<{ changes: ConfigChange[] }> => send("POST", url, { release, dryRun: true });
+  const preview = useRemote(`${release} ${last}`, dryRun);
+  const [overtaken, setOvertaken] = useState(false);
   async function rollBack(): Promise<void> {
+    // A client that writes the znodes directly creates no release, so `ifRelease` would miss its change.
+    const differs = JSON.stringify((await dryRun()).changes) !== JSON.stringify(preview.data?.changes);
+    setOvertaken(differs);
+    if (differs) {
+      preview.reload();
+      onChange();
+      return;
+    }
     try {
-      await send("POST", url, { release, message, ifRelease: last });
+      await write("POST", url, { release, message, ifRelease: last });
     } catch (error) {
       if (error instanceof ApiError && error.status === 412) onChange();
       throw error;
@@ -163,6 +173,7 @@ function RollbackDialog(props: RollbackProps): JSX.Element {
           <Button onClick={() => setLast(props.last)}>{t.common.refresh}</Button>
         </Notice>
       )}
+      {overtaken && <Notice tone="bad" title={t.config.overtaken} text={t.config.overtakenText} />}
       <Loaded remote={preview}>{({ changes }) => <Changes changes={changes} />}</Loaded>
       <Field label={t.config.message}><input value={message} onChange={(event) => setMessage(event.target.value)} /></Field>
     </Dialog>

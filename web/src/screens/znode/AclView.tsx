@@ -1,5 +1,5 @@
 import { useState } from "react";
-import { ApiError, apiUrl, send } from "../../api/http";
+import { ApiError, apiUrl, write } from "../../api/http";
 import { useAction } from "../../api/remote";
 import { useSession } from "../../api/session";
 import { Acl, AclEntry } from "../../api/types";
@@ -93,7 +93,7 @@ function AclDialog({ path, acl, onChange, onClose }: Props & { onClose: () => vo
   }
   async function save(): Promise<void> {
     try {
-      await send("PUT", apiUrl("acl", path, { force: force ? "true" : "" }), { acl: entries }, { "If-Match": acl.etag });
+      await write("PUT", apiUrl("acl", path, { force: force ? "true" : "" }), { acl: entries }, { "If-Match": acl.etag });
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== "lockout") throw error;
       setLockout(true);

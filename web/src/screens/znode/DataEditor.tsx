@@ -1,9 +1,9 @@
 // Editing a znode's data. A write is reviewed as a diff, and applies only to the version that was reviewed.
 import { KeyboardEvent, useState } from "react";
-import { ApiError, apiUrl, send } from "../../api/http";
+import { ApiError, apiUrl, write } from "../../api/http";
 import { useAction } from "../../api/remote";
 import { readZnode } from "../../api/znode";
-import { encodeText, Format, fromHex, gzip, indentJson, jsonError } from "../../lib/data";
+import { encodeText, Format, fromHex, gzip, indentJson, jsonError, sameBytes } from "../../lib/data";
 import { t } from "../../lib/preferences";
 import { useLeaveGuard } from "../../lib/router";
 import { Badge, Button } from "../../ui/controls";
@@ -84,11 +84,15 @@ function ReviewDialog({ initial, draft, format, onSaved, onClose }: ReviewProps)
     const bytes = hex ? fromHex(draft) : encodeText(draft);
     if (!bytes) return;
     try {
-      await send("PUT", apiUrl("node", path), initial.packing === "gzip" ? await gzip(bytes) : bytes, { "If-Match": base.znode.etag });
+      await write("PUT", apiUrl("node", path), initial.packing === "gzip" ? await gzip(bytes) : bytes, { "If-Match": base.znode.etag });
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== "bad_version") throw error;
-      setConflict(await contentOf(await readZnode(path)));
-      return;
+      const current = await contentOf(await readZnode(path));
+      // The same data means that an earlier attempt was applied, although its response was lost.
+      if (current.packing !== initial.packing || !sameBytes(current.bytes, bytes)) {
+        setConflict(current);
+        return;
+      }
     }
     onSaved();
   }

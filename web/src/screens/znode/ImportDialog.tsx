@@ -1,5 +1,5 @@
 import { useState } from "react";
-import { apiUrl, send } from "../../api/http";
+import { apiUrl, send, write } from "../../api/http";
 import { useAction } from "../../api/remote";
 import { ImportResult } from "../../api/types";
 import { t } from "../../lib/preferences";
@@ -30,7 +30,7 @@ export function ImportDialog({ onChange, onClose }: DialogHandlers): JSX.Element
   const set = (changes: Partial<Options>): void => setOptions({ ...options, ...changes });
   function run(dryRun: boolean): Promise<ImportResult> {
     const { file, path, acl, force } = options;
-    return send("POST", apiUrl("import", "", { path, acl, force: String(force), dryRun: String(dryRun) }), file);
+    return (dryRun ? send : write)("POST", apiUrl("import", "", { path, acl, force: String(force), dryRun: String(dryRun) }), file);
   }
   async function submit(): Promise<void> {
     if (!result) {

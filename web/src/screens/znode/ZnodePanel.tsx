@@ -134,7 +134,7 @@ function Unreadable({ path }: { path: string }): JSX.Element {
 function Actions(props: { path: string; znode?: Znode; missing: boolean; onTreeChange: () => void }): JSX.Element {
   const { path, znode, missing, onTreeChange } = props;
   const { writable } = useSession();
-  const [dialog, setDialog] = useState<"create" | "import" | "delete">();
+  const [dialog, setDialog] = useState<"create" | "import" | { delete: Znode }>();
   const exporting = useAction();
   async function exportSubtree(): Promise<void> {
     const response = await request(apiUrl("export", path));
@@ -158,12 +158,12 @@ function Actions(props: { path: string; znode?: Znode; missing: boolean; onTreeC
             <span className="collapsible">{t.znode.exportShort}</span>
           </Button>
         )}
-        {writable && znode && deletable && <Button icon="trash" label={t.delete.submit} onClick={() => setDialog("delete")} />}
+        {writable && znode && deletable && <Button icon="trash" label={t.delete.submit} onClick={() => setDialog({ delete: znode })} />}
       </div>
       <ErrorNotice error={exporting.error} />
       {dialog === "create" && <CreateDialog initialPath={missing || path === "/" ? path : `${path}/`} {...handlers} />}
       {dialog === "import" && <ImportDialog {...handlers} />}
-      {dialog === "delete" && znode && <DeleteDialog znode={znode} {...handlers} />}
+      {typeof dialog === "object" && <DeleteDialog znode={dialog.delete} {...handlers} />}
     </>
   );
 }

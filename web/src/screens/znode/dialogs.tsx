@@ -1,6 +1,6 @@
 // Creating and deleting znodes.
 import { useState } from "react";
-import { apiUrl, send } from "../../api/http";
+import { apiUrl, write } from "../../api/http";
 import { useAction, useGet } from "../../api/remote";
 import { Sizes } from "../../api/types";
 import { Znode } from "../../api/znode";
@@ -34,8 +34,8 @@ export function CreateDialog({ initialPath, onChange, onClose }: { initialPath: 
   async function create(): Promise<void> {
     const url = apiUrl("node", path, { parents: "true", acl, container: kind === "container" ? "true" : "" });
     const created = kind === "sequential"
-      ? await send<{ path: string }>("POST", url, encodeText(data))
-      : await send<{ path: string }>("PUT", url, encodeText(data), { "If-None-Match": "*" });
+      ? await write<{ path: string }>("POST", url, encodeText(data))
+      : await write<{ path: string }>("PUT", url, encodeText(data), { "If-None-Match": "*" });
     announce(t.create.done(created.path));
     onChange();
     onClose();
@@ -62,17 +62,17 @@ export function CreateDialog({ initialPath, onChange, onClose }: { initialPath: 
   );
 }
 
-export function DeleteDialog({ onChange, onClose, ...props }: { znode: Znode } & DialogHandlers): JSX.Element {
+/** `znode` is the znode as it was when the dialog opened. */
+export function DeleteDialog({ znode, onChange, onClose }: { znode: Znode } & DialogHandlers): JSX.Element {
   const action = useAction();
-  // The confirmation is for the znode as it was when the dialog opened.
-  const [{ path, etag, stat }] = useState(props.znode);
+  const { path, etag, stat } = znode;
   const [typed, setTyped] = useState("");
   const recursive = stat.num_children > 0;
   const sizes = useGet<Sizes>(recursive ? apiUrl("sizes", path) : null).data;
   const name = visible(baseName(path));
   async function remove(): Promise<void> {
     const url = apiUrl("node", path, { recursive: recursive ? "true" : "" });
-    const { deleted } = await send<{ deleted: number }>("DELETE", url, undefined, { "If-Match": etag }).finally(onChange);
+    const { deleted } = await write<{ deleted: number }>("DELETE", url, undefined, { "If-Match": etag }).finally(onChange);
     announce(t.delete.done(deleted));
     onClose();
     navigate(href("tree", parentPath(path)));
