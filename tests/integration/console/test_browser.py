@@ -360,7 +360,7 @@ def test_a_configuration_is_rolled_back(page, build_dir, ensemble, zk):
     page.find("dialog .removed", "30")
     assert stored(zk, "/config/orders/db/pool") == b"30"
     page.click("dialog button", "Roll back")
-    page.find(".releases a[aria-current=true]", "#3")
+    page.find(".releases a[aria-current=true]", "#4")  # release 3 records the direct write
     assert stored(zk, "/config/orders/db/pool") == b"10"
     assert not zk.exists("/config/orders/cache")
 
@@ -498,24 +498,24 @@ def test_a_killed_leader_and_a_lost_quorum_show_in_overview(page, ensemble):
     page.gone(".banner")
 
 
-def test_a_write_whose_connection_breaks_is_applied_once(browser, console, zk):
-    zk.create("/queue")
+def test_an_edit_that_the_browser_resends_is_applied_once(browser, console, zk):
+    zk.create("/resent", b"old")
     with contextlib.closing(Gate(console.api.port)) as gate:
-        browser.open(f"http://{gate.address}/ui/tree/queue")
-        browser.click("button", "New child")
-        browser.find("dialog input:focus")
-        browser.press("job-", Keys.TAB, Keys.TAB, "S")
+        browser.open(f"http://{gate.address}/ui/tree/resent")
+        edit(browser, "new")
+        browser.click("button", "Review changes")
         gate.back.clear()
-        browser.click("dialog button", "Create")
-        eventually(lambda: zk.get_children("/queue"), what="the new znode")
+        browser.click("dialog button", "Save")
+        eventually(lambda: stored(zk, "/resent") == b"new", what="the write")
         gate.drop()
         gate.open()
-        browser.gone("dialog [aria-busy=true]")
-        zk.sync("/queue")
-        assert zk.get_children("/queue") == ["job-0000000000"]
-        browser.find("dialog [role=alert]", "The outcome is unknown")
+        # The browser resends a request only if its connection had been used before.
+        outcome = browser.find(".toast, dialog [role=alert] strong").text
         browser.open("about:blank")
     assert [error for error in browser.errors() if "net::ERR_" not in error] == []
+    assert outcome in ("Data saved", "The outcome is unknown")
+    zk.sync("/resent")
+    assert zk.exists("/resent").version == 1
 
 
 def test_a_console_with_a_password_asks_for_it_and_is_read_only(browser, other_console, ensemble, tmp_path):
