@@ -245,13 +245,13 @@ def test_a_lost_response_is_an_unknown_outcome_and_no_conflict(page, zk):
     zk.create("/lost", b"old")
     page.visit("/ui/tree/lost")
     edit(page, "new")
+    page.click("button", "Review changes")
     for response in ['new Response("{")', 'new Response("Bad Gateway", {status: 502})']:
-        page.click("button", "Review changes")
         page.run(NEXT_WRITE % f"(send) => send().then(() => {response})")
         page.click("dialog button", "Save")
         page.find("dialog [role=alert]", "The outcome is unknown")
-        page.click("dialog button", "Cancel")
-    save(page)
+    page.click("dialog button", "Save")
+    page.gone(".editing")
     assert (stored(zk, "/lost"), zk.exists("/lost").version) == (b"new", 1)
 
 
