@@ -15,6 +15,8 @@ enum {
     WAITERS_MAX = 10000,
     STREAMS_MAX = 1000,
     ETAG_SIZE = 40,
+    WRITE_IDS_KEPT = 256,
+    WRITE_ID_SIZE = 65,
 };
 
 /* Apache ZooKeeper before 3.9 keeps one watch mode for each path and session, so a watch on children would replace a
@@ -51,6 +53,8 @@ struct console {
     size_t waiter_count, stream_count, job_count, worker_count;
     uint64_t responses[6]; /* by the first digit of the status */
     uint64_t failed_logins;
+    char write_ids[WRITE_IDS_KEPT][WRITE_ID_SIZE]; /* a ring of the latest X-Quoll-Write-Id */
+    size_t next_write_id;
     bool closing;
     int open_parts; /* the HTTP server, the sessions and the workers */
     void (*closed)(void *data);

@@ -181,6 +181,31 @@ static size_t dispatch_on_head(void *data, struct http_call *call, const char *m
     return dispatch_admit(r, method, path) ? dispatch_body_max(r) : 0;
 }
 
+/* Browsers resend any request when a reused connection breaks. False: the request is finished. */
+static bool dispatch_check_repeat(struct api_request *r)
+{
+    struct console *c = r->console;
+    const char *id = api_header(r, "X-Quoll-Write-Id");
+
+    if (!id || !*id || strcmp(r->route->method, "GET") == 0 || strcmp(r->path, "/v1/session") == 0)
+        return true;
+    if (strlen(id) >= WRITE_ID_SIZE) {
+        api_fail(r, 400, "bad_request", "invalid X-Quoll-Write-Id: the limit is %d bytes", WRITE_ID_SIZE - 1);
+        return false;
+    }
+    for (size_t i = 0; i < WRITE_IDS_KEPT; i++) {
+        if (strcmp(c->write_ids[i], id) != 0)
+            continue;
+        api_reply_json(r, 504,
+                       json_pack("{ss ss sb}", "error",
+                                 "repeated write ignored: the first attempt may have been applied", "code",
+                                 "connection_loss", "unknown", true));
+        return false;
+    }
+    memcpy(c->write_ids[c->next_write_id++ % WRITE_IDS_KEPT], id, strlen(id) + 1);
+    return true;
+}
+
 static void dispatch_on_body(struct http_call *call, int rc)
 {
     struct api_request *r = http_call_data(call);
@@ -190,7 +215,7 @@ static void dispatch_on_body(struct http_call *call, int rc)
         api_fail(r, 413, "too_large", "request body too large: the limit is %zu bytes", dispatch_body_max(r));
     else if (rc < 0)
         api_fail(r, 503, "throttled", "too many uploads are in progress; try again");
-    else
+    else if (dispatch_check_repeat(r))
         r->route->handle(r);
 }
 

@@ -518,6 +518,26 @@ def test_an_edit_that_the_browser_resends_is_applied_once(browser, console, zk):
     assert zk.exists("/resent").version == 1
 
 
+def test_a_write_whose_connection_breaks_is_applied_once(browser, console, zk):
+    zk.create("/queue")
+    with contextlib.closing(Gate(console.api.port)) as gate:
+        browser.open(f"http://{gate.address}/ui/tree/queue")
+        browser.click("button", "New child")
+        browser.find("dialog input:focus")
+        browser.press("job-", Keys.TAB, Keys.TAB, "S")
+        gate.back.clear()
+        browser.click("dialog button", "Create")
+        eventually(lambda: zk.get_children("/queue"), what="the new znode")
+        gate.drop()
+        gate.open()
+        browser.gone("dialog [aria-busy=true]")
+        zk.sync("/queue")
+        assert zk.get_children("/queue") == ["job-0000000000"]
+        browser.find("dialog [role=alert]", "The outcome is unknown")
+        browser.open("about:blank")
+    assert [error for error in browser.errors() if "net::ERR_" not in error] == []
+
+
 def test_a_console_with_a_password_asks_for_it_and_is_read_only(browser, other_console, ensemble, tmp_path):
     (tmp_path / "password").write_text("correct horse battery\n")
     other_console(ensemble.hosts, "--console-password-file", tmp_path / "password")

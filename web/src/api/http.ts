@@ -68,7 +68,9 @@ export async function send<T>(method: Method, url: string, body?: Body, headers:
 
 /** A request that changes znodes. Its outcome is unknown if the response is lost, or is a proxy's 5xx page. */
 export async function write<T>(method: Method, url: string, body?: Body, headers: Record<string, string> = {}): Promise<T> {
-  return send<T>(method, url, body, headers).catch((caught) => {
+  // A browser resends a request when a reused connection breaks. The API refuses an ID that it has seen.
+  const id = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  return send<T>(method, url, body, { "X-Quoll-Write-Id": id, ...headers }).catch((caught) => {
     const { status, code, message, unknown } = asApiError(caught);
     throw new ApiError(status, code, message, unknown || status === 0 || (status >= 500 && code === ""));
   });
