@@ -1,6 +1,4 @@
 """The health pages answer whatever the disk does, and a signal is heard."""
-import os
-
 import pytest
 
 from harness.quollproc import QuollProcess
@@ -9,14 +7,13 @@ from harness.zkserver import eventually, free_port
 
 @pytest.mark.parametrize("command", ["server", "up"])
 def test_38_while_the_data_is_read(build_dir, tmp_path, command):
-    """A log file that is a pipe without a writer: the recovery waits for it as for a disk that hangs."""
+    """The recovery syncs the first snapshot of a new directory, and the disk hangs."""
     args = [command, "--data", tmp_path / "data", "--client-listen", f"127.0.0.1:{free_port()}"]
     if command == "up":
         args += ["--dns-listen", f"127.0.0.1:{free_port()}"]
-    with QuollProcess(build_dir, *args) as first:
-        assert first.end() == 0
-    os.mkfifo(tmp_path / "data" / "version-2" / "log.7fffffff")
-    p = QuollProcess(build_dir, *args)
+    (tmp_path / "stalled").touch()
+    p = QuollProcess(build_dir, *args, env={"LD_PRELOAD": str(build_dir / "tests" / "drivers" / "slow_disk.so"),
+                                            "SLOW_DISK_WHILE": str(tmp_path / "stalled")})
     with p.start(ready=False):
         eventually(lambda: p.http("/healthz") == (200, "ok\n"), what="/healthz")
         status, text = p.http("/readyz")
