@@ -104,7 +104,7 @@ static void gate_on_candidate(quoll_client *c, const struct quoll_result *res, v
 
     if (gate_stops(g, tolerated ? 0 : res->err, path))
         return;
-    /* Whoever could write to .leader could also give a znode our ACL, so that alone proves nothing. */
+    /* A client with write access to .leader could copy our ACL, so the ACL alone proves nothing. */
     if (!g->converting && gate_is_protected(g, res) && res->stat->ephemeral_owner != 0) {
         g->next++;
         gate_check_candidate(g);
