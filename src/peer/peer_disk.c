@@ -23,6 +23,7 @@ void peer_push_log(struct peer *p)
         history_changes(p);
     for (size_t i = 0; i < p->appends.entries.len; i++)
         p->pushed = MAX(p->pushed, p->appends.entries.items[i].zxid);
+    p->probe.queued += p->appends.bytes.n;
     p->host.log_push(p->host.data, &p->appends);
 }
 

@@ -119,6 +119,7 @@ struct disk_probe {
     int64_t sync_ms;   /* how long it has waited for our log */
     int64_t commit_ms; /* how long it waited for its commit; -1: it still does */
     int64_t slow_ms;   /* total of the consecutive slow probes before it */
+    size_t queued;     /* bytes that were given to the log after it */
     int64_t polled_ms;
     int64_t allowed_ms; /* no transfer before this time */
 };

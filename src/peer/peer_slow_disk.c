@@ -6,7 +6,8 @@
  * needs this disk, a transfer would not help and none is made.
  *
  * After a transfer, this server needs its disk to join the next epoch, and its own clients wait or are
- * disconnected meanwhile. A leader with clients therefore keeps its role until peer_watch_log is about to end it. */
+ * disconnected meanwhile. A leader with clients therefore keeps its role until peer_watch_log is about to end it,
+ * or until the queue of its log takes an eighth of the memory. */
 #include "base/log.h"
 #include "peer_internal.h"
 
@@ -36,7 +37,10 @@ void slow_disk_begin(struct peer *p, bool transferred)
 static bool clients_come_first(const struct peer *p)
 {
     int64_t limit_ms = (int64_t)p->host.cfg->tick_ms * p->host.cfg->sync_limit;
+    uint64_t memory = (uint64_t)p->host.cfg->memory_mb << 20; /* 0: unlimited */
 
+    if (memory > 0 && p->probe.queued > memory / 8)
+        return false;
     return p->probe.sync_ms < limit_ms * 3 / 4 && core_has_clients(p->core);
 }
 
@@ -74,6 +78,7 @@ void slow_disk_poll(struct peer *p)
     if (d->zxid == 0 && p->pushed > p->persisted) {
         d->zxid = p->pushed;
         d->sync_ms = 0;
+        d->queued = 0;
         d->commit_ms = -1;
     }
     if (d->zxid != 0 && d->commit_ms < 0 && tree_last_zxid(p->tree) >= d->zxid)

@@ -145,6 +145,19 @@ def test_a_leader_with_a_slow_disk_keeps_its_role_while_it_has_clients(build_dir
         stallable(leader).unlink()
 
 
+def test_a_leader_with_a_stalled_disk_transfers_leadership_before_its_log_fills_the_memory(build_dir, stallable):
+    with Ensemble(build_dir, "qqq", {**PROPS, "quoll.memoryInMb": 128}) as e:
+        old = wait_for_heartbeats(e)
+        identity(e)
+        idle, writer = connect(old.address), connect(e.followers()[0].address)
+        stallable(old).touch()
+        for _ in range(40):
+            writer.retry(writer.set, "/", bytes(500_000))
+        next_leader(e, old)
+        stallable(old).unlink()
+        close(idle, writer)
+
+
 def test_a_leader_with_a_stalled_disk_disconnects_short_sessions_before_they_expire(build_dir, stallable):
     """Curator and kazoo trust a lock for as long as their pings are answered."""
     with Ensemble(build_dir, "qqq", {**PROPS, "tickTime": 200, "syncLimit": 20, "initLimit": 100}) as e:
