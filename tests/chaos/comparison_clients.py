@@ -7,9 +7,9 @@ Output lines:  ROOT/NAME TIME connected|disconnected|expired|sent|answered|faile
                ROOT/NAME TIME seen NUMBER
 Times are seconds of CLOCK_MONOTONIC. Exits at the end of its input.
 
-After each connection, a client creates the ephemeral znode ROOT/NAME if it has a lock, and reads the number in
-ROOT/events. It replaces an expired session. The request after `begin` aligns its pings with those of its twin on the
-other ensemble. The styles:
+A client with a lock creates the ephemeral znode ROOT/NAME once in each session. Every client reads the number in
+ROOT/events after each connection, and replaces an expired session. The request after `begin` aligns its pings with
+those of its twin on the other ensemble. The styles:
 
   idle     only pings
   watcher  watches ROOT/events, and reads it after each event
@@ -45,6 +45,7 @@ class Client:
         self.root, self.name, self.style, self.hosts = os.path.dirname(name), name, style, hosts
         self.timeout_s, self.locks, self.phase_s = int(timeout_s), lock == "lock", float(phase_s)
         self.events = f"{self.root}/events"
+        self.new_session = True
         self.connected, self.waiting, self.closing = False, False, threading.Event()
 
     def report(self, what):
@@ -55,9 +56,11 @@ class Client:
             return
         self.connected = state == "connected"
         self.report(state)
+        self.new_session |= state == "expired"
         if self.connected:
-            if self.locks:
+            if self.locks and self.new_session:
                 self.lock()
+            self.new_session = False
             self.read()
 
     def seen(self, number):

@@ -53,6 +53,14 @@ __attribute__((constructor)) static void map_control(void)
     control = mapped;
 }
 
+static int64_t monotonic_ms(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
 static bool is_affected(enum access access)
 {
     return control->accesses & (1 << access);
@@ -79,10 +87,10 @@ static bool fails(enum access access, int fd, const char *path)
     if (!is_affected(access) || !is_on_the_disk(fd, path))
         return false;
     control->hits++;
-    for (int waited_ms = 0; is_affected(access); waited_ms += POLL_US / 1000) {
+    for (int64_t began_ms = monotonic_ms(); is_affected(access);) {
         int delay_ms = control->delay_ms;
 
-        if (delay_ms != HANG && waited_ms >= delay_ms) {
+        if (delay_ms != HANG && monotonic_ms() - began_ms >= delay_ms) {
             errno = control->error;
             return errno != 0;
         }

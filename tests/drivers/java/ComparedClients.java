@@ -63,6 +63,7 @@ public class ComparedClients {
         final double phase;
         final CuratorFramework curator;
         volatile boolean connected, waiting;
+        boolean newSession = true;
         Future<?> work;
 
         Client(String[] words) {
@@ -86,11 +87,13 @@ public class ComparedClients {
         void changed(ConnectionState state) {
             connected = state.isConnected();
             report(connected ? "connected" : state == ConnectionState.LOST ? "expired" : "disconnected");
+            newSession |= state == ConnectionState.LOST;
             if (!connected)
                 return;
             try {
-                if (locks)
+                if (locks && newSession)
                     curator.create().withMode(CreateMode.EPHEMERAL).inBackground().forPath(name);
+                newSession = false;
                 read();
             } catch (Exception e) {
                 e.printStackTrace();
