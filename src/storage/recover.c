@@ -400,12 +400,16 @@ static void recovery_check_digest(struct recovery *r, const struct txn_header *h
 
 /* A write that has failed is logged as an error, or as a multi of errors. Any other one applies, unless the snapshot
  * is still fuzzy. */
-static void recovery_check_result(struct recovery *r, const struct txn_header *h, const struct tree_result *result)
+static void recovery_check_result(struct recovery *r, const struct tree_result *result)
 {
-    bool writes =
-        h->type == ZK_OP_CREATE || h->type == ZK_OP_CREATE2 || h->type == ZK_OP_SET_DATA || h->type == ZK_OP_DELETE;
+    int32_t type = result->type;
+    bool writes = type == ZK_OP_CREATE || type == ZK_OP_CREATE2 || type == ZK_OP_CREATE_TTL ||
+                  type == ZK_OP_CREATE_CONTAINER || type == ZK_OP_SET_DATA || type == ZK_OP_SET_ACL ||
+                  type == ZK_OP_DELETE;
 
     r->znode_missing |= r->compare_digests && writes && result->err == ZK_NONODE;
+    for (int32_t i = 0; i < result->sub_count; i++)
+        recovery_check_result(r, &result->sub[i]);
 }
 
 static int replay_record(struct recovery *r, struct log_file *l, const struct txn_header *h, struct buf txn, int64_t at)
@@ -436,7 +440,7 @@ static int replay_record(struct recovery *r, struct log_file *l, const struct tx
         r->first_by_quoll = l->behind != 0;
     }
     r->log_bytes += (int64_t)txn.n + RECORD_OVERHEAD;
-    recovery_check_result(r, h, &result);
+    recovery_check_result(r, &result);
     recovery_check_digest(r, h, body);
     tell_progress(r);
     return 0;

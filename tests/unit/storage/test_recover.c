@@ -814,9 +814,26 @@ static void test_separate_dirs(void **state)
     faultfs_free(fs);
 }
 
+/* Takes a transaction, and returns a multi with it as the only step. */
+static struct wr as_multi(struct wr step)
+{
+    enum { TYPE_AT = TXN_HEADER_LEN - 4 };
+    struct wr w = wr_init(0);
+
+    wr_bytes(&w, step.p, TYPE_AT);
+    wr_i32(&w, ZK_OP_MULTI);
+    wr_i32(&w, 1);
+    wr_bytes(&w, step.p + TYPE_AT, 4);
+    wr_i32(&w, (int32_t)(step.n - TXN_HEADER_LEN));
+    wr_bytes(&w, step.p + TXN_HEADER_LEN, step.n - TXN_HEADER_LEN);
+    wr_done(&step);
+    return w;
+}
+
 /* A log with Apache ZooKeeper's header and three transactions after `snapshot`, from zxid `first` on. They are failed
  * writes, or they change the znode `changed`. The first `right` of them have the tree's digest. */
-static void write_apaches_log(struct faultfs *fs, int64_t snapshot, int64_t first, int right, const char *changed)
+static void write_apaches_log(struct faultfs *fs, int64_t snapshot, int64_t first, int right, const char *changed,
+                              bool multis)
 {
     struct storage_config cfg = history_config(fs);
     struct tree *t = history_tree(snapshot);
@@ -829,6 +846,8 @@ static void write_apaches_log(struct faultfs *fs, int64_t snapshot, int64_t firs
     for (int i = 0; i < 3; i++) {
         struct wr txn = changed ? txn_set(first + i, changed, "", 0, i + 1) : txn_error(first + i, ZK_NONODE);
 
+        if (multis)
+            txn = as_multi(txn);
         wr_i32(&txn, 2);
         wr_u64(&txn, tree_digest(t) + (i >= right));
         assert_int_equal(txnlog_append(l, first + i, buf_of(txn.p, txn.n), &err), 0);
@@ -845,7 +864,7 @@ static void write_apaches_log(struct faultfs *fs, int64_t snapshot, int64_t firs
     tree_free(t);
 }
 
-static void test_logs_that_apache_has_continued_are_told_from_foreign_ones(void **state)
+static void check_apaches_logs(bool multis)
 {
     static const struct {
         const char *name, *reached;
@@ -871,7 +890,7 @@ static void test_logs_that_apache_has_continued_are_told_from_foreign_ones(void 
 
         cfg.keep_orphans = cases[i].member;
         write_history_snapshot(&cfg, 20);
-        write_apaches_log(fs, 20, cases[i].first, cases[i].right, cases[i].changed);
+        write_apaches_log(fs, 20, cases[i].first, cases[i].right, cases[i].changed, multis);
         faultfs_put(fs, DIR "reachedZxid", cases[i].reached, strlen(cases[i].reached));
         for (int start = 0; start < 2; start++) {
             struct storage_recovered r = { 0 };
@@ -885,6 +904,16 @@ static void test_logs_that_apache_has_continued_are_told_from_foreign_ones(void 
         }
         faultfs_free(fs);
     }
+}
+
+static void test_logs_that_apache_has_continued_are_told_from_foreign_ones(void **state)
+{
+    check_apaches_logs(false);
+}
+
+static void test_apaches_logs_of_multis_are_told_from_foreign_ones(void **state)
+{
+    check_apaches_logs(true);
 }
 
 /* What a server with extendedTypesEnabled wrote is still there after a start without it. */
@@ -1459,6 +1488,7 @@ int main(void)
         cmocka_unit_test(test_logged_twice),
         cmocka_unit_test(test_separate_dirs),
         cmocka_unit_test(test_logs_that_apache_has_continued_are_told_from_foreign_ones),
+        cmocka_unit_test(test_apaches_logs_of_multis_are_told_from_foreign_ones),
         cmocka_unit_test(test_orphans),
         cmocka_unit_test(test_snapshot_without_a_log),
         cmocka_unit_test(test_ttl_nodes_without_the_switch),
