@@ -113,7 +113,9 @@ static int begin_epoch(const struct look *l, struct failure *err)
 
     if (!l->cfg.members)
         return storage_begin_anew(&l->storage, l->tree, clock_wall_ms(), &ephemerals, err);
-    int rc = storage_epochs_load(&l->storage, l->last_zxid, &e, err);
+    int rc = storage_epochs_sync(&l->storage, err);
+    if (rc == 0)
+        rc = storage_epochs_load(&l->storage, l->last_zxid, &e, err);
     if (rc < 0)
         return rc;
     int64_t epoch = MIN(storage_epoch_to_begin(e.accepted, clock_wall_ms()), STORAGE_EPOCH_MAX);

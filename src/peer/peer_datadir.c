@@ -30,6 +30,9 @@ int peer_datadir_start(struct peer *p, struct failure *err)
     if (p->datadir.rewrite)
         p->host.remember(p->host.data, p->datadir.state, p->committed, &p->known);
     p->host.memory = (struct dynconf_memory){ 0 };
+    rc = storage_epochs_sync(disk, err);
+    if (rc < 0)
+        return rc;
     /* Missing epoch files are created last: their absence is a fact that the verdict rests on. */
     rc = storage_epochs_load(disk, facts.last_zxid, &p->epochs, err);
     if (rc == 0 && p->datadir.reset_reached)

@@ -32,6 +32,7 @@ struct inode {
 struct vfs_file {
     struct vdisk *d;
     struct inode *inode; /* NULL: dead */
+    bool in_place;       /* opened with VFS_NO_LINK */
 };
 struct dir_entry {
     char *path;
@@ -330,6 +331,7 @@ static int disk_open(void *ctx, const char *path, int flags, struct vfs_file **r
     struct vfs_file *h = x_calloc(1, sizeof(*h));
     h->d = d;
     h->inode = e->inode;
+    h->in_place = flags & VFS_NO_LINK;
     h->inode->handles++;
     VEC_PUSH(&d->handles, h);
     *ret = h;
@@ -409,6 +411,9 @@ static int disk_sync(struct vfs_file *h)
     }
     for (size_t i = 0; i < f->pending.len; i++)
         f->pending.items[i].durable_us = MIN(f->pending.items[i].durable_us, end);
+    for (size_t i = 0; h->in_place && d->renamed && i < d->live.len; i++)
+        if (d->live.items[i].inode == f)
+            d->renamed(d->renamed_data, d->live.items[i].path, buf_of(f->live.p, f->live.n), d->now_us);
     d->now_us = end;
     return 0;
 }

@@ -62,7 +62,7 @@ void vdisk_set_read_only(struct vdisk *d, const char *dir);
 struct vdisk *vdisk_clone_crashed(struct vdisk *d, int64_t at_us, uint64_t which);
 
 /* Called for every file whose name ends so and that is renamed into place, with its content, when
- * that is issued and when it will be durable. */
+ * that is issued and when it will be durable. Also called when a file that was opened with VFS_NO_LINK is synced. */
 void vdisk_on_renamed(struct vdisk *d, void (*fn)(void *data, const char *path, struct buf content, int64_t at_us),
                       void *data);
 /* What the process sees; p NULL: no such file. Borrowed. For tests. */

@@ -1,5 +1,8 @@
 /* epoch.c - the two epoch files, myid and reachedZxid: small texts, read whole, replaced as a whole.
  *
+ * Replacing a file takes two syncs, and an election waits for four epoch files in turn. So an epoch is changed
+ * in place, with one sync, if only its last digit differs: no crash can tear the write of one byte.
+ *
  * The reference uses currentEpoch.tmp while it replaces currentEpoch. If this file is there at the
  * start, a synchronisation was cut short, and the file holds the epoch that it was about to enter.
  * So the file must never be half-written: all writing goes to a third name, which is then renamed. */
@@ -100,11 +103,53 @@ static int epoch_replace(const struct vfs *vfs, const struct epoch_paths *p, con
     return rc < 0 ? storage_fail_io(err, rc, "sync", p->dir) : 0;
 }
 
+/* RC_NOTFOUND: the file has to be replaced instead. That includes one that a backup shares by a link. */
+static int epoch_overwrite(const struct vfs *vfs, const char *path, int64_t epoch, struct failure *err)
+{
+    char text[24], old[sizeof(text)];
+    int last = snprintf(text, sizeof(text), "%lld", (long long)epoch) - 1, rc = RC_NOTFOUND;
+    struct vfs_file *f;
+
+    if (vfs->open(vfs->ctx, path, VFS_READ | VFS_WRITE | VFS_NO_LINK, &f) < 0)
+        return RC_NOTFOUND;
+    if (vfs->read_at(f, old, sizeof(old), 0) == last + 1 && memcmp(old, text, (size_t)last) == 0) {
+        rc = vfs->write_at(f, text + last, 1, last);
+        if (rc == 0)
+            rc = vfs->sync(f);
+        if (rc < 0) {
+            storage_fail_io(err, rc, "write", path);
+            (void)vfs->write_at(f, old + last, 1, last); /* either epoch is safe: nobody was told of the new one */
+        }
+    }
+    vfs->close(f);
+    return rc;
+}
+
+int storage_epochs_sync(const struct storage_config *cfg, struct failure *err)
+{
+    int rc = 0;
+
+    for (int which = STORAGE_EPOCH_ACCEPTED; which <= STORAGE_EPOCH_CURRENT && rc == 0; which++) {
+        struct epoch_paths p = paths_of(cfg, (enum storage_epoch)which);
+        int64_t epoch = 0;
+
+        rc = read_number(cfg->vfs, p.file, STORAGE_EPOCH_MAX, &epoch, err);
+        if (rc == 0) /* written again, because the kernel forgets a change whose sync has failed */
+            rc = epoch_overwrite(cfg->vfs, p.file, epoch, err);
+        if (rc == RC_NOTFOUND)
+            rc = 0;
+        paths_done(&p);
+    }
+    return rc;
+}
+
 int storage_epoch_write(const struct storage_config *cfg, enum storage_epoch which, int64_t epoch, struct failure *err)
 {
     ASSERT(epoch >= 0 && epoch <= STORAGE_EPOCH_MAX);
     struct epoch_paths p = paths_of(cfg, which);
-    int rc = epoch_replace(cfg->vfs, &p, p.file, epoch, err);
+    int rc = epoch_overwrite(cfg->vfs, p.file, epoch, err);
+    if (rc == RC_NOTFOUND)
+        rc = epoch_replace(cfg->vfs, &p, p.file, epoch, err);
     if (rc == 0)
         (void)cfg->vfs->remove(cfg->vfs->ctx, p.tmp); /* no announcement is open now; usually there was none */
     paths_done(&p);

@@ -53,6 +53,8 @@ static int posix_open_file(void *ctx, const char *path, int flags, struct vfs_fi
     bool fresh = (flags & VFS_CREATE) && (flags & VFS_TRUNCATE);
     if (flags & VFS_CREATE)
         oflags |= O_CREAT | O_NOFOLLOW;
+    if (flags & VFS_NO_LINK)
+        oflags |= O_NOFOLLOW;
     if (flags & VFS_TRUNCATE)
         oflags |= fresh ? O_EXCL : O_TRUNC;
     int fd = open_retrying(path, oflags, mode);
@@ -64,6 +66,11 @@ static int posix_open_file(void *ctx, const char *path, int flags, struct vfs_fi
     if (fstat(fd, &st) < 0 || S_ISDIR(st.st_mode)) {
         close(fd);
         errno = EISDIR;
+        return RC_IO;
+    }
+    if ((flags & VFS_NO_LINK) && st.st_nlink > 1) {
+        close(fd);
+        errno = EMLINK;
         return RC_IO;
     }
     struct vfs_file *f = x_malloc(sizeof(*f));

@@ -100,6 +100,53 @@ static void test_text(void **state)
     faultfs_free(fs);
 }
 
+static void test_next_epoch_takes_one_sync(void **state)
+{
+    struct faultfs *fs = faultfs_new(1);
+    struct storage_config cfg = config(fs);
+    struct failure err;
+
+    put(fs, DIR "acceptedEpoch", "18");
+    assert_int_equal(storage_epoch_write(&cfg, STORAGE_EPOCH_ACCEPTED, 19, &err), 0);
+    assert_in_range(faultfs_ops(fs), 2, 3); /* the write, its sync, and the removal of an announcement */
+    faultfs_restart(fs, FAULTFS_LOSE_UNSYNCED);
+    assert_true(buf_is(faultfs_get(fs, DIR "acceptedEpoch"), "19"));
+    faultfs_free(fs);
+}
+
+static void test_crash_never_mixes_the_digits_of_two_epochs(void **state)
+{
+    for (int seed = 0; seed < 200; seed++) {
+        struct faultfs *fs = faultfs_new((uint64_t)seed);
+        struct storage_config cfg = config(fs);
+        struct failure err;
+
+        put(fs, DIR "currentEpoch", "19");
+        faultfs_crash_at(fs, seed % 6);
+        (void)storage_epoch_write(&cfg, STORAGE_EPOCH_CURRENT, 20, &err);
+        faultfs_restart(fs, FAULTFS_TORN);
+        struct buf text = faultfs_get(fs, DIR "currentEpoch");
+        assert_true(buf_is(text, "19") || buf_is(text, "20"));
+        faultfs_free(fs);
+    }
+}
+
+static void test_start_syncs_the_epoch_of_a_killed_process(void **state)
+{
+    struct faultfs *fs = faultfs_new(1);
+    struct storage_config cfg = config(fs);
+    struct failure err;
+
+    put(fs, DIR "currentEpoch", "3");
+    faultfs_lie(fs, true);
+    assert_int_equal(storage_epoch_write(&cfg, STORAGE_EPOCH_CURRENT, 4, &err), 0);
+    faultfs_lie(fs, false);
+    assert_int_equal(storage_epochs_sync(&cfg, &err), 0);
+    faultfs_restart(fs, FAULTFS_LOSE_UNSYNCED);
+    assert_true(buf_is(faultfs_get(fs, DIR "currentEpoch"), "4"));
+    faultfs_free(fs);
+}
+
 /* A follower's rounds: accepts an epoch, announces it, gets a snapshot of it, enters it. Returns
  * how far it got. */
 struct progress {
@@ -218,6 +265,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_load),
         cmocka_unit_test(test_text),
+        cmocka_unit_test(test_next_epoch_takes_one_sync),
+        cmocka_unit_test(test_crash_never_mixes_the_digits_of_two_epochs),
+        cmocka_unit_test(test_start_syncs_the_epoch_of_a_killed_process),
         cmocka_unit_test(test_crash_everywhere),
         cmocka_unit_test(test_myid),
     };

@@ -204,6 +204,8 @@ struct storage_epochs {
     bool apaches; /* and it was not Quoll */
     bool foreign; /* version-2 has come to a later epoch than any member has reached in this dataDir */
 };
+/* Once in a process, before storage_epochs_load: an earlier process may have died before it synced an epoch. */
+int storage_epochs_sync(const struct storage_config *cfg, struct failure *err);
 /* Call this after storage_recover, with its last zxid. A missing file is made, with the epoch of
  * last_zxid. That epoch may be later than currentEpoch only if currentEpoch.tmp announces it, or a
  * still later one. Then the epoch of last_zxid becomes the current one. A higher announced epoch is

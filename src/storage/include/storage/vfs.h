@@ -51,6 +51,7 @@ enum {
     VFS_CREATE = 4,
     VFS_TRUNCATE = 8,
     VFS_PRIVATE = 16, /* created for its owner alone; others than the real disk have no owners */
+    VFS_NO_LINK = 32, /* fails for a symbolic link, and for a file with several names */
 };
 
 const struct vfs *vfs_posix(void);
