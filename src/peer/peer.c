@@ -402,6 +402,7 @@ void peer_persisted(struct peer *p, int64_t zxid)
     if (zxid == p->persisted)
         return; /* from peer_host.log_moved; the machine hears of that job in its own way */
     p->persisted = zxid;
+    liveness_sync(p->liveness, p->stuck_ms, true);
     p->stuck_ms = 0;
     if (p->leader)
         zab_leader_persisted(p->leader, zxid);

@@ -42,19 +42,6 @@ static int64_t stall_limit_ms(const struct peer *p)
     return (int64_t)cfg->tick_ms * (syncs ? MAX(cfg->init_limit, cfg->sync_limit) : cfg->sync_limit);
 }
 
-enum { STALL_COMMITS = 6 };
-
-/* The first write to a new log takes several syncs. If the followers' disks are as slow and commit without the
- * leader's, an election would only stop the service. */
-static bool leads_slow_quorum(const struct peer *p)
-{
-    uint64_t memory = (uint64_t)p->host.cfg->memory_mb << 20; /* 0: unlimited */
-
-    if (!p->leader || !p->serving || p->awaited > 0 || (memory > 0 && p->probe.queued > memory / 8))
-        return false;
-    return p->probe.zxid != 0 && p->stuck_ms <= STALL_COMMITS * p->probe.commit_ms;
-}
-
 /* When writes have waited for the disk for too long, this server leaves, and the quorum goes
  * on without it. Time in which this thread did not run does not count, since the log thread may not
  * have run either. */
@@ -64,7 +51,9 @@ void peer_watch_log(struct peer *p)
 
     p->stuck_ms = peer_is_writing(p) ? p->stuck_ms + MIN(p->now_ms - p->polled_ms, tick) : 0;
     p->polled_ms = p->now_ms;
-    if (p->stuck_ms <= stall_limit_ms(p) || p->draining || p->stopped || leads_slow_quorum(p))
+    if (list_empty(&p->writes))
+        liveness_sync(p->liveness, p->stuck_ms, false);
+    if (p->stuck_ms <= stall_limit_ms(p) || p->draining || p->stopped || slow_disk_is_shared(p))
         return;
     log_error("quorum", "disk stalled: a write has been pending for %lld ms; leaving the quorum until it completes",
               (long long)p->stuck_ms);

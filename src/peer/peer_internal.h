@@ -338,7 +338,9 @@ void heartbeats_before_transaction(struct peer *p, size_t bytes); /* a large one
 
 /* peer_slow_disk.c */
 void slow_disk_begin(struct peer *p, bool transferred); /* a role begins to serve */
-void slow_disk_poll(struct peer *p);                    /* in every step */
+/* Do the followers commit without this leader's disk, but as slowly? An election would then only stop the service. */
+bool slow_disk_is_shared(const struct peer *p);
+void slow_disk_poll(struct peer *p); /* in every step */
 
 /* peer_trust.c */
 void trust_send(struct peer *p, int64_t sid, const struct notification *n);

@@ -17,6 +17,7 @@ enum {
     SLOW_FOR_MS = 1000,  /* total of consecutive slow syncs that causes a transfer */
     STEP_MAX_MS = 100,   /* a longer turn is a pause of the process, in which the log thread may not have run either */
     LOOK_AGAIN_MS = 200, /* whether clients are still connected */
+    NEW_LOG_SYNCS = 6,   /* the most that the first write to a new log waits for */
     /* Against flapping: no transfer this soon after leadership was transferred to this server ... */
     SETTLE_MS = 10000,
     RETRY_MS = 60000, /* ... or after its own last attempt */
@@ -34,14 +35,24 @@ void slow_disk_begin(struct peer *p, bool transferred)
     p->probe = (struct disk_probe){ .allowed_ms = allowed_ms };
 }
 
+static bool log_queue_has_room(const struct peer *p)
+{
+    uint64_t memory = (uint64_t)p->host.cfg->memory_mb << 20; /* 0: unlimited */
+
+    return memory == 0 || p->probe.queued <= memory / 8;
+}
+
+bool slow_disk_is_shared(const struct peer *p)
+{
+    return p->leader && p->serving && p->awaited == 0 && log_queue_has_room(p) && p->probe.zxid != 0 &&
+           p->stuck_ms <= NEW_LOG_SYNCS * p->probe.commit_ms;
+}
+
 static bool clients_come_first(const struct peer *p)
 {
     int64_t limit_ms = (int64_t)p->host.cfg->tick_ms * p->host.cfg->sync_limit;
-    uint64_t memory = (uint64_t)p->host.cfg->memory_mb << 20; /* 0: unlimited */
 
-    if (memory > 0 && p->probe.queued > memory / 8)
-        return false;
-    return p->probe.sync_ms < limit_ms * 3 / 4 && core_has_clients(p->core);
+    return p->probe.sync_ms < limit_ms * 3 / 4 && log_queue_has_room(p) && core_has_clients(p->core);
 }
 
 static void transfer_for_disk(struct peer *p, int64_t slow_ms)

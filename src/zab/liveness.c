@@ -8,6 +8,7 @@ enum {
     BLOCKED_REPORT_MS = 3000, /* of traffic without heartbeats, until it is reported */
     DELAY_FACTOR = 3,         /* of the timeout over the longest recent delay */
     DELAY_MEMORY_MS = 60000,  /* in which a delay fades to nothing */
+    ELECTION_SYNCS = 4,       /* for which an election waits in turn */
     /* Copying a large transaction can take a starved process longer than the timeout, and no earlier delay
      * predicts that: the scheduler favours a process as long as it is idle. */
     BULK_MIN_BYTES = 64 << 10,
@@ -70,6 +71,7 @@ struct liveness {
     size_t turn_bytes;                /* of small transactions in this turn, not counted yet */
     int64_t burst_ms, burst_until_ms; /* when the current series of heavy turns began, and when it is over */
     struct delay_peak pause;
+    struct delay_peak sync; /* the latest one, as a learner */
     struct sid_set scratch, unreported;
     struct VEC(struct outgoing) outbox;
     struct remote remotes[SERVERS];
@@ -114,8 +116,9 @@ static int64_t bulk_now(const struct liveness *l)
 static int64_t measured_timeout(const struct liveness *l, const struct remote *r)
 {
     int64_t delay = MAX(peak_now(l, l->pause), r ? peak_now(l, r->round_trip) : 0);
+    int64_t least = MAX(DELAY_FACTOR * delay, ELECTION_SYNCS * peak_now(l, l->sync));
 
-    return MIN(MAX(base_timeout(l) + bulk_now(l), DELAY_FACTOR * delay), l->opt.max_ms);
+    return MIN(MAX(base_timeout(l) + bulk_now(l), least), l->opt.max_ms);
 }
 
 static int64_t remote_timeout(const struct liveness *l, const struct remote *r)
@@ -129,6 +132,12 @@ static void note_delay(struct liveness *l, struct delay_peak *p, int64_t delay_m
 {
     if (delay_ms > peak_now(l, *p) && delay_ms < measured_timeout(l, r))
         *p = (struct delay_peak){ delay_ms, l->now_ms };
+}
+
+void liveness_sync(struct liveness *l, int64_t took_ms, bool ended)
+{
+    if (is_serving(l) && !is_leading(l) && (ended || took_ms > peak_now(l, l->sync)))
+        l->sync = (struct delay_peak){ took_ms, l->now_ms };
 }
 
 static bool detection_applies(const struct liveness *l)
@@ -568,6 +577,7 @@ void liveness_end(struct liveness *l)
     l->former = (struct former_leader){ .sid = l->leader_sid, .left_ms = l->now_ms, .lost = l->lost };
     l->leader_sid = l->serving_ms = l->asking_ms = -1;
     l->resign_ms = INT64_MAX;
+    l->sync.delay_ms = 0;
     l->suspects = l->lost = l->stalled = l->over = false;
 }
 

@@ -13,8 +13,8 @@
  * Elections  A lost leader may still send votes, and has the best one. See liveness_distrusts.
  * Timeout    The largest of: the configured one, doubled after repeated elections and extended during
  *            large transactions and bursts; three times the longest recent round trip or pause of
- *            this process; the timeout that the other server asks for. Time in which this process did
- *            not run does not count as another server's silence.
+ *            this process; what an election would take on a learner's disk; the timeout that the other
+ *            server asks for. Time in which this process did not run does not count as another server's silence.
  * Safety     The only outcome is that a role ends early, which Zab allows at any moment.
  * Use        liveness_tick first in every turn, then the events, then liveness_check; then send
  *            what liveness_next_message names. Every notification carries liveness_stamp.
@@ -64,6 +64,8 @@ void liveness_expect_no_traffic(struct liveness *l);
 void liveness_set_supported(struct liveness *l, bool by_all_learners);
 /* For a leader: do its packets wait for its disk? Its learners then expect no pings. */
 void liveness_set_stalled(struct liveness *l, bool stalled);
+/* A sync of this server's log took that long, or has taken that long so far. */
+void liveness_sync(struct liveness *l, int64_t took_ms, bool ended);
 /* This thread is about to handle a transaction of that size. True: the timeout has grown, and the messages
  * that say so should be sent first. */
 bool liveness_transaction(struct liveness *l, size_t bytes);
