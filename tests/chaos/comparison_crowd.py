@@ -121,6 +121,8 @@ class Crowd(contextlib.ExitStack):
             self.libraries.join(f"{self.root}/{member.name}", member.library, member.group.timeout_s, member.lock,
                                 member.style, phase_s, hosts[member.group.home])
         eventually(lambda: not self.unready(), what=lambda: f"the first read of {self.unready()}")
+        locks = {member.name for member in self.members if member.group.lock}
+        eventually(lambda: locks <= set(self.announcer.zk.get_children(self.root)), what="the clients' locks")
 
     def unready(self):
         return [member.name for member, reports in self.reports.items() if all(r.what != "seen" for r in reports)]
@@ -154,7 +156,10 @@ class Crowd(contextlib.ExitStack):
         end, groups = time.monotonic(), collections.defaultdict(list)
         for member in self.members:
             events = self.announcer.due if member.style in WATCHING else {}
-            groups[member.group].append(measure(self.reports[member], events, self.start, end))
+            found = measure(self.reports[member], events, self.start, end)
+            if member.library == "curator" and found["outage_s"] >= member.group.timeout_s:
+                found["abandoned"] = found["expired"]
+            groups[member.group].append(found)
         return {group: combine(found) for group, found in groups.items()}
 
     def transcript(self):

@@ -45,23 +45,28 @@ def cut_off(side, role, seconds):
     time.sleep(3)
 
 
-def endure(side, follower_dies):
+def endure(side, dies=None, pauses=None):
+    """dies, pauses: the role of a server."""
     time.sleep(4)
-    if follower_dies:
-        side.follower.kill9()
-    time.sleep(9)
+    if dies:
+        getattr(side, dies).kill9()
+    if pauses:
+        pause(side, pauses, 1)
+    time.sleep(18 if dies == "leader" else 9)
 
 
-def distance(side, round_trip_s, follower_dies=False):
+def distance(side, round_trip_s, **events):
     with side.links.between(netns.both(side.net.ids, side.net.ids), round_trip_s):
-        endure(side, follower_dies)
+        endure(side, **events)
 
 
-def slow_disks(side, follower_dies=False):
+def slow_disks(side, **events):
+    before = side.last.control.hits
     with contextlib.ExitStack() as stack:
         for server in side.ensemble.servers:
             stack.enter_context(server.disk(("sync",), SLOW_SYNC_MS))
-        endure(side, follower_dies)
+        endure(side, **events)
+    assert side.last.control.hits > before, "no sync was delayed"
 
 
 def overfill(side, slow, seconds):
@@ -140,7 +145,8 @@ def stall(kind, role, seconds, **allowance):
 
 def slow(**options):
     """A write waits for one sync more or less, depending on when it arrives."""
-    return Trouble(functools.partial(slow_disks, **options), Allowance(noise_s=SLOW_SYNC_MS / 1000, slow_commits=True))
+    sync_s = SLOW_SYNC_MS / 1000
+    return Trouble(functools.partial(slow_disks, **options), Allowance(noise_s=sync_s, commit_s=2 * sync_s))
 
 
 # Delays and large writes raise Quoll's heartbeat timeout for a while, so the short stalls come first.
@@ -153,12 +159,15 @@ TROUBLES = {
     "narrow-uplinks": Trouble(narrow_uplinks),
     "distance-50ms": Trouble(functools.partial(distance, round_trip_s=0.05)),
     "distance-300ms": Trouble(functools.partial(distance, round_trip_s=0.3)),
-    "distance-300ms-follower-dies": Trouble(functools.partial(distance, round_trip_s=0.3, follower_dies=True)),
+    "distance-300ms-follower-dies": Trouble(functools.partial(distance, round_trip_s=0.3, dies="follower")),
+    "distance-300ms-leader-dies": Trouble(functools.partial(distance, round_trip_s=0.3, dies="leader")),
     "slow-disks": slow(),
-    "slow-disks-follower-dies": slow(follower_dies=True),
+    "slow-disks-follower-dies": slow(dies="follower"),
+    "slow-disks-leader-paused-1s": slow(pauses="leader"),
+    "slow-disks-leader-dies": slow(dies="leader"),
     "large-reads": Trouble(large_reads, heavy=True),
     "many-large-reads": Trouble(many_large_reads, heavy=True),
-    "narrow-links": Trouble(narrow_links, Allowance(slow_commits=True)),
+    "narrow-links": Trouble(narrow_links, Allowance(commit_s=4.5)),
     "lagging-follower": Trouble(lagging_follower),
     "lagging-observer": Trouble(lagging_observer, needs_observer=True),
     "write-bursts": Trouble(write_bursts, heavy=True),

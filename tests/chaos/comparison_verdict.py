@@ -53,13 +53,13 @@ class Allowance:
     unconfirmed: tuple = ()  # the HOMES that can get no renewal confirmed by a quorum
     stall_s: float = 0.0  # and for how long
     early_failover: bool = False  # the leader is silent for longer than Quoll waits, but not for syncLimit
-    slow_commits: bool = False  # a client that reconnects waits noticeably for its own write
+    commit_s: float = 0.0  # for how long a client that reconnects may wait for its own write
 
     def under(self, settings):
         """Without the cases that these lines of zoo.cfg turn off."""
         strict = settings.get("quoll.strictSessions") != "false"
         return dataclasses.replace(self, unconfirmed=self.unconfirmed if strict else (),
-                                   slow_commits=self.slow_commits and strict,
+                                   commit_s=self.commit_s if strict else 0.0,
                                    early_failover=self.early_failover and settings.get("quoll.leaderTimeoutMs") != "0")
 
 
@@ -134,14 +134,16 @@ def limit(metric, group, apache, allowance):
     return (math.floor if metric == "expired" else math.ceil)(apache[metric] * COUNT_FACTOR)
 
 
-def is_listed(metric, group, excess, allowance):
-    """Whether docs/availability.md lists this cost. No case there costs a session."""
+def is_listed(metric, group, excess, abandoned, allowance):
+    """Whether docs/availability.md lists this cost. abandoned: the group's sessions that Curator gave up."""
+    if metric == "expired":
+        return group.writes and allowance.commit_s > group.timeout_s and excess <= abandoned
     lease_runs_out = group.lock and group.home in allowance.unconfirmed and allowance.stall_s > group.timeout_s / 3
     loses_leader = allowance.early_failover and (group.home == "leader" or group.writes)
     return bool(lease_runs_out and metric in (*RECONNECTION, "delay_s")
                 or loses_leader and metric in RECONNECTION
                 or allowance.early_failover and metric == "elections" and excess == 1
-                or allowance.slow_commits and group.writes and metric == "outage_s")
+                or allowance.commit_s and group.writes and metric == "outage_s")
 
 
 def compare(quoll, apache, allowance):
@@ -150,14 +152,25 @@ def compare(quoll, apache, allowance):
     for metric, group in itertools.product(METRICS, quoll):
         ours, theirs = quoll[group][metric], apache[group][metric]
         if ours > limit(metric, group, apache[group], allowance):
-            found.append(Difference(metric, group, ours, theirs, is_listed(metric, group, ours - theirs, allowance)))
+            listed = is_listed(metric, group, ours - theirs, quoll[group]["abandoned"], allowance)
+            found.append(Difference(metric, group, ours, theirs, listed))
     return found
 
 
+def losses(attempt):
+    """Pairs of a metric and a Group in which Quoll is worse, outside the listed cases. None stands for their sum."""
+    worse = {(found.metric, found.group) for found in attempt.differences if not found.listed}
+    for metric in dict(worse).keys() - PEAKS:
+        listed = {found.group for found in attempt.differences if found.listed and found.metric == metric}
+        quoll, apache = (combine(side[group] for group in side.keys() - listed) for side in attempt[:2])
+        if quoll[metric] > limit(metric, ENSEMBLE, apache, Allowance()):
+            worse.add((metric, None))
+    return worse
+
+
 def persistent(attempts):
-    """The metrics in which one Group was worse on Quoll, outside the listed cases, in all of these Attempts."""
-    always = set.intersection(*({(found.metric, found.group) for found in attempt.differences if not found.listed}
-                                for attempt in attempts))
+    """The metrics with the same loss in all of these Attempts."""
+    always = set.intersection(*map(losses, attempts))
     return [metric for metric in METRICS if metric in dict(always)]
 
 

@@ -9,7 +9,7 @@ from comparison_verdict import (ENSEMBLE, Allowance, Attempt, Difference, Group,
 PLAIN, HOLDER = Group("follower", 10, False), Group("follower", 10, True)
 WRITER = PLAIN._replace(writes=True)
 CUT_OFF = Allowance(unconfirmed=("follower",), stall_s=5)
-FAILOVER, SLOW = Allowance(early_failover=True), Allowance(slow_commits=True)
+FAILOVER, SLOW = Allowance(early_failover=True), Allowance(commit_s=5)
 
 MEASUREMENTS = {  # from 10 to 30: the reports, and the metrics that are not 0
     "a move": ([(12, "disconnected"), (13.5, "connected")], {"disconnections": 1, "outage_s": 1.5}),
@@ -81,12 +81,23 @@ def test_only_the_cases_of_the_manual_are_listed(metric, group, allowance, liste
     assert [found.listed for found in differences({metric: 5}, {}, group, allowance)] == [listed]
 
 
+@pytest.mark.parametrize("timeout_s, abandoned, listed", [(4, 1, True), (4, 0, False), (10, 1, False)])
+def test_session_may_end_only_if_curator_gives_up_on_a_slower_commit(timeout_s, abandoned, listed):
+    group = WRITER._replace(timeout_s=timeout_s)
+    assert differences({"expired": 1, "abandoned": abandoned}, {}, group, SLOW)[0].listed == listed
+
+
+def test_losses_that_move_between_groups_with_an_equal_sum_are_chance():
+    one, other = {PLAIN: Counter(failed=3), HOLDER: Counter()}, {PLAIN: Counter(), HOLDER: Counter(failed=3)}
+    assert persistent([Attempt(a, b, compare(a, b, Allowance())) for a, b in ((one, other), (other, one))]) == []
+
+
 def test_early_failover_is_one_election():
     assert [differences({"elections": n}, {}, ENSEMBLE, FAILOVER)[0].listed for n in (1, 2)] == [True, False]
 
 
 def test_settings_for_the_behavior_of_apache_leave_no_listed_case():
-    everything = Allowance(unconfirmed=("leader",), early_failover=True, slow_commits=True)
+    everything = Allowance(unconfirmed=("leader",), early_failover=True, commit_s=5)
     assert everything.under({}) == everything
     assert everything.under({"quoll.strictSessions": "false", "quoll.leaderTimeoutMs": "0"}) == Allowance()
 
@@ -97,7 +108,8 @@ def attempt(group=PLAIN, **quoll):
 
 def test_difference_fails_only_if_it_shows_in_every_attempt():
     assert persistent([attempt(expired=1, failed=1), attempt(expired=2, delay_s=9)]) == ["expired"]
-    assert persistent([attempt(expired=1), attempt(HOLDER, expired=1)]) == []
+    assert persistent([attempt(expired=1), attempt(HOLDER, expired=1)]) == ["expired"]
+    assert persistent([attempt(expired=1), attempt(failed=1)]) == []
     assert persistent([attempt(HOLDER, failed=1)]) == []
 
 

@@ -158,7 +158,11 @@ public class ComparedClients {
             if (words[0].equals("begin")) {
                 clients.forEach(client -> client.begin(timer, Double.parseDouble(words[1])));
             } else if (words[0].equals("leave")) {
-                clients.forEach(client -> new Thread(client::close).start());
+                // A closing client sleeps while it holds a lock of all clients, so new ones would miss their pings.
+                List<Thread> closing = clients.stream().map(client -> new Thread(client::close)).toList();
+                closing.forEach(Thread::start);
+                for (Thread thread : closing)
+                    thread.join();
                 clients.clear();
             } else {
                 clients.add(new Client(words));
