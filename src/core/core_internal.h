@@ -250,6 +250,7 @@ struct prep {
     size_t logged_steps;        /* of a multi, so far */
     size_t removed;             /* znodes of its recursive removals so far */
     uint64_t remove_visits;     /* what they have looked at */
+    bool removal_begun;         /* see prep_removal_ahead */
     bool own;                   /* the server's own wish: without a session, and nobody has to allow it */
 };
 /* Decodes one operation; the caller checks r->rc. false: not an operation that can be decoded on
@@ -275,8 +276,9 @@ int32_t prep_no_change(struct prep *pr, struct jstr path); /* logs a check */
 int32_t prep_remove_recursive(struct prep *pr, const struct core_op *op);
 /* Before the transaction of a multi begins; request->p is not used. ClickHouse 25.8 drops an S3Queue table with checks
  * and one unlimited removal, and has no other way. If such a request is valid but too large, this proposes transactions
- * that delete most of the subtree. The pipeline may be full afterwards. */
-void prep_removal_ahead(const struct prep *request, int64_t session_id, struct buf body);
+ * that delete most of the subtree, or as much as one request may. If too much remains, the request then fails with
+ * OPERATIONTIMEOUT, which promises no outcome, and which ClickHouse retries. The pipeline may be full afterwards. */
+void prep_removal_ahead(struct prep *request, int64_t session_id, struct buf body);
 /* The type of the transaction for a request that is not refused. */
 int32_t logged_type(int32_t op);
 /* Prepares a request that is logged as a multi. */

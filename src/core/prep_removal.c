@@ -8,7 +8,7 @@
 
 enum {
     REMOVE_VISITS_MAX = 1000000, /* znodes and changes in flight that one request may look at */
-    DIVIDED_PATH_BYTES_MAX = 16 << 20,
+    DIVIDED_PATH_BYTES_MAX = 4 << 20,
     DIVIDED_CHECKS_MAX = 8,
     PART_BYTES = 256 << 10,
     PART_CXID = -3,         /* no request has it, so no server takes a part for the answer to one */
@@ -157,6 +157,8 @@ int32_t prep_remove_recursive(struct prep *pr, const struct core_op *op)
     VEC_DONE(&rm.paths);
     if (err == ZK_MARSHALLINGERROR)
         err = ZK_NOTEMPTY;
+    if (err == ZK_NOTEMPTY && pr->removal_begun)
+        return ZK_OPERATIONTIMEOUT;
     if (err == ZK_NOTEMPTY && rm.children < op->limit) /* not the client's own limit */
         removal_note_refusal(pr->c, op->path);
     return err;
@@ -188,18 +190,6 @@ static bool checked_removal_decode(struct buf body, struct arena *a, struct chec
     return r.rc == 0 && header.done && ret->removal.path.p && ret->removal.limit == UINT32_MAX;
 }
 
-/* Would the request succeed, if only it fitted into a transaction? Changes nothing. */
-static bool checked_removal_list(const struct checked_removal *q, struct subtree_removal *rm)
-{
-    struct view top;
-
-    for (size_t i = 0; i < q->check_count; i++)
-        if (prep_step(rm->pr, &q->checks[i]) != ZK_OK)
-            return false;
-    return prep_may_delete(rm->pr, q->removal.path, &(struct view){ 0 }, &top) == ZK_OK &&
-           removal_list(rm, &top) == ZK_OK;
-}
-
 /* These stay until the request's own transaction. */
 static bool checked_removal_needs(const struct checked_removal *q, struct jstr path)
 {
@@ -207,6 +197,54 @@ static bool checked_removal_needs(const struct checked_removal *q, struct jstr p
         if (is_below(q->checks[i].path, path) || jstr_eq(q->checks[i].path, path))
             return true;
     return jstr_eq(q->removal.path, path);
+}
+
+/* Adds stored descendants that have no children, depth first. NOTEMPTY: it has stopped at a limit. */
+static int32_t removal_add_leaves(struct subtree_removal *rm, const struct checked_removal *q, size_t min_depth)
+{
+    struct prep *pr = rm->pr;
+    const struct znode *top = tree_find(pr->c->tree, q->removal.path);
+    struct VEC(const struct znode *) next = { 0 }; /* at each depth */
+    int32_t err = ZK_OK;
+
+    VEC_PUSH(&next, top ? znode_first_child(top) : NULL);
+    while (!err && next.len > 0) {
+        const struct znode *n = next.items[--next.len];
+        struct view v;
+
+        if (!n)
+            continue;
+        VEC_PUSH(&next, znode_next_sibling(n));
+        if (next.len < min_depth && !znode_first_child(n))
+            continue;
+        struct jstr path = znode_path(n, pr->a);
+        pr->remove_visits += 1 + (uint64_t)path.n / 64;
+        if (pr->remove_visits > REMOVE_VISITS_MAX || rm->paths.len == rm->limit) {
+            err = ZK_NOTEMPTY;
+        } else if (!view_find_node(pr->c, path, n, &v)) {
+            continue;
+        } else if (v.child_count > 0 || next.len < min_depth || checked_removal_needs(q, path)) {
+            err = prep_check_acl(pr, &v, ZK_PERM_DELETE);
+            VEC_PUSH(&next, znode_first_child(n));
+        } else {
+            err = removal_add(rm, &v);
+        }
+    }
+    VEC_DONE(&next);
+    return err;
+}
+
+/* Lists the share of one request in a subtree that needs several. The top's own children go last: they are the
+ * structure of the table, which another replica may open between two requests. */
+static bool removal_list_share(struct subtree_removal *rm, const struct checked_removal *q)
+{
+    int32_t err = ZK_OK;
+
+    rm->paths.len = rm->bytes = rm->children = 0;
+    rm->pr->remove_visits = rm->pr->acl_work = 0;
+    for (size_t min_depth = 2; min_depth > 0 && !err && rm->paths.len == 0; min_depth--)
+        err = removal_add_leaves(rm, q, min_depth);
+    return err != ZK_NOAUTH && rm->paths.len > 0;
 }
 
 static void part_propose(const struct prep *request, int64_t session_id, struct wr *deletes)
@@ -254,7 +292,24 @@ static bool removal_fits(const struct subtree_removal *rm, size_t request_len)
            (max_txn == 0 || rm->bytes + rm->paths.len * LOGGED_DELETE_LEN + request_len + TXN_SLACK <= max_txn);
 }
 
-void prep_removal_ahead(const struct prep *request, int64_t session_id, struct buf body)
+/* Lists what to delete ahead of the request. False: it fails, or fits into one transaction. Changes nothing. */
+static bool checked_removal_list(const struct checked_removal *q, struct subtree_removal *rm, size_t request_len)
+{
+    struct view top;
+
+    for (size_t i = 0; i < q->check_count; i++)
+        if (prep_step(rm->pr, &q->checks[i]) != ZK_OK)
+            return false;
+    if (prep_may_delete(rm->pr, q->removal.path, &(struct view){ 0 }, &top) != ZK_OK ||
+        prep_check_acl(rm->pr, &top, ZK_PERM_DELETE) != ZK_OK)
+        return false;
+    int32_t err = removal_list(rm, &top);
+    if (err == ZK_NOTEMPTY || err == ZK_MARSHALLINGERROR)
+        return removal_list_share(rm, q);
+    return err == ZK_OK && !removal_fits(rm, request_len);
+}
+
+void prep_removal_ahead(struct prep *request, int64_t session_id, struct buf body)
 {
     struct arena a = arena_init(); /* the parts use the core's */
     struct checked_removal q;
@@ -263,12 +318,13 @@ void prep_removal_ahead(const struct prep *request, int64_t session_id, struct b
         struct prep trial = *request;
         struct subtree_removal rm = { .pr = &trial,
                                       .limit = KEEPER_REMOVE_DIVIDED_MAX,
-                                      .bytes_max = DIVIDED_PATH_BYTES_MAX };
+                                      .bytes_max = MAX((uint32_t)DIVIDED_PATH_BYTES_MAX, trial.c->cfg.max_txn) };
 
         trial.a = &a;
         trial.p = pending_new(trial.c, body.n);
         trial.p->session_id = session_id;
-        if (checked_removal_list(&q, &rm) && !removal_fits(&rm, body.n))
+        request->removal_begun = checked_removal_list(&q, &rm, body.n);
+        if (request->removal_begun)
             parts_propose(request, session_id, &q, &rm);
         pending_unref(trial.p);
         VEC_DONE(&rm.paths);

@@ -65,6 +65,7 @@ class Connection(socketserver.StreamRequestHandler):
                 frame = self.rfile.read(struct.unpack(">i", length)[0])
                 if connected and (request := read_request(frame)).op != PING:
                     self.server.requests.append(request)
+                    frame = self.server.edit(request, frame)
                 connected = True
                 upstream.sendall(length + frame)
             upstream.shutdown(socket.SHUT_WR)
@@ -78,11 +79,11 @@ class Connection(socketserver.StreamRequestHandler):
 
 
 class RequestRelay(socketserver.ThreadingTCPServer):
-    """Listens on `port`. `requests` has every request except pings."""
+    """Listens on `port`. `requests` has every request except pings. `edit` may change a frame, but not its length."""
     daemon_threads = True
 
-    def __init__(self, target):
-        self.port, self.target, self.requests = free_port(), target, []
+    def __init__(self, target, edit=lambda request, frame: frame):
+        self.port, self.target, self.requests, self.edit = free_port(), target, [], edit
         super().__init__(("127.0.0.1", self.port), Connection)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 

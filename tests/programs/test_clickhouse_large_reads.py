@@ -8,6 +8,8 @@ from clickhouse_engine import Engine
 from harness import rawkeeper as k
 from harness.quollens import Ensemble
 from harness.quollsrv import QuollServer
+from request_relay import RequestRelay
+from s3_mock import Bucket
 
 ROWS, ROW_BYTES = 25_000, 4000
 QUEUE = "/clickhouse/tables/00000000-1111-2222-3333-444444444444/01/replicas/clickhouse-cluster-0-1/queue"
@@ -31,7 +33,7 @@ def test_select_and_backup_of_100_mb_finish_in_one_session(build_dir, tmp_path):
 
 
 @contextlib.contextmanager
-def writers(servers):
+def writers(servers, path):
     """One for each server. Yields a list that afterwards has the longest wait of each, in seconds."""
     done, waits = threading.Event(), []
 
@@ -39,7 +41,7 @@ def writers(servers):
         longest = 0.0
         while not done.wait(0.02):
             began = time.monotonic()
-            client.must(k.set_data(f"{QUEUE}/queue-{ENTRIES - 1:010}", bytes(200)))
+            client.must(k.set_data(path, bytes(200)))
             longest = max(longest, time.monotonic() - began)
         return longest
 
@@ -65,7 +67,7 @@ def test_a_batch_of_300000_reads_causes_no_election(build_dir):
         time.sleep(2)  # large writes raise the heartbeat timeout for a second
         for server in ensemble.servers:
             with k.KeeperClient(server.port) as reader:
-                with writers(ensemble.servers) as waits:
+                with writers(ensemble.servers, paths[-1]) as waits:
                     began = time.monotonic()
                     reader.post(batch)
                     response = k.Body(reader.frame())
@@ -75,3 +77,40 @@ def test_a_batch_of_300000_reads_causes_no_election(build_dir):
                 assert reader.must(k.set_data(QUEUE, b"")).mzxid >> 32 == epoch
             print(f"{took:.1f} s; longest write {max(waits):.3f} s; peak memory {server.rss_kb('VmHWM') >> 10} MiB")
             assert server.rss_kb("VmHWM") < 1024 << 10
+
+
+def is_queue_drop(request):
+    return [step.op for step in request.steps] == [13, 503]
+
+
+def without_removal_limit(request, frame):
+    """Turns the engine's request into that of ClickHouse 25.8. The limit precedes the 9 bytes that end a multi."""
+    return frame[:-13] + k.int32(-1) + frame[-9:] if is_queue_drop(request) else frame
+
+
+def test_an_unlimited_drop_of_300000_files_causes_no_election(build_dir, tmp_path):
+    top = "/clickhouse/s3queue" + "/00000000-1111-2222-3333-444444444444" * 2
+    with Ensemble(build_dir, props={"quoll.memoryInMb": 512}) as ensemble, Bucket() as bucket:
+        follower = next(server for server in ensemble.servers if server is not ensemble.leader())
+        with RequestRelay(follower.port, without_removal_limit) as relay, Engine(tmp_path, [relay.port]) as engine:
+            engine.rows(f"CREATE TABLE queue (n UInt64) ENGINE = S3Queue('{bucket.url}/*.csv', 'key', 'secret', 'CSV') "
+                        f"SETTINGS mode = 'unordered', keeper_path = '{top}', tracked_files_limit = 0")
+            with k.KeeperClient(follower.port) as client:
+                for first in range(0, ENTRIES, 2000):
+                    client.must(k.multi(*(k.create(f"{top}/processed/{n:020}") for n in range(first, first + 2000))))
+                epoch = client.must(k.set_data(top, b"")).mzxid >> 32
+                time.sleep(2)  # large writes raise the heartbeat timeout for a second
+                relay.take()
+                with writers(ensemble.servers, "/clickhouse") as waits:
+                    began = time.monotonic()
+                    engine.rows("DROP TABLE queue SYNC")
+                    took = time.monotonic() - began
+                assert client.ask(k.exists(top))[0] == -101, engine.log_tail()
+                assert client.must(k.set_data("/clickhouse", b"")).mzxid >> 32 == epoch
+            requests = relay.take()
+            assert not any(step.path.startswith(f"{top}/processed/") for request in requests for step in request.steps)
+            assert len(engine.sessions()) == 1
+        peak = ensemble.leader().rss_kb("VmHWM") >> 10
+        print(f"{sum(map(is_queue_drop, requests))} requests, {took:.1f} s; longest write {max(waits):.3f} s; "
+              f"peak memory {peak} MiB")
+        assert peak < 512

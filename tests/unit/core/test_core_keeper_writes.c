@@ -311,6 +311,35 @@ static void test_a_checked_removal_without_a_limit_may_take_several_transactions
     }
 }
 
+static void test_a_removal_of_any_size_finishes_when_it_is_retried(void **state)
+{
+    static const char *const parents[] = { "/a", "/a/0/processed" };
+
+    for (size_t i = 0; i < ARRAY_LEN(parents); i++) {
+        struct world w;
+
+        start_with_a_large_subtree(&w, 1 << 20, 2);
+        for (int n = 0; n < 100; n++) { /* 10 MB of paths */
+            (void)call(&w, arena_printf(&w.arena, "ensure %s ~ 0", parents[i]));
+            assert_int_equal(call_err(&w, arena_printf(&w.arena, "create %s/%0100000d ~ 0", parents[i], n)), ZK_OK);
+        }
+        assert_int_equal(call_err(&w, "create /a/metadata ~ 0"), ZK_OK);
+        uint64_t digest = tree_digest(w.tree);
+        assert_steps(&w, "multi check /a/0/checked 1 ; rmtree /a -1", "-1:-103 -1:-2");
+        assert_int_equal(tree_digest(w.tree), digest);
+        for (int requests = 1; exists(&w, "/a"); requests++) {
+            char steps[32];
+
+            assert_in_range(requests, 1, 4);
+            assert_true(i == 0 || exists(&w, "/a/metadata"));
+            describe_steps(call(&w, "multi check /a/0/checked 0 ; rmtree /a -1"), steps, sizeof(steps));
+            assert_string_equal(steps, exists(&w, "/a") ? "-1:0 -1:-7" : "13 503");
+        }
+        assert_int_equal(core_keeper_refusals(w.core)->count, 0);
+        world_done(&w);
+    }
+}
+
 static void test_a_large_removal_that_fails_deletes_nothing(void **state)
 {
     struct world w;
@@ -374,6 +403,7 @@ int main(void)
         cmocka_unit_test(test_the_removals_of_a_request_share_one_limit),
         cmocka_unit_test(test_a_removal_that_overfills_the_transaction_fails_as_not_empty),
         cmocka_unit_test(test_a_checked_removal_without_a_limit_may_take_several_transactions),
+        cmocka_unit_test(test_a_removal_of_any_size_finishes_when_it_is_retried),
         cmocka_unit_test(test_a_large_removal_that_fails_deletes_nothing),
         cmocka_unit_test(test_quotas_count_the_writes),
         cmocka_unit_test(test_an_existing_znode_needs_no_memory),

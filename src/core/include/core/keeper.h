@@ -11,8 +11,8 @@
 #include "core/core.h"
 
 enum {
-    KEEPER_REMOVE_MAX = 10000,          /* znodes that the recursive removals of one transaction may delete */
-    KEEPER_REMOVE_DIVIDED_MAX = 100000, /* of a request that takes several: the core does nothing else meanwhile */
+    KEEPER_REMOVE_MAX = 10000,         /* znodes that the recursive removals of one transaction may delete */
+    KEEPER_REMOVE_DIVIDED_MAX = 20000, /* of a request that takes several: the core does nothing else meanwhile */
 };
 
 /* Recursive removals that were refused for those limits, or for the size of a transaction. */
