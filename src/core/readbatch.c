@@ -3,7 +3,6 @@
 
 #include "core/keeper.h"
 #include "readsteps.h"
-#include "tree/view.h"
 
 enum {
     SLICE_WORK = 2048, /* lookups of short paths */
@@ -20,7 +19,7 @@ enum {
 enum step_part {
     PART_START,
     PART_DATA,   /* the rest of a znode's data, and its stat */
-    PART_FILTER, /* the children of a list are checked, and those of another kind dropped */
+    PART_FILTER, /* the children of a list are checked, and those of the requested kind counted */
     PART_NAMES,
     PART_CHILD_STATS,
     PART_CHILD_DATA,
@@ -35,18 +34,16 @@ struct read_batch {
     int64_t zxid;
     uint64_t body_len, written; /* bytes of the reply's body: as measured, and in the second pass */
     uint64_t acl_work;
-    struct wr events;
+    bool sets_watches;
 
     struct read_step step;
     enum step_part part;
-    size_t copied;        /* bytes of the data or the names that are being written */
-    struct zk_stat stat;  /* of the list's parent */
-    struct wr names;      /* vector<ustring> */
-    size_t names_peak;    /* its greatest length so far */
-    size_t name_at;       /* of the next child in `names` */
-    size_t names_kept;    /* PART_FILTER: the length that `names` will have */
-    bool has_data_length; /* PART_CHILD_DATA: the length of that child's data is written */
-    struct wr child_path; /* scratch */
+    size_t copied;       /* bytes of the data or the name that is being written */
+    struct zk_stat stat; /* of the list's parent */
+    struct view_cursor child;
+    int32_t children_left; /* after the cursor */
+    int32_t listed;        /* children of the requested kind */
+    bool mid_child;        /* the child's name or data is partly written */
 };
 
 struct batch_slice {
@@ -74,17 +71,14 @@ void read_batch_free(struct read_batch *b)
         return;
     tree_view_free(b->view);
     read_steps_done(&b->steps);
-    wr_done(&b->events);
-    wr_done(&b->names);
-    wr_done(&b->child_path);
+    wr_done(&b->child.path);
     free(b);
 }
 
 /* The unused end of a large buffer was never touched, and takes no memory. */
 size_t read_batch_memory(const struct read_batch *b)
 {
-    return b->steps.packed.n + b->steps.path.cap + b->events.n + b->names_peak + b->child_path.cap +
-           (b->view ? tree_view_memory(b->view) : 0);
+    return b->steps.packed.n + b->steps.path.cap + b->child.path.cap + (b->view ? tree_view_memory(b->view) : 0);
 }
 
 size_t read_batch_take(struct read_batch *b, struct buf input)
@@ -107,7 +101,18 @@ enum read_batch_phase read_batch_phase(const struct read_batch *b)
 struct read_batch_result read_batch_result(const struct read_batch *b)
 {
     ASSERT(b->phase == BATCH_DONE);
-    return (struct read_batch_result){ b->err, b->zxid, REPLY_HEAD + b->body_len, buf_of(b->events.p, b->events.n) };
+    return (struct read_batch_result){ b->err, b->zxid, REPLY_HEAD + b->body_len };
+}
+
+bool read_batch_next_missed(struct read_batch *b, struct missed_event *ret)
+{
+    ASSERT(b->phase == BATCH_DONE);
+    return tree_view_next_missed(b->view, ret);
+}
+
+enum view_loss read_batch_loss(const struct read_batch *b)
+{
+    return tree_view_loss(b->view);
 }
 
 /* ---- the parts of a step ---- */
@@ -117,25 +122,42 @@ static bool step_is_list(const struct read_step *step)
     return step->op != ZK_OP_EXISTS && step->op != ZK_OP_GET_DATA;
 }
 
+static enum view_scope step_scope(const struct read_step *step)
+{
+    if (!step_is_list(step))
+        return VIEW_ZNODE;
+    return step->kind == ZK_LIST_ALL && !step->with_stat && !step->with_data ? VIEW_CHILD_NAMES : VIEW_CHILDREN;
+}
+
 static bool batch_has_zookeeper_rules(const struct read_batch *b)
 {
     return b->req.op == ZK_OP_MULTI_READ && !b->req.keeper_client;
+}
+
+static void slice_count_lookup(struct batch_slice *s, size_t path_len, const struct viewed_znode *znode)
+{
+    s->work += 1 + path_len / PATH_BYTES_PER_WORK + znode->acl_work / ACL_WORK_PER_WORK;
+    s->b->acl_work += znode->acl_work;
 }
 
 static int32_t slice_get(struct batch_slice *s, struct jstr path, struct viewed_znode *ret)
 {
     int32_t err = tree_view_get(s->b->view, path, ret);
 
-    s->work += 1 + (uint64_t)path.n / PATH_BYTES_PER_WORK + ret->acl_work / ACL_WORK_PER_WORK;
-    s->b->acl_work += ret->acl_work;
+    slice_count_lookup(s, (size_t)path.n, ret);
     return err;
+}
+
+static size_t slice_room(const struct batch_slice *s)
+{
+    return SLICE_BYTES - MIN(s->w->n - s->start, (size_t)SLICE_BYTES);
 }
 
 /* Continues to write these bytes. False: the slice is full. */
 static bool slice_copy(struct batch_slice *s, const uint8_t *bytes, size_t len)
 {
     struct read_batch *b = s->b;
-    size_t room = SLICE_BYTES - MIN(s->w->n - s->start, (size_t)SLICE_BYTES), part = MIN(len - b->copied, room);
+    size_t room = slice_room(s), part = MIN(len - b->copied, room);
 
     if (b->phase == BATCH_MEASURING && (!s->copies || len > room)) {
         s->copies = false;
@@ -163,11 +185,8 @@ static void step_watch(struct batch_slice *s)
 
     if (!b->step.watch || b->phase != BATCH_MEASURING)
         return;
-    enum zk_event_type missed = tree_view_missed(b->view, b->step.path, kind);
-    if (missed == ZK_EVENT_NONE)
+    if (!tree_view_claim_event(b->view, b->step.path, kind))
         watch_add(s->ctx->watches, s->ctx->watcher, b->step.path, kind, WATCH_STANDARD);
-    else
-        event_encode(&b->events, missed, b->step.path, -1);
     s->work += 2;
 }
 
@@ -206,29 +225,67 @@ static void step_continue_data(struct batch_slice *s)
 
 static void list_rewind(struct read_batch *b, enum step_part part)
 {
-    b->name_at = sizeof(int32_t);
+    view_cursor_rewind(&b->child, b->step.path);
+    b->children_left = b->stat.num_children;
     b->part = part;
 }
 
-/* Looks up the child at name_at. *ret_len: the bytes of its entry in `names`. */
-static int32_t list_get_child(struct batch_slice *s, struct viewed_znode *ret, size_t *ret_len)
+/* False: no child remains. */
+static bool list_next_child(struct batch_slice *s)
 {
     struct read_batch *b = s->b;
-    const uint8_t *entry = b->names.p + b->name_at;
 
-    *ret_len = sizeof(int32_t) + load_u32(entry);
-    wr_reset(&b->child_path);
-    wr_bytes(&b->child_path, b->step.path.p, b->step.path.n > 1 ? (size_t)b->step.path.n : 0);
-    wr_u8(&b->child_path, '/');
-    wr_bytes(&b->child_path, entry + sizeof(int32_t), load_u32(entry));
-    return slice_get(s, jstr_n((const char *)b->child_path.p, b->child_path.n), ret);
+    if (b->children_left == 0)
+        return false;
+    tree_view_next_child(b->view, &b->child);
+    s->work += (b->children_left % CHILDREN_PER_WORK == 0) + b->child.path.n / PATH_BYTES_PER_WORK;
+    b->children_left--;
+    return true;
+}
+
+static int32_t list_get_child(struct batch_slice *s, struct viewed_znode *ret)
+{
+    int32_t err = tree_view_get_child(s->b->view, &s->b->child, ret);
+
+    slice_count_lookup(s, s->b->child.path.n, ret);
+    return err;
+}
+
+static bool list_includes(const struct read_step *step, const struct viewed_znode *child)
+{
+    return step->kind == ZK_LIST_ALL || (step->kind == ZK_LIST_EPHEMERAL) == (child->stat.ephemeral_owner != 0);
+}
+
+/* The vectors of stats and of data are empty unless they were asked for. */
+static void list_begin_column(struct batch_slice *s, enum step_part part, bool wanted)
+{
+    struct read_batch *b = s->b;
+
+    wr_i32(s->w, wanted ? b->listed : 0);
+    list_rewind(b, part);
+    if (!wanted || b->listed == 0)
+        b->children_left = 0;
+}
+
+static void list_end_column(struct batch_slice *s)
+{
+    struct read_batch *b = s->b;
+
+    if (b->part == PART_NAMES && b->step.op != ZK_OP_GET_CHILDREN)
+        zk_stat_write(s->w, &b->stat);
+    if (b->step.op != ZK_OP_LIST_WITH_DATA || b->part == PART_CHILD_DATA)
+        b->part = PART_START;
+    else if (b->part == PART_NAMES)
+        list_begin_column(s, PART_CHILD_STATS, b->step.with_stat);
+    else
+        list_begin_column(s, PART_CHILD_DATA, b->step.with_data);
 }
 
 static void list_succeed(struct batch_slice *s)
 {
     step_write_header(s, ZK_OK);
     step_watch(s);
-    s->b->part = PART_NAMES;
+    list_begin_column(s, PART_NAMES, true);
 }
 
 /* Anything but the names of all children needs READ on each child. */
@@ -237,90 +294,70 @@ static void list_begin(struct batch_slice *s, const struct viewed_znode *parent)
     struct read_batch *b = s->b;
 
     b->stat = parent->stat;
-    wr_reset(&b->names);
-    tree_view_children(b->view, b->step.path, &b->names);
-    b->names_peak = MAX(b->names_peak, b->names.n);
-    s->work += (uint64_t)parent->stat.num_children / CHILDREN_PER_WORK + b->names.n / PATH_BYTES_PER_WORK;
-    if (b->step.kind == ZK_LIST_ALL && !b->step.with_stat && !b->step.with_data) {
+    b->listed = parent->stat.num_children;
+    if (step_scope(&b->step) == VIEW_CHILD_NAMES)
         list_succeed(s);
-        return;
-    }
-    list_rewind(b, PART_FILTER);
-    b->names_kept = b->name_at;
+    else
+        list_rewind(b, PART_FILTER);
 }
 
 static void list_filter_child(struct batch_slice *s)
 {
     struct read_batch *b = s->b;
     struct viewed_znode child;
-    size_t len;
 
-    if (b->name_at == b->names.n) {
-        b->names.n = b->names_kept;
+    if (!list_next_child(s)) {
         list_succeed(s);
         return;
     }
-    int32_t err = list_get_child(s, &child, &len);
+    int32_t err = list_get_child(s, &child);
     if (err) {
         step_write_header(s, err);
         b->part = PART_START;
-        return;
+    } else if (!list_includes(&b->step, &child)) {
+        b->listed--;
     }
-    if (b->step.kind == ZK_LIST_ALL || (b->step.kind == ZK_LIST_EPHEMERAL) == (child.stat.ephemeral_owner != 0)) {
-        memmove(b->names.p + b->names_kept, b->names.p + b->name_at, len);
-        b->names_kept += len;
-    } else {
-        store_u32(b->names.p, load_u32(b->names.p) - 1);
-    }
-    b->name_at += len;
 }
 
-/* The vectors of stats and of data are empty unless they were asked for. */
-static void list_begin_column(struct batch_slice *s, enum step_part part, bool wanted)
+static void list_write_child(struct batch_slice *s)
 {
     struct read_batch *b = s->b;
 
-    wr_u32(s->w, wanted ? load_u32(b->names.p) : 0);
-    list_rewind(b, part);
-    if (!wanted)
-        b->name_at = b->names.n;
+    if (!b->mid_child && !list_next_child(s)) {
+        list_end_column(s);
+        return;
+    }
+    struct jbuf value = { b->child.path.p + b->child.name_at, (int32_t)(b->child.path.n - b->child.name_at) };
+    if (b->part != PART_NAMES || b->listed < b->stat.num_children) {
+        struct viewed_znode child;
+        int32_t err = list_get_child(s, &child);
+
+        ASSERT(err == ZK_OK);
+        if (!list_includes(&b->step, &child))
+            return;
+        if (b->part == PART_CHILD_STATS) {
+            zk_stat_write(s->w, &child.stat);
+            return;
+        }
+        if (b->part == PART_CHILD_DATA)
+            value = child.data;
+    }
+    if (!b->mid_child)
+        write_data_length(s->w, value);
+    b->mid_child = !slice_copy(s, value.p, (size_t)value.n);
 }
 
 static void list_write_names(struct batch_slice *s)
 {
     struct read_batch *b = s->b;
 
-    if (!slice_copy(s, b->names.p, b->names.n))
-        return;
-    b->part = PART_START;
-    if (b->step.op != ZK_OP_GET_CHILDREN)
-        zk_stat_write(s->w, &b->stat);
-    if (b->step.op == ZK_OP_LIST_WITH_DATA)
-        list_begin_column(s, PART_CHILD_STATS, b->step.with_stat);
-}
+    if (!b->mid_child && b->listed == b->stat.num_children) {
+        int32_t count = tree_view_write_names(b->view, &b->child, slice_room(s), s->w);
 
-static void list_write_child(struct batch_slice *s)
-{
-    struct read_batch *b = s->b;
-    struct viewed_znode child;
-    size_t len;
-
-    if (b->name_at == b->names.n) {
-        if (b->part == PART_CHILD_STATS)
-            list_begin_column(s, PART_CHILD_DATA, b->step.with_data);
-        else
-            b->part = PART_START;
-        return;
+        b->children_left -= count;
+        s->work += (uint64_t)count / CHILDREN_PER_WORK;
     }
-    int32_t err = list_get_child(s, &child, &len);
-    ASSERT(err == ZK_OK);
-    if (b->part == PART_CHILD_STATS)
-        zk_stat_write(s->w, &child.stat);
-    else if (!b->has_data_length)
-        write_data_length(s->w, child.data);
-    b->has_data_length = b->part == PART_CHILD_DATA && !slice_copy(s, child.data.p, (size_t)child.data.n);
-    if (!b->has_data_length)
-        b->name_at += len;
+    list_write_child(s);
 }
 
 /* ---- passes ---- */
@@ -400,7 +437,8 @@ static void batch_prepare(struct batch_slice *s)
     struct read_batch *b = s->b;
 
     for (uint64_t work = 0; !b->steps.malformed && read_steps_next(&b->steps, &b->step);) {
-        tree_view_include(b->view, b->step.path, step_is_list(&b->step));
+        tree_view_include(b->view, b->step.path, step_scope(&b->step));
+        b->sets_watches |= b->step.watch;
         work += 1 + (uint64_t)b->step.path.n / PATH_BYTES_PER_WORK;
         if (work >= (uint64_t)SLICE_WORK * 4)
             return;
@@ -461,14 +499,15 @@ void read_batch_run(struct read_batch *b, const struct read_context *ctx, struct
     struct batch_slice s = { .b = b, .ctx = ctx, .w = w, .start = w->n };
 
     ASSERT(b->phase >= BATCH_PREPARING && b->phase <= BATCH_WRITING);
+    b->child.node = NULL;
     if (b->phase == BATCH_PREPARING)
         batch_prepare(&s);
-    else if (tree_view_is_lost(b->view))
+    else if (tree_view_loss(b->view) != VIEW_INTACT)
         b->phase = BATCH_LOST;
     if (b->phase == BATCH_MEASURING)
         batch_measure(&s);
     else if (b->phase == BATCH_WRITING)
         batch_write_reply(&s);
     if (b->phase == BATCH_MEASURING || b->phase == BATCH_WRITING)
-        tree_view_hold(b->view, ctx->copies_max);
+        tree_view_hold(b->view, ctx->copies_max, b->sets_watches ? ctx->watches : NULL);
 }

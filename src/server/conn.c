@@ -246,15 +246,18 @@ static void conn_write(struct net *n, struct conn *c, const struct client_reques
         conn_enter(n, c, CONN_ENDING);
 }
 
-/* Returns the size of the response. */
-static size_t conn_read(struct net *n, struct conn *c, const struct client_request *q, int64_t since_us)
+/* queued: q comes from the read queue, which has reserved memory for it, and not from c->view. */
+static void conn_read(struct net *n, struct conn *c, const struct client_request *q, int64_t since_us, bool queued)
 {
     size_t at = c->out.n;
     int64_t zxid = tree_last_zxid(n->s->tree), waited_us = 0;
     struct read_context ctx = conn_read_context(n, c);
     ASSERT(c->outstanding == 0); /* a read waits for the writes before it */
     int32_t err = client_read_answer(&c->out, q, &ctx, &n->arena);
+    size_t bytes = c->out.n - at;
 
+    if (UNLIKELY(bytes > CONN_OUT_KEPT) && !queued && conn_batch_replace_list(n, c, q, at))
+        return;
     /* It may look at much of the tree for a small answer, and thousands of them fit into one packet. */
     c->rests = q->op == ZK_OP_GET_EPHEMERALS;
     if (since_us == n->now_us) {
@@ -263,13 +266,13 @@ static size_t conn_read(struct net *n, struct conn *c, const struct client_reque
         waited_us = clock_mono_us() - since_us;
         stats_record(&n->stats, SUM_READ_LATENCY, (uint64_t)waited_us);
     }
-    size_t bytes = c->out.n - at;
     c->largest_read = MAX(c->largest_read, bytes);
     conn_note_reply(n, c, bytes, zxid, waited_us);
     net_want_flush(n, c);
     if (err > 0)
         conn_close_after_flush(n, c);
-    return bytes;
+    if (!queued)
+        top_note_request(n, c, q, TRAFFIC_READ, q->body.n + bytes);
 }
 
 /* False: the request is an ordinary read after all. */
@@ -295,7 +298,7 @@ static bool conn_read_queued(struct net *n, struct conn *c)
     while (c->state == CONN_OPEN && read_queue_peek_idle(&c->reads, &r)) {
         if (!conn_has_room(n, c))
             return false;
-        conn_read(n, c, &r.request, conn_note_dequeued(c));
+        conn_read(n, c, &r.request, conn_note_dequeued(c), true);
         read_queue_pop(&c->reads);
         arena_reset(&n->arena);
         if ((++n->turn_requests & 31) == 0)
@@ -309,7 +312,7 @@ static enum request_route conn_route(struct net *n, struct conn *c, const struct
     if (!conn_has_room(n, c))
         return ROUTE_WAIT;
     if (LIKELY(c->sent.len == 0)) /* no request of its own to wait for */
-        return large_list_waits(n, c, q) ? ROUTE_WAIT : ROUTE_NOW;
+        return ROUTE_NOW;
     struct read_context ctx = conn_read_context(n, c);
     /* A batch that is cut in two costs twice the system calls, and comes back in pieces. */
     int64_t limit = (int64_t)n->s->cfg->global_outstanding_limit * (c->began_idle ? 2 : 1);
@@ -350,7 +353,7 @@ static size_t conn_request(struct net *n, struct conn *c, struct buf frame, size
     else if (UNLIKELY(read_is_batch(q.op)))
         conn_batch_begin(n, c, &q, len - header_len);
     else if (LIKELY(!top_is_asked(&q)) || !conn_top(n, c, &q))
-        top_note_request(n, c, &q, TRAFFIC_READ, q.body.n + conn_read(n, c, &q, c->in_since_us));
+        conn_read(n, c, &q, c->in_since_us, false);
     return c->batch ? header_len : 4 + frame.n;
 }
 
@@ -388,7 +391,7 @@ void conn_execute(struct net *n, struct conn *c)
     while (!c->blocked && !c->rests && !c->batch && (c->state == CONN_NEW || c->state == CONN_OPEN)) {
         size_t input = c->view_len, output = n->unsent;
 
-        if (!conn_execute_frame(n, c))
+        if (!conn_execute_frame(n, c) || c->batch)
             break;
         if ((++n->turn_requests & 31) == 0 || c->rests ||
             input - c->view_len + n->unsent - output > REQUEST_CHEAP_BYTES) {

@@ -36,6 +36,25 @@ void conn_batch_begin(struct net *n, struct conn *c, const struct client_request
     c->batch = b;
 }
 
+/* The size of a list is known only once it is built. Whole lists leave half of the memory to the slices of others. */
+bool conn_batch_replace_list(struct net *n, struct conn *c, const struct client_request *q, size_t at)
+{
+    if (q->op != ZK_OP_GET_CHILDREN && q->op != ZK_OP_GET_CHILDREN2)
+        return false;
+    if (clients_held(n->s) + (int64_t)c->out.cap <= n->s->clients_max / 2) {
+        conn_count(n, c); /* at once, for the other net threads */
+        return false;
+    }
+    struct wr unsent = wr_init(0);
+
+    wr_bytes(&unsent, c->out.p + c->out_sent, at - c->out_sent);
+    wr_done(&c->out);
+    c->out = unsent;
+    c->out_sent = 0;
+    conn_batch_begin(n, c, q, q->body.n);
+    return true;
+}
+
 void conn_batch_drop(struct conn *c)
 {
     if (!c->batch)
@@ -72,6 +91,25 @@ static void conn_batch_note_refusal(struct conn *c)
              c->peer);
 }
 
+/* The backlog merges them with the events of the connection's other watches, and drops duplicates. */
+static void conn_batch_queue_missed_events(struct net *n, struct conn *c)
+{
+    struct missed_event e;
+
+    if (!read_batch_next_missed(c->batch->read, &e))
+        return;
+    struct event_feed *feed = event_feed_new();
+    struct wr frame = wr_init(0);
+    do {
+        wr_reset(&frame);
+        event_encode(&frame, e.type, e.path, e.zxid);
+        event_feed_put(feed, backlog_event_order(e.trigger), buf_of(frame.p, frame.n));
+    } while (read_batch_next_missed(c->batch->read, &e));
+    backlog_join(&c->backlog, feed, &n->held);
+    event_feed_unref(feed);
+    wr_done(&frame);
+}
+
 static void conn_batch_finish(struct net *n, struct conn *c)
 {
     const struct conn_batch *b = c->batch;
@@ -81,8 +119,8 @@ static void conn_batch_finish(struct net *n, struct conn *c)
     stats_record(&n->stats, SUM_READ_LATENCY, (uint64_t)latency_us);
     conn_count_reply(n, c, result.reply_len, result.zxid, latency_us);
     top_note_request(n, c, &b->sample, TRAFFIC_READ, b->request_len + result.reply_len);
-    if (result.events.n > 0)
-        backlog_put(&c->backlog, backlog_reply_order(n->outbox.trigger), result.events, &n->held);
+    conn_batch_queue_missed_events(n, c);
+    net_want_flush(n, c); /* for the backlog, even if the last slice was empty */
     if (result.err == ZK_MARSHALLINGERROR)
         conn_batch_note_refusal(c);
     conn_batch_drop(c);
@@ -91,6 +129,10 @@ static void conn_batch_finish(struct net *n, struct conn *c)
 
 static void conn_batch_lose(struct net *n, struct conn *c)
 {
+    if (read_batch_loss(c->batch->read) == VIEW_TREE_REPLACED) {
+        conn_close(n, c, "the server reloaded its data during a batched read, to sync with the leader");
+        return;
+    }
     log_warn("server",
              "batched read abandoned: closing %s, because more than %lld MiB of the znodes that clients were reading "
              "changed meanwhile. Raise quoll.memoryInMb, or set quoll.disabledKeeperFlags=MULTI_READ",

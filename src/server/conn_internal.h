@@ -51,6 +51,9 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
 /* ---- conn_batch.c ---- */
 /* q->body may be only the start of the body, and stays in c->view. */
 void conn_batch_begin(struct net *n, struct conn *c, const struct client_request *q, size_t body_len);
+/* The output from `at` on is a long response to q. If it is a list of children and memory is short, this discards it,
+ * begins a batch for q and returns true. Keep the read slot until conn_batch_continue: the watch is set already. */
+bool conn_batch_replace_list(struct net *n, struct conn *c, const struct client_request *q, size_t at);
 /* Under the read slot: takes its input from c->view, and runs a slice. */
 void conn_batch_continue(struct net *n, struct conn *c);
 bool conn_batch_needs_input(const struct conn *c);

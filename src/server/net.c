@@ -400,7 +400,6 @@ static void net_sweep(struct net *n)
     int64_t now = n->now_us / 1000;
 
     n->next_sweep_ms = now + SWEEP_MS;
-    large_lists_sweep(n);
     for (size_t i = 0; i < n->slots.len; i++) {
         struct conn *c = n->slots.items[i];
         int64_t age = c ? now - c->state_ms : 0;
@@ -663,7 +662,6 @@ static void net_turn(struct net *n)
     net_shed(n);
     if (n->now_us / 1000 >= n->next_sweep_ms)
         net_sweep(n);
-    large_lists_after_turn(n);
     net_reap(n);
     net_push_batch(n); /* disconnects */
     net_sweep_watches(n);
@@ -850,7 +848,6 @@ void net_done(struct net *n)
     VEC_DONE(&n->dying);
     lease_table_done(&n->leases);
     VEC_DONE(&n->four);
-    VEC_DONE(&n->large_lists.waiting);
     outbox_done(&n->outbox);
     outbox_done(&n->front);
     arena_done(&n->arena);

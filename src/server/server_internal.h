@@ -227,7 +227,6 @@ struct conn {
     bool old_client;     /* its ConnectRequest had no readOnly byte, so the answer has none */
     bool keeper_client;  /* see keeper_probe */
     bool refusal_logged; /* see conn_batch_note_refusal */
-    bool awaits_memory;  /* it is in large_lists.waiting */
     bool xid64;          /* see core/xid64.h */
     bool in_ready, in_flush, in_fan_out;
     bool notified;        /* it was sent watch events, and no input has come since */
@@ -293,12 +292,6 @@ struct audit_wait {
     uint64_t overdue;            /* no waiting until the log's writer has passed this position */
 };
 enum lease_line { LEASE_LINE_HELD, LEASE_LINE_CLOSED, LEASE_LINE_SILENCE, LEASE_LINE_RECONNECTION, LEASE_LINES };
-/* See large_lists.c. */
-struct large_lists {
-    struct VEC(uint64_t) waiting; /* ids of connections, oldest first */
-    int64_t held;                 /* net.held when the last one began to wait */
-    uint32_t idle_sweeps;         /* in a row, with a list waiting and no large response moving */
-};
 struct net {
     struct server *s;
     uint32_t index; /* also its reader slot */
@@ -338,7 +331,6 @@ struct net {
     uint32_t handshakes; /* of TLS, worked on in this turn */
     size_t unsent;       /* bytes of output made since the last flush */
     bool short_of_memory;
-    struct large_lists large_lists;
     _Atomic int64_t held;         /* by all of its connections, and their feeds */
     _Atomic int64_t held_watches; /* of that */
     struct wr audit;              /* lines that are still to be written */
@@ -612,12 +604,6 @@ bool server_is_confirmed(const struct server *s);
 /* True: four-letter words and AdminServer commands get NOT_SERVING_TEXT. Any thread. */
 bool server_refuses_reports(const struct server *s);
 #define NOT_SERVING_TEXT "This ZooKeeper instance is not currently serving requests"
-
-/* large_lists.c. On the connection's net thread. */
-/* Under the read slot. True: the connection becomes ready again when the request may have room. */
-bool large_list_waits(struct net *n, struct conn *c, const struct client_request *q);
-void large_lists_after_turn(struct net *n);
-void large_lists_sweep(struct net *n); /* before conn.took is cleared */
 
 /* passed_reads.c. Core thread, under the write lock, directly after a reply to conn was put into the
  * outbox of n: executes the reads that are due now. Returns how many. */

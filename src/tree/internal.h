@@ -16,6 +16,7 @@
 #include "base/map.h"
 #include "base/slab.h"
 #include "tree/tree.h"
+#include "tree/view.h"
 
 enum { NODE_NAME_MAX = (1 << 24) - 1 };
 enum {
@@ -333,5 +334,11 @@ void watch_trigger(struct watch_table *t, enum watch_kind kind, enum zk_event_ty
 void watch_trigger_delete(struct watch_table *t, struct jstr path, uint32_t hash, const struct acl_entry *acl,
                           int64_t zxid);
 bool watch_table_idle(const struct watch_table *t);
+/* Gets every trigger of a table, whether or not the path is watched. To stop, remove `link` from its list. */
+struct watch_listener {
+    struct list link;
+    void (*notify)(struct watch_listener *l, const struct missed_event *event, const struct acl_entry *acl);
+};
+void watch_table_listen(struct watch_table *t, struct watch_listener *l);
 
 #endif

@@ -95,15 +95,6 @@ int32_t tree_get_children(const struct tree *t, struct jstr path, const struct a
     return ZK_OK;
 }
 
-size_t tree_guess_list_size(const struct tree *t, struct jstr path, const struct auth_ids *ids, bool skip_acl)
-{
-    const struct znode *n;
-
-    if (readable(t, path, ids, skip_acl, ZK_PERM_READ, &n) != ZK_OK || !znode_first_child(n))
-        return 0;
-    return (size_t)znode_child_count(n) * (sizeof(int32_t) + znode_first_child(n)->name_len);
-}
-
 /* Without ADMIN a digest's hash is kept back: everything from the first colon on becomes ":x". */
 static void write_masked(struct wr *w, struct jacls acl)
 {

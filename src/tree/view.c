@@ -1,7 +1,10 @@
 /* view.c - see tree/view.h.
  *
  * A view knows its paths as a Bloom filter over their hashes, so a change that concerns no view costs two bit tests
- * for each. A false positive only costs a copy. */
+ * for each. A false positive only costs a copy.
+ *
+ * Siblings form a linked list. The writer saves a link before it first changes it, so a reader can follow the old list
+ * without a copy of it. */
 #include "tree/view.h"
 
 #include "internal.h"
@@ -9,8 +12,10 @@
 enum {
     FILTER_BITS_PER_PATH = 16,
     CHANGE_COST = 192, /* bytes of a change and its place in the map, without the path */
+    LINK_COST = 96,    /* the same for a link */
 };
 #define CHILDREN_OF UINT32_C(0x9e3779b9) /* xor-ed into the hash of a parent whose children are included */
+#define NAMES_OF    UINT32_C(0x85ebca6b) /* the same for their names */
 
 struct view_copy {
     _Atomic uint32_t refs;
@@ -22,9 +27,18 @@ struct view_copy {
 /* A path whose znode has changed since the view began. */
 struct view_change {
     struct view_copy *before; /* NULL: there was no znode */
-    bool readable, removed;
-    int32_t removed_children; /* of those that it had when the view began */
-    struct wr removed_names;
+    bool readable;
+    uint32_t events[2]; /* by enum watch_kind: 1 + the index of its first event; 0: none */
+};
+
+struct view_link {
+    size_t len;
+    char name[];
+};
+
+struct view_event {
+    struct missed_event event;
+    bool readable, claimed;
 };
 
 struct tree_view {
@@ -33,8 +47,14 @@ struct tree_view {
     bool skip_acl, held;
     struct list link;      /* among the held views of the tree */
     struct strmap changes; /* path, "" for the root -> struct view_change */
-    size_t change_bytes;   /* without the copies */
-    size_t copy_bytes;     /* shared ones too */
+    struct strmap links;   /* a child's path, or "PARENT/" -> struct view_link to the next child, or the first */
+    struct watch_listener listener;
+    struct VEC(struct view_event) events;
+    struct arena event_paths;
+    size_t events_returned;
+    enum view_loss loss;
+    size_t change_bytes; /* without the copies */
+    size_t copy_bytes;   /* shared ones too */
     size_t filter_mask;
     uint8_t filter[];
 };
@@ -86,18 +106,78 @@ struct tree_view *tree_view_new(size_t paths)
     return v;
 }
 
-void tree_view_include(struct tree_view *v, struct jstr path, bool with_children)
+void tree_view_include(struct tree_view *v, struct jstr path, enum view_scope scope)
 {
     uint32_t hash = view_key(path).n == 0 ? 0 : path_hash(path);
 
     filter_add(v, hash);
-    if (with_children)
+    if (scope >= VIEW_CHILD_NAMES)
+        filter_add(v, hash ^ NAMES_OF);
+    if (scope == VIEW_CHILDREN)
         filter_add(v, hash ^ CHILDREN_OF);
 }
 
 size_t tree_view_memory(const struct tree_view *v)
 {
     return sizeof(*v) + v->filter_mask / 8;
+}
+
+static void view_count(struct tree_view *v, size_t bytes)
+{
+    v->change_bytes += bytes;
+    atomic_fetch_add(&v->tree->views->bytes, bytes);
+}
+
+static struct view_change *view_change_of(const struct tree_view *v, struct jstr path)
+{
+    return v->changes.len > 0 ? strmap_get(&v->changes, view_key(path)) : NULL;
+}
+
+/* ---- events for watches that are not set yet ---- */
+
+static void view_record_event(struct watch_listener *l, const struct missed_event *event, const struct acl_entry *acl)
+{
+    struct tree_view *v = CONTAINER_OF(l, struct tree_view, listener);
+    struct view_change *change = view_change_of(v, event->path);
+
+    if (!change)
+        return;
+    bool of_children = event->type == ZK_EVENT_CHILDREN_CHANGED;
+    bool fires_data = !change->events[WATCH_DATA] && !of_children;
+    bool fires_child = !change->events[WATCH_CHILD] && (of_children || event->type == ZK_EVENT_DELETED);
+    if (!fires_data && !fires_child)
+        return;
+    struct view_event kept = { .event = *event, .readable = !acl || acl_entry_allows(acl, v->ids, ZK_PERM_READ) };
+    kept.event.path.p = arena_memdup(&v->event_paths, event->path.p, (size_t)event->path.n);
+    VEC_PUSH(&v->events, kept);
+    view_count(v, sizeof(kept) + (size_t)event->path.n);
+    if (fires_data)
+        change->events[WATCH_DATA] = (uint32_t)v->events.len;
+    if (fires_child)
+        change->events[WATCH_CHILD] = (uint32_t)v->events.len;
+}
+
+bool tree_view_claim_event(struct tree_view *v, struct jstr path, enum watch_kind kind)
+{
+    const struct view_change *change = view_change_of(v, path);
+
+    if (!change || !change->events[kind])
+        return false;
+    v->events.items[change->events[kind] - 1].claimed = true;
+    return true;
+}
+
+bool tree_view_next_missed(struct tree_view *v, struct missed_event *ret)
+{
+    while (v->events_returned < v->events.len) {
+        const struct view_event *e = &v->events.items[v->events_returned++];
+
+        if (e->claimed && e->readable) {
+            *ret = e->event;
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- life ---- */
@@ -121,13 +201,17 @@ void tree_view_begin(struct tree_view *v, const struct tree *t, const struct aut
     v->skip_acl = skip_acl;
 }
 
-void tree_view_hold(struct tree_view *v, size_t copies_max)
+void tree_view_hold(struct tree_view *v, size_t copies_max, struct watch_table *watches)
 {
     struct tree_views *all = v->tree->views;
 
     if (v->held)
         return;
     v->held = true;
+    if (watches) {
+        v->listener.notify = view_record_event;
+        watch_table_listen(watches, &v->listener);
+    }
     views_lock(all);
     list_push_back(&all->held, &v->link);
     all->bytes_max = copies_max;
@@ -155,9 +239,13 @@ static void view_end(struct tree_view *v)
             freed += copy_size(change->before);
             free(change->before);
         }
-        wr_done(&change->removed_names);
     }
     strmap_done(&v->changes, free);
+    strmap_done(&v->links, free);
+    if (v->listener.notify)
+        list_remove(&v->listener.link);
+    VEC_DONE(&v->events);
+    arena_done(&v->event_paths);
     atomic_fetch_sub(&all->bytes, freed);
     v->tree = NULL;
     v->held = false;
@@ -170,15 +258,21 @@ void tree_view_free(struct tree_view *v)
     free(v);
 }
 
-bool tree_view_is_lost(const struct tree_view *v)
+static void view_lose(struct tree_view *v, enum view_loss loss)
 {
-    return !v->tree;
+    view_end(v);
+    v->loss = loss;
+}
+
+enum view_loss tree_view_loss(const struct tree_view *v)
+{
+    return v->loss;
 }
 
 void tree_lose_views(struct tree *t)
 {
     while (!list_empty(&t->views->held))
-        view_end(CONTAINER_OF(t->views->held.next, struct tree_view, link));
+        view_lose(CONTAINER_OF(t->views->held.next, struct tree_view, link), VIEW_TREE_REPLACED);
 }
 
 /* ---- the writer ---- */
@@ -196,14 +290,8 @@ static void views_enforce_limit(struct tree_views *all)
                 largest = v;
         }
         ASSERT(largest);
-        view_end(largest);
+        view_lose(largest, VIEW_OVER_LIMIT);
     }
-}
-
-static void view_count(struct tree_view *v, size_t bytes)
-{
-    v->change_bytes += bytes;
-    atomic_fetch_add(&v->tree->views->bytes, bytes);
 }
 
 /* NULL: the path has changed before. */
@@ -260,6 +348,30 @@ void views_copy(struct tree *t, const struct znode *n)
     views_enforce_limit(t->views);
 }
 
+/* Saves the link to `to`, which may be NULL. sibling_path: of any child of the same parent. */
+static void view_save_link(struct tree_view *v, struct jstr sibling_path, const struct znode *to)
+{
+    if (!to || !filter_has(v, view_node_hash(to->parent) ^ NAMES_OF))
+        return;
+    const char *slash = memrchr(sibling_path.p, '/', (size_t)sibling_path.n);
+    const struct znode *from = node_prev(to);
+    struct wr key = wr_init(0);
+
+    wr_bytes(&key, sibling_path.p, (size_t)(slash - sibling_path.p) + 1);
+    if (from)
+        wr_bytes(&key, from->tail, from->name_len);
+    if (!strmap_get(&v->links, buf_of(key.p, key.n))) {
+        struct view_link *link = x_malloc(sizeof(*link) + to->name_len);
+
+        link->len = to->name_len;
+        memcpy(link->name, to->tail, link->len);
+        (void)strmap_set(&v->links, buf_of(key.p, key.n), link);
+        view_count(v, LINK_COST + key.n + link->len);
+    }
+    wr_done(&key);
+}
+
+/* A new child becomes the first. */
 void views_note_creation(struct tree *t, const struct znode *parent, struct jstr path, uint32_t hash)
 {
     views_copy(t, parent);
@@ -269,47 +381,36 @@ void views_note_creation(struct tree *t, const struct znode *parent, struct jstr
 
         if (view_includes(v, hash, parent))
             (void)view_add_change(v, path);
+        view_save_link(v, path, znode_first_child(parent));
     }
     views_enforce_limit(t->views);
 }
 
 void views_note_removal(struct tree *t, const struct znode *n, struct jstr path)
 {
-    struct buf parent_key = buf_of(path.p, (size_t)path.n - n->name_len - 1);
-
     views_copy(t, n);
     views_copy(t, n->parent);
     LIST_EACH(it, &t->views->held)
     {
         struct tree_view *v = CONTAINER_OF(it, struct tree_view, link);
-        struct view_change *change =
-            view_includes(v, n->hash, n->parent) ? strmap_get(&v->changes, view_key(path)) : NULL;
 
-        if (!change || !change->before || change->removed)
-            continue;
-        change->removed = true;
-        struct view_change *parent = strmap_get(&v->changes, parent_key);
-        if (!parent)
-            continue;
-        parent->removed_children++;
-        jute_write_str(&parent->removed_names, znode_name_of(n));
-        view_count(v, sizeof(int32_t) + n->name_len);
+        view_save_link(v, path, n);
+        view_save_link(v, path, n->next);
     }
     views_enforce_limit(t->views);
 }
 
 /* ---- the reader ---- */
 
-static const struct view_change *view_change_of(const struct tree_view *v, struct jstr path)
-{
-    return v->changes.len > 0 ? strmap_get(&v->changes, view_key(path)) : NULL;
-}
-
-int32_t tree_view_get(const struct tree_view *v, struct jstr path, struct viewed_znode *ret)
+/* known: the znode at `path`, or NULL. */
+static int32_t view_get(const struct tree_view *v, struct jstr path, const struct znode *known,
+                        struct viewed_znode *ret)
 {
     const struct view_change *change = view_change_of(v, path);
-    const struct znode *n = change ? NULL : tree_find(v->tree, path);
+    const struct znode *n = NULL;
 
+    if (!change)
+        n = known ? known : tree_find(v->tree, path);
     ret->acl_work = n && !v->skip_acl ? acl_work(tree_acl(v->tree, n), v->ids) : 0;
     if (n) {
         ret->data = znode_data(n);
@@ -323,36 +424,74 @@ int32_t tree_view_get(const struct tree_view *v, struct jstr path, struct viewed
     return change->readable ? ZK_OK : ZK_NOAUTH;
 }
 
-/* Siblings are linked newest first, so those that were created since the view began are at the front. */
-void tree_view_children(const struct tree_view *v, struct jstr path, struct wr *w)
+int32_t tree_view_get(const struct tree_view *v, struct jstr path, struct viewed_znode *ret)
 {
-    const struct view_change *change = view_change_of(v, path);
-    const struct znode *n = tree_find(v->tree, path), *first = n ? znode_first_child(n) : NULL;
-    int32_t now = n ? znode_child_count(n) : 0, then = change ? change->before->stat.num_children : now;
-
-    wr_i32(w, then);
-    if (change) {
-        wr_bytes(w, change->removed_names.p, change->removed_names.n);
-        for (int32_t added = now - (then - change->removed_children); added > 0 && first; added--)
-            first = first->next;
-    }
-    node_write_sibling_names(first, w);
+    return view_get(v, path, NULL, ret);
 }
 
-enum zk_event_type tree_view_missed(const struct tree_view *v, struct jstr path, enum watch_kind kind)
+int32_t tree_view_get_child(const struct tree_view *v, const struct view_cursor *c, struct viewed_znode *ret)
 {
-    const struct view_change *change = view_change_of(v, path);
+    return view_get(v, jstr_n((const char *)c->path.p, c->path.n), c->node, ret);
+}
 
-    if (!change)
-        return ZK_EVENT_NONE;
-    const struct znode *n = tree_find(v->tree, path);
-    if (n && !v->skip_acl && !tree_allows(v->tree, n, v->ids, ZK_PERM_READ))
-        return ZK_EVENT_NONE;
-    if (!change->before)
-        return ZK_EVENT_CREATED;
-    if (change->removed || !n)
-        return ZK_EVENT_DELETED;
-    if (kind == WATCH_DATA)
-        return n->mzxid != change->before->stat.mzxid ? ZK_EVENT_DATA_CHANGED : ZK_EVENT_NONE;
-    return node_pzxid(n) != change->before->stat.pzxid ? ZK_EVENT_CHILDREN_CHANGED : ZK_EVENT_NONE;
+void view_cursor_rewind(struct view_cursor *c, struct jstr parent)
+{
+    wr_reset(&c->path);
+    wr_bytes(&c->path, parent.p, view_key(parent).n);
+    wr_u8(&c->path, '/');
+    c->name_at = c->path.n;
+    c->node = NULL;
+}
+
+/* Follows a link that has not changed, so both of its ends are still in the tree. */
+static const struct znode *cursor_next_in_tree(const struct tree *t, const struct view_cursor *c)
+{
+    if (c->node)
+        return c->node->next;
+    bool first = c->path.n == c->name_at;
+    const struct znode *n = tree_find(t, jstr_n((const char *)c->path.p, c->path.n - (first && c->path.n > 1)));
+
+    ASSERT(n);
+    return first ? znode_first_child(n) : n->next;
+}
+
+void tree_view_next_child(const struct tree_view *v, struct view_cursor *c)
+{
+    const struct view_link *link = v->links.len > 0 ? strmap_get(&v->links, buf_of(c->path.p, c->path.n)) : NULL;
+
+    c->node = link ? NULL : cursor_next_in_tree(v->tree, c);
+    c->path.n = c->name_at;
+    if (link) {
+        wr_bytes(&c->path, link->name, link->len);
+        return;
+    }
+    ASSERT(c->node);
+    node_expect_siblings(c->node);
+    wr_bytes(&c->path, c->node->tail, c->node->name_len);
+}
+
+int32_t tree_view_write_names(const struct tree_view *v, struct view_cursor *c, size_t room, struct wr *w)
+{
+    const struct znode *last = c->node;
+    int32_t count = 0;
+
+    if (!last || v->links.len > 0)
+        return 0;
+    for (const struct znode *n = last->next; n; n = n->next) {
+        size_t len = sizeof(int32_t) + n->name_len;
+        uint8_t *p = len <= room ? wr_room(w, len) : NULL;
+
+        if (!p)
+            break;
+        node_expect_siblings(n);
+        store_u32(p, n->name_len);
+        memcpy(p + sizeof(int32_t), n->tail, n->name_len);
+        room -= len;
+        last = n;
+        count++;
+    }
+    c->node = last;
+    c->path.n = c->name_at;
+    wr_bytes(&c->path, last->tail, last->name_len);
+    return count;
 }

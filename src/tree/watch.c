@@ -64,6 +64,7 @@ struct watch_table {
     const struct watch_feeds *feeds; /* NULL: none are used */
     struct watch_audiences audiences;
     uint64_t reached; /* watchers, one by one, since watch_table_end_feeds */
+    struct list listeners;
 };
 
 struct watch_table *watch_table_new(watch_fire_fn fire, void *data)
@@ -72,6 +73,7 @@ struct watch_table *watch_table_new(watch_fire_fn fire, void *data)
     t->fire = fire;
     t->data = data;
     watch_pool_init(&t->pool);
+    list_init(&t->listeners);
     return t;
 }
 
@@ -109,7 +111,12 @@ uint64_t watch_table_trigger(const struct watch_table *t)
 
 bool watch_table_idle(const struct watch_table *t)
 {
-    return t->paths.len == 0;
+    return t->paths.len == 0 && list_empty(&t->listeners);
+}
+
+void watch_table_listen(struct watch_table *t, struct watch_listener *l)
+{
+    list_push_back(&t->listeners, &l->link);
 }
 
 /* ---- finding ---- */
@@ -535,13 +542,24 @@ static void tell_ancestors(const struct firing *f)
     }
 }
 
+static void trigger_begin(const struct firing *f)
+{
+    f->t->trigger++;
+    LIST_EACH(it, &f->t->listeners)
+    {
+        struct watch_listener *l = CONTAINER_OF(it, struct watch_listener, link);
+
+        l->notify(l, &(struct missed_event){ f->t->trigger, f->zxid, f->type, f->path }, f->acl);
+    }
+}
+
 void watch_trigger(struct watch_table *t, enum watch_kind kind, enum zk_event_type type, struct jstr path,
                    uint32_t hash, const struct acl_entry *acl, int64_t zxid)
 {
-    if (t->paths.len == 0)
+    if (watch_table_idle(t))
         return;
     struct firing f = { t, type, path, acl, zxid };
-    t->trigger++;
+    trigger_begin(&f);
     tell_exact(&f, kind, hash);
     if (kind == WATCH_DATA)
         tell_ancestors(&f);
@@ -550,10 +568,10 @@ void watch_trigger(struct watch_table *t, enum watch_kind kind, enum zk_event_ty
 void watch_trigger_delete(struct watch_table *t, struct jstr path, uint32_t hash, const struct acl_entry *acl,
                           int64_t zxid)
 {
-    if (t->paths.len == 0)
+    if (watch_table_idle(t))
         return;
     struct firing f = { t, ZK_EVENT_DELETED, path, acl, zxid };
-    t->trigger++;
+    trigger_begin(&f);
     tell_exact(&f, WATCH_DATA, hash);
     tell_ancestors(&f);
     tell_exact(&f, WATCH_CHILD, hash); /* same trigger number: nobody is told twice */

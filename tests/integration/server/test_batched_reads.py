@@ -1,5 +1,4 @@
 """A batched read of any size shows one state, takes little memory, and lets other clients be served meanwhile."""
-import concurrent.futures
 import contextlib
 import select
 import struct
@@ -14,7 +13,8 @@ from harness.zkserver import WAIT_S, eventually
 
 MEMORY_MIB, MIB = 128, 1 << 20  # all clients together may hold 16 MiB
 ROWS, ROW_BYTES = 40, 500_000  # more than sockets hold, so the server has to wait for the reader
-CREATED, CHANGED = 1, 3
+SLICE_BYTES = 120 << 10
+CREATED, CHANGED, CHILDREN = 1, 3, 4
 
 
 @pytest.fixture(scope="module", name="server")
@@ -123,27 +123,64 @@ def test_a_stalled_reader_is_closed_before_its_copies_exceed_the_limit(server, w
     eventually(lambda: "batched read abandoned" in said.text(), what=said.tail)
 
 
-@pytest.fixture(name="long_list")
-def fixture_long_list(writer):
-    """A request whose response has 7 MB."""
-    for n in range(14):
-        writer.must(k.create(f"/t/0/{n:0500000}"))
-    yield k.children("/t/0")
-    for n in range(14):
-        writer.must(k.delete(f"/t/0/{n:0500000}"))
+@pytest.mark.parametrize("persistent", [False, True])
+def test_changes_during_a_batch_fire_its_watches_once_and_in_order(server, writer, persistent):
+    paths = [f"/t/0/{n}" for n in range(300)]
+    writer.must(k.multi(*map(k.create, paths)))
+    delay = [k.filtered_list("/t/0", k.EPHEMERAL)] * 3000
+    op = k.multi_read(*(k.get(path, True) for path in paths[::2]), *delay, *(k.get(path, True) for path in paths[::-1]))
+    with k.KeeperClient(server.port) as reader:
+        if persistent:
+            reader.must(k.add_watch("/t/0", recursive=True))
+        xid = reader.post(op)
+        for path in paths:
+            writer.must(k.set_data(path, b"changed"))
+        seen = sum(value[0] == b"changed" for _, _, value in reader.answer(op, xid)[1][-len(paths):])
+        assert reader.take_events() == [(CHANGED, path) for path in paths[0 if persistent else seen:]]
 
 
-def test_long_lists_wait_for_each_other_instead_of_closing_their_clients(server, long_list):
-    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(8) as pool:
+@contextlib.contextmanager
+def long_list(writer, size):
+    """Gives /t/0 children whose vector of names has `size` bytes. Yields the names."""
+    count, rest = divmod(size - 4, 40_000)
+    names = [f"{n:039996}" for n in range(count)] + ["x" * (rest - 4)]
+    for name in names:
+        writer.must(k.create(f"/t/0/{name}"))
+    try:
+        yield names
+    finally:
+        for name in names:
+            writer.must(k.delete(f"/t/0/{name}"))
+
+
+def test_an_event_follows_a_response_that_ends_with_a_full_slice(server, writer):
+    op = k.filtered_list("/t/0")
+    with long_list(writer, 60 * SLICE_BYTES), k.KeeperClient(server.port) as reader:
+        reader.must(k.get("/t", True))
+        xid = post_and_wait_for_the_start(reader, op)
+        writer.must(k.set_data("/t", b""))
+        assert reader.answer(op, xid)[0] == 0
+        assert reader.frame().endswith(k.string("/t"))
+
+
+@pytest.mark.parametrize("op", [k.children("/t/0"), k.filtered_list("/t/0"), k.multi_read(k.children("/t/0"))],
+                         ids=["getChildren", "filtered", "multiRead"])
+def test_unread_long_lists_neither_delay_nor_close_a_client(server, writer, op):
+    with long_list(writer, 7 * MIB) as names, contextlib.ExitStack() as stack:
         readers = [stack.enter_context(k.KeeperClient(server.port)) for _ in range(8)]
-        xids = [reader.post(long_list) for reader in readers]
-        lengths = pool.map(lambda reader, xid: len(reader.answer(long_list, xid)[1][0]), readers, xids)
-        assert list(lengths) == [14] * 8
+        posted = [(reader, post_and_wait_for_the_start(reader, op)) for reader in readers]
+        for reader, xid in reversed(posted):
+            value = reader.answer(op, xid)[1]
+            assert sorted((value[0][2] if op.code == 22 else value)[0]) == names
 
 
-def test_stalled_clients_do_not_keep_a_long_list_waiting(server, long_list):
-    with k.KeeperClient(server.port) as first, k.KeeperClient(server.port) as second, \
-            k.KeeperClient(server.port) as reader:
-        for stalled in first, second:
-            post_and_wait_for_the_start(stalled, long_list)
-        assert len(reader.must(long_list)[0]) == 14
+@pytest.mark.parametrize("code, xid64", [(8, False), (12, True)])
+def test_a_list_may_exceed_the_memory_for_clients(server, writer, code, xid64):
+    op, write = k.children("/t/0", True, code), k.set_data("/t", b"")
+    with long_list(writer, 17 * MIB) as names, k.KeeperClient(server.port, xid64=xid64, probe=False) as reader:
+        first, second = reader.post(write), reader.post(op)
+        assert reader.answer(write, first)[0] == 0
+        value = reader.answer(op, second)[1]
+        assert sorted(value if code == 8 else value[0]) == names
+        writer.must(k.multi(k.create("/t/0/a"), k.create("/t/0/b")))
+        assert reader.take_events() == [(CHILDREN, "/t/0")]

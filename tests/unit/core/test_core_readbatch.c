@@ -1,7 +1,6 @@
 /* A batched read shows the state in which it began, whatever is written between its slices. */
 #include "harness.h"
 
-#include "base/map.h"
 #include "base/random.h"
 #include "core/readbatch.h"
 #include "tree/view.h"
@@ -132,62 +131,6 @@ static void write_at_random(struct world *w, uint64_t *rng, int count)
     }
 }
 
-/* The order of children is not fixed, so a list counts as the sum of its entries. */
-static uint64_t list_digest(struct rd *r, int32_t op)
-{
-    uint64_t names[16] = { 0 }, sum = 0;
-    uint32_t count = rd_u32(r);
-
-    assert_in_range(count, 0, ARRAY_LEN(names));
-    for (uint32_t i = 0; i < count; i++) {
-        struct jstr name = jute_read_str(r);
-
-        sum += names[i] = hash_bytes(name.p, (size_t)name.n);
-    }
-    if (op != ZK_OP_GET_CHILDREN)
-        sum += hash_bytes(rd_take(r, 68), 68);
-    if (op != ZK_OP_LIST_WITH_DATA)
-        return sum;
-    assert_int_equal(rd_u32(r), count);
-    for (uint32_t i = 0; i < count; i++)
-        sum += names[i] * hash_bytes(rd_take(r, 68), 68);
-    assert_int_equal(rd_u32(r), count);
-    for (uint32_t i = 0; i < count; i++) {
-        struct jbuf data = jute_read_buf(r);
-
-        sum += data.p ? names[i] * hash_bytes(data.p, (size_t)data.n) : 0;
-    }
-    return sum;
-}
-
-static uint64_t step_digest(struct rd *r)
-{
-    struct multi_header header;
-
-    multi_header_read(r, NULL, &header);
-    if (header.err != ZK_OK)
-        return (uint64_t)header.err;
-    if (header.type != ZK_OP_EXISTS && header.type != ZK_OP_GET_DATA)
-        return list_digest(r, header.type);
-    const uint8_t *start = r->p;
-    if (header.type == ZK_OP_GET_DATA)
-        (void)jute_read_buf(r);
-    (void)rd_take(r, 68);
-    return hash_bytes(start, (size_t)(r->p - start));
-}
-
-static void assert_same_reply(const struct wr *got, const struct wr *expected)
-{
-    struct rd a = rd_init(got->p, got->n), b = rd_init(expected->p, expected->n);
-
-    assert_int_equal(got->n, expected->n);
-    assert_int_equal(load_u32(got->p), got->n - 4);
-    assert_memory_equal(rd_take(&a, 20), rd_take(&b, 20), 20);
-    for (int i = 0; i < STEPS; i++)
-        assert_int_equal(step_digest(&a), step_digest(&b));
-    assert_int_equal(rd_left(&a), 9);
-}
-
 static void test_writes_between_the_slices_do_not_show(void **state)
 {
     static const int32_t ops[] = { ZK_OP_EXISTS,        ZK_OP_GET_DATA,      ZK_OP_GET_CHILDREN,
@@ -218,7 +161,45 @@ static void test_writes_between_the_slices_do_not_show(void **state)
             read_batch_run(b, &r.ctx, &r.reply);
             assert_in_range(r.reply.n - before, 0, 128 << 10);
         }
-        assert_same_reply(&r.reply, &expected);
+        assert_true(buf_eq(buf_of(r.reply.p, r.reply.n), buf_of(expected.p, expected.n)));
+        read_batch_free(b);
+        wr_done(&expected);
+        reader_done(&r);
+    }
+}
+
+static void write_child(struct world *w, const char *verb, uint64_t child, const char *rest)
+{
+    (void)call(w, arena_printf(&w->arena, "%s /list/%01000d %s", verb, (int)child, rest));
+}
+
+static void test_a_long_list_takes_little_memory_and_shows_one_state(void **state)
+{
+    enum { CHILDREN = 600 };
+
+    for (uint64_t seed = 0; seed < 6; seed++) {
+        struct reader r;
+        struct wr expected = wr_init(0);
+        uint64_t rng = seed;
+
+        reader_init(&r);
+        (void)call(&r.w, "create /list x 0");
+        for (uint64_t i = 0; i < CHILDREN; i++)
+            write_child(&r.w, "create", i, i % 3 ? "x 0" : "e 1");
+        add_step(&r, seed % 2 ? ZK_OP_LIST_WITH_DATA : ZK_OP_FILTERED_LIST, "/list", false, (uint8_t)(seed % 3));
+        add_padding(&r);
+        struct read_batch *b = begin(&r, 4096);
+        (void)read_execute(&r.ctx, 5, ZK_OP_MULTI_READ, buf_of(r.request.p, r.request.n), &r.w.arena, &expected);
+        while (read_batch_phase(b) != BATCH_DONE) {
+            for (int i = 0; i < 30; i++) {
+                write_child(&r.w, "delete", random_below(&rng, CHILDREN), "-1");
+                write_child(&r.w, "create", random_below(&rng, CHILDREN), "new 0");
+                write_child(&r.w, "set", random_below(&rng, CHILDREN), arena_printf(&r.w.arena, "%0300d -1", i));
+            }
+            read_batch_run(b, &r.ctx, &r.reply);
+            assert_in_range(read_batch_memory(b), 1, 32 << 10);
+        }
+        assert_true(buf_eq(buf_of(r.reply.p, r.reply.n), buf_of(expected.p, expected.n)));
         read_batch_free(b);
         wr_done(&expected);
         reader_done(&r);
@@ -227,10 +208,51 @@ static void test_writes_between_the_slices_do_not_show(void **state)
 
 /* ---- watches ---- */
 
+static void assert_missed(struct reader *r, struct read_batch *b, const char *expected)
+{
+    const char *got = "";
+
+    for (struct missed_event e; read_batch_next_missed(b, &e);)
+        got = arena_printf(&r->w.arena, "%s%d %.*s;", got, e.type, e.path.n, e.path.p);
+    assert_string_equal(got, expected);
+}
+
+static void test_missed_events_are_those_of_watches_set_at_the_start(void **state)
+{
+    static const char *const cases[][4] = {
+        /* events, writes */
+        { "3 /b;3 /a;", "multi set /b y -1 ; set /a y -1 ; set /b z -1" },
+        { "2 /a;", "delete /a -1", "create /a x 0" },
+        { "3 /b;", "set /b y -1", "delete /b -1" },
+        { "3 /a;2 /a;", "set /a y -1", "delete /a -1" },
+        { "3 /b;", "set /b y -1", "setacl /b world:anyone:30 -1" },
+        { "", "setacl /b world:anyone:30 -1", "set /b y -1", "setacl /b open -1" },
+        { "", "setacl /b world:anyone:30 -1", "delete /b -1" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct reader r;
+
+        reader_init(&r);
+        (void)call(&r.w, "multi create /a x 0 ; create /b x 0");
+        add_padding(&r);
+        add_step(&r, ZK_OP_GET_DATA, "/a", true, 0);
+        add_step(&r, ZK_OP_EXISTS, "/a", true, 0);
+        add_step(&r, ZK_OP_GET_CHILDREN, "/a", true, 0);
+        add_step(&r, ZK_OP_GET_DATA, "/b", true, 0);
+        struct read_batch *b = begin(&r, 4096);
+        for (size_t k = 1; k < ARRAY_LEN(cases[i]) && cases[i][k]; k++)
+            assert_int_equal(call_err(&r.w, cases[i][k]), ZK_OK);
+        finish(&r, b);
+        assert_missed(&r, b, cases[i][0]);
+        read_batch_free(b);
+        reader_done(&r);
+    }
+}
+
 static void test_a_watch_gets_the_change_that_came_before_it_was_set(void **state)
 {
     struct reader r;
-    struct wr expected = wr_init(0);
 
     reader_init(&r);
     (void)call(&r.w, "multi create /set x 0 ; create /gone x 0 ; create /parent x 0 ; create /same x 0");
@@ -244,15 +266,10 @@ static void test_a_watch_gets_the_change_that_came_before_it_was_set(void **stat
     struct read_batch *b = begin(&r, SIZE_MAX / 2);
     (void)call(&r.w, "multi set /set y -1 ; delete /gone -1 ; create /parent/a x 0 ; create /new x 0");
     finish(&r, b);
-    event_encode(&expected, ZK_EVENT_DATA_CHANGED, jstr_of("/set"), -1);
-    event_encode(&expected, ZK_EVENT_DELETED, jstr_of("/gone"), -1);
-    event_encode(&expected, ZK_EVENT_CHILDREN_CHANGED, jstr_of("/parent"), -1);
-    event_encode(&expected, ZK_EVENT_CREATED, jstr_of("/new"), -1);
-    assert_true(buf_eq(read_batch_result(b).events, buf_of(expected.p, expected.n)));
+    assert_missed(&r, b, "3 /set;2 /gone;4 /parent;1 /new;");
     read_batch_free(b);
     (void)call(&r.w, "multi set /set z -1 ; set /new z -1 ; set /parent z -1 ; set /same z -1");
     assert_string_equal(wr_cstr(&r.events), "3 /parent;3 /same;");
-    wr_done(&expected);
     reader_done(&r);
 }
 
@@ -269,10 +286,12 @@ static void test_only_changes_of_its_own_znodes_can_lose_a_batch(void **state)
                                       large_value(&r.w)));
         add_padding(&r);
         add_step(&r, ZK_OP_GET_DATA, "/own", false, 0);
+        add_step(&r, ZK_OP_GET_CHILDREN, "/", false, 0); /* needs only the names */
         struct read_batch *b = begin(&r, 4096);
         assert_int_equal(call_err(&r.w, own ? "delete /own -1" : "delete /other -1"), ZK_OK);
         finish(&r, b);
         assert_int_equal(read_batch_phase(b), own ? BATCH_LOST : BATCH_DONE);
+        assert_int_equal(read_batch_loss(b), own ? VIEW_OVER_LIMIT : VIEW_INTACT);
         read_batch_free(b);
         reader_done(&r);
     }
@@ -288,6 +307,7 @@ static void test_a_batch_is_lost_with_its_tree(void **state)
     tree_lose_views(r.w.tree);
     finish(&r, b);
     assert_int_equal(read_batch_phase(b), BATCH_LOST);
+    assert_int_equal(read_batch_loss(b), VIEW_TREE_REPLACED);
     reader_done(&r);
     read_batch_free(b);
 }
@@ -309,6 +329,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_writes_between_the_slices_do_not_show),
+        cmocka_unit_test(test_a_long_list_takes_little_memory_and_shows_one_state),
+        cmocka_unit_test(test_missed_events_are_those_of_watches_set_at_the_start),
         cmocka_unit_test(test_a_watch_gets_the_change_that_came_before_it_was_set),
         cmocka_unit_test(test_only_changes_of_its_own_znodes_can_lose_a_batch),
         cmocka_unit_test(test_a_batch_is_lost_with_its_tree),

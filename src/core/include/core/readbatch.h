@@ -1,4 +1,5 @@
 /* readbatch.h - the reads whose request or reply has no small bound: multiRead, and Keeper's two lists.
+ * An ordinary getChildren can run as a batch too.
  *
  * Purpose    ClickHouse replaces any number of pipelined reads with one multiRead, and cannot split it. Such a request
  *            is taken as it arrives and answered in slices, between which the tree may change.
@@ -6,8 +7,7 @@
  *            does, and ClickHouse's refreshable views and Replicated databases rely on it.
  * Passes     A frame begins with its length, so the steps run twice: to measure the reply and set the watches, and to
  *            write it. A reply that fits into the first slice needs only one pass.
- * Memory     Of each path, only what differs from the previous one is kept. The reply is never in memory as a whole,
- *            except for the names of one list.
+ * Memory     Of each path, only what differs from the previous one is kept. The reply is never in memory as a whole.
  * Events     Those that fire once the batch has begun must be sent after its reply.
  * Threading  Pure. read_batch_run and read_batch_free need the tree's lock.
  * Source     FinalRequestProcessor (3.9); Keeper's request handlers, ZooKeeper::multiRead, RefreshTask (ClickHouse 26). */
@@ -15,6 +15,7 @@
 #define CORE_READBATCH_H
 
 #include "core/core.h"
+#include "tree/view.h"
 
 static inline bool read_is_batch(int32_t op)
 {
@@ -52,9 +53,12 @@ void read_batch_run(struct read_batch *b, const struct read_context *ctx, struct
 struct read_batch_result {
     int32_t err;
     int64_t zxid;
-    size_t reply_len;  /* of the frame */
-    struct buf events; /* frames to send after the reply: what its watches missed before they were set. Borrowed */
+    size_t reply_len; /* of the frame */
 };
 struct read_batch_result read_batch_result(const struct read_batch *b); /* BATCH_DONE */
+/* BATCH_DONE, before the lock is given back: the next event that one of its watches missed before it was set. Another
+ * watch of the connection may have got the same trigger. False: none remains. */
+bool read_batch_next_missed(struct read_batch *b, struct missed_event *ret);
+enum view_loss read_batch_loss(const struct read_batch *b); /* BATCH_LOST */
 
 #endif

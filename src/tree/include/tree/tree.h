@@ -66,8 +66,6 @@ int32_t tree_exists(const struct tree *t, struct jstr path, const struct auth_id
 /* Appends vector<ustring> to w. */
 int32_t tree_get_children(const struct tree *t, struct jstr path, const struct auth_ids *ids, bool skip_acl,
                           struct wr *w, struct zk_stat *stat);
-/* Bytes that it would append if all names were as long as one of them. 0 if it would fail. */
-size_t tree_guess_list_size(const struct tree *t, struct jstr path, const struct auth_ids *ids, bool skip_acl);
 /* Appends vector<ACL>, digests masked without ADMIN. */
 int32_t tree_get_acl(const struct tree *t, struct jstr path, const struct auth_ids *ids, bool skip_acl, struct wr *w,
                      struct zk_stat *stat);
