@@ -73,8 +73,9 @@ def test_a_batch_of_300000_reads_causes_no_election(build_dir):
                     response = k.Body(reader.frame())
                     took = time.monotonic() - began
                 assert response.unpack(">iqi")[2] == 0
-                assert [err for _, err, _ in response.steps()] == [0] * ENTRIES
                 assert reader.must(k.set_data(QUEUE, b"")).mzxid >> 32 == epoch
+            # Decoding can outlast the session timeout on a busy machine, and this client does not ping.
+            assert [err for _, err, _ in response.steps()] == [0] * ENTRIES
             print(f"{took:.1f} s; longest write {max(waits):.3f} s; peak memory {server.rss_kb('VmHWM') >> 10} MiB")
             assert server.rss_kb("VmHWM") < 1024 << 10
 
