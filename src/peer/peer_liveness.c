@@ -44,6 +44,9 @@ bool heartbeats_send(struct peer *p)
         if (p->draining || p->look_due_ms != 0 || peer_withholds_votes(p))
             continue;
         n.heartbeat.kind = kind;
+        /* No election sees this message, and the membership would be most of its bytes. */
+        if (kind == HEARTBEAT_RESPONSE && n.state != ZAB_LOOKING)
+            n.config = buf_of("", 0);
         trust_send(p, sid, &n);
         any = true;
     }
