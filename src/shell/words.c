@@ -32,11 +32,32 @@ static bool ends_command(const char *p, unsigned syntax, const struct command_li
     return !command_is(line, "reconfig") || strchr(WORDS_BLANKS, p[1]) != NULL;
 }
 
+/* The length of "--name=" at p if a quote follows it, or 0. */
+static size_t quoted_flag_length(const char *p)
+{
+    size_t n = *p == '-' ? strspn(p, "-abcdefghijklmnopqrstuvwxyz") : 0;
+
+    return n > 0 && p[n] == '=' && char_is_quote(p[n + 1]) ? n + 1 : 0;
+}
+
+static bool command_expects_flags(const struct command_line *line)
+{
+    for (size_t i = 0; i < line->words.len; i++)
+        if (strcmp(line->words.items[i], "--") == 0)
+            return false;
+    return !command_takes_data(line);
+}
+
 /* Returns the end of the word at p. */
 static const char *scan_word(const char *p, unsigned syntax, struct command_line *line, struct wr *word)
 {
+    size_t flag = syntax & SYNTAX_PIPES ? quoted_flag_length(p) : 0;
     char quote = 0;
 
+    if (flag > 0 && command_expects_flags(line)) {
+        wr_bytes(word, p, flag);
+        p += flag;
+    }
     while (char_is_quote(*p)) {
         const char *end = strchrnul(p + 1, *p);
 
@@ -151,7 +172,8 @@ void words_split(const char *text, unsigned syntax, struct command_line *ret)
 
 bool words_quote(struct wr *out, const char *word)
 {
-    if (!strchr("\"'#&<\\", word[0]) && !tail_starts_at(word) && !strpbrk(word, WORDS_BLANKS ";")) {
+    if (!strchr("\"'#&<\\", word[0]) && !tail_starts_at(word) && !quoted_flag_length(word) &&
+        !strpbrk(word, WORDS_BLANKS ";")) {
         wr_text(out, word);
         return false;
     }

@@ -20,7 +20,7 @@ enum { WORDS_MAX = 10000 }; /* of one command */
 /* Extensions. Without them a line means exactly what it means to zkCli.sh. */
 enum words_syntax {
     /* A word that begins a tail (tail.h) ends the arguments, unless that command takes arbitrary data: then only
-     * >/dev/null, 2>/dev/null and 2>&1 do. */
+     * >/dev/null, 2>/dev/null and 2>&1 do. The value in --name='value' may be quoted too. */
     SYNTAX_PIPES = 1,
     /* Text that touches a closing quote continues the word, an unterminated quote is an error, and "# TEXT" after a command is a comment. */
     SYNTAX_TYPED = 2,

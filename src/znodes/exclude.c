@@ -55,6 +55,8 @@ int exclusions_add(struct exclusions *x, const char *pattern, struct failure *er
 
 void exclusions_merge(struct exclusions *x, const struct exclusions *other)
 {
+    if (other && other->usage)
+        x->usage = other->usage;
     for (size_t i = 0; other && i < other->patterns.len; i++)
         exclusions_add_once(x, other->patterns.items[i]);
 }
@@ -119,7 +121,7 @@ static bool exclude_pattern_matches(const char *pattern, const char *text, size_
     return reached[n];
 }
 
-static bool exclusions_match_prefix(const struct exclusions *x, const char *relative, size_t n)
+static bool exclusions_have_match(const struct exclusions *x, const char *relative, size_t n)
 {
     if (!x || x->patterns.len == 0 || n == 0)
         return false;
@@ -129,6 +131,18 @@ static bool exclusions_match_prefix(const struct exclusions *x, const char *rela
         found = exclude_pattern_matches(x->patterns.items[i], relative, n, reached);
     free(reached);
     return found;
+}
+
+static bool exclusions_match_prefix(const struct exclusions *x, const char *relative, size_t n)
+{
+    if (!exclusions_have_match(x, relative, n))
+        return false;
+    for (size_t i = 0; x->usage && i < x->usage->len; i++) {
+        struct exclusion_use *use = &x->usage->items[i];
+
+        use->matched = use->matched || exclusions_have_match(&use->forms, relative, n);
+    }
+    return true;
 }
 
 bool exclusions_match(const struct exclusions *x, const char *relative)

@@ -53,7 +53,7 @@ static void stored_push_children(const struct subtree *tree, const struct znode 
     for (const struct znode *n = znode_first_child(parent); n; n = znode_next_sibling(n)) {
         arena_reset(a);
         const char *path = stored_text(a, znode_path(n, a));
-        if (strcmp(path, "/zookeeper") == 0 || exclusions_match(tree->exclude, walk_relative(tree->root, path)))
+        if (exclusions_match(tree->exclude, walk_relative(tree->root, path)) || strcmp(path, "/zookeeper") == 0)
             continue;
         struct stored_entry child = { n, x_strdup(path) };
         VEC_PUSH(stack, child);

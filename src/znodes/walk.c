@@ -303,7 +303,7 @@ static void walk_store_names(struct walk_entry *e, const struct quoll_result *re
     e->names = (char **)x_malloc(size);
     char *text = (char *)(e->names + res->child_count);
     for (size_t i = 0; i < res->child_count; i++) {
-        if ((skips_system && strcmp(res->children[i], "zookeeper") == 0) || walk_excludes(e, res->children[i]))
+        if (walk_excludes(e, res->children[i]) || (skips_system && strcmp(res->children[i], "zookeeper") == 0))
             continue;
         e->names[e->name_count++] = text;
         text = stpcpy(text, res->children[i]) + 1;

@@ -16,7 +16,7 @@ static int64_t synced_zxid; /* of the server that has answered the last cp_stat 
 static const struct flag cp_flags[] = {
     { "recursive", 'r', FLAG_BOOL, NULL, "copy all descendants too", &recursive, 0, 0 },
     /* The rest are the flags of import. */
-    { "dry-run", 'n', FLAG_BOOL, NULL, "print the changes without making them", &dry_run, 0, 0 },
+    { "dry-run", 'n', FLAG_BOOL, NULL, "print the changes without making them", &dry_run, 0, 0, .warn_ignored = true },
     { "force", 'f', FLAG_BOOL, NULL,
       "overwrite the data and the ACL of znodes that differ, and do not ask before deleting", &force, 0, 0 },
     { "delete", 0, FLAG_BOOL, NULL,
@@ -190,6 +190,8 @@ static int cp_write(struct tool *t, const struct subtree *from, const struct sub
     int code = report_write_result(t, subtree_copy(&t->job, from, to, opt));
     if (code == EXIT_OK)
         code = cp_check_plan(&t->job, to);
+    if (code == EXIT_OK) /* a new znode with the ACL of its original destroys and reveals nothing */
+        code = tool_check_exclusions(t, report_changes(&t->job) - (acl_text ? 0 : t->job.counts[JOB_CREATED]));
     if (code == EXIT_OK && !dry_run && !force)
         code = tool_confirm("Delete", t->job.counts[JOB_DELETED], to->root);
     if (code == EXIT_OK && !dry_run && report_changes(&t->job) + t->job.counts[JOB_ADVANCED] > 0) {

@@ -31,6 +31,13 @@ static int export_to_stdout(struct buf lines, void *data, struct failure *err)
     return 0; /* the next wait notices a failure */
 }
 
+static int export_to(struct tool *t, const struct subtree *tree, archive_sink_fn sink, void *data)
+{
+    int code = report_result(t, archive_export(&t->job, tree, !no_acl, sink, data));
+
+    return code == EXIT_OK && !t->stopped ? tool_check_exclusions(t, 0) : code;
+}
+
 int export_subtree(struct tool *t, const struct subtree *tree, const char *name)
 {
     struct atomic_file file = { 0 };
@@ -40,11 +47,10 @@ int export_subtree(struct tool *t, const struct subtree *tree, const char *name)
     t->waivable = JOB_MASKED;
     t->waiver = "use 'quoll export --no-acl'";
     if (strcmp(name, "-") == 0)
-        return report_result(t, archive_export(&t->job, tree, !no_acl, export_to_stdout, NULL));
+        return export_to(t, tree, export_to_stdout, NULL);
     bool opened = atomic_file_locate(&file, name, ATOMIC_FILE_SECRET | ATOMIC_FILE_STREAM, &err) >= 0 &&
                   atomic_file_begin(&file, &err) >= 0;
-    int code = opened ? report_result(t, archive_export(&t->job, tree, !no_acl, export_to_file, &file))
-                      : complain(EXIT_ACCESS, "%s", err.text);
+    int code = opened ? export_to(t, tree, export_to_file, &file) : complain(EXIT_ACCESS, "%s", err.text);
     if (code == EXIT_OK && t->stopped)
         code = EXIT_FAILED;
     if (code == EXIT_OK && atomic_file_commit(&file, &err) < 0)

@@ -89,6 +89,8 @@ static int find_delete(struct tool *t, const struct subtree *tree, const struct 
         code = tool_protect_excluded(tree);
     if (code == EXIT_OK)
         code = report_write_result(t, subtree_remove_matches(&t->job, tree, filter));
+    if (code == EXIT_OK)
+        code = tool_check_exclusions(t, t->job.counts[JOB_DELETED]);
     if (code == EXIT_OK && !force)
         code = tool_confirm("Delete", t->job.counts[JOB_DELETED], tree->root);
     if (code != EXIT_OK)

@@ -1,36 +1,21 @@
 /* cmd_rm.c - quoll rm: delete a znode, or a subtree. */
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include "report.h"
 #include "znodes/change.h"
 
-static bool recursive, force;
+static bool recursive, dry_run, force;
 static int64_t version = -1;
 
 static const struct flag flags[] = {
     { "recursive", 'r', FLAG_BOOL, NULL, "delete all descendants too", &recursive, 0, 0, .warn_ignored = true },
     { "version", 0, FLAG_INT, "N", "delete only if the data has this version (default: -1, any)", &version, -1,
       INT32_MAX, .warn_ignored = true },
+    { "dry-run", 'n', FLAG_BOOL, NULL, "with --recursive, print the znodes without deleting them", &dry_run, 0, 0,
+      .warn_ignored = true },
     { "force", 'f', FLAG_BOOL, NULL, "do not ask on a terminal before deleting more than 100 znodes", &force, 0, 0 },
     TOOL_EXCLUDE_FLAG,
     TOOL_OUTPUT_FLAG,
     { 0 },
 };
-
-/* A script that runs in a terminal must not stop at a question. An interactive shell makes each command
- * the leader of a process group; a script does not. `quoll shell` does not either, so it is recognized as the parent. */
-static bool rm_runs_in_script(void)
-{
-    struct stat self, parent;
-
-    if (tcgetpgrp(STDIN_FILENO) < 0 || getpgrp() == getpid())
-        return false;
-    char *path = x_asprintf("/proc/%d/exe", (int)getppid());
-    bool known = stat(path, &parent) == 0 && stat("/proc/self/exe", &self) == 0;
-    free(path);
-    return !known || parent.st_dev != self.st_dev || parent.st_ino != self.st_ino;
-}
 
 static int rm_subtree(struct tool *t, const struct subtree *tree)
 {
@@ -40,10 +25,13 @@ static int rm_subtree(struct tool *t, const struct subtree *tree)
     if (!tree->chrooted && (strcmp(tree->root, "/zookeeper") == 0 || strcmp(tree->root, "/zookeeper/quota") == 0))
         return complain(EXIT_FAILED, "reserved znode: %s belongs to the server and cannot be changed", tree->root);
     t->job.dry_run = true;
+    t->lists_changes = dry_run;
     int code = report_write_result(t, subtree_remove(&t->job, tree, (int32_t)version));
-    if (code == EXIT_OK && !force && !rm_runs_in_script())
+    if (code == EXIT_OK)
+        code = tool_check_exclusions(t, t->job.counts[JOB_DELETED]);
+    if (code == EXIT_OK && !dry_run && !force && !tool_runs_in_script())
         code = tool_confirm("Delete", t->job.counts[JOB_DELETED], tree->root);
-    if (code != EXIT_OK)
+    if (code != EXIT_OK || dry_run)
         return code;
     tool_arm(t);
     return report_write_result(t, subtree_remove(&t->job, tree, (int32_t)version));
@@ -69,10 +57,12 @@ static int rm_run(int argc, char **argv)
         return complain(EXIT_USAGE, "the root znode / cannot be deleted");
     if (tool_excludes.len > 0 && !recursive)
         return complain(EXIT_USAGE, "--exclude needs --recursive");
+    if (dry_run && !recursive)
+        return complain(EXIT_USAGE, "--dry-run needs --recursive");
     int code = tool_start(&t, argv[0], &tree);
     if (code == EXIT_OK)
         code = recursive ? rm_subtree(&t, &tree) : rm_one(&t, tree.root);
-    if (code == EXIT_OK && t.json)
+    if (code == EXIT_OK && (t.json || dry_run))
         report_summary(&t, (const enum job_event[]){ JOB_DELETED, JOB_EVENT_COUNT });
     return tool_end(&t, code);
 }

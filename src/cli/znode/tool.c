@@ -1,7 +1,9 @@
 /* tool.c - connections, arguments and waiting; see tool.h. */
 #include "tool.h"
 
+#include <fcntl.h>
 #include <poll.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/question.h"
@@ -31,21 +33,29 @@ int64_t tool_counter_steps(void)
     return tool_max_counter_steps > 0 ? tool_max_counter_steps : -1;
 }
 
-static int tool_read_exclusions(struct exclusions *ret)
+static int tool_read_exclusions(struct tool *t)
 {
     struct failure err;
 
     if (tool_excludes.len > EXCLUDES_MAX)
         return complain(EXIT_USAGE, "too many --exclude patterns: the limit is %d", EXCLUDES_MAX);
-    for (size_t i = 0; i < tool_excludes.len; i++)
-        if (exclusions_add(ret, tool_excludes.items[i], &err) < 0)
+    for (size_t i = 0; i < tool_excludes.len; i++) {
+        struct exclusion_use use = { 0 };
+
+        if (exclusions_add(&use.forms, tool_excludes.items[i], &err) < 0)
             return complain(EXIT_USAGE, "invalid --exclude '%.200s': %s", tool_excludes.items[i], err.text);
+        exclusions_merge(&t->exclude, &use.forms);
+        VEC_PUSH(&t->exclude_usage, use);
+    }
+    t->exclude.usage = &t->exclude_usage;
     return EXIT_OK;
 }
 
 void tool_apply_exclusions(struct tool *t, struct subtree *tree)
 {
     exclusions_add_root(&t->exclude, tree->root);
+    for (size_t i = 0; i < t->exclude_usage.len; i++)
+        exclusions_add_root(&t->exclude_usage.items[i].forms, tree->root);
     tree->exclude = &t->exclude;
 }
 
@@ -55,7 +65,7 @@ int tool_begin(struct tool *t)
 
     *t = (struct tool){ .json = format == 1, .job = { .on_event = report_event, .data = t } };
     t->job.credentials = zk_settings().auth;
-    return format < 0 ? EXIT_USAGE : tool_read_exclusions(&t->exclude);
+    return format < 0 ? EXIT_USAGE : tool_read_exclusions(t);
 }
 
 static uint64_t tool_responses(const struct tool *t)
@@ -201,6 +211,35 @@ int tool_protect_excluded(const struct subtree *tree)
                     tree->root);
 }
 
+static const char *tool_exclusion_remedy(const char *pattern)
+{
+    if (strchr(pattern, ','))
+        return "give each pattern its own --exclude";
+    if (strpbrk(pattern, "'\";"))
+        return "its quotes or semicolon count as part of the name, so remove them";
+    if (zk_chroot() && str_has_prefix(pattern, zk_chroot()))
+        return "give the path without the chroot";
+    return "correct the pattern, or remove it if the znode is absent or inside another excluded subtree";
+}
+
+int tool_check_exclusions(const struct tool *t, size_t at_risk)
+{
+    int code = EXIT_OK;
+
+    for (size_t i = 0; i < t->exclude_usage.len; i++) {
+        const char *pattern = tool_excludes.items[i];
+
+        if (t->exclude_usage.items[i].matched)
+            continue;
+        if (at_risk == 0)
+            print_warning("--exclude matches no znode: '%.200s'; %s", pattern, tool_exclusion_remedy(pattern));
+        else
+            code = complain(EXIT_USAGE, "--exclude matches no znode: '%.200s', so nothing was changed; %s", pattern,
+                            tool_exclusion_remedy(pattern));
+    }
+    return code;
+}
+
 int tool_require_parent(struct tool *t, const struct subtree *tree)
 {
     char *parent = walk_parent(tree->root);
@@ -215,14 +254,58 @@ int tool_require_parent(struct tool *t, const struct subtree *tree)
     return code;
 }
 
+static bool tool_runs_in_quoll_shell(void)
+{
+    struct stat self, parent;
+    char *path = x_asprintf("/proc/%d/exe", (int)getppid());
+    bool known = stat(path, &parent) == 0 && stat("/proc/self/exe", &self) == 0;
+
+    free(path);
+    return known && parent.st_dev == self.st_dev && parent.st_ino == self.st_ino;
+}
+
+/* An interactive shell makes each command the leader of a process group. A script does not, nor does `quoll shell`. */
+bool tool_runs_in_script(void)
+{
+    return tcgetpgrp(STDIN_FILENO) >= 0 && getpgrp() != getpid() && !tool_runs_in_quoll_shell();
+}
+
+/* Whether the command is the foreground job of an interactive shell. That of `ssh -t` leads its session instead. */
+static bool tool_was_typed(void)
+{
+    pid_t foreground = tcgetpgrp(STDIN_FILENO);
+
+    return foreground == getpid() ? getsid(0) != foreground : foreground == getppid() && tool_runs_in_quoll_shell();
+}
+
+/* Shows the question on the terminal, also if standard error is redirected. */
+static bool tool_ask(const char *question)
+{
+    int terminal = isatty(STDERR_FILENO) ? -1 : open("/dev/tty", O_WRONLY | O_CLOEXEC);
+    int saved = terminal < 0 ? -1 : dup(STDERR_FILENO);
+
+    if (saved >= 0)
+        (void)dup2(terminal, STDERR_FILENO);
+    bool confirmed = question_confirm(question, NULL, NULL);
+    if (saved >= 0) {
+        (void)dup2(saved, STDERR_FILENO);
+        close(saved);
+    }
+    if (terminal >= 0)
+        close(terminal);
+    return confirmed;
+}
+
 int tool_confirm(const char *action, size_t count, const char *root)
 {
-    if (count <= CONFIRM_ABOVE || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) || !isatty(STDERR_FILENO))
+    bool on_terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && isatty(STDERR_FILENO);
+
+    if (count <= CONFIRM_ABOVE || !(on_terminal || tool_was_typed()))
         return EXIT_OK;
     progress_end();
     char *shown = report_data_line(buf_str(root));
     char *question = x_asprintf("%s %zu znodes in %s?", action, count, shown);
-    bool confirmed = question_confirm(question, NULL, NULL);
+    bool confirmed = tool_ask(question);
     free(question);
     free(shown);
     return confirmed ? EXIT_OK : complain(EXIT_FAILED, "cancelled: nothing was changed");
@@ -265,6 +348,9 @@ int tool_end(struct tool *t, int code)
     (void)fflush(stdout); /* output_finish reports a failure */
     job_reset(&t->job);
     exclusions_done(&t->exclude);
+    for (size_t i = 0; i < t->exclude_usage.len; i++)
+        exclusions_done(&t->exclude_usage.items[i].forms);
+    VEC_DONE(&t->exclude_usage);
     strs_done(&t->lost_counters);
     for (size_t i = 0; i < t->archive_count; i++)
         archive_free(t->archives[i]);

@@ -25,7 +25,7 @@ extern struct strs tool_excludes;
     {                                                                                                                \
         "exclude", 0, FLAG_LIST1, "PATTERN",                                                                         \
             "leave out the subtrees that match, as rsync does: tmp at any depth, /tmp at the top only (repeatable)", \
-            &tool_excludes, 0, 0                                                                                     \
+            &tool_excludes, 0, 0, .warn_ignored = true                                                               \
     }
 
 /* The row of --max-counter-steps. */
@@ -50,6 +50,7 @@ struct tool {
     struct archive *archives[2];
     size_t archive_count;
     struct exclusions exclude;
+    struct exclusion_usage exclude_usage; /* in the order of tool_excludes */
     struct subtree_job job;
     bool suggests_exclude;     /* for an unreadable znode */
     bool armed;                /* a dry run has already printed the warnings */
@@ -79,9 +80,14 @@ int tool_open_source(struct tool *t, const char *arg, struct subtree *ret);
 void tool_apply_exclusions(struct tool *t, struct subtree *tree);
 /* Refuses to delete in a subtree whose own root a pattern names, because the root itself is never excluded. */
 int tool_protect_excluded(const struct subtree *tree);
+/* After a walk, reports each --exclude that has matched no znode. `at_risk` counts the znodes that the command is about
+ * to delete, overwrite or give another ACL. Without any, the report is only a warning. */
+int tool_check_exclusions(const struct tool *t, size_t at_risk);
 /* Refuses / and /zookeeper as the target of an action such as "move". */
 int tool_protect(const struct subtree *tree, const char *action);
 int tool_require_parent(struct tool *t, const struct subtree *tree);
+/* Whether a script has started the command, although standard input is its terminal. */
+bool tool_runs_in_script(void);
 /* On a terminal, asks before an action such as "Delete" on more than 100 znodes. */
 int tool_confirm(const char *action, size_t count, const char *root);
 /* Closes everything. Returns code. */

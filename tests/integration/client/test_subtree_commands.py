@@ -246,6 +246,23 @@ def test_a_large_deletion_asks_on_a_terminal(cli, zk, top, answer, status):
     assert b"Delete 101 znodes" in shown and bool(zk.exists(top)) == bool(status)
 
 
+@pytest.mark.parametrize("line", ("QUOLL rm -r TOP > /dev/null 2>&1", "QUOLL find TOP -delete | cat",
+                                  "QUOLL shell -c 'rm -r TOP > /dev/null'"))
+def test_a_typed_deletion_asks_although_its_output_is_redirected(build_dir, cli, zk, top, line):
+    fill(zk, top, [str(i) for i in range(100)])
+    ours, theirs = os.openpty()
+    os.write(ours, b"n\n")
+    job = line.replace("TOP", top).replace("QUOLL", f"{build_dir}/quoll")
+    subprocess.run(["setsid", "--ctty", "--wait", "sh", "-mc", f"{job}; exit 0"], env={**os.environ, **cli.env},
+                   stdin=theirs, stdout=theirs, stderr=theirs, timeout=WAIT_S, check=True)
+    os.close(theirs)
+    shown = b""
+    while b"[y/N]" not in shown:
+        shown += os.read(ours, 1000)
+    os.close(ours)
+    assert zk.exists(top).numChildren == 100
+
+
 def test_a_script_in_a_terminal_is_not_asked(build_dir, server, zk, top):
     fill(zk, top, [str(i) for i in range(100)])
     ours, theirs = os.openpty()

@@ -306,6 +306,41 @@ def test_a_deletion_keeps_excluded_subtrees_and_their_parents(cli, zk, top, comm
     assert len(names(zk, top)) == 3
 
 
+@pytest.mark.parametrize("command", [
+    "rm -rf /b", "rm -rn /b", "find /b -delete", "cp -rf --delete /a /b", "cp -rf /a /b",
+    "cp -r --acl world:anyone:cdrwa /b /c", "acl add -R /b ip:10.0.0.1:r"])
+def test_an_exclusion_that_matches_nothing_changes_nothing(cli, zk, top, command):
+    make(zk, top, "a/keep", "b/keep", "b/keep2", "b/other")
+    zk.set(f"{top}/b/keep", b"precious")
+    before = contents(zk, top)
+    cli.env["QUOLL_ZK"] += top
+    for pattern, remedy in (("keep,keep2", "its own --exclude"), ("'keep*'", "quotes"), ("kepe", "correct"),
+                            (f"{top}/b/keep", "without the chroot")):
+        error = cli(*command.split(), "--exclude", "other", "--exclude", pattern, status=2).stderr
+        assert f"matches no znode: '{pattern}'" in error and remedy in error and "'other'" not in error
+    assert contents(zk, top) == before
+
+
+def test_an_exclusion_that_matches_nothing_only_warns_if_nothing_is_at_risk(cli, zk, top):
+    make(zk, top, "a/x")
+    for words in ["export", f"{top}/a"], ["cp", "-r", "--delete", f"{top}/a", f"{top}/b"]:
+        assert "matches no znode" in cli(*words, "--exclude", "absent").stderr
+
+
+def test_exclusions_may_overlap_and_match_on_one_side_only(cli, zk, top):
+    make(zk, top, "a/left", "b/right", "b/extra")
+    patterns = [f"--exclude={pattern}" for pattern in ("left", "l*", f"{top}/b/right")]
+    assert cli("cp", "-r", "--delete", f"{top}/a", f"{top}/b", *patterns).stderr == ""
+    assert names(zk, f"{top}/b") == ["/right"]
+
+
+def test_a_dry_run_of_rm_lists_the_znodes_and_keeps_them(cli, zk, top):
+    make(zk, top, "a", "keep")
+    assert cli.lines("rm", "-r", "--dry-run", top, "--exclude", "keep") == [f"deleted {top}/a", "dry run: 1 deleted"]
+    cli("rm", "--dry-run", f"{top}/a", status=2)
+    assert names(zk, top) == ["/a", "/keep"]
+
+
 def test_a_mirror_deletes_extra_znodes_except_excluded_and_ephemeral_ones(cli, zk, top):
     a, b = f"{top}/a", f"{top}/b"
     make(zk, top, "a/both", "a/local/source", "b/both/extra/deep", "b/gone/local", "b/gone/other", "b/local/target")

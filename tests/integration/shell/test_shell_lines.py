@@ -79,6 +79,25 @@ def test_file_names_are_expanded_like_those_of_sh(run, twin, tmp_path):
     assert [(tmp_path / name).read_text() for name in ("a", "two words", "b; c")] == ["stored\n"] * 3
 
 
+@pytest.mark.parametrize("flag", ("--exclude='chi*'", '--exclude="/child"', "--exclude='[; c]hild'"))
+def test_the_value_of_a_flag_may_be_quoted(run, zk, twin, flag):
+    for args in ["-c", f"rm -r {twin} {flag}"], []:
+        zk.create(f"{twin}/junk")
+        assert run(*args, stdin=f"rm -r {twin} {flag}\n").returncode == 0
+        assert zk.get_children(str(twin)) == ["child"]
+
+
+def test_data_that_resembles_a_flag_keeps_its_quotes(run, zk, twin):
+    run("-c", f"set {twin} -- --a='b'; quoll set {twin}/child -- --a='b'")
+    assert zk.get(str(twin))[0] == zk.get(f"{twin}/child")[0] == b"--a='b'"
+
+
+@pytest.mark.parametrize("line", ("rm -r DIR --exclude child;", "rm -r DIR --dry-run;", "rm -r DIR --exclude c'hild'",
+                                  "deleteall DIR --exclude child", "deleteall DIR --dry-run"))
+def test_a_safeguard_that_cannot_apply_stops_the_deletion(run, zk, twin, line):
+    assert run(stdin=line.replace("DIR", str(twin)) + "\n").returncode != 0 and zk.exists(f"{twin}/child")
+
+
 def test_errors_can_be_redirected(run, tmp_path):
     done = run("-c", f"get /none > {tmp_path}/a 2>&1; quoll get /none 2>> {tmp_path}/a; get /none 2>&1 | tr a-z A-Z")
     assert done.stderr == "" and done.stdout == "NODE DOES NOT EXIST: /NONE\n" and done.returncode == 1

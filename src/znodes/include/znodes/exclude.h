@@ -14,7 +14,15 @@ enum { EXCLUDE_PATTERN_MAX = 1000 }; /* bytes */
 /* Starts as { 0 }. */
 struct exclusions {
     struct strs patterns;
+    struct exclusion_usage *usage; /* records the matches; borrowed, and may be NULL */
 };
+
+/* Which of a user's patterns have matched a znode. Starts as { 0 }. */
+struct exclusion_use {
+    struct exclusions forms; /* one pattern, and what exclusions_add_root derives from it */
+    bool matched;
+};
+struct exclusion_usage VEC(struct exclusion_use);
 
 void exclusions_done(struct exclusions *x);
 /* RC_INVAL: err has the cause, without the pattern. */
