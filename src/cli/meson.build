@@ -3,6 +3,7 @@
 sources = files(
   'child.c',
   'commands.c',
+  'compressed_name.c',
   'flag_file.c',
   'flags.c',
   'help.c',

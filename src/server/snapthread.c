@@ -4,12 +4,15 @@
  * A snapshot that fails costs nothing but a longer replay: it is logged and counted, and the next
  * one is tried in its turn. */
 #include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
 #include "server_internal.h"
+#include "storage/backup.h"
 
 /* How often somebody looks whether the files are still there. */
 enum { LOOK_TICKS = 10 };
@@ -80,13 +83,42 @@ static void saving_end(struct snapper *sn, struct saving result)
     pthread_cond_broadcast(&sn->idle);
 }
 
+/* The ensemble ID, or 0 until it is final. */
+static uint64_t origin_of_member(const struct server *s)
+{
+    struct dynconf_memory memory = { 0 };
+    struct failure ignored;
+    uint64_t id = dynconf_recall(&s->storage, s->my_sid, &memory, &ignored) == 0 ? memory.known.ensemble : 0;
+
+    dynconf_memory_done(&memory);
+    return id & DYNCONF_ENSEMBLE_FINAL ? id : 0;
+}
+
+/* Identifies version-2 by its inode and creation time, because an ID in a file would follow a copy of the directory to
+ * another server. 0 if the file system has no creation times. */
+static uint64_t origin_of_standalone(const struct server *s)
+{
+    char *dir = x_asprintf("%s/version-2", s->storage.data_dir);
+    struct statx st;
+    int rc = statx(AT_FDCWD, dir, 0, STATX_INO | STATX_BTIME, &st);
+
+    free(dir);
+    if (rc < 0 || !(st.stx_mask & STATX_BTIME) || st.stx_btime.tv_sec == 0)
+        return 0;
+    uint64_t created_ns = (uint64_t)st.stx_btime.tv_sec * 1000000000 + st.stx_btime.tv_nsec;
+    return (created_ns ^ (st.stx_ino << 32 | st.stx_ino >> 32)) & ~DYNCONF_ENSEMBLE_FINAL;
+}
+
 static void snapper_write_exact(struct server *s, struct saving job)
 {
     struct snapshot_locks locks = { snapper_lock, snapper_unlock, s, saving_cancelled };
     int64_t start = clock_mono_ms();
 
-    job.rc = snapshot_write_exact(&s->storage, s->tree, &locks, job.keep ? NULL : &job.path, &job.zxid, &job.bytes,
-                                  &job.err);
+    if (job.keep)
+        job.rc = snapshot_write_exact(&s->storage, s->tree, &locks, NULL, &job.zxid, &job.bytes, &job.err);
+    else
+        job.rc = snapshot_write_backup(&s->storage, s->peer ? origin_of_member(s) : origin_of_standalone(s), s->tree,
+                                       &locks, &job.path, &job.zxid, &job.bytes, &job.err);
     if (job.rc == RC_CANCELLED)
         failure_set(&job.err, job.rc, ROLE_ENDED);
     if (job.rc == 0)

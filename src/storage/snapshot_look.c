@@ -1,6 +1,50 @@
 /* snapshot_look.c - snapshot files for people's tools. */
 #include "storage_internal.h"
 
+#include "base/str.h"
+#include "storage/backup.h"
+
+enum { COMPRESS_STEP = 1 << 20 };
+
+static bool format_of_head(const uint8_t head[4], enum snap_format *ret)
+{
+    if (head[0] == 0x1f && head[1] == 0x8b)
+        *ret = SNAP_GZ;
+    else if (head[0] == 0x82 && head[1] == 'S')
+        *ret = SNAP_SNAPPY;
+    else if (load_u32(head) == SNAP_MAGIC)
+        *ret = SNAP_PLAIN;
+    else
+        return false;
+    return true;
+}
+
+static enum snap_format format_of_name(const char *name)
+{
+    return str_has_suffix(name, ".gz") ? SNAP_GZ : str_has_suffix(name, ".snappy") ? SNAP_SNAPPY : SNAP_PLAIN;
+}
+
+bool snapshot_name_is_compressed(const char *name)
+{
+    return format_of_name(name) != SNAP_PLAIN;
+}
+
+int snapshot_compress(struct buf snapshot, const char *name, const struct vfs *vfs, struct vfs_file *f)
+{
+    enum snap_format present = SNAP_PLAIN, wanted = format_of_name(name);
+    int rc = 0;
+
+    if (snapshot.n >= 4 && format_of_head(snapshot.p, &present) && present != SNAP_PLAIN && present != wanted)
+        return RC_UNSUPPORTED;
+    struct snap_sink *sink = snap_sink_new(vfs, f, present == wanted ? SNAP_PLAIN : wanted);
+    for (size_t at = 0; at < snapshot.n && rc == 0; at += COMPRESS_STEP)
+        rc = snap_sink_write(sink, snapshot.p + at, MIN(snapshot.n - at, (size_t)COMPRESS_STEP));
+    if (rc == 0)
+        rc = snap_sink_finish(sink);
+    snap_sink_free(sink);
+    return rc;
+}
+
 /* Copies may have any name, so the content tells. */
 static int format_at(const struct vfs *vfs, const char *path, enum snap_format *ret, struct failure *err)
 {
@@ -13,13 +57,7 @@ static int format_at(const struct vfs *vfs, const char *path, enum snap_format *
     vfs->close(f);
     if (n < 0)
         return storage_fail_io(err, (int)n, "read", path);
-    if (head[0] == 0x1f && head[1] == 0x8b)
-        *ret = SNAP_GZ;
-    else if (head[0] == 0x82 && head[1] == 'S')
-        *ret = SNAP_SNAPPY;
-    else if (load_u32(head) == SNAP_MAGIC)
-        *ret = SNAP_PLAIN;
-    else
+    if (!format_of_head(head, ret))
         return failure_set(err, RC_CORRUPT, "not a snapshot: %s (bad magic)", path);
     return 0;
 }
@@ -52,7 +90,8 @@ int snapshot_look(const struct storage_config *cfg, const char *path, struct sto
     if (!named)
         zxid = MAX(info.last_zxid, info.digest_zxid);
     tree_set_last_zxid(*ret, zxid);
-    *ret_facts = (struct snapshot_facts){ zxid, compare_digest(*ret, &info, zxid) };
+    *ret_facts =
+        (struct snapshot_facts){ zxid, compare_digest(*ret, &info, zxid), info.dbid == UINT64_MAX ? 0 : info.dbid };
     tree_load_settle(*ret);
     return 0;
 }

@@ -98,7 +98,7 @@ static int one_u32(struct snap_reader *s, struct rd *r, void *out)
 static int one_header(struct snap_reader *s, struct rd *r, void *out)
 {
     uint32_t magic = rd_u32(r), version = rd_u32(r);
-    (void)rd_u64(r); /* dbid: -1, checked by nobody */
+    *(uint64_t *)out = rd_u64(r);
     if (r->rc == 0 && (magic != SNAP_MAGIC || version != FILE_VERSION))
         return RC_CORRUPT;
     return r->rc;
@@ -214,7 +214,7 @@ static int load_optional(struct snap_reader *s, struct snap_info *info)
 
 static int load_header(struct snap_reader *s, struct snap_info *info)
 {
-    return snap_parse(s, one_header, NULL);
+    return snap_parse(s, one_header, &info->dbid);
 }
 static int load_sessions(struct snap_reader *s, struct snap_info *info)
 {

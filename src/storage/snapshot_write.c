@@ -14,6 +14,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "storage/backup.h"
+
 #define CLEAR_STEP  4096 /* znodes in one hold of the lock: a fraction of a millisecond */
 #define ZNODE_BYTES 76   /* in a snapshot, beside path and data */
 
@@ -40,11 +42,11 @@ static int seal(struct snap_writer *w)
     return rc;
 }
 
-static void put_head(struct wr *w, struct tree *t)
+static void put_head(struct wr *w, struct tree *t, uint64_t origin)
 {
     wr_u32(w, SNAP_MAGIC);
     wr_u32(w, FILE_VERSION);
-    wr_i64(w, -1);
+    wr_u64(w, origin ? origin : UINT64_MAX);
     snap_put_tables(w, t);
 }
 
@@ -184,8 +186,9 @@ static int sync_log_behind(const struct storage_config *cfg, int64_t zxid, struc
 }
 
 /* ret_path: NULL, or the file keeps its temporary name, is not synced, and is the caller's. */
-static int snapshot_make(const struct storage_config *cfg, struct tree *t, const struct snapshot_locks *locks,
-                         bool exact, char **ret_path, int64_t *ret_zxid, int64_t *ret_bytes, struct failure *err)
+static int snapshot_make(const struct storage_config *cfg, uint64_t origin, struct tree *t,
+                         const struct snapshot_locks *locks, bool exact, char **ret_path, int64_t *ret_zxid,
+                         int64_t *ret_bytes, struct failure *err)
 {
     const struct vfs *vfs = cfg->vfs;
     enum snap_format format = SNAP_PLAIN;
@@ -198,7 +201,7 @@ static int snapshot_make(const struct storage_config *cfg, struct tree *t, const
     struct tree_walk *walk = exact ? tree_walk_begin_exact(t) : tree_walk_begin(t);
     int64_t zxid = tree_walk_zxid(walk), bytes = 0;
     struct tail begun = tail_now(t);
-    put_head(&w.buf, t);
+    put_head(&w.buf, t, origin);
     locks->unlock(locks->data);
 
     struct names names = make_names(cfg, format, zxid);
@@ -241,7 +244,7 @@ static int snapshot_make(const struct storage_config *cfg, struct tree *t, const
 int snapshot_write(const struct storage_config *cfg, struct tree *t, const struct snapshot_locks *locks,
                    int64_t *ret_zxid, int64_t *ret_bytes, struct failure *err)
 {
-    return snapshot_make(cfg, t, locks ? locks : &snap_no_locks, false, NULL, ret_zxid, ret_bytes, err);
+    return snapshot_make(cfg, 0, t, locks ? locks : &snap_no_locks, false, NULL, ret_zxid, ret_bytes, err);
 }
 
 /* Readies all znodes for an exact walk. */
@@ -282,8 +285,9 @@ static int check_room_beside_log(const struct storage_config *cfg, struct tree *
     return rc;
 }
 
-int snapshot_write_exact(const struct storage_config *cfg, struct tree *t, const struct snapshot_locks *locks,
-                         char **ret_path, int64_t *ret_zxid, int64_t *ret_bytes, struct failure *err)
+int snapshot_write_backup(const struct storage_config *cfg, uint64_t origin, struct tree *t,
+                          const struct snapshot_locks *locks, char **ret_path, int64_t *ret_zxid, int64_t *ret_bytes,
+                          struct failure *err)
 {
     if (!locks)
         locks = &snap_no_locks;
@@ -295,5 +299,11 @@ int snapshot_write_exact(const struct storage_config *cfg, struct tree *t, const
     rc = clear_marks(t, locks);
     if (rc < 0)
         return failure_set(err, rc, "snapshot cancelled");
-    return snapshot_make(&own, t, locks, true, ret_path, ret_zxid, ret_bytes, err);
+    return snapshot_make(&own, origin, t, locks, true, ret_path, ret_zxid, ret_bytes, err);
+}
+
+int snapshot_write_exact(const struct storage_config *cfg, struct tree *t, const struct snapshot_locks *locks,
+                         char **ret_path, int64_t *ret_zxid, int64_t *ret_bytes, struct failure *err)
+{
+    return snapshot_write_backup(cfg, 0, t, locks, ret_path, ret_zxid, ret_bytes, err);
 }

@@ -182,6 +182,7 @@ int snap_get_node(struct rd *r, struct tree *t, bool *ret_end); /* *ret_end: it 
 
 /* ---- snapshot files ---- */
 struct snap_info {
+    uint64_t dbid;
     bool has_digest;
     int64_t digest_zxid;
     int32_t digest_version;

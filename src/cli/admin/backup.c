@@ -1,8 +1,8 @@
 /* backup.c - a running server's data as a file; see backup.h.
  *
  * The snapshot is checked before anything receives it. It waits in the new file, which only its owner can read since
- * a backup holds every secret. For a stream it waits in memory: the check loads the whole tree anyway, and a container
- * may have no writable directory. */
+ * a backup holds every secret. For a stream or a compressed file it waits in memory: the check loads the whole tree
+ * anyway, and a container may have no writable directory. */
 #include "backup.h"
 
 #include <curl/curl.h>
@@ -16,7 +16,9 @@
 #include "base/atomic_file.h"
 #include "base/clock.h"
 #include "base/str.h"
+#include "compressed_name.h"
 #include "secure/tls.h"
+#include "storage/backup.h"
 #include "storage/inspect.h"
 #include "tree/tree.h"
 #include "zk.h"
@@ -33,6 +35,9 @@ struct backup {
     int fd;             /* receives the snapshot */
     int64_t zxid, size; /* as the server says; -1: it sends no snapshot */
     int64_t got, last_ms;
+    bool buffered;   /* fd is in memory */
+    int64_t written; /* the size of the file */
+    struct failure write_failure;
     int write_errno;
     struct failure tls; /* what is wrong with our files */
     struct wr answer;   /* what came in place of a snapshot */
@@ -218,7 +223,7 @@ static int backup_check(struct backup *b, struct tree_stats *ret, struct lineage
         return complain(exit_code_of(rc), "invalid snapshot received: %s", err.text);
     tree_stats(t, ret);
     if (ret_lineage)
-        *ret_lineage = lineage_new(t, b->zxid, clock_wall_ms());
+        *ret_lineage = lineage_new(t, &facts, clock_wall_ms());
     tree_free(t);
     if (facts.digest == SNAPSHOT_DIGEST_WRONG)
         return complain(EXIT_FAILED, "invalid snapshot received: digest mismatch");
@@ -238,23 +243,51 @@ static int backup_open(struct backup *b, const char *path)
         return complain(EXIT_ACCESS, "%s", err.text);
     if (isatty(b->file.fd))
         return complain(EXIT_USAGE, "refusing to write a backup to a terminal: name a file, or redirect the output");
-    b->fd = b->file.stream ? memfd_create("quoll snapshot", MFD_CLOEXEC) : b->file.fd;
+    b->buffered = b->file.stream || snapshot_name_is_compressed(path);
+    b->fd = b->buffered ? memfd_create("quoll snapshot", MFD_CLOEXEC) : b->file.fd;
     return b->fd < 0 ? complain(EXIT_ACCESS, "cannot buffer the snapshot: %s", strerror(errno)) : EXIT_OK;
+}
+
+/* The write_at of a vfs whose only file is the backup's target. */
+static int target_append(struct vfs_file *f, const void *p, size_t n, int64_t at)
+{
+    struct backup *b = (struct backup *)f;
+
+    b->written = at + (int64_t)n;
+    return atomic_file_add(&b->file, buf_of(p, n), &b->write_failure);
+}
+
+static int backup_write_buffer(struct backup *b, struct buf snapshot)
+{
+    if (snapshot_name_is_compressed(b->file.path)) {
+        int rc =
+            snapshot_compress(snapshot, b->file.path, &(struct vfs){ .write_at = target_append }, (struct vfs_file *)b);
+        if (rc != RC_UNSUPPORTED)
+            return rc;
+        print_warning(
+            "file is not compressed as its name says: %s; use the suffix of the server's snapshot.compression.method",
+            b->file.path);
+    }
+    return atomic_file_add(&b->file, snapshot, &b->write_failure);
 }
 
 static int backup_publish(struct backup *b)
 {
-    struct failure err = { "" };
     int rc = 0;
 
-    if (b->file.stream) {
+    b->written = b->got;
+    if (!snapshot_name_is_compressed(b->file.path))
+        warn_of_compressed_name(b->file.path);
+    if (b->buffered) {
         void *all = mmap(NULL, (size_t)b->got, PROT_READ, MAP_SHARED, b->fd, 0);
         if (all == MAP_FAILED)
             return complain(EXIT_ACCESS, "cannot buffer the snapshot: %s", strerror(errno));
-        rc = atomic_file_add(&b->file, buf_of(all, (size_t)b->got), &err);
+        rc = backup_write_buffer(b, buf_of(all, (size_t)b->got));
         munmap(all, (size_t)b->got);
     }
-    return rc < 0 || atomic_file_commit(&b->file, &err) < 0 ? complain(EXIT_ACCESS, "%s", err.text) : EXIT_OK;
+    if (rc < 0 || atomic_file_commit(&b->file, &b->write_failure) < 0)
+        return complain(EXIT_ACCESS, "%s", b->write_failure.text);
+    return EXIT_OK;
 }
 
 static void backup_rename(struct backup *b, const char *path)
@@ -286,8 +319,8 @@ int backup_save(const char *address, const char *path, const struct backup_namer
         code = backup_publish(&b);
     if (code == EXIT_OK) /* standard output may be the stream */
         fprintf(b.file.stream ? stderr : stdout, "%s: %" PRIu64 " znodes at zxid 0x%" PRIx64 ", %" PRId64 " bytes\n",
-                b.file.path, stats.nodes, (uint64_t)b.zxid, b.got);
-    if (b.file.stream && b.fd >= 0)
+                b.file.path, stats.nodes, (uint64_t)b.zxid, b.written);
+    if (b.buffered && b.fd >= 0)
         close(b.fd);
     atomic_file_done(&b.file);
     wr_done(&b.answer);

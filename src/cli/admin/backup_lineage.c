@@ -1,7 +1,6 @@
 /* backup_lineage.c - see backup_lineage.h. */
 #include "backup_lineage.h"
 
-#include "storage/inspect.h"
 #include "tree/survey.h"
 #include "zab/quorum.h"
 
@@ -13,6 +12,7 @@ struct write_stamp {
 
 struct lineage {
     int64_t zxid, taken_ms;
+    uint64_t origin;                       /* 0: unknown */
     struct quorum_config *members;         /* NULL: a standalone server */
     struct VEC(struct write_stamp) writes; /* sorted */
     bool has_persistent;                   /* a znode that only a client deletes */
@@ -28,7 +28,7 @@ static int stamp_order(const void *left, const void *right)
     return (a->time_ms > b->time_ms) - (a->time_ms < b->time_ms);
 }
 
-struct lineage *lineage_new(const struct tree *t, int64_t zxid, int64_t taken_ms)
+struct lineage *lineage_new(const struct tree *t, const struct snapshot_facts *facts, int64_t taken_ms)
 {
     struct lineage *l = x_calloc(1, sizeof(*l));
     const struct znode *config = tree_find(t, jstr_of("/zookeeper/config"));
@@ -39,7 +39,8 @@ struct lineage *lineage_new(const struct tree *t, int64_t zxid, int64_t taken_ms
     znode_stat_persisted(root, &stat);
     l->top_created = stat.cversion; /* as it is stored, it counts only creations */
     l->top_present = znode_child_count(root) - 1;
-    l->zxid = zxid;
+    l->zxid = facts->zxid;
+    l->origin = facts->origin;
     l->taken_ms = taken_ms;
     if (text.n > 0) /* what is no membership leaves NULL */
         (void)quorum_config_parse(buf_of(text.p, (size_t)text.n), &(struct quorum_options){ .multi_address = true },
@@ -125,11 +126,19 @@ enum kinship lineage_compare(const struct lineage *earlier, const struct lineage
 {
     if (was_replaced(earlier, later))
         return KINSHIP_REPLACED;
-    if (!epoch_continues(earlier, later) || !members_continue(earlier, later))
+    bool same_kind = !earlier->members == !later->members; /* a standalone server that joins an ensemble gets its ID */
+    bool has_ids = same_kind && earlier->origin && later->origin;
+    if ((has_ids && earlier->origin != later->origin) || !epoch_continues(earlier, later) ||
+        !members_continue(earlier, later))
         return KINSHIP_NONE;
     int64_t common = earlier->zxid <= later->zxid ? common_writes(earlier, later) : common_writes(later, earlier);
     if (common > 0)
         return KINSHIP_PROVEN;
     /* An ensemble that started empty under the same names contradicts nothing, but it has nothing in common. */
-    return common == 0 && (!earlier->has_persistent || was_rewritten(earlier, later)) ? KINSHIP_POSSIBLE : KINSHIP_NONE;
+    if (common < 0 || (earlier->has_persistent && !was_rewritten(earlier, later)))
+        return KINSHIP_NONE;
+    if (has_ids)
+        return KINSHIP_PROVEN;
+    return same_kind && (!later->members || share_a_member(earlier->members, later->members)) ? KINSHIP_POSSIBLE
+                                                                                              : KINSHIP_NONE;
 }

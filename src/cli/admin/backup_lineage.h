@@ -1,23 +1,24 @@
 /* backup_lineage.h - whether two backups come from the same ensemble.
  *
- * A snapshot has no ensemble ID, and neither a standalone server nor Apache ZooKeeper has one at all. But the zxid
- * and time at which each znode was created and last written identify a history, and a restore begins a new epoch.
- * This works for the backups of every release. In doubt the answer is no, which removes no backup. */
+ * Two things are proof: the same origin ID (storage/backup.h), and a znode that was written at the same zxid and time.
+ * Only the second is available for the backups of Apache ZooKeeper and of releases up to 0.2.0. Neither applies if
+ * anything else contradicts it, because a cloned disk has both. */
 #ifndef CLI_BACKUP_LINEAGE_H
 #define CLI_BACKUP_LINEAGE_H
 
+#include "storage/inspect.h"
 #include "tree/tree.h"
 
 struct lineage;
 
-/* Copies what it needs, at most 32 bytes per znode. zxid: the backup's last. taken_ms: wall time. */
-struct lineage *lineage_new(const struct tree *t, int64_t zxid, int64_t taken_ms);
+/* Copies what it needs, at most 32 bytes per znode. taken_ms: wall time. */
+struct lineage *lineage_new(const struct tree *t, const struct snapshot_facts *facts, int64_t taken_ms);
 void lineage_free(struct lineage *l);
 
 enum kinship {
     KINSHIP_NONE,
     KINSHIP_REPLACED, /* after `earlier` was taken, its servers went through a restore or a forced recovery */
-    KINSHIP_POSSIBLE, /* nothing contradicts it, and no persistent znode remains that could confirm it */
+    KINSHIP_POSSIBLE, /* nothing contradicts it, and nothing proves it */
     KINSHIP_PROVEN,
 };
 /* `later` may be a little behind `earlier`, as a backup from another member can be. */

@@ -67,6 +67,16 @@ static void backup_files_done(struct backup_files *files)
     VEC_DONE(files);
 }
 
+void backup_series_list(const char *dir, struct strs *ret)
+{
+    struct backup_files files = { 0 };
+
+    (void)list_backups(dir, &files);
+    for (size_t i = 0; i < files.len; i++)
+        strs_add(ret, files.items[i].path);
+    backup_files_done(&files);
+}
+
 static bool is_newest_of_series(const struct backup_files *files, size_t index)
 {
     for (size_t i = 0; i < index; i++)
@@ -87,7 +97,7 @@ static int read_lineage(const struct backup_file *file, struct lineage **ret)
 
     if (rc < 0)
         return rc;
-    *ret = lineage_new(t, facts.zxid, file->taken_ms);
+    *ret = lineage_new(t, &facts, file->taken_ms);
     tree_free(t);
     return 0;
 }
@@ -203,7 +213,8 @@ static void choose_series(struct series_save *s)
         if (!is_newest_of_series(&s->old, i))
             continue;
         origin = origin_of_series(&s->old, tag, s->lineage);
-        if (origin == ORIGIN_SAME || (origin == ORIGIN_POSSIBLY_SAME && !match))
+        bool would_replace = str_has_prefix(strrchr(s->old.items[i].path, '/') + 1, s->name_start);
+        if (origin == ORIGIN_SAME || (origin == ORIGIN_POSSIBLY_SAME && !match && !would_replace))
             match = tag;
         plain_is_taken |= !*tag && origin != ORIGIN_CORRUPT;
     }
@@ -233,6 +244,13 @@ static const char *name_backup(void *data, struct lineage *lineage)
 /* The new backup stays even if the clock was set back and others look newer. */
 static int prune_series(const struct series_save *s, int64_t keep)
 {
+    static const char *const reasons[] = {
+        [ORIGIN_POSSIBLY_SAME] = "shares neither an ID nor a znode with the new one",
+        [ORIGIN_REPLACED] = "comes from before a restore",
+        [ORIGIN_OTHER] = "comes from another ensemble or from before a restore",
+        [ORIGIN_UNREADABLE] = "cannot be read",
+        [ORIGIN_CORRUPT] = "is corrupt, so its origin is unknown",
+    };
     int64_t kept = 1;
     int code = EXIT_OK;
 
@@ -244,10 +262,9 @@ static int prune_series(const struct series_save *s, int64_t keep)
         if (strcmp(file->tag, s->tag) != 0 || strcmp(file->path, s->path) == 0 || kept++ < keep)
             continue;
         enum origin origin = origin_of(file, s->lineage);
-        if (origin == ORIGIN_REPLACED || origin == ORIGIN_OTHER || origin == ORIGIN_UNREADABLE)
+        if (origin != ORIGIN_SAME)
             print_warning("keeping an old backup: %s %s; delete it when you no longer need it", file->path,
-                          origin == ORIGIN_UNREADABLE ? "cannot be read"
-                                                      : "comes from another ensemble or from before a restore");
+                          reasons[origin]);
         else if (unlink(file->path) < 0 && errno != ENOENT)
             code = complain(EXIT_ACCESS, "cannot remove the old backup %s: %s", file->path, strerror(errno));
     }

@@ -5,8 +5,10 @@
 #ifndef CLI_BACKUP_SERIES_H
 #define CLI_BACKUP_SERIES_H
 
-#include <stdint.h>
+#include "base/strs.h"
 
+/* Appends the paths of the backups of all series, the newest first. A directory that cannot be read has none. */
+void backup_series_list(const char *dir, struct strs *ret);
 /* *ret: the path of the newest backup, owned; NULL if the directory has none, or cannot be read. An exit code: it
  * fails if the directory has backups of several ensembles, other than those that a restore in place has replaced. */
 int backup_series_newest(const char *dir, char **ret);

@@ -38,6 +38,13 @@ static const struct flag report_flags[] = {
     { "at", 0, FLAG_TEXT, "ZXID|TIME", at_help, &moment, 0, 0 },
     { 0 },
 };
+static const struct flag diff_flags[] = {
+    { "output", 'o', FLAG_TEXT, "FORMAT", "output format: plain or json (default: plain)", &output, 0, 0 },
+    { "at", 0, FLAG_TEXT, "ZXID|TIME", at_help, &moment, 0, 0 },
+    { "log-dir", 0, FLAG_TEXT, "DIR", "dataLogDir of the server whose data directory is compared, if it has one",
+      &source_log_dir, 0, 0 },
+    { 0 },
+};
 static const struct flag save_flags[] = {
     { "http", 0, FLAG_TEXT, "[https://]ADDR:PORT",
       "AdminServer or --http-listen address of the server to back up; the --tls flags apply only with https:// "
@@ -72,6 +79,33 @@ static bool is_directory(const char *name)
 {
     struct stat st;
     return stat(name, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+static bool holds_server_data(const char *dir)
+{
+    char *inner = x_asprintf("%s/version-2", dir);
+    bool found = is_directory(inner);
+
+    free(inner);
+    return found;
+}
+
+/* Appends the backups that 'snapshot save' has put into a directory. A data directory has none. */
+static void list_saved_backups(const char *name, struct strs *ret)
+{
+    if (!holds_server_data(name))
+        backup_series_list(name, ret);
+}
+
+/* True for any directory but one of backups. */
+static bool is_data_directory(const char *name)
+{
+    struct strs backups = { 0 };
+
+    list_saved_backups(name, &backups);
+    bool has_backups = backups.len > 0;
+    strs_done(&backups);
+    return !has_backups && is_directory(name);
 }
 
 /* "/data/" and "/data/version-2" are "/data". Owned. */
@@ -120,7 +154,7 @@ static int source_load(const char *name, const char *log_name, const char *when,
     struct failure err = { "" };
     int rc;
 
-    s.is_dir = is_directory(name);
+    s.is_dir = is_data_directory(name);
     if (s.is_dir) {
         char *data_dir = data_dir_of(name), *log_dir = log_name ? data_dir_of(log_name) : NULL;
         struct storage_config cfg = source_config(data_dir, log_dir);
@@ -149,7 +183,12 @@ static int source_load(const char *name, const char *log_name, const char *when,
         free(log_dir);
     } else {
         struct storage_config cfg = source_config(NULL, NULL);
-        rc = snapshot_look(&cfg, name, teller, &s.tree, &s.facts, &err);
+        char *newest;
+        int code = backup_series_newest(name, &newest);
+        if (code != EXIT_OK)
+            return code;
+        rc = snapshot_look(&cfg, newest ? newest : name, teller, &s.tree, &s.facts, &err);
+        free(newest);
         s.zxid = s.facts.zxid;
     }
     progress_end();
@@ -277,13 +316,10 @@ static int verify_dir(const char *name, const char *log_name)
                        : EXIT_OK;
 }
 
-static int snapshot_verify(const char *name, const char *log_name)
+static int verify_snapshot_file(const char *name)
 {
     struct snapshot_source s;
     struct tree_stats stats;
-
-    if (is_directory(name))
-        return verify_dir(name, log_name);
     int code = source_load(name, NULL, moment, &s);
     if (code != EXIT_OK)
         return code;
@@ -292,6 +328,21 @@ static int snapshot_verify(const char *name, const char *log_name)
     print_report(NULL, &r);
     tree_free(s.tree);
     return s.facts.digest == SNAPSHOT_DIGEST_WRONG ? EXIT_FAILED : EXIT_OK;
+}
+
+static int snapshot_verify(const char *name, const char *log_name)
+{
+    struct strs backups = { 0 };
+    size_t failed = 0;
+
+    list_saved_backups(name, &backups);
+    if (backups.len == 0)
+        return is_directory(name) ? verify_dir(name, log_name) : verify_snapshot_file(name);
+    for (size_t i = 0; i < backups.len; i++)
+        failed += verify_snapshot_file(backups.items[i]) != EXIT_OK;
+    strs_done(&backups);
+    return failed > 0 ? complain(EXIT_FAILED, "verification failed: %zu of the backups cannot be used", failed)
+                      : EXIT_OK;
 }
 
 /* ---- diff ---- */
@@ -342,10 +393,10 @@ static int snapshot_diff(const char *old_name, const char *new_name, bool json)
 {
     struct snapshot_source a, b;
     struct diff_lines lines = { 0 };
-    int code = source_load(old_name, NULL, moment, &a);
+    int code = source_load(old_name, source_log_dir, moment, &a);
     if (code != EXIT_OK)
         return code;
-    code = source_load(new_name ? new_name : old_name, NULL, new_name ? moment : NULL, &b);
+    code = source_load(new_name ? new_name : old_name, source_log_dir, new_name ? moment : NULL, &b);
     if (code == EXIT_OK) {
         tree_compare(a.tree, b.tree, diff_add, &lines);
         tree_free(b.tree);
@@ -497,9 +548,12 @@ static int snapshot_check_source(int argc, char **argv, bool has_past)
 {
     if (source_log_dir)
         return complain(
-            -1, "--log-dir applies only to 'quoll snapshot restore': give the dataLogDir as the second argument");
+            -1,
+            "--log-dir applies only to 'quoll snapshot restore' and 'diff': give the dataLogDir as the second argument");
     if (argc > 1 && !is_directory(argv[1]))
         return complain(-1, "not a directory: %s; the second argument is the server's dataLogDir", argv[1]);
+    if (argc > 1 && !is_data_directory(argv[0]))
+        print_warning("ignoring the dataLogDir %s: %s is not a data directory", argv[1], argv[0]);
     return snapshot_check_flags(has_past);
 }
 
@@ -517,15 +571,6 @@ static int snapshot_save_run(int argc, char **argv)
     if (backups_kept)
         return complain(EXIT_USAGE, "--keep needs a directory: create %s, or name an existing one", argv[0]);
     return backup_save(address, argv[0], NULL);
-}
-
-static bool holds_server_data(const char *dir)
-{
-    char *inner = x_asprintf("%s/version-2", dir);
-    bool found = is_directory(inner);
-
-    free(inner);
-    return found;
 }
 
 static int snapshot_restore_run(int argc, char **argv)
@@ -553,7 +598,7 @@ static int snapshot_restore_run(int argc, char **argv)
 
 static int snapshot_info_run(int argc, char **argv)
 {
-    int format = snapshot_check_source(argc, argv, is_directory(argv[0]));
+    int format = snapshot_check_source(argc, argv, is_data_directory(argv[0]));
 
     return format < 0 ? EXIT_USAGE : snapshot_info(argv[0], argc > 1 ? argv[1] : NULL, format == 1);
 }
@@ -568,25 +613,32 @@ static int snapshot_verify_run(int argc, char **argv)
 static int snapshot_diff_run(int argc, char **argv)
 {
     const char *newer = argc > 1 ? argv[1] : NULL;
-    int format = snapshot_check_flags(is_directory(argv[0]) || (newer && is_directory(newer)));
+    int data_dirs = is_data_directory(argv[0]) + (newer && is_data_directory(newer));
+    int format = snapshot_check_flags(data_dirs > 0);
 
     if (format < 0)
         return EXIT_USAGE;
     if (!newer && !moment)
         return complain(EXIT_USAGE, "missing argument: give OLD and NEW, or one data directory and --at");
+    if (source_log_dir && (data_dirs != 1 || !is_directory(source_log_dir)))
+        return complain(
+            EXIT_USAGE,
+            "invalid --log-dir '%s': exactly one argument must be a server's dataDir, and --log-dir its dataLogDir",
+            source_log_dir);
     return snapshot_diff(argv[0], newer, format == 1);
 }
 
 static int snapshot_export_run(int argc, char **argv)
 {
-    int format = snapshot_check_source(argc, argv, is_directory(argv[0]));
+    int format = snapshot_check_source(argc, argv, is_data_directory(argv[0]));
 
     return format < 0 ? EXIT_USAGE : snapshot_export(argv[0], argc > 1 ? argv[1] : NULL);
 }
 
-#define SOURCE_HELP                                                                                              \
-    "FILE is a snapshot of Quoll or Apache ZooKeeper, compressed or not. DIR is a data directory: its newest "   \
-    "intact snapshot plus the later transactions. LOGDIR is its dataLogDir, if it has one. Nothing is changed, " \
+#define SOURCE_HELP                                                                                            \
+    "FILE is a snapshot of Quoll or Apache ZooKeeper, compressed or not. DIR is a data directory: its newest " \
+    "intact snapshot plus the later transactions. LOGDIR is its dataLogDir, if it has one. "                   \
+    "DIR may also be a directory of backups. Nothing is changed, "                                             \
     "and a running server may be using the files. The whole tree is loaded into memory.\n\n"
 
 static const struct command cmd_snapshot_save = {
@@ -594,7 +646,8 @@ static const struct command cmd_snapshot_save = {
     .args = "FILE|DIR",
     .summary = "back up a running server",
     .text = "Writes the state of a running server at one zxid to FILE, while clients keep writing. The backup "
-            "is verified before it replaces FILE. FILE may also be a pipe, or - for standard output. In a "
+            "is verified before it replaces FILE, and compressed if FILE ends in .gz or .snappy. "
+            "FILE may also be a pipe, or - for standard output. In a "
             "directory DIR, the file is named after the current time. Exit status 0 means that a complete backup was "
             "written. The caller needs all permissions on / and READ on every znode, or must be the superuser.\n\n"
             "  quoll snapshot save /backup --keep 168\n"
@@ -641,7 +694,7 @@ static const struct command cmd_snapshot_verify = {
     .args = "FILE|DIR [LOGDIR]",
     .summary = "check a snapshot or a data directory for corruption",
     .text =
-        "Reads FILE, or every snapshot in DIR. Exits with status 1 if a snapshot is corrupt, a digest does "
+        "Reads FILE, or every snapshot or backup in DIR. Exits with status 1 if a snapshot is corrupt, a digest does "
         "not match, or a server could not start from DIR.\n\n" SOURCE_HELP "  quoll snapshot verify /var/lib/zookeeper",
     .groups = groups,
     .min_args = 1,
@@ -658,7 +711,7 @@ static const struct command cmd_snapshot_diff = {
             "then. Both trees are loaded into memory.\n\n"
             "  quoll snapshot diff /backup/snapshot.97 /var/lib/zookeeper\n"
             "  quoll snapshot diff /var/lib/zookeeper --at 2026-12-17T19:00:00Z",
-    .flags = report_flags,
+    .flags = diff_flags,
     .groups = groups,
     .min_args = 1,
     .max_args = 2,

@@ -1,5 +1,6 @@
 /* cmd_export.c - quoll export: writes a subtree of an ensemble, a backup or a data directory to a file. */
 #include "base/atomic_file.h"
+#include "compressed_name.h"
 #include "export.h"
 #include "report.h"
 #include "stored_source.h"
@@ -48,6 +49,7 @@ int export_subtree(struct tool *t, const struct subtree *tree, const char *name)
     t->waiver = "use 'quoll export --no-acl'";
     if (strcmp(name, "-") == 0)
         return export_to(t, tree, export_to_stdout, NULL);
+    warn_of_compressed_name(name);
     bool opened = atomic_file_locate(&file, name, ATOMIC_FILE_SECRET | ATOMIC_FILE_STREAM, &err) >= 0 &&
                   atomic_file_begin(&file, &err) >= 0;
     int code = opened ? export_to(t, tree, export_to_file, &file) : complain(EXIT_ACCESS, "%s", err.text);

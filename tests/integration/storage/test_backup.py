@@ -125,6 +125,17 @@ def test_apaches_server_begins_with_a_backup(build_dir, alone, tmp_path):
         close(client)
 
 
+def test_apache_loads_a_compressed_backup_with_its_id_as_a_snapshot(build_dir, alone, tmp_path):
+    need_apache()
+    quoll(build_dir, "create", "/a", "1", "--zk", alone.address)
+    report = save(build_dir, alone, tmp_path / "backup.gz", env=AS_SUPER).stdout
+    zxid = report.split("zxid 0x")[1].split(",")[0]
+    (tmp_path / "apache/data/version-2").mkdir(parents=True)
+    shutil.copy(tmp_path / "backup.gz", tmp_path / f"apache/data/version-2/snapshot.{zxid}.gz")
+    with ApacheServer(datadir=tmp_path / "apache") as server:
+        assert quoll(build_dir, "get", "/a", "--zk", server.address).stdout == "1"
+
+
 def test_who_may(build_dir, alone, tmp_path):
     port = alone.props["admin.serverPort"]
 

@@ -1,14 +1,17 @@
 """`quoll snapshot save DIR --keep N`, and restoring the newest backup of a directory."""
 import contextlib
+import gzip
 import pathlib
 import shutil
+import struct
+import zlib
 
 import pytest
 
 from harness.clients import close, connect
 from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
-from harness.zkserver import free_port
+from harness.zkserver import eventually, free_port
 
 OLD = ["quoll-20260101T000000Z.snapshot", "quoll-20260102T000000Z.snapshot", "quoll-20260103T000000Z.snapshot"]
 FOREIGN = ["notes.txt", "quoll-20250101T000000Z.snapshot.gz", "quoll-2025011T000000Z.snapshot", "quoll-monday.snapshot"]
@@ -39,6 +42,8 @@ def names(directory):
 
 
 def test_keep_removes_only_older_backups_and_restore_takes_the_newest(build_dir, zk, admin, backups, tmp_path):
+    for name in OLD:
+        quoll(build_dir, "snapshot", "save", backups / name, "--http", admin)
     zk.create("/kept")
     quoll(build_dir, "snapshot", "save", f"{backups}/", "--keep", 2, "--http", admin)
     (new,) = names(backups) - set(OLD + FOREIGN)
@@ -54,7 +59,7 @@ def test_failed_backup_removes_nothing(build_dir, backups):
 
 
 def test_new_backup_stays_when_others_have_a_later_time(build_dir, server, admin, tmp_path):
-    (tmp_path / "quoll-29990101T000000Z.snapshot").write_text("from a wrong clock")
+    quoll(build_dir, "snapshot", "save", tmp_path / "quoll-29990101T000000Z.snapshot", "--http", admin)
     saved = quoll(build_dir, "snapshot", "save", tmp_path, "--keep", 1, "--http", admin).stdout
     (left,) = names(tmp_path)
     assert left in saved
@@ -99,7 +104,13 @@ def source(build_dir, tmp_path):
         yield start
 
 
-@pytest.mark.parametrize("kind", ["restored", "empty", "unrelated", "copied"])
+def smoke_test(server):
+    """Afterwards, the server looks as if its clients had deleted the only znode of another one."""
+    for command in ("create", "/test"), ("rm", "/test"), ("create", "/search"):
+        server.run(*command)
+
+
+@pytest.mark.parametrize("kind", ["restored", "empty", "unrelated", "smoke-tested", "copied", "copied and idle"])
 def test_each_server_prunes_only_its_own_backups(build_dir, source, tmp_path, kind):
     share, production = tmp_path / "share", source("production")
     production.run("create", "/orders")
@@ -112,7 +123,11 @@ def test_each_server_prunes_only_its_own_backups(build_dir, source, tmp_path, ki
         production.server.start()
         production.run("set", "/orders", "production")
     theirs = production.save(share, day=2)
+    if kind == "copied and idle":
+        shutil.copytree(tmp_path / "production/data", tmp_path / "other/data")
     other = source("other")
+    if kind == "smoke-tested":
+        smoke_test(other)
     if kind == "unrelated":
         other.run("create", "/orders")
     if kind == "copied":
@@ -204,3 +219,84 @@ def test_directory_is_restored_again_only_after_a_restore_in_place(build_dir, so
         after = after.rename(share / name)
         again = quoll(build_dir, "snapshot", "restore", share, tmp_path / name, check=False)
         assert again.returncode == (0 if in_place else 2) and name in again.stdout + again.stderr
+
+
+def remove_id(backup):
+    """Rewrites the backup as release 0.2.0 wrote it. Three checksums cover the header."""
+    data = bytearray(backup.read_bytes())
+    data[8:16] = b"\xff" * 8
+    for at in -67, -34, -13:
+        data[at:at + 8] = struct.pack(">Q", zlib.adler32(data[:at]))
+    backup.write_bytes(data)
+
+
+@pytest.mark.parametrize("has_id", [True, False])
+def test_reconfigured_ensemble_keeps_the_backups_of_another(build_dir, source, tmp_path, has_id):
+    share, production = tmp_path / "share", sole_member(source, tmp_path / "production")
+    production.run("create", "/orders")
+    theirs = production.save(share, day=1)
+    if not has_id:
+        remove_id(theirs)
+    staging = sole_member(source, tmp_path / "staging")
+    smoke_test(staging)
+    staging.run("ensemble", "--add", f"server.2={member_address()}:observer;127.0.0.1:{free_port()}")
+    assert {staging.save(share), theirs} == set(share.iterdir())
+    assert "several ensembles" in quoll(build_dir, "snapshot", "restore", share, tmp_path / "new", check=False).stderr
+
+
+def test_backup_without_an_id_is_pruned_only_with_a_common_znode(source, tmp_path):
+    share, server = tmp_path / "share", source("server")
+    remove_id(empty := server.save(share, day=1))
+    server.run("create", "/orders")
+    remove_id(server.save(share, day=2))
+    assert {server.save(share), empty} == set(share.iterdir())
+
+
+def test_ensemble_id_lets_an_empty_ensemble_prune_its_backups(source, tmp_path):
+    share, member = tmp_path / "share", sole_member(source, tmp_path / "member")
+    member.run("ls", "/")
+    eventually(lambda: member.save(tmp_path, day=1).read_bytes()[8:16] != b"\xff" * 8)
+    stored = member.save(share, day=1).read_bytes()[8:16].hex()
+    assert f"the ensemble ID is {stored}" in member.server.log_path.read_text()
+    assert {member.save(share)} == set(share.iterdir())
+
+
+def test_corrupt_backups_are_kept_and_fail_the_verification(build_dir, server, admin, backups):
+    assert "is corrupt" in quoll(build_dir, "snapshot", "save", backups, "--keep", 1, "--http", admin).stderr
+    done = quoll(build_dir, "snapshot", "verify", backups, check=False)
+    assert done.returncode == 1 and "digest matches" in done.stdout and all(name in done.stderr for name in OLD)
+
+
+def test_directory_of_backups_can_be_inspected(build_dir, source, tmp_path):
+    share, server = tmp_path / "share", source("server")
+    older = server.save(share, day=1)
+    server.run("create", "/orders")
+    newest = server.save(share, keep=2)
+    assert quoll(build_dir, "snapshot", "verify", share).stdout.count("digest matches") == 2
+    for words in ["info"], ["export"], ["diff", older]:
+        assert quoll(build_dir, "snapshot", *words, share).stdout == quoll(build_dir, "snapshot", *words, newest).stdout
+        assert quoll(build_dir, "snapshot", *words, share, "--at", "1", check=False).returncode == 2
+
+
+def test_diff_reads_a_separate_log_directory(build_dir, source, tmp_path):
+    server, data = source("server", f"dataLogDir={tmp_path}/logs"), tmp_path / "server/data"
+    server.run("create", "-p", "/app/config")
+    backup = server.save(tmp_path / "share")
+    server.run("rm", "/app/config")
+    diff = ("snapshot", "diff", "--log-dir", tmp_path / "logs")
+    assert quoll(build_dir, *diff, backup, data).stdout == "- /app/config\n"
+    assert quoll(build_dir, *diff, data, backup).stdout == "+ /app/config\n"
+    for both in backup, data:
+        assert quoll(build_dir, *diff, both, both, check=False).returncode == 2
+
+
+@pytest.mark.parametrize("settings", [[], ["snapshot.compression.method=gz"]])
+def test_backup_is_compressed_as_its_name_says(build_dir, source, tmp_path, settings):
+    server = source("server", *settings)
+    for name, magic in ("x.gz", b"\x1f\x8b"), ("x.snappy", None if settings else b"\x82SNAPPY"), ("x.zst", None):
+        done = quoll(build_dir, "snapshot", "save", tmp_path / name, "--http", server.admin)
+        content = (tmp_path / name).read_bytes()
+        assert content.startswith(magic) and not done.stderr if magic else "not compressed" in done.stderr
+        assert f" {len(content)} bytes" in done.stdout
+        quoll(build_dir, "snapshot", "restore", tmp_path / name, tmp_path / f"from-{name}")
+    assert gzip.decompress((tmp_path / "x.gz").read_bytes()).startswith(b"ZKSN")

@@ -70,6 +70,7 @@ enum snapshot_digest {
 struct snapshot_facts {
     int64_t zxid; /* what its name says; without such a name, the last that has left a trace in it */
     enum snapshot_digest digest;
+    uint64_t origin; /* see storage/backup.h; 0: unknown */
 };
 /* One snapshot file of any name, plain or compressed. The tree is settled, and owned by the caller.
  * RC_CORRUPT, and RC_NOTFOUND, RC_IO, RC_DENIED. */

@@ -1,0 +1,21 @@
+/* backup.h - snapshots that leave the data directory.
+ *
+ * A backup has the ID of its origin in the dbid field of the snapshot's header. Apache ZooKeeper and earlier releases
+ * write -1 there and ignore the field when they read. */
+#ifndef STORAGE_BACKUP_H
+#define STORAGE_BACKUP_H
+
+#include "storage/storage.h"
+
+/* As snapshot_write_exact with ret_path. origin 0: unknown. */
+int snapshot_write_backup(const struct storage_config *cfg, uint64_t origin, struct tree *t,
+                          const struct snapshot_locks *locks, char **ret_path, int64_t *ret_zxid, int64_t *ret_bytes,
+                          struct failure *err);
+
+/* Whether the name ends in .gz or .snappy. */
+bool snapshot_name_is_compressed(const char *name);
+/* Writes a snapshot to f, sequentially, with the compression that the name asks for. RC_UNSUPPORTED: the snapshot
+ * already has the other compression, and nothing was written. Other errors are those of vfs->write_at. */
+int snapshot_compress(struct buf snapshot, const char *name, const struct vfs *vfs, struct vfs_file *f);
+
+#endif
