@@ -2,6 +2,7 @@
 #include "base/json_writer.h"
 #include "base/str.h"
 #include "base/utf8.h"
+#include "counter.h"
 #include "stored.h"
 #include "znodes/acl_list.h"
 #include "znodes/archive.h"
@@ -121,11 +122,13 @@ static void export_header(struct wr *out, const struct subtree *tree, bool acl)
 
 int archive_export(struct subtree_job *job, const struct subtree *tree, bool acl, archive_sink_fn sink, void *data)
 {
-    const struct walk_options opt = { .data = true, .acl = acl, .skip_system = true };
+    struct walk_options opt = { .data = true, .acl = acl, .skip_system = true };
     struct export_run run = { .job = job, .acl = acl, .sink = sink, .data = data };
 
     export_header(&run.out, tree, acl);
-    int err = tree->stored ? stored_walk(job, tree, export_visit, &run) : job_walk(job, tree, opt, export_visit, &run);
+    int err = tree->stored ? 0 : counter_detect_keeper(job, tree, &opt);
+    if (!err)
+        err = tree->stored ? stored_walk(job, tree, export_visit, &run) : job_walk(job, tree, opt, export_visit, &run);
     if (!err) {
         wr_text(&run.out, "{\"end\":true}\n");
         err = export_flush(&run);

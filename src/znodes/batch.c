@@ -139,6 +139,15 @@ static struct write_batch *batcher_pop(struct batcher *b)
     return batch;
 }
 
+/* The batch may have been applied. It was, unless a later round has to repeat its writes. */
+static void batcher_note_unanswered(struct batcher *b, const struct write_batch *batch)
+{
+    for (size_t i = 0; b->unanswered && i < batch->ops.len; i++)
+        if (batch->events[i] != JOB_EVENT_COUNT)
+            free(strmap_set_s(b->unanswered, batch->ops.items[i].path,
+                              x_memdup(&batch->events[i], sizeof(batch->events[i]))));
+}
+
 /* Waits for the oldest batch. If the channel stops waiting, all batches are abandoned. */
 static void batcher_settle(struct batcher *b)
 {
@@ -146,6 +155,8 @@ static void batcher_settle(struct batcher *b)
     int err = channel_wait(batch->reply, 0);
     bool answered = batch->reply->done;
 
+    if (channel_may_retry(err))
+        batcher_note_unanswered(b, batch);
     if (err && batcher_failed(b, batch, err))
         return;
     for (size_t i = 0; i < batch->ops.len && !err; i++) {
@@ -180,6 +191,9 @@ static int batcher_append(struct batcher *b, const struct quoll_op *ops, size_t 
             job_report(b->job, event, ops->path);
         return 0;
     }
+    const enum job_event *earlier = b->unanswered ? strmap_get_s(b->unanswered, ops->path) : NULL;
+    if (earlier && *earlier == event)
+        free(strmap_del_s(b->unanswered, ops->path));
     for (size_t i = 0; i < count; i++)
         bytes += batcher_op_bytes(&ops[i]);
     if (b->open && (sets_acl || b->open->ops.len + count > b->max_ops || b->open->bytes + bytes > BATCH_BYTES))
@@ -224,6 +238,8 @@ int batcher_flush(struct batcher *b)
 
 int batcher_finish(struct batcher *b, int err)
 {
+    if (channel_may_retry(err) && !b->err) /* another round follows, so the responses must be counted */
+        b->err = err;
     if (err && err != JOB_REFUSED && !b->err) { /* the reading side has failed, or the caller has cancelled */
         b->err = err;
         while (b->sent_count > 0)
@@ -241,17 +257,43 @@ void batcher_forget_round(struct subtree_job *job)
     memset(job->counts + repeated, 0, (JOB_EVENT_COUNT - repeated) * sizeof(job->counts[0]));
 }
 
-int batcher_run(struct subtree_job *job, const struct subtree *target, int (*round)(struct batcher *b, void *data),
-                void *data)
+static size_t batcher_written(const struct subtree_job *job)
+{
+    return job->counts[JOB_CREATED] + job->counts[JOB_UPDATED];
+}
+
+/* Counts each znode once. The last round has seen those that earlier rounds wrote as unchanged or, if they still had an
+ * interim ACL, as updated. */
+static void batcher_settle_counts(struct subtree_job *job, const struct strmap *unanswered, size_t written_earlier)
+{
+    STRMAP_EACH(slot, unanswered)
+    {
+        enum job_event event = *(const enum job_event *)slot->value;
+
+        job->counts[event]++;
+        written_earlier += event != JOB_DELETED;
+    }
+    size_t unchanged = MIN(written_earlier, job->counts[JOB_UNCHANGED]);
+    job->counts[JOB_UNCHANGED] -= unchanged;
+    if (job->counts[JOB_CREATED] > 0)
+        job->counts[JOB_UPDATED] -= MIN(written_earlier - unchanged, job->counts[JOB_UPDATED]);
+}
+
+static int batcher_run_rounds(struct subtree_job *job, const struct subtree *target,
+                              int (*round)(struct batcher *b, void *data), void *data, struct strmap *unanswered)
 {
     size_t max_ops = BATCH_OPS;
 
     for (int idle = 0;;) {
+        size_t written_earlier = batcher_written(job);
         struct batcher b;
 
         batcher_init(&b, job, target->channel);
         b.max_ops = max_ops;
+        b.unanswered = unanswered;
         int err = batcher_finish(&b, round(&b, data));
+        if (!err && !b.again)
+            batcher_settle_counts(job, unanswered, written_earlier);
         if (!channel_may_retry(err) && (err || !b.again))
             return err;
         idle = b.confirmed ? 0 : idle + 1;
@@ -264,4 +306,14 @@ int batcher_run(struct subtree_job *job, const struct subtree *target, int (*rou
         if (err)
             return job_fail(job, err, target->channel, target->root);
     }
+}
+
+int batcher_run(struct subtree_job *job, const struct subtree *target, int (*round)(struct batcher *b, void *data),
+                void *data)
+{
+    struct strmap unanswered = { 0 };
+    int err = batcher_run_rounds(job, target, round, data, &unanswered);
+
+    strmap_done(&unanswered, free);
+    return err;
 }

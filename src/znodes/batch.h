@@ -4,6 +4,7 @@
 #define ZNODES_BATCH_H
 
 #include "base/list.h"
+#include "base/map.h"
 #include "znodes/job.h"
 
 struct batcher {
@@ -17,6 +18,7 @@ struct batcher {
     struct list sent;
     size_t sent_count, sent_ops, sent_bytes;
     size_t confirmed;
+    struct strmap *unanswered; /* of all rounds: the event of each path whose response was lost; may be NULL */
     int err;
 };
 

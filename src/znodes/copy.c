@@ -229,11 +229,18 @@ static int copy_update(struct copy_run *run, struct copy_level *l, const struct 
 {
     bool same_data = pairing_same_data(node->data, old->data);
     bool same_acl = pairing_same_acl(op.acls, op.acl_count, old->acls, old->acl_count);
+    bool masked = acl_list_is_masked(old->acls, old->acl_count);
     int err = 0;
 
+    if (masked && caller_may(run->opt->caller, op.acls, op.acl_count, QUOLL_PERM_ADMIN))
+        same_acl = false; /* the wanted ACL would show its hashes to the caller */
     copy_use_present_acl(l, old);
     if (same_data && same_acl) {
-        job_report(run->job, JOB_UNCHANGED, op.path);
+        job_report(run->job, masked ? JOB_UNVERIFIED : JOB_UNCHANGED, op.path);
+        return 0;
+    }
+    if (masked && run->opt->overwrite) { /* another password might give access to the new data */
+        job_report_detail(run->job, JOB_DENIED, op.path, "you may not read its password hashes or change its ACL");
         return 0;
     }
     if (!same_acl)

@@ -2,6 +2,8 @@
 #include "counter.h"
 
 #include "base/str.h"
+#include "client/unrooted.h"
+#include "jute/proto.h"
 #include "znodes/change.h"
 
 #define STEP_NAME "/.quoll-counter"
@@ -67,4 +69,32 @@ int64_t counter_implied_by(const char *path)
         strspn(path + n - SEQUENCE_DIGITS, "0123456789") != SEQUENCE_DIGITS)
         return 0;
     return strtoll(path + n - SEQUENCE_DIGITS, NULL, 10) + 1;
+}
+
+static int counter_stat_unrooted(struct channel *ch, const char *path, struct quoll_stat *ret)
+{
+    int err;
+
+    do {
+        struct channel_reply *r = channel_reply_new(ch);
+
+        err = channel_wait(r, client_unrooted_get_acl(ch->client, path, channel_on_reply, r));
+        *ret = r->stat;
+        channel_reply_free(r);
+    } while (channel_may_retry(err));
+    return err;
+}
+
+int counter_detect_keeper(struct subtree_job *job, const struct subtree *source, struct walk_options *opt)
+{
+    struct quoll_stat stat;
+    int err = counter_stat_unrooted(source->channel, ZK_KEEPER_VERSION_PATH, &stat);
+
+    opt->keeper = err == 0;
+    if (err == 0 && stat.czxid != 0) { /* a client may have copied /keeper to ZooKeeper */
+        err = counter_stat_unrooted(source->channel, "/zookeeper", &stat);
+        opt->keeper = err == QUOLL_NO_NODE;
+    }
+    job->from_keeper = opt->keeper;
+    return job_fail(job, err == QUOLL_NO_NODE || err == QUOLL_NO_AUTH ? 0 : err, source->channel, source->root);
 }

@@ -24,4 +24,8 @@ int counter_advance(struct batcher *b, struct counter_gap gap, const char *obsta
 /* The lowest counter that the parent of this znode can have, judging by its name. */
 int64_t counter_implied_by(const char *path);
 
+/* Sets opt->keeper for the walk of a source. The cversion of ClickHouse Keeper does not tell how many children were
+ * deleted: after a conversion from ZooKeeper, it is the counter itself. It is never less than the counter. */
+int counter_detect_keeper(struct subtree_job *job, const struct subtree *source, struct walk_options *opt);
+
 #endif

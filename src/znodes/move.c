@@ -174,8 +174,11 @@ static int move_commit(struct move_plan *m, const struct subtree *from)
 int subtree_move(struct subtree_job *job, const struct subtree *from, const char *to, int64_t counter_steps)
 {
     struct move_plan m = { .job = job, .to = to, .counter_budget = counter_budget(counter_steps) };
-    int err = job_walk(job, from, (struct walk_options){ .data = true, .acl = true }, move_visit, &m);
+    struct walk_options opt = { .data = true, .acl = true };
+    int err = counter_detect_keeper(job, from, &opt);
 
+    if (!err)
+        err = job_walk(job, from, opt, move_visit, &m);
     if (!err)
         err = move_plan_counters(&m, from->channel);
     if (!err && !job->dry_run)

@@ -2,6 +2,7 @@
 #include "pairing.h"
 
 #include "base/str.h"
+#include "counter.h"
 #include "znodes/acl_list.h"
 #include "znodes/archive.h"
 #include "znodes/exclude.h"
@@ -11,7 +12,7 @@ struct pairing_side {
     const struct exclusions *exclude;
     struct walk *walk;
     const struct walk_node *node;
-    bool optional;
+    bool optional, is_source;
 };
 
 static int pairing_advance_file(struct subtree_job *job, struct pairing_side *s)
@@ -33,10 +34,11 @@ static int pairing_advance(struct subtree_job *job, struct pairing_side *s)
 
 static int pairing_start(struct subtree_job *job, struct pairing_side *s, bool acl)
 {
-    const struct walk_options opt = {
-        .data = true, .acl = acl, .skip_system = !s->tree->chrooted, .exclude = s->exclude
-    };
+    struct walk_options opt = { .data = true, .acl = acl, .skip_system = !s->tree->chrooted, .exclude = s->exclude };
+    int err = s->is_source && !s->tree->archive ? counter_detect_keeper(job, s->tree, &opt) : 0;
 
+    if (err)
+        return err;
     if (!s->tree->archive)
         s->walk = walk_new(s->tree->channel, s->tree->root, &opt);
     else if (archive_rewind(s->tree->archive, &job->failure) < 0)
@@ -85,7 +87,7 @@ int pairing_run(struct subtree_job *job, const struct subtree *left, const struc
                 struct pairing_options opt, pairing_visit_fn visit, void *data)
 {
     struct exclusions exclude = { 0 };
-    struct pairing_side a = { .tree = left, .exclude = &exclude };
+    struct pairing_side a = { .tree = left, .exclude = &exclude, .is_source = true };
     struct pairing_side b = { .tree = right, .exclude = &exclude, .optional = opt.right_optional };
 
     pairing_collect_exclusions(left, &exclude);

@@ -4,6 +4,7 @@
 #include <fnmatch.h>
 
 #include "base/str.h"
+#include "tree/acl.h"
 #include "znodes/acl_list.h"
 
 enum { MS_PER_MINUTE = 60000 };
@@ -120,6 +121,33 @@ static void query_close_regions(struct query_run *run, size_t depth)
     }
 }
 
+static int32_t query_perms_of_address(const struct walk_node *node, const char *address)
+{
+    struct auth_ids *ids = NULL;
+    int32_t perms = 0;
+
+    for (size_t i = 0; i < node->acl_count; i++) {
+        if (strcmp(node->acls[i].scheme, "ip") != 0)
+            continue;
+        struct jacl entry = { node->acls[i].perms, jstr_of("ip"), jstr_of(node->acls[i].id) };
+        ids = ids ? ids : auth_ids_add(NULL, "ip", address);
+        if (acl_allows((struct jacls){ &entry, 1 }, ids, QUOLL_PERM_ALL))
+            perms |= entry.perms;
+    }
+    auth_ids_unref(ids);
+    return perms;
+}
+
+/* No client has the lowest or the highest address, so an ACL that admits both stands for the whole address family,
+ * whether it has one range such as 0.0.0.0/0 or several. */
+static int32_t query_open_perms(const struct walk_node *node)
+{
+    return acl_list_public_perms(node->acls, node->acl_count) |
+           (query_perms_of_address(node, "0.0.0.0") & query_perms_of_address(node, "255.255.255.255")) |
+           (query_perms_of_address(node, "::") &
+            query_perms_of_address(node, "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"));
+}
+
 static int query_audit_visit(const struct walk_node *node, void *data)
 {
     struct query_run *run = data;
@@ -127,7 +155,7 @@ static int query_audit_visit(const struct walk_node *node, void *data)
 
     query_close_regions(run, node->depth);
     if (node->acl_count > 0 || !node->denied)
-        level.total.perms = acl_list_public_perms(node->acls, node->acl_count) & ~QUOLL_PERM_READ;
+        level.total.perms = query_open_perms(node) & ~QUOLL_PERM_READ;
     VEC_RESERVE(&run->levels, node->depth + 1);
     ASSERT(run->levels.items && run->levels.len == node->depth);
     const struct query_level *parent = run->levels.len ? &run->levels.items[run->levels.len - 1] : NULL;

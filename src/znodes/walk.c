@@ -488,7 +488,7 @@ int walk_poll(struct walk *w, const struct walk_node **ret)
         bool deferred = w->opt.children_first && e->names;
         if (is_marker == deferred && !e->vanished) {
             e->node.leaf = e->name_count == 0;
-            e->node.counter = walk_counter(&e->node.stat);
+            e->node.counter = MAX(walk_counter(&e->node.stat), w->opt.keeper ? e->node.stat.cversion : 0);
             w->current = e;
             *ret = &e->node;
             return 0;

@@ -197,7 +197,8 @@ static const struct command cmd_acl_audit = {
     .name = "acl audit",
     .args = "[PATH]",
     .summary = "list subtrees that any client may change",
-    .text = "Lists the subtrees of PATH (default: /) in which world:anyone has a permission other than read. Each line "
+    .text = "Lists the subtrees of PATH (default: /) in which world:anyone, ip:0.0.0.0/0 or ip:::/0 "
+            "has a permission other than read. Each line "
             "has those permissions, the number of znodes that share them, and the topmost of these znodes.\n\n"
             "  quoll acl audit",
     .flags = audit_flags,

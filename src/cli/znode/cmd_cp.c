@@ -158,8 +158,8 @@ static int cp_summarize(const struct tool *t, const struct subtree *from)
     if (t->job.counts[JOB_UNVERIFIED] == 0)
         return EXIT_OK;
     return complain(EXIT_FAILED,
-                    "unreadable subtrees of the target were skipped and not checked: %zu; authenticate with --auth, "
-                    "or leave them out with --exclude",
+                    "unreadable subtrees or password hashes of the target were skipped and not checked: %zu; "
+                    "authenticate with --auth, or leave them out with --exclude",
                     t->job.counts[JOB_UNVERIFIED]);
 }
 

@@ -137,8 +137,10 @@ static int diff_run(int argc, char **argv)
         print_warning("container and TTL types not compared: servers do not reveal them; to compare them, export both "
                       "sides with --snapshot");
     if (l.tool.job.counts[JOB_UNVERIFIED] > 0)
-        print_warning("password hashes not compared in %zu ACLs: that needs the admin permission",
-                      l.tool.job.counts[JOB_UNVERIFIED]);
+        code = complain(code == EXIT_OK ? EXIT_FAILED : code,
+                        "password hashes not compared in %zu ACLs: that needs the admin permission; "
+                        "authenticate with --auth, or add --no-acl",
+                        l.tool.job.counts[JOB_UNVERIFIED]);
     return tool_end(&l.tool, code == EXIT_OK && l.found ? EXIT_FAILED : code);
 }
 

@@ -346,6 +346,9 @@ int tool_end(struct tool *t, int code)
 {
     progress_end();
     (void)fflush(stdout); /* output_finish reports a failure */
+    if (t->job.from_keeper)
+        print_warning(
+            "sequence counters are upper bounds: ClickHouse Keeper does not reveal them, so a copy may skip numbers");
     job_reset(&t->job);
     exclusions_done(&t->exclude);
     for (size_t i = 0; i < t->exclude_usage.len; i++)

@@ -60,6 +60,7 @@ struct subtree_job {
     /* Results: */
     size_t counts[JOB_EVENT_COUNT];
     int64_t missing_counter_steps; /* that the limit has prevented */
+    bool from_keeper;              /* the counters of the source are upper bounds */
     char *failed_path;
     struct channel *failed_channel;
     struct failure failure;

@@ -19,6 +19,7 @@ struct walk_options {
     bool skip_system;    /* leave out /zookeeper when the walk starts at /. Do not set it for a client with a chroot */
     size_t levels;       /* 1: the root only, 2: also its children, and so on. 0: all */
     bool parent_acls;    /* read the ACLs of the znodes that have children */
+    bool keeper;         /* the server is ClickHouse Keeper: report an upper bound of each counter */
     const struct exclusions *exclude; /* subtrees that are not read; borrowed, and may be NULL */
 };
 
