@@ -115,6 +115,7 @@ struct redirect_targets {
     int fds[3]; /* indexed by 1 and 2; TO_PIPELINE until the pipe exists */
     int opened[TAIL_REDIRECTIONS_MAX];
     size_t opened_count;
+    bool own_file; /* standard output replaces a file */
 };
 
 static bool redirect_apply(struct shell *sh, const struct line_tail *tail, struct redirect_targets *t)
@@ -125,6 +126,8 @@ static bool redirect_apply(struct shell *sh, const struct line_tail *tail, struc
         t->fds[r->fd] = r->same_as ? t->fds[r->same_as] : redirect_open(sh, r);
         if (t->fds[r->fd] == -1)
             return false;
+        if (r->fd == 1)
+            t->own_file = !r->same_as && !r->append;
         if (!r->same_as)
             t->opened[t->opened_count++] = t->fds[r->fd];
     }
@@ -140,7 +143,11 @@ static int redirect_run_command(struct shell *sh, const struct strs *words, cons
     sh->out_fd = t->fds[1] == TO_PIPELINE ? pipe_fd : t->fds[1];
     sh->err_fd = t->fds[2] == TO_PIPELINE ? pipe_fd : t->fds[2];
     sh->out_is_terminal = isatty(sh->out_fd);
+    enum shell_output out_kind = sh->out_kind;
+    if (sh->out_fd != out_fd && !sh->out_is_terminal)
+        sh->out_kind = t->own_file ? OUTPUT_OWN_FILE : OUTPUT_PIPED_OR_APPENDED;
     int status = shell_execute_words(sh, words);
+    sh->out_kind = out_kind;
     shell_flush(sh);
     int error = sh->out_error;
     sh->out_error = 0;

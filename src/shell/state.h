@@ -13,6 +13,8 @@ enum { STATUS_OK = 0, STATUS_FAILED = 1, STATUS_UNKNOWN_COMMAND = 127, STATUS_IN
 
 enum { SHELL_SIGNALS = 5 };
 
+enum shell_output { OUTPUT_INHERITED, OUTPUT_PIPED_OR_APPENDED, OUTPUT_OWN_FILE };
+
 struct shell {
     const struct shell_options *opt;
     uv_loop_t loop;
@@ -26,7 +28,8 @@ struct shell {
     struct wr out; /* not yet written to out_fd */
     int out_fd, err_fd;
     bool out_is_terminal;
-    int out_error; /* errno of a failed write */
+    enum shell_output out_kind; /* of the current command */
+    int out_error;              /* errno of a failed write */
 
     /* session.c */
     struct channel channel; /* its client is NULL while the session is closed */

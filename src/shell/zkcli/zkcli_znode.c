@@ -1,5 +1,6 @@
 /* zkcli_znode.c - the commands of zkCli.sh that concern one znode. */
 #include "base/str.h"
+#include "base/utf8.h"
 #include "commands.h"
 
 #define TTL_MAX_MS ((INT64_C(1) << 40) - 1)
@@ -115,6 +116,14 @@ bool zkcli_wants_watch(struct shell *sh, const struct shell_call *call, const ch
     return call->count > 1 || call_option(call, "w");
 }
 
+/* Text in a pipe or after >> keeps the newline of zkCli.sh, which programs such as `while read` need. */
+static bool get_prints_exact_bytes(const struct shell *sh, const struct shell_call *call, struct buf data)
+{
+    if (sh->out_kind == OUTPUT_INHERITED || call_option(call, "s") || call_option(call, "x") || call_option(call, "b"))
+        return false;
+    return sh->out_kind == OUTPUT_OWN_FILE || (data.p && (memchr(data.p, 0, data.n) || !utf8_valid(data)));
+}
+
 int zkcli_get(struct shell *sh, const struct shell_call *call)
 {
     quoll_watch_fn watch = zkcli_wants_watch(sh, call, "get", "[-s] [-w]") ? shell_on_data_event : NULL;
@@ -124,7 +133,9 @@ int zkcli_get(struct shell *sh, const struct shell_call *call)
 
     if (err != 0)
         return zkcli_finish(r, err, call);
-    if (!data.p) {
+    if (get_prints_exact_bytes(sh, call, data)) {
+        wr_bytes(&sh->out, data.p, data.n);
+    } else if (!data.p) {
         shell_print(sh, "null\n");
     } else if (call_option(call, "x")) {
         zkcli_print_hex(sh, data);

@@ -76,7 +76,7 @@ def test_file_names_are_expanded_like_those_of_sh(run, twin, tmp_path):
     done = run("-c", f"cd {twin}; get child > ~/a; get child > $NAME; get child > ~/'b;'\\ $(echo c; true)",
                env={"HOME": str(tmp_path), "NAME": f"{tmp_path}/two words"})
     assert done.returncode == 0, done.stderr
-    assert [(tmp_path / name).read_text() for name in ("a", "two words", "b; c")] == ["stored\n"] * 3
+    assert [(tmp_path / name).read_text() for name in ("a", "two words", "b; c")] == ["stored"] * 3
 
 
 @pytest.mark.parametrize("flag", ("--exclude='chi*'", '--exclude="/child"', "--exclude='[; c]hild'"))
@@ -96,6 +96,14 @@ def test_data_that_resembles_a_flag_keeps_its_quotes(run, zk, twin):
                                   "deleteall DIR --exclude child", "deleteall DIR --dry-run"))
 def test_a_safeguard_that_cannot_apply_stops_the_deletion(run, zk, twin, line):
     assert run(stdin=line.replace("DIR", str(twin)) + "\n").returncode != 0 and zk.exists(f"{twin}/child")
+
+
+@pytest.mark.parametrize("data, tail", [(b"text", ">"), (b"line\n", ">"), (None, ">"), (b"\0\xff", ">"),
+                                        (b"\0\xff", ">>"), (b"\0\xff", "| cat >")])
+def test_a_redirected_get_writes_the_exact_bytes(run, zk, twin, data, tail):
+    zk.create(f"{twin}/key", data)
+    assert run("-c", f"get {twin}/key {tail} {twin}/out; get {twin}/child 2>/dev/null").stdout == "stored\n"
+    assert (twin / "out").read_bytes() == (data or b"")
 
 
 def test_errors_can_be_redirected(run, tmp_path):
@@ -121,7 +129,7 @@ def test_a_fifo_is_written_once_it_has_a_reader(build_dir, server, zk, twin):
     with subprocess.Popen([build_dir / "quoll", "shell", "--zk", server.address, "-c",
                            f"set {twin} waits; get {twin} > {twin}/fifo"]) as shell:
         eventually(lambda: zk.get(str(twin))[0])
-        assert (twin / "fifo").read_text() == "waits\n" and shell.wait() == 0
+        assert (twin / "fifo").read_text() == "waits" and shell.wait() == 0
 
 
 @pytest.mark.parametrize("script", ("cd DIR/\ndeleteall .", "cd DIR\ncd ./\ndeleteall .", "cd DIR\ncd ''\ndeleteall .",
