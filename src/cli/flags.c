@@ -481,6 +481,12 @@ static int flags_from_argv(const struct command *cmd, int argc, char **argv, str
 static void flags_warn_ignored(const struct command *cmd, const struct flags_given *given, const struct flag_file *file,
                                const char *path)
 {
+    for (size_t i = 0; cmd->run && i < given->len; i++) {
+        const char *name = given->items[i]->name;
+
+        if (!command_flag(cmd, name, strlen(name), 0)) /* see shares_flags */
+            print_warning("flag of another subcommand: --%s does not apply to 'quoll %s'; remove it", name, cmd->name);
+    }
     for (const struct flag *f = command_table(cmd, TABLE_FLAGS); f->name; f++) {
         char name[VARIABLE_NAME_MAX];
 

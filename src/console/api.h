@@ -50,7 +50,7 @@ struct api_route {
 
 enum {
     API_BODY_MAX = 2 << 20,
-    API_PATH_MAX = 2048,      /* bytes of a znode path */
+    API_PATH_MAX = 64 << 10,  /* bytes of a znode path */
     API_TIMEOUT_MS = 10000,   /* of each operation of the shared session */
     API_BACKLOG_MAX = 8 << 20 /* unsent bytes of a stream, beyond which its client is disconnected */
 };

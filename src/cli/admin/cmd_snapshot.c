@@ -559,8 +559,6 @@ static int snapshot_check_source(int argc, char **argv, bool has_past)
 
 static int snapshot_save_run(int argc, char **argv)
 {
-    if (moment)
-        print_warning("ignoring --at: a backup holds the server's current state");
     const char *address = server_http ? server_http : HTTP_LISTEN_DEFAULT;
     if (strcmp(argv[0], "-") != 0 && is_directory(argv[0])) {
         char *dir = data_dir_of(argv[0]);

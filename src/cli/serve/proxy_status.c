@@ -22,10 +22,20 @@ static size_t status_receive(char *p, size_t size, size_t n, void *data)
     return size * n;
 }
 
+static char *status_url(const char *address)
+{
+    bool has_scheme = strncasecmp(address, "http://", 7) == 0 || strncasecmp(address, "https://", 8) == 0;
+    int n = (int)strlen(address);
+
+    while (n > 0 && address[n - 1] == '/')
+        n--;
+    return x_asprintf("%s%.*s/proxy", has_scheme ? "" : "http://", n, address);
+}
+
 /* The page's HTTP status; a negative exit code after a complaint. */
 static int status_fetch(const char *address, struct wr *page)
 {
-    char *url = x_asprintf("%s%s/proxy", str_has_prefix(address, "http://") ? "" : "http://", address);
+    char *url = status_url(address);
     CURL *curl = curl_easy_init();
     long status = 0;
 

@@ -5,6 +5,7 @@
 #include "client/inside.h"
 #include "operations.h"
 
+enum { LOCATION_MAX = 2048 };  /* a reverse proxy has a small buffer for the headers of a response */
 enum { WRITE_ROUNDS_MAX = 6 }; /* against a client that keeps creating and deleting the znode */
 
 struct node_write {
@@ -38,7 +39,7 @@ static void write_reply(struct api_request *r, int status, const char *path, con
         api_write_amend(write->record, "create", path);
         wr_printf(&location, "%s/v1/node", r->prefix ? r->prefix : "");
         syntax_percent_encode_path(&location, path);
-        if (location.n <= API_PATH_MAX) /* the response's headers share the connection's memory with the request's */
+        if (location.n <= LOCATION_MAX)
             api_add_header(r, "Location", wr_cstr(&location));
         wr_done(&location);
     }

@@ -136,7 +136,9 @@ def test_flags_may_precede_the_subcommand(cli, server):
     assert cli("snapshot", "export", data, "-o", "json", "--auth", "digest:a:b").returncode == 0
     assert "/logged" in cli("txnlog", "--path", "/logged", "print", data).stdout
     done = cli("proxy", "--zk", "status", "--http", f"127.0.0.1:{free_port()}", "status")
-    assert done.returncode == 1 and done.stderr.startswith("quoll proxy status: cannot connect")
+    warning, error = done.stderr.splitlines()
+    assert "--zk does not apply" in warning
+    assert done.returncode == 1 and error.startswith("quoll proxy status: cannot connect")
     assert cli("ensemble", "--accept-loss", "recover", "/no/zoo.cfg", "--timeout", "5").returncode == 3
 
 

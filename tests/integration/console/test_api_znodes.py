@@ -72,6 +72,14 @@ def test_data_is_an_inert_attachment_or_json(api, zk, top):
     assert (head.status, head.body, head.headers["Content-Length"]) == (200, b"", str(len(data)))
 
 
+def test_a_znode_with_a_long_name_can_be_read_and_deleted(api, zk, top):
+    """The name of a Dubbo provider lists every method of its interface."""
+    path = zk.create(f"{top}/" + "findOrder%2C" * 5000, b"v")
+    url = "/v1/node" + path.replace("%", "%25")
+    assert api.get(url).body == b"v"
+    assert api.request("DELETE", url).status == 200 and not zk.exists(path)
+
+
 def test_null_data_differs_from_empty_data(api, zk, top):
     zk.create(top + "/null", None)
     assert api.get(f"/v1/node{top}/null?format=json").json["data"] is None
@@ -81,7 +89,7 @@ def test_null_data_differs_from_empty_data(api, zk, top):
 @pytest.mark.parametrize("url, cause", [
     ("/v1/node/a//b", "invalid path '/a//b'"), ("/v1/node/a/", "invalid path"), ("/v1/node/a/%2e%2e/b", "invalid path"),
     ("/v1/node/a%00b", "without NUL"), ("/v1/node/%ff", "UTF-8"), ("/v1/node/%4", "percent-encoded"),
-    pytest.param("/v1/node/" + "x" * 2048, "the limit is 2048", id="long"),
+    pytest.param("/v1/node/" + "x" * 65536, "the limit is 65536", id="long"),
     pytest.param("/v1/node/?" + "details&" * 40, "the limit is 32", id="many"),
     ("/v1/node/?chidlren", "unknown query parameter 'chidlren'"), ("/v1/node/?format=xml", "expected raw or json"),
     ("/v1/node/?children&limit=-1", "invalid limit"), ("/v1/node/?children&details&limit=1001", "0 to 1000"),

@@ -822,7 +822,8 @@ def test_row_97_a_free_port_is_taken_and_printed(build_dir, registry, backends, 
     assert proxy.maps()[0]["listening"] == both
     assert ask(proxy.port) == ask(proxy.port, "::1") == server.address
     eventually(lambda: both[0] in proxy.out.read_text(), what="the port in the output")
-    assert both[0] in quoll(build_dir, "proxy", "status", "--http", f"127.0.0.1:{proxy.http_port}").stdout
+    for address in f"127.0.0.1:{proxy.http_port}", f"http://127.0.0.1:{proxy.http_port}/":
+        assert both[0] in quoll(build_dir, "proxy", "status", "--http", address).stdout
 
 
 def test_a_socket_file(build_dir, registry, backends, start, close_later, tmp_path):

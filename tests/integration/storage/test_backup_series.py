@@ -300,3 +300,9 @@ def test_backup_is_compressed_as_its_name_says(build_dir, source, tmp_path, sett
         assert f" {len(content)} bytes" in done.stdout
         quoll(build_dir, "snapshot", "restore", tmp_path / name, tmp_path / f"from-{name}")
     assert gzip.decompress((tmp_path / "x.gz").read_bytes()).startswith(b"ZKSN")
+
+
+@pytest.mark.parametrize("flag", ["--log-dir=logs", "--output=json", "--at=1"])
+def test_flag_of_another_subcommand_is_named(build_dir, server, admin, tmp_path, flag):
+    done = quoll(build_dir, "snapshot", "save", tmp_path / "backup", "--http", admin, flag)
+    assert f"{flag.split('=')[0]} does not apply to 'quoll snapshot save'" in done.stderr
