@@ -336,6 +336,21 @@ def test_the_preview_of_an_import_warns_of_sequence_counters(page, tmp_path):
     page.click("dialog button", "Cancel")
 
 
+def test_the_preview_of_an_import_warns_of_a_hidden_password_hash(page, zk, tmp_path):
+    owner = make_digest_acl("owner", "secret", all=True)
+    zk.create("/hashed", acl=[owner, make_acl("world", "anyone", read=True)])
+    lines = [{"format": "quoll-export", "version": 2, "root": "/hashed", "acls": True},
+             {"path": "/hashed", "data": "", "acl": [f"digest:{owner.id.id}:cdrwa", "world:anyone:r"]}, {"end": True}]
+    (tmp_path / "file").write_text("".join(json.dumps(line) + "\n" for line in lines))
+    page.visit("/ui/tree")
+    page.click("button", "Import a subtree")
+    page.find("input[type=file]").send_keys(str(tmp_path / "file"))
+    page.click("dialog button", "Preview")
+    page.find("dialog .notice", "1 znode cannot be compared")
+    page.click("dialog button", "Cancel")
+    zk.delete("/hashed")
+
+
 def test_a_repeated_enter_or_a_double_click_confirms_no_dialog(page, zk):
     page.visit("/ui/tree/unwanted")
     page.find("button", "Create").send_keys(Keys.ENTER)

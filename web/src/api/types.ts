@@ -313,6 +313,7 @@ export interface ImportResult {
   created: number;
   updated: number;
   unchanged: number;
+  unverified: number;
   changes: { path: string; change: "created" | "updated" }[];
   obstacleCount: number;
   obstacles: { path: string; reason: Obstacle; detail?: string }[];

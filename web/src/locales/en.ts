@@ -345,6 +345,8 @@ export const en = {
     blocked: (znodes: number) => `The import is blocked by ${plural(znodes, "znode")}`,
     overtaken: "Not imported: another client has changed the znodes. Review this new preview.",
     advanced: (counters: number) => `${plural(counters, "sequence counter")} will be advanced.`,
+    unverified: (znodes: number) => `${plural(znodes, "znode")} cannot be compared and will be skipped`,
+    unverifiedText: "Their ACLs hide data or password hashes from the console.",
     countersBehind: (counters: number) => `${plural(counters, "sequence counter")} cannot be continued`,
     countersBehindText: "New sequential znodes may repeat old numbers. For a large gap, use quoll import --max-counter-steps.",
     behind: "Counter stays behind",

@@ -379,6 +379,8 @@ export const zh: Messages = {
     blocked: (znodes) => `有 ${number(znodes)} 个节点阻止了导入`,
     overtaken: "未导入：其他客户端已修改这些节点。请查看新的预览。",
     advanced: (counters) => `将推进 ${number(counters)} 个顺序计数器。`,
+    unverified: (znodes) => `有 ${number(znodes)} 个节点无法比较，将被跳过`,
+    unverifiedText: "这些节点的 ACL 不允许控制台读取数据或密码哈希。",
     countersBehind: (counters) => `有 ${number(counters)} 个顺序计数器无法延续`,
     countersBehindText: "新的顺序节点可能重复使用旧的序号。差距较大时，请使用 quoll import --max-counter-steps。",
     behind: "计数器落后",

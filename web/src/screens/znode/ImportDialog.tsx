@@ -85,6 +85,9 @@ function Preview({ result, overtaken }: { result: ImportResult; overtaken?: bool
         <div className="stack tight">
           <Notice tone={blocked || overtaken ? "bad" : "info"} text={overtaken ? t.import.overtaken : advanced}
             title={blocked ? t.import.blocked(result.obstacleCount) : t.import.plan(result.created, result.updated, result.unchanged)} />
+          {!blocked && result.unverified > 0 && (
+            <Notice tone="warn" title={t.import.unverified(result.unverified)} text={t.import.unverifiedText} />
+          )}
           {!blocked && result.countersBehindCount > 0 && (
             <Notice tone="warn" title={t.import.countersBehind(result.countersBehindCount)} text={t.import.countersBehindText} />
           )}
