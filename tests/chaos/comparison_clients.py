@@ -13,7 +13,7 @@ those of its twin on the other ensemble. The styles:
 
   idle     only pings
   watcher  watches ROOT/events, and reads it after each event
-  writer   writes ROOT once a second, while it is connected and its last write has ended
+  writer   writes ROOT a second after its last write has ended, while it is connected
   rare     watches each ROOT/events/NUMBER from the start, and sends only a ping after two thirds of its timeout
 """
 import contextlib
@@ -46,7 +46,7 @@ class Client:
         self.timeout_s, self.locks, self.phase_s = int(timeout_s), lock == "lock", float(phase_s)
         self.events = f"{self.root}/events"
         self.new_session = True
-        self.connected, self.waiting, self.closing = False, False, threading.Event()
+        self.connected, self.ended, self.closing = False, threading.Semaphore(0), threading.Event()
 
     def report(self, what):
         os.write(1, f"{self.name} {time.monotonic()} {what}\n".encode())
@@ -68,19 +68,20 @@ class Client:
 
     def written(self, succeeded):
         self.report("answered" if succeeded else "failed")
-        self.waiting = False
+        self.ended.release()
 
     def work(self, start):
-        for second in itertools.count():
-            if self.closing.wait(start + self.phase_s + second - time.monotonic()):
-                return
+        """A fixed schedule would turn a response that is milliseconds later into a write that is a second later."""
+        pause_s = start + self.phase_s - time.monotonic()
+        while not self.closing.wait(pause_s):
             if self.style != "writer":
                 self.read()
                 return
-            if self.connected and not self.waiting:
-                self.waiting = True
+            if self.connected:
                 self.report("sent")
                 self.write()
+                self.ended.acquire()
+            pause_s = 1
 
 
 class Kazoo(Client):

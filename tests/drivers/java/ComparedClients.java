@@ -6,7 +6,6 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -25,6 +24,7 @@ import org.apache.zookeeper.client.HostProvider;
 
 public class ComparedClients {
     static final long SECOND_NS = 1_000_000_000L;
+    static final ScheduledExecutorService TIMER = Executors.newSingleThreadScheduledExecutor();
 
     /* StaticHostProvider without its shuffle, so that both ensembles see the same moves. */
     static class InOrder implements HostProvider {
@@ -62,9 +62,8 @@ public class ComparedClients {
         final boolean locks;
         final double phase;
         final CuratorFramework curator;
-        volatile boolean connected, waiting;
+        volatile boolean connected, closed;
         boolean newSession = true;
-        Future<?> work;
 
         Client(String[] words) {
             name = words[0];
@@ -118,9 +117,12 @@ public class ComparedClients {
         }
 
         void write() {
-            if (!connected || waiting)
+            if (closed)
                 return;
-            waiting = true;
+            if (!connected) {
+                TIMER.schedule(this::write, 1, TimeUnit.SECONDS);
+                return;
+            }
             report("sent");
             try {
                 curator.setData().inBackground((c, result) -> written(result.getResultCode() == 0)).forPath(root);
@@ -131,32 +133,30 @@ public class ComparedClients {
 
         void written(boolean succeeded) {
             report(succeeded ? "answered" : "failed");
-            waiting = false;
+            TIMER.schedule(this::write, 1, TimeUnit.SECONDS);
         }
 
-        void begin(ScheduledExecutorService timer, double start) {
+        void begin(double start) {
             long delayNs = (long) ((start + phase) * SECOND_NS) - System.nanoTime();
             if (style.equals("writer"))
-                work = timer.scheduleAtFixedRate(this::write, delayNs, SECOND_NS, TimeUnit.NANOSECONDS);
+                TIMER.schedule(this::write, delayNs, TimeUnit.NANOSECONDS);
             else
-                work = timer.schedule(() -> { read(); return null; }, delayNs, TimeUnit.NANOSECONDS);
+                TIMER.schedule(() -> { read(); return null; }, delayNs, TimeUnit.NANOSECONDS);
         }
 
         void close() {
-            if (work != null)
-                work.cancel(false);
+            closed = true;
             curator.close();
         }
     }
 
     public static void main(String[] args) throws Exception {
         List<Client> clients = new ArrayList<>();
-        ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = in.readLine()) != null;) {
             String[] words = line.split(" ");
             if (words[0].equals("begin")) {
-                clients.forEach(client -> client.begin(timer, Double.parseDouble(words[1])));
+                clients.forEach(client -> client.begin(Double.parseDouble(words[1])));
             } else if (words[0].equals("leave")) {
                 // A closing client sleeps while it holds a lock of all clients, so new ones would miss their pings.
                 List<Thread> closing = clients.stream().map(client -> new Thread(client::close)).toList();
