@@ -224,12 +224,41 @@ static int copy_set_data(struct copy_run *run, const struct copy_level *l, struc
     return err ? err : batcher_add(run->batcher, &op, JOB_UPDATED);
 }
 
+/* NULL if there are several entries of the digest scheme, or none. */
+static const struct quoll_acl *sole_digest_entry(const struct quoll_acl *acls, size_t count)
+{
+    const struct quoll_acl *found = NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(acls[i].scheme, "digest") != 0)
+            continue;
+        if (found)
+            return NULL;
+        found = &acls[i];
+    }
+    return found;
+}
+
+/* The caller has read `old`. If only its digest entry permits that, the hidden hash is the caller's own. */
+static bool copy_hash_is_proven(const struct caller *caller, const struct quoll_op *op, const struct walk_node *old)
+{
+    const struct quoll_acl *own = sole_digest_entry(caller->entries.items, caller->entries.len);
+    const struct quoll_acl *wanted = sole_digest_entry(op->acls, op->acl_count);
+    const struct quoll_acl *hidden = sole_digest_entry(old->acls, old->acl_count);
+
+    for (size_t i = 0; i < old->acl_count; i++)
+        if (&old->acls[i] != hidden && (old->acls[i].perms & QUOLL_PERM_READ))
+            return false;
+    return own && wanted && hidden && strcmp(own->id, wanted->id) == 0;
+}
+
 static int copy_update(struct copy_run *run, struct copy_level *l, const struct walk_node *node, struct quoll_op op,
                        const struct walk_node *old)
 {
     bool same_data = pairing_same_data(node->data, old->data);
     bool same_acl = pairing_same_acl(op.acls, op.acl_count, old->acls, old->acl_count);
-    bool masked = acl_list_is_masked(old->acls, old->acl_count);
+    bool masked =
+        acl_list_is_masked(old->acls, old->acl_count) && !(same_acl && copy_hash_is_proven(run->opt->caller, &op, old));
     int err = 0;
 
     if (masked && caller_may(run->opt->caller, op.acls, op.acl_count, QUOLL_PERM_ADMIN))

@@ -30,6 +30,22 @@ def test_a_hidden_password_hash_is_not_called_equal(cli, zk, top, tmp_path, auth
     assert "--no-acl" in cli("diff", f"@{tmp_path}/file", f"{top}/old", *auth, status=1).stderr
 
 
+@pytest.mark.parametrize("stored, given, public, status", [
+    ("new", "new", False, 0), ("old", "new", True, 1), ("old", "old", False, 1), ("old", "old new", False, 1),
+    ("old new", "new", False, 1)])
+def test_the_only_reader_of_a_znode_knows_its_hidden_hash(cli, zk, top, stored, given, public, status):
+    def entry(password):
+        return make_digest_acl("app", password, read=True, write=True)
+
+    zk.create(f"{top}/from", b"changed")
+    zk.create(f"{top}/to", acl=[*map(entry, stored.split())] + [make_acl("world", "anyone", read=True)] * public)
+    acl = f"digest:{entry('new').id.id}:rw" + ",world:anyone:r" * public
+    auth = [f"--auth=digest:app:{password}" for password in given.split()]
+    for summary in "1 updated", "1 unchanged":
+        done = cli("cp", "--force", f"{top}/from", f"{top}/to", "--acl", acl, *auth, status=status)
+        assert (summary in done.stdout) == (status == 0)
+
+
 @pytest.mark.parametrize("ranges, is_open", [
     ("0.0.0.0/0", True), ("10.1.2.3/0", True), ("::/0", True), ("0.0.0.0/1 128.0.0.0/1", True),
     ("0.0.0.0", False), ("10.0.0.0/8", False)])
