@@ -103,16 +103,22 @@ struct buf api_body(const struct api_request *r)
     return http_call_body(r->call);
 }
 
+enum { PATH_DEPTH_MAX = 1024 }; /* creating the parents sends the path of every ancestor at once */
+
 bool api_check_path(struct api_request *r, const char *path)
 {
-    size_t n = strlen(path);
+    size_t n = strlen(path), depth = 0;
     const char *problem = n > API_PATH_MAX ? NULL : zk_path_problem(path, (int32_t)n);
 
+    for (size_t i = 0; i < n; i++)
+        depth += path[i] == '/';
     if (n > API_PATH_MAX)
         api_fail(r, 400, "bad_request", "path too long: %zu bytes; the limit is %d", n, API_PATH_MAX);
     else if (problem)
         api_fail(r, 400, "bad_request", "invalid path '%s': %s", path, problem);
-    return n <= API_PATH_MAX && !problem;
+    else if (depth > PATH_DEPTH_MAX)
+        api_fail(r, 400, "bad_request", "path too deep: %zu levels; the limit is %d", depth, PATH_DEPTH_MAX);
+    return n <= API_PATH_MAX && !problem && depth <= PATH_DEPTH_MAX;
 }
 
 bool api_query_int(struct api_request *r, const char *name, int64_t min, int64_t max, int64_t *ret)

@@ -90,6 +90,7 @@ def test_null_data_differs_from_empty_data(api, zk, top):
     ("/v1/node/a//b", "invalid path '/a//b'"), ("/v1/node/a/", "invalid path"), ("/v1/node/a/%2e%2e/b", "invalid path"),
     ("/v1/node/a%00b", "without NUL"), ("/v1/node/%ff", "UTF-8"), ("/v1/node/%4", "percent-encoded"),
     pytest.param("/v1/node/" + "x" * 65536, "the limit is 65536", id="long"),
+    pytest.param("/v1/node" + "/x" * 1025, "path too deep", id="deep"),
     pytest.param("/v1/node/?" + "details&" * 40, "the limit is 32", id="many"),
     ("/v1/node/?chidlren", "unknown query parameter 'chidlren'"), ("/v1/node/?format=xml", "expected raw or json"),
     ("/v1/node/?children&limit=-1", "invalid limit"), ("/v1/node/?children&details&limit=1001", "0 to 1000"),
