@@ -17,7 +17,7 @@ COUNT_FACTOR = 1.25  # nothing is tolerated where Apache has none
 TIME_FACTOR, TIME_SLACK_S = 1.25, 1.2  # the Java client sleeps for up to a second, at random, before it reconnects
 
 METRICS = {"expired": "expired sessions", "disconnections": "disconnections", "elections": "elections",
-           "failed": "failed requests", "outage_s": "longest disconnection, s", "delay_s": "latest event, s",
+           "failed": "failed requests", "outage_s": "longest outage, s", "delay_s": "latest event, s",
            "memory_mib": "peak memory, MiB"}
 PEAKS = ("outage_s", "delay_s", "memory_mib")  # the others add up
 RECONNECTION = ("disconnections", "failed", "outage_s")
@@ -89,14 +89,16 @@ def number(value):
 def measure(reports, events, start, end):
     """One client's metrics from start to end. events: when each number that it watches was due to be written.
 
+    An outage is a disconnection, with the time for which the client had waited in vain for a response before it.
     An event's delay includes its write. Whatever is still outstanding counts as lasting until the end, or as failed.
     """
     found = collections.Counter(outage_s=0.0, delay_s=0.0)
     lost_at, has_session, sent_at, unseen = None, True, math.inf, dict(events)
+    unserved_at = math.inf
     for at, what, seen in [*(report for report in reports if report.at <= end), Report(end, "end", math.inf)]:
         counts = at >= start
         if what in ("disconnected", "expired") and lost_at is None:
-            lost_at = max(at, start)
+            lost_at = max(min(at, unserved_at), start)
             found["disconnections"] += counts
         if what == "expired":
             found["expired"] += counts and has_session
@@ -107,6 +109,8 @@ def measure(reports, events, start, end):
         if what in ("sent", "answered", "failed", "end"):
             found["failed"] += counts and (what == "failed" or what == "end" and sent_at < end - ANSWER_S)
             sent_at = at if what == "sent" else math.inf
+        if what in ("sent", "answered", "connected"):
+            unserved_at = at if what == "sent" else math.inf
         if what in ("seen", "end"):
             for event in [event for event in unseen if event <= seen]:
                 found["delay_s"] = max(found["delay_s"], at - unseen.pop(event))

@@ -17,6 +17,8 @@ MEASUREMENTS = {  # from 10 to 30: the reports, and the metrics that are not 0
                                       (16, "connected")], {"disconnections": 1, "expired": 1, "outage_s": 4}),
     "two expiries without notice": ([(12, "expired"), (13, "connected"), (14, "expired"), (17, "connected")],
                                     {"disconnections": 2, "expired": 2, "outage_s": 3}),
+    "a request that ends with the connection": ([(11, "sent"), (19, "failed"), (19, "disconnected"), (20, "connected")],
+                                                {"disconnections": 1, "failed": 1, "outage_s": 9}),
     "no return": ([(12, "disconnected"), (31, "connected")], {"disconnections": 1, "outage_s": 18}),
     "trouble before the start": ([(1, "sent"), (2, "failed"), (2, "expired"), (3, "connected")], {}),
     "a failed request": ([(11, "sent"), (12, "failed"), (13, "sent"), (14, "answered")], {"failed": 1}),
