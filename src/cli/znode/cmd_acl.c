@@ -61,7 +61,7 @@ static int acl_change(struct tool *t, const struct subtree *tree, const struct a
     t->lists_changes = dry_run;
     int code = report_write_result(t, subtree_edit_acls(&t->job, tree, edit));
     if (code == EXIT_OK)
-        code = tool_check_exclusions(t, t->job.counts[JOB_UPDATED]);
+        code = tool_check_exclusions(t, 0);
     if (code == EXIT_OK && !dry_run) {
         tool_arm(t);
         code = report_write_result(t, subtree_edit_acls(&t->job, tree, edit));

@@ -190,8 +190,8 @@ static int cp_write(struct tool *t, const struct subtree *from, const struct sub
     int code = report_write_result(t, subtree_copy(&t->job, from, to, opt));
     if (code == EXIT_OK)
         code = cp_check_plan(&t->job, to);
-    if (code == EXIT_OK) /* a new znode with the ACL of its original destroys and reveals nothing */
-        code = tool_check_exclusions(t, report_changes(&t->job) - (acl_text ? 0 : t->job.counts[JOB_CREATED]));
+    if (code == EXIT_OK)
+        code = tool_check_exclusions(t, t->job.counts[JOB_DELETED]);
     if (code == EXIT_OK && !dry_run && !force)
         code = tool_confirm("Delete", t->job.counts[JOB_DELETED], to->root);
     if (code == EXIT_OK && !dry_run && report_changes(&t->job) + t->job.counts[JOB_ADVANCED] > 0) {

@@ -81,7 +81,7 @@ void tool_apply_exclusions(struct tool *t, struct subtree *tree);
 /* Refuses to delete in a subtree whose own root a pattern names, because the root itself is never excluded. */
 int tool_protect_excluded(const struct subtree *tree);
 /* After a walk, reports each --exclude that has matched no znode. `at_risk` counts the znodes that the command is about
- * to delete, overwrite or give another ACL. Without any, the report is only a warning. */
+ * to delete. Without any, the report is only a warning. */
 int tool_check_exclusions(const struct tool *t, size_t at_risk);
 /* Refuses / and /zookeeper as the target of an action such as "move". */
 int tool_protect(const struct subtree *tree, const char *action);

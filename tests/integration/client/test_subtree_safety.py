@@ -306,9 +306,7 @@ def test_a_deletion_keeps_excluded_subtrees_and_their_parents(cli, zk, top, comm
     assert len(names(zk, top)) == 3
 
 
-@pytest.mark.parametrize("command", [
-    "rm -rf /b", "rm -rn /b", "find /b -delete", "cp -rf --delete /a /b", "cp -rf /a /b",
-    "cp -r --acl world:anyone:cdrwa /b /c", "acl add -R /b ip:10.0.0.1:r"])
+@pytest.mark.parametrize("command", ["rm -rf /b", "rm -rn /b", "find /b -delete", "cp -rf --delete /a /b"])
 def test_an_exclusion_that_matches_nothing_changes_nothing(cli, zk, top, command):
     make(zk, top, "a/keep", "b/keep", "b/keep2", "b/other")
     zk.set(f"{top}/b/keep", b"precious")
@@ -321,9 +319,10 @@ def test_an_exclusion_that_matches_nothing_changes_nothing(cli, zk, top, command
     assert contents(zk, top) == before
 
 
-def test_an_exclusion_that_matches_nothing_only_warns_if_nothing_is_at_risk(cli, zk, top):
+def test_an_exclusion_that_matches_nothing_only_warns_if_nothing_is_deleted(cli, zk, top):
     make(zk, top, "a/x")
-    for words in ["export", f"{top}/a"], ["cp", "-r", "--delete", f"{top}/a", f"{top}/b"]:
+    for words in (["export", f"{top}/a"], ["cp", "-r", "--delete", f"{top}/a", f"{top}/b"],
+                  ["acl", "add", "-R", f"{top}/b", "ip:10.0.0.1:r"], ["cp", "-rf", f"{top}/a", f"{top}/b"]):
         assert "matches no znode" in cli(*words, "--exclude", "absent").stderr
 
 
