@@ -182,6 +182,8 @@ int daemon_start_server(struct daemon *d)
     if (server_secure_port(st.server) >= 0)
         VEC_PUSH(&d->listening, x_asprintf("ZooKeeper clients   port %d (TLS)", server_secure_port(st.server)));
     for (size_t i = 0; i < cfg->listen_count; i++) {
+        if (server_port(st.server, i) < 0) /* the membership has only a TLS port */
+            continue;
         char *at = daemon_bound_address(cfg->listen[i], server_port(st.server, i));
         VEC_PUSH(&d->listening, x_asprintf("ZooKeeper clients   %s", at));
         free(at);

@@ -67,6 +67,15 @@ static int peer_change_members(struct peer *p, const struct quorum_config *from,
         quorum_config_unref(next);
         return RC_INVAL;
     }
+    m = quorum_config_member(next, p->my_sid);
+    if (m && m->secure_port != 0 && !cfg->client_tls.key.path) {
+        log_warn("quorum",
+                 "reconfiguration refused: server %lld has no key store for a TLS port. Set "
+                 "ssl.keyStore.location first",
+                 (long long)m->sid);
+        quorum_config_unref(next);
+        return RC_INVAL;
+    }
     quorum_config_unref(p->asked);
     p->asked = next;
     return 0;

@@ -23,27 +23,54 @@ static bool same_clients(const struct server_config *cfg, const struct quorum_me
     return cfg->client_port == me->client_port && (is_any_address(host) || str_ieq(host, me->client_host));
 }
 
+/* Only a reconfiguration overrides the ports that zoo.cfg or a flag sets beside the line. */
+static bool is_tls_only(const struct quorum_config *c, const struct quorum_member *me)
+{
+    return quorum_version_agreed(c->version) && me->client_port == 0 && me->secure_port != 0;
+}
+
+static bool line_sets_tls_port(const struct server *s, const struct quorum_config *c, const struct quorum_member *me)
+{
+    return me->secure_port != 0 && (quorum_version_agreed(c->version) || s->configured_secure_port <= 0);
+}
+
+/* Owned. A line without a host does not widen secureClientPortAddress. */
+static char *tls_address_of(const struct server *s, const struct quorum_config *c, const struct quorum_member *me)
+{
+    if (line_sets_tls_port(s, c, me))
+        return listen_text(is_any_address(me->secure_host) ? s->cfg->secure_addr : me->secure_host, me->secure_port);
+    return s->configured_secure_port > 0 ? listen_text(s->cfg->secure_addr, s->configured_secure_port) : x_strdup("");
+}
+
 static void settle_listen(struct server *s, const struct quorum_member *me)
 {
     struct server_config *cfg = &s->own_cfg;
+    char **plain = &s->ports[PORT_PLAIN].wanted;
 
-    if (me->secure_port != 0 && cfg->secure_port <= 0) {
+    s->configured_secure_port = cfg->secure_port;
+    s->ports[PORT_TLS].wanted = tls_address_of(s, cfg->members, me);
+    if (line_sets_tls_port(s, cfg->members, me))
         cfg->secure_port = me->secure_port;
-        cfg->secure_addr = x_strdup(me->secure_host);
-    }
-    if (me->client_port != 0)
-        s->client_address = listen_text(me->client_host, me->client_port);
+    if (is_tls_only(cfg->members, me) && cfg->listen_count > 0)
+        log_warn("config",
+                 "ignoring the plaintext client port %s: the membership has only a TLS port for this server. "
+                 "Remove the setting, or add the port with 'quoll ensemble --add'",
+                 cfg->listen[0]);
+    if (is_tls_only(cfg->members, me))
+        *plain = x_strdup("");
+    else if (me->client_port != 0)
+        *plain = listen_text(me->client_host, me->client_port);
     else if (cfg->client_port >= 0)
-        s->client_address = listen_text(cfg->client_addr, cfg->client_port);
+        *plain = listen_text(cfg->client_addr, cfg->client_port);
     else
-        s->client_address = x_strdup(cfg->listen_count > 0 ? cfg->listen[0] : "");
+        *plain = x_strdup(cfg->listen_count > 0 ? cfg->listen[0] : "");
     if (me->client_port == 0 || (cfg->listen_count > 0 && cfg->client_port < 0))
         return; /* flags win */
     if (cfg->listen_count == 0)
         cfg->listen = x_reallocarray(cfg->listen, 1, sizeof(*cfg->listen));
     else
         free(cfg->listen[0]);
-    cfg->listen[0] = x_strdup(s->client_address);
+    cfg->listen[0] = x_strdup(*plain);
     cfg->listen_count = 1;
 }
 
@@ -283,20 +310,16 @@ static void host_config_seen(void *data, const struct quorum_config *c)
     dynconf_seen(&s->keeper, c);
 }
 
-/* Only when our line in the list of servers says where, and says it anew. */
+/* A line without any client port leaves both as they are. */
 static void move_clients(struct server *s, const struct quorum_config *c)
 {
     const struct quorum_member *me = quorum_config_member(c, s->my_sid);
 
-    if (!me || me->client_port == 0)
+    if (!me || (me->client_port == 0 && me->secure_port == 0))
         return;
-    char *address = listen_text(me->client_host, me->client_port);
-    if (strcmp(address, s->client_address) != 0) {
-        free(s->client_address);
-        s->client_address = x_strdup(address);
-        listen_move(s, address);
-    }
-    free(address);
+    char *plain = me->client_port != 0 ? listen_text(me->client_host, me->client_port)
+                                       : x_strdup(is_tls_only(c, me) ? "" : s->ports[PORT_PLAIN].wanted);
+    listen_move(s, plain, tls_address_of(s, c, me));
 }
 
 static void host_config_active(void *data, const struct quorum_config *c)

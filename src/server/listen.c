@@ -115,10 +115,11 @@ char *listen_text(const char *host, int port)
     return x_asprintf(strchr(host, ':') && host[0] != '[' ? "[%s]:%d" : "%s:%d", host, port);
 }
 
+/* Without a text, it adds a closed listener, which a reconfiguration can open. */
 static int listen_one(struct server *s, const char *text, bool tls, struct failure *err)
 {
-    struct listener l;
-    int rc = listener_open(s, text, &l, err);
+    struct listener l = { .fd = -1, .port = -1 };
+    int rc = text ? listener_open(s, text, &l, err) : 0;
 
     if (rc < 0)
         return rc;
@@ -145,7 +146,7 @@ int listen_check(const struct server_config *cfg, struct failure *err)
 
 int listen_all(struct server *s, struct failure *err)
 {
-    static const struct listener closed = { .fd = -1, .port = -1 };
+    const char *plain = s->ports[PORT_PLAIN].wanted, *tls = s->ports[PORT_TLS].wanted;
     const struct server_config *cfg = s->cfg;
     int rc = 0;
 
@@ -153,26 +154,41 @@ int listen_all(struct server *s, struct failure *err)
         return failure_set(err, RC_INVAL,
                            "no client port configured: set clientPort, secureClientPort or --client-listen");
     for (size_t i = 0; i < cfg->listen_count && rc == 0; i++)
-        rc = listen_one(s, cfg->listen[i], false, err);
+        rc = listen_one(s, plain && !*plain ? NULL : cfg->listen[i], false, err);
     if (cfg->listen_count == 0)
-        VEC_PUSH(&s->listeners, closed);
-    if (rc < 0 || cfg->secure_port <= 0)
+        rc = listen_one(s, NULL, false, err);
+    if (rc < 0)
         return rc;
-    char *text = listen_text(cfg->secure_addr, cfg->secure_port);
-    rc = listen_one(s, text, true, err);
+    char *text = tls ? x_strdup(tls) : listen_text(cfg->secure_addr, cfg->secure_port);
+    rc = listen_one(s, cfg->secure_port > 0 ? text : NULL, true, err);
     free(text);
     return rc;
 }
 
 /* ---- moving ---- */
 
-void listen_move(struct server *s, const char *address)
+static void port_request(struct port_move *m, char *address)
+{
+    if (strcmp(address, m->wanted) != 0) {
+        free(m->pending);
+        m->pending = x_strdup(address);
+    }
+    free(m->wanted);
+    m->wanted = address;
+}
+
+void listen_move(struct server *s, char *plain, char *tls)
 {
     pthread_mutex_lock(&s->nets[0].fd_mutex);
-    free(s->move_to);
-    s->move_to = x_strdup(address);
+    port_request(&s->ports[PORT_PLAIN], plain);
+    port_request(&s->ports[PORT_TLS], tls);
     pthread_mutex_unlock(&s->nets[0].fd_mutex);
     net_wake(&s->nets[0]);
+}
+
+static struct listener *listener_for(struct server *s, enum client_port port)
+{
+    return &s->listeners.items[port == PORT_TLS ? s->listeners.len - 1 : 0];
 }
 
 /* Which takes it out of the epoll set too. */
@@ -181,17 +197,48 @@ static void listener_close(struct listener *l)
     if (l->fd >= 0)
         close(l->fd);
     l->fd = -1;
+    atomic_store(&l->port, -1);
+}
+
+static void close_client_port(struct server *s, enum client_port port)
+{
+    for (size_t i = 0; i < s->listeners.len; i++) {
+        struct listener *l = &s->listeners.items[i];
+
+        if (l->fd >= 0 && l->tls == (port == PORT_TLS)) {
+            log_info("server", "no longer listening for clients on %s%s", l->text, l->tls ? " (TLS)" : "");
+            listener_close(l);
+        }
+    }
+}
+
+/* A server that started without a TLS port has not read its key store yet. */
+static bool ensure_client_tls(struct server *s, const char *text)
+{
+    struct tls_context *tls = s->client_tls;
+    struct failure err = { "" };
+
+    if (!tls && tls_context_new(&s->cfg->client_tls, &tls, &err) < 0) {
+        log_error("server", "cannot open the TLS port %s: %s. Correct the ssl.* settings and restart this server", text,
+                  err.text);
+        return false;
+    }
+    s->client_tls = tls;
+    return true;
 }
 
 /* Opens the new port before it closes the old one. If the two overlap (another address of the same
  * port), the old one has to be closed first. */
-static void move_to(struct net *n, const char *text, const struct sockaddr_storage *sa)
+static void move_to(struct net *n, enum client_port port, const struct sockaddr_storage *sa)
 {
-    struct listener *l = &n->s->listeners.items[0], next;
+    const char *text = n->s->ports[port].taken;
+    struct listener *l = listener_for(n->s, port), next;
     struct failure err = { "" };
-    int rc = open_at(n->s, text, sa, &next, &err);
 
-    if (rc == RC_INUSE) {
+    if (l->tls && !ensure_client_tls(n->s, text))
+        return;
+    int rc = open_at(n->s, text, sa, &next, &err);
+    if (rc == RC_INUSE && l->fd >= 0) {
         listener_close(l);
         rc = open_at(n->s, text, sa, &next, &err);
         if (rc < 0) {
@@ -210,11 +257,11 @@ static void move_to(struct net *n, const char *text, const struct sockaddr_stora
     l->fd = next.fd;
     atomic_store(&l->port, next.port);
     memcpy(l->text, next.text, sizeof(l->text));
-    log_info("server", "listening for clients on %s", l->text);
+    log_info("server", "listening for clients on %s%s", l->text, l->tls ? " (TLS)" : "");
     net_listen(n);
 }
 
-static void ask_for(struct net *n, const struct net_name *name)
+static void ask_for(struct net *n, struct port_move *m, const struct net_name *name)
 {
     struct server *s = n->s;
 
@@ -226,42 +273,65 @@ static void ask_for(struct net *n, const struct net_name *name)
         }
     }
     if (s->move_names)
-        s->move_job = resolver_ask(s->move_names, name, 1);
+        m->job = resolver_ask(s->move_names, name, 1);
     else
         log_error("server", "cannot move the client port: out of file descriptors for resolving %s", name->host);
 }
 
-void listen_take_move(struct net *n)
+/* Takes over the address. */
+static void port_begin_move(struct net *n, enum client_port port, char *address)
 {
-    struct server *s = n->s;
+    struct port_move *m = &n->s->ports[port];
     struct sockaddr_storage sa = { 0 };
     struct failure err = { "" };
     struct net_name name;
     socklen_t len;
 
-    ASSERT(n->index == 0);
-    pthread_mutex_lock(&n->fd_mutex);
-    char *address = s->move_to;
-    s->move_to = NULL;
-    pthread_mutex_unlock(&n->fd_mutex);
-    if (!address)
-        return;
-    free(s->moving_to);
-    s->moving_to = address;
-    if (s->move_job != 0)
-        resolver_forget(s->move_names, s->move_job);
-    s->move_job = 0;
-    if (n->quiescent)
+    free(m->taken);
+    m->taken = address;
+    if (m->job != 0)
+        resolver_forget(n->s->move_names, m->job);
+    m->job = 0;
+    if (n->quiescent || !*address)
         return;
     if (addr_parse(address, &sa, &len) == 0) {
-        move_to(n, address, &sa);
+        move_to(n, port, &sa);
     } else if (host_name_parse(address, &name)) {
-        ask_for(n, &name);
+        ask_for(n, m, &name);
         free(name.host);
     } else {
         (void)not_an_address(&err, address);
         log_error("server", "cannot move the client port: %s", err.text);
     }
+}
+
+static bool address_has_port(const char *address, int port)
+{
+    const char *colon = address ? strrchr(address, ':') : NULL;
+    int64_t number;
+
+    return colon && str_to_i64(colon + 1, 0, UINT16_MAX, &number) == 0 && number == port;
+}
+
+void listen_take_move(struct net *n)
+{
+    struct server *s = n->s;
+    char *to[CLIENT_PORTS];
+
+    ASSERT(n->index == 0);
+    pthread_mutex_lock(&n->fd_mutex);
+    for (enum client_port p = 0; p < CLIENT_PORTS; p++) {
+        to[p] = s->ports[p].pending;
+        s->ports[p].pending = NULL;
+    }
+    pthread_mutex_unlock(&n->fd_mutex);
+    /* Closing comes first, because one port may get the number of the other. */
+    for (enum client_port p = 0; p < CLIENT_PORTS; p++)
+        if (to[p] && (!*to[p] || address_has_port(to[p == PORT_TLS ? PORT_PLAIN : PORT_TLS], listener_for(s, p)->port)))
+            close_client_port(s, p);
+    for (enum client_port p = 0; p < CLIENT_PORTS; p++)
+        if (to[p])
+            port_begin_move(n, p, to[p]);
 }
 
 void listen_move_resolved(struct net *n)
@@ -270,12 +340,14 @@ void listen_move_resolved(struct net *n)
     struct resolver_answer a;
 
     while (resolver_next(s->move_names, &a)) {
-        if (a.job == s->move_job && !n->quiescent) {
-            s->move_job = 0;
+        enum client_port p = a.job == s->ports[PORT_TLS].job ? PORT_TLS : PORT_PLAIN;
+
+        if (a.job == s->ports[p].job && !n->quiescent) {
+            s->ports[p].job = 0;
             if (a.n > 0)
-                move_to(n, s->moving_to, &a.addrs[0]);
+                move_to(n, p, &a.addrs[0]);
             else
-                log_error("server", "cannot move the client port: cannot resolve %s", s->moving_to);
+                log_error("server", "cannot move the client port: cannot resolve %s", s->ports[p].taken);
         }
         free(a.addrs);
     }

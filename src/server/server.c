@@ -204,10 +204,12 @@ static void server_free(struct server *s)
     tls_context_free(s->client_tls);
     logins_free(s->logins);
     str_split_free(s->enforced);
-    free(s->client_address);
     dynconf_memory_done(&s->memory);
-    free(s->move_to);
-    free(s->moving_to);
+    for (size_t i = 0; i < CLIENT_PORTS; i++) {
+        free(s->ports[i].wanted);
+        free(s->ports[i].pending);
+        free(s->ports[i].taken);
+    }
     resolver_free(s->move_names);
     for (uint32_t i = 0; s->nets && i < s->net_count; i++)
         net_done(&s->nets[i]);
@@ -281,10 +283,12 @@ static int make_logins(struct server *s, struct failure *err)
 
 static int load_client_credentials(struct server *s, struct failure *err)
 {
+    struct tls_context *tls = NULL;
     int rc = 0;
 
     if (s->cfg->secure_port > 0 || s->cfg->client_unification)
-        rc = tls_context_new(&s->cfg->client_tls, &s->client_tls, err);
+        rc = tls_context_new(&s->cfg->client_tls, &tls, err);
+    s->client_tls = tls;
     return rc < 0 ? rc : make_logins(s, err);
 }
 

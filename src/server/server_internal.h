@@ -349,6 +349,14 @@ struct listener {
     _Atomic int port; /* shown by other threads */
     char text[ADDR_TEXT_MAX];
 };
+enum client_port { PORT_PLAIN, PORT_TLS, CLIENT_PORTS };
+/* A client port that follows this server's line in the membership. Addresses are "HOST:PORT", or "" for closed. */
+struct port_move {
+    char *wanted;  /* core thread */
+    char *pending; /* for net thread 0, under its fd_mutex; NULL: nothing to do */
+    char *taken;   /* the last pending address; net thread 0 */
+    uint64_t job;  /* the lookup of its host name, or 0; net thread 0 */
+};
 struct logger {
     pthread_t thread;
     pthread_mutex_t mutex;
@@ -452,10 +460,10 @@ struct server {
     struct net *nets;
     /* Those of cfg->listen, or a closed one, which a new list of servers may open; then the one for
      * TLS, if there is one. */
-    struct VEC(struct listener) listeners;
-    struct tls_context *client_tls; /* NULL: no port takes TLS */
-    struct logins *logins;          /* NULL: no client can log in by SASL */
-    char **enforced;                /* schemes; NULL: no client must log in */
+    struct VEC(struct listener) listeners;  /* at least one for plaintext, then one for TLS; any may be closed */
+    struct tls_context *_Atomic client_tls; /* NULL until a port takes TLS */
+    struct logins *logins;                  /* NULL: no client can log in by SASL */
+    char **enforced;                        /* schemes; NULL: no client must log in */
     struct inbox inbox;
     struct waker core_waker;
     pthread_t core_thread;
@@ -488,21 +496,14 @@ struct server {
     struct strmap ip_counts; /* address -> count, as a pointer-sized number */
     void (*fatal)(void *data, const char *text);
     void *fatal_data;
-    /* of an ensemble: where our line in the list, or the file, says that clients connect. Core
-     * thread */
-    char *client_address;
-    struct dynconf_keeper keeper; /* of an ensemble: what the next start is to find */
-    pthread_mutex_t why_mutex;    /* guards `why`: the reason why no client is served, if an operator has to act */
+    struct port_move ports[CLIENT_PORTS]; /* of a member */
+    int configured_secure_port;           /* secureClientPort, before the membership replaced it */
+    struct dynconf_keeper keeper;         /* of an ensemble: what the next start is to find */
+    pthread_mutex_t why_mutex; /* guards `why`: the reason why no client is served, if an operator has to act */
     struct failure why;
     struct dynconf_memory memory; /* of the ensemble, as found at the start */
-    /* where clients connect from now on ("ADDR:PORT"), for net thread 0 to carry out; under its
-     * fd_mutex */
-    char *move_to;
-    /* the last address taken from move_to. Net thread 0 owns it and the next three fields */
-    char *moving_to;
-    struct resolver *move_names; /* NULL: no name was met yet */
-    uint64_t move_job;           /* of its; 0: nothing is being resolved */
-    uint32_t next_net;           /* round robin of accepted connections; net thread 0 */
+    struct resolver *move_names;  /* net thread 0; NULL: no name was met yet */
+    uint32_t next_net;            /* round robin of accepted connections; net thread 0 */
     char build[64];
 };
 
@@ -546,9 +547,9 @@ int listen_check(const struct server_config *cfg, struct failure *err); /* the s
 int listen_all(struct server *s, struct failure *err);                  /* RC_INUSE, RC_DENIED, RC_IO, RC_INVAL */
 /* "ADDR:PORT"; ":PORT" for every address. host may be NULL. Owned. */
 char *listen_text(const char *host, int port);
-/* Any thread. Moves the first client port to "ADDR:PORT", or to "NAME:PORT" once the name is
- * resolved. Open connections stay. */
-void listen_move(struct server *s, const char *address);
+/* Core thread. Moves the client ports to these addresses (see struct port_move), which it takes over. A port with a
+ * host name moves once that is resolved. Open connections stay. */
+void listen_move(struct server *s, char *plain, char *tls);
 void listen_take_move(struct net *n); /* net thread 0: carries it out */
 void listen_move_resolved(struct net *n);
 /* conn*.c: what happens to one connection. All run on its net thread. */

@@ -1,0 +1,78 @@
+"""The plaintext and TLS ports of a member follow its line in the membership."""
+import socket
+import ssl
+
+import pytest
+from kazoo.exceptions import BadArgumentsError
+
+from harness.pki import Pki
+from harness.reconfens import Changing
+from harness.zkserver import eventually, free_port
+
+
+def protocol(port, pki):
+    """How the port answers ruok: "tls", "plain" or None."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(pki.ca)
+    for name, wrap in (("plain", lambda s: s), ("tls", lambda s: context.wrap_socket(s, server_hostname="localhost"))):
+        try:
+            with socket.create_connection(("127.0.0.1", port), 10) as raw, wrap(raw) as s:
+                s.sendall(b"ruok")
+                if s.recv(4) == b"imok":
+                    return name
+        except OSError:
+            pass
+    return None
+
+
+def set_ports(e, member, ports):
+    e.reconfig(joining=f"server.{member.myid}={e.lines[member.myid].split(';')[0]};{ports}", hosts=e.leader().address)
+
+
+@pytest.fixture
+def pki(tmp_path):
+    return Pki(tmp_path, "ca")
+
+
+@pytest.fixture
+def e(build_dir, pki):
+    with Changing(build_dir, "qqq", {"ssl.keyStore.location": pki.key("server")[0], "ssl.clientAuth": "none"}) as e:
+        yield e
+
+
+def expect(member, pki, wanted):
+    eventually(lambda: {port: protocol(port, pki) for port in wanted} == wanted,
+               what=lambda: f"{wanted}\n{member.log_tail()}")
+
+
+def test_ports_open_move_and_close_at_once(e, pki):
+    member = e.followers()[0]
+    a, b = member.port, free_port()
+    for ports, on_a, on_b in [(f";{b}", None, "tls"), (f"{a};{b}", "plain", "tls"), (f"{b};{a}", "tls", "plain"),
+                              (f";{b}", None, "tls"), (f"{b}", None, "plain"), (f"{a}", "plain", None)]:
+        set_ports(e, member, ports)
+        expect(member, pki, {a: on_a, b: on_b})
+
+
+@pytest.mark.parametrize("leftover", ["clientPort", "secureClientPort", "--client-listen"])
+def test_old_settings_reopen_no_port_after_a_restart(e, pki, leftover):
+    member, tls = e.followers()[0], free_port()
+    set_ports(e, member, f";{tls}")
+    expect(member, pki, {member.port: None, tls: "tls"})
+    member.stop()
+    if leftover.startswith("--"):
+        member.args += [leftover, member.address]
+    else:
+        member.config.write_text(f"{member.config.read_text()}{leftover}={member.port}\n")
+    member.start(wait=False)
+    expect(member, pki, {tls: "tls", member.port: None})
+
+
+def test_tls_only_without_a_key_store_never_stays_plaintext(build_dir, pki):
+    with Changing(build_dir, "qqq") as e:
+        with pytest.raises(BadArgumentsError):
+            set_ports(e, e.leader(), f";{free_port()}")
+        member = e.followers()[0]
+        set_ports(e, member, f";{free_port()}")
+        eventually(lambda: "cannot open the TLS port" in member.log_tail(), what=member.log_tail)
+        assert protocol(member.port, pki) is None
