@@ -1,10 +1,12 @@
 /* fds.c - see fds.h. */
 #include "base/fds.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -90,4 +92,21 @@ bool fds_ran_out(int error)
 uint64_t fds_refused(void)
 {
     return atomic_load(&refused);
+}
+
+int64_t fds_count_open(void)
+{
+    struct stat st;
+
+    if (stat("/proc/self/fd", &st) == 0 && st.st_size > 0) /* the count, since Linux 6.2 */
+        return st.st_size;
+    DIR *d = opendir("/proc/self/fd");
+    int64_t count = -3; /* ".", ".." and the directory itself */
+
+    if (!d)
+        return -1;
+    while (readdir(d))
+        count++;
+    closedir(d);
+    return count;
 }

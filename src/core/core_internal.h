@@ -446,6 +446,7 @@ struct core {
     uint64_t refused_for_memory;
     struct strmap quotas; /* path under a quota -> struct quota_tally, if something is under way there */
     struct core_quota_news quota_news;
+    struct strmap quota_refusals; /* see core_quota_refusals */
     struct keeper_refusals keeper_refusals;
 
     uint64_t rng;

@@ -8,9 +8,31 @@
 
 #include <stdio.h>
 
+#include "core/quota_refusals.h"
+#include "tree/quota_totals.h"
+
 static struct quota_tally *tally_find(const struct core *c, struct jstr quota)
 {
     return strmap_get(&c->quotas, buf_of(quota.p, (size_t)quota.n));
+}
+
+const struct strmap *core_quota_refusals(const struct core *c)
+{
+    return &c->quota_refusals;
+}
+
+static int32_t quota_refuse(struct core *c, struct jstr quota)
+{
+    struct buf name = quota_namespace(quota);
+    int64_t *count = strmap_get(&c->quota_refusals, name);
+
+    if (!count && name.n > 0 && c->quota_refusals.len < QUOTAS_REPORTED_MAX) {
+        count = x_calloc(1, sizeof(*count));
+        strmap_set(&c->quota_refusals, name, count);
+    }
+    if (count)
+        (*count)++;
+    return ZK_QUOTAEXCEEDED;
 }
 
 int32_t quota_check(const struct prep *pr, struct jstr path, struct quota_use change)
@@ -28,7 +50,7 @@ int32_t quota_check(const struct prep *pr, struct jstr path, struct quota_use ch
     news->count++;
     news->excess = excess;
     (void)snprintf(news->path, sizeof(news->path), "%.*s", (int)quota.n, quota.p); /* may be cut */
-    return excess.hard && c->cfg.enforce_quota ? ZK_QUOTAEXCEEDED : ZK_OK;
+    return excess.hard && c->cfg.enforce_quota ? quota_refuse(c, quota) : ZK_OK;
 }
 
 void quota_count(const struct prep *pr, struct jstr path, struct quota_use change)

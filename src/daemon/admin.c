@@ -16,6 +16,7 @@
 #include "dns/dns.h"
 #include "kube/kube.h"
 #include "netfilter/netfilter.h"
+#include "process_metrics.h"
 #include "proxy/proxy.h"
 #include "server/commands.h"
 #include "server/server.h"
@@ -262,8 +263,10 @@ static void page_metrics(void *data, const struct http_request *req, struct http
     if (p->client || p->console) /* the console has its own session */
         prom_gauge(w, "quoll_zookeeper_connected", "1 while connected to ZooKeeper.",
                    p->client ? p->zk_connected : admin_console_ready(p, &(struct failure){ "" }));
-    if (p->server)
+    if (p->server) {
+        process_metrics(p->started_ms, w);
         server_metrics_prometheus(p->server, w);
+    }
     if (p->sync)
         sync_metrics(p->sync, p->source, w);
     if (p->publish)

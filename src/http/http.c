@@ -136,8 +136,15 @@ static void http_answer(struct http_exchange *x)
 
     x->route = find_route(s, x->req.path);
     bool posts = x->route && x->route->posts;
-    if (!(x->req.post && posts) && strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0) {
-        http_call_add_header(x->call, "Allow", posts ? "GET, HEAD, POST" : "GET, HEAD");
+    bool options = strcmp(method, "OPTIONS") == 0; /* the default method of HAProxy's health check */
+    bool allowed = options || (x->req.post && posts) || strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
+
+    if (options || !allowed)
+        http_call_add_header(x->call, "Allow", posts ? "GET, HEAD, POST, OPTIONS" : "GET, HEAD, OPTIONS");
+    /* OPTIONS runs no command, as in Apache's AdminServer. Other pages answer it like GET, so that /readyz can fail. */
+    if (options && (posts || strcmp(x->req.path, "*") == 0))
+        return;
+    if (!allowed) {
         http_refuse(&x->res, 405,
                     posts ? "method not allowed: use GET, HEAD or POST" : "method not allowed: use GET or HEAD");
     } else if (x->route) {

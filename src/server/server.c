@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admin/quota_metrics.h"
 #include "base/clock.h"
 #include "base/cpus.h"
 #include "base/log.h"
@@ -496,6 +497,7 @@ static void call_prometheus(struct server *s, void *data)
         window_narrow(&s->windows.own[i], &f->summary[i]);
     figures_prometheus(f, data);
     peer_prometheus(s, data);
+    quota_metrics(s, NULL, data);
     free(f);
 }
 

@@ -701,6 +701,7 @@ bool four_letter_local(int word);                                  /* answered b
 void four_letter_answer(struct server *s, int word, struct wr *w); /* others without a lane: core thread, no lock */
 /* peer_figures.c. Core thread, no lock held. Figures of an ensemble for mntr and for the metrics
  * page; the latter nothing when standalone. */
+void peer_monitor_gauges(const struct peer_info *info, const struct monitor *m);
 void peer_monitor(const struct peer *p, const struct peer_info *info, const struct monitor *m);
 void peer_prometheus(const struct server *s, struct wr *w);
 void peer_advance_windows(struct server *s);

@@ -9,6 +9,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "tree/quota_totals.h"
+
 #define QUOTA_ROOT     "/zookeeper/quota"
 #define QUOTA_ROOT_LEN ((int32_t)sizeof(QUOTA_ROOT) - 1)
 #define LIMITS_NAME    "zookeeper_limits"
@@ -252,4 +254,46 @@ bool tree_quota_exceeded(const struct tree *t, struct jstr quota, struct quota_u
     VEC_DONE(&now.extra);
     bool over = exceeds(&limit, TRACK_COUNT, TRACK_COUNT_HARD, nodes, change.nodes, ret);
     return over && ret->hard ? true : exceeds(&limit, TRACK_BYTES, TRACK_BYTE_HARD, bytes, change.bytes, ret) || over;
+}
+
+/* ---- totals ---- */
+struct buf quota_namespace(struct jstr quota)
+{
+    const char *name = quota.p + 1, *slash = memchr(name, '/', (size_t)quota.n - 1);
+    size_t len = slash ? (size_t)(slash - name) : (size_t)quota.n - 1;
+
+    return buf_of(name, len <= QUOTA_NAMESPACE_MAX ? len : 0);
+}
+
+static void totals_add(const struct znode *n, int64_t *count, int64_t *bytes)
+{
+    if (!n)
+        return;
+    struct track k = track_parse(znode_data(n));
+    *count = (int64_t)((uint64_t)*count + (uint64_t)k.v[k.v[TRACK_COUNT_HARD] > -1 ? TRACK_COUNT_HARD : TRACK_COUNT]);
+    *bytes = (int64_t)((uint64_t)*bytes + (uint64_t)k.v[k.v[TRACK_BYTE_HARD] > -1 ? TRACK_BYTE_HARD : TRACK_BYTES]);
+    VEC_DONE(&k.extra);
+}
+
+struct strmap tree_quota_totals(const struct tree *t)
+{
+    struct strmap totals = { 0 };
+
+    if (t->quotas.len > QUOTAS_REPORTED_MAX)
+        return totals;
+    STRMAP_EACH(s, &t->quotas)
+    {
+        struct jstr quota = jstr_n(s->key, s->key_len);
+        struct buf name = quota_namespace(quota);
+        if (name.n == 0)
+            continue;
+        int64_t *sums = strmap_get(&totals, name);
+        if (!sums) {
+            sums = x_calloc(QUOTA_TOTALS, sizeof(*sums));
+            strmap_set(&totals, name, sums);
+        }
+        totals_add(quota_node(t, quota, LIMITS), &sums[QUOTA_COUNT_LIMIT], &sums[QUOTA_BYTES_LIMIT]);
+        totals_add(quota_node(t, quota, STATS), &sums[QUOTA_COUNT_USAGE], &sums[QUOTA_BYTES_USAGE]);
+    }
+    return totals;
 }

@@ -1,41 +1,24 @@
 /* inspect.c - reads what there is to see of a running server; see inspect.h. */
 #include "inspect.h"
 
-#include <dirent.h>
 #include <inttypes.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/fds.h"
+#include "quota_metrics.h"
 
 /* ---- figures ---- */
 
 static _Atomic int64_t open_fds; /* of the process, when they were last counted */
 
-static int64_t count_open_fds(void)
-{
-    struct stat st;
-
-    if (stat("/proc/self/fd", &st) == 0 && st.st_size > 0) /* the count, since Linux 6.2 */
-        return st.st_size;
-    DIR *d = opendir("/proc/self/fd");
-    int64_t count = -3; /* ".", ".." and the directory itself */
-
-    if (!d)
-        return -1;
-    while (readdir(d))
-        count++;
-    closedir(d);
-    return count;
-}
-
 void figures_count_files(void)
 {
-    open_fds = count_open_fds();
+    open_fds = fds_count_open();
 }
 
 static void add_response_sizes(const struct server *s, struct figures *f)
@@ -146,11 +129,14 @@ void inspect_monitor(struct server *s, const struct monitor *m)
 
     monitor_text(m, "version", s->build);
     monitor_text(m, "server_state", o->peer.mode);
-    if (s->peer)
+    if (s->peer) {
         monitor_text(m, "peer_state", o->peer.peer_state);
+        peer_monitor_gauges(&o->peer, m); /* gauges come first: Apache's Nagios script reads only 2,048 bytes */
+    }
     figures_monitor(&o->figures, m);
     if (s->peer)
         peer_monitor(s->peer, &o->peer, m);
+    quota_metrics(s, m, NULL);
     free(o);
 }
 

@@ -16,7 +16,19 @@ struct gauge {
 };
 
 /* To `m`, or as Prometheus text to `w`. */
-static void put_figures(const struct peer_info *info, const struct monitor *m, struct wr *w)
+static void put_shown(const struct gauge *gauges, size_t count, const struct monitor *m, struct wr *w)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (!gauges[i].shown)
+            continue;
+        if (m)
+            monitor_whole(m, gauges[i].name, gauges[i].value);
+        else
+            prom_gauge(w, gauges[i].name, NULL, gauges[i].value);
+    }
+}
+
+static void put_quorum_gauges(const struct peer_info *info, const struct monitor *m, struct wr *w)
 {
     const struct peer_counts *c = &info->counts;
     const struct gauge gauges[] = {
@@ -31,6 +43,20 @@ static void put_figures(const struct peer_info *info, const struct monitor *m, s
         { "last_proposal_size", c->last_proposal_size, info->leading },
         { "min_proposal_size", c->min_proposal_size, info->leading },
         { "max_proposal_size", c->max_proposal_size, info->leading },
+    };
+
+    put_shown(gauges, ARRAY_LEN(gauges), m, w);
+}
+
+void peer_monitor_gauges(const struct peer_info *info, const struct monitor *m)
+{
+    put_quorum_gauges(info, m, NULL);
+}
+
+static void put_figures(const struct peer_info *info, const struct monitor *m, struct wr *w)
+{
+    const struct peer_counts *c = &info->counts;
+    const struct gauge gauges[] = {
         { "last_election_time", info->election_time_ms, info->election_time_ms >= 0 },
         { "looking_count", (int64_t)c->looks, true },
         { "leader_timeout_ms", info->leader_timeout_ms, true },
@@ -44,14 +70,7 @@ static void put_figures(const struct peer_info *info, const struct monitor *m, s
         { "learner_commit_received_count", (int64_t)c->commits_received, true },
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(gauges); i++) {
-        if (!gauges[i].shown)
-            continue;
-        if (m)
-            monitor_whole(m, gauges[i].name, gauges[i].value);
-        else
-            prom_gauge(w, gauges[i].name, NULL, gauges[i].value);
-    }
+    put_shown(gauges, ARRAY_LEN(gauges), m, w);
 }
 
 struct named_span {
@@ -150,6 +169,7 @@ void peer_prometheus(const struct server *s, struct wr *w)
     if (!s->peer)
         return;
     peer_info(s->peer, &info);
+    put_quorum_gauges(&info, NULL, w);
     put_figures(&info, NULL, w);
     spans_of(&info, spans);
     for (size_t i = 0; i < PEER_SPANS; i++) {

@@ -207,7 +207,7 @@ def test_a_refused_method_names_the_allowed_ones(ports):
     with ports["admin"].connect() as s, s.makefile("rb") as stream:
         s.sendall(b"DELETE /metrics HTTP/1.0\r\n\r\n")
         status, headers, _ = read_response(stream)
-        assert (status, headers["Allow"]) == (405, "GET, HEAD")
+        assert (status, headers["Allow"]) == (405, "GET, HEAD, OPTIONS")
 
 
 def test_large_heads_share_a_memory_limit(up, ports):

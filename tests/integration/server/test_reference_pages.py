@@ -71,6 +71,8 @@ def ensemble_of_one(build_dir, tmp_path_factory):
 def test_documented_server_metrics_are_served(leader):
     served = set(re.findall(r"^# TYPE (\S+)", leader.http("/metrics")[1], re.M))
     needs_more = {"learner_lag", "learner_silent_ms", "learner_synced",  # a follower
+                  *(f"quota_{name}_per_namespace"
+                    for name in ("count_limit", "count_usage", "bytes_limit", "bytes_usage", "exceeded_error")),
                   "quoll_tls_certificate_expiration_timestamp_seconds"}
     assert first_column(section("monitoring.md", "### Server")) - served == needs_more
 

@@ -34,5 +34,7 @@ int fds_renumber(int fd);
  * This is counted and logged as in fds_may_stay. */
 bool fds_ran_out(int error);
 uint64_t fds_refused(void); /* connections, since the start */
+/* Of this process; -1 without /proc. Before Linux 6.2, the time grows with their number. */
+int64_t fds_count_open(void);
 
 #endif
