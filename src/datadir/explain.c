@@ -39,6 +39,9 @@ static const struct {
     [DATADIR_APACHE_NO_LOGS] = { LOG_WARN, "snapshot without transaction log in data directory",
                                  WAITS ". This is normal if no client has ever connected. Otherwise stop the server, "
                                        "and check dataLogDir and its mount" },
+    [DATADIR_APACHE_LOST_LOGS] = { LOG_WARN, "transaction logs missing for data directory",
+                                   WAITS
+                                   ". If the logs still exist, check dataLogDir and its mount. If all voters have lost all their data, rename version-2 on each" },
     [DATADIR_STILL_JOINING] = { LOG_INFO, "data directory is not in sync yet", WAITS },
 };
 

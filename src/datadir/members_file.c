@@ -244,11 +244,26 @@ int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dyn
     return rc;
 }
 
+/* This file in dataLogDir records that version-2 there is not Apache's, so its emptiness proves nothing. */
+#define LOGS_MISSING_FILE "quoll.logs-missing"
+
+static bool has_logs_missing_file(const struct storage_config *disk)
+{
+    char *path = x_asprintf("%s/" LOGS_MISSING_FILE, disk->log_dir ? disk->log_dir : disk->data_dir);
+    struct vfs_file *f;
+    int rc = disk->vfs->open(disk->vfs->ctx, path, VFS_READ, &f);
+
+    if (rc == 0)
+        disk->vfs->close(f);
+    free(path);
+    return rc != RC_NOTFOUND;
+}
+
 int dynconf_check_logs(const struct storage_config *disk, struct dynconf_memory *m, struct failure *err)
 {
     if (m->facts.recorded != MEMORY_UNKNOWN || !storage_lacks_apaches_logs(disk))
         return 0;
-    m->facts.apache_no_logs = storage_looks_unwritten(disk);
+    m->facts.apache_no_logs = storage_looks_unwritten(disk) && !has_logs_missing_file(disk);
     if (m->facts.apache_no_logs)
         return 0;
     return failure_set(err, RC_INVAL,
@@ -256,6 +271,20 @@ int dynconf_check_logs(const struct storage_config *disk, struct dynconf_memory 
                        "dataLogDir as on the Apache server. If no client has ever connected, or if the logs are "
                        "lost and the other voters have their data, rename version-2; the server then syncs from them",
                        disk->data_dir);
+}
+
+int dynconf_check_logs_of_member(const struct storage_config *disk, struct dynconf_memory *m, struct failure *err)
+{
+    int rc = dynconf_check_logs(disk, m, err);
+
+    if (rc == 0 || !other_dir(disk))
+        return rc;
+    m->facts.apache_lost_logs = true;
+    char *path = x_asprintf("%s/" LOGS_MISSING_FILE, disk->log_dir);
+    (void)disk->vfs->mkdir(disk->vfs->ctx, disk->log_dir); /* the write reports a failure */
+    rc = dynconf_replace(disk->vfs, path, NULL, buf_str(""), err);
+    free(path);
+    return rc;
 }
 
 /* A sole voter may continue alone. Its observers may not, and accepted data gets its new epoch in an election. */

@@ -60,6 +60,8 @@ static enum datadir_reason judge_unknown(const struct datadir_facts *f)
 {
     if (f->last_zxid == 0 && f->epochs.accepted == 0)
         return DATADIR_EMPTY;
+    if (f->apache_lost_logs)
+        return DATADIR_APACHE_LOST_LOGS;
     if (f->apache_no_logs && !f->cut_short)
         return DATADIR_APACHE_NO_LOGS;
     /* Apache's members keep no such memory. It is written at once: with our reachedZxid in it, the next
@@ -116,7 +118,8 @@ static bool may_be_corrected(const struct datadir_facts *f, enum datadir_reason 
 {
     if (reason == DATADIR_OTHER_ID || reason == DATADIR_UNKNOWN_ORIGIN)
         return f->epochs.used && f->epochs.accepted > 0;
-    return reason == DATADIR_CUT_SHORT || reason == DATADIR_OTHER_LOG_DIR || reason == DATADIR_APACHE_NO_LOGS;
+    return reason == DATADIR_CUT_SHORT || reason == DATADIR_OTHER_LOG_DIR || reason == DATADIR_APACHE_NO_LOGS ||
+           reason == DATADIR_APACHE_LOST_LOGS;
 }
 
 /* The logs were moved without the copy of `members`, the directory is a copy of one that was accepted, or
@@ -142,6 +145,8 @@ struct datadir_verdict datadir_judge(const struct datadir_facts *f)
     v.rewrite = v.state != MEMORY_WHOLE && !v.logs_missing;
     v.confirm = v.state == MEMORY_WHOLE || is_remainder(f, v.state);
     v.lost_zxid = v.state == MEMORY_JOINING && v.confirm ? f->lost_zxid : 0;
+    if (v.reason == DATADIR_APACHE_LOST_LOGS && f->last_zxid == 0)
+        v.lost_zxid = 1; /* or an empty voter would bootstrap a new ensemble with this one */
     /* From now on, only reachedZxid shows that the logs of a directory of Apache's are missing. */
     v.reset_reached = v.reason == DATADIR_FROM_APACHE || (v.reason == DATADIR_INITIALIZED && f->cut_short);
     return v;

@@ -117,7 +117,8 @@ static int settle_members(struct server *s, struct failure *err)
 
     atomic_store(&s->listed, served && quorum_config_member(served, s->my_sid));
     if (rc == 0 && quorum_config_is_voter(cfg->members, s->my_sid))
-        rc = dynconf_check_logs(&s->storage, &s->memory, err);
+        rc = cfg->members->voters.len > 1 ? dynconf_check_logs_of_member(&s->storage, &s->memory, err)
+                                          : dynconf_check_logs(&s->storage, &s->memory, err);
     return rc < 0 ? rc : dynconf_settle(&s->storage, s->my_sid, &s->memory, &cfg->members, &cfg->members_next, err);
 }
 

@@ -149,3 +149,43 @@ def test_apache_members_without_their_logs_do_not_outvote_one_that_has_them(buil
         assert quoll(build_dir, "ls", "--zk", f"127.0.0.1:{others[0].port}", "/").stdout.split() != ["zookeeper"]
     finally:
         e.close()
+
+
+@pytest.mark.parametrize("snapshot", ["snapshot.0", "snapshot.97"])
+def test_an_apache_member_with_a_new_log_directory_syncs_from_the_leader(build_dir, snapshot):
+    e = taken_over(build_dir, True, ["snapshot.0"] * 3)
+    new, *intact = e.servers
+    fill(new.datadir / "data", snapshot)
+    shutil.rmtree(new.datadir / "log")
+    for s in intact:
+        fill(s.datadir / "log", "log.*")
+    with e:
+        for _ in range(2):
+            ours, theirs = (quoll(build_dir, "tree", "--zk", s.address, "/", check=False) for s in (new, intact[0]))
+            assert new.mode() == "follower" and ours.stdout == theirs.stdout != ""
+            new.stop()
+            new.start()
+
+
+@pytest.mark.parametrize("snapshot, members", [("snapshot.0", 3), ("snapshot.97", 3), ("snapshot.0", 1)])
+def test_apache_members_that_all_lack_their_logs_wait_for_them(build_dir, snapshot, members):
+    """The other voters are empty."""
+    e = taken_over(build_dir, True, ["snapshot.0"] * members)
+    try:
+        for s in e.servers[:members]:
+            fill(s.datadir / "data", snapshot)
+            shutil.rmtree(s.datadir / "log")
+        for _ in range(2):
+            logs = [Said(s) for s in e.servers]
+            started(*e.servers)
+            eventually(lambda logs=logs: any("possible data loss" in log.text() for log in logs), what=e.logs)
+            assert_quiet(*e.servers)
+            for s in e.servers:
+                s.stop()
+        for s in e.servers[:members]:
+            fill(s.datadir / "log", "log.*")
+        said = Said(e.servers[0])
+        e.start()
+        assert "recovered zxid 0xae" in said.text()
+    finally:
+        e.close()

@@ -34,6 +34,8 @@ int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dyn
 /* For a voter, or a server alone. RC_INVAL: the directory is that of a member of Apache's ensemble, whose logs are elsewhere.
  * If that member may never have had a log, this is only added to the facts. */
 int dynconf_check_logs(const struct storage_config *disk, struct dynconf_memory *m, struct failure *err);
+/* The same for a voter that other voters can sync. It is admitted with an empty, separate dataLogDir, as in a new container. */
+int dynconf_check_logs_of_member(const struct storage_config *disk, struct dynconf_memory *m, struct failure *err);
 /* Would a standalone server on this directory give out zxids that an ensemble uses for other transactions? */
 bool dynconf_needs_ensemble(const struct dynconf_memory *m);
 /* Adds what the recovery found to the facts. */

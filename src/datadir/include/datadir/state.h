@@ -26,10 +26,11 @@ enum memory_state {
 struct datadir_facts {
     /* From the file `members`. */
     enum memory_state recorded;
-    bool other_id;       /* it names another server than myid does */
-    bool no_log_copy;    /* dataLogDir is another directory, and lacks the copy of the file */
-    bool old_log_copy;   /* that copy lacks the ensemble ID: it is from an earlier time, or another ensemble's */
-    bool apache_no_logs; /* dynconf_check_logs has admitted a directory of Apache's that has no log */
+    bool other_id;         /* it names another server than myid does */
+    bool no_log_copy;      /* dataLogDir is another directory, and lacks the copy of the file */
+    bool old_log_copy;     /* that copy lacks the ensemble ID: it is from an earlier time, or another ensemble's */
+    bool apache_no_logs;   /* dynconf_check_logs has admitted a directory of Apache's that has no log */
+    bool apache_lost_logs; /* the same, and that server has probably had logs */
     /* From the recovery, as in struct storage_recovered. */
     bool marked, created, cut_short, own_logs, only_logs, other_history;
     bool replayed; /* the logs have added transactions to the snapshot */
@@ -54,16 +55,17 @@ enum datadir_reason {
     DATADIR_STILL_IMPORTED,  /* `members` says so */
     DATADIR_UNKNOWN_ORIGIN,  /* the logs, or all of version-2, may belong to another history than `members` */
     /* MEMORY_JOINING */
-    DATADIR_EMPTY,          /* a first start, or a new disk */
-    DATADIR_EMPTIED,        /* `members` is there, and version-2 is empty or lacks its epochs */
-    DATADIR_OTHER_ID,       /* a copy of another server's directory */
-    DATADIR_CUT_SHORT,      /* the data ends before reachedZxid */
-    DATADIR_OTHER_LOG_DIR,  /* dataLogDir is not the directory that the logs were in */
-    DATADIR_APACHE_NO_LOGS, /* Apache's member has never had a client, or its logs are elsewhere */
-    DATADIR_STILL_JOINING,  /* `members` says so */
-    DATADIR_ROLLED_BACK,    /* another server knows that this disk had more */
-    DATADIR_MOVED_ASIDE,    /* imported data has made room for the leader's */
-    DATADIR_UNLOGGED,       /* an observer that writes no log */
+    DATADIR_EMPTY,            /* a first start, or a new disk */
+    DATADIR_EMPTIED,          /* `members` is there, and version-2 is empty or lacks its epochs */
+    DATADIR_OTHER_ID,         /* a copy of another server's directory */
+    DATADIR_CUT_SHORT,        /* the data ends before reachedZxid */
+    DATADIR_OTHER_LOG_DIR,    /* dataLogDir is not the directory that the logs were in */
+    DATADIR_APACHE_NO_LOGS,   /* Apache's member has never had a client, or its logs are elsewhere */
+    DATADIR_APACHE_LOST_LOGS, /* Apache's member, with a new or unmounted dataLogDir */
+    DATADIR_STILL_JOINING,    /* `members` says so */
+    DATADIR_ROLLED_BACK,      /* another server knows that this disk had more */
+    DATADIR_MOVED_ASIDE,      /* imported data has made room for the leader's */
+    DATADIR_UNLOGGED,         /* an observer that writes no log */
     DATADIR_REASONS
 };
 
@@ -110,7 +112,8 @@ static inline bool datadir_is_newcomer(const struct datadir_verdict *v)
  * cannot say that it did not continue. Nor may transactions of unknown origin bootstrap an ensemble. */
 static inline bool datadir_needs_quorum(const struct datadir_verdict *v, int64_t last_zxid)
 {
-    return v->reason == DATADIR_UNKNOWN_ORIGIN || (v->state == MEMORY_JOINING && last_zxid > 0 && !v->nothing_lost);
+    return v->reason == DATADIR_UNKNOWN_ORIGIN || v->reason == DATADIR_APACHE_LOST_LOGS ||
+           (v->state == MEMORY_JOINING && last_zxid > 0 && !v->nothing_lost);
 }
 
 /* May this server lead without any other server's confirmation? served: the voters that last served its data. */
