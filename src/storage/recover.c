@@ -554,7 +554,7 @@ static int cut_tears(struct recovery *r)
         log_warn("storage", "truncating an incomplete write in %s at offset %lld (%lld bytes)", t->path,
                  (long long)t->pos, (long long)(t->used - t->pos));
         struct vfs_file *f;
-        rc = r->vfs->open(r->vfs->ctx, t->path, VFS_WRITE, &f);
+        rc = storage_open_old_log(r->vfs, t->path, &f);
         if (rc < 0)
             return storage_fail_io(r->err, rc, "open", t->path);
         rc = r->vfs->truncate(f, t->pos);
@@ -644,6 +644,8 @@ int storage_sync_logs(const struct vfs *vfs, const struct zxid_files *logs, int6
         const char *path = logs->items[i].path;
         struct vfs_file *f;
         int rc = vfs->open(vfs->ctx, path, VFS_WRITE, &f);
+        if (rc == RC_DENIED) /* Linux also syncs a file that is open for reading */
+            rc = vfs->open(vfs->ctx, path, VFS_READ, &f);
         if (rc == RC_NOTFOUND) /* it held nothing, and was removed */
             continue;
         if (rc == 0) {
@@ -662,7 +664,7 @@ static int rewrite_end(struct recovery *r)
 {
     const char *path = r->logs.len > 0 ? r->logs.items[r->logs.len - 1].path : NULL;
     struct vfs_file *f;
-    int rc = path ? r->vfs->open(r->vfs->ctx, path, VFS_WRITE, &f) : RC_NOTFOUND;
+    int rc = path ? storage_open_old_log(r->vfs, path, &f) : RC_NOTFOUND;
     if (rc < 0)
         return rc == RC_NOTFOUND ? 0 : storage_fail_io(r->err, rc, "open", path);
     int64_t size = r->vfs->size(f), from = MAX(r->unreadable, size - 2 * (int64_t)LOG_UNSYNCED_MAX);

@@ -95,6 +95,8 @@ void zxid_files_done(struct zxid_files *l);
 size_t storage_first_log(const struct zxid_files *logs, int64_t zxid);
 /* Syncs the logs that may hold a txn behind `zxid`; their names are the caller's matter. */
 int storage_sync_logs(const struct vfs *vfs, const struct zxid_files *logs, int64_t zxid, struct failure *err);
+/* Opens an existing log for writing. One that is only readable, as after a run as root, is first replaced with a copy. */
+int storage_open_old_log(const struct vfs *vfs, const char *path, struct vfs_file **ret);
 /* The log has the record `next` right after `prev`. True when no transaction is missing between
  * them, as far as the zxids and snaps (may be NULL) show. */
 bool log_follows(const struct zxid_files *snaps, int64_t prev, int64_t next);

@@ -111,6 +111,46 @@ static int copy_bytes(const struct vfs *vfs, struct vfs_file *from, int64_t pos,
     return rc;
 }
 
+/* The copy has the name of an interrupted snapshot until it is complete. */
+static int replace_log_with_copy(const struct vfs *vfs, const char *path)
+{
+    char *dir = x_strndup(path, (size_t)(strrchr(path, '/') - path)), *tmp = x_asprintf("%s/.snapshot.log.tmp", dir);
+    struct vfs_file *from = NULL, *to = NULL;
+    int rc = vfs->open(vfs->ctx, path, VFS_READ, &from);
+
+    if (rc == 0)
+        rc = vfs->open(vfs->ctx, tmp, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &to);
+    if (rc == 0) {
+        int64_t size = vfs->size(from);
+        rc = size < 0 ? (int)size : copy_bytes(vfs, from, FILE_HEADER_LEN, size, to);
+    }
+    if (rc == 0)
+        rc = vfs->sync(to);
+    if (rc == 0)
+        rc = vfs->rename(vfs->ctx, tmp, path);
+    if (rc == 0)
+        rc = vfs->sync_dir(vfs->ctx, dir);
+    else if (to)
+        (void)vfs->remove(vfs->ctx, tmp); /* the next attempt replaces it */
+    if (from)
+        vfs->close(from);
+    if (to)
+        vfs->close(to);
+    free(tmp);
+    free(dir);
+    return rc;
+}
+
+int storage_open_old_log(const struct vfs *vfs, const char *path, struct vfs_file **ret)
+{
+    int rc = vfs->open(vfs->ctx, path, VFS_WRITE, ret);
+
+    if (rc != RC_DENIED)
+        return rc;
+    rc = replace_log_with_copy(vfs, path);
+    return rc < 0 ? rc : vfs->open(vfs->ctx, path, VFS_WRITE, ret);
+}
+
 /* Copies what follows pos to a log file of its own, durably. That file's name is the first zxid
  * that it can hold, so that the directory with both files is a whole log again. */
 static int keep_rest(const struct storage_config *cfg, const char *path, int64_t pos, int64_t zxid, const char *keep,
@@ -174,7 +214,7 @@ static int cut_last(const struct storage_config *cfg, const char *dir, int64_t z
             rc = keep_rest(cfg, path, pos, zxid, keep, err);
         if (rc < 0)
             goto out;
-        rc = vfs->open(vfs->ctx, path, VFS_WRITE, &f);
+        rc = storage_open_old_log(vfs, path, &f);
         if (rc == 0) {
             rc = vfs->truncate(f, pos);
             if (rc == 0)
