@@ -9,7 +9,7 @@
 #include "txn_text.h"
 #include "zk.h"
 
-static int64_t from, to = INT64_MAX, after = -1;
+static int64_t from, to = INT64_MAX, after = -1, snapshots_kept;
 static char *znode, *output;
 
 static const struct flag print_flags[] = {
@@ -25,12 +25,28 @@ static const struct flag cut_flags[] = {
     { "after", 0, FLAG_HEX, "ZXID", "last transaction to keep when cutting, in hexadecimal", &after, 0, 0 },
     { 0 },
 };
+static const struct flag purge_flags[] = {
+    { "keep", 0, FLAG_INT, "N", "number of snapshots to keep when purging, at least 3", &snapshots_kept, 3, INT32_MAX },
+    { 0 },
+};
 static const struct flag *const groups[] = { log_flags, NULL };
 
 static void txnlog_progress(void *data, const char *text)
 {
     (void)data;
     progress("%s", text);
+}
+
+static int txnlog_check_directories(const char *const *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        char *inner = x_asprintf("%s/version-2", names[i]);
+        bool there = access(inner, F_OK) == 0;
+        free(inner);
+        if (!there)
+            return complain(EXIT_ACCESS, "not a data directory: %s has no version-2", names[i]);
+    }
+    return EXIT_OK;
 }
 
 /* ---- print ---- */
@@ -147,13 +163,8 @@ static int txnlog_cut(struct storage_config cfg, const char *const *names, size_
         return complain(EXIT_USAGE, "missing flag: --after ZXID names the last transaction to keep");
     cfg.data_dir = names[0];
     cfg.log_dir = count > 1 ? names[1] : NULL;
-    for (size_t i = 0; i < count; i++) {
-        char *inner = x_asprintf("%s/version-2", names[i]);
-        bool there = access(inner, F_OK) == 0;
-        free(inner);
-        if (!there)
-            return complain(EXIT_ACCESS, "not a data directory: %s has no version-2", names[i]);
-    }
+    if (txnlog_check_directories(names, count) != EXIT_OK)
+        return EXIT_ACCESS;
     int rc = storage_lock(&cfg, &err);
     if (rc < 0)
         return complain(exit_code_of(rc), "%s%s", err.text, rc == RC_BUSY ? ": stop the server first" : "");
@@ -185,10 +196,12 @@ static struct storage_config txnlog_config(void)
 }
 
 /* Ignoring one of these would print, verify or cut other transactions than the user means. */
-static bool txnlog_flags_fit(bool prints, bool cuts)
+static bool txnlog_flags_fit(bool prints, bool cuts, bool purges)
 {
     if (!cuts && after >= 0)
         complain(0, "--after applies only to 'quoll txnlog cut'; --from and --to select what is printed");
+    else if (!purges && snapshots_kept > 0)
+        complain(0, "--keep applies only to 'quoll txnlog purge'");
     else if (!prints && (from != 0 || to != INT64_MAX || znode || output))
         complain(0, "--from, --to, --path and --output apply only to 'quoll txnlog print'");
     else
@@ -200,20 +213,42 @@ static int txnlog_print_run(int argc, char **argv)
 {
     struct storage_config cfg = txnlog_config();
 
-    return txnlog_flags_fit(true, false) ? txnlog_print(&cfg, (const char *const *)argv, (size_t)argc) : EXIT_USAGE;
+    return txnlog_flags_fit(true, false, false) ? txnlog_print(&cfg, (const char *const *)argv, (size_t)argc)
+                                                : EXIT_USAGE;
 }
 
 static int txnlog_verify_run(int argc, char **argv)
 {
     struct storage_config cfg = txnlog_config();
 
-    return txnlog_flags_fit(false, false) ? txnlog_check(&cfg, (const char *const *)argv, (size_t)argc) : EXIT_USAGE;
+    return txnlog_flags_fit(false, false, false) ? txnlog_check(&cfg, (const char *const *)argv, (size_t)argc)
+                                                 : EXIT_USAGE;
 }
 
 static int txnlog_cut_run(int argc, char **argv)
 {
-    return txnlog_flags_fit(false, true) ? txnlog_cut(txnlog_config(), (const char *const *)argv, (size_t)argc)
-                                         : EXIT_USAGE;
+    return txnlog_flags_fit(false, true, false) ? txnlog_cut(txnlog_config(), (const char *const *)argv, (size_t)argc)
+                                                : EXIT_USAGE;
+}
+
+static int txnlog_purge_run(int argc, char **argv)
+{
+    struct storage_config cfg = txnlog_config();
+    struct failure err = { "" };
+
+    if (!txnlog_flags_fit(false, false, true))
+        return EXIT_USAGE;
+    if (snapshots_kept == 0)
+        return complain(EXIT_USAGE, "missing --keep: give the number of snapshots to keep");
+    if (txnlog_check_directories((const char *const *)argv, (size_t)argc) != EXIT_OK)
+        return EXIT_ACCESS;
+    cfg.data_dir = argv[0];
+    cfg.log_dir = argc > 1 ? argv[1] : NULL;
+    int removed = storage_purge(&cfg, (int)snapshots_kept, &err);
+    if (removed < 0)
+        return complain(exit_code_of(removed), "%s", err.text);
+    printf("Files removed: %d\n", removed);
+    return EXIT_OK;
 }
 
 static const struct command cmd_txnlog_print = {
@@ -263,7 +298,22 @@ static const struct command cmd_txnlog_cut = {
     .run = txnlog_cut_run,
 };
 
-static const struct command *const parts[] = { &cmd_txnlog_print, &cmd_txnlog_verify, &cmd_txnlog_cut, NULL };
+static const struct command cmd_txnlog_purge = {
+    .name = "txnlog purge",
+    .args = "DIR [LOGDIR]",
+    .summary = "remove old snapshots and logs, as zkCleanup.sh does",
+    .text = "Keeps the newest complete snapshots and the logs that they need, and removes older ones. LOGDIR is the "
+            "server's dataLogDir, if it has one. A running server may be using the files.\n\n"
+            "  quoll txnlog purge /var/lib/zookeeper --keep 3",
+    .flags = purge_flags,
+    .groups = groups,
+    .min_args = 1,
+    .max_args = 2,
+    .run = txnlog_purge_run,
+};
+
+static const struct command *const parts[] = { &cmd_txnlog_print, &cmd_txnlog_verify, &cmd_txnlog_cut,
+                                               &cmd_txnlog_purge, NULL };
 
 const struct command cmd_txnlog = {
     .name = "txnlog",
