@@ -1,7 +1,10 @@
 # Builds Quoll's images with Docker, podman or buildah. docs/install.md has the commands.
 #   --target minimal   quoll and its libraries, without a shell (the default)
-#   --target compat    a replacement for the official, Bitnami and Confluent images of ZooKeeper
-# scripts/image-root chooses the files. scripts/image reads its settings from the last two stages.
+#   --target official  replaces the image zookeeper
+#   --target bitnami   replaces bitnami/zookeeper
+#   --target confluent replaces confluentinc/cp-zookeeper
+#   --target compat    replaces any of the three, and infers which
+# scripts/image-root chooses the files. scripts/image reads its settings from the stages of these names.
 
 # Any image of Debian 12.
 ARG BASE=docker.io/library/debian:bookworm-slim
@@ -21,13 +24,45 @@ ARG COMMIT
 RUN [ -z "$COMMIT" ] || echo "$COMMIT" >.commit
 RUN --mount=type=cache,id=quoll,target=/root/.cache \
     scripts/build build --arch=$TARGETARCH -Dtests=false quoll && \
-    scripts/image-root build/quoll minimal /minimal && \
-    scripts/image-root build/quoll compat /compat
+    for kind in minimal official bitnami confluent compat; do \
+        scripts/image-root build/quoll $kind /$kind || exit; \
+    done
+
+FROM scratch AS official
+COPY --from=files /official /
+ENV PATH=/usr/local/bin:/usr/bin ZOOCFGDIR=/conf \
+    ZOO_CONF_DIR=/conf ZOO_DATA_DIR=/data ZOO_DATA_LOG_DIR=/datalog ZOO_LOG_DIR=/logs \
+    ZOO_TICK_TIME=2000 ZOO_INIT_LIMIT=5 ZOO_SYNC_LIMIT=2 ZOO_MAX_CLIENT_CNXNS=60 \
+    ZOO_AUTOPURGE_PURGEINTERVAL=0 ZOO_AUTOPURGE_SNAPRETAINCOUNT=3 \
+    ZOO_STANDALONE_ENABLED=true ZOO_ADMINSERVER_ENABLED=true
+WORKDIR /apache-zookeeper-bin
+EXPOSE 2181 2888 3888 8080
+VOLUME ["/data", "/datalog", "/logs"]
+ENTRYPOINT ["/docker-entrypoint.sh"]
+CMD ["zkServer.sh", "start-foreground"]
+
+FROM scratch AS bitnami
+COPY --from=files /bitnami /
+ENV PATH=/usr/local/bin:/usr/bin HOME=/ BITNAMI_APP_NAME=zookeeper
+USER 1001
+WORKDIR /
+EXPOSE 2181 2888 3888 8080
+ENTRYPOINT ["/opt/bitnami/scripts/zookeeper/entrypoint.sh"]
+CMD ["/opt/bitnami/scripts/zookeeper/run.sh"]
+
+FROM scratch AS confluent
+COPY --from=files /confluent /
+ENV PATH=/usr/local/bin:/usr/bin COMPONENT=zookeeper
+USER 1000
+WORKDIR /home/appuser
+EXPOSE 2181 2888 3888
+VOLUME ["/var/lib/zookeeper/data", "/var/lib/zookeeper/log", "/etc/zookeeper/secrets"]
+CMD ["/etc/confluent/docker/run"]
 
 FROM scratch AS compat
 COPY --from=files /compat /
 # No USER: the entry point changes to the user of the image that it replaces.
-ENV PATH=/usr/local/bin:/usr/bin
+ENV PATH=/usr/local/bin:/usr/bin ZOO_CONF_DIR=/conf ZOO_DATA_DIR=/data
 WORKDIR /apache-zookeeper-bin
 EXPOSE 2181 2888 3888 8080
 # Compose keeps an anonymous volume only if the new image declares it too.

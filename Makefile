@@ -110,7 +110,7 @@ test-arm64:
 	@scripts/build $(BUILD) -Dtests=true quoll
 	@scripts/test-arm64 $(BUILD)
 
-# The minimal and the compatible container image, in $(BUILD)/image and $(BUILD)/image-compat.
+# The container images, in $(BUILD)/image and $(BUILD)/image-KIND.
 # With ARCH=arm64 or ARCH=amd64, this target and the next use $(BUILD)-ARCH.
 ARCH =
 ARCH_BUILD = $(BUILD)$(ARCH:%=-%)
@@ -118,7 +118,7 @@ image:
 	@scripts/deps image $(ARCH)
 	@scripts/build $(ARCH_BUILD) --arch=$(ARCH) $$(test -f $(ARCH_BUILD)/build.ninja || echo -Dtests=false) quoll
 	@scripts/image $(ARCH_BUILD)
-	@scripts/image $(ARCH_BUILD) compat
+	@set -e; for kind in official bitnami confluent compat; do scripts/image $(ARCH_BUILD) $$kind; done
 
 # Debian packages, in $(BUILD)/deb.
 deb:

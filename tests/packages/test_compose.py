@@ -1,4 +1,4 @@
-"""The compatible image under Podman and docker-compose, in compose files that were written for other images."""
+"""The images under Podman and docker-compose, in compose files that were written for other images."""
 import contextlib
 import json
 import os
@@ -8,6 +8,7 @@ import subprocess
 import threading
 
 import pytest
+import yaml
 from kazoo.client import KazooClient, KazooState
 
 import apache_images
@@ -20,6 +21,7 @@ from harness.zkserver import eventually
 QUOLL = "localhost/quoll-compat"
 MEMBERS = {"zoo1": 2181, "zoo2": 2182, "zoo3": 2183}
 WAIT_S = 180
+DEPLOYMENTS = yaml.safe_load((TOP / "tests/packages/compose/deployments.yaml").read_text())
 
 
 @pytest.fixture(scope="module")
@@ -28,11 +30,12 @@ def engine(build_dir, tmp_path_factory):
         skip_loudly(reason)
     directory = tmp_path_factory.mktemp("engine")
     (directory / "quoll").symlink_to(build_dir / "quoll")
-    subprocess.run([TOP / "scripts/image", directory, "compat"], check=True)
     with contextlib.closing(containers.Engine(directory)) as started, started.network():
-        started.load(directory / "image-compat", QUOLL)
-        started.run("podman", "tag", QUOLL,
-                    json.loads((directory / "image-compat/manifest.json").read_text())[0]["RepoTags"][0])
+        for kind in ("compat", *DEPLOYMENTS):
+            subprocess.run([TOP / "scripts/image", directory, kind], check=True)
+            started.load(directory / f"image-{kind}", f"localhost/quoll-{kind}")
+            started.run("podman", "tag", f"localhost/quoll-{kind}",
+                        json.loads((directory / f"image-{kind}/manifest.json").read_text())[0]["RepoTags"][0])
         yield started
 
 
@@ -165,7 +168,7 @@ def test_only_the_image_changes(with_apache, project, family, uid):
         zk.create("/ephemeral", ephemeral=True)
         session = zk.client_id[0]
         for count, service in enumerate(MEMBERS, 1):
-            change(QUOLL, service)
+            change(f"localhost/quoll-{family}", service)
             wait_for_ensemble(p, quoll_servers=count)
             p.wait_healthy(service)
             eventually(lambda: zk.exists("/ephemeral").ephemeralOwner == session, timeout=WAIT_S,
@@ -174,6 +177,29 @@ def test_only_the_image_changes(with_apache, project, family, uid):
         zk.set("/by-apache", b"/by-apache")
         assert changed.wait(WAIT_S) and zk.client_id[0] == session and KazooState.LOST not in states
     assert_every_member_has("/by-apache", "/by-quoll")
+
+
+@pytest.mark.parametrize("family, name", [(family, name) for family in DEPLOYMENTS for name in DEPLOYMENTS[family]])
+def test_deployment_is_healthy_and_no_more_open(single, tmp_path, family, name):
+    keys, pki = dict(DEPLOYMENTS[family][name]), Pki(tmp_path, "ca")
+    check, ports, sasl = keys.pop("check"), keys.pop("open"), keys.pop("sasl", False)
+    for directory in ("conf", "empty"):
+        (tmp_path / directory).mkdir()
+        (tmp_path / directory).chmod(0o777)
+    for file, text in {
+        "jaas": 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_a="b"; };',
+        "zoo.cfg": "dataDir=/opt/zookeeper-3.4.13/data\nclientPort=2181\n"
+                   "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n",
+        "key": pathlib.Path(pki.key("server")[0]).read_text(),
+        "ca": pathlib.Path(pki.ca).read_text(),
+    }.items():
+        (tmp_path / "conf" / file).write_text(text)
+    p = single(image=f"localhost/quoll-{family}", healthcheck={"test": ["CMD-SHELL", check]}, **keys)
+    p.wait_healthy("zoo")
+    assert listening_ports(p) <= set(ports) and server_uid(p) == (1001 if family == "bitnami" else 1000)
+    if sasl:
+        assert p.exec("zoo", "quoll", "get", "/zookeeper/config", check=False).returncode != 0
+        p.exec("zoo", "quoll", "get", "/zookeeper/config", "--auth", "sasl:a:b")
 
 
 def test_example_of_the_manual(project):
@@ -340,7 +366,8 @@ def test_scripts_of_bitnamis_chart_with_sasl_and_tls(single, tmp_path):
     eventually(lambda: "has restricted /" in p.logs("zoo"), timeout=WAIT_S, what=lambda: p.logs("zoo"))
     assert "'sasl,'ann" in p.exec("zoo", "zkCli.sh", "getAcl", "/").stdout
     assert p.exec("zoo", "quoll", "create", "/anonymous", check=False).returncode == 1
-    assert "WARN entrypoint" not in p.logs("zoo") and "secret" not in p.logs("zoo")
+    assert p.logs("zoo").count("WARN entrypoint") == 1 and "more open than Bitnami" in p.logs("zoo")
+    assert "secret" not in p.logs("zoo")
 
 
 def test_bitnamis_probe_on_a_tls_port_alone(single, tmp_path):

@@ -1,9 +1,18 @@
 #!/bin/bash
-# The entry point of the compatible image. The start scripts that a command calls do the setup; see docs/docker.md.
+# The entry point of the official and compat images. The start scripts that a command calls do the setup.
 # shellcheck disable=SC1091,SC2034,SC2154 # see start.sh
 . "$(dirname "$(realpath "$0")")/usr/lib/quoll-image/start.sh"
 
-(($# > 0)) || set -- zkServer.sh start-foreground
+[[ $# != 0 || $$ != 1 || $image_family ]] || set -- zkServer.sh start-foreground
+if (($# == 0)); then # a script wants zoo.cfg and myid, and starts the server itself
+    identify official
+    configure
+    read_config
+    find_server_id
+    prepare_directories
+    write_server_id
+    exit
+fi
 case "${1##*/} ${2-}" in
 'quoll server' | 'quoll up')
     user=${default_user[official]} as_user=()

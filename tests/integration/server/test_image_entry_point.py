@@ -1,4 +1,5 @@
 """The entry point of the compatible image, on a copy of its files, with `quoll server --check` as the server."""
+import fcntl
 import os
 import pathlib
 import re
@@ -14,7 +15,8 @@ from harness.pki import PASSWORD, Pki
 SETPRIV = '#!/bin/bash\nshift 7; exec "$@"\n'
 QUOLL = """#!/bin/bash
 printf '%%s\\n' "$2" "$QUOLL_JAVA_OPTIONS" "$QUOLL_LOG_LEVEL" >"${0%%/*}/started"
-exec %s server --check "$2"
+[[ $1 != server ]] || set -- server --check "$2"
+exec %s "$@"
 """
 THREE = "server.1=127.0.0.1:2888:3888;2181 server.2=127.0.0.2:2888:3888;2181 server.3=127.0.0.3:2888:3888;2181"
 DATA = {"official": "data", "Bitnami": "bitnami/zookeeper/data", "Confluent": "var/lib/zookeeper/data"}
@@ -46,6 +48,9 @@ class Container:
         with open(self.root / "proc/self/mountinfo", "a") as table:
             table.writelines(f"1 1 0:1 {source} {self.root / path} rw - ext4 /dev/vda rw\n" for path in paths)
 
+    def build_for(self, family):
+        self.write("usr/lib/quoll-image/family", f"{family}\n")
+
     def fill(self, directory):
         self.write(f"{directory}/version-2/snapshot.0")
 
@@ -55,6 +60,7 @@ class Container:
             **{name: str(value)
                for name, value in variables.items()}
         }
+        command = command or ("zkServer.sh", "start-foreground")
         done = subprocess.run([self.root / "docker-entrypoint.sh", *command], env=env, cwd=self.root,
                               capture_output=True, text=True, check=False)
         self.log = done.stderr
@@ -74,7 +80,7 @@ class Container:
         assert not (self.root / "usr/bin/started").exists()
 
     def warnings(self):
-        return re.findall(r"WARN entrypoint: (.*)", self.log)
+        return re.findall(r"WARN entrypoint: (?!more open than Bitnami)(.*)", self.log)
 
 
 @pytest.fixture
@@ -413,3 +419,118 @@ def test_manual_names_every_variable(box):
     written = [word for word in re.findall(r"`([A-Z0-9_{},*]+)`", (TOP / "docs/docker.md").read_text()) if word != "*"]
     pattern = "|".join(word.translate(str.maketrans({"{": "(", "}": ")", ",": "|", "*": ".*"})) for word in written)
     assert [name for name in names if not re.fullmatch(f"(ZOOKEEPER_(SSL_(QUORUM_)?)?)?({pattern})", name)] == []
+
+
+REQUIRE_SASL = "-Xmx1g -Dzookeeper.sessionRequireClientSASLAuth=true"
+WURSTMEISTER = "opt/zookeeper-3.4.13"
+APACHES_FILES = TOP / "tests/fixtures/zookeeper-data/apache-3.8/version-2"
+
+
+def variables_of_stored(box, family):
+    box.fill(DATA[family])
+    return {{"official": "ZOO_MY_ID", "Bitnami": "ZOO_SERVER_ID", "Confluent": "ZOOKEEPER_SERVER_ID"}[family]: 1}
+
+
+@pytest.mark.parametrize("family, name, value", [
+    ("Confluent", "SERVER_JVMFLAGS", REQUIRE_SASL),
+    ("Confluent", "JVMFLAGS", "-Djava.security.auth.login.config=/jaas"),
+    ("Confluent", "ZOO_ADMINSERVER_ENABLED", "false"),
+    ("Bitnami", "ZOO_CFG_EXTRA", "snapCount=9 clientPortAddress=127.0.0.1"),
+    ("Bitnami", "KAFKA_OPTS", REQUIRE_SASL),
+    ("official", "EXTRA_ARGS", REQUIRE_SASL),
+    ("official", "ZOO_ENABLE_AUTH", "yes"),
+    ("official", "ALLOW_ANONYMOUS_LOGIN", "no"),
+    ("official", "ZOOKEEPER_SECURE_CLIENT_PORT", "2281"),
+])
+def test_a_guess_drops_no_restricting_variable(box, family, name, value):
+    box.refuse(f"does not read {name}.", **variables_of_stored(box, family), **{name: value})
+
+
+@pytest.mark.parametrize("path, text", [("conf/java.env", f'export SERVER_JVMFLAGS="{REQUIRE_SASL}"'),
+                                        ("conf/zookeeper-env.sh", "JVMFLAGS=-Dzookeeper.enforce.auth.enabled=true"),
+                                        ("opt/zookeeper/conf/zoo.cfg", "secureClientPort : 2281\r\n")])
+def test_a_guess_drops_no_restricting_file(box, path, text):
+    box.refuse(f"does not read {box.write(path, text)}.", ZOOKEEPER_CLIENT_PORT=2181)
+
+
+def test_a_guess_does_not_switch_acls_off(box):
+    box.refuse("would switch ACLs off", ZOO_MY_ID=1, ZOOKEEPER_CLIENT_PORT=2181, ZOOKEEPER_SKIP_ACL="yes")
+
+
+def test_harmless_leftovers_only_get_a_warning(box):
+    box.write("conf/java.env", f"# JVMFLAGS={REQUIRE_SASL}\n")
+    box.start(**variables_of_stored(box, "Confluent"), ZOO_ENABLE_AUTH="no",
+              JVMFLAGS="-Xmx1g -Dcom.sun.management.jmxremote.ssl=true")
+    assert len(box.warnings()) == 2
+
+
+@pytest.mark.parametrize("family", DATA)
+def test_image_of_a_family_ignores_the_other_families(box, family):
+    box.build_for(family.lower())
+    keys = box.start(ZOO_CFG_EXTRA="maxCnxns=9", ZOO_PORT_NUMBER=2281, ZOOKEEPER_CLIENT_PORT=32181,
+                     ZOOKEEPER_CLIENT_PORT_ADDRESS="127.0.0.1", ALLOW_ANONYMOUS_LOGIN="yes")
+    assert keys["dataDir"] == f"/{DATA[family]}"
+
+
+def test_bitnami_image_is_as_closed_as_the_original_and_compat_warns(box, tmp_path):
+    variables = {"ZOO_ENABLE_AUTH": "yes", "ZOO_SERVER_USERS": "a", "ZOO_SERVER_PASSWORDS": "b", "ZOO_SERVER_ID": 2,
+                 "ZOO_TLS_CLIENT_ENABLE": "yes", "ZOO_TLS_CLIENT_KEYSTORE_FILE": Pki(tmp_path, "ca").key("server")[0]}
+    assert box.start(**variables)["clientPort"] == "2181"
+    assert re.search("more open than Bitnami.*AdminServer.*plaintext.*SASL", box.log)
+    box.build_for("bitnami")
+    keys = box.start(**variables)
+    assert "clientPort" not in keys and keys["sessionRequireClientSASLAuth"] == "true"
+    assert (keys["admin.enableServer"], keys["admin.serverAddress"]) == ("false", "127.0.0.1")
+    assert box.run() == 2 and "ALLOW_EMPTY_PASSWORD" in box.log
+
+
+def test_wurstmeisters_mounts_are_refused_with_a_remedy_that_works(box):
+    data, conf = box.root / WURSTMEISTER / "data", box.root / WURSTMEISTER / "conf"
+    box.mount("data", data)
+    box.fill(data)
+    box.refuse("set ZOO_DATA_DIR and ZOO_DATA_LOG_DIR")
+    config = box.write(conf / "zoo.cfg", f"dataDir={data}\nclientPort=2281\n")
+    box.refuse("set ZOO_CONF_DIR", ZOOKEEPER_CLIENT_PORT=2181)
+    (box.root / "conf/zoo.cfg").unlink()
+    box.build_for("official")
+    assert box.start(ZOO_CONF_DIR=conf, ZOOCFGDIR=box.root / "conf")["clientPort"] == "2281"
+    config.unlink()
+    assert box.start(ZOO_DATA_DIR=data, ZOO_DATA_LOG_DIR=data)["dataLogDir"] == f"/{WURSTMEISTER}/data"
+
+
+def test_entry_point_without_arguments_writes_the_files_and_returns(box):
+    script = "ZOO_MY_ID=3 ./docker-entrypoint.sh && grep -q server.3 conf/zoo.cfg && grep -q 3 data/myid"
+    assert box.run("bash", "-c", script) == 0 and not (box.root / "usr/bin/started").exists(), box.log
+
+
+@pytest.mark.parametrize("target", ["data", "conf/zoo.cfg"])
+def test_recovery_works_in_a_new_container(box, target):
+    shutil.copytree(APACHES_FILES, box.root / "data/version-2", ignore=shutil.ignore_patterns("log.*"))
+    box.write("data/myid", "1\n")
+    assert box.run("quoll", "ensemble", "recover", box.root / target, "--accept-loss") == 0, box.log
+    assert list(box.root.glob("data/**/reachedZxid"))
+
+
+def test_cleanup_script_needs_a_certain_directory(box):
+    box.write("datalog/version-2/log.1")
+    box.fill("data")
+    for zxid in "123":
+        shutil.copy(APACHES_FILES / "snapshot.0", box.root / f"data/version-2/snapshot.{zxid}")
+    box.refuse("data directory not confirmed", "zkCleanup.sh", "-n", "3")
+    box.build_for("official")
+    assert box.run("zkCleanup.sh", "-n", "3") == 0, box.log
+    assert sorted(file.suffix for file in box.root.glob("data/version-2/*")) == [".1", ".2", ".3"]
+
+
+def test_initialize_script_deletes_only_when_forced_certain_and_unused(box):
+    assert box.run("zkServer-initialize.sh", "--myid", "2") == 0, box.log
+    assert (box.root / "data/myid").read_text() == "2\n" and (box.root / "data/initialize").exists()
+    log = box.write("datalog/version-2/log.1")
+    assert box.run("zkServer-initialize.sh", "--force") == 1 and "not confirmed" in box.log
+    box.build_for("official")
+    assert box.run("zkServer-initialize.sh") == 1 and "already exists" in box.log
+    directory = os.open(box.root / "data", os.O_RDONLY)
+    fcntl.flock(directory, fcntl.LOCK_EX)
+    assert box.run("zkServer-initialize.sh", "--force") == 1 and "in use" in box.log and log.exists()
+    os.close(directory)
+    assert box.run("zkServer-initialize.sh", "--force", "--myid=3") == 0 and not log.exists()

@@ -10,7 +10,6 @@ id_variable[bitnami]=ZOO_SERVER_ID
 
 bitnami_settings=(
     'ZOO_DATA_LOG_DIR dataLogDir'
-    'ZOO_PORT_NUMBER clientPort 2181'
     'ZOO_TICK_TIME tickTime 2000'
     'ZOO_INIT_LIMIT initLimit 10'
     'ZOO_SYNC_LIMIT syncLimit 5'
@@ -22,18 +21,17 @@ bitnami_settings=(
     'ZOO_AUTOPURGE_INTERVAL autopurge.purgeInterval 0'
     'ZOO_AUTOPURGE_RETAIN_COUNT autopurge.snapRetainCount 3'
     'ZOO_4LW_COMMANDS_WHITELIST 4lw.commands.whitelist srvr, mntr'
-    'ZOO_ADMIN_SERVER_ADDRESS admin.serverAddress'
     'ZOO_ADMIN_SERVER_PORT_NUMBER admin.serverPort 8080'
     'ZOO_PEER_TYPE peerType'
 )
 bitnami_variables=(ZOO_SERVER_ID ZOO_SERVERS ZOO_RECONFIG_ENABLED ZOO_LISTEN_ALLIPS_ENABLED ZOO_ENABLE_ADMIN_SERVER
-    ZOO_ENABLE_PROMETHEUS_METRICS ZOO_PROMETHEUS_METRICS_PORT_NUMBER
+    ZOO_PORT_NUMBER ZOO_ADMIN_SERVER_ADDRESS ZOO_ENABLE_PROMETHEUS_METRICS ZOO_PROMETHEUS_METRICS_PORT_NUMBER
     ZOO_ENABLE_AUTH ZOO_CLIENT_{USER,PASSWORD} ZOO_SERVER_{USERS,PASSWORDS}
     ZOO_ENABLE_QUORUM_AUTH ZOO_QUORUM_LEARNER_{USER,PASSWORD} ZOO_QUORUM_SERVER_{USERS,PASSWORDS}
     ZOO_TLS_PORT_NUMBER ZOO_TLS_{CLIENT,QUORUM}_ENABLE ZOO_TLS_{,QUORUM_}CLIENT_AUTH
     ZOO_TLS_{CLIENT,QUORUM}_{KEY,TRUST}STORE_{FILE,PASSWORD,TYPE})
 bitnami_hints=(ALLOW_ANONYMOUS_LOGIN ALLOW_EMPTY_PASSWORD ZOO_LOG_LEVEL ZOO_HEAP_SIZE ZOO_HC_TIMEOUT ZOO_FIPS_MODE
-    JVMFLAGS BITNAMI_DEBUG)
+    JVMFLAGS BITNAMI_DEBUG BITNAMI_APP_NAME)
 
 # An entry is HOST:PORT:PORT[:ROLE][::ID]. Without IDs, the position is the ID.
 bitnami_put_servers() {
@@ -59,6 +57,44 @@ bitnami_put_stores() {
         "ZOO_TLS_$1_TRUSTSTORE_FILE $2.trustStore.location" "ZOO_TLS_$1_TRUSTSTORE_PASSWORD $2.trustStore.password"
 }
 
+bitnami_put_access() {
+    is_on ZOO_TLS_CLIENT_ENABLE || put_settings 'ZOO_PORT_NUMBER clientPort 2181'
+    put_settings 'ZOO_ADMIN_SERVER_ADDRESS admin.serverAddress 127.0.0.1'
+    put_switch ZOO_ENABLE_ADMIN_SERVER admin.enableServer no
+    if is_on ZOO_ENABLE_AUTH; then
+        put sessionRequireClientSASLAuth true
+    elif ! is_on ALLOW_EMPTY_PASSWORD && ! is_on ALLOW_ANONYMOUS_LOGIN; then
+        die "missing variable: set ZOO_ENABLE_AUTH=yes, or ALLOW_EMPTY_PASSWORD=yes to admit anonymous clients"
+    fi
+}
+
+# The compat image has the defaults of Bitnami's earlier images, on which its users rely.
+bitnami_put_earlier_access() {
+    local open=
+    put_settings 'ZOO_PORT_NUMBER clientPort 2181' 'ZOO_ADMIN_SERVER_ADDRESS admin.serverAddress'
+    put_switch ZOO_ENABLE_ADMIN_SERVER admin.enableServer yes
+    is_on ZOO_ENABLE_AUTH || is_on ALLOW_EMPTY_PASSWORD yes || is_on ALLOW_ANONYMOUS_LOGIN ||
+        die "contradictory variables: ALLOW_EMPTY_PASSWORD forbids anonymous clients, but ZOO_ENABLE_AUTH is not yes"
+    ! is_on ZOO_ENABLE_ADMIN_SERVER yes || [[ ${given[ZOO_ADMIN_SERVER_ADDRESS]-} ]] ||
+        open+=", the AdminServer listens on all addresses"
+    ! is_on ZOO_TLS_CLIENT_ENABLE || open+=", the plaintext port is open beside TLS"
+    ! is_on ZOO_ENABLE_AUTH || [[ ${given[ZOO_CFG_sessionRequireClientSASLAuth]-} ]] || open+=", SASL is optional"
+    [[ -z $open ]] || warn "more open than Bitnami's current image:${open#,}. Quoll's bitnami image has its defaults"
+}
+
+is_tls_only() {
+    [[ -z ${setting[clientPort]-} && ${setting[secureClientPort]-} && ! ${setting[*]} =~ [^\;]\;[0-9] ]]
+}
+
+# Lets a client in this container use the server's key stores.
+export_client_tls_options() {
+    local key
+    for key in ssl.{key,trust}Store.{location,password}; do
+        [[ -z ${setting[$key]-} ]] || CLIENT_JVMFLAGS+=" -Dzookeeper.$key=${setting[$key]}"
+    done
+    export CLIENT_JVMFLAGS+=" -Dzookeeper.client.secure=true -Dzookeeper.ssl.hostnameVerification=false"
+}
+
 bitnami_configure() {
     local name key
     put dataDir "${default_data_dir[bitnami]}"
@@ -66,7 +102,7 @@ bitnami_configure() {
     put electionPortBindRetry 0
     put_switch ZOO_RECONFIG_ENABLED reconfigEnabled no
     put_switch ZOO_LISTEN_ALLIPS_ENABLED quorumListenOnAllIPs no
-    put_switch ZOO_ENABLE_ADMIN_SERVER admin.enableServer yes
+    if [[ $image_family ]]; then bitnami_put_access; else bitnami_put_earlier_access; fi
     bitnami_put_servers
     if is_on ZOO_ENABLE_PROMETHEUS_METRICS; then
         put metricsProvider.className org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider

@@ -70,7 +70,11 @@ bitnami_configure_sasl() {
 # Runs in the background until the ensemble serves. With ACL version 0, it never replaces an ACL that someone has set.
 restrict_root_acl() {
     local path words acl='' name output attempts=0
-    local server=${setting[clientPortAddress]:-localhost}:${setting[clientPort]:-2181}
+    local server=${setting[clientPortAddress]:-localhost}:${setting[clientPort]:-${given[ZOO_PORT_NUMBER]-2181}}
+    if is_tls_only; then
+        server=localhost:${setting[secureClientPort]}
+        export_client_tls_options
+    fi
     split "${given[ZOO_SERVER_USERS]-}" ',;'
     for name in "${words[@]}"; do
         acl+=${acl:+,}sasl:$name:cdrwa

@@ -9,6 +9,14 @@
 FAMILIES=(official bitnami confluent)
 declare -A title=() default_user=() default_config=() default_data_dir=() volume_paths=() id_variable=()
 
+# The family that this image was built for. Empty in the compat image, which infers it.
+image_family=
+[[ ! -e $root/usr/lib/quoll-image/family ]] || read -r image_family <"$root/usr/lib/quoll-image/family"
+
+is_guessed() {
+    [[ -z $image_family && $reason != "the command" ]]
+}
+
 # For each known variable, the families that read it; and whether it is only a hint.
 declare -A readers=() is_hint=()
 
@@ -50,7 +58,7 @@ weigh_variable() {
     ZOO_SERVERS=*[,\;[:space:]]?*) f=bitnami weight=members ;;
     ZOO_SERVERS=*) f=bitnami ;;
     ZOOKEEPER_SERVERS=*\;?*) weight=members ;;
-    ZOO_DATA_DIR="$root"/data | ZOO_CONF_DIR="$root"/conf) # the entry point exports these
+    ZOO_DATA_DIR="$root"/data | ZOO_CONF_DIR="$root"/conf) # the image sets these
         unset "given[$name]"
         return
         ;;
@@ -118,6 +126,12 @@ take_claimed_beside_volumes() {
 choose_family() {
     local name f path
     local -A stored=() mounted=() configured=()
+    if [[ $image_family ]]; then
+        family=$image_family reason="the build target"
+        [[ ${1:-$family} == "$family" ]] || die "command of another image: use Quoll's $1 image for $0"
+        [[ $family != official ]] || official_forget_defaults
+        return
+    fi
     while IFS= read -r -d '' name; do
         weigh_variable "$name"
     done < <(given_names)

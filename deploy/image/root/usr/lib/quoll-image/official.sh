@@ -21,6 +21,16 @@ official_variables=(ZOO_MY_ID ZOO_SERVERS ZOO_CFG_EXTRA ZOO_STANDALONE_ENABLED Z
     ZOO_CONF_DIR ZOO_DATA_DIR ZOO_DATA_LOG_DIR)
 official_hints=(ZOO_PORT ZOO_LOG_DIR ZOO_LOG4J_PROP ZOO_DATADIR_AUTOCREATE_DISABLE)
 
+# The image's ENV sets the defaults, which are no choice of the operator's.
+official_forget_defaults() {
+    local row name value
+    for row in "${official_settings[@]}" ZOO_{STANDALONE,ADMINSERVER}_ENABLED' - true' "ZOO_DATA_DIR - $root/data" \
+        "ZOO_DATA_LOG_DIR - $root/datalog"; do
+        read -r name _ value <<<"$row"
+        [[ ${given[$name]-} != "$value" ]] || unset "given[$name]"
+    done
+}
+
 # The words of the variable are lines of zoo.cfg, so their backslashes are escapes.
 official_put_lines() {
     local words i

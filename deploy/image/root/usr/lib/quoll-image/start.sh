@@ -9,7 +9,7 @@ trap 'exit 130' INT
 # Empty in the image. The tests run a copy of the tree.
 root=$(realpath -- "${BASH_SOURCE[0]}")
 root=${root%/usr/lib/quoll-image/start.sh}
-for part in common config family volumes server_id official bitnami bitnami_sasl confluent; do
+for part in common config family restrictions volumes server_id official bitnami bitnami_sasl confluent; do
     . "$root/usr/lib/quoll-image/$part.sh"
 done
 
@@ -24,6 +24,8 @@ identify() {
     choose_family "${1-}"
     config=${default_config[$family]}
     [[ $family != official ]] || config=${given[ZOO_CONF_DIR]-$root/conf}/zoo.cfg
+    # The image's own value must not hide the operator's ZOO_CONF_DIR.
+    [[ $image_family != official || ${ZOOCFGDIR-} != "$root/conf" || -e $root/conf/zoo.cfg ]] || unset ZOOCFGDIR
     [[ $family == confluent || -z ${ZOOCFGDIR-}${ZOOCFG-} ]] || config=${ZOOCFGDIR:-${config%/*}}/${ZOOCFG:-zoo.cfg}
     config_dir=${config%/*}
 }
@@ -41,6 +43,17 @@ configure() {
     install_config
 }
 
+# For a tool: reads the configuration of the running server, or else the one that a start would use.
+read_server_config() {
+    if config=$(running_config); then
+        family=${image_family:-official} reason="the command"
+    else
+        identify ""
+        configure
+    fi
+    read_config
+}
+
 # prepare [FILE]: everything before the start. FILE is a configuration file that the command names.
 prepare() {
     info "acting as the ${title[$family]} ZooKeeper image, chosen by $reason"
@@ -52,6 +65,7 @@ prepare() {
         report_overridden_variables
     fi
     read_config
+    check_restrictions
     check_data_location
     find_server_id
     check_membership

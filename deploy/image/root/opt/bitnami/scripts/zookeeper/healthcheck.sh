@@ -12,11 +12,8 @@ family=bitnami seconds=${ZOO_HC_TIMEOUT:-5}
 config=$(running_config) || unhealthy "the server is not running"
 read_config
 port=${setting[clientPort]:-${ZOO_PORT_NUMBER:-2181}}
-if [[ -z ${setting[clientPort]-} && ${setting[secureClientPort]-} ]]; then
-    for key in ssl.{key,trust}Store.{location,password}; do
-        [[ -z ${setting[$key]-} ]] || CLIENT_JVMFLAGS+=" -Dzookeeper.$key=${setting[$key]}"
-    done
-    export CLIENT_JVMFLAGS+=" -Dzookeeper.ssl.hostnameVerification=false"
+if is_tls_only; then
+    export_client_tls_options
 elif [[ $(timeout "$seconds" nc -N "${setting[clientPortAddress]:-localhost}" "$port" <<<ruok) == imok ]]; then
     exit 0
 fi
