@@ -24,6 +24,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "tree/order.h"
 
 #define CANDIDATES_MAX 100
 
@@ -252,6 +253,8 @@ static int load_newest(struct recovery *r)
             continue;
         }
         if (rc == 0) {
+            if (!r->read_only) /* the order of lines in 'quoll snapshot export' is a released interface */
+                tree_restore_order(r->tree);
             r->snapshot_zxid = f->zxid;
             return 1;
         }

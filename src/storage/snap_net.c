@@ -6,6 +6,8 @@
  * arrive. */
 #include "storage_internal.h"
 
+#include "tree/order.h"
+
 #define SIGNATURE  "BenWasHere"
 #define WINDOW_MIN (64u << 10)
 
@@ -260,6 +262,7 @@ int snap_decoder_take(struct snap_decoder *d, int64_t zxid, struct tree **ret, s
     int rc = tree_load_end(d->tree, zxid);
     if (rc < 0)
         return failure_set(err, rc, "corrupt snapshot stream: the root node is missing, or a node occurs twice");
+    tree_restore_order(d->tree);
     *ret = d->tree;
     d->tree = NULL;
     return 0;

@@ -174,7 +174,8 @@ struct tree_views {
 struct tree {
     struct tree_options opt;
     struct znode *root;
-    bool loading; /* between tree_load_begin and tree_load_settle */
+    bool loading;        /* between tree_load_begin and tree_load_settle */
+    bool restores_order; /* see tree/order.h */
     bool root_loaded;
     bool indexed; /* false: a snapshot is being read, and its nodes will be put into the index at the end */
     struct znode *last_loaded;
@@ -314,6 +315,9 @@ void session_remove(struct tree *t, int64_t id);
 
 /* ---- apply.c ---- */
 int32_t apply_delete(struct tree *t, struct jstr path, int64_t zxid);
+
+/* ---- order.c: only while there is no walk and no view ---- */
+void tree_sort_siblings(struct tree *t);
 
 /* ---- quota.c ---- */
 void quota_node_created(struct tree *t, struct jstr path);

@@ -107,6 +107,9 @@ int tree_load_end(struct tree *t, int64_t last_zxid)
 
 void tree_load_settle(struct tree *t)
 {
+    /* Apache's snapshots are in hash order, and a replay over a fuzzy one may create a node again. */
+    if (t->restores_order && !t->walks && !tree_has_views(t))
+        tree_sort_siblings(t);
     t->loading = false;
     acl_cache_settle(&t->acls);
     quota_rebuild(t);
