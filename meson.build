@@ -28,7 +28,7 @@ tls_dep = dependency('libssl')
 sasl_dep = dependency('libsasl2')
 krb5_dep = [dependency('krb5-gssapi'), dependency('krb5')]
 pcre2_dep = dependency('libpcre2-8')
-curl_dep = dependency('libcurl')
+curl_headers = dependency('libcurl').partial_dependency(compile_args: true) # the module `libcurl` loads the library
 jansson_dep = dependency('jansson')
 yaml_dep = dependency('yaml-0.1')
 lua_dep = dependency('lua5.4')
@@ -51,7 +51,7 @@ subdir('web') # the console's files, which the module `console` embeds
 # uses only types, and must not be able to call. The order is the order of the layers.
 all_headers = [include_directories('include')]
 pure = ['-include', meson.current_source_dir() / 'src/pure.h'] # no threads, sockets, files or clock
-foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server',
+foreach module : ['base', 'libcurl', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server',
                   'client', 'znodes', 'shell', 'recipes', 'registry', 'discovery', 'libquoll', 'survey', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy',
                   'grpc', 'etcd', 'xds', 'console', 'daemon', 'bench', 'sim', 'cli']
   folder = 'src' / module
