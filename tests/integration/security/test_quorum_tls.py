@@ -1,10 +1,8 @@
 """TLS between servers: keys of both kinds, Apache's servers among ours, who is refused, and the way there without a pause."""
-import contextlib
 import socket
 import ssl
 
 import pytest
-from kazoo.exceptions import NewConfigNoQuorumError
 
 from harness import apache
 from harness.clients import close, connect, rolling_restarts
@@ -13,7 +11,7 @@ from harness.quollens import Ensemble
 from harness.quollsrv import QuollServer
 from harness.reconfens import Changing, line_of
 from harness.skipping import need_apache, skip_loudly
-from harness.zkserver import WAIT_S, eventually, free_port
+from harness.zkserver import WAIT_S, free_port
 from harness.quorum_tls import end_by_itself, logs_say, start_without, tls_props, try_one, write_through_leader_change
 
 @pytest.fixture(scope="module")
@@ -135,7 +133,9 @@ def test_wrong_name(build_dir, pki, keys):
 
 def test_only_members_may_call(build_dir, pki, keys):
     """The authority has signed other certificates, too. With one of them nobody can follow and read all data, until the list names its host."""
-    with Changing(build_dir, "qqq", tls_props(pki, keys)) as ens:
+    # Without the guest, a quorum of four needs every member. Heartbeats would replace a leader that a busy machine
+    # does not schedule for 400 ms, and the change is refused until that server is in sync again.
+    with Changing(build_dir, "qqq", {**tls_props(pki, keys), "quoll.leaderTimeoutMs": 0}) as ens:
         host = "127.0.0.9"
         line = line_of(free_port()).replace("127.0.0.1:", f"{host}:", 1)
         guest = ens.make(4, "q", int(line.rsplit(":", 1)[1]), {**ens.lines, 4: line})
@@ -144,12 +144,7 @@ def test_only_members_may_call(build_dir, pki, keys):
         ens.servers.append(guest)
         logs_say(ens.servers[:3], "(CN=guest) names no ensemble member (expected a host such as 127.0.0.1)")
         assert guest.mode() is None
-
-        def admit():  # without the guest, a quorum of four needs every member, and an election leaves one unsynced
-            with contextlib.suppress(NewConfigNoQuorumError):
-                return ens.reconfig(joining=f"server.4={line}", hosts=ens.servers[0].address)
-
-        eventually(admit, what=lambda: f"the guest's admission\n{ens.logs()}")
+        ens.reconfig(joining=f"server.4={line}", hosts=ens.servers[0].address)
         guest.wait_ready()
         assert guest.mode() == "follower"
 

@@ -184,7 +184,8 @@ def test_killed_server(build_dir):
     assert p.returncode == 0
     assert_adds_up(out)
     assert out["lost"] + out["unknown"] > 0 and out["errors"] == 0
-    assert out["sessions_expired"] == 0 and out["reconnects"] >= 9  # an election closes the connections of all servers
+    assert out["sessions_expired"] == 0
+    assert out["reconnects"] >= 3  # the leader's share; followers keep their clients through a short election
     assert out["longest_gap_writes"]["ms"] >= 10
     by_server = {s["server"]: s for s in out["servers"]}
     assert by_server[leader.address]["connections"] == 0

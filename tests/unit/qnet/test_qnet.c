@@ -52,6 +52,7 @@ struct world {
     struct quorum_config *config;
     char host[32];
     uint16_t quorum_port[SERVERS_MAX + 1], election_port[SERVERS_MAX + 1];
+    int port_holders[2 * SERVERS_MAX];
     struct qnet_options opt;
 };
 
@@ -238,17 +239,15 @@ static struct quorum_config *make_config(struct world *w, int servers, const cha
 
 static void world_init(struct world *w, int servers, const char *host2)
 {
-    int fds[2 * SERVERS_MAX];
-
     memset(w, 0, sizeof(*w));
     own_host(w->host, sizeof(w->host));
     const char *free_at = host2 ? "0.0.0.0" : w->host; /* who does not find his own name listens everywhere */
+    /* These sockets never listen, so a server can bind the same ports. While they are open, the kernel gives
+     * the ports to no outgoing connection, which would conflict with a bind to all addresses. */
     for (int i = 0; i < SERVERS_MAX; i++) {
-        fds[2 * i] = bound_socket(free_at, &w->quorum_port[i + 1]);
-        fds[2 * i + 1] = bound_socket(free_at, &w->election_port[i + 1]);
+        w->port_holders[2 * i] = bound_socket(free_at, &w->quorum_port[i + 1]);
+        w->port_holders[2 * i + 1] = bound_socket(free_at, &w->election_port[i + 1]);
     }
-    for (size_t i = 0; i < ARRAY_LEN(fds); i++)
-        close(fds[i]);
     w->opt = (struct qnet_options){ .bind_tries = 3, .hello_timeout_ms = 5000 };
     w->config = make_config(w, servers, host2);
 }
@@ -257,6 +256,8 @@ static void world_done(struct world *w)
 {
     for (int i = 1; i <= SERVERS_MAX; i++)
         stop(w, i);
+    for (size_t i = 0; i < ARRAY_LEN(w->port_holders); i++)
+        close(w->port_holders[i]);
     quorum_config_unref(w->config);
 }
 
