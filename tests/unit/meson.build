@@ -1,10 +1,40 @@
 # Whoever hangs is stopped. On a busy machine others may take many times as long as alone.
 add_test_setup('patient', timeout_multiplier: 10, is_default: true)
-# Every test is one cmocka program, linked with the module that it tests; it sees the module's private headers, too.
+fixtures = meson.project_source_root() / 'tests/fixtures'
+fast_linker = host_machine.cpu_family() == 'x86_64' ? cc.get_supported_link_arguments('-fuse-ld=gold') : []
+runner_lib = static_library('unit_runner', '../support/unit_runner.c')
+unit_programs = []
+
+# Each module has one program, run_MODULE, that also sees the module's private headers. The module's meson.build sets:
+#   names      its files test_NAME.c
+#   programs   by name, the tests that need a program of their own
+#   unit, support, defines, variables   dependencies, a library of helpers, compiler flags and the environment
 foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'server', 'client', 'znodes', 'recipes', 'registry',
                   'discovery', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'proxy', 'http', 'bench', 'sim', 'cli',
                   'grpc', 'etcd', 'xds', 'console']
   unit = [get_variable(module + '_dep'), any_dep, cmocka_dep,
           declare_dependency(include_directories: ['../../src' / module, '../support'])]
+  programs = {}
+  support = []
+  defines = []
+  variables = {}
   subdir(module)
+
+  sources = []
+  foreach name : names
+    sources += module / 'test_' + name + '.c'
+  endforeach
+  # Optimizing the tests takes longer than it saves.
+  runner = executable('run_' + module, sources, link_with: [runner_lib, support], dependencies: unit,
+    c_args: defines + ['-include', 'unit_runner.h'], link_args: fast_linker,
+    override_options: get_option('b_sanitize') == 'none' ? ['optimization=0'] : [])
+  unit_programs += runner
+  foreach name : names
+    test(name, runner, args: name, env: variables, suite: module, timeout: 60)
+  endforeach
+  foreach name, program : programs
+    test(name, program, env: variables, suite: module, timeout: 60)
+    unit_programs += program
+  endforeach
 endforeach
+alias_target('units', unit_programs)

@@ -1,3 +1,1 @@
-foreach name : ['hist', 'options']
-  test('bench_' + name, executable('test_bench_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'bench')
-endforeach
+names = ['hist', 'options']

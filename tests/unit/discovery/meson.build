@@ -1,3 +1,1 @@
-foreach name : ['table', 'table_model', 'revindex', 'resolve', 'select', 'target', 'loopback']
-  test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'discovery')
-endforeach
+names = ['loopback', 'resolve', 'revindex', 'select', 'table', 'table_model', 'target']

@@ -1,3 +1,1 @@
-foreach name : ['http']
-  test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'http')
-endforeach
+names = ['http']

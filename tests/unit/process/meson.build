@@ -1,3 +1,2 @@
-foreach name : ['hook', 'subprocess']
-  test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: [unit, uv_dep]), suite: 'process')
-endforeach
+names = ['hook', 'subprocess']
+unit += uv_dep

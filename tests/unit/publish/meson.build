@@ -1,3 +1,3 @@
-foreach name : ['dubbo_ports', 'hosts', 'registration', 'requests']
-  test(name, executable('test_publish_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'publish')
-endforeach
+names = ['dubbo_ports', 'registration', 'requests']
+# It replaces functions of libc.
+programs = {'hosts': executable('test_hosts', 'test_hosts.c', dependencies: unit, link_args: fast_linker)}

@@ -1,3 +1,1 @@
-foreach name : ['qnet']
-  test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'qnet')
-endforeach
+names = ['qnet']

@@ -1,3 +1,2 @@
-foreach name : ['backlog', 'figures', 'jobs', 'traffic', 'treelock', 'wire']
-  test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: [unit, jansson_dep]), suite: 'server')
-endforeach
+names = ['backlog', 'figures', 'jobs', 'traffic', 'treelock', 'wire']
+unit += jansson_dep

@@ -1,11 +1,4 @@
-foreach name : ['clients']
-  test(name, executable('test_sim_' + name, 'test_' + name + '.c', 'single.c', dependencies: unit), suite: 'sim')
-endforeach
-# The checkers: histories and logs written by hand.
-foreach name : ['availability', 'check', 'keeper', 'linear', 'watches']
-  test('sim_' + name, executable('test_sim_' + name, 'test_' + name + '.c', 'story.c', dependencies: unit), suite: 'sim')
-endforeach
-# The world.
-foreach name : ['vdisk', 'vnet', 'world', 'search']
-  test('sim_' + name, executable('test_sim_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'sim')
-endforeach
+names = ['availability', 'check', 'clients', 'keeper', 'linear', 'vdisk', 'vnet', 'watches', 'world']
+support = static_library('sim_rig', 'single.c', 'story.c', dependencies: unit)
+# It replaces the simulator.
+programs = {'search': executable('test_search', 'test_search.c', dependencies: unit, link_args: fast_linker)}

@@ -1,3 +1,2 @@
-foreach name : ['pod', 'founding', 'claims']
-  test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: unit + [jansson_dep]), suite: 'statefulset')
-endforeach
+names = ['claims', 'founding', 'pod']
+unit += jansson_dep

@@ -1,1 +1,1 @@
-test('template', executable('test_template', 'test_template.c', dependencies: unit), suite: 'template')
+names = ['template']

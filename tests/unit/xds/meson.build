@@ -1,7 +1,3 @@
-xds_unit = unit + [xds_proto_dep]
-xds_rig_lib = static_library('xds_rig', 'rig.c', dependencies: xds_unit)
-
-foreach name : ['protocol', 'endpoints', 'limits', 'random']
-  test('xds_' + name, executable('test_xds_' + name, 'test_xds_' + name + '.c', link_with: xds_rig_lib,
-    dependencies: xds_unit), suite: 'xds')
-endforeach
+names = ['xds_endpoints', 'xds_limits', 'xds_protocol', 'xds_random']
+unit += xds_proto_dep
+support = static_library('xds_rig', 'rig.c', dependencies: unit)

@@ -1,7 +1,7 @@
-wire_util_lib = static_library('wire_util', 'wire_util.c', dependencies: [any_dep, cmocka_dep, jansson_dep])
-
-foreach name : ['quorum', 'steps', 'learner_packet', 'election_msg', 'election', 'election_sim', 'liveness', 'cluster', 'recorded', 'window', 'broadcast', 'control']
-  test(name, executable('test_' + name, 'test_' + name + '.c', link_with: wire_util_lib,
-    c_args: '-DTEST_FIXTURES="@0@"'.format(meson.project_source_root() / 'tests' / 'fixtures'),
-    dependencies: unit + [jansson_dep]), suite: 'zab')
-endforeach
+names = ['broadcast', 'control', 'election', 'election_msg', 'election_sim', 'learner_packet', 'liveness', 'quorum',
+  'recorded', 'steps', 'window']
+unit += jansson_dep
+defines = ['-DTEST_FIXTURES="@0@"'.format(fixtures)]
+support = static_library('wire_util', 'wire_util.c', dependencies: unit)
+# scripts/relapses links it with patched sources.
+programs = {'cluster': executable('test_cluster', 'test_cluster.c', link_with: support, dependencies: unit)}

@@ -1,3 +1,1 @@
-foreach name : ['acl_list', 'archive', 'exclude']
-  test(name, executable('test_' + name, 'test_' + name + '.c', dependencies: unit), suite: 'znodes')
-endforeach
+names = ['acl_list', 'archive', 'exclude']
