@@ -12,6 +12,7 @@ NETTY = [JAR.with_name(f"netty-{part}.jar") for part in ("common", "buffer", "tr
 
 SERVLET = [JAR.with_name("servlet-api.jar"), JAR.with_name("jetty9-util-ajax.jar")]  # without which it has no AdminServer
 CLASS_PATH = [JAR, LOGGER, *NETTY, *SERVLET, "/etc/zookeeper/conf"]
+TIMING = {"tickTime": 500, "maxSessionTimeout": 60000}
 
 
 def available():
@@ -43,7 +44,7 @@ class ApacheServer(ZkServer):
 
     def __init__(self, datadir=None, port=None, props=None, env=None, system=None, myid=None, heap="256m"):
         super().__init__(datadir, port)
-        self.props = {"tickTime": 500, "maxSessionTimeout": 60000, "dataDir": self.datadir / "data", "clientPort": self.port,
+        self.props = {**TIMING, "dataDir": self.datadir / "data", "clientPort": self.port,
                       "clientPortAddress": "127.0.0.1", "admin.enableServer": "false", "maxClientCnxns": 0,
                       **(props or {})}
         self.env = {**os.environ, **(env or {})}

@@ -1,7 +1,7 @@
 """One server of either kind, for tests that want the same of both."""
 import pytest
 
-from harness.apache import ApacheServer
+from harness.apache import TIMING, ApacheServer
 from harness.quollsrv import QuollServer
 from harness.skipping import need_apache
 
@@ -19,6 +19,7 @@ def server_of_each_kind(**props):
     """The fixture `server` of a test file whose tests run at both; props as above."""
     @pytest.fixture(scope="module", params=("quoll", "apache"), name="server")
     def fixture(request, build_dir):
-        with either_server(build_dir, request.param, **props) as s:
+        shared = request.param == "apache" and props.items() <= TIMING.items()
+        with request.getfixturevalue("apache_pool").server() if shared else either_server(build_dir, request.param, **props) as s:
             yield s
     return fixture

@@ -15,7 +15,7 @@ class Gate:
         self.forth, self.back, self.stopped = threading.Event(), threading.Event(), threading.Event()
         self.stop_before = None
         self.bytes_per_s = None  # of each direction; None: unlimited
-        self.sockets = []
+        self.sockets, self.silenced = [], set()
         self.listener = listener or socket.create_server(("127.0.0.1", free_port()))
         self.port = self.listener.getsockname()[1]
         self.open()
@@ -57,9 +57,16 @@ class Gate:
             with contextlib.suppress(ValueError):  # dropped
                 self.sockets.remove(s)
 
+    def pieces(self, source, from_client):
+        """The bytes of one direction. A subclass may inspect them."""
+        while data := source.recv(1 << 16):
+            yield data
+
     def pass_on(self, source, sink, may):
         with contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
+            for data in self.pieces(source, may is self.forth):
+                if source in self.silenced:
+                    continue
                 if may is self.forth and self.stop_before and self.stop_before in data:
                     self.stop_before = None
                     may.clear()
@@ -71,6 +78,10 @@ class Gate:
         for s in (source, sink):
             with contextlib.suppress(OSError):
                 s.shutdown(socket.SHUT_RDWR)
+
+    def silence(self):
+        """The existing connections stay open and lose all bytes. New ones work."""
+        self.silenced = set(self.sockets)
 
     def drop(self):
         """Ends all connections; what waits is lost."""

@@ -1,24 +1,17 @@
 """ZooKeeper's protocol by hand, as little of it as tests need that no client library would let through."""
 import contextlib
-import socket
 import struct
+
+from harness.link import Link
+from harness.zkjute import request, string
 
 CREATE, DELETE, EXISTS, GET, SET, CHILDREN, PING, AUTH, CLOSE = 1, 2, 3, 4, 5, 8, 11, 100, -11
 NONODE, NODEEXISTS = -101, -110
 OPEN_ACL = struct.pack(">ii", 1, 31) + struct.pack(">i", 5) + b"world" + struct.pack(">i", 6) + b"anyone"
 
 
-def string(b):
-    b = b.encode() if isinstance(b, str) else b
-    return struct.pack(">i", len(b)) + b
-
-
 def frame(body):
     return struct.pack(">i", len(body)) + body
-
-
-def request(xid, op, body=b""):
-    return frame(struct.pack(">ii", xid, op) + body)
 
 
 def create(xid, path, data=b"", flags=0):
@@ -37,13 +30,11 @@ def connect_request(timeout_ms=10000, session=0, passwd=bytes(16), last_zxid=0, 
     return frame(struct.pack(">iqiq", 0, last_zxid, timeout_ms, session) + string(passwd) + bytes([read_only]))
 
 
-class RawClient:
+class RawClient(Link):
     """One connection. Replies come back as (xid, zxid, err, body)."""
 
     def __init__(self, port, timeout_s=20, host="127.0.0.1", **session):
-        self.socket = socket.create_connection((host, port), timeout=timeout_s)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.buffer = b""
+        super().__init__(port, timeout_s, host)
         self.send(connect_request(**session))
         answer = self.frame()
         _, self.timeout_ms, self.session = struct.unpack(">iiq", answer[:16])
@@ -52,28 +43,6 @@ class RawClient:
 
     def send(self, data):
         self.socket.sendall(data)
-
-    def receive(self):
-        """More bytes into the buffer; ConnectionError at the end."""
-        part = self.socket.recv(1 << 16)
-        if not part:
-            raise ConnectionError("closed by the server")
-        self.buffer += part
-
-    def take(self):
-        """A whole frame from the buffer, or None."""
-        if len(self.buffer) < 4:
-            return None
-        size = struct.unpack(">i", self.buffer[:4])[0]
-        if len(self.buffer) < 4 + size:
-            return None
-        body, self.buffer = self.buffer[4:4 + size], self.buffer[4 + size:]
-        return body
-
-    def frame(self):
-        while (body := self.take()) is None:
-            self.receive()
-        return body
 
     @staticmethod
     def parse(body):
@@ -98,9 +67,6 @@ class RawClient:
             names.append(body[at + 4:at + 4 + size].decode())
             at += 4 + size
         return names
-
-    def close(self):
-        self.socket.close()
 
 
 def end_session(server, session):

@@ -1,13 +1,10 @@
 """A relay on loopback that records the requests of ZooKeeper clients with 32-bit xids."""
-import contextlib
 import socket
-import socketserver
 import struct
-import threading
 from typing import NamedTuple
 
+from harness.gate import Gate
 from harness.rawkeeper import Body
-from harness.zkserver import free_port
 
 PING, MULTI, MULTI_READ = 11, 14, 22
 CREATES = (1, 15, 19, 21, 502)
@@ -53,45 +50,35 @@ def read_request(frame):
     return Request(op, len(frame), steps)
 
 
-class Connection(socketserver.StreamRequestHandler):
-    disable_nagle_algorithm = True
-
-    def handle(self):
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server.target)) as upstream:
-            upstream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            threading.Thread(target=self.relay_responses, args=(upstream,), daemon=True).start()
-            connected = False
-            while len(length := self.rfile.read(4)) == 4:
-                frame = self.rfile.read(struct.unpack(">i", length)[0])
-                if connected and (request := read_request(frame)).op != PING:
-                    self.server.requests.append(request)
-                    frame = self.server.edit(request, frame)
-                connected = True
-                upstream.sendall(length + frame)
-            upstream.shutdown(socket.SHUT_WR)
-
-    def relay_responses(self, upstream):
-        with contextlib.suppress(OSError):
-            while data := upstream.recv(1 << 16):
-                self.request.sendall(data)
-        with contextlib.suppress(OSError):
-            self.request.shutdown(socket.SHUT_RDWR)
-
-
-class RequestRelay(socketserver.ThreadingTCPServer):
+class RequestRelay(Gate):
     """Listens on `port`. `requests` has every request except pings. `edit` may change a frame, but not its length."""
-    daemon_threads = True
 
     def __init__(self, target, edit=lambda request, frame: frame):
-        self.port, self.target, self.requests, self.edit = free_port(), target, [], edit
-        super().__init__(("127.0.0.1", self.port), Connection)
-        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+        self.requests, self.edit = [], edit
+        super().__init__(target)
+
+    def pieces(self, source, from_client):
+        source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return self.recorded(source) if from_client else super().pieces(source, from_client)
+
+    def recorded(self, client):
+        with client.makefile("rb") as stream:
+            connected = False
+            while len(length := stream.read(4)) == 4:
+                frame = stream.read(struct.unpack(">i", length)[0])
+                if connected and (request := read_request(frame)).op != PING:
+                    self.requests.append(request)
+                    frame = self.edit(request, frame)
+                connected = True
+                yield length + frame
 
     def take(self):
         """The requests since the last call."""
         taken, self.requests = self.requests, []
         return taken
 
+    def __enter__(self):
+        return self
+
     def __exit__(self, *exc):
-        self.shutdown()
-        self.server_close()
+        self.close()

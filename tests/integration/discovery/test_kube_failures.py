@@ -1,5 +1,4 @@
 """One object that fails, or one connection that dies, does not hold up the rest."""
-import contextlib
 import json
 import select
 import socket
@@ -9,6 +8,7 @@ import time
 
 import pytest
 
+from harness.gate import Gate
 from harness.kube_api import ApiServer, Dump, PublishedCluster, event, list_of, service, status, write_kubeconfig
 from harness.pki import Pki
 from harness.quollproc import QuollProcess, quoll
@@ -175,32 +175,6 @@ def test_every_skipped_registration_is_logged(zk, tree, cluster, register, publi
             assert p.log_tail().count(f"{tree}/web/{znode}:") == 1
 
 
-class Relay:
-    """Forwards TCP. After silence(), the connections that exist stay open and swallow everything."""
-
-    def __init__(self, port):
-        self.listener, self.to, self.era = socket.create_server(("127.0.0.1", 0)), port, 0
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        with contextlib.suppress(OSError):
-            while True:
-                threading.Thread(target=self.forward, args=(self.listener.accept()[0], self.era), daemon=True).start()
-
-    def forward(self, near, era):
-        with contextlib.suppress(OSError), near, socket.create_connection(("127.0.0.1", self.to)) as far:
-            while data := (source := select.select([near, far], [], [])[0][0]).recv(65536):
-                if era == self.era:
-                    (far if source is near else near).sendall(data)
-
-    def silence(self):
-        self.era += 1
-
-    def close(self):
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener.close()
-
-
 @pytest.fixture
 def http2(cluster, tmp_path):
     """HAProxy speaks HTTP/2 for the cluster, behind a relay."""
@@ -209,7 +183,7 @@ def http2(cluster, tmp_path):
         "global\n maxconn 50\n nbthread 1\nlisten api\n mode http\n timeout connect 1m\n timeout client 5m\n"
         f" timeout server 5m\n bind 127.0.0.1:{port} ssl crt {pem} alpn h2\n server api 127.0.0.1:{cluster.port}\n")
     with subprocess.Popen(["haproxy", "-db", "-f", tmp_path / "haproxy.cfg"]) as haproxy:
-        relay = Relay(port)
+        relay = Gate(port)
         try:
             eventually(lambda: socket.create_connection(("127.0.0.1", port)).close() is None, what="HAProxy")
             yield relay
