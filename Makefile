@@ -2,7 +2,8 @@
 #   make run    everything on this machine: server, sync of examples/shop, DNS, port mapping, HTTP
 #   make run-kubernetes   a real kube-apiserver that stores its state in Quoll, with sync and DNS
 #   make check  the quick tests, for every small step
-#   make test   all tests
+#   make test   unit tests, a short simulation and the integration tests of every area
+#   make lint, sanitize, test-sim, test-matrix, test-slow, test-comparison   the later stages; .ci/run runs them all
 #   make test-migration   an Apache ensemble replaced by Quoll, server by server, and back
 # All install the Debian packages that they need.
 
@@ -11,7 +12,7 @@ MANIFESTS ?= examples/shop
 DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
-.PHONY: run run-kubernetes check test build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb release chaos bench sim fuzz lint format install clean deps
+.PHONY: run run-kubernetes check test test-sim test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb release chaos bench sim fuzz lint format install clean deps
 
 run:
 	@scripts/deps run
@@ -25,30 +26,28 @@ run-kubernetes:
 	@$(MAKE) --no-print-directory build
 	@BUILD=$(BUILD) exec scripts/run-kubernetes
 
-# Unit tests, twenty seeds of the simulator and lint: under two minutes once the build is warm.
+# Unit tests and ten seeds of the simulator: about a minute on two cores once the build is warm.
 check:
 	@scripts/deps test
-	@scripts/build $(BUILD) -Dtests=true
-	@meson test -C $(BUILD) --no-rebuild --quiet --print-errorlogs
-	@$(BUILD)/quoll sim --seeds 20 --servers 5
-	@scripts/lint
+	@scripts/build $(BUILD) -Dtests=true quoll units
+	@meson test -C $(BUILD) --no-rebuild --no-suite fuzz --no-suite integration --quiet --print-errorlogs
+	@$(BUILD)/quoll sim --seeds 10 --servers 5
 
-test:
-	@scripts/test
+# WORKERS: the number of pytest processes. SHUFFLE: a seed for the order of the test files.
+WORKERS =
+SHUFFLE =
+STAGE = scripts/test $(WORKERS:%=--workers=%) $(SHUFFLE:%=--shuffle=%) --stage
+test sanitize:
+	@$(STAGE) $@
+
+test-sim test-matrix test-slow test-comparison:
+	@$(STAGE) $(@:test-%=%)
 
 deps:
 	@scripts/deps build
 
 build: deps
 	@scripts/build $(BUILD) $$(test -f $(BUILD)/build.ninja || echo -Dtests=false)
-
-# Unit tests under AddressSanitizer and UndefinedBehaviorSanitizer. Optimised code would take three times as long to compile;
-# warnings are the other build's. gold links the 200 programs in half the default linker's time.
-sanitize:
-	@scripts/deps test
-	@scripts/build build-asan -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=g -Dwarning_level=0 -Dc_args='-g1 -fno-sanitize-recover=all' -Dtests=true \
-	    $(if $(shell command -v ld.gold),-Dc_link_args=-fuse-ld=gold)
-	@ASAN_OPTIONS=detect_leaks=1:$$ASAN_OPTIONS UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 meson test -C build-asan --no-rebuild --print-errorlogs
 
 # The threaded parts under ThreadSanitizer.
 tsan:
@@ -57,9 +56,7 @@ tsan:
 	@meson test -C build-tsan --print-errorlogs
 
 integration:
-	@scripts/deps test
-	@scripts/build $(BUILD) -Dtests=true
-	@$(PYTEST) tests/integration tests/chaos
+	@$(STAGE) test --stage matrix --stage slow tests/integration tests/chaos
 
 # The whole path with a real kube-apiserver, which is fetched once into ~/.cache/quoll-kube.
 test-kube: build

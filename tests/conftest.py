@@ -9,10 +9,16 @@ import signal
 
 import pytest
 
+from harness import recording, stages
 from harness.javaclient import STARTS_SOON
 from harness.paths import TOP
 
 pytest.register_assert_rewrite("harness.grpc_scenarios")
+
+
+def pytest_addoption(pluginmanager):
+    pluginmanager.register(stages)
+    pluginmanager.register(recording)
 
 
 def pytest_configure(config):

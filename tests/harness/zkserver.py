@@ -18,13 +18,14 @@ running = weakref.WeakSet()  # everything with a process and log_tail() that a t
 MODE_SAID = re.compile(rb"\nMode: .*\n|not currently serving requests")
 
 blocks = []  # of ports: the sockets that hold them for this process
+BLOCKS_HELD = 10  # far more than one test file needs; the workers of a full run would otherwise exhaust the range
 
 
 def own_ports():
     """Ports that no other process of these tests gives out: each takes them in blocks, by a name that the kernel frees when the process ends. They are
     below those of outgoing connections, which could otherwise have one before the server binds."""
     size = 100
-    for first in random.sample(range(10000, 32000, size), 22000 // size):
+    for first in random.sample(range(10000, 32000, size), 22000 // size) * 10:
         holder = socket.socket(socket.AF_UNIX)
         try:
             holder.bind(f"\0quoll-test-ports-{first}")
@@ -32,6 +33,8 @@ def own_ports():
             holder.close()
             continue
         blocks.append(holder)
+        if len(blocks) > BLOCKS_HELD:
+            blocks.pop(1).close()  # the first block has the ports that test files took at import
         yield from range(first, first + size)
 
 
@@ -39,7 +42,7 @@ ports = own_ports()
 
 
 def free_port():
-    """A port of 127.0.0.1 that nobody listens on now and that was not given before."""
+    """A port of 127.0.0.1 that nobody listens on now and that was not given recently."""
     for port in ports:
         with socket.socket() as s:
             try:

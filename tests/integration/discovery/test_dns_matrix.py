@@ -14,6 +14,7 @@ import threading
 import time
 
 import pytest
+import yaml
 
 from harness.zkserver import WAIT_S
 from harness.dnsfixture import BUILD, FIXTURES, FixtureServer, RECORD_TTL, UPSTREAM_TTL, Upstream, ZONES
@@ -92,7 +93,6 @@ def manifest(path, node):
 
 def test_manifests_are_the_registry():
     """manifests.yaml holds the same objects as registry.json."""
-    yaml = pytest.importorskip("yaml")
     objects = list(yaml.safe_load_all((FIXTURES / "manifests.yaml").read_text()))
     assert objects == [manifest(p, n) for p, n in load_registry().items()]
 
@@ -108,12 +108,6 @@ class UpServer:
 
     def __init__(self, flags, tmp):
         quoll = BUILD / "quoll"
-        if not quoll.exists():
-            pytest.skip("build/quoll is not there")
-        known = subprocess.run([quoll, "up", "--help"], capture_output=True, text=True).stdout
-        for flag in flags:
-            if flag.startswith("--") and flag not in known:
-                pytest.skip(f"quoll up has no {flag}")
         self.dir = tmp / "manifests"
         self.dir.mkdir()
         for path, node in load_registry().items():

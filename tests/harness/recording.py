@@ -1,0 +1,76 @@
+"""A pytest plugin that appends a line of JSON for each test to the file --results, which scripts/test reads."""
+import contextlib
+import json
+import os
+import pathlib
+
+import pytest
+
+from harness.stages import stage_of_item
+
+
+def cpu_s(pid):
+    """CPU time of a process and its descendants, running or reaped. Orphans are not counted."""
+    total = 0.0
+    with contextlib.suppress(OSError):  # it has just exited
+        fields = pathlib.Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
+        total = sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+        for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+            total += cpu_s(child)
+    return total
+
+
+class Meter:
+    """Runs in the process of the tests. pytest-xdist passes the added attributes of a report on."""
+
+    def pytest_collection_finish(self):
+        self.used = cpu_s(os.getpid())
+
+    @pytest.hookimpl(hookwrapper=True)
+    def pytest_runtest_makereport(self, item, call):
+        report = (yield).get_result()
+        report.stage = stage_of_item(item)
+        if call.when == "teardown":
+            before, self.used = self.used, cpu_s(os.getpid())
+            report.cpu_s = max(0.0, self.used - before)
+
+
+class Recorder:
+    """Joins the reports of a test's setup, call and teardown."""
+
+    def __init__(self, path):
+        self.path, self.unfinished = path, {}
+
+    def pytest_collectreport(self, report):
+        if not report.passed:
+            self.write([report])
+
+    def pytest_runtest_logreport(self, report):
+        self.unfinished.setdefault(report.nodeid, []).append(report)
+        if report.when not in ("setup", "call"):  # the teardown, or the crash of a worker
+            self.write(self.unfinished.pop(report.nodeid))
+
+    def write(self, reports):
+        last, outcome, detail = reports[-1], "passed", ""
+        if failures := [report.longreprtext for report in reports if report.failed]:
+            outcome = "failed"
+            detail = "\n".join(failures + [f"-- {title}\n{text}" for title, text in last.sections])
+        elif skips := [report.longrepr for report in reports if report.skipped]:
+            outcome = "skipped"
+            detail = skips[0][2] if isinstance(skips[0], tuple) else "expected failure"
+        result = {"name": last.nodeid, "outcome": outcome, "detail": detail, "stage": getattr(last, "stage", ""),
+                  "seconds": sum(getattr(report, "duration", 0) for report in reports),
+                  "cpu_s": getattr(last, "cpu_s", 0)}
+        with open(self.path, "a", encoding="utf-8") as file:
+            print(json.dumps(result), file=file)
+
+
+def pytest_addoption(parser):
+    parser.addoption("--results", metavar="FILE", help="append the outcome and the CPU time of each test to this file")
+
+
+def pytest_configure(config):
+    if path := config.getoption("results"):
+        config.pluginmanager.register(Meter())
+        if not hasattr(config, "workerinput"):
+            config.pluginmanager.register(Recorder(path))
