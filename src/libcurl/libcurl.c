@@ -22,25 +22,25 @@ static _Noreturn void fail_to_load(void)
     log_exit(EXIT_NO_LIBRARY);
 }
 
-static void load(void)
+static void libcurl_load(void)
 {
     library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
     if (!library)
         fail_to_load();
 }
 
-static void *find(const char *name)
+static void *libcurl_function(const char *name)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-    pthread_once(&once, load);
+    pthread_once(&once, libcurl_load);
     void *function = dlsym(library, name);
     if (!function)
         fail_to_load();
     return function;
 }
 
-#define REAL(name) ((__typeof__(&(name)))find(#name))
+#define REAL(name) ((__typeof__(&(name)))libcurl_function(#name))
 
 CURLcode curl_global_init(long flags)
 {

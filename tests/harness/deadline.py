@@ -26,7 +26,7 @@ stderr = sys.__stderr__  # the real one, since pytest takes file descriptor 2 aw
 
 def pytest_configure():
     global stderr
-    stderr = os.fdopen(os.dup(2), "w", buffering=1)
+    stderr = os.fdopen(os.dup(2), "w", buffering=1, closefd=False)
 
 
 def pytest_unconfigure():
