@@ -247,9 +247,9 @@ int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dyn
 /* This file in dataLogDir records that version-2 there is not Apache's, so its emptiness proves nothing. */
 #define LOGS_MISSING_FILE "quoll.logs-missing"
 
-static bool has_logs_missing_file(const struct storage_config *disk)
+static bool may_have_marker(const struct storage_config *disk, const char *dir, const char *name)
 {
-    char *path = x_asprintf("%s/" LOGS_MISSING_FILE, disk->log_dir ? disk->log_dir : disk->data_dir);
+    char *path = x_asprintf("%s/%s", dir, name);
     struct vfs_file *f;
     int rc = disk->vfs->open(disk->vfs->ctx, path, VFS_READ, &f);
 
@@ -263,7 +263,8 @@ int dynconf_check_logs(const struct storage_config *disk, struct dynconf_memory 
 {
     if (m->facts.recorded != MEMORY_UNKNOWN || !storage_lacks_apaches_logs(disk))
         return 0;
-    m->facts.apache_no_logs = storage_looks_unwritten(disk) && !has_logs_missing_file(disk);
+    m->facts.apache_no_logs = storage_looks_unwritten(disk) &&
+                              !may_have_marker(disk, disk->log_dir ? disk->log_dir : disk->data_dir, LOGS_MISSING_FILE);
     if (m->facts.apache_no_logs)
         return 0;
     return failure_set(err, RC_INVAL,
@@ -279,6 +280,12 @@ int dynconf_check_logs_of_member(const struct storage_config *disk, struct dynco
 
     if (rc == 0 || !other_dir(disk))
         return rc;
+    if (may_have_marker(disk, disk->data_dir, "initialize") || may_have_marker(disk, disk->log_dir, "initialize"))
+        return failure_set(err, RC_INVAL,
+                           "transaction logs missing: %s has a snapshot from Apache ZooKeeper but no log, and the "
+                           "file 'initialize' could give it a vote. Check dataLogDir and its mount. If the logs are "
+                           "lost, remove 'initialize'; the server then syncs from the leader",
+                           disk->data_dir);
     m->facts.apache_lost_logs = true;
     char *path = x_asprintf("%s/" LOGS_MISSING_FILE, disk->log_dir);
     (void)disk->vfs->mkdir(disk->vfs->ctx, disk->log_dir); /* the write reports a failure */

@@ -189,3 +189,18 @@ def test_apache_members_that_all_lack_their_logs_wait_for_them(build_dir, snapsh
         assert "recovered zxid 0xae" in said.text()
     finally:
         e.close()
+
+
+@pytest.mark.parametrize("directory", ["data", "log"])
+def test_the_initialize_file_gives_no_vote_to_an_apache_member_without_its_logs(build_dir, directory):
+    e = taken_over(build_dir, True, ["snapshot.0"] * 3)
+    try:
+        pair = e.servers[:2]
+        for s in pair:
+            shutil.rmtree(s.datadir / "log/version-2")
+            (s.datadir / directory / "initialize").touch()
+            s.start(wait=False)
+        eventually(lambda: all(s.mode() or "remove 'initialize'" in s.log_tail() for s in pair), what=e.logs)
+        assert not any(s.mode() for s in pair)
+    finally:
+        e.close()
