@@ -102,8 +102,6 @@ int storage_open_old_log(const struct vfs *vfs, const char *path, struct vfs_fil
 bool log_follows(const struct zxid_files *snaps, int64_t prev, int64_t next);
 
 /* ---- whether dataDir and dataLogDir are the right directories ---- */
-/* RC_INVAL: the two differ, and one has files that belong into the other. */
-int storage_refuse_misplaced(const struct storage_config *cfg, struct failure *err);
 /* A snapshot was loaded, and there is no log. RC_INVAL: a standalone server has had logs, so they are elsewhere.
  * Warns if that cannot be ruled out. */
 int storage_judge_without_logs(const struct storage_config *cfg, const struct zxid_files *snaps, int64_t snapshot_zxid,

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "cli.h"
+#include "datadir/members_file.h"
 #include "storage/inspect.h"
 #include "txn_text.h"
 #include "zk.h"
@@ -231,6 +232,21 @@ static int txnlog_cut_run(int argc, char **argv)
                                                 : EXIT_USAGE;
 }
 
+/* One server's snapshots do not tell which logs another server needs. */
+static int txnlog_check_same_server(const struct storage_config *cfg, struct failure *err)
+{
+    struct dynconf_memory m = { 0 };
+    int64_t sid = -1;
+    int rc = storage_refuse_misplaced(cfg, err);
+
+    if (rc < 0 || !cfg->log_dir)
+        return rc;
+    (void)storage_myid(cfg, &sid, &(struct failure){ "" }); /* a standalone server needs none */
+    rc = dynconf_recall(cfg, sid, &m, err);
+    dynconf_memory_done(&m);
+    return rc;
+}
+
 static int txnlog_purge_run(int argc, char **argv)
 {
     struct storage_config cfg = txnlog_config();
@@ -244,7 +260,8 @@ static int txnlog_purge_run(int argc, char **argv)
         return EXIT_ACCESS;
     cfg.data_dir = argv[0];
     cfg.log_dir = argc > 1 ? argv[1] : NULL;
-    int removed = storage_purge(&cfg, (int)snapshots_kept, &err);
+    int rc = txnlog_check_same_server(&cfg, &err);
+    int removed = rc < 0 ? rc : storage_purge(&cfg, (int)snapshots_kept, &err);
     if (removed < 0)
         return complain(exit_code_of(removed), "%s", err.text);
     printf("Files removed: %d\n", removed);

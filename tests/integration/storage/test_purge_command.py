@@ -1,7 +1,13 @@
 """quoll txnlog purge."""
+import shutil
+
 from harness.clients import close, connect
+from harness.paths import TOP
+from harness.quollens import Ensemble
 from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
+
+SNAPSHOT = TOP / "tests/fixtures/zookeeper-data/apache-3.8/version-2/snapshot.0"
 
 
 def test_purge_beside_a_running_server_loses_nothing(build_dir, tmp_path):
@@ -23,3 +29,33 @@ def test_purge_beside_a_running_server_loses_nothing(build_dir, tmp_path):
         zk = connect(server.address)
         assert {f"/{name}" for name in zk.get_children("/")} == set(created)
         close(zk)
+
+
+def purge_refusal(build_dir, data, other):
+    """Judged by the snapshots in data, log.1 of the other server would be obsolete."""
+    for zxid in "789":
+        shutil.copy(SNAPSHOT, data / f"version-2/snapshot.{zxid}")
+    for zxid in "15":
+        (other / f"version-2/log.{zxid}").touch()
+    done = quoll(build_dir, "txnlog", "purge", data, other, "--keep=3", check=False)
+    assert (other / "version-2/log.1").exists() and done.returncode != 0
+    return done.stderr
+
+
+def test_purge_refuses_two_data_directories(build_dir, tmp_path):
+    for name in ("zk1", "zk2"):
+        (tmp_path / name / "version-2").mkdir(parents=True)
+        shutil.copy(SNAPSHOT, tmp_path / name / "version-2")
+    assert "misplaced snapshot" in purge_refusal(build_dir, tmp_path / "zk1", tmp_path / "zk2")
+
+
+def test_purge_refuses_the_logs_of_another_member(build_dir):
+    e = Ensemble(build_dir, props={"preAllocSize": 64})
+    for s in e.servers:
+        s.props["dataLogDir"] = s.datadir / "log"
+    with e:
+        for s in e.servers:
+            s.stop()
+        ours, theirs, _ = (s.datadir for s in e.servers)
+        assert "dataLogDir of another server" in purge_refusal(build_dir, ours / "data", theirs / "log")
+        quoll(build_dir, "txnlog", "purge", ours / "data", ours / "log", "--keep=3")

@@ -16,6 +16,9 @@ struct storage_teller {
     void *data;
 };
 
+/* RC_INVAL: dataDir and dataLogDir differ, and one has files that belong in the other. */
+int storage_refuse_misplaced(const struct storage_config *cfg, struct failure *err);
+
 /* ---- transaction logs ---- */
 
 /* As txnlog_reader_open, for the logs behind these names, in the order of their zxids. RC_NOTFOUND:
