@@ -3,7 +3,14 @@
 # shellcheck disable=SC1091,SC2034,SC2154 # see start.sh
 . "$(dirname "$(realpath "$0")")/usr/lib/quoll-image/start.sh"
 
-[[ $# != 0 || $$ != 1 || $image_family ]] || set -- zkServer.sh start-foreground
+# With "init: true" or a shared process namespace, the container's command is not process 1.
+is_container_command() {
+    [[ $PPID == 0 || $(cat "$root/proc/$PPID/comm" 2>/dev/null) == @(init|*-init|tini*|catatonit) ]]
+}
+
+if [[ $# == 0 && -z $image_family ]] && is_container_command; then
+    set -- zkServer.sh start-foreground
+fi
 if (($# == 0)); then # a script wants zoo.cfg and myid, and starts the server itself
     identify official
     configure

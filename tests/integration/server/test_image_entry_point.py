@@ -511,6 +511,24 @@ def test_recovery_works_in_a_new_container(box, target):
     assert list(box.root.glob("data/**/reachedZxid"))
 
 
+def test_recovery_of_a_member_needs_its_variables(box):
+    shutil.copytree(APACHES_FILES, box.root / "data/version-2", ignore=shutil.ignore_patterns("log.*"))
+    for name in ("myid", "version-2/acceptedEpoch", "version-2/currentEpoch"):
+        box.write(f"data/{name}", "1")
+    recover = ("quoll", "ensemble", "recover", box.root / "data", "--accept-loss")
+    assert box.run(*recover) != 0 and "pass the server's zoo.cfg" in box.log
+    assert box.run(*recover, ZOO_SERVERS=THREE) == 0 and (box.root / "data/members").exists(), box.log
+
+
+def test_recovery_uses_the_logs_in_the_named_directory(box):
+    shutil.copytree(APACHES_FILES, box.root / "data/version-2")
+    assert box.run("quoll", "ensemble", "recover", box.root / "data", "--accept-loss") == 0, box.log
+
+
+def test_entry_point_without_arguments_serves_below_an_init_process(box):
+    box.start("bash", "-c", "mkdir proc/$$ && echo docker-init >proc/$$/comm && ./docker-entrypoint.sh; exit")
+
+
 def test_cleanup_script_needs_a_certain_directory(box):
     box.write("datalog/version-2/log.1")
     box.fill("data")
