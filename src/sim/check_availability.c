@@ -37,8 +37,9 @@ static struct reach_state reach_around(const struct availability_check *c, const
 {
     struct reach_state s = reach_between(c->in->reach, k->client, k->server, from_us, until_us);
 
-    if (s.epoch == 0)
-        return s;
+    /* After a power failure, a client still sends on its connection to the earlier process. */
+    if (s.epoch == 0 || s.started_us > k->sent_us.items[0])
+        return (struct reach_state){ 0 };
     return reach_between(c->in->reach, k->client, k->server, from_us - allowance_us(s), until_us + allowance_us(s));
 }
 

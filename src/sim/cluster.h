@@ -106,7 +106,7 @@ struct node {
     uint32_t stalled; /* bit per enum world_tag of a thread */
     uint64_t life;    /* counts processes */
     uint64_t conns;   /* of clients, over all lives */
-    int64_t off_since_us;
+    int64_t started_us, off_since_us;
     char *broken_why;
     int64_t hold_until_us; /* a fault keeps it off */
     bool damaged;          /* why it does not start */

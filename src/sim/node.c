@@ -584,7 +584,7 @@ void node_boot(struct node *n)
     reset_process(n);
     apply_settings(n);
     turn_begin(n);
-    n->base_us = n->w->now_us;
+    n->started_us = n->base_us = n->w->now_us;
     n->base_local_us = rng_range(&n->rng, 1, 1000000) * 1000; /* since its own boot */
     world_line(n->w, SIM_LINE_LIFE, n->sid, 0, "starts");
     inv_boots(n);

@@ -20,6 +20,7 @@ struct reach_state {
     /* Packets between it and its leader wait: on the link, or for a file that either writes after a
      * reconfiguration. Renewals must pass them. */
     bool backlog;
+    int64_t started_us; /* of its process */
 };
 struct reach {
     uint32_t servers;

@@ -40,7 +40,8 @@ static void sample_epoch(const struct cluster *cl, const struct node *leader, st
             states[i] = (struct reach_state){ .epoch = leader->epoch,
                                               .applied = n->delivered,
                                               .round_trip_us = (int32_t)MAX(voters_us, paths[i].round_trip_us),
-                                              .backlog = queued || log_has_job(leader) || log_has_job(n) };
+                                              .backlog = queued || log_has_job(leader) || log_has_job(n),
+                                              .started_us = n->started_us };
     }
     sid_set_done(&linked);
 }

@@ -92,6 +92,18 @@ static void test_expiry_within_the_timeout_after_a_ping(void **state)
     assert_false(is_found(s));
 }
 
+static void test_ping_on_a_connection_from_before_a_restart_renews_nothing(void **state)
+{
+    struct scene *s = *state;
+    struct hist_connection *k = connects(s, 1000);
+
+    VEC_PUSH(&k->sent_us, 10 * SEC_US);
+    expires(s, 15000);
+    for (int64_t i = 9 * SEC_US / REACH_PERIOD_US; i < SAMPLES; i++)
+        s->reach.states.items[i].started_us = 9 * SEC_US;
+    assert_false(is_found(s));
+}
+
 static void test_lost_connection_of_a_client_that_waits_for_no_write(void **state)
 {
     struct scene *s = *state;
@@ -146,6 +158,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_expiry_within_the_timeout_after_a_ping, begin_scene, end_scene),
+        cmocka_unit_test_setup_teardown(test_ping_on_a_connection_from_before_a_restart_renews_nothing, begin_scene,
+                                        end_scene),
         cmocka_unit_test_setup_teardown(test_lost_connection_of_a_client_that_waits_for_no_write, begin_scene,
                                         end_scene),
         cmocka_unit_test_setup_teardown(test_slow_admission_without_a_write_in_flight, begin_scene, end_scene),
