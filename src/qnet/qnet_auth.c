@@ -40,6 +40,15 @@ void auth_connect(struct qconn *c, const char *host)
     auth_begin(c, &(struct qauth_options){ .background = true, .host = host });
 }
 
+struct qauth *auth_fetch_ticket(struct qnet *q, const char *host)
+{
+    struct wr unsent = wr_init(0);
+    struct qauth *a = qauth_new(q->opt.sasl, &(struct qauth_options){ .background = true, .host = host }, &unsent);
+
+    wr_done(&unsent);
+    return a;
+}
+
 void auth_tickets(struct qnet *q)
 {
     LIST_EACH(it, &q->conns)

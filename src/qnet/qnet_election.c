@@ -47,6 +47,7 @@ static void qserver_free(void *server)
 {
     struct qserver *s = server;
 
+    qauth_free(s->ticket);
     wr_done(&s->last);
     free(s);
 }
@@ -310,6 +311,19 @@ static void close_greeted(struct qconn *c)
     qconn_linger(c, c->q->opt.cnx_timeout_ms);
 }
 
+/* This server may not connect to a member that has called it until that member leads. The KDC may be down then. */
+static void prepare_to_follow(struct qnet *q, struct qserver *s)
+{
+    const struct quorum_member *m[2];
+
+    if (!q->opt.sasl || !q->opt.sasl_learner || !q->committed || conn_targets(quorum_view_of(q), s->sid, m) == 0)
+        return;
+    if (s->ticket && qauth_awaited(s->ticket) && !qauth_is_due(s->ticket))
+        return; /* it still waits for the KDC */
+    qauth_free(s->ticket);
+    s->ticket = auth_fetch_ticket(q, m[0]->addrs[0].host);
+}
+
 static void greeted(struct qconn *c, const struct hello *h)
 {
     struct qnet *q = c->q;
@@ -335,6 +349,7 @@ static void greeted(struct qconn *c, const struct hello *h)
     struct qserver *s = qserver_need(q, sid);
     if (action == CONN_KEEP) {
         qnet_hello_over(q);
+        prepare_to_follow(q, s);
         adopt(q, s, c);
         return;
     }

@@ -134,6 +134,8 @@ bool qconn_close_silent(struct qnet *q);
 void auth_accept(struct qconn *c);                    /* the other end logs in here */
 void auth_connect(struct qconn *c, const char *host); /* we log in there */
 void auth_input(struct qconn *c);
+/* Begins an exchange without a connection, which leaves the Kerberos ticket for that host in the cache. */
+struct qauth *auth_fetch_ticket(struct qnet *q, const char *host);
 void auth_tickets(struct qnet *q); /* the KDC has answered somebody */
 bool auth_skip(
     struct qconn *c); /* the other end is silent. True: the options allow that, and c goes on without authentication */
@@ -223,6 +225,7 @@ void qlistener_event(struct qlistener *l);
 /* Another server, for elections. Members of a configuration are kept; others while there is a
  * connection or an attempt. */
 struct qserver {
+    struct qauth *ticket; /* see auth_fetch_ticket; NULL: none */
     int64_t sid;
     struct qconn *conn;
     struct qdial *dial;

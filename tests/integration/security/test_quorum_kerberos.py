@@ -1,4 +1,5 @@
 """Kerberos between servers: ours, Apache's among ours, who is refused, and a KDC that does not answer."""
+import contextlib
 import socket
 import time
 
@@ -154,5 +155,27 @@ def test_a_rejection_by_one_member_keeps_the_ticket_for_another(build_dir, kdc):
             said = Said(other)
             other.start(wait=False)
             eventually(lambda: accepted in said.text(), what=ens.logs)
+        finally:
+            kdc.process.send_signal(18)
+
+
+def test_a_member_follows_one_that_it_has_never_called_without_the_kdc(build_dir, kdc, monkeypatch, tmp_path):
+    """The third server joins a running ensemble, so it opens both election connections."""
+    hosts = [f"127.0.11.{n}" for n in (1, 2, 3)]
+    with contextlib.closing(ensemble_with_a_principal_for_each(build_dir, kdc, hosts)) as ens:
+        first, second, third = ens.servers
+        ens.start()
+        for s in ens.servers:
+            s.kill9()
+        with monkeypatch.context() as patch:
+            patch.setenv("KRB5_TRACE", str(trace := tmp_path / "trace"))
+            started(first)
+        second.start()
+        third.start()
+        eventually(lambda: f"creds for desired service zkquorum/{hosts[2]}" in trace.read_text(), what=ens.logs)
+        kdc.process.send_signal(19)
+        try:
+            second.kill9()
+            eventually(lambda: {first.mode(), third.mode()} == {"leader", "follower"}, what=ens.logs)
         finally:
             kdc.process.send_signal(18)
