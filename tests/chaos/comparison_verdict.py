@@ -12,6 +12,7 @@ import typing
 HOMES = ("leader", "follower", "last")  # the last server is an observer, or else a second follower
 MEMORY_MIB = 512  # that each server is given
 ANSWER_S = 2  # a younger request has not failed by being unanswered at the end
+WRITER_PAUSE_S = 1  # before each write, while the client's read timeout already runs
 
 COUNT_FACTOR = 1.25  # nothing is tolerated where Apache has none
 TIME_FACTOR, TIME_SLACK_S = 1.25, 1.2  # the Java client sleeps for up to a second, at random, before it reconnects
@@ -19,7 +20,7 @@ TIME_FACTOR, TIME_SLACK_S = 1.25, 1.2  # the Java client sleeps for up to a seco
 METRICS = {"expired": "expired sessions", "disconnections": "disconnections", "elections": "elections",
            "failed": "failed requests", "outage_s": "longest outage, s", "delay_s": "latest event, s",
            "memory_mib": "peak memory, MiB"}
-PEAKS = ("outage_s", "delay_s", "memory_mib")  # the others add up
+PEAKS = ("outage_s", "delay_s", "memory_mib", "response_s")  # the others add up
 RECONNECTION = ("disconnections", "failed", "outage_s")
 
 
@@ -54,6 +55,7 @@ class Allowance:
     stall_s: float = 0.0  # and for how long
     early_failover: bool = False  # the leader is silent for longer than Quoll waits, but not for syncLimit
     commit_s: float = 0.0  # for how long a client that reconnects may wait for its own write
+    full_link: bool = False  # heartbeats and renewals take their bandwidth from the writes
 
     def under(self, settings):
         """Without the cases that these lines of zoo.cfg turn off."""
@@ -106,6 +108,8 @@ def measure(reports, events, start, end):
         if what in ("connected", "end") and lost_at is not None:
             found["outage_s"] = max(found["outage_s"], at - lost_at)
             lost_at, has_session = None, True
+        if what == "answered" and counts:
+            found["response_s"] = max(found["response_s"], at - sent_at)
         if what in ("sent", "answered", "failed", "end"):
             found["failed"] += counts and (what == "failed" or what == "end" and sent_at < end - ANSWER_S)
             sent_at = at if what == "sent" else math.inf
@@ -138,13 +142,16 @@ def limit(metric, group, apache, allowance):
     return (math.floor if metric == "expired" else math.ceil)(apache[metric] * COUNT_FACTOR)
 
 
-def is_listed(metric, group, excess, abandoned, allowance):
-    """Whether docs/availability.md lists this cost. abandoned: the group's sessions that Curator gave up."""
-    if metric == "expired":
-        return group.writes and allowance.commit_s > group.timeout_s and excess <= abandoned
+def is_listed(metric, group, quoll, apache, allowance):
+    """Whether docs/availability.md lists this cost. quoll, apache: the metrics of that group."""
+    excess = quoll[metric] - apache[metric]
+    if metric == "expired":  # only a session that Curator gave up
+        return group.writes and allowance.commit_s > group.timeout_s and excess <= quoll["abandoned"]
+    barely_answered = WRITER_PAUSE_S + apache["response_s"] * TIME_FACTOR >= group.timeout_s * 2 / 3
     lease_runs_out = group.lock and group.home in allowance.unconfirmed and allowance.stall_s > group.timeout_s / 3
     loses_leader = allowance.early_failover and (group.home == "leader" or group.writes)
     return bool(lease_runs_out and metric in (*RECONNECTION, "delay_s")
+                or allowance.full_link and barely_answered and metric in RECONNECTION
                 or loses_leader and metric in RECONNECTION
                 or allowance.early_failover and metric == "elections" and excess == 1
                 or allowance.commit_s and group.writes and metric == "outage_s")
@@ -156,7 +163,7 @@ def compare(quoll, apache, allowance):
     for metric, group in itertools.product(METRICS, quoll):
         ours, theirs = quoll[group][metric], apache[group][metric]
         if ours > limit(metric, group, apache[group], allowance):
-            listed = is_listed(metric, group, ours - theirs, quoll[group]["abandoned"], allowance)
+            listed = is_listed(metric, group, quoll[group], apache[group], allowance)
             found.append(Difference(metric, group, ours, theirs, listed))
     return found
 

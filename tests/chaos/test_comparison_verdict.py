@@ -21,7 +21,8 @@ MEASUREMENTS = {  # from 10 to 30: the reports, and the metrics that are not 0
                                                 {"disconnections": 1, "failed": 1, "outage_s": 9}),
     "no return": ([(12, "disconnected"), (31, "connected")], {"disconnections": 1, "outage_s": 18}),
     "trouble before the start": ([(1, "sent"), (2, "failed"), (2, "expired"), (3, "connected")], {}),
-    "a failed request": ([(11, "sent"), (12, "failed"), (13, "sent"), (14, "answered")], {"failed": 1}),
+    "a failed request": ([(11, "sent"), (12, "failed"), (13, "sent"), (14, "answered")],
+                         {"failed": 1, "response_s": 1}),
     "an unanswered request": ([(11, "sent")], {"failed": 1}),
     "a request just before the end": ([(29.9, "sent")], {}),
 }
@@ -92,6 +93,12 @@ def test_session_may_end_only_if_curator_gives_up_on_a_slower_commit(timeout_s, 
 def test_losses_that_move_between_groups_with_an_equal_sum_are_chance():
     one, other = {PLAIN: Counter(failed=3), HOLDER: Counter()}, {PLAIN: Counter(), HOLDER: Counter(failed=3)}
     assert persistent([Attempt(a, b, compare(a, b, Allowance())) for a, b in ((one, other), (other, one))]) == []
+
+
+@pytest.mark.parametrize("response_s, full_link, listed", [(5, True, True), (4, True, False), (5, False, False)])
+def test_write_may_time_out_on_a_full_link_if_it_nearly_did_on_apache(response_s, full_link, listed):
+    found = differences({"failed": 1}, {"response_s": response_s}, WRITER, Allowance(full_link=full_link))
+    assert [difference.listed for difference in found] == [listed]
 
 
 def test_early_failover_is_one_election():
