@@ -132,13 +132,17 @@ def test_transfers_in_an_idle_ensemble_need_no_election(build_dir):
 
 
 def test_storing_the_leaders_snapshot_may_take_longer_than_sync_limit(build_dir, stallable):
-    with Ensemble(build_dir, "qqq", {**PROPS, "tickTime": 200, "syncLimit": 5, "forceSnapshotSync": "true"}) as e:
+    props = {**PROPS, "tickTime": 200, "syncLimit": 5, "forceSnapshotSync": "true"}
+    with RelayedEnsemble(build_dir, "qqq", props) as e:
         follower = e.followers()[0]
         follower.stop()
         assert_accepts_a_write(e.leader())
         said = Said(follower)
-        stallable(follower).touch()
+        e.cut(follower, e.leader(), ["quorum"])  # until the start, which syncs too, is over
         follower.start(wait=False)
+        eventually(lambda: "looking for a leader" in said.text(), what=e.logs)
+        stallable(follower).touch()
+        e.heal()
         eventually(lambda: "by SNAP" in said.text(), what=e.logs)
         time.sleep(1.5)
         assert "stored the snapshot" not in said.text()
