@@ -1,9 +1,12 @@
 """An Apache server that the test files of one pytest process use in turn, since starting a JVM takes seconds."""
 import contextlib
 
+import pytest
+
 from harness import clients
 from harness.apache import ApacheServer
 from harness.reconfens import SUPER, SUPER_DIGEST
+from harness.skipping import need_apache
 
 
 def emptied(server):
@@ -41,3 +44,10 @@ class ApachePool:
     def close(self):
         if self.idle:
             self.idle.close()
+
+
+@pytest.fixture(scope="session")
+def apache_pool():
+    need_apache()
+    with contextlib.closing(ApachePool()) as pool:
+        yield pool

@@ -2,14 +2,10 @@
 
 Servers are started by the tests, on free ports of loopback, with their data in temporary directories.
 """
-import contextlib
-
 import pytest
 
 from harness import clients
-from harness.apache_pool import ApachePool
 from harness.quollsrv import QuollServer
-from harness.skipping import need_apache
 
 
 @pytest.fixture(scope="session")
@@ -19,13 +15,6 @@ def client_driver(build_dir):
     if not path.exists():
         pytest.fail(f"{path} is not built")
     return path
-
-
-@pytest.fixture(scope="session")
-def apache_pool():
-    need_apache()
-    with contextlib.closing(ApachePool()) as pool:
-        yield pool
 
 
 @pytest.fixture(scope="module")
