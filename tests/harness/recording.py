@@ -39,7 +39,18 @@ class Recorder:
     """Joins the reports of a test's setup, call and teardown."""
 
     def __init__(self, path):
-        self.path, self.unfinished = path, {}
+        self.path, self.unfinished, self.unreported = path, {}, set()
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_xdist_node_collection_finished(self, ids):
+        self.unreported.update(ids)
+
+    def pytest_sessionfinish(self, exitstatus):
+        """pytest-xdist stops when a worker crashes, and exits with status 0 if that worker had no test yet."""
+        if self.unreported and exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED):
+            files = sorted({name.partition("::")[0] for name in self.unreported})
+            detail = f"tests not run: {len(self.unreported)}; a pytest worker probably crashed. Their files:"
+            self.append({"name": "Incomplete run", "outcome": "failed", "detail": "\n".join([detail, *files])})
 
     def pytest_collectreport(self, report):
         if not report.passed:
@@ -61,6 +72,10 @@ class Recorder:
         result = {"name": last.nodeid, "outcome": outcome, "detail": detail, "stage": getattr(last, "stage", ""),
                   "seconds": sum(getattr(report, "duration", 0) for report in reports),
                   "cpu_s": getattr(last, "cpu_s", 0)}
+        self.append(result)
+
+    def append(self, result):
+        self.unreported.discard(result["name"])
         with open(self.path, "a", encoding="utf-8") as file:
             print(json.dumps(result), file=file)
 

@@ -23,6 +23,21 @@ def test_teardown(broken): pass
 def test_skips(): pytest.skip("no peer")
 """
 
+CRASH_AFTER_COLLECTION = """
+import os, pathlib, time
+
+collected = pathlib.Path(__file__).with_name("collected")
+
+def pytest_xdist_node_collection_finished():
+    collected.touch()
+
+def pytest_collection_modifyitems(config):
+    if config.workerinput["workerid"] == "gw1":
+        while not collected.exists():
+            time.sleep(0.05)
+        os._exit(1)
+"""
+
 
 def test_assignments_name_existing_tests():
     files = {path.name: path for folder in runner.FOLDERS for path in (TOP / folder).glob("**/test_*.py")}
@@ -53,6 +68,24 @@ def test_failures_and_unlisted_skips_fail_in_ci(tmp_path, monkeypatch):
     assert {re.split("::|/", result.name)[-1]: result.outcome for result in results} == {
         "test_passes": "passed", "test_fails": "failed", "test_teardown": "failed", "test_skips": "failed",
         "test_import.py": "failed"}
+
+
+def test_a_worker_that_crashes_before_its_first_test_fails_the_run(tmp_path, monkeypatch):
+    (tmp_path / "conftest.py").write_text(CRASH_AFTER_COLLECTION)
+    (tmp_path / "test_lost.py").write_text("def test_passes(): pass\n")
+    monkeypatch.setenv("PYTHONPATH", str(TOP / "tests"))
+    args = ["-p", "harness.recording", "-n2", "--dist=loadfile", "--max-worker-restart=0", str(tmp_path)]
+    [result] = runner.Part("part", lambda part: part.pytest(*args)).run()
+    assert result.outcome == "failed" and "test_lost.py" in result.detail
+
+
+def test_an_early_exit_or_a_failed_teardown_fails_a_unit_program_despite_status_0():
+    started = "[ RUN      ] test_a\n"
+    finished = started + "[       OK ] test_a\n[==========] 1 test(s) run.\n"
+    outcomes = {finished: "passed", started: "failed", finished + "[  FAILED  ] GROUP TEARDOWN\n": "failed"}
+    for output, outcome in outcomes.items():
+        line = json.dumps({"name": "quoll:base / scan", "result": "OK", "stdout": output, "command": ["run_base"]})
+        assert runner.unit_results("build", line)[-1].outcome == outcome
 
 
 def test_a_command_that_fails_outside_its_tests_counts():
