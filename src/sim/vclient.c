@@ -208,7 +208,8 @@ static void vclient_flush(struct vclient *v, int64_t now_us)
     v->io.send(v->io.data, v->cfg.id, v->out.p, v->out.n);
     wr_reset(&v->out);
     v->last_send_us = now_us;
-    VEC_PUSH(&record_of(v)->sent_us, now_us);
+    if (!v->closing) /* a server reads nothing after closeSession */
+        VEC_PUSH(&record_of(v)->sent_us, now_us);
 }
 
 void vclient_opened(struct vclient *v, int64_t now_us)
