@@ -8,6 +8,7 @@ import tempfile
 import urllib.error
 import urllib.request
 
+from harness.threads import await_output
 from harness.zkserver import WAIT_S, Measured, eventually, free_port, running
 
 # Keeps `quoll up` off its default ports. These are variables, because earlier releases would refuse the flags.
@@ -50,6 +51,7 @@ class QuollProcess(Measured):
         return self
 
     def log_tail(self, lines=40):
+        await_output(self.process)
         return "\n".join(self.err.read_text(errors="replace").splitlines()[-lines:])
 
     def ready(self):

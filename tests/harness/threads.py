@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import os
 import pathlib
+import time
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 WAIT_ALL = 0x40000000  # __WALL: threads too
@@ -21,6 +22,17 @@ def threads_of(pid):
             seen[name] += 1
             threads[name if seen[name] == 1 else f"{name}.{seen[name]}"] = tid
     return threads
+
+
+def await_output(process):
+    """Quoll's output thread writes a log line after the fact. Waits for up to 5 s until that thread sleeps."""
+    if process is None or process.returncode is not None:
+        return
+    deadline = time.monotonic() + 5
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError, KeyError):
+        stat = pathlib.Path(f"/proc/{process.pid}/task/{threads_of(process.pid)['quoll-output']}/stat")
+        while stat.read_text().split()[2] in "RD" and time.monotonic() < deadline:
+            time.sleep(0.002)
 
 
 def ptrace(request, tid):

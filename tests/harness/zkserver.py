@@ -11,6 +11,8 @@ import tempfile
 import time
 import weakref
 
+from harness.threads import await_output
+
 WAIT_S = 60  # for whatever has to happen: a bound for those that hang, far above what a slow and busy machine needs
 
 running = weakref.WeakSet()  # everything with a process and log_tail() that a test started
@@ -182,6 +184,7 @@ class ZkServer(Measured):
                     return answer.decode(errors="replace")
 
     def log_tail(self, lines=40):
+        await_output(self.process)
         try:
             return "\n".join(self.log_path.read_text(errors="replace").splitlines()[-lines:])
         except FileNotFoundError:
