@@ -47,6 +47,10 @@ class Setup:
     def state(self):
         return json.loads(self.zk.get(f"{self.base}/.leader")[0])["state"]
 
+    def wait_until_complete(self):
+        """A sync is ready with its first namespace, so that a silent one stalls no other."""
+        eventually(lambda: self.state() == "complete", what="a complete registry")
+
 
 @pytest.fixture(name="s")
 def setup_fixture(build_dir, server, zk, tmp_path):
@@ -58,7 +62,8 @@ def setup_fixture(build_dir, server, zk, tmp_path):
 def test_a_role_in_each_namespace_is_enough(s):
     s.api.answer = role_in("shop", "mail")
     with s.sync("--namespace", "shop", "-n", "mail", "-n", "shop", "--pods") as sync:
-        assert s.services() == ["smtp.mail", "web.shop"] and s.state() == "complete"
+        s.wait_until_complete()
+        assert s.services() == ["smtp.mail", "web.shop"]
         s.api.put_service("mail", "imap")
         s.api.delete("services", "shop", "web")
         s.wait_for("imap.mail", "smtp.mail")
@@ -73,6 +78,9 @@ def test_an_unreadable_namespace_loses_nothing_and_stalls_no_other(s, code):
     for namespace, name in ("shop", "web"), ("mail", "smtp"):
         s.api.put_service(namespace, name, annotations={"quoll.dev/dubbo": f"org.{name}"})
     with s.sync(*flags) as sync:
+        s.wait_until_complete()
+        for path in (f"{curator}/smtp", f"{dubbo}/org.smtp/providers", f"{dubbo}/org.web/providers"):
+            eventually(lambda path=path: s.zk.exists(path) and s.zk.get_children(path), what=path)
         assert sync.end() == 0
     s.api.answer = role_in("shop", otherwise=code)
     s.api.delete("services", "shop", "web")
@@ -84,7 +92,8 @@ def test_an_unreadable_namespace_loses_nothing_and_stalls_no_other(s, code):
         eventually(lambda: not s.zk.get_children(f"{dubbo}/org.web/providers"), what="the same in Dubbo's")
         assert s.zk.get_children(f"{curator}/smtp") and s.zk.get_children(f"{dubbo}/org.smtp/providers")
         if code:
-            assert f"some namespaces are unreadable: namespace mail: list services: {code}" in sync.http("/readyz")[1]
+            problem = f"some namespaces are unreadable: namespace mail: list services: {code}"
+            eventually(lambda: problem in sync.http("/readyz")[1], what=sync.log_tail)
             s.api.answer = role_in("shop", "mail")
             s.wait_for("cart.shop")
             eventually(lambda: s.zk.get_children(curator) == ["cart"], what="the removal in Curator's format")

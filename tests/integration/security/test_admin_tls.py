@@ -1,4 +1,5 @@
 """The AdminServer by TLS, with the same keys at Apache's server and ours, asked by curl and openssl."""
+import contextlib
 import json
 import re
 import shutil
@@ -153,6 +154,7 @@ def test_idle_connections(build_dir, pki):
             s.sendall(bytes([0x16, 3, 1, 2]))
         for scheme in ("https", "http"):
             assert answers(pki, address[1], scheme=scheme), scheme
-        assert idle[0].recv(1) == b""
+        with contextlib.suppress(ConnectionResetError):  # closed before the server had read its bytes
+            assert idle[0].recv(1) == b""
         for s in idle:
             s.close()
