@@ -37,7 +37,10 @@ check:
 WORKERS =
 SHUFFLE =
 STAGE = scripts/test $(WORKERS:%=--workers=%) $(SHUFFLE:%=--shuffle=%) --stage
-test sanitize:
+test:
+	@$(STAGE) $@
+
+sanitize:
 	@$(STAGE) $@
 
 test-sim test-matrix test-slow test-comparison:
