@@ -17,7 +17,7 @@ from harness import clients
 from harness.locking import QuollLock
 from harness.paths import TOP
 from harness.quollproc import QuollUp, quoll
-from harness.rawsession import Session
+from harness.rawzk import Session
 from harness.zkserver import eventually
 
 # Sessions that are frozen with their ephemeral znodes must outlast the tests.

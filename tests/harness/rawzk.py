@@ -2,8 +2,8 @@
 import contextlib
 import struct
 
-from harness.link import Link
-from harness.zkjute import request, string
+from harness.link import Closed, Link
+from harness.zkjute import decode, request, string
 
 CREATE, DELETE, EXISTS, GET, SET, CHILDREN, PING, AUTH, CLOSE = 1, 2, 3, 4, 5, 8, 11, 100, -11
 NONODE, NODEEXISTS = -101, -110
@@ -67,6 +67,34 @@ class RawClient(Link):
             names.append(body[at + 4:at + 4 + size].decode())
             at += 4 + size
         return names
+
+
+class Session:
+    """A session that outlives its connections. link is the current RawClient."""
+
+    def __init__(self, server, timeout_ms=60000):
+        self.id, self.passwd, self.xid, self.timeout_ms = 0, bytes(16), 0, timeout_ms
+        self.attach(server)
+
+    def attach(self, server):
+        """On any server that has the session's data; raises Closed when the session is gone."""
+        self.link = RawClient(server.port, timeout_ms=self.timeout_ms, session=self.id, passwd=self.passwd)
+        if self.link.timeout_ms <= 0:
+            raise Closed()
+        assert self.id in (0, self.link.session)
+        self.id, self.passwd = self.link.session, self.link.passwd
+
+    def call(self, op, body=b""):
+        """Returns the error code and the decoded response. Skips watch events."""
+        self.xid += 1
+        xid, _, err, response = self.link.call(request(self.xid, op, body))
+        while xid == -1:
+            xid, _, err, response = self.link.reply()
+        return err, None if err else decode(op, response)
+
+    def close(self):
+        assert self.call(CLOSE)[0] == 0
+        self.link.close()
 
 
 def end_session(server, session):

@@ -348,7 +348,8 @@ def test_lock_without_quorum(quoll, server, client):
     with quoll.Client(session_timeout_ms=4000) as mine, quoll.Lock(PATH, mine) as lock:
         server.pause()
         try:
-            eventually(lambda: lock.valid_ms == 0, what="doubt")
+            eventually(lambda: lock.valid_ms == 0,
+                       what=lambda: f"doubt ({lock.valid_ms} ms left; the paused server answers as {server.mode()})")
         finally:
             server.resume()
     nobody(client)

@@ -10,7 +10,7 @@ from harness.adminhttp import fetch
 from harness.link import BOB, OPEN
 from harness.quollproc import QuollProcess
 from harness.quollsrv import QuollServer
-from harness.rawsession import Session
+from harness.rawzk import Session
 from harness.zkserver import eventually, free_port
 
 PRIVATE = [(31, "digest", BOB)]

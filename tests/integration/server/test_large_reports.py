@@ -10,7 +10,7 @@ from harness import zkjute as j
 from harness.adminhttp import fetch
 from harness.link import OPEN
 from harness.quollsrv import QuollServer
-from harness.rawsession import Session
+from harness.rawzk import Session
 from harness.zkserver import WAIT_S, free_port
 
 SET_WATCHES = 101

@@ -7,7 +7,7 @@ from kazoo.exceptions import ConnectionLoss, KazooException
 from harness import zkjute as j
 from harness.clients import assert_equal_trees, close, connect
 from harness.quollens import Ensemble
-from harness.rawsession import Session
+from harness.rawzk import Session
 from harness.link import OPEN
 from harness.zkserver import eventually
 from harness.zoo_cfgs import CfgServer, file_named

@@ -21,7 +21,7 @@ from harness.skipping import skip_loudly
 from harness.quollsrv import QuollServer
 from harness.link import BOB, OPEN, Closed
 from harness.zkserver import eventually, free_port
-from harness.rawsession import Session
+from harness.rawzk import Session
 
 SUPER = "super:" + base64.b64encode(hashlib.sha1(b"super:secret").digest()).decode()
 SETTINGS = {"maxSessionTimeout": 120000, "DigestAuthenticationProvider.superDigest": SUPER, "maxClientCnxns": 0, "preAllocSize": 64}
