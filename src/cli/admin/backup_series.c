@@ -241,7 +241,8 @@ static const char *name_backup(void *data, struct lineage *lineage)
     return s->path;
 }
 
-/* The new backup stays even if the clock was set back and others look newer. */
+/* Only intact backups of the same origin count toward `keep`. The new backup stays even if the clock was set back and
+ * others look newer. */
 static int prune_series(const struct series_save *s, int64_t keep)
 {
     static const char *const reasons[] = {
@@ -256,16 +257,18 @@ static int prune_series(const struct series_save *s, int64_t keep)
 
     if (s->list_errno)
         return complain(EXIT_ACCESS, "cannot list the old backups in %s: %s", s->dir, strerror(s->list_errno));
+    if ((int64_t)s->old.len < keep)
+        return EXIT_OK;
     for (size_t i = 0; i < s->old.len; i++) {
         const struct backup_file *file = &s->old.items[i];
 
-        if (strcmp(file->tag, s->tag) != 0 || strcmp(file->path, s->path) == 0 || kept++ < keep)
+        if (strcmp(file->tag, s->tag) != 0 || strcmp(file->path, s->path) == 0)
             continue;
         enum origin origin = origin_of(file, s->lineage);
         if (origin != ORIGIN_SAME)
             print_warning("keeping an old backup: %s %s; delete it when you no longer need it", file->path,
                           reasons[origin]);
-        else if (unlink(file->path) < 0 && errno != ENOENT)
+        else if (kept++ >= keep && unlink(file->path) < 0 && errno != ENOENT)
             code = complain(EXIT_ACCESS, "cannot remove the old backup %s: %s", file->path, strerror(errno));
     }
     return code;

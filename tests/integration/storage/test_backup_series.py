@@ -306,3 +306,11 @@ def test_backup_is_compressed_as_its_name_says(build_dir, source, tmp_path, sett
 def test_flag_of_another_subcommand_is_named(build_dir, server, admin, tmp_path, flag):
     done = quoll(build_dir, "snapshot", "save", tmp_path / "backup", "--http", admin, flag)
     assert f"{flag.split('=')[0]} does not apply to 'quoll snapshot save'" in done.stderr
+
+
+@pytest.mark.parametrize("kind", ["corrupt", "foreign"])
+def test_only_intact_own_backups_count_toward_keep(source, tmp_path, kind):
+    share, server = tmp_path / "share", source("server")
+    _, second, bad, fourth = (server.save(share, day=day, keep=9) for day in range(1, 5))
+    bad.write_bytes(bad.read_bytes()[:-20] if kind == "corrupt" else source("other").save(tmp_path).read_bytes())
+    assert {server.save(share, keep=3), fourth, bad, second} == set(share.iterdir())
