@@ -30,6 +30,18 @@ static int remove_files(const struct vfs *vfs, const struct zxid_files *l, size_
     return rc < 0 ? storage_fail_io(err, rc, "sync", dir) : removed;
 }
 
+int storage_refuse_foreign_logs(const struct storage_config *cfg, struct failure *err)
+{
+    struct fingerprint newest = storage_fingerprint(cfg, false);
+
+    if (newest.zxid == 0 || !storage_dirs_differ(cfg) || fingerprint_find(cfg, newest) == FINGERPRINT_SAME)
+        return 0;
+    return failure_set(err, RC_INVAL,
+                       "transaction logs of another server: %s lacks the transaction 0x%llx that was logged with %s. "
+                       "Name that server's dataLogDir",
+                       cfg->log_dir, (unsigned long long)newest.zxid, cfg->data_dir);
+}
+
 int storage_purge(const struct storage_config *cfg, int retain, struct failure *err)
 {
     ASSERT(retain >= 1);

@@ -244,7 +244,7 @@ static int txnlog_check_same_server(const struct storage_config *cfg, struct fai
     (void)storage_myid(cfg, &sid, &(struct failure){ "" }); /* a standalone server needs none */
     rc = dynconf_recall(cfg, sid, &m, err);
     dynconf_memory_done(&m);
-    return rc;
+    return rc < 0 ? rc : storage_refuse_foreign_logs(cfg, err);
 }
 
 static int txnlog_purge_run(int argc, char **argv)

@@ -59,3 +59,14 @@ def test_purge_refuses_the_logs_of_another_member(build_dir):
         ours, theirs, _ = (s.datadir for s in e.servers)
         assert "dataLogDir of another server" in purge_refusal(build_dir, ours / "data", theirs / "log")
         quoll(build_dir, "txnlog", "purge", ours / "data", ours / "log", "--keep=3")
+
+
+def test_purge_refuses_the_logs_of_another_standalone_server(build_dir, tmp_path):
+    for name in ("ours", "theirs"):
+        settings = ["--set=preAllocSize=64", f"--set=dataLogDir={tmp_path / name}/log"]
+        with QuollServer(build_dir, tmp_path / name, args=settings) as server:
+            close(connect(server.address))
+            server.stop()
+    (tmp_path / "later/version-2").mkdir(parents=True)
+    for other in ("theirs/log", "later"):
+        assert "logs of another server" in purge_refusal(build_dir, tmp_path / "ours/data", tmp_path / other)

@@ -18,6 +18,8 @@ struct storage_teller {
 
 /* RC_INVAL: dataDir and dataLogDir differ, and one has files that belong in the other. */
 int storage_refuse_misplaced(const struct storage_config *cfg, struct failure *err);
+/* RC_INVAL: they differ, and the logs lack the transaction whose fingerprint dataDir has recorded. */
+int storage_refuse_foreign_logs(const struct storage_config *cfg, struct failure *err);
 
 /* ---- transaction logs ---- */
 
