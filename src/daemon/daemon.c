@@ -6,6 +6,7 @@
 #include "daemon_internal.h"
 
 #include <signal.h>
+#include <unistd.h>
 
 #include "admin.h"
 #include "banner.h"
@@ -280,9 +281,9 @@ static int start_all(struct daemon *d, unsigned which)
         membership_serve(d->parts.membership, d->parts.server);
     if (rc == 0 && which & (PART_SYNC | PART_DNS | PART_PROXY | PART_PUBLISH | PART_XDS)) {
         if (which & PART_SERVER)
-            daemon_use_own_server(d);
+            rc = daemon_use_own_server(d);
         d->writes = which & (PART_SYNC | PART_PUBLISH);
-        rc = daemon_start_client(d);
+        rc = rc < 0 ? rc : daemon_start_client(d);
     }
     if (rc == 0 && which & PART_SYNC)
         rc = daemon_start_sync(d, !(which & PART_SERVER));
@@ -320,6 +321,9 @@ int daemon_run(unsigned which, struct daemon_options *opt, struct failure *err)
     if (opt->loopback_addresses)
         which |= PART_PROXY;
     d.parts.which = which;
+    /* A container's process 1 inherits the orphans of health checks. This makes the kernel reap them. */
+    if (which == PART_SERVER && getpid() == 1)
+        (void)signal(SIGCHLD, SIG_IGN);
     fds_raise_limit();
     handover_inherit();
     uv_loop_init(&d.loop);

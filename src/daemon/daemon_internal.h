@@ -58,7 +58,7 @@ int daemon_start_http(struct daemon *d);
 int daemon_configure_server(struct daemon *d, struct server_config *cfg);
 int daemon_check_server(struct daemon *d, struct failure *err); /* --check */
 int daemon_start_server(struct daemon *d);
-void daemon_use_own_server(struct daemon *d);
+int daemon_use_own_server(struct daemon *d);
 
 /* static_members.c: --members. Call it after all keys are set. It names the members in cfg, finds out which
  * of them this server is, and writes myid. It waits for DNS, some seconds at most. */

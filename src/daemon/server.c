@@ -192,12 +192,17 @@ int daemon_start_server(struct daemon *d)
 }
 
 /* What clients of the embedded server connect to. */
-void daemon_use_own_server(struct daemon *d)
+int daemon_use_own_server(struct daemon *d)
 {
     int port = server_port(d->parts.server, 0);
+    if (port < 0)
+        return failure_set(&d->err, RC_INVAL,
+                           "no plaintext client port: 'quoll up' needs one for its own clients. Add it to this "
+                           "server's line in the membership, or run 'quoll server' and the other commands separately");
     bool any = d->opt->client_listen.len == 0 || d->opt->client_listen.items[0][0] == ':' ||
                d->opt->client_listen.items[0][0] == '*' || str_has_prefix(d->opt->client_listen.items[0], "0.0.0.0:") ||
                str_has_prefix(d->opt->client_listen.items[0], "[::]:");
     d->own_server = any ? x_asprintf("127.0.0.1:%d", port) : daemon_bound_address(d->opt->client_listen.items[0], port);
     d->opt->client.servers = d->own_server;
+    return 0;
 }

@@ -289,6 +289,7 @@ static void port_begin_move(struct net *n, enum client_port port, char *address)
 
     free(m->taken);
     m->taken = address;
+    m->removed_ms = *address ? 0 : n->now_us / 1000;
     if (m->job != 0)
         resolver_forget(n->s->move_names, m->job);
     m->job = 0;

@@ -397,7 +397,9 @@ static void net_shed(struct net *n)
  * or for the peer to close. Frees the buffers of idle connections. */
 static void net_sweep(struct net *n)
 {
-    int64_t now = n->now_us / 1000;
+    int64_t now = n->now_us / 1000, removed_ms = n->s->ports[PORT_PLAIN].removed_ms;
+    /* The delay lets the response to the reconfiguration reach its client. */
+    bool tls_only = removed_ms != 0 && now - removed_ms >= SWEEP_MS;
 
     n->next_sweep_ms = now + SWEEP_MS;
     for (size_t i = 0; i < n->slots.len; i++) {
@@ -419,6 +421,8 @@ static void net_sweep(struct net *n)
         } else if (c->state == CONN_NEW && age >= n->s->cfg->sessionless_timeout_ms) {
             stats_add(&n->stats, CTR_SESSIONLESS_EXPIRED, 1);
             conn_close(n, c, NULL);
+        } else if (c->state == CONN_OPEN && tls_only && !c->tls) {
+            conn_close(n, c, "a reconfiguration removed the plaintext port; the client must use TLS");
         }
         c->took = false;
     }

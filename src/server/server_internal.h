@@ -356,6 +356,8 @@ struct port_move {
     char *pending; /* for net thread 0, under its fd_mutex; NULL: nothing to do */
     char *taken;   /* the last pending address; net thread 0 */
     uint64_t job;  /* the lookup of its host name, or 0; net thread 0 */
+    /* monotonic: when a reconfiguration removed the port, or 0; read by all net threads */
+    _Atomic int64_t removed_ms;
 };
 struct logger {
     pthread_t thread;

@@ -1,11 +1,15 @@
 """The plaintext and TLS ports of a member follow its line in the membership."""
 import socket
 import ssl
+import time
 
 import pytest
 from kazoo.exceptions import BadArgumentsError
 
+from harness.link import Closed
 from harness.pki import Pki
+from harness.quollproc import quoll
+from harness.rawzk import RawClient
 from harness.reconfens import Changing
 from harness.zkserver import eventually, free_port
 
@@ -76,3 +80,26 @@ def test_tls_only_without_a_key_store_never_stays_plaintext(build_dir, pki):
         set_ports(e, member, f";{free_port()}")
         eventually(lambda: "cannot open the TLS port" in member.log_tail(), what=member.log_tail)
         assert protocol(member.port, pki) is None
+
+
+def test_plaintext_connections_survive_a_move_and_end_with_their_port(e, pki):
+    member, plain, tls = e.followers()[0], free_port(), free_port()
+    client = RawClient(member.port)
+    set_ports(e, member, f"{plain};{tls}")
+    expect(member, pki, {plain: "plain", tls: "tls"})
+    assert client.children("/")
+    set_ports(e, member, f";{tls}")
+    with pytest.raises((Closed, ConnectionError)):
+        for _ in range(200):
+            client.children("/")
+            time.sleep(0.05)
+
+
+def test_up_refuses_a_member_without_a_plaintext_port(build_dir, pki, tmp_path):
+    (tmp_path / "myid").write_text("1\n")
+    settings = ["standaloneEnabled=false", "initLimit=5", "syncLimit=5", "ssl.clientAuth=none",
+                f"ssl.keyStore.location={pki.key('server')[0]}",
+                f"server.1=127.0.0.1:{free_port()}:{free_port()};;127.0.0.1:{free_port()}"]
+    done = quoll(build_dir, "up", "--data", tmp_path, "--manifests", tmp_path, "--http-listen=off",
+                 f"--dns-listen=127.0.0.1:{free_port()}", *(f"--set={line}" for line in settings), check=False)
+    assert done.returncode == 2 and "no plaintext client port" in done.stderr
