@@ -31,7 +31,7 @@ def engine(build_dir, tmp_path_factory):
     directory = tmp_path_factory.mktemp("engine")
     (directory / "quoll").symlink_to(build_dir / "quoll")
     with contextlib.closing(containers.Engine(directory)) as started, started.network():
-        for kind in ("compat", *DEPLOYMENTS):
+        for kind in DEPLOYMENTS:
             subprocess.run([TOP / "scripts/image", directory, kind], check=True)
             started.load(directory / f"image-{kind}", f"localhost/quoll-{kind}")
             started.run("podman", "tag", f"localhost/quoll-{kind}",
@@ -179,13 +179,28 @@ def test_only_the_image_changes(with_apache, project, family, uid):
     assert_every_member_has("/by-apache", "/by-quoll")
 
 
-@pytest.mark.parametrize("family, name", [(family, name) for family in DEPLOYMENTS for name in DEPLOYMENTS[family]])
-def test_deployment_is_healthy_and_no_more_open(single, tmp_path, family, name):
-    keys, pki = dict(DEPLOYMENTS[family][name]), Pki(tmp_path, "ca")
-    check, ports, sasl = keys.pop("check"), keys.pop("open"), keys.pop("sasl", False)
-    for directory in ("conf", "empty"):
+@pytest.fixture
+def mounts(tmp_path):
+    """Unlike named volumes, these get no files from the image, as in Kubernetes."""
+    for directory in ("conf", "empty", "claim1", "claim2", "claim3"):
         (tmp_path / directory).mkdir()
         (tmp_path / directory).chmod(0o777)
+
+
+def compose_file(family, deployment):
+    """An entry of deployments.yaml as a compose file, and the names of its services."""
+    keys = {k: v for k, v in deployment.items() if k not in ("source", "members", "check", "open", "sasl", "uid")}
+    keys["healthcheck"] = {"test": ["CMD-SHELL", deployment.get("check", "zkServer.sh status")]}
+    text = json.dumps({"image": f"localhost/quoll-{family}", **keys}).replace("$", "$$")
+    services = {f"zoo-{i}": {"hostname": f"zoo-{i}", **json.loads(text.replace("@ID@", str(i + 1)))}
+                for i in range(deployment.get("members", 1))}
+    volumes = {mount.split(":")[0]: {} for s in services.values() for mount in s.get("volumes", []) if mount[0] != "."}
+    return json.dumps({"version": "3.8", "services": services, "volumes": volumes}), list(services)
+
+
+@pytest.mark.parametrize("family, name", [(family, name) for family in DEPLOYMENTS for name in DEPLOYMENTS[family]])
+def test_deployment_is_healthy_and_no_more_open(project, mounts, tmp_path, family, name):
+    deployment, pki = DEPLOYMENTS[family][name], Pki(tmp_path, "ca")
     for file, text in {
         "jaas": 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_a="b"; };',
         "zoo.cfg": "dataDir=/opt/zookeeper-3.4.13/data\nclientPort=2181\n"
@@ -194,12 +209,48 @@ def test_deployment_is_healthy_and_no_more_open(single, tmp_path, family, name):
         "ca": pathlib.Path(pki.ca).read_text(),
     }.items():
         (tmp_path / "conf" / file).write_text(text)
-    p = single(image=f"localhost/quoll-{family}", healthcheck={"test": ["CMD-SHELL", check]}, **keys)
+    text, services = compose_file(family, deployment)
+    p = project(text)
+    p.up()
+    for service in services:
+        p.wait_healthy(service)
+        assert listening_ports(p, service) <= set(deployment["open"])
+        assert server_uid(p, service) == deployment.get("uid", 1001 if family == "bitnami" else 1000)
+    if len(services) > 1:
+        p.exec("zoo-0", "quoll", "create", "/replicated", "--timeout=60s")
+        eventually(lambda: p.exec("zoo-2", "quoll", "get", "/replicated", check=False).returncode == 0, timeout=WAIT_S)
+    if deployment.get("sasl"):
+        assert p.exec("zoo-0", "quoll", "get", "/zookeeper/config", check=False).returncode != 0
+        p.exec("zoo-0", "quoll", "get", "/zookeeper/config", "--auth", "sasl:a:b")
+
+
+def test_altinitys_three_pods_start_in_order_once_the_first_is_initialized(project, mounts):
+    """The first pod is a quorum by its weight. If it had lost its volume, a bootstrap would erase the others' data."""
+    text, services = compose_file("official", {
+        **DEPLOYMENTS["official"]["altinity-for-clickhouse"],
+        "members": 3, "environment": {"SERVERS": 3}})
+    p = project(text)
+
+    def start_in_order():
+        p.compose("down")
+        for service in services:
+            p.up(service)
+            p.wait_healthy(service)
+
+    p.up("zoo-0")
+    eventually(lambda: "create an empty file 'initialize'" in p.logs("zoo-0"), timeout=WAIT_S)
+    p.exec("zoo-0", "touch", "/var/lib/zookeeper/data/initialize")
+    start_in_order()
+    p.exec("zoo-0", "quoll", "create", "/kept")
+    start_in_order()
+    p.exec("zoo-2", "quoll", "get", "/kept")
+
+
+def test_health_checks_leave_no_zombies(single):
+    p = single()
     p.wait_healthy("zoo")
-    assert listening_ports(p) <= set(ports) and server_uid(p) == (1001 if family == "bitnami" else 1000)
-    if sasl:
-        assert p.exec("zoo", "quoll", "get", "/zookeeper/config", check=False).returncode != 0
-        p.exec("zoo", "quoll", "get", "/zookeeper/config", "--auth", "sasl:a:b")
+    p.exec("zoo", "bash", "-c", "sleep 0.2 &")
+    eventually(lambda: p.exec("zoo", "pgrep", "sleep", check=False).returncode == 1)
 
 
 def test_example_of_the_manual(project):

@@ -47,7 +47,7 @@ def test_72_image_is_reproducible(image, build_dir, tmp_path):
     assert (make_image(build_dir, tmp_path / "again") / "index.json").read_text() == (image / "index.json").read_text()
 
 
-def test_image_is_under_10_mb(image):
+def test_image_is_under_12_mb(image):
     assert sum(blob.stat().st_size for blob in (image / "blobs" / "sha256").iterdir()) < 12_000_000
 
 
@@ -104,6 +104,8 @@ def test_73_image_runs_as_any_user(bundle, user):
     try:
         eventually(lambda: c.quoll("create", "/a", "text").returncode == 0, what="the server in the container")
         assert c.quoll("get", "/a").stdout == "text"
+        refused = c.quoll("snapshot", "save", "/data/backup", "--http", "127.0.0.1:1")  # loads libcurl
+        assert refused.returncode == 3 and "libcurl" not in refused.stderr
         assert c.stop() == 0
     finally:
         c.process.kill()

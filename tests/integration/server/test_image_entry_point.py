@@ -552,3 +552,14 @@ def test_initialize_script_deletes_only_when_forced_certain_and_unused(box):
     assert box.run("zkServer-initialize.sh", "--force") == 1 and "in use" in box.log and log.exists()
     os.close(directory)
     assert box.run("zkServer-initialize.sh", "--force", "--myid=3") == 0 and not log.exists()
+
+
+def test_java_runs_only_the_server_and_drops_no_property(box):
+    main = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+    config = box.write("own.cfg", f"dataDir={box.root}/data\nclientPort=2281\n")
+    box.build_for("official")
+    box.refuse("this image has no Java", "java", "-jar", "other.jar")
+    box.refuse("contains white space", "java", "-Dzookeeper.ssl.keyStore.password=a secret", main, config)
+    assert "secret" not in box.log
+    keys = box.start("java", "-cp", "/a /b", "-Djute.maxbuffer=2000000", main, config)
+    assert keys["clientPort"] == "2281" and box.java_options.split() == ["-Djute.maxbuffer=2000000"]

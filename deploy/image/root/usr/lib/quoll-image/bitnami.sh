@@ -61,6 +61,8 @@ bitnami_put_access() {
     is_on ZOO_TLS_CLIENT_ENABLE || put_settings 'ZOO_PORT_NUMBER clientPort 2181'
     put_settings 'ZOO_ADMIN_SERVER_ADDRESS admin.serverAddress 127.0.0.1'
     put_switch ZOO_ENABLE_ADMIN_SERVER admin.enableServer no
+    [[ ${given[ZOO_ENABLE_ADMIN_SERVER]-} ]] ||
+        info "the AdminServer is off by default: if a health check uses port 8080, set ZOO_ENABLE_ADMIN_SERVER=yes"
     if is_on ZOO_ENABLE_AUTH; then
         put sessionRequireClientSASLAuth true
     elif ! is_on ALLOW_EMPTY_PASSWORD && ! is_on ALLOW_ANONYMOUS_LOGIN; then

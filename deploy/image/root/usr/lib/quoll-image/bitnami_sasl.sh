@@ -79,6 +79,11 @@ restrict_root_acl() {
     for name in "${words[@]}"; do
         acl+=${acl:+,}sasl:$name:cdrwa
     done
+    if [[ -z ${given[ZOO_CLIENT_USER]-} ]]; then # the server may require SASL
+        name=${words[0]}
+        split "${given[ZOO_SERVER_PASSWORDS]-}" ',;'
+        export QUOLL_AUTH=sasl:$name:${words[0]-}
+    fi
     for path in / /zookeeper /zookeeper/quota; do
         until output=$("${as_user[@]}" zkCli.sh -server "$server" setAcl -v 0 "$path" "$acl" 2>&1 </dev/null) ||
             [[ $output == *@(version No is not valid|Insufficient permission|Authentication is not valid)* ]]; do

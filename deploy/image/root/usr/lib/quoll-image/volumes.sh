@@ -162,7 +162,8 @@ hand_over() {
 list_input_files() {
     local key word words scripts=("$config_dir"/{java.env,zookeeper-env.sh})
     printf '%s\n' "$config" "${scripts[@]}"
-    split "${JVMFLAGS-} ${SERVER_JVMFLAGS-} ${KAFKA_OPTS-} ${JAVA_TOOL_OPTIONS-} $(cat -- "${scripts[@]}")" "\"'"
+    split "${JVMFLAGS-} ${SERVER_JVMFLAGS-} ${KAFKA_OPTS-} ${JAVA_TOOL_OPTIONS-} ${QUOLL_JAVA_OPTIONS-}
+        $(cat -- "${scripts[@]}")" "\"'"
     for key in "${!setting[@]}"; do
         words+=("$key=${setting[$key]}")
     done
