@@ -453,6 +453,11 @@ def test_a_guess_drops_no_restricting_file(box, path, text):
     box.refuse(f"does not read {box.write(path, text)}.", ZOOKEEPER_CLIENT_PORT=2181)
 
 
+def test_a_guess_drops_no_restriction_with_a_quoted_value(box):
+    box.write("conf/java.env", 'JVMFLAGS=-Djava.security.auth.login.config="/conf/jaas"\n')
+    box.refuse("access restriction would be ignored", ZOOKEEPER_CLIENT_PORT=32181)
+
+
 def test_a_guess_does_not_switch_acls_off(box):
     box.refuse("would switch ACLs off", ZOO_MY_ID=1, ZOOKEEPER_CLIENT_PORT=2181, ZOOKEEPER_SKIP_ACL="yes")
 

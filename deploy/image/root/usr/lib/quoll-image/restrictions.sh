@@ -18,8 +18,8 @@ restricts_access() {
 
 # has_restriction TEXT: whether one of its Java options or settings restricts access.
 has_restriction() {
-    local words word
-    split "${1//=-D/= -D}" "\"'"
+    local words word text=${1//[\"\']/}
+    split "${text//=-D/= -D}"
     for word in "${words[@]}"; do
         [[ $word == *=* && $word != -Djava.security.egd=* ]] && restricts_access "$word" && return 0
     done
