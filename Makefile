@@ -140,6 +140,7 @@ test-packages: deb build
 bench: build
 	@bench/run
 	@bench/size
+	@bench/snapshots written restart
 	@bench/dns
 	@bench/ensemble
 	@bench/slow-disk

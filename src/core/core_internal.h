@@ -416,6 +416,16 @@ int64_t reaper_next_wake(const struct core *c);
 void reaper_restart(struct core *c);
 
 /* ---- the whole ---- */
+/* snapshots.c */
+struct snapshot_plan {
+    uint64_t txns, roll_at_txns; /* since the log last rolled */
+    int64_t bytes, at_bytes;     /* logged since the last snapshot began */
+    int64_t share;               /* of the snapshot's size that the log must reach, in thousandths */
+    int64_t log_limit;           /* see core_limit_log */
+    bool deferred;               /* the log has rolled without a snapshot */
+    bool running, failed;
+};
+
 struct core {
     struct core_config cfg;
     struct tree *tree; /* borrowed */
@@ -450,11 +460,7 @@ struct core {
     struct keeper_refusals keeper_refusals;
 
     uint64_t rng;
-    uint64_t txns_since_snap;
-    int64_t bytes_since_snap;
-    uint64_t snap_at_txns;
-    int64_t snap_at_bytes;
-    bool snapshot_running;
+    struct snapshot_plan snapshots;
 
     struct VEC(struct core_effect) effects;
     struct VEC(struct pending_txn *) appended; /* references that APPEND and PROPOSE effects hold */

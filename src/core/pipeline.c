@@ -7,7 +7,6 @@
  * Source: PrepRequestProcessor, SyncRequestProcessor, FinalRequestProcessor (3.9). */
 #include "core_internal.h"
 
-#include "base/random.h"
 #include "core/keeper.h"
 
 enum { POOLED_TXN_CAP = 384 }; /* bytes of the buffer of each transaction in the pool */
@@ -78,45 +77,6 @@ struct pending_txn *pipeline_begin(struct core *c, int64_t session_id, int32_t x
     p->xid = xid;
     p->op = op;
     return p;
-}
-
-/* ---- snapshots: spaced by chance, so that the servers of an ensemble do not all write theirs at
- * once ---- */
-
-static void snapshot_space(struct core *c)
-{
-    uint64_t half = MAX(c->cfg.snap_count, 2u) / 2;
-    c->txns_since_snap = 0;
-    c->bytes_since_snap = 0;
-    c->snap_at_txns = half + random_below(&c->rng, half);
-    int64_t half_bytes = c->cfg.snap_size_bytes / 2;
-    c->snap_at_bytes = half_bytes > 0 ? half_bytes + (int64_t)random_below(&c->rng, (uint64_t)half_bytes) : INT64_MAX;
-}
-
-void snapshot_when_due(struct core *c, size_t txn_len)
-{
-    if (c->snap_at_txns == 0)
-        snapshot_space(c); /* the first */
-    c->txns_since_snap++;
-    c->bytes_since_snap += (int64_t)txn_len;
-    if (c->txns_since_snap > c->snap_at_txns || c->bytes_since_snap > c->snap_at_bytes)
-        core_snapshot(c);
-}
-
-void core_snapshot(struct core *c)
-{
-    snapshot_space(c);
-    effect_add(c, CORE_ROLL_LOG, 0);
-    if (c->snapshot_running)
-        return; /* the last one is not finished: this turn is left out */
-    c->snapshot_running = true;
-    effect_add(c, CORE_SNAPSHOT, 0);
-}
-
-void core_snapshot_done(struct core *c, bool ok)
-{
-    (void)ok; /* the shell said why; the next turn tries again */
-    c->snapshot_running = false;
 }
 
 void pipeline_queue(struct core *c, struct pending_txn *p)

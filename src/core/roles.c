@@ -90,6 +90,8 @@ int core_replay(struct core *c, struct buf txn)
     if (r.rc != 0 || tree_apply(c->tree, &h, buf_of(r.p, rd_left(&r)), &c->apply_arena, &res) != 0)
         return RC_MALFORMED;
     c->last_proposed = c->committed = tree_last_zxid(c->tree);
+    if (c->cfg.snap_in_proportion)
+        core_count_logged(c, 1, (int64_t)txn.n);
     return 0;
 }
 

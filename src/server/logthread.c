@@ -59,6 +59,7 @@ static void logger_commit(struct server *s, size_t from, size_t to)
         atomic_store(&l->persisted, last);
         waker_wake(&s->core_waker);
     }
+    snapper_log_grew(s);
 }
 
 static void logger_work(struct server *s)

@@ -49,7 +49,8 @@ void waker_wait(struct waker *w, int wait_ms)
 
 /* ---- net -> core ---- */
 
-enum { SPARE_MAX = 64, SPARE_BYTES_MAX = 1 << 20 };
+/* Applies to all spare batches together, because each of them grows to the largest burst that it has ever held. */
+enum { SPARE_BYTES_MAX = 1 << 20 };
 
 void inbox_init(struct inbox *in)
 {
@@ -87,13 +88,18 @@ void inbox_done(struct inbox *in)
     pthread_cond_destroy(&in->call_done);
 }
 
+static size_t batch_capacity(const struct msg_batch *b)
+{
+    return sizeof(*b) + b->bytes.cap + b->msgs.cap * sizeof(*b->msgs.items);
+}
+
 struct msg_batch *inbox_spare(struct inbox *in)
 {
     pthread_mutex_lock(&in->mutex);
     struct msg_batch *b = in->spare;
     if (b) {
         in->spare = b->next;
-        in->spare_count--;
+        in->spare_bytes -= batch_capacity(b);
     }
     pthread_mutex_unlock(&in->mutex);
     if (!b)
@@ -146,18 +152,14 @@ void inbox_recycle(struct inbox *in, struct msg_batch *list)
         struct msg_batch *b = list;
 
         list = b->next;
-        if (b->bytes.cap > SPARE_BYTES_MAX) {
-            batch_free(b);
-            continue;
-        }
         b->msgs.len = 0;
         wr_reset(&b->bytes);
         pthread_mutex_lock(&in->mutex);
-        bool keep = in->spare_count < SPARE_MAX;
+        bool keep = in->spare_bytes + batch_capacity(b) <= SPARE_BYTES_MAX;
         if (keep) {
             b->next = in->spare;
             in->spare = b;
-            in->spare_count++;
+            in->spare_bytes += batch_capacity(b);
         }
         pthread_mutex_unlock(&in->mutex);
         if (!keep)

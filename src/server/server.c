@@ -105,7 +105,7 @@ static void purge_if_full(struct server *s)
 
     if (s->cfg->purge_interval_ms <= 0 || storage_check_room(&s->storage, ROOM_TO_START, &err) != RC_NOSPACE)
         return;
-    int removed = storage_purge(&s->storage, MAX(3, s->cfg->snap_retain_count), &err);
+    int removed = storage_purge(&s->storage, s->space.retain, &err);
     if (removed < 0)
         log_warn("server", "disk full: cannot purge old snapshots and logs: %s", err.text);
     else
@@ -127,6 +127,7 @@ static int server_recover(struct server *s, struct failure *err)
     int64_t start = clock_mono_us();
 
     s->storage.keep_orphans = s->cfg->members; /* an ensemble's trees change by transactions only */
+    disk_space_init(&s->space, &s->storage, s->cfg->purge_interval_ms > 0 ? MAX(3, s->cfg->snap_retain_count) : 0);
     purge_if_full(s);
     struct storage_config disk = s->storage;
     disk.only_copy = has_only_copy(s);
@@ -144,6 +145,8 @@ static int server_recover(struct server *s, struct failure *err)
     if (rc < 0)
         return rc;
     dynconf_recovered(&s->memory, &r);
+    s->replayed_txns = r.txns_replayed;
+    s->replayed_bytes = r.log_bytes;
     int64_t took = clock_mono_us() - start;
     stats_record(&s->core_stats, SUM_DB_INIT_TIME, (uint64_t)took);
     stats_record(&s->core_stats, SUM_STARTUP_TXNS, r.txns_replayed);
@@ -368,6 +371,7 @@ int server_start(const struct server_config *cfg, struct server **ret, struct fa
     s->clients_max = (int64_t)s->cfg->memory_mb << 17; /* an eighth */
     s->fullness.max = core_cfg.memory_max;
     s->core = core_new(&core_cfg, s->tree, clock_mono_ms(), clock_wall_ms());
+    core_count_logged(s->core, s->replayed_txns, s->replayed_bytes);
     s->started_ms = s->windows.advanced_ms = clock_mono_ms();
     for (size_t i = 0; i < s->listeners.len; i++) /* from here on net thread 0 may move them */
         if (s->listeners.items[i].fd >= 0)
@@ -539,6 +543,7 @@ void server_metrics_prometheus(struct server *s, struct wr *w)
     }
     wr_bytes(w, p->shown.p, p->shown.n);
     show_certificates(s, w);
+    disk_space_metrics(&s->space, w);
     prom_gauge(w, "quoll_stale_figures",
                "1 if the server did not respond in time (a stalled disk) and its metrics are the last known values.",
                p->late || p->call.refused);

@@ -40,6 +40,7 @@
 #include "core/xid64.h"
 #include "config/dynconf.h"
 #include "datadir/members_file.h"
+#include "disk_space.h"
 #include "peer/peer.h"
 #include "secure/login.h"
 #include "server/server.h"
@@ -115,7 +116,7 @@ struct inbox {
     pthread_mutex_t mutex;
     pthread_cond_t call_done;
     struct msg_batch *head, **tail, *spare;
-    uint32_t spare_count;
+    size_t spare_bytes;
     struct touches touches;
     struct core_call *calls;
     bool closed; /* no more calls */
@@ -391,8 +392,11 @@ struct snapper {
     pthread_mutex_t mutex;
     pthread_cond_t cond;
     pthread_cond_t idle;
-    bool wanted, stop, busy;
+    bool wanted, stop, busy, space_due;
     struct saving saving;
+    struct { /* of the snapshot that is being written; this thread's alone */
+        int64_t log_at_start, logged, logged_us, resumed_us;
+    } pace;
     _Atomic bool saves_no_more; /* the process ends */
     _Atomic bool held;          /* begins nothing new, gives up a snapshot under way; set under the mutex */
     _Atomic int finished;       /* 0 no news, 1 written, 2 failed */
@@ -453,6 +457,9 @@ struct server {
     struct tls_context *quorum_tls; /* theirs; NULL: plain */
     struct round *round;            /* the core thread's */
     struct fullness fullness;
+    struct disk_space space;
+    uint64_t replayed_txns; /* at the start */
+    int64_t replayed_bytes;
     struct wr audit; /* the core thread's, as struct net.audit */
     char user[64];   /* whose process this is */
     /* what net threads route requests by: STANDALONE, or LEARNER for all of an ensemble's roles */
@@ -633,6 +640,7 @@ void server_run_job(struct server *s, struct peer_job *job); /* and tells the co
 /* snapthread.c */
 void snapper_start(struct server *s);
 void snapper_request(struct server *s);
+void snapper_log_grew(struct server *s); /* by the owner of the log, after a sync */
 void snapper_stop(struct server *s);
 /* Core thread. No snapshot begins until snapper_release. A snapshot that was only asked for is
  * forgotten. One that is under way is given up, unless its walk over the tree is over: then it is

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "server_internal.h"
+#include "snapshot_pace.h"
 #include "storage/backup.h"
 
 /* How often somebody looks whether the files are still there. */
@@ -40,11 +41,45 @@ static bool snapper_cancelled(void *arg)
     return atomic_load(&s->snapper.held);
 }
 
+static bool snapper_is_awaited(struct snapper *sn)
+{
+    pthread_mutex_lock(&sn->mutex);
+    bool awaited = sn->held || sn->saves_no_more || sn->saving.state != SAVE_NONE;
+    pthread_mutex_unlock(&sn->mutex);
+    return awaited;
+}
+
+static int64_t snapper_pace(void *arg, int64_t written)
+{
+    struct server *s = arg;
+    struct snapper *sn = &s->snapper;
+    int64_t now_us = clock_mono_us(), logged = s->space.meter.log_bytes - sn->pace.log_at_start;
+
+    if (logged != sn->pace.logged)
+        sn->pace.logged_us = now_us;
+    sn->pace.logged = logged;
+    struct pace_step next = snapshot_pace(&(struct pace_state){
+        .written = written,
+        .logged = logged,
+        .log_limit = s->space.log_limit,
+        .log_idle_us = s->space.disks[SPACE_DATA].has_logs ? now_us - sn->pace.logged_us : INT64_MAX,
+        .step_us = now_us - sn->pace.resumed_us,
+        .awaited = snapper_is_awaited(sn),
+    });
+    if (next.pause_us > 0)
+        nanosleep(&(struct timespec){ .tv_nsec = next.pause_us * 1000 }, NULL);
+    sn->pace.resumed_us = clock_mono_us();
+    return next.bytes;
+}
+
 static void snapper_write(struct server *s)
 {
-    struct snapshot_locks locks = { snapper_lock, snapper_unlock, s, snapper_cancelled };
+    struct snapshot_locks locks = { snapper_lock, snapper_unlock, s, snapper_cancelled, .pace = snapper_pace };
     struct failure err = { "" };
     int64_t zxid = 0, bytes = 0, start = clock_mono_us();
+
+    s->snapper.pace.log_at_start = s->space.meter.log_bytes;
+    s->snapper.pace.logged_us = s->snapper.pace.resumed_us = start;
     int rc = snapshot_write(&s->storage, s->tree, &locks, &zxid, &bytes, &err);
     int64_t took = clock_mono_us() - start;
 
@@ -56,6 +91,7 @@ static void snapper_write(struct server *s)
         stats_add(&s->snapper.stats, CTR_SNAPSHOT_ERRORS, 1);
         log_error("server", "snapshot failed: %s. The transaction log still has all data", err.text);
     } else {
+        s->space.snapshot_bytes = bytes;
         stats_add(&s->snapper.stats, CTR_SNAPSHOTS, 1);
         stats_record(&s->snapper.stats, SUM_SNAPSHOT_TIME, (uint64_t)took);
         log_info("server", "snapshot at zxid 0x%llx: %lld bytes in %lld ms", (unsigned long long)zxid, (long long)bytes,
@@ -171,17 +207,6 @@ void snapper_save_no_more(struct server *s)
 
 /* ---- the thread ---- */
 
-static void snapper_purge(struct server *s)
-{
-    struct failure err = { "" };
-    int removed = storage_purge(&s->storage, MAX(3, s->cfg->snap_retain_count), &err);
-
-    if (removed < 0)
-        log_warn("server", "cannot purge old snapshots and logs: %s", err.text);
-    else if (removed > 0)
-        log_info("server", "purged %d old snapshot and log files", removed);
-}
-
 /* "These are old logs, so I delete them." What they held is in memory, for as long as the server runs. */
 static void look_for_files(struct server *s)
 {
@@ -213,7 +238,7 @@ static void wait_for_work(struct snapper *sn, int64_t due_ms)
     pthread_mutex_lock(&sn->mutex);
     sn->busy = false;
     pthread_cond_broadcast(&sn->idle);
-    while (((!sn->wanted && sn->saving.state != SAVE_ASKED) || sn->held) && !sn->stop) {
+    while (((!sn->wanted && !sn->space_due && sn->saving.state != SAVE_ASKED) || sn->held) && !sn->stop) {
         struct timespec until = { due_ms / 1000, due_ms % 1000 * 1000000 };
 
         if (sn->held)
@@ -237,7 +262,7 @@ static void *snapper_main(void *arg)
         wait_for_work(sn, MIN(purge_ms, look_ms));
         bool wanted = sn->wanted, stop = sn->stop, saves = sn->saving.state == SAVE_ASKED;
         struct saving job = sn->saving;
-        sn->wanted = false;
+        sn->wanted = sn->space_due = false;
         if (saves)
             sn->saving.state = SAVE_WRITING;
         pthread_mutex_unlock(&sn->mutex);
@@ -252,9 +277,11 @@ static void *snapper_main(void *arg)
         if (wanted || saves)
             look_ms = MIN(look_ms, clock_mono_ms() + s->cfg->tick_ms);
         if (clock_mono_ms() >= purge_ms) {
-            snapper_purge(s);
+            disk_space_purge(&s->space);
             purge_ms = clock_mono_ms() + interval;
         }
+        if (!atomic_load(&s->dead))
+            disk_space_check(&s->space);
         if (clock_mono_ms() >= look_ms) {
             look_for_files(s);
             look_ms = clock_mono_ms() + LOOK_TICKS * s->cfg->tick_ms;
@@ -267,6 +294,7 @@ void snapper_start(struct server *s)
     pthread_mutex_init(&s->snapper.mutex, NULL);
     pthread_cond_init(&s->snapper.idle, NULL);
     s->snapper.busy = true; /* until it waits for the first time */
+    s->snapper.space_due = true;
     thread_cond_init(&s->snapper.cond);
     int rc = pthread_create(&s->snapper.thread, NULL, snapper_main, s);
     ASSERT(rc == 0);
@@ -276,6 +304,16 @@ void snapper_request(struct server *s)
 {
     pthread_mutex_lock(&s->snapper.mutex);
     s->snapper.wanted = true;
+    pthread_cond_signal(&s->snapper.cond);
+    pthread_mutex_unlock(&s->snapper.mutex);
+}
+
+void snapper_log_grew(struct server *s)
+{
+    if (!disk_space_check_is_due(&s->space))
+        return;
+    pthread_mutex_lock(&s->snapper.mutex);
+    s->snapper.space_due = true;
     pthread_cond_signal(&s->snapper.cond);
     pthread_mutex_unlock(&s->snapper.mutex);
 }

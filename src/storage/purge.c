@@ -108,3 +108,42 @@ int storage_check_room(const struct storage_config *cfg, int64_t bytes, struct f
     free(log_dir);
     return rc;
 }
+
+int64_t storage_free_bytes(const struct storage_config *cfg, bool log_dir)
+{
+    char *dir = storage_dir(cfg, log_dir);
+    int64_t room = cfg->vfs->room ? cfg->vfs->room(cfg->vfs->ctx, dir) : RC_UNSUPPORTED;
+    free(dir);
+    return room;
+}
+
+/* Returns the size of the newest file. */
+static int64_t add_file_sizes(const struct storage_config *cfg, bool logs, int64_t *total)
+{
+    const struct vfs *vfs = cfg->vfs;
+    char *dir = storage_dir(cfg, logs);
+    struct zxid_files files = { 0 };
+    struct failure ignored;
+    int64_t newest = 0;
+    (void)storage_list(vfs, dir, logs, &files, &ignored);
+    for (size_t i = 0; i < files.len; i++) {
+        struct vfs_file *f;
+        if (vfs->open(vfs->ctx, files.items[i].path, VFS_READ, &f) < 0)
+            continue;
+        int64_t size = vfs->size(f);
+        vfs->close(f);
+        newest = MAX(size, 0);
+        *total += newest;
+    }
+    zxid_files_done(&files);
+    free(dir);
+    return newest;
+}
+
+struct storage_usage storage_measure(const struct storage_config *cfg)
+{
+    struct storage_usage usage = { 0 };
+    usage.newest_snapshot = add_file_sizes(cfg, false, &usage.snapshots);
+    (void)add_file_sizes(cfg, true, &usage.logs);
+    return usage;
+}

@@ -7,7 +7,6 @@
 #include <zlib.h>
 
 #define CHUNK            (1u << 20)
-#define WRITE_BACK_STEP  (1 << 20)   /* written out at a time while a snapshot grows */
 #define SNAPPY_BLOCK     (32u << 10) /* as the reference writes */
 #define SNAPPY_BLOCK_MAX (64u << 20) /* accepted when reading */
 static const uint8_t snappy_header[16] = { 0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1 };
@@ -180,6 +179,8 @@ struct snap_sink {
     enum snap_format format;
     int64_t at;
     int64_t out_to; /* the file is written out up to here */
+    int64_t step;
+    const struct snapshot_locks *paced; /* or NULL */
     z_stream z;
     uint8_t *out;
     struct wr block; /* snappy: gathers a block */
@@ -192,6 +193,7 @@ struct snap_sink *snap_sink_new(const struct vfs *vfs, struct vfs_file *f, enum 
     s->f = f;
     s->format = format;
     s->block = wr_init(0);
+    s->step = SNAPSHOT_STEP;
     if (format == SNAP_GZ) {
         s->out = x_malloc(CHUNK);
         /* The fastest level: the disk gains little from more, and the processors are the clients'. */
@@ -203,6 +205,12 @@ struct snap_sink *snap_sink_new(const struct vfs *vfs, struct vfs_file *f, enum 
     return s;
 }
 
+void snap_sink_set_pace(struct snap_sink *s, const struct snapshot_locks *locks)
+{
+    s->paced = locks->pace ? locks : NULL;
+    s->step = locks->pace ? SNAPSHOT_SMALL_STEP : SNAPSHOT_STEP;
+}
+
 static int snap_sink_put(struct snap_sink *s, const uint8_t *p, size_t n)
 {
     int rc = n > 0 ? s->vfs->write_at(s->f, p, n, s->at) : 0;
@@ -211,9 +219,11 @@ static int snap_sink_put(struct snap_sink *s, const uint8_t *p, size_t n)
     s->at += (int64_t)n;
     /* A whole snapshot handed to the disk at once makes the log's syncs wait behind it: it goes out
      * in small pieces. */
-    if (s->vfs->write_back && s->at - s->out_to >= WRITE_BACK_STEP) {
-        rc = s->vfs->write_back(s->f, s->out_to, s->at - s->out_to);
-        s->out_to = s->at;
+    while (rc == 0 && s->vfs->write_back && s->at - s->out_to >= s->step) {
+        rc = s->vfs->write_back(s->f, s->out_to, s->step);
+        s->out_to += s->step;
+        if (rc == 0 && s->paced)
+            s->step = s->paced->pace(s->paced->data, s->out_to);
     }
     return rc;
 }

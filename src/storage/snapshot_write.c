@@ -16,8 +16,7 @@
 
 #include "storage/backup.h"
 
-#define CLEAR_STEP  4096 /* znodes in one hold of the lock: a fraction of a millisecond */
-#define ZNODE_BYTES 76   /* in a snapshot, beside path and data */
+#define CLEAR_STEP 4096 /* znodes in one hold of the lock: a fraction of a millisecond */
 
 struct snap_writer {
     struct snap_sink *sink;
@@ -211,8 +210,11 @@ static int snapshot_make(const struct storage_config *cfg, uint64_t origin, stru
         rc = vfs->open(vfs->ctx, names.tmp, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &f);
     if (rc == 0) {
         w.sink = snap_sink_new(vfs, f, format);
+        snap_sink_set_pace(w.sink, locks);
         rc = write_content(cfg, t, walk, locks, exact ? &begun : NULL, &w);
         bytes = snap_sink_bytes(w.sink);
+        if (cfg->meter)
+            cfg->meter->snapshot_bytes += bytes;
     }
     locks->lock(locks->data);
     tree_walk_end(walk);
@@ -269,13 +271,11 @@ static int clear_marks(struct tree *t, const struct snapshot_locks *locks)
 static int check_room_beside_log(const struct storage_config *cfg, struct tree *t, const struct snapshot_locks *locks,
                                  struct failure *err)
 {
-    struct tree_stats stats;
     locks->lock(locks->data);
-    tree_stats(t, &stats);
+    int64_t bytes = tree_snapshot_bytes(t);
     locks->unlock(locks->data);
-    int64_t bytes = (int64_t)(stats.data_bytes + stats.nodes * ZNODE_BYTES);
     char *dir = storage_dir(cfg, false);
-    int64_t room = cfg->vfs->room ? cfg->vfs->room(cfg->vfs->ctx, dir) : INT64_MAX;
+    int64_t room = storage_free_bytes(cfg, false);
     int rc = 0; /* without an answer: what is wrong shows when the file is written */
     if (room >= 0 && room < bytes + (storage_dirs_differ(cfg) ? 0 : 2 * cfg->prealloc_bytes))
         rc = failure_set(err, RC_NOSPACE,

@@ -175,6 +175,8 @@ static int write_pending(struct txnlog *l, struct failure *err)
     if (rc < 0)
         return storage_fail_io(err, rc, "write to", l->path);
     l->written += (int64_t)records;
+    if (l->cfg.meter)
+        l->cfg.meter->log_bytes += (int64_t)records;
     wr_reset(&l->pending);
     return 1;
 }

@@ -82,7 +82,11 @@ static int open_next(struct txnlog_reader *r, struct failure *err)
 {
     while (!r->open && r->next < r->files.len) {
         int rc = log_file_open(r->cfg, r->files.items[r->next++].path, &r->file, err);
-        if (rc == RC_NOTFOUND) /* purged since it was listed */
+        /* The file was purged since it was listed. Zxids would not show that gap at the end of an epoch. */
+        if (rc == RC_NOTFOUND && r->last >= 0)
+            return failure_set(err, rc, "transaction log purged while it was read: %s",
+                               r->files.items[r->next - 1].path);
+        if (rc == RC_NOTFOUND)
             continue;
         if (rc < 0)
             return rc;

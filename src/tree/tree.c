@@ -201,6 +201,13 @@ uint64_t tree_memory(const struct tree *t)
            t->sessions.len * SESSION;
 }
 
+int64_t tree_snapshot_bytes(const struct tree *t)
+{
+    enum { ZNODE_BYTES = 76 }; /* beside path and data */
+
+    return (int64_t)(t->stats.data_bytes + t->stats.nodes * ZNODE_BYTES);
+}
+
 void tree_attach_watches(struct tree *t, struct watch_table *wt)
 {
     VEC_PUSH(&t->watches, wt);

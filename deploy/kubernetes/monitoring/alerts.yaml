@@ -46,6 +46,11 @@ spec:
       for: 30m
       labels: {severity: warning}
       annotations: {summary: "The volume {{ $labels.persistentvolumeclaim }} will be full within a day; its server then exits."}
+    - alert: QuollDiskSpaceLow
+      expr: quoll_disk_space_low == 1
+      for: 1m
+      labels: {severity: warning}
+      annotations: {summary: "The disk of {{ $labels.pod }} may soon be full; its server then exits. Its log has the remedy."}
     - alert: QuollMemoryFills
       expr: tree_memory_bytes / tree_memory_limit_bytes > 0.8
       for: 5m

@@ -279,6 +279,7 @@ static void test_values(void **state)
     assert_false(cfg.digest_enabled);
     assert_int_equal(cfg.snap_size_limit_kb, -1);
     assert_int_equal(cfg.snap_count, 10);
+    assert_false(server_core_config(&cfg).snap_in_proportion);
     assert_int_equal(cfg.max_buffer, 4194304);
     assert_int_equal(cfg.purge_interval_ms, 24 * 3600000);
     assert_int_equal(cfg.fsync_warn_ms, 20);
@@ -302,9 +303,9 @@ static void test_forgiven_values(void **state)
         { "snapCount=#ff", FIELD(snap_count), 255 },
         { "snapCount=010000", FIELD(snap_count), 4096 },
         { "snapCount=0", FIELD(snap_count), 2 },
-        { "snapCount=many", FIELD(snap_count), 100000 },
-        { "snapCount=", FIELD(snap_count), 100000 },
-        { "snapCount=-", FIELD(snap_count), 100000 },
+        { "snapCount=many", FIELD(snap_count), 0 },
+        { "snapCount=", FIELD(snap_count), 0 },
+        { "snapCount=-", FIELD(snap_count), 0 },
         { "snapSizeLimitInKb=-0x10", FIELD(snap_size_limit_kb), -16 },
         { "preAllocSize=64M", FIELD(prealloc_kb), 65536 },
         { "globalOutstandingLimit=0", FIELD(global_outstanding_limit), 0 },
@@ -395,7 +396,8 @@ static void test_defaults(void **state)
     assert_int_equal(cfg.tick_ms, 3000);
     assert_int_equal(cfg.max_client_cnxns, 60);
     assert_int_equal(cfg.max_buffer, 1048575);
-    assert_int_equal(cfg.snap_count, 100000);
+    assert_int_equal(server_core_config(&cfg).snap_count, 100000);
+    assert_true(server_core_config(&cfg).snap_in_proportion);
     assert_int_equal(cfg.global_outstanding_limit, 1000);
     assert_string_equal(cfg.four_letter_whitelist, "srvr");
     assert_true(cfg.force_sync);

@@ -1,2 +1,2 @@
-names = ['backlog', 'figures', 'jobs', 'traffic', 'treelock', 'wire']
+names = ['backlog', 'figures', 'inbox', 'jobs', 'snapshot_pace', 'traffic', 'treelock', 'wire']
 unit += jansson_dep

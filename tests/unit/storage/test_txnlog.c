@@ -280,6 +280,31 @@ static void test_reader_over_files(void **state)
     faultfs_free(fs);
 }
 
+/* The first transaction of an epoch can follow any other, so a learner would not notice this gap. */
+static void test_reader_fails_when_a_purge_overtakes_it(void **state)
+{
+    const int64_t zxids[] = { 1, 2, 0x100000001 };
+    struct faultfs *fs = faultfs_new(1);
+    struct storage_config cfg = config(fs);
+    struct failure err;
+    struct txnlog *l;
+    struct txnlog_reader *r;
+    struct txn_header h;
+    struct buf txn;
+    assert_int_equal(txnlog_open(&cfg, &l, &err), 0);
+    for (size_t i = 0; i < ARRAY_LEN(zxids); i++) {
+        assert_int_equal(append(l, zxids[i], 20), 0);
+        assert_int_equal(txnlog_roll(l, &err), 0);
+    }
+    txnlog_close(l);
+    assert_int_equal(txnlog_reader_open(&cfg, 1, &r, &err), 0);
+    assert_int_equal(txnlog_reader_next(r, &h, &txn, &err), 1);
+    faultfs_delete(fs, LOG("2"));
+    assert_int_equal(txnlog_reader_next(r, &h, &txn, &err), RC_NOTFOUND);
+    txnlog_reader_close(r);
+    faultfs_free(fs);
+}
+
 /* One flipped bit anywhere in a record is found: CORRUPT, or (in the parts that decide where the
  * record ends) an early end. */
 static void test_flips(void **state)
@@ -388,6 +413,7 @@ int main(void)
         cmocka_unit_test(test_never_overwrites),
         cmocka_unit_test(test_bounded_batch),
         cmocka_unit_test(test_reader_over_files),
+        cmocka_unit_test(test_reader_fails_when_a_purge_overtakes_it),
         cmocka_unit_test(test_flips),
         cmocka_unit_test(test_crash_everywhere),
         cmocka_unit_test(test_lost_sync_is_seen),

@@ -32,7 +32,7 @@ struct server_config {
     int32_t backlog;
     uint32_t max_buffer; /* jute.maxbuffer */
     int64_t extra_size;  /* jute.maxbuffer.extrasize; -1: as max_buffer. What the log may need beyond it */
-    uint32_t snap_count;
+    uint32_t snap_count; /* 0: not set */
     int64_t snap_size_limit_kb, prealloc_kb;
     int32_t snap_retain_count;
     int64_t purge_interval_ms; /* 0 or less: off */

@@ -69,6 +69,7 @@ struct core_config {
     bool refuse_leading;                 /* leaderServes=no: LEADER has no clients of its own */
     bool lenient;                        /* quoll.strictSessions=false: a reconnection waits for nothing */
     uint32_t snap_count;                 /* snapCount; roll and snapshot after snap_count/2 + random */
+    bool snap_in_proportion;             /* a large tree skips snapshots until its log is long enough */
     int64_t snap_size_bytes;             /* snapSizeLimitInKb; <= 0 off */
     int64_t container_check_ms;          /* znode.container.checkIntervalMs, 60000 */
     int32_t container_max_per_minute;    /* 10000 */
@@ -197,6 +198,10 @@ void core_apply(struct core *c, uint32_t max_txns);
 /* Before its turn, in any role but NONE: a new log file begins, and a snapshot of what came before. */
 void core_snapshot(struct core *c);
 void core_snapshot_done(struct core *c, bool ok);
+/* Transactions that reached the log in another way, such as before a restart, count toward the next snapshot. */
+void core_count_logged(struct core *c, uint64_t txns, int64_t bytes);
+/* Takes a snapshot before the log since the last one exceeds this size; 0: no limit. */
+void core_limit_log(struct core *c, int64_t bytes);
 
 /* ---- ensemble ---- */
 

@@ -13,6 +13,11 @@
 #include "storage/vfs.h"
 #include "tree/tree.h"
 
+/* Bytes written so far. A snapshot counts when it ends; the log's padding does not count. */
+struct storage_meter {
+    _Atomic int64_t snapshot_bytes, log_bytes;
+};
+
 struct storage_config {
     const struct vfs *vfs;
     const char *data_dir;      /* dataDir, without version-2 */
@@ -28,6 +33,7 @@ struct storage_config {
     uint32_t max_record;   /* largest txn accepted when reading: jute.maxbuffer plus extra; 0: 64 MiB */
     uint64_t disks[2];     /* of version-2 in dataDir and in dataLogDir, by storage_lock; 0: not known */
     struct tree_options tree;
+    struct storage_meter *meter; /* may be NULL */
 };
 
 /* ---- recovery ---- */
@@ -86,7 +92,7 @@ bool txnlog_is_whole(struct txnlog *l, int64_t last);
 struct txnlog_reader;
 int txnlog_reader_open(const struct storage_config *cfg, int64_t from_zxid, struct txnlog_reader **ret,
                        struct failure *err);
-/* 1: a record (borrowed until the next call); 0: end; RC_CORRUPT. */
+/* 1: a record (borrowed until the next call); 0: end; RC_CORRUPT; RC_NOTFOUND if a purge has overtaken the reader. */
 int txnlog_reader_next(struct txnlog_reader *r, struct txn_header *ret_header, struct buf *ret_txn,
                        struct failure *err);
 /* True if the first record that was read is `from`, and none is missing behind it. A snapshot that
@@ -145,7 +151,11 @@ struct snapshot_locks {
     /* 0: as many as a millisecond allows; else exactly so many in one hold, whatever the time (the
      * simulator) */
     int step_nodes;
+    /* Files: called without the lock when the disk has taken a step; it may sleep. Returns the size of the next step.
+     * The first is SNAPSHOT_SMALL_STEP. NULL: all are SNAPSHOT_STEP. */
+    int64_t (*pace)(void *data, int64_t written);
 };
+enum { SNAPSHOT_STEP = 1 << 20, SNAPSHOT_SMALL_STEP = 128 << 10 };
 /* The file is named after the last zxid that the tree had at the beginning. With locks NULL the
  * snapshot is exact, as a learner needs it at NEWLEADER. It is durable on return. */
 int snapshot_write(const struct storage_config *cfg, struct tree *t, const struct snapshot_locks *locks,
@@ -241,6 +251,13 @@ int storage_purge(const struct storage_config *cfg, int retain, struct failure *
 /* Checks that the directories have room for a server's work. RC_NOSPACE: one of them cannot take a
  * file of `bytes`, and err says what to do. RC_DENIED: it is not this user's. */
 int storage_check_room(const struct storage_config *cfg, int64_t bytes, struct failure *err);
+/* Free bytes on the disk of the snapshots or of the logs; negative if unknown. */
+int64_t storage_free_bytes(const struct storage_config *cfg, bool log_dir);
+/* Sizes of the files in bytes, with the log's padding. Unreadable files count as empty. */
+struct storage_usage {
+    int64_t snapshots, logs, newest_snapshot;
+};
+struct storage_usage storage_measure(const struct storage_config *cfg);
 /* The path of the snapshot written last, or received from a leader; owned. NULL: there is none. Any
  * thread. */
 char *storage_newest_snapshot(const struct storage_config *cfg, int64_t *ret_zxid);

@@ -203,6 +203,8 @@ void tree_stats(const struct tree *t, struct tree_stats *ret);
 /* Bytes that all nodes, ACLs and sessions take, with what malloc adds, and half of the holes that deleted
  * nodes have left; within a few percent. */
 uint64_t tree_memory(const struct tree *t);
+/* The size of an uncompressed snapshot, without sessions and ACLs. */
+int64_t tree_snapshot_bytes(const struct tree *t);
 
 /* A node as it stands in a snapshot. */
 struct tree_image {

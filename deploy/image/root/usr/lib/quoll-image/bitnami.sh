@@ -14,7 +14,7 @@ bitnami_settings=(
     'ZOO_INIT_LIMIT initLimit 10'
     'ZOO_SYNC_LIMIT syncLimit 5'
     'ZOO_PRE_ALLOC_SIZE preAllocSize 65536'
-    'ZOO_SNAPCOUNT snapCount 100000'
+    'ZOO_SNAPCOUNT snapCount'
     'ZOO_MAX_CNXNS maxCnxns 0'
     'ZOO_MAX_CLIENT_CNXNS maxClientCnxns 60'
     'ZOO_MAX_SESSION_TIMEOUT maxSessionTimeout 40000'

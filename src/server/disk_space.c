@@ -1,0 +1,243 @@
+/* disk_space.c - see disk_space.h. */
+#include "disk_space.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/prometheus.h"
+
+enum {
+    SPACE_MARK_MS = 20 * 1000,
+    SPACE_REPEAT_MS = 3600 * 1000,
+    SPACE_CHECK_BYTES = 8 << 20,
+    SPACE_LOG_LEAST = 1 << 20,
+    /* An estimate looks at most this many times as far ahead as it has observed, which is a day after an hour. */
+    SPACE_FORESIGHT = 24,
+    /* Intervals of log that are stored beside one for each retained snapshot: the file in which the oldest snapshot
+     * begins, what is logged during the next snapshot, and a reserve. */
+    SPACE_EXTRA_LOGS = 3,
+};
+
+void disk_space_init(struct disk_space *d, struct storage_config *storage, int retain)
+{
+    bool shared = !storage->log_dir || storage->disks[SPACE_DATA] == storage->disks[SPACE_LOG];
+
+    storage->meter = &d->meter;
+    d->storage = storage;
+    d->retain = retain;
+    for (int i = 0; i < SPACE_DIRS; i++) {
+        struct space_disk *disk = &d->disks[i];
+
+        disk->dir = i == SPACE_LOG && storage->log_dir ? storage->log_dir : storage->data_dir;
+        disk->has_snapshots = shared || i == SPACE_DATA;
+        disk->has_logs = shared || i == SPACE_LOG;
+        disk->free = -1;
+    }
+}
+
+static int64_t space_written(const struct disk_space *d, const struct space_disk *disk)
+{
+    return (disk->has_snapshots ? d->meter.snapshot_bytes : 0) + (disk->has_logs ? d->meter.log_bytes : 0);
+}
+
+/* What this server could use if it had no files. */
+static int64_t space_capacity(const struct disk_space *d, const struct space_disk *disk)
+{
+    return disk->free + disk->stored_base + space_written(d, disk);
+}
+
+static void space_read_free(struct disk_space *d)
+{
+    for (int i = 0; i < SPACE_DIRS; i++)
+        d->disks[i].free = storage_free_bytes(d->storage, i == SPACE_LOG);
+}
+
+/* Opens every file, so the meter stands in for it between the calls. */
+static void space_measure_files(struct disk_space *d)
+{
+    struct storage_usage usage = storage_measure(d->storage);
+
+    for (int i = 0; i < SPACE_DIRS; i++) {
+        struct space_disk *disk = &d->disks[i];
+
+        disk->stored_base =
+            (disk->has_snapshots ? usage.snapshots : 0) + (disk->has_logs ? usage.logs : 0) - space_written(d, disk);
+    }
+    d->snapshot_bytes = usage.newest_snapshot;
+    d->measured_ms = clock_mono_ms();
+}
+
+/* Once an hour, and whenever the free space has halved. */
+static bool space_may_warn(struct space_disk *disk, int64_t now_ms)
+{
+    if (disk->warned.ms != 0 && now_ms - disk->warned.ms < SPACE_REPEAT_MS && disk->free >= disk->warned.free / 2)
+        return false;
+    disk->warned = (struct space_mark){ .ms = now_ms, .free = disk->free };
+    return true;
+}
+
+/* Two directories of one file system get one warning, unless quotas tell them apart. */
+static bool space_is_reported_already(const struct disk_space *d, const struct space_disk *disk)
+{
+    return disk == &d->disks[SPACE_LOG] && disk->has_snapshots && d->disks[SPACE_DATA].low;
+}
+
+/* ---- with purging ---- */
+
+static int space_purge(struct disk_space *d)
+{
+    struct failure err = { "" };
+
+    d->purged_at = d->meter.snapshot_bytes;
+    int removed = storage_purge(d->storage, d->retain, &err);
+    if (removed < 0)
+        log_warn("server", "cannot purge old snapshots and logs: %s", err.text);
+    space_measure_files(d);
+    space_read_free(d);
+    return removed;
+}
+
+void disk_space_purge(struct disk_space *d)
+{
+    int removed = space_purge(d);
+
+    if (removed > 0)
+        log_info("server", "purged %d old snapshot and log files", removed);
+}
+
+/* The log continues without preallocation if that does not fit. */
+static int64_t space_padding(const struct disk_space *d, const struct space_disk *disk)
+{
+    return disk->has_logs ? MIN(d->storage->prealloc_bytes, space_capacity(d, disk) / 8) : 0;
+}
+
+/* The reserve lasts until the next snapshot is complete, since nothing more can be purged before that. */
+static bool space_is_short(const struct disk_space *d, const struct space_disk *disk)
+{
+    int64_t next_snapshot = disk->has_snapshots ? d->snapshot_bytes : 0;
+
+    return disk->free >= 0 && disk->free < space_capacity(d, disk) / 4 + next_snapshot + space_padding(d, disk);
+}
+
+static void space_purge_early(struct disk_space *d, const struct space_disk *disk, int64_t now_ms)
+{
+    long long free_mb = disk->free >> 20;
+    int removed = space_purge(d);
+
+    if (removed <= 0 || (d->reported_ms != 0 && now_ms - d->reported_ms < SPACE_MARK_MS))
+        return;
+    d->reported_ms = now_ms;
+    log_info("server", "purged early: %d old snapshot and log files, because the disk of %s had only %lld MiB free",
+             removed, disk->dir, free_mb);
+}
+
+/* Returns how much log fits between two snapshots; INT64_MAX if no limit helps. */
+static int64_t space_budget(struct disk_space *d, struct space_disk *disk, int64_t now_ms)
+{
+    int64_t snapshots = 0, intervals = (int64_t)d->retain + SPACE_EXTRA_LOGS;
+
+    if (disk->has_snapshots && __builtin_mul_overflow((int64_t)d->retain + 1, d->snapshot_bytes, &snapshots))
+        snapshots = INT64_MAX / 2;
+    int64_t fits = (space_capacity(d, disk) - snapshots - space_padding(d, disk)) / intervals;
+    int64_t least = disk->has_logs ? MAX(d->snapshot_bytes / 4, SPACE_LOG_LEAST) : 1;
+
+    disk->low = fits < least && space_is_short(d, disk);
+    if (disk->low && !space_is_reported_already(d, disk) && space_may_warn(disk, now_ms))
+        log_warn("server",
+                 "disk space is low: the disk of %s has %lld MiB free, which may not suffice to retain %d snapshots "
+                 "of %lld MiB and their logs. Enlarge the disk or remove other files%s",
+                 disk->dir, (long long)disk->free >> 20, d->retain, (long long)d->snapshot_bytes >> 20,
+                 d->retain > 3 ? ", or lower autopurge.snapRetainCount" : "");
+    return disk->has_logs && fits > 0 ? MAX(fits, least) : INT64_MAX;
+}
+
+static void space_make_room(struct disk_space *d, int64_t now_ms)
+{
+    int64_t limit = INT64_MAX;
+
+    if (now_ms - d->measured_ms >= SPACE_MARK_MS)
+        space_measure_files(d);
+    for (int i = 0; i < SPACE_DIRS; i++) {
+        struct space_disk *disk = &d->disks[i];
+
+        if (d->purged_at != d->meter.snapshot_bytes && space_is_short(d, disk))
+            space_purge_early(d, disk, now_ms);
+        int64_t budget = disk->free >= 0 ? space_budget(d, disk, now_ms) : INT64_MAX;
+        limit = MIN(limit, budget);
+    }
+    d->log_limit = limit < INT64_MAX ? limit : 0;
+}
+
+/* ---- without purging ---- */
+
+/* Seconds until the disk is full, or -1 if that is far away. The shortest period that shows a danger has the most
+ * recent rate. Only what this server wrote and nobody removed counts, which leaves out preallocation and backups. */
+static double space_seconds_left(const struct space_disk *disk, const struct space_mark *now)
+{
+    for (size_t age = 1; age <= MIN(disk->mark_count, (size_t)SPACE_MARKS); age++) {
+        const struct space_mark *then = &disk->marks[(disk->mark_count - age) % SPACE_MARKS];
+        int64_t used = MIN(now->written - then->written, then->free - now->free);
+
+        if (used > now->free / SPACE_FORESIGHT)
+            return (double)now->free / (double)used * (double)(now->ms - then->ms) / 1000;
+    }
+    return -1;
+}
+
+static void space_forecast(struct disk_space *d, struct space_disk *disk, int64_t now_ms)
+{
+    struct space_mark now = { now_ms, disk->free, space_written(d, disk) };
+    double left_s = space_seconds_left(disk, &now);
+
+    if (disk->mark_count == 0 || now_ms - disk->marks[(disk->mark_count - 1) % SPACE_MARKS].ms >= SPACE_MARK_MS)
+        disk->marks[disk->mark_count++ % SPACE_MARKS] = now;
+    /* The free space falls in steps, which can be hours apart. So a warning holds until space is freed. */
+    disk->low = left_s >= 0 || (disk->low && now.free <= disk->warned.free &&
+                                now_ms - disk->warned.ms < (int64_t)SPACE_FORESIGHT * SPACE_REPEAT_MS);
+    if (left_s < 0 || space_is_reported_already(d, disk) || !space_may_warn(disk, now_ms))
+        return;
+    bool hours = left_s >= 2 * 3600;
+    log_warn("server",
+             "disk space is low: the disk of %s has %lld MiB free, and will be full in about %lld %s at the current "
+             "rate. Purging is off: set autopurge.purgeInterval=1, or run 'quoll txnlog purge'",
+             disk->dir, (long long)now.free >> 20, hours ? (long long)left_s / 3600 : (long long)left_s / 60 + 1,
+             hours ? "h" : "min");
+}
+
+void disk_space_check(struct disk_space *d)
+{
+    int64_t now_ms = clock_mono_ms();
+
+    space_read_free(d);
+    if (d->retain > 0)
+        space_make_room(d, now_ms);
+    for (int i = 0; i < SPACE_DIRS && d->retain == 0; i++)
+        if (d->disks[i].free >= 0)
+            space_forecast(d, &d->disks[i], now_ms);
+    int64_t step = d->disks[SPACE_LOG].free / 16;
+    d->check_at_log = d->meter.log_bytes + MAX(SPACE_LOG_LEAST, MIN(step, SPACE_CHECK_BYTES));
+}
+
+bool disk_space_check_is_due(struct disk_space *d)
+{
+    if (d->meter.log_bytes < d->check_at_log)
+        return false;
+    d->check_at_log = INT64_MAX;
+    return true;
+}
+
+void disk_space_metrics(const struct disk_space *d, struct wr *w)
+{
+    static const char name[] = "quoll_disk_free_bytes";
+    static const char *const keys[SPACE_DIRS] = { "dataDir", "dataLogDir" };
+
+    prom_counter(w, "quoll_snapshot_written_bytes_total", "Bytes written to snapshots, including those for backups.",
+                 (double)d->meter.snapshot_bytes);
+    prom_counter(w, "quoll_txnlog_written_bytes_total", "Bytes written to the transaction log, without padding.",
+                 (double)d->meter.log_bytes);
+    prom_describe(w, name, "gauge", "Free space on the disk of a directory, in bytes.");
+    for (int i = 0; i < SPACE_DIRS; i++)
+        if (d->disks[i].free >= 0)
+            prom_sample(w, name, PROM_LABELS({ "directory", keys[i] }), (double)d->disks[i].free);
+    prom_gauge(w, "quoll_disk_space_low", "1 if a disk will soon be full, or is too small for the retained snapshots.",
+               d->disks[SPACE_DATA].low || d->disks[SPACE_LOG].low);
+}

@@ -1,0 +1,54 @@
+/* disk_space.h - keeps the disks of dataDir and dataLogDir from filling up.
+ *
+ * With purging on, it purges early when space runs short, and limits the log between two snapshots so that the retained
+ * files fit. With purging off, it only warns.
+ *
+ * Threading  The snapshot thread calls the functions unless they say otherwise. Other threads read the atomic fields. */
+#ifndef SERVER_DISK_SPACE_H
+#define SERVER_DISK_SPACE_H
+
+#include <stdatomic.h>
+
+#include "storage/storage.h"
+
+enum { SPACE_DATA, SPACE_LOG, SPACE_DIRS, SPACE_MARKS = 180 };
+
+struct space_mark {
+    int64_t ms, free, written;
+};
+
+/* The disk of one directory. */
+struct space_disk {
+    const char *dir;
+    bool has_snapshots, has_logs;
+    _Atomic int64_t free; /* negative: unknown */
+    _Atomic bool low;
+    int64_t stored_base;                  /* plus the bytes written: the size of this server's files */
+    struct space_mark marks[SPACE_MARKS]; /* a ring that covers an hour */
+    size_t mark_count;
+    struct space_mark warned;
+};
+
+struct disk_space {
+    const struct storage_config *storage;
+    struct storage_meter meter;
+    int retain; /* 0: purging is off */
+    struct space_disk disks[SPACE_DIRS];
+    int64_t snapshot_bytes;       /* of the newest one */
+    int64_t purged_at;            /* meter.snapshot_bytes at the last purge */
+    int64_t measured_ms;          /* when the files were last listed */
+    int64_t reported_ms;          /* when an early purge was last logged */
+    _Atomic int64_t log_limit;    /* for core_limit_log */
+    _Atomic int64_t check_at_log; /* meter.log_bytes at which the next check is due */
+};
+
+/* Before the threads start. Attaches the meter to `storage`, which must outlive d. */
+void disk_space_init(struct disk_space *d, struct storage_config *storage, int retain);
+void disk_space_purge(struct disk_space *d);
+void disk_space_check(struct disk_space *d);
+/* The log's owner: has the log grown so much that disk_space_check should run? True only once for each check. */
+bool disk_space_check_is_due(struct disk_space *d);
+/* Any thread; touches no disk. */
+void disk_space_metrics(const struct disk_space *d, struct wr *w);
+
+#endif

@@ -1,0 +1,138 @@
+/* test_core_snapshots.c - when a large tree gets a snapshot. */
+#include "harness.h"
+
+#include <stdio.h>
+
+enum { SNAP_COUNT = 20, LARGE = 200, VALUE_BYTES = 500, ROUNDS = 10 };
+
+struct interval {
+    int64_t txns, bytes, rolls;
+};
+
+/* Writes until a snapshot begins, or `most` times. */
+static struct interval write_until_snapshot(struct world *w, int64_t most)
+{
+    struct interval seen = { 0 };
+
+    do {
+        w->got.len = 0;
+        call(w, "set / x -1");
+        seen.txns++;
+        seen.bytes += (int64_t)w->log.items[w->log.len - 1].n;
+        seen.rolls += (int64_t)count_got(w, CORE_ROLL_LOG, 0);
+    } while (count_got(w, CORE_SNAPSHOT, 0) == 0 && seen.txns < most);
+    return seen;
+}
+
+static struct interval next_interval(struct world *w)
+{
+    core_snapshot_done(w->core, true);
+    return write_until_snapshot(w, 10000);
+}
+
+/* Ends with a snapshot that has just begun. */
+static void start_with_znodes(struct world *w, int count, bool in_proportion, int64_t size_limit)
+{
+    char request[VALUE_BYTES + 64];
+
+    world_init(w);
+    w->cfg.snap_count = SNAP_COUNT;
+    w->cfg.snap_in_proportion = in_proportion;
+    w->cfg.snap_size_bytes = size_limit;
+    world_start(w);
+    for (int i = 0; i < count; i++) {
+        snprintf(request, sizeof(request), "create /%d %0*d 0", i, VALUE_BYTES, 0);
+        assert_int_equal(call_err(w, request), ZK_OK);
+    }
+    next_interval(w);
+}
+
+static void test_large_tree_waits_for_its_share_and_keeps_rolling(void **state)
+{
+    struct world w;
+    int64_t last = 0, distinct = 0;
+
+    start_with_znodes(&w, LARGE, true, 0);
+    for (int i = 0; i < ROUNDS; i++) {
+        struct interval seen = next_interval(&w);
+
+        assert_in_range(seen.bytes * 100 / tree_snapshot_bytes(w.tree), 24, 30);
+        assert_true(seen.rolls >= seen.txns / (SNAP_COUNT + 1));
+        distinct += seen.txns != last;
+        last = seen.txns;
+    }
+    assert_true(distinct > ROUNDS / 2);
+    world_done(&w);
+}
+
+static void test_count_applies_to_small_trees_and_when_set(void **state)
+{
+    for (int small = 0; small <= 1; small++) {
+        struct world w;
+
+        start_with_znodes(&w, small ? 1 : LARGE, small, 0);
+        for (int i = 0; i < ROUNDS; i++)
+            assert_in_range(next_interval(&w).txns, SNAP_COUNT / 2, SNAP_COUNT);
+        world_done(&w);
+    }
+}
+
+static void test_size_limits_apply_across_log_files(void **state)
+{
+    enum { LIMIT = 8000 };
+
+    for (int by_disk = 0; by_disk <= 1; by_disk++) {
+        struct world w;
+
+        start_with_znodes(&w, LARGE, true, by_disk ? 0 : LIMIT);
+        core_limit_log(w.core, by_disk ? LIMIT : 0);
+        for (int i = 0; i < ROUNDS; i++)
+            assert_in_range(next_interval(&w).bytes, LIMIT / 2, LIMIT + 100);
+        world_done(&w);
+    }
+}
+
+static void test_failed_snapshot_is_repeated_at_the_next_roll(void **state)
+{
+    struct world w;
+
+    start_with_znodes(&w, LARGE, true, 0);
+    assert_int_equal(write_until_snapshot(&w, 50).txns, 50);
+    core_snapshot_done(w.core, false);
+    assert_in_range(write_until_snapshot(&w, 1000).txns, 1, SNAP_COUNT);
+    assert_true(next_interval(&w).txns > 100);
+    world_done(&w);
+}
+
+static void test_snapshot_that_is_due_follows_a_slow_one(void **state)
+{
+    struct world w;
+
+    start_with_znodes(&w, LARGE, true, 0);
+    assert_int_equal(write_until_snapshot(&w, 1000).txns, 1000);
+    assert_int_equal(next_interval(&w).txns, 1);
+    world_done(&w);
+}
+
+static void test_replayed_log_counts(void **state)
+{
+    struct world w;
+
+    start_with_znodes(&w, LARGE, true, 0);
+    core_count_logged(w.core, 1000, tree_snapshot_bytes(w.tree) / 3);
+    assert_int_equal(next_interval(&w).txns, 1);
+    world_done(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_large_tree_waits_for_its_share_and_keeps_rolling),
+        cmocka_unit_test(test_count_applies_to_small_trees_and_when_set),
+        cmocka_unit_test(test_size_limits_apply_across_log_files),
+        cmocka_unit_test(test_failed_snapshot_is_repeated_at_the_next_roll),
+        cmocka_unit_test(test_snapshot_that_is_due_follows_a_slow_one),
+        cmocka_unit_test(test_replayed_log_counts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,55 @@
+/* test_snapshot_pace.c - a snapshot yields to the log, but never falls behind it. */
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <setjmp.h>
+#include <cmocka.h>
+
+#include "snapshot_pace.h"
+#include "storage/storage.h"
+
+static const struct pace_state ahead = { .written = 100 << 20, .logged = 1 << 20, .step_us = 2000 };
+
+static void assert_step(const struct pace_state *state, int64_t pause_us, int64_t bytes)
+{
+    assert_int_equal(snapshot_pace(state).pause_us, pause_us);
+    assert_int_equal(snapshot_pace(state).bytes, bytes);
+}
+
+static void test_half_of_the_time_is_left_to_the_log(void **unused)
+{
+    struct pace_state stalled = ahead;
+
+    stalled.step_us = 5000000;
+    assert_step(&ahead, ahead.step_us, SNAPSHOT_SMALL_STEP);
+    assert_step(&stalled, 10000, SNAPSHOT_SMALL_STEP);
+}
+
+static void test_no_pause_when_behind_awaited_or_alone(void **unused)
+{
+    struct pace_state states[] = { ahead, ahead, ahead };
+
+    states[0].logged = ahead.written / 3;
+    states[1].awaited = true;
+    states[2].log_idle_us = 2000000;
+    for (size_t i = 0; i < ARRAY_LEN(states); i++)
+        assert_step(&states[i], 0, SNAPSHOT_STEP);
+}
+
+static void test_large_steps_when_the_log_could_fill_the_disk(void **unused)
+{
+    struct pace_state state = ahead;
+
+    state.log_limit = state.logged = ahead.written;
+    assert_true(snapshot_pace(&state).bytes > SNAPSHOT_STEP);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_half_of_the_time_is_left_to_the_log),
+        cmocka_unit_test(test_no_pause_when_behind_awaited_or_alone),
+        cmocka_unit_test(test_large_steps_when_the_log_could_fill_the_disk),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
