@@ -11,13 +11,14 @@ QUOLL = pathlib.Path(os.environ.get("BUILD", pathlib.Path(__file__).resolve().pa
 MIX = "get=40,set=20,create=10,delete=10,ephemeral=10,multi=5,children=5"
 WINDOW = 3
 STEADY = 1.03
+LEAST_ROUNDS = 10
 MOST_ROUNDS = 40
 ROUND_S = 3
 
 
 def until_steady(rate: Callable[[], float]) -> None:
     """Repeats a round until three more rounds have not raised the best running median of the rates by 3%."""
-    rates = [rate() for _ in range(2 * WINDOW)]
+    rates = [rate() for _ in range(LEAST_ROUNDS)]
     while True:
         medians = [statistics.median(rates[i:i + WINDOW]) for i in range(len(rates) - WINDOW + 1)]
         if max(medians[-WINDOW:]) <= STEADY * max(medians[:-WINDOW]):

@@ -7,9 +7,9 @@
 
 #include "base/random.h"
 
-/* In thousandths. The lower bound limits the bytes of snapshots to four for each byte of log. Replaying a log of the
- * upper bound takes less time than loading the snapshot. */
-enum { SHARE_LEAST = 250, SHARE_MOST = 300 };
+/* In thousandths. The lower bound limits the bytes of snapshots to four for each byte of log. The upper bound limits
+ * what a restart replays. The first share after a start varies more, which keeps the members apart afterwards. */
+enum { SHARE_FIRST_LEAST = 100, SHARE_LEAST = 250, SHARE_MOST = 300 };
 
 static void plan_roll(struct core *c)
 {
@@ -23,12 +23,13 @@ static void plan_snapshot(struct core *c)
 {
     struct snapshot_plan *p = &c->snapshots;
     int64_t half = c->cfg.snap_size_bytes / 2;
+    int64_t least = p->share == 0 ? SHARE_FIRST_LEAST : SHARE_LEAST;
 
     plan_roll(c);
     p->bytes = 0;
     p->deferred = false;
     p->at_bytes = half > 0 ? half + (int64_t)random_below(&c->rng, (uint64_t)half) : INT64_MAX;
-    p->share = SHARE_LEAST + (int64_t)(p->roll_at_txns % (SHARE_MOST - SHARE_LEAST + 1));
+    p->share = least + (int64_t)p->roll_at_txns % (SHARE_MOST - least + 1);
 }
 
 void core_count_logged(struct core *c, uint64_t txns, int64_t bytes)

@@ -1,6 +1,9 @@
 /* disk_space.c - see disk_space.h. */
 #include "disk_space.h"
 
+#include <stdio.h>
+#include <time.h>
+
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/prometheus.h"
@@ -9,6 +12,7 @@ enum {
     SPACE_MARK_MS = 20 * 1000,
     SPACE_REPEAT_MS = 3600 * 1000,
     SPACE_CHECK_BYTES = 8 << 20,
+    SPACE_DELAYED_BYTES_PER_MS = 1000,
     SPACE_LOG_LEAST = 1 << 20,
     /* An estimate looks at most this many times as far ahead as it has observed, which is a day after an hour. */
     SPACE_FORESIGHT = 24,
@@ -24,6 +28,7 @@ void disk_space_init(struct disk_space *d, struct storage_config *storage, int r
     storage->meter = &d->meter;
     d->storage = storage;
     d->retain = retain;
+    d->delay_at_log = INT64_MAX;
     for (int i = 0; i < SPACE_DIRS; i++) {
         struct space_disk *disk = &d->disks[i];
 
@@ -62,7 +67,6 @@ static void space_measure_files(struct disk_space *d)
         disk->stored_base =
             (disk->has_snapshots ? usage.snapshots : 0) + (disk->has_logs ? usage.logs : 0) - space_written(d, disk);
     }
-    d->snapshot_bytes = usage.newest_snapshot;
     d->measured_ms = clock_mono_ms();
 }
 
@@ -104,7 +108,6 @@ void disk_space_purge(struct disk_space *d)
         log_info("server", "purged %d old snapshot and log files", removed);
 }
 
-/* The log continues without preallocation if that does not fit. */
 static int64_t space_padding(const struct disk_space *d, const struct space_disk *disk)
 {
     return disk->has_logs ? MIN(d->storage->prealloc_bytes, space_capacity(d, disk) / 8) : 0;
@@ -130,7 +133,7 @@ static void space_purge_early(struct disk_space *d, const struct space_disk *dis
              removed, disk->dir, free_mb);
 }
 
-/* Returns how much log fits between two snapshots; INT64_MAX if no limit helps. */
+/* Returns how much log fits between two snapshots; INT64_MAX if early snapshots would only fill the disk sooner. */
 static int64_t space_budget(struct disk_space *d, struct space_disk *disk, int64_t now_ms)
 {
     int64_t snapshots = 0, intervals = (int64_t)d->retain + SPACE_EXTRA_LOGS;
@@ -139,15 +142,17 @@ static int64_t space_budget(struct disk_space *d, struct space_disk *disk, int64
         snapshots = INT64_MAX / 2;
     int64_t fits = (space_capacity(d, disk) - snapshots - space_padding(d, disk)) / intervals;
     int64_t least = disk->has_logs ? MAX(d->snapshot_bytes / 4, SPACE_LOG_LEAST) : 1;
+    bool next_fits = !disk->has_snapshots || disk->free > d->snapshot_bytes;
 
-    disk->low = fits < least && space_is_short(d, disk);
+    disk->low = (fits < least && space_is_short(d, disk)) || !next_fits ||
+                disk->free < MAX(space_capacity(d, disk) / 32, SPACE_LOG_LEAST);
     if (disk->low && !space_is_reported_already(d, disk) && space_may_warn(disk, now_ms))
         log_warn("server",
                  "disk space is low: the disk of %s has %lld MiB free, which may not suffice to retain %d snapshots "
                  "of %lld MiB and their logs. Enlarge the disk or remove other files%s",
                  disk->dir, (long long)disk->free >> 20, d->retain, (long long)d->snapshot_bytes >> 20,
                  d->retain > 3 ? ", or lower autopurge.snapRetainCount" : "");
-    return disk->has_logs && fits > 0 ? MAX(fits, least) : INT64_MAX;
+    return disk->has_logs && next_fits && fits >= least / 2 ? fits : INT64_MAX;
 }
 
 static void space_make_room(struct disk_space *d, int64_t now_ms)
@@ -165,17 +170,27 @@ static void space_make_room(struct disk_space *d, int64_t now_ms)
         limit = MIN(limit, budget);
     }
     d->log_limit = limit < INT64_MAX ? limit : 0;
+    d->delay_at_log = limit < INT64_MAX ? d->meter.log_bytes + limit : INT64_MAX;
+    if (d->disks[SPACE_LOG].free >= 0)
+        d->meter.prealloc_limit = space_padding(d, &d->disks[SPACE_LOG]);
+    if (d->delayed_ms < 100 || (d->delay_reported_ms != 0 && now_ms - d->delay_reported_ms < SPACE_MARK_MS))
+        return;
+    d->delay_reported_ms = now_ms;
+    log_warn("server",
+             "writes delayed for lack of disk space: %lld ms in total, so that the log does not fill the disk of %s "
+             "during a snapshot. Enlarge the disk",
+             (long long)atomic_exchange(&d->delayed_ms, 0), d->disks[SPACE_LOG].dir);
 }
 
 /* ---- without purging ---- */
 
 /* Seconds until the disk is full, or -1 if that is far away. The shortest period that shows a danger has the most
- * recent rate. Only what this server wrote and nobody removed counts, which leaves out preallocation and backups. */
-static double space_seconds_left(const struct space_disk *disk, const struct space_mark *now)
+ * recent rate. Only what this server wrote and nobody removed counts. Writes into padding leave the free space as it is. */
+static double space_seconds_left(const struct space_disk *disk, const struct space_mark *now, int64_t padding)
 {
     for (size_t age = 1; age <= MIN(disk->mark_count, (size_t)SPACE_MARKS); age++) {
         const struct space_mark *then = &disk->marks[(disk->mark_count - age) % SPACE_MARKS];
-        int64_t used = MIN(now->written - then->written, then->free - now->free);
+        int64_t used = MIN(now->written - then->written, then->free - now->free + padding);
 
         if (used > now->free / SPACE_FORESIGHT)
             return (double)now->free / (double)used * (double)(now->ms - then->ms) / 1000;
@@ -186,35 +201,50 @@ static double space_seconds_left(const struct space_disk *disk, const struct spa
 static void space_forecast(struct disk_space *d, struct space_disk *disk, int64_t now_ms)
 {
     struct space_mark now = { now_ms, disk->free, space_written(d, disk) };
-    double left_s = space_seconds_left(disk, &now);
+    int64_t padding = disk->has_logs ? d->storage->prealloc_bytes : 0;
+    double left_s = space_seconds_left(disk, &now, padding);
+    char outlook[80] = "which is too little for the next snapshot and log file";
 
     if (disk->mark_count == 0 || now_ms - disk->marks[(disk->mark_count - 1) % SPACE_MARKS].ms >= SPACE_MARK_MS)
         disk->marks[disk->mark_count++ % SPACE_MARKS] = now;
-    /* The free space falls in steps, which can be hours apart. So a warning holds until space is freed. */
-    disk->low = left_s >= 0 || (disk->low && now.free <= disk->warned.free &&
-                                now_ms - disk->warned.ms < (int64_t)SPACE_FORESIGHT * SPACE_REPEAT_MS);
-    if (left_s < 0 || space_is_reported_already(d, disk) || !space_may_warn(disk, now_ms))
+    disk->low = left_s >= 0 || now.free < padding + (disk->has_snapshots ? d->snapshot_bytes : 0);
+    if (!disk->low || space_is_reported_already(d, disk) || !space_may_warn(disk, now_ms))
         return;
     bool hours = left_s >= 2 * 3600;
+    if (left_s >= 0)
+        (void)snprintf(outlook, sizeof(outlook), "and will be full in about %lld %s at the current rate",
+                       hours ? (long long)left_s / 3600 : (long long)left_s / 60 + 1, hours ? "h" : "min");
     log_warn("server",
-             "disk space is low: the disk of %s has %lld MiB free, and will be full in about %lld %s at the current "
-             "rate. Purging is off: set autopurge.purgeInterval=1, or run 'quoll txnlog purge'",
-             disk->dir, (long long)now.free >> 20, hours ? (long long)left_s / 3600 : (long long)left_s / 60 + 1,
-             hours ? "h" : "min");
+             "disk space is low: the disk of %s has %lld MiB free, %s. Purging is off: set autopurge.purgeInterval=1, "
+             "or run 'quoll txnlog purge'",
+             disk->dir, (long long)now.free >> 20, outlook);
 }
 
-void disk_space_check(struct disk_space *d)
+/* ---- both ---- */
+
+void disk_space_note_snapshot(struct disk_space *d, int64_t file_bytes, int64_t tree_bytes)
+{
+    bool compressed = d->storage->compression && *d->storage->compression;
+
+    d->compression =
+        compressed && file_bytes > 0 && file_bytes < tree_bytes ? (double)file_bytes / (double)tree_bytes : 1;
+}
+
+void disk_space_check(struct disk_space *d, int64_t tree_bytes)
 {
     int64_t now_ms = clock_mono_ms();
 
+    if (d->compression <= 0)
+        disk_space_note_snapshot(d, storage_newest_snapshot_bytes(d->storage), tree_bytes);
+    d->snapshot_bytes = (int64_t)((double)tree_bytes * d->compression);
     space_read_free(d);
     if (d->retain > 0)
         space_make_room(d, now_ms);
     for (int i = 0; i < SPACE_DIRS && d->retain == 0; i++)
         if (d->disks[i].free >= 0)
             space_forecast(d, &d->disks[i], now_ms);
-    int64_t step = d->disks[SPACE_LOG].free / 16;
-    d->check_at_log = d->meter.log_bytes + MAX(SPACE_LOG_LEAST, MIN(step, SPACE_CHECK_BYTES));
+    int64_t step = d->log_limit > 0 ? d->log_limit / 4 : MAX(SPACE_LOG_LEAST, d->disks[SPACE_LOG].free / 16);
+    d->check_at_log = d->meter.log_bytes + MIN(step, SPACE_CHECK_BYTES);
 }
 
 bool disk_space_check_is_due(struct disk_space *d)
@@ -223,6 +253,17 @@ bool disk_space_check_is_due(struct disk_space *d)
         return false;
     d->check_at_log = INT64_MAX;
     return true;
+}
+
+void disk_space_delay(struct disk_space *d, int64_t bytes, int64_t longest_ms)
+{
+    if (d->meter.log_bytes <= d->delay_at_log)
+        return;
+    int64_t began_ms = clock_mono_ms(), until_ms = began_ms + MIN(bytes / SPACE_DELAYED_BYTES_PER_MS, longest_ms);
+
+    while (d->meter.log_bytes > d->delay_at_log && clock_mono_ms() < until_ms)
+        nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
+    d->delayed_ms += clock_mono_ms() - began_ms;
 }
 
 void disk_space_metrics(const struct disk_space *d, struct wr *w)

@@ -28,7 +28,7 @@ static void logger_commit(struct server *s, size_t from, size_t to)
 {
     struct logger *l = &s->logger;
     struct failure err = { "" };
-    int64_t start = clock_mono_us(), last = 0;
+    int64_t start = clock_mono_us(), last = 0, logged = s->space.meter.log_bytes;
 
     if (from == to || atomic_load(&s->dead)) /* a later sync that works would prove nothing about what failed before */
         return;
@@ -59,7 +59,7 @@ static void logger_commit(struct server *s, size_t from, size_t to)
         atomic_store(&l->persisted, last);
         waker_wake(&s->core_waker);
     }
-    snapper_log_grew(s);
+    snapper_log_grew(s, s->space.meter.log_bytes - logged);
 }
 
 static void logger_work(struct server *s)

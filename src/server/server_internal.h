@@ -640,7 +640,7 @@ void server_run_job(struct server *s, struct peer_job *job); /* and tells the co
 /* snapthread.c */
 void snapper_start(struct server *s);
 void snapper_request(struct server *s);
-void snapper_log_grew(struct server *s); /* by the owner of the log, after a sync */
+void snapper_log_grew(struct server *s, int64_t bytes); /* by the owner of the log, after a sync; may sleep */
 void snapper_stop(struct server *s);
 /* Core thread. No snapshot begins until snapper_release. A snapshot that was only asked for is
  * forgotten. One that is under way is given up, unless its walk over the tree is over: then it is

@@ -41,6 +41,14 @@ static bool snapper_cancelled(void *arg)
     return atomic_load(&s->snapper.held);
 }
 
+static int64_t snapper_tree_bytes(struct server *s)
+{
+    snapper_lock(s);
+    int64_t bytes = tree_snapshot_bytes(s->tree);
+    snapper_unlock(s);
+    return bytes;
+}
+
 static bool snapper_is_awaited(struct snapper *sn)
 {
     pthread_mutex_lock(&sn->mutex);
@@ -91,7 +99,7 @@ static void snapper_write(struct server *s)
         stats_add(&s->snapper.stats, CTR_SNAPSHOT_ERRORS, 1);
         log_error("server", "snapshot failed: %s. The transaction log still has all data", err.text);
     } else {
-        s->space.snapshot_bytes = bytes;
+        disk_space_note_snapshot(&s->space, bytes, snapper_tree_bytes(s));
         stats_add(&s->snapper.stats, CTR_SNAPSHOTS, 1);
         stats_record(&s->snapper.stats, SUM_SNAPSHOT_TIME, (uint64_t)took);
         log_info("server", "snapshot at zxid 0x%llx: %lld bytes in %lld ms", (unsigned long long)zxid, (long long)bytes,
@@ -281,7 +289,7 @@ static void *snapper_main(void *arg)
             purge_ms = clock_mono_ms() + interval;
         }
         if (!atomic_load(&s->dead))
-            disk_space_check(&s->space);
+            disk_space_check(&s->space, snapper_tree_bytes(s));
         if (clock_mono_ms() >= look_ms) {
             look_for_files(s);
             look_ms = clock_mono_ms() + LOOK_TICKS * s->cfg->tick_ms;
@@ -308,14 +316,16 @@ void snapper_request(struct server *s)
     pthread_mutex_unlock(&s->snapper.mutex);
 }
 
-void snapper_log_grew(struct server *s)
+void snapper_log_grew(struct server *s, int64_t bytes)
 {
-    if (!disk_space_check_is_due(&s->space))
-        return;
-    pthread_mutex_lock(&s->snapper.mutex);
-    s->snapper.space_due = true;
-    pthread_cond_signal(&s->snapper.cond);
-    pthread_mutex_unlock(&s->snapper.mutex);
+    if (disk_space_check_is_due(&s->space)) {
+        pthread_mutex_lock(&s->snapper.mutex);
+        s->snapper.space_due = true;
+        pthread_cond_signal(&s->snapper.cond);
+        pthread_mutex_unlock(&s->snapper.mutex);
+    }
+    if (!atomic_load(&s->snapper.held)) /* otherwise no check would end the delay */
+        disk_space_delay(&s->space, bytes, s->cfg->tick_ms / 4);
 }
 
 void snapper_hold(struct server *s)

@@ -117,33 +117,34 @@ int64_t storage_free_bytes(const struct storage_config *cfg, bool log_dir)
     return room;
 }
 
-/* Returns the size of the newest file. */
-static int64_t add_file_sizes(const struct storage_config *cfg, bool logs, int64_t *total)
+static int64_t size_of_newest_files(const struct storage_config *cfg, bool logs, size_t count)
 {
     const struct vfs *vfs = cfg->vfs;
     char *dir = storage_dir(cfg, logs);
     struct zxid_files files = { 0 };
     struct failure ignored;
-    int64_t newest = 0;
+    int64_t total = 0;
     (void)storage_list(vfs, dir, logs, &files, &ignored);
-    for (size_t i = 0; i < files.len; i++) {
+    for (size_t i = files.len - MIN(count, files.len); i < files.len; i++) {
         struct vfs_file *f;
         if (vfs->open(vfs->ctx, files.items[i].path, VFS_READ, &f) < 0)
             continue;
         int64_t size = vfs->size(f);
         vfs->close(f);
-        newest = MAX(size, 0);
-        *total += newest;
+        total += MAX(size, 0);
     }
     zxid_files_done(&files);
     free(dir);
-    return newest;
+    return total;
 }
 
 struct storage_usage storage_measure(const struct storage_config *cfg)
 {
-    struct storage_usage usage = { 0 };
-    usage.newest_snapshot = add_file_sizes(cfg, false, &usage.snapshots);
-    (void)add_file_sizes(cfg, true, &usage.logs);
-    return usage;
+    return (struct storage_usage){ size_of_newest_files(cfg, false, SIZE_MAX),
+                                   size_of_newest_files(cfg, true, SIZE_MAX) };
+}
+
+int64_t storage_newest_snapshot_bytes(const struct storage_config *cfg)
+{
+    return size_of_newest_files(cfg, false, 1);
 }

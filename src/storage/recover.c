@@ -686,10 +686,8 @@ static int rewrite_end(struct recovery *r)
 static int make_durable(struct recovery *r)
 {
     int rc = r->cfg->no_force_sync ? 0 : rewrite_end(r);
-    /* A large tree has many logs after its snapshot. Those before reachedZxid have been synced. */
-    int64_t synced = storage_reached(r->cfg);
     if (rc == 0 && !r->cfg->no_force_sync)
-        rc = storage_sync_logs(r->vfs, &r->logs, MAX(r->snapshot_zxid, synced), r->err);
+        rc = storage_sync_logs(r->vfs, &r->logs, r->snapshot_zxid, r->err);
     if (rc < 0)
         return rc;
     const char *dirs[] = { r->log_dir, r->snap_dir }; /* names too: of logs, snapshots, epoch files */

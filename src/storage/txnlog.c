@@ -119,7 +119,8 @@ static int preallocate(struct txnlog *l, struct failure *err)
 {
     /* The header counts as flushed, as in the reference: a new file is 16 bytes and one step long. */
     int64_t pos = MAX(l->written, FILE_HEADER_LEN);
-    int64_t size = padded_size(pos, l->known_size, l->prealloc);
+    int64_t limit = l->cfg.meter ? l->cfg.meter->prealloc_limit : 0;
+    int64_t size = padded_size(pos, l->known_size, limit > 0 ? MIN(limit, l->prealloc) : l->prealloc);
     if (size == l->known_size || l->no_padding)
         return 0;
     int rc = l->vfs->allocate(l->f, size);

@@ -35,7 +35,7 @@ const struct command cmd_server = {
             "docs/configuration.md lists the supported keys. Flags take precedence over it, and are sufficient "
             "without it.\n\n"
             "  quoll server /etc/zookeeper/conf/zoo.cfg\n"
-            "  quoll server --data /var/lib/quoll --client-listen 0.0.0.0:2181 --set snapCount=50000\n\n"
+            "  quoll server --data /var/lib/quoll --client-listen 0.0.0.0:2181 --set tickTime=1000\n\n"
             "With --members, the server is part of an ensemble. Run the same command on each host: a server "
             "finds its own entry by address or host name, and the entry's position is its ID. A new ensemble "
             "serves once all members have started. After that, a majority is enough.\n\n"

@@ -19,7 +19,7 @@ const struct flag server_flags[] = {
       &O.data, 0, 0 },
     { "client-listen", 0, FLAG_LIST, "ADDR:PORT",
       "address for ZooKeeper clients; repeatable (default: " CLIENT_LISTEN_DEFAULT ")", &O.client_listen, 0, 0 },
-    { "set", 0, FLAG_LIST1, "KEY=VALUE", "set a key of zoo.cfg, such as snapCount=50000 (repeatable)", &O.set, 0, 0,
+    { "set", 0, FLAG_LIST1, "KEY=VALUE", "set a key of zoo.cfg, such as tickTime=1000 (repeatable)", &O.set, 0, 0,
       .split = split_server_keys },
     { 0 },
 };

@@ -15,7 +15,7 @@ from harness.zkserver import eventually, free_port
 
 MIB = 1 << 20
 DISK = 64 * MIB
-VALUE = bytes(MIB // 8)
+VALUE = os.urandom(MIB // 8)
 HOURLY = {"autopurge.purgeInterval": 1}
 LOW = "disk space is low"
 
@@ -40,60 +40,79 @@ class OnSmallDisk(QuollMember):
     def inside(self, path):
         return pathlib.Path(f"/proc/{self.process.pid}/root{path}")
 
+    def __enter__(self):
+        """Returns after the first check of the disk."""
+        super().__enter__()
+        eventually(lambda: self.metric('quoll_disk_free_bytes{directory="dataLogDir"}') <= DISK)
+        return self
+
     def snapshots(self):
         return list(self.inside(self.datadir / "data/version-2").glob("snapshot.*"))
 
     def metric(self, name):
         return float(re.search(rf"^{re.escape(name)} (.*)", fetch(self.props["admin.serverPort"], "/metrics")[2], re.M)[1])
 
-    def is_idle(self):
-        """Whether the snapshot thread sleeps, outside a snapshot."""
-        threads = [path.read_text() for path in pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/stat")]
-        return (any("(quoll-snapshot) S" in stat for stat in threads)
-                and not list(self.inside(self.datadir / "data/version-2").glob(".snapshot.*")))
-
     def write(self, size, create=False):
-        """A tmpfs takes gigabytes a second, so the snapshot thread gets its turn after each MiB, as on a disk."""
         with contextlib.closing(rawzk.RawClient(self.port)) as client:
             for i in range(size // len(VALUE)):
                 assert client.call(rawzk.create(1, f"/{i}", VALUE) if create else rawzk.set_data(1, "/", VALUE))[2] == 0
-                if i * len(VALUE) % MIB == 0:
-                    eventually(self.is_idle)
+
+    def take_snapshots(self, count):
+        eventually(lambda: self.metric("snap_written_count") >= count or self.write(MIB // 2))
 
 
 @pytest.mark.parametrize("small, props", [
     ("data", {}), ("logs", {}), ("data", {"snapCount": 20}), ("data", {"autopurge.snapRetainCount": 6}),
-], ids=["large writes", "separate log disk", "frequent snapshots", "six retained"])
+    ("data", {"snapshot.compression.method": "gz"}), ("data", {"preAllocSize": DISK * 3 // 4 // 1024}),
+], ids=["large writes", "separate log disk", "frequent snapshots", "six retained", "slow snapshots", "much padding"])
 def test_burst_does_not_fill_the_disk(build_dir, small, props):
     with OnSmallDisk(build_dir, {**HOURLY, **props}, small) as server:
-        server.write(2 * MIB, create=True)
+        server.write(4 * MIB, create=True)
         server.write(DISK)
         for _ in range(16):
             server.write(DISK // 16)
             assert len(server.snapshots()) >= props.get("autopurge.snapRetainCount", 3)
         assert "purged early" in server.log_tail(1000)
-        assert server.metric("quoll_disk_space_low") == 0
+        assert server.metric("snapshot_error_count") == 0
+        eventually(lambda: server.metric("quoll_disk_space_low") == 0)
+
+
+def test_no_early_snapshots_if_the_retained_ones_cannot_fit(build_dir):
+    with OnSmallDisk(build_dir, HOURLY) as server:
+        server.write(DISK // 4, create=True)
+        eventually(lambda: server.metric("quoll_disk_space_low") == 1 or server.write(MIB))
+        server.write(DISK // 8)
+        assert server.metric("snapshot_error_count") == 0
+
+
+@pytest.mark.parametrize("props", [{}, HOURLY], ids=["purging off", "purging on"])
+def test_idle_server_warns_while_another_program_fills_the_disk(build_dir, props):
+    with OnSmallDisk(build_dir, {**props, "tickTime": 50}) as server:
+        other = server.inside(server.small / "other")
+        other.write_bytes(bytes(DISK - MIB // 2))
+        eventually(lambda: LOW in server.log_tail())
+        other.unlink()
+        eventually(lambda: server.metric("quoll_disk_space_low") == 0)
 
 
 def test_nothing_is_purged_early_while_there_is_room(build_dir):
     with OnSmallDisk(build_dir, {**HOURLY, "snapCount": 10}) as server:
-        server.write(DISK // 4)
-        eventually(lambda: len(server.snapshots()) == server.metric("snap_written_count") + 1 > 5)
+        server.take_snapshots(5)
+        eventually(lambda: len(server.snapshots()) == server.metric("snap_written_count") + 1)
 
 
 def test_files_of_another_program_cause_a_purge_and_stay(build_dir):
     with OnSmallDisk(build_dir, {**HOURLY, "snapCount": 10, "tickTime": 100, "maxSessionTimeout": 60000}) as server:
-        server.write(DISK // 2)
+        server.take_snapshots(12)
         other = server.inside(server.small / "version-2/other")
-        other.write_bytes(bytes(shutil.disk_usage(other.parent).free - 2 * MIB))
+        other.write_bytes(bytes(shutil.disk_usage(other.parent).free - MIB))
         eventually(lambda: len(server.snapshots()) == 3)
         assert other.exists()
 
 
 def test_disk_that_cannot_hold_the_retained_snapshots_is_reported(build_dir):
-    with OnSmallDisk(build_dir, {**HOURLY, "snapCount": 20, "autopurge.snapRetainCount": 100}) as server:
-        while server.metric("quoll_disk_space_low") == 0:
-            server.write(MIB)
+    with OnSmallDisk(build_dir, {**HOURLY, "snapCount": 50, "autopurge.snapRetainCount": 200}) as server:
+        server.write(DISK * 3 // 4)
         eventually(lambda: re.search(f"{LOW}.*lower autopurge.snapRetainCount", server.log_tail()))
         assert "snapshot.0" in [path.name for path in server.snapshots()]
 
@@ -101,7 +120,6 @@ def test_disk_that_cannot_hold_the_retained_snapshots_is_reported(build_dir):
 @pytest.mark.parametrize("small", ["data", "logs"])
 def test_without_purging_it_warns_and_deletes_nothing(build_dir, small):
     with OnSmallDisk(build_dir, {"snapCount": 100}, small) as server:
-        assert eventually(lambda: server.metric('quoll_disk_free_bytes{directory="dataLogDir"}')) <= DISK
         assert server.metric("quoll_disk_space_low") == 0
         server.write(DISK // 4)
         eventually(lambda: re.search(rf"{LOW}: the disk of {server.small} .* in about \d+ min.*autopurge.purgeInterval",

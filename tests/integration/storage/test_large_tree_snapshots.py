@@ -49,7 +49,7 @@ def test_snapshot_waits_for_the_log_also_across_restarts(build_dir):
         for _ in range(7):
             write(server.start(), 45_000)  # too few for a new log
             server.stop()
-        assert len(names(server, "snapshot")) == len(snapshots) + 1
+        assert names(server, "snapshot") > snapshots
 
 
 def test_apache_continues_from_the_long_log(build_dir):

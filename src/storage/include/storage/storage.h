@@ -16,6 +16,7 @@
 /* Bytes written so far. A snapshot counts when it ends; the log's padding does not count. */
 struct storage_meter {
     _Atomic int64_t snapshot_bytes, log_bytes;
+    _Atomic int64_t prealloc_limit; /* the owner sets it to lower prealloc_bytes on a small disk; 0: no limit */
 };
 
 struct storage_config {
@@ -255,9 +256,10 @@ int storage_check_room(const struct storage_config *cfg, int64_t bytes, struct f
 int64_t storage_free_bytes(const struct storage_config *cfg, bool log_dir);
 /* Sizes of the files in bytes, with the log's padding. Unreadable files count as empty. */
 struct storage_usage {
-    int64_t snapshots, logs, newest_snapshot;
+    int64_t snapshots, logs;
 };
 struct storage_usage storage_measure(const struct storage_config *cfg);
+int64_t storage_newest_snapshot_bytes(const struct storage_config *cfg);
 /* The path of the snapshot written last, or received from a leader; owned. NULL: there is none. Any
  * thread. */
 char *storage_newest_snapshot(const struct storage_config *cfg, int64_t *ret_zxid);
