@@ -101,3 +101,12 @@ def pytest_runtest_protocol(item):
     watch = Watch(item.nodeid)
     yield
     watch.end()
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport():
+    """A failure that happens once can only be traced from the servers' logs."""
+    report = (yield).get_result()
+    for server in list(zkserver.running) if report.failed else ():
+        if isinstance(server, zkserver.ZkServer) and server.process is not None and server.log_path.is_file():
+            report.sections.append((f"Log of process {server.process.pid}", server.log_tail(20)))
