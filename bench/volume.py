@@ -29,7 +29,7 @@ def mounted(image: pathlib.Path, directory: pathlib.Path) -> Iterator[None]:
 @contextlib.contextmanager
 def small_volume(directory: pathlib.Path, size: int) -> Iterator[None]:
     image = directory.with_suffix(".image")
-    output_of("fallocate", "--length", size, image)
+    output_of("fallocate", "--length", size >> 20 << 20, image)
     with mounted(image, directory):
         yield
 

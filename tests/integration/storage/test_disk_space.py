@@ -50,7 +50,8 @@ class OnSmallDisk(QuollMember):
         return list(self.inside(self.datadir / "data/version-2").glob("snapshot.*"))
 
     def metric(self, name):
-        return float(re.search(rf"^{re.escape(name)} (.*)", fetch(self.props["admin.serverPort"], "/metrics")[2], re.M)[1])
+        page = fetch(self.props["admin.serverPort"], "/metrics")[2]
+        return float(re.search(rf"^{re.escape(name)} (.*)", page, re.M)[1])
 
     def write(self, size, create=False):
         with contextlib.closing(rawzk.RawClient(self.port)) as client:
