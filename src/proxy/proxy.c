@@ -81,9 +81,9 @@ static void on_again(uv_timer_t *timer)
     proxy_free_idle(p);
 }
 
-static void on_answers(uv_poll_t *poll, int status, int events)
+static void on_answers(void *data)
 {
-    proxy_take_answers(poll->data);
+    proxy_take_answers(data);
 }
 
 void proxy_bind(struct port *port)
@@ -225,8 +225,6 @@ static void proxy_free(struct proxy *p)
     port_free(slot->value);
     u64map_done(&p->own_ports, NULL);
     plane_free(p->plane);
-    if (p->resolver)
-        resolver_free(p->resolver);
     if (p->log_fd >= 0)
         close(p->log_fd);
     map_settings_done(&p->settings);
@@ -258,7 +256,7 @@ int proxy_open(uv_loop_t *loop, struct svc_table *table, const struct proxy_opti
     if (rc == 0)
         rc = read_maps(o, &p->settings, &specs, ret_failure);
     if (rc == 0 &&
-        (!(p->plane = plane_new(0, p->log_fd, o->access_log_json)) || !(p->resolver = resolver_new(NULL, NULL))))
+        (!(p->plane = plane_new(0, p->log_fd, o->access_log_json)) || !(p->hosts = hosts_open(loop, on_answers, p))))
         rc = failure_set(ret_failure, RC_IO, "cannot start port mapping: %s", strerror(errno));
     if (rc < 0) {
         specs_done(&specs);
@@ -267,10 +265,8 @@ int proxy_open(uv_loop_t *loop, struct svc_table *table, const struct proxy_opti
     }
     proxy_set_maps(p, &specs);
     uv_timer_init(loop, &p->again);
-    uv_poll_init(loop, &p->answers, resolver_fd(p->resolver));
-    p->again.data = p->answers.data = p;
+    p->again.data = p;
     uv_timer_start(&p->again, on_again, AGAIN_MS, AGAIN_MS);
-    uv_poll_start(&p->answers, UV_READABLE, on_answers);
     p->listener = (struct table_listener){ .fn = on_table, .data = p };
     table_listen(table, &p->listener);
     proxy_update(p);
@@ -343,7 +339,7 @@ void proxy_close(struct proxy *p, void (*closed)(void *data), void *data)
     table_unlisten(p->table, &p->listener);
     p->closed = closed;
     p->closed_data = data;
-    p->closing = 2;
+    p->closing = 1;
     uv_close((uv_handle_t *)&p->again, on_handle_closed);
-    uv_close((uv_handle_t *)&p->answers, on_handle_closed);
+    hosts_close(p->hosts, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 
 #include "base/map.h"
 #include "base/resolver.h"
+#include "discovery/hosts.h"
 #include "discovery/select.h"
 #include "plane.h"
 #include "proxy/proxy.h"
@@ -41,8 +42,7 @@ struct port {
     /* A name outside of the cluster (ExternalName), which DNS has to answer. */
     char *external_name;
     uint16_t external_port;
-    uint64_t external_job; /* 0: none under way */
-    uint64_t turn;         /* of the update that last wanted it */
+    uint64_t turn; /* of the update that last wanted it */
 };
 
 struct proxy {
@@ -71,8 +71,7 @@ struct proxy {
     unsigned reloads;
     uv_timer_t again; /* ports that were taken, names outside of the cluster */
     unsigned again_count;
-    struct resolver *resolver;
-    uv_poll_t answers;
+    struct host_table *hosts;
     int closing;
     void (*closed)(void *data);
     void *closed_data;

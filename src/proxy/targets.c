@@ -107,14 +107,6 @@ void port_follow(struct port *port, const struct svc_entry *e, const struct svc_
 
 /* ---- names outside of the cluster ---- */
 
-void port_ask_dns(struct port *port)
-{
-    struct net_name name = { port->external_name, port->external_port };
-
-    if (port->external_name && !port->external_job)
-        port->external_job = resolver_ask(port->proxy->resolver, &name, 1);
-}
-
 /* Endpoints of a Service have gone with it, whatever DNS says about its new name. */
 static void port_leave_service(struct port *port)
 {
@@ -132,7 +124,6 @@ static void port_follow_external(struct port *port, const char *name, uint16_t a
     free(port->external_name);
     port->external_name = x_strdup(name);
     port->external_port = at;
-    port->external_job = 0; /* the answer to an older question is not for us */
     port_ask_dns(port);
 }
 
@@ -140,7 +131,6 @@ static void port_forget_external(struct port *port)
 {
     free(port->external_name);
     port->external_name = NULL;
-    port->external_job = 0;
 }
 
 /* How long a UDP session stays with an address that DNS names no longer. */
@@ -165,39 +155,43 @@ static void port_keep_addresses(const struct port *port, struct pool_members *me
     pthread_mutex_unlock(&port->map->lock);
 }
 
-/* A name without an answer keeps the addresses that it had. */
-static void port_take_answer(struct port *port, const struct resolver_answer *a)
+static void port_set_addresses(struct port *port, const struct ip *ips, size_t count)
 {
     struct pool_members members = { 0 };
 
-    port->external_job = 0;
-    if (a->n == 0) {
-        port_problem(port, x_asprintf("%s: cannot resolve the ExternalName %s", port->spec->text, port->external_name));
-        return;
-    }
     port_keep_addresses(port, &members);
-    port_forget_endpoints(port, a->n);
-    for (size_t i = 0; i < a->n; i++) {
-        struct pool_member m = { .ip = ip_of_sockaddr((const struct sockaddr *)&a->addrs[i]),
-                                 .port = port->external_port };
+    port_forget_endpoints(port, count);
+    for (size_t i = 0; i < count; i++) {
+        struct pool_member m = { .ip = ips[i], .port = port->external_port };
         if (port_remember(port, &m.ip, m.port, SELECT_USED))
             VEC_PUSH(&members, m);
     }
     map_set(port->map, members.items, members.len, 0);
     VEC_DONE(&members);
-    port_problem(port, NULL);
+}
+
+/* The port keeps its addresses while nothing is known about the name. */
+void port_ask_dns(struct port *port)
+{
+    struct host_table *hosts = port->proxy->hosts;
+    const struct ip *ips;
+    size_t count;
+
+    if (!port->external_name)
+        return;
+    bool is_known = hosts_lookup(hosts, port->external_name, &ips, &count) == 0;
+    if (is_known)
+        port_set_addresses(port, ips, count);
+    if (hosts_failed(hosts, port->external_name))
+        port_problem(port, x_asprintf("%s: cannot resolve the ExternalName %s", port->spec->text, port->external_name));
+    else if (is_known)
+        port_problem(port, NULL);
 }
 
 void proxy_take_answers(struct proxy *p)
 {
-    struct resolver_answer a;
-
-    while (resolver_next(p->resolver, &a)) {
-        for (size_t i = 0; i < p->maps.len; i++)
-            if (p->maps.items[i]->external_job == a.job)
-                port_take_answer(p->maps.items[i], &a);
-        free(a.addrs);
-    }
+    for (size_t i = 0; i < p->maps.len; i++)
+        port_ask_dns(p->maps.items[i]);
 }
 
 /* ---- by name ---- */

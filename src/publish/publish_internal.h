@@ -5,7 +5,7 @@
 #include "base/backoff.h"
 #include "base/list.h"
 #include "dubbo_providers.h"
-#include "hosts.h"
+#include "discovery/hosts.h"
 #include "kube/call.h"
 #include "kube/kube.h"
 #include "publish/publish.h"

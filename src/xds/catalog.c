@@ -301,39 +301,29 @@ int64_t xds_catalog_work(struct xds_catalog *c, int64_t now_ms)
     return c->short_of_memory ? MIN(next_ms, now_ms + MEMORY_CHECK_MS) : next_ms;
 }
 
-void xds_catalog_each_host(const struct xds_catalog *c, void (*fn)(void *data, const char *host, bool has_addresses),
+void xds_catalog_each_host(const struct xds_catalog *c, void (*fn)(void *data, const char *host),
                            void *data)
 {
     STRMAP_EACH(slot, &c->hosts)
     {
-        fn(data, slot->key, ((const struct xds_source *)slot->value)->addresses.len > 0);
+        fn(data, slot->key);
     }
-}
-
-static int xds_ip_order(const void *a, const void *b)
-{
-    return ip_cmp(a, b);
 }
 
 void xds_catalog_set_host(struct xds_catalog *c, const char *host, const struct ip *ips, size_t count, bool denied)
 {
     struct xds_source *source = strmap_get_s(&c->hosts, host);
 
-    if (!source || (count == 0 && source->addresses.len > 0))
+    denied &= count == 0;
+    if (!source || (source->answered && source->denied == denied && source->addresses.len == count &&
+                    (count == 0 || memcmp(source->addresses.items, ips, count * sizeof(*ips)) == 0)))
         return;
     source->answered = true;
-    source->denied = count == 0 && denied;
+    source->denied = denied;
     source->addresses.len = 0;
-    for (size_t i = 0; i < count; i++) { /* clients reject an address that appears twice */
-        bool repeated = ips[i].family == 0;
-
-        for (size_t k = 0; k < i; k++)
-            repeated |= ip_eq(&ips[k], &ips[i]);
-        if (!repeated)
+    for (size_t i = 0; i < count; i++) /* clients reject an address that appears twice */
+        if (ips[i].family != 0 && (i == 0 || !ip_eq(&ips[i - 1], &ips[i])))
             VEC_PUSH(&source->addresses, ips[i]);
-    }
-    if (source->addresses.len > 1) /* name servers rotate their answers */
-        qsort(source->addresses.items, source->addresses.len, sizeof(*ips), xds_ip_order);
     xds_source_changed(c, source);
     c->config.on_work(c->config.data);
 }

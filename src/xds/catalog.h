@@ -52,10 +52,10 @@ const struct xds_catalog_stats *xds_catalog_stats(const struct xds_catalog *c);
 /* Does a bounded part of the pending work. Returns when to call it again; INT64_MAX: at the next on_work. */
 int64_t xds_catalog_work(struct xds_catalog *c, int64_t now_ms);
 
-/* The hosts of the ExternalNames in use. fn must not change the catalog. */
-void xds_catalog_each_host(const struct xds_catalog *c, void (*fn)(void *data, const char *host, bool has_addresses),
+/* The hosts of the ExternalNames in use. fn may call xds_catalog_set_host. */
+void xds_catalog_each_host(const struct xds_catalog *c, void (*fn)(void *data, const char *host),
                            void *data);
-/* Without addresses, a host keeps its earlier ones. denied: a name server says that it has none. */
+/* ips: sorted. denied: a name server says that it has none. */
 void xds_catalog_set_host(struct xds_catalog *c, const char *host, const struct ip *ips, size_t count, bool denied);
 
 struct xds_name *xds_name_find(const struct xds_catalog *c, struct buf text); /* NULL: nobody follows it */

@@ -7,7 +7,7 @@ xds_core_lib = static_library('xds_core', xds_proto[0],
   files('backends.c', 'catalog.c', 'core.c', 'resource.c', 'response.c', 'sources.c', 'stream.c', 'subscriptions.c', 'wire.c'),
   dependencies: [base_dep, registry_dep, discovery_dep, grpc_headers, xds_proto_dep], c_args: pure, pic: true)
 
-sources = files('hosts.c', 'server.c')
+sources = files('server.c')
 uses = [base_dep, registry_dep, discovery_dep, secure_tls_dep, grpc_dep, uv_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, link_with: xds_core_lib,
   c_args: arguments, pic: true)

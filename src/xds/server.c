@@ -8,12 +8,13 @@
 #include "base/log.h"
 #include "base/prometheus.h"
 #include "core.h"
+#include "discovery/hosts.h"
 #include "grpc/listener.h"
 #include "grpc/server.h"
-#include "hosts.h"
 
 enum {
     XDS_CONNECTIONS_MAX = 20000,
+    HOST_INTERVAL_MS = 1000,
     WARNINGS_PER_INTERVAL = 20, /* clients cause them, and there may be thousands */
     WARNING_INTERVAL_MS = 10000,
 };
@@ -25,8 +26,9 @@ struct xds_server {
     struct grpc_listener *listener;
     struct grpc_server *grpc;
     struct xds_core *core;
-    struct xds_hosts *hosts;
-    uv_timer_t work;
+    struct host_table *hosts;
+    uv_timer_t work, host_timer;
+    int open_handles;
     int port;
     uint64_t warnings, interval_ends_ms, next_refusal_warning_ms;
 };
@@ -68,9 +70,30 @@ static void xds_server_on_work(void *data)
     uv_timer_start(&server->work, xds_server_work, 0, 0);
 }
 
+static void xds_server_copy_host(void *data, const char *host)
+{
+    struct xds_server *server = data;
+    const struct ip *ips;
+    size_t count;
+
+    if (hosts_lookup(server->hosts, host, &ips, &count) == 0 || hosts_failed(server->hosts, host))
+        xds_catalog_set_host(xds_core_catalog(server->core), host, ips, count, hosts_denied(server->hosts, host));
+}
+
+static void xds_server_copy_hosts(void *data)
+{
+    xds_catalog_each_host(xds_core_catalog(((struct xds_server *)data)->core), xds_server_copy_host, data);
+}
+
+/* It repeats, because only names that are in use are refreshed. */
+static void xds_server_on_host_timer(uv_timer_t *timer)
+{
+    xds_server_copy_hosts(timer->data);
+}
+
 static void xds_server_on_host(void *data, const char *host)
 {
-    xds_hosts_look_up(((struct xds_server *)data)->hosts, host);
+    uv_timer_start(&((struct xds_server *)data)->host_timer, xds_server_on_host_timer, 0, HOST_INTERVAL_MS);
 }
 
 static void xds_call_on_output(void *call)
@@ -186,7 +209,9 @@ int xds_server_open(uv_loop_t *loop, const struct xds_server_config *config, str
 
     server->loop = loop;
     uv_timer_init(loop, &server->work);
-    server->work.data = server;
+    uv_timer_init(loop, &server->host_timer);
+    server->work.data = server->host_timer.data = server;
+    server->open_handles = 2;
     server->core = xds_core_new(&(struct xds_core_config){ .table = config->table,
                                                            .zones = config->zones,
                                                            .zone_count = config->zone_count,
@@ -196,7 +221,7 @@ int xds_server_open(uv_loop_t *loop, const struct xds_server_config *config, str
                                                            .on_host = xds_server_on_host,
                                                            .on_warning = xds_server_on_warning,
                                                            .data = server });
-    server->hosts = xds_hosts_new(loop, xds_core_catalog(server->core));
+    server->hosts = hosts_open(loop, xds_server_copy_hosts, server);
     int rc =
         server->hosts ? xds_server_listen(server, config, err) : failure_set(err, RC_IO, "out of file descriptors");
     if (rc < 0)
@@ -208,7 +233,10 @@ int xds_server_open(uv_loop_t *loop, const struct xds_server_config *config, str
 
 static void xds_server_on_closed(uv_handle_t *handle)
 {
-    free(handle->data);
+    struct xds_server *server = handle->data;
+
+    if (--server->open_handles == 0)
+        free(server);
 }
 
 void xds_server_close(struct xds_server *server)
@@ -217,9 +245,11 @@ void xds_server_close(struct xds_server *server)
         return;
     grpc_listener_close(server->listener);
     grpc_server_close(server->grpc);
-    xds_hosts_close(server->hosts);
+    if (server->hosts)
+        hosts_close(server->hosts, NULL, NULL);
     xds_core_free(server->core);
     tls_context_free(server->tls);
+    uv_close((uv_handle_t *)&server->host_timer, xds_server_on_closed);
     uv_close((uv_handle_t *)&server->work, xds_server_on_closed);
 }
 

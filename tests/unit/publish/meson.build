@@ -1,3 +1,1 @@
 names = ['dubbo_ports', 'registration', 'requests']
-# It replaces functions of libc.
-programs = {'hosts': executable('test_hosts', 'test_hosts.c', dependencies: unit, link_args: fast_linker)}

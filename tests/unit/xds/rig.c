@@ -72,7 +72,7 @@ const struct xds_catalog_stats *rig_stats(const struct rig *r)
     return xds_catalog_stats(xds_core_catalog(r->core));
 }
 
-static void rig_refuse_host(void *data, const char *host, bool has_addresses)
+static void rig_refuse_host(void *data, const char *host)
 {
     ASSERT(host == NULL);
 }

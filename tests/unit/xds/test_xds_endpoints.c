@@ -171,12 +171,13 @@ static void test_an_external_name_gets_each_address_of_its_host_once(void **stat
     assert_string_equal(wr_cstr(&rig.hosts), "db.example\n");
     answer_host("db.example", "", false);
     assert_string_equal(rig_read(&client), "");
-    answer_host("db.example", "10.0.0.8 10.0.0.7 10.0.0.8", false);
+    answer_host("db.example", "10.0.0.7 10.0.0.8 10.0.0.8", false);
     assert_string_equal(rig_accept(&client), "endpoints x.shop:8080=7,8");
     answer_host("db.example", "10.0.0.7 10.0.0.8", false);
-    answer_host("db.example", "", true);
-    rig_advance(&rig, 60000);
     assert_string_equal(rig_read(&client), "");
+    answer_host("db.example", "", true);
+    rig_advance(&rig, XDS_EMPTY_DELAY_MS);
+    assert_string_equal(rig_read(&client), "endpoints x.shop:8080=");
 }
 
 static void test_a_host_that_does_not_exist_has_no_endpoints(void **state)

@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "hosts.h"
+#include "discovery/hosts.h"
 
 static _Atomic(const char *) address; /* that every name has; "": it has gone; NULL: the name server is away */
 static atomic_uint asked;
