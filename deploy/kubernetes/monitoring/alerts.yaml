@@ -71,6 +71,11 @@ spec:
       for: 5m
       labels: {severity: warning}
       annotations: {summary: "No quoll sync runs for the cluster {{ $labels.registry_cluster }}; readers serve its last known Services."}
+    - alert: QuollReaderStale
+      expr: quoll_table_stale_seconds != 0
+      for: 3m
+      labels: {severity: warning}
+      annotations: {summary: "{{ or $labels.pod $labels.instance }} has no current copy of the registry; it serves old Services or none."}
     - alert: QuollDnsForwardingFails
       expr: quoll_dns_forward_available == 0
       for: 5m
