@@ -332,6 +332,22 @@ void grpc_server_limit_output(struct grpc_server *server, size_t bytes)
     server->stalled_bytes_max = bytes;
 }
 
+void grpc_server_limit_input(struct grpc_server *server, size_t bytes)
+{
+    server->service.memory_max = bytes;
+}
+
+void grpc_server_close_idle(struct grpc_server *server)
+{
+    LIST_EACH_SAFE(it, &server->connections)
+    {
+        struct grpc_connection *c = CONTAINER_OF(it, struct grpc_connection, link);
+
+        if (grpc_session_stayed_idle(c->session))
+            grpc_connection_close(c, NULL);
+    }
+}
+
 void grpc_server_drain(struct grpc_server *server)
 {
     LIST_EACH_SAFE(it, &server->connections)

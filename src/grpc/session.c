@@ -11,6 +11,7 @@ enum {
     CONNECTION_WINDOW = 16 << 20,
     QUEUED_FRAMES_MAX = 4 * GRPC_STREAMS_MAX, /* more: the client provokes responses and does not read them */
     QUEUED_FRAME_BYTES = 256,
+    CALL_BYTES = 2048, /* with its stream and the handler's state */
     /* Clients cancel calls by RST_STREAM. libnghttp2 by default ends a connection at 33 of them a second. */
     RESETS_PER_SECOND = GRPC_STREAMS_MAX,
 };
@@ -28,7 +29,7 @@ struct grpc_session {
     void *data;
     const char *peer; /* NULL: unknown */
     size_t received;  /* counts up to the length of the client's magic */
-    bool established;
+    bool established, idle;
     bool client_left; /* by a GOAWAY that libnghttp2 rejects */
     bool draining, last_goaway_queued;
     size_t pings_unanswered;
@@ -195,6 +196,12 @@ void grpc_call_finish(struct grpc_call *call, int status, const char *message)
 
 /* ---- requests ---- */
 
+static bool service_has_room(const struct grpc_service *service, size_t bytes)
+{
+    return service->memory_max == 0 ||
+           service->calls * CALL_BYTES + service->input_bytes + bytes <= service->memory_max;
+}
+
 /* Ends a call whose input is invalid. */
 static void call_reject_input(struct grpc_call *call, int status, const char *message)
 {
@@ -228,7 +235,7 @@ static void call_read_body(struct grpc_call *call, struct rd *in)
     struct buf piece = buf_of(rd_take(in, n), n);
 
     if (n < length) {
-        if (n > GRPC_INPUT_MAX - service->input_bytes) {
+        if (n > GRPC_INPUT_MAX - service->input_bytes || !service_has_room(service, n)) {
             call_reject_input(call, GRPC_RESOURCE_EXHAUSTED, "grpc: too many incomplete requests");
             return;
         }
@@ -267,7 +274,7 @@ static int h2_on_headers_begin(nghttp2_session *h2, const nghttp2_frame *frame, 
 
     if (!is_request_headers(frame))
         return 0;
-    if (s->service->calls >= GRPC_CALLS_MAX) {
+    if (s->service->calls >= GRPC_CALLS_MAX || !service_has_room(s->service, CALL_BYTES)) {
         (void)nghttp2_submit_rst_stream(h2, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
         return 0;
     }
@@ -276,6 +283,7 @@ static int h2_on_headers_begin(nghttp2_session *h2, const nghttp2_frame *frame, 
     call->stream = frame->hd.stream_id;
     list_push_back(&s->calls, &call->link);
     s->service->calls++;
+    s->idle = false;
     (void)nghttp2_session_set_stream_user_data(h2, call->stream, call); /* the stream has just been opened */
     return 0;
 }
@@ -494,6 +502,17 @@ static void grpc_session_break(struct grpc_session *s, const char *error)
     s->error = error;
 }
 
+bool grpc_call_disconnect(struct grpc_call *call)
+{
+    struct grpc_session *s = call->session;
+
+    if (s->broken)
+        return false;
+    grpc_session_break(s, NULL);
+    s->on_output(s->data);
+    return true;
+}
+
 static void grpc_session_refuse_protocol(struct grpc_session *s)
 {
     s->not_http2 = true;
@@ -604,6 +623,14 @@ void grpc_session_finish_calls(struct grpc_session *s, int status, const char *m
 bool grpc_session_is_confirmed(const struct grpc_session *s)
 {
     return s->pings_unanswered == 0;
+}
+
+bool grpc_session_stayed_idle(struct grpc_session *s)
+{
+    bool stayed = s->idle;
+
+    s->idle = list_empty(&s->calls);
+    return stayed;
 }
 
 size_t grpc_session_queued_bytes(const struct grpc_session *s)

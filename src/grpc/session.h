@@ -10,6 +10,7 @@ struct grpc_service {
     struct grpc_handler handler;
     size_t calls;       /* at most GRPC_CALLS_MAX */
     size_t input_bytes; /* at most GRPC_INPUT_MAX */
+    size_t memory_max;  /* see grpc_server_limit_input; 0: none */
     bool shares_frame;  /* new sessions use `frame` */
     struct grpc_frame_buffer frame;
 };
@@ -33,6 +34,9 @@ void grpc_session_ping(struct grpc_session *s);
 void grpc_session_finish_calls(struct grpc_session *s, int status, const char *message);
 /* Has the client acknowledged the drain and every ping? */
 bool grpc_session_is_confirmed(const struct grpc_session *s);
+
+/* Has it had no call since the last time that this was asked? The first result is false. */
+bool grpc_session_stayed_idle(struct grpc_session *s);
 
 size_t grpc_session_queued_bytes(const struct grpc_session *s); /* about the memory of its unsent frames */
 bool grpc_session_is_established(const struct grpc_session *s); /* the client's preface has arrived */

@@ -23,6 +23,8 @@ void grpc_server_share_frame_buffer(struct grpc_server *server);
 /* Limits the output that sockets have not taken, over all connections. From half of it on, batches are smaller. Above
  * it, the connections that have waited longest for their sockets are closed. The default is no limit. */
 void grpc_server_limit_output(struct grpc_server *server, size_t bytes);
+/* Limits the memory of open calls and their incomplete requests, in addition to the limits of call.h. */
+void grpc_server_limit_input(struct grpc_server *server, size_t bytes);
 /* Closes all connections and their calls at once. The loop frees the memory later. NULL is fine. */
 void grpc_server_close(struct grpc_server *server);
 
@@ -33,6 +35,8 @@ void grpc_server_drain(struct grpc_server *server);
 /* Closes each connection with a GOAWAY which says that none of its open calls has been processed. That must be true.
  * Clients then send those calls again on a new connection, without an error. */
 void grpc_server_dismiss(struct grpc_server *server);
+/* Closes the connections that have had no call since this function last ran. */
+void grpc_server_close_idle(struct grpc_server *server);
 /* Sends PING. A client that acknowledges it has read all earlier output. */
 void grpc_server_ping(struct grpc_server *server);
 /* grpc_call_finish of every open call. */
