@@ -273,6 +273,21 @@ static size_t meanings_of(const struct parsed *p, const struct resolve_query *q,
     return p->count == 2 && !p->has_svc ? 2 : 1;
 }
 
+/* With several clusters, a label without a cluster means the nearest one, as it does in DNS. */
+static const struct svc_endpoint *endpoints_named(const struct svc_table *t, const struct svc_entry *e,
+                                                  const char *label, size_t *ret_count)
+{
+    const struct svc_endpoint *found = table_endpoints_by_label(t, e, buf_str(label), ret_count);
+    size_t n = strlen(label);
+
+    for (size_t i = 0; !found && i < e->endpoint_count; i++) {
+        const struct svc_endpoint *ep = &e->endpoints[i];
+        if (ep->distance == 0 && strncmp(ep->label, label, n) == 0 && ep->label[n] == '.')
+            found = table_endpoints_by_label(t, e, buf_str(ep->label), ret_count);
+    }
+    return found;
+}
+
 static int resolve_in(const struct svc_table *t, const struct resolve_query *q, const struct parsed *p,
                       const struct meaning *m, struct resolve_result *ret, struct failure *err)
 {
@@ -289,7 +304,7 @@ static int resolve_in(const struct svc_table *t, const struct resolve_query *q, 
     res.chosen = (endpoint || q->endpoints || q->outside) && s->type != SVC_EXTERNAL_NAME;
     if (endpoint) {
         size_t n;
-        const struct svc_endpoint *eps = table_endpoints_by_label(t, res.entry, buf_str(endpoint), &n);
+        const struct svc_endpoint *eps = endpoints_named(t, res.entry, endpoint, &n);
         if (!eps || s->type == SVC_EXTERNAL_NAME)
             return failure_set(err, RC_NOTFOUND, "no endpoint %s of %s.%s", endpoint, name, ns);
         res.label = eps[0].label;

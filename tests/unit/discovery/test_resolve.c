@@ -282,7 +282,7 @@ static void test_several_clusters(void **state)
         { "db.shop.svc.clusterset.local", "10.2.0.1:5432\n10.1.0.1:5432\n" },
         { "db-0.east.db.shop", "10.1.0.1:5432\n" },
         { "_pg._tcp.db-0.west.db.shop.svc", "10.2.0.1:5432\n" },
-        { "db-0.db.shop", "-8: db-0.db.shop: no endpoint db-0 of db.shop" },
+        { "db-0.db.shop", "10.2.0.1:5432\n" },
     };
     static const char slice[] =
         "{\"schema\":1,\"addressType\":\"IPv4\",\"ports\":[{\"name\":\"pg\",\"port\":5432}],\"endpoints\":["
