@@ -58,6 +58,8 @@ struct svc *clusterset_merge(struct svc *const *members, size_t count)
             clusterset_add_ports(merged, members[i]);
     }
     if (merged && merged->type != SVC_EXTERNAL_NAME) {
+        merged->merged_dual_stack = merged->cluster_ip_count > 1;
+        merged->ipv6_first |= merged->cluster_ip_count > 0 && merged->cluster_ips[0].family == 6;
         merged->headless = true;
         merged->cluster_ip_count = 0;
     }

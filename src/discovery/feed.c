@@ -9,6 +9,7 @@
 #include "base/map.h"
 #include "base/str.h"
 #include "client/inside.h"
+#include "discovery/position.h"
 #include "quoll/quoll.h"
 #include "registry/progress.h"
 #include "table_internal.h"
@@ -38,6 +39,7 @@ struct table_feed {
     struct svc_table *table;       /* NULL: detached, only the timer's memory is left */
     struct feed_cluster *clusters; /* the nearest first */
     size_t count;
+    struct table_position position;
     bool changed;     /* the listeners are to be called */
     uv_timer_t timer; /* one call of the listeners for all changes of one turn of the loop */
 };
@@ -245,6 +247,11 @@ static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, c
     const char *path = is_base ? "" : node->path + strlen(c->base) + 1;
     bool is_leader = strcmp(path, REGISTRY_LEADER) == 0;
 
+    if (!path_is_within(path, REGISTRY_LEADER)) {
+        c->feed->position.znodes += (change == QUOLL_CACHE_ADDED) - removed;
+        if (!removed)
+            position_note_write(&c->feed->position, &node->stat);
+    }
     c->had_leader |= is_leader;
     if (is_leader || (is_base && removed)) {
         /* The registry is being deleted, and the table has followed so far: that is no state to deny names from. */
@@ -379,6 +386,32 @@ bool table_is_refused(struct svc_table *t)
         if (!f->clusters[i].refused)
             return false;
     return f != NULL;
+}
+
+enum table_link table_link(struct svc_table *t)
+{
+    const struct table_feed *f = *table_feed_slot(t);
+    bool reading = false, any_present = false;
+
+    for (const struct feed_cluster *c = f->clusters; c < f->clusters + f->count; c++) {
+        if (c->refused)
+            continue;
+        if (quoll_cache_stale_ms(c->cache) != 0)
+            return TABLE_CUT_OFF;
+        reading |= c->due_ms != 0 || cache_is_reading(c->cache);
+        any_present |= c->now != REGISTRY_INCOMPLETE || c->deferred.len == 0;
+    }
+    return !any_present ? TABLE_CUT_OFF : reading ? TABLE_READING : TABLE_CAUGHT_UP;
+}
+
+const struct table_position *table_position(struct svc_table *t)
+{
+    return &(*table_feed_slot(t))->position;
+}
+
+struct quoll_client *table_client(struct svc_table *t)
+{
+    return (*table_feed_slot(t))->client;
 }
 
 static void feed_count_candidate(const struct quoll_cache_node *child, void *data)

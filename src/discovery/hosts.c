@@ -19,8 +19,8 @@ struct host_name {
     uint64_t job; /* 0: nothing is asked */
     int64_t used_ms;
     bool answered, failed;
-    bool used;     /* since the last tick */
-    bool is_retry; /* the lookup in flight is not a regular refresh */
+    bool used;        /* since the last tick */
+    bool is_retry;    /* the lookup in flight is not a regular refresh */
     unsigned denials; /* answers in a row that it has no address */
 };
 

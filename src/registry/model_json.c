@@ -19,6 +19,7 @@ static const char *const known_service[] = { "schema",
                                              "managedBy",
                                              "type",
                                              "clusterIPs",
+                                             "ipv6First",
                                              "ports",
                                              "externalName",
                                              "externalIPs",
@@ -158,6 +159,7 @@ char *svc_encode(const struct svc *s)
         json_array_append_new(list, json_string(text));
     }
     put_list(o, "clusterIPs", list);
+    put_true(o, "ipv6First", s->ipv6_first);
     list = json_array();
     for (size_t i = 0; i < s->port_count; i++)
         json_array_append_new(list, svc_port_json(&s->ports[i]));
@@ -408,6 +410,7 @@ static void svc_fields_decode(struct jread *r, json_t *o, struct svc *s)
     if (svc_type_parse(jread_str(r, o, "", "type", "ClusterIP"), &s->type) < 0)
         jread_fail(r, "type: must be ClusterIP, NodePort, LoadBalancer or ExternalName");
     svc_cluster_ips_decode(r, o, s);
+    s->ipv6_first = jread_bool(r, o, "", "ipv6First", false);
     json_t *list = jread_array(r, o, "", "ports");
     s->port_count = json_array_size(list);
     s->ports = s->port_count ? x_calloc(s->port_count, sizeof(*s->ports)) : NULL;

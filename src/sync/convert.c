@@ -80,7 +80,7 @@ static void select_kvs(struct jread *r, const json_t *meta, const char *key, con
     const char *k;
     json_object_foreach(map, k, v)
     {
-        if (key_selected(k, prefixes, count) && json_is_string(v))
+        if ((key_selected(k, prefixes, count) || strcmp(k, SVC_GRPC_CONFIG_ANNOTATION) == 0) && json_is_string(v))
             kvs_add(ret, k, json_string_value(v));
     }
 }
@@ -118,6 +118,9 @@ static void service_cluster_ips(struct jread *r, const json_t *spec, struct svc 
         add_cluster_ip(r, s, jread_str_at(r, list, i, "spec.", "clusterIPs"), "clusterIPs");
     if (json_array_size(list) == 0)
         add_cluster_ip(r, s, jread_str(r, spec, "spec.", "clusterIP", ""), "clusterIP");
+    json_t *families = json_object_get(spec, "ipFamilies");
+    const char *first = json_string_value(json_array_get(families, 0));
+    s->ipv6_first = s->cluster_ip_count == 0 && json_array_size(families) > 1 && first && strcmp(first, "IPv6") == 0;
 }
 
 static char *target_port(struct jread *r, const json_t *o, const char *at, int port)

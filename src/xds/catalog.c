@@ -26,7 +26,9 @@ struct xds_name {
     char *service, *port; /* its parts in lower case, in one allocation; port is "" if there is none */
     struct xds_resource *fixed[XDS_ENDPOINTS]; /* by type; NULL until a client asks */
     struct xds_variants endpoints;             /* none while they are unknown; the first has no zone */
+    struct xds_routes routes;
     bool has_backends;
+    bool lingers; /* see xds_name_lingers */
     struct xds_dependency *dependencies;
     struct list queued;   /* in `due` or `waiting` */
     struct list emptying; /* in the catalog's list, until empty_at_ms */
@@ -107,6 +109,12 @@ static void xds_lookup_host(struct xds_lookup *l)
     l->target.entry = NULL;
 }
 
+static void xds_name_configure(struct xds_catalog *c, struct xds_name *name, const struct svc *svc)
+{
+    if (xds_routes_update(&name->routes, name->text, svc, &c->stats.memory, &c->config) && name->routes.looked_up)
+        name->routes.change = ++c->stats.listener_changes;
+}
+
 /* Leaves the backends for clients without a zone in the catalog's scratch list. */
 static void xds_lookup_run(struct xds_lookup *l)
 {
@@ -124,11 +132,13 @@ static void xds_lookup_run(struct xds_lookup *l)
     c->backends.len = 0;
     if (target_find(c->config.table, &q, &l->target, &l->problem) == 0) {
         l->problem.text[0] = '\0';
+        xds_name_configure(c, l->name, l->target.entry->svc);
         if (l->target.entry->svc->type == SVC_EXTERNAL_NAME)
             xds_lookup_host(l);
         else if (!xds_backends_select(&l->target, NULL, &c->backends))
             failure_set(&l->problem, RC_TOOBIG, "too many endpoints: clients get the nearest %d", XDS_BACKENDS_MAX);
     }
+    l->name->routes.looked_up = true;
     xds_dependencies_free(old);
 }
 
@@ -175,17 +185,25 @@ static size_t xds_name_publish(struct xds_catalog *c, struct xds_name *name, con
     size_t zone_count = target->entry && c->backends.len > 0 ? xds_backends_zones(target, zones) : 0;
     struct xds_variants fresh = { 0 };
 
+    if (zone_count == XDS_ZONES_MAX && name->endpoints.len <= XDS_ZONES_MAX) {
+        struct failure line;
+
+        failure_set(&line, RC_TOOBIG, "zone limit reached: xds:///%s: hints apply to at most %d zones", name->text,
+                    XDS_ZONES_MAX);
+        c->config.on_warning(c->config.data, line.text);
+    }
     name->has_backends = c->backends.len > 0;
     xds_name_add_variant(c, name, NULL, &fresh);
     for (size_t i = 0; i < zone_count; i++) {
         (void)xds_backends_select(target, zones[i], &c->backends); /* the lookup has reported the limit */
         xds_name_add_variant(c, name, zones[i], &fresh);
     }
-    bool changed = fresh.len != name->endpoints.len;
+    bool changed = name->lingers || fresh.len != name->endpoints.len;
     for (size_t i = 1; !changed && i < fresh.len; i++)
         changed = strcmp(fresh.items[i].zone, name->endpoints.items[i].zone) != 0;
     changed |= xds_variants_done(&name->endpoints);
     name->endpoints = fresh;
+    name->lingers = false;
     if (changed)
         c->config.on_change(c->config.data, name);
     return zone_count;
@@ -221,8 +239,10 @@ static size_t xds_name_refresh(struct xds_catalog *c, struct xds_name *name, int
     }
     xds_lookup_run(&l);
     size_t work = WORK_PER_NAME + (l.target.entry ? l.target.entry->endpoint_count : 0);
-    if (l.awaits_host || xds_name_delays_emptying(c, name, now_ms)) /* either makes it due again */
+    if (l.awaits_host || xds_name_delays_emptying(c, name, now_ms)) { /* either makes it due again */
+        name->lingers = true;
         return work;
+    }
     xds_name_report(c, name, l.problem.text);
     if (is_first && c->backends.len == 0 && !l.absence_is_known) {
         list_push_back(&c->waiting, &name->queued);
@@ -272,6 +292,15 @@ static void xds_catalog_on_table(struct svc_table *table, void *data)
         c->config.on_work(c->config.data);
 }
 
+void xds_name_catch_up(struct xds_catalog *c, struct xds_name *name, int64_t now_ms)
+{
+    if (list_empty(&c->due) || name->endpoints.len == 0 || list_empty(&name->queued))
+        return;
+    list_remove(&name->queued);
+    (void)xds_name_refresh(c, name, now_ms);
+    c->config.on_work(c->config.data);
+}
+
 int64_t xds_catalog_work(struct xds_catalog *c, int64_t now_ms)
 {
     int64_t next_ms = INT64_MAX;
@@ -301,8 +330,7 @@ int64_t xds_catalog_work(struct xds_catalog *c, int64_t now_ms)
     return c->short_of_memory ? MIN(next_ms, now_ms + MEMORY_CHECK_MS) : next_ms;
 }
 
-void xds_catalog_each_host(const struct xds_catalog *c, void (*fn)(void *data, const char *host),
-                           void *data)
+void xds_catalog_each_host(const struct xds_catalog *c, void (*fn)(void *data, const char *host), void *data)
 {
     STRMAP_EACH(slot, &c->hosts)
     {
@@ -403,6 +431,7 @@ void xds_name_unref(struct xds_catalog *c, struct xds_name *name)
     xds_name_report(c, name, "");
     for (size_t i = 0; i < ARRAY_LEN(name->fixed); i++)
         xds_resource_retire(name->fixed[i]);
+    xds_resource_retire(name->routes.listener);
     (void)xds_variants_done(&name->endpoints);
     xds_dependencies_free(name->dependencies);
     list_remove(&name->queued);
@@ -418,13 +447,34 @@ struct xds_name_users *xds_name_users(struct xds_name *name)
     return &name->users;
 }
 
+bool xds_name_lingers(const struct xds_name *name)
+{
+    return name->lingers;
+}
+
 size_t xds_name_share(const struct xds_name *name)
 {
-    size_t bytes = 0;
+    size_t bytes = name->routes.listener ? name->routes.listener->size : 0;
 
     for (size_t i = 0; i < name->endpoints.len; i++)
         bytes += name->endpoints.items[i].resource->size;
     return bytes / name->refs;
+}
+
+/* A channel's first call needs its service config, so this does not wait for the name's turn. */
+const struct xds_routes *xds_name_routes(struct xds_catalog *c, struct xds_name *name)
+{
+    if (!name->routes.looked_up && c->stats.memory.current < c->config.memory_max) {
+        const struct target_query q = {
+            .name = name->service, .port = name->port, .zones = c->config.zones, .zone_count = c->config.zone_count
+        };
+        struct svc_target target;
+
+        if (target_find(c->config.table, &q, &target, NULL) == 0)
+            xds_name_configure(c, name, target.entry->svc);
+    }
+    name->routes.looked_up = true;
+    return &name->routes;
 }
 
 struct xds_resource *xds_name_resource(struct xds_catalog *c, struct xds_name *name, enum xds_type type,

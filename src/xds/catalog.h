@@ -1,6 +1,6 @@
 /* catalog.h - the names that clients follow, and their encoded resources, kept in sync with the table of Services.
  *
- * Names      Every valid name has a Listener and a Cluster that never change, because clients do not recover from
+ * Names      Every valid name always has a Listener and a Cluster, because clients do not recover from
  *            the deletion of either. A name without a Service has no endpoints.
  * Unknown    A name has no endpoint resource until the registry can tell. Clients keep what they have meanwhile.
  * Cost       A change costs work only for the names that depend on that Service.
@@ -12,6 +12,7 @@
 #include "base/map.h"
 #include "discovery/table.h"
 #include "resource.h"
+#include "routes.h"
 #include "wire.h"
 
 enum {
@@ -42,6 +43,7 @@ struct xds_catalog_config {
 
 struct xds_catalog_stats {
     size_t names, unresolved;
+    uint64_t listener_changes;
     struct xds_memory memory;
 };
 
@@ -53,8 +55,7 @@ const struct xds_catalog_stats *xds_catalog_stats(const struct xds_catalog *c);
 int64_t xds_catalog_work(struct xds_catalog *c, int64_t now_ms);
 
 /* The hosts of the ExternalNames in use. fn may call xds_catalog_set_host. */
-void xds_catalog_each_host(const struct xds_catalog *c, void (*fn)(void *data, const char *host),
-                           void *data);
+void xds_catalog_each_host(const struct xds_catalog *c, void (*fn)(void *data, const char *host), void *data);
 /* ips: sorted. denied: a name server says that it has none. */
 void xds_catalog_set_host(struct xds_catalog *c, const char *host, const struct ip *ips, size_t count, bool denied);
 
@@ -64,6 +65,12 @@ int xds_name_ref(struct xds_catalog *c, struct buf text, struct xds_name **ret);
 void xds_name_unref(struct xds_catalog *c, struct xds_name *name);
 struct xds_name_users *xds_name_users(struct xds_name *name);
 size_t xds_name_share(const struct xds_name *name); /* the bytes of its endpoints, divided among its references */
+/* Are its endpoints older than the table, and kept until their replacement is known? on_change follows. */
+bool xds_name_lingers(const struct xds_name *name);
+/* Applies a pending change of the name's Service now. */
+void xds_name_catch_up(struct xds_catalog *c, struct xds_name *name, int64_t now_ms);
+/* Its Listener, if there is one, takes the place of the plain one from xds_name_resource. */
+const struct xds_routes *xds_name_routes(struct xds_catalog *c, struct xds_name *name);
 /* Borrowed until the next xds_catalog_work. zone: the client's, or NULL. NULL: the endpoints are still unknown. */
 struct xds_resource *xds_name_resource(struct xds_catalog *c, struct xds_name *name, enum xds_type type,
                                        const char *zone);

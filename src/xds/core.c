@@ -69,10 +69,45 @@ static int64_t xds_core_unblock(struct xds_core *core, int64_t now_ms)
     return INT64_MAX;
 }
 
+/* Returns when the next topic is due. */
+static int64_t xds_core_answer_repeats(struct xds_core *core, int64_t now_ms)
+{
+    while (!list_empty(&core->delayed)) {
+        struct xds_topic *topic = CONTAINER_OF(core->delayed.next, struct xds_topic, delayed);
+
+        if (topic->delayed_until_ms > now_ms)
+            return topic->delayed_until_ms;
+        xds_stream_send_all(topic->stream, (enum xds_type)(topic - topic->stream->topics), now_ms);
+        core->config.on_output(topic->stream->call);
+    }
+    return INT64_MAX;
+}
+
+/* Listeners change so rarely that a list of followers for each is not worth its memory. */
+static void xds_core_announce_listeners(struct xds_core *core)
+{
+    if (core->listener_changes == xds_catalog_stats(core->catalog)->listener_changes)
+        return;
+    core->listener_changes = xds_catalog_stats(core->catalog)->listener_changes;
+    LIST_EACH(it, &core->streams)
+    {
+        struct xds_stream *s = CONTAINER_OF(it, struct xds_stream, link);
+        struct xds_topic *topic = &s->topics[XDS_LISTENER];
+
+        for (size_t i = 0; i < topic->names.len && !topic->due; i++)
+            topic->due = xds_name_routes(core->catalog, topic->names.items[i])->change > s->listener_changes;
+        if (topic->due && !s->finished)
+            core->config.on_output(s->call);
+    }
+}
+
 int64_t xds_core_work(struct xds_core *core, int64_t now_ms)
 {
-    int64_t next_ms = xds_catalog_work(core->catalog, now_ms), unblock_ms = xds_core_unblock(core, now_ms);
+    int64_t next_ms = xds_catalog_work(core->catalog, now_ms), repeat_ms = xds_core_answer_repeats(core, now_ms);
+    int64_t unblock_ms = xds_core_unblock(core, now_ms);
 
+    next_ms = MIN(next_ms, repeat_ms);
+    xds_core_announce_listeners(core);
     if (xds_core_end_largest_stream(core))
         next_ms = now_ms;
     xds_core_end_slow_streams(core);
@@ -95,6 +130,8 @@ struct xds_core *xds_core_new(const struct xds_core_config *config)
     list_init(&core->streams);
     list_init(&core->sending);
     list_init(&core->blocked);
+    list_init(&core->delayed);
+    list_init(&core->held);
     list_init(&core->closing);
     core->catalog = xds_catalog_new(&(struct xds_catalog_config){ .table = config->table,
                                                                   .zones = config->zones,

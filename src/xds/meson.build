@@ -5,9 +5,10 @@ xds_proto = custom_target('xds-proto', input: 'xds.proto', output: ['xds.pb-c.c'
 xds_proto_dep = declare_dependency(sources: xds_proto[1], include_directories: '.', dependencies: protobuf_dep)
 xds_core_lib = static_library('xds_core', xds_proto[0],
   files('backends.c', 'catalog.c', 'core.c', 'resource.c', 'response.c', 'sources.c', 'stream.c', 'subscriptions.c', 'wire.c'),
-  dependencies: [base_dep, registry_dep, discovery_dep, grpc_headers, xds_proto_dep], c_args: pure, pic: true)
+  files('holds.c', 'routes.c', 'service_config.c'),
+  dependencies: [base_dep, jansson_dep, registry_dep, discovery_dep, grpc_headers, xds_proto_dep], c_args: pure, pic: true)
 
-sources = files('server.c')
-uses = [base_dep, registry_dep, discovery_dep, secure_tls_dep, grpc_dep, uv_dep]
+sources = files('admission.c', 'freshness.c', 'server.c')
+uses = [base_dep, public_dep, client_dep, registry_dep, discovery_dep, secure_tls_dep, grpc_dep, uv_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, link_with: xds_core_lib,
   c_args: arguments, pic: true)

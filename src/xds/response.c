@@ -9,11 +9,11 @@ void xds_response_add(struct xds_response *r, struct xds_resource *resource)
     r->size += resource->size;
 }
 
-void xds_response_seal(struct xds_response *r, enum xds_type type, const char *nonce)
+void xds_response_seal(struct xds_response *r, enum xds_type type, const char *version, const char *nonce)
 {
     wr_u8(&r->header, 0);
     wr_u32(&r->header, 0);
-    xds_encode_header(type, nonce, &r->header);
+    xds_encode_header(type, version, nonce, &r->header);
     wr_patch_u32(&r->header, 1, (uint32_t)(r->header.n - GRPC_PREFIX_BYTES + r->size));
 }
 

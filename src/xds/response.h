@@ -14,7 +14,8 @@ struct xds_response {
 };
 
 void xds_response_add(struct xds_response *r, struct xds_resource *resource);
-void xds_response_seal(struct xds_response *r, enum xds_type type, const char *nonce); /* after the last add */
+void xds_response_seal(struct xds_response *r, enum xds_type type, const char *version,
+                       const char *nonce); /* after the last add */
 static inline bool xds_response_is_active(const struct xds_response *r)
 {
     return r->header.n > 0;

@@ -4,16 +4,20 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "admission.h"
 #include "base/addr.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/prometheus.h"
+#include "budget.h"
 #include "core.h"
 #include "discovery/hosts.h"
+#include "freshness.h"
 #include "grpc/listener.h"
 #include "grpc/server.h"
 
 enum {
-    XDS_CONNECTIONS_MAX = 20000,
+    IDLE_INTERVAL_MS = 15000, /* a connection without a stream lasts for one or two of these */
     HOST_INTERVAL_MS = 1000,
     WARNINGS_PER_INTERVAL = 20, /* clients cause them, and there may be thousands */
     WARNING_INTERVAL_MS = 10000,
@@ -27,10 +31,14 @@ struct xds_server {
     struct grpc_server *grpc;
     struct xds_core *core;
     struct host_table *hosts;
-    uv_timer_t work, host_timer;
+    struct xds_freshness *freshness;
+    struct xds_admission *admission;
+    struct xds_budget budget;
+    uv_timer_t work, host_timer, idle_timer;
     int open_handles;
     int port;
     uint64_t warnings, interval_ends_ms, next_refusal_warning_ms;
+    uint64_t dismissals, next_dismissal_warning_ms;
 };
 
 /* What the gRPC handler keeps for a call. */
@@ -96,6 +104,28 @@ static void xds_server_on_host(void *data, const char *host)
     uv_timer_start(&((struct xds_server *)data)->host_timer, xds_server_on_host_timer, 0, HOST_INTERVAL_MS);
 }
 
+static void xds_server_on_hold(void *data)
+{
+    xds_freshness_wake(((struct xds_server *)data)->freshness);
+}
+
+static void xds_server_on_dismiss(void *data, void *call, bool skips_slow)
+{
+    struct xds_server *server = data;
+
+    if (!grpc_call_disconnect(call))
+        return;
+    xds_admission_divert(server->admission, grpc_call_peer(call), skips_slow);
+    server->dismissals++;
+    if (uv_now(server->loop) >= server->next_dismissal_warning_ms) {
+        server->next_dismissal_warning_ms = uv_now(server->loop) + WARNING_INTERVAL_MS;
+        log_warn(
+            "xds",
+            "sending clients to other instances: %s is disconnected, because this one is stale or out of subscription memory; see /readyz",
+            grpc_call_peer(call));
+    }
+}
+
 static void xds_call_on_output(void *call)
 {
     grpc_call_wake(call);
@@ -158,17 +188,22 @@ static void xds_server_admit(void *data, int fd)
 {
     struct xds_server *server = data;
 
-    if (grpc_server_connections(server->grpc) < XDS_CONNECTIONS_MAX) {
-        grpc_server_adopt(server->grpc, fd, buf_of(NULL, 0));
+    if (grpc_server_connections(server->grpc) + xds_admission_waiting(server->admission) < server->budget.connections) {
+        xds_admission_take(server->admission, fd);
         return;
     }
     close(fd);
     xds_core_stats(server->core)->limit_hits[XDS_LIMIT_CONNECTIONS]++;
     if (uv_now(server->loop) >= server->next_refusal_warning_ms) {
         server->next_refusal_warning_ms = uv_now(server->loop) + WARNING_INTERVAL_MS;
-        log_warn("xds", "too many connections: the limit is %d; divide the clients among more servers",
-                 XDS_CONNECTIONS_MAX);
+        log_warn("xds", "too many connections: the limit is %zu; add memory, or divide the clients among more servers",
+                 server->budget.connections);
     }
+}
+
+static void xds_server_on_idle_timer(uv_timer_t *timer)
+{
+    grpc_server_close_idle(((struct xds_server *)timer->data)->grpc);
 }
 
 /* ---- the server ---- */
@@ -198,6 +233,10 @@ static int xds_server_listen(struct xds_server *server, const struct xds_server_
     server->port = addr_port((struct sockaddr *)&sa);
     server->grpc = grpc_server_new(server->loop, server->tls, &handler);
     grpc_server_share_frame_buffer(server->grpc);
+    grpc_server_limit_input(server->grpc, server->budget.input);
+    grpc_server_limit_output(server->grpc, server->budget.output);
+    uv_timer_start(&server->idle_timer, xds_server_on_idle_timer, IDLE_INTERVAL_MS, IDLE_INTERVAL_MS);
+    server->admission = xds_admission_new(server->loop, config->table, server->grpc);
     server->listener = grpc_listener_new(server->loop, fd, xds_server_admit, server);
     return 0;
 }
@@ -210,17 +249,25 @@ int xds_server_open(uv_loop_t *loop, const struct xds_server_config *config, str
     server->loop = loop;
     uv_timer_init(loop, &server->work);
     uv_timer_init(loop, &server->host_timer);
-    server->work.data = server->host_timer.data = server;
-    server->open_handles = 2;
+    uv_timer_init(loop, &server->idle_timer);
+    server->work.data = server->idle_timer.data = server->host_timer.data = server;
+    server->open_handles = 3;
+    server->budget = xds_budget_of((size_t)memory_usable(), config->cert != NULL);
     server->core = xds_core_new(&(struct xds_core_config){ .table = config->table,
                                                            .zones = config->zones,
                                                            .zone_count = config->zone_count,
                                                            .on_output = xds_call_on_output,
                                                            .on_finish = xds_call_on_finish,
                                                            .on_work = xds_server_on_work,
+                                                           .on_hold = xds_server_on_hold,
+                                                           .on_dismiss = xds_server_on_dismiss,
+                                                           .position = table_position(config->table),
+                                                           .memory_max = server->budget.subscriptions,
+                                                           .outdated_max = server->budget.outdated,
                                                            .on_host = xds_server_on_host,
                                                            .on_warning = xds_server_on_warning,
                                                            .data = server });
+    server->freshness = xds_freshness_new(loop, config->table, server->core);
     server->hosts = hosts_open(loop, xds_server_copy_hosts, server);
     int rc =
         server->hosts ? xds_server_listen(server, config, err) : failure_set(err, RC_IO, "out of file descriptors");
@@ -244,12 +291,15 @@ void xds_server_close(struct xds_server *server)
     if (!server)
         return;
     grpc_listener_close(server->listener);
+    xds_admission_close(server->admission);
     grpc_server_close(server->grpc);
+    xds_freshness_close(server->freshness);
     if (server->hosts)
         hosts_close(server->hosts, NULL, NULL);
     xds_core_free(server->core);
     tls_context_free(server->tls);
     uv_close((uv_handle_t *)&server->host_timer, xds_server_on_closed);
+    uv_close((uv_handle_t *)&server->idle_timer, xds_server_on_closed);
     uv_close((uv_handle_t *)&server->work, xds_server_on_closed);
 }
 
@@ -284,6 +334,8 @@ void xds_server_metrics(const struct xds_server *server, struct wr *page)
     if (server->tls)
         prom_gauge(page, "quoll_xds_certificate_expiration_timestamp_seconds",
                    "Expiry of --xds-cert, as Unix time in seconds.", (double)tls_context_expires(server->tls));
+    prom_counter(page, "quoll_xds_dismissals_total", "Connections closed so that the client tries another instance.",
+                 (double)server->dismissals);
     xds_metric_by_type(page, "quoll_xds_responses_total", "xDS responses sent.", stats->responses);
     xds_metric_by_type(page, "quoll_xds_nacks_total", "xDS responses that a client rejected.", stats->nacks);
     prom_describe(page, "quoll_xds_limit_hits_total", "counter",

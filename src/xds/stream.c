@@ -7,8 +7,9 @@
 #include "grpc/call.h"
 
 enum {
-    RESPONSE_BYTES = 1 << 20,  /* further endpoint resources go into the next response */
-    REPEAT_INTERVAL_MS = 1000, /* identical requests are answered this often, after a burst */
+    RESPONSE_BYTES = 1 << 20,           /* further endpoint resources go into the next response */
+    LISTENERS_BYTES = (4 << 20) - 1024, /* clients accept a message of 4 MiB */
+    REPEAT_INTERVAL_MS = 1000,          /* identical requests are answered this often, after a burst */
     REPEAT_BURST = 5,
     ZONE_MAX = 253,
     NONCE_MAX = 24,
@@ -27,12 +28,14 @@ void xds_stream_warn(const struct xds_stream *s, const char *what, const char *f
     free(text);
 }
 
-/* Frees what the stream holds in the catalog. */
-static void xds_stream_release(struct xds_stream *s)
+void xds_stream_release(struct xds_stream *s)
 {
     xds_stream_unsubscribe_all(s);
-    for (size_t type = 0; type < XDS_TYPES; type++)
+    for (size_t type = 0; type < XDS_TYPES; type++) {
         list_remove(&s->topics[type].blocked);
+        list_remove(&s->topics[type].delayed);
+        list_remove(&s->topics[type].held);
+    }
     xds_response_done(&s->response);
     list_remove(&s->sending);
     list_remove(&s->closing);
@@ -52,6 +55,8 @@ static struct xds_resource *xds_subscription_news(const struct xds_subscription 
 {
     struct xds_resource *r = xds_name_resource(sub->stream->core->catalog, sub->name, XDS_ENDPOINTS, sub->stream->zone);
 
+    if (sub->held || (sub->stream->returning && xds_name_lingers(sub->name)))
+        return NULL;
     return r && r->digest != sub->sent_digest ? r : NULL;
 }
 
@@ -71,10 +76,38 @@ static void xds_stream_add_endpoints(struct xds_stream *s)
     }
 }
 
+/* Every Listener must be in the response, so those for which it has no more room lose their service config. */
+static void xds_stream_add_listeners(struct xds_stream *s)
+{
+    const struct xds_topic *topic = &s->topics[XDS_LISTENER];
+    struct xds_catalog *catalog = s->core->catalog;
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < topic->names.len; i++)
+        bytes += xds_name_resource(catalog, topic->names.items[i], XDS_LISTENER, NULL)->size;
+    for (size_t i = 0; i < topic->names.len; i++) {
+        struct xds_resource *r = xds_name_resource(catalog, topic->names.items[i], XDS_LISTENER, NULL);
+        struct xds_resource *configured = xds_name_routes(catalog, topic->names.items[i])->listener;
+
+        if (configured && bytes - r->size + configured->size <= LISTENERS_BYTES) {
+            bytes = bytes - r->size + configured->size;
+            r = configured;
+        } else if (configured && !s->warned_of_size) {
+            s->warned_of_size = true;
+            xds_stream_warn(s, "service configs too large",
+                            "its targets exceed 4 MiB, so some get no retries or timeouts; name fewer methods");
+        }
+        xds_response_add(&s->response, r);
+    }
+    s->listener_changes = xds_catalog_stats(catalog)->listener_changes;
+}
+
 static bool xds_stream_may_send(const struct xds_stream *s, enum xds_type type)
 {
     const struct xds_topic *topic = &s->topics[type];
 
+    if (topic->would_delete || (type == XDS_LISTENER && !list_empty(&topic->held)))
+        return false;
     return (!topic->unanswered || s->input_ended) && (type == XDS_ENDPOINTS ? !list_empty(&s->pending) : topic->due);
 }
 
@@ -83,7 +116,7 @@ static bool xds_stream_begin_response(struct xds_stream *s)
 {
     for (enum xds_type type = 0; type < XDS_TYPES; type++) {
         struct xds_topic *topic = &s->topics[type];
-        char nonce[NONCE_MAX];
+        char nonce[NONCE_MAX], version[XDS_VERSION_MAX];
 
         if (!xds_stream_may_send(s, type))
             continue;
@@ -91,13 +124,16 @@ static bool xds_stream_begin_response(struct xds_stream *s)
             xds_stream_add_endpoints(s);
         if (type == XDS_ENDPOINTS && s->response.size == 0)
             continue;
-        for (size_t i = 0; type != XDS_ENDPOINTS && i < topic->names.len; i++)
+        if (type == XDS_LISTENER)
+            xds_stream_add_listeners(s);
+        for (size_t i = 0; type == XDS_CLUSTER && i < topic->names.len; i++)
             xds_response_add(&s->response, xds_name_resource(s->core->catalog, topic->names.items[i], type, NULL));
         topic->due = false;
         topic->unanswered = true;
         topic->nonce = ++s->last_nonce;
         (void)snprintf(nonce, sizeof(nonce), "%" PRIu64, topic->nonce);
-        xds_response_seal(&s->response, type, nonce);
+        xds_topic_version(topic, version);
+        xds_response_seal(&s->response, type, version, nonce);
         list_push_back(&s->core->sending, &s->sending);
         s->core->stats.responses[type]++;
         return true;
@@ -125,7 +161,7 @@ size_t xds_stream_pull(struct xds_stream *s, uint8_t *out, size_t room)
 
     while (!s->finished && written < room) {
         if (!xds_response_is_active(&s->response) && !xds_stream_begin_response(s)) {
-            if (s->input_ended && list_empty(&s->closing))
+            if (s->input_ended && list_empty(&s->closing) && !xds_stream_is_held(s))
                 xds_stream_finish(s, GRPC_OK, NULL);
             break;
         }
@@ -144,6 +180,7 @@ static void xds_stream_read_node(struct xds_stream *s, const struct xds_request 
     struct failure client;
 
     s->has_node = true;
+    s->skips_slow = xds_client_skips_slow(req);
     failure_set(&client, 0, "%s (node '%.*s'%s%.*s%s%.*s)", peer, QUOTED(req->node_id), req->agent.n > 0 ? ", " : "",
                 QUOTED(req->agent), req->agent_version.n > 0 ? " " : "", QUOTED(req->agent_version));
     s->client = x_strdup(client.text);
@@ -161,10 +198,11 @@ static uint64_t xds_request_digest(const struct xds_request *req)
     return sum;
 }
 
-static void xds_stream_send_all(struct xds_stream *s, enum xds_type type, int64_t now_ms)
+void xds_stream_send_all(struct xds_stream *s, enum xds_type type, int64_t now_ms)
 {
     struct xds_topic *topic = &s->topics[type];
 
+    list_remove(&topic->delayed);
     if (topic->names.len == 0)
         return;
     topic->due = true;
@@ -179,11 +217,20 @@ static void xds_stream_send_all(struct xds_stream *s, enum xds_type type, int64_
     }
 }
 
-/* The rate limit keeps a client that acknowledges each response twice out of a loop. */
+/* The rate limit keeps a client that acknowledges each response twice out of a busy loop. A request over the limit is answered later. */
 static bool xds_topic_take_repeat(struct xds_topic *topic, int64_t now_ms)
 {
-    if (now_ms < topic->repeat_at_ms)
+    struct xds_core *core = topic->stream->core;
+
+    if (!list_empty(&topic->delayed))
         return false;
+    if (now_ms < topic->repeat_at_ms) {
+        topic->repeat_at_ms += REPEAT_INTERVAL_MS;
+        topic->delayed_until_ms = now_ms + REPEAT_INTERVAL_MS;
+        list_push_back(&core->delayed, &topic->delayed);
+        core->config.on_work(core->config.data);
+        return false;
+    }
     topic->repeat_at_ms =
         MAX(topic->repeat_at_ms, now_ms - (int64_t)(REPEAT_BURST - 1) * REPEAT_INTERVAL_MS) + REPEAT_INTERVAL_MS;
     return true;
@@ -215,10 +262,15 @@ static void xds_stream_request(struct xds_stream *s, const struct xds_request *r
 
     /* Envoy asks for all Listeners and Clusters with an empty list, and waits for a response. It gets none of them. */
     topic->due |= !topic->requested;
-    topic->requested = true;
     topic->digest = digest;
     if (!is_same || topic->incomplete)
         xds_stream_set_names(s, req, is_same);
+    if (!topic->requested)
+        xds_stream_resume(s, req, now_ms);
+    else if (!is_same && req->type == XDS_LISTENER) /* a new channel may wait for the response */
+        list_remove(&topic->held);
+    topic->requested = true;
+    topic->would_delete &= topic->incomplete;
     if (is_answer && req->is_nack) {
         s->core->stats.nacks[req->type]++;
         xds_stream_warn(s, "client rejected an update", "%s: %.*s", xds_type_name(req->type), (int)req->error.n,
@@ -236,6 +288,8 @@ void xds_stream_input(struct xds_stream *s, struct buf message, int64_t now_ms)
 
     if (s->finished)
         return;
+    if (s->started_ms == 0)
+        s->started_ms = now_ms;
     int rc = xds_request_decode(message, &s->core->arena, &req);
     if (rc < 0) {
         const char *why = rc == RC_TOOBIG ? "the DiscoveryRequest has too many fields" : "expected a DiscoveryRequest";
@@ -278,6 +332,8 @@ struct xds_stream *xds_stream_new(struct xds_core *core, void *call, const char 
     for (size_t type = 0; type < XDS_TYPES; type++) {
         s->topics[type].stream = s;
         list_init(&s->topics[type].blocked);
+        list_init(&s->topics[type].delayed);
+        list_init(&s->topics[type].held);
     }
     list_init(&s->pending);
     list_init(&s->sending);

@@ -55,6 +55,7 @@ int xds_request_decode(struct buf message, struct arena *arena, struct xds_reque
     for (size_t i = 0; i < m->n_resource_names; i++)
         names[i] = field_bytes(m->resource_names[i]);
     *ret = (struct xds_request){ .type_url = field_bytes(m->type_url),
+                                 .version = field_bytes(m->version_info),
                                  .nonce = field_bytes(m->response_nonce),
                                  .names = names,
                                  .name_count = m->n_resource_names,
@@ -99,22 +100,69 @@ static void resource_append(enum xds_type type, const ProtobufCMessage *m, struc
     wr_done(&packed);
 }
 
-void xds_encode_header(enum xds_type type, const char *nonce, struct wr *out)
+void xds_encode_header(enum xds_type type, const char *version, const char *nonce, struct wr *out)
 {
-    const Xp__DiscoveryResponse header = MESSAGE(discovery_response, .version_info = TEXT(nonce),
+    const Xp__DiscoveryResponse header = MESSAGE(discovery_response, .version_info = TEXT(version),
                                                  .type_url = TEXT(xds_types[type].url), .nonce = TEXT(nonce));
 
     message_append(&header.base, out);
 }
 
+static Xp__Duration duration_of(int64_t ms)
+{
+    return (Xp__Duration)MESSAGE(duration, .seconds = ms / 1000, .nanos = (int32_t)(ms % 1000 * 1000000));
+}
+
+static Xp__RetryPolicy *retry_policy_new(const struct xds_method *method, struct arena *arena)
+{
+    struct {
+        Xp__RetryPolicy policy;
+        Xp__UInt32Value retries;
+        Xp__RetryBackOff backoff;
+        Xp__Duration base, max;
+    } *m = arena_alloc(arena, sizeof(*m));
+
+    m->base = duration_of(method->backoff_ms);
+    m->max = duration_of(method->max_backoff_ms);
+    m->backoff = (Xp__RetryBackOff)MESSAGE(retry_back_off, .base_interval = &m->base, .max_interval = &m->max);
+    m->retries = (Xp__UInt32Value)MESSAGE(uint32_value, .value = method->retries);
+    m->policy = (Xp__RetryPolicy)MESSAGE(retry_policy, .retry_on = TEXT(method->retry_on), .num_retries = &m->retries,
+                                         .retry_back_off = &m->backoff);
+    return &m->policy;
+}
+
+static Xp__Route *method_route_new(const char *cluster, const struct xds_method *method, struct arena *arena)
+{
+    struct {
+        Xp__Route route;
+        Xp__RouteMatch match;
+        Xp__RouteAction action;
+        Xp__MaxStreamDuration limit;
+        Xp__Duration timeout;
+    } *m = arena_alloc(arena, sizeof(*m));
+
+    m->timeout = duration_of(method->timeout_ms);
+    m->limit = (Xp__MaxStreamDuration)MESSAGE(max_stream_duration, .max_stream_duration = &m->timeout);
+    m->action = (Xp__RouteAction)MESSAGE(route_action, .cluster = TEXT(cluster),
+                                         .retry_policy = method->retry_on ? retry_policy_new(method, arena) : NULL,
+                                         .max_stream_duration = method->timeout_ms > 0 ? &m->limit : NULL);
+    m->match = (Xp__RouteMatch)MESSAGE(route_match, .prefix = method->is_prefix ? TEXT(method->path) : NULL,
+                                       .path = method->is_prefix ? NULL : TEXT(method->path));
+    m->route = (Xp__Route)MESSAGE(route, .match = &m->match, .route = &m->action);
+    return &m->route;
+}
+
 /* Every call goes to the cluster of the same name. Clients reject a listener without the router filter. */
-void xds_encode_listener(const char *name, struct wr *out)
+void xds_encode_routes(const char *name, const struct xds_method *methods, size_t count, struct wr *out)
 {
     struct wr packed = wr_init(0);
-    Xp__RouteMatch match = MESSAGE(route_match, .prefix = TEXT(""));
-    Xp__RouteAction action = MESSAGE(route_action, .cluster = TEXT(name));
-    Xp__Route only_route = MESSAGE(route, .match = &match, .route = &action);
-    Xp__VirtualHost host = MESSAGE(virtual_host, .name = TEXT("all"), .domain = TEXT("*"), .route = &only_route);
+    struct arena arena = arena_init();
+    Xp__Route **list = (Xp__Route **)arena_calloc(&arena, count, sizeof(void *));
+
+    for (size_t i = 0; i < count; i++)
+        list[i] = method_route_new(name, &methods[i], &arena);
+    Xp__VirtualHost host =
+        MESSAGE(virtual_host, .name = TEXT("all"), .domain = TEXT("*"), .n_routes = count, .routes = list);
     Xp__RouteConfiguration routes = MESSAGE(route_configuration, .name = TEXT("quoll"), .virtual_host = &host);
     Xp__Any router = any_of(TYPE_URL("extensions.filters.http.router.v3.Router"), &packed);
     Xp__HttpFilter filter = MESSAGE(http_filter, .name = TEXT("router"), .typed_config = &router);
@@ -128,6 +176,12 @@ void xds_encode_listener(const char *name, struct wr *out)
     const Xp__Listener listener = MESSAGE(listener, .name = TEXT(name), .api_listener = &api);
     resource_append(XDS_LISTENER, &listener.base, out);
     wr_done(&packed);
+    arena_done(&arena);
+}
+
+void xds_encode_listener(const char *name, struct wr *out)
+{
+    xds_encode_routes(name, &(struct xds_method){ .path = "", .is_prefix = true }, 1, out);
 }
 
 /* Without a threshold, a client fails every call beyond 1,024 concurrent ones. */

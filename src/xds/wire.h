@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "registry/model.h"
+#include "service_config.h"
 
 /* In the order in which a stream sends them. */
 enum xds_type { XDS_CLUSTER, XDS_LISTENER, XDS_ENDPOINTS, XDS_TYPES };
@@ -15,7 +16,7 @@ const char *xds_type_name(enum xds_type type); /* "cluster", "listener", "endpoi
 /* All of it borrows from the arena. A missing field is empty. */
 struct xds_request {
     enum xds_type type; /* XDS_TYPES: another one */
-    struct buf type_url, nonce;
+    struct buf type_url, version, nonce;
     const struct buf *names;
     size_t name_count;
     bool has_node;
@@ -26,9 +27,11 @@ struct xds_request {
 /* RC_MALFORMED; RC_TOOBIG: it has too many fields. */
 int xds_request_decode(struct buf message, struct arena *arena, struct xds_request *ret);
 
-/* A response is its header, followed by any number of resources. The nonce is also its version. */
-void xds_encode_header(enum xds_type type, const char *nonce, struct wr *out);
+/* A response is its header, followed by any number of resources. */
+void xds_encode_header(enum xds_type type, const char *version, const char *nonce, struct wr *out);
 void xds_encode_listener(const char *name, struct wr *out);
+/* A Listener with a service config. */
+void xds_encode_routes(const char *name, const struct xds_method *methods, size_t count, struct wr *out);
 void xds_encode_cluster(const char *name, struct wr *out);
 
 struct xds_backend {

@@ -50,6 +50,7 @@ fuzz_targets = {
   'http_request': ['http', []],
   'etcd_call': ['etcd', [etcd_proto_dep, client_dep]],
   'xds_stream': ['xds', [xds_proto_dep]],
+  'service_config': ['xds', []],
   'console_request': ['console', []],
   'dubbo_url': ['publish', []],
   'dubbo_annotation': ['sync', []],

@@ -17,6 +17,8 @@ from harness.zkserver import WAIT_S, eventually, free_port
 
 DRIVERS = TOP / "tests" / "drivers"
 ZONE = "here"  # of the clients
+RETRY_POLICY = {"maxAttempts": 3, "initialBackoff": "0.01s", "maxBackoff": "0.1s", "backoffMultiplier": 2,
+                "retryableStatusCodes": ["INTERNAL", "UNAVAILABLE"]}
 numbers = itertools.count(1)
 
 
@@ -27,6 +29,7 @@ class Backends:
         self.port = free_port()
         self.servers = {}
         self.held = []  # an entry for each call of Hold that has arrived
+        self.failures = 0  # attempts of each call that end as UNAVAILABLE
         self.released = threading.Event()
 
     def start(self, *addresses):
@@ -59,7 +62,10 @@ class Responder(grpc.GenericRpcHandler):
         if holds:
             self.backends.held.append(self.address)
 
-        def respond(_request, _context):
+        def respond(_request, context):
+            attempt = int(dict(context.invocation_metadata()).get("grpc-previous-rpc-attempts", 0))
+            if attempt < self.backends.failures:
+                context.abort(grpc.StatusCode.UNAVAILABLE, f"attempt {attempt + 1}")
             if holds:
                 self.backends.released.wait(WAIT_S)
             return b"" if details.method.endswith("/Empty") else self.address.encode()
@@ -100,6 +106,11 @@ class Service:
 
     def delete(self):
         self.zk.delete(self.path, recursive=True)
+
+
+def service_config(*entries):
+    """The annotations of a Service with this methodConfig."""
+    return {"quoll.dev/grpc-service-config": json.dumps({"methodConfig": entries})}
 
 
 def open_registry(address):

@@ -7,12 +7,12 @@ import time
 import pytest
 
 from harness import manifests
-from harness.grpc_peers import ZONE, Backends, Service, Xds, bootstrap, open_registry
+from harness.grpc_peers import RETRY_POLICY, ZONE, Backends, Service, Xds, bootstrap, open_registry, service_config
 from harness.kube_api import PublishedCluster, write_kubeconfig
 from harness.quollens import Ensemble
 from harness.quollproc import QuollProcess, QuollUp
 from harness.quollsrv import QuollServer
-from harness.zkserver import eventually, free_port
+from harness.zkserver import WAIT_S, eventually, free_port
 
 A, B, C, D, E, F = (f"127.0.0.{i}" for i in range(2, 8))
 
@@ -162,6 +162,31 @@ class Scenarios(Fixtures):
                     assert client.dial(other.target).call() == {D: 1}, "a new name is served from memory"
                     channel.reaches(B, C)
 
+    # ---- the service config ----
+
+    def test_retries_follow_the_annotation(self, backends, service, channel):
+        retries = service_config({"name": [{"service": "test.Backend"}], "retryPolicy": RETRY_POLICY})
+        service.create(A, annotations=retries)
+        channel.reaches(A)
+        backends.failures = 2
+        assert channel.call() == {A: 1}
+        backends.failures = 3
+        assert channel.call() == {"UNAVAILABLE: attempt 3": 1}
+        for annotations, attempts in ({}, 1), (retries, 3):
+            service.create(annotations=annotations)
+            eventually(lambda: channel.call() == {f"UNAVAILABLE: attempt {attempts}": 1})
+
+    def test_the_timeout_of_a_method_takes_precedence(self, service, channel):
+        """grpcio ends the timeout of any service config up to 2 s early, also without xDS."""
+        service.create(A, annotations=service_config(
+            {"name": [{}], "timeout": "600s"},
+            {"name": [{"service": "test.Backend", "method": "Hold"}], "timeout": "3s"}))
+        channel.reaches(A)
+        start = time.monotonic()
+        channel.hold(1)
+        (outcome,) = channel.finish()
+        assert outcome.startswith("DEADLINE_EXCEEDED") and 0.5 < time.monotonic() - start < WAIT_S / 2
+
     # ---- choice of endpoints ----
 
     def test_calls_fail_over_to_other_zones_then_to_the_next_cluster_and_return(self, registry, backends, service,
@@ -263,8 +288,9 @@ class Scenarios(Fixtures):
                  f"{name}.shop.svc.cluster.local.:80", f"{name}.shop.svc.clusterset.local:80",
                  f"{name.upper()}.Shop:80", self.NAMED_PORT.format(name=f"{name}.shop", port="grpc"),
                  f"_grpc._tcp.{name}.shop.svc.cluster.local", alias.target]
-        # With several clusters, the name of an endpoint includes its cluster.
-        single = {f"first.default.{name}.shop:80": A, f"127-0-0-3.default.{name}.shop.svc.cluster.local": B}
+        # With several clusters, the name of an endpoint includes its cluster, or means the first.
+        single = {f"first.default.{name}.shop:80": A, f"127-0-0-3.default.{name}.shop.svc.cluster.local": B,
+                  f"first.{name}.shop.svc.cluster.local:80": A}
         for target in *whole, *single:
             with client.dial(target) as channel:
                 channel.reaches(*([single[target]] if target in single else [A, B]))

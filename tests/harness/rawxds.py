@@ -22,9 +22,9 @@ def field(number, value):
     return bytes([number << 3 | 2]) + length + bytes([size]) + value if value else b""
 
 
-def request(kind, names=(), nonce="", error="", node="", zone=""):
+def request(kind, names=(), nonce="", error="", node="", zone="", version=""):
     return (field(2, field(1, node) + field(4, field(2, zone))) + b"".join(field(3, name) for name in names) +
-            field(4, kind) + field(5, nonce) + field(6, field(2, error)))
+            field(4, kind) + field(5, nonce) + field(6, field(2, error)) + field(1, version))
 
 
 def varint(data, at):
@@ -57,12 +57,14 @@ class Response(NamedTuple):
     kind: str
     nonce: str
     resources: dict  # by name
+    version: str
 
     @classmethod
     def decode(cls, message):
         resources = [value_at(packed, 2) for packed in values(message, 2)]
         return cls(value_at(message, 4).decode(), value_at(message, 5).decode(),
-                   {value_at(resource, 1).decode(): resource for resource in resources})
+                   {value_at(resource, 1).decode(): resource for resource in resources},
+                   value_at(message, 1).decode())
 
     def endpoints(self):
         """{name: [["10.0.0.1:80", ...] for each priority]}"""
@@ -77,13 +79,14 @@ class Response(NamedTuple):
 class XdsStream:
     """One stream on its own connection."""
 
-    def __init__(self, port, method=ADS, credentials=None, zone=""):
+    def __init__(self, port, method=ADS, credentials=None, zone="", version="", wait=False):
         target, options = f"127.0.0.1:{port}", [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
         self.channel = (grpc.secure_channel(target, credentials, options) if credentials else
                         grpc.insecure_channel(target, options))
         self.requests = queue.Queue()
-        self.call = self.channel.stream_stream(method)(iter(self.requests.get, None), timeout=2 * WAIT_S)
-        self.first = {"node": "test-node", "zone": zone}
+        self.call = self.channel.stream_stream(method)(iter(self.requests.get, None), timeout=2 * WAIT_S,
+                                                       wait_for_ready=wait)
+        self.first = {"node": "test-node", "zone": zone, "version": version}
         self.names, self.nonces = {}, {}
 
     def send(self, kind, names=None, error=""):

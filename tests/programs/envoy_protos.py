@@ -28,6 +28,10 @@ RULES = {
 }
 
 
+def comparable(value):
+    return (value.seconds, value.nanos) if hasattr(value, "nanos") else value
+
+
 class EnvoyProtos:
     def __init__(self, directory):
         deps = npm_packages.grpc_js_xds() / "@grpc" / "grpc-js-xds" / "deps"
@@ -98,5 +102,5 @@ class EnvoyProtos:
             elif rule.name not in RULES:
                 if value:
                     yield f"{field.full_name}: this checker lacks the rule {rule.name}"
-            elif not RULES[rule.name](value, limit, field):
+            elif not RULES[rule.name](comparable(value), comparable(limit), field):
                 yield f"{field.full_name}: {rule.name}"

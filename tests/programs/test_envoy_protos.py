@@ -4,7 +4,7 @@ import types
 import pytest
 
 from envoy_protos import EnvoyProtos
-from harness.grpc_peers import ZONE, Service, Xds, open_registry
+from harness.grpc_peers import RETRY_POLICY, ZONE, Service, Xds, open_registry, service_config
 from harness.grpc_scenarios import hinted
 from harness.quollsrv import QuollServer
 from harness.rawxds import ADS, CLUSTER, EDS, ENDPOINTS, LISTENER, XdsStream
@@ -24,7 +24,9 @@ def xds(build_dir):
     with QuollServer(build_dir) as server, open_registry(server.address) as registry:
         Service(registry, backends, "web").create(hinted("192.0.2.1", ZONE), hinted("192.0.2.2", "there"))
         Service(registry, backends, "web", "west").create("192.0.2.3", "192.0.2.4")
-        Service(registry, backends, "six").create().serve("2001:db8::1", addressType="IPv6")
+        config = service_config({"name": [{"service": "a.B", "method": "C"}], "timeout": "1.5s",
+                                 "retryPolicy": RETRY_POLICY})
+        Service(registry, backends, "six").create(annotations=config).serve("2001:db8::1", addressType="IPv6")
         with Xds(build_dir, server.address, "--cluster", "default,west") as xds:
             yield xds
 

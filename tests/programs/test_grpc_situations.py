@@ -68,7 +68,6 @@ class TestLongWaits(Fixtures):
             server.stop()
             xds.end()
             xds.start(ready=False)
-            eventually(lambda: xds.metric("quoll_xds_streams") == len(channels), what="a stream of each client")
             outlast_the_resource_timeout(lambda: None)
             server.start()
             service.serve(B)

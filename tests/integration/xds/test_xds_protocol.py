@@ -10,13 +10,15 @@ import pytest
 
 from harness import manifests
 from harness.either import either_server
+from harness.gate import Gate
+from harness.grpc_peers import service_config
 from harness.pki import Pki
 from harness.proxying import Registry
 from harness.quollproc import QuollProcess, QuollUp, quoll
 from harness.rawgrpc import RawCall
 from harness.rawxds import ADS, CLUSTER, EDS, ENDPOINTS, LISTENER, Response, XdsStream, request
 from harness.skipping import skip_loudly
-from harness.zkserver import eventually, free_port
+from harness.zkserver import WAIT_S, eventually, free_port
 
 
 class Xds(QuollProcess):
@@ -159,7 +161,7 @@ def test_metrics_follow_streams_and_names(xds):
 def test_apache_zookeeper_is_the_store(build_dir):
     with either_server(build_dir, "apache") as apache, contextlib.closing(Registry(apache.address)) as registry:
         serve(registry, "web", "127.0.0.2")
-        with Xds(build_dir, apache.address) as xds, XdsStream(xds.port) as stream:
+        with Xds(build_dir, apache.address) as xds, XdsStream(xds.port, version="3") as stream:
             assert stream.follow("web.shop") == WEB
             registry.serve("web", 8080, "127.0.0.3")
             assert stream.accept().endpoints() == {"web.shop": [["127.0.0.3:8080"]]}
@@ -178,15 +180,84 @@ def test_nothing_is_withdrawn_while_zookeeper_is_down(build_dir):
 
         restarted = stack.enter_context(Xds(build_dir, zookeeper.address).start(ready=False))
         eventually(lambda: restarted.http("/readyz")[0] == 503)
-        waiting = stack.enter_context(XdsStream(restarted.port))
+        waiting = stack.enter_context(XdsStream(restarted.port, wait=True))
         waiting.send(ENDPOINTS, ["web.shop"])
-        eventually(lambda: restarted.metric("quoll_xds_names") == 1)
         zookeeper.start()
         assert waiting.accept().endpoints() == WEB
 
         stack.enter_context(contextlib.closing(Registry(zookeeper.address))).serve("web", 8080, "127.0.0.3")
         for stream in from_memory, waiting:
             assert stream.accept().endpoints() == {"web.shop": [["127.0.0.3:8080"]]}
+
+
+@pytest.mark.parametrize("version", ["17", f"{1 << 60}-{1 << 50}-1-1"], ids=["counter", "before-a-restore"])
+def test_a_fresh_instance_serves_a_client_with_any_version(xds, version):
+    with XdsStream(xds.port, version=version) as stream:
+        assert stream.follow("web.shop") == WEB
+
+
+@pytest.mark.parametrize("change", ["write", "deletion", "counter"])
+def test_an_instance_behind_a_silent_link_sends_nothing_older(build_dir, server, registry, xds, change):
+    """The version of release 0.2.0 is a counter."""
+    name = f"{change}.shop"
+    serve(registry, change, "127.0.0.2", xds)
+    with contextlib.closing(Gate(server.port)) as gate, Xds(build_dir, gate.address) as stale:
+        with XdsStream(xds.port) as stream:
+            stream.follow(name)
+            gate.shut()
+            if change == "deletion":
+                registry.zk.delete(f"/quoll/registry/default/shop/{change}", recursive=True)
+            else:
+                registry.serve(change, 8080, "127.0.0.3")
+            newest = stream.accept()
+        with XdsStream(stale.port, version="2" if change == "counter" else newest.version) as stream:
+            stream.send(ENDPOINTS, [name])
+            assert stream.follow(name, "web.shop") == WEB
+            gate.open()
+            assert stream.accept().endpoints() == newest.endpoints()
+
+
+def test_a_connection_without_a_stream_is_closed(xds):
+    with XdsStream(xds.port) as stream, socket.create_connection(("127.0.0.1", xds.port), 30 + WAIT_S) as idle:
+        stream.follow("web.shop")
+        idle.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))
+        while idle.recv(1000):
+            pass
+        assert stream.follow("web.shop") == WEB
+
+
+@pytest.mark.parametrize("clusters", ["default", "default,west"])
+def test_a_dual_stack_service_gives_each_pod_once(build_dir, server, registry, clusters):
+    def put(name, pods=True, cluster="default", addresses=("10.0.0.1", "fd00::1"), **fields):
+        ports = [{"port": 80}]
+        znodes = {name: fields} | {f"{name}/s{i}": {"addressType": "IPv6" if ":" in address else "IPv4",
+                                                    "endpoints": [{"address": address, "pod": "p" if pods else ""}]}
+                                   for i, address in enumerate(addresses)}
+        for path, value in znodes.items():
+            data = json.dumps({"schema": 1, "ports": ports, **value}).encode()
+            registry.zk.create(f"/{clusters}/{cluster}/default/{path}", data, makepath=True)
+
+    put("four")
+    put("four", cluster="west", addresses=["fd00::2"])
+    put("six", ipv6First=True)
+    put("virtual", pods=False, clusterIPs=["fd00:96::1", "10.96.0.1"])
+    put("hosts", pods=False)
+    with Xds(build_dir, server.address, "--registry-root", f"/{clusters}", "--cluster", clusters) as xds, \
+            XdsStream(xds.port) as stream:
+        assert stream.follow("four", "six", "virtual", "hosts") == {
+            "four": [["10.0.0.1:80"], *([["fd00::2:80"]] if "west" in clusters else [])], "six": [["fd00::1:80"]],
+            "virtual": [["fd00::1:80"]], "hosts": [["10.0.0.1:80", "fd00::1:80"]]}
+
+
+def test_sync_stores_the_service_config_and_the_first_family(build_dir, server, registry, tmp_path):
+    config = service_config({"name": [{}], "timeout": "1s"})
+    manifests.write(tmp_path / "web.yaml", [{
+        "apiVersion": "v1", "kind": "Service",
+        "metadata": {"name": "web", "namespace": "shop", "annotations": {**config, "other": "x"}},
+        "spec": {"clusterIP": "None", "ipFamilies": ["IPv6", "IPv4"]}}])
+    with QuollProcess(build_dir, "sync", "--zk", server.address, "--manifests", tmp_path, "--cluster", "synced"):
+        stored = json.loads(registry.zk.get("/quoll/registry/synced/shop/web")[0])
+    assert stored["annotations"] == config and stored["ipv6First"]
 
 
 def test_sigterm_with_open_streams_exits_cleanly_and_withdraws_nothing(build_dir, registry):

@@ -34,6 +34,11 @@ static void rig_on_finish(void *call, int status, const char *message)
     c->status = status;
 }
 
+static void rig_on_dismiss(void *data, void *call, bool skips_slow)
+{
+    rig_on_finish(call, RIG_DISMISSED, NULL);
+}
+
 static void rig_on_work(void *data)
 {
     struct rig *r = data;
@@ -62,6 +67,9 @@ void rig_init(struct rig *r, const struct xds_core_config *limits)
                                                       .on_output = rig_on_output,
                                                       .on_finish = rig_on_finish,
                                                       .on_work = rig_on_work,
+                                                      .on_hold = rig_on_work,
+                                                      .on_dismiss = rig_on_dismiss,
+                                                      .position = &r->position,
                                                       .on_host = rig_on_host,
                                                       .on_warning = rig_on_warning,
                                                       .data = r });
@@ -195,6 +203,15 @@ void rig_close(struct rig_client *c)
         free(c->names[i]);
 }
 
+void rig_reconnect(struct rig_client *c)
+{
+    const struct rig_client old = *c;
+
+    rig_close(c);
+    rig_open(c, old.rig, old.zone);
+    memcpy(c->versions, old.versions, sizeof(c->versions));
+}
+
 static ProtobufCBinaryData binary_of(const char *text)
 {
     return (ProtobufCBinaryData){ text ? strlen(text) : 0, (uint8_t *)text };
@@ -214,6 +231,8 @@ void rig_encode(struct rig_client *c, enum xds_type type, const char *names, con
         m.resource_names[i] = binary_of(words[i]);
     m.has_type_url = m.has_response_nonce = node.has_id = locality.has_zone = status.has_message = true;
     m.type_url = binary_of(type_urls[type]);
+    m.has_version_info = type < XDS_TYPES;
+    m.version_info = binary_of(type < XDS_TYPES ? c->versions[type] : NULL);
     m.response_nonce = binary_of(nonce);
     node.id = binary_of("rig");
     node.locality = &locality;
@@ -291,13 +310,21 @@ static void rig_describe_endpoints(const Xp__ClusterLoadAssignment *m, struct wr
     strmap_done(&seen, NULL);
 }
 
-static void rig_check_listener(const Xp__Listener *m)
+static void rig_check_listener(const Xp__Listener *m, struct wr *text)
 {
     ProtobufCBinaryData packed = m->api_listener->api_listener->value;
     Xp__HttpConnectionManager *manager = xp__http_connection_manager__unpack(NULL, packed.len, packed.data);
 
     ASSERT(manager);
-    ASSERT(strcmp(manager->route_config->virtual_host->route->route->cluster, m->name) == 0);
+    const Xp__VirtualHost *host = manager->route_config->virtual_host;
+    ASSERT(strcmp(host->routes[host->n_routes - 1]->match->prefix, "") == 0);
+    for (size_t i = 0; i < host->n_routes; i++) {
+        const Xp__RouteAction *action = host->routes[i]->route;
+
+        ASSERT(strcmp(action->cluster, m->name) == 0);
+        if (action->max_stream_duration)
+            wr_printf(text, "(%ds)", (int)action->max_stream_duration->max_stream_duration->seconds);
+    }
     ASSERT(strstr(manager->http_filter->typed_config->type_url, "router.v3.Router"));
     xp__http_connection_manager__free_unpacked(manager, NULL);
 }
@@ -320,7 +347,7 @@ static void rig_describe_resource(enum xds_type type, const Xp__Any *any, struct
     rig_mark_once(names, name);
     wr_printf(text, " %s", name);
     if (type == XDS_LISTENER)
-        rig_check_listener(m);
+        rig_check_listener(m, text);
     if (type == XDS_ENDPOINTS)
         rig_describe_endpoints(m, text);
     protobuf_c_message_free_unpacked(m, NULL);
@@ -352,6 +379,7 @@ const char *rig_parse(struct rig_client *c)
     ASSERT(type < XDS_TYPES);
     ASSERT(m->version_info[0] && m->nonce[0] && strcmp(m->nonce, c->nonces[type]) != 0);
     (void)snprintf(c->nonces[type], RIG_NONCE_MAX, "%s", m->nonce);
+    (void)snprintf(c->versions[type], RIG_VERSION_MAX, "%s", m->version_info);
     c->last_type = type;
     wr_reset(&c->text);
     wr_text(&c->text, xds_type_name(type));

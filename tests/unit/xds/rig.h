@@ -2,16 +2,18 @@
  *
  * Endpoints  are words: "3" is 10.0.0.3, "3:a" has a hint for zone a, "3~" terminates and serves, "3-" is not ready.
  * Responses  are text: "listener a.shop b.shop", or "endpoints a.shop=1,2|3 b.shop=", where | begins the next priority.
+ *            A Listener's timeouts follow its name, as in "a.shop(5s)".
  *            Each is checked against the rules by which gRPC clients reject an update. */
 #ifndef TESTS_XDS_RIG_H
 #define TESTS_XDS_RIG_H
 
 #include "core.h"
 
-enum { RIG_OPEN = -1, RIG_NONCE_MAX = 24 };
+enum { RIG_OPEN = -1, RIG_DISMISSED = -2, RIG_VERSION_MAX = 96, RIG_NONCE_MAX = 24 };
 
 struct rig {
     struct svc_table *table;
+    struct table_position position;
     struct xds_core *core;
     int64_t now_ms, work_at_ms;
     struct wr log, hosts; /* a line for each warning, and for each host to look up */
@@ -42,10 +44,12 @@ struct rig_client {
     size_t last_size;                      /* of the last response */
     enum xds_type last_type;               /* of the last response */
     char nonces[XDS_TYPES][RIG_NONCE_MAX]; /* of the last response of each type */
-    char *names[XDS_TYPES];                /* of the last rig_send */
+    char versions[XDS_TYPES][RIG_VERSION_MAX];
+    char *names[XDS_TYPES]; /* of the last rig_send */
 };
 
 void rig_open(struct rig_client *c, struct rig *r, const char *zone);
+void rig_reconnect(struct rig_client *c); /* on a new stream, with the versions that it has */
 void rig_close(struct rig_client *c);
 /* names: separated by blanks. error: NULL, or the text of a NACK. */
 void rig_encode(struct rig_client *c, enum xds_type type, const char *names, const char *nonce, const char *error,

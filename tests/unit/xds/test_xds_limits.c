@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "backends.h"
+#include "budget.h"
 #include "grpc/call.h"
 #include "scene.h"
 
@@ -117,6 +118,7 @@ static void test_a_zone_beyond_the_limit_gets_all_endpoints(void **state)
     rig_serve(&rig, "shop/a", wr_cstr(&words));
     client.zone = "z64";
     assert_int_equal(count_of(rig_follow(&client, "a.shop"), ','), XDS_ZONES_MAX);
+    assert_int_equal(rig_logged(&rig, "zone limit reached"), 1);
     wr_done(&words);
 }
 
@@ -204,6 +206,30 @@ static void test_too_many_unread_responses_end_the_oldest_streams(void **state)
         rig_close(&slow[i]);
 }
 
+static void test_full_memory_deletes_no_listener_of_a_client_that_reconnects(void **state)
+{
+    struct rig_client greedy;
+
+    rig_send(&client, XDS_LISTENER, "a.shop");
+    rig_accept(&client);
+    rig_reconnect(&client);
+    rig_open(&greedy, &rig, NULL);
+    send_numbered(&greedy, XDS_ENDPOINTS, "s", 0, 200, ".shop");
+    rig_send(&client, XDS_LISTENER, "a.shop");
+    assert_string_equal(rig_read(&client), "");
+    xds_core_dismiss(rig.core, 0, rig.now_ms + XDS_SHORT_STAY_MS);
+    assert_int_equal(client.status, RIG_DISMISSED);
+    assert_int_equal(greedy.status, RIG_OPEN);
+    rig_close(&greedy);
+}
+
+static void test_limits_follow_the_memory(void **state)
+{
+    assert_int_equal(xds_budget_of(512 << 20, true).connections, 6553);
+    assert_int_equal(xds_budget_of(512 << 20, false).connections, 16384);
+    assert_int_equal(xds_budget_of((size_t)2 << 30, true).connections, XDS_CONNECTIONS_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -220,6 +246,8 @@ int main(void)
         SMALL_SCENE(test_names_that_grow_beyond_the_memory_limit_end_the_largest_stream),
         SMALL_SCENE(test_a_client_that_does_not_read_holds_one_response),
         SMALL_SCENE(test_too_many_unread_responses_end_the_oldest_streams),
+        SMALL_SCENE(test_full_memory_deletes_no_listener_of_a_client_that_reconnects),
+        SMALL_SCENE(test_limits_follow_the_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -189,7 +189,7 @@ static void test_a_change_of_names_sends_the_unchanged_ones_again(void **state)
     assert_string_equal(rig_follow(&client, "a.shop"), "endpoints a.shop=1,2");
 }
 
-static void test_a_client_that_acknowledges_twice_does_not_loop(void **state)
+static void test_a_client_that_acknowledges_twice_is_slowed_down(void **state)
 {
     int responses = 0;
 
@@ -199,6 +199,8 @@ static void test_a_client_that_acknowledges_twice_does_not_loop(void **state)
         rig_advance(&rig, 100);
     }
     assert_in_range(responses, 1, 10);
+    rig_advance(&rig, 1000);
+    assert_string_equal(rig_accept(&client), "endpoints a.shop=1,2");
     rig_advance(&rig, 1000000);
     assert_string_equal(rig_read(&client), "");
 }
@@ -273,7 +275,7 @@ int main(void)
         SCENE(test_repeated_requests_in_quick_succession_are_all_answered),
         SCENE(test_a_repeated_request_that_crosses_a_response_is_answered),
         SCENE(test_a_change_of_names_sends_the_unchanged_ones_again),
-        SCENE(test_a_client_that_acknowledges_twice_does_not_loop),
+        SCENE(test_a_client_that_acknowledges_twice_is_slowed_down),
         SCENE(test_invalid_names_are_logged_once_and_spare_the_others),
         SCENE(test_an_unsupported_type_is_logged_once_and_ignored),
         SCENE(test_an_undecodable_request_ends_the_stream_and_its_subscriptions),

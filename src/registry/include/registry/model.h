@@ -71,6 +71,7 @@ struct kvs {
 void kvs_add(struct kvs *k, const char *key, const char *value); /* copies; keeps the order */
 
 #define SVC_AFFINITY_TIMEOUT_DEFAULT_S 10800
+#define SVC_GRPC_CONFIG_ANNOTATION     "quoll.dev/grpc-service-config" /* sync always stores it */
 
 struct svc_port {
     char *name; /* "" when unnamed */
@@ -84,7 +85,9 @@ struct svc_port {
 struct svc {
     char *ns, *name; /* from the path, not stored in the JSON */
     enum svc_type type;
-    bool headless; /* clusterIP None; a Service without any cluster IP that is not ExternalName */
+    bool headless;          /* clusterIP None; a Service without any cluster IP that is not ExternalName */
+    bool ipv6_first;        /* headless and dual-stack, with IPv6 as its first family */
+    bool merged_dual_stack; /* of several clusters: the nearest has two cluster IPs; not stored */
     struct ip *cluster_ips;
     size_t cluster_ip_count;
     struct svc_port *ports;

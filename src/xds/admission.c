@@ -1,0 +1,174 @@
+/* admission.c - see admission.h. */
+#include "admission.h"
+
+#include <unistd.h>
+
+#include "base/addr.h"
+#include "freshness.h"
+
+enum {
+    ADMISSION_POLL_MS = 50,
+    STALE_DELAY_MS = 750,  /* clients try a further address every 250 ms */
+    UNREAD_WAIT_MS = 5000, /* for the first read of the registry; then the connection is closed */
+    DIVERSION_MS = 12000,  /* an idle grpcio 1.51 makes one step every 5 s */
+};
+
+struct xds_arrival {
+    int fd;
+    bool diverted;
+    uint64_t at_ms;
+};
+
+struct xds_diversion {
+    struct list link;
+    char host[ADDR_TEXT_MAX];
+    size_t refusals, delays;
+    uint64_t ends_ms;
+};
+
+struct xds_admission {
+    struct svc_table *table;
+    struct grpc_server *grpc;
+    uv_timer_t timer; /* runs while there are arrivals or diversions */
+    struct VEC(struct xds_arrival) arrivals;
+    struct strmap by_host;
+    struct list diversions; /* the first ends first */
+};
+
+static struct buf xds_host_of(const char *peer)
+{
+    const char *colon = strrchr(peer, ':');
+
+    return buf_of(peer, colon ? (size_t)(colon - peer) : 0);
+}
+
+/* Returns false if the connection has to wait. */
+static bool xds_admission_decide(struct xds_admission *a, const struct xds_arrival *arrival)
+{
+    uint64_t waited_ms = uv_now(a->timer.loop) - arrival->at_ms;
+
+    if (table_state(a->table) == TABLE_UNREAD) {
+        if (waited_ms >= UNREAD_WAIT_MS)
+            close(arrival->fd);
+        return waited_ms >= UNREAD_WAIT_MS;
+    }
+    if (waited_ms < STALE_DELAY_MS && (arrival->diverted || xds_table_is_stale(a->table)))
+        return false;
+    grpc_server_adopt(a->grpc, arrival->fd, buf_of(NULL, 0));
+    return true;
+}
+
+static void xds_admission_on_timer(uv_timer_t *timer)
+{
+    struct xds_admission *a = timer->data;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < a->arrivals.len; i++)
+        if (!xds_admission_decide(a, &a->arrivals.items[i]))
+            a->arrivals.items[kept++] = a->arrivals.items[i];
+    a->arrivals.len = kept;
+    LIST_EACH_SAFE(it, &a->diversions)
+    {
+        struct xds_diversion *d = CONTAINER_OF(it, struct xds_diversion, link);
+
+        if (d->ends_ms > uv_now(timer->loop))
+            break;
+        list_remove(&d->link);
+        free(strmap_del_s(&a->by_host, d->host));
+    }
+    if (kept == 0 && a->by_host.len == 0)
+        uv_timer_stop(timer);
+}
+
+static void xds_admission_poll(struct xds_admission *a)
+{
+    if (!uv_is_active((uv_handle_t *)&a->timer))
+        uv_timer_start(&a->timer, xds_admission_on_timer, ADMISSION_POLL_MS, ADMISSION_POLL_MS);
+}
+
+/* Further dismissals do not prolong a diversion, or those of a load balancer's address would add up for ever. */
+void xds_admission_divert(struct xds_admission *a, const char *peer, bool skips_slow)
+{
+    struct buf host = xds_host_of(peer);
+    struct xds_diversion *d = strmap_get(&a->by_host, host);
+
+    if (!d) {
+        d = x_calloc(1, sizeof(*d));
+        memcpy(d->host, host.p, host.n);
+        list_init(&d->link);
+        strmap_set(&a->by_host, host, d);
+    }
+    if (d->delays + d->refusals == 0) {
+        d->ends_ms = uv_now(a->timer.loop) + DIVERSION_MS;
+        list_remove(&d->link);
+        list_push_back(&a->diversions, &d->link);
+    }
+    d->delays += skips_slow;
+    d->refusals += !skips_slow;
+    xds_admission_poll(a);
+}
+
+static struct xds_diversion *xds_admission_diversion(const struct xds_admission *a, int fd)
+{
+    struct sockaddr_storage sa;
+    socklen_t len = sizeof(sa);
+    char peer[ADDR_TEXT_MAX];
+
+    if (a->by_host.len == 0 || getpeername(fd, (struct sockaddr *)&sa, &len) != 0)
+        return NULL;
+    addr_format((struct sockaddr *)&sa, peer);
+    return strmap_get(&a->by_host, xds_host_of(peer));
+}
+
+void xds_admission_take(struct xds_admission *a, int fd)
+{
+    struct xds_diversion *d = xds_admission_diversion(a, fd);
+    struct xds_arrival arrival = { .fd = fd, .at_ms = uv_now(a->timer.loop) };
+
+    if (d && d->refusals > 0) {
+        d->refusals--;
+        close(fd);
+        return;
+    }
+    if (d && d->delays > 0) {
+        d->delays--;
+        arrival.diverted = true;
+    }
+    if (!xds_admission_decide(a, &arrival)) {
+        VEC_PUSH(&a->arrivals, arrival);
+        xds_admission_poll(a);
+    }
+}
+
+size_t xds_admission_waiting(const struct xds_admission *a)
+{
+    return a->arrivals.len;
+}
+
+struct xds_admission *xds_admission_new(uv_loop_t *loop, struct svc_table *table, struct grpc_server *grpc)
+{
+    struct xds_admission *a = x_calloc(1, sizeof(*a));
+
+    a->table = table;
+    a->grpc = grpc;
+    list_init(&a->diversions);
+    uv_timer_init(loop, &a->timer);
+    a->timer.data = a;
+    return a;
+}
+
+static void xds_admission_on_closed(uv_handle_t *handle)
+{
+    free(handle->data);
+}
+
+void xds_admission_close(struct xds_admission *a)
+{
+    if (!a)
+        return;
+    for (size_t i = 0; i < a->arrivals.len; i++)
+        close(a->arrivals.items[i].fd);
+    VEC_DONE(&a->arrivals);
+    strmap_done(&a->by_host, free);
+    uv_close((uv_handle_t *)&a->timer, xds_admission_on_closed);
+}

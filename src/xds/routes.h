@@ -1,0 +1,23 @@
+/* routes.h - the Listener of a name whose Service has a service config, and warnings about ignored settings. */
+#ifndef XDS_ROUTES_H
+#define XDS_ROUTES_H
+
+#include "registry/model.h"
+#include "resource.h"
+
+struct xds_catalog_config;
+
+/* All zero: the Service has not been looked up. */
+struct xds_routes {
+    bool looked_up;
+    bool told_affinity, told_local;
+    uint64_t digest;               /* of the annotation; 0: none */
+    struct xds_resource *listener; /* NULL: no valid annotation */
+    uint64_t change;               /* the catalog's listener_changes after its last change */
+};
+
+/* Returns whether the annotation has changed. */
+bool xds_routes_update(struct xds_routes *routes, const char *name, const struct svc *svc, struct xds_memory *memory,
+                       const struct xds_catalog_config *config);
+
+#endif

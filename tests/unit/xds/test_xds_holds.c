@@ -1,0 +1,116 @@
+/* test_xds_holds.c - a client that reconnects gets no older data, and leaves a stale instance. */
+#include "quoll/quoll.h"
+#include "scene.h"
+
+static void settle_at(int64_t zxid)
+{
+    rig.position = (struct table_position){ .zxid = zxid, .write_zxid = zxid, .write_ms = zxid, .znodes = 9 };
+    xds_core_settle(rig.core, rig.now_ms);
+}
+
+/* The client has a.shop from one position, and meets an instance at another. */
+static void move_client(int64_t from, int64_t to)
+{
+    settle_at(from);
+    rig_send(&client, XDS_LISTENER, "a.shop");
+    rig_accept(&client);
+    rig_follow(&client, "a.shop");
+    rig_reconnect(&client);
+    settle_at(to);
+}
+
+static bool is_dismissed(int64_t stale_ms, int64_t after_ms)
+{
+    xds_core_dismiss(rig.core, stale_ms, rig.now_ms + after_ms);
+    return client.status == RIG_DISMISSED;
+}
+
+static void test_a_client_that_is_ahead_waits_until_the_table_has_caught_up(void **state)
+{
+    move_client(20, 10);
+    rig_send(&client, XDS_LISTENER, "a.shop");
+    assert_string_equal(rig_follow(&client, "a.shop"), "");
+    settle_at(19);
+    assert_string_equal(rig_read(&client), "");
+    rig_serve(&rig, "shop/a", "4");
+    settle_at(20);
+    rig_pull(&client, 10000); /* before the catalog's next turn */
+    assert_string_equal(rig_parse(&client), "listener a.shop");
+    assert_string_equal(rig_parse(&client), "endpoints a.shop=4");
+}
+
+static void test_a_client_that_is_ahead_gets_new_names_and_keeps_its_position(void **state)
+{
+    move_client(20, 10);
+    rig_follow(&client, "a.shop");
+    rig_send(&client, XDS_LISTENER, "a.shop b.shop");
+    assert_string_equal(rig_accept(&client), "listener a.shop b.shop");
+    assert_string_equal(rig_follow(&client, "a.shop b.shop"), "endpoints b.shop=3");
+    rig_reconnect(&client);
+    assert_string_equal(rig_follow(&client, "a.shop"), "");
+}
+
+static void test_only_a_check_that_began_after_the_request_overrides_a_version(void **state)
+{
+    move_client(20, 10);
+    assert_false(xds_core_begin_check(rig.core));
+    rig_follow(&client, "a.shop");
+    xds_core_pass_check(rig.core, rig.now_ms);
+    assert_string_equal(rig_read(&client), "");
+    assert_true(xds_core_begin_check(rig.core));
+    xds_core_pass_check(rig.core, rig.now_ms);
+    assert_string_equal(rig_read(&client), "endpoints a.shop=1,2");
+}
+
+static void test_a_client_that_is_ahead_is_dismissed_even_if_the_table_seems_fresh(void **state)
+{
+    move_client(20, 10);
+    rig_follow(&client, "a.shop");
+    assert_false(is_dismissed(0, XDS_SHORT_STAY_MS - 1));
+    assert_true(is_dismissed(0, XDS_SHORT_STAY_MS));
+}
+
+static void test_an_election_dismisses_nobody_but_an_outage_does(void **state)
+{
+    rig_follow(&client, "a.shop");
+    assert_false(is_dismissed(XDS_STALE_GRACE_MS - 1, 1000000));
+    assert_true(is_dismissed(XDS_STALE_GRACE_MS, XDS_SHORT_STAY_MS));
+}
+
+static void test_a_client_that_has_found_no_better_instance_is_served_and_stays_longer(void **state)
+{
+    move_client(10, 10);
+    assert_string_equal(rig_follow(&client, "a.shop"), "endpoints a.shop=1,2");
+    assert_false(is_dismissed(1000000, XDS_LONG_STAY_MS - 1));
+    assert_true(is_dismissed(1000000, XDS_LONG_STAY_MS));
+}
+
+static void test_positions_order_deletions_and_a_restored_ensemble(void **state)
+{
+    const struct table_position start = { .zxid = 50, .write_zxid = 50, .write_ms = 1000, .znodes = 9 };
+    struct table_position two_deleted = start, started_between = start, restored = start;
+
+    two_deleted.znodes -= 2;
+    started_between.znodes--;
+    position_note_write(&started_between, &(struct quoll_stat){ .mzxid = 3, .pzxid = 51, .mtime = 10 });
+    assert_true(position_covers(&two_deleted, &start));
+    assert_false(position_covers(&start, &two_deleted));
+    assert_false(position_covers(&started_between, &two_deleted));
+    position_note_write(&restored, &(struct quoll_stat){ .mzxid = 7, .mtime = 2000 });
+    assert_int_equal(restored.zxid, 7);
+    assert_false(position_covers(&start, &restored));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SCENE(test_a_client_that_is_ahead_waits_until_the_table_has_caught_up),
+        SCENE(test_a_client_that_is_ahead_gets_new_names_and_keeps_its_position),
+        SCENE(test_only_a_check_that_began_after_the_request_overrides_a_version),
+        SCENE(test_a_client_that_is_ahead_is_dismissed_even_if_the_table_seems_fresh),
+        SCENE(test_an_election_dismisses_nobody_but_an_outage_does),
+        SCENE(test_a_client_that_has_found_no_better_instance_is_served_and_stays_longer),
+        SCENE(test_positions_order_deletions_and_a_restored_ensemble),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
