@@ -2,9 +2,8 @@
 #include "serve.h"
 #include "zk.h"
 
-static const struct flag *const groups[] = { dns_flags,      loopback_flags, pods_flags,
-                                             registry_flags, zk_flags,       tls_flags,
-                                             http_flags,     log_flags,      NULL };
+static const struct flag *const groups[] = { dns_flags, outside_flags, loopback_flags, pods_flags, registry_flags,
+                                             zk_flags,  tls_flags,     http_flags,     log_flags,  NULL };
 
 static int dns_run(int argc, char **argv)
 {

@@ -26,8 +26,9 @@ static const struct flag status_settings[] = {
     { 0 },
 };
 static const struct flag *const status_groups[] = { status_settings, log_flags, NULL };
-static const struct flag *const groups[] = { proxy_flags, kernel_flags, registry_flags, zk_flags,
-                                             tls_flags,   http_flags,   log_flags,      NULL };
+static const struct flag *const groups[] = { proxy_flags,    outside_flags, kernel_flags,
+                                             registry_flags, zk_flags,      tls_flags,
+                                             http_flags,     log_flags,     NULL };
 
 static int run_status(int argc, char **argv)
 {

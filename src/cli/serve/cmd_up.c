@@ -2,10 +2,9 @@
 #include "console_flags.h"
 #include "serve.h"
 
-static const struct flag *const groups[] = {
-    server_flags,   sync_flags,    kubeconfig_flags, dns_flags, pods_flags, loopback_flags, proxy_flags, xds_flags,
-    registry_flags, console_flags, http_flags,       log_flags, NULL
-};
+static const struct flag *const groups[] = { server_flags,  sync_flags,     kubeconfig_flags, dns_flags, pods_flags,
+                                             outside_flags, loopback_flags, proxy_flags,      xds_flags, registry_flags,
+                                             console_flags, http_flags,     log_flags,        NULL };
 
 static const struct flag own_flags[] = {
     { "adopt", 0, FLAG_BOOL, NULL,

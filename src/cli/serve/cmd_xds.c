@@ -132,8 +132,8 @@ static const struct flag zone_flags[] = {
       0, 0 },
     { 0 },
 };
-static const struct flag *const groups[] = { xds_flags, zone_flags, registry_flags, zk_flags,
-                                             tls_flags, http_flags, log_flags,      NULL };
+static const struct flag *const groups[] = { xds_flags,  outside_flags, zone_flags, registry_flags, zk_flags, tls_flags,
+                                             http_flags, log_flags,     NULL };
 static const struct command *const parts[] = { &cmd_xds_bootstrap, NULL };
 
 static int xds_run(int argc, char **argv)

@@ -34,6 +34,13 @@ const struct flag membership_flags[] = {
       &O.kubernetes, 0, 0 },
     { 0 },
 };
+
+static int check_node_address(const char *value, struct failure *ret_failure)
+{
+    bool good = strcmp(value, "internal") == 0 || strcmp(value, "external") == 0;
+    return good ? 0 : failure_set(ret_failure, RC_INVAL, "expected internal or external, not '%s'", value);
+}
+
 const struct flag sync_flags[] = {
     { "manifests", 0, FLAG_TEXT, "PATH",
       "read Kubernetes objects from a file or directory of YAML or JSON manifests, and watch it for changes",
@@ -47,6 +54,10 @@ const struct flag sync_flags[] = {
     { "selector", 'l', FLAG_TEXT, "LABELS",
       "store only the Services that match this label selector, such as 'tier=web,env in (prod,qa)' (default: all)",
       &O.selector, 0, 0, .check = sync_check_selector },
+    { "node-address", 0, FLAG_TEXT, "TYPE",
+      "address of a node to prefer for clients outside the cluster: internal (InternalIP) or external (ExternalIP) "
+      "(default: internal)",
+      &O.node_address, 0, 0, .check = check_node_address },
     { 0 },
 };
 const struct flag kubeconfig_flags[] = {
@@ -82,6 +93,10 @@ const struct flag dns_flags[] = {
       "DNS zone to serve; repeatable (default: cluster.local, in-addr.arpa, ip6.arpa; also "
       "clusterset.local with several clusters)",
       &O.zones, 0, 0 },
+    { "name-server", 0, FLAG_LIST, "NAME",
+      "host name of this DNS server in NS and SOA records, as in the parent zone's delegation; repeatable (default: "
+      "ns.dns.ZONE, or without --outside the Service kube-dns)",
+      &O.name_servers, 0, 0 },
     { "ttl", 0, FLAG_SECONDS, "TIME",
       "TTL of DNS responses, at most 1h: seconds, or a duration such as 2m (default: 5)", &O.ttl_s, 0, 3600 },
     { "namespace", 0, FLAG_LIST, "NAME",
@@ -104,6 +119,13 @@ const struct flag pods_flags[] = {
       "address in the name; or verified, which does so only if a Pod in the namespace has that address, "
       "and makes sync store Pods. --pods alone means verified (default: disabled)",
       &O.pods, 0, 0, "verified" },
+    { 0 },
+};
+const struct flag outside_flags[] = {
+    { "outside", 0, FLAG_BOOL, NULL,
+      "use the load balancers, external IPs and node ports of Services instead of cluster IPs and pods, for clients "
+      "without a route to the pods",
+      &O.outside, 0, 0 },
     { 0 },
 };
 /* For whoever answers DNS: addresses that nobody is told of would be of no use. */

@@ -9,7 +9,7 @@
 extern struct daemon_options daemon_options;
 
 extern const struct flag server_flags[], membership_flags[], sync_flags[], kubeconfig_flags[], pods_flags[],
-    dns_flags[], loopback_flags[], proxy_flags[], kernel_flags[], xds_flags[], http_flags[];
+    dns_flags[], outside_flags[], loopback_flags[], proxy_flags[], kernel_flags[], xds_flags[], http_flags[];
 /* Of one start: for the `flags` of quoll up and of quoll sync. */
 extern const struct flag adopt_flags[], sync_start_flags[];
 

@@ -42,12 +42,13 @@ struct daemon_options {
     char *manifests, *kubeconfig, *context;
     struct strs formats;
     struct strs sync_namespaces; /* --namespace of quoll sync */
-    char *selector;
+    char *selector, *node_address;
     bool adopt, protect;
     /* registry */
     char *root, *cluster;
+    bool outside;
     /* dns */
-    struct strs dns_listen, zones, namespaces, forward;
+    struct strs dns_listen, zones, namespaces, forward, name_servers;
     int64_t ttl_s;
     bool ignore_empty;
     /* sync and dns */
