@@ -1,4 +1,4 @@
-/* table_nodes.h - what the service table is made of; private to table.c, table_reverse.c and table_check.c. */
+/* table_nodes.h - what the service table is made of; private to the files table*.c. */
 #ifndef DISCOVERY_TABLE_NODES_H
 #define DISCOVERY_TABLE_NODES_H
 
@@ -79,6 +79,12 @@ struct svc_table {
     struct table_feed *feed;
 };
 
+struct svc_node *svc_node_find(const struct svc_table *t, struct buf ns, struct buf name);
+void ns_node_clear(struct svc_table *t, struct ns_node *ns);                     /* frees its Services */
+void slice_node_set(struct svc_node *n, struct slice_node *sn, struct slice *s); /* takes s */
+void slice_node_remove(struct svc_node *n, struct slice_node *sn);               /* and frees it */
+void slice_node_free(void *p);
+void table_changed(struct svc_table *t, int64_t now_wall_ms);
 void table_rebuild_if_dirty(const struct svc_table *ct, struct svc_node *n);
 /* Bring the Service's part of the reverse index up to date, or remove it. */
 void table_rebuild_reverse(struct svc_table *t, struct svc_node *n);

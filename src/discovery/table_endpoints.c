@@ -1,0 +1,220 @@
+/* table_endpoints.c - merges the slices of a Service into one sorted list of endpoints without duplicates. */
+#include "clusterset.h"
+#include "table_nodes.h"
+
+static void slice_node_clear(struct slice_node *sn)
+{
+    for (size_t i = 0; sn->slice && i < sn->slice->endpoint_count; i++) {
+        if (sn->labels[i] != sn->slice->endpoints[i].hostname)
+            free(sn->labels[i]);
+    }
+    free(sn->labels);
+    sn->labels = NULL;
+    free(sn->renamed);
+    sn->renamed = NULL;
+    slice_free(sn->slice);
+    sn->slice = NULL;
+}
+
+void slice_node_free(void *p)
+{
+    struct slice_node *sn = p;
+    slice_node_clear(sn);
+    free(sn->name);
+    free(sn);
+}
+
+/* ---- merging endpoints ---- */
+
+int table_raw_cmp(const void *a, const void *b)
+{
+    const struct raw *x = a, *y = b;
+    int c = strcmp(x->label, y->label);
+    if (c == 0)
+        c = ip_cmp(&x->ep->addr, &y->ep->addr);
+    if (c == 0)
+        c = strcmp(x->from->name, y->from->name);
+    return c ? c : (x->ep > y->ep) - (x->ep < y->ep);
+}
+
+static uint64_t port_set_hash(const struct slice *s)
+{
+    uint64_t sum = s->port_count;
+    for (size_t i = 0; i < s->port_count; i++) {
+        const struct slice_port *p = &s->ports[i];
+        sum += hash_u64(hash_bytes(p->name, strlen(p->name)) + ((uint64_t)p->port << 8 | (uint64_t)p->proto));
+    }
+    return sum;
+}
+
+/* Takes the old run of sn out of n->raw and merges the new one in. The old slice must still be
+ * there to be compared by. */
+static void raw_replace(struct svc_node *n, struct slice_node *sn, struct raw *run, size_t count)
+{
+    struct raw_vec out = { 0 };
+    size_t j = 0;
+
+    VEC_RESERVE(&out, n->raw.len + count);
+    for (size_t i = 0; i < n->raw.len; i++) {
+        if (n->raw.items[i].from == sn)
+            continue;
+        while (j < count && table_raw_cmp(&run[j], &n->raw.items[i]) < 0)
+            out.items[out.len++] = run[j++];
+        out.items[out.len++] = n->raw.items[i];
+    }
+    while (j < count)
+        out.items[out.len++] = run[j++];
+    VEC_DONE(&n->raw);
+    n->raw = out;
+}
+
+/* Owned, but for a hostname that is the whole label. */
+static char *endpoint_label(const struct slice_node *sn, const struct slice_endpoint *ep)
+{
+    char text[IP_TEXT_MAX];
+
+    ip_label(&ep->addr, text);
+    if (sn->cluster)
+        return x_asprintf("%s.%s", ep->hostname[0] ? ep->hostname : text, sn->cluster);
+    return ep->hostname[0] ? ep->hostname : x_strdup(text);
+}
+
+void slice_node_remove(struct svc_node *n, struct slice_node *sn)
+{
+    raw_replace(n, sn, NULL, 0);
+    slice_node_free(sn);
+}
+
+void slice_node_set(struct svc_node *n, struct slice_node *sn, struct slice *s)
+{
+    raw_replace(n, sn, NULL, 0);
+    slice_node_clear(sn);
+    sn->slice = s;
+    sn->port_hash = port_set_hash(s);
+    sn->labels = x_calloc(s->endpoint_count + 1, sizeof(*sn->labels));
+    struct raw *run = x_calloc(s->endpoint_count + 1, sizeof(*run));
+    for (size_t i = 0; i < s->endpoint_count; i++) {
+        sn->labels[i] = endpoint_label(sn, &s->endpoints[i]);
+        run[i] = (struct raw){ sn->labels[i], &s->endpoints[i], sn };
+    }
+    qsort(run, s->endpoint_count, sizeof(*run), table_raw_cmp);
+    raw_replace(n, sn, run, s->endpoint_count);
+    free(run);
+}
+
+/* Of two records of one endpoint: the one of the slice that changed last, then what serves, then
+ * what is ready. If nothing differs, the first one stays. */
+static bool raw_better(const struct raw *a, const struct raw *b)
+{
+    int64_t ta = a->from->slice->trigger_time_ms, tb = b->from->slice->trigger_time_ms;
+    if (ta != tb && ta && tb)
+        return ta > tb;
+    if (a->ep->serving != b->ep->serving)
+        return a->ep->serving;
+    return a->ep->ready && !b->ep->ready;
+}
+
+static bool raw_one_is_newer(const struct raw *a, const struct raw *b)
+{
+    int64_t ta = a->from->slice->trigger_time_ms, tb = b->from->slice->trigger_time_ms;
+    return ta && tb && ta != tb;
+}
+
+/* Are these two records of the same endpoint? Several endpoints may share an address, as Pods on
+ * their node's network do. The Pod tells them apart; without a Pod, the host name does. But if one
+ * of the two slices changed later, it may have renamed the endpoint. Networks of clusters may use
+ * the same addresses. */
+static bool raw_same(const struct raw *a, const struct raw *b)
+{
+    if (!ip_eq(&a->ep->addr, &b->ep->addr) || a->from->port_hash != b->from->port_hash ||
+        strcmp(a->ep->pod, b->ep->pod) != 0 || a->from->distance != b->from->distance)
+        return false;
+    return a->ep->pod[0] || strcmp(a->label, b->label) == 0 || raw_one_is_newer(a, b);
+}
+
+/* Marks those of raw that another record of the same endpoint beats. Owned array. */
+static bool *raw_losers(const struct raw_vec *raw)
+{
+    bool *lost = x_calloc(raw->len + 1, sizeof(*lost));
+    size_t cap = 16;
+    while (cap < raw->len * 2)
+        cap *= 2;
+    uint32_t *slots = x_calloc(cap, sizeof(*slots)); /* index + 1 */
+
+    for (size_t i = 0; i < raw->len; i++) {
+        const struct raw *r = &raw->items[i];
+        uint64_t hash = hash_bytes(r->ep->addr.b, sizeof(r->ep->addr.b)) ^ r->from->port_hash;
+        size_t h = (hash + hash_bytes(r->ep->pod, strlen(r->ep->pod))) & (cap - 1);
+        while (slots[h] && !raw_same(&raw->items[slots[h] - 1], r))
+            h = (h + 1) & (cap - 1);
+        if (slots[h] && !raw_better(r, &raw->items[slots[h] - 1])) {
+            lost[i] = true;
+            continue;
+        }
+        if (slots[h])
+            lost[slots[h] - 1] = true;
+        slots[h] = (uint32_t)i + 1;
+    }
+    free(slots);
+    return lost;
+}
+
+static void rename_slice_ports(struct svc_node *n)
+{
+    STRMAP_EACH(slot, &n->slices)
+    {
+        struct slice_node *sn = slot->value;
+        const struct svc *member = n->svc ? n->members[sn->distance] : NULL;
+        free(sn->renamed);
+        sn->renamed = member ? clusterset_slice_ports(n->svc, member, sn->slice) : NULL;
+    }
+}
+
+static void rebuild_endpoints(struct svc_node *n)
+{
+    bool *lost = raw_losers(&n->raw);
+    size_t count = 0, ready = 0;
+
+    free(n->endpoints);
+    n->endpoints = x_calloc(n->raw.len + 1, sizeof(*n->endpoints));
+    for (size_t i = 0; i < n->raw.len; i++) {
+        const struct raw *r = &n->raw.items[i];
+        if (lost[i])
+            continue;
+        n->endpoints[count++] = (struct svc_endpoint){
+            .addr = r->ep->addr,
+            .label = r->label,
+            .distance = r->from->distance,
+            .has_hostname = r->ep->hostname[0] || r->from->cluster,
+            .node = r->ep->node,
+            .zone = r->ep->zone,
+            .pod = r->ep->pod,
+            .ready = r->ep->ready,
+            .serving = r->ep->serving,
+            .terminating = r->ep->terminating,
+            .record = r->ep,
+            .ports = r->from->renamed ? r->from->renamed : r->from->slice->ports,
+            .port_count = r->from->slice->port_count,
+        };
+        ready += r->ep->ready;
+    }
+    free(lost);
+    n->entry = (struct svc_entry){ n->svc, n->endpoints, count, ready, n->generation };
+}
+
+/* ---- rebuilding ---- */
+
+/* A read first rebuilds the service's lists if they are out of date. So this changes the table,
+ * although its readers see it as const. */
+void table_rebuild_if_dirty(const struct svc_table *ct, struct svc_node *n)
+{
+    struct svc_table *t = (struct svc_table *)ct;
+    if (list_empty(&n->dirty))
+        return;
+    list_remove(&n->dirty);
+    if (t->clusters)
+        rename_slice_ports(n);
+    rebuild_endpoints(n);
+    if (t->has_rev)
+        table_rebuild_reverse(t, n);
+}
