@@ -96,7 +96,7 @@ test-migration: build
 # An ensemble of each earlier release is upgraded server by server, under writes. Builds those releases once, from git.
 test-upgrade: build
 	@scripts/deps test
-	@QUOLL_BUILD=$(BUILD) QUOLL_TEST_SECONDS=1800 $(PYTEST) tests/compat/upgrade.py \
+	@QUOLL_BUILD=$(BUILD) QUOLL_TEST_SECONDS=1800 $(PYTEST) tests/compat/upgrade.py tests/compat/mixed_discovery.py \
 	  tests/integration/ensemble/test_keeper_ensemble.py::test_leadership_moves_to_an_earlier_release_and_back
 
 # ClickHouse, and PostgreSQL under Patroni, write while the servers of their ensemble are killed in turn; some minutes.

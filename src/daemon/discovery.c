@@ -4,7 +4,7 @@
 #include "base/addr.h"
 #include "base/map.h"
 #include "base/str.h"
-#include "discovery/table.h"
+#include "discovery/outside.h"
 #include "dns/dns.h"
 #include "kube/kube.h"
 #include "publish/publish.h"
@@ -114,6 +114,7 @@ int daemon_start_sync(struct daemon *d, bool required)
                                 .namespaces = (const char *const *)d->opt->sync_namespaces.items,
                                 .namespace_count = d->opt->sync_namespaces.len,
                                 .selector = d->opt->selector,
+                                .external_nodes = str_ieq(d->opt->node_address, "external"),
                                 .formats = (const char *const *)d->opt->formats.items,
                                 .format_count = d->opt->formats.len,
                                 .manifests = d->opt->manifests,
@@ -149,6 +150,8 @@ int publish_begin(struct daemon *d)
 static int open_table(struct daemon *d, const char *clusters, struct svc_table **ret)
 {
     *ret = table_new();
+    if (d->opt->outside)
+        table_set_outside(*ret);
     int rc = table_attach(*ret, d->parts.client, d->opt->root ? d->opt->root : REGISTRY_ROOT_DEFAULT, clusters);
     return rc < 0 ? failure_set(&d->err, RC_INVAL, "invalid --registry-root or --cluster: %s", rc_str(rc)) : 0;
 }
@@ -211,6 +214,8 @@ int daemon_start_dns(struct daemon *d)
     struct dns_config cfg = {
         .zones = (const char *const *)d->opt->zones.items,
         .zone_count = d->opt->zones.len,
+        .name_servers = (const char *const *)d->opt->name_servers.items,
+        .name_server_count = d->opt->name_servers.len,
         .ttl_s = (uint32_t)d->opt->ttl_s,
         .namespaces = (const char *const *)d->opt->namespaces.items,
         .namespace_count = d->opt->namespaces.len,

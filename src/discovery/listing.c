@@ -5,6 +5,7 @@
 #include "base/escape.h"
 #include "base/map.h"
 #include "base/str.h"
+#include "discovery/outside.h"
 #include "discovery/resolve.h"
 #include "base/textgrid.h"
 #include "base/utf8.h"
@@ -160,7 +161,7 @@ static void result_table(const struct resolve_result *res, struct wr *out)
     struct textgrid g = { 0 };
 
     textgrid_row(&g, head);
-    if (res->entry->svc->type == SVC_EXTERNAL_NAME)
+    if (res->entry->svc->type == SVC_EXTERNAL_NAME && res->count == 0)
         textgrid_row(&g, (const char *const[]){ res->entry->svc->external_name, "", "", "", "", "", "", "", NULL });
     for (size_t i = 0; i < res->count; i++) {
         const struct resolve_item *it = &res->items[i];
@@ -218,7 +219,7 @@ static void result_plain(const struct resolve_result *res, struct wr *out)
 {
     struct strmap seen = { 0 }; /* endpoints may share an address and differ in what is not shown here */
 
-    if (res->entry->svc->type == SVC_EXTERNAL_NAME)
+    if (res->entry->svc->type == SVC_EXTERNAL_NAME && res->count == 0)
         wr_printf(out, "%s\n", res->entry->svc->external_name);
     for (size_t i = 0; i < res->count; i++) {
         const struct resolve_item *it = &res->items[i];
@@ -392,4 +393,41 @@ void services_format(const struct svc_table *t, const char *ns, enum list_format
         table_each_service(t, buf_str(ns), service_env, out);
         break;
     }
+}
+
+struct unexposed_listing {
+    const struct svc_table *table;
+    enum list_format format;
+    struct textgrid grid;
+    struct json_listing json;
+};
+
+static void service_if_unexposed(const struct svc_entry *e, void *data)
+{
+    struct unexposed_listing *l = data;
+    const char *problem = table_outside(l->table, e)->problem;
+
+    if (!problem)
+        return;
+    if (l->format == LIST_TABLE)
+        textgrid_row(&l->grid, (const char *const[]){ e->svc->ns, e->svc->name, problem, NULL });
+    else if (l->format == LIST_JSON)
+        service_element(e, &l->json);
+    else
+        (l->format == LIST_PLAIN ? service_line : service_env)(e, l->json.out);
+}
+
+void services_format_unexposed(const struct svc_table *t, const char *ns, enum list_format format, struct wr *out)
+{
+    struct unexposed_listing l = { .table = t, .format = format, .json.out = out };
+
+    if (format == LIST_TABLE)
+        textgrid_row(&l.grid, (const char *const[]){ "NAMESPACE", "NAME", "REASON", NULL });
+    else if (format == LIST_JSON)
+        wr_text(out, "[");
+    table_each_service(t, buf_str(ns), service_if_unexposed, &l);
+    if (format == LIST_TABLE)
+        textgrid_write(&l.grid, out);
+    else if (format == LIST_JSON)
+        wr_text(out, l.json.count > 0 ? "\n]\n" : "]\n");
 }

@@ -1,11 +1,14 @@
 /* metrics.c - the Prometheus metrics of a reader of the registry. */
 #include "base/prometheus.h"
-#include "discovery/table.h"
+#include "discovery/outside.h"
 
 void table_metrics(struct svc_table *table, struct wr *w)
 {
     int64_t stale = table_stale_ms(table);
     prom_gauge(w, "quoll_table_services", "Services in the in-memory table.", table_service_count(table));
+    if (table_is_outside(table))
+        prom_gauge(w, "quoll_table_unexposed_services", "Services without an address outside the cluster.",
+                   table_unexposed_count(table));
     prom_gauge(w, "quoll_table_pods", "Pods in the in-memory table.", table_pod_count(table));
     prom_gauge(w, "quoll_table_synced", "1 once the table has the Services of at least one synced cluster.",
                table_synced(table));

@@ -3,9 +3,11 @@
 
 #include "base/map.h"
 #include "base/str.h"
+#include "discovery/outside.h"
 #include "discovery/select.h"
 
 #define LABELS_MAX 32
+#define LINKS_MAX  8 /* from one ExternalName to the next */
 
 struct parsed {
     char *text;               /* lower case, cut at the dots: what the labels point into */
@@ -124,12 +126,11 @@ static void add_item(struct resolve_result *res, const struct resolve_item *item
     res->items[res->count++] = *item;
 }
 
-/* An address of the Service itself, or a name, with each port that is asked for. */
-static void add_address(const struct parsed *p, const struct svc *s, const struct ip *ip, const char *host,
-                        struct resolve_result *res)
+/* An address of the Service itself, with each port that is asked for. */
+static void add_address(const struct parsed *p, const struct svc *s, const struct ip *ip, struct resolve_result *res)
 {
     struct resolve_item item = {
-        .ip = *ip, .host = host, .port_name = "", .hostname = "", .node = "", .zone = "", .ready = true
+        .ip = *ip, .host = "", .port_name = "", .hostname = "", .node = "", .zone = "", .ready = true
     };
     if (s->port_count == 0 && !p->port)
         add_item(res, &item);
@@ -143,10 +144,11 @@ static void add_address(const struct parsed *p, const struct svc *s, const struc
 }
 
 /* Returns whether it has the port that was asked for. */
-static bool add_endpoint(const struct parsed *p, const struct svc_endpoint *ep, struct resolve_result *res)
+static bool add_endpoint(const struct parsed *p, const struct svc_endpoint *ep, const char *host,
+                         struct resolve_result *res)
 {
     struct resolve_item item = { .ip = ep->addr,
-                                 .host = "",
+                                 .host = host,
                                  .port_name = "",
                                  .node = ep->node,
                                  .zone = ep->zone,
@@ -177,7 +179,7 @@ static bool add_endpoints(const struct parsed *p, const struct resolve_query *q,
         for (size_t i = 0; i < count; i++) {
             left -= eps[i].distance == distance;
             if (eps[i].distance == distance && (eps[i].ready || q->all))
-                port_found |= add_endpoint(p, &eps[i], res);
+                port_found |= add_endpoint(p, &eps[i], "", res);
         }
     }
     /* With nothing ready the Service itself says which ports there would be. */
@@ -186,71 +188,58 @@ static bool add_endpoints(const struct parsed *p, const struct resolve_query *q,
 
 /* ---- from outside of the cluster ---- */
 
-static void add_hosts(const struct parsed *p, const struct svc *s, char *const *hosts, size_t count,
-                      struct resolve_result *res)
+/* A node is listed once, in the Service's first family. */
+static bool node_is_new(struct strmap *seen, const struct svc_endpoint *at, uint8_t family)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct ip ip = { 0 };
-        bool is_name = ip_parse(hosts[i], &ip) < 0;
-        add_address(p, s, &ip, is_name ? hosts[i] : "", res);
-    }
+    char *key = x_asprintf("%u/%s", at->distance, at->node);
+    bool is_new = (!family || at->record->addr.family == family) && !strmap_set_s(seen, key, seen);
+
+    free(key);
+    return is_new;
 }
 
-/* Every node has the node ports. The registry knows those that endpoints are on: by their addresses if sync may read
- * Nodes, and otherwise by their names. */
-static void add_nodes(const struct parsed *p, const struct svc_entry *e, struct resolve_result *res)
+/* Returns false if the name or the port has no outside address. The endpoints are then better than nothing. */
+static bool add_outside(const struct svc_table *t, const struct parsed *p, const struct resolve_query *q,
+                        struct resolve_result *res)
 {
-    for (size_t k = 0; k < e->svc->port_count; k++) {
-        const struct svc_port *port = &e->svc->ports[k];
-        struct strmap seen = { 0 };
-        struct selection s;
+    const struct outside_view *v = table_outside(t, res->entry);
+    uint8_t family = select_family(res->entry);
+    struct strmap seen = { 0 };
 
-        if (port->node_port == 0 || !port_wanted(p, port->name, port->proto))
+    res->from_endpoints = outside_is_direct(v->kind);
+    for (size_t i = 0; i < v->addresses.len; i++) {
+        const struct outside_address *a = &v->addresses.items[i];
+        struct svc_endpoint at = a->at;
+
+        if (res->label && (!res->from_endpoints || !at.label || strcmp(at.label, res->label) != 0))
             continue;
-        select_endpoints(e, port, select_family(e), SELECT_AT_MAP, &(struct select_place){ 0 }, &s);
-        for (size_t i = 0; i < s.used; i++) {
-            const struct svc_endpoint *ep = s.items[i].endpoint;
-            struct resolve_item item = { .ip = ep->record->node_addr,
-                                         .host = ep->record->node_addr.family ? "" : ep->node,
-                                         .port = port->node_port,
-                                         .port_name = port->name,
-                                         .proto = port->proto,
-                                         .hostname = "",
-                                         .node = ep->node,
-                                         .zone = ep->zone,
-                                         .ready = true };
-            if (ep->node[0] && !strmap_set_s(&seen, ep->node, res))
-                add_item(res, &item);
-        }
-        selection_done(&s);
-        strmap_done(&seen, NULL);
+        if (res->from_endpoints ? !at.ready && !q->all : !a->usable || (at.node[0] && !node_is_new(&seen, &at, family)))
+            continue;
+        at.ready |= !res->from_endpoints;
+        (void)add_endpoint(p, &at, a->name, res);
     }
-}
-
-/* What is meant for outsiders. If there is nothing, endpoints are left, which they may not reach. */
-static void add_outside(const struct parsed *p, const struct svc_entry *e, struct resolve_result *res)
-{
-    add_hosts(p, e->svc, e->svc->ingress, e->svc->ingress_count, res);
-    if (res->count == 0)
-        add_hosts(p, e->svc, e->svc->external_ips, e->svc->external_ip_count, res);
-    if (res->count == 0)
-        add_nodes(p, e, res);
+    strmap_done(&seen, NULL);
+    res->unexposed = res->count == 0 ? v->problem : NULL;
+    return res->count > 0;
 }
 
 /* Returns whether the port that was asked for exists. */
-static bool add_service(const struct parsed *p, const struct resolve_query *q, const struct svc_entry *e,
+static bool add_service(const struct svc_table *t, const struct parsed *p, const struct resolve_query *q,
                         struct resolve_result *res)
 {
+    const struct svc_entry *e = res->entry;
     const struct svc *s = e->svc;
-    bool want_endpoints = s->headless || q->endpoints;
+    size_t count = e->endpoint_count;
+    const struct svc_endpoint *eps =
+        res->label ? table_endpoints_by_label(t, e, buf_str(res->label), &count) : e->endpoints;
 
-    if (!want_endpoints && q->outside)
-        add_outside(p, e, res);
-    for (size_t i = 0; !want_endpoints && !q->outside && i < s->cluster_ip_count; i++)
-        add_address(p, s, &s->cluster_ips[i], "", res);
-    res->from_endpoints = want_endpoints || (q->outside && res->count == 0);
+    if (q->outside && !q->endpoints && add_outside(t, p, q, res))
+        return true;
+    res->from_endpoints = s->headless || q->endpoints || q->outside || res->label;
     if (res->from_endpoints)
-        return add_endpoints(p, q, e->endpoints, e->endpoint_count, s, res);
+        return add_endpoints(p, q, eps, count, s, res);
+    for (size_t i = 0; i < s->cluster_ip_count; i++)
+        add_address(p, s, &s->cluster_ips[i], res);
     return service_has_port(p, s);
 }
 
@@ -288,6 +277,43 @@ static const struct svc_endpoint *endpoints_named(const struct svc_table *t, con
     return found;
 }
 
+/* Moves from an ExternalName to the Service or the endpoint that it names. False: it names none in this table. */
+static bool follow_alias(const struct svc_table *t, const struct resolve_query *q, struct resolve_result *at)
+{
+    struct resolve_query link = { .name = at->entry->svc->external_name };
+    struct parsed p = { 0 };
+    struct meaning m[2] = { 0 };
+    size_t count;
+
+    if (!str_has_suffix(link.name, RESOLVE_CLUSTER_SUFFIX)) {
+        link.zones = q->zones;
+        link.zone_count = q->zone_count;
+    }
+    bool is_service = parse_name(&p, &link) && p.has_svc && meanings_of(&p, &link, m) > 0;
+    at->entry = is_service ? table_service(t, buf_str(m->ns), buf_str(m->name)) : NULL;
+    const struct svc_endpoint *ep =
+        at->entry && m->endpoint ? endpoints_named(t, at->entry, m->endpoint, &count) : NULL;
+    at->label = ep ? ep->label : NULL;
+    bool found = at->entry && (ep || !m->endpoint);
+    free(p.text);
+    return found;
+}
+
+/* Returns whether the ExternalName leads to a Service that has the port. */
+static bool add_aliased(const struct svc_table *t, const struct parsed *p, const struct resolve_query *q,
+                        struct resolve_result *res)
+{
+    struct resolve_result found = { .entry = res->entry, .chosen = true };
+
+    for (int links = 0; found.entry->svc->type == SVC_EXTERNAL_NAME; links++)
+        if (links == LINKS_MAX || !follow_alias(t, q, &found))
+            return false;
+    bool port_found = add_service(t, p, q, &found);
+    found.entry = res->entry;
+    *res = found;
+    return port_found;
+}
+
 static int resolve_in(const struct svc_table *t, const struct resolve_query *q, const struct parsed *p,
                       const struct meaning *m, struct resolve_result *ret, struct failure *err)
 {
@@ -308,13 +334,11 @@ static int resolve_in(const struct svc_table *t, const struct resolve_query *q, 
         if (!eps || s->type == SVC_EXTERNAL_NAME)
             return failure_set(err, RC_NOTFOUND, "no endpoint %s of %s.%s", endpoint, name, ns);
         res.label = eps[0].label;
-        res.from_endpoints = true;
-        port_found = add_endpoints(p, q, eps, n, s, &res);
-    } else if (s->type == SVC_EXTERNAL_NAME) {
-        port_found = !p->port;
-    } else {
-        port_found = add_service(p, q, res.entry, &res);
     }
+    if (s->type != SVC_EXTERNAL_NAME)
+        port_found = add_service(t, p, q, &res);
+    else
+        port_found = (q->outside && add_aliased(t, p, q, &res)) || !p->port;
     if (!port_found) {
         ret->entry = res.entry;
         resolve_done(&res);
@@ -356,7 +380,7 @@ int resolve(const struct svc_table *t, const struct resolve_query *q, struct res
     if (rc < 0 && n > 1 && resolve_in(t, q, &p, &m[1], ret, NULL) == 0)
         rc = 0;
     free(p.text);
-    if (rc == 0 && ret->from_endpoints && ret->entry->endpoint_count == 0 && !table_synced(t)) {
+    if (rc == 0 && ret->from_endpoints && ret->count == 0 && ret->entry->endpoint_count == 0 && !table_synced(t)) {
         resolve_done(ret); /* its slices may not be written yet */
         rc = failure_set(&why, RC_UNAVAIL, "no endpoints are known");
     }

@@ -51,10 +51,10 @@ static uint64_t port_set_hash(const struct slice *s)
  * there to be compared by. */
 static void raw_replace(struct svc_node *n, struct slice_node *sn, struct raw *run, size_t count)
 {
-    struct raw_vec out = { 0 };
+    size_t cap = n->raw.len + count + 1;
+    struct raw_vec out = { .items = x_reallocarray(NULL, cap, sizeof(*run)), .cap = cap };
     size_t j = 0;
 
-    VEC_RESERVE(&out, n->raw.len + count);
     for (size_t i = 0; i < n->raw.len; i++) {
         if (n->raw.items[i].from == sn)
             continue;

@@ -42,9 +42,10 @@ struct svc_node {
     uint64_t data_hash;
     uint64_t generation; /* for entry */
     struct strmap slices;
-    struct raw_vec raw;     /* sorted by table_raw_cmp */
-    struct rev_vec rev;     /* sorted by address: exactly what the reverse index holds for us */
-    struct svc_entry entry; /* good while not dirty */
+    struct raw_vec raw;           /* sorted by table_raw_cmp */
+    struct rev_vec rev;           /* sorted by address: exactly what the reverse index holds for us */
+    struct svc_entry entry;       /* good while not dirty */
+    struct outside_view *outside; /* NULL: not needed since the last change */
     struct svc_endpoint *endpoints;
     char *json;          /* see table_json_slot */
     struct list dirty;   /* in svc_table.dirty, or alone */
@@ -65,6 +66,7 @@ struct svc_table {
     bool has_rev; /* false: rev is empty, because no reverse lookup has happened yet */
     struct pod_set pods;
     bool pods_pending;
+    bool is_outside;
     struct list dirty;
     struct list changed; /* all services, the one that changed last at the end */
     size_t service_count;

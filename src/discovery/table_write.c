@@ -1,5 +1,6 @@
 /* table_write.c - applies the changes of znodes to the table. */
 #include "clusterset.h"
+#include "outside_build.h"
 #include "table_nodes.h"
 
 /* ---- nodes ---- */
@@ -24,6 +25,7 @@ static void svc_node_free(struct svc_table *t, struct svc_node *n)
     free(n->members);
     VEC_DONE(&n->raw);
     VEC_DONE(&n->rev);
+    outside_view_free(n->outside);
     free(n->endpoints);
     free(n->json);
     free(n->ns);
@@ -79,6 +81,8 @@ static void mark_dirty(struct svc_table *t, struct svc_node *n)
     n->generation = t->generation + 1; /* table_changed comes next, once for the whole change */
     free(n->json);
     n->json = NULL;
+    outside_view_free(n->outside);
+    n->outside = NULL;
     if (list_empty(&n->dirty))
         list_push_back(&t->dirty, &n->dirty);
     list_remove(&n->changed);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/str.h"
+#include "discovery/outside.h"
 
 enum { ALIAS_LINKS_MAX = 8, PORT_NAME_MAX = 63 };
 
@@ -82,9 +83,12 @@ static int target_resolve(const struct svc_table *t, const struct target_query *
 static bool target_follow_alias(const struct svc_table *t, const struct target_query *q, struct svc_target *found)
 {
     const struct svc *s = found->entry->svc;
+    struct target_query link = *q;
 
+    if (table_is_outside(t) && str_has_suffix(s->external_name, RESOLVE_CLUSTER_SUFFIX))
+        link.zone_count = 0;
     return s->type == SVC_EXTERNAL_NAME && strcasestr(s->external_name, ".svc.") &&
-           target_resolve(t, q, s->external_name, found, NULL) == 0;
+           target_resolve(t, &link, s->external_name, found, NULL) == 0;
 }
 
 int target_find(const struct svc_table *t, const struct target_query *q, struct svc_target *ret, struct failure *err)
@@ -111,6 +115,34 @@ int target_find(const struct svc_table *t, const struct target_query *q, struct 
         found.aliased = true;
     }
     if (rc == 0)
+        rc = target_apply_outside(t, &found, err);
+    if (rc == 0)
         *ret = found;
     return rc;
+}
+
+int target_apply_outside(const struct svc_table *t, struct svc_target *target, struct failure *err)
+{
+    const struct svc *s = target->entry->svc;
+
+    if (!table_is_outside(t) || s->type == SVC_EXTERNAL_NAME)
+        return 0;
+    const struct outside_view *v = table_outside(t, target->entry);
+    const char *problem = v->problem;
+    uint16_t number = s->port_count == 0 ? target->port.port : 0;
+    for (size_t i = 0; i < v->port_count; i++)
+        if (v->ports[i].proto == target->port.proto && strcmp(v->ports[i].name, target->port.name) == 0)
+            number = v->ports[i].port;
+    if (!problem && target->label && (v->host || !outside_is_direct(v->kind)))
+        problem = "its address does not lead to a single endpoint; give that pod its own Service";
+    if (!problem && v->host && number == 0)
+        problem = "the nearest cluster lacks this port";
+    if (problem)
+        return failure_set(err, v->is_unknown ? RC_UNAVAIL : RC_NOTFOUND, "no outside address: %s.%s: %s", s->name,
+                           s->ns, problem);
+    if (v->host)
+        target->port.port = number;
+    target->entry = &v->entry;
+    target->via_any_node = v->kind == ADDRESS_NODE_PORT && !s->external_local;
+    return 0;
 }

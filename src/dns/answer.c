@@ -63,7 +63,7 @@ static enum dns_verdict reply_rcode(struct answer *a, struct dns_reply *reply, u
 
 /* ---- our zones ---- */
 
-static const struct zone *zone_find(const struct dns_core *c, const struct dname *lower)
+const struct zone *zone_find(const struct dns_core *c, const struct dname *lower)
 {
     for (size_t i = 0; i < c->zone_count; i++)
         if (name_in_zone(lower, &c->zones[i].name))

@@ -87,12 +87,39 @@ static void core_tables(struct dns_core *c, const struct dns_config *cfg, const 
     }
 }
 
+static int core_add_name_server(struct dns_core *c, const char *text, struct failure *err)
+{
+    struct dname name, lower;
+    struct ip ip;
+
+    if (name_parse(text, &name) < 0 || name.labels < 2 || !name_is_dns(text, name.len - 2u) || ip_parse(text, &ip) == 0)
+        return failure_set(err, RC_INVAL, "invalid --name-server '%s': expected a host name such as ns1.example.com",
+                           text);
+    name_lower(&name, &lower);
+    for (size_t i = 0; i < c->name_servers.len; i++)
+        if (name_eq(&c->name_servers.items[i], &lower))
+            return 0;
+    const struct zone *z = zone_find(c, &lower);
+    size_t left = z ? (size_t)(lower.labels - z->name.labels) : 0;
+    bool is_service = left >= 3 && buf_is(name_label(&lower, left - 1), "svc");
+    bool is_self = left == 2 && buf_is(name_label(&lower, 0), "ns") && buf_is(name_label(&lower, 1), "dns");
+    if (z && !is_service && !is_self) /* resolvers would lose the delegation at their first query for it */
+        return failure_set(
+            err, RC_INVAL,
+            "invalid --name-server '%s': this server would deny that name; use one outside its zones, or that of a Service",
+            text);
+    VEC_PUSH(&c->name_servers, lower);
+    return 0;
+}
+
 int dns_core_new(const struct dns_config *cfg, const struct svc_table *table, uint64_t seed, struct dns_core **ret,
                  struct failure *err)
 {
     struct dns_core *c = x_calloc(1, sizeof(*c));
     int rc = core_zones(c, cfg, err);
 
+    for (size_t i = 0; rc == 0 && i < cfg->name_server_count; i++)
+        rc = core_add_name_server(c, cfg->name_servers[i], err);
     if (rc == 0 && cfg->ttl_s > 3600)
         rc = failure_set(err, RC_INVAL, "invalid TTL %u: the maximum is 3600 seconds", cfg->ttl_s);
     if (rc < 0) {
@@ -107,6 +134,7 @@ int dns_core_new(const struct dns_config *cfg, const struct svc_table *table, ui
     c->ignore_empty = cfg->ignore_empty;
     c->loopback = cfg->loopback;
     c->forwarding = cfg->forward_count > 0;
+    c->outside = table_is_outside(table);
     c->rng = seed;
     *ret = c;
     return 0;
@@ -120,6 +148,7 @@ void dns_core_free(struct dns_core *c)
     free(c->zones);
     free(c->seen.slots);
     VEC_DONE(&c->self);
+    VEC_DONE(&c->name_servers);
     VEC_DONE(&c->addrs);
     free(c);
 }

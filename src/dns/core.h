@@ -4,6 +4,7 @@
 
 #include "answer.h"
 #include "base/map.h"
+#include "discovery/outside.h"
 
 enum { CHAIN_MAX = 10 }; /* CNAME links followed inside our own zones */
 
@@ -33,7 +34,8 @@ struct dns_core {
     uint32_t ttl_s;
     struct strmap allowed; /* namespaces; empty: all */
     enum dns_pods pods;
-    bool ignore_empty, forwarding;
+    bool ignore_empty, forwarding, outside;
+    struct VEC(struct dname) name_servers;
     struct loopback *loopback; /* NULL: addresses are the cluster's */
     struct VEC(struct ip) self;
     uint64_t rng;
@@ -72,6 +74,9 @@ struct answer {
 /* It exists in this zone, and this server may tell of it. */
 bool namespace_visible(const struct answer *a, struct buf ns);
 
+/* NULL: the name, in lower case, is in none of our zones. */
+const struct zone *zone_find(const struct dns_core *c, const struct dname *lower);
+
 /* ---- records.c: writing records into the reply ---- */
 
 enum { SECTION_ANSWER = 1, SECTION_AUTHORITY, SECTION_ADDITIONAL }; /* indices of counts */
@@ -92,12 +97,26 @@ bool choice_exists(const struct choice *s);
 enum look put_choice(struct answer *a, const struct choice *s);
 enum look put_addr(struct answer *a, const struct ip *ip); /* one A or AAAA, if the question wants that type */
 enum look put_cname(struct answer *a, const char *external_name);
+enum look put_cname_target(struct answer *a); /* a CNAME to a->target */
 enum look put_ptr(struct answer *a, const struct table_owner *o);
 enum look put_version(struct answer *a);
 enum look put_self(struct answer *a);
 enum look put_ns(struct answer *a);
 enum look put_any(struct answer *a); /* RFC 8482 */
 void put_soa(struct answer *a, int section);
+
+/* One record. False: it did not fit. */
+bool put_srv_one(struct answer *a, const struct dname *target, uint16_t weight, uint16_t port);
+bool name_here(const struct answer *a, struct dname *n, const struct svc *svc, const char *label);
+/* Up to `max` of the addresses, from a random one on. owner NULL: the name that is being looked up. */
+void put_some_addresses(struct answer *a, const struct dname *owner, const struct outside_ips *ips, size_t max,
+                        int section);
+
+/* ---- outside.c: the answers of --outside ---- */
+/* The records of a Service's own name, or of s->port, from a view that has `ports`. */
+enum look put_outside(struct answer *a, const struct choice *s, const struct outside_view *v);
+/* Answers for an ExternalName that names a Service, and for the ports below it. LOOK_NXDOMAIN: it names none. */
+enum look put_outside_alias(struct answer *a, const struct svc *svc, size_t left);
 
 /* ---- lookup.c: what is at a name ---- */
 enum look lookup(struct answer *a);

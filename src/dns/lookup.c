@@ -90,10 +90,10 @@ static enum look lookup_above(const struct answer *a, const struct svc_entry *e,
 }
 
 /* `left`: how many labels stand before the service's. */
-static enum look lookup_service(struct answer *a, const struct svc_entry *e, size_t left)
+static enum look lookup_service(struct answer *a, const struct svc_entry *e, size_t left, bool by_endpoints)
 {
     const struct svc *svc = e->svc;
-    bool headless = svc->headless || svc->cluster_ip_count == 0;
+    bool headless = by_endpoints || svc->headless || svc->cluster_ip_count == 0;
 
     if (svc->type == SVC_EXTERNAL_NAME)
         return left == 0 ? lookup_external(a, svc) : LOOK_NXDOMAIN;
@@ -120,6 +120,33 @@ static enum look lookup_service(struct answer *a, const struct svc_entry *e, siz
     return choice_exists(&s) ? put_choice(a, &s) : LOOK_NXDOMAIN;
 }
 
+static enum look lookup_outside(struct answer *a, const struct svc_entry *e, size_t left)
+{
+    if (e->svc->type == SVC_EXTERNAL_NAME) {
+        enum look look = put_outside_alias(a, e->svc, left);
+
+        return look == LOOK_NXDOMAIN ? lookup_service(a, e, left, false) : look;
+    }
+    if (a->c->loopback && loopback_serves(e->svc)) /* the proxy uses the outside address */
+        return lookup_service(a, e, left, false);
+    const struct outside_view *v = table_outside(a->zone->table, e);
+    struct choice s = { .entry = e };
+
+    if (v->is_unknown)
+        return LOOK_UNKNOWN;
+    if (a->c->ignore_empty && e->ready_count == 0)
+        return LOOK_NXDOMAIN;
+    if (!v->ports || (!v->host && outside_is_direct(v->kind) && (e->svc->headless || left == 1)))
+        return lookup_service(a, &v->entry, left, true);
+    if (left == 1)
+        return lookup_above(a, e, false);
+    if (left == 2) {
+        s.port = strip_underscore(name_label(&a->lower, 0));
+        s.proto = strip_underscore(name_label(&a->lower, 1));
+    }
+    return left > 2 ? LOOK_NXDOMAIN : put_outside(a, &s, v);
+}
+
 /* `n`: labels before the zone's, the last of them "svc". */
 static enum look lookup_svc(struct answer *a, size_t n)
 {
@@ -133,7 +160,9 @@ static enum look lookup_svc(struct answer *a, size_t n)
         return LOOK_NODATA;
     const struct svc_entry *e = table_service(a->zone->table, ns, name_label(&a->lower, n - 3));
 
-    return e ? lookup_service(a, e, n - 3) : LOOK_NXDOMAIN;
+    if (!e)
+        return LOOK_NXDOMAIN;
+    return a->c->outside ? lookup_outside(a, e, n - 3) : lookup_service(a, e, n - 3, false);
 }
 
 /* a-b-c-d or an IPv6 address with dashes for colons. Three dashes and no pair of them mean IPv4. */

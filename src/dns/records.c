@@ -178,6 +178,26 @@ static bool put_address(struct answer *a, const struct dname *owner, const struc
     return rr_end(a, mark, at, section);
 }
 
+/* The records differ only in their last bytes, so all but the first are copies. */
+void put_some_addresses(struct answer *a, const struct dname *owner, const struct outside_ips *ips, size_t max,
+                        int section)
+{
+    struct dns_writer *w = &a->c->w;
+    size_t mark = w->n, at = ips->len > 1 ? random_below(&a->c->rng, ips->len) : 0;
+
+    if (ips->len == 0 || !put_address(a, owner, &ips->items[at], section))
+        return;
+    size_t size = w->n - mark, bytes = ips->items[0].family == 4 ? 4 : 16;
+
+    for (size_t i = 1; i < MIN(ips->len, max) && w->n + size <= w->max; i++) {
+        at = at + 1 < ips->len ? at + 1 : 0;
+        memcpy(w->p + w->n, w->p + mark, size - bytes);
+        memcpy(w->p + w->n + size - bytes, ips->items[at].b, bytes);
+        w->n += size;
+        a->counts[section]++;
+    }
+}
+
 /* Where this machine itself serves the name; false: it does not. label: of an endpoint; NULL: the
  * Service's. */
 static bool served_here(const struct dns_core *c, const struct svc *svc, const char *label, struct ip *ret)
@@ -233,7 +253,7 @@ static bool service_name(struct dname *n, const struct svc *svc, const char *lab
 }
 
 /* In the zone of the question, in the question's case. */
-static bool name_here(const struct answer *a, struct dname *n, const struct svc *svc, const char *label)
+bool name_here(const struct answer *a, struct dname *n, const struct svc *svc, const char *label)
 {
     const uint8_t *suffix;
     size_t len = name_suffix(&a->name, a->zone->name.labels, &suffix);
@@ -261,7 +281,7 @@ static void put_service_additional(struct answer *a, const struct dname *name, c
 
 /* ---- SRV ---- */
 
-static bool put_srv_one(struct answer *a, const struct dname *target, uint16_t weight, uint16_t port)
+bool put_srv_one(struct answer *a, const struct dname *target, uint16_t weight, uint16_t port)
 {
     struct dns_writer *w = &a->c->w;
     size_t mark = w->n;
@@ -403,11 +423,13 @@ enum look put_choice(struct answer *a, const struct choice *s)
 
 enum look put_cname(struct answer *a, const char *external_name)
 {
+    return name_parse(external_name, &a->target) < 0 || a->target.labels == 0 ? LOOK_NXDOMAIN : put_cname_target(a);
+}
+
+enum look put_cname_target(struct answer *a)
+{
     struct dns_writer *w = &a->c->w;
     size_t mark = w->n;
-
-    if (name_parse(external_name, &a->target) < 0 || a->target.labels == 0)
-        return LOOK_NXDOMAIN;
     size_t at = rr_start(a, NULL, DNS_T_CNAME, a->c->ttl_s);
 
     dw_name(w, a->target.wire, true);
@@ -498,7 +520,7 @@ static const struct svc *server_name(struct answer *a, struct dname *ret)
 
     if (!a->zone->reverse)
         len = name_suffix(&a->name, a->zone->name.labels, &suffix);
-    if (namespace_visible(a, buf_str("kube-system")))
+    if (!c->outside && namespace_visible(a, buf_str("kube-system")))
         e = table_service(a->zone->table, buf_str("kube-system"), buf_str("kube-dns"));
     if (e && e->svc->cluster_ip_count > 0 && service_name(ret, e->svc, NULL, suffix, len))
         return e->svc;
@@ -508,16 +530,26 @@ static const struct svc *server_name(struct answer *a, struct dname *ret)
     return NULL;
 }
 
-enum look put_ns(struct answer *a)
+static void put_ns_one(struct answer *a, const struct dname *target)
 {
-    struct dns_writer *w = &a->c->w;
-    struct dname target;
-    const struct svc *svc = server_name(a, &target);
-    size_t mark = w->n;
+    size_t mark = a->c->w.n;
     size_t at = rr_start(a, NULL, DNS_T_NS, a->c->ttl_s);
 
-    dw_name(w, target.wire, true);
+    dw_name(&a->c->w, target->wire, true);
     rr_end(a, mark, at, SECTION_ANSWER);
+}
+
+enum look put_ns(struct answer *a)
+{
+    struct dname target;
+
+    for (size_t i = 0; i < a->c->name_servers.len; i++)
+        put_ns_one(a, &a->c->name_servers.items[i]);
+    if (a->c->name_servers.len > 0)
+        return LOOK_DATA;
+    const struct svc *svc = server_name(a, &target);
+
+    put_ns_one(a, &target);
     if (svc) {
         put_service_additional(a, &target, svc);
     } else {
@@ -547,7 +579,7 @@ void put_soa(struct answer *a, int section)
     size_t mark = w->n;
     size_t at = rr_start(a, &owner, DNS_T_SOA, MIN(c->ttl_s, (uint32_t)SOA_TTL_MAX));
 
-    dw_name(w, mname.wire, true);
+    dw_name(w, c->name_servers.len > 0 ? c->name_servers.items[0].wire : mname.wire, true);
     dw_name(w, rname.wire, true);
     dw_u32(w, (uint32_t)(table_changed_wall_ms(a->zone->table) / 1000));
     dw_u32(w, 7200);

@@ -95,7 +95,7 @@ static int read_services(quoll_client *c, const char *registry, char *const *ser
 
 struct quoll_result *result_of_addresses(const struct resolve_result *found)
 {
-    const char *external_name = found->entry->svc->external_name;
+    const char *external_name = found->count ? "" : found->entry->svc->external_name;
     size_t n = external_name[0] ? 1 : found->count;
     struct quoll_address *addresses = x_calloc(n, sizeof(*addresses));
     char(*texts)[IP_TEXT_MAX] = x_calloc(n, sizeof(*texts));

@@ -102,7 +102,7 @@ static void own_port_serve(struct proxy *p, const struct own_port *o)
 
     if (port && port->turn == p->turn)
         return; /* two want one port, which Kubernetes does not allow for node ports: the first by name has it */
-    if (!port || port->entry != o->entry) {
+    if (!port || port->owner != o->entry) {
         char *to = x_asprintf("%s%s%s.%s%s%s", o->label ? o->label : "", o->label ? "." : "", s->name, s->ns,
                               o->port->name[0] ? ":" : "", o->port->name);
         if (port && strcmp(port->map->name, to) != 0) { /* the number is another Service's now */

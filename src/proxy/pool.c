@@ -176,8 +176,10 @@ static struct backend *pool_join(const struct pool_member *m, uint64_t id, int64
 
 static void pool_merge_member(struct pool_member *m, const struct pool_member *same)
 {
-    m->distance = MIN(m->distance, same->distance);
-    m->draining &= same->draining;
+    if (m->draining == same->draining)
+        m->distance = MIN(m->distance, same->distance);
+    else if (m->draining)
+        *m = *same;
 }
 
 /* An owned copy, sorted by address, each once. */

@@ -65,19 +65,25 @@ static void on_table(struct svc_table *t, void *data)
     proxy_update(data);
 }
 
+static void port_revisit(struct port *port, bool ask_dns)
+{
+    (void)port_bind(port); /* until it works */
+    port_tell_unreachable(port);
+    if (ask_dns || port->problem)
+        port_ask_dns(port);
+}
+
 static void on_again(uv_timer_t *timer)
 {
     struct proxy *p = timer->data;
     bool ask = ++p->again_count % DNS_EVERY == 0;
 
     for (size_t i = 0; i < p->maps.len; i++) {
-        (void)port_bind(p->maps.items[i]); /* until it works */
         port_tell_problem(p->maps.items[i]);
-        if (ask || p->maps.items[i]->problem)
-            port_ask_dns(p->maps.items[i]);
+        port_revisit(p->maps.items[i], ask);
     }
     U64MAP_EACH(slot, &p->own_ports)
-    (void)port_bind(slot->value);
+    port_revisit(slot->value, ask);
     proxy_free_idle(p);
 }
 

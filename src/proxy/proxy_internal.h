@@ -30,6 +30,8 @@ struct port {
     /* What the endpoints were last made from. */
     const struct svc_entry *entry; /* only to be compared: the table owns it, and may have freed it */
     uint64_t generation;
+    const struct svc_entry *owner; /* of an own port, likewise; with --outside, `entry` is its view */
+    uint64_t owner_generation;
     struct endpoint_state {
         struct ip ip;
         uint16_t port;
@@ -38,7 +40,7 @@ struct port {
     } * endpoints;   /* all of them, for proxy_status */
     size_t endpoint_count;
     char *problem; /* why it leads nowhere; NULL: it leads somewhere */
-    bool told_problem;
+    bool told_problem, told_unreachable;
     /* A name outside of the cluster (ExternalName), which DNS has to answer. */
     char *external_name;
     uint16_t external_port;
@@ -105,6 +107,9 @@ void port_ask_dns(struct port *port);
 /* Logs why it leads nowhere, once. Called some time after the change, since the registry may be about
  * to be filled. */
 void port_tell_problem(struct port *port);
+/* Advice if no endpoint has ever responded, not even with a refusal. Owned; NULL: none is due. */
+char *port_unreachable_hint(const struct port *port);
+void port_tell_unreachable(struct port *port); /* logs it, once */
 void proxy_take_answers(struct proxy *p);
 
 /* own_ports.c: opens the ports that Services have by themselves, and closes those that have gone. */

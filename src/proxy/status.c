@@ -113,6 +113,10 @@ static void status_port(const struct port *port, void *data)
     json_object_set_new(o, "listening", at);
     if (port->problem)
         json_object_set_new(o, "problem", json_string(port->problem));
+    char *hint = port_unreachable_hint(port);
+    if (hint)
+        json_object_set_new(o, "hint", json_string(hint));
+    free(hint);
     json_object_set_new(o, "open", json_integer(atomic_load(&port->map->open)));
     json_object_set_new(o, "endpoints", status_endpoints(port));
     json_array_append_new(data, o);

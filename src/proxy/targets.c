@@ -5,6 +5,7 @@
 #include "base/addr.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "discovery/outside.h"
 #include "discovery/target.h"
 #include "proxy_internal.h"
 
@@ -27,6 +28,37 @@ void port_tell_problem(struct port *port)
     if (port->problem && !port->told_problem)
         log_warn("proxy", "%s", port->problem);
     port->told_problem = port->problem != NULL;
+}
+
+char *port_unreachable_hint(const struct port *port)
+{
+    enum { ATTEMPTS = 3 };
+    const struct map_counts *counts = &port->map->counts;
+
+    if (!port->entry)
+        return NULL;
+    pthread_mutex_lock(&port->map->lock);
+    uint64_t answered = counts->connects + counts->connect_failures[CONNECT_REFUSED];
+    uint64_t unanswered = counts->connect_failures[CONNECT_TIMEOUT] + counts->connect_failures[CONNECT_UNREACHABLE];
+    size_t endpoints = pool_size(port->map->pool);
+    pthread_mutex_unlock(&port->map->lock);
+    if (answered > 0 || endpoints == 0 || unanswered < MIN(endpoints, (size_t)ATTEMPTS))
+        return NULL;
+    return x_asprintf(
+        "no endpoint is reachable: %s: %s", port->map->name,
+        table_is_outside(port->proxy->table)
+            ? "check routes and firewalls; for the nodes' public addresses, run sync with --node-address external"
+            : "this host may have no route to the pods; add one, or use --outside");
+}
+
+void port_tell_unreachable(struct port *port)
+{
+    char *hint = port->told_unreachable ? NULL : port_unreachable_hint(port);
+
+    if (hint)
+        log_warn("proxy", "%s", hint);
+    port->told_unreachable |= hint != NULL;
+    free(hint);
 }
 
 /* ---- endpoints ---- */
@@ -72,19 +104,43 @@ static void rank_members(struct pool_member *members, size_t n)
     }
 }
 
-void port_follow(struct port *port, const struct svc_entry *e, const struct svc_port *svc_port, const char *label)
+/* How long a UDP session stays with an address that DNS names no longer. */
+#define UDP_UNNAMED_MS (5 * 60 * 1000)
+
+struct pool_members VEC(struct pool_member);
+
+/* Many names have other addresses in each answer, and a node without an endpoint still forwards. So an address that
+ * is missing has not gone: it gets no new connections, but keeps those that it has. */
+static void port_keep_addresses(const struct port *port, struct pool_members *members)
 {
+    const struct backend *b;
+
+    pthread_mutex_lock(&port->map->lock);
+    for (size_t i = 0; (b = pool_at(port->map->pool, i)); i++) {
+        struct pool_member m = { .ip = b->ip, .port = b->port, .draining = true };
+        /* Over UDP, a client that always sends from the same port would never leave it. */
+        bool forgotten = port->spec->udp && b->draining_ms && clock_mono_ms() - b->draining_ms > UDP_UNNAMED_MS;
+        if (b->gone_ms == 0 && !forgotten)
+            VEC_PUSH(members, m); /* pool_set leaves out those without a connection */
+    }
+    pthread_mutex_unlock(&port->map->lock);
+}
+
+static void port_follow_endpoints(struct port *port, const struct svc_target *target)
+{
+    const struct svc_entry *e = target->entry;
+    const char *label = target->label;
+    struct pool_members members = { 0 };
     struct selection s;
 
     if (port->entry == e && port->generation == e->generation)
         return;
     port->entry = e;
     port->generation = e->generation;
-    select_endpoints(e, svc_port, port->cluster_ip_family,
+    select_endpoints(e, &target->port, port->cluster_ip_family,
                      port->cluster_ip_family ? SELECT_AT_CLUSTER_IP : SELECT_AT_MAP, &port->proxy->place, &s);
     port_forget_endpoints(port, s.count);
-    struct pool_member *members = x_calloc(s.count + 1, sizeof(*members));
-    size_t n = 0;
+    VEC_RESERVE(&members, s.count + 1);
     for (size_t i = 0; i < s.count; i++) {
         const struct svc_endpoint *ep = s.items[i].endpoint;
         if (label && strcmp(ep->label, label) != 0)
@@ -93,15 +149,18 @@ void port_follow(struct port *port, const struct svc_entry *e, const struct svc_
          * same port would never leave it: so it counts as gone. */
         bool hangs = port->spec->udp && !ep->ready && !ep->serving;
         if (port_remember(port, &ep->addr, s.items[i].port, s.items[i].why) && !hangs)
-            members[n++] = (struct pool_member){ .ip = ep->addr,
-                                                 .port = s.items[i].port,
-                                                 .distance = select_tier(&s.items[i]),
-                                                 .draining = !select_is_eligible(&s.items[i]),
-                                                 .record = endpoint_record(ep) };
+            members.items[members.len++] = (struct pool_member){ .ip = ep->addr,
+                                                                 .port = s.items[i].port,
+                                                                 .distance = select_tier(&s.items[i]),
+                                                                 .draining = !select_is_eligible(&s.items[i]),
+                                                                 .record = endpoint_record(ep) };
     }
-    rank_members(members, n);
-    map_set(port->map, members, n, e->svc->affinity_client_ip ? (int64_t)e->svc->affinity_timeout_s * 1000 : 0);
-    free(members);
+    rank_members(members.items, members.len);
+    if (target->via_any_node && !port->spec->udp)
+        port_keep_addresses(port, &members);
+    map_set(port->map, members.items, members.len,
+            e->svc->affinity_client_ip ? (int64_t)e->svc->affinity_timeout_s * 1000 : 0);
+    VEC_DONE(&members);
     selection_done(&s);
 }
 
@@ -131,28 +190,6 @@ static void port_forget_external(struct port *port)
 {
     free(port->external_name);
     port->external_name = NULL;
-}
-
-/* How long a UDP session stays with an address that DNS names no longer. */
-#define UDP_UNNAMED_MS (5 * 60 * 1000)
-
-struct pool_members VEC(struct pool_member);
-
-/* Many names have other addresses in each answer. So an address that is missing has not gone: it gets no
- * new connections, but keeps those that it has. */
-static void port_keep_addresses(const struct port *port, struct pool_members *members)
-{
-    const struct backend *b;
-
-    pthread_mutex_lock(&port->map->lock);
-    for (size_t i = 0; (b = pool_at(port->map->pool, i)); i++) {
-        struct pool_member m = { .ip = b->ip, .port = b->port, .draining = true };
-        /* Over UDP, a client that always sends from the same port would never leave it. */
-        bool forgotten = port->spec->udp && b->draining_ms && clock_mono_ms() - b->draining_ms > UDP_UNNAMED_MS;
-        if (b->gone_ms == 0 && !forgotten)
-            VEC_PUSH(members, m); /* pool_set leaves out those without a connection */
-    }
-    pthread_mutex_unlock(&port->map->lock);
 }
 
 static void port_set_addresses(struct port *port, const struct ip *ips, size_t count)
@@ -192,6 +229,8 @@ void proxy_take_answers(struct proxy *p)
 {
     for (size_t i = 0; i < p->maps.len; i++)
         port_ask_dns(p->maps.items[i]);
+    U64MAP_EACH(slot, &p->own_ports)
+    port_ask_dns(slot->value);
 }
 
 /* ---- by name ---- */
@@ -201,6 +240,31 @@ static void port_to_nowhere(struct port *port, char *why)
     port_leave_service(port);
     port_forget_external(port);
     port_problem(port, why);
+}
+
+static void port_follow_target(struct port *port, const struct svc_target *target)
+{
+    if (target->entry->svc->type == SVC_EXTERNAL_NAME) {
+        port_follow_external(port, target->entry->svc->external_name, target->port.port);
+    } else {
+        port_forget_external(port);
+        port_problem(port, NULL);
+        port_follow_endpoints(port, target);
+    }
+}
+
+void port_follow(struct port *port, const struct svc_entry *e, const struct svc_port *svc_port, const char *label)
+{
+    if (port->owner == e && port->owner_generation == e->generation)
+        return;
+    struct svc_target target = { .entry = e, .label = label, .port = *svc_port };
+    struct failure why;
+    port->owner = e;
+    port->owner_generation = e->generation;
+    if (target_apply_outside(port->proxy->table, &target, &why) < 0)
+        port_to_nowhere(port, x_strdup(why.text));
+    else
+        port_follow_target(port, &target);
 }
 
 void port_follow_name(struct port *port)
@@ -216,11 +280,5 @@ void port_follow_name(struct port *port)
     }
     if (found.aliased) /* the alias may mean another endpoint or port of a Service that has not changed */
         port->generation = 0;
-    if (found.entry->svc->type == SVC_EXTERNAL_NAME) {
-        port_follow_external(port, found.entry->svc->external_name, found.port.port);
-    } else {
-        port_forget_external(port);
-        port_problem(port, NULL);
-        port_follow(port, found.entry, &found.port, found.label);
-    }
+    port_follow_target(port, &found);
 }

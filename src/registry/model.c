@@ -165,6 +165,7 @@ void slice_free(struct slice *s)
         free(s->endpoints[i].node);
         free(s->endpoints[i].zone);
         free(s->endpoints[i].pod);
+        free(s->endpoints[i].host_ports);
         strings_free(s->endpoints[i].hint_zones, s->endpoints[i].hint_zone_count);
         strings_free(s->endpoints[i].hint_nodes, s->endpoints[i].hint_node_count);
     }

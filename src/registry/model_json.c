@@ -185,7 +185,7 @@ char *svc_encode(const struct svc *s)
     return dump(o);
 }
 
-static json_t *endpoint_json(const struct slice_endpoint *e)
+static json_t *endpoint_json(const struct slice_endpoint *e, size_t port_count)
 {
     char text[IP_TEXT_MAX];
     json_t *o = json_object();
@@ -197,6 +197,14 @@ static json_t *endpoint_json(const struct slice_endpoint *e)
     if (e->node_addr.family) {
         ip_format(&e->node_addr, text);
         json_object_set_new(o, "nodeAddress", json_string(text));
+    }
+    if (e->node_down)
+        json_object_set_new(o, "nodeReady", json_false());
+    if (e->host_ports) {
+        json_t *list = json_array();
+        for (size_t i = 0; i < port_count; i++)
+            json_array_append_new(list, json_integer(e->host_ports[i]));
+        put_list(o, "hostPorts", list);
     }
     put_text(o, "zone", e->zone);
     put_text(o, "pod", e->pod);
@@ -228,7 +236,7 @@ char *slice_encode(const struct slice *s)
     put_list(o, "ports", list);
     list = json_array();
     for (size_t i = 0; i < s->endpoint_count; i++)
-        json_array_append_new(list, endpoint_json(&s->endpoints[i]));
+        json_array_append_new(list, endpoint_json(&s->endpoints[i], s->port_count));
     put_list(o, "endpoints", list);
     if (s->trigger_time_ms > 0)
         json_object_set_new(o, "lastChangeTriggerTimeMs", json_integer(s->trigger_time_ms));
@@ -469,7 +477,23 @@ static void slice_port_decode(struct jread *r, const json_t *list, size_t i, str
     ret->app_protocol = get_text(r, o, at, "appProtocol", TEXT_MAX);
 }
 
-static void endpoint_decode(struct jread *r, const json_t *list, size_t i, uint8_t family, struct slice_endpoint *ret)
+static uint16_t *get_host_ports(struct jread *r, const json_t *o, const char *at, size_t port_count)
+{
+    json_t *list = jread_array(r, o, at, "hostPorts");
+    size_t n = json_array_size(list);
+    uint16_t *numbers = n ? x_calloc(n, sizeof(*numbers)) : NULL;
+
+    for (size_t i = 0; i < n; i++) {
+        const json_t *v = json_array_get(list, i);
+        numbers[i] = (uint16_t)json_integer_value(v);
+        if (n != port_count || !json_is_integer(v) || numbers[i] != json_integer_value(v))
+            jread_fail(r, "%shostPorts: must have a number 0..65535 for each port", at);
+    }
+    return numbers;
+}
+
+static void endpoint_decode(struct jread *r, const json_t *list, size_t i, const struct slice *s,
+                            struct slice_endpoint *ret)
 {
     char at[40];
     json_t *o = jread_object_at(r, list, i, "", "endpoints");
@@ -478,13 +502,15 @@ static void endpoint_decode(struct jread *r, const json_t *list, size_t i, uint8
     const char *addr = jread_str(r, o, at, "address", "");
     if (ip_parse(addr, &ret->addr) < 0)
         jread_fail(r, "%saddress: not an IP address", at);
-    else if (ret->addr.family != family)
+    else if (ret->addr.family != s->family)
         jread_fail(r, "%saddress: not of the slice's addressType", at);
     ret->hostname = get_label(r, o, at, "hostname");
     ret->node = get_text(r, o, at, "node", TEXT_MAX);
     const char *node_addr = jread_str(r, o, at, "nodeAddress", "");
     if (node_addr[0] && ip_parse(node_addr, &ret->node_addr) < 0)
         jread_fail(r, "%snodeAddress: not an IP address", at);
+    ret->node_down = !jread_bool(r, o, at, "nodeReady", true);
+    ret->host_ports = get_host_ports(r, o, at, s->port_count);
     ret->zone = get_text(r, o, at, "zone", TEXT_MAX);
     ret->pod = get_text(r, o, at, "pod", TEXT_MAX);
     get_strings(r, o, at, "hintZones", &ret->hint_zones, &ret->hint_zone_count);
@@ -512,7 +538,7 @@ static void slice_fields_decode(struct jread *r, const json_t *o, struct slice *
     s->endpoint_count = json_array_size(list);
     s->endpoints = s->endpoint_count ? x_calloc(s->endpoint_count, sizeof(*s->endpoints)) : NULL;
     for (size_t i = 0; i < s->endpoint_count; i++)
-        endpoint_decode(r, list, i, s->family, &s->endpoints[i]);
+        endpoint_decode(r, list, i, s, &s->endpoints[i]);
     s->trigger_time_ms = jread_int(r, o, "", "lastChangeTriggerTimeMs", 0, INT64_MAX, 0);
 }
 

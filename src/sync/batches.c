@@ -7,6 +7,7 @@
 #include "copies.h"
 #include "identity.h"
 #include "inherit.h"
+#include "node_addresses.h"
 #include "sweep.h"
 #include "sync/inherit_path.h"
 
@@ -158,6 +159,7 @@ static void plan_next(struct sync *s)
                             .mark = s->mark,
                             .exclusive = s->protect,
                             .on_displace = world_displace,
+                            .keeps_host_ports = s->pods && !pods_complete(s),
                             .keeps_node_addresses = !s->desired.outside.nodes_listed };
     struct VEC(char *) paths = { 0 };
 
@@ -468,6 +470,7 @@ enum same_cluster sync_same_cluster(void *data, const char *owner)
         return CLUSTER_OTHER;
     if (!s->fresh || !s->stats.kinds_synced)
         return CLUSTER_UNSURE;
+    node_addresses_update(&s->desired, clock_mono_ms());
     desired_mark_all(&s->desired);
     quoll_cache_children(s->trees[0].cache, s->base, mark_node, &s->trees[0]);
     LIST_EACH_SAFE(it, &s->desired.dirty)
@@ -505,6 +508,7 @@ void sync_step(struct sync *s)
 {
     int64_t now = clock_mono_ms();
 
+    node_addresses_update(&s->desired, now);
     dubbo_sync_wake(s->dubbo);
     if (s->manifests && writer_owner(s->writer))
         writer_look(s->writer); /* they may have become the same: see sync_same_cluster */

@@ -146,17 +146,12 @@ bool format_has_service(const struct svc *s)
     return !format_is_published(s) && s->type != SVC_EXTERNAL_NAME && main_port(s, 0);
 }
 
-uint16_t format_route_port(struct format_route route, const struct svc_port *port)
-{
-    return route.address == ADDRESS_NODE_PORT ? port->node_port : port->port;
-}
-
 struct format_target *format_targets(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
                                      size_t *ret_count)
 {
     struct selection s;
 
-    if (route.address != ADDRESS_POD)
+    if (route.address.kind != ADDRESS_POD)
         return outside_targets(route, e, port, ret_count);
     select_endpoints(e, port, select_family(e), SELECT_AT_MAP, &(struct select_place){ 0 }, &s);
     struct format_target *targets = x_calloc(s.used + 1, sizeof(*targets));
@@ -223,8 +218,8 @@ static char *serverset_data(const char *mark, const struct format_target *t, con
 
     for (size_t i = 0; !ep && i < s->port_count; i++) {
         const struct svc_port *p = &s->ports[i];
-        if (p->name[0] && p->proto == PROTO_TCP && format_route_port(route, p))
-            json_object_set_new(others, p->name, host_port(address, format_route_port(route, p)));
+        if (p->name[0] && p->proto == PROTO_TCP && address_port_number(&route.address, s, p))
+            json_object_set_new(others, p->name, host_port(address, address_port_number(&route.address, s, p)));
     }
     for (size_t i = 0; ep && i < ep->port_count; i++) {
         const struct slice_port *p = &ep->ports[i];

@@ -9,14 +9,13 @@
 /* ---- annotations for other formats, and the Nodes ---- */
 
 /* object NULL: the Service is deleted. Returns false if one of its annotations is invalid. */
-static bool note_format_annotations(struct sync *s, const char *ns, const char *name, const json_t *object, bool known)
+static bool note_format_annotations(struct sync *s, const char *ns, const char *name, const json_t *object, bool known,
+                                    char **json)
 {
     struct failure problem = { "" }, options_problem = { "" };
 
-    if (s->tree_count == 1 && !s->dubbo)
-        return true;
     char *path = x_asprintf("%s/%s", ns, name);
-    bool changed = outside_put_service(&s->desired.outside, path, object, known, &problem);
+    bool changed = outside_put_service(&s->desired.outside, path, object, known, json, &problem);
     if (s->tree_count > 1)
         changed |= instance_options_put(&s->desired.instance_options, path, object, known, &options_problem);
     if (changed) {
@@ -39,10 +38,9 @@ static void mark_node_port_services(struct sync *s)
 
     STRMAP_EACH(slot, &o->services)
     {
-        if (outside_route(o, slot->key).address == ADDRESS_NODE_PORT)
+        if (outside_route(o, slot->key).address.kind == ADDRESS_NODE_PORT)
             desired_mark(&s->desired, desired_need(&s->desired, slot->key));
     }
-    (void)node_addresses_update(&s->desired, clock_mono_ms());
     sync_touch(s);
 }
 
@@ -52,10 +50,18 @@ static void note_kube_node(struct sync *s, const char *name, const json_t *objec
         mark_node_port_services(s);
 }
 
+static void note_host_ports(struct sync *s, const char *ns, const char *pod, const json_t *object)
+{
+    if (!host_ports_put(&s->desired.outside.host_ports, ns, pod, object))
+        return;
+    (void)strmap_set_s(&s->desired.outside.changed_pods, pod, s);
+    sync_touch(s);
+}
+
 static void note_nodes_listed(struct sync *s)
 {
     struct outside *o = &s->desired.outside;
-    bool lacking = outside_lacks_nodes(o);
+    bool lacking = o->has_formats && outside_lacks_nodes(o);
 
     if (lacking && !s->lacks_nodes)
         sync_problem(s, "no instances registered: a Service asks for node ports, but no ready Node has an InternalIP "
@@ -73,7 +79,9 @@ static void note_nodes_listed(struct sync *s)
 static enum kube_nodes wants_nodes(void *data)
 {
     const struct outside *o = &((const struct sync *)data)->desired.outside;
-    return o->nodes_wanted ? KUBE_NODES_REQUIRED : o->node_port_services.len ? KUBE_NODES_OPTIONAL : KUBE_NODES_UNUSED;
+    bool useful = o->node_port_services.len > 0 || o->host_ports.namespaces.len > 0;
+
+    return o->nodes_wanted ? KUBE_NODES_REQUIRED : useful ? KUBE_NODES_OPTIONAL : KUBE_NODES_UNUSED;
 }
 
 /* ---- objects ---- */
@@ -99,11 +107,11 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
     }
     if (rc == 0) {
         bool known = service_is_known(s, obj);
+        bool annotations_valid = note_format_annotations(s, obj->ns, obj->name, obj->json, known, &json);
         if (node_addresses_put_service(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
             sync_touch(s);
         if (desired_service(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
             sync_touch(s);
-        bool annotations_valid = note_format_annotations(s, obj->ns, obj->name, obj->json, known);
         if (!dubbo_sync_service(s->dubbo, obj->ns, obj->name, obj->json) || !annotations_valid)
             s->stats.skipped_objects++;
         return;
@@ -158,6 +166,7 @@ static void on_upsert_pod(struct sync *s, const struct kube_object *obj)
     struct failure why = { "" };
     int rc = convert_pod(obj->json, obj->name, &json, &why);
 
+    note_host_ports(s, obj->ns, obj->name, obj->json);
     if (rc == 0 || rc == RC_UNSUPPORTED) { /* without an address it is as if it were not there */
         if (desired_pod(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
             sync_touch(s);
@@ -256,9 +265,11 @@ static void on_delete(void *data, enum kube_kind kind, const char *ns, const cha
                    : kind == KUBE_POD     ? desired_pod(&s->desired, ns, name, NULL, now)
                                           : desired_slice(&s->desired, ns, name, NULL, NULL, now);
     if (kind == KUBE_SERVICE) {
-        (void)note_format_annotations(s, ns, name, NULL, true);
+        (void)note_format_annotations(s, ns, name, NULL, true, NULL);
         (void)dubbo_sync_service(s->dubbo, ns, name, NULL);
     }
+    if (kind == KUBE_POD)
+        note_host_ports(s, ns, name, NULL);
     skipped_note(&s->skipped, kind, ns, name, false);
     if (kind == KUBE_SERVICE)
         changed |= node_addresses_put_service(&s->desired, ns, name, NULL, now);

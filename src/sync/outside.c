@@ -10,8 +10,9 @@
 #define LEAVING_TAINT "ToBeDeletedByClusterAutoscaler"
 
 struct outside_service {
-    enum format_address address; /* of its last valid annotation */
-    bool unclear;                /* there has been no valid one since this process started */
+    char *text; /* its last valid annotation; NULL: none */
+    struct address_choice address;
+    bool unclear; /* there has been no valid one since this process started */
     bool invalid;
     char *problem; /* logged for the current version; NULL: none */
 };
@@ -19,6 +20,7 @@ struct outside_service {
 struct outside_node {
     struct ip v4, v6;
     bool avoided; /* load balancers would leave it out */
+    bool down;    /* it is not ready, and has no addresses here */
 };
 
 static const char *text_at(const json_t *object, const char *key)
@@ -33,8 +35,11 @@ static void outside_service_free(void *data)
 {
     struct outside_service *s = data;
 
-    if (s)
-        free(s->problem);
+    if (!s)
+        return;
+    address_choice_done(&s->address);
+    free(s->text);
+    free(s->problem);
     free(s);
 }
 
@@ -44,55 +49,59 @@ void outside_done(struct outside *o)
     strmap_done(&o->nodes, free);
     strmap_done(&o->node_port_services, NULL);
     strmap_done(&o->changed_nodes, NULL);
-}
-
-static bool address_parse(const char *text, enum format_address *ret)
-{
-    static const char *const names[] = {
-        [ADDRESS_POD] = "pod", [ADDRESS_NODE_PORT] = "node-port", [ADDRESS_LOAD_BALANCER] = "load-balancer"
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (strcmp(text, names[i]) == 0) {
-            *ret = (enum format_address)i;
-            return true;
-        }
-    }
-    return false;
+    strmap_done(&o->changed_pods, NULL);
+    strmap_done(&o->host_port_services, NULL);
+    host_ports_done(&o->host_ports);
 }
 
 /* Why the Service has no address of this kind; NULL: it has one. */
-static const char *address_missing(enum format_address address, const json_t *object)
+static const char *address_missing(enum address_kind address, const struct svc *s)
 {
-    const json_t *spec = json_object_get(object, "spec"), *ports = json_object_get(spec, "ports");
-    const json_t *balancer = json_object_get(json_object_get(object, "status"), "loadBalancer");
     bool node_port = false;
 
-    for (size_t i = 0; i < json_array_size(ports); i++)
-        node_port |= json_integer_value(json_object_get(json_array_get(ports, i), "nodePort")) > 0;
+    for (size_t i = 0; i < s->port_count; i++)
+        node_port |= s->ports[i].node_port != 0;
     if (address == ADDRESS_NODE_PORT && !node_port)
         return "it has no nodePort; set its type to NodePort";
-    if (address == ADDRESS_LOAD_BALANCER && strcmp(text_at(spec, "type"), "LoadBalancer") != 0)
+    if (address == ADDRESS_LOAD_BALANCER && s->type != SVC_LOAD_BALANCER)
         return "its type is not LoadBalancer";
-    if (address == ADDRESS_LOAD_BALANCER && json_array_size(json_object_get(balancer, "ingress")) == 0)
+    if (address == ADDRESS_LOAD_BALANCER && s->ingress_count == 0)
         return "its load balancer has no address yet";
     return NULL;
 }
 
-static void outside_read(struct outside_service *s, const char *path, const char *text, const json_t *object,
+/* An invalid annotation leaves the previous one in effect. */
+static int outside_parse(struct outside_service *s, const char *text, const struct svc *svc, struct failure *err)
+{
+    struct address_choice choice;
+
+    if (address_choice_parse(text, &choice, err) < 0)
+        return RC_MALFORMED;
+    const char *unknown = address_unknown_port(&choice, svc);
+    if (unknown) {
+        failure_set(err, RC_INVAL, "it has no port '%s'; use a name or port from spec.ports", unknown);
+        address_choice_done(&choice);
+        return RC_INVAL;
+    }
+    address_choice_done(&s->address);
+    s->address = choice;
+    free(s->text);
+    s->text = x_strdup(text);
+    return 0;
+}
+
+static void outside_read(const struct outside *o, const char *path, const char *text, const struct svc *svc,
                          struct failure *ret_problem)
 {
-    struct failure problem = { "" };
+    struct outside_service *s = strmap_get_s(&o->services, path);
+    struct failure problem = { "" }, why;
 
-    s->invalid = !address_parse(text, &s->address);
+    s->invalid = outside_parse(s, text, svc, &why) < 0;
     s->unclear &= s->invalid;
-    const char *missing = address_missing(s->address, object);
+    const char *missing = address_missing(s->address.kind, svc);
     if (s->invalid)
-        failure_set(&problem, 0,
-                    "invalid annotation " ADDRESS_ANNOTATION " ignored: Service %s: expected pod, node-port or "
-                    "load-balancer, not '%.80s'",
-                    path, text);
-    else if (missing)
+        failure_set(&problem, 0, "invalid annotation " ADDRESS_ANNOTATION " ignored: Service %s: %s", path, why.text);
+    else if (missing && o->has_formats)
         failure_set(&problem, 0,
                     "no instances registered: Service %s has the annotation " ADDRESS_ANNOTATION "=%s, but %s", path,
                     text, missing);
@@ -102,7 +111,7 @@ static void outside_read(struct outside_service *s, const char *path, const char
     s->problem = problem.text[0] ? x_strdup(problem.text) : NULL;
 }
 
-bool outside_put_service(struct outside *o, const char *path, const json_t *object, bool known,
+bool outside_put_service(struct outside *o, const char *path, const json_t *object, bool known, char **json,
                          struct failure *ret_problem)
 {
     const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
@@ -116,27 +125,35 @@ bool outside_put_service(struct outside *o, const char *path, const json_t *obje
     }
     if (!s) {
         s = x_malloc(sizeof(*s));
-        *s = (struct outside_service){ .address = ADDRESS_POD, .unclear = !known };
+        *s = (struct outside_service){ .unclear = !known };
         strmap_set_s(&o->services, path, s);
     }
-    struct outside_service before = *s;
-    outside_read(s, path, text, object, ret_problem);
-    o->nodes_wanted |= s->address == ADDRESS_NODE_PORT;
-    return s->address != before.address || s->unclear != before.unclear;
+    bool was_unclear = s->unclear;
+    struct svc *svc = NULL;
+    int rc = svc_decode("", "", *json, strlen(*json), &svc, NULL);
+    ASSERT(rc == 0); /* convert.c has read it back */
+    outside_read(o, path, text, svc, ret_problem);
+    if (s->text)
+        kvs_add(&svc->annotations, ADDRESS_ANNOTATION, s->text);
+    free(*json);
+    *json = svc_encode(svc);
+    svc_free(svc);
+    o->nodes_wanted |= o->has_formats && s->address.kind == ADDRESS_NODE_PORT;
+    return s->unclear != was_unclear;
 }
 
 struct format_route outside_route(const struct outside *o, const char *path)
 {
     const struct outside_service *s = strmap_get_s(&o->services, path);
 
-    return (struct format_route){ s ? s->address : ADDRESS_POD, o };
+    return (struct format_route){ s ? s->address : (struct address_choice){ 0 }, o };
 }
 
 bool outside_is_unclear(const struct outside *o, const char *path)
 {
     const struct outside_service *s = strmap_get_s(&o->services, path);
 
-    return s && (s->unclear || (s->address == ADDRESS_NODE_PORT && !o->nodes_listed));
+    return s && (s->unclear || (s->address.kind == ADDRESS_NODE_PORT && !o->nodes_listed));
 }
 
 bool outside_is_invalid(const struct outside *o, const char *path)
@@ -175,11 +192,13 @@ static void node_add_addresses(struct outside_node *n, const json_t *addresses, 
 }
 
 /* False: it is not ready. A Node in a manifest need not have conditions. */
-static bool node_read(const json_t *object, struct outside_node *ret)
+static bool node_read(const json_t *object, bool external, struct outside_node *ret)
 {
     const json_t *meta = json_object_get(object, "metadata"), *status = json_object_get(object, "status");
     const json_t *ready = element_with(json_object_get(status, "conditions"), "type", "Ready");
 
+    if (external)
+        node_add_addresses(ret, json_object_get(status, "addresses"), "ExternalIP");
     node_add_addresses(ret, json_object_get(status, "addresses"), "InternalIP");
     node_add_addresses(ret, json_object_get(status, "addresses"), "ExternalIP");
     ret->avoided = json_object_get(json_object_get(meta, "labels"), EXCLUDE_LABEL) ||
@@ -193,11 +212,12 @@ bool outside_put_node(struct outside *o, const char *name, const json_t *object)
 {
     const struct outside_node *before = strmap_get_s(&o->nodes, name);
     struct outside_node now = { 0 };
-    bool ready = node_read(object, &now);
 
-    if (ready ? before && memcmp(before, &now, sizeof(now)) == 0 : !before) /* it has only bytes, so no padding */
+    if (!node_read(object, o->external_nodes, &now))
+        now = (struct outside_node){ .down = true };
+    if (object ? before && memcmp(before, &now, sizeof(now)) == 0 : !before) /* it has only bytes, so no padding */
         return false;
-    free(ready ? strmap_set_s(&o->nodes, name, x_memdup(&now, sizeof(now))) : strmap_del_s(&o->nodes, name));
+    free(object ? strmap_set_s(&o->nodes, name, x_memdup(&now, sizeof(now))) : strmap_del_s(&o->nodes, name));
     (void)strmap_set_s(&o->changed_nodes, name, o);
     o->nodes_version++;
     return true;
@@ -212,6 +232,13 @@ struct ip outside_node_address(const struct outside *o, const char *name, uint8_
     return family == 6 ? n->v6 : n->v4;
 }
 
+bool outside_node_is_down(const struct outside *o, const char *name)
+{
+    const struct outside_node *n = strmap_get_s(&o->nodes, name);
+
+    return n && n->down;
+}
+
 bool outside_lacks_nodes(const struct outside *o)
 {
     STRMAP_EACH(slot, &o->nodes)
@@ -222,7 +249,7 @@ bool outside_lacks_nodes(const struct outside *o)
     }
     STRMAP_EACH(slot, &o->services)
     {
-        if (outside_route(o, slot->key).address == ADDRESS_NODE_PORT)
+        if (outside_route(o, slot->key).address.kind == ADDRESS_NODE_PORT)
             return true;
     }
     return false;
@@ -270,11 +297,11 @@ static void add_node_targets(struct outside_target_list *list, const struct outs
 }
 
 /* An entry of status.loadBalancer.ingress may have both an address and a host name, which must not count twice. */
-static void add_balancer_targets(struct outside_target_list *list, const struct svc *s)
+static void add_balancer_targets(struct outside_target_list *list, char *const *hosts, size_t count)
 {
     for (int names = 0; names <= 1 && list->len == 0; names++) {
-        for (size_t i = 0; i < s->ingress_count; i++) {
-            const char *text = s->ingress[i];
+        for (size_t i = 0; i < count; i++) {
+            const char *text = hosts[i];
             struct format_target t = { .name = text };
             struct ip ip;
             if (!names && ip_parse(text, &ip) == 0)
@@ -299,15 +326,17 @@ struct format_target *outside_targets(struct format_route route, const struct sv
                                       size_t *ret_count)
 {
     struct outside_target_list list = { 0 };
-    uint16_t number = format_route_port(route, port);
+    uint16_t number = address_port_number(&route.address, e->svc, port);
     struct selection serving;
     size_t count = 0;
 
     select_endpoints(e, port, select_family(e), SELECT_AT_MAP, &(struct select_place){ 0 }, &serving);
-    if (serving.used > 0 && number != 0 && route.address == ADDRESS_NODE_PORT)
+    if (serving.used > 0 && number != 0 && route.address.kind == ADDRESS_NODE_PORT)
         add_node_targets(&list, route.outside, e->svc, &serving);
-    else if (serving.used > 0 && route.address == ADDRESS_LOAD_BALANCER && e->svc->type == SVC_LOAD_BALANCER)
-        add_balancer_targets(&list, e->svc);
+    else if (serving.used > 0 && route.address.kind == ADDRESS_LOAD_BALANCER && e->svc->type == SVC_LOAD_BALANCER)
+        add_balancer_targets(&list, e->svc->ingress, e->svc->ingress_count);
+    else if (serving.used > 0)
+        add_balancer_targets(&list, route.address.hosts.items, route.address.hosts.len);
     bool terminating = serving.used > 0 && !serving.items[0].endpoint->ready;
     selection_done(&serving);
     if (list.len > 0)

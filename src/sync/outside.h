@@ -1,34 +1,38 @@
-/* outside.h - addresses for clients outside the cluster: the annotation that registers a Service in the other
- * formats with its node ports or its load balancer, and the Nodes. Pure. Starts as { 0 }. */
+/* outside.h - addresses for clients outside the cluster: the annotation that chooses them (registry/address.h), and
+ * the Nodes. Pure. Starts as { 0 }. */
 #ifndef SYNC_OUTSIDE_H
 #define SYNC_OUTSIDE_H
 
 #include "base/map.h"
+#include "host_ports.h"
 #include "sync/formats.h"
-
-#define ADDRESS_ANNOTATION "quoll.dev/address"
 
 struct outside {
     struct strmap services;           /* "shop/web" -> struct outside_service; only those that have the annotation */
-    struct strmap nodes;              /* name -> struct outside_node; only ready ones */
+    struct strmap nodes;              /* name -> struct outside_node */
     struct strmap node_port_services; /* "shop/web"; see node_addresses.h */
-    struct strmap changed_nodes;      /* their names, since node_addresses_update */
-    bool nodes_wanted;                /* a Service has asked for node ports since the start */
+    struct strmap host_port_services; /* "shop/web", once an endpoint of it has had a host port */
+    struct host_ports host_ports;
+    struct strmap changed_nodes, changed_pods; /* their names, since node_addresses_update */
+    bool nodes_wanted;                         /* a Service has asked for node ports since the start */
     bool nodes_listed;
-    uint64_t nodes_version; /* changes with `nodes` */
+    bool external_nodes, has_formats; /* from the options of sync */
+    uint64_t nodes_version;           /* changes with `nodes` */
 };
 
 void outside_done(struct outside *o);
 
-/* Reads the annotation of a Service; object NULL: it is deleted. Returns whether its format_route has changed.
+/* Reads the annotation of a Service, and adds its last valid value to *json, the Service as it is stored.
+ * object NULL: it is deleted. Returns whether its instances may change even if *json does not.
  * known: an earlier version of it was read. ret_problem gets a line for the log if there is a new one. */
-bool outside_put_service(struct outside *o, const char *path, const json_t *object, bool known,
+bool outside_put_service(struct outside *o, const char *path, const json_t *object, bool known, char **json,
                          struct failure *ret_problem);
 /* object NULL: the Node is deleted. Returns whether the addresses of node ports may have changed. */
 bool outside_put_node(struct outside *o, const char *name, const json_t *object);
 
 /* Family 0: the Node is unknown, is not ready, or has no address of this family. */
 struct ip outside_node_address(const struct outside *o, const char *name, uint8_t family);
+bool outside_node_is_down(const struct outside *o, const char *name); /* false if it is unknown */
 bool outside_lacks_nodes(const struct outside *o); /* a Service asks for node ports, and no Node has an address */
 
 struct format_route outside_route(const struct outside *o, const char *path);

@@ -125,8 +125,8 @@ static void decide_wanted(struct planner *p, const char *path, const char *data)
     if (is_foreign(p, path, &a) || parent_foreign(p, path))
         return;
     char *merged = x_strdup(data);
-    if (p->w->keeps_node_addresses && kind_of(path) == NODE_SLICE)
-        merged = node_addresses_keep(merged, buf_of(a.data, a.len));
+    if (kind_of(path) == NODE_SLICE)
+        merged = node_addresses_keep(merged, buf_of(a.data, a.len), p->w->keeps_node_addresses, p->w->keeps_host_ports);
     if (!a.ours) {
         char *own = merged;
 

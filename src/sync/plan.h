@@ -44,6 +44,7 @@ struct plan_world {
     bool exclusive;
     void (*on_displace)(void *data, const char *path, const struct plan_actual *a); /* with exclusive */
     bool keeps_node_addresses; /* the Nodes are unknown, so a slice keeps the addresses that it has stored */
+    bool keeps_host_ports;     /* the same while the Pods are unknown */
 };
 
 enum plan_op_type { PLAN_CREATE, PLAN_SET, PLAN_REMOVE };

@@ -121,6 +121,8 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     s->limits = (struct plan_limits){ BATCH_OPS_MAX, BATCH_BYTES_MAX };
     init_prefixes(s, opt);
     desired_init(&s->desired);
+    s->desired.outside.external_nodes = opt->external_nodes;
+    s->desired.outside.has_formats = opt->format_count > 0;
     s->pods = opt->pods;
     s->protect = opt->protect;
     if (s->pods)

@@ -2,6 +2,7 @@
  * message that parses. */
 #include "../../src/dns/answer.h"
 #include "base/str.h"
+#include "discovery/outside.h"
 
 /* clusters: as the only one of several. */
 static struct svc_table *table_fill(bool clusters)
@@ -11,7 +12,8 @@ static struct svc_table *table_fill(bool clusters)
         { "kube-system", "{\"schema\":1}" },
         { "kube-system/kube-dns",
           "{\"schema\":1,\"clusterIPs\":[\"10.96.0.10\"],\"ports\":[{\"name\":\"dns\",\"port\":53}]}" },
-        { "shop/web", "{\"schema\":1,\"clusterIPs\":[\"10.96.1.10\"],\"ports\":[{\"name\":\"http\",\"port\":80}]}" },
+        { "shop/web", "{\"schema\":1,\"clusterIPs\":[\"10.96.1.10\"],\"ingress\":[\"192.0.2.1\",\"192.0.2.2\"],"
+                      "\"ports\":[{\"name\":\"http\",\"port\":80}]}" },
         { "shop/dual",
           "{\"schema\":1,\"clusterIPs\":[\"10.96.1.11\",\"fd00:96::11\"],\"ports\":[{\"name\":\"http\",\"port\":80},"
           "{\"port\":81,\"protocol\":\"UDP\"}]}" },
@@ -94,7 +96,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct svc_table *t, *clusters;
-    static struct dns_core *cores[4];
+    static struct dns_core *cores[8];
     static uint8_t out[DNS_MSG_MAX];
 
     if (!t) {
@@ -102,6 +104,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         clusters = table_fill(true);
         for (int i = 0; i < 4; i++)
             cores[i] = core_make(t, clusters, i);
+        table_set_outside(t); /* applies to the cores that are created from now on */
+        for (int i = 0; i < 4; i++)
+            cores[4 + i] = core_make(t, clusters, i);
         table_set_synced(t);
         table_set_synced(clusters);
     }
@@ -110,7 +115,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t *query = x_memdup(data + 1, size - 1); /* exactly as long, for the sanitizer to watch its end */
     struct dns_request req = { .p = query, .n = size - 1, .tcp = data[0] & 4 };
     struct dns_reply reply = { .p = out, .cap = sizeof(out) };
-    struct dns_core *c = cores[data[0] & 3];
+    struct dns_core *c = cores[(data[0] & 3) + (data[0] & 8 ? 4 : 0)];
     enum dns_verdict v = dns_answer(c, &req, &reply);
 
     if (v == DNS_FORWARD || v == DNS_CHAIN) {

@@ -2,6 +2,7 @@
  * must take anything, and select from it. The first byte chooses: 's' a service, 'p' a Pod, anything
  * else a slice. */
 #include "base/base.h"
+#include "discovery/outside.h"
 #include "discovery/select.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -115,6 +116,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_selection(e, &e->svc->ports[i], SELECT_AT_MAP);
         check_selection(e, &e->svc->ports[i], SELECT_AT_CLUSTER_IP);
     }
+    ASSERT(table_unexposed_count(t) <= 1); /* builds the view from outside, which parses the annotation */
     table_check(t);
     (void)table_reverse(t, &ip, &owner, 1);
     table_remove(t, "shop/web", 1);

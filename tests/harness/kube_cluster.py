@@ -11,10 +11,11 @@ Json = dict[str, Any]
 
 def selects(request: Request, resource: str, obj: Json) -> bool:
     meta = obj["metadata"]
+    fields = "" if resource == "pods" else request.query.get("fieldSelector", "")  # no Pod has ended here
     return (
         request.resource == resource
         and namespace_of(request) in ("", meta.get("namespace"))
-        and request.query.get("fieldSelector", "").removeprefix("metadata.name=") in ("", meta["name"])
+        and fields.removeprefix("metadata.name=") in ("", meta["name"])
     )
 
 

@@ -156,7 +156,8 @@ def cluster(request, build_dir, tmp_path_factory):
     cp = ControlPlane(tmp_path_factory.mktemp(request.param))
     if reason := node.missing(cp):
         skip_loudly(reason)
-    with contextlib.closing(node.Cluster(cp, request.param, build_dir)) as running:
+    images_from = build_dir if getattr(request.module, "NEEDS_IMAGES", True) else None
+    with contextlib.closing(node.Cluster(cp, request.param, images_from)) as running:
         yield running
 
 

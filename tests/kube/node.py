@@ -55,9 +55,11 @@ class Cluster:
         from compat.freeze import built  # its imports are of no use to the other tests of this folder
 
         self.cp, self.family, self.numbers = cp, family, itertools.count()
-        last = built(LAST_RELEASE)
-        self.last_chart = last / "deploy/kubernetes"
-        images = [f"{IMAGE}={image_of(TOP, build_dir)}", f"{LAST_IMAGE}={image_of(last, last / 'build')}"]
+        images = []
+        if build_dir:  # None: the test runs no Quoll in pods
+            last = built(LAST_RELEASE)
+            self.last_chart = last / "deploy/kubernetes"
+            images = [f"{IMAGE}={image_of(TOP, build_dir)}", f"{LAST_IMAGE}={image_of(last, last / 'build')}"]
         cp.run("install-node")
         cp.env = {key: value for key, value in cp.env.items() if not key.lower().endswith("_proxy")}
         cp.env["KUBECACHEDIR"] = str(cp.dir / "cache")

@@ -51,6 +51,10 @@ static int proxy_run(int argc, char **argv)
         return complain(
             EXIT_USAGE,
             "nothing to serve: add a port mapping such as --map 15432=db.shop, or --node-ports or --kernel");
+    if (daemon_options.outside && daemon_options.kernel)
+        return complain(
+            EXIT_USAGE,
+            "conflicting flags: --kernel needs a route to the pods; with --outside, use --map or 'quoll dns --loopback-addresses'");
     return serve_run(PART_PROXY);
 }
 

@@ -173,6 +173,11 @@ static int status_print_table(const char *address, const struct wr *page)
     textgrid_write(&g, &out);
     if (out.n > 0)
         print_stored_data(buf_of(out.p, out.n));
+    for (size_t i = 0; i < json_array_size(maps); i++) {
+        const char *hint = status_field(json_array_get(maps, i), "hint");
+        if (hint[0])
+            print_stored_line(buf_str(hint));
+    }
     if (kernel)
         status_print_kernel(kernel);
     if (json_object_get(root, "stale_seconds"))

@@ -76,6 +76,8 @@ static int resolve_run(int argc, char **argv)
         struct wr w = wr_init(0);
         if (format == LIST_TABLE)
             explain_node_names(&res);
+        if (format == LIST_TABLE && res.unexposed)
+            complain(0, "no outside address: %s: %s", q.name, res.unexposed);
         resolve_format(&res, format, &w);
         fwrite(w.p, 1, w.n, stdout);
         wr_done(&w);

@@ -6,12 +6,14 @@
 #include "lookup.h"
 
 static char *output, *ns;
-static bool watch;
+static bool watch, unexposed;
 
 static const struct flag flags[] = {
     { "output", 'o', FLAG_TEXT, "FORMAT",
       "output format: table, json, plain (SERVICE.NAMESPACE lines) or env (default: table)", &output, 0, 0 },
     { "namespace", 'n', FLAG_TEXT, "NAME", "list only the Services of this namespace (default: all)", &ns, 0, 0 },
+    { "unexposed", 0, FLAG_BOOL, NULL, "list only the Services that have no address outside the cluster, and why",
+      &unexposed, 0, 0 },
     { "watch", 'w', FLAG_BOOL, NULL, "keep running, and print the list again after every change", &watch, 0, 0 },
     { 0 },
 };
@@ -29,7 +31,7 @@ static void services_show(struct watching *w)
     if (!table_synced(w->lookup.table))
         return; /* --watch waits for it */
     struct wr now = wr_init(0);
-    services_format(w->lookup.table, ns, w->format, &now);
+    (unexposed ? services_format_unexposed : services_format)(w->lookup.table, ns, w->format, &now);
     bool same = w->shown.p && buf_eq(buf_of(now.p, now.n), buf_of(w->shown.p, w->shown.n));
     if (!same) {
         if (w->shown.p && w->format == LIST_TABLE)

@@ -77,14 +77,35 @@ static void keep_only(json_t *obj, const char *const *fields)
     }
 }
 
+/* Keeps only hostNetwork and the ports. Returns whether the Pod listens on its node's address. */
+static bool strip_pod_spec(json_t *spec)
+{
+    bool on_host = json_is_true(json_object_get(spec, "hostNetwork"));
+    json_t *container, *port;
+    size_t i, k;
+
+    keep_only(spec, (const char *const[]){ on_host ? "hostNetwork" : "containers", NULL });
+    json_array_foreach(json_object_get(spec, "containers"), i, container)
+    {
+        keep_only(container, (const char *const[]){ "ports", NULL });
+        json_array_foreach(json_object_get(container, "ports"), k, port)
+        {
+            on_host |= json_object_get(port, "hostPort") != NULL;
+        }
+    }
+    return on_host;
+}
+
 /* Pods are many and large, and only where they are matters here. */
 static void strip_pod(json_t *pod)
 {
-    static const char *const top[] = { "apiVersion", "kind", "metadata", "status", NULL };
+    static const char *const top[] = { "apiVersion", "kind", "metadata", "spec", "status", NULL };
     static const char *const meta[] = { "name", "namespace", "uid", "resourceVersion", NULL };
     static const char *const status[] = { "phase", "podIP", "podIPs", NULL };
 
     keep_only(pod, top);
+    if (!strip_pod_spec(json_object_get(pod, "spec")))
+        json_object_del(pod, "spec");
     keep_only(json_object_get(pod, "metadata"), meta);
     keep_only(json_object_get(pod, "status"), status);
 }

@@ -69,7 +69,7 @@ def test_stored_addresses_remain_until_a_restarted_sync_has_listed_the_nodes(bui
     with Sync(build_dir, server, tmp_path, "--kubeconfig", kubeconfig) as sync:
         sync.resolves_to("192.0.2.1:30080", "192.0.2.2:30080", "node-3:30080")
         api.answer = lambda resource, namespace: 200
-        sync.resolves_to("192.0.2.1:30080", "node-2:30080", "node-3:30080")
+        sync.resolves_to("192.0.2.1:30080", "node-3:30080")
 
 
 def test_forbidden_nodes_are_a_problem_only_once_a_format_needs_them(build_dir, server, tmp_path, api):

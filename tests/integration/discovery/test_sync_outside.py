@@ -13,7 +13,7 @@ FORMATS = "curator", "serverset", "nerve", "dubbo"
 PODS = ["10.0.0.1:8080", "10.0.0.2:8080"]
 
 
-def service(address, kind="LoadBalancer", ingress=(), **spec):
+def service(address, kind="LoadBalancer", ingress=({"ip": "198.51.100.9"},), **spec):
     annotations = {"quoll.dev/dubbo": "org.Web?port=http", **({"quoll.dev/address": address} if address else {})}
     ports = [{"name": "http", "port": 80, "nodePort": 30080}, {"name": "metrics", "port": 90, "nodePort": 30090}]
     return {
@@ -138,7 +138,7 @@ def test_node_ports_follow_nodes_endpoints_and_the_traffic_policy(f):
 
 
 def test_a_load_balancer_has_addresses_a_host_name_or_nothing_yet(f):
-    f.api.put("services", service("load-balancer"))
+    f.api.put("services", service("load-balancer", ingress=[]))
     with f.sync() as sync:
         assert (
             "no instances registered: Service shop/web has the annotation quoll.dev/address=load-balancer, but its load"
@@ -173,7 +173,7 @@ def test_instances_remain_while_their_addresses_are_unknown(f):
     f.api.put("services", service("NodePort"))
     with f.sync("-n", "shop") as sync:
         assert (
-            "invalid annotation quoll.dev/address ignored: Service shop/web: expected pod, node-port or load-balancer"
+            "invalid annotation quoll.dev/address ignored: Service shop/web: expected pod, node-port, load-balancer"
             in sync.log_tail()
         )
         assert f.addresses() == [node_ports(1, 2, 3)] * 5

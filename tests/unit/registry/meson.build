@@ -1,1 +1,1 @@
-names = ['model']
+names = ['address', 'model']

@@ -17,6 +17,9 @@
 #include "base/failure.h"
 #include "discovery/table.h"
 
+/* An ExternalName names another Service like this, whichever zone is served outside the cluster. */
+#define RESOLVE_CLUSTER_SUFFIX ".svc.cluster.local"
+
 struct resolve_query {
     const char *name;
     const char *ns;           /* for names without one; NULL: "default" */
@@ -24,8 +27,7 @@ struct resolve_query {
     size_t zone_count;
     bool endpoints; /* the endpoints and their ports also of a service that has a cluster IP */
     bool all;       /* endpoints that are not ready too */
-    bool outside;   /* what outsiders can use in place of a cluster IP: the first that there is of load balancer,
-                       external IPs, node ports, endpoints */
+    bool outside;   /* the addresses of outside.h, or else the endpoints; an ExternalName is followed */
 };
 
 struct resolve_item {
@@ -44,7 +46,8 @@ struct resolve_result {
     bool from_endpoints;        /* items are endpoints, not cluster IPs */
     bool chosen;                /* the query said which items: by an endpoint's name, query.endpoints or .outside */
     struct resolve_item *items; /* of the nearest cluster first; no two with equal fields, but for node and zone */
-    size_t count;               /* 0 for ExternalName, and when nothing is ready */
+    size_t count;               /* 0 for an ExternalName that is not followed, and when nothing is ready */
+    const char *unexposed;      /* why query.outside has got only endpoints; may be NULL */
 };
 
 /* RC_MALFORMED: not a name of a service. RC_NOTFOUND: no such namespace, service, endpoint or port.
@@ -73,5 +76,7 @@ void resolve_format(const struct resolve_result *res, enum list_format format, s
  * "service.namespace" lines. LIST_ENV: the variables of each service, as a pod of that namespace
  * would get them. */
 void services_format(const struct svc_table *t, const char *ns, enum list_format format, struct wr *out);
+/* The same for the Services without an outside address. LIST_TABLE gives the reasons. */
+void services_format_unexposed(const struct svc_table *t, const char *ns, enum list_format format, struct wr *out);
 
 #endif

@@ -22,10 +22,14 @@ struct svc_target {
     const struct svc_entry *entry; /* of type ExternalName if that names a host outside the registry */
     const char *label;             /* only endpoints with this label are meant; NULL: all */
     struct svc_port port;
-    bool aliased; /* an ExternalName led to this Service */
+    bool aliased;      /* an ExternalName led to this Service */
+    bool via_any_node; /* a node keeps forwarding its connections after it has ceased to be an endpoint */
 };
 
 /* The errors of resolve, and RC_INVAL if the Service has no such port or the choice is ambiguous. */
 int target_find(const struct svc_table *t, const struct target_query *q, struct svc_target *ret, struct failure *err);
+/* The last step of target_find. After table_set_outside, it replaces the entry by that of its view (outside.h).
+ * RC_NOTFOUND: the target has no outside address. RC_UNAVAIL: that address is unknown. */
+int target_apply_outside(const struct svc_table *t, struct svc_target *target, struct failure *err);
 
 #endif

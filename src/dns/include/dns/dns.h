@@ -29,6 +29,8 @@ struct dns_config {
     /* What the zone clusterset.local is answered from: a table of several clusters. Borrowed; NULL: that zone is
      * like any other. */
     const struct svc_table *clusters;
+    const char *const *name_servers; /* for NS and SOA records; count 0: kube-dns or ns.dns.<zone> */
+    size_t name_server_count;
     uint32_t ttl_s;                /* 0..3600 */
     const char *const *namespaces; /* allow list; count 0: all */
     size_t namespace_count;

@@ -5,7 +5,7 @@
  *            one shape, whatever the API server's age: v1 Service, discovery.k8s.io/v1
  *            EndpointSlice, v1 Namespace. (discovery.k8s.io/v1beta1 slices and, in manifests, v1
  *            Endpoints are converted; metadata.managedFields is dropped.) Of a Pod only name,
- *            namespace, uid, resourceVersion, phase and addresses are left.
+ *            namespace, uid, resourceVersion, phase, addresses and host ports are left.
  * Threading  Everything runs on the loop that the source was given; callbacks come from that loop.
  * Ownership  Options are copied. A kube_object and its json are borrowed for the call.
  * Errors     A source never ends by itself: it reports trouble through on_problem and goes on with

@@ -129,6 +129,8 @@ struct slice_endpoint {
     char **hint_nodes;
     size_t hint_node_count;
     bool ready, serving, terminating;
+    bool node_down;       /* its node is known not to be ready */
+    uint16_t *host_ports; /* for each port of the slice, its number at node_addr or 0; NULL: none */
 };
 struct slice {
     char *name;

@@ -20,6 +20,7 @@
 #include "base/bytes.h"
 #include "base/failure.h"
 #include "discovery/table.h"
+#include "registry/address.h"
 
 enum format { FORMAT_CURATOR, FORMAT_SERVERSET, FORMAT_NERVE, FORMAT_DUBBO, FORMAT_COUNT };
 
@@ -41,13 +42,10 @@ char *format_mark(const char *registry); /* "/quoll/registry/default"; owned */
 bool format_is_published(const struct svc *s);
 
 /* How clients reach a Service: see outside.h. { 0 } is by its Pods. */
-enum format_address { ADDRESS_POD, ADDRESS_NODE_PORT, ADDRESS_LOAD_BALANCER };
 struct format_route {
-    enum format_address address;
+    struct address_choice address; /* borrowed */
     const struct outside *outside; /* has the Nodes */
 };
-/* The number of the port on a node or a load balancer; 0: it has none. */
-uint16_t format_route_port(struct format_route route, const struct svc_port *port);
 
 /* What a Service's annotations say about its instances: see instance_options.h. { 0 }: nothing. */
 struct format_options {

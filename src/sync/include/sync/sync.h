@@ -31,6 +31,7 @@ struct sync_options {
     const char *const *namespaces;
     size_t namespace_count;
     const char *selector;
+    bool external_nodes; /* a Node's ExternalIP takes precedence over its InternalIP */
     /* Formats that Services are also stored in (sync_check_format), each at most once. */
     const char *const *formats;
     size_t format_count;

@@ -1,0 +1,36 @@
+/* table_outside.c - keeps each Service's view from outside the cluster. */
+#include "outside_build.h"
+#include "table_nodes.h"
+
+const struct outside_view *table_outside(const struct svc_table *t, const struct svc_entry *e)
+{
+    struct svc_node *n = CONTAINER_OF(e, struct svc_node, entry);
+
+    if (!n->outside)
+        n->outside = t->clusters ? outside_view_new(e, n->members, t->cluster_count) : outside_view_new(e, &n->svc, 1);
+    return n->outside;
+}
+
+size_t table_unexposed_count(const struct svc_table *t)
+{
+    size_t count = 0;
+
+    LIST_EACH(it, &t->changed)
+    {
+        struct svc_node *n = CONTAINER_OF(it, struct svc_node, changed);
+
+        table_rebuild_if_dirty(t, n);
+        count += n->svc && table_outside(t, &n->entry)->problem;
+    }
+    return count;
+}
+
+void table_set_outside(struct svc_table *t)
+{
+    t->is_outside = true;
+}
+
+bool table_is_outside(const struct svc_table *t)
+{
+    return t->is_outside;
+}

@@ -1,0 +1,48 @@
+/* address.h - which kind of address clients outside the cluster use for a Service. Sync and all readers share this
+ * rule. Pure. */
+#ifndef REGISTRY_ADDRESS_H
+#define REGISTRY_ADDRESS_H
+
+#include "base/strs.h"
+#include "registry/model.h"
+
+#define ADDRESS_ANNOTATION     "quoll.dev/address"
+#define ADDRESS_ANNOTATION_MAX 1024 /* bytes */
+
+enum address_kind {
+    ADDRESS_POD,
+    ADDRESS_NODE_PORT,
+    ADDRESS_LOAD_BALANCER,
+    ADDRESS_GIVEN, /* listed in the annotation */
+    /* The annotation cannot choose these: */
+    ADDRESS_EXTERNAL_IP,
+    ADDRESS_HOST, /* the host ports of pods, and endpoints that are no pods */
+};
+
+struct address_port {
+    char *from; /* the name or number of a port of the Service */
+    uint16_t to;
+};
+
+/* { 0 } is ADDRESS_POD. Only ADDRESS_GIVEN has more than a kind. */
+struct address_choice {
+    enum address_kind kind;
+    struct strs hosts;   /* IP addresses, or one host name */
+    uint16_t first_port; /* replaces the number of the Service's first port; 0: it remains */
+    struct VEC(struct address_port) ports;
+};
+
+/* Parses the annotation: a keyword, or a list such as "192.0.2.1:443,[2001:db8::1]:443,metrics=19090".
+ * RC_MALFORMED leaves *ret untouched. err may be NULL. */
+int address_choice_parse(const char *text, struct address_choice *ret, struct failure *err);
+/* What the stored annotation says, or else the first that the Service has of a load balancer, external IPs, node
+ * ports and ADDRESS_HOST. */
+struct address_choice address_choice_of(const struct svc *s);
+void address_choice_done(struct address_choice *c);
+
+/* The number of one of s's ports at the chosen address, unless that is an endpoint's; 0: it is not served there. */
+uint16_t address_port_number(const struct address_choice *c, const struct svc *s, const struct svc_port *port);
+/* A port that the choice names and the Service lacks; NULL: none. */
+const char *address_unknown_port(const struct address_choice *c, const struct svc *s);
+
+#endif

@@ -1,0 +1,38 @@
+"""Readers and sync of different versions share a registry. `make test-upgrade` runs it."""
+import pytest
+
+from compat import freeze
+from harness import manifests
+from harness.exposed import node, pod, service
+from harness.quollproc import QuollProcess, dig, quoll
+from harness.quollsrv import QuollServer
+from harness.zkserver import eventually, free_port
+
+
+@pytest.fixture(name="server")
+def server_fixture(build_dir):
+    with QuollServer(build_dir) as server:
+        yield server
+
+
+def test_readers_work_through_an_upgrade_and_a_downgrade_of_sync(build_dir, server, tmp_path):
+    old, zk = freeze.built("f8c2b770") / "build", ("--zk", server.address)
+    old_port, new_port = free_port(), free_port()
+    path = manifests.write(tmp_path / "m.json", node("a", "192.0.2.1"), node("b", "192.0.2.2", ready=False),
+                           service("web", "ab", 30080), service("nat", "a", 30081, address="198.51.100.1"),
+                           service("host", "a", clusterIP="None"), pod("host-0", 81))
+
+    def answers(port):
+        return [dig(port, f"{name}.shop.svc.cluster.local") for name in ("web", "nat", "host")]
+
+    expected = {old: [["192.0.2.1"], ["192.0.2.1"], []], build_dir: [["192.0.2.1"], ["198.51.100.1"], ["192.0.2.1"]]}
+    with QuollProcess(old, "dns", *zk, f"--dns-listen=127.0.0.1:{old_port}") as old_dns, \
+            QuollProcess(build_dir, "dns", *zk, f"--dns-listen=127.0.0.1:{new_port}", "--outside") as new_dns:
+        for writer in old, build_dir, old:
+            with QuollProcess(writer, "sync", *zk, "--manifests", path, "--pods") as sync:
+                eventually(lambda: answers(new_port) == expected[writer], what=f"the registry of {writer}")
+                eventually(lambda: answers(old_port) == [["10.96.0.9"], ["10.96.0.9"], ["10.244.0.1"]])
+                printed = quoll(old, "resolve", "web.shop", "--outside", "-o", "plain", *zk).stdout
+                assert printed == "192.0.2.1:30080\nb:30080\n"
+                assert [dns.metric("quoll_table_bad_nodes_total") for dns in (old_dns, new_dns)] == [0, 0]
+                assert sync.end() == 0

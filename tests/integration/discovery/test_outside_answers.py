@@ -1,0 +1,167 @@
+"""With --outside, quoll resolve, DNS and xDS give the same addresses. Nothing connects to them here."""
+import contextlib
+import json
+
+import pytest
+
+from harness import manifests
+from harness.exposed import alias, node, pod, service
+from harness.kube_api import write_kubeconfig
+from harness.kube_cluster import Cluster
+from harness.quollproc import QuollProcess, QuollUp, dig, quoll, rcode
+from harness.rawxds import XdsStream
+from harness.zkserver import eventually, free_port
+
+ZONE = "k8s.example.com"
+NODES = node("a", "192.0.2.1", "203.0.113.1") + node("b", "192.0.2.2") + node("c", "192.0.2.3", ready=False)
+BALANCER = [{"ip": "198.51.100.1", "hostname": "lb.example.net"}]
+EXPOSED = {
+    "nodes": (service("nodes", "aabc", 30080), ["192.0.2.1:30080", "192.0.2.2:30080"]),
+    "local": (service("local", "b", 30081, externalTrafficPolicy="Local"), ["192.0.2.2:30081"]),
+    "balanced": (service("balanced", "a", 30082, BALANCER), ["198.51.100.1:80"]),
+    "pending": (service("pending", "a", 30083, []), ["192.0.2.1:30083"]),
+    "external": (service("external", "a", 30084, externalIPs=["198.51.100.2"]), ["198.51.100.2:80"]),
+    "chosen": (service("chosen", "a", 30085, BALANCER, "node-port"), ["192.0.2.1:30085"]),
+    "routed": (service("routed", "a", 30086, address="pod"), ["10.244.0.1:8080"]),
+    "misspelt": (service("misspelt", "a", 30087, address="nodeport"), ["192.0.2.1:30087"]),
+    "nat": (service("nat", "a", address="198.51.100.3,http=8443"), ["198.51.100.3:8443"]),
+    "machine": (service("machine", [None]), ["10.244.0.1:8080"]),
+    "host": (service("host", "abc", clusterIP="None") + pod("host-0", 81) + pod("host-1", hostNetwork=True) +
+             pod("host-2", 81), ["192.0.2.1:81", "192.0.2.2:8080"]),
+    "agent": (service("agent", "ab") + pod("agent-0", 82) + pod("agent-1"), ["192.0.2.1:82"]),
+    "alias": (alias("alias", "local.shop.svc.cluster.local"), ["192.0.2.2:30081"]),
+}
+OTHERS = [
+    service("inside", "a"), service("unknown", "z", 30090), service("idle", "", 30091),
+    service("named", "a", 30092, [{"hostname": "lb.example.net"}]),
+    service("dual", "a", address="198.51.100.4:443,[2001:db8::4]:443"), alias("loop", "loop.shop.svc.cluster.local"),
+    service("wide", [f"n{n}" for n in range(50)], 30093), *(node(f"n{n}", f"10.1.0.{n + 1}") for n in range(50)),
+]
+
+
+def full(name):
+    return f"{name}.shop.svc.{ZONE}"
+
+
+def resolved(build_dir, name, *flags):
+    done = quoll(build_dir, "resolve", f"_http._tcp.{name}.shop", "--outside", "--output=plain", *flags)
+    return sorted(done.stdout.split())
+
+
+def by_srv(port, name):
+    records = [line.split() for line in dig(port, f"_http._tcp.{name}", "SRV") if " " in line]
+    return sorted(f"{address}:{number}" for _, _, number, host in records for address in dig(port, host))
+
+
+@pytest.fixture(name="up", scope="module")
+def up_fixture(build_dir, tmp_path_factory):
+    path = manifests.write(tmp_path_factory.mktemp("m") / "m.json", NODES, *OTHERS, *(o for o, _ in EXPOSED.values()))
+    port = free_port()
+    with QuollUp(build_dir, "--outside", "--manifests", path, "--pods", "--zone", ZONE, "--node-ports=off",
+                 "--xds-listen", f"127.0.0.1:{port}", "--format=curator") as up:
+        up.xds_port = port
+        up.banner()
+        yield up
+
+
+@pytest.mark.parametrize("name", EXPOSED)
+def test_all_readers_agree(build_dir, up, name):
+    expected = EXPOSED[name][1]
+    assert [a for a in resolved(build_dir, name, "--zk", up.zk) if a != "lb.example.net:80"] == expected
+    assert by_srv(up.dns_port, full(name)) == expected
+    assert [a for a in dig(up.dns_port, full(name)) if a[0].isdigit()] == [a.split(":")[0] for a in expected]
+    with XdsStream(up.xds_port) as stream:
+        assert stream.follow(f"{name}.shop:80") == {f"{name}.shop:80": [expected]}
+
+
+@pytest.mark.parametrize("name, kind, code, records", [
+    ("named", "A", "NOERROR", ["lb.example.net."]),
+    ("named", "TXT", "NOERROR", ["lb.example.net."]),
+    ("_http._tcp.named", "SRV", "NOERROR", ["0 100 80 lb.example.net."]),
+    ("dual", "AAAA", "NOERROR", ["2001:db8::4"]),
+    ("_echo._udp.dual", "SRV", "NOERROR", [f"0 100 443 {full('dual')}."]),
+    ("nodes", "AAAA", "NOERROR", []),
+    ("_tcp.nodes", "A", "NOERROR", []),
+    ("_none._tcp.nodes", "SRV", "NXDOMAIN", []),
+    ("nodes-0.nodes", "A", "NXDOMAIN", []),
+    ("host-0.host", "A", "NOERROR", ["192.0.2.1"]),
+    ("inside", "A", "NXDOMAIN", []),
+    ("idle", "A", "NXDOMAIN", []),
+    ("unknown", "A", "SERVFAIL", []),
+    ("loop", "A", "NOERROR", []),
+])
+def test_dns_records(up, name, kind, code, records):
+    assert (rcode(up.dns_port, full(name), kind), dig(up.dns_port, full(name), kind)) == (code, records)
+
+
+def test_many_nodes_give_small_and_varying_responses(up):
+    responses = {frozenset(dig(up.dns_port, full("wide"), "A", "+noedns", "+ignore")) for _ in range(6)}
+    assert len(responses) > 1 and {len(r) for r in responses} == {8}
+
+
+def test_unexposed_services_are_counted_and_listed(build_dir, up):
+    def listed(*flags):
+        return quoll(build_dir, "services", "--unexposed", "--zk", up.zk, *flags).stdout
+
+    assert up.metric("quoll_table_unexposed_services") == 2
+    assert listed("--output=plain") == "inside.shop\nunknown.shop\n"
+    assert [s["name"] for s in json.loads(listed("--output=json"))] == ["inside", "unknown"]
+    assert "change its type" in listed() and "list and watch Nodes" in listed()
+    assert "no outside address" in quoll(build_dir, "resolve", "inside.shop", "--outside", "--zk", up.zk).stderr
+    assert "invalid annotation quoll.dev/address ignored: Service shop/misspelt" in up.log_tail()
+
+
+def test_other_formats_use_the_annotated_address(build_dir, up):
+    name, = quoll(build_dir, "ls", "/services/nat.shop", "--zk", up.zk).stdout.split()
+    instance = json.loads(quoll(build_dir, "get", f"/services/nat.shop/{name}", "--zk", up.zk).stdout)
+    assert (instance["address"], instance["port"]) == ("198.51.100.3", 8443)
+
+
+def test_each_cluster_has_its_own_kind_of_address(build_dir, up, tmp_path):
+    path = manifests.write(tmp_path / "m.json", NODES, service("balanced", "ab", 31000))
+    both, port = ("--zk", up.zk, "--cluster", "default,west"), free_port()
+    expected = ["192.0.2.2:31000", "198.51.100.1:80", "203.0.113.1:31000"]
+    with QuollProcess(build_dir, "sync", "--zk", up.zk, "--cluster=west", "--manifests", path,
+                      "--node-address=external"):
+        with QuollProcess(build_dir, "dns", "--outside", "--dns-listen", f"127.0.0.1:{port}", *both):
+            eventually(lambda: by_srv(port, "balanced.shop.svc.clusterset.local") == expected)
+        with QuollProcess(build_dir, "xds", "--outside", "--xds-listen", f"127.0.0.1:{port}", *both):
+            with XdsStream(port) as stream:
+                assert stream.follow("balanced.shop")["balanced.shop"] == [expected[1:2], expected[::2]]
+
+
+def test_host_ports_follow_pods_and_nodes_and_survive_a_restart(build_dir, up, tmp_path):
+    def resolves_to(address):
+        eventually(lambda: resolved(build_dir, "web", *registry) == [address], what=address)
+
+    registry, api = ("--zk", up.zk, "--cluster=api"), Cluster()
+    with contextlib.ExitStack() as stack:
+        stack.callback(api.stop)
+        for resource, obj in zip(("services", "endpointslices", "nodes"), service("web", "a") + NODES):
+            api.put(resource, obj)
+        sync = stack.enter_context(QuollProcess(build_dir, "sync", *registry, "--pods", "--kubeconfig",
+                                                write_kubeconfig(tmp_path / "config", api.url)))
+        api.put("pods", *pod("web-0", 81))
+        resolves_to("192.0.2.1:81")
+        api.put("nodes", *node("a", "192.0.2.11"))
+        resolves_to("192.0.2.11:81")
+        sync.end()
+        api.answer = lambda resource, namespace: 503 if resource == "pods" else 200
+        api.put("endpointslices", service("web", "ab")[1])
+        api.delete("pods", "shop", "web-0")
+        api.put("pods", *pod("web-1", hostNetwork=True))
+        sync.start(ready=False)
+        eventually(lambda: len(resolved(build_dir, "web", "--endpoints", *registry)) == 2)
+        resolves_to("192.0.2.11:81")
+        api.answer = lambda resource, namespace: 200
+        resolves_to("10.244.0.2:8080")
+
+
+@pytest.mark.parametrize("flags, message", [
+    (["dns", "--name-server=192.0.2.1"], "expected a host name"),
+    (["dns", "--name-server=ns1.cluster.local"], "would deny that name"),
+    (["sync", "--node-address=public"], "expected internal or external"),
+])
+def test_invalid_flags(build_dir, up, flags, message):
+    done = quoll(build_dir, *flags, "--zk", up.zk, "--http-listen=off", check=False)
+    assert done.returncode == 2 and message in done.stderr
