@@ -4,6 +4,8 @@
 #include <netinet/in.h>
 #include <xxhash.h>
 
+#include "discovery/node_zone.h"
+
 #define SLOTS_MAX 65535 /* the places from 65536 on belong to nf_front.far */
 /* With affinity each client belongs to a slot, by a hash of its address. The number of slots does not
  * depend on the number of endpoints, so that a client moves only if its endpoint leaves, or if a new
@@ -68,7 +70,7 @@ static struct nf_group group_select(const struct nf_wanted *w, const struct svc_
     struct selection s;
     struct nf_group g = { 0 };
 
-    select_endpoints(e, port, family, at, &(struct select_place){ o->node, o->zone }, &s);
+    select_endpoints(e, port, family, at, &(struct select_place){ o->node, o->zone ? o->zone : w->node_zone }, &s);
     if (s.verdict == SELECT_DROP) {
         g.fate = NF_FATE_DROP;
     } else if (o->redirect_port && port->proto == PROTO_TCP && at == SELECT_AT_CLUSTER_IP) {
@@ -321,9 +323,23 @@ static void remove_gone(struct nf_wanted *w, const struct svc_table *t)
     VEC_DONE(&gone);
 }
 
+static void invalidate_services(struct nf_wanted *w)
+{
+    w->generation = 0;
+    STRMAP_EACH(slot, &w->services)
+    {
+        ((struct nf_wanted_service *)slot->value)->generation = 0;
+    }
+}
+
 void nf_wanted_update(struct nf_wanted *w, const struct svc_table *t)
 {
     struct update u = { .w = w };
+    if (!w->options->zone && !w->node_zone) {
+        w->node_zone = node_zone_find(t, w->generation, w->options->node);
+        if (w->node_zone)
+            invalidate_services(w);
+    }
     /* In the order of their names, where all count: of two that want an address, the first has it. */
     if (w->generation == 0 || w->conflicts)
         table_each_service(t, (struct buf){ 0 }, see_service, &u);
@@ -388,13 +404,8 @@ void nf_wanted_node_addresses(struct nf_wanted *w, struct ip *addresses, size_t 
     free(w->node_addresses);
     w->node_addresses = addresses;
     w->node_address_count = count;
-    if (same)
-        return;
-    w->generation = 0;
-    STRMAP_EACH(slot, &w->services)
-    {
-        ((struct nf_wanted_service *)slot->value)->generation = 0;
-    }
+    if (!same)
+        invalidate_services(w);
 }
 
 void nf_wanted_done(struct nf_wanted *w)
@@ -414,5 +425,6 @@ void nf_wanted_done(struct nf_wanted *w)
         free(slot->value);
     }
     strmap_done(&w->services, NULL);
+    free(w->node_zone);
     free(w->node_addresses);
 }

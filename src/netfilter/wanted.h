@@ -27,6 +27,7 @@ struct nf_wanted {
     const struct netfilter_options *options; /* borrowed */
     struct ip *node_addresses;               /* where node ports are served; owned */
     size_t node_address_count;
+    char *node_zone; /* from the registry, if the options have none; owned. NULL: unknown */
     bool ipv6;
     struct strmap fronts;   /* by the bytes of the key */
     struct strmap services; /* by "namespace/name" */

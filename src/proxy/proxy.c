@@ -9,6 +9,7 @@
 #include "base/atomic_file.h"
 #include "base/log.h"
 #include "base/spare.h"
+#include "discovery/node_zone.h"
 #include "proxy_internal.h"
 
 enum { AGAIN_MS = 2000, SOON_MS = 20, DNS_EVERY = 15 /* times AGAIN_MS */ };
@@ -42,11 +43,27 @@ static void proxy_free_idle(struct proxy *p)
 
 /* ---- changes ---- */
 
+static void proxy_find_zone(struct proxy *p)
+{
+    p->place.zone = p->zone = node_zone_find(p->table, p->zone_searched, p->node);
+    p->zone_searched = table_generation(p->table);
+    if (!p->zone)
+        return;
+    for (size_t i = 0; i < p->maps.len; i++)
+        p->maps.items[i]->generation = 0;
+    U64MAP_EACH(slot, &p->own_ports)
+    {
+        ((struct port *)slot->value)->generation = 0;
+    }
+}
+
 static void proxy_update(struct proxy *p)
 {
     /* The process before a hot restart may know more than an incomplete registry. */
     if (p->others_serve ? !table_synced(p->table) : table_state(p->table) == TABLE_UNREAD)
         return;
+    if (!p->zone)
+        proxy_find_zone(p);
     p->turn++;
     for (size_t i = 0; i < p->leaving.len; i++)
         port_follow_name(p->leaving.items[i]);

@@ -60,6 +60,7 @@ struct proxy {
     bool told_low_ports; /* that this process may not open those below 1024 */
     struct select_place place;
     char *node, *zone;
+    uint64_t zone_searched; /* the table's generation at the last search for the node's zone */
     int log_fd;
     struct ports {
         struct port **items;

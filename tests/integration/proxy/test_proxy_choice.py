@@ -39,6 +39,19 @@ def test_hints_order_the_endpoints_within_each_cluster(build_dir, registry):
             backend.close()
 
 
+def test_zone_comes_from_any_endpoint_on_the_node(build_dir, registry):
+    port = free_port()
+    put_service(registry, "default", {"tcp": (80, port)}, {"127.0.0.2": "here", "127.0.0.3": "there"})
+    with contextlib.closing(Backend("127.0.0.2", port)), contextlib.closing(Backend("127.0.0.3", port)), \
+            Proxy(build_dir, registry.address, "127.0.0.1:0=web.shop", args=["--node", "n1"]) as proxy:
+        eventually(lambda: ask(proxy.port) == "127.0.0.3", what="the other zone")
+        endpoint = {"address": "127.0.0.9", "node": "n1", "zone": "here"}
+        registry.zk.create("/quoll/registry/default/shop/other", b'{"schema": 1}')
+        registry.zk.create("/quoll/registry/default/shop/other/a",
+                           json.dumps({"schema": 1, "addressType": "IPv4", "endpoints": [endpoint]}).encode())
+        eventually(lambda: all(ask(proxy.port) == "127.0.0.2" for _ in range(40)), what="only this zone")
+
+
 def test_ports_of_clusters_match_by_name_or_number_and_are_united(build_dir, registry):
     web, admin = free_port(), free_port()
     put_service(registry, "east", {"http": (80, web)}, {})

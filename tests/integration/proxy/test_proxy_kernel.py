@@ -596,6 +596,17 @@ def test_row_52_no_endpoint_for_a_while(net, start):
     eventually(held.ask, what="an answer")
 
 
+def test_zone_comes_from_any_endpoint_on_the_node(net, start):
+    net.service()
+    net.service("other", ips=["10.96.0.11"])
+    at = [{"address": e.ip, "hintZones": [zone]} for e, zone in zip(net.endpoints, "bab")]
+    net.put("shop/web/ip", {"addressType": "IPv4", "ports": PORTS, "endpoints": at})
+    start()
+    eventually(lambda: reached(net.client, VIP) == ["e1", "e2", "e3"], what="all zones")
+    net.serve(net.endpoints[0], name="other", zone="a")
+    eventually(lambda: reached(net.client, VIP) == ["e2"], what="only this zone")
+
+
 @pytest.mark.parametrize("why", ["it ends", "it is for another zone", "it is on another node"])
 def test_flows_stay_while_their_endpoint_answers(net, start, why):
     """New ones go elsewhere. When the endpoint has left, all do."""
