@@ -125,6 +125,8 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
         bool ready = membership_ready(p->membership, &why);
         ready_line(res, "members", ready, why.text);
     }
+    if (p->lame_duck)
+        ready_line(res, "pod", false, "shutting down");
     if (p->recovering_ms) {
         char text[96];
         (void)snprintf(text, sizeof(text), "loading data, for %lld s so far",

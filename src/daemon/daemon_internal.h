@@ -29,7 +29,7 @@ struct daemon {
     bool stopping;
     bool leaving;  /* the members have been told that this server stops */
     bool restarts; /* after the stop, in the same process */
-    uv_timer_t pause_timer;
+    uv_timer_t pause_timer, lame_duck_timer;
     bool writes; /* the registry */
     struct parts parts;
     struct loopback *loopback; /* NULL: DNS answers with the cluster's addresses */
@@ -68,6 +68,8 @@ int members_configure(struct daemon *d, struct server_config *cfg);
  * The second waits until the members are known, and names them in cfg. */
 int kubernetes_configure(struct daemon *d, struct server_config *cfg);
 int kubernetes_begin(struct daemon *d, struct server_config *cfg);
+/* For SIGTERM. True: this is a DNS pod, which now reports that it is not ready, and stops later. */
+bool kubernetes_begin_lame_duck(struct daemon *d);
 void kubernetes_end(struct daemon *d);
 /* After a pause (datadir/pause.h). The container, and the tool in it, would end with this process. */
 int kubernetes_restart(struct daemon *d);

@@ -1,4 +1,4 @@
-/* kubernetes.c - quoll server --kubernetes: what is different when the server is a pod. */
+/* kubernetes.c - what is different in a pod: quoll server --kubernetes, and the shutdown of quoll dns. */
 #include "daemon_internal.h"
 
 #include <errno.h>
@@ -12,6 +12,7 @@
 enum {
     PAUSE_LOOK_MS = 200,
     PAUSE_LEADERLESS_MS = 5000, /* longer than an election, and shorter than the tool waits */
+    LAME_DUCK_MS = 10000,       /* two readiness probes of the chart, and the update of all nodes */
 };
 
 static int64_t may_pause_ms; /* from then on, unless the server serves again before */
@@ -79,8 +80,29 @@ int kubernetes_begin(struct daemon *d, struct server_config *cfg)
     return 0;
 }
 
+static void end_lame_duck(uv_timer_t *timer)
+{
+    daemon_stop(timer->data);
+}
+
+/* kube-proxy keeps existing UDP flows on a terminating pod until its readiness probe fails, so a preStop delay alone
+ * would leave them on a process that has exited. */
+bool kubernetes_begin_lame_duck(struct daemon *d)
+{
+    if (d->parts.which != PART_DNS || d->parts.lame_duck || getpid() != 1 || !getenv("KUBERNETES_SERVICE_HOST"))
+        return false;
+    log_info("main", "delaying shutdown: answering for %d s, until the nodes use other pods", LAME_DUCK_MS / 1000);
+    d->parts.lame_duck = true;
+    uv_timer_init(&d->loop, &d->lame_duck_timer);
+    d->lame_duck_timer.data = d;
+    uv_timer_start(&d->lame_duck_timer, end_lame_duck, LAME_DUCK_MS, 0);
+    return true;
+}
+
 void kubernetes_end(struct daemon *d)
 {
+    if (d->lame_duck_timer.data)
+        uv_close((uv_handle_t *)&d->lame_duck_timer, NULL);
     if (d->pause_timer.data)
         uv_close((uv_handle_t *)&d->pause_timer, NULL);
 }

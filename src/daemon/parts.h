@@ -10,6 +10,7 @@
 struct parts {
     unsigned which; /* PART_* of the command, also those that have not started yet */
     struct server *server;
+    bool lame_duck;                /* not ready, and about to exit */
     int64_t recovering_ms;         /* monotonic, since when; 0: no server here, or it is past that */
     struct membership *membership; /* of a server that is a pod */
     struct quoll_client *client;
