@@ -121,6 +121,25 @@ static void servers_in_step(const struct peer *p, struct sid_set *ret)
     free(all);
 }
 
+/* Surplus servers are killed at the end of their grace period. If the quorum would go with them, the failed voters
+ * leave too, and join again when they return. A voter that merely restarts is back before that. */
+static void unblock_shrink(struct peer *p, const struct quorum_config *wanted, const struct sid_set *in_step,
+                           struct quorum_step *s)
+{
+    enum { PATIENCE = 10 }; /* calls, which come every 2 s */
+    struct wr leaving = wr_init(0);
+    bool blocked = s->joining.n == 0 && quorum_shrink_further(p->committed, wanted, in_step, &leaving);
+
+    p->blocked_shrinks = blocked ? p->blocked_shrinks + 1 : 0;
+    if (p->blocked_shrinks > PATIENCE) {
+        log_warn(
+            "quorum",
+            "scaling down beside a failed server: removing it too, to keep a quorum. It joins again when it returns");
+        wr_text(&s->leaving, wr_cstr(&leaving));
+    }
+    wr_done(&leaving);
+}
+
 void peer_want_members(struct peer *p, const struct quorum_config *wanted)
 {
     struct sid_set in_step = { 0 };
@@ -129,6 +148,7 @@ void peer_want_members(struct peer *p, const struct quorum_config *wanted)
         return;
     servers_in_step(p, &in_step);
     struct quorum_step s = quorum_next_step(p->committed, wanted, &in_step);
+    unblock_shrink(p, wanted, &in_step, &s);
     if (s.joining.n > 0 || s.leaving.n > 0) {
         log_info("quorum", "reconfiguring: joining %s, leaving %s", s.joining.n ? wr_cstr(&s.joining) : "none",
                  s.leaving.n ? wr_cstr(&s.leaving) : "none");

@@ -210,6 +210,7 @@ struct peer {
     int64_t redial_ms;      /* when elections have lasted too long for connections that are right; 0: we served */
     int64_t explain_ms;     /* when a server that looks for a leader says why it finds none */
     struct failure unmet;   /* what the wanted list of members waits for, as it was logged last */
+    int blocked_shrinks;    /* consecutive calls of peer_want_members in which a failed voter blocked a scale-down */
     char *why;              /* given to peer_explain last, at why_ms */
     int64_t why_ms;
     int64_t unserved_ms; /* when service was lost; 0: it is there */

@@ -27,7 +27,7 @@ static void step_leave(const struct quorum_config *now, const struct quorum_conf
     if (s->leaving.n == 0 || ready > staying / 2)
         return;
     wr_reset(&s->leaving); /* those that replace them may have to join first */
-    failure_set(&s->waits, RC_UNAVAIL, "too few of the remaining servers are in sync");
+    failure_set(&s->waits, RC_UNAVAIL, "too few of the remaining servers are in sync; start them, or scale up again");
 }
 
 static const struct quorum_member *voter_away(const struct quorum_config *now, const struct sid_set *in_step)
@@ -97,6 +97,28 @@ struct quorum_step quorum_next_step(const struct quorum_config *now, const struc
     if (s.leaving.n == 0)
         step_join(now, wanted, in_step, &s);
     return s;
+}
+
+bool quorum_shrink_further(const struct quorum_config *now, const struct quorum_config *wanted,
+                           const struct sid_set *in_step, struct wr *leaving)
+{
+    size_t staying = 0, ready = 0;
+
+    for (size_t i = 0; i < now->voters.len; i++) {
+        bool stays = quorum_config_member(wanted, now->voters.items[i]) != NULL;
+
+        staying += stays;
+        ready += stays && sid_set_has(in_step, now->voters.items[i]);
+    }
+    if (staying == now->voters.len || ready == 0 || ready > staying / 2)
+        return false;
+    for (size_t i = 0; i < now->members_len; i++) {
+        int64_t sid = now->members[i].sid;
+
+        if (!quorum_config_member(wanted, sid) || (quorum_config_is_voter(now, sid) && !sid_set_has(in_step, sid)))
+            wr_printf(leaving, "%s%" PRId64, comma(leaving), sid);
+    }
+    return true;
 }
 
 void quorum_step_done(struct quorum_step *s)

@@ -1,6 +1,4 @@
 """Pods of `quoll server --kubernetes` without a cluster: what can go wrong with the API server and with volumes. tests/kube has the real controllers."""
-import json
-import os
 import shutil
 import signal
 import subprocess
@@ -10,93 +8,12 @@ from harness import threads
 from harness import apache
 import pytest
 from harness.clients import close, connect
-from harness.kube_api import ApiServer, write_kubeconfig
 from harness.ownhosts import OwnHosts
+from harness.pods import Cluster
 from harness.quollproc import quoll
 from harness.skipping import skip_loudly
 from harness.adminhttp import fetch
-from harness.zkserver import ZkServer, eventually, free_port
-
-
-class ClusterApi(ApiServer):
-    """A StatefulSet, and the ConfigMap that its servers make."""
-
-    def __init__(self):
-        super().__init__()
-        self.replicas, self.maps, self.away, self.uid = 1, {}, False, "first"
-        self.claims = {}  # name: phase. None: the Role does not allow a list
-        self.before = self.serve
-
-    def serve(self, r):
-        if self.away:
-            r.answer({"message": "etcdserver: leader changed"}, 503)
-        elif r.resource == "quoll":
-            spec = {"replicas": self.replicas, "volumeClaimTemplates": [{"metadata": {"name": "data"}}]}
-            r.answer({"metadata": {"uid": self.uid}, "spec": spec})
-        elif r.resource == "persistentvolumeclaims":
-            self.list_claims(r)
-        elif r.method == "GET":
-            r.answer(self.maps.get("map", {}), 200 if self.maps else 404)
-        elif r.method == "POST":
-            made = json.loads(r.body)
-            r.answer(made, 201 if self.maps.setdefault("map", made) is made else 409)
-        else:
-            self.patch(r, self.maps["map"], json.loads(r.body))
-        return True
-
-    def list_claims(self, r):
-        """One to a page."""
-        if self.claims is None:
-            return r.answer({"message": "forbidden"}, 403)
-        items = [{"metadata": {"name": name}, "status": {"phase": phase}} for name, phase in self.claims.items()]
-        page = int(r.query.get("continue", 0))
-        return r.answer({"metadata": {"continue": str(page + 1) if items[page + 1:] else ""}, "items": items[page:page + 1]})
-
-    def patch(self, r, old, new):
-        version = old["metadata"].get("resourceVersion", "0")
-        if new["metadata"].get("resourceVersion", version) != version:
-            return r.answer({"message": "the object has been modified"}, 409)
-        new["metadata"] = {**old["metadata"], **new["metadata"], "resourceVersion": str(int(version) + 1)}
-        self.maps["map"] = new
-        return r.answer(new)
-
-
-class Pod(ZkServer):
-    """It has an address of its own, and there the ports at which pods find each other."""
-
-    def __init__(self, cluster, ordinal):
-        super().__init__(cluster.dir / f"quoll-{ordinal}")
-        self.cluster, self.name, self.args = cluster, f"quoll-{ordinal}", []
-        self.host = f"127.1.{self.port >> 8}.{self.port & 255}"
-
-    def command(self):
-        args = [self.cluster.program, "server", "--kubernetes", "--data", self.datadir / "data", "--client-listen", self.address, "--http-listen", "off",
-                "--set", "quorumListenOnAllIPs=false", *self.args]
-        return self.cluster.hosts.command(args, self.name), self.cluster.env
-
-
-class Cluster:
-    def __init__(self, build_dir, directory):
-        self.program, self.dir, self.hosts, self.api = build_dir / "quoll", directory, OwnHosts(directory), ClusterApi()
-        self.env = {**os.environ, "KUBECONFIG": str(write_kubeconfig(directory / "kubeconfig", self.api.url))}
-        self.pods = [Pod(self, i) for i in range(3)]
-        self.name_pods("zookeeper")
-
-    def name_pods(self, namespace):
-        self.hosts.tell({f"{p.name}.quoll-peers.{namespace}.svc.cluster.local": p.host for p in self.pods})
-
-    def start(self, replicas):
-        self.api.replicas = replicas
-        for p in self.pods[:replicas]:
-            p.start(wait=False)
-        for p in self.pods[:replicas]:
-            p.wait_ready()
-        eventually(lambda: self.api.maps["map"]["data"]["state"] == "founded", what="the end of the founding")
-
-    def close(self):
-        for p in self.pods:
-            p.close()
-        self.api.stop()
+from harness.zkserver import eventually, free_port
 
 
 @pytest.fixture
@@ -434,3 +351,17 @@ def test_recovery_applies_to_a_server_that_is_waiting_for_the_api(cluster):
     quoll(cluster.program.parent, "ensemble", "recover", pod.datadir / "data", "--accept-loss")
     pod.wait_ready()
     assert_kept(pod)
+
+
+def test_scaling_down_beside_a_failed_server_keeps_a_quorum(cluster):
+    cluster.start(3)
+    failed, remaining, surplus = cluster.pods
+    failed.kill9()
+    write(remaining, "/before")
+    cluster.api.replicas = 2
+    surplus.process.send_signal(signal.SIGTERM)
+    assert surplus.process.wait(timeout=90) == 0
+    write(remaining, "/kept")
+    failed.start()
+    assert_kept(failed)
+    eventually(lambda: (remaining.datadir / "data/members").read_text().count(":participant") == 2, what="two voters")

@@ -173,6 +173,10 @@ struct quorum_step {
  * not looked at. Release the result by quorum_step_done. */
 struct quorum_step quorum_next_step(const struct quorum_config *now, const struct quorum_config *wanted,
                                     const struct sid_set *in_step);
+/* Has quorum_next_step no way to remove the unwanted voters, because too few of the others are in sync? Then this
+ * appends the unwanted members and the voters that are not in sync. False if no voter would remain. */
+bool quorum_shrink_further(const struct quorum_config *now, const struct quorum_config *wanted,
+                           const struct sid_set *in_step, struct wr *leaving);
 void quorum_step_done(struct quorum_step *s);
 
 /* ---- quorum tests ---- */
