@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "applied_claim.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/str.h"
@@ -20,6 +21,10 @@
 #include "guard.h"
 #include "kube/call.h"
 #include "kube/kube.h"
+#include "object.h"
+#include "restore_protocol.h"
+#include "restore_receiver.h"
+#include "stuck_pods.h"
 #include "volume.h"
 
 enum {
@@ -43,7 +48,8 @@ struct membership {
     int64_t ask_ms;                                   /* the next one is due */
     struct ordinals wanted;                           /* of this round */
     char set_uid[64];                                 /* the same; "": unknown */
-    json_t *templates;                                /* the same: its volumeClaimTemplates */
+    json_t *set;                                      /* the same: the StatefulSet */
+    const json_t *templates;                          /* its volumeClaimTemplates */
     json_t *map;                                      /* the same: the ConfigMap; NULL: there is none */
     struct failure waits;
     struct volume volume;
@@ -51,6 +57,9 @@ struct membership {
     struct ordinals founders; /* with which this server started to bootstrap; else none */
     struct incumbent_guard guard;
     int64_t check_deadline_ms; /* when it stops waiting for the ConfigMap; 0: it does not wait */
+    struct restore_receiver *receiver;
+    struct stuck_pods stuck;
+    struct applied_claim applied;
     struct departure departure;
     bool end_asked; /* this round of questions began after the departure */
     int open_parts;
@@ -94,6 +103,7 @@ static void begin_without_data(struct membership *m, const struct founding *f)
     struct failure text;
     struct wr lines = wr_init(0);
 
+    restore_receiver_close(&m->receiver);
     m->joins = !founding_allows(f, m->pod.ordinal);
     m->cfg->db_autocreate = !m->joins;
     m->guard.sole_joiner = m->joins && m->wanted.count == 1;
@@ -325,20 +335,81 @@ static void act_in_quorum(struct membership *m, struct founding f, struct ensemb
         round_over(m, "");
 }
 
+static bool needs_backup(const struct membership *m, const struct founding *f)
+{
+    return *object_annotation(m->set, RESTORE_JOB_KEY) && !f->over && m->pod.ordinal == f->founders.first &&
+           volume_is_empty(&m->volume);
+}
+
+/* Ends the round. */
+static void await_backup(struct membership *m, const struct founding *f)
+{
+    struct failure why = { "" };
+    json_t *patch;
+    int rc = restore_receiver_step(&m->receiver, &m->volume, &m->pod, m->map, &patch, &why);
+
+    if (rc > 0)
+        begin_without_data(m, f);
+    else if (rc < 0)
+        failure_set(&why, rc, "cannot receive the backup: %s", why.text);
+    else
+        failure_set(&why, 0,
+                    "waiting for the backup: see the log of the Job %s. If that Job has finished, delete it and "
+                    "deploy again. To start without data, remove the restore values",
+                    object_annotation(m->set, RESTORE_JOB_KEY));
+    if (patch)
+        kube_call(m->caller, "PATCH", m->map_path, patch, on_map_written, m);
+    else
+        round_over(m, why.text);
+    json_decref(patch);
+}
+
+/* A sole server leads with imported data, which may be a backup that it received while the others were down. */
+static bool holds_unused_backup(const struct membership *m, const struct founding *f)
+{
+    return *object_annotation(m->map, RESTORE_HOST_KEY) && f->over && f->founders.count > 1 && m->wanted.count == 1 &&
+           !volume_is_empty(&m->volume);
+}
+
+/* Ends the round. */
+static void start_without_history(struct membership *m, const struct founding *f)
+{
+    struct failure why = { "" };
+
+    if (needs_backup(m, f)) {
+        await_backup(m, f);
+        return;
+    }
+    if (holds_unused_backup(m, f))
+        failure_set(&why, 0,
+                    "not starting: this volume may hold a backup that is older than the ensemble's data. Scale the "
+                    "StatefulSet to its previous size. To serve this volume instead, delete the ConfigMap %s",
+                    m->map_name);
+    else
+        begin_without_data(m, f);
+    round_over(m, why.text);
+}
+
 /* f: NULL if no ConfigMap applies. */
 static void act_without_quorum(struct membership *m, const struct founding *f)
 {
     bool starts_empty = !m->server && !m->has_history, bootstraps = m->server && m->founders.count > 0;
 
+    if (!f || !f->over)
+        stuck_pods_replace(&m->stuck, m->set);
     if (f ? (starts_empty || bootstraps) && founding_lacks_pods(f, m->wanted) : starts_empty) {
         propose_founders(m);
         return;
     }
     if (f && bootstraps && !f->over && memcmp(&f->founders, &m->founders, sizeof(m->founders)) != 0)
         restart_container("bootstrap members changed: the StatefulSet was scaled before the ensemble first served");
-    if (starts_empty)
-        begin_without_data(m, f);
-    else if (!m->server)
+    if (f && bootstraps && needs_backup(m, f))
+        restart_container("restore requested: this server had started to bootstrap an empty ensemble");
+    if (starts_empty) {
+        start_without_history(m, f);
+        return;
+    }
+    if (!m->server)
         stop_waiting_for_check(m);
     round_over(m, "");
 }
@@ -379,8 +450,10 @@ static void on_statefulset(void *data, const struct kube_answer *answer)
 
     m->wanted = status == 200 ? statefulset_pods(answer->object) : (struct ordinals){ 0, 0 };
     m->wanted.count = MAX(0, MIN(m->wanted.count, SERVERS_MAX + 1 - stateful_id(&m->pod, m->wanted.first)));
-    json_decref(m->templates);
-    m->templates = json_deep_copy(json_object_get(json_object_get(answer->object, "spec"), "volumeClaimTemplates"));
+    json_decref(m->set);
+    m->set = json_deep_copy(answer->object);
+    m->templates = json_object_get(json_object_get(m->set, "spec"), "volumeClaimTemplates");
+    applied_claim_protect(&m->applied, m->pod.ns, m->set);
     const char *uid = json_string_value(json_object_get(json_object_get(answer->object, "metadata"), "uid"));
     (void)snprintf(m->set_uid, sizeof(m->set_uid), "%s", uid && strlen(uid) < sizeof(m->set_uid) ? uid : "");
     if (m->end_asked)
@@ -436,9 +509,10 @@ static int find_ourselves(struct stateful_pod *ret, struct failure *err)
 
 static void membership_free(struct membership *m)
 {
+    restore_receiver_close(&m->receiver);
     stateful_pod_done(&m->pod);
     volume_done(&m->volume);
-    json_decref(m->templates);
+    json_decref(m->set);
     json_decref(m->map);
     free(m->set_path);
     free(m->map_name);
@@ -469,6 +543,8 @@ int membership_open(uv_loop_t *loop, struct server_config *cfg, struct membershi
     }
     m->set_path = x_asprintf("/apis/apps/v1/namespaces/%s/statefulsets/%s", m->pod.ns, m->pod.set);
     m->map_name = x_asprintf("%s-ensemble", m->pod.set);
+    m->stuck = (struct stuck_pods){ .caller = m->caller, .pod = &m->pod };
+    m->applied.caller = m->caller;
     m->guard.map_name = m->map_name;
     m->maps_path = x_asprintf("/api/v1/namespaces/%s/configmaps", m->pod.ns);
     m->map_path = x_asprintf("%s/%s", m->maps_path, m->map_name);

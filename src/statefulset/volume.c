@@ -167,3 +167,11 @@ struct ensemble_mark volume_mark(const struct volume *v)
     dynconf_memory_done(&memory);
     return mark;
 }
+
+bool volume_is_empty(const struct volume *v)
+{
+    if (holds_transactions(v->disk.data_dir) || (v->disk.log_dir && holds_transactions(v->disk.log_dir)))
+        return false;
+    struct ensemble_mark mark = volume_mark(v);
+    return mark.id == 0 && mark.epoch == 0;
+}

@@ -21,6 +21,8 @@ void volume_done(struct volume *v);
 /* Creates myid in a new volume. If an ensemble has served the data, appends the server lines with which the server
  * starts. RC_INVAL: the volume is another server's or another StatefulSet's, or its data is in another directory. */
 int volume_inspect(const struct volume *v, const struct stateful_pod *pod, struct wr *members, struct failure *err);
+/* Does it have no transactions, and no sign that its server was ever in a quorum? */
+bool volume_is_empty(const struct volume *v);
 /* The ensemble ID and the current epoch on disk; zero where they cannot be read. */
 struct ensemble_mark volume_mark(const struct volume *v);
 

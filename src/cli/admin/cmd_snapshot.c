@@ -11,6 +11,7 @@
 #include "cli.h"
 #include "client/stat.h"
 #include "daemon/daemon.h"
+#include "restore_job.h"
 #include "storage/inspect.h"
 #include "tree/survey.h"
 #include "txn_text.h"
@@ -18,7 +19,7 @@
 
 #define LARGEST 10 /* subtrees shown */
 
-static char *output, *server_http, *moment, *source_log_dir;
+static char *output, *server_http, *moment, *source_log_dir, *target_statefulset;
 static int64_t backups_kept;
 
 static const char at_help[] = "read a data directory as it was after this transaction (hexadecimal) or at this time "
@@ -31,6 +32,9 @@ static const struct flag restore_flags[] = {
     { "at", 0, FLAG_TEXT, "ZXID|TIME", at_help, &moment, 0, 0 },
     { "log-dir", 0, FLAG_TEXT, "DIR", "dataLogDir of the server whose data directory is restored, if it has one",
       &source_log_dir, 0, 0 },
+    { "statefulset", 0, FLAG_TEXT, "NS/NAME",
+      "run as the Helm chart's restore Job: send the backup to this StatefulSet unless it has data. DIR holds a temporary copy",
+      &target_statefulset, 0, 0 },
     { 0 },
 };
 static const struct flag report_flags[] = {
@@ -492,6 +496,8 @@ static void restore_report(const struct snapshot_source *s, const char *dir, int
     printf(
         "Sessions closed: %zu. Ephemeral znodes deleted: %zu. Later writes are lost, and the\nversions and sequence numbers that they used will be issued again.\n",
         sessions, ephemerals);
+    if (target_statefulset)
+        return;
     puts("Start this server. On other members, move version-2 and members away but keep myid, then start\n"
          "them: they copy this server's data.");
 }
@@ -571,11 +577,11 @@ static int snapshot_save_run(int argc, char **argv)
     return backup_save(address, argv[0], NULL);
 }
 
-static int snapshot_restore_run(int argc, char **argv)
+static int restore_newest(const char *name, const char *target)
 {
     char *newest = NULL;
-    int code = holds_server_data(argv[0]) ? EXIT_OK : backup_series_newest(argv[0], &newest);
-    const char *source = newest ? newest : argv[0];
+    int code = holds_server_data(name) ? EXIT_OK : backup_series_newest(name, &newest);
+    const char *source = newest ? newest : name;
 
     if (code != EXIT_OK)
         return code;
@@ -589,9 +595,15 @@ static int snapshot_restore_run(int argc, char **argv)
     if (code == EXIT_OK && newest)
         printf("Restoring the newest backup, %s.\n", newest);
     if (code == EXIT_OK)
-        code = snapshot_restore(source, argv[1]);
+        code = snapshot_restore(source, target);
     free(newest);
     return code;
+}
+
+static int snapshot_restore_run(int argc, char **argv)
+{
+    return target_statefulset ? restore_job_run(target_statefulset, argv[0], argv[1], restore_newest)
+                              : restore_newest(argv[0], argv[1]);
 }
 
 static int snapshot_info_run(int argc, char **argv)

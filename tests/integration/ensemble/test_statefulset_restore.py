@@ -1,0 +1,207 @@
+"""The restore Job gives a backup to a StatefulSet without an ensemble, and never to any other."""
+import hashlib
+import shutil
+import socket
+import ssl
+import struct
+import subprocess
+
+import pytest
+
+from harness.clients import close, connect
+from harness.pods import Cluster
+from harness.ownhosts import OwnHosts
+from harness.quollproc import quoll
+from harness.quollsrv import QuollServer
+from harness.skipping import skip_loudly
+from harness.zkserver import eventually
+
+JOB = "quoll-restore-abc"
+
+
+def znodes(server, create=None):
+    client = connect(server.address)
+    if create:
+        client.create(create, b"x" * 100_000)
+    client.sync("/")
+    found = set(client.get_children("/")) - {"zookeeper"}
+    close(client)
+    return found
+
+
+@pytest.fixture(scope="module")
+def backup(build_dir, tmp_path_factory):
+    target = tmp_path_factory.mktemp("backup")
+    with QuollServer(build_dir) as server:
+        znodes(server, "/saved")
+        server.stop()
+        quoll(build_dir, "snapshot", "restore", next(server.datadir.rglob("version-2")).parent, target)
+    return next(target.glob("version-2/snapshot.*"))
+
+
+@pytest.fixture
+def cluster(build_dir, tmp_path):
+    if reason := OwnHosts.missing():
+        skip_loudly(reason)
+    made = Cluster(build_dir, tmp_path)
+    made.api.annotations["quoll.dev/restore-job"] = JOB
+    yield made
+    made.close()
+
+
+@pytest.fixture
+def job(cluster, backup):
+    started = []
+
+    def start(source=backup, name=JOB):
+        args = [cluster.program, "snapshot", "restore", source, cluster.dir, "--statefulset=zookeeper/quoll"]
+        started.append(subprocess.Popen(cluster.hosts.command(args, f"{name}-x1y2z"), env=cluster.env, text=True,
+                                        stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+        return started[-1]
+
+    yield start
+    for process in started:
+        process.kill()
+        process.communicate()
+
+
+def result(process):
+    output = process.communicate(timeout=60)[0]
+    assert process.returncode == 0, output
+    return output.splitlines()[-1].split(":")[0]
+
+
+def start_until(pod, message):
+    before = pod.log_tail(1000).count(message)
+    pod.start(wait=False)
+    eventually(lambda: pod.log_tail(1000).count(message) > before, what=lambda: f"{message}\n{pod.log_tail()}")
+
+
+def lose_volume(pod):
+    pod.kill9()
+    shutil.rmtree(pod.datadir / "data")
+
+
+def start_and_join(cluster, pods):
+    for pod in pods:
+        pod.start(wait=False)
+    for pod in cluster.pods:
+        pod.wait_ready()
+
+
+def test_backup_is_restored_once(cluster, job):
+    first, pod = job(), cluster.pods[0]
+    cluster.start(1)
+    assert result(first) == "Restored" and znodes(pod, "/later") == {"saved", "later"}
+    pod.kill9()
+    assert result(job(cluster.dir / "gone")) == "Nothing to restore"
+    pod.start()
+    assert znodes(pod) == {"saved", "later"}
+    lose_volume(pod)
+    start_until(pod, "joining the ensemble")
+
+
+def test_servers_wait_for_an_intact_backup_from_the_current_job(cluster, job, backup):
+    cluster.api.replicas = 3
+    start_until(cluster.pods[0], "waiting for the backup")
+    for pod in cluster.pods[1:]:
+        start_until(pod, "not voting")
+    (cluster.dir / "empty").mkdir()
+    (cluster.dir / "corrupt").write_bytes(backup.read_bytes().replace(b"xxx", b"xyx", 1))
+    for source in "missing", "empty", "corrupt":
+        assert job(cluster.dir / source).wait(60) != 0
+    outdated = job(name="quoll-restore-old")
+    assert "does not name this Job" in outdated.stdout.readline()
+    assert (result(job()), result(outdated)) == ("Restored", "Nothing to restore")
+    assert [znodes(pod) for pod in cluster.pods] == [{"saved"}] * 3
+
+
+def test_backup_does_not_replace_the_data_of_servers_that_are_down(cluster, job):
+    """The ConfigMap is lost too, so the first server cannot know of them. The backup has the higher zxid."""
+    first, *others = cluster.pods
+    cluster.api.annotations = {}
+    cluster.start(3)
+    cluster.api.annotations["quoll.dev/restore-job"] = JOB
+    znodes(first, "/later")
+    for pod in others:
+        assert "later" in znodes(pod)
+    for pod in others:
+        pod.kill9()
+    lose_volume(first)
+    cluster.api.maps.clear()
+    again = job()
+    start_until(first, "this server has imported data")
+    first.kill9()
+    for pod in others:
+        pod.start(wait=False)
+    assert result(again) == "Nothing to restore"
+
+    for pod in others:
+        pod.kill9()
+    cluster.api.replicas = 1
+    start_until(first, "may hold a backup that is older")
+    cluster.api.replicas = 3
+    start_and_join(cluster, others)
+    assert [znodes(pod) for pod in cluster.pods] == [{"later"}] * 3
+
+
+def test_restore_is_added_to_a_waiting_installation(cluster, job):
+    first, *others = cluster.pods
+    cluster.api.replicas, cluster.api.annotations = 3, {}
+    start_until(first, "not voting")
+    cluster.api.annotations["quoll.dev/restore-job"] = JOB
+    assert first.process.wait(60) == 1
+    first.process = None
+    restore = job()
+    cluster.start(3)
+    assert result(restore) == "Restored" and znodes(others[0]) == {"saved"}
+
+
+def test_backup_is_sent_again_to_a_new_volume(cluster, job):
+    cluster.api.replicas, restore = 3, job()
+    start_until(cluster.pods[0], "backup received")
+    lose_volume(cluster.pods[0])
+    cluster.start(3)
+    assert result(restore) == "Restored" and znodes(cluster.pods[2]) == {"saved"}
+
+
+def test_two_pods_of_the_job_do_not_block_each_other(cluster, job):
+    both = job(), job()
+    cluster.start(1)
+    assert "Restored" in [result(pod) for pod in both] and znodes(cluster.pods[0]) == {"saved"}
+
+
+def test_unknown_sender_and_interrupted_transfer_leave_no_data(cluster, job):
+    pod, cert, key = cluster.pods[0], cluster.dir / "cert", cluster.dir / "key"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=job", "-out", cert,
+                    "-keyout", key], check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.load_cert_chain(cert, key)
+
+    def annotations():
+        return cluster.api.maps["map"]["metadata"]["annotations"]
+
+    def announce(fingerprint):
+        annotations().update({"quoll.dev/restore-sender": fingerprint, "quoll.dev/restore-receiver": ""})
+        eventually(lambda: annotations()["quoll.dev/restore-receiver"], what="the request for the backup")
+
+    def dial():
+        return context.wrap_socket(socket.create_connection((pod.host, 2888), 30))
+
+    start_until(pod, "waiting for the backup")
+    announce("0" * 64)
+    with pytest.raises((ssl.SSLError, ConnectionError)), dial() as connection:
+        connection.recv(1)
+    announce(hashlib.sha256(ssl.PEM_cert_to_DER_cert(cert.read_text())).hexdigest().upper())
+    half = struct.pack(">QQQ", 1, 1 << 60, 20_000_000) + bytes(10_000_000)  # more than the sockets buffer
+    with dial() as connection:
+        connection.sendall(half)
+    eventually(lambda: "bytes missing" in pod.log_tail(), what="the failed transfer")
+    with dial() as connection:
+        connection.sendall(half)
+        pod.kill9()
+    assert not list(pod.datadir.rglob("snapshot.*"))
+    job()
+    cluster.start(1)
+    assert znodes(pod) == {"saved"}
