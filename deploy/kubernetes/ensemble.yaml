@@ -30,6 +30,10 @@ rules:
 - apiGroups: ['']
   resources: [persistentvolumeclaims]
   verbs: [list]
+- apiGroups: ['']
+  resourceNames: [quoll-0, quoll-1, quoll-2, quoll-3, quoll-4]
+  resources: [pods]
+  verbs: [get, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -79,6 +83,8 @@ spec:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
           - labelSelector:
+              matchExpressions:
+              - {key: quoll.dev/shares-node, operator: DoesNotExist}
               matchLabels: {app.kubernetes.io/component: server, app.kubernetes.io/name: quoll}
             topologyKey: kubernetes.io/hostname
       containers:
@@ -126,7 +132,9 @@ spec:
       serviceAccountName: quoll
       terminationGracePeriodSeconds: 300
   volumeClaimTemplates:
-  - metadata: {name: data}
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata: {name: data}
     spec:
       accessModes: [ReadWriteOnce]
       resources:

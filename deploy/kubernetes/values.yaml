@@ -98,7 +98,7 @@ service:
   loadBalancerClass:
   loadBalancerSourceRanges: []
 pdb:
-  create: true # also for xds, where one pod may be unavailable
+  create: true # also for xds and proxy, where one pod may be unavailable
   maxUnavailable: 1
 # Only servers may reach the quorum ports.
 networkPolicy:
@@ -154,6 +154,8 @@ sync:
   formats: []
   # Also store Pods, for verified pod names in DNS.
   pods: false
+  # The nodes' address for `outside`: internal (the default) or external.
+  nodeAddress: ""
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 512Mi}
@@ -164,6 +166,10 @@ dns:
   zones: [quoll.internal]
   # Clusters to serve, nearest first. Empty: clusterName.
   clusters: []
+  # Use load balancers and node ports instead of cluster IPs and pods; see docs/discovery.md.
+  outside: false
+  # Host names of this DNS server in the parent zone's delegation.
+  nameServers: []
   # This default applies to a new Helm release. Otherwise DNS tolerates all taints; see "DNS placement"
   # in the guide.
   tolerations:
@@ -178,6 +184,7 @@ xds:
   enabled: false
   replicas: 2
   clusters: []
+  outside: false # as for dns
   # A Secret with tls.crt and tls.key for the xDS port. tls.enabled does not apply to that port.
   tlsSecret: ""
   resources:
@@ -189,6 +196,7 @@ proxy:
   enabled: false
   replicas: 2
   clusters: []
+  outside: false # as for dns
   maps: [] # [{name: tcp-db, port: 5432, target: "db.shop:sql"}]; protocol: UDP is optional
   resources:
     requests: {cpu: 50m, memory: 32Mi}
@@ -250,6 +258,7 @@ backup:
     requests: {cpu: 50m, memory: 64Mi}
 
 # Initial data of a new installation: a backup, or a data directory of Quoll or Apache ZooKeeper.
+# It never replaces data, so these values may stay.
 restore:
   # Any volume source, such as {persistentVolumeClaim: {claimName: quoll-backup}}.
   volume: {}

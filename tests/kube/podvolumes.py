@@ -36,6 +36,8 @@ class Volumes:
             return self.claim(volume["persistentVolumeClaim"]["claimName"])
         if "csi" in volume:
             return self.shares / volume["csi"]["volumeAttributes"]["share"].lstrip("/")
+        if "emptyDir" in volume:
+            return self.dir / "scratch" / f"{pod}-{volume['name']}"
         path = self.dir / "secrets" / f"{pod}-{volume['name']}"
         self.project(path, volume["secret"])
         return path

@@ -178,6 +178,8 @@ def test_secrets_and_certificates_outlive_the_release():
 
 def test_names_and_immutable_fields_are_those_of_the_second_chart(tmp_path):
     def fixed(objects):
+        for template in server(objects)["volumeClaimTemplates"]:
+            template.update(apiVersion="v1", kind="PersistentVolumeClaim")  # as the API server does
         fields = (
             "selector",
             "serviceName",
@@ -188,7 +190,8 @@ def test_names_and_immutable_fields_are_those_of_the_second_chart(tmp_path):
             "secretName",
         )
         return {
-            (o["kind"], o["metadata"]["name"], json.dumps([o.get("roleRef"), *map(o.get("spec", {}).get, fields)]))
+            (o["kind"], o["metadata"]["name"], json.dumps([o.get("roleRef"), *map(o.get("spec", {}).get, fields)],
+                                                          sort_keys=True))
             for o in objects
             if o["kind"] != "Job"  # the first backup is named after its pod
         }
@@ -196,3 +199,31 @@ def test_names_and_immutable_fields_are_those_of_the_second_chart(tmp_path):
     values = {**EVERYTHING, "auth": {}, "persistence": {"storageClass": "fast", "labels": {"a": "b"}}}
     del values["xds"]  # that chart has no such component
     assert fixed(render(values, "zk", chart=released_chart("46d74126", tmp_path))) <= fixed(render(values, "zk"))
+
+
+@pytest.mark.parametrize("component", ("dns", "proxy", "xds"))
+def test_outside_applies_to_one_component(component):
+    values = {**EVERYTHING, component: {**EVERYTHING.get(component, {}), "outside": True}}
+    values["sync"] = {"nodeAddress": "external"}
+    args = {name: pod["containers"][0]["args"] for name, pod in pods(render(values)).items()}
+    assert [name for name in args if "--outside" in args[name]] == [component]
+    assert "--node-address=external" in args["sync"]
+
+
+def test_discovery_survives_rollouts_and_drains():
+    objects = render(EVERYTHING)
+    assert all("preStop" in pods(objects)[c]["containers"][0]["lifecycle"] for c in ("dns", "proxy", "xds", "console"))
+    budgets = {o["metadata"]["name"] for o in objects if o["kind"] == "PodDisruptionBudget"}
+    assert budgets == {"quoll", "quoll-proxy", "quoll-xds"}
+    assert "lifecycle" not in pods(render({}, flags=["--kube-version=1.29.0"]))["dns"]["containers"][0]
+
+
+def test_restore_changes_no_server_pod_and_adds_no_claim_to_prune():
+    objects = render({**EVERYTHING, "backup": {}}, flags=["--no-hooks"])
+    assert server(objects) == server(render({**EVERYTHING, "backup": {}, "restore": {}}))
+    assert {o["kind"] for o in objects} & {"Job", "PersistentVolumeClaim"} == {"Job"}
+
+
+def test_claim_template_is_as_the_api_server_returns_it():
+    (template,) = server(render({}))["volumeClaimTemplates"]
+    assert (template["apiVersion"], template["kind"]) == ("v1", "PersistentVolumeClaim")

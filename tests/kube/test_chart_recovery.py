@@ -2,13 +2,12 @@
 import json
 import shutil
 
-import pytest
 from kazoo.security import make_digest_acl
 
 from guide import documented
 from harness.apache import ApacheServer
 from harness.clients import Load
-from release import ROLLOUT_S, SMALL, Refused, Release, assert_read_only
+from release import ROLLOUT_S, SMALL, Release, assert_read_only
 from statefulset import DEPLOY
 
 
@@ -68,22 +67,13 @@ def test_restore_never_replaces_data(namespace):
         "backup": {"enabled": True},
         **SMALL,
     }
-    with pytest.raises(Refused, match="applies only to a new installation"):
-        release.upgrade(**restore)
+    assert "Nothing is restored" in ns.helm("upgrade", "quoll", DEPLOY, "--reuse-values", values=restore)
     release.uninstall(keep_volumes=True)
-    with pytest.raises(Refused, match="the claim data-quoll-1 exists"):
-        ns.install(**restore)
-
-    ns.kubectl("delete", "pvc", "data-quoll-1", "data-quoll-2")
-    claim = ns.get("pvc", "data-quoll-0")["metadata"]["uid"]
-    with pytest.raises(Refused, match="quoll-restore"):
-        ns.install(**restore)
-    assert ns.get("pvc", "data-quoll-0")["metadata"]["uid"] == claim
-    assert not ns.get("statefulsets")["items"]
-
-    ns.kubectl("delete", "job", "quoll-restore")
     ns.kubectl("delete", "pvc", "data-quoll-0")
-    ns.helm("upgrade", "--install", "quoll", DEPLOY, "--wait", f"--timeout={ROLLOUT_S}s")
+    assert ns.install(**restore).connect().exists("/later")
+
+    release.uninstall(keep_volumes=False)
+    ns.install(**restore)
     release.assert_has(acked)
     assert not release.connect().exists("/later")
 

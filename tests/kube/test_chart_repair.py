@@ -3,7 +3,6 @@
 import json
 
 import pytest
-import yaml
 
 import guide
 from release import IMAGE, SMALL, Refused, Release
@@ -50,27 +49,11 @@ def test_statefulset_that_owns_its_claims_is_not_deleted(namespace):
     assert ns.identities() == before
 
 
-def test_running_server_without_the_config_map_is_not_stopped(namespace):
-    ns = stuck(namespace, {"containerStatuses": [{"name": "quoll", "state": {"running": {}}}]})
-    before = ns.identities()
-    correct(ns)
-    assert ns.identities() == before
-
-
-def test_interrupted_repair_is_repeated_and_a_rollback_deletes_nothing(namespace):
+def test_correction_has_no_hook_that_a_post_renderer_would_see_twice(namespace):
     ns = stuck(namespace, {})
-    claims = ns.identities("pvc")
-    correct(ns)
-    hooks = yaml.safe_load_all(ns.helm("get", "hooks", "quoll"))
-    (hook,) = (o for o in hooks if o and o["kind"] == "StatefulSet")
-    ns.kubectl("delete", "statefulset", "quoll")
-    ns.kubectl("create", "-f", "-", stdin=json.dumps(hook))
-    correct(ns)
-    assert ns.get("statefulset", "quoll")["spec"]["replicas"] == 1
-
     before = ns.identities()
-    ns.helm("rollback", "quoll", "2")
-    assert ns.identities() == before and ns.identities("pvc") == claims
+    correct(ns)
+    assert ns.identities() == before and "kind: StatefulSet" not in ns.helm("get", "hooks", "quoll")
 
 
 def test_wrong_image_of_a_first_installation(namespace):
@@ -149,6 +132,5 @@ def test_wrong_storage_class_of_a_restore(namespace):
         values = {**SMALL, "image": IMAGE, "restore": restore, "persistence": {"storageClass": name}}
         if name == "fast":
             follow_refusal(ns, values)
-        with pytest.raises(Refused, match="quoll-restore"):
-            ns.helm("upgrade", "--install", "quoll", DEPLOY, "--timeout=5s", values=values)
-        assert classes(ns) == {"data-quoll-0": name}
+        ns.helm("upgrade", "--install", "quoll", DEPLOY, values=values)
+        ns.wait(lambda name=name: list(classes(ns).values()) == [name] * 3, "three claims")

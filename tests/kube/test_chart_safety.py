@@ -126,6 +126,9 @@ def test_upgrade_while_a_server_is_down_keeps_the_quorum(namespace):
     load, changed = release.load(), {"podAnnotations": {"more": "memory"}}
     with pytest.raises(Refused, match="without losing the quorum: not ready: quoll-0"):
         release.upgrade(**changed)
+    for replicas in 1, 2:
+        with pytest.raises(Refused, match="cannot scale down.*not ready: quoll-0"):
+            release.upgrade(replicas=replicas)
     notes = ns.helm("upgrade", "quoll", DEPLOY, "--reuse-values", "--set=pdb.maxUnavailable=0")  # restarts nothing
     assert "delete pod quoll-0\n" in notes
 

@@ -77,6 +77,7 @@ def test_every_value_has_an_effect():
     """Each value in values.yaml gets another one, which must change the manifests."""
     names = {
         "mode": "accept",
+        "nodeAddress": "external",
         "podAntiAffinityPreset": "soft",
         "imagePullPolicy": "Always",
         "type": "NodePort",

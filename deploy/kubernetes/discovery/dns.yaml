@@ -25,6 +25,9 @@ spec:
       containers:
       - args: [dns, '--zk=quoll:2181', --zone=quoll.internal, --forward=/etc/resolv.conf, '--dns-listen=:1053', '--http-listen=:8080']
         image: quoll
+        lifecycle:
+          preStop:
+            sleep: {seconds: 5}
         livenessProbe:
           failureThreshold: 6
           httpGet: {path: /healthz, port: http}
@@ -36,8 +39,10 @@ spec:
         - {containerPort: 1053, name: dns-tcp, protocol: TCP}
         - {containerPort: 8080, name: http, protocol: TCP}
         readinessProbe:
+          failureThreshold: 2
           httpGet: {path: /readyz, port: http}
-          periodSeconds: 5
+          periodSeconds: 2
+          timeoutSeconds: 5
         resources:
           limits: {memory: 256Mi}
           requests: {cpu: 50m, memory: 32Mi}

@@ -97,6 +97,7 @@ sync:
   selector: ''
   formats: []
   pods: false
+  nodeAddress: ''
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 512Mi}
@@ -104,6 +105,8 @@ dns:
   enabled: null
   zones: [quoll.internal]
   clusters: []
+  outside: false
+  nameServers: []
   tolerations:
   - {key: CriticalAddonsOnly, operator: Exists}
   - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
@@ -114,6 +117,7 @@ xds:
   enabled: false
   replicas: 2
   clusters: []
+  outside: false
   tlsSecret: ''
   resources:
     requests: {cpu: 50m, memory: 64Mi}
@@ -122,6 +126,7 @@ proxy:
   enabled: false
   replicas: 2
   clusters: []
+  outside: false
   maps: []
   resources:
     requests: {cpu: 50m, memory: 32Mi}

@@ -1,5 +1,13 @@
 # Generated from the Helm chart by scripts/manifests.
 # Set --cluster, --map and the Service's ports.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: quoll-proxy}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: quoll, app.kubernetes.io/component: proxy}
+---
 apiVersion: v1
 kind: Service
 metadata: {name: quoll-proxy}
@@ -22,6 +30,10 @@ spec:
       automountServiceAccountToken: false
       containers:
       - args: [proxy, '--zk=quoll:2181', --cluster=other, '--map=*:5432=db.shop:sql', '--http-listen=:8080']
+        env:
+        - name: QUOLL_NODE
+          valueFrom:
+            fieldRef: {fieldPath: spec.nodeName}
         image: quoll
         lifecycle:
           preStop:

@@ -11,12 +11,12 @@ app.kubernetes.io/component: {{ index . 1 }}
 
 {{- /*
 The object's name; optionally a dict with further labels and annotations, another namespace ("-": none), and keep, with
-which neither Helm nor Argo CD deletes the object.
+which Helm, Argo CD and Flux do not delete the object.
 */}}
 {{- define "quoll.metadata" }}
 {{- $root := first . }}
 {{- $more := ternary (last .) dict (gt (len .) 3) }}
-{{- $keep := ternary dict (dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false") (empty $more.keep) }}
+{{- $keep := ternary dict (dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false" "kustomize.toolkit.fluxcd.io/prune" "disabled") (empty $more.keep) }}
 {{- $labels := include "quoll.selector" . | fromYaml }}
 {{- $_ := set $labels "app.kubernetes.io/instance" $root.Release.Name }}
 {{- $_ := set $labels "app.kubernetes.io/managed-by" $root.Release.Service }}

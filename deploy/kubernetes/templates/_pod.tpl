@@ -4,7 +4,8 @@ the pod's own parts as YAML:
 
   container    fields of the container. Its args, env and volumeMounts are extended.
   spec         fields of the pod. Its volumes are extended.
-  annotations
+  labels, annotations
+  lameDuck     keeps a terminating pod running until all nodes have removed it from its Service
   client       "zk" adds the flags that connect to the ensemble's Service. "members" connects to pods instead, for commands
                that report on each server. "admin" adds only the TLS flags.
   probes       adds the usual HTTP port and probes
@@ -47,12 +48,19 @@ the pod's own parts as YAML:
   {{- $volumes = append $volumes (dict "name" "tls" "secret" $secret) }}
   {{- $mounts = append $mounts (dict "name" "tls" "mountPath" "/tls" "readOnly" true) }}
 {{- end }}
+{{- /* Earlier versions of Kubernetes refuse a pod with this hook. */}}
+{{- if and $own.lameDuck (semverCompare ">=1.30-0" $root.Capabilities.KubeVersion.Version) }}
+  {{- $_ := set $container "lifecycle" (dict "preStop" (dict "sleep" (dict "seconds" 5))) }}
+{{- end }}
+{{- if $values.outside }}
+  {{- $args = append $args "--outside" }}
+{{- end }}
 {{- if $own.probes }}
   {{- $port := $values.httpPort | default 8080 | int }}
   {{- $args = append $args (printf "--http-listen=:%d" $port) }}
   {{- $_ := set $container "ports" (append ($container.ports | default list) (dict "name" "http" "protocol" "TCP" "containerPort" $port)) }}
   {{- $_ := set $container "livenessProbe" (dict "httpGet" (dict "path" "/healthz" "port" "http") "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6) }}
-  {{- $_ := set $container "readinessProbe" (dict "httpGet" (dict "path" "/readyz" "port" "http") "periodSeconds" 5) }}
+  {{- $_ := set $container "readinessProbe" (merge ($container.readinessProbe | default dict) (dict "httpGet" (dict "path" "/readyz" "port" "http") "periodSeconds" 5)) }}
 {{- end }}
 
 {{- $spread := list }}
@@ -108,7 +116,7 @@ the pod's own parts as YAML:
 {{- end -}}
 
 metadata:
-  labels: {{- merge (dict "app.kubernetes.io/instance" $root.Release.Name) $selector ($values.podLabels | default dict) $root.Values.commonLabels | toYaml | nindent 4 }}
+  labels: {{- merge (dict "app.kubernetes.io/instance" $root.Release.Name) $selector ($own.labels | default dict) ($values.podLabels | default dict) $root.Values.commonLabels | toYaml | nindent 4 }}
   {{- with merge dict ($own.annotations | default dict) ($values.podAnnotations | default dict) }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}

@@ -124,7 +124,4 @@ _volumes.tpl and _rollout.tpl describe the other keys.
 {{- if and (not .Values.restore.volume) (or .Values.restore.path .Values.restore.logVolume .Values.restore.logPath) }}
   {{- fail "restore.volume is required with the other restore values" }}
 {{- end }}
-{{- if and .Values.restore.volume .Quoll.peers (not (dig "metadata" "annotations" "quoll.dev/restored" "" .Quoll.peers)) }}
-  {{- fail "restore.volume applies only to a new installation: uninstall the release, delete its data claims, and install it again" }}
-{{- end }}
 {{- end }}

@@ -4,13 +4,12 @@ Sets in .Quoll:
   running       the StatefulSet in the cluster
   servers       its pods by name, and down the names of those that should be ready and are not
   neverServed   it exists, its servers have not formed an ensemble, and deleting it would keep the claims
-  leftoverHook  the hook of templates/repair.yaml exists instead
+  bootstrapped  it exists, and its servers have formed an ensemble
 */}}
 {{- define "quoll.findServers" }}
 {{- $q := .Quoll }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $q.name }}
 {{- $component := dig "spec" "selector" "matchLabels" "app.kubernetes.io/component" "" $running }}
-{{- $_ := set $q "leftoverHook" (and (eq $component "repair") (eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" $running) .Release.Name)) }}
 {{- if or (not (include "quoll.owns" (list . $running))) (ne $component "server") }}
   {{- $running = dict }}
 {{- end }}
@@ -37,29 +36,42 @@ Sets in .Quoll:
 {{- $_ := set $q "running" $running }}
 {{- $_ := set $q "servers" $servers }}
 {{- $_ := set $q "down" $down }}
+{{- $_ := set $q "bootstrapped" (and (not (empty $running)) (eq $state "founded")) }}
 {{- $_ := set $q "neverServed" (and (gt $replicas 0) (eq (len $down) $replicas) (eq $state "founding") $keepsClaims) }}
 {{- end }}
 
-{{- /*
-Sets serverPod, the servers' pod template; restarts, whether this upgrade changes it; and recreate, whether
-templates/repair.yaml deletes the StatefulSet.
-*/}}
+{{- /* Sets serverPod, the servers' pod template, and restarts, whether this upgrade changes it. */}}
 {{- define "quoll.planRollout" }}
 {{- $q := .Quoll }}
 {{- $_ := set $q "serverPod" (include "quoll.pod" (list . "server" .Values (include "quoll.server.pod" .))) }}
 {{- $_ := set $q "restarts" (ne (sha256sum $q.serverPod) (dig "metadata" "annotations" "checksum/pod" "" $q.running)) }}
-{{- /* A pod without conditions is not stuck: no scheduler has seen it yet. */}}
-{{- $tried := false }}
 {{- $outdated := false }}
 {{- range $q.servers }}
-  {{- $tried = or $tried (not (empty .status.conditions)) }}
   {{- $outdated = or $outdated (ne (get .metadata.labels "controller-revision-hash") (dig "status" "updateRevision" "" $q.running)) }}
 {{- end }}
-{{- $changed := or $q.restarts $outdated (ne (int .Values.replicas) (dig "spec" "replicas" 0 $q.running | int)) }}
-{{- $_ := set $q "recreate" (and $q.neverServed (or (not (empty $q.claimChanges)) (and $tried $changed))) }}
 {{- $resumes := and $outdated (eq (dig "spec" "updateStrategy" "type" "" $q.running) "OnDelete") }}
 {{- if and (or $q.restarts $resumes) (gt (int .Values.replicas) 0) (ne (toString .Values.updateStrategy.type) "OnDelete") }}
   {{- include "quoll.checkQuorum" . }}
+{{- end }}
+{{- include "quoll.checkShrink" . }}
+{{- end }}
+
+{{- /* The servers would continue with fewer voters than requested, or stop if no ready one remains. */}}
+{{- define "quoll.checkShrink" }}
+{{- $voters := min 5 (dig "spec" "replicas" 0 .Quoll.running) | int }}
+{{- $staying := int .Values.replicas }}
+{{- $ready := 0 }}
+{{- $missing := list }}
+{{- range until $voters }}
+  {{- $pod := printf "%s-%d" $.Quoll.name . }}
+  {{- if not (has $pod $.Quoll.down) }}
+    {{- $ready = add1 $ready }}
+  {{- else if lt . $staying }}
+    {{- $missing = append $missing $pod }}
+  {{- end }}
+{{- end }}
+{{- if and $missing (lt $staying $voters) (gt (mul 2 $ready) $voters) (ge (mul 2 (len $missing)) $staying) }}
+  {{- fail (printf "cannot scale down to %d: the remaining servers have no quorum: not ready: %s. Repair that first" $staying (join " " $missing)) }}
 {{- end }}
 {{- end }}
 

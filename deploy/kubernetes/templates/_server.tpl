@@ -1,6 +1,9 @@
 {{- /* The servers' own parts, for quoll.pod. */}}
 {{- define "quoll.server.pod" }}
 {{- $q := .Quoll }}
+{{- if ne (toString .Values.podAntiAffinityPreset) "hard" }}
+labels: {quoll.dev/shares-node: "true"}
+{{- end }}
 annotations:
   {{ include "quoll.passwordChecksum" . }}
   {{- with $q.tls }}
@@ -13,6 +16,8 @@ spec:
   {{- end }}
   {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "quoll.selector" (list . "server") | fromYaml)) }}
   {{- if eq (toString .Values.podAntiAffinityPreset) "hard" }}
+  {{- /* The rule of a running pod also repels new pods. It must admit those of a later, softer preset. */}}
+  {{- $_ := set $term.labelSelector "matchExpressions" (list (dict "key" "quoll.dev/shares-node" "operator" "DoesNotExist")) }}
   affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]}}
   {{- else if eq (toString .Values.podAntiAffinityPreset) "soft" }}
   affinity: {podAntiAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ toJson $term }}}]}}

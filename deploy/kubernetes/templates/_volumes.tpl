@@ -98,11 +98,12 @@ storageClassName: {{ ternary "" . (eq . "-") | quote }}
 {{- define "quoll.checkPendingClaims" }}
 {{- $q := .Quoll }}
 {{- $backup := print $q.name "-backup" }}
+{{- $recreate := and $q.neverServed (not (empty $q.claimChanges)) }}
 {{- $wanted := dict }}
 {{- if and .Values.backup.enabled (not .Values.backup.volume) }}
   {{- $_ := set $wanted $backup (list .Values.backup.storage $q.backupClass) }}
 {{- end }}
-{{- if or $q.recreate (not $q.running) }}
+{{- if or $recreate (not $q.running) }}
   {{- range include "quoll.serverClaims" . | fromJsonArray }}
     {{- $_ := set $wanted . (list $.Values.storage $q.storageClass) }}
   {{- end }}
@@ -124,7 +125,9 @@ storageClassName: {{ ternary "" . (eq . "-") | quote }}
 {{- end }}
 {{- if $pending }}
   {{- /* The StatefulSet would create the claims again with the old values. */}}
-  {{- $objects := ternary (prepend $pending (print "statefulset/" $q.name)) $pending $q.recreate }}
+  {{- $objects := ternary (prepend $pending (print "statefulset/" $q.name)) $pending $recreate }}
   {{- fail (printf "cannot change the storage class or size of a pending claim. Check that these claims are still pending, delete them, and repeat the command:\n  kubectl -n %s delete %s" .Release.Namespace (join " " $objects)) }}
+{{- else if $recreate }}
+  {{- fail (printf "cannot change the claim template of a StatefulSet. Its servers have never been ready, so delete it and repeat the command; its claims remain:\n  kubectl -n %s delete statefulset/%s" .Release.Namespace $q.name) }}
 {{- end }}
 {{- end }}

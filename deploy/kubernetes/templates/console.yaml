@@ -9,6 +9,7 @@
 {{- $tls := include "quoll.console.tlsSecret" . }}
 client: members
 probes: true
+lameDuck: true
 annotations:
   {{ include "quoll.passwordChecksum" . }}
 spec:

@@ -3,6 +3,7 @@
 {{- define "quoll.dns.pod" }}
 client: zk
 probes: true
+lameDuck: true
 container:
   args:
   - dns
@@ -10,12 +11,17 @@ container:
   {{- range .Values.dns.zones }}
   - {{ print "--zone=" . | quote }}
   {{- end }}
+  {{- range .Values.dns.nameServers }}
+  - {{ print "--name-server=" . | quote }}
+  {{- end }}
   {{- if .Values.sync.pods }}
   - --pods=verified
   {{- end }}
   # Forward other names to the cluster's DNS, because CoreDNS does not resolve the target of an ExternalName.
   - --forward=/etc/resolv.conf
   - --dns-listen=:1053
+  # After SIGTERM, DNS answers for 10 s. UDP flows move only once this probe has failed.
+  readinessProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 2}
   ports:
   - {name: dns, protocol: UDP, containerPort: 1053}
   - {name: dns-tcp, protocol: TCP, containerPort: 1053}

@@ -3,21 +3,27 @@
 {{- $selector := include "quoll.selector" (list . "server") }}
 
 {{- define "quoll.server.rules" }}
+{{- $name := .Quoll.name }}
+{{- $pods := list }}
+{{- range until (int (max 5 .Values.replicas)) }}{{ $pods = append $pods (printf "%s-%d" $name .) }}{{ end }}
 rules:
-- {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote . }}], verbs: [get]}
-- {apiGroups: [""], resources: [configmaps], resourceNames: [{{ . }}-ensemble], verbs: [get, patch, delete]}
+- {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote $name }}], verbs: [get]}
+- {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-ensemble], verbs: [get, patch, delete]}
 - {apiGroups: [""], resources: [configmaps], verbs: [create]} # cannot be limited to a name
 - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]} # no bootstrap beside old claims
+- {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, delete]} # to correct a first installation
+{{- if and .Values.restore.volume (not .Quoll.cluster) }}
+- {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [data-{{ $name }}-0], verbs: [get, patch]} # see restore.yaml
+{{- end }}
 {{- end }}
 
 {{- include "quoll.serviceAccount" (list . "server") }}
-{{- include "quoll.grant" (list . "server" $name .Release.Namespace (include "quoll.server.rules" $name | fromYaml).rules) }}
+{{- include "quoll.grant" (list . "server" $name .Release.Namespace (include "quoll.server.rules" . | fromYaml).rules) }}
 ---
 {{ include "quoll.service" (list . "server" $name .Values.service (list (dict "name" "tcp-client" "protocol" "TCP" "port" 2181 "targetPort" "client"))) }}
 ---
 {{- $marks := dict "quoll.dev/chart-path" (include "quoll.chartPath" .) }}
 {{- if .Quoll.ensembleOnly }}{{ $_ := set $marks "quoll.dev/ensemble-only" "true" }}{{ end }}
-{{- if .Values.restore.volume }}{{ $_ := set $marks "quoll.dev/restored" "true" }}{{ end }}
 apiVersion: v1
 kind: Service
 {{ include "quoll.metadata" (list . "server" .Quoll.peersName (dict "annotations" $marks)) }}
@@ -45,9 +51,14 @@ spec:
     matchLabels: {{- $selector | nindent 6 }}
 {{- end }}
 ---
+{{- $annotations := dict "checksum/pod" (sha256sum .Quoll.serverPod) }}
+{{- if .Values.restore.volume }}
+  {{- $_ := set $annotations "quoll.dev/restore-job" (include "quoll.restore.job" .) }}
+  {{- if not .Quoll.cluster }}{{ $_ := set $annotations "quoll.dev/applied-claim" (printf "data-%s-0" $name) }}{{ end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
-{{ include "quoll.metadata" (list . "server" $name (dict "annotations" (dict "checksum/pod" (sha256sum .Quoll.serverPod)))) }}
+{{ include "quoll.metadata" (list . "server" $name (dict "annotations" $annotations)) }}
 spec:
   serviceName: {{ .Quoll.peersName }}
   replicas: {{ int .Values.replicas }}
@@ -66,7 +77,9 @@ spec:
   template: {{- .Quoll.serverPod | nindent 4 }}
   volumeClaimTemplates:
   {{- range list "data" (include "quoll.separateLog" . | empty | ternary "" "data-log") | compact }}
-  - metadata:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
       name: {{ . }}
       {{- range $key, $value := pick $.Values.persistence "labels" "annotations" }}
       {{- with $value }}

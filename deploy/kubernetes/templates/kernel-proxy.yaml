@@ -21,6 +21,10 @@ container:
 {{- end }}
 
 {{- if .Values.kernelProxy.enabled }}
+{{- /* A proxy finds its zone from the endpoints on its node. This Service gives every node one. */}}
+{{- $port := dict "name" "http" "protocol" "TCP" "port" (.Values.kernelProxy.httpPort | default 8080 | int) }}
+{{ include "quoll.service" (list . "kernel-proxy" (print .Quoll.name "-kernel-proxy") (dict "clusterIP" "None") (list $port)) }}
+---
 apiVersion: apps/v1
 kind: DaemonSet
 {{ include "quoll.metadata" (list . "kernel-proxy" (print .Quoll.name "-kernel-proxy")) }}

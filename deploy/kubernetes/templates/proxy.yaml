@@ -12,6 +12,7 @@ container:
   {{- range .Values.proxy.maps }}
   - {{ printf "--map=%s*:%d=%s" (ternary "udp:" "" (eq (toString .protocol) "UDP")) (include "quoll.proxy.port" . | int) .target | quote }}
   {{- end }}
+  env: [{name: QUOLL_NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}] # for topology hints
   lifecycle: {preStop: {sleep: {seconds: 5}}} # until all nodes know that new connections go elsewhere
 {{- end }}
 
@@ -29,4 +30,14 @@ container:
 {{- include "quoll.service" (list . "proxy" (print .Quoll.name "-proxy") .Values.proxy.service $ports) }}
 ---
 {{ include "quoll.deployment" (list . "proxy" .Values.proxy (include "quoll.proxy.pod" .)) }}
+{{- if .Values.pdb.create }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+{{ include "quoll.metadata" (list . "proxy" (print .Quoll.name "-proxy")) }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "quoll.selector" (list . "proxy") | nindent 6 }}
+{{- end }}
 {{- end }}

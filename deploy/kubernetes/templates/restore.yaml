@@ -4,9 +4,10 @@
 {{- $values := .Values.restore }}
 job: true
 spec:
-  restartPolicy: Never
+  restartPolicy: OnFailure
+  serviceAccountName: {{ include "quoll.accountName" (list . "server") | quote }}
   volumes:
-  - {name: data, persistentVolumeClaim: {claimName: data-{{ .Quoll.name }}-0}}
+  - {name: data, emptyDir: {}}
   - {{ merge (dict "name" "source") $values.volume | toJson }}
   {{- with $values.logVolume }}
   - {{ merge (dict "name" "log") . | toJson }}
@@ -16,7 +17,8 @@ container:
   - snapshot
   - restore
   - {{ print "/source/" ($values.path | default "") | clean | quote }}
-  - /data{{ if .Values.bitnami.enabled }}/data{{ end }}
+  - /data
+  - --statefulset={{ .Release.Namespace }}/{{ .Quoll.name }}
   {{- if or $values.logVolume $values.logPath }}
   - {{ print "--log-dir=" (print (ternary "/source/" "/log/" (empty $values.logVolume)) ($values.logPath | default "") | clean) | quote }}
   {{- end }}
@@ -28,37 +30,42 @@ container:
   {{- end }}
 {{- end }}
 
-{{- /* A Job fills the first server's volume before any server starts. The others copy the data from that server. */}}
-{{- if and .Values.restore.volume (not .Quoll.peers) }}
-{{- $name := .Quoll.name }}
-{{- range untilStep 1 (int .Values.replicas) 1 }}
-  {{- $claim := printf "data-%s-%d" $name . }}
-  {{- $found := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
-  {{- if and $found (not (include "quoll.unbound" $found)) }}
-    {{- fail (printf "cannot restore while the claim %s exists: its data would replace the restored data. To continue with that data, remove restore.volume; for the claims of Bitnami's chart, follow docs/kubernetes-bitnami.md. To discard it, delete the data claims" $claim) }}
-  {{- end }}
-{{- end }}
-{{- /*
-pre-upgrade: `helm upgrade --install` repeats a failed installation as an upgrade.
-Skip: Argo CD would delete the claim and run the Job again at every sync.
-*/}}
-{{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" "argocd.argoproj.io/hook" "Skip" }}
-{{- $claim := printf "data-%s-0" $name }}
-{{- if not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim) }}
-{{- /* Without a policy, Helm deletes an existing object before it creates a hook. No event matches "never". */}}
-{{- $annotations := merge (dict "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "never") $hook (.Values.persistence.annotations | default dict) }}
-apiVersion: v1
-kind: PersistentVolumeClaim
-{{ include "quoll.metadata" (list . "server" $claim (dict "labels" .Values.persistence.labels "annotations" $annotations)) }}
-spec: {{- include "quoll.claimSpec" (list .Values.storage .Quoll.storageClass) | nindent 2 }}
-{{- end }}
----
-{{- /* The volume must be created where the first server can run. A finished pod would keep the claims from being deleted. */}}
+{{- define "quoll.restore.template" }}
 {{- $values := merge dict .Values.restore (pick .Values "nodeSelector" "tolerations") (dict "affinity" (pick .Values.affinity "nodeAffinity")) }}
+{{- include "quoll.pod" (list . "restore" $values (include "quoll.restore.pod" .)) }}
+{{- end }}
+
+{{- /* A Job cannot change, so other values give another Job. */}}
+{{- define "quoll.restore.job" }}
+{{- printf "%s-restore-%s" .Quoll.name (include "quoll.restore.template" . | sha256sum | trunc 6) }}
+{{- end }}
+
+{{- /*
+The Job offers the backup, and the first server decides whether to take it (src/statefulset/restore_protocol.h). The
+servers do not mount the source: they run on several nodes, and most claims attach to only one.
+*/}}
+{{- if and .Values.restore.volume (not .Quoll.bootstrapped) }}
 apiVersion: batch/v1
 kind: Job
-{{ include "quoll.metadata" (list . "restore" (print $name "-restore") (dict "annotations" (merge (dict "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") $hook))) }}
+{{ include "quoll.metadata" (list . "restore" (include "quoll.restore.job" .)) }}
 spec:
-  backoffLimit: 0
-  template: {{- include "quoll.pod" (list . "restore" $values (include "quoll.restore.pod" .)) | nindent 4 }}
+  backoffLimit: 10000 # a missing backup may still arrive
+  {{- if .Quoll.cluster }}
+  ttlSecondsAfterFinished: 600 # a finished pod keeps the source claim from being deleted
+  {{- end }}
+  template: {{- include "quoll.restore.template" . | nindent 4 }}
+{{- end }}
+
+{{- /*
+Version 0.2.0 rendered this claim as a hook, so `kubectl apply --prune` would delete it if it were missing here. The
+servers take it out of the applied set (src/statefulset/applied_claim.h). No event matches the policy "never".
+*/}}
+{{- if and .Values.restore.volume (not .Quoll.cluster) }}
+{{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-delete-policy" "never" "argocd.argoproj.io/hook" "Skip" }}
+{{- $more := dict "keep" true "labels" .Values.persistence.labels "annotations" (merge $hook (.Values.persistence.annotations | default dict)) }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+{{ include "quoll.metadata" (list . "server" (printf "data-%s-0" .Quoll.name) $more) }}
+spec: {{- include "quoll.claimSpec" (list .Values.storage .Quoll.storageClass) | nindent 2 }}
 {{- end }}

@@ -27,6 +27,9 @@ container:
   {{- range $values.formats }}
   - {{ print "--format=" . | quote }}
   {{- end }}
+  {{- with $values.nodeAddress }}
+  - --node-address={{ . }}
+  {{- end }}
   {{- if $values.pods }}
   - --pods=verified
   {{- end }}
