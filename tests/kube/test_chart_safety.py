@@ -130,7 +130,7 @@ def test_upgrade_while_a_server_is_down_keeps_the_quorum(namespace):
         with pytest.raises(Refused, match="cannot scale down.*not ready: quoll-0"):
             release.upgrade(replicas=replicas)
     notes = ns.helm("upgrade", "quoll", DEPLOY, "--reuse-values", "--set=pdb.maxUnavailable=0")  # restarts nothing
-    assert "delete pod quoll-0\n" in notes
+    assert "delete pod quoll-0 --ignore-not-found\n" in notes
 
     patch, hold, delete, wait, resume = guide.documented(ns, "Upgrade while a server is down", **SMALL, **changed)
     ns.kubectl(*patch[1:])
