@@ -181,6 +181,9 @@ def test_network_policy_admits_the_release_and_the_listed_peers():
     def rules(**policy):
         objects = render({**EVERYTHING, "networkPolicy": policy})
         (ingress,) = (o["spec"]["ingress"] for o in objects if o["kind"] == "NetworkPolicy")
+        restore = ingress.pop()
+        assert [p["port"] for p in restore["ports"]] == ["quorum"]
+        assert [p["podSelector"]["matchLabels"]["app.kubernetes.io/component"] for p in restore["from"]] == ["restore"]
         return [([p["port"] for p in rule["ports"]], rule.get("from")) for rule in ingress[1:]]
 
     peer = {"ipBlock": {"cidr": "10.0.0.0/8"}}
