@@ -5,6 +5,7 @@
 #include "discovery/select.h"
 
 struct owned_view {
+    struct ip near_v4[4]; /* ends with view.v4 if that fits, which saves an A query a cache miss */
     struct outside_view view;
     struct VEC(void *) blocks;
 };
@@ -91,15 +92,41 @@ static void view_add_hosts(struct view_part *p, char *const *hosts, size_t count
     }
 }
 
+static bool view_endpoint_has_port(const struct svc_endpoint *ep, const struct slice_port *port)
+{
+    for (size_t i = 0; i < ep->port_count; i++)
+        if (ep->ports[i].proto == port->proto && strcmp(ep->ports[i].name, port->name) == 0)
+            return true;
+    return false;
+}
+
+/* With externalTrafficPolicy: Local, a node drops connections to a port that its own endpoints lack. */
+static void view_set_local_ports(const struct view_part *p, struct svc_endpoint *at)
+{
+    struct slice_port *ports = view_own(p->view, x_calloc(p->shared.port_count, sizeof(*ports)));
+    size_t count = 0;
+
+    for (size_t i = 0; i < p->shared.port_count; i++)
+        if (view_endpoint_has_port(at, &p->shared.ports[i]))
+            ports[count++] = p->shared.ports[i];
+    at->ports = ports;
+    at->port_count = count;
+}
+
 static void view_add_node_port(struct view_part *p, struct svc_endpoint at)
 {
     at.addr = at.record->node_addr;
     at.label = NULL;
     at.has_hostname = false;
     at.pod = "";
-    at.ports = p->shared.ports;
-    at.port_count = p->shared.port_count;
-    view_add(p->view, at, at.node);
+    if (p->member->external_local) {
+        view_set_local_ports(p, &at);
+    } else {
+        at.ports = p->shared.ports;
+        at.port_count = p->shared.port_count;
+    }
+    if (at.port_count > 0)
+        view_add(p->view, at, at.node);
 }
 
 static void view_add_host_port(struct view_part *p, struct svc_endpoint at)
@@ -134,7 +161,9 @@ static bool view_add_endpoints(struct view_part *p)
         any = true;
         if (as_it_is)
             view_add(p->view, *ep, "");
-        else if (!ep->record->node_down)
+        else if (ep->record->node_down)
+            p->view->has_down_node = true;
+        else
             (kind == ADDRESS_NODE_PORT ? view_add_node_port : view_add_host_port)(p, *ep);
     }
     return any;
@@ -194,6 +223,17 @@ static void view_sort_ips(struct outside_ips *ips)
         if (kept == 0 || !ip_eq(&ips->items[kept - 1], &ips->items[i]))
             ips->items[kept++] = ips->items[i];
     ips->len = kept;
+}
+
+static void view_place_v4(struct outside_view *v)
+{
+    struct owned_view *owned = CONTAINER_OF(v, struct owned_view, view);
+    struct outside_ips *ips = &v->v4;
+
+    (void)view_own(v, ips->items);
+    if (ips->len > 0 && ips->len <= ARRAY_LEN(owned->near_v4))
+        ips->items =
+            memcpy(&owned->near_v4[ARRAY_LEN(owned->near_v4) - ips->len], ips->items, ips->len * sizeof(struct ip));
 }
 
 static void view_mark_usable(struct outside_view *v)
@@ -276,6 +316,7 @@ static void view_use_ips(struct outside_view *v)
     v->entry.endpoints = endpoints;
     view_sort_ips(&v->v4);
     view_sort_ips(&v->v6);
+    view_place_v4(v);
     v->is_unknown &= v->v4.len + v->v6.len == 0;
     if (v->is_unknown)
         v->problem = "the addresses of its nodes are unknown; allow 'quoll sync' to list and watch Nodes, or add them "
@@ -319,7 +360,6 @@ void outside_view_free(struct outside_view *v)
         free(owned->blocks.items[i]);
     VEC_DONE(&owned->blocks);
     VEC_DONE(&v->addresses);
-    VEC_DONE(&v->v4);
     VEC_DONE(&v->v6);
     free(owned);
 }

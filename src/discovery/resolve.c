@@ -188,14 +188,28 @@ static bool add_endpoints(const struct parsed *p, const struct resolve_query *q,
 
 /* ---- from outside of the cluster ---- */
 
-/* A node is listed once, in the Service's first family. */
+/* A node is listed once for each port, in the Service's first family. */
 static bool node_is_new(struct strmap *seen, const struct svc_endpoint *at, uint8_t family)
 {
-    char *key = x_asprintf("%u/%s", at->distance, at->node);
+    char *key = x_asprintf("%u/%s/%s/%d", at->distance, at->node, at->ports->name, (int)at->ports->proto);
     bool is_new = (!family || at->record->addr.family == family) && !strmap_set_s(seen, key, seen);
 
     free(key);
     return is_new;
+}
+
+static void add_node_ports(const struct parsed *p, const struct outside_address *a, uint8_t family, struct strmap *seen,
+                           struct resolve_result *res)
+{
+    struct svc_endpoint at = a->at;
+
+    at.ready = true;
+    at.port_count = 1;
+    for (size_t i = 0; i < a->at.port_count; i++) {
+        at.ports = &a->at.ports[i];
+        if (node_is_new(seen, &at, family))
+            (void)add_endpoint(p, &at, a->name, res);
+    }
 }
 
 /* Returns false if the name or the port has no outside address. The endpoints are then better than nothing. */
@@ -213,12 +227,19 @@ static bool add_outside(const struct svc_table *t, const struct parsed *p, const
 
         if (res->label && (!res->from_endpoints || !at.label || strcmp(at.label, res->label) != 0))
             continue;
-        if (res->from_endpoints ? !at.ready && !q->all : !a->usable || (at.node[0] && !node_is_new(&seen, &at, family)))
+        if (res->from_endpoints ? !at.ready && !q->all : !a->usable)
             continue;
         at.ready |= !res->from_endpoints;
-        (void)add_endpoint(p, &at, a->name, res);
+        if (!res->from_endpoints && at.node[0])
+            add_node_ports(p, a, family, &seen, res);
+        else
+            (void)add_endpoint(p, &at, a->name, res);
     }
     strmap_done(&seen, NULL);
+    if (v->has_down_node && v->addresses.len == 0 && !res->label && service_has_port(p, res->entry->svc)) {
+        res->unexposed = "none of its nodes is ready; see 'kubectl get nodes'";
+        return true;
+    }
     res->unexposed = res->count == 0 ? v->problem : NULL;
     return res->count > 0;
 }

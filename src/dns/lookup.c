@@ -122,14 +122,15 @@ static enum look lookup_service(struct answer *a, const struct svc_entry *e, siz
 
 static enum look lookup_outside(struct answer *a, const struct svc_entry *e, size_t left)
 {
-    if (e->svc->type == SVC_EXTERNAL_NAME) {
+    const struct outside_view *v = table_outside(a->zone->table, e);
+
+    if (!v->ports && e->svc->type == SVC_EXTERNAL_NAME) { /* in this order, most queries never load e->svc */
         enum look look = put_outside_alias(a, e->svc, left);
 
         return look == LOOK_NXDOMAIN ? lookup_service(a, e, left, false) : look;
     }
     if (a->c->loopback && loopback_serves(e->svc)) /* the proxy uses the outside address */
         return lookup_service(a, e, left, false);
-    const struct outside_view *v = table_outside(a->zone->table, e);
     struct choice s = { .entry = e };
 
     if (v->is_unknown)

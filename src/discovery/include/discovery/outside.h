@@ -20,14 +20,15 @@ struct outside_address {
 struct outside_ips VEC(struct ip);
 
 struct outside_view {
+    const char *host;               /* the host name that takes the place of IP addresses; NULL: none */
+    const struct slice_port *ports; /* of the host, or of all usable addresses; NULL: they differ */
+    enum address_kind kind;         /* in the nearest cluster */
+    bool is_unknown;                /* the problem is that the registry lacks the addresses of nodes */
+    bool has_down_node;             /* an address is omitted because its node is not ready */
+    struct outside_ips v4, v6;      /* the usable addresses, each once; an A query reads no later field */
+    size_t port_count;
     /* Why the Service has no outside address, and the remedy. NULL: it has one, or lacks only ready endpoints. */
     const char *problem;
-    const char *host;               /* the host name that takes the place of IP addresses; NULL: none */
-    struct outside_ips v4, v6;      /* the usable addresses, each once */
-    const struct slice_port *ports; /* of the host, or of all usable addresses; NULL: they differ */
-    size_t port_count;
-    enum address_kind kind; /* in the nearest cluster */
-    bool is_unknown;        /* the problem is that the registry lacks the addresses of nodes */
     /* Its endpoints are the IP addresses, so select.h applies. With a host, it is an ExternalName. */
     struct svc_entry entry;
     struct VEC(struct outside_address) addresses; /* the nearest cluster first; a node once for each endpoint */
