@@ -20,6 +20,17 @@ static bool address_is_host_name(const char *text)
     return dot && (dot[1] < '0' || dot[1] > '9') && name_is_dns(text, strlen(text));
 }
 
+/* As Kubernetes requires of endpoints. Any other address would lead a proxy to its own host or its own ports. */
+static bool address_is_routable(const struct ip *ip)
+{
+    static const uint8_t zeros[15];
+    const uint8_t *b = ip->b;
+
+    if (ip->family == 4)
+        return b[0] != 0 && b[0] != 127 && (b[0] != 169 || b[1] != 254) && (b[0] & 0xf0) != 224;
+    return memcmp(b, zeros, sizeof(zeros)) != 0 && (b[0] != 0xfe || (b[1] & 0xc0) != 0x80) && b[0] != 0xff;
+}
+
 static bool address_add_host(struct address_choice *c, char *item)
 {
     char *colon = strrchr(item, ':'), text[IP_TEXT_MAX];
@@ -40,11 +51,11 @@ static bool address_add_host(struct address_choice *c, char *item)
     if (ip_parse(item + bracketed, &ip) == 0) {
         ip_format(&ip, text);
         strs_add(&c->hosts, text);
-        return !ip_eq(&ip, &(struct ip){ .family = ip.family });
+        return address_is_routable(&ip);
     }
     str_lower(item);
     strs_add(&c->hosts, item);
-    return c->hosts.len == 1 && address_is_host_name(item);
+    return c->hosts.len == 1 && address_is_host_name(item) && !str_has_suffix(item, ".localhost");
 }
 
 static bool address_add_port(struct address_choice *c, const char *item)
@@ -93,7 +104,7 @@ int address_choice_parse(const char *text, struct address_choice *ret, struct fa
     address_choice_done(&c);
     return failure_set(err, RC_MALFORMED,
                        "expected pod, node-port, load-balancer, one HOST.DOMAIN[:PORT], or a list of IP[:PORT] with "
-                       "equal ports, not '%.80s'",
+                       "equal ports (no loopback, link-local or multicast address), not '%.80s'",
                        text);
 }
 

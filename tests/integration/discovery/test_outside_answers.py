@@ -15,7 +15,24 @@ from harness.zkserver import eventually, free_port
 ZONE = "k8s.example.com"
 NODES = node("a", "192.0.2.1", "203.0.113.1") + node("b", "192.0.2.2") + node("c", "192.0.2.3", ready=False)
 BALANCER = [{"ip": "198.51.100.1", "hostname": "lb.example.net"}]
+
+
+def with_new_port(objects):
+    """Moves the first endpoint to a slice without the port "http", as during a rollout that adds this port."""
+    new = objects[1]
+    return [*objects, {**new, "metadata": {**new["metadata"], "name": "old"}, "ports": new["ports"][1:],
+                       "endpoints": [new["endpoints"].pop(0)]}]
+
+
+def with_unready_pod(objects):
+    objects[1]["endpoints"][0]["conditions"] = {"ready": False}
+    return objects
+
+
 EXPOSED = {
+    "starting": (with_unready_pod(service("starting", "aab", 30088, externalTrafficPolicy="Local")),
+                 ["192.0.2.1:30088", "192.0.2.2:30088"]),
+    "loopback": (service("loopback", "a", 30089, address="127.0.0.1:30080"), ["192.0.2.1:30089"]),
     "nodes": (service("nodes", "aabc", 30080), ["192.0.2.1:30080", "192.0.2.2:30080"]),
     "local": (service("local", "b", 30081, externalTrafficPolicy="Local"), ["192.0.2.2:30081"]),
     "balanced": (service("balanced", "a", 30082, BALANCER), ["198.51.100.1:80"]),
@@ -32,6 +49,7 @@ EXPOSED = {
     "alias": (alias("alias", "local.shop.svc.cluster.local"), ["192.0.2.2:30081"]),
 }
 OTHERS = [
+    service("down", "c", 30094), with_new_port(service("growing", "abb", 30095, externalTrafficPolicy="Local")),
     service("inside", "a"), service("unknown", "z", 30090), service("idle", "", 30091),
     service("named", "a", 30092, [{"hostname": "lb.example.net"}]),
     service("dual", "a", address="198.51.100.4:443,[2001:db8::4]:443"), alias("loop", "loop.shop.svc.cluster.local"),
@@ -87,11 +105,25 @@ def test_all_readers_agree(build_dir, up, name):
     ("host-0.host", "A", "NOERROR", ["192.0.2.1"]),
     ("inside", "A", "NXDOMAIN", []),
     ("idle", "A", "NXDOMAIN", []),
+    ("down", "A", "NXDOMAIN", []),
     ("unknown", "A", "SERVFAIL", []),
     ("loop", "A", "NOERROR", []),
 ])
 def test_dns_records(up, name, kind, code, records):
     assert (rcode(up.dns_port, full(name), kind), dig(up.dns_port, full(name), kind)) == (code, records)
+
+
+def test_pods_do_not_replace_nodes_that_are_not_ready(build_dir, up):
+    assert resolved(build_dir, "down", "--zk", up.zk) == []
+    assert "nodes is ready" in quoll(build_dir, "resolve", "down.shop", "--outside", "--zk", up.zk).stderr
+
+
+def test_with_a_local_policy_a_node_serves_only_the_ports_of_its_pods(build_dir, up):
+    expected = ["192.0.2.2:30095"]
+    assert resolved(build_dir, "growing", "--zk", up.zk) == by_srv(up.dns_port, full("growing")) == expected
+    assert dig(up.dns_port, full("growing")) == ["192.0.2.1", "192.0.2.2"]
+    with XdsStream(up.xds_port) as stream:
+        assert stream.follow("growing.shop:80") == {"growing.shop:80": [expected]}
 
 
 def test_many_nodes_give_small_and_varying_responses(up):
