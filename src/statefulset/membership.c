@@ -396,7 +396,7 @@ static void act_without_quorum(struct membership *m, const struct founding *f)
     bool starts_empty = !m->server && !m->has_history, bootstraps = m->server && m->founders.count > 0;
 
     if (!f || !f->over)
-        stuck_pods_replace(&m->stuck, m->set);
+        stuck_pods_replace(&m->stuck, m->set, m->has_history || !f);
     if (f ? (starts_empty || bootstraps) && founding_lacks_pods(f, m->wanted) : starts_empty) {
         propose_founders(m);
         return;

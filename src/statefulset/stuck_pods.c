@@ -22,6 +22,20 @@ static bool pod_is_stuck(const json_t *pod)
     return !*object_text(pod, "metadata", "deletionTimestamp");
 }
 
+static bool pod_runs_server(const json_t *pod)
+{
+    const json_t *containers = json_object_get(json_object_get(pod, "status"), "containerStatuses");
+
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const char *name;
+
+        if (json_unpack(json_array_get(containers, i), "{s:s, s:{s:{}}}", "name", &name, "state", "running") == 0 &&
+            strcmp(name, "quoll") == 0)
+            return true;
+    }
+    return false;
+}
+
 static void call_pod(struct stuck_pods *s, const char *method, const json_t *body, kube_answer_fn fn)
 {
     char *path = x_asprintf("/api/v1/namespaces/%s/pods/%s-%lld", s->pod->ns, s->pod->set, (long long)s->ordinal);
@@ -54,7 +68,7 @@ static void on_pod_read(void *data, const struct kube_answer *answer)
 
     if (own && !updated)
         s->lowest = s->ordinal;
-    if (own || updated || !*revision || !pod_is_stuck(pod)) {
+    if (own || updated || !*revision || !pod_is_stuck(pod) || (s->may_have_served && pod_runs_server(pod))) {
         check_next_pod(s, answer);
         return;
     }
@@ -66,7 +80,7 @@ static void on_pod_read(void *data, const struct kube_answer *answer)
     json_decref(options);
 }
 
-void stuck_pods_replace(struct stuck_pods *s, const json_t *statefulset)
+void stuck_pods_replace(struct stuck_pods *s, const json_t *statefulset, bool may_have_served)
 {
     const json_t *strategy = json_object_get(json_object_get(statefulset, "spec"), "updateStrategy");
     const json_t *partition = json_object_get(json_object_get(strategy, "rollingUpdate"), "partition");
@@ -74,6 +88,7 @@ void stuck_pods_replace(struct stuck_pods *s, const json_t *statefulset)
     const char *revision = object_text(statefulset, "status", "updateRevision");
     struct ordinals pods = statefulset_pods(statefulset);
 
+    s->may_have_served = may_have_served;
     /* Without a partition, the strategy is OnDelete, or a deleted pod may return with its old revision. */
     if (s->busy || !partition || !*revision || json_integer_value(updated) >= pods.count)
         return;

@@ -15,10 +15,11 @@ struct stuck_pods {
     const struct stateful_pod *pod; /* borrowed */
     char revision[128];             /* the StatefulSet's updateRevision */
     int64_t ordinal, lowest;        /* the pod being checked, and the last one to check */
-    bool busy, warned;
+    bool busy, warned, may_have_served;
 };
 
-/* Starts a check in the background, unless one is running. Only for an ensemble that has not served. */
-void stuck_pods_replace(struct stuck_pods *s, const json_t *statefulset);
+/* Starts a check in the background, unless one is running. If the ensemble may have served, running servers
+ * remain: they may vote although their pods are not ready. */
+void stuck_pods_replace(struct stuck_pods *s, const json_t *statefulset, bool may_have_served);
 
 #endif

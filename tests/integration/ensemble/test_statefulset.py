@@ -365,3 +365,32 @@ def test_scaling_down_beside_a_failed_server_keeps_a_quorum(cluster):
     failed.start()
     assert_kept(failed)
     eventually(lambda: (remaining.datadir / "data/members").read_text().count(":participant") == 2, what="two voters")
+
+
+def test_server_with_data_deletes_no_running_pod(cluster):
+    """The ConfigMap is lost during a rollout. A running server may vote although its pod is not ready."""
+    cluster.start(3)
+    for pod in cluster.pods:
+        pod.kill9()
+    cluster.api.maps.clear()
+    pods = {"quoll-0": ("old", "waiting"), "quoll-1": ("old", "running"), "quoll-2": ("new", "running")}
+    deleted = set()
+
+    def serve(r):
+        if r.resource == "quoll":
+            spec = {"replicas": 3, "updateStrategy": {"rollingUpdate": {"partition": 0}}}
+            r.answer({"spec": spec, "status": {"updateRevision": "new"}})
+        elif r.resource in pods:
+            revision, state = pods[r.resource]
+            if r.method == "DELETE":
+                deleted.add(r.resource)
+            r.answer({"metadata": {"labels": {"controller-revision-hash": revision}},
+                      "status": {"containerStatuses": [{"name": "quoll", "state": {state: {}}}]}})
+        else:
+            cluster.api.serve(r)
+        return True
+
+    cluster.api.before = serve
+    cluster.pods[2].start(wait=False)
+    eventually(lambda: "quoll-0" in deleted, what="the deletion of the pod that cannot start")
+    assert deleted == {"quoll-0"}

@@ -161,10 +161,36 @@ static void test_may_leave(void **state)
     }
 }
 
+static void test_failed_voters_leave_only_to_keep_a_quorum(void **state)
+{
+    static const struct {
+        const char *now, *wanted, *in_step, *leaving;
+    } cases[] = {
+        { "123", "12", "23", "1,3" }, { "12345", "123", "345", "1,2,4,5" },
+        { "123", "123", "23", "" },   { "12345", "123", "2345", "" },
+        { "123", "1", "23", "" },     { "1234o", "123", "234", "" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct quorum_config *now = list_of(cases[i].now), *wanted = list_of(cases[i].wanted);
+        struct sid_set in_step = { 0 };
+        struct wr leaving = wr_init(0);
+
+        set_of(cases[i].in_step, &in_step);
+        assert_int_equal(quorum_shrink_further(now, wanted, &in_step, &leaving), *cases[i].leaving != 0);
+        assert_string_equal(wr_cstr(&leaving), cases[i].leaving);
+        wr_done(&leaving);
+        sid_set_done(&in_step);
+        quorum_config_unref(now);
+        quorum_config_unref(wanted);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(test_next_step), cmocka_unit_test(test_arrives),
-                                        cmocka_unit_test(test_may_leave) };
+                                        cmocka_unit_test(test_may_leave),
+                                        cmocka_unit_test(test_failed_voters_leave_only_to_keep_a_quorum) };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
