@@ -101,9 +101,10 @@ static void call_send(struct api_call *c)
 {
     const struct http_handler handler = { c, call_on_headers, call_on_body, call_on_end };
     const struct kube_cred *cred = c->caller->cred;
-    bool patch = strcmp(c->method, "PATCH") == 0;
-    struct curl_slist *type = curl_slist_append(NULL, patch ? "Content-Type: application/merge-patch+json"
-                                                            : "Content-Type: application/json");
+    bool patch = strcmp(c->method, "PATCH") == 0, apply = strcmp(c->method, "APPLY") == 0;
+    struct curl_slist *type = curl_slist_append(NULL, patch   ? "Content-Type: application/merge-patch+json"
+                                                      : apply ? "Content-Type: application/apply-patch+yaml"
+                                                              : "Content-Type: application/json");
 
     c->generation = kube_cred_generation(cred);
     const struct http_options opt = {
@@ -112,7 +113,7 @@ static void call_send(struct api_call *c)
         .key = kube_cred_key(cred),
         .target = c->path,
         .headers = kube_cred_headers(cred, type),
-        .method = c->method,
+        .method = apply ? "PATCH" : c->method,
         .body = buf_str(c->body ? c->body : ""),
         .timeout_ms = KUBE_RESPONSE_TIMEOUT_MS,
     };

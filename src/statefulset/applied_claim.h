@@ -1,6 +1,6 @@
-/* applied_claim.h - keeps `kubectl apply --prune` from deleting a server's claim.
+/* applied_claim.h - keeps `kubectl apply --prune` from deleting a claim.
  *
- * With restore values, the chart's manifests may contain the first server's claim (templates/restore.yaml). kubectl
+ * The chart's manifests may contain the backups' claim, and the first server's (templates/restore.yaml). kubectl
  * prunes only objects that carry its marks, so the servers remove the marks after each apply.
  *
  * Threading  The caller's loop. */
@@ -11,6 +11,7 @@
 
 struct applied_claim {
     struct kube_caller *caller; /* borrowed; close it before this struct is freed */
+    const char *key;            /* the StatefulSet's annotation that names the claim */
     char path[512];
     bool busy, warned;
 };

@@ -59,7 +59,7 @@ struct membership {
     int64_t check_deadline_ms; /* when it stops waiting for the ConfigMap; 0: it does not wait */
     struct restore_receiver *receiver;
     struct stuck_pods stuck;
-    struct applied_claim applied;
+    struct applied_claim data_claim, backup_claim;
     struct departure departure;
     bool end_asked; /* this round of questions began after the departure */
     int open_parts;
@@ -233,6 +233,19 @@ static void on_map_written(void *data, const struct kube_answer *answer)
         m->ask_ms = 0;
 }
 
+/* Versions up to 0.2.0 would ignore a restore and bootstrap an empty ensemble, so the chart's Role then denies their
+ * POST. Server-side apply needs the right to create only this name, and conflicts with another pod's values. */
+static void create_map(struct membership *m, const json_t *map)
+{
+    if (!*object_annotation(m->set, RESTORE_JOB_KEY)) {
+        kube_call(m->caller, "POST", m->maps_path, map, on_map_written, m);
+        return;
+    }
+    char *path = x_asprintf("%s?fieldManager=quoll-%lld", m->map_path, (long long)m->pod.ordinal);
+    kube_call(m->caller, "APPLY", path, map, on_map_written, m);
+    free(path);
+}
+
 /* The write fails if the ConfigMap has changed since this round read it. */
 static void write_map(struct membership *m, const struct founding *f, struct ensemble_mark incumbent, bool with_owner)
 {
@@ -244,7 +257,10 @@ static void write_map(struct membership *m, const struct founding *f, struct ens
         founding_set_owner(map, m->pod.set, m->set_uid);
     if (version)
         json_object_set(json_object_get(map, "metadata"), "resourceVersion", version);
-    kube_call(m->caller, m->map ? "PATCH" : "POST", m->map ? m->map_path : m->maps_path, map, on_map_written, m);
+    if (m->map)
+        kube_call(m->caller, "PATCH", m->map_path, map, on_map_written, m);
+    else
+        create_map(m, map);
     json_decref(map);
 }
 
@@ -453,7 +469,8 @@ static void on_statefulset(void *data, const struct kube_answer *answer)
     json_decref(m->set);
     m->set = json_deep_copy(answer->object);
     m->templates = json_object_get(json_object_get(m->set, "spec"), "volumeClaimTemplates");
-    applied_claim_protect(&m->applied, m->pod.ns, m->set);
+    applied_claim_protect(&m->data_claim, m->pod.ns, m->set);
+    applied_claim_protect(&m->backup_claim, m->pod.ns, m->set);
     const char *uid = json_string_value(json_object_get(json_object_get(answer->object, "metadata"), "uid"));
     (void)snprintf(m->set_uid, sizeof(m->set_uid), "%s", uid && strlen(uid) < sizeof(m->set_uid) ? uid : "");
     if (m->end_asked)
@@ -544,7 +561,8 @@ int membership_open(uv_loop_t *loop, struct server_config *cfg, struct membershi
     m->set_path = x_asprintf("/apis/apps/v1/namespaces/%s/statefulsets/%s", m->pod.ns, m->pod.set);
     m->map_name = x_asprintf("%s-ensemble", m->pod.set);
     m->stuck = (struct stuck_pods){ .caller = m->caller, .pod = &m->pod };
-    m->applied.caller = m->caller;
+    m->data_claim = (struct applied_claim){ .caller = m->caller, .key = "quoll.dev/applied-claim" };
+    m->backup_claim = (struct applied_claim){ .caller = m->caller, .key = "quoll.dev/applied-backup-claim" };
     m->guard.map_name = m->map_name;
     m->maps_path = x_asprintf("/api/v1/namespaces/%s/configmaps", m->pod.ns);
     m->map_path = x_asprintf("%s/%s", m->maps_path, m->map_name);

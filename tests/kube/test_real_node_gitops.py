@@ -151,6 +151,25 @@ def test_claim_that_version_0_2_0_restored_is_not_pruned(release):
     release.assert_stored(saved | {"/load/later"})
 
 
+def test_image_that_cannot_restore_starts_no_empty_ensemble(release):
+    saved = provide_backup(release)
+    deploy(release, wait=False, **ENSEMBLE_ONLY, image=LAST_IMAGE, restore=RESTORE)
+    release.wait(lambda: release.ready() or "configmaps" in release.kubectl("logs", "quoll-0"), "the refusal")
+    assert not release.ready() and "quoll-ensemble" not in release.kubectl("get", "configmaps")
+    deploy(release, image=IMAGE)
+    release.assert_stored(saved)
+
+
+def test_claim_with_the_backups_is_not_pruned(release):
+    def claim():
+        return release.get("persistentvolumeclaims/quoll-backup")["metadata"]
+
+    back_up(release)
+    release.wait(lambda: "last-applied" not in str(claim()["annotations"]), "a claim that kubectl does not prune")
+    deploy(release, backup={"enabled": False})
+    assert "deletionTimestamp" not in claim()
+
+
 def test_wrong_image_of_a_first_installation_is_corrected(release):
     deploy(release, wait=False, **ENSEMBLE_ONLY, image="localhost/mistyped:1")
     release.wait(lambda: json.dumps(release.pods()).count("ErrImageNeverPull") == 3, "pods that cannot start")

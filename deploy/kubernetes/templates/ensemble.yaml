@@ -2,6 +2,11 @@
 {{- $name := .Quoll.name }}
 {{- $selector := include "quoll.selector" (list . "server") }}
 
+{{- /* kubectl ignores the annotations that keep a claim, so the servers protect it (src/statefulset/applied_claim.h). */}}
+{{- define "quoll.appliedBackupClaim" }}
+{{- if and .Values.backup.enabled (not .Values.backup.volume) (not .Quoll.cluster) }}{{ .Quoll.name }}-backup{{ end }}
+{{- end }}
+
 {{- define "quoll.server.rules" }}
 {{- $name := .Quoll.name }}
 {{- $pods := list }}
@@ -9,11 +14,19 @@
 rules:
 - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote $name }}], verbs: [get]}
 - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-ensemble], verbs: [get, patch, delete]}
-- {apiGroups: [""], resources: [configmaps], verbs: [create]} # cannot be limited to a name
+{{- if and .Values.restore.volume (not .Quoll.bootstrapped) }}
+{{- /* Images up to 0.2.0 would start empty. They cannot bootstrap with this rule, which allows only server-side apply. */}}
+- {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-ensemble], verbs: [create]}
+{{- else }}
+- {apiGroups: [""], resources: [configmaps], verbs: [create]} # a POST cannot be limited to a name
+{{- end }}
 - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]} # no bootstrap beside old claims
 - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, delete]} # to correct a first installation
 {{- if and .Values.restore.volume (not .Quoll.cluster) }}
 - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [data-{{ $name }}-0], verbs: [get, patch]} # see restore.yaml
+{{- end }}
+{{- with include "quoll.appliedBackupClaim" . }}
+- {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [{{ . }}], verbs: [get, patch]}
 {{- end }}
 {{- end }}
 
@@ -56,6 +69,7 @@ spec:
   {{- $_ := set $annotations "quoll.dev/restore-job" (include "quoll.restore.job" .) }}
   {{- if not .Quoll.cluster }}{{ $_ := set $annotations "quoll.dev/applied-claim" (printf "data-%s-0" $name) }}{{ end }}
 {{- end }}
+{{- with include "quoll.appliedBackupClaim" . }}{{ $_ := set $annotations "quoll.dev/applied-backup-claim" . }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "quoll.metadata" (list . "server" $name (dict "annotations" $annotations)) }}

@@ -32,7 +32,7 @@ typedef void (*kube_answer_fn)(void *data, const struct kube_answer *answer);
 
 /* Several calls may be in flight. method: GET, POST, DELETE, or PATCH, which merges. path begins with "/api";
  * body NULL: none. The call fails after 70 s, which is longer than the API server's own request timeout, or sooner
- * if the connection fails its health check. Retrying is up to the caller. */
+ * if the connection fails its health check. Retrying is up to the caller. The method APPLY is server-side apply. */
 void kube_call(struct kube_caller *c, const char *method, const char *path, const json_t *body, kube_answer_fn answer,
                void *data);
 
