@@ -151,6 +151,18 @@ def test_claim_that_version_0_2_0_restored_is_not_pruned(release):
     release.assert_stored(saved | {"/load/later"})
 
 
+def test_restore_job_completes_before_the_servers_are_deployed(release):
+    """The procedure of version 0.2.0."""
+    saved = provide_backup(release)
+    release.values.update(ENSEMBLE_ONLY, replicas=1, restore=RESTORE)
+    release.kubectl("create", "-f", "-", stdin=render(release, "-s", "templates/restore.yaml"))
+    release.kubectl("wait", "job/quoll-restore", "--for=condition=Complete", f"--timeout={ROLLOUT_S}s")
+    for values in {}, {"imagePullPolicy": "IfNotPresent"}, {"restore": {}}:
+        apply(release, render(release, "--skip-tests", **values))
+    assert "deletionTimestamp" not in release.get("persistentvolumeclaims/data-quoll-0")["metadata"]
+    release.assert_stored(saved)
+
+
 def test_image_that_cannot_restore_starts_no_empty_ensemble(release):
     saved = provide_backup(release)
     deploy(release, wait=False, **ENSEMBLE_ONLY, image=LAST_IMAGE, restore=RESTORE)
@@ -181,3 +193,14 @@ def test_single_server_grows_on_its_node_with_the_soft_preset(release):
     deploy(release, **ENSEMBLE_ONLY, replicas=1, podAntiAffinityPreset="hard")
     deploy(release, replicas=3, podAntiAffinityPreset="soft")
     release.wait_for_voters(3)
+
+
+def test_server_side_apply_stays_in_sync(release):
+    """Argo CD compares each new rendering with the cluster, and prunes other objects that have the instance label."""
+    create_passwords(release)
+    for verb in "apply", "diff":
+        manifests = render(release, "--no-hooks", **ENSEMBLE_ONLY, replicas=1)
+        release.kubectl(verb, "--server-side", "-f", "-", stdin=manifests)
+        release.wait_for_voters(1)
+    for name in "persistentvolumeclaims/data-quoll-0", "configmaps/quoll-ensemble":
+        assert "app.kubernetes.io/instance" not in release.get(name)["metadata"].get("labels", {})

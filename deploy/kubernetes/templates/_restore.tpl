@@ -1,0 +1,61 @@
+{{- /* Takes the root context, and whether the pod writes to the first server's claim instead of sending the backup. */}}
+{{- define "quoll.restore.pod" }}
+{{- $direct := last . }}
+{{- with first . }}
+{{- $values := .Values.restore }}
+job: true
+spec:
+  {{- if $direct }}
+  restartPolicy: Never
+  # Never at the same time as a server or the other Job, on any node: they use the same claims.
+  affinity:
+    podAntiAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+      {{- $root := . }}
+      {{- range list "server" "restore" }}
+      - {topologyKey: kubernetes.io/os, labelSelector: {matchLabels: {{ include "quoll.selector" (list $root .) | fromYaml | toJson }}}}
+      {{- end }}
+  volumes:
+  - {name: data, persistentVolumeClaim: {claimName: data-{{ .Quoll.name }}-0}}
+  {{- else }}
+  restartPolicy: OnFailure
+  serviceAccountName: {{ include "quoll.accountName" (list . "server") | quote }}
+  volumes:
+  - {name: data, emptyDir: {}}
+  {{- end }}
+  - {{ merge (dict "name" "source") $values.volume | toJson }}
+  {{- with $values.logVolume }}
+  - {{ merge (dict "name" "log") . | toJson }}
+  {{- end }}
+container:
+  args:
+  - snapshot
+  - restore
+  - {{ print "/source/" ($values.path | default "") | clean | quote }}
+  - /data{{ if and $direct .Values.bitnami.enabled }}/data{{ end }}
+  {{- if not $direct }}
+  - --statefulset={{ .Release.Namespace }}/{{ .Quoll.name }}
+  {{- end }}
+  {{- if or $values.logVolume $values.logPath }}
+  - {{ print "--log-dir=" (print (ternary "/source/" "/log/" (empty $values.logVolume)) ($values.logPath | default "") | clean) | quote }}
+  {{- end }}
+  volumeMounts:
+  - {name: data, mountPath: /data}
+  - {name: source, mountPath: /source, readOnly: true}
+  {{- if $values.logVolume }}
+  - {name: log, mountPath: /log, readOnly: true}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Takes the same arguments. */}}
+{{- define "quoll.restore.template" }}
+{{- $all := (first .).Values }}
+{{- $values := merge dict $all.restore (pick $all "nodeSelector" "tolerations") (dict "affinity" (pick $all.affinity "nodeAffinity")) }}
+{{- include "quoll.pod" (list (first .) "restore" $values (include "quoll.restore.pod" .)) }}
+{{- end }}
+
+{{- /* A Job cannot change, so other values give another Job. */}}
+{{- define "quoll.restore.job" }}
+{{- printf "%s-restore-%s" .Quoll.name (include "quoll.restore.template" (list . false) | sha256sum | trunc 6) }}
+{{- end }}

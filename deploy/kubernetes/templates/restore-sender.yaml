@@ -1,0 +1,17 @@
+{{- include "quoll.init" . }}
+
+{{- /*
+The Job offers the backup, and the first server decides whether to take it (src/statefulset/restore_protocol.h). The
+servers do not mount the source: they run on several nodes, and most claims attach to only one.
+*/}}
+{{- if and .Values.restore.volume (not .Quoll.bootstrapped) }}
+apiVersion: batch/v1
+kind: Job
+{{ include "quoll.metadata" (list . "restore" (include "quoll.restore.job" .)) }}
+spec:
+  backoffLimit: 10000 # a missing backup may still arrive
+  {{- if .Quoll.cluster }}
+  ttlSecondsAfterFinished: 600 # a finished pod keeps the source claim from being deleted
+  {{- end }}
+  template: {{- include "quoll.restore.template" (list . false) | nindent 4 }}
+{{- end }}
