@@ -4,6 +4,7 @@ import os
 import re
 import select
 import subprocess
+import time
 
 import pytest
 
@@ -84,9 +85,11 @@ def test_a_failed_start_exits(build_dir, args):
 
 def test_an_audit_record_is_written_before_the_reply(build_dir):
     with QuollServer(build_dir, args=["--http-listen", "off", *AUDIT, "--set", "forceSync=no"]) as server:
-        link, late = session(server), 0
+        link, waited_s = session(server), 0
         with open(server.log_path, encoding="utf-8") as log:
             for i in range(300):
+                began = time.monotonic()
                 call(link, j.DELETE, j.path_version(f"/{i}-", -1))
-                late += f"znode=/{i}-" not in log.read()
-        assert late <= 15  # the server's wait is bounded, and a busy machine can exceed it
+                waited_s += max(time.monotonic() - began - 0.001, 0)
+                # The server waits 1 ms for each record, and 50 ms beyond that. A busy machine can use that up.
+                assert f"znode=/{i}-" in log.read() or waited_s >= 0.05
