@@ -15,10 +15,11 @@ struct xds_budget {
     size_t subscriptions, outdated, input, output; /* bytes */
 };
 
-/* The shares add up to 7/8. The rest is for the table. */
+/* With TLS, the shares add up to 7/8, and the rest is for the table. Without TLS, connections may take another eighth,
+ * so that the chart's 512 MiB allow the maximum. */
 static inline struct xds_budget xds_budget_of(size_t memory, bool tls)
 {
-    size_t connections = memory / 2 / (tls ? XDS_TLS_CONNECTION_BYTES : XDS_CONNECTION_BYTES);
+    size_t connections = tls ? memory / 2 / XDS_TLS_CONNECTION_BYTES : memory / 8 * 5 / XDS_CONNECTION_BYTES;
 
     return (struct xds_budget){ .connections = MIN(connections, (size_t)XDS_CONNECTIONS_MAX),
                                 .subscriptions = MIN(memory / 4, (size_t)XDS_MEMORY_MAX),

@@ -63,9 +63,24 @@ void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int6
     }
     for (size_t i = 0; req->type == XDS_ENDPOINTS && i < s->subscriptions.len; i++)
         s->subscriptions.items[i]->held = true;
+    topic->resuming = names > topic->names.len ? names : 0;
     topic->check = core->checks + 1;
     list_push_back(&core->held, &topic->held);
     core->config.on_hold(core->config.data);
+}
+
+/* gRPC's C core can resume with one name, and list the others in its next request. */
+void xds_stream_resume_rest(struct xds_stream *s, enum xds_type type)
+{
+    struct xds_topic *topic = &s->topics[type];
+    bool had_them = !list_empty(&topic->held) && topic->names.len <= topic->resuming;
+
+    if (topic->names.len >= topic->resuming)
+        topic->resuming = 0;
+    if (type == XDS_LISTENER && !had_them) /* a new channel may wait for the response */
+        list_remove(&topic->held);
+    for (size_t i = 0; had_them && type == XDS_ENDPOINTS && i < s->subscriptions.len; i++)
+        s->subscriptions.items[i]->held = true;
 }
 
 static void xds_topic_release(struct xds_topic *topic, int64_t now_ms)

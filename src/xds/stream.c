@@ -267,8 +267,8 @@ static void xds_stream_request(struct xds_stream *s, const struct xds_request *r
         xds_stream_set_names(s, req, is_same);
     if (!topic->requested)
         xds_stream_resume(s, req, now_ms);
-    else if (!is_same && req->type == XDS_LISTENER) /* a new channel may wait for the response */
-        list_remove(&topic->held);
+    else if (!is_same)
+        xds_stream_resume_rest(s, req->type);
     topic->requested = true;
     topic->would_delete &= topic->incomplete;
     if (is_answer && req->is_nack) {

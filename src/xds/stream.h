@@ -33,6 +33,7 @@ struct xds_topic {
     int64_t delayed_until_ms;
     struct list held;              /* in the core's list while the client may have newer resources */
     struct table_position claimed; /* by the client's first request */
+    size_t resuming;               /* the number of names in that version, if the first request had fewer */
     uint64_t check;                /* the number of the first check that ends the hold */
     bool would_delete; /* `incomplete` since a reconnection, so a response would omit what the client uses */
     bool requested;    /* at least once */
@@ -92,6 +93,8 @@ enum { XDS_VERSION_MAX = 96 };
 void xds_topic_version(const struct xds_topic *topic, char out[XDS_VERSION_MAX]);
 /* For the first request of a type, after its names are subscribed. */
 void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int64_t now_ms);
+/* Call it when a later request has changed the names. */
+void xds_stream_resume_rest(struct xds_stream *s, enum xds_type type);
 bool xds_stream_is_held(const struct xds_stream *s);
 bool xds_client_skips_slow(const struct xds_request *req);
 

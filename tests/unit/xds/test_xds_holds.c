@@ -50,6 +50,24 @@ static void test_a_client_that_is_ahead_gets_new_names_and_keeps_its_position(vo
     assert_string_equal(rig_follow(&client, "a.shop"), "");
 }
 
+static void test_names_that_a_client_resumes_in_a_second_request_wait_too(void **state)
+{
+    settle_at(20);
+    rig_send(&client, XDS_LISTENER, "a.shop b.shop");
+    rig_accept(&client);
+    rig_follow(&client, "a.shop b.shop");
+    rig_reconnect(&client);
+    settle_at(10);
+    assert_string_equal(rig_follow(&client, "a.shop"), "");
+    assert_string_equal(rig_follow(&client, "a.shop b.shop"), "");
+    rig_send(&client, XDS_LISTENER, "a.shop");
+    rig_send(&client, XDS_LISTENER, "a.shop b.shop");
+    assert_string_equal(rig_read(&client), "");
+    settle_at(20);
+    assert_string_equal(rig_accept(&client), "listener a.shop b.shop");
+    assert_string_equal(rig_accept(&client), "endpoints a.shop=1,2 b.shop=3");
+}
+
 static void test_only_a_check_that_began_after_the_request_overrides_a_version(void **state)
 {
     move_client(20, 10);
@@ -106,6 +124,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SCENE(test_a_client_that_is_ahead_waits_until_the_table_has_caught_up),
         SCENE(test_a_client_that_is_ahead_gets_new_names_and_keeps_its_position),
+        SCENE(test_names_that_a_client_resumes_in_a_second_request_wait_too),
         SCENE(test_only_a_check_that_began_after_the_request_overrides_a_version),
         SCENE(test_a_client_that_is_ahead_is_dismissed_even_if_the_table_seems_fresh),
         SCENE(test_an_election_dismisses_nobody_but_an_outage_does),

@@ -226,7 +226,7 @@ static void test_full_memory_deletes_no_listener_of_a_client_that_reconnects(voi
 static void test_limits_follow_the_memory(void **state)
 {
     assert_int_equal(xds_budget_of(512 << 20, true).connections, 6553);
-    assert_int_equal(xds_budget_of(512 << 20, false).connections, 16384);
+    assert_int_equal(xds_budget_of(512 << 20, false).connections, 20000);
     assert_int_equal(xds_budget_of((size_t)2 << 30, true).connections, XDS_CONNECTIONS_MAX);
 }
 
