@@ -51,7 +51,7 @@ container:
 {{- /* Takes the same arguments. */}}
 {{- define "quoll.restore.template" }}
 {{- $all := (first .).Values }}
-{{- $values := merge dict $all.restore (pick $all "nodeSelector" "tolerations") (dict "affinity" (pick $all.affinity "nodeAffinity")) }}
+{{- $values := merge dict $all.restore (pick $all "nodeSelector" "tolerations") (dict "affinity" (pick (first .).Values.affinity "nodeAffinity")) }}
 {{- include "quoll.pod" (list (first .) "restore" $values (include "quoll.restore.pod" .)) }}
 {{- end }}
 
