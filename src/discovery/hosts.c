@@ -71,7 +71,7 @@ static bool host_answer(const char *name, struct host_name *host, const struct r
     host->job = 0;
     if (!answer->denied)
         host->denials = 0;
-    else if (before == 0 || !host->is_retry)
+    else if (!host->is_retry || (before == 0 && host->count == 0))
         host->denials = MIN(before + 1, (unsigned)GONE_AFTER);
     if (answer->n == 0 && (host->denials < GONE_AFTER || before == GONE_AFTER))
         return first;

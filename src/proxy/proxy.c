@@ -53,7 +53,9 @@ static void proxy_find_zone(struct proxy *p)
         p->maps.items[i]->generation = 0;
     U64MAP_EACH(slot, &p->own_ports)
     {
-        ((struct port *)slot->value)->generation = 0;
+        struct port *port = slot->value;
+
+        port->generation = port->owner_generation = 0;
     }
 }
 
