@@ -259,6 +259,8 @@ void disk_space_delay(struct disk_space *d, int64_t bytes, int64_t longest_ms)
 {
     if (d->meter.log_bytes <= d->delay_at_log)
         return;
+    bytes += d->undelayed_bytes;
+    d->undelayed_bytes = bytes % SPACE_DELAYED_BYTES_PER_MS;
     int64_t began_ms = clock_mono_ms(), until_ms = began_ms + MIN(bytes / SPACE_DELAYED_BYTES_PER_MS, longest_ms);
 
     while (d->meter.log_bytes > d->delay_at_log && clock_mono_ms() < until_ms)

@@ -44,6 +44,7 @@ struct disk_space {
     _Atomic int64_t delay_at_log; /* and at which writes wait for it */
     _Atomic int64_t delayed_ms;   /* since that was last logged */
     int64_t delay_reported_ms;
+    int64_t undelayed_bytes; /* too few for a millisecond; belongs to the log's owner */
 };
 
 /* Before the threads start. Attaches the meter to `storage`, which must outlive d. */
