@@ -82,7 +82,7 @@ static uint64_t steps_of(struct load *l, enum stage s)
     case STAGE_SYNC:
         return l->ready;
     case STAGE_LIST:
-        return made_exists(l);
+        return made_exists(l) ? 2 : 0;
     case STAGE_CLEAN:
         return l->garbage.len + (keys_ours(l) ? l->opt->keys : 0);
     case STAGE_CLEAN_PARENTS:
@@ -325,7 +325,10 @@ static void step_put(struct load *l, struct bconn *c, uint64_t i)
         put_sync(c, l->keys);
         break;
     case STAGE_LIST:
-        put_children(c, l->made);
+        if (i == 0) /* this server may lack the last writes of other connections */
+            put_sync(c, l->made);
+        else
+            put_children(c, l->made);
         break;
     case STAGE_CLEAN:
         if (i < garbage) {
@@ -420,7 +423,7 @@ void stage_answered(struct load *l, const struct pending *p, int32_t err, struct
             load_refuse(l, "cannot create a znode below", l->keys, err);
         break;
     case STAGE_LIST:
-        if (err == 0)
+        if (err == 0 && p->arg == 1)
             take_names(l, r);
         break;
     case STAGE_CLEAN:

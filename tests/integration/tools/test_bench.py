@@ -12,6 +12,7 @@ from kazoo.security import make_digest_acl
 from harness.quollens import Ensemble
 from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
+from harness.relayed import RelayedEnsemble
 from harness.skipping import skip_loudly
 from harness.zkserver import WAIT_S, eventually
 
@@ -164,6 +165,14 @@ def test_interrupted(build_dir, server, client):
     assert_adds_up(out)
     assert p.returncode == 0 and out["interrupted"] and out["ok"] > 0 and out["elapsed_s"] < 60
     assert not client.exists("/interrupted")
+
+
+def test_clean_up_through_a_lagging_follower_leaves_nothing(build_dir):
+    with RelayedEnsemble(build_dir) as e:
+        leader, follower = e.leader(), e.followers()[0]
+        e.narrow(leader, follower, 20_000)
+        bench(build_dir, f"{follower.address},{leader.address}", "--mix", "create", "-c", "2", "-n", "200", "--keys", "1")
+        assert "quoll-bench" not in quoll(build_dir, "ls", "--zk", leader.address, "/").stdout
 
 
 def test_killed_server(build_dir):
