@@ -9,7 +9,7 @@ import pytest
 
 from harness import rawzk
 from harness.adminhttp import OPEN, fetch
-from harness.quollens import QuollMember
+from harness.quollens import Ensemble, QuollMember
 from harness.skipping import skip_loudly
 from harness.zkserver import eventually, free_port
 
@@ -23,10 +23,10 @@ LOW = "disk space is low"
 class OnSmallDisk(QuollMember):
     """Its directory `small` is a tmpfs in a private mount namespace."""
 
-    def __init__(self, build_dir, props, small="data"):
+    def __init__(self, build_dir, props, small="data", myid=0):
         if os.geteuid() != 0:
             skip_loudly("only root can mount a small disk")
-        super().__init__(build_dir, 0, {**OPEN, "admin.serverPort": free_port(), "preAllocSize": 1024, **props})
+        super().__init__(build_dir, myid, {**OPEN, "admin.serverPort": free_port(), "preAllocSize": 1024, **props})
         self.small = self.datadir / small
         self.small.mkdir()
         if small != "data":
@@ -34,7 +34,7 @@ class OnSmallDisk(QuollMember):
 
     def command(self):
         args, env = super().command()
-        script = f'mount -t tmpfs -o size={DISK} none "$0" && exec "$@"'
+        script = f'mount -t tmpfs -o size={DISK} none "$0" && echo {self.myid} >"$0/myid" && exec "$@"'
         return ["unshare", "--mount", "--propagation", "private", "sh", "-c", script, self.small, *args], env
 
     def inside(self, path):
@@ -76,6 +76,23 @@ def test_burst_does_not_fill_the_disk(build_dir, small, props):
         assert "purged early" in server.log_tail(1000)
         assert server.metric("snapshot_error_count") == 0
         eventually(lambda: server.metric("quoll_disk_space_low") == 0)
+
+
+class EnsembleOnSmallDisks(Ensemble):
+    def __init__(self, build_dir, props):
+        members = {f"server.{i}": f"127.0.0.1:{free_port()}:{free_port()}" for i in (1, 2, 3)}
+        props = {"initLimit": 20, "syncLimit": 10, **members, **props}
+        self.servers = [OnSmallDisk(build_dir, props, myid=i) for i in (1, 2, 3)]
+
+
+def test_ensemble_keeps_its_leader_and_members_through_a_burst(build_dir):
+    with EnsembleOnSmallDisks(build_dir, HOURLY) as ensemble:
+        leader = ensemble.leader()
+        leader.write(4 * MIB, create=True)
+        epoch = leader.zxid() >> 32
+        leader.write(2 * DISK)
+        eventually(lambda: {server.zxid() for server in ensemble.servers} == {leader.zxid()})
+        assert leader.zxid() >> 32 == epoch
 
 
 def test_no_early_snapshots_if_the_retained_ones_cannot_fit(build_dir):
