@@ -145,10 +145,18 @@ static void view_add_host_port(struct view_part *p, struct svc_endpoint at)
     view_add(p->view, at, at.node);
 }
 
+static int view_pod_order(const void *left, const void *right)
+{
+    const struct outside_address *a = left, *b = right;
+
+    return ip_cmp(&a->at.record->addr, &b->at.record->addr);
+}
+
 /* Returns whether any endpoint has the chosen kind of address, even if its node is down. */
 static bool view_add_endpoints(struct view_part *p)
 {
     enum address_kind kind = p->choice.kind;
+    size_t first = p->view->addresses.len;
     bool any = false;
 
     for (size_t i = 0; i < p->entry->endpoint_count; i++) {
@@ -166,6 +174,9 @@ static bool view_add_endpoints(struct view_part *p)
         else
             (kind == ADDRESS_NODE_PORT ? view_add_node_port : view_add_host_port)(p, *ep);
     }
+    if (kind == ADDRESS_NODE_PORT && p->view->addresses.len > first) /* the order that quoll resolve prints */
+        qsort(&p->view->addresses.items[first], p->view->addresses.len - first, sizeof(struct outside_address),
+              view_pod_order);
     return any;
 }
 
@@ -319,8 +330,8 @@ static void view_use_ips(struct outside_view *v)
     view_place_v4(v);
     v->is_unknown &= v->v4.len + v->v6.len == 0;
     if (v->is_unknown)
-        v->problem = "the addresses of its nodes are unknown; allow 'quoll sync' to list and watch Nodes, or add them "
-                     "to its manifests";
+        v->problem = "its nodes are deleted or unknown; if they exist, allow 'quoll sync' to list and watch Nodes, or "
+                     "add them to its manifests";
 }
 
 struct outside_view *outside_view_new(const struct svc_entry *e, struct svc *const *members, size_t count)

@@ -188,28 +188,27 @@ static bool add_endpoints(const struct parsed *p, const struct resolve_query *q,
 
 /* ---- from outside of the cluster ---- */
 
-/* A node is listed once for each port, in the Service's first family. */
-static bool node_is_new(struct strmap *seen, const struct svc_endpoint *at, uint8_t family)
+/* Lists each node of one cluster once for this port, in the Service's first family. */
+static void add_nodes(const struct parsed *p, const struct outside_view *v, uint32_t distance,
+                      const struct svc_port *port, struct resolve_result *res)
 {
-    char *key = x_asprintf("%u/%s/%s/%d", at->distance, at->node, at->ports->name, (int)at->ports->proto);
-    bool is_new = (!family || at->record->addr.family == family) && !strmap_set_s(seen, key, seen);
+    uint8_t family = select_family(res->entry);
+    struct strmap seen = { 0 };
 
-    free(key);
-    return is_new;
-}
+    for (size_t i = 0; i < v->addresses.len; i++) {
+        const struct outside_address *a = &v->addresses.items[i];
+        struct svc_endpoint at = a->at;
 
-static void add_node_ports(const struct parsed *p, const struct outside_address *a, uint8_t family, struct strmap *seen,
-                           struct resolve_result *res)
-{
-    struct svc_endpoint at = a->at;
-
-    at.ready = true;
-    at.port_count = 1;
-    for (size_t i = 0; i < a->at.port_count; i++) {
-        at.ports = &a->at.ports[i];
-        if (node_is_new(seen, &at, family))
-            (void)add_endpoint(p, &at, a->name, res);
+        if (!a->usable || !at.node[0] || at.distance != distance || (family && at.record->addr.family != family))
+            continue;
+        at.ready = true;
+        at.port_count = 1;
+        for (size_t k = 0; k < a->at.port_count; k++, at.ports++)
+            if (at.ports->proto == port->proto && strcmp(at.ports->name, port->name) == 0 &&
+                !strmap_set_s(&seen, at.node, res))
+                (void)add_endpoint(p, &at, a->name, res);
     }
+    strmap_done(&seen, NULL);
 }
 
 /* Returns false if the name or the port has no outside address. The endpoints are then better than nothing. */
@@ -217,8 +216,7 @@ static bool add_outside(const struct svc_table *t, const struct parsed *p, const
                         struct resolve_result *res)
 {
     const struct outside_view *v = table_outside(t, res->entry);
-    uint8_t family = select_family(res->entry);
-    struct strmap seen = { 0 };
+    uint32_t nodes_listed = UINT32_MAX; /* the distance of the last cluster with nodes */
 
     res->from_endpoints = outside_is_direct(v->kind);
     for (size_t i = 0; i < v->addresses.len; i++) {
@@ -230,12 +228,14 @@ static bool add_outside(const struct svc_table *t, const struct parsed *p, const
         if (res->from_endpoints ? !at.ready && !q->all : !a->usable)
             continue;
         at.ready |= !res->from_endpoints;
-        if (!res->from_endpoints && at.node[0])
-            add_node_ports(p, a, family, &seen, res);
-        else
+        if (res->from_endpoints || !at.node[0]) {
             (void)add_endpoint(p, &at, a->name, res);
+        } else if (at.distance != nodes_listed) {
+            nodes_listed = at.distance;
+            for (size_t k = 0; k < res->entry->svc->port_count; k++)
+                add_nodes(p, v, at.distance, &res->entry->svc->ports[k], res);
+        }
     }
-    strmap_done(&seen, NULL);
     if (v->has_down_node && v->addresses.len == 0 && !res->label && service_has_port(p, res->entry->svc)) {
         res->unexposed = "none of its nodes is ready; see 'kubectl get nodes'";
         return true;

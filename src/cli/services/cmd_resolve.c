@@ -35,8 +35,8 @@ static void explain_node_names(const struct resolve_result *res)
     for (size_t i = 0; i < res->count; i++) {
         if (res->items[i].node[0] && res->items[i].ip.family == 0) {
             complain(0,
-                     "node address unknown: %s is printed by name; allow 'quoll sync' to list and watch Nodes, or add "
-                     "the Node to its manifests",
+                     "node address unknown: %s is printed by name; unless the Node was deleted, allow 'quoll sync' to "
+                     "list and watch Nodes, or add the Node to its manifests",
                      res->items[i].node);
             return;
         }

@@ -1,6 +1,8 @@
 """quoll resolve --outside prints a node port with its node's address, if the registry has it."""
+import contextlib
 import json
 
+from harness.proxying import Registry
 from harness.quollproc import quoll
 
 
@@ -26,3 +28,14 @@ def test_every_output_has_the_address_and_json_keeps_the_name(build_dir, server,
     table = resolve("table")
     assert table.stdout.splitlines()[1].split()[:2] == ["192.0.2.1", "30080"]
     assert "node address unknown: three" in table.stderr and "\x1b" not in table.stderr
+    assert "unless the Node was deleted" in table.stderr
+
+
+def test_node_ports_are_ordered_by_port_and_then_by_pod_address(build_dir, server):
+    ports = [{"name": "web", "port": 81, "nodePort": 30081}, {"name": "admin", "port": 80, "nodePort": 30080}]
+    pods = [{"address": f"10.0.0.{n}", "node": node} for n, node in ((10, "a"), (11, "b"), (9, "b"))]
+    with contextlib.closing(Registry(server.address)) as registry:
+        registry.put("shop/web", {"type": "NodePort", "clusterIPs": ["10.96.0.9"], "ports": ports})
+        registry.put("shop/web/a", {"addressType": "IPv4", "ports": ports[::-1], "endpoints": pods})
+    printed = quoll(build_dir, "resolve", "web.shop", "--outside", "-o", "plain", "--zk", server.address).stdout
+    assert printed.split() == ["b:30081", "a:30081", "b:30080", "a:30080"]
