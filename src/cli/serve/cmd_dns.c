@@ -2,6 +2,7 @@
 #include "serve.h"
 #include "zk.h"
 
+static const struct flag own_flags[] = { OUTSIDE_FLAG, { 0 } };
 static const struct flag *const groups[] = { dns_flags, outside_flags, loopback_flags, pods_flags, registry_flags,
                                              zk_flags,  tls_flags,     http_flags,     log_flags,  NULL };
 
@@ -19,6 +20,7 @@ const struct command cmd_dns = {
             "and TCP. While ZooKeeper is unavailable, it serves the last known records.\n\n"
             "  quoll dns --zk zk1:2181 --dns-listen 0.0.0.0:53 --forward 9.9.9.9\n"
             "  dig @127.0.0.1 -p 1053 my-service.default.svc.cluster.local",
+    .flags = own_flags,
     .groups = groups,
     .run = dns_run,
 };

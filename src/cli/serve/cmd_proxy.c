@@ -8,6 +8,7 @@ static bool cleanup;
 static char *status_of, *output;
 
 static const struct flag proxy_once_flags[] = {
+    OUTSIDE_FLAG,
     { "cleanup", 0, FLAG_BOOL, NULL, "remove the nftables rules and routes left by 'quoll proxy --kernel', and exit",
       &cleanup, 0, 0 },
     { 0 },

@@ -10,6 +10,7 @@ static const struct flag own_flags[] = {
     { "adopt", 0, FLAG_BOOL, NULL,
       "take over the registry entries that another Kubernetes cluster wrote under the same --cluster name",
       &daemon_options.adopt, 0, 0 },
+    OUTSIDE_FLAG,
     CONSOLE_INSECURE_FLAG,
     { 0 },
 };

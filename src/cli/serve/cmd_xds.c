@@ -132,6 +132,7 @@ static const struct flag zone_flags[] = {
       0, 0 },
     { 0 },
 };
+static const struct flag own_flags[] = { OUTSIDE_FLAG, { 0 } };
 static const struct flag *const groups[] = { xds_flags,  outside_flags, zone_flags, registry_flags, zk_flags, tls_flags,
                                              http_flags, log_flags,     NULL };
 static const struct command *const parts[] = { &cmd_xds_bootstrap, NULL };
@@ -150,6 +151,7 @@ const struct command cmd_xds = {
             "ZooKeeper is unavailable, the last known endpoints are served. See docs/xds.md.\n\n"
             "  quoll xds --zk zk1:2181\n"
             "  export GRPC_XDS_BOOTSTRAP_CONFIG=\"$(quoll xds bootstrap)\"",
+    .flags = own_flags,
     .groups = groups,
     .run = xds_run,
     .parts = parts,

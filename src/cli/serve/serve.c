@@ -122,10 +122,8 @@ const struct flag pods_flags[] = {
     { 0 },
 };
 const struct flag outside_flags[] = {
-    { "outside", 0, FLAG_BOOL, NULL,
-      "use the load balancers, external IPs and node ports of Services instead of cluster IPs and pods, for clients "
-      "without a route to the pods",
-      &O.outside, 0, 0 },
+    { "outside-addresses", 0, FLAG_BOOL, NULL, "the name of --outside for a variable or the --config file", &O.outside,
+      0, 0 },
     { 0 },
 };
 /* For whoever answers DNS: addresses that nobody is told of would be of no use. */
@@ -149,7 +147,7 @@ const struct flag proxy_flags[] = {
       &O.maps, 0, 0, .check = proxy_check_map, .reload = true },
     { "map-option", 0, FLAG_LIST, "KEY=VALUE",
       "default option for all port mappings, such as policy=round-robin or wait=0 (repeatable); see "
-      "docs/proxy.md",
+      "docs/reference/proxy.md",
       &O.map_options, 0, 0, .check = proxy_check_setting, .reload = true },
     { "node-ports", 0, FLAG_TEXT, "on|off",
       "serve the node ports of Services on 127.0.0.1 and ::1; --node-ports alone means on (default: on "

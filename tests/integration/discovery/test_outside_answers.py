@@ -138,9 +138,27 @@ def test_unexposed_services_are_counted_and_listed(build_dir, up):
     assert up.metric("quoll_table_unexposed_services") == 2
     assert listed("--output=plain") == "inside.shop\nunknown.shop\n"
     assert [s["name"] for s in json.loads(listed("--output=json"))] == ["inside", "unknown"]
-    assert "change its type" in listed() and "list and watch Nodes" in listed()
+    assert "change its type" in listed() and "list and watch Nodes" in listed() and "deleted" in listed()
     assert "no outside address" in quoll(build_dir, "resolve", "inside.shop", "--outside", "--zk", up.zk).stderr
     assert "invalid annotation quoll.dev/address ignored: Service shop/misspelt" in up.log_tail()
+
+
+@pytest.mark.parametrize("command", ["dns", "proxy", "xds", "up"])
+@pytest.mark.parametrize("source", ["file", "variable"])
+@pytest.mark.parametrize("key", ["outside", "outside-addresses"])
+def test_the_setting_of_resolve_switches_no_daemon(build_dir, up, tmp_path, command, source, key):
+    (tmp_path / "quoll.yaml").write_text(f"{key}: true\n")
+    env = {"file": {"QUOLL_CONFIG": str(tmp_path / "quoll.yaml")},
+           "variable": {"QUOLL_" + key.upper().replace("-", "_"): "true"}}[source]
+    if command == "up":
+        daemon = QuollUp(build_dir, "--manifests", manifests.write(tmp_path / "m.json", service("web")), env=env)
+    else:
+        listen = "--map=0=nodes.shop" if command == "proxy" else f"--{command}-listen=127.0.0.1:{free_port()}"
+        daemon = QuollProcess(build_dir, command, "--zk", up.zk, listen, env=env)
+    with daemon:
+        assert ("quoll_table_unexposed_services" in daemon.http("/metrics")[1]) == (key == "outside-addresses")
+    assert (":30080" in quoll(build_dir, "resolve", "nodes.shop", "--output=plain", "--zk", up.zk, env=env).stdout) == (
+        key == "outside")
 
 
 def test_other_formats_use_the_annotated_address(build_dir, up):
