@@ -146,7 +146,8 @@ sync:
   protect:
   replicas: 2 # one is elected to write
   serviceAccountName: "" # an existing account
-  # Watch only these namespaces, with a Role in each instead of a ClusterRole.
+  # Watch only these namespaces, with a Role in each instead of a ClusterRole. `outside` adds a
+  # ClusterRole to read Nodes.
   namespaces: []
   # Copy only Services with these labels, such as "tier=web,env!=test".
   selector: ""

@@ -210,6 +210,17 @@ def test_outside_applies_to_one_component(component):
     assert "--node-address=external" in args["sync"]
 
 
+@pytest.mark.parametrize("component", ("dns", "proxy", "xds"))
+@pytest.mark.parametrize("enabled, outside", [(True, True), (True, False), (False, True)])
+def test_a_sync_of_some_namespaces_reads_nodes_only_for_outside(component, enabled, outside):
+    objects = render({"sync": {"enabled": True, "namespaces": ["shop"]},
+                      component: {**EVERYTHING.get(component, {}), "enabled": enabled, "outside": outside}})
+    rules = [rule for o in objects if o["kind"] == "ClusterRole" for rule in o["rules"]]
+    accounts = [o["subjects"][0]["name"] for o in objects if o["kind"] == "ClusterRoleBinding"]
+    granted = [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["list", "watch"]}], ["quoll-sync"]
+    assert (rules, accounts) == (granted if enabled and outside else ([], []))
+
+
 def test_discovery_survives_rollouts_and_drains():
     objects = render(EVERYTHING)
     assert all("preStop" in pods(objects)[c]["containers"][0]["lifecycle"] for c in ("dns", "proxy", "xds", "console"))

@@ -49,6 +49,10 @@ annotations:
 {{- range .Values.sync.namespaces | default (list "-") }}
 {{- include "quoll.grant" (list $ "sync" $name . (include "quoll.sync.rules" $.Values.sync | fromYaml).rules) }}
 {{- end }}
+{{- $outside := or (and .Quoll.dns .Values.dns.outside) (and .Values.proxy.enabled .Values.proxy.outside) (and .Values.xds.enabled .Values.xds.outside) }}
+{{- if and .Values.sync.namespaces $outside }}
+{{- include "quoll.grant" (list . "sync" (print $name "-nodes") "-" (fromYamlArray "[{apiGroups: [''], resources: [nodes], verbs: [list, watch]}]")) }}
+{{- end }}
 ---
 {{ include "quoll.deployment" (list . "sync" .Values.sync (include "quoll.sync.pod" .)) }}
 {{- end }}
