@@ -3,9 +3,47 @@
 #include "discovery/resolve.h"
 
 #include "base/clock.h"
+#include "base/strs.h"
 #include "client/inside.h"
 #include "registry/progress.h"
 #include "result.h"
+
+static void service_paths_add(struct strs *paths, const char *name)
+{
+    char *found[2];
+
+    for (size_t i = 0, n = resolve_paths(&(struct resolve_query){ .name = name }, found); i < n; i++) {
+        bool is_new = paths->len < SERVICE_PATHS_MAX;
+
+        for (size_t k = 0; k < paths->len; k++)
+            is_new &= strcmp(paths->items[k], found[i]) != 0;
+        if (is_new)
+            strs_add(paths, found[i]);
+        free(found[i]);
+    }
+}
+
+bool service_paths_update(const struct svc_table *t, const struct resolve_query *q, struct strs *paths)
+{
+    struct strs before = *paths;
+    bool changed = false;
+
+    *paths = (struct strs){ 0 };
+    service_paths_add(paths, q->name);
+    for (size_t i = 0; i < paths->len; i++) {
+        const char *path = paths->items[i];
+        size_t slash = strcspn(path, "/");
+        const struct svc_entry *e = t ? table_service(t, buf_of(path, slash), buf_str(path + slash + 1)) : NULL;
+        const char *target = q->outside && e && e->svc->type == SVC_EXTERNAL_NAME ? e->svc->external_name : "";
+
+        changed |= i >= before.len || strcmp(path, before.items[i]) != 0;
+        if (strcasestr(target, ".svc"))
+            service_paths_add(paths, target);
+    }
+    changed |= paths->len != before.len;
+    strs_done(&before);
+    return changed;
+}
 
 /* Puts the znode at `path`, below the registry, into the table. */
 static int read_node(quoll_client *c, const char *registry, const char *path, struct svc_table *t)
@@ -71,9 +109,10 @@ static int read_progress(quoll_client *c, const char *registry, enum registry_pr
 }
 
 /* *ret is the caller's, also after an error. */
-static int read_services(quoll_client *c, const char *registry, char *const *services, size_t count,
+static int read_services(quoll_client *c, const char *registry, const struct resolve_query *q, struct strs *paths,
                          struct svc_table **ret)
 {
+    size_t own_count = paths->len;
     enum registry_progress progress;
     int err = read_progress(c, registry, &progress);
 
@@ -84,9 +123,12 @@ static int read_services(quoll_client *c, const char *registry, char *const *ser
         table_free(*ret);
         *ret = table_new();
         err = 0;
-        for (size_t i = 0; err == 0 && i < count; i++)
-            err = read_service(c, registry, services[i], *ret);
-    } while (err == QUOLL_NO_NODE);
+        for (size_t i = 0; err == 0 && i < paths->len; i++) {
+            err = read_service(c, registry, paths->items[i], *ret);
+            if (err == QUOLL_NO_AUTH && i >= own_count) /* the ExternalName itself remains the result */
+                err = 0;
+        }
+    } while (err == QUOLL_NO_NODE || (err == 0 && service_paths_update(*ret, q, paths)));
     table_set_state(*ret, progress == REGISTRY_COMPLETE  ? TABLE_COMPLETE
                           : progress == REGISTRY_PARTIAL ? TABLE_PARTIAL
                                                          : TABLE_INCOMPLETE);
@@ -124,15 +166,14 @@ struct quoll_result *result_of_error(int err)
 
 static struct quoll_result *look_up(quoll_client *c, const struct resolve_query *q, const char *registry)
 {
-    char *services[2];
-    size_t n = resolve_paths(q, services);
+    struct strs paths = { 0 };
     struct svc_table *t;
     struct resolve_result found;
     struct quoll_result *res;
 
-    if (n == 0)
+    if (!service_paths_update(NULL, q, &paths))
         return result_of_error(QUOLL_BAD_ARGUMENTS);
-    int err = read_services(c, registry, services, n, &t);
+    int err = read_services(c, registry, q, &paths, &t);
     if (err != 0) {
         res = result_of_error(err);
     } else if (resolve(t, q, &found, NULL) < 0) { /* its name was fine */
@@ -142,8 +183,7 @@ static struct quoll_result *look_up(quoll_client *c, const struct resolve_query 
         resolve_done(&found);
     }
     table_free(t);
-    for (size_t i = 0; i < n; i++)
-        free(services[i]);
+    strs_done(&paths);
     return res;
 }
 

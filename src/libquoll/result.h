@@ -12,6 +12,14 @@ struct quoll_result *result_of_error(int err);
 struct resolve_result;
 struct quoll_result *result_of_addresses(const struct resolve_result *found);
 
+enum { SERVICE_PATHS_MAX = 18 }; /* two meanings of a name, and eight ExternalName links from each */
+struct resolve_query;
+struct strs;
+struct svc_table;
+/* Sets `paths` to the Services that the query needs: those of resolve_paths, then the targets of the ExternalNames that
+ * the table shows so far. t may be NULL. Returns whether `paths` has changed. */
+bool service_paths_update(const struct svc_table *t, const struct resolve_query *q, struct strs *paths);
+
 /* Lets one thread wait until another has finished something. */
 struct latch {
     uv_mutex_t mutex;

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "base/clock.h"
+#include "base/strs.h"
 #include "client/inside.h"
 #include "discovery/resolve.h"
 #include "jute/proto.h"
@@ -19,7 +20,6 @@ enum {
     SETTLE_POLL_MS = 5,
     SETTLE_MAX_MS = 1000, /* a Service that changes all the time is delivered this often */
     RETRY_MS = 1000,
-    PATHS_MAX = 2, /* a name has at most two meanings */
 };
 
 struct quoll_service {
@@ -28,7 +28,8 @@ struct quoll_service {
     void *data;
     struct resolve_query query; /* owns the name */
     char *registry, *leader;
-    char *roots[PATHS_MAX];
+    struct strs paths; /* the roots, relative to the registry */
+    char *roots[SERVICE_PATHS_MAX];
     size_t root_count;
 
     /* Any thread. */
@@ -39,10 +40,10 @@ struct quoll_service {
     struct mailbox mailbox;
 
     struct state_listener listener;
-    quoll_cache *caches[PATHS_MAX + 1]; /* of the roots, then of .leader */
-    struct svc_table *table;            /* NULL: stopped */
-    int64_t changed_ms;                 /* the oldest change that is not judged yet; 0: none */
-    bool had_leader;                    /* a sync has written the registry, so it is not maintained by hand */
+    quoll_cache *caches[SERVICE_PATHS_MAX + 1]; /* of the roots, then of .leader */
+    struct svc_table *table;                    /* NULL: stopped */
+    int64_t changed_ms;                         /* the oldest change that is not judged yet; 0: none */
+    bool had_leader;                            /* a sync has written the registry, so it is not maintained by hand */
     bool listing, ended;
     struct quoll_result *delivered; /* the last one; NULL: none */
     bool has_list;                  /* a list has been delivered, and not withdrawn by QUOLL_NO_NODE */
@@ -57,6 +58,7 @@ static void service_unref(quoll_service *s)
     quoll_result_free(s->delivered);
     for (size_t i = 0; i < s->root_count; i++)
         free(s->roots[i]);
+    strs_done(&s->paths);
     free((char *)s->query.name);
     free(s->registry);
     free(s->leader);
@@ -204,6 +206,8 @@ static bool service_caches_are_current(quoll_service *s)
     return true;
 }
 
+static void service_restart(quoll_service *s);
+
 static void service_on_wake(struct state_listener *listener)
 {
     quoll_service *s = CONTAINER_OF(listener, quoll_service, listener);
@@ -212,6 +216,10 @@ static void service_on_wake(struct state_listener *listener)
     if (s->ended || s->listing || !service_caches_are_current(s))
         return;
     s->changed_ms = 0;
+    if (service_paths_update(s->table, &s->query, &s->paths)) {
+        service_restart(s);
+        return;
+    }
     const struct quoll_cache_node *leader = quoll_cache_get(s->caches[s->root_count], s->leader);
     struct registry_evidence found = { .has_leader = s->had_leader };
 
@@ -247,8 +255,7 @@ static void service_on_cache_state(quoll_cache *cache, void *data)
     service_note_change(data);
 }
 
-/* Drops the reference of the client's thread. */
-static void service_stop(quoll_service *s)
+static void service_close_caches(quoll_service *s)
 {
     list_remove(&s->listener.link);
     if (!s->over)
@@ -257,6 +264,12 @@ static void service_stop(quoll_service *s)
         quoll_cache_close(s->caches[i]);
     table_free(s->table);
     s->table = NULL;
+}
+
+/* Drops the reference of the client's thread. */
+static void service_stop(quoll_service *s)
+{
+    service_close_caches(s);
     service_unref(s);
 }
 
@@ -289,7 +302,7 @@ static void service_begin(void *data)
     s->table = table_new();
     table_set_synced(s->table); /* service_judge decides what can be trusted */
     for (size_t i = 0; i < s->root_count; i++) {
-        const char *path = s->roots[i] + strlen(s->registry) + 1;
+        const char *path = s->paths.items[i];
         char *ns = x_strndup(path, strcspn(path, "/"));
 
         table_put(s->table, ns, "", 0, clock_wall_ms());
@@ -303,6 +316,23 @@ static void service_begin(void *data)
     s->listener = (struct state_listener){ .fn = service_on_client, .gone = service_on_gone, .wake = service_on_wake };
     client_listen(s->client, &s->listener);
     service_on_client(&s->listener, quoll_client_state(s->client));
+}
+
+static void service_set_roots(quoll_service *s)
+{
+    for (size_t i = 0; i < s->root_count; i++)
+        free(s->roots[i]);
+    s->root_count = s->paths.len;
+    for (size_t i = 0; i < s->root_count; i++)
+        s->roots[i] = x_asprintf("%s/%s", s->registry, s->paths.items[i]);
+}
+
+/* An ExternalName has another target. The follower may be freed afterwards. */
+static void service_restart(quoll_service *s)
+{
+    service_close_caches(s);
+    service_set_roots(s);
+    service_begin(s);
 }
 
 /* Drops the caller's reference. */
@@ -336,15 +366,11 @@ static quoll_service *service_new(const char *name, const struct quoll_resolve_o
     s->query = (struct resolve_query){ .name = x_strdup(name), .endpoints = opt->endpoints, .outside = opt->outside };
     s->registry = x_strdup(opt->registry ? opt->registry : REGISTRY_ROOT_DEFAULT "/" REGISTRY_CLUSTER_DEFAULT);
     s->leader = x_asprintf("%s/" REGISTRY_LEADER, s->registry);
-    s->root_count = resolve_paths(&s->query, s->roots);
+    (void)service_paths_update(NULL, &s->query, &s->paths);
+    service_set_roots(s);
     bool valid = s->root_count > 0 && service_path_is_valid(s->registry) && service_path_is_valid(s->leader);
-    for (size_t i = 0; i < s->root_count; i++) {
-        char *relative = s->roots[i];
-
-        s->roots[i] = x_asprintf("%s/%s", s->registry, relative);
+    for (size_t i = 0; i < s->root_count; i++)
         valid = valid && service_path_is_valid(s->roots[i]);
-        free(relative);
-    }
     if (valid)
         return s;
     service_unref(s);

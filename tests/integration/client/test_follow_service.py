@@ -84,6 +84,34 @@ def test_the_current_addresses_and_every_change(quoll, client, registry):
         assert hosts(service) == [] and service.exists
 
 
+def test_outside_follows_an_external_name_to_another_service(quoll, client, registry):
+    def point(name, target):
+        registry.put(name, {"schema": 1, "type": "ExternalName", "externalName": f"{target}.svc.cluster.local"})
+
+    def expect(host):
+        assert service.wait(WAIT_S) and [a.host for a in service.addresses] == [host]
+        assert client.resolve("alias.shop", outside=True) == service.addresses
+
+    registry.fill(1)
+    point("shop/alias", "web.shop")
+    assert client.resolve("alias.shop")[0].host == "web.shop.svc.cluster.local"
+    with quoll.follow("alias.shop", client, outside=True) as service:
+        expect("10.0.0.1")
+        registry.slice("a", 2)
+        expect("10.0.0.2")
+        point("bank/link", "db.bank")
+        point("shop/alias", "link.bank")
+        expect("link.bank.svc.cluster.local")
+        registry.put("bank/db", {"schema": 1, "externalIPs": ["192.0.2.1"], "ports": [{"port": 80}]})
+        expect("192.0.2.1")
+        point("bank/link", "alias.shop")
+        expect("link.bank.svc.cluster.local")
+        registry.put("shop/secret", {"schema": 1}, acl=[make_digest_acl("other", "password", all=True)])
+        point("shop/alias", "secret.shop")
+        expect("secret.shop.svc.cluster.local")
+    registry.zk.delete(f"{registry.path}/shop/secret")
+
+
 def test_an_unknown_registry_never_gives_an_empty_list(quoll, client, registry):
     with quoll.follow("web.shop", client) as service:
         assert not service.wait(QUIET_S)
