@@ -207,7 +207,7 @@ static void port_set_addresses(struct port *port, const struct ip *ips, size_t c
     VEC_DONE(&members);
 }
 
-/* The port keeps its addresses while nothing is known about the name. */
+/* The port keeps its addresses until the first lookup of a new name ends. */
 void port_ask_dns(struct port *port)
 {
     struct host_table *hosts = port->proxy->hosts;
@@ -217,7 +217,7 @@ void port_ask_dns(struct port *port)
     if (!port->external_name)
         return;
     bool is_known = hosts_lookup(hosts, port->external_name, &ips, &count) == 0;
-    if (is_known)
+    if (is_known || hosts_failed(hosts, port->external_name))
         port_set_addresses(port, ips, count);
     if (hosts_failed(hosts, port->external_name))
         port_problem(port, x_asprintf("%s: cannot resolve the ExternalName %s", port->spec->text, port->external_name));

@@ -5,9 +5,11 @@ import json
 import pytest
 
 from harness import manifests
+from harness.ownhosts import OwnHosts
 from harness.proxying import Backend, Proxy, Registry, ask, connect
 from harness.quollproc import QuollUp, dig, quoll
 from harness.quollsrv import QuollServer
+from harness.skipping import skip_loudly
 from harness.zkserver import eventually, free_port
 
 
@@ -50,6 +52,42 @@ def test_zone_comes_from_any_endpoint_on_the_node(build_dir, registry):
         registry.zk.create("/quoll/registry/default/shop/other/a",
                            json.dumps({"schema": 1, "addressType": "IPv4", "endpoints": [endpoint]}).encode())
         eventually(lambda: all(ask(proxy.port) == "127.0.0.2" for _ in range(40)), what="only this zone")
+
+
+def test_a_zone_that_is_found_later_applies_to_node_ports(build_dir, registry):
+    registry.service("web", type="NodePort", clusterIPs=["10.96.0.9"],
+                     ports=[{"name": "tcp", "port": 80, "nodePort": free_port()}])
+    registry.serve("web", 8080, {"address": "127.0.0.2", "hintZones": ["here"]},
+                   {"address": "127.0.0.3", "hintZones": ["there"]})
+    with Proxy(build_dir, registry.address, args=["--node", "n1", "--node-ports"]) as proxy:
+        eventually(proxy.maps, what="the node port")
+        proxy.knows("127.0.0.2", "127.0.0.3")
+        registry.service("other")
+        registry.serve("other", 8080, {"address": "127.0.0.9", "node": "n1", "zone": "here"})
+        proxy.knows("127.0.0.2")
+
+
+def test_a_repointed_external_name_leaves_its_old_host_while_lookups_fail(build_dir, registry, tmp_path):
+    if OwnHosts.missing():
+        skip_loudly(OwnHosts.missing())
+    hosts = OwnHosts(tmp_path)
+    hosts.tell({"old.example": "127.0.0.2"})
+    registry.service("erp", type="ExternalName", externalName="old.example")
+    with Proxy(build_dir, registry.address, "127.0.0.1:0=erp.shop", prefix=hosts.command([])) as proxy:
+        proxy.knows("127.0.0.2")
+        registry.service("erp", type="ExternalName", externalName="new.example")
+        proxy.knows()
+        hosts.tell({"new.example": "127.0.0.3"})
+        proxy.knows("127.0.0.3")
+
+
+def test_a_mapping_uses_both_families_because_the_host_may_reach_only_one(build_dir, registry):
+    registry.service("web", clusterIPs=["fd00::9", "10.96.0.9"])
+    registry.serve("web", 8080, {"address": "127.0.0.2", "pod": "web-0"})
+    registry.put("shop/web/b", {"addressType": "IPv6", "ports": [{"name": "tcp", "port": 8080}],
+                                "endpoints": [{"address": "::1", "pod": "web-0"}]})
+    with Proxy(build_dir, registry.address, "127.0.0.1:0=web.shop") as proxy:
+        proxy.knows("127.0.0.2", "::1")
 
 
 def test_ports_of_clusters_match_by_name_or_number_and_are_united(build_dir, registry):

@@ -136,9 +136,51 @@ static void test_59_name_server_is_away_then_name_is_gone(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
+static void tick(uv_handle_t *handle, void *data)
+{
+    if (handle->type == UV_TIMER) {
+        uv_timer_t *timer = (uv_timer_t *)handle;
+
+        uv_timer_stop(timer);
+        timer->timer_cb(timer);
+    }
+}
+
+/* Lets time pass, and waits for the one lookup that this starts. Returns the address after it. */
+static const char *look_up_after(uv_loop_t *loop, struct host_table *h, int seconds)
+{
+    for (int i = 0; i < seconds; i += 2)
+        uv_walk(loop, tick, NULL);
+    uv_run(loop, UV_RUN_ONCE);
+    return look_up(h);
+}
+
+static void test_only_denials_30_s_apart_remove_addresses(void **state)
+{
+    uv_loop_t loop;
+    bool changed = false, closed = false;
+
+    uv_loop_init(&loop);
+    struct host_table *h = hosts_open(&loop, raise_flag, &changed);
+    address = "10.0.0.1";
+    assert_string_equal(look_up(h), "");
+    assert_string_equal(look_up_after(&loop, h, 2), "10.0.0.1");
+    address = NULL;
+    assert_string_equal(look_up_after(&loop, h, 28), "10.0.0.1");
+    address = "";
+    assert_string_equal(look_up_after(&loop, h, 28), "10.0.0.1"); /* a retry */
+    assert_string_equal(look_up_after(&loop, h, 2), "10.0.0.1");  /* a refresh */
+    assert_string_equal(look_up_after(&loop, h, 28), "10.0.0.1");
+    assert_string_equal(look_up_after(&loop, h, 2), "none");
+    hosts_close(h, raise_flag, &closed);
+    wait_for(&loop, &closed);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(test_name_server_is_away_from_the_start),
+                                        cmocka_unit_test(test_only_denials_30_s_apart_remove_addresses),
                                         cmocka_unit_test(test_59_name_server_is_away_then_name_is_gone) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
