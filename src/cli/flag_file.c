@@ -1,14 +1,11 @@
 /* flag_file.c - parses the YAML file of --config.
  *
- * The tree is built from libyaml's events, since its own loader has no depth limit and looks up
- * anchors in quadratic time. An alias shares the node of its anchor and is never expanded.
+ * An alias shares the node of its anchor and is never expanded.
  * Merge keys follow https://yaml.org/type/merge.html. */
 #include "flag_file.h"
 
-#include <yaml.h>
-
 #include "base/textfile.h"
-#include "base/yaml_guard.h"
+#include "yamltree/builder.h"
 
 enum flag_node_kind {
     NODE_TEXT,
@@ -33,9 +30,10 @@ struct flag_node {
 };
 
 struct flag_parser {
-    yaml_parser_t yaml;
+    struct yaml_builder builder;
     struct flag_file *file;
-    struct strmap anchors;
+    struct flag_node *root;  /* of the only document that is not empty */
+    struct flag_node **link; /* where the next node is attached */
     const char *name;
     struct failure *err;
 };
@@ -47,125 +45,64 @@ static int flag_parser_fail(const struct flag_parser *p, size_t line, const char
 
 /* ---- the tree ---- */
 
-static int flag_parser_next(struct flag_parser *p, yaml_event_t *ret)
+static void flag_node_set_scalar(struct flag_node *n, const struct yaml_item *item, struct arena *arena)
 {
-    if (yaml_parser_parse(&p->yaml, ret))
-        return 0;
-    return flag_parser_fail(p, p->yaml.problem_mark.line + 1, p->yaml.problem ? p->yaml.problem : "not YAML");
-}
-
-static bool spells_null(const char *text)
-{
-    return !*text || strcmp(text, "~") == 0 || strcmp(text, "null") == 0 || strcmp(text, "Null") == 0 ||
-           strcmp(text, "NULL") == 0;
-}
-
-static bool tag_keeps_text(const char *tag)
-{
-    static const char *const tags[] = { "!", YAML_STR_TAG, YAML_INT_TAG, YAML_FLOAT_TAG, YAML_BOOL_TAG };
-
-    for (size_t i = 0; i < ARRAY_LEN(tags); i++)
-        if (strcmp(tag, tags[i]) == 0)
-            return true;
-    return false;
-}
-
-static void flag_node_set_scalar(struct flag_node *n, const yaml_event_t *ev, struct arena *arena)
-{
-    const char *text = (const char *)ev->data.scalar.value, *tag = (const char *)ev->data.scalar.tag;
-    bool plain = !tag && ev->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-
     n->kind = NODE_TEXT;
-    n->text = arena_strdup(arena, buf_of(text, ev->data.scalar.length));
-    if (plain ? spells_null(text) : tag && strcmp(tag, YAML_NULL_TAG) == 0) {
+    n->text = arena_strdup(arena, buf_of(item->text, item->len));
+    if (yaml_is_null(item)) {
         n->kind = NODE_NULL;
-    } else if (plain ? strcmp(text, "<<") == 0 : tag && strcmp(tag, "tag:yaml.org,2002:merge") == 0) {
+    } else if (yaml_is_plain(item, "<<") || yaml_has_tag(item, "merge")) {
         n->kind = NODE_MERGE;
-    } else if (tag && !tag_keeps_text(tag)) {
+    } else if (!yaml_tag_keeps_text(item)) {
         n->kind = NODE_UNUSABLE;
         n->text = "YAML tags such as !env or !!binary are not supported";
-    } else if (strlen(text) != ev->data.scalar.length) {
+    } else if (strlen(item->text) != item->len) {
         n->kind = NODE_UNUSABLE;
         n->text = "the value contains a NUL character";
     }
 }
 
-static int flag_node_read(struct flag_parser *p, unsigned depth, struct flag_node **ret);
-
-/* NOLINTNEXTLINE(misc-no-recursion): FLAG_FILE_DEPTH_MAX limits it */
-static int flag_node_read_items(struct flag_parser *p, struct flag_node *n, unsigned depth)
+static bool flag_node_begin(struct yaml_builder *b, struct yaml_item *item)
 {
-    if (depth >= FLAG_FILE_DEPTH_MAX)
-        return flag_parser_fail(p, n->line, "nested deeper than the limit of 32 levels");
-    for (struct flag_node **end = &n->child;; end = &(*end)->next) {
-        int rc = flag_node_read(p, depth + 1, end);
-        if (rc < 0 || !*end)
-            return rc;
-        n->anchored = n->anchored || (*end)->anchored;
-    }
-}
+    struct flag_parser *p = CONTAINER_OF(b, struct flag_parser, builder);
+    struct flag_node *n = arena_alloc(&p->file->arena, sizeof(*n));
 
-/* Reads the next node. *ret is NULL at the end of a list, a map or a document. */
-/* NOLINTNEXTLINE(misc-no-recursion): FLAG_FILE_DEPTH_MAX limits it */
-static int flag_node_read(struct flag_parser *p, unsigned depth, struct flag_node **ret)
-{
-    const yaml_char_t *anchor = NULL;
-    yaml_event_t ev;
-    int rc = flag_parser_next(p, &ev);
-
-    *ret = NULL;
-    if (rc < 0)
-        return rc;
-    struct flag_node n = { .line = (unsigned)ev.start_mark.line + 1 };
-    if (ev.type == YAML_SCALAR_EVENT) {
-        anchor = ev.data.scalar.anchor;
-        flag_node_set_scalar(&n, &ev, &p->file->arena);
-    } else if (ev.type == YAML_SEQUENCE_START_EVENT || ev.type == YAML_MAPPING_START_EVENT) {
-        n.kind = ev.type == YAML_SEQUENCE_START_EVENT ? NODE_LIST : NODE_MAP;
-        anchor = n.kind == NODE_LIST ? ev.data.sequence_start.anchor : ev.data.mapping_start.anchor;
-        rc = flag_node_read_items(p, &n, depth);
-    } else if (ev.type == YAML_ALIAS_EVENT) {
-        n.kind = NODE_ALIAS;
-        n.child = strmap_get_s(&p->anchors, (const char *)ev.data.alias.anchor);
-        if (!n.child)
-            rc = flag_parser_fail(p, n.line, "an alias must follow the complete value of its anchor");
+    *n = (struct flag_node){ .line = item->line, .anchored = item->anchor != NULL };
+    item->data = n;
+    if (item->parent)
+        *p->link = n;
+    if (item->kind == YAML_ITEM_SCALAR) {
+        flag_node_set_scalar(n, item, &p->file->arena);
+    } else if (item->kind == YAML_ITEM_ALIAS) {
+        if (!item->target)
+            return yaml_fail(b, n->line, "an alias must follow the complete value of its anchor");
+        n->kind = NODE_ALIAS;
+        n->child = item->target->data;
     } else {
-        yaml_event_delete(&ev);
-        return 0;
+        if (item->depth >= FLAG_FILE_DEPTH_MAX)
+            return yaml_fail(b, n->line, "nested deeper than the limit of %d levels", FLAG_FILE_DEPTH_MAX);
+        n->kind = item->kind == YAML_ITEM_LIST ? NODE_LIST : NODE_MAP;
+        p->link = &n->child;
     }
-    n.anchored = n.anchored || anchor;
-    *ret = arena_memdup(&p->file->arena, &n, sizeof(n));
-    if (anchor) /* only now, so that no node contains itself */
-        strmap_set_s(&p->anchors, (const char *)anchor, *ret);
-    yaml_event_delete(&ev);
-    return rc;
+    return true;
 }
 
-/* Reads all documents. *ret is the only one that is not empty, or NULL. */
-static int flag_parser_root(struct flag_parser *p, struct flag_node **ret)
+static bool flag_node_end(struct yaml_builder *b, struct yaml_item *item)
 {
-    for (;;) {
-        struct flag_node *root = NULL;
-        yaml_event_t ev;
-        int rc = flag_parser_next(p, &ev);
+    struct flag_parser *p = CONTAINER_OF(b, struct flag_parser, builder);
+    struct flag_node *n = item->data;
 
-        if (rc < 0)
-            return rc;
-        yaml_event_type_t type = ev.type;
-        yaml_event_delete(&ev);
-        if (type == YAML_STREAM_END_EVENT)
-            return 0;
-        rc = type == YAML_DOCUMENT_START_EVENT ? flag_node_read(p, 0, &root) : 0;
-        if (rc < 0)
-            return rc;
-        if (!root || root->kind == NODE_NULL)
-            continue;
-        if (*ret)
-            return flag_parser_fail(p, root->line, "a second YAML document; remove the '---' and join the documents");
-        if (root->kind != NODE_MAP)
-            return flag_parser_fail(p, root->line, "expected a map of flag names, such as 'zk: zk1:2181'");
-        *ret = root;
-    }
+    p->link = &n->next;
+    if (item->parent && n->anchored)
+        ((struct flag_node *)item->parent->data)->anchored = true;
+    if (item->parent || n->kind == NODE_NULL)
+        return true;
+    if (p->root)
+        return yaml_fail(b, n->line, "a second YAML document; remove the '---' and join the documents");
+    if (n->kind != NODE_MAP)
+        return yaml_fail(b, n->line, "expected a map of flag names, such as 'zk: zk1:2181'");
+    p->root = n;
+    return true;
 }
 
 /* ---- keys ---- */
@@ -229,19 +166,15 @@ static int flag_parser_merge(struct flag_parser *p, const struct flag_node *sour
 int flag_file_parse(const char *name, struct buf text, struct flag_file *file, struct failure *err)
 {
     struct flag_parser p = { .file = file, .name = name, .err = err };
-    struct flag_node *root = NULL;
-    size_t tag_line = yaml_guard_refused_line(text);
+    int rc = 0;
 
-    if (tag_line > 0)
-        return flag_parser_fail(&p, tag_line, YAML_GUARD_MESSAGE);
-    if (!yaml_parser_initialize(&p.yaml))
-        abort(); /* out of memory */
-    yaml_parser_set_input_string(&p.yaml, text.n ? text.p : (const uint8_t *)"", text.n);
-    int rc = flag_parser_root(&p, &root);
-    if (rc == 0 && root)
-        rc = flag_parser_merge(&p, root, 0);
-    strmap_done(&p.anchors, NULL);
-    yaml_parser_delete(&p.yaml);
+    p.builder = (struct yaml_builder){ .begin = flag_node_begin, .end = flag_node_end, .anchors_span_documents = true };
+    yaml_build(&p.builder, text);
+    if (p.builder.error)
+        rc = flag_parser_fail(&p, p.builder.error_line, p.builder.error);
+    else if (p.root)
+        rc = flag_parser_merge(&p, p.root, 0);
+    free(p.builder.error);
     return rc;
 }
 

@@ -1,21 +1,12 @@
-/* yaml_doc.c - see yaml_doc.h. libyaml's events are turned into jansson values as they come. */
+/* yaml_doc.c - see yaml_doc.h. */
 #include "kube/yaml_doc.h"
 
 #include <errno.h>
 #include <math.h>
 #include <stdio.h>
-#include <yaml.h>
 
-#include "base/bytes.h"
-#include "base/map.h"
 #include "base/str.h"
-#include "base/yaml_guard.h"
-
-struct anchor {
-    json_t *json;
-    size_t nodes, bytes;
-    uint32_t depth; /* of nesting below it */
-};
+#include "yamltree/builder.h"
 
 /* All documents of a text share it, because they are in memory together. */
 struct yaml_budget {
@@ -23,65 +14,25 @@ struct yaml_budget {
     size_t maps;         /* maps and anchors that may still be allocated */
 };
 
-struct builder {
-    yaml_parser_t parser;
-    uint32_t first_line; /* line of the text's first byte */
-    struct strmap anchors;
+struct yaml_loader {
+    struct yaml_builder builder;
     struct yaml_budget *budget;
-    size_t nodes, bytes;
-    char *error, *repeated;
-    uint32_t error_line, repeated_line;
+    struct yaml_docs *docs;
+    struct yaml_doc doc; /* the one being read */
+    size_t nodes, bytes; /* of that document */
 };
 
-static uint32_t line_of(const struct builder *b, yaml_mark_t mark)
-{
-    return b->first_line + (uint32_t)mark.line;
-}
+/* Formats with their arguments. */
+#define DOCUMENT_TOO_LARGE \
+    "the document is too large: the limits are %d values and %u MiB; split it", YAML_NODES_MAX, YAML_BYTES_MAX >> 20
+#define TOO_MANY_MAPS "the file is too large: the limit is %d maps and anchors; split it", YAML_MAPS_MAX
 
-static json_t *yaml_fail(struct builder *b, yaml_mark_t mark, char *owned_text)
+static bool spend_map(struct yaml_loader *l, uint32_t line)
 {
-    if (b->error) {
-        free(owned_text);
-        return NULL;
-    }
-    b->error = owned_text;
-    b->error_line = line_of(b, mark);
-    return NULL;
-}
-
-static char *document_too_large(void)
-{
-    return x_asprintf("the document is too large: the limits are %d values and %u MiB; split it", YAML_NODES_MAX,
-                      YAML_BYTES_MAX >> 20);
-}
-
-static char *too_many_maps(void)
-{
-    return x_asprintf("the file is too large: the limit is %d maps and anchors; split it", YAML_MAPS_MAX);
-}
-
-static bool spend_maps(struct yaml_budget *budget, size_t count)
-{
-    bool enough = count <= budget->maps;
-
-    budget->maps -= enough ? count : 0;
-    return enough;
-}
-
-static bool next_event(struct builder *b, yaml_event_t *ev)
-{
-    if (yaml_parser_parse(&b->parser, ev))
-        return true;
-    const yaml_parser_t *p = &b->parser;
-    const char *problem = p->problem ? p->problem : "not readable as YAML";
-    if (p->error == YAML_READER_ERROR)
-        yaml_fail(b, p->mark, x_asprintf("%s", problem));
-    else if (p->context)
-        yaml_fail(b, p->problem_mark, x_asprintf("%s %s", problem, p->context));
-    else
-        yaml_fail(b, p->problem_mark, x_asprintf("%s", problem));
-    memset(ev, 0, sizeof *ev);
-    return false;
+    if (l->budget->maps == 0)
+        return yaml_fail(&l->builder, line, TOO_MANY_MAPS);
+    l->budget->maps--;
+    return true;
 }
 
 /* ---- scalars ---- */
@@ -169,71 +120,33 @@ static json_t *plain_scalar(const char *s, size_t n)
     return json_stringn(s, n);
 }
 
-static bool tag_is_string(const yaml_event_t *ev)
-{
-    const char *tag = (const char *)ev->data.scalar.tag;
-    return tag && (strcmp(tag, "!") == 0 || strcmp(tag, YAML_STR_TAG) == 0);
-}
-
-static json_t *scalar(struct builder *b, const yaml_event_t *ev)
-{
-    const char *s = (const char *)ev->data.scalar.value;
-    size_t n = ev->data.scalar.length;
-
-    b->bytes += n;
-    if (memchr(s, '\0', n))
-        return yaml_fail(b, ev->start_mark, x_asprintf("a NUL character in a string"));
-    bool plain = ev->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && !tag_is_string(ev);
-    json_t *v = plain ? plain_scalar(s, n) : json_stringn(s, n);
-    return v ? v : yaml_fail(b, ev->start_mark, x_asprintf("not valid UTF-8"));
-}
-
 /* ---- collections, anchors ---- */
-
-static json_t *yaml_value(struct builder *b, yaml_event_t *ev, uint32_t depth, uint32_t *ret_depth);
-
-static void anchor_free(void *p)
-{
-    struct anchor *a = p;
-    json_decref(a->json);
-    free(a);
-}
-
-static void anchor_remember(struct builder *b, const char *name, json_t *v, size_t nodes, size_t bytes, uint32_t depth)
-{
-    struct anchor *a = x_malloc(sizeof *a);
-    *a = (struct anchor){ json_incref(v), nodes, bytes, depth };
-    struct anchor *old = strmap_set_s(&b->anchors, name, a); /* a later anchor of the same name wins */
-    if (old)
-        anchor_free(old);
-}
 
 /* Copies are deep, because objects are normalised in place later; hence what they cost is counted
  * before. */
-static json_t *alias(struct builder *b, const yaml_event_t *ev, uint32_t depth, uint32_t *ret_depth)
+static bool alias(struct yaml_loader *l, struct yaml_item *item)
 {
-    const char *name = (const char *)ev->data.alias.anchor;
-    const struct anchor *a = strmap_get_s(&b->anchors, name);
-
-    if (!a)
-        return yaml_fail(b, ev->start_mark, x_asprintf("unknown or recursive alias *%.40s", name));
-    b->nodes += a->nodes;
-    b->bytes += a->bytes;
-    if (a->nodes > b->budget->nodes || a->bytes > b->budget->bytes || depth + a->depth > YAML_DEPTH_MAX)
-        return yaml_fail(b, ev->start_mark,
-                         x_asprintf("alias expansion too large: the limits of a file are %d values, %u MiB and %d "
-                                    "levels; use fewer aliases or split the file",
-                                    YAML_ALIAS_NODES_MAX, YAML_ALIAS_BYTES_MAX >> 20, YAML_DEPTH_MAX));
-    b->budget->nodes -= a->nodes;
-    b->budget->bytes -= a->bytes;
-    *ret_depth = a->depth;
-    return json_deep_copy(a->json);
+    if (!item->target)
+        return yaml_fail(&l->builder, item->line, "unknown or recursive alias *%.40s", item->text);
+    const struct yaml_extent *size = &item->target->extent;
+    if (size->values > l->budget->nodes || size->bytes > l->budget->bytes ||
+        item->depth + size->levels >= YAML_DEPTH_MAX)
+        return yaml_fail(&l->builder, item->line,
+                         "alias expansion too large: the limits of a file are %d values, %u MiB and %d "
+                         "levels; use fewer aliases or split the file",
+                         YAML_ALIAS_NODES_MAX, YAML_ALIAS_BYTES_MAX >> 20, YAML_DEPTH_MAX);
+    l->nodes += size->values;
+    l->bytes += size->bytes;
+    l->budget->nodes -= size->values;
+    l->budget->bytes -= size->bytes;
+    item->json = json_deep_copy(item->target->json);
+    return true;
 }
 
 /* "<<": kubectl's parser treats the entries of the other mapping as if they stood here, so a later
  * key wins. Of a list of mappings the first one wins. (In the specification the mapping's own keys
  * always win.) */
-static bool merge_into(struct builder *b, json_t *map, const json_t *from, yaml_mark_t mark)
+static bool merge_into(struct yaml_builder *b, json_t *map, const json_t *from, uint32_t line)
 {
     if (json_is_object(from))
         return json_object_update(map, (json_t *)from) == 0;
@@ -242,210 +155,96 @@ static bool merge_into(struct builder *b, json_t *map, const json_t *from, yaml_
         json_t *item = json_array_get(from, i - 1);
         ok = json_is_object(item) && json_object_update(map, item) == 0;
     }
-    if (!ok)
-        yaml_fail(b, mark, x_asprintf("<<: must be a mapping or a list of mappings"));
-    return ok;
+    return ok || yaml_fail(b, line, "<<: must be a mapping or a list of mappings");
 }
 
-/* Reads a key. The result is owned by the caller. */
-static char *mapping_key(struct builder *b, const yaml_event_t *ev)
+static bool mapping_entry(struct yaml_loader *l, struct yaml_item *map, const struct yaml_item *key, json_t *value)
 {
-    if (ev->type != YAML_SCALAR_EVENT) {
-        yaml_fail(b, ev->start_mark, x_asprintf("a mapping key must be a plain value"));
-        return NULL;
+    if (key->plain && strcmp(key->text, "<<") == 0) {
+        json_decref(map->merged);
+        map->merged = json_incref(value);
+        return merge_into(&l->builder, map->json, value, key->line);
     }
-    const char *s = (const char *)ev->data.scalar.value;
-    size_t n = ev->data.scalar.length;
-    b->bytes += n;
-    json_t *check = memchr(s, '\0', n) ? NULL : json_stringn(s, n);
-    if (!check) {
-        yaml_fail(b, ev->start_mark, x_asprintf("a mapping key is not valid text"));
-        return NULL;
+    /* what was merged may be there to be replaced */
+    if (!l->doc.repeated && !map->merged && json_object_get(map->json, key->text)) {
+        l->doc.repeated = x_strdup(key->text);
+        l->doc.repeated_line = key->line;
     }
-    json_decref(check);
-    return x_strndup(s, n);
-}
-
-static void note_repeated(struct builder *b, const char *key, yaml_mark_t mark)
-{
-    if (b->repeated)
-        return;
-    b->repeated = x_strdup(key);
-    b->repeated_line = line_of(b, mark);
-}
-
-static bool mapping_entry(struct builder *b, json_t *map, bool *merged, const yaml_event_t *key_ev, uint32_t depth,
-                          uint32_t *below)
-{
-    yaml_event_t ev;
-    uint32_t d = 0;
-    bool ok = false;
-    char *key = mapping_key(b, key_ev);
-
-    if (!key || !next_event(b, &ev)) {
-        free(key);
-        return false;
-    }
-    json_t *v = yaml_value(b, &ev, depth + 1, &d);
-    *below = MAX(*below, d + 1);
-    if (!v)
-        goto out;
-    if (strcmp(key, "<<") == 0 && key_ev->data.scalar.style == YAML_PLAIN_SCALAR_STYLE) {
-        ok = *merged = merge_into(b, map, v, key_ev->start_mark);
-    } else {
-        if (json_object_get(map, key) && !*merged) /* what was merged may be there to be replaced */
-            note_repeated(b, key, key_ev->start_mark);
-        ok = json_object_set(map, key, v) == 0;
-    }
-out:
-    json_decref(v);
-    free(key);
-    yaml_event_delete(&ev);
-    return ok;
-}
-
-static json_t *mapping(struct builder *b, uint32_t depth, uint32_t *ret_depth)
-{
-    json_t *map = json_object();
-    yaml_event_t ev;
-    uint32_t below = 0;
-    bool merged = false, ok = true;
-
-    while (ok && next_event(b, &ev)) {
-        bool end = ev.type == YAML_MAPPING_END_EVENT;
-        ok = end || mapping_entry(b, map, &merged, &ev, depth, &below);
-        yaml_event_delete(&ev);
-        if (end) {
-            *ret_depth = below;
-            return map;
-        }
-    }
-    json_decref(map);
-    return NULL;
-}
-
-static json_t *sequence(struct builder *b, uint32_t depth, uint32_t *ret_depth)
-{
-    json_t *list = json_array();
-    yaml_event_t ev;
-    uint32_t below = 0, d = 0;
-
-    while (next_event(b, &ev)) {
-        if (ev.type == YAML_SEQUENCE_END_EVENT) {
-            yaml_event_delete(&ev);
-            *ret_depth = below;
-            return list;
-        }
-        json_t *v = yaml_value(b, &ev, depth + 1, &d);
-        yaml_event_delete(&ev);
-        if (!v)
-            break;
-        json_array_append_new(list, v);
-        below = MAX(below, d + 1);
-    }
-    json_decref(list);
-    return NULL;
-}
-
-/* The value that starts with ev, which stays the caller's to delete. */
-static json_t *yaml_value(struct builder *b, yaml_event_t *ev, uint32_t depth, uint32_t *ret_depth)
-{
-    size_t nodes = b->nodes, bytes = b->bytes;
-    const char *anchor = NULL;
-    json_t *v = NULL;
-
-    *ret_depth = 0;
-    if (++b->nodes > YAML_NODES_MAX || b->bytes > YAML_BYTES_MAX)
-        return yaml_fail(b, ev->start_mark, document_too_large());
-    if (depth > YAML_DEPTH_MAX)
-        return yaml_fail(b, ev->start_mark, x_asprintf("nested deeper than %d", YAML_DEPTH_MAX));
-    switch (ev->type) {
-    case YAML_ALIAS_EVENT:
-        return alias(b, ev, depth, ret_depth);
-    case YAML_SCALAR_EVENT:
-        anchor = (const char *)ev->data.scalar.anchor;
-        v = scalar(b, ev);
-        break;
-    case YAML_SEQUENCE_START_EVENT:
-        anchor = (const char *)ev->data.sequence_start.anchor;
-        v = sequence(b, depth, ret_depth);
-        break;
-    case YAML_MAPPING_START_EVENT:
-        anchor = (const char *)ev->data.mapping_start.anchor;
-        v = spend_maps(b->budget, 1) ? mapping(b, depth, ret_depth) : yaml_fail(b, ev->start_mark, too_many_maps());
-        break;
-    default:
-        return yaml_fail(b, ev->start_mark, x_asprintf("not a document"));
-    }
-    if (v && anchor && !spend_maps(b->budget, 1)) {
-        json_decref(v);
-        return yaml_fail(b, ev->start_mark, too_many_maps());
-    }
-    if (v && anchor)
-        anchor_remember(b, anchor, v, b->nodes - nodes, b->bytes - bytes, *ret_depth);
-    return v;
+    return json_object_set(map->json, key->text, value) == 0 ||
+           yaml_fail(&l->builder, key->line, "a mapping key is not valid text");
 }
 
 /* ---- documents ---- */
 
-static void builder_open(struct builder *b, const char *text, size_t n, uint32_t first_line)
+static bool yaml_loader_begin(struct yaml_builder *b, struct yaml_item *item)
 {
-    *b = (struct builder){ .first_line = first_line };
-    int ok = yaml_parser_initialize(&b->parser);
-    ASSERT(ok);
-    yaml_parser_set_input_string(&b->parser, (const unsigned char *)text, n);
-    yaml_parser_set_encoding(&b->parser, YAML_UTF8_ENCODING);
+    struct yaml_loader *l = CONTAINER_OF(b, struct yaml_loader, builder);
+
+    if (item->is_key && item->kind != YAML_ITEM_SCALAR)
+        return yaml_fail(b, item->line, "a mapping key must be a plain value");
+    if (!item->is_key && (++l->nodes > YAML_NODES_MAX || l->bytes > YAML_BYTES_MAX))
+        return yaml_fail(b, item->line, DOCUMENT_TOO_LARGE);
+    if (!item->is_key && item->depth >= YAML_DEPTH_MAX)
+        return yaml_fail(b, item->line, "nested deeper than %d", YAML_DEPTH_MAX);
+    if (item->kind == YAML_ITEM_ALIAS)
+        return alias(l, item);
+    if (item->kind != YAML_ITEM_SCALAR) {
+        item->json = item->kind == YAML_ITEM_LIST ? json_array() : json_object();
+        return item->kind == YAML_ITEM_LIST || spend_map(l, item->line);
+    }
+    l->bytes += item->len;
+    if (strlen(item->text) != item->len)
+        return yaml_fail(b, item->line,
+                         item->is_key ? "a mapping key is not valid text" : "a NUL character in a string");
+    if (item->is_key)
+        return true;
+    bool typed = item->plain && !yaml_has_tag(item, "str");
+    item->json = typed ? plain_scalar(item->text, item->len) : json_stringn(item->text, item->len);
+    return item->json || yaml_fail(b, item->line, "not valid UTF-8");
 }
 
-static void builder_close(struct builder *b)
+static bool yaml_loader_end(struct yaml_builder *b, struct yaml_item *item)
 {
-    yaml_parser_delete(&b->parser);
-    strmap_done(&b->anchors, anchor_free);
-    free(b->error);
-    free(b->repeated);
+    struct yaml_loader *l = CONTAINER_OF(b, struct yaml_loader, builder);
+
+    if (item->is_key)
+        return true;
+    if (item->anchor && !spend_map(l, item->line))
+        return false;
+    if (item->key)
+        return mapping_entry(l, item->parent, item->key, item->json);
+    if (item->parent) {
+        json_array_append(item->parent->json, item->json);
+        return true;
+    }
+    if (!json_is_null(item->json)) {
+        l->doc.json = json_incref(item->json);
+        l->doc.line = item->line;
+        VEC_PUSH(l->docs, l->doc);
+        l->doc.repeated = NULL;
+    }
+    l->doc.index++;
+    l->nodes = l->bytes = 0;
+    return true;
 }
 
 /* One slice of a file; usually exactly one document. */
 static void load_yaml_slice(const char *text, size_t n, uint32_t line, struct yaml_budget *budget,
                             struct yaml_docs *ret)
 {
-    struct builder b;
-    yaml_event_t ev;
-    uint32_t index = 0, depth;
-    bool end = false;
+    struct yaml_loader l = {
+        .builder = { .begin = yaml_loader_begin, .end = yaml_loader_end, .lines_before = line - 1 },
+        .budget = budget,
+        .docs = ret,
+        .doc = { .text = text, .text_len = n, .text_line = line }
+    };
 
-    builder_open(&b, text, n, line);
-    b.budget = budget;
-    size_t tag_line = yaml_guard_refused_line(buf_of(text, n));
-    if (tag_line > 0)
-        yaml_fail(&b, (yaml_mark_t){ .line = tag_line - 1 }, x_strdup(YAML_GUARD_MESSAGE));
-    while (!end && !b.error && next_event(&b, &ev)) {
-        end = ev.type == YAML_STREAM_END_EVENT;
-        bool node = ev.type == YAML_SCALAR_EVENT || ev.type == YAML_ALIAS_EVENT ||
-                    ev.type == YAML_SEQUENCE_START_EVENT || ev.type == YAML_MAPPING_START_EVENT;
-        uint32_t at = line_of(&b, ev.start_mark);
-        json_t *v = node ? yaml_value(&b, &ev, 1, &depth) : NULL;
-        yaml_event_delete(&ev);
-        if (!node)
-            continue;
-        if (v && !json_is_null(v)) {
-            struct yaml_doc doc = { v, NULL, at, b.repeated, b.repeated_line, text, n, line, index };
-            VEC_PUSH(ret, doc);
-            b.repeated = NULL;
-        } else {
-            json_decref(v);
-        }
-        index++;
-        strmap_done(&b.anchors, anchor_free); /* anchors end with their document */
-        b.anchors = (struct strmap){ 0 };
-        b.nodes = b.bytes = 0;
-    }
-    if (b.error) {
-        struct yaml_doc doc = { NULL, b.error, b.error_line, NULL, 0, text, n, line, index };
+    yaml_build(&l.builder, buf_of(text, n));
+    if (l.builder.error) {
+        struct yaml_doc doc = { NULL, l.builder.error, l.builder.error_line, NULL, 0, text, n, line, l.doc.index };
         VEC_PUSH(ret, doc);
-        b.error = NULL;
     }
-    builder_close(&b);
+    free(l.doc.repeated);
 }
 
 static uint32_t count_lines(const char *p, size_t n)
@@ -548,7 +347,7 @@ static void load_slice(const char *text, size_t n, uint32_t line, enum yaml_kind
         size_t maps = count_json_maps(text, n, &too_many_values);
         if (too_many_values || maps > budget->maps) {
             err = (struct yaml_doc){ .line = line, .text = text, .text_len = n, .text_line = line };
-            err.error = maps > budget->maps ? too_many_maps() : document_too_large();
+            err.error = maps > budget->maps ? x_asprintf(TOO_MANY_MAPS) : x_asprintf(DOCUMENT_TOO_LARGE);
         } else if (load_json_slice(text, n, line, ret, &err)) {
             budget->maps -= maps;
             return;
@@ -619,77 +418,44 @@ static struct buf path_next(const char **path)
     return buf_of(begin, (size_t)(p - begin));
 }
 
-static bool locate_in(struct builder *b, yaml_event_t *ev, const char *path, bool wanted, uint32_t *line,
-                      uint32_t depth);
+struct yaml_locator {
+    struct yaml_builder builder;
+    const char *path;
+    uint32_t document, line;
+};
 
-/* The entries of a mapping or a list; only the one that the path names next is looked into. */
-static bool locate_children(struct builder *b, bool is_map, const char *path, bool wanted, uint32_t *line,
-                            uint32_t depth)
+/* The data of an item on the path is the rest of the path. */
+static bool yaml_locator_begin(struct yaml_builder *b, struct yaml_item *item)
 {
-    const char *rest = path;
-    struct buf seg = wanted ? path_next(&rest) : buf_of("", 0);
+    struct yaml_locator *l = CONTAINER_OF(b, struct yaml_locator, builder);
     char index[24];
-    yaml_event_t ev;
 
-    for (uint32_t i = 0; next_event(b, &ev); i++) {
-        bool hit = false;
-        if (ev.type == YAML_MAPPING_END_EVENT || ev.type == YAML_SEQUENCE_END_EVENT) {
-            yaml_event_delete(&ev);
-            return true;
-        }
-        if (is_map) {
-            hit = wanted && ev.type == YAML_SCALAR_EVENT && buf_is(seg, (const char *)ev.data.scalar.value);
-            if (hit)
-                *line = line_of(b, ev.start_mark);
-            bool ok = locate_in(b, &ev, "", false, line, depth + 1); /* a key may be a collection */
-            yaml_event_delete(&ev);
-            if (!ok || !next_event(b, &ev))
-                return false;
-        } else {
-            snprintf(index, sizeof index, "%u", i);
-            hit = wanted && buf_is(seg, index);
-            if (hit)
-                *line = line_of(b, ev.start_mark);
-        }
-        bool ok = locate_in(b, &ev, rest, hit, line, depth + 1);
-        yaml_event_delete(&ev);
-        if (!ok)
-            return false;
+    if (!item->parent) {
+        item->data = item->index == l->document ? (void *)l->path : NULL;
+        return item->index <= l->document;
     }
-    return false;
-}
-
-/* Passes over the value that starts with ev; where it lies on the path, *line follows it. False:
- * stop. */
-static bool locate_in(struct builder *b, yaml_event_t *ev, const char *path, bool wanted, uint32_t *line,
-                      uint32_t depth)
-{
-    if (depth > YAML_DEPTH_MAX)
-        return false;
-    bool is_map = ev->type == YAML_MAPPING_START_EVENT;
-    if (!is_map && ev->type != YAML_SEQUENCE_START_EVENT)
-        return true;
-    return locate_children(b, is_map, path, wanted && *path, line, depth);
+    const char *rest = item->parent->data;
+    if (item->key) {
+        item->data = item->key->data;
+    } else if (rest && *rest && (!item->is_key || item->kind == YAML_ITEM_SCALAR)) {
+        snprintf(index, sizeof index, "%u", item->index);
+        if (buf_is(path_next(&rest), item->is_key ? item->text : index)) {
+            item->data = (void *)rest;
+            l->line = item->line;
+        }
+    }
+    return item->depth < YAML_DEPTH_MAX;
 }
 
 uint32_t yaml_locate(const struct yaml_doc *doc, const char *path)
 {
-    struct builder b;
-    yaml_event_t ev;
-    uint32_t line = doc->line, index = 0;
-    bool more = true;
+    struct yaml_locator l = { .builder = { .begin = yaml_locator_begin, .lines_before = doc->text_line - 1 },
+                              .path = path,
+                              .document = doc->index,
+                              .line = doc->line };
 
-    if (!doc->text)
-        return line;
-    builder_open(&b, doc->text, doc->text_len, doc->text_line);
-    while (more && next_event(&b, &ev)) {
-        bool node = ev.type == YAML_SCALAR_EVENT || ev.type == YAML_ALIAS_EVENT ||
-                    ev.type == YAML_SEQUENCE_START_EVENT || ev.type == YAML_MAPPING_START_EVENT;
-        more = ev.type != YAML_STREAM_END_EVENT && index <= doc->index;
-        if (node && more)
-            more = locate_in(&b, &ev, path, index++ == doc->index, &line, 1);
-        yaml_event_delete(&ev);
-    }
-    builder_close(&b);
-    return line;
+    if (doc->text)
+        yaml_build(&l.builder, buf_of(doc->text, doc->text_len));
+    free(l.builder.error);
+    return l.line;
 }

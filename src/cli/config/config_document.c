@@ -2,28 +2,16 @@
 #include "config_document.h"
 
 #include <ctype.h>
-#include <yaml.h>
 
-#include "base/map.h"
-#include "base/str.h"
-#include "base/yaml_guard.h"
 #include "config_format.h"
 #include "recipes/release.h"
-
-#define STANDARD_TAGS "tag:yaml.org,2002:"
+#include "yamltree/builder.h"
 
 static int check_document_size(size_t nodes, size_t depth, struct failure *why)
 {
     if (depth > CONFIG_DEPTH_MAX)
         return failure_set(why, RC_TOOBIG, "nested more than %d levels deep", CONFIG_DEPTH_MAX);
     return nodes > CONFIG_NODES_MAX ? release_too_many_keys(why) : 0;
-}
-
-static bool is_one_of(const char *word, const char *const *words)
-{
-    while (*words && strcmp(*words, word) != 0)
-        words++;
-    return *words != NULL;
 }
 
 /* ---- JSON ---- */
@@ -128,192 +116,110 @@ int config_document_json(struct buf text, json_t **ret, struct failure *why)
 /* ---- YAML ---- */
 
 struct document {
-    yaml_parser_t parser;
-    yaml_event_t event; /* the current one */
-    struct strmap anchors;
+    struct yaml_builder builder;
+    json_t *root;
     size_t nodes;
-    int rc; /* the first error */
+    int rc; /* of an exceeded limit */
     struct failure *why;
 };
 
-static json_t *document_fail(struct document *d, const char *problem, const char *detail)
+static bool document_grow(struct document *d, size_t nodes, size_t depth)
 {
-    if (d->rc == 0)
-        d->rc = failure_set(d->why, RC_MALFORMED, "line %zu: %s%s", d->event.start_mark.line + 1, problem, detail);
-    return NULL;
-}
-
-/* False after an error, and at an event of the type `end`. */
-static bool document_next(struct document *d, yaml_event_type_t end)
-{
-    const yaml_parser_t *p = &d->parser;
-
-    yaml_event_delete(&d->event);
-    if (d->rc < 0)
-        return false;
-    if (yaml_parser_parse(&d->parser, &d->event))
-        return d->event.type != end;
-    if (p->error == YAML_MEMORY_ERROR)
-        x_out_of_memory(p->offset);
-    size_t line = (p->error == YAML_READER_ERROR ? p->mark : p->problem_mark).line + 1;
-    d->rc = failure_set(d->why, RC_MALFORMED, "line %zu: %s%s%s", line, p->problem ? p->problem : "invalid YAML",
-                        p->context ? " " : "", p->context ? p->context : "");
-    return false;
-}
-
-static bool document_has_tag(const yaml_char_t *tag, const char *const *names)
-{
-    const char *text = (const char *)tag;
-
-    return tag && str_has_prefix(text, STANDARD_TAGS) && is_one_of(text + strlen(STANDARD_TAGS), names);
+    d->nodes += nodes;
+    d->rc = check_document_size(d->nodes, depth, d->why);
+    return d->rc == 0;
 }
 
 /* Any other tag, such as !vault or !!binary, says that the value is not the text that is written. */
-static bool document_accepts_tag(struct document *d, const yaml_char_t *tag)
+static bool document_accepts_tag(const struct yaml_item *item)
 {
-    static const char *const known[] = { "str", "int", "float", "bool", "null", "timestamp", "map", "seq", NULL };
+    return yaml_tag_keeps_text(item) || yaml_has_tag(item, "null") || yaml_has_tag(item, "timestamp") ||
+           yaml_has_tag(item, "map") || yaml_has_tag(item, "seq");
+}
 
-    if (!tag || strcmp((const char *)tag, "!") == 0 || document_has_tag(tag, known))
+static bool document_begin(struct yaml_builder *b, struct yaml_item *item)
+{
+    struct document *d = CONTAINER_OF(b, struct document, builder);
+
+    if (!item->parent && yaml_is_null(item))
         return true;
-    document_fail(d, "unsupported tag ", (const char *)tag);
-    return false;
-}
-
-static bool document_at_plain(const struct document *d, const char *const *words)
-{
-    const yaml_event_t *e = &d->event;
-
-    return e->type == YAML_SCALAR_EVENT && e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && !e->data.scalar.tag &&
-           is_one_of((const char *)e->data.scalar.value, words);
-}
-
-static bool document_at_null(const struct document *d)
-{
-    return document_at_plain(d, (const char *const[]){ "", "~", "null", "Null", "NULL", NULL }) ||
-           (d->event.type == YAML_SCALAR_EVENT &&
-            document_has_tag(d->event.data.scalar.tag, (const char *const[]){ "null", NULL }));
-}
-
-static void document_free_anchor(void *value)
-{
-    json_decref(value);
-}
-
-static json_t *document_value(struct document *d, size_t depth, bool is_key);
-
-static json_t *document_list(struct document *d, size_t depth) // NOLINT(misc-no-recursion): CONFIG_DEPTH_MAX
-{
-    json_t *list = json_array();
-
-    while (document_next(d, YAML_SEQUENCE_END_EVENT))
-        (void)json_array_append_new(list, document_value(d, depth + 1, false));
-    return list;
+    if (!item->parent && d->root)
+        return yaml_fail(b, item->line, "a second document begins; import each document from a file of its own");
+    if (!item->parent && item->kind != YAML_ITEM_MAP)
+        return yaml_fail(b, item->line, "expected a map of names and values");
+    if (!document_grow(d, !item->is_key, item->depth))
+        return false;
+    if (!document_accepts_tag(item))
+        return yaml_fail(b, item->line, "unsupported tag %s", item->tag);
+    if (item->kind == YAML_ITEM_ALIAS) {
+        if (!item->target)
+            return yaml_fail(b, item->line, "unknown or recursive alias *%s", item->text);
+        item->json = json_incref(item->target->json);
+        /* Each use as a key copies the text. */
+        d->nodes += item->is_key ? json_string_length(item->json) / 100 : 0;
+    } else if (item->kind == YAML_ITEM_SCALAR) {
+        item->json = json_stringn_nocheck(item->text, !item->is_key && yaml_is_null(item) ? 0 : item->len);
+    } else {
+        item->json = item->kind == YAML_ITEM_LIST ? json_array() : json_object();
+    }
+    return true;
 }
 
 /* Of a list of maps, the first one that has a key supplies it. */
-static void document_merge(struct document *d, json_t *merged, json_t *from)
+static bool document_merge(struct document *d, struct yaml_item *into, json_t *from, uint32_t line)
 {
-    for (size_t i = json_is_array(from) ? json_array_size(from) : 1; i > 0 && d->rc == 0; i--) {
+    if (!into->merged)
+        into->merged = json_object();
+    for (size_t i = json_is_array(from) ? json_array_size(from) : 1; i > 0; i--) {
         json_t *map = json_is_array(from) ? json_array_get(from, i - 1) : from;
-        d->nodes += 1 + json_object_size(map);
-        d->rc = check_document_size(d->nodes, 0, d->why);
-        if (d->rc == 0 && json_object_update(merged, map) < 0)
-            document_fail(d, "expected a map or a list of maps after <<", "");
+        if (!document_grow(d, 1 + json_object_size(map), 0))
+            return false;
+        if (json_object_update(into->merged, map) < 0)
+            return yaml_fail(&d->builder, line, "expected a map or a list of maps after <<");
     }
+    return true;
 }
 
-static json_t *document_map(struct document *d, size_t depth) // NOLINT(misc-no-recursion): CONFIG_DEPTH_MAX
+static bool document_check_key(struct yaml_builder *b, const struct yaml_item *key)
 {
-    json_t *map = json_object();
-    json_t *merged = json_object();
+    const char *name = json_string_value(key->json);
 
-    while (document_next(d, YAML_MAPPING_END_EVENT)) {
-        bool merges = document_at_plain(d, (const char *const[]){ "<<", NULL });
-        json_t *key = document_value(d, depth + 1, true);
-        const char *name = json_string_value(key);
-        if (!name || strlen(name) != json_string_length(key))
-            document_fail(d, "a key must be text; quote a value that begins with { or [", "");
-        else if (!merges && json_object_get(map, name))
-            document_fail(d, "duplicate key ", name);
-        json_t *value = document_next(d, YAML_NO_EVENT) ? document_value(d, depth + 1, false) : NULL;
-        if (merges)
-            document_merge(d, merged, value);
-        else if (value)
-            (void)json_object_set(map, name, value);
-        json_decref(value);
-        json_decref(key);
-    }
-    (void)json_object_update_missing(map, merged);
-    json_decref(merged);
-    return map;
+    if (!name || strlen(name) != json_string_length(key->json))
+        return yaml_fail(b, key->line, "a key must be text; quote a value that begins with { or [");
+    if (!yaml_is_plain(key, "<<") && json_object_get(key->parent->json, name))
+        return yaml_fail(b, key->line, "duplicate key %s", name);
+    return true;
 }
 
-/* The value that begins with the current event, owned; NULL after an error. */
-static json_t *document_value(struct document *d, size_t depth, bool is_key) // NOLINT(misc-no-recursion)
+static bool document_end(struct yaml_builder *b, struct yaml_item *item)
 {
-    const yaml_event_t *e = &d->event;
-    json_t *value = NULL;
-    char *anchor = NULL;
+    struct document *d = CONTAINER_OF(b, struct document, builder);
 
-    d->nodes += !is_key;
-    d->rc = check_document_size(d->nodes, depth, d->why);
-    if (d->rc < 0)
-        return NULL;
-    if (e->type == YAML_ALIAS_EVENT) {
-        const char *name = (const char *)e->data.alias.anchor;
-        value = strmap_get_s(&d->anchors, name);
-        /* Each use as a key copies the text. */
-        d->nodes += is_key ? json_string_length(value) / 100 : 0;
-        return value ? json_incref(value) : document_fail(d, "unknown or recursive alias *", name);
-    }
-    if (e->type == YAML_SCALAR_EVENT && document_accepts_tag(d, e->data.scalar.tag)) {
-        anchor = x_strdup((const char *)e->data.scalar.anchor);
-        value = json_stringn_nocheck((const char *)e->data.scalar.value,
-                                     !is_key && document_at_null(d) ? 0 : e->data.scalar.length);
-    } else if (e->type == YAML_SEQUENCE_START_EVENT && document_accepts_tag(d, e->data.sequence_start.tag)) {
-        anchor = x_strdup((const char *)e->data.sequence_start.anchor);
-        value = document_list(d, depth);
-    } else if (e->type == YAML_MAPPING_START_EVENT && document_accepts_tag(d, e->data.mapping_start.tag)) {
-        anchor = x_strdup((const char *)e->data.mapping_start.anchor);
-        value = document_map(d, depth);
-    }
-    if (anchor)
-        json_decref(strmap_set_s(&d->anchors, anchor, json_incref(value)));
-    free(anchor);
-    if (d->rc == 0)
-        return value;
-    json_decref(value);
-    return NULL;
+    if (item->is_key)
+        return document_check_key(b, item);
+    if (item->merged)
+        (void)json_object_update_missing(item->json, item->merged);
+    if (item->key && yaml_is_plain(item->key, "<<"))
+        return document_merge(d, item->parent, item->json, item->line);
+    if (item->key)
+        (void)json_object_set(item->parent->json, json_string_value(item->key->json), item->json);
+    else if (item->parent)
+        (void)json_array_append(item->parent->json, item->json);
+    else if (item->json)
+        d->root = json_incref(item->json);
+    return true;
 }
 
 static int read_yaml_stream(struct buf text, json_t **ret, struct failure *why)
 {
-    struct document d = { .why = why };
-    json_t *map = NULL;
-    size_t tag_line = yaml_guard_refused_line(text);
+    struct document d = { .builder = { .begin = document_begin, .end = document_end }, .why = why };
 
-    *ret = NULL;
-    if (tag_line > 0)
-        return failure_set(why, RC_MALFORMED, "line %zu: %s", tag_line, YAML_GUARD_MESSAGE);
-    if (!yaml_parser_initialize(&d.parser))
-        x_out_of_memory(sizeof(d.parser));
-    yaml_parser_set_input_string(&d.parser, text.p, text.n);
-    yaml_parser_set_encoding(&d.parser, YAML_UTF8_ENCODING);
-    while (document_next(&d, YAML_STREAM_END_EVENT)) {
-        if (d.event.type != YAML_DOCUMENT_START_EVENT || !document_next(&d, YAML_NO_EVENT) || document_at_null(&d))
-            continue;
-        if (map)
-            document_fail(&d, "a second document begins; import each document from a file of its own", "");
-        else if (d.event.type != YAML_MAPPING_START_EVENT)
-            document_fail(&d, "expected a map of names and values", "");
-        else
-            map = document_value(&d, 0, false);
-    }
-    *ret = d.rc == 0 ? json_incref(map) : NULL;
-    json_decref(map);
-    yaml_event_delete(&d.event);
-    yaml_parser_delete(&d.parser);
-    strmap_done(&d.anchors, document_free_anchor);
+    yaml_build(&d.builder, text);
+    if (d.builder.error)
+        d.rc = failure_set(why, RC_MALFORMED, "line %u: %s", d.builder.error_line, d.builder.error);
+    *ret = d.rc == 0 ? json_incref(d.root) : NULL;
+    json_decref(d.root);
+    free(d.builder.error);
     return d.rc;
 }
 

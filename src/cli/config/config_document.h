@@ -1,6 +1,6 @@
 /* config_document.h - the one YAML or JSON document of a configuration, as maps and lists of strings.
  *
- * Manifests have a reader of their own (kube/yaml_doc.h), because kubectl types its scalars and departs from the
+ * Manifests have rules of their own (kube/yaml_doc.h), because kubectl types its scalars and departs from the
  * specification of merge keys. Here a scalar is its text as written, null is empty text, and a map's own keys take
  * precedence over merged ones. An alias shares the value of its anchor, so the caller must bound a walk of the result.
  * Source  YAML 1.2.2; yaml.org/type/merge.html; RFC 8259. */

@@ -98,6 +98,7 @@ static void test_read(void **state)
         { CONFIG_YAML, "a: !vault x\n", "line 1: unsupported tag !vault" },
         { CONFIG_YAML, "a: &x [*x]\n", "line 1: unknown or recursive alias *x" },
         { CONFIG_YAML, "<<: text\n", "line 1: expected a map or a list of maps after <<" },
+        { CONFIG_YAML, "<<:\n- text\n\nb: 1\n", "line 2: expected a map or a list of maps after <<" },
         { CONFIG_YAML, "a: {{ b }}\n", "line 1: a key must be text; quote a value that begins with { or [" },
         { CONFIG_YAML, "a: \"\\0\"\n", "the value of a has a NUL or an unpaired surrogate" },
         { CONFIG_JSON, "{\"a\": 1.10, \"b\": [1e3, -0, 123456789012345678901234567890]}",

@@ -55,6 +55,7 @@ static void test_values_have_their_yaml_meaning(void **state)
         { "a: ''", "<>" },
         { "a: x\nb: 1\na: y", "<y> replaces line 1" },
         { "---\n---\na: x\n...\n---\n# end\n", "<x>" },
+        { "--- &none\n---\na: *none", "" },
         { "b: &v x\na: [*v, *v]", "<x><x>" },
         { "b: &m {a: x}\n<<: *m", "<x>" },
         { "b: &m {a: x}\na: own\n<<: *m", "<own>" },
@@ -78,6 +79,7 @@ static void test_refusals_name_the_cause(void **state)
     expect_refusal("a: x\n---\nb: y", "f:3: a second YAML document");
     expect_refusal("- a", "f:1: expected a map");
     expect_refusal("a: x\nb: [", "invalid --config file f:");
+    expect_refusal("a: 'x", "f:1: found unexpected end of stream while scanning a quoted scalar");
     expect_refusal("a: *nowhere", "an alias must follow");
     expect_refusal("&self {<<: *self}", "an alias must follow");
     expect_refusal("<<: text", "needs a map");
