@@ -51,7 +51,7 @@ subdir('web') # the console's files, which the module `console` embeds
 # uses only types, and must not be able to call. The order is the order of the layers.
 all_headers = [include_directories('include')]
 pure = ['-include', meson.current_source_dir() / 'src/pure.h'] # no threads, sockets, files or clock
-foreach module : ['base', 'libcurl', 'yamltree', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server',
+foreach module : ['base', 'libcurl', 'yamltree', 'acceptor', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server',
                   'client', 'znodes', 'shell', 'recipes', 'registry', 'discovery', 'libquoll', 'survey', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy',
                   'grpc', 'etcd', 'xds', 'console', 'daemon', 'bench', 'sim', 'cli']
   folder = 'src' / module

@@ -167,7 +167,6 @@ int dns_server_new(uv_loop_t *loop, const struct dns_config *cfg, const struct s
         return rc;
     }
     list_init(&s->udp);
-    list_init(&s->tcp);
     list_init(&s->conns);
     list_init(&s->jobs);
     s->scratch = x_malloc(DNS_MSG_MAX);
@@ -202,7 +201,7 @@ int dns_server_listen(struct dns_server *s, const struct sockaddr *addr, int *re
             ((struct sockaddr_in *)&sa)->sin_port = htons((uint16_t)port);
         else
             ((struct sockaddr_in6 *)&sa)->sin6_port = htons((uint16_t)port);
-        rc = tcp_listen(s, (struct sockaddr *)&sa);
+        rc = tcp_listen(s, &sa, len);
         if (rc == 0)
             break;
         udp_close_last(s);

@@ -13,7 +13,6 @@
 #define ASKS_MAX         4            /* upstream questions for one query: a chain can change under way */
 
 struct udp_listener;
-struct tcp_listener;
 struct tcp_conn;
 struct udp_batch;
 
@@ -23,8 +22,9 @@ struct dns_server {
     struct forward *forward;
     struct dns_stats stats;
     struct handles handles;
-    struct list udp, tcp; /* listeners */
-    struct list conns;    /* the longest silent first */
+    struct list udp; /* listeners */
+    struct VEC(struct acceptor *) tcp;
+    struct list conns; /* the longest silent first */
     size_t conn_count;
     struct list jobs;
     struct udp_batch *batch;
@@ -71,7 +71,7 @@ void udp_close_all(struct dns_server *s);
 void udp_done(struct dns_server *s);
 
 /* ---- tcp.c ---- */
-int tcp_listen(struct dns_server *s, const struct sockaddr *addr);
+int tcp_listen(struct dns_server *s, struct sockaddr_storage *addr, socklen_t len);
 void tcp_check_idle(struct dns_server *s, int64_t now_ms);
 void tcp_close_all(struct dns_server *s);
 

@@ -7,19 +7,14 @@
  *            upstream, or while its client has not taken TCP_QUEUED_MAX bytes of replies. */
 #include "server.h"
 
+#include <unistd.h>
+
+#include "acceptor/acceptor.h"
 #include "base/clock.h"
 #include "base/fds.h"
-#include "base/log.h"
 
 #define FLUSH_BYTES (64 * 1024) /* replies gathered for one write */
 #define INPUT_KEPT  4096        /* bytes of input buffer that a waiting connection may hold */
-#define BACKLOG     511
-
-struct tcp_listener {
-    struct list link;
-    struct dns_server *s;
-    uv_tcp_t h;
-};
 
 struct tcp_conn {
     struct list link;
@@ -285,17 +280,19 @@ static void tcp_conn_process(struct tcp_conn *c)
 
 /* ---- listeners ---- */
 
-static void tcp_on_connection(uv_stream_t *h, int status)
+static void tcp_on_connection(void *data, int fd, const struct sockaddr_storage *from)
 {
-    struct tcp_listener *l = h->data;
-    struct dns_server *s = l->s;
+    struct dns_server *s = data;
     struct sockaddr_storage sa;
-    int len = sizeof(sa);
+    socklen_t len = sizeof(sa);
 
-    if (status < 0) { /* libuv has taken and closed those that no descriptor was left for */
-        if (!fds_ran_out(-status))
-            log_warn("dns", "cannot accept a TCP connection: %s", uv_strerror(status));
-        return;
+    if (!fds_may_stay(fd, FDS_FOR_CLIENTS) || s->conn_count >= TCP_CONNS_MAX) {
+        if (list_empty(&s->conns)) {
+            close(fd);
+            return;
+        }
+        tcp_conn_close(CONTAINER_OF(s->conns.next, struct tcp_conn, link));
+        fd = fds_renumber(fd);
     }
     struct tcp_conn *c = x_calloc(1, sizeof(*c));
 
@@ -307,65 +304,24 @@ static void tcp_on_connection(uv_stream_t *h, int status)
     handles_opened(&s->handles);
     s->conn_count++;
     tcp_conn_active(c);
-    if (uv_accept(h, (uv_stream_t *)&c->h) < 0 || uv_tcp_getsockname(&c->h, (struct sockaddr *)&sa, &len) < 0) {
-        tcp_conn_close(c);
-        return;
-    }
-    uv_os_fd_t fd = -1;
-
-    (void)uv_fileno((uv_handle_t *)&c->h, &fd); /* it is open */
-    bool fits = fds_may_stay(fd, FDS_FOR_CLIENTS);
-
-    if (!fits || s->conn_count > TCP_CONNS_MAX) /* where it does not fit, this is for the next one */
-        tcp_conn_close(CONTAINER_OF(s->conns.next, struct tcp_conn, link));
-    if (!fits) {
+    if (getsockname(fd, (struct sockaddr *)&sa, &len) < 0 || uv_tcp_open(&c->h, fd) < 0) {
+        close(fd);
         tcp_conn_close(c);
         return;
     }
     c->local = ip_of_sockaddr((struct sockaddr *)&sa);
-    (void)uv_tcp_nodelay(&c->h, 1); /* best effort */
     c->reading = true;
     (void)uv_read_start((uv_stream_t *)&c->h, tcp_on_alloc, tcp_on_read); /* fails on a closing handle only */
 }
 
-static void on_listener_closed(uv_handle_t *h)
+int tcp_listen(struct dns_server *s, struct sockaddr_storage *addr, socklen_t len)
 {
-    struct tcp_listener *l = h->data;
-    struct handles *handles = &l->s->handles;
+    int fd = acceptor_listen(addr, len, NULL);
 
-    free(l);
-    handles_closed(handles);
-}
-
-static void tcp_listener_close(struct tcp_listener *l)
-{
-    list_remove(&l->link);
-    uv_close((uv_handle_t *)&l->h, on_listener_closed);
-}
-
-static int rc_of_uv(int err)
-{
-    return err == UV_EADDRINUSE ? RC_INUSE : err == UV_EACCES || err == UV_EPERM ? RC_DENIED : RC_IO;
-}
-
-int tcp_listen(struct dns_server *s, const struct sockaddr *addr)
-{
-    struct tcp_listener *l = x_calloc(1, sizeof(*l));
-    bool one_v6 = addr->sa_family == AF_INET6 && ip_of_sockaddr(addr).family != 0;
-
-    l->s = s;
-    (void)uv_tcp_init(s->loop, &l->h); /* makes no socket yet: cannot fail */
-    l->h.data = l;
-    handles_opened(&s->handles);
-    list_push_back(&s->tcp, &l->link);
-    int err = uv_tcp_bind(&l->h, addr, one_v6 ? UV_TCP_IPV6ONLY : 0);
-
-    if (err == 0)
-        err = uv_listen((uv_stream_t *)&l->h, BACKLOG, tcp_on_connection);
-    if (err == 0)
-        return 0;
-    tcp_listener_close(l);
-    return rc_of_uv(err);
+    if (fd < 0)
+        return fd;
+    VEC_PUSH(&s->tcp, acceptor_new(s->loop, fd, tcp_on_connection, s));
+    return 0;
 }
 
 void tcp_check_idle(struct dns_server *s, int64_t now_ms)
@@ -381,8 +337,9 @@ void tcp_check_idle(struct dns_server *s, int64_t now_ms)
 
 void tcp_close_all(struct dns_server *s)
 {
-    while (!list_empty(&s->tcp))
-        tcp_listener_close(CONTAINER_OF(s->tcp.next, struct tcp_listener, link));
+    for (size_t i = 0; i < s->tcp.len; i++)
+        acceptor_close(s->tcp.items[i]);
+    VEC_DONE(&s->tcp);
     while (!list_empty(&s->conns))
         tcp_conn_close(CONTAINER_OF(s->conns.next, struct tcp_conn, link));
 }

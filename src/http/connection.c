@@ -397,8 +397,8 @@ void http_conn_open(struct http_server *s, int fd, const struct sockaddr_storage
     *c = (struct http_conn){
         .server = s, .phase = s->tls ? CONN_NEW : CONN_OPEN, .fd = fd, .peer = *peer, .open_handles = 2
     };
-    uv_poll_init(s->listener.loop, &c->poll, fd);
-    uv_timer_init(s->listener.loop, &c->timeout);
+    uv_poll_init(s->loop, &c->poll, fd);
+    uv_timer_init(s->loop, &c->timeout);
     c->poll.data = c->timeout.data = c;
     list_push_back(&s->conns, &c->link);
     s->conn_count++;

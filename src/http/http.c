@@ -191,7 +191,7 @@ static void pages_on_body(struct http_call *call, int rc)
     }
     http_call_set_data(call, x);
     call->server->waiting_count++;
-    rc = uv_queue_work(call->server->listener.loop, &x->work, exchange_wait, exchange_waited);
+    rc = uv_queue_work(call->server->loop, &x->work, exchange_wait, exchange_waited);
     ASSERT(rc == 0);
 }
 

@@ -31,8 +31,9 @@ struct http_server {
     const struct http_route *routes; /* of a server of pages */
     size_t waiting_count;            /* pages that another thread answers */
 
-    uv_poll_t listener;
-    uv_timer_t pause, last;
+    uv_loop_t *loop;
+    struct acceptor *acceptor;
+    uv_timer_t last;
     int listen_fd, open_handles;
     struct tls_context *tls; /* NULL: none */
     bool plain_too;

@@ -4,8 +4,10 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "acceptor/acceptor.h"
 #include "admission.h"
 #include "base/addr.h"
+#include "base/fds.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/prometheus.h"
@@ -27,7 +29,7 @@ struct xds_server {
     uv_loop_t *loop;
     struct tls_options tls_options;
     struct tls_context *tls; /* NULL: plain text */
-    struct grpc_listener *listener;
+    struct acceptor *listener;
     struct grpc_server *grpc;
     struct xds_core *core;
     struct host_table *hosts;
@@ -184,10 +186,14 @@ static void xds_call_on_close(void *context)
     free(context);
 }
 
-static void xds_server_admit(void *data, int fd)
+static void xds_server_admit(void *data, int fd, const struct sockaddr_storage *from)
 {
     struct xds_server *server = data;
 
+    if (!fds_may_stay(fd, FDS_FOR_CLIENTS)) {
+        close(fd);
+        return;
+    }
     if (grpc_server_connections(server->grpc) + xds_admission_waiting(server->admission) < server->budget.connections) {
         xds_admission_take(server->admission, fd);
         return;
@@ -237,7 +243,7 @@ static int xds_server_listen(struct xds_server *server, const struct xds_server_
     grpc_server_limit_output(server->grpc, server->budget.output);
     uv_timer_start(&server->idle_timer, xds_server_on_idle_timer, IDLE_INTERVAL_MS, IDLE_INTERVAL_MS);
     server->admission = xds_admission_new(server->loop, config->table, server->grpc);
-    server->listener = grpc_listener_new(server->loop, fd, xds_server_admit, server);
+    server->listener = acceptor_new(server->loop, fd, xds_server_admit, server);
     return 0;
 }
 
@@ -290,7 +296,7 @@ void xds_server_close(struct xds_server *server)
 {
     if (!server)
         return;
-    grpc_listener_close(server->listener);
+    acceptor_close(server->listener);
     xds_admission_close(server->admission);
     grpc_server_close(server->grpc);
     xds_freshness_close(server->freshness);

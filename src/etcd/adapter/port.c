@@ -3,9 +3,10 @@
 
 #include <unistd.h>
 
+#include "acceptor/acceptor.h"
+#include "base/fds.h"
 #include "base/log.h"
 #include "endpoint.h"
-#include "grpc/listener.h"
 #include "relay.h"
 
 enum {
@@ -16,7 +17,7 @@ enum {
 
 struct etcd_port {
     struct grpc_server *server;
-    struct grpc_listener *listener;
+    struct acceptor *listener;
     uv_poll_t answers; /* of the resolver */
     uv_timer_t retry;  /* of relaying */
     int open_handles;
@@ -157,11 +158,13 @@ void etcd_port_set_leaderless(struct etcd_port *p, bool leaderless)
 
 /* ---- new connections ---- */
 
-static void etcd_port_admit(void *data, int fd)
+static void etcd_port_admit(void *data, int fd, const struct sockaddr_storage *from)
 {
     struct etcd_port *p = data;
 
-    if (p->relays.count + grpc_server_connections(p->server) >= ETCD_CONNECTIONS_MAX) {
+    if (!fds_may_stay(fd, FDS_FOR_CLIENTS)) {
+        close(fd);
+    } else if (p->relays.count + grpc_server_connections(p->server) >= ETCD_CONNECTIONS_MAX) {
         if (etcd_port_may_warn(p))
             log_warn("etcd", "too many connections: the limit is %d; new connections are closed", ETCD_CONNECTIONS_MAX);
         p->refused++;
@@ -206,7 +209,7 @@ struct etcd_port *etcd_port_new(uv_loop_t *loop, int fd, struct grpc_server *ser
     uv_timer_init(loop, &p->retry);
     p->relays.data = p->answers.data = p->retry.data = p;
     p->open_handles = 2;
-    p->listener = grpc_listener_new(loop, fd, etcd_port_admit, p);
+    p->listener = acceptor_new(loop, fd, etcd_port_admit, p);
     uv_poll_start(&p->answers, UV_READABLE, etcd_port_on_answers);
     return p;
 }
@@ -225,7 +228,7 @@ void etcd_port_close(struct etcd_port *p)
         return;
     etcd_port_relay(p, NULL);
     etcd_relays_close(&p->relays);
-    grpc_listener_close(p->listener);
+    acceptor_close(p->listener);
     uv_close((uv_handle_t *)&p->answers, etcd_port_on_closed);
     uv_close((uv_handle_t *)&p->retry, etcd_port_on_closed);
     resolver_free(p->resolver);

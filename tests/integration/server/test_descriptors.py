@@ -3,6 +3,7 @@
 One process with all ports: `quoll up` with an ensemble of one. What connects must never get the descriptors that files, other servers and
 the admin pages need. QUOLL_IDLE="CONNECTIONS WRITES HARD_LIMIT" is another size, e.g. "3000 100000 4096".
 """
+import contextlib
 import os
 import resource
 import socket
@@ -18,6 +19,7 @@ from harness.zkserver import WAIT_S, eventually, free_port, running
 IDLE, WRITES, HARD = map(int, os.environ.get("QUOLL_IDLE", "300 3000 256").split())
 WINDOW = 50  # writes under way
 PORTS = ("client", "quorum", "election", "http", "dns")
+DNS_QUERY = b"\0\x1f\0\7\0\0\0\1\0\0\0\0\0\0\7cluster\5local\0\0\6\0\1"  # with its length
 
 
 class Everything(QuollProcess):
@@ -102,3 +104,23 @@ def test_idle_connections_to_each_port_stop_nothing(everything):
     assert (text.count("out of file descriptors") in (1, 2) and "ulimit -Hn" in text) == (refused > 0)  # told, but not for each
     assert "Too many open files" not in text
     assert e.end() == 0
+
+
+def test_a_dns_connection_replaces_an_idle_one_when_descriptors_are_short(build_dir):
+    with Everything(build_dir) as e, contextlib.ExitStack() as idle:
+        for _ in range(min(IDLE, HARD)):
+            s = idle.enter_context(socket.create_connection(("127.0.0.1", e.ports["dns"]), WAIT_S))
+            s.sendall(DNS_QUERY)
+            assert s.recv(512)[2:4] == DNS_QUERY[2:4]
+        assert IDLE < HARD or e.metric("quoll_connections_refused_total") > 0
+
+
+def test_a_dns_connection_waits_until_a_descriptor_is_free(build_dir):
+    with Everything(build_dir) as e:
+        resource.prlimit(e.process.pid, resource.RLIMIT_NOFILE, (3, HARD))
+        with socket.create_connection(("127.0.0.1", e.ports["dns"]), WAIT_S) as s:
+            s.sendall(DNS_QUERY)
+            eventually(lambda: "out of file descriptors" in e.err.read_text())
+            resource.prlimit(e.process.pid, resource.RLIMIT_NOFILE, (HARD, HARD))
+            assert s.recv(512)[2:4] == DNS_QUERY[2:4]
+        assert e.metric("quoll_connections_refused_total") <= 10 * WAIT_S  # one for each attempt, 100 ms apart
