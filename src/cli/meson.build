@@ -1,6 +1,7 @@
 # Parses the command line and prints. Each family of commands has a folder, and no family includes another.
 # The executable is made at the top so that it is build/quoll.
 sources = files(
+  'admin_get.c',
   'child.c',
   'commands.c',
   'compressed_name.c',

@@ -5,7 +5,6 @@
  * anyway, and a container may have no writable directory. */
 #include "backup.h"
 
-#include <curl/curl.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
@@ -13,6 +12,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "admin_get.h"
 #include "base/atomic_file.h"
 #include "base/clock.h"
 #include "base/str.h"
@@ -30,7 +30,6 @@ enum {
 };
 
 struct backup {
-    CURL *curl;
     struct atomic_file file;
     int fd;             /* receives the snapshot */
     int64_t zxid, size; /* as the server says; -1: it sends no snapshot */
@@ -119,47 +118,31 @@ static CURLcode backup_on_tls(CURL *curl, void *ssl_ctx, void *data)
     return tls_load_files(ssl_ctx, &opt, &b->tls) < 0 ? CURLE_SSL_CERTPROBLEM : CURLE_OK;
 }
 
-static char *backup_url(const char *address)
-{
-    int n = (int)strlen(address);
-
-    while (n > 0 && address[n - 1] == '/')
-        n--;
-    return x_asprintf("%s%.*s/commands/snapshot", strstr(address, "://") ? "" : "http://", n, address);
-}
-
 static int backup_receive(struct backup *b, const char *address)
 {
-    char *url = backup_url(address), *identity = zk_auth_header();
+    CURL *curl = admin_get_new(address, "/commands/snapshot", backup_on_data, b);
+    char *identity = zk_auth_header();
     struct curl_slist *headers = curl_slist_append(NULL, identity);
     long status = 0;
 
-    b->curl = curl_easy_init();
-    if (!b->curl || !headers)
-        abort(); /* no memory */
-    curl_easy_setopt(b->curl, CURLOPT_URL, url);
-    curl_easy_setopt(b->curl, CURLOPT_CAINFO, NULL); /* curl's own choice */
-    curl_easy_setopt(b->curl, CURLOPT_CAPATH, NULL);
-    curl_easy_setopt(b->curl, CURLOPT_SSL_CTX_FUNCTION, backup_on_tls);
-    curl_easy_setopt(b->curl, CURLOPT_SSL_CTX_DATA, b);
-    curl_easy_setopt(b->curl, CURLOPT_PROXY, ""); /* whatever the environment says */
-    curl_easy_setopt(b->curl, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(b->curl, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
-    curl_easy_setopt(b->curl, CURLOPT_TCP_KEEPALIVE, 1L); /* a machine that is gone does not say so */
-    curl_easy_setopt(b->curl, CURLOPT_HEADERFUNCTION, backup_on_header);
-    curl_easy_setopt(b->curl, CURLOPT_HEADERDATA, b);
-    curl_easy_setopt(b->curl, CURLOPT_WRITEFUNCTION, backup_on_data);
-    curl_easy_setopt(b->curl, CURLOPT_WRITEDATA, b);
-    curl_easy_setopt(b->curl, CURLOPT_XFERINFOFUNCTION, backup_on_progress);
-    curl_easy_setopt(b->curl, CURLOPT_XFERINFODATA, b);
-    curl_easy_setopt(b->curl, CURLOPT_NOPROGRESS, 0L);
-    CURLcode rc = curl_easy_perform(b->curl);
-    curl_easy_getinfo(b->curl, CURLINFO_RESPONSE_CODE, &status);
+    if (!headers)
+        abort();                                  /* no memory */
+    curl_easy_setopt(curl, CURLOPT_CAINFO, NULL); /* curl's own choice */
+    curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
+    curl_easy_setopt(curl, CURLOPT_SSL_CTX_FUNCTION, backup_on_tls);
+    curl_easy_setopt(curl, CURLOPT_SSL_CTX_DATA, b);
+    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+    curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
+    curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L); /* a machine that is gone does not say so */
+    curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, backup_on_header);
+    curl_easy_setopt(curl, CURLOPT_HEADERDATA, b);
+    curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, backup_on_progress);
+    curl_easy_setopt(curl, CURLOPT_XFERINFODATA, b);
+    curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
+    CURLcode rc = admin_get_run(curl, &status);
     progress_end();
-    curl_easy_cleanup(b->curl);
     curl_slist_free_all(headers);
     free(identity);
-    free(url);
     if (b->write_errno)
         return complain(EXIT_ACCESS, "cannot write %s: %s", b->file.path, strerror(b->write_errno));
     if (rc != CURLE_OK && b->got > 0)
@@ -303,7 +286,7 @@ int backup_save(const char *address, const char *path, const struct backup_namer
     struct tree_stats stats = { 0 };
     struct lineage *lineage = NULL;
 
-    if (strstr(address, "://") && strncasecmp(address, "http://", 7) != 0 && strncasecmp(address, "https://", 8) != 0)
+    if (strstr(address, "://") && !admin_address_is_url(address))
         return complain(EXIT_USAGE, "invalid --http '%s': expected HOST:PORT, http://HOST:PORT or https://HOST:PORT",
                         address);
     int code = backup_open(&b, path);

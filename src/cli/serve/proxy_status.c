@@ -1,8 +1,8 @@
 /* proxy_status.c - the page /proxy of a running quoll, for people. */
-#include <curl/curl.h>
 #include <jansson.h>
 #include <stdio.h>
 
+#include "admin_get.h"
 #include "base/str.h"
 #include "base/textgrid.h"
 #include "cli.h"
@@ -22,35 +22,14 @@ static size_t status_receive(char *p, size_t size, size_t n, void *data)
     return size * n;
 }
 
-static char *status_url(const char *address)
-{
-    bool has_scheme = strncasecmp(address, "http://", 7) == 0 || strncasecmp(address, "https://", 8) == 0;
-    int n = (int)strlen(address);
-
-    while (n > 0 && address[n - 1] == '/')
-        n--;
-    return x_asprintf("%s%.*s/proxy", has_scheme ? "" : "http://", n, address);
-}
-
 /* The page's HTTP status; a negative exit code after a complaint. */
 static int status_fetch(const char *address, struct wr *page)
 {
-    char *url = status_url(address);
-    CURL *curl = curl_easy_init();
+    CURL *curl = admin_get_new(address, "/proxy", status_receive, page);
     long status = 0;
 
-    if (!curl)
-        abort(); /* no memory */
-    curl_easy_setopt(curl, CURLOPT_URL, url);
-    curl_easy_setopt(curl, CURLOPT_PROXY, ""); /* whatever the environment says */
     curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)STATUS_TIMEOUT_MS);
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, status_receive);
-    curl_easy_setopt(curl, CURLOPT_WRITEDATA, page);
-    CURLcode rc = curl_easy_perform(curl);
-    if (rc == CURLE_OK)
-        curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
-    curl_easy_cleanup(curl);
-    free(url);
+    CURLcode rc = admin_get_run(curl, &status);
     if (rc == CURLE_OK)
         return (int)status;
     if (rc == CURLE_WRITE_ERROR)
