@@ -8,6 +8,7 @@
  * A server ignores a logged check. The one after a recursive removal tells the client's server where the results of
  * the next requested step begin (replies.c). */
 #include "core_internal.h"
+#include "tree/stat.h"
 
 /* The logged check is true, because tools that convert logs evaluate it: version 0 is logged for "any". */
 int32_t prep_no_change(struct prep *pr, struct jstr path)
@@ -70,20 +71,18 @@ static bool field_matches(int64_t expected, int64_t actual)
     return expected == -1 || expected == actual;
 }
 
-/* Compares with the stat that a client would read: see znode_stat. */
 static bool stat_matches(const struct core *c, const struct zk_stat *want, const struct view *v)
 {
-    const struct zk_stat_persisted *s = &v->stat;
     struct jbuf data = view_data(c, v);
-    int32_t cversion = (int32_t)(2 * (uint32_t)s->cversion - (uint32_t)v->child_count);
-    bool ephemeral = tree_owner_kind(c->tree, s->ephemeral_owner, NULL) == ZNODE_EPHEMERAL;
+    enum znode_kind kind = tree_owner_kind(c->tree, v->stat.ephemeral_owner, NULL);
+    struct zk_stat s = stat_for_client(&v->stat, kind, data.p ? data.n : 0, v->child_count);
 
-    return field_matches(want->czxid, s->czxid) && field_matches(want->mzxid, s->mzxid) &&
-           field_matches(want->pzxid, s->pzxid) && field_matches(want->ctime, s->ctime) &&
-           field_matches(want->mtime, s->mtime) && field_matches(want->version, s->version) &&
-           field_matches(want->cversion, cversion) && field_matches(want->aversion, s->aversion) &&
-           field_matches(want->ephemeral_owner, ephemeral ? s->ephemeral_owner : 0) &&
-           field_matches(want->data_length, data.p ? data.n : 0) && field_matches(want->num_children, v->child_count);
+    return field_matches(want->czxid, s.czxid) && field_matches(want->mzxid, s.mzxid) &&
+           field_matches(want->pzxid, s.pzxid) && field_matches(want->ctime, s.ctime) &&
+           field_matches(want->mtime, s.mtime) && field_matches(want->version, s.version) &&
+           field_matches(want->cversion, s.cversion) && field_matches(want->aversion, s.aversion) &&
+           field_matches(want->ephemeral_owner, s.ephemeral_owner) && field_matches(want->data_length, s.data_length) &&
+           field_matches(want->num_children, s.num_children);
 }
 
 static int32_t prep_check_stat(struct prep *pr, const struct core_op *op)

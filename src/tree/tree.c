@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "base/scan.h"
+#include "tree/stat.h"
 
 static struct tree *tree_alloc(const struct tree_options *opt, bool loading)
 {
@@ -79,22 +80,10 @@ void znode_stat_persisted(const struct znode *n, struct zk_stat_persisted *s)
 
 void znode_stat(const struct tree *t, const struct znode *n, struct zk_stat *s)
 {
-    (void)t;
-    const struct znode_ext *e = n->ext;
-    int32_t children = e ? e->child_count : 0;
-    /* Clients count creations and deletions; the tree counts creations (spec: raw cversion). */
-    uint32_t cversion = 2 * (uint32_t)node_cversion(n) - (uint32_t)children;
-    *s = (struct zk_stat){ .czxid = n->czxid,
-                           .mzxid = n->mzxid,
-                           .ctime = n->ctime,
-                           .mtime = n->mtime,
-                           .version = n->version,
-                           .cversion = (int32_t)cversion,
-                           .aversion = e ? e->aversion : 0,
-                           .ephemeral_owner = e && e->kind == ZNODE_EPHEMERAL ? e->owner : 0,
-                           .data_length = MAX(n->data_len, 0),
-                           .num_children = children,
-                           .pzxid = node_pzxid(n) };
+    struct zk_stat_persisted stored;
+
+    znode_stat_persisted(n, &stored);
+    *s = stat_for_client(&stored, n->ext ? n->ext->kind : ZNODE_PERSISTENT, n->data_len, znode_child_count(n));
 }
 
 int32_t znode_child_count(const struct znode *n)
