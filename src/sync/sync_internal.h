@@ -7,7 +7,7 @@
 #include "base/str.h"
 #include "convert.h"
 #include "desired.h"
-#include "dubbo_sync.h"
+#include "dubbo/dubbo_sync.h"
 #include "plan.h"
 #include "registry/model.h"
 #include "sync/formats.h"

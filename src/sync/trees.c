@@ -1,7 +1,7 @@
 /* trees.c - the cached trees of znodes: their paths, and which paths a change in them makes dirty. */
 #include "sync_internal.h"
 
-#include "dubbo.h"
+#include "dubbo/dubbo.h"
 #include "sweep.h"
 
 struct sync_tree *tree_of(struct sync *s, const char *path)

@@ -1,7 +1,7 @@
 /* fuzz_dubbo_annotation.c - any annotation is refused with a reason, or gives names that are safe in a znode path and
  * in a URL. */
-#include "dubbo.h"
-#include "dubbo_annotation.h"
+#include "dubbo/dubbo.h"
+#include "dubbo/dubbo_annotation.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Dubbo's provider URLs, and the annotation that names a Service's interfaces. */
 #include "unit.h"
 
-#include "dubbo_annotation.h"
+#include "dubbo/dubbo_annotation.h"
 #include "sync/dubbo_url.h"
 
 static void test_urls_are_decoded(void **state)
