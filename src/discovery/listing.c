@@ -161,7 +161,7 @@ static void result_table(const struct resolve_result *res, struct wr *out)
     struct textgrid g = { 0 };
 
     textgrid_row(&g, head);
-    if (res->entry->svc->type == SVC_EXTERNAL_NAME && res->count == 0)
+    if (res->entry->svc->type == SVC_EXTERNAL_NAME && !res->chosen)
         textgrid_row(&g, (const char *const[]){ res->entry->svc->external_name, "", "", "", "", "", "", "", NULL });
     for (size_t i = 0; i < res->count; i++) {
         const struct resolve_item *it = &res->items[i];
@@ -219,7 +219,7 @@ static void result_plain(const struct resolve_result *res, struct wr *out)
 {
     struct strmap seen = { 0 }; /* endpoints may share an address and differ in what is not shown here */
 
-    if (res->entry->svc->type == SVC_EXTERNAL_NAME && res->count == 0)
+    if (res->entry->svc->type == SVC_EXTERNAL_NAME && !res->chosen)
         wr_printf(out, "%s\n", res->entry->svc->external_name);
     for (size_t i = 0; i < res->count; i++) {
         const struct resolve_item *it = &res->items[i];

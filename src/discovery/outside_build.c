@@ -100,7 +100,7 @@ static bool view_endpoint_has_port(const struct svc_endpoint *ep, const struct s
     return false;
 }
 
-/* With externalTrafficPolicy: Local, a node drops connections to a port that its own endpoints lack. */
+/* A node is used only for the ports of its own endpoints, which work under both traffic policies. */
 static void view_set_local_ports(const struct view_part *p, struct svc_endpoint *at)
 {
     struct slice_port *ports = view_own(p->view, x_calloc(p->shared.port_count, sizeof(*ports)));
@@ -119,12 +119,7 @@ static void view_add_node_port(struct view_part *p, struct svc_endpoint at)
     at.label = NULL;
     at.has_hostname = false;
     at.pod = "";
-    if (p->member->external_local) {
-        view_set_local_ports(p, &at);
-    } else {
-        at.ports = p->shared.ports;
-        at.port_count = p->shared.port_count;
-    }
+    view_set_local_ports(p, &at);
     if (at.port_count > 0)
         view_add(p->view, at, at.node);
 }

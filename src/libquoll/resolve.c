@@ -125,8 +125,10 @@ static int read_services(quoll_client *c, const char *registry, const struct res
         err = 0;
         for (size_t i = 0; err == 0 && i < paths->len; i++) {
             err = read_service(c, registry, paths->items[i], *ret);
-            if (err == QUOLL_NO_AUTH && i >= own_count) /* the ExternalName itself remains the result */
+            if (err == QUOLL_NO_AUTH && i >= own_count) { /* the ExternalName itself remains the result */
+                table_remove(*ret, paths->items[i], clock_wall_ms());
                 err = 0;
+            }
         }
     } while (err == QUOLL_NO_NODE || (err == 0 && service_paths_update(*ret, q, paths)));
     table_set_state(*ret, progress == REGISTRY_COMPLETE  ? TABLE_COMPLETE
@@ -137,7 +139,7 @@ static int read_services(quoll_client *c, const char *registry, const struct res
 
 struct quoll_result *result_of_addresses(const struct resolve_result *found)
 {
-    const char *external_name = found->count ? "" : found->entry->svc->external_name;
+    const char *external_name = found->count || found->chosen ? "" : found->entry->svc->external_name;
     size_t n = external_name[0] ? 1 : found->count;
     struct quoll_address *addresses = x_calloc(n, sizeof(*addresses));
     char(*texts)[IP_TEXT_MAX] = x_calloc(n, sizeof(*texts));

@@ -30,7 +30,7 @@ struct quoll_service {
     char *registry, *leader;
     struct strs paths; /* the roots, relative to the registry */
     char *roots[SERVICE_PATHS_MAX];
-    size_t root_count;
+    size_t root_count, own_count; /* the roots after own_count are targets of ExternalNames */
 
     /* Any thread. */
     _Atomic int references;
@@ -115,11 +115,18 @@ static struct quoll_result *service_look_up(const quoll_service *s)
 {
     struct resolve_result found;
     bool exists = resolve(s->table, &s->query, &found, NULL) >= 0;
+
+    for (size_t i = s->own_count; exists && i < s->root_count; i++) {
+        if (found.entry->svc->type == SVC_EXTERNAL_NAME && cache_is_refused(s->caches[i], s->roots[i])) {
+            resolve_done(&found); /* the ExternalName itself remains the result */
+            exists = resolve(s->table, &(struct resolve_query){ .name = s->query.name }, &found, NULL) >= 0;
+        }
+    }
     struct quoll_result *res = exists ? result_of_addresses(&found) : result_of_error(QUOLL_NO_NODE);
 
     if (exists)
         resolve_done(&found);
-    for (size_t i = 0; i < (exists ? 1 : s->root_count); i++) { /* the first meaning takes precedence */
+    for (size_t i = 0; i < (exists ? 1 : s->own_count); i++) { /* the first meaning takes precedence */
         if (cache_is_refused(s->caches[i], s->roots[i])) {
             quoll_result_free(res);
             return result_of_error(QUOLL_NO_AUTH);
@@ -368,6 +375,7 @@ static quoll_service *service_new(const char *name, const struct quoll_resolve_o
     s->leader = x_asprintf("%s/" REGISTRY_LEADER, s->registry);
     (void)service_paths_update(NULL, &s->query, &s->paths);
     service_set_roots(s);
+    s->own_count = s->root_count;
     bool valid = s->root_count > 0 && service_path_is_valid(s->registry) && service_path_is_valid(s->leader);
     for (size_t i = 0; i < s->root_count; i++)
         valid = valid && service_path_is_valid(s->roots[i]);

@@ -122,8 +122,8 @@ const struct flag pods_flags[] = {
     { 0 },
 };
 const struct flag outside_flags[] = {
-    { "outside-addresses", 0, FLAG_BOOL, NULL, "the name of --outside for a variable or the --config file", &O.outside,
-      0, 0 },
+    { "outside-addresses", 0, FLAG_BOOL, NULL, "use load balancers, external IPs and node ports, as --outside does",
+      &O.outside, 0, 0 },
     { 0 },
 };
 /* For whoever answers DNS: addresses that nobody is told of would be of no use. */

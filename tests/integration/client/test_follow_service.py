@@ -97,19 +97,21 @@ def test_outside_follows_an_external_name_to_another_service(quoll, client, regi
     assert client.resolve("alias.shop")[0].host == "web.shop.svc.cluster.local"
     with quoll.follow("alias.shop", client, outside=True) as service:
         expect("10.0.0.1")
+        registry.slice("a")
+        assert hosts(service) == []
         registry.slice("a", 2)
         expect("10.0.0.2")
         point("bank/link", "db.bank")
         point("shop/alias", "link.bank")
         expect("link.bank.svc.cluster.local")
-        registry.put("bank/db", {"schema": 1, "externalIPs": ["192.0.2.1"], "ports": [{"port": 80}]})
+        registry.put("bank/db", {"schema": 1, "clusterIPs": ["10.96.0.9"], "externalIPs": ["192.0.2.1"]})
         expect("192.0.2.1")
         point("bank/link", "alias.shop")
         expect("link.bank.svc.cluster.local")
-        registry.put("shop/secret", {"schema": 1}, acl=[make_digest_acl("other", "password", all=True)])
-        point("shop/alias", "secret.shop")
-        expect("secret.shop.svc.cluster.local")
-    registry.zk.delete(f"{registry.path}/shop/secret")
+        registry.put("shop/web/b", {"schema": 1}, acl=[make_digest_acl("other", "password", all=True)])
+        point("shop/alias", "web.shop")
+        expect("web.shop.svc.cluster.local")
+    registry.zk.delete(f"{registry.path}/shop/web/b")
 
 
 def test_an_unknown_registry_never_gives_an_empty_list(quoll, client, registry):

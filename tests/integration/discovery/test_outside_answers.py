@@ -49,6 +49,7 @@ EXPOSED = {
     "alias": (alias("alias", "local.shop.svc.cluster.local"), ["192.0.2.2:30081"]),
 }
 OTHERS = [
+    alias("to-idle", "idle.shop.svc.cluster.local"),
     service("down", "c", 30094), with_new_port(service("growing", "abb", 30095, externalTrafficPolicy="Local")),
     service("inside", "a"), service("unknown", "z", 30090), service("idle", "", 30091),
     service("named", "a", 30092, [{"hostname": "lb.example.net"}]),
@@ -116,6 +117,10 @@ def test_dns_records(up, name, kind, code, records):
 def test_pods_do_not_replace_nodes_that_are_not_ready(build_dir, up):
     assert resolved(build_dir, "down", "--zk", up.zk) == []
     assert "nodes is ready" in quoll(build_dir, "resolve", "down.shop", "--outside", "--zk", up.zk).stderr
+
+
+def test_an_alias_of_a_service_without_endpoints_has_no_address(build_dir, up):
+    assert resolved(build_dir, "to-idle", "--zk", up.zk) == []
 
 
 def test_with_a_local_policy_a_node_serves_only_the_ports_of_its_pods(build_dir, up):

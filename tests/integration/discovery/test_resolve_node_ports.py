@@ -37,5 +37,7 @@ def test_node_ports_are_ordered_by_port_and_then_by_pod_address(build_dir, serve
     with contextlib.closing(Registry(server.address)) as registry:
         registry.put("shop/web", {"type": "NodePort", "clusterIPs": ["10.96.0.9"], "ports": ports})
         registry.put("shop/web/a", {"addressType": "IPv4", "ports": ports[::-1], "endpoints": pods})
+        registry.put("shop/web/old", {"addressType": "IPv4", "ports": ports[:1],
+                                      "endpoints": [{"address": "10.0.0.1", "node": "c"}]})
     printed = quoll(build_dir, "resolve", "web.shop", "--outside", "-o", "plain", "--zk", server.address).stdout
-    assert printed.split() == ["b:30081", "a:30081", "b:30080", "a:30080"]
+    assert printed.split() == ["c:30081", "b:30081", "a:30081", "b:30080", "a:30080"]
