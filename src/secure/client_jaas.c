@@ -1,8 +1,8 @@
 /* client_jaas.c - the account of a client in a JAAS file. It is not in client_login.c, which libquoll links without
  * the JAAS reader. */
 #include "jaas.h"
-#include "kerberos_jaas.h"
-#include "krb5_conf.h"
+#include "kerberos/kerberos_jaas.h"
+#include "kerberos/krb5_conf.h"
 #include "secure/client_login.h"
 
 int client_login_configure_kerberos(struct failure *err)

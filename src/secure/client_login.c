@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "base/thread.h"
-#include "client_kerberos_internal.h"
+#include "kerberos/client_kerberos_internal.h"
 #include "digest.h"
-#include "kerberos.h"
-#include "kerberos_gate.h"
+#include "kerberos/kerberos.h"
+#include "kerberos/kerberos_gate.h"
 
 enum ticket_state { TICKET_WANTED, TICKET_FETCHING, TICKET_FETCHED, TICKET_SENT, CHOICE_SENT };
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "auth_to_local.h"
+#include "kerberos/auth_to_local.h"
 #include "base/log.h"
 #include "mech.h"
 

@@ -7,9 +7,9 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "digest.h"
-#include "kerberos.h"
-#include "kerberos_jaas.h"
-#include "kerberos_library.h"
+#include "kerberos/kerberos.h"
+#include "kerberos/kerberos_jaas.h"
+#include "kerberos/kerberos_library.h"
 
 struct party {
     atomic_int refs;

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "base/thread.h"
-#include "kerberos_service.h"
-#include "member_names.h"
+#include "kerberos/kerberos_service.h"
+#include "kerberos/member_names.h"
 
 enum { STEPS_RUNNING_MAX = 256 }; /* in the process; a step may outlive its connection */
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/str.h"
-#include "kerberos_tickets.h"
+#include "kerberos/kerberos_tickets.h"
 #include "mech_worker.h"
 
 #define MAGIC      UINT64_C(0x5F2435013501EDCC)

@@ -1,6 +1,6 @@
 /* The first part of a principal, a line, and then any text as rules: they are refused with a reason, or make names that
  * are simple. */
-#include "auth_to_local.h"
+#include "kerberos/auth_to_local.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* Any text as krb5.conf, and as the options of a Kerberos identity: the first is translated, the second is accepted or
  * refused with a reason. */
-#include "krb5_conf.h"
+#include "kerberos/krb5_conf.h"
 #include "secure/client_kerberos.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

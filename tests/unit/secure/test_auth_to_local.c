@@ -1,7 +1,7 @@
 /* Names of principals by rules, as Apache's server and Hadoop document them; rules that are refused. */
 #include "unit.h"
 
-#include "auth_to_local.h"
+#include "kerberos/auth_to_local.h"
 #include "secure/login.h"
 
 /* From principals to names of accounts, as a cluster of Hadoop has them. */

@@ -1,7 +1,7 @@
 /* Java's dialect of krb5.conf is translated, and a file that MIT's library reads in the same way is left alone. */
 #include "unit.h"
 
-#include "krb5_conf.h"
+#include "kerberos/krb5_conf.h"
 
 static void assert_translation(const char *text, const char *expected, bool needed)
 {

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "auth_to_local.h"
+#include "kerberos/auth_to_local.h"
 #include "secure/client_login.h"
 #include "secure/login.h"
 
