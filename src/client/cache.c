@@ -62,8 +62,10 @@ struct quoll_cache {
     char *root;
     struct strmap nodes; /* path -> struct cache_node; also those that are only being read */
     struct list waiting, dead, refused;
-    size_t in_flight; /* requests */
-    size_t walk_left; /* nodes that the current walk has not finished */
+    size_t in_flight;  /* requests */
+    size_t walk_left;  /* nodes that the current walk has not finished */
+    size_t round_left; /* replies until the next round; see cache_rounds */
+    uint64_t rounds;
     bool walk_running, connected, ever_synced, fresh, per_node, closed;
     unsigned depth; /* entries on the stack */
     int64_t stale_since_ms;
@@ -279,6 +281,15 @@ static void leave(quoll_cache *k)
 
 static void read_done(struct cache_node *n, const struct quoll_result *res);
 
+static void cache_count_reply(quoll_cache *k)
+{
+    if (k->round_left > 0 && --k->round_left > 0)
+        return;
+    k->rounds++;
+    k->round_left = k->in_flight;
+    LIST_EACH(it, &k->waiting) k->round_left++;
+}
+
 static void cache_on_read(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct cache_node *n = data;
@@ -288,6 +299,7 @@ static void cache_on_read(quoll_client *c, const struct quoll_result *res, void 
     k->in_flight--;
     if (!k->closed)
         read_done(n, res);
+    cache_count_reply(k);
     leave(k);
 }
 
@@ -744,6 +756,11 @@ bool cache_any_refused(const quoll_cache *k, bool (*matches)(const char *path, c
 bool cache_is_reading(const quoll_cache *k)
 {
     return k->in_flight > 0; /* if anything waits to be read, so many reads are */
+}
+
+uint64_t cache_rounds(const quoll_cache *k)
+{
+    return k->rounds;
 }
 
 const struct quoll_cache_node *quoll_cache_get(const quoll_cache *k, const char *path)

@@ -18,6 +18,9 @@
  * nothing left to read. That is polled, and on a registry that never rests it is not waited for indefinitely. */
 #define CATCH_UP_POLL_MS 5
 #define CATCH_UP_MAX_MS  10000
+/* An event can reveal four levels of znodes, each read as data and then as a list of children. The round in progress
+ * and a read that was already in flight add two. */
+#define MARK_ROUNDS 10
 
 struct feed_cluster {
     struct table_feed *feed;
@@ -28,6 +31,7 @@ struct feed_cluster {
     bool had_leader;   /* a sync has written it, so znodes without .leader are no registry made by hand */
     bool pods_pending; /* its writer has not stored all Pods yet */
     bool told_deferring;
+    uint64_t mark_round;            /* the cache has passed table_mark at this round, or when it is idle */
     int64_t due_ms;                 /* since when it waits to be judged again; 0: it does not */
     enum registry_progress now;     /* of the registry in ZooKeeper; REGISTRY_INCOMPLETE while that is not known */
     enum registry_progress reached; /* of what the table has of it */
@@ -402,6 +406,27 @@ enum table_link table_link(struct svc_table *t)
         any_present |= c->now != REGISTRY_INCOMPLETE || c->deferred.len == 0;
     }
     return !any_present ? TABLE_CUT_OFF : reading ? TABLE_READING : TABLE_CAUGHT_UP;
+}
+
+void table_mark(struct svc_table *t)
+{
+    const struct table_feed *f = *table_feed_slot(t);
+
+    for (struct feed_cluster *c = f->clusters; c < f->clusters + f->count; c++)
+        c->mark_round = cache_rounds(c->cache) + MARK_ROUNDS;
+}
+
+bool table_passed_mark(struct svc_table *t)
+{
+    const struct table_feed *f = *table_feed_slot(t);
+
+    for (const struct feed_cluster *c = f->clusters; c < f->clusters + f->count; c++) {
+        bool reads = cache_is_reading(c->cache) && cache_rounds(c->cache) < c->mark_round;
+
+        if (!c->refused && (reads || (c->due_ms != 0 && c->deferred.len > 0)))
+            return false;
+    }
+    return true;
 }
 
 const struct table_position *table_position(struct svc_table *t)

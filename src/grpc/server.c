@@ -25,6 +25,7 @@ struct grpc_connection {
     struct grpc_server *server;
     uv_poll_t poll;
     int fd, events;
+    bool has_input;
     struct tls *tls; /* NULL: plain text */
     struct grpc_session *session;
     struct wr unsent; /* the rest of a batch that the socket did not take */
@@ -200,6 +201,16 @@ static bool grpc_connection_decrypt(struct grpc_connection *c, struct buf receiv
 /* Returns false if it has closed the connection. */
 static bool grpc_connection_input(struct grpc_connection *c, struct buf received)
 {
+    const struct grpc_handler *handler = &c->server->service.handler;
+    const char *text =
+        !c->has_input && handler->on_first_bytes ? handler->on_first_bytes(handler->data, received) : NULL;
+
+    c->has_input = true;
+    if (text) {
+        (void)grpc_connection_send(c, (const uint8_t *)text, strlen(text));
+        grpc_connection_close(c, NULL);
+        return false;
+    }
     if (!c->tls)
         grpc_session_input(c->session, received);
     else if (!grpc_connection_decrypt(c, received))

@@ -28,6 +28,7 @@ struct grpc_session {
     void (*on_output)(void *data);
     void *data;
     const char *peer; /* NULL: unknown */
+    char *authority;  /* NULL: none yet */
     size_t received;  /* counts up to the length of the client's magic */
     bool established, idle;
     bool client_left; /* by a GOAWAY that libnghttp2 rejects */
@@ -144,6 +145,11 @@ bool grpc_call_requires_leader(const struct grpc_call *call)
 void grpc_call_ignore(struct grpc_call *call)
 {
     call->finished = call->responding = true;
+}
+
+const char *grpc_call_authority(const struct grpc_call *call)
+{
+    return call->session->authority ? call->session->authority : "";
 }
 
 const char *grpc_call_peer(const struct grpc_call *call)
@@ -307,6 +313,8 @@ static int h2_on_header(nghttp2_session *h2, const nghttp2_frame *frame, const u
     if (buf_is(name, ":method")) {
         call->is_post = buf_is(value, "POST");
         call->is_get = buf_is(value, "GET");
+    } else if (!call->session->authority && buf_is(name, ":authority") && value.n <= GRPC_AUTHORITY_MAX) {
+        call->session->authority = buf_dup(value);
     } else if (buf_is(name, "hasleader")) {
         call->requires_leader = buf_is(value, "true");
     } else if (buf_is(name, "content-type")) {
@@ -493,6 +501,7 @@ void grpc_session_free(struct grpc_session *s)
         grpc_call_free(CONTAINER_OF(it, struct grpc_call, link));
     }
     nghttp2_session_del(s->h2);
+    free(s->authority);
     free(s);
 }
 

@@ -4,31 +4,29 @@
 #include <unistd.h>
 
 #include "base/addr.h"
-#include "freshness.h"
 
 enum {
     ADMISSION_POLL_MS = 50,
-    STALE_DELAY_MS = 750,  /* clients try a further address every 250 ms */
-    UNREAD_WAIT_MS = 5000, /* for the first read of the registry; then the connection is closed */
-    DIVERSION_MS = 12000,  /* an idle grpcio 1.51 makes one step every 5 s */
+    UNREAD_WAIT_MS = 15000, /* for the first read of the registry: as long as gRPC waits for a resource */
+    DIVERSION_MS = 12000,   /* an idle grpcio 1.51 makes one step every 5 s */
 };
 
 struct xds_arrival {
     int fd;
-    bool diverted;
     uint64_t at_ms;
 };
 
 struct xds_diversion {
     struct list link;
     char host[ADDR_TEXT_MAX];
-    size_t refusals, delays;
+    char authority[GRPC_AUTHORITY_MAX + 1];
     uint64_t ends_ms;
 };
 
 struct xds_admission {
     struct svc_table *table;
     struct grpc_server *grpc;
+    struct xds_siblings *siblings;
     uv_timer_t timer; /* runs while there are arrivals or diversions */
     struct VEC(struct xds_arrival) arrivals;
     struct strmap by_host;
@@ -52,8 +50,6 @@ static bool xds_admission_decide(struct xds_admission *a, const struct xds_arriv
             close(arrival->fd);
         return waited_ms >= UNREAD_WAIT_MS;
     }
-    if (waited_ms < STALE_DELAY_MS && (arrival->diverted || xds_table_is_stale(a->table)))
-        return false;
     grpc_server_adopt(a->grpc, arrival->fd, buf_of(NULL, 0));
     return true;
 }
@@ -86,26 +82,24 @@ static void xds_admission_poll(struct xds_admission *a)
         uv_timer_start(&a->timer, xds_admission_on_timer, ADMISSION_POLL_MS, ADMISSION_POLL_MS);
 }
 
-/* Further dismissals do not prolong a diversion, or those of a load balancer's address would add up for ever. */
-void xds_admission_divert(struct xds_admission *a, const char *peer, bool skips_slow)
+void xds_admission_divert(struct xds_admission *a, const char *peer, const char *authority)
 {
     struct buf host = xds_host_of(peer);
-    struct xds_diversion *d = strmap_get(&a->by_host, host);
 
-    if (!d) {
-        d = x_calloc(1, sizeof(*d));
-        memcpy(d->host, host.p, host.n);
-        list_init(&d->link);
-        strmap_set(&a->by_host, host, d);
-    }
-    if (d->delays + d->refusals == 0) {
-        d->ends_ms = uv_now(a->timer.loop) + DIVERSION_MS;
-        list_remove(&d->link);
-        list_push_back(&a->diversions, &d->link);
-    }
-    d->delays += skips_slow;
-    d->refusals += !skips_slow;
+    if (strmap_get(&a->by_host, host))
+        return;
+    struct xds_diversion *d = x_calloc(1, sizeof(*d));
+    memcpy(d->host, host.p, host.n);
+    (void)snprintf(d->authority, sizeof(d->authority), "%s", authority);
+    d->ends_ms = uv_now(a->timer.loop) + DIVERSION_MS;
+    strmap_set(&a->by_host, host, d);
+    list_push_back(&a->diversions, &d->link);
     xds_admission_poll(a);
+}
+
+bool xds_admission_diverts(const struct xds_admission *a)
+{
+    return a->by_host.len > 0;
 }
 
 static struct xds_diversion *xds_admission_diversion(const struct xds_admission *a, int fd)
@@ -122,19 +116,12 @@ static struct xds_diversion *xds_admission_diversion(const struct xds_admission 
 
 void xds_admission_take(struct xds_admission *a, int fd)
 {
-    struct xds_diversion *d = xds_admission_diversion(a, fd);
+    const struct xds_diversion *d = xds_admission_diversion(a, fd);
     struct xds_arrival arrival = { .fd = fd, .at_ms = uv_now(a->timer.loop) };
 
-    if (d && d->refusals > 0) {
-        d->refusals--;
+    if (d && xds_siblings_find(a->siblings, d->authority) == XDS_AT_OTHER_ADDRESS) {
         close(fd);
-        return;
-    }
-    if (d && d->delays > 0) {
-        d->delays--;
-        arrival.diverted = true;
-    }
-    if (!xds_admission_decide(a, &arrival)) {
+    } else if (!xds_admission_decide(a, &arrival)) {
         VEC_PUSH(&a->arrivals, arrival);
         xds_admission_poll(a);
     }
@@ -145,12 +132,14 @@ size_t xds_admission_waiting(const struct xds_admission *a)
     return a->arrivals.len;
 }
 
-struct xds_admission *xds_admission_new(uv_loop_t *loop, struct svc_table *table, struct grpc_server *grpc)
+struct xds_admission *xds_admission_new(uv_loop_t *loop, struct svc_table *table, struct grpc_server *grpc,
+                                        struct xds_siblings *siblings)
 {
     struct xds_admission *a = x_calloc(1, sizeof(*a));
 
     a->table = table;
     a->grpc = grpc;
+    a->siblings = siblings;
     list_init(&a->diversions);
     uv_timer_init(loop, &a->timer);
     a->timer.data = a;

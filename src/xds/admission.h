@@ -1,21 +1,23 @@
-/* admission.h - steers new connections away from a stale instance, without locking out a client that has no other.
+/* admission.h - decides whether a new connection is served, waits for the registry, or is refused.
  *
- * A gRPC client stays with the first address that completes a handshake, and a refusal at its last address fails the
- * calls of new channels. So a stale instance only delays the handshake, which makes current libraries try their next
- * address. Older ones need a refusal, and get a single one after they were dismissed. */
+ * A gRPC client stays with the first address that completes a handshake, so only a refusal moves it to the next. But a
+ * refusal at its last address fails the calls of new channels (proposal A57), so it needs a fresh sibling. */
 #ifndef XDS_ADMISSION_H
 #define XDS_ADMISSION_H
 
 #include "discovery/table.h"
 #include "grpc/server.h"
+#include "siblings.h"
 
 struct xds_admission;
 
-struct xds_admission *xds_admission_new(uv_loop_t *loop, struct svc_table *table, struct grpc_server *grpc);
+struct xds_admission *xds_admission_new(uv_loop_t *loop, struct svc_table *table, struct grpc_server *grpc,
+                                        struct xds_siblings *siblings);
 void xds_admission_close(struct xds_admission *a);        /* the loop frees the memory later. NULL is fine */
 void xds_admission_take(struct xds_admission *a, int fd); /* serves, delays or closes a new connection */
 size_t xds_admission_waiting(const struct xds_admission *a);
-/* Turns the next connection from this peer's host away: by a delay if skips_slow, and otherwise by a refusal. */
-void xds_admission_divert(struct xds_admission *a, const char *peer, bool skips_slow);
+/* Refuses this peer's host for a few seconds, as long as the authority has a fresh instance at another address. */
+void xds_admission_divert(struct xds_admission *a, const char *peer, const char *authority);
+bool xds_admission_diverts(const struct xds_admission *a); /* any host */
 
 #endif

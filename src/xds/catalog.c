@@ -27,6 +27,7 @@ struct xds_name {
     struct xds_resource *fixed[XDS_ENDPOINTS]; /* by type; NULL until a client asks */
     struct xds_variants endpoints;             /* none while they are unknown; the first has no zone */
     struct xds_routes routes;
+    struct xds_filter filter;
     bool has_backends;
     bool lingers; /* see xds_name_lingers */
     struct xds_dependency *dependencies;
@@ -384,6 +385,16 @@ struct xds_name *xds_name_find(const struct xds_catalog *c, struct buf text)
     return strmap_get(&c->names, text);
 }
 
+/* hash_bytes differs between processes. */
+static struct xds_filter xds_filter_of(struct buf text)
+{
+    uint64_t hash = 0;
+
+    for (size_t i = 0; i < text.n; i++)
+        hash = hash_u64(hash + text.p[i]);
+    return (struct xds_filter){ { UINT64_C(1) << (hash % 63), UINT64_C(1) << (hash / 63 % 63) } };
+}
+
 static struct xds_name *xds_name_new(struct xds_catalog *c, struct buf text)
 {
     char *service = xds_name_split(c, text);
@@ -392,6 +403,7 @@ static struct xds_name *xds_name_new(struct xds_catalog *c, struct buf text)
         return NULL;
     struct xds_name *name = x_calloc(1, sizeof(*name));
     name->text = buf_dup(text);
+    name->filter = xds_filter_of(text);
     name->service = service;
     name->port = service + strlen(service) + 1;
     list_init(&name->users.followers);
@@ -445,6 +457,11 @@ void xds_name_unref(struct xds_catalog *c, struct xds_name *name)
 struct xds_name_users *xds_name_users(struct xds_name *name)
 {
     return &name->users;
+}
+
+struct xds_filter xds_name_filter(const struct xds_name *name)
+{
+    return name->filter;
 }
 
 bool xds_name_lingers(const struct xds_name *name)

@@ -23,6 +23,11 @@ enum {
 struct xds_catalog;
 struct xds_name;
 
+/* A Bloom filter of names, with the same bits in every process. A name has one of the low 63 bits in each word. */
+struct xds_filter {
+    uint64_t words[2];
+};
+
 /* The part of a name that belongs to its users. */
 struct xds_name_users {
     struct list followers; /* of its endpoints */
@@ -64,6 +69,7 @@ struct xds_name *xds_name_find(const struct xds_catalog *c, struct buf text); /*
 int xds_name_ref(struct xds_catalog *c, struct buf text, struct xds_name **ret);
 void xds_name_unref(struct xds_catalog *c, struct xds_name *name);
 struct xds_name_users *xds_name_users(struct xds_name *name);
+struct xds_filter xds_name_filter(const struct xds_name *name);
 size_t xds_name_share(const struct xds_name *name); /* the bytes of its endpoints, divided among its references */
 /* Are its endpoints older than the table, and kept until their replacement is known? on_change follows. */
 bool xds_name_lingers(const struct xds_name *name);

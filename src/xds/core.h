@@ -8,7 +8,7 @@
  *            back between two requests.
  * Holds      A client that reconnects states the version that it has, which is a position in the registry. It gets
  *            those resources again only when the table covers that position, or has passed a check that began after
- *            the request. Names that it adds later are served at once.
+ *            the request. Names that it does not have yet are served at once.
  * Output     is pulled, as in grpc/call.h. A response holds references to shared resources instead of copies.
  * Threading  The table's loop. No callback may call the core. */
 #ifndef XDS_CORE_H
@@ -22,8 +22,9 @@ enum {
     XDS_ASSIGNMENTS_MAX = 10000, /* names whose endpoints one stream follows */
     XDS_ANSWER_WAIT_MS = 1000,
     XDS_STALE_GRACE_MS = 10000, /* an outage this short, such as an election, moves no client */
-    XDS_SHORT_STAY_MS = 5000,   /* of a client that is likely to find a better instance */
-    XDS_LONG_STAY_MS = 30000,   /* of one that has returned to a stale instance without newer data */
+    XDS_FIRST_STAY_MS = 1000,   /* of a new client, which takes a stream without a response for a failure */
+    XDS_SHORT_STAY_MS = 5000,   /* of one that has reconnected */
+    XDS_LONG_STAY_MS = 30000,   /* of any client, if it is unknown whether there is a better instance */
     XDS_DISMISSALS_MAX = 1000,  /* in one xds_core_dismiss */
     XDS_MEMORY_MAX =
         256 << 20, /* bytes of names, subscriptions and current resources; beyond it, no new ones are served */
@@ -32,6 +33,14 @@ enum {
 
 struct xds_core;
 struct xds_stream;
+
+/* Would a client find a fresh instance if it connected again? */
+enum xds_alternative {
+    XDS_NO_ALTERNATIVE,
+    XDS_ALTERNATIVE_UNKNOWN,
+    XDS_AT_SAME_ADDRESS, /* behind a load balancer */
+    XDS_AT_OTHER_ADDRESS,
+};
 
 struct xds_core_config {
     struct svc_table *table;
@@ -43,10 +52,10 @@ struct xds_core_config {
     void (*on_output)(void *call);
     void (*on_finish)(void *call, int status, const char *message);
     /* These get `data`. */
-    /* Disconnect the client. skips_slow: it tries its next address while a handshake is delayed. */
-    void (*on_dismiss)(void *data, void *call, bool skips_slow);
-    void (*on_hold)(void *data); /* call xds_core_begin_check soon */
-    void (*on_work)(void *data); /* call xds_core_work soon */
+    enum xds_alternative (*find_alternative)(void *data, void *call);
+    void (*on_dismiss)(void *data, void *call); /* disconnect the client */
+    void (*on_hold)(void *data);                /* call xds_core_begin_check soon */
+    void (*on_work)(void *data);                /* call xds_core_work soon */
     void (*on_host)(void *data, const char *host);
     void (*on_warning)(void *data, const char *text);
     void *data;

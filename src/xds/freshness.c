@@ -7,7 +7,6 @@
 enum {
     FRESHNESS_TICK_MS = 1000,
     READING_POLL_MS = 5,
-    READING_MAX_MS = 3000, /* a registry that changes all the time is always being read */
 };
 
 struct xds_freshness {
@@ -17,7 +16,7 @@ struct xds_freshness {
     uv_timer_t timer;
     int refs; /* the timer, and a sync in flight */
     bool syncing;
-    int64_t synced_ms;      /* when the check's sync returned; 0: it has not */
+    bool synced;            /* the check's sync has returned */
     int64_t stale_since_ms; /* 0: the table is not stale */
     int64_t dismiss_at_ms;
 };
@@ -40,7 +39,8 @@ static void xds_freshness_on_sync(quoll_client *client, const struct quoll_resul
 
     f->syncing = false;
     if (f->core && result->err == 0) {
-        f->synced_ms = (int64_t)uv_now(f->timer.loop);
+        f->synced = true;
+        table_mark(f->table);
         xds_freshness_wake(f);
     }
     xds_freshness_unref(f);
@@ -50,11 +50,11 @@ static void xds_freshness_check(struct xds_freshness *f, bool caught_up, int64_t
 {
     if (caught_up)
         xds_core_settle(f->core, now_ms);
-    if (f->synced_ms != 0 && (caught_up || now_ms - f->synced_ms >= READING_MAX_MS)) {
-        f->synced_ms = 0;
+    if (f->synced && table_passed_mark(f->table)) {
+        f->synced = false;
         xds_core_pass_check(f->core, now_ms);
     }
-    if (!f->syncing && f->synced_ms == 0 && xds_core_begin_check(f->core)) {
+    if (!f->syncing && !f->synced && xds_core_begin_check(f->core)) {
         f->syncing = quoll_sync(table_client(f->table), "/", xds_freshness_on_sync, f) == 0;
         f->refs += f->syncing;
     }
@@ -71,7 +71,7 @@ static void xds_freshness_on_timer(uv_timer_t *timer)
         xds_freshness_check(f, !reading, now_ms);
     } else if (f->stale_since_ms == 0) {
         f->stale_since_ms = now_ms;
-        f->synced_ms = 0;
+        f->synced = false;
     }
     if (now_ms >= f->dismiss_at_ms) {
         f->dismiss_at_ms = now_ms + FRESHNESS_TICK_MS;

@@ -4,31 +4,67 @@
 #include "base/str.h"
 #include "stream.h"
 
-enum { VERSION_FIELDS = 4, FIRST_RACING_CORE = 37 /* gRPC 1.60 */ };
+enum { VERSION_FIELDS = 6 };
 
-/* ---- versions: "ZXID-TIME-ZNODES-NAMES" ---- */
+/* ---- versions: "ZXID-TIME-ZNODES-NAMES-FILTER-FILTER" ---- */
+
+void xds_filter_add(struct xds_filter *filter, const struct xds_name *name)
+{
+    struct xds_filter bits = xds_name_filter(name);
+
+    filter->words[0] |= bits.words[0];
+    filter->words[1] |= bits.words[1];
+}
+
+static bool xds_topic_may_have(const struct xds_topic *topic, size_t index)
+{
+    struct xds_filter bits = xds_name_filter(topic->names.items[index]);
+
+    return (topic->delivered.words[0] & bits.words[0]) && (topic->delivered.words[1] & bits.words[1]);
+}
+
+static size_t xds_topic_count_delivered(const struct xds_topic *topic)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < topic->names.len; i++)
+        count += xds_topic_may_have(topic, i);
+    return count;
+}
+
+static void xds_topic_forget_dropped(struct xds_topic *topic)
+{
+    struct xds_filter kept = { 0 };
+
+    for (size_t i = 0; i < topic->names.len; i++)
+        if (xds_topic_may_have(topic, i))
+            xds_filter_add(&kept, topic->names.items[i]);
+    topic->delivered = kept;
+}
 
 void xds_topic_version(const struct xds_topic *topic, char out[XDS_VERSION_MAX])
 {
     const struct table_position *p = list_empty(&topic->held) ? topic->stream->core->config.position : &topic->claimed;
 
-    (void)snprintf(out, XDS_VERSION_MAX, "%" PRId64 "-%" PRId64 "-%" PRId64 "-%zu", p->zxid, p->write_ms, p->znodes,
-                   topic->names.len);
+    (void)snprintf(out, XDS_VERSION_MAX, "%" PRId64 "-%" PRId64 "-%" PRId64 "-%zu-%" PRIu64 "-%" PRIu64, p->zxid,
+                   p->write_ms, p->znodes, topic->names.len, topic->delivered.words[0], topic->delivered.words[1]);
 }
 
 /* Returns the number of names. Any other text, such as a version of release 0.2.0, has none, and a position that no
  * table covers. */
-static size_t xds_version_parse(struct buf version, struct table_position *ret)
+static size_t xds_version_parse(struct buf version, struct xds_topic *topic)
 {
     char text[XDS_VERSION_MAX], *rest = text;
     int64_t fields[VERSION_FIELDS];
 
-    *ret = (struct table_position){ .write_ms = INT64_MAX };
+    topic->delivered = (struct xds_filter){ { INT64_MAX, INT64_MAX } };
+    topic->claimed = (struct table_position){ .write_ms = INT64_MAX };
     (void)snprintf(text, sizeof(text), "%.*s", (int)MIN(version.n, sizeof(text) - 1), (const char *)version.p);
     for (size_t i = 0; i < VERSION_FIELDS; i++)
         if (!rest || str_to_i64(strsep(&rest, "-"), 0, INT64_MAX, &fields[i]) < 0)
             return 0;
-    *ret = (struct table_position){ .zxid = fields[0], .write_ms = fields[1], .znodes = fields[2] };
+    topic->delivered = (struct xds_filter){ { (uint64_t)fields[4], (uint64_t)fields[5] } };
+    topic->claimed = (struct table_position){ .zxid = fields[0], .write_ms = fields[1], .znodes = fields[2] };
     return (size_t)fields[3];
 }
 
@@ -39,6 +75,19 @@ static void xds_topic_catch_up(const struct xds_topic *topic, int64_t now_ms)
 {
     for (size_t i = 0; i < topic->names.len; i++)
         xds_name_catch_up(topic->stream->core->catalog, topic->names.items[i], now_ms);
+}
+
+/* One response has all Listeners, so a single new one ends their hold. */
+static void xds_stream_hold_delivered(struct xds_stream *s, enum xds_type type)
+{
+    struct xds_topic *topic = &s->topics[type];
+
+    for (size_t i = 0; i < topic->names.len; i++) {
+        if (type == XDS_ENDPOINTS)
+            s->subscriptions.items[i]->held = xds_topic_may_have(topic, i);
+        else if (!xds_topic_may_have(topic, i))
+            list_remove(&topic->held);
+    }
 }
 
 void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int64_t now_ms)
@@ -54,18 +103,17 @@ void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int6
     core->any_lacks_memory |= s->lacks_memory;
     if (req->type == XDS_CLUSTER)
         return;
-    size_t names = xds_version_parse(req->version, &topic->claimed);
+    size_t names = xds_version_parse(req->version, topic);
     if (req->type == XDS_LISTENER && names < topic->names.len)
         return; /* a new channel waits for the response */
     if (position_covers(&core->settled, &topic->claimed)) {
         xds_topic_catch_up(topic, now_ms);
         return;
     }
-    for (size_t i = 0; req->type == XDS_ENDPOINTS && i < s->subscriptions.len; i++)
-        s->subscriptions.items[i]->held = true;
-    topic->resuming = names > topic->names.len ? names : 0;
+    topic->resuming = names > xds_topic_count_delivered(topic) ? names : 0;
     topic->check = core->checks + 1;
     list_push_back(&core->held, &topic->held);
+    xds_stream_hold_delivered(s, req->type);
     core->config.on_hold(core->config.data);
 }
 
@@ -73,14 +121,16 @@ void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int6
 void xds_stream_resume_rest(struct xds_stream *s, enum xds_type type)
 {
     struct xds_topic *topic = &s->topics[type];
-    bool had_them = !list_empty(&topic->held) && topic->names.len <= topic->resuming;
+    bool resumes = !list_empty(&topic->held) && topic->resuming > 0;
 
-    if (topic->names.len >= topic->resuming)
+    if (xds_topic_count_delivered(topic) >= topic->resuming)
         topic->resuming = 0;
-    if (type == XDS_LISTENER && !had_them) /* a new channel may wait for the response */
+    if (resumes)
+        xds_stream_hold_delivered(s, type);
+    else if (type == XDS_LISTENER) /* a new channel may wait for the response */
         list_remove(&topic->held);
-    for (size_t i = 0; had_them && type == XDS_ENDPOINTS && i < s->subscriptions.len; i++)
-        s->subscriptions.items[i]->held = true;
+    if (topic->resuming == 0 || list_empty(&topic->held))
+        xds_topic_forget_dropped(topic);
 }
 
 static void xds_topic_release(struct xds_topic *topic, int64_t now_ms)
@@ -133,25 +183,17 @@ bool xds_stream_is_held(const struct xds_stream *s)
 
 /* ---- dismissal ---- */
 
-/* Current gRPC libraries race their addresses (proposal A61). Envoy takes its addresses in turn. */
-bool xds_client_skips_slow(const struct xds_request *req)
-{
-    static const char core[] = "C-core ";
-    char agent[2 * QUOTED_MAX + 2];
-
-    (void)snprintf(agent, sizeof(agent), "%.*s %.*s", QUOTED(req->agent_version), QUOTED(req->agent));
-    if (str_has_prefix(agent, core))
-        return strtol(agent + strlen(core), NULL, 10) >= FIRST_RACING_CORE;
-    return strstr(agent, "gRPC Node") || buf_is(req->agent, "envoy");
-}
-
 static bool xds_stream_should_leave(const struct xds_stream *s, bool is_stale, int64_t now_ms)
 {
-    if (s->started_ms == 0 || now_ms - s->started_ms < XDS_SHORT_STAY_MS)
+    const struct xds_core_config *config = &s->core->config;
+    bool is_unserved = xds_stream_is_held(s) || s->lacks_memory;
+    int64_t stay_ms = now_ms - s->started_ms;
+
+    if (s->started_ms == 0 || stay_ms < (s->returning ? XDS_SHORT_STAY_MS : XDS_FIRST_STAY_MS) ||
+        !(is_stale || is_unserved))
         return false;
-    if (xds_stream_is_held(s) || s->lacks_memory)
-        return true;
-    return is_stale && (!s->returning || now_ms - s->started_ms >= XDS_LONG_STAY_MS);
+    enum xds_alternative alternative = config->find_alternative(config->data, s->call);
+    return alternative == XDS_ALTERNATIVE_UNKNOWN ? stay_ms >= XDS_LONG_STAY_MS : alternative != XDS_NO_ALTERNATIVE;
 }
 
 void xds_core_dismiss(struct xds_core *core, int64_t stale_ms, int64_t now_ms)
@@ -171,7 +213,7 @@ void xds_core_dismiss(struct xds_core *core, int64_t stale_ms, int64_t now_ms)
             continue;
         s->finished = true;
         xds_stream_release(s);
-        core->config.on_dismiss(core->config.data, s->call, s->skips_slow);
+        core->config.on_dismiss(core->config.data, s->call);
         count++;
     }
 }

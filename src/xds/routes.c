@@ -45,14 +45,18 @@ bool xds_routes_update(struct xds_routes *routes, const char *name, const struct
     if (digest == routes->digest)
         return false;
     routes->digest = digest;
-    xds_resource_retire(routes->listener);
-    routes->listener = NULL;
-    if (!text[0])
+    if (!text[0]) {
+        xds_resource_retire(routes->listener);
+        routes->listener = NULL;
         return true;
+    }
     struct arena arena = arena_init();
-    if (xds_service_config_parse(text, &arena, &parsed, &why) < 0) {
-        xds_routes_warn(config, "invalid service config ignored", svc,
-                        arena_printf(&arena, "%s; correct the annotation " SVC_GRPC_CONFIG_ANNOTATION, why.text));
+    bool is_valid = xds_service_config_parse(text, &arena, &parsed, &why) == 0;
+    if (!is_valid) {
+        xds_routes_warn(
+            config, "invalid service config ignored", svc,
+            arena_printf(&arena, "%s; %s; correct the annotation " SVC_GRPC_CONFIG_ANNOTATION, why.text,
+                         routes->listener ? "the previous one applies for now" : "no retries or timeouts apply"));
     } else {
         struct wr encoded = wr_init(0);
 
@@ -60,9 +64,10 @@ bool xds_routes_update(struct xds_routes *routes, const char *name, const struct
             xds_routes_warn(config, "service config partly ignored", svc,
                             arena_printf(&arena, "xDS cannot express %s", parsed.ignored.text));
         xds_encode_routes(name, parsed.methods, parsed.count, &encoded);
+        xds_resource_retire(routes->listener);
         routes->listener = xds_resource_new(memory, &encoded);
         wr_done(&encoded);
     }
     arena_done(&arena);
-    return true;
+    return is_valid;
 }

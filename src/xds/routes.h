@@ -12,11 +12,11 @@ struct xds_routes {
     bool looked_up;
     bool told_affinity, told_local;
     uint64_t digest;               /* of the annotation; 0: none */
-    struct xds_resource *listener; /* NULL: no valid annotation */
+    struct xds_resource *listener; /* of the last valid annotation; NULL: none */
     uint64_t change;               /* the catalog's listener_changes after its last change */
 };
 
-/* Returns whether the annotation has changed. */
+/* Returns whether the Listener may have changed. */
 bool xds_routes_update(struct xds_routes *routes, const char *name, const struct svc *svc, struct xds_memory *memory,
                        const struct xds_catalog_config *config);
 

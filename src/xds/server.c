@@ -35,6 +35,8 @@ struct xds_server {
     struct host_table *hosts;
     struct xds_freshness *freshness;
     struct xds_admission *admission;
+    struct xds_siblings *siblings;
+    struct svc_table *table;
     struct xds_budget budget;
     uv_timer_t work, host_timer, idle_timer;
     int open_handles;
@@ -111,13 +113,19 @@ static void xds_server_on_hold(void *data)
     xds_freshness_wake(((struct xds_server *)data)->freshness);
 }
 
-static void xds_server_on_dismiss(void *data, void *call, bool skips_slow)
+static enum xds_alternative xds_server_find_alternative(void *data, void *call)
+{
+    return xds_siblings_find(((struct xds_server *)data)->siblings, grpc_call_authority(call));
+}
+
+static void xds_server_on_dismiss(void *data, void *call)
 {
     struct xds_server *server = data;
 
     if (!grpc_call_disconnect(call))
         return;
-    xds_admission_divert(server->admission, grpc_call_peer(call), skips_slow);
+    if (xds_server_find_alternative(server, call) == XDS_AT_OTHER_ADDRESS)
+        xds_admission_divert(server->admission, grpc_call_peer(call), grpc_call_authority(call));
     server->dismissals++;
     if (uv_now(server->loop) >= server->next_dismissal_warning_ms) {
         server->next_dismissal_warning_ms = uv_now(server->loop) + WARNING_INTERVAL_MS;
@@ -186,6 +194,17 @@ static void xds_call_on_close(void *context)
     free(context);
 }
 
+/* An instance that refuses clients invites none, or two could send a client to each other. */
+static const char *xds_server_on_first_bytes(void *data, struct buf first)
+{
+    const struct xds_server *server = data;
+    bool has_room = xds_catalog_stats(xds_core_catalog(server->core))->memory.current < server->budget.subscriptions;
+
+    return xds_siblings_respond(server->siblings, first,
+                                has_room && !xds_table_is_stale(server->table) &&
+                                    !xds_admission_diverts(server->admission));
+}
+
 static void xds_server_admit(void *data, int fd, const struct sockaddr_storage *from)
 {
     struct xds_server *server = data;
@@ -235,6 +254,7 @@ static int xds_server_listen(struct xds_server *server, const struct xds_server_
                                           .on_input_end = xds_call_on_input_end,
                                           .on_pull = xds_call_on_pull,
                                           .on_close = xds_call_on_close,
+                                          .on_first_bytes = xds_server_on_first_bytes,
                                           .data = server };
     server->port = addr_port((struct sockaddr *)&sa);
     server->grpc = grpc_server_new(server->loop, server->tls, &handler);
@@ -242,7 +262,8 @@ static int xds_server_listen(struct xds_server *server, const struct xds_server_
     grpc_server_limit_input(server->grpc, server->budget.input);
     grpc_server_limit_output(server->grpc, server->budget.output);
     uv_timer_start(&server->idle_timer, xds_server_on_idle_timer, IDLE_INTERVAL_MS, IDLE_INTERVAL_MS);
-    server->admission = xds_admission_new(server->loop, config->table, server->grpc);
+    server->siblings = xds_siblings_new(server->loop, server->hosts, server->port);
+    server->admission = xds_admission_new(server->loop, config->table, server->grpc, server->siblings);
     server->listener = acceptor_new(server->loop, fd, xds_server_admit, server);
     return 0;
 }
@@ -253,6 +274,7 @@ int xds_server_open(uv_loop_t *loop, const struct xds_server_config *config, str
     struct xds_server *server = x_calloc(1, sizeof(*server));
 
     server->loop = loop;
+    server->table = config->table;
     uv_timer_init(loop, &server->work);
     uv_timer_init(loop, &server->host_timer);
     uv_timer_init(loop, &server->idle_timer);
@@ -266,6 +288,7 @@ int xds_server_open(uv_loop_t *loop, const struct xds_server_config *config, str
                                                            .on_finish = xds_call_on_finish,
                                                            .on_work = xds_server_on_work,
                                                            .on_hold = xds_server_on_hold,
+                                                           .find_alternative = xds_server_find_alternative,
                                                            .on_dismiss = xds_server_on_dismiss,
                                                            .position = table_position(config->table),
                                                            .memory_max = server->budget.subscriptions,
@@ -299,6 +322,7 @@ void xds_server_close(struct xds_server *server)
     acceptor_close(server->listener);
     xds_admission_close(server->admission);
     grpc_server_close(server->grpc);
+    xds_siblings_close(server->siblings);
     xds_freshness_close(server->freshness);
     if (server->hosts)
         hosts_close(server->hosts, NULL, NULL);

@@ -71,6 +71,7 @@ static void xds_stream_add_endpoints(struct xds_stream *s)
         list_remove(&sub->pending);
         if (r) {
             xds_response_add(&s->response, r);
+            xds_filter_add(&s->topics[XDS_ENDPOINTS].delivered, sub->name);
             sub->sent_digest = r->digest;
         }
     }
@@ -79,7 +80,7 @@ static void xds_stream_add_endpoints(struct xds_stream *s)
 /* Every Listener must be in the response, so those for which it has no more room lose their service config. */
 static void xds_stream_add_listeners(struct xds_stream *s)
 {
-    const struct xds_topic *topic = &s->topics[XDS_LISTENER];
+    struct xds_topic *topic = &s->topics[XDS_LISTENER];
     struct xds_catalog *catalog = s->core->catalog;
     size_t bytes = 0;
 
@@ -98,6 +99,7 @@ static void xds_stream_add_listeners(struct xds_stream *s)
                             "its targets exceed 4 MiB, so some get no retries or timeouts; name fewer methods");
         }
         xds_response_add(&s->response, r);
+        xds_filter_add(&topic->delivered, topic->names.items[i]);
     }
     s->listener_changes = xds_catalog_stats(catalog)->listener_changes;
 }
@@ -180,7 +182,6 @@ static void xds_stream_read_node(struct xds_stream *s, const struct xds_request 
     struct failure client;
 
     s->has_node = true;
-    s->skips_slow = xds_client_skips_slow(req);
     failure_set(&client, 0, "%s (node '%.*s'%s%.*s%s%.*s)", peer, QUOTED(req->node_id), req->agent.n > 0 ? ", " : "",
                 QUOTED(req->agent), req->agent_version.n > 0 ? " " : "", QUOTED(req->agent_version));
     s->client = x_strdup(client.text);

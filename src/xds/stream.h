@@ -33,6 +33,7 @@ struct xds_topic {
     int64_t delayed_until_ms;
     struct list held;              /* in the core's list while the client may have newer resources */
     struct table_position claimed; /* by the client's first request */
+    struct xds_filter delivered;   /* the names whose resources the client may have */
     size_t resuming;               /* the number of names in that version, if the first request had fewer */
     uint64_t check;                /* the number of the first check that ends the hold */
     bool would_delete; /* `incomplete` since a reconnection, so a response would omit what the client uses */
@@ -49,7 +50,6 @@ struct xds_stream {
     char *zone;   /* NULL: none */
     bool has_node, input_ended, finished, warned_of_type;
     bool returning;    /* the client has resources from an earlier stream */
-    bool skips_slow;   /* see on_dismiss */
     bool lacks_memory; /* a name that it had before it reconnected was refused */
     bool warned_of_size;
     int64_t started_ms;        /* at its first request; 0: none yet */
@@ -89,14 +89,14 @@ void xds_streams_on_change(void *data, struct xds_name *name); /* the catalog's 
 void xds_stream_send_all(struct xds_stream *s, enum xds_type type, int64_t now_ms);
 
 /* holds.c */
-enum { XDS_VERSION_MAX = 96 };
+enum { XDS_VERSION_MAX = 128 };
+void xds_filter_add(struct xds_filter *filter, const struct xds_name *name);
 void xds_topic_version(const struct xds_topic *topic, char out[XDS_VERSION_MAX]);
 /* For the first request of a type, after its names are subscribed. */
 void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int64_t now_ms);
 /* Call it when a later request has changed the names. */
 void xds_stream_resume_rest(struct xds_stream *s, enum xds_type type);
 bool xds_stream_is_held(const struct xds_stream *s);
-bool xds_client_skips_slow(const struct xds_request *req);
 
 /* subscriptions.c */
 /* Ends the subscriptions that the request lacks, and adds its new names. is_same: the last request had these names. */

@@ -1,23 +1,32 @@
 """What every gRPC library must do when instances of `quoll xds` lose ZooKeeper. A subclass needs `library`."""
 import contextlib
-import json
+import itertools
+import socket
+import time
 import types
 
 import pytest
 
 from harness.gate import Gate
-from harness.grpc_peers import Backends, Service, Xds, open_registry
+from harness.grpc_peers import Backends, Client, Service, Xds, open_registry
 from harness.grpc_scenarios import A, B, C
+from harness.ownhosts import OwnHosts
+from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
-from harness.zkserver import eventually
+from harness.skipping import skip_loudly
+from harness.zkserver import eventually, free_port
+
+FIRST, SECOND, THIRD, BALANCER = "127.0.0.8", "127.0.0.9", "127.0.0.10", "127.0.0.11"
+NAME = "xds.test"  # of the first three, in this order
 
 
-def behind_one_name(*instances):
-    """The client gets the addresses in this order, as from a DNS name."""
-    (variable, text), = instances[0].bootstrap().items()
-    file = json.loads(text)
-    file["xds_servers"][0]["server_uri"] = "ipv4:" + ",".join(f"127.0.0.1:{xds.port}" for xds in instances)
-    return {variable: json.dumps(file)}
+class Balancer(Gate):
+    def __init__(self, port, *hosts):
+        self.turns = itertools.cycle(hosts)
+        super().__init__(port, socket.create_server((BALANCER, port)))
+
+    def connect(self):
+        return socket.create_connection((next(self.turns), self.target))
 
 
 def cut(gate):
@@ -25,29 +34,50 @@ def cut(gate):
     gate.drop()
 
 
+def open_channels(scene, clients, seconds):
+    """Each client keeps making the first call of a new channel, which needs the xDS server."""
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        for client in clients:
+            with client.dial(scene.other.target) as channel:
+                assert channel.call() == {C: 1}
+        time.sleep(0.25)
+
+
 class Failover:
     @pytest.fixture
-    def scene(self, build_dir, library):
+    def scene(self, build_dir, library, tmp_path):
         """`first` is not started, and reaches ZooKeeper through `gate`. `second` runs."""
+        if OwnHosts.missing():
+            skip_loudly(OwnHosts.missing())
+        hosts, port = OwnHosts(tmp_path), free_port()
+        (tmp_path / "hosts").write_text("".join(f"{host} {NAME}\n" for host in (FIRST, SECOND, THIRD)))
         with contextlib.ExitStack() as stack:
             def own(thing):
                 return stack.enter_context(contextlib.closing(thing))
 
-            def client(*instances):
-                return stack.enter_context(library.client(behind_one_name(*instances)))
+            def client(address=f"{NAME}:{port}"):
+                file = quoll(build_dir, "xds", "bootstrap", "--server", address).stdout
+                env = {**library.env, "GRPC_XDS_BOOTSTRAP_CONFIG": file, "RESOLV_MULTI": "on"}
+                return stack.enter_context(Client(hosts.command(library.command), env))
+
+            def instance(zk, host):
+                xds = own(Xds(build_dir, zk.address, host=host, port=port))
+                xds.args, xds.env["RESOLV_MULTI"] = hosts.command(xds.args), "on"
+                return xds
 
             server = stack.enter_context(QuollServer(build_dir))
             registry = stack.enter_context(open_registry(server.address))
             backends, gate = own(Backends()), own(Gate(server.port))
             backends.start(A, B, C)
             yield types.SimpleNamespace(
-                server=server, backends=backends, gate=gate, client=client,
+                server=server, backends=backends, gate=gate, client=client, instance=instance, own=own, port=port,
                 service=Service(registry, backends).create(A), other=Service(registry, backends).create(C),
-                first=own(Xds(build_dir, gate.address)), second=stack.enter_context(Xds(build_dir, server.address)))
+                first=instance(gate, FIRST), second=instance(server, SECOND).start())
 
     @pytest.mark.parametrize("fault", (cut, Gate.shut), ids=("closed", "silent"))
     def test_no_call_fails_through_a_restart_beside_a_stale_instance(self, scene, fault):
-        channel = scene.client(scene.first, scene.second).dial(scene.service.target)
+        channel = scene.client().dial(scene.service.target)
         channel.reaches(A)
         scene.first.start()
         with channel.no_call_fails():
@@ -61,11 +91,16 @@ class Failover:
             scene.service.serve(C)
             channel.reaches(C)
 
-    def test_a_client_leaves_an_instance_that_is_cut_off(self, scene):
+    @pytest.mark.parametrize("route", ("name", "two-stale", "balancer"))
+    def test_a_client_leaves_an_instance_that_is_cut_off(self, scene, route):
         scene.second.end()
-        channel = scene.client(scene.first.start(), scene.second).dial(scene.service.target)
+        scene.first.start()
+        scene.own(Balancer(scene.port, FIRST, SECOND, SECOND))
+        channel = scene.client(f"{BALANCER if route == 'balancer' else NAME}:{scene.port}").dial(scene.service.target)
         channel.reaches(A)
-        scene.second.start()
+        if route == "two-stale":
+            scene.instance(scene.gate, SECOND).start()
+        scene.instance(scene.server, THIRD if route == "two-stale" else SECOND).start()
         with channel.no_call_fails():
             cut(scene.gate)
             scene.service.serve(B)
@@ -75,20 +110,43 @@ class Failover:
         cut(scene.gate)
         scene.first.start(ready=False)
         eventually(lambda: scene.first.http("/readyz")[0] == 503)
-        assert scene.client(scene.first, scene.second).dial(scene.service.target).call() == {A: 1}
+        assert scene.client().dial(scene.service.target).call() == {A: 1}
 
-    @pytest.mark.parametrize("count", (1, 2))
-    def test_old_and_new_clients_are_served_while_every_instance_is_cut_off(self, scene, count):
-        instances = [scene.first.start(), scene.second][:count]
-        client = scene.client(*instances)
+    def test_no_client_notices_that_every_instance_is_cut_off(self, scene):
+        """All clients have one source address. They dial two instances, one, and a load balancer."""
+        instances = scene.first.start(), scene.second
+        scene.own(Balancer(scene.port, FIRST, SECOND))
+        addresses = [f"{host}:{scene.port}" for host in (NAME, FIRST, BALANCER)]
+        clients = [scene.client(address) for address in addresses]
+        for client in clients:
+            client.dial(scene.service.target).reaches(A)
+        scene.server.stop()
+        open_channels(scene, clients, seconds=33)
+        for address in addresses:
+            assert scene.client(address).dial(scene.service.target).call() == {A: 1}
+        assert [xds.metric("quoll_xds_dismissals_total") for xds in instances] == [0, 0]
+        eventually(lambda: "no fresh instance found" in scene.first.log_tail())
 
-        def total(name):
-            return sum(xds.total(f"quoll_xds_{name}") for xds in instances)
+    def test_a_client_that_is_ahead_of_the_last_instance_keeps_its_endpoints_and_gets_new_targets(self, scene):
+        client = scene.client()
+        channel = client.dial(scene.service.target)
+        channel.reaches(A)
+        scene.first.start()
+        cut(scene.gate)
+        scene.service.serve(B)
+        channel.reaches(B)
+        scene.backends.stop(A)
+        with channel.no_call_fails():
+            scene.second.end()
+            eventually(lambda: scene.first.metric("quoll_xds_names") == 1, what="the client at the stale instance")
+            open_channels(scene, [client], seconds=18)  # longer than a client waits for a resource
+        assert scene.first.metric("quoll_xds_dismissals_total") == 0
 
-        with client.dial(scene.service.target) as channel:
-            channel.reaches(A)
-            with channel.no_call_fails():
-                scene.server.stop()
-                eventually(lambda: total("dismissals_total") > 0 and total("responses_total") >= 6, what="a return")
-                assert scene.client(*instances).dial(scene.service.target).call() == {A: 1}
-        assert client.dial(scene.other.target).call() == {C: 1}
+    def test_no_call_fails_in_an_outage_behind_a_port_that_is_not_probed(self, scene):
+        relay = scene.own(Balancer(free_port(), SECOND))
+        relay.target = scene.port
+        client = scene.client(f"{BALANCER}:{relay.port}")
+        with client.dial(scene.service.target).no_call_fails():
+            scene.server.stop()
+            open_channels(scene, [client], seconds=35)
+        assert scene.second.metric("quoll_xds_dismissals_total") == 1

@@ -130,9 +130,9 @@ def bootstrap(build_dir, port, *flags, zone=ZONE):
 class Xds(QuollProcess):
     """`quoll xds`, on a port that remains the same after a restart."""
 
-    def __init__(self, build_dir, zk, *args):
-        self.build_dir, self.port = build_dir, free_port()
-        super().__init__(build_dir, "xds", "--zk", zk, "--xds-listen", f"127.0.0.1:{self.port}", *args)
+    def __init__(self, build_dir, zk, *args, host="127.0.0.1", port=None):
+        self.build_dir, self.host, self.port = build_dir, host, port or free_port()
+        super().__init__(build_dir, "xds", "--zk", zk, "--xds-listen", f"{host}:{self.port}", *args)
 
     def bootstrap(self, *flags, zone=ZONE):
         return bootstrap(self.build_dir, self.port, *flags, zone=zone)

@@ -190,7 +190,8 @@ def test_nothing_is_withdrawn_while_zookeeper_is_down(build_dir):
             assert stream.accept().endpoints() == {"web.shop": [["127.0.0.3:8080"]]}
 
 
-@pytest.mark.parametrize("version", ["17", f"{1 << 60}-{1 << 50}-1-1"], ids=["counter", "before-a-restore"])
+@pytest.mark.parametrize("version", ["17", f"{1 << 60}-{1 << 50}-1-1" + f"-{(1 << 63) - 1}" * 2],
+                         ids=["counter", "before-a-restore"])
 def test_a_fresh_instance_serves_a_client_with_any_version(xds, version):
     with XdsStream(xds.port, version=version) as stream:
         assert stream.follow("web.shop") == WEB
@@ -215,6 +216,37 @@ def test_an_instance_behind_a_silent_link_sends_nothing_older(build_dir, server,
             assert stream.follow(name, "web.shop") == WEB
             gate.open()
             assert stream.accept().endpoints() == newest.endpoints()
+
+
+def test_a_backlog_on_a_slow_link_lets_nothing_older_through(build_dir, server, registry, xds):
+    serve(registry, "backlog", "127.0.0.2", xds)
+    with contextlib.closing(Gate(server.port)) as gate, Xds(build_dir, gate.address) as slow:
+        gate.back.clear()
+        for i in range(20):
+            registry.zk.create(f"/quoll/registry/default/bulk{i}", b'{"schema":1}' + b" " * 50000)
+        serve(registry, "backlog", "127.0.0.3", xds)
+        with XdsStream(slow.port, version="2") as stream:
+            stream.send(ENDPOINTS, ["backlog.shop"])
+            assert stream.follow("backlog.shop", "web.shop") == WEB
+            gate.bytes_per_s = 250000
+            gate.open()
+            assert stream.accept().endpoints() == {"backlog.shop": [["127.0.0.3:8080"]]}
+
+
+def test_a_hold_ends_although_the_registry_never_rests(build_dir, server, registry):
+    with contextlib.closing(Gate(server.port)) as gate, Xds(build_dir, gate.address) as slow:
+        def change():
+            for i in range(3):
+                registry.serve(f"busy{i}", 8080, "127.0.0.2")
+            return slow.metric('quoll_xds_responses_total{type="endpoints"}') > 0
+
+        for i in range(3):
+            registry.service(f"busy{i}")
+        gate.bytes_per_s = 8000
+        change()
+        with XdsStream(slow.port, version="2") as stream:
+            stream.send(ENDPOINTS, ["web.shop"])
+            eventually(change, what="the end of the hold")
 
 
 def test_a_connection_without_a_stream_is_closed(xds):
@@ -363,6 +395,9 @@ def test_a_client_ca_admits_only_its_certificates(build_dir, registry, authoriti
         assert is_served(xds.port, credentials(ours, client=ours))
         assert not is_served(xds.port, credentials(ours, client=other))
         assert not is_served(xds.port, credentials(ours))
+        with socket.create_connection(("127.0.0.1", xds.port), WAIT_S) as sibling:
+            sibling.sendall(b"quoll-xds-probe/1 0000000000000001\n")
+            assert sibling.makefile().read() == "fresh\n"
 
 
 # ---- quoll xds bootstrap ----

@@ -34,7 +34,12 @@ static void rig_on_finish(void *call, int status, const char *message)
     c->status = status;
 }
 
-static void rig_on_dismiss(void *data, void *call, bool skips_slow)
+static enum xds_alternative rig_find_alternative(void *data, void *call)
+{
+    return ((struct rig *)data)->alternative;
+}
+
+static void rig_on_dismiss(void *data, void *call)
 {
     rig_on_finish(call, RIG_DISMISSED, NULL);
 }
@@ -68,6 +73,7 @@ void rig_init(struct rig *r, const struct xds_core_config *limits)
                                                       .on_finish = rig_on_finish,
                                                       .on_work = rig_on_work,
                                                       .on_hold = rig_on_work,
+                                                      .find_alternative = rig_find_alternative,
                                                       .on_dismiss = rig_on_dismiss,
                                                       .position = &r->position,
                                                       .on_host = rig_on_host,

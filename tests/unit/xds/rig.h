@@ -9,11 +9,12 @@
 
 #include "core.h"
 
-enum { RIG_OPEN = -1, RIG_DISMISSED = -2, RIG_VERSION_MAX = 96, RIG_NONCE_MAX = 24 };
+enum { RIG_OPEN = -1, RIG_DISMISSED = -2, RIG_VERSION_MAX = 128, RIG_NONCE_MAX = 24 };
 
 struct rig {
     struct svc_table *table;
     struct table_position position;
+    enum xds_alternative alternative;
     struct xds_core *core;
     int64_t now_ms, work_at_ms;
     struct wr log, hosts; /* a line for each warning, and for each host to look up */

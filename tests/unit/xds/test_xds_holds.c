@@ -1,4 +1,5 @@
 /* test_xds_holds.c - a client that reconnects gets no older data, and leaves a stale instance. */
+#include "probe_guard.h"
 #include "quoll/quoll.h"
 #include "scene.h"
 
@@ -84,6 +85,7 @@ static void test_a_client_that_is_ahead_is_dismissed_even_if_the_table_seems_fre
 {
     move_client(20, 10);
     rig_follow(&client, "a.shop");
+    rig.alternative = XDS_AT_OTHER_ADDRESS;
     assert_false(is_dismissed(0, XDS_SHORT_STAY_MS - 1));
     assert_true(is_dismissed(0, XDS_SHORT_STAY_MS));
 }
@@ -91,16 +93,73 @@ static void test_a_client_that_is_ahead_is_dismissed_even_if_the_table_seems_fre
 static void test_an_election_dismisses_nobody_but_an_outage_does(void **state)
 {
     rig_follow(&client, "a.shop");
+    rig.alternative = XDS_AT_SAME_ADDRESS;
     assert_false(is_dismissed(XDS_STALE_GRACE_MS - 1, 1000000));
     assert_true(is_dismissed(XDS_STALE_GRACE_MS, XDS_SHORT_STAY_MS));
 }
 
-static void test_a_client_that_has_found_no_better_instance_is_served_and_stays_longer(void **state)
+static void test_a_new_name_among_resumed_ones_releases_none_of_them(void **state)
+{
+    settle_at(20);
+    rig_follow(&client, "a.shop b.shop");
+    rig_reconnect(&client);
+    settle_at(10);
+    rig_follow(&client, "a.shop");
+    assert_string_equal(rig_follow(&client, "a.shop b.shop b.shop:80"), "endpoints b.shop:80=3");
+}
+
+static void test_a_client_stays_longer_if_probes_do_not_work(void **state)
 {
     move_client(10, 10);
     assert_string_equal(rig_follow(&client, "a.shop"), "endpoints a.shop=1,2");
+    rig.alternative = XDS_ALTERNATIVE_UNKNOWN;
     assert_false(is_dismissed(1000000, XDS_LONG_STAY_MS - 1));
     assert_true(is_dismissed(1000000, XDS_LONG_STAY_MS));
+}
+
+static bool may_probe(const char *authority)
+{
+    char host[XDS_PROBE_HOST_MAX];
+    struct ip ip;
+
+    return xds_probe_host(authority, 18, host) && (ip_parse(host, &ip) < 0 || xds_probe_allows(&ip));
+}
+
+static void test_probes_go_only_to_the_own_port_of_ordinary_hosts(void **state)
+{
+    static const char *const allowed[] = { "xds.test:18", "xds.test.:18", "10.0.0.1:18", "[fd00::1]:18" };
+    static const char *const refused[] = { "",
+                                           ":18",
+                                           "[:18",
+                                           "[]:18",
+                                           "xds.test",
+                                           "xds.test:80",
+                                           "a/b:18",
+                                           "169.254.0.1:18",
+                                           "[::ffff:169.254.0.1]:18",
+                                           "224.0.0.1:18",
+                                           "[fe80::1]:18",
+                                           "[ff02::1]:18" };
+
+    for (size_t i = 0; i < ARRAY_LEN(allowed); i++)
+        assert_true(may_probe(allowed[i]));
+    for (size_t i = 0; i < ARRAY_LEN(refused); i++)
+        assert_false(may_probe(refused[i]));
+}
+
+static void test_nobody_is_dismissed_without_a_fresh_instance(void **state)
+{
+    move_client(20, 10);
+    rig_follow(&client, "a.shop");
+    assert_false(is_dismissed(1000000, 1000000));
+}
+
+static void test_a_new_name_in_the_first_request_does_not_wait(void **state)
+{
+    move_client(20, 10);
+    rig_send(&client, XDS_LISTENER, "b.shop");
+    assert_string_equal(rig_accept(&client), "listener b.shop");
+    assert_string_equal(rig_follow(&client, "a.shop b.shop"), "endpoints b.shop=3");
 }
 
 static void test_positions_order_deletions_and_a_restored_ensemble(void **state)
@@ -128,7 +187,11 @@ int main(void)
         SCENE(test_only_a_check_that_began_after_the_request_overrides_a_version),
         SCENE(test_a_client_that_is_ahead_is_dismissed_even_if_the_table_seems_fresh),
         SCENE(test_an_election_dismisses_nobody_but_an_outage_does),
-        SCENE(test_a_client_that_has_found_no_better_instance_is_served_and_stays_longer),
+        SCENE(test_a_new_name_among_resumed_ones_releases_none_of_them),
+        SCENE(test_a_client_stays_longer_if_probes_do_not_work),
+        SCENE(test_probes_go_only_to_the_own_port_of_ordinary_hosts),
+        SCENE(test_nobody_is_dismissed_without_a_fresh_instance),
+        SCENE(test_a_new_name_in_the_first_request_does_not_wait),
         SCENE(test_positions_order_deletions_and_a_restored_ensemble),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -94,6 +94,10 @@ static void test_the_listener_follows_the_annotation(void **state)
     assert_string_equal(rig_accept(&client), "listener a.shop:80(6s) b.shop");
     assert_int_equal(rig_logged(&rig, "service config partly ignored: a.shop: xDS cannot express waitForReady"), 1);
     annotate("{");
+    assert_string_equal(rig_read(&client), "");
+    rig_send(&client, XDS_LISTENER, NULL);
+    assert_string_equal(rig_accept(&client), "listener a.shop:80(6s) b.shop");
+    annotate("");
     assert_string_equal(rig_accept(&client), "listener a.shop:80 b.shop");
     assert_int_equal(rig_logged(&rig, "invalid service config ignored: a.shop"), 1);
 }

@@ -42,6 +42,8 @@ bool cache_is_refused(const quoll_cache *cache, const char *path);
 bool cache_any_refused(const quoll_cache *cache, bool (*matches)(const char *path, const void *data), const void *data);
 /* Is the cache still to show what the server has told of? */
 bool cache_is_reading(const quoll_cache *cache);
+/* Counts rounds. One ends when all reads that were queued or in flight at its start have their replies. */
+uint64_t cache_rounds(const quoll_cache *cache);
 
 /* A server shows the hash of a password only to who may change the ACL; others get an x for it. */
 static inline bool client_acl_is_hidden(const struct quoll_acl *acl)

@@ -28,6 +28,9 @@ enum table_link {
 
 /* These need an attached table. The pointers are valid until table_detach. */
 enum table_link table_link(struct svc_table *t);
+void table_mark(struct svc_table *t);
+/* Has it read the changes that were announced before table_mark? This becomes true even if changes never pause. */
+bool table_passed_mark(struct svc_table *t);
 const struct table_position *table_position(struct svc_table *t);
 struct quoll_client *table_client(struct svc_table *t);
 

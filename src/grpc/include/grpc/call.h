@@ -23,7 +23,8 @@ enum grpc_status {
 };
 
 enum {
-    GRPC_PREFIX_BYTES = 5,      /* before each message: a zero byte and the length, big-endian */
+    GRPC_PREFIX_BYTES = 5, /* before each message: a zero byte and the length, big-endian */
+    GRPC_AUTHORITY_MAX = 260,
     GRPC_METHOD_MAX = 200,      /* bytes of a method's path */
     GRPC_MESSAGE_MAX = 2 << 20, /* bytes of one request message */
     GRPC_INPUT_MAX = 128 << 20, /* bytes of incomplete request messages, over all connections */
@@ -47,12 +48,16 @@ struct grpc_handler {
     /* The JSON document for a GET of this path, over HTTP/1 or HTTP/2; a static text, or NULL. May itself be NULL.
      * Over HTTP/1, only paths of up to 19 bytes get here. */
     const char *(*on_get)(void *data, const char *path);
+    /* Sees the first read of a connection, before TLS. A short text is sent unencrypted and ends the connection;
+     * NULL continues it. May itself be NULL. */
+    const char *(*on_first_bytes)(void *data, struct buf first);
     void *data;
 };
 
-const char *grpc_call_peer(const struct grpc_call *call);     /* "10.0.0.1:40000", for messages */
-uint64_t grpc_call_connection(const struct grpc_call *call);  /* a number that no other open connection has */
-bool grpc_call_requires_leader(const struct grpc_call *call); /* it has etcd's metadata "hasleader: true" */
+const char *grpc_call_peer(const struct grpc_call *call);      /* "10.0.0.1:40000", for messages */
+const char *grpc_call_authority(const struct grpc_call *call); /* of its connection's first call; may be "" */
+uint64_t grpc_call_connection(const struct grpc_call *call);   /* a number that no other open connection has */
+bool grpc_call_requires_leader(const struct grpc_call *call);  /* it has etcd's metadata "hasleader: true" */
 /* For on_open, which then returns NULL: the call gets no response, and its messages are discarded. Its client sends it
  * again after grpc_server_dismiss. */
 void grpc_call_ignore(struct grpc_call *call);
