@@ -1,4 +1,4 @@
-"""The commands and values of docs/kubernetes.md, so that tests run what the page says."""
+"""The commands and values of docs/kubernetes.md and its reference, so that tests run what the pages say."""
 
 import json
 import re
@@ -10,7 +10,7 @@ from harness.paths import TOP
 from release import IMAGE
 from statefulset import DEPLOY
 
-TEXT = (TOP / "docs/kubernetes.md").read_text()
+TEXT = (TOP / "docs/kubernetes.md").read_text() + (TOP / "docs/reference/kubernetes.md").read_text()
 
 
 def section(heading):

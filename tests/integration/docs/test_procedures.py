@@ -68,25 +68,26 @@ class Session:
 
 
 def test_backup_page(hosts_of):
-    page = Page("docs/backup.md")
-    save, *other_ways = page.section("Take a backup")
+    page, reference = Page("docs/backup.md"), Page("docs/reference/backup.md")
+    (save,) = page.section("Take a backup")
+    (crontab,) = page.section("Schedule backups", "crontab")
     verify, stop, move, restore, begin, ready = page.section("Restore a backup")
     with hosts_of(3) as hosts:
         alone = hosts.admin  # with the packaged zoo.cfg as it is
         start([alone])
         alone.do("quoll create -p /app/config first")
-        alone.replay(save, *other_ways)
-        assert alone.do("sh -c " + shlex.quote(page.section("Take a backup", "crontab")[0].split(" root ")[1])) == ""
+        alone.replay(save, *reference.section("Backup options"))
+        assert alone.do("sh -c " + shlex.quote(crontab.split(" root ")[1])) == ""
         assert alone.do("stat -c %a /var/backups/quoll/*").split() == ["600"] * 3
 
         alone.do("quoll set /app/config second")
-        alone.replay(*page.section("Who changed this znode?"))
+        alone.replay(*reference.section("Who changed this znode?"))
         second = alone.do("quoll txnlog print /var/lib/quoll --path /app/config").splitlines()[-1].split()[0]
         alone.do("quoll rm /app/config")
         alone.replay(*page.section("Restore single znodes"))
         alone.step("quoll get /app/config", ["first"])
 
-        (to_the_past,) = page.section("Point-in-time recovery")
+        (to_the_past,) = reference.section("Point-in-time recovery")
         alone.replay(stop, move, re.sub(r"--at 0x\w+", f"--at {second}", to_the_past), begin, ready)
         alone.step("quoll get /app/config", ["second"])
         alone.replay(verify, stop, move, restore, begin, ready)
@@ -109,7 +110,7 @@ def test_backup_page(hosts_of):
         each([first, second], move, restore, *page.section("If one of three servers cannot start"), begin, ready)
         third.replay(move, begin, ready)
         third.step("quoll get /kept", ["old"])
-    assert page.unused == []
+    assert page.unused + reference.unused == []
 
 
 def test_the_advice_for_a_missing_admin_server_works(hosts_of):
@@ -134,7 +135,8 @@ def test_the_advice_for_a_missing_admin_server_works(hosts_of):
 
 
 def turn_on_tls(hosts, page, reconfigured=False):
-    restart, accept, quorum, clients, new_ports, refuse, check = page.section("A running ensemble")
+    restart, accept, quorum, clients, refuse, check = page.section("A running ensemble")
+    (new_ports,) = page.section("If the ensemble was reconfigured")
     session = Session(hosts)
     for i, server in enumerate(hosts.servers, 1):
         server.do(f"cp -r {hosts.folder}/admin/zk{i} /etc/quoll/tls")
@@ -152,24 +154,24 @@ def turn_on_tls(hosts, page, reconfigured=False):
 
 
 def test_security_page(hosts_of):
-    page = Page("docs/security.md")
+    page, reference = Page("docs/security.md"), Page("docs/reference/security.md")
     with hosts_of(3) as hosts:
         admin = hosts.admin
-        admin.replay(*page.section("Create certificates"), *page.section("A standalone server"))
+        admin.replay(*page.section("Create certificates"), *reference.section("A standalone server"))
         start_ensemble(hosts)
         turn_on_tls(hosts, page)
         admin.replay(*page.section("Closing the tree"))
         status, message = admin.run("quoll create /other --tls-cert zk1/tls.crt")
         assert status == 1 and "permission denied" in message
-        admin.do("quoll create /quoll")
-        admin.replay(*page.section("Protecting the registry"))
+        admin.do(page.section("Protecting the registry", "sh")[0])
+        admin.replay(*reference.section("Registry ACLs"))
 
         server = hosts.servers[0]
-        append(server, ZOO_CFG, page.section("SASL", "properties")[0])
-        append(server, "/etc/quoll/jaas.conf", page.section("SASL", "jaas")[0])
+        append(server, ZOO_CFG, reference.section("SASL", "properties")[0])
+        append(server, "/etc/quoll/jaas.conf", reference.section("SASL", "jaas")[0])
         server.replay(page.section("A running ensemble")[0])
         admin.step("QUOLL_AUTH='sasl:joe:a long password' quoll create /quoll/joe --zk zk1:2281", ["/quoll/joe"])
-    assert page.unused == []
+    assert page.unused + reference.unused == []
 
 
 def test_turning_on_tls_keeps_the_plaintext_port_of_members(hosts_of):
