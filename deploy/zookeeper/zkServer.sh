@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Controls a Quoll server with the commands, output, exit statuses and files of Apache ZooKeeper's zkServer.sh.
 # It may be linked or copied into an Apache installation, so it includes no other file of Quoll.
-# Requires Linux's /proc, bash 4.2, mkdir, readlink, rm and sleep; flock is optional. docs/migration.md describes it.
+# Requires Linux's /proc, bash 4.2, mkdir, readlink, rm and sleep; flock is optional. See docs/reference/migration.md.
 
 PATH=${PATH:+$PATH:}/usr/local/bin:/usr/bin:/bin
 

@@ -143,7 +143,7 @@ def limit(metric, group, apache, allowance):
 
 
 def is_listed(metric, group, quoll, apache, allowance):
-    """Whether docs/availability.md lists this cost. quoll, apache: the metrics of that group."""
+    """Whether docs/reference/availability.md lists this cost. quoll, apache: the metrics of that group."""
     excess = quoll[metric] - apache[metric]
     if metric == "expired":  # only a session that Curator gave up
         return group.writes and allowance.commit_s > group.timeout_s and excess <= quoll["abandoned"]

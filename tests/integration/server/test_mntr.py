@@ -1,4 +1,4 @@
-"""mntr beside the server of Apache, as each role: every figure of theirs is one of ours, or is named in docs/compatibility.md with the reason."""
+"""mntr beside the server of Apache, as each role: every figure of theirs is one of ours, or is named in DOCS with the reason."""
 import re
 
 import pytest
@@ -8,7 +8,7 @@ from harness.quollens import Ensemble
 from harness.skipping import need_apache
 from harness.zkserver import eventually
 
-DOCS = TOP / "docs" / "compatibility.md"
+DOCS = TOP / "docs" / "reference" / "compatibility.md"
 ROLES = ("leader", "follower", "observer")
 
 
