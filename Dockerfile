@@ -4,6 +4,7 @@
 #   --target bitnami   replaces bitnami/zookeeper
 #   --target confluent replaces confluentinc/cp-zookeeper
 #   --target compat    replaces any of the three, and infers which
+# Each original has its own target, because ENV, VOLUME and USER cannot be chosen at run time.
 # scripts/image-root chooses the files. scripts/image reads its settings from the stages of these names.
 
 # Any image of Debian 12.

@@ -4,7 +4,7 @@
  * frame there within the nghttp2_session_mem_send that returns the frame, and does not read the bytes again. Sessions
  * of one thread can therefore share the buffer, if each frame is copied at once and no callback sends for another
  * session. libnghttp2 does not document this, so a unit test checks it. A version that allocates another size gets
- * ordinary memory. */
+ * ordinary memory. Only xDS shares a buffer: the risk is too great for the Secrets in the etcd adapter. */
 #ifndef GRPC_FRAME_BUFFER_H
 #define GRPC_FRAME_BUFFER_H
 

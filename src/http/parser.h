@@ -1,5 +1,7 @@
 /* parser.h - reads one HTTP/1.x request (RFC 9112) from pieces of any size. It does no I/O.
  *
+ * Reason  Debian's libmicrohttpd has one fixed buffer per connection, so it cannot serve both large cookies and
+ *         12,000 waiting clients. It also leaves some invalid requests unanswered.
  * Errors  A request that is invalid, ambiguous or over a limit sets `status` and `reason`. The parser then reads no
  *         more, and the connection cannot be used for another request. */
 #ifndef HTTP_PARSER_H

@@ -1,5 +1,5 @@
 /* qnet_dial.c - one attempt to connect to a server: resolve its names, then try address after
- * address. */
+ * address. A connection to a member with a known address does not depend on DNS. */
 #include "qnet_internal.h"
 
 #include <errno.h>

@@ -1,4 +1,5 @@
 /* restore_protocol.h - how a backup gets from the restore Job to the first server.
+ * The servers cannot mount its claim: they share one pod template, and it may attach to only one node or be deleted.
  *
  *   1. The StatefulSet names the Job in RESTORE_JOB_KEY. While its ensemble is bootstrapping (founding.h), the first
  *      server does not start on an empty volume, and the others wait for that server.

@@ -1,5 +1,6 @@
 /* node_addresses.h - stores the address of each endpoint's node in the EndpointSlices of a Service that outside
- * clients reach through node ports or host ports. Pure. */
+ * clients reach through node ports or host ports. Pure.
+ * Readers then need no list of Nodes, and the change of a Node rewrites only its slices. */
 #ifndef SYNC_NODE_ADDRESSES_H
 #define SYNC_NODE_ADDRESSES_H
 

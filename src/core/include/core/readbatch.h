@@ -1,5 +1,5 @@
 /* readbatch.h - the reads whose request or reply has no small bound: multiRead, and Keeper's two lists.
- * An ordinary getChildren can run as a batch too.
+ * An ordinary getChildren runs as a batch when memory is short, instead of waiting for memory that a slow client holds.
  *
  * Purpose    ClickHouse replaces any number of pipelined reads with one multiRead, and cannot split it. Such a request
  *            is taken as it arrives and answered in slices, between which the tree may change.

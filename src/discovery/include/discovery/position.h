@@ -1,4 +1,5 @@
-/* position.h - how far a table has followed the registry, in a form that two readers can compare. */
+/* position.h - how far a table has followed the registry, in a form that two readers can compare.
+ * xDS uses it as a version. A sync with ZooKeeper overrides it, so a restored ensemble locks no client out. */
 #ifndef DISCOVERY_POSITION_H
 #define DISCOVERY_POSITION_H
 

@@ -5,7 +5,7 @@
  *            data to the next epoch, on condition of the version that it read; from then on every
  *            multi of its begins with a check of the version that this gave. Whoever takes over
  *            sets the data again, so a writer that was paused or cut off meanwhile fails its check,
- *            whatever it believes.
+ *            whatever it believes. The lock in recipes cannot do this: .leader must outlive all candidates.
  * Cluster    <base> says which cluster it belongs to (identity.h). Only syncs of that cluster are
  *            candidates, since a writer removes what it does not know. Where <base> says nothing,
  *            the first writer puts its own cluster there.

@@ -3,6 +3,7 @@
  * Purpose    The first connection may have many seconds of proposals or requests queued. The control connection
  *            carries none, and these machines wait for no disk, so nothing delays a renewal (core/lease.h).
  *            The first connection still carries all renewals too; the earlier confirmation applies.
+ *            The election connection cannot be used instead: it keeps only the newest message.
  * Packets    CONTROL, first from the learner: who it is (packet.h).
  *            RENEW, to the leader: sessions as in a PING; zxid numbers the batch. Back, without data: the leader has
  *            restarted the timeouts of all batches up to that number, and a quorum has followed it since. The
