@@ -28,7 +28,7 @@ def test_every_link_resolves():
 
 
 def test_the_readme_lists_every_page():
-    listed = {target for readme in tracked("README*.md") for target, _ in links(readme)}
+    listed = {target for readme in tracked("README*.md", "docs/reference/README.md") for target, _ in links(readme)}
     assert [page for page in tracked("docs/*.md") if page not in listed] == []
 
 
