@@ -2,7 +2,7 @@
  *
  * Source: java.util.Properties.load, QuorumPeerConfig.parseProperties (3.9). Every key is known by
  * its name in the file and by its -D spelling ("zookeeper.snapCount"); keys that the reference only
- * takes as -D are taken from the file as well. docs/configuration.md describes the table for
+ * takes as -D are taken from the file as well. docs/reference/configuration.md describes the table for
  * people. */
 #include "config/config.h"
 

@@ -1,4 +1,4 @@
-/* keys.c - every key of zoo.cfg, and what Quoll does with it. docs/configuration.md describes the table.
+/* keys.c - every key of zoo.cfg, and what Quoll does with it. scripts/reference lists them in the manual.
  *
  * Source: QuorumPeerConfig.parseProperties and the readers of system properties in Apache ZooKeeper 3.8 and 3.9. */
 #include "keys.h"

@@ -1,7 +1,7 @@
 /* static_members.c - quoll server --members: an ensemble whose servers all have the same command line.
  *
  * A server's number is its position in the list, from 1. From there on, the list is one of server.N
- * lines: it founds an ensemble and grows as these do (docs/configuration.md). */
+ * lines: it founds an ensemble and grows as these do (docs/ensemble.md). */
 #include "daemon_internal.h"
 
 #include <ifaddrs.h>

@@ -60,7 +60,7 @@ void traffic_keep(struct traffic_sampler *t, const struct traffic_sample *s);
 void traffic_collect(struct traffic_sampler *t, int64_t now_us, struct traffic_samples *out);
 
 enum traffic_detail { TRAFFIC_TOTAL, TRAFFIC_PATHS, TRAFFIC_CLIENTS }; /* each includes the earlier ones */
-/* Writes the fields "total", "paths" and "clients" (docs/monitoring.md), as far as `detail` reaches. */
+/* Writes the fields "total", "paths" and "clients" (docs/reference/monitoring.md), as far as `detail` reaches. */
 void traffic_summarize(const struct traffic_samples *samples, enum traffic_detail detail, struct jsonw *j);
 
 #endif

@@ -9,6 +9,8 @@ import time
 import pytest
 
 from harness.console import Console
+from harness.paths import TOP
+from harness.reference import rows
 from harness.zkserver import WAIT_S, eventually
 
 
@@ -27,6 +29,12 @@ def status_of(api, head):
     with socket.create_connection(("127.0.0.1", api.port), WAIT_S) as s:
         s.sendall(f"{head}\r\n\r\n".encode())
         return int(s.makefile("rb").readline().split()[1])
+
+
+def test_the_reference_lists_the_routes_that_are_served(api):
+    served = {method.upper() + " " + re.sub(r"\{(\w+)\}", lambda name: name[1].upper(), template)
+              for template, item in api.document["paths"].items() for method in set(item) - {"parameters"}}
+    assert {name for name in rows((TOP / "docs/reference/http-api.md").read_text()) if " /v1/" in name} == served
 
 
 def test_options_and_405_list_the_methods_of_the_openapi_document(api):

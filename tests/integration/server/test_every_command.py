@@ -1,4 +1,4 @@
-"""What docs/monitoring.md promises for every long-running command."""
+"""What docs/reference/monitoring.md promises for every long-running command."""
 import os
 import pty
 import signal
@@ -10,6 +10,7 @@ from harness import manifests
 from harness.kube_api import write_kubeconfig
 from harness.kube_cluster import Cluster
 from harness.quollproc import QuollProcess, QuollUp, quoll
+from harness.reference import checked_metrics, rows, section
 from harness.zkserver import WAIT_S, eventually, free_port
 
 COMMANDS = ["server", "up", "sync", "publish", "dns", "proxy", "xds", "console", "etcd"]
@@ -46,8 +47,8 @@ def test_sighup_does_not_end_it(process):
 
 def test_the_list_of_pages_and_the_help_name_only_what_is_served(build_dir, process):
     command = process.args[1]
-    served_by = {"/healthz": COMMANDS, "/readyz": COMMANDS, "/metrics": COMMANDS, "/proxy": ["proxy", "up"],
-                 "/v1/services*": ["dns", "proxy", "xds", "up"], "/commands*": ["server", "up"]}
+    served_by = {path: COMMANDS if commands == "all" else commands.split(", ")
+                 for path, (commands, _) in rows(section("monitoring.md", "## Admin port")).items()}
     status, text = process.http("/none")
     assert (status, text.split()[5:]) == (404, [page for page in served_by if command in served_by[page]])
     assert "/commands" not in quoll(build_dir, command, "--help").stdout or command in served_by["/commands*"]
@@ -59,6 +60,17 @@ def test_the_common_metrics(process):
         assert process.metric(name) >= 0
     assert '\nquoll_info{version="' in text
     assert ("\nquoll_zookeeper_connected " in text) == (process.args[1] != "server")
+
+
+def test_it_exports_the_documented_metrics(process):
+    command = process.args[1]
+    exported = checked_metrics(process.http("/metrics")[1])
+    titles = [] if command in ("server", "up") else [f"### quoll {command}"]
+    titles += ["### Readers of the registry"] if command in ("dns", "proxy", "xds", "up") else []
+    missing = {name for title in titles for name in rows(section("monitoring.md", title))} - exported
+    needs_a_flag = ("quoll_proxy_kernel_", "quoll_dns_forward_available", "quoll_dns_upstream_up",
+                    "quoll_table_unexposed_services", "quoll_xds_certificate_", "quoll_etcd_certificate_")
+    assert [name for name in missing if not name.startswith(needs_a_flag)] == []
 
 
 @pytest.mark.parametrize("nohup", [False, True])

@@ -1,4 +1,4 @@
-"""The metrics in docs/monitoring.md count what they say: each test causes known events and compares the increase."""
+"""The documented metrics count what they say: each test causes known events and compares the increase."""
 import contextlib
 import socket
 

@@ -1,5 +1,5 @@
 /* top_path.h - Quoll's extension for `quoll top`: getData of this path returns a JSON report of the recent load on
- * the connected server (docs/monitoring.md). */
+ * the connected server (docs/reference/monitoring.md). */
 #ifndef JUTE_TOP_PATH_H
 #define JUTE_TOP_PATH_H
 

@@ -2,7 +2,7 @@
  *
  * Sources    `srvr`, the only four-letter word that every server allows; and a session at each server. The top byte
  *            of a session ID is the server's ID, and the session reads the membership and Quoll's load report.
- * Reports    JSON objects, described in docs/monitoring.md. Their strings are untrusted text.
+ * Reports    JSON objects, described in docs/reference/monitoring.md. Their strings are untrusted text.
  * Threading  Calls block, so keep them off an event loop. One thread at a time may use a survey. */
 #ifndef SURVEY_SURVEY_H
 #define SURVEY_SURVEY_H

@@ -1,0 +1,32 @@
+"""Reads the tables of docs/reference, to compare them with running programs."""
+import re
+
+from harness.paths import TOP
+
+
+def section(page, title):
+    """The text under a heading, up to the next heading of the same or a higher level."""
+    level, text = title.split()[0], (TOP / "docs/reference" / page).read_text().split(f"\n{title}\n")[1]
+    return re.split(rf"\n#{{1,{len(level)}}} ", text)[0]
+
+
+def rows(text):
+    """{first cell: other cells}, without backticks."""
+    found = [[cell.strip() for cell in re.split(r"(?<!\\)\|", line.replace("`", ""))[1:-1]]
+             for line in text.splitlines() if line.startswith("| `")]
+    return {row[0]: row[1:] for row in found}
+
+
+def checked_metrics(page):
+    """The names on a /metrics page. Each must be in the reference with its type, labels and help."""
+    documented = rows(section("monitoring.md", "## Metrics"))
+    types = dict(re.findall(r"^# TYPE (\S+) (.*)", page, re.M))
+    helps = dict(re.findall(r"^# HELP (\S+) (.*)", page, re.M))
+    for name, exported_type in types.items():
+        is_alias = name not in helps and name.removesuffix("_total") in types
+        kind, labels, meaning = documented[name.removesuffix("_total") if is_alias else name]
+        assert kind == exported_type and meaning.startswith(helps.get(name, "").rstrip(".")), name
+        series = f"{name}_sum" if kind in ("summary", "histogram") else name
+        for sample in re.findall(rf"^{series}[{{ ].*", page, re.M):
+            assert ", ".join(re.findall(r'(\w+)="[^"]*"', sample)) == labels, sample
+    return set(types)
