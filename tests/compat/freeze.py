@@ -12,7 +12,7 @@ import sys
 import tarfile
 import tempfile
 
-from compat import cmdline, data, files, frozen, library, stores
+from compat import cmdline, data, files, frozen, library, manual, stores
 from harness import clients
 from harness.locking import QuollLock
 from harness.paths import TOP
@@ -109,6 +109,7 @@ def freeze(release):
     (out / "quoll").mkdir(parents=True)
     header = (tree / "include/quoll/quoll.h").read_text(encoding="utf-8")
     (out / "quoll/quoll.h").write_text(library.without_comments(header), encoding="utf-8")
+    save("manual", manual.citations(tree))
     if (tree / "bindings/python").exists():
         save("python", library.python_api(tree))
     if (tree / "deploy/kubernetes").exists():

@@ -1,6 +1,9 @@
 """Links in the documentation resolve, and so do the pages that the program and the scripts name."""
 import re
 
+import pytest
+
+from compat import frozen, manual
 from harness.pages import tracked
 from harness.paths import TOP
 
@@ -27,9 +30,10 @@ def test_every_link_resolves():
     assert not broken, "\n".join(broken)
 
 
-def test_the_readme_lists_every_page():
+def test_a_readme_lists_every_page():
+    """Except those that only redirect from a path that a release prints."""
     listed = {target for readme in tracked("README*.md", "docs/reference/README.md") for target, _ in links(readme)}
-    assert [page for page in tracked("docs/*.md") if page not in listed] == []
+    assert [page for page in tracked("docs/*.md") if page not in listed and anchors(page) != {"moved"}] == []
 
 
 def test_pages_that_the_code_names_exist():
@@ -38,3 +42,11 @@ def test_pages_that_the_code_names_exist():
                for name in re.findall(r"\bdocs/[\w/-]+\.md", file.read_text(errors="replace"))
                if not (TOP / name).exists()]
     assert not missing, "\n".join(missing)
+
+
+@pytest.mark.parametrize("release", [*frozen.RELEASES, "current"])
+def test_pages_and_sections_that_a_release_prints_exist(release):
+    cited = manual.citations(TOP) if release == "current" else frozen.load(release, "manual")
+    assert cited
+    for page, titles in cited.items():
+        assert set(titles) <= set(re.findall(r"^#+ (.*)", prose(TOP / page), re.M)), page

@@ -1,10 +1,11 @@
-"""The commands of the README, the tutorial and the page on gRPC work, and print what these pages show."""
+"""The commands of the README and of the pages that need only one host work, and print what these pages show."""
 import contextlib
 import shutil
 
 import pytest
 
 from harness import netlab
+from harness.pages import tracked
 from harness.paths import TOP
 from harness.skipping import skip_loudly
 from harness.transcript import Shell, blocks, installed, shows, without_section
@@ -31,6 +32,25 @@ def test_a_page_after_make_run(shell, build_dir, tmp_path, page):
     up = commands[commands.rindex("exec "):].strip()
     shell.step(f"({up}) > {tmp_path}/run.log 2>&1 &", [])
     shell.follow((TOP / page).read_text())
+
+
+def test_configuring_and_monitoring_a_server(shell):
+    shell.follow((TOP / "docs/configuration.md").read_text())
+    monitoring = (TOP / "docs/monitoring.md").read_text()
+    shell.follow(monitoring)
+    (settings,) = blocks(monitoring, "properties")
+    shell.do(f"kill $!; wait; echo '{settings}' >> zoo.cfg; quoll server zoo.cfg > server.log 2>&1 &")
+    shell.step("curl -s 127.0.0.1:7000/metrics | grep ^znode_count", ["znode_count <N>"])
+
+
+def test_the_http_api(shell):
+    shell.follow((TOP / "docs/http-api.md").read_text())
+
+
+def test_a_test_names_every_page_with_a_transcript():
+    tests = "".join(file.read_text() for file in tracked("tests/*.py"))
+    pages = [str(page.relative_to(TOP)) for page in tracked("docs/*.md") if blocks(page.read_text())]
+    assert [page for page in pages if f'"{page.replace(".zh-CN", "")}"' not in tests] == []
 
 
 @pytest.mark.parametrize("page", ("README", "docs/tutorial", "docs/migration"))
