@@ -1,5 +1,7 @@
 /* console.h - the HTTP API and the web console: an HTTP server in front of a ZooKeeper client.
  *
+ * Rights     A console has one set of rights, so no cache is shared between two kinds of visitor. With a password,
+ *            every request needs the login and uses --auth. Without one, the console has no identity.
  * Threading  The caller's loop.
  * Errors     0, or a negative enum rc with the cause in err. */
 #ifndef CONSOLE_CONSOLE_H
