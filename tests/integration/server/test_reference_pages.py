@@ -14,11 +14,14 @@ KEYS = rows(section("configuration.md", "## Keys").split("### Clients")[1])
 
 
 def test_every_documented_key_is_known(build_dir):
-    def is_unknown(key):
-        return "unknown key" in quoll(build_dir, "server", "--check", "--set", f"{key}=1", check=False).stderr
-
     assert len(KEYS) > 200
-    assert list(filter(is_unknown, [*KEYS, "noSuchKey"])) == ["noSuchKey"]
+    left, unknown = [*KEYS, "noSuchKey"], []
+    while left:  # a run ends at the first key that refuses the value
+        said = quoll(build_dir, "server", "--check", *(f"--set={key}=1" for key in left[:32]), check=False).stderr
+        unknown += [line for line in said.splitlines() if "unknown key" in line]
+        refused = re.search(r"^quoll server: --set (\S+): ", said, re.M)
+        left = left[left.index(refused[1]) + 1 if refused else 32:]
+    assert len(unknown) == 1 and "noSuchKey" in unknown[0], unknown
 
 
 def test_every_alert_is_documented():
