@@ -106,7 +106,7 @@ static void hosts_on_answer(uv_poll_t *poll, int status, int events)
         }
         free(answer.addrs);
     }
-    if (changed)
+    if (changed && h->on_change)
         h->on_change(h->data);
 }
 
@@ -156,6 +156,14 @@ int hosts_lookup(struct host_table *h, const char *name, const struct ip **ret, 
     if (host->count > 0 || host->denials >= GONE_AFTER)
         return 0;
     return host->answered && host->denials == 0 ? RC_UNAVAIL : RC_BUSY;
+}
+
+void hosts_forget(struct host_table *h, const char *name)
+{
+    struct host_name *host = strmap_del_s(&h->names, name);
+
+    if (host)
+        host_free(host);
 }
 
 bool hosts_denied(const struct host_table *h, const char *name)

@@ -1,7 +1,8 @@
 /* admission.h - decides whether a new connection is served, waits for the registry, or is refused.
  *
  * A gRPC client stays with the first address that completes a handshake, so only a refusal moves it to the next. But a
- * refusal at its last address fails the calls of new channels (proposal A57), so it needs a fresh sibling. */
+ * refusal at its last address fails the calls of new channels (proposal A57), so it needs a fresh sibling.
+ * A stale instance stays ready, because all instances may be stale at once. */
 #ifndef XDS_ADMISSION_H
 #define XDS_ADMISSION_H
 

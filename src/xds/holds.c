@@ -118,9 +118,12 @@ void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int6
 }
 
 /* gRPC's C core can resume with one name, and list the others in its next request. */
-void xds_stream_resume_rest(struct xds_stream *s, enum xds_type type)
+void xds_stream_resume_rest(struct xds_stream *s, enum xds_type type, int64_t now_ms)
 {
     struct xds_topic *topic = &s->topics[type];
+
+    if (now_ms - s->started_ms >= XDS_LONG_STAY_MS)
+        topic->resuming = 0; /* the client has dropped the missing names */
     bool resumes = !list_empty(&topic->held) && topic->resuming > 0;
 
     if (xds_topic_count_delivered(topic) >= topic->resuming)
@@ -192,6 +195,8 @@ static bool xds_stream_should_leave(const struct xds_stream *s, bool is_stale, i
     if (s->started_ms == 0 || stay_ms < (s->returning ? XDS_SHORT_STAY_MS : XDS_FIRST_STAY_MS) ||
         !(is_stale || is_unserved))
         return false;
+    if (s->lacks_memory && stay_ms >= XDS_LONG_STAY_MS)
+        return true; /* only a new request tries its refused names again */
     enum xds_alternative alternative = config->find_alternative(config->data, s->call);
     return alternative == XDS_ALTERNATIVE_UNKNOWN ? stay_ms >= XDS_LONG_STAY_MS : alternative != XDS_NO_ALTERNATIVE;
 }

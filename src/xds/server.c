@@ -262,7 +262,7 @@ static int xds_server_listen(struct xds_server *server, const struct xds_server_
     grpc_server_limit_input(server->grpc, server->budget.input);
     grpc_server_limit_output(server->grpc, server->budget.output);
     uv_timer_start(&server->idle_timer, xds_server_on_idle_timer, IDLE_INTERVAL_MS, IDLE_INTERVAL_MS);
-    server->siblings = xds_siblings_new(server->loop, server->hosts, server->port);
+    server->siblings = xds_siblings_new(server->loop, server->port);
     server->admission = xds_admission_new(server->loop, config->table, server->grpc, server->siblings);
     server->listener = acceptor_new(server->loop, fd, xds_server_admit, server);
     return 0;

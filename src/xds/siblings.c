@@ -10,6 +10,7 @@
 #include "base/fds.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "discovery/hosts.h"
 #include "probe_guard.h"
 
 #define PROBE_PREFIX "quoll-xds-probe/1 "
@@ -35,6 +36,7 @@ struct sibling {
     bool probing, sent;
     bool responded, is_fresh; /* at the last probe */
     bool was_self, was_other; /* at any probe; both: a load balancer */
+    unsigned selves;          /* probes in a row that reached this instance */
     uint64_t probed_ms;
 };
 
@@ -45,7 +47,8 @@ struct sibling_name {
 };
 
 struct xds_siblings {
-    struct host_table *hosts;
+    struct host_table *hosts; /* separate from that of ExternalNames; NULL until the first name */
+    bool warned_full;
     int port;
     char probe[PROBE_TEXT_MAX]; /* has a random number, by which this instance knows its own */
     uv_timer_t timer;           /* runs while there are names */
@@ -57,14 +60,18 @@ static void sibling_end_probe(struct sibling *sibling, const char *response)
     if (sibling->probing)
         close(sibling->fd);
     sibling->probing = sibling->sent = false;
-    sibling->is_fresh = strcmp(response, PROBE_FRESH) == 0;
-    sibling->was_self |= strcmp(response, PROBE_SELF) == 0;
+    /* A round-robin load balancer leads every other probe back here. */
+    sibling->selves = strcmp(response, PROBE_SELF) == 0 ? sibling->selves + 1 : 0;
+    sibling->is_fresh = strcmp(response, PROBE_FRESH) == 0 || (sibling->is_fresh && sibling->selves == 1);
+    sibling->was_self |= sibling->selves > 0;
     sibling->was_other |= sibling->is_fresh || strcmp(response, PROBE_STALE) == 0;
     sibling->responded = response[0] && (sibling->was_self || sibling->was_other);
 }
 
-static void sibling_forget(struct sibling_name *name)
+static void sibling_forget(struct xds_siblings *s, struct sibling_name *name)
 {
+    if (name->host)
+        hosts_forget(s->hosts, name->host);
     for (size_t i = 0; i < SIBLINGS_MAX; i++)
         sibling_end_probe(&name->addresses[i], "");
     free(name->host);
@@ -148,7 +155,7 @@ static void xds_siblings_on_timer(uv_timer_t *timer)
 
     for (struct sibling_name *name = s->names; name < s->names + SIBLING_NAMES_MAX; name++) {
         if (!name->host || now_ms - name->used_ms >= SIBLING_UNUSED_MS) {
-            sibling_forget(name);
+            sibling_forget(s, name);
             continue;
         }
         any = true;
@@ -174,7 +181,11 @@ static struct sibling_name *xds_siblings_name(struct xds_siblings *s, const char
                                          .responded_ms = uv_now(s->timer.loop),
                                          .warn_at_ms = uv_now(s->timer.loop) + SIBLING_WARNING_MS };
         uv_timer_start(&s->timer, xds_siblings_on_timer, 0, SIBLING_POLL_MS);
+    } else if (!s->warned_full) {
+        log_warn("xds", "too many server names to probe: clients of %s stay here; let clients dial at most %d names",
+                 host, SIBLING_NAMES_MAX);
     }
+    s->warned_full = !unused;
     return unused;
 }
 
@@ -184,7 +195,9 @@ enum xds_alternative xds_siblings_find(struct xds_siblings *s, const char *autho
 
     if (!xds_probe_host(authority, s->port, host))
         return XDS_ALTERNATIVE_UNKNOWN;
-    struct sibling_name *name = xds_siblings_name(s, host);
+    if (!s->hosts)
+        s->hosts = hosts_open(s->timer.loop, NULL, NULL);
+    struct sibling_name *name = s->hosts ? xds_siblings_name(s, host) : NULL;
     if (!name)
         return XDS_NO_ALTERNATIVE;
     enum xds_alternative alternative = sibling_alternative(name);
@@ -210,11 +223,10 @@ const char *xds_siblings_respond(const struct xds_siblings *s, struct buf first,
     return is_fresh ? PROBE_FRESH : PROBE_STALE;
 }
 
-struct xds_siblings *xds_siblings_new(uv_loop_t *loop, struct host_table *hosts, int port)
+struct xds_siblings *xds_siblings_new(uv_loop_t *loop, int port)
 {
     struct xds_siblings *s = x_calloc(1, sizeof(*s));
 
-    s->hosts = hosts;
     s->port = port;
     (void)snprintf(s->probe, sizeof(s->probe), PROBE_PREFIX "%016" PRIx64 "\n", process_seed());
     uv_timer_init(loop, &s->timer);
@@ -232,6 +244,8 @@ void xds_siblings_close(struct xds_siblings *s)
     if (!s)
         return;
     for (size_t i = 0; i < SIBLING_NAMES_MAX; i++)
-        sibling_forget(&s->names[i]);
+        sibling_forget(s, &s->names[i]);
+    if (s->hosts)
+        hosts_close(s->hosts, NULL, NULL);
     uv_close((uv_handle_t *)&s->timer, xds_siblings_on_closed);
 }

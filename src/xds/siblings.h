@@ -6,12 +6,13 @@
 #ifndef XDS_SIBLINGS_H
 #define XDS_SIBLINGS_H
 
+#include <uv.h>
+
 #include "core.h"
-#include "discovery/hosts.h"
 
 struct xds_siblings;
 
-struct xds_siblings *xds_siblings_new(uv_loop_t *loop, struct host_table *hosts, int port);
+struct xds_siblings *xds_siblings_new(uv_loop_t *loop, int port);
 void xds_siblings_close(struct xds_siblings *s); /* the loop frees the memory later. NULL is fine */
 /* authority: "HOST:PORT". Returns what is known so far, and keeps probing its addresses for a while. */
 enum xds_alternative xds_siblings_find(struct xds_siblings *s, const char *authority);

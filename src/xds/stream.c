@@ -269,7 +269,7 @@ static void xds_stream_request(struct xds_stream *s, const struct xds_request *r
     if (!topic->requested)
         xds_stream_resume(s, req, now_ms);
     else if (!is_same)
-        xds_stream_resume_rest(s, req->type);
+        xds_stream_resume_rest(s, req->type, now_ms);
     topic->requested = true;
     topic->would_delete &= topic->incomplete;
     if (is_answer && req->is_nack) {

@@ -95,7 +95,7 @@ void xds_topic_version(const struct xds_topic *topic, char out[XDS_VERSION_MAX])
 /* For the first request of a type, after its names are subscribed. */
 void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int64_t now_ms);
 /* Call it when a later request has changed the names. */
-void xds_stream_resume_rest(struct xds_stream *s, enum xds_type type);
+void xds_stream_resume_rest(struct xds_stream *s, enum xds_type type, int64_t now_ms);
 bool xds_stream_is_held(const struct xds_stream *s);
 
 /* subscriptions.c */

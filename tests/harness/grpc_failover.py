@@ -95,7 +95,7 @@ class Failover:
     def test_a_client_leaves_an_instance_that_is_cut_off(self, scene, route):
         scene.second.end()
         scene.first.start()
-        scene.own(Balancer(scene.port, FIRST, SECOND, SECOND))
+        scene.own(Balancer(scene.port, FIRST, SECOND))
         channel = scene.client(f"{BALANCER if route == 'balancer' else NAME}:{scene.port}").dial(scene.service.target)
         channel.reaches(A)
         if route == "two-stale":

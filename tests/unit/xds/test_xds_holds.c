@@ -108,6 +108,20 @@ static void test_a_new_name_among_resumed_ones_releases_none_of_them(void **stat
     assert_string_equal(rig_follow(&client, "a.shop b.shop b.shop:80"), "endpoints b.shop:80=3");
 }
 
+static void test_a_channel_that_is_reopened_long_after_the_reconnection_does_not_wait(void **state)
+{
+    settle_at(20);
+    rig_follow(&client, "a.shop b.shop b.shop:http");
+    rig_reconnect(&client);
+    settle_at(10);
+    rig_follow(&client, "a.shop");
+    rig.now_ms += XDS_LONG_STAY_MS;
+    for (int i = 0; i < 2; i++) {
+        assert_string_equal(rig_follow(&client, "a.shop b.shop:80"), "endpoints b.shop:80=3");
+        rig_follow(&client, "a.shop");
+    }
+}
+
 static void test_a_client_stays_longer_if_probes_do_not_work(void **state)
 {
     move_client(10, 10);
@@ -188,6 +202,7 @@ int main(void)
         SCENE(test_a_client_that_is_ahead_is_dismissed_even_if_the_table_seems_fresh),
         SCENE(test_an_election_dismisses_nobody_but_an_outage_does),
         SCENE(test_a_new_name_among_resumed_ones_releases_none_of_them),
+        SCENE(test_a_channel_that_is_reopened_long_after_the_reconnection_does_not_wait),
         SCENE(test_a_client_stays_longer_if_probes_do_not_work),
         SCENE(test_probes_go_only_to_the_own_port_of_ordinary_hosts),
         SCENE(test_nobody_is_dismissed_without_a_fresh_instance),

@@ -217,8 +217,7 @@ static void test_full_memory_deletes_no_listener_of_a_client_that_reconnects(voi
     send_numbered(&greedy, XDS_ENDPOINTS, "s", 0, 200, ".shop");
     rig_send(&client, XDS_LISTENER, "a.shop");
     assert_string_equal(rig_read(&client), "");
-    rig.alternative = XDS_AT_SAME_ADDRESS;
-    xds_core_dismiss(rig.core, 0, rig.now_ms + XDS_SHORT_STAY_MS);
+    xds_core_dismiss(rig.core, 0, rig.now_ms + XDS_LONG_STAY_MS); /* also without another instance */
     assert_int_equal(client.status, RIG_DISMISSED);
     assert_int_equal(greedy.status, RIG_OPEN);
     rig_close(&greedy);

@@ -13,7 +13,7 @@
 
 struct host_table;
 
-/* on_change: the result for some name has changed. NULL: out of file descriptors. */
+/* on_change (may be NULL): the result for some name has changed. Returns NULL when out of file descriptors. */
 struct host_table *hosts_open(uv_loop_t *loop, void (*on_change)(void *data), void *data);
 void hosts_close(struct host_table *h, void (*closed)(void *data), void *data); /* closed may be NULL */
 
@@ -21,6 +21,7 @@ void hosts_close(struct host_table *h, void (*closed)(void *data), void *data); 
  *   RC_BUSY     a name server is being asked
  *   RC_UNAVAIL  none has answered, however often it was asked */
 int hosts_lookup(struct host_table *h, const char *host, const struct ip **ret, size_t *ret_count);
+void hosts_forget(struct host_table *h, const char *host); /* stops refreshing it */
 /* Was the last response for this name that it has no address? */
 bool hosts_denied(const struct host_table *h, const char *host);
 /* Did the last lookup of this name end without an address? It may still have earlier ones. */
