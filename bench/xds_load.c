@@ -40,7 +40,7 @@ enum {
     NAMES = 20,
     ALL_NAMES = (1 << NAMES) - 1,
     NAME_BYTES = 48,
-    TOKEN_BYTES = 64, /* a version or a nonce */
+    TOKEN_BYTES = 128, /* a version or a nonce */
     COUNT_MAX = 1000000,
     EVENTS_MAX = 1024,
     SILENCE_MS = 60000,
