@@ -8,7 +8,7 @@ from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from harness.zkserver import WAIT_S
+from harness.zkserver import WAIT_S, eventually
 
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server", "--lang=en-US",
@@ -101,6 +101,15 @@ class Browser:
 
     def click(self, selector, text=""):
         self.find(selector, text).click()
+
+    def click_to_reload(self, selector, text=""):
+        """Waits for the new document without a script: the driver can abort one that runs during a navigation."""
+        def document():
+            return self.driver.execute_cdp_cmd("Page.getFrameTree", {})["frameTree"]["frame"]["loaderId"]
+
+        before = document()
+        self.click(selector, text)
+        eventually(lambda: document() != before, what="a new document")
 
     def press(self, *keys):
         """Types into the element that has the focus."""

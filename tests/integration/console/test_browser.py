@@ -679,7 +679,7 @@ def test_a_console_with_a_password_asks_for_it_and_is_read_only(browser, other_c
     browser.find("dialog", "Your login has expired")
     browser.press("correct horse battery", Keys.ENTER)
     browser.gone("dialog")
-    browser.click("button", "Log out")
+    browser.click_to_reload("button", "Log out")
     browser.find("h1", "Log in to Quoll")
 
 
