@@ -37,6 +37,7 @@ def built(release):
         tree.mkdir(parents=True, exist_ok=True)
         archive = subprocess.run(["git", "archive", release], cwd=TOP, stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "-x"], input=archive, cwd=tree, check=True)
+        subprocess.run(["scripts/deps", "build"], cwd=tree, check=True)
         subprocess.run(["meson", "setup", "build", "-Dtests=false", "-Dwerror=false"], cwd=tree, check=True)
         subprocess.run(["ninja", "-C", "build", "quoll"], cwd=tree, check=True)
     return tree
