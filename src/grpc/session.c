@@ -32,7 +32,7 @@ struct grpc_session {
     size_t received;  /* counts up to the length of the client's magic */
     bool established, idle;
     bool client_left; /* by a GOAWAY that libnghttp2 rejects */
-    bool draining, last_goaway_queued;
+    bool draining, last_goaway_queued, disconnecting;
     size_t pings_unanswered;
     char start[NGHTTP2_CLIENT_MAGIC_LEN + 1]; /* the first bytes received */
     bool not_http2;                           /* the HTTP/1 response is still to be sent */
@@ -514,10 +514,20 @@ static void grpc_session_break(struct grpc_session *s, const char *error)
 bool grpc_call_disconnect(struct grpc_call *call)
 {
     struct grpc_session *s = call->session;
+    int32_t last = call->stream;
 
-    if (s->broken)
+    if (s->broken || s->disconnecting)
         return false;
-    grpc_session_break(s, NULL);
+    s->disconnecting = true;
+    LIST_EACH(it, &s->calls)
+    {
+        const struct grpc_call *other = CONTAINER_OF(it, struct grpc_call, link);
+
+        if (other->responding)
+            last = MAX(last, other->stream);
+    }
+    if (nghttp2_session_terminate_session2(s->h2, last, NGHTTP2_NO_ERROR) != 0)
+        grpc_session_break(s, NULL);
     s->on_output(s->data);
     return true;
 }

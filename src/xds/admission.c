@@ -4,11 +4,17 @@
 #include <unistd.h>
 
 #include "base/addr.h"
+#include "base/log.h"
+#include "freshness.h"
 
 enum {
     ADMISSION_POLL_MS = 50,
     UNREAD_WAIT_MS = 15000, /* for the first read of the registry: as long as gRPC waits for a resource */
     DIVERSION_MS = 12000,   /* an idle grpcio 1.51 makes one step every 5 s */
+    RETURN_WAIT_MS = 60000, /* a client that returns this soon after a diversion has found no fresh instance */
+    EXEMPTION_MS = 300000,
+    EXEMPTION_FAILURES = 2,       /* the first return may be a detour through another stale instance */
+    DIVERSION_MEMORY_MS = 600000, /* after its end; outlasts an exemption */
 };
 
 struct xds_arrival {
@@ -20,7 +26,9 @@ struct xds_diversion {
     struct list link;
     char host[ADDR_TEXT_MAX];
     char authority[GRPC_AUTHORITY_MAX + 1];
-    uint64_t ends_ms;
+    uint64_t ends_ms, exempt_until_ms;
+    unsigned failures; /* diversions in a row after which a client returned */
+    bool failed;       /* the last one */
 };
 
 struct xds_admission {
@@ -30,7 +38,8 @@ struct xds_admission {
     uv_timer_t timer; /* runs while there are arrivals or diversions */
     struct VEC(struct xds_arrival) arrivals;
     struct strmap by_host;
-    struct list diversions; /* the first ends first */
+    struct list diversions; /* the first ends first; includes those that have recently ended */
+    bool was_stale;
 };
 
 static struct buf xds_host_of(const char *peer)
@@ -54,6 +63,30 @@ static bool xds_admission_decide(struct xds_admission *a, const struct xds_arriv
     return true;
 }
 
+bool xds_admission_diverts(const struct xds_admission *a)
+{
+    return !list_empty(&a->diversions) &&
+           CONTAINER_OF(a->diversions.prev, struct xds_diversion, link)->ends_ms > uv_now(a->timer.loop);
+}
+
+static void xds_admission_expire(struct xds_admission *a)
+{
+    bool is_stale = xds_table_is_stale(a->table), recovered = a->was_stale && !is_stale;
+
+    a->was_stale = is_stale;
+    if (recovered && a->by_host.len > 0)
+        log_info("xds", "accepting all clients again: this instance is no longer stale");
+    LIST_EACH_SAFE(it, &a->diversions)
+    {
+        struct xds_diversion *d = CONTAINER_OF(it, struct xds_diversion, link);
+
+        if (!recovered && d->ends_ms + DIVERSION_MEMORY_MS > uv_now(a->timer.loop))
+            break;
+        list_remove(&d->link);
+        free(strmap_del_s(&a->by_host, d->host));
+    }
+}
+
 static void xds_admission_on_timer(uv_timer_t *timer)
 {
     struct xds_admission *a = timer->data;
@@ -63,15 +96,7 @@ static void xds_admission_on_timer(uv_timer_t *timer)
         if (!xds_admission_decide(a, &a->arrivals.items[i]))
             a->arrivals.items[kept++] = a->arrivals.items[i];
     a->arrivals.len = kept;
-    LIST_EACH_SAFE(it, &a->diversions)
-    {
-        struct xds_diversion *d = CONTAINER_OF(it, struct xds_diversion, link);
-
-        if (d->ends_ms > uv_now(timer->loop))
-            break;
-        list_remove(&d->link);
-        free(strmap_del_s(&a->by_host, d->host));
-    }
+    xds_admission_expire(a);
     if (kept == 0 && a->by_host.len == 0)
         uv_timer_stop(timer);
 }
@@ -85,21 +110,45 @@ static void xds_admission_poll(struct xds_admission *a)
 void xds_admission_divert(struct xds_admission *a, const char *peer, const char *authority)
 {
     struct buf host = xds_host_of(peer);
+    struct xds_diversion *d = strmap_get(&a->by_host, host);
 
-    if (strmap_get(&a->by_host, host))
+    if (d && d->ends_ms > uv_now(a->timer.loop))
         return;
-    struct xds_diversion *d = x_calloc(1, sizeof(*d));
-    memcpy(d->host, host.p, host.n);
+    if (d) {
+        list_remove(&d->link);
+    } else {
+        d = x_calloc(1, sizeof(*d));
+        memcpy(d->host, host.p, host.n);
+        strmap_set(&a->by_host, host, d);
+    }
     (void)snprintf(d->authority, sizeof(d->authority), "%s", authority);
     d->ends_ms = uv_now(a->timer.loop) + DIVERSION_MS;
-    strmap_set(&a->by_host, host, d);
+    d->failures = d->failed ? d->failures : 0;
+    d->failed = false;
     list_push_back(&a->diversions, &d->link);
+    a->was_stale = xds_table_is_stale(a->table);
     xds_admission_poll(a);
 }
 
-bool xds_admission_diverts(const struct xds_admission *a)
+bool xds_admission_note_return(struct xds_admission *a, const char *peer)
 {
-    return a->by_host.len > 0;
+    struct xds_diversion *d = strmap_get(&a->by_host, xds_host_of(peer));
+    uint64_t now_ms = uv_now(a->timer.loop);
+
+    if (!d || d->failed || now_ms < d->ends_ms || now_ms > d->ends_ms + RETURN_WAIT_MS)
+        return false;
+    d->failed = true;
+    if (++d->failures < EXEMPTION_FAILURES)
+        return false;
+    d->exempt_until_ms = now_ms + EXEMPTION_MS;
+    return true;
+}
+
+bool xds_admission_exempts(const struct xds_admission *a, const char *peer)
+{
+    const struct xds_diversion *d = strmap_get(&a->by_host, xds_host_of(peer));
+
+    return d && d->exempt_until_ms > uv_now(a->timer.loop);
 }
 
 static struct xds_diversion *xds_admission_diversion(const struct xds_admission *a, int fd)
@@ -119,7 +168,7 @@ void xds_admission_take(struct xds_admission *a, int fd)
     const struct xds_diversion *d = xds_admission_diversion(a, fd);
     struct xds_arrival arrival = { .fd = fd, .at_ms = uv_now(a->timer.loop) };
 
-    if (d && xds_siblings_find(a->siblings, d->authority) == XDS_AT_OTHER_ADDRESS) {
+    if (d && d->ends_ms > arrival.at_ms && xds_siblings_find(a->siblings, d->authority) == XDS_AT_OTHER_ADDRESS) {
         close(fd);
     } else if (!xds_admission_decide(a, &arrival)) {
         VEC_PUSH(&a->arrivals, arrival);

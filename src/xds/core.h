@@ -25,6 +25,8 @@ enum {
     XDS_FIRST_STAY_MS = 1000,   /* of a new client, which takes a stream without a response for a failure */
     XDS_SHORT_STAY_MS = 5000,   /* of one that has reconnected */
     XDS_LONG_STAY_MS = 30000,   /* of any client, if it is unknown whether there is a better instance */
+    XDS_STAY_MAX_MS = 150000,   /* of one that keeps returning: above the longest backoff of gRPC */
+    XDS_RESUME_MS = 12000,      /* for a client to list its names again; an idle grpcio 1.51 makes one step every 5 s */
     XDS_DISMISSALS_MAX = 1000,  /* in one xds_core_dismiss */
     XDS_MEMORY_MAX =
         256 << 20, /* bytes of names, subscriptions and current resources; beyond it, no new ones are served */
@@ -86,6 +88,7 @@ void xds_core_dismiss(struct xds_core *core, int64_t stale_ms, int64_t now_ms);
 /* peer: the client's address, for warnings; copied. */
 struct xds_stream *xds_stream_new(struct xds_core *core, void *call, const char *peer);
 void xds_stream_free(struct xds_stream *s);
+bool xds_stream_is_returning(const struct xds_stream *s); /* the client has resources from an earlier stream */
 void xds_stream_input(struct xds_stream *s, struct buf message, int64_t now_ms);
 /* The client sends no more requests. The stream finishes when it has sent what is known. */
 void xds_stream_input_end(struct xds_stream *s);

@@ -4,9 +4,13 @@
 #include "base/str.h"
 #include "stream.h"
 
-enum { VERSION_FIELDS = 6 };
+enum {
+    VERSION_FIELDS = 7,
+    RETURNS_FREE = 3, /* each further one doubles the client's stay */
+    RETURNS_MAX = 9,
+};
 
-/* ---- versions: "ZXID-TIME-ZNODES-NAMES-FILTER-FILTER" ---- */
+/* ---- versions: "ZXID-TIME-ZNODES-NAMES-FILTER-FILTER-RETURNS" ---- */
 
 void xds_filter_add(struct xds_filter *filter, const struct xds_name *name)
 {
@@ -44,10 +48,12 @@ static void xds_topic_forget_dropped(struct xds_topic *topic)
 
 void xds_topic_version(const struct xds_topic *topic, char out[XDS_VERSION_MAX])
 {
-    const struct table_position *p = list_empty(&topic->held) ? topic->stream->core->config.position : &topic->claimed;
+    const struct xds_stream *s = topic->stream;
+    const struct table_position *p = list_empty(&topic->held) ? s->core->config.position : &topic->claimed;
 
-    (void)snprintf(out, XDS_VERSION_MAX, "%" PRId64 "-%" PRId64 "-%" PRId64 "-%zu-%" PRIu64 "-%" PRIu64, p->zxid,
-                   p->write_ms, p->znodes, topic->names.len, topic->delivered.words[0], topic->delivered.words[1]);
+    (void)snprintf(out, XDS_VERSION_MAX, "%" PRId64 "-%" PRId64 "-%" PRId64 "-%zu-%" PRIu64 "-%" PRIu64 "-%d", p->zxid,
+                   p->write_ms, p->znodes, topic->names.len, topic->delivered.words[0], topic->delivered.words[1],
+                   s->core->is_stale ? s->returns : 0);
 }
 
 /* Returns the number of names. Any other text, such as a version of release 0.2.0, has none, and a position that no
@@ -65,6 +71,7 @@ static size_t xds_version_parse(struct buf version, struct xds_topic *topic)
             return 0;
     topic->delivered = (struct xds_filter){ { (uint64_t)fields[4], (uint64_t)fields[5] } };
     topic->claimed = (struct table_position){ .zxid = fields[0], .write_ms = fields[1], .znodes = fields[2] };
+    topic->stream->returns = MAX(topic->stream->returns, (int)MIN(fields[6], RETURNS_MAX - 1) + 1);
     return (size_t)fields[3];
 }
 
@@ -97,13 +104,13 @@ void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int6
 
     if (req->version.n == 0 || req->name_count == 0)
         return;
-    s->returning = true;
+    s->returns = MAX(s->returns, 1);
     topic->would_delete = topic->incomplete && req->type != XDS_ENDPOINTS;
     s->lacks_memory |= topic->incomplete && xds_catalog_stats(core->catalog)->memory.current >= core->config.memory_max;
     core->any_lacks_memory |= s->lacks_memory;
+    size_t names = xds_version_parse(req->version, topic);
     if (req->type == XDS_CLUSTER)
         return;
-    size_t names = xds_version_parse(req->version, topic);
     if (req->type == XDS_LISTENER && names < topic->names.len)
         return; /* a new channel waits for the response */
     if (position_covers(&core->settled, &topic->claimed)) {
@@ -111,6 +118,7 @@ void xds_stream_resume(struct xds_stream *s, const struct xds_request *req, int6
         return;
     }
     topic->resuming = names > xds_topic_count_delivered(topic) ? names : 0;
+    topic->resumed_ms = now_ms;
     topic->check = core->checks + 1;
     list_push_back(&core->held, &topic->held);
     xds_stream_hold_delivered(s, req->type);
@@ -122,7 +130,7 @@ void xds_stream_resume_rest(struct xds_stream *s, enum xds_type type, int64_t no
 {
     struct xds_topic *topic = &s->topics[type];
 
-    if (now_ms - s->started_ms >= XDS_LONG_STAY_MS)
+    if (now_ms - topic->resumed_ms >= XDS_RESUME_MS)
         topic->resuming = 0; /* the client has dropped the missing names */
     bool resumes = !list_empty(&topic->held) && topic->resuming > 0;
 
@@ -186,18 +194,33 @@ bool xds_stream_is_held(const struct xds_stream *s)
 
 /* ---- dismissal ---- */
 
+bool xds_stream_is_returning(const struct xds_stream *s)
+{
+    return s->returns > 0;
+}
+
+/* A load balancer with source affinity sends a client back every time. Node.js never resets its backoff, so its new
+ * channels stall unless the stays grow faster. */
+static int64_t xds_stream_backoff_ms(const struct xds_stream *s)
+{
+    return s->returns > RETURNS_FREE ? MIN((int64_t)XDS_SHORT_STAY_MS << (s->returns - RETURNS_FREE), XDS_STAY_MAX_MS)
+                                     : 0;
+}
+
 static bool xds_stream_should_leave(const struct xds_stream *s, bool is_stale, int64_t now_ms)
 {
     const struct xds_core_config *config = &s->core->config;
     bool is_unserved = xds_stream_is_held(s) || s->lacks_memory;
     int64_t stay_ms = now_ms - s->started_ms;
 
-    if (s->started_ms == 0 || stay_ms < (s->returning ? XDS_SHORT_STAY_MS : XDS_FIRST_STAY_MS) ||
+    if (s->started_ms == 0 || stay_ms < (s->returns > 0 ? XDS_SHORT_STAY_MS : XDS_FIRST_STAY_MS) ||
         !(is_stale || is_unserved))
         return false;
     if (s->lacks_memory && stay_ms >= XDS_LONG_STAY_MS)
         return true; /* only a new request tries its refused names again */
     enum xds_alternative alternative = config->find_alternative(config->data, s->call);
+    if (alternative != XDS_AT_OTHER_ADDRESS && stay_ms < xds_stream_backoff_ms(s))
+        return false;
     return alternative == XDS_ALTERNATIVE_UNKNOWN ? stay_ms >= XDS_LONG_STAY_MS : alternative != XDS_NO_ALTERNATIVE;
 }
 
@@ -206,6 +229,7 @@ void xds_core_dismiss(struct xds_core *core, int64_t stale_ms, int64_t now_ms)
     bool is_stale = stale_ms >= XDS_STALE_GRACE_MS;
     size_t count = 0;
 
+    core->is_stale = is_stale;
     if (!is_stale && !core->any_lacks_memory && list_empty(&core->held))
         return;
     core->any_lacks_memory = false;

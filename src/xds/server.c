@@ -47,7 +47,8 @@ struct xds_server {
 
 /* What the gRPC handler keeps for a call. */
 struct xds_call {
-    const struct xds_server *server;
+    struct xds_server *server;
+    struct grpc_call *call;
     struct xds_stream *stream;
 };
 
@@ -115,7 +116,11 @@ static void xds_server_on_hold(void *data)
 
 static enum xds_alternative xds_server_find_alternative(void *data, void *call)
 {
-    return xds_siblings_find(((struct xds_server *)data)->siblings, grpc_call_authority(call));
+    struct xds_server *server = data;
+
+    if (xds_admission_exempts(server->admission, grpc_call_peer(call)))
+        return XDS_NO_ALTERNATIVE;
+    return xds_siblings_find(server->siblings, grpc_call_authority(call));
 }
 
 static void xds_server_on_dismiss(void *data, void *call)
@@ -158,6 +163,7 @@ static void *xds_call_open(void *data, struct grpc_call *call, const char *metho
         struct xds_call *c = x_calloc(1, sizeof(*c));
 
         c->server = server;
+        c->call = call;
         c->stream = xds_stream_new(server->core, call, grpc_call_peer(call));
         return c;
     }
@@ -174,8 +180,18 @@ static void *xds_call_open(void *data, struct grpc_call *call, const char *metho
 static void xds_call_on_message(void *context, struct buf message)
 {
     const struct xds_call *c = context;
+    bool was_returning = xds_stream_is_returning(c->stream);
+    struct failure line;
 
     xds_stream_input(c->stream, message, (int64_t)uv_now(c->server->loop));
+    if (!was_returning && xds_stream_is_returning(c->stream) &&
+        xds_admission_note_return(c->server->admission, grpc_call_peer(c->call))) {
+        failure_set(&line, RC_BUSY,
+                    "clients cannot reach a fresh instance: %s keeps returning, so its host stays here for 5 minutes; "
+                    "let that host reach every address of %s",
+                    grpc_call_peer(c->call), grpc_call_authority(c->call));
+        xds_server_on_warning(c->server, line.text);
+    }
 }
 
 static void xds_call_on_input_end(void *context)

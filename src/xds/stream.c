@@ -55,7 +55,7 @@ static struct xds_resource *xds_subscription_news(const struct xds_subscription 
 {
     struct xds_resource *r = xds_name_resource(sub->stream->core->catalog, sub->name, XDS_ENDPOINTS, sub->stream->zone);
 
-    if (sub->held || (sub->stream->returning && xds_name_lingers(sub->name)))
+    if (sub->held || (sub->stream->returns > 0 && xds_name_lingers(sub->name)))
         return NULL;
     return r && r->digest != sub->sent_digest ? r : NULL;
 }

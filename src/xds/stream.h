@@ -35,6 +35,7 @@ struct xds_topic {
     struct table_position claimed; /* by the client's first request */
     struct xds_filter delivered;   /* the names whose resources the client may have */
     size_t resuming;               /* the number of names in that version, if the first request had fewer */
+    int64_t resumed_ms;            /* when that request arrived */
     uint64_t check;                /* the number of the first check that ends the hold */
     bool would_delete; /* `incomplete` since a reconnection, so a response would omit what the client uses */
     bool requested;    /* at least once */
@@ -49,7 +50,7 @@ struct xds_stream {
     char *client; /* for warnings */
     char *zone;   /* NULL: none */
     bool has_node, input_ended, finished, warned_of_type;
-    bool returning;    /* the client has resources from an earlier stream */
+    int returns;       /* reconnections since the client was last at a fresh instance; 0: a new client */
     bool lacks_memory; /* a name that it had before it reconnected was refused */
     bool warned_of_size;
     int64_t started_ms;        /* at its first request; 0: none yet */
@@ -73,6 +74,7 @@ struct xds_core {
     struct list delayed, held;     /* topics, the earliest first */
     struct table_position settled; /* see xds_core_settle; all zero before that */
     bool any_lacks_memory;
+    bool is_stale;             /* at the last xds_core_dismiss */
     uint64_t checks;           /* that have begun */
     uint64_t listener_changes; /* the catalog's count that all streams know of */
     struct list closing;

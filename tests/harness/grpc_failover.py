@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import socket
+import threading
 import time
 import types
 
@@ -14,19 +15,28 @@ from harness.ownhosts import OwnHosts
 from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
 from harness.skipping import skip_loudly
-from harness.zkserver import eventually, free_port
+from harness.zkserver import WAIT_S, eventually, free_port
 
 FIRST, SECOND, THIRD, BALANCER = "127.0.0.8", "127.0.0.9", "127.0.0.10", "127.0.0.11"
 NAME = "xds.test"  # of the first three, in this order
 
 
 class Balancer(Gate):
+    """Round robin. Probes take their turns separately, so that they do not decide where a client lands."""
+
     def __init__(self, port, *hosts):
-        self.turns = itertools.cycle(hosts)
+        self.client_turns, self.probe_turns = itertools.cycle(hosts), itertools.cycle(hosts)
+        self.chosen = threading.local()
         super().__init__(port, socket.create_server((BALANCER, port)))
 
+    def join(self, client):
+        with contextlib.suppress(OSError):
+            is_probe = client.recv(1, socket.MSG_PEEK) == b"q"
+            self.chosen.host = next(self.probe_turns if is_probe else self.client_turns)
+            super().join(client)
+
     def connect(self):
-        return socket.create_connection((next(self.turns), self.target))
+        return socket.create_connection((self.chosen.host, self.target))
 
 
 def cut(gate):
@@ -72,7 +82,8 @@ class Failover:
             backends.start(A, B, C)
             yield types.SimpleNamespace(
                 server=server, backends=backends, gate=gate, client=client, instance=instance, own=own, port=port,
-                service=Service(registry, backends).create(A), other=Service(registry, backends).create(C),
+                service=Service(registry, backends, "web").create(A),
+                other=Service(registry, backends, "other").create(C),
                 first=instance(gate, FIRST), second=instance(server, SECOND).start())
 
     @pytest.mark.parametrize("fault", (cut, Gate.shut), ids=("closed", "silent"))
@@ -148,5 +159,9 @@ class Failover:
         client = scene.client(f"{BALANCER}:{relay.port}")
         with client.dial(scene.service.target).no_call_fails():
             scene.server.stop()
-            open_channels(scene, [client], seconds=35)
+            deadline = time.monotonic() + WAIT_S
+            while scene.second.metric("quoll_xds_dismissals_total") == 0:
+                assert time.monotonic() < deadline
+                open_channels(scene, [client], seconds=1)
+            open_channels(scene, [client], seconds=4)
         assert scene.second.metric("quoll_xds_dismissals_total") == 1

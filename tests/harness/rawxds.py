@@ -79,8 +79,10 @@ class Response(NamedTuple):
 class XdsStream:
     """One stream on its own connection."""
 
-    def __init__(self, port, method=ADS, credentials=None, zone="", version="", wait=False):
+    def __init__(self, port, method=ADS, credentials=None, zone="", version="", wait=False, authority=None):
         target, options = f"127.0.0.1:{port}", [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
+        if authority:
+            options.append(("grpc.default_authority", authority))
         self.channel = (grpc.secure_channel(target, credentials, options) if credentials else
                         grpc.insecure_channel(target, options))
         self.requests = queue.Queue()

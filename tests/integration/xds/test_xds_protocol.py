@@ -190,7 +190,7 @@ def test_nothing_is_withdrawn_while_zookeeper_is_down(build_dir):
             assert stream.accept().endpoints() == {"web.shop": [["127.0.0.3:8080"]]}
 
 
-@pytest.mark.parametrize("version", ["17", f"{1 << 60}-{1 << 50}-1-1" + f"-{(1 << 63) - 1}" * 2],
+@pytest.mark.parametrize("version", ["17", f"{1 << 60}-{1 << 50}-1-1" + f"-{(1 << 63) - 1}" * 3],
                          ids=["counter", "before-a-restore"])
 def test_a_fresh_instance_serves_a_client_with_any_version(xds, version):
     with XdsStream(xds.port, version=version) as stream:

@@ -15,6 +15,7 @@ struct served {
 };
 
 static size_t flood_bytes, open_calls;
+static struct grpc_call *last_call;
 
 static void *echo_on_open(void *data, struct grpc_call *call, const char *method)
 {
@@ -23,7 +24,7 @@ static void *echo_on_open(void *data, struct grpc_call *call, const char *method
     if (!floods && strcmp(method, "/t/Echo") != 0)
         return NULL;
     struct served *s = x_calloc(1, sizeof(*s));
-    s->call = call;
+    s->call = last_call = call;
     s->floods = floods;
     open_calls++;
     if (floods)
@@ -94,6 +95,7 @@ static struct grpc_service service;
 static struct grpc_session *session;
 static nghttp2_session *client;
 static int goaways;
+static int32_t last_processed; /* the stream that the last GOAWAY named */
 
 static int client_on_header(nghttp2_session *h2, const nghttp2_frame *frame, const uint8_t *name, size_t name_len,
                             const uint8_t *value, size_t value_len, uint8_t flags, void *data)
@@ -119,6 +121,8 @@ static int client_on_close(nghttp2_session *h2, int32_t stream, uint32_t error, 
 static int client_on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *data)
 {
     goaways += frame->hd.type == NGHTTP2_GOAWAY;
+    if (frame->hd.type == NGHTTP2_GOAWAY)
+        last_processed = frame->goaway.last_stream_id;
     return 0;
 }
 
@@ -413,6 +417,30 @@ static void test_drain_serves_the_call_that_is_already_on_its_way(void **state)
     wr_done(&on_the_wire);
 }
 
+static void test_a_disconnected_client_may_repeat_a_call_without_a_response(void **state)
+{
+    struct request first = { .stays_open = true }, answered = first, unanswered = first;
+
+    connect_with_window(65535);
+    submit(&first);
+    exchange();
+    struct grpc_call *call = last_call;
+    add_message(&answered, 0, 3, 3);
+    submit(&answered);
+    submit(&unanswered);
+    exchange();
+    assert_true(grpc_call_disconnect(call));
+    assert_false(grpc_call_disconnect(last_call));
+    send_to_client(SIZE_MAX);
+    assert_int_equal(last_processed, answered.stream);
+    assert_true(unanswered.closed);
+    assert_true(grpc_session_is_over(session));
+    assert_null(grpc_session_error(session));
+    wr_done(&answered.body);
+    wr_done(&answered.response);
+    wr_done(&answered.fields);
+}
+
 static void test_thousands_of_canceled_calls_keep_the_connection(void **state)
 {
     for (int i = 0; i < 3000; i++) {
@@ -504,6 +532,7 @@ int main(void)
         TEST(test_large_response_does_not_starve_a_later_call),
         TEST(test_shared_limits_refuse_calls_and_input),
         TEST(test_drain_serves_the_call_that_is_already_on_its_way),
+        TEST(test_a_disconnected_client_may_repeat_a_call_without_a_response),
         TEST(test_thousands_of_canceled_calls_keep_the_connection),
         TEST(test_goaway_of_grpc_go_is_an_ordinary_end),
         TEST(test_session_keeps_nothing_in_the_shared_frame_buffer),

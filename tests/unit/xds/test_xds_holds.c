@@ -115,7 +115,8 @@ static void test_a_channel_that_is_reopened_long_after_the_reconnection_does_not
     rig_reconnect(&client);
     settle_at(10);
     rig_follow(&client, "a.shop");
-    rig.now_ms += XDS_LONG_STAY_MS;
+    rig.now_ms += XDS_RESUME_MS;
+    assert_string_equal(rig_follow(&client, "a.shop b.shop"), "endpoints b.shop=3");
     for (int i = 0; i < 2; i++) {
         assert_string_equal(rig_follow(&client, "a.shop b.shop:80"), "endpoints b.shop:80=3");
         rig_follow(&client, "a.shop");
@@ -129,6 +130,35 @@ static void test_a_client_stays_longer_if_probes_do_not_work(void **state)
     rig.alternative = XDS_ALTERNATIVE_UNKNOWN;
     assert_false(is_dismissed(1000000, XDS_LONG_STAY_MS - 1));
     assert_true(is_dismissed(1000000, XDS_LONG_STAY_MS));
+}
+
+static void return_with_clusters(void)
+{
+    rig_reconnect(&client);
+    rig_send(&client, XDS_CLUSTER, "a.shop");
+    rig_accept(&client);
+    rig_follow(&client, "a.shop");
+}
+
+static void test_a_client_that_keeps_returning_stays_longer_until_it_has_met_a_fresh_instance(void **state)
+{
+    static const int64_t stays_ms[] = { 5000, 5000, 5000, 10000, 20000, 40000, 80000, 150000, 150000 };
+
+    move_client(20, 10);
+    rig_send(&client, XDS_CLUSTER, "a.shop");
+    rig_accept(&client);
+    assert_false(is_dismissed(XDS_STALE_GRACE_MS, 0));
+    rig.alternative = XDS_AT_SAME_ADDRESS;
+    for (size_t i = 0; i < ARRAY_LEN(stays_ms); i++) {
+        return_with_clusters();
+        assert_false(is_dismissed(XDS_STALE_GRACE_MS, stays_ms[i] - 1));
+        assert_true(is_dismissed(XDS_STALE_GRACE_MS, stays_ms[i]));
+    }
+    settle_at(20);
+    xds_core_dismiss(rig.core, 0, rig.now_ms);
+    return_with_clusters();
+    return_with_clusters();
+    assert_true(is_dismissed(XDS_STALE_GRACE_MS, XDS_SHORT_STAY_MS));
 }
 
 static bool may_probe(const char *authority)
@@ -204,6 +234,7 @@ int main(void)
         SCENE(test_a_new_name_among_resumed_ones_releases_none_of_them),
         SCENE(test_a_channel_that_is_reopened_long_after_the_reconnection_does_not_wait),
         SCENE(test_a_client_stays_longer_if_probes_do_not_work),
+        SCENE(test_a_client_that_keeps_returning_stays_longer_until_it_has_met_a_fresh_instance),
         SCENE(test_probes_go_only_to_the_own_port_of_ordinary_hosts),
         SCENE(test_nobody_is_dismissed_without_a_fresh_instance),
         SCENE(test_a_new_name_in_the_first_request_does_not_wait),

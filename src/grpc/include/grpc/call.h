@@ -61,7 +61,8 @@ bool grpc_call_requires_leader(const struct grpc_call *call);  /* it has etcd's 
 /* For on_open, which then returns NULL: the call gets no response, and its messages are discarded. Its client sends it
  * again after grpc_server_dismiss. */
 void grpc_call_ignore(struct grpc_call *call);
-/* Closes the call's connection soon, without a status. False: it is closing already. */
+/* Closes the call's connection soon, without a status. The client may repeat later calls that have had no response.
+ * False: it is closing already. */
 bool grpc_call_disconnect(struct grpc_call *call);
 void grpc_call_wake(struct grpc_call *call);
 /* Ends the call after the bytes that were already pulled, which end with a complete message unless the status is

@@ -1,0 +1,73 @@
+"""Limits on what a stale `quoll xds` does to move its clients. The clients here can reach only the stale instance."""
+import contextlib
+import time
+import types
+
+import grpc
+import pytest
+
+from harness.gate import Gate
+from harness.grpc_failover import NAME, SECOND, cut
+from harness.grpc_peers import Xds, open_registry
+from harness.ownhosts import OwnHosts
+from harness.quollsrv import QuollServer
+from harness.rawxds import CLUSTER, XdsStream
+from harness.skipping import skip_loudly
+from harness.zkserver import eventually
+
+DISMISSALS = "quoll_xds_dismissals_total"
+
+
+@pytest.fixture
+def scene(build_dir, tmp_path):
+    """NAME has the addresses of a stale instance and a fresh one."""
+    if OwnHosts.missing():
+        skip_loudly(OwnHosts.missing())
+    hosts = OwnHosts(tmp_path)
+    (tmp_path / "hosts").write_text(f"127.0.0.1 {NAME}\n{SECOND} {NAME}\n")
+    with (QuollServer(build_dir) as server, open_registry(server.address),
+          contextlib.closing(Gate(server.port)) as gate):
+        stale = Xds(build_dir, gate.address)
+        stale.args, stale.env["RESOLV_MULTI"] = hosts.command(stale.args), "on"
+        with stale, Xds(build_dir, server.address, host=SECOND, port=stale.port), contextlib.ExitStack() as streams:
+            def subscribe(host=NAME, version=""):
+                stream = streams.enter_context(XdsStream(stale.port, version=version, authority=f"{host}:{stale.port}"))
+                stream.send(CLUSTER, ["web.shop"])
+                return stream.accept(CLUSTER).version
+
+            cut(gate)
+            yield types.SimpleNamespace(stale=stale, gate=gate, subscribe=subscribe)
+
+
+def await_refusal(scene, dismissals):
+    eventually(lambda: scene.stale.metric(DISMISSALS) == dismissals, what="a dismissal")
+    with pytest.raises(grpc.RpcError):
+        scene.subscribe()
+
+
+def test_an_instance_that_has_recovered_refuses_nobody(scene):
+    scene.subscribe()
+    await_refusal(scene, 1)
+    scene.gate.open()
+    eventually(lambda: "accepting all clients again" in scene.stale.log_tail(100), what=scene.stale.log_tail)
+    assert scene.subscribe()
+
+
+def test_a_host_whose_clients_keep_returning_is_served(scene):
+    version = scene.subscribe()
+    for dismissals in (1, 2):
+        await_refusal(scene, dismissals)
+        eventually(lambda: scene.subscribe(version=version), what="the end of the refusal")
+    time.sleep(7)  # longer than a returning client's usual stay
+    assert scene.subscribe()
+    assert scene.stale.metric(DISMISSALS) == 2
+    assert "clients cannot reach a fresh instance" in scene.stale.log_tail(100)
+
+
+def test_clients_of_more_than_16_server_names_stay(scene):
+    for number in range(16):
+        scene.subscribe(f"127.0.1.{number + 1}")
+    scene.subscribe()
+    eventually(lambda: f"too many server names to probe: clients of {NAME}" in scene.stale.log_tail(100))
+    time.sleep(2)  # in which a probe would have found the fresh instance
+    assert scene.subscribe()
