@@ -11,7 +11,8 @@ enum {
     ADMISSION_POLL_MS = 50,
     UNREAD_WAIT_MS = 15000, /* for the first read of the registry: as long as gRPC waits for a resource */
     DIVERSION_MS = 12000,   /* an idle grpcio 1.51 makes one step every 5 s */
-    RETURN_WAIT_MS = 60000, /* a client that returns this soon after a diversion has found no fresh instance */
+    DETOUR_MS = 25000,      /* more for each other stale instance, which the client may try first */
+    RETURN_WAIT_MS = 60000, /* a client that returns this soon after a diversion may have found no fresh instance */
     EXEMPTION_MS = 300000,
     EXEMPTION_FAILURES = 2,       /* the first return may be a detour through another stale instance */
     DIVERSION_MEMORY_MS = 600000, /* after its end; outlasts an exemption */
@@ -38,7 +39,8 @@ struct xds_admission {
     uv_timer_t timer; /* runs while there are arrivals or diversions */
     struct VEC(struct xds_arrival) arrivals;
     struct strmap by_host;
-    struct list diversions; /* the first ends first; includes those that have recently ended */
+    struct list diversions; /* the oldest first; includes those that have recently ended */
+    uint64_t diverts_until_ms;
     bool was_stale;
 };
 
@@ -65,8 +67,7 @@ static bool xds_admission_decide(struct xds_admission *a, const struct xds_arriv
 
 bool xds_admission_diverts(const struct xds_admission *a)
 {
-    return !list_empty(&a->diversions) &&
-           CONTAINER_OF(a->diversions.prev, struct xds_diversion, link)->ends_ms > uv_now(a->timer.loop);
+    return a->diverts_until_ms > uv_now(a->timer.loop);
 }
 
 static void xds_admission_expire(struct xds_admission *a)
@@ -74,8 +75,10 @@ static void xds_admission_expire(struct xds_admission *a)
     bool is_stale = xds_table_is_stale(a->table), recovered = a->was_stale && !is_stale;
 
     a->was_stale = is_stale;
-    if (recovered && a->by_host.len > 0)
+    if (recovered && a->by_host.len > 0) {
+        a->diverts_until_ms = 0;
         log_info("xds", "accepting all clients again: this instance is no longer stale");
+    }
     LIST_EACH_SAFE(it, &a->diversions)
     {
         struct xds_diversion *d = CONTAINER_OF(it, struct xds_diversion, link);
@@ -122,7 +125,8 @@ void xds_admission_divert(struct xds_admission *a, const char *peer, const char 
         strmap_set(&a->by_host, host, d);
     }
     (void)snprintf(d->authority, sizeof(d->authority), "%s", authority);
-    d->ends_ms = uv_now(a->timer.loop) + DIVERSION_MS;
+    d->ends_ms = uv_now(a->timer.loop) + DIVERSION_MS + DETOUR_MS * xds_siblings_count_stale(a->siblings, authority);
+    a->diverts_until_ms = MAX(a->diverts_until_ms, d->ends_ms);
     d->failures = d->failed ? d->failures : 0;
     d->failed = false;
     list_push_back(&a->diversions, &d->link);
@@ -130,15 +134,16 @@ void xds_admission_divert(struct xds_admission *a, const char *peer, const char 
     xds_admission_poll(a);
 }
 
-bool xds_admission_note_return(struct xds_admission *a, const char *peer)
+bool xds_admission_note_return(struct xds_admission *a, const char *peer, bool from_stale)
 {
     struct xds_diversion *d = strmap_get(&a->by_host, xds_host_of(peer));
     uint64_t now_ms = uv_now(a->timer.loop);
 
-    if (!d || d->failed || now_ms < d->ends_ms || now_ms > d->ends_ms + RETURN_WAIT_MS)
+    if (!d || now_ms < MAX(d->ends_ms, d->exempt_until_ms) || now_ms > d->ends_ms + RETURN_WAIT_MS)
         return false;
+    d->failures += !d->failed;
     d->failed = true;
-    if (++d->failures < EXEMPTION_FAILURES)
+    if (!from_stale || d->failures < EXEMPTION_FAILURES)
         return false;
     d->exempt_until_ms = now_ms + EXEMPTION_MS;
     return true;

@@ -88,7 +88,8 @@ void xds_core_dismiss(struct xds_core *core, int64_t stale_ms, int64_t now_ms);
 /* peer: the client's address, for warnings; copied. */
 struct xds_stream *xds_stream_new(struct xds_core *core, void *call, const char *peer);
 void xds_stream_free(struct xds_stream *s);
-bool xds_stream_is_returning(const struct xds_stream *s); /* the client has resources from an earlier stream */
+/* 0: a new client. 1: it has reconnected. More: it had already reconnected to a stale instance before. */
+int xds_stream_returns(const struct xds_stream *s);
 void xds_stream_input(struct xds_stream *s, struct buf message, int64_t now_ms);
 /* The client sends no more requests. The stream finishes when it has sent what is known. */
 void xds_stream_input_end(struct xds_stream *s);

@@ -194,9 +194,9 @@ bool xds_stream_is_held(const struct xds_stream *s)
 
 /* ---- dismissal ---- */
 
-bool xds_stream_is_returning(const struct xds_stream *s)
+int xds_stream_returns(const struct xds_stream *s)
 {
-    return s->returns > 0;
+    return s->returns;
 }
 
 /* A load balancer with source affinity sends a client back every time. Node.js never resets its backoff, so its new

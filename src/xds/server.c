@@ -180,12 +180,12 @@ static void *xds_call_open(void *data, struct grpc_call *call, const char *metho
 static void xds_call_on_message(void *context, struct buf message)
 {
     const struct xds_call *c = context;
-    bool was_returning = xds_stream_is_returning(c->stream);
+    int before = xds_stream_returns(c->stream);
     struct failure line;
 
     xds_stream_input(c->stream, message, (int64_t)uv_now(c->server->loop));
-    if (!was_returning && xds_stream_is_returning(c->stream) &&
-        xds_admission_note_return(c->server->admission, grpc_call_peer(c->call))) {
+    int returns = xds_stream_returns(c->stream);
+    if (returns > before && xds_admission_note_return(c->server->admission, grpc_call_peer(c->call), returns > 1)) {
         failure_set(&line, RC_BUSY,
                     "clients cannot reach a fresh instance: %s keeps returning, so its host stays here for 5 minutes; "
                     "let that host reach every address of %s",

@@ -214,6 +214,19 @@ enum xds_alternative xds_siblings_find(struct xds_siblings *s, const char *autho
     return name->used_ms - name->responded_ms < SIBLING_SILENT_MS ? alternative : XDS_ALTERNATIVE_UNKNOWN;
 }
 
+size_t xds_siblings_count_stale(struct xds_siblings *s, const char *authority)
+{
+    char host[XDS_PROBE_HOST_MAX];
+    size_t count = 0;
+
+    if (!s->hosts || !xds_probe_host(authority, s->port, host))
+        return 0;
+    const struct sibling_name *name = xds_siblings_name(s, host);
+    for (size_t i = 0; name && i < SIBLINGS_MAX; i++)
+        count += name->addresses[i].was_other && !name->addresses[i].is_fresh;
+    return count;
+}
+
 const char *xds_siblings_respond(const struct xds_siblings *s, struct buf first, bool is_fresh)
 {
     if (!buf_is(buf_of(first.p, MIN(first.n, strlen(PROBE_PREFIX))), PROBE_PREFIX))

@@ -50,7 +50,7 @@ struct xds_stream {
     char *client; /* for warnings */
     char *zone;   /* NULL: none */
     bool has_node, input_ended, finished, warned_of_type;
-    int returns;       /* reconnections since the client was last at a fresh instance; 0: a new client */
+    int returns;       /* reconnections since the client last connected to a fresh instance; 0: a new client */
     bool lacks_memory; /* a name that it had before it reconnected was refused */
     bool warned_of_size;
     int64_t started_ms;        /* at its first request; 0: none yet */

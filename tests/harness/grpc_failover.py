@@ -15,10 +15,10 @@ from harness.ownhosts import OwnHosts
 from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
 from harness.skipping import skip_loudly
-from harness.zkserver import WAIT_S, eventually, free_port
+from harness.zkserver import eventually, free_port
 
-FIRST, SECOND, THIRD, BALANCER = "127.0.0.8", "127.0.0.9", "127.0.0.10", "127.0.0.11"
-NAME = "xds.test"  # of the first three, in this order
+FIRST, SECOND, THIRD, FOURTH, BALANCER = (f"127.0.0.{n}" for n in range(8, 13))
+NAME = "xds.test"  # of the first four, in this order
 
 
 class Balancer(Gate):
@@ -61,7 +61,7 @@ class Failover:
         if OwnHosts.missing():
             skip_loudly(OwnHosts.missing())
         hosts, port = OwnHosts(tmp_path), free_port()
-        (tmp_path / "hosts").write_text("".join(f"{host} {NAME}\n" for host in (FIRST, SECOND, THIRD)))
+        (tmp_path / "hosts").write_text("".join(f"{host} {NAME}\n" for host in (FIRST, SECOND, THIRD, FOURTH)))
         with contextlib.ExitStack() as stack:
             def own(thing):
                 return stack.enter_context(contextlib.closing(thing))
@@ -102,16 +102,17 @@ class Failover:
             scene.service.serve(C)
             channel.reaches(C)
 
-    @pytest.mark.parametrize("route", ("name", "two-stale", "balancer"))
+    @pytest.mark.parametrize("route", ("name", "three-stale", "balancer"))
     def test_a_client_leaves_an_instance_that_is_cut_off(self, scene, route):
         scene.second.end()
         scene.first.start()
         scene.own(Balancer(scene.port, FIRST, SECOND))
         channel = scene.client(f"{BALANCER if route == 'balancer' else NAME}:{scene.port}").dial(scene.service.target)
         channel.reaches(A)
-        if route == "two-stale":
+        if route == "three-stale":
             scene.instance(scene.gate, SECOND).start()
-        scene.instance(scene.server, THIRD if route == "two-stale" else SECOND).start()
+            scene.instance(scene.gate, THIRD).start()
+        scene.instance(scene.server, FOURTH if route == "three-stale" else SECOND).start()
         with channel.no_call_fails():
             cut(scene.gate)
             scene.service.serve(B)
@@ -159,9 +160,8 @@ class Failover:
         client = scene.client(f"{BALANCER}:{relay.port}")
         with client.dial(scene.service.target).no_call_fails():
             scene.server.stop()
-            deadline = time.monotonic() + WAIT_S
-            while scene.second.metric("quoll_xds_dismissals_total") == 0:
-                assert time.monotonic() < deadline
-                open_channels(scene, [client], seconds=1)
+            # Node.js can fail a channel that is opening at the moment of a disconnection.
+            eventually(lambda: scene.second.metric("quoll_xds_dismissals_total"), what="a disconnection")
+            eventually(lambda: scene.second.metric("quoll_xds_names") == 1, what="the client's return")
             open_channels(scene, [client], seconds=4)
         assert scene.second.metric("quoll_xds_dismissals_total") == 1

@@ -31,9 +31,12 @@ def scene(build_dir, tmp_path):
         stale.args, stale.env["RESOLV_MULTI"] = hosts.command(stale.args), "on"
         with stale, Xds(build_dir, server.address, host=SECOND, port=stale.port), contextlib.ExitStack() as streams:
             def subscribe(host=NAME, version=""):
-                stream = streams.enter_context(XdsStream(stale.port, version=version, authority=f"{host}:{stale.port}"))
-                stream.send(CLUSTER, ["web.shop"])
-                return stream.accept(CLUSTER).version
+                with contextlib.ExitStack() as attempt:
+                    stream = XdsStream(stale.port, version=version, authority=f"{host}:{stale.port}")
+                    attempt.enter_context(stream).send(CLUSTER, ["web.shop"])
+                    response = stream.accept(CLUSTER)
+                    streams.push(attempt.pop_all())
+                return response.version
 
             cut(gate)
             yield types.SimpleNamespace(stale=stale, gate=gate, subscribe=subscribe)
@@ -43,6 +46,10 @@ def await_refusal(scene, dismissals):
     eventually(lambda: scene.stale.metric(DISMISSALS) == dismissals, what="a dismissal")
     with pytest.raises(grpc.RpcError):
         scene.subscribe()
+
+
+def reconnect(scene, version):
+    return eventually(lambda: scene.subscribe(version=version), what="the end of the refusal")
 
 
 def test_an_instance_that_has_recovered_refuses_nobody(scene):
@@ -57,11 +64,19 @@ def test_a_host_whose_clients_keep_returning_is_served(scene):
     version = scene.subscribe()
     for dismissals in (1, 2):
         await_refusal(scene, dismissals)
-        eventually(lambda: scene.subscribe(version=version), what="the end of the refusal")
+        version = reconnect(scene, version)
     time.sleep(7)  # longer than a returning client's usual stay
     assert scene.subscribe()
     assert scene.stale.metric(DISMISSALS) == 2
     assert "clients cannot reach a fresh instance" in scene.stale.log_tail(100)
+
+
+def test_a_client_that_returns_from_a_fresh_instance_is_moved_every_time(scene):
+    fresh_version = scene.subscribe()
+    for dismissals in (1, 2):
+        await_refusal(scene, dismissals)
+        reconnect(scene, fresh_version)
+    await_refusal(scene, 3)
 
 
 def test_clients_of_more_than_16_server_names_stay(scene):
