@@ -95,6 +95,8 @@ def test_second_chart_keeps_names_claims_and_passwords(namespace, tmp_path, flag
     ns, kinds = namespace(), "statefulset,service,pvc,pdb,deployment,daemonset,cronjob,serviceaccount,role"
     values = {
         "global": {"storageClass": "fast"},
+        # That chart tolerates every taint, so Helm would wait for pods on other tests' nodes, which have no kubelet.
+        "dns": {"nodeSelector": {"kubernetes.io/os": "linux"}},
         "backup": {"enabled": True},
         "sync": {"replicas": 1},
         "minReadySeconds": 0,
