@@ -72,7 +72,8 @@ spec:
 
     def seen(self, pod):
         """At each port: its state, and how many connections it has."""
-        maps = json.loads(self.http("/proxy")[1])["maps"]
+        own = (f"{self.ways['map']}=web.roll:http", f"node port {self.ways['node port']}")  # other tests leave Services
+        maps = [m for m in json.loads(self.http("/proxy")[1])["maps"] if m["map"] in own]
         assert len(maps) == 2, maps
         return [next(((e["state"], e.get("open", 0)) for e in m["endpoints"] if e["address"] == pod.address), ("gone", 0)) for m in maps]
 

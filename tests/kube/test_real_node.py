@@ -153,7 +153,12 @@ def test_lost_volumes_are_repaired(release):
 
     # Without a majority of the volumes, the ensemble waits for the operator.
     release.kubectl("delete", "pvc", "data-quoll-0", "data-quoll-1", "--wait=false")
-    release.kubectl("delete", "pod", "quoll-0", "quoll-1", "--grace-period=1")
+    release.kubectl("cordon", "node")  # or one replacement could sync before the other pod has stopped
+    try:
+        release.kubectl("delete", "pod", "quoll-0", "quoll-1", "--grace-period=1")
+        release.wait(lambda: not release.ready(), "the loss of the quorum")
+    finally:
+        release.kubectl("uncordon", "node")
     advice = "quoll ensemble recover /data"
     release.wait(lambda: advice in release.kubectl("logs", "quoll-2", "--tail=5"), "the advice in the log")
     assert not release.ready()
