@@ -59,18 +59,18 @@ class RelayedEnsemble(Ensemble):
 
     async def relay(self, link, port, reader, writer):
         with contextlib.closing(writer), contextlib.suppress(OSError):
-            far_reader, far_writer = await self.connect(port, tries=50 if link[2] == "quorum" else 1)
+            far_reader, far_writer = await self.connect(port, retry=link[2] == "quorum")
             with contextlib.closing(far_writer):
                 back = (link[1], link[0], link[2])
                 await asyncio.gather(self.forward(link, reader, far_writer), self.forward(back, far_reader, writer))
 
     @staticmethod
-    async def connect(port, tries):
+    async def connect(port, retry=True):
         """A follower would retry a refused connection, but the relay has accepted it, so the relay retries.
 
         On the election port, a retry could deliver an abandoned connection after its successor, which it replaces.
         """
-        for _ in range(tries):
+        for _ in range(50 if retry else 1):
             with contextlib.suppress(ConnectionRefusedError):
                 return await asyncio.open_connection("127.0.0.1", port)
             await asyncio.sleep(0.01)
