@@ -127,6 +127,7 @@ void xds_admission_divert(struct xds_admission *a, const char *peer, const char 
     (void)snprintf(d->authority, sizeof(d->authority), "%s", authority);
     d->ends_ms = uv_now(a->timer.loop) + DIVERSION_MS + DETOUR_MS * xds_siblings_count_stale(a->siblings, authority);
     a->diverts_until_ms = MAX(a->diverts_until_ms, d->ends_ms);
+    xds_siblings_keep_probing(a->siblings, authority, d->ends_ms);
     d->failures = d->failed ? d->failures : 0;
     d->failed = false;
     list_push_back(&a->diversions, &d->link);

@@ -42,7 +42,7 @@ struct sibling {
 
 struct sibling_name {
     char *host; /* NULL: a free slot */
-    uint64_t used_ms, responded_ms, warn_at_ms;
+    uint64_t used_ms, responded_ms, warn_at_ms, keep_until_ms;
     struct sibling addresses[SIBLINGS_MAX];
 };
 
@@ -154,7 +154,7 @@ static void xds_siblings_on_timer(uv_timer_t *timer)
     bool any = false;
 
     for (struct sibling_name *name = s->names; name < s->names + SIBLING_NAMES_MAX; name++) {
-        if (!name->host || now_ms - name->used_ms >= SIBLING_UNUSED_MS) {
+        if (!name->host || now_ms >= MAX(name->used_ms + SIBLING_UNUSED_MS, name->keep_until_ms)) {
             sibling_forget(s, name);
             continue;
         }
@@ -214,14 +214,27 @@ enum xds_alternative xds_siblings_find(struct xds_siblings *s, const char *autho
     return name->used_ms - name->responded_ms < SIBLING_SILENT_MS ? alternative : XDS_ALTERNATIVE_UNKNOWN;
 }
 
-size_t xds_siblings_count_stale(struct xds_siblings *s, const char *authority)
+/* NULL: it is not probed. */
+static struct sibling_name *xds_siblings_probed(struct xds_siblings *s, const char *authority)
 {
     char host[XDS_PROBE_HOST_MAX];
+
+    return s->hosts && xds_probe_host(authority, s->port, host) ? xds_siblings_name(s, host) : NULL;
+}
+
+void xds_siblings_keep_probing(struct xds_siblings *s, const char *authority, uint64_t until_ms)
+{
+    struct sibling_name *name = xds_siblings_probed(s, authority);
+
+    if (name)
+        name->keep_until_ms = MAX(name->keep_until_ms, until_ms);
+}
+
+size_t xds_siblings_count_stale(struct xds_siblings *s, const char *authority)
+{
+    const struct sibling_name *name = xds_siblings_probed(s, authority);
     size_t count = 0;
 
-    if (!s->hosts || !xds_probe_host(authority, s->port, host))
-        return 0;
-    const struct sibling_name *name = xds_siblings_name(s, host);
     for (size_t i = 0; name && i < SIBLINGS_MAX; i++)
         count += name->addresses[i].was_other && !name->addresses[i].is_fresh;
     return count;

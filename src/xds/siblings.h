@@ -16,6 +16,7 @@ struct xds_siblings *xds_siblings_new(uv_loop_t *loop, int port);
 void xds_siblings_close(struct xds_siblings *s); /* the loop frees the memory later. NULL is fine */
 /* authority: "HOST:PORT". Returns what is known so far, and keeps probing its addresses for a while. */
 enum xds_alternative xds_siblings_find(struct xds_siblings *s, const char *authority);
+void xds_siblings_keep_probing(struct xds_siblings *s, const char *authority, uint64_t until_ms);
 size_t xds_siblings_count_stale(struct xds_siblings *s, const char *authority); /* without this instance */
 /* The response, if a connection's first bytes are a probe; otherwise NULL. */
 const char *xds_siblings_respond(const struct xds_siblings *s, struct buf first, bool is_fresh);

@@ -1,5 +1,6 @@
 """Limits on what a stale `quoll xds` does to move its clients. The clients here can reach only the stale instance."""
 import contextlib
+import socket
 import time
 import types
 
@@ -7,7 +8,7 @@ import grpc
 import pytest
 
 from harness.gate import Gate
-from harness.grpc_failover import NAME, SECOND, cut
+from harness.grpc_failover import NAME, SECOND, THIRD, cut
 from harness.grpc_peers import Xds, open_registry
 from harness.ownhosts import OwnHosts
 from harness.quollsrv import QuollServer
@@ -18,21 +19,28 @@ from harness.zkserver import eventually
 DISMISSALS = "quoll_xds_dismissals_total"
 
 
+class OtherHost(Gate):
+    """Its source address differs from that of the instances' probes."""
+
+    def connect(self):
+        return socket.create_connection(("127.0.0.1", self.target), source_address=("127.0.0.50", 0))
+
+
 @pytest.fixture
 def scene(build_dir, tmp_path):
-    """NAME has the addresses of a stale instance and a fresh one."""
+    """NAME has the addresses of a stale instance and a fresh one, and an unused one."""
     if OwnHosts.missing():
         skip_loudly(OwnHosts.missing())
     hosts = OwnHosts(tmp_path)
-    (tmp_path / "hosts").write_text(f"127.0.0.1 {NAME}\n{SECOND} {NAME}\n")
+    (tmp_path / "hosts").write_text(f"127.0.0.1 {NAME}\n{SECOND} {NAME}\n{THIRD} {NAME}\n")
     with (QuollServer(build_dir) as server, open_registry(server.address),
           contextlib.closing(Gate(server.port)) as gate):
         stale = Xds(build_dir, gate.address)
         stale.args, stale.env["RESOLV_MULTI"] = hosts.command(stale.args), "on"
         with stale, Xds(build_dir, server.address, host=SECOND, port=stale.port), contextlib.ExitStack() as streams:
-            def subscribe(host=NAME, version=""):
+            def subscribe(host=NAME, version="", port=stale.port):
                 with contextlib.ExitStack() as attempt:
-                    stream = XdsStream(stale.port, version=version, authority=f"{host}:{stale.port}")
+                    stream = XdsStream(port, version=version, authority=f"{host}:{stale.port}")
                     attempt.enter_context(stream).send(CLUSTER, ["web.shop"])
                     response = stream.accept(CLUSTER)
                     streams.push(attempt.pop_all())
@@ -77,6 +85,18 @@ def test_a_client_that_returns_from_a_fresh_instance_is_moved_every_time(scene):
         await_refusal(scene, dismissals)
         reconnect(scene, fresh_version)
     await_refusal(scene, 3)
+
+
+def test_a_refusal_outlasts_a_detour_through_another_stale_instance(scene, build_dir):
+    scene.gate.open()
+    with (Xds(build_dir, scene.gate.address, host=THIRD, port=scene.stale.port),
+          contextlib.closing(OtherHost(scene.stale.port)) as host):
+        cut(scene.gate)
+        scene.subscribe(port=host.port)
+        eventually(lambda: scene.stale.metric(DISMISSALS), what="a dismissal")
+        time.sleep(17)  # longer than a name without clients is probed
+        with pytest.raises(grpc.RpcError):
+            scene.subscribe(port=host.port)
 
 
 def test_clients_of_more_than_16_server_names_stay(scene):
