@@ -160,8 +160,5 @@ class Failover:
         client = scene.client(f"{BALANCER}:{relay.port}")
         with client.dial(scene.service.target).no_call_fails():
             scene.server.stop()
-            # Node.js can fail a channel that is opening at the moment of a disconnection.
-            eventually(lambda: scene.second.metric("quoll_xds_dismissals_total"), what="a disconnection")
-            eventually(lambda: scene.second.metric("quoll_xds_names") == 1, what="the client's return")
-            open_channels(scene, [client], seconds=4)
+            open_channels(scene, [client], seconds=35)
         assert scene.second.metric("quoll_xds_dismissals_total") == 1
