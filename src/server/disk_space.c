@@ -7,12 +7,12 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/prometheus.h"
+#include "snapshot_pace.h"
 
 enum {
     SPACE_MARK_MS = 20 * 1000,
     SPACE_REPEAT_MS = 3600 * 1000,
     SPACE_CHECK_BYTES = 8 << 20,
-    SPACE_DELAYED_BYTES_PER_MS = 1000,
     SPACE_LOG_LEAST = 1 << 20,
     /* An estimate looks at most this many times as far ahead as it has observed, which is a day after an hour. */
     SPACE_FORESIGHT = 24,
@@ -28,7 +28,6 @@ void disk_space_init(struct disk_space *d, struct storage_config *storage, int r
     storage->meter = &d->meter;
     d->storage = storage;
     d->retain = retain;
-    d->delay_at_log = INT64_MAX;
     for (int i = 0; i < SPACE_DIRS; i++) {
         struct space_disk *disk = &d->disks[i];
 
@@ -169,8 +168,9 @@ static void space_make_room(struct disk_space *d, int64_t now_ms)
         int64_t budget = disk->free >= 0 ? space_budget(d, disk, now_ms) : INT64_MAX;
         limit = MIN(limit, budget);
     }
+    d->checked_log = d->meter.log_bytes;
+    d->checked_snapshot = d->meter.snapshot_bytes;
     d->log_limit = limit < INT64_MAX ? limit : 0;
-    d->delay_at_log = limit < INT64_MAX ? d->meter.log_bytes + limit : INT64_MAX;
     if (d->disks[SPACE_LOG].free >= 0)
         d->meter.prealloc_limit = space_padding(d, &d->disks[SPACE_LOG]);
     if (d->delayed_ms < 100 || (d->delay_reported_ms != 0 && now_ms - d->delay_reported_ms < SPACE_MARK_MS))
@@ -255,15 +255,24 @@ bool disk_space_check_is_due(struct disk_space *d)
     return true;
 }
 
-void disk_space_delay(struct disk_space *d, int64_t bytes, int64_t longest_ms)
+/* No check runs during a snapshot, so what was written since the last check belongs to the running snapshot. */
+bool disk_space_log_is_ahead(const struct disk_space *d)
 {
-    if (d->meter.log_bytes <= d->delay_at_log)
-        return;
-    bytes += d->undelayed_bytes;
-    d->undelayed_bytes = bytes % SPACE_DELAYED_BYTES_PER_MS;
-    int64_t began_ms = clock_mono_ms(), until_ms = began_ms + MIN(bytes / SPACE_DELAYED_BYTES_PER_MS, longest_ms);
+    return d->meter.log_bytes - d->checked_log >
+           pace_log_allowance(d->log_limit, d->meter.snapshot_bytes - d->checked_snapshot, d->snapshot_bytes);
+}
 
-    while (d->meter.log_bytes > d->delay_at_log && clock_mono_ms() < until_ms)
+void disk_space_delay(struct disk_space *d, int64_t bytes, int64_t longest_ms, const _Atomic bool *cancelled)
+{
+    if (!disk_space_log_is_ahead(d))
+        return;
+    int64_t bytes_per_ms = pace_least_log_rate(d->disks[SPACE_LOG].free - (d->meter.log_bytes - d->checked_log));
+
+    bytes += d->undelayed_bytes;
+    d->undelayed_bytes = bytes % bytes_per_ms;
+    int64_t began_ms = clock_mono_ms(), until_ms = began_ms + MIN(bytes / bytes_per_ms, longest_ms);
+
+    while (disk_space_log_is_ahead(d) && !*cancelled && clock_mono_ms() < until_ms)
         nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
     d->delayed_ms += clock_mono_ms() - began_ms;
 }

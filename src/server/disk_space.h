@@ -1,7 +1,8 @@
 /* disk_space.h - keeps the disks of dataDir and dataLogDir from filling up.
  *
  * With purging on, it purges early when space runs short, and limits the log between two snapshots so that the retained
- * files fit. If a snapshot takes too long for that, writes slow down. With purging off, it only warns.
+ * files fit. If a snapshot takes too long for that, the log waits for it.
+ * With purging off, it only warns.
  *
  * Threading  The snapshot thread calls the functions unless they say otherwise. Other threads read the atomic fields. */
 #ifndef SERVER_DISK_SPACE_H
@@ -34,17 +35,18 @@ struct disk_space {
     struct storage_meter meter;
     int retain; /* 0: purging is off */
     struct space_disk disks[SPACE_DIRS];
-    int64_t snapshot_bytes;       /* expected of the next one */
-    double compression;           /* file size divided by tree_snapshot_bytes; 0: unknown */
-    int64_t purged_at;            /* meter.snapshot_bytes at the last purge */
-    int64_t measured_ms;          /* when the files were last listed */
-    int64_t reported_ms;          /* when an early purge was last logged */
-    _Atomic int64_t log_limit;    /* for core_limit_log */
-    _Atomic int64_t check_at_log; /* meter.log_bytes at which the next check is due */
-    _Atomic int64_t delay_at_log; /* and at which writes wait for it */
-    _Atomic int64_t delayed_ms;   /* since that was last logged */
+    _Atomic int64_t snapshot_bytes;   /* expected of the next one */
+    double compression;               /* file size divided by tree_snapshot_bytes; 0: unknown */
+    int64_t purged_at;                /* meter.snapshot_bytes at the last purge */
+    int64_t measured_ms;              /* when the files were last listed */
+    int64_t reported_ms;              /* when an early purge was last logged */
+    _Atomic int64_t log_limit;        /* for core_limit_log */
+    _Atomic int64_t check_at_log;     /* meter.log_bytes at which the next check is due */
+    _Atomic int64_t checked_log;      /* meter.log_bytes at the last check */
+    _Atomic int64_t checked_snapshot; /* meter.snapshot_bytes at the last check */
+    _Atomic int64_t delayed_ms;       /* since that was last logged */
     int64_t delay_reported_ms;
-    int64_t undelayed_bytes; /* too few for a millisecond; belongs to the log's owner */
+    int64_t undelayed_bytes; /* too few for a millisecond; belongs to the log thread */
 };
 
 /* Before the threads start. Attaches the meter to `storage`, which must outlive d. */
@@ -55,8 +57,11 @@ void disk_space_check(struct disk_space *d, int64_t tree_bytes);
 void disk_space_note_snapshot(struct disk_space *d, int64_t file_bytes, int64_t tree_bytes);
 /* The log's owner: has the log grown so much that disk_space_check should run? True only once for each check. */
 bool disk_space_check_is_due(struct disk_space *d);
-/* The log's owner, after it has synced so many bytes: sleeps, at most for longest_ms, while the log has used up its room. */
-void disk_space_delay(struct disk_space *d, int64_t bytes, int64_t longest_ms);
+/* Any thread: has the log used more room than the progress of the running snapshot allows? */
+bool disk_space_log_is_ahead(const struct disk_space *d);
+/* The log thread, after it has synced so many bytes: sleeps while the log is ahead, but at most for longest_ms and
+ * only until *cancelled. */
+void disk_space_delay(struct disk_space *d, int64_t bytes, int64_t longest_ms, const _Atomic bool *cancelled);
 /* Any thread; touches no disk. */
 void disk_space_metrics(const struct disk_space *d, struct wr *w);
 

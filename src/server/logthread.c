@@ -164,6 +164,8 @@ bool logger_sync_here(struct server *s, int64_t zxid, struct buf txn)
 {
     struct logger *l = &s->logger;
 
+    if (disk_space_log_is_ahead(&s->space))
+        return false; /* only the log thread delays writes */
     pthread_mutex_lock(&l->mutex);
     bool mine = l->pending.entries.len == 0 && !l->busy && !l->stop;
     if (mine)

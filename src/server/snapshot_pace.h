@@ -1,7 +1,8 @@
 /* snapshot_pace.h - how fast a snapshot goes to a disk that it shares with the transaction log. No I/O.
  *
  * A sync of the log waits behind whatever the disk has queued, and a volume with limited bandwidth delays every write
- * once that is used up. So a snapshot takes small steps with pauses, as long as it keeps ahead of the log. */
+ * once that is used up. So a snapshot takes small steps with pauses, as long as it keeps ahead of the log.
+ * On a small disk, the log in turn waits for a snapshot that cannot keep up. */
 #ifndef SERVER_SNAPSHOT_PACE_H
 #define SERVER_SNAPSHOT_PACE_H
 
@@ -21,5 +22,9 @@ struct pace_step {
 };
 
 struct pace_step snapshot_pace(const struct pace_state *state);
+/* How many bytes may be logged without a delay while `written` bytes of a snapshot of `expected` bytes are complete. */
+int64_t pace_log_allowance(int64_t log_limit, int64_t written, int64_t expected);
+/* The bytes per millisecond that a delay admits even if the snapshot hangs. At least 1. */
+int64_t pace_least_log_rate(int64_t free_bytes);
 
 #endif

@@ -181,6 +181,7 @@ struct snap_sink {
     int64_t out_to; /* the file is written out up to here */
     int64_t step;
     const struct snapshot_locks *paced; /* or NULL */
+    struct storage_meter *meter;        /* or NULL */
     z_stream z;
     uint8_t *out;
     struct wr block; /* snappy: gathers a block */
@@ -211,12 +212,19 @@ void snap_sink_set_pace(struct snap_sink *s, const struct snapshot_locks *locks)
     s->step = locks->pace ? SNAPSHOT_SMALL_STEP : SNAPSHOT_STEP;
 }
 
+void snap_sink_set_meter(struct snap_sink *s, struct storage_meter *meter)
+{
+    s->meter = meter;
+}
+
 static int snap_sink_put(struct snap_sink *s, const uint8_t *p, size_t n)
 {
     int rc = n > 0 ? s->vfs->write_at(s->f, p, n, s->at) : 0;
     if (rc < 0)
         return rc;
     s->at += (int64_t)n;
+    if (s->meter)
+        s->meter->snapshot_bytes += (int64_t)n;
     /* A whole snapshot handed to the disk at once makes the log's syncs wait behind it: it goes out
      * in small pieces. */
     while (rc == 0 && s->vfs->write_back && s->at - s->out_to >= s->step) {

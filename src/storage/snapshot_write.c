@@ -210,11 +210,10 @@ static int snapshot_make(const struct storage_config *cfg, uint64_t origin, stru
         rc = vfs->open(vfs->ctx, names.tmp, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &f);
     if (rc == 0) {
         w.sink = snap_sink_new(vfs, f, format);
+        snap_sink_set_meter(w.sink, cfg->meter);
         snap_sink_set_pace(w.sink, locks);
         rc = write_content(cfg, t, walk, locks, exact ? &begun : NULL, &w);
         bytes = snap_sink_bytes(w.sink);
-        if (cfg->meter)
-            cfg->meter->snapshot_bytes += bytes;
     }
     locks->lock(locks->data);
     tree_walk_end(walk);

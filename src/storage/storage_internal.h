@@ -216,6 +216,7 @@ void snap_source_close(struct snap_source *s);
 /* The other way: bytes in, compressed bytes into the file. */
 struct snap_sink;
 struct snap_sink *snap_sink_new(const struct vfs *vfs, struct vfs_file *f, enum snap_format format);
+void snap_sink_set_meter(struct snap_sink *s, struct storage_meter *meter);
 void snap_sink_set_pace(struct snap_sink *s, const struct snapshot_locks *locks); /* which must outlive s */
 int snap_sink_write(struct snap_sink *s, const uint8_t *p, size_t n);
 int snap_sink_finish(struct snap_sink *s);          /* what is buffered goes out; no sync */

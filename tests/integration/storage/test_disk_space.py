@@ -9,6 +9,7 @@ import pytest
 
 from harness import rawzk
 from harness.adminhttp import OPEN, fetch
+from harness.faulty import Faulty, FaultyEnsemble
 from harness.quollens import Ensemble, QuollMember
 from harness.skipping import skip_loudly
 from harness.zkserver import eventually, free_port
@@ -17,11 +18,14 @@ MIB = 1 << 20
 DISK = 64 * MIB
 VALUE = os.urandom(MIB // 8)
 HOURLY = {"autopurge.purgeInterval": 1}
+DEFAULT_TICK = {"tickTime": 3000}  # a batch of writes is delayed for at most a quarter of a tick
+DELAYED = "writes delayed for lack of disk space"
 LOW = "disk space is low"
 
 
 class OnSmallDisk(QuollMember):
     """Its directory `small` is a tmpfs in a private mount namespace."""
+    size = DISK
 
     def __init__(self, build_dir, props, small="data", myid=0):
         if os.geteuid() != 0:
@@ -34,7 +38,7 @@ class OnSmallDisk(QuollMember):
 
     def command(self):
         args, env = super().command()
-        script = f'mount -t tmpfs -o size={DISK} none "$0" && echo {self.myid} >"$0/myid" && exec "$@"'
+        script = f'mount -t tmpfs -o size={self.size} none "$0" && echo {self.myid} >"$0/myid" && exec "$@"'
         return ["unshare", "--mount", "--propagation", "private", "sh", "-c", script, self.small, *args], env
 
     def inside(self, path):
@@ -67,7 +71,7 @@ class OnSmallDisk(QuollMember):
     ("data", {"snapshot.compression.method": "gz"}), ("data", {"preAllocSize": DISK * 3 // 4 // 1024}),
 ], ids=["large writes", "separate log disk", "frequent snapshots", "six retained", "slow snapshots", "much padding"])
 def test_burst_does_not_fill_the_disk(build_dir, small, props):
-    with OnSmallDisk(build_dir, {**HOURLY, **props}, small) as server:
+    with OnSmallDisk(build_dir, {**HOURLY, **DEFAULT_TICK, **props}, small) as server:
         server.write(4 * MIB, create=True)
         server.write(DISK)
         for _ in range(16):
@@ -76,6 +80,24 @@ def test_burst_does_not_fill_the_disk(build_dir, small, props):
         assert "purged early" in server.log_tail(1000)
         assert server.metric("snapshot_error_count") == 0
         eventually(lambda: server.metric("quoll_disk_space_low") == 0)
+
+
+class WithSlowSnapshots(Faulty, OnSmallDisk):
+    """The log has a small disk of its own. disk() affects only dataDir."""
+    size = 16 * MIB
+
+    def __init__(self, build_dir):
+        super().__init__(build_dir, {**HOURLY, **DEFAULT_TICK}, "logs")
+        self.equip(FaultyEnsemble.library(build_dir), [])
+        self.preload["FAULTY_HOST_DIR"] += "/data"
+
+
+def test_log_waits_for_snapshots_on_a_slow_disk(build_dir):
+    with WithSlowSnapshots(build_dir) as server:
+        server.write(2 * MIB, create=True)
+        with server.disk(["write"], delay_ms=150):
+            server.write(server.size * 5 // 4)
+        assert DELAYED in server.log_tail(1000)
 
 
 class EnsembleOnSmallDisks(Ensemble):

@@ -44,12 +44,34 @@ static void test_large_steps_when_the_log_could_fill_the_disk(void **unused)
     assert_true(snapshot_pace(&state).bytes > SNAPSHOT_STEP);
 }
 
+static void test_steady_log_that_fits_is_never_delayed(void **unused)
+{
+    for (int64_t percent = 0; percent <= 100; percent++)
+        assert_in_range(pace_log_allowance(10000, percent, 100), 100 * percent, 10000);
+    assert_int_equal(pace_log_allowance(0, 1, 100), INT64_MAX);
+}
+
+static void test_underestimated_snapshot_gives_the_log_no_more_room(void **unused)
+{
+    assert_int_equal(pace_log_allowance(10000, 300, 100), 10000);
+    assert_int_equal(pace_log_allowance(10000, 0, 0), 10000);
+}
+
+static void test_hung_snapshot_admits_what_would_fill_the_disk_in_an_hour(void **unused)
+{
+    assert_int_equal(pace_least_log_rate(36000000000), 10000);
+    assert_int_equal(pace_least_log_rate(-1), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_half_of_the_time_is_left_to_the_log),
         cmocka_unit_test(test_no_pause_when_behind_awaited_or_alone),
         cmocka_unit_test(test_large_steps_when_the_log_could_fill_the_disk),
+        cmocka_unit_test(test_steady_log_that_fits_is_never_delayed),
+        cmocka_unit_test(test_underestimated_snapshot_gives_the_log_no_more_room),
+        cmocka_unit_test(test_hung_snapshot_admits_what_would_fill_the_disk_in_an_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
