@@ -15,6 +15,7 @@ enum {
     RETURN_WAIT_MS = 60000, /* a client that returns this soon after a diversion may have found no fresh instance */
     EXEMPTION_MS = 300000,
     EXEMPTION_FAILURES = 2,       /* the first return may be a detour through another stale instance */
+    UNPROVEN_FAILURES = 4,        /* without a stale version, the client may be new or come from a fresh instance */
     DIVERSION_MEMORY_MS = 600000, /* after its end; outlasts an exemption */
 };
 
@@ -144,7 +145,7 @@ bool xds_admission_note_return(struct xds_admission *a, const char *peer, bool f
         return false;
     d->failures += !d->failed;
     d->failed = true;
-    if (!from_stale || d->failures < EXEMPTION_FAILURES)
+    if (d->failures < (from_stale ? EXEMPTION_FAILURES : UNPROVEN_FAILURES))
         return false;
     d->exempt_until_ms = now_ms + EXEMPTION_MS;
     return true;

@@ -20,7 +20,7 @@ size_t xds_admission_waiting(const struct xds_admission *a);
 /* Refuses this peer's host for a while, as long as the authority has a fresh instance at another address. */
 void xds_admission_divert(struct xds_admission *a, const char *peer, const char *authority);
 bool xds_admission_diverts(const struct xds_admission *a); /* any host */
-/* A client has reconnected. True: refusals of its host keep failing, so the host is now exempt for five minutes. */
+/* A client has subscribed. True: refusals of its host keep failing, so the host is now exempt for five minutes. */
 bool xds_admission_note_return(struct xds_admission *a, const char *peer, bool from_stale);
 bool xds_admission_exempts(const struct xds_admission *a, const char *peer);
 

@@ -50,6 +50,7 @@ struct xds_call {
     struct xds_server *server;
     struct grpc_call *call;
     struct xds_stream *stream;
+    bool has_input;
 };
 
 /* ---- the core's effects ---- */
@@ -179,10 +180,11 @@ static void *xds_call_open(void *data, struct grpc_call *call, const char *metho
 
 static void xds_call_on_message(void *context, struct buf message)
 {
-    const struct xds_call *c = context;
-    int before = xds_stream_returns(c->stream);
+    struct xds_call *c = context;
+    int before = c->has_input ? xds_stream_returns(c->stream) : -1;
     struct failure line;
 
+    c->has_input = true;
     xds_stream_input(c->stream, message, (int64_t)uv_now(c->server->loop));
     int returns = xds_stream_returns(c->stream);
     if (returns > before && xds_admission_note_return(c->server->admission, grpc_call_peer(c->call), returns > 1)) {

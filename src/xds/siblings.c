@@ -34,15 +34,18 @@ struct sibling {
     struct ip ip;
     int fd; /* while `probing` */
     bool probing, sent;
+    bool was_sent;            /* any probe: something listens there */
     bool responded, is_fresh; /* at the last probe */
     bool was_self, was_other; /* at any probe; both: a load balancer */
     unsigned selves;          /* probes in a row that reached this instance */
     uint64_t probed_ms;
+    uint64_t waited_ms; /* for this probe; it grows with each poll, so a stall of this process does not count */
 };
 
 struct sibling_name {
     char *host; /* NULL: a free slot */
-    uint64_t used_ms, responded_ms, warn_at_ms, keep_until_ms;
+    uint64_t used_ms, warn_at_ms, keep_until_ms;
+    uint64_t silent_ms; /* since the last response; counted like waited_ms */
     struct sibling addresses[SIBLINGS_MAX];
 };
 
@@ -99,12 +102,15 @@ static void sibling_step(struct sibling *sibling, const char *probe, int port, u
     char response[PROBE_TEXT_MAX] = "";
 
     if (sibling->probing) {
+        sibling->waited_ms += SIBLING_POLL_MS;
         sibling->sent = sibling->sent || send(sibling->fd, probe, strlen(probe), MSG_NOSIGNAL) > 0;
+        sibling->was_sent |= sibling->sent;
         if (recv(sibling->fd, response, sizeof(response) - 1, 0) >= 0 || errno != EAGAIN ||
-            now_ms - sibling->probed_ms >= PROBE_TIMEOUT_MS)
+            sibling->waited_ms >= PROBE_TIMEOUT_MS)
             sibling_end_probe(sibling, response);
     } else if (now_ms - sibling->probed_ms >= PROBE_INTERVAL_MS) {
         sibling->probed_ms = now_ms;
+        sibling->waited_ms = 0;
         if (!sibling_connect(sibling, port))
             sibling_end_probe(sibling, "");
     }
@@ -117,6 +123,7 @@ static void sibling_poll(const struct xds_siblings *s, struct sibling_name *name
 
     if (hosts_lookup(s->hosts, name->host, &ips, &count) < 0)
         count = 0;
+    name->silent_ms += SIBLING_POLL_MS;
     for (size_t i = 0; i < SIBLINGS_MAX; i++) {
         struct sibling *sibling = &name->addresses[i];
 
@@ -129,7 +136,7 @@ static void sibling_poll(const struct xds_siblings *s, struct sibling_name *name
             sibling_step(sibling, s->probe, s->port, now_ms);
         }
         if (sibling->responded)
-            name->responded_ms = now_ms;
+            name->silent_ms = 0;
     }
 }
 
@@ -178,7 +185,7 @@ static struct sibling_name *xds_siblings_name(struct xds_siblings *s, const char
     }
     if (unused) {
         *unused = (struct sibling_name){ .host = x_strdup(host),
-                                         .responded_ms = uv_now(s->timer.loop),
+
                                          .warn_at_ms = uv_now(s->timer.loop) + SIBLING_WARNING_MS };
         uv_timer_start(&s->timer, xds_siblings_on_timer, 0, SIBLING_POLL_MS);
     } else if (!s->warned_full) {
@@ -211,7 +218,7 @@ enum xds_alternative xds_siblings_find(struct xds_siblings *s, const char *autho
             "no fresh instance found: clients of %s port %d stay here; if there is one, let this instance reach that address",
             host, s->port);
     }
-    return name->used_ms - name->responded_ms < SIBLING_SILENT_MS ? alternative : XDS_ALTERNATIVE_UNKNOWN;
+    return name->silent_ms < SIBLING_SILENT_MS ? alternative : XDS_ALTERNATIVE_UNKNOWN;
 }
 
 /* NULL: it is not probed. */
@@ -235,8 +242,11 @@ size_t xds_siblings_count_stale(struct xds_siblings *s, const char *authority)
     const struct sibling_name *name = xds_siblings_probed(s, authority);
     size_t count = 0;
 
-    for (size_t i = 0; name && i < SIBLINGS_MAX; i++)
-        count += name->addresses[i].was_other && !name->addresses[i].is_fresh;
+    for (size_t i = 0; name && i < SIBLINGS_MAX; i++) {
+        const struct sibling *sibling = &name->addresses[i];
+
+        count += !sibling->is_fresh && (sibling->was_other || (sibling->was_sent && !sibling->was_self));
+    }
     return count;
 }
 

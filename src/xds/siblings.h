@@ -17,7 +17,8 @@ void xds_siblings_close(struct xds_siblings *s); /* the loop frees the memory la
 /* authority: "HOST:PORT". Returns what is known so far, and keeps probing its addresses for a while. */
 enum xds_alternative xds_siblings_find(struct xds_siblings *s, const char *authority);
 void xds_siblings_keep_probing(struct xds_siblings *s, const char *authority, uint64_t until_ms);
-size_t xds_siblings_count_stale(struct xds_siblings *s, const char *authority); /* without this instance */
+/* The other instances that are stale or slow to respond. */
+size_t xds_siblings_count_stale(struct xds_siblings *s, const char *authority);
 /* The response, if a connection's first bytes are a probe; otherwise NULL. */
 const char *xds_siblings_respond(const struct xds_siblings *s, struct buf first, bool is_fresh);
 

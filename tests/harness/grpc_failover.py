@@ -15,7 +15,7 @@ from harness.ownhosts import OwnHosts
 from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
 from harness.skipping import skip_loudly
-from harness.zkserver import eventually, free_port
+from harness.zkserver import WAIT_S, eventually, free_port
 
 FIRST, SECOND, THIRD, FOURTH, BALANCER = (f"127.0.0.{n}" for n in range(8, 13))
 NAME = "xds.test"  # of the first four, in this order
@@ -76,6 +76,10 @@ class Failover:
                 xds.args, xds.env["RESOLV_MULTI"] = hosts.command(xds.args), "on"
                 return xds
 
+            def stop_zookeeper():
+                registry.zk.stop()  # or it would reconnect in a busy loop
+                server.stop()
+
             server = stack.enter_context(QuollServer(build_dir))
             registry = stack.enter_context(open_registry(server.address))
             backends, gate = own(Backends()), own(Gate(server.port))
@@ -83,7 +87,7 @@ class Failover:
             yield types.SimpleNamespace(
                 server=server, backends=backends, gate=gate, client=client, instance=instance, own=own, port=port,
                 service=Service(registry, backends, "web").create(A),
-                other=Service(registry, backends, "other").create(C),
+                other=Service(registry, backends, "other").create(C), stop_zookeeper=stop_zookeeper,
                 first=instance(gate, FIRST), second=instance(server, SECOND).start())
 
     @pytest.mark.parametrize("fault", (cut, Gate.shut), ids=("closed", "silent"))
@@ -132,7 +136,7 @@ class Failover:
         clients = [scene.client(address) for address in addresses]
         for client in clients:
             client.dial(scene.service.target).reaches(A)
-        scene.server.stop()
+        scene.stop_zookeeper()
         open_channels(scene, clients, seconds=33)
         for address in addresses:
             assert scene.client(address).dial(scene.service.target).call() == {A: 1}
@@ -158,7 +162,12 @@ class Failover:
         relay = scene.own(Balancer(free_port(), SECOND))
         relay.target = scene.port
         client = scene.client(f"{BALANCER}:{relay.port}")
-        with client.dial(scene.service.target).no_call_fails():
-            scene.server.stop()
-            open_channels(scene, [client], seconds=35)
+        channel = client.dial(scene.service.target)
+        channel.reaches(A)
+        with channel.no_call_fails():
+            scene.stop_zookeeper()
+            deadline = time.monotonic() + 30 + WAIT_S
+            while not scene.second.metric("quoll_xds_dismissals_total") and time.monotonic() < deadline:
+                open_channels(scene, [client], seconds=1)
+            open_channels(scene, [client], seconds=4)
         assert scene.second.metric("quoll_xds_dismissals_total") == 1

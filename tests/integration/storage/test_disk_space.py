@@ -108,7 +108,7 @@ class EnsembleOnSmallDisks(Ensemble):
 
 
 def test_ensemble_keeps_its_leader_and_members_through_a_burst(build_dir):
-    with EnsembleOnSmallDisks(build_dir, HOURLY) as ensemble:
+    with EnsembleOnSmallDisks(build_dir, {**HOURLY, **DEFAULT_TICK}) as ensemble:
         leader = ensemble.leader()
         leader.write(4 * MIB, create=True)
         epoch = leader.zxid() >> 32

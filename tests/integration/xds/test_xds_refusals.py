@@ -1,5 +1,6 @@
 """Limits on what a stale `quoll xds` does to move its clients. The clients here can reach only the stale instance."""
 import contextlib
+import signal
 import socket
 import time
 import types
@@ -14,7 +15,7 @@ from harness.ownhosts import OwnHosts
 from harness.quollsrv import QuollServer
 from harness.rawxds import CLUSTER, XdsStream
 from harness.skipping import skip_loudly
-from harness.zkserver import eventually
+from harness.zkserver import WAIT_S, eventually
 
 DISMISSALS = "quoll_xds_dismissals_total"
 
@@ -79,7 +80,17 @@ def test_a_host_whose_clients_keep_returning_is_served(scene):
     assert "clients cannot reach a fresh instance" in scene.stale.log_tail(100)
 
 
-def test_a_client_that_returns_from_a_fresh_instance_is_moved_every_time(scene):
+def test_a_host_whose_clients_state_no_version_is_served_after_four_refusals(scene):
+    scene.subscribe()
+    for dismissals in (1, 2, 3, 4):
+        await_refusal(scene, dismissals)
+        reconnect(scene, "")
+    time.sleep(7)
+    assert scene.subscribe()
+    assert scene.stale.metric(DISMISSALS) == 4
+
+
+def test_a_client_that_returns_from_a_fresh_instance_is_moved_a_third_time(scene):
     fresh_version = scene.subscribe()
     for dismissals in (1, 2):
         await_refusal(scene, dismissals)
@@ -87,16 +98,35 @@ def test_a_client_that_returns_from_a_fresh_instance_is_moved_every_time(scene):
     await_refusal(scene, 3)
 
 
-def test_a_refusal_outlasts_a_detour_through_another_stale_instance(scene, build_dir):
+@pytest.mark.parametrize("stalled", (False, True), ids=("responsive", "stalled"))
+def test_a_refusal_outlasts_a_detour_through_another_stale_instance(scene, build_dir, stalled):
     scene.gate.open()
-    with (Xds(build_dir, scene.gate.address, host=THIRD, port=scene.stale.port),
+    with (Xds(build_dir, scene.gate.address, host=THIRD, port=scene.stale.port) as third,
           contextlib.closing(OtherHost(scene.stale.port)) as host):
         cut(scene.gate)
+        if stalled:
+            third.process.send_signal(signal.SIGSTOP)
         scene.subscribe(port=host.port)
         eventually(lambda: scene.stale.metric(DISMISSALS), what="a dismissal")
+        third.process.send_signal(signal.SIGCONT)
         time.sleep(17)  # longer than a name without clients is probed
         with pytest.raises(grpc.RpcError):
             scene.subscribe(port=host.port)
+
+
+def test_an_instance_does_not_blame_its_own_stall_on_a_probe(scene):
+    with socket.create_server((THIRD, scene.stale.port)) as sibling:
+        sibling.settimeout(WAIT_S)
+        scene.subscribe(THIRD)
+        with sibling.accept()[0] as probe:
+            scene.stale.process.send_signal(signal.SIGSTOP)
+            time.sleep(4)  # longer than a probe's timeout
+            scene.stale.process.send_signal(signal.SIGCONT)
+            probe.settimeout(WAIT_S)
+            assert probe.recv(100).startswith(b"quoll-xds-probe")
+            probe.settimeout(0.2)
+            with pytest.raises(TimeoutError):
+                probe.recv(1)
 
 
 def test_clients_of_more_than_16_server_names_stay(scene):
