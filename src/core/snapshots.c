@@ -10,6 +10,8 @@
 /* In thousandths. The lower bound limits the bytes of snapshots to four for each byte of log. The upper bound limits
  * what a restart replays. The first share after a start varies more, which keeps the members apart afterwards. */
 enum { SHARE_FIRST_LEAST = 100, SHARE_LEAST = 250, SHARE_MOST = 300 };
+/* Replaces the share of log_limit after a failure, because no log can be purged until a snapshot succeeds. */
+enum { SHARE_RETRY = SHARE_MOST / 8 };
 
 static void plan_roll(struct core *c)
 {
@@ -58,7 +60,7 @@ static bool snapshot_is_due(const struct core *c)
 
     if (p->bytes > p->at_bytes)
         return true;
-    if (!p->running && p->log_limit > 0 && p->bytes > p->log_limit / SHARE_MOST * p->share)
+    if (!p->running && p->log_limit > 0 && p->bytes > p->log_limit / SHARE_MOST * (p->failed ? SHARE_RETRY : p->share))
         return true;
     return (p->deferred ? !p->running : p->txns > p->roll_at_txns) && log_is_in_proportion(c);
 }

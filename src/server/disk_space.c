@@ -173,13 +173,6 @@ static void space_make_room(struct disk_space *d, int64_t now_ms)
     d->log_limit = limit < INT64_MAX ? limit : 0;
     if (d->disks[SPACE_LOG].free >= 0)
         d->meter.prealloc_limit = space_padding(d, &d->disks[SPACE_LOG]);
-    if (d->delayed_ms < 100 || (d->delay_reported_ms != 0 && now_ms - d->delay_reported_ms < SPACE_MARK_MS))
-        return;
-    d->delay_reported_ms = now_ms;
-    log_warn("server",
-             "writes delayed for lack of disk space: %lld ms in total, so that the log does not fill the disk of %s "
-             "during a snapshot. Enlarge the disk",
-             (long long)atomic_exchange(&d->delayed_ms, 0), d->disks[SPACE_LOG].dir);
 }
 
 /* ---- without purging ---- */
@@ -262,6 +255,18 @@ bool disk_space_log_is_ahead(const struct disk_space *d)
            pace_log_allowance(d->log_limit, d->meter.snapshot_bytes - d->checked_snapshot, d->snapshot_bytes);
 }
 
+static void space_report_delay(struct disk_space *d, int64_t now_ms)
+{
+    if (d->delayed_ms < 100 || (d->delay_reported_ms != 0 && now_ms - d->delay_reported_ms < SPACE_MARK_MS))
+        return;
+    d->delay_reported_ms = now_ms;
+    log_warn("server",
+             "writes delayed for lack of disk space: %lld ms in total, so that the log does not fill the disk of %s "
+             "during a snapshot. Enlarge the disk",
+             (long long)d->delayed_ms, d->disks[SPACE_LOG].dir);
+    d->delayed_ms = 0;
+}
+
 void disk_space_delay(struct disk_space *d, int64_t bytes, int64_t longest_ms, const _Atomic bool *cancelled)
 {
     if (!disk_space_log_is_ahead(d))
@@ -275,6 +280,7 @@ void disk_space_delay(struct disk_space *d, int64_t bytes, int64_t longest_ms, c
     while (disk_space_log_is_ahead(d) && !*cancelled && clock_mono_ms() < until_ms)
         nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
     d->delayed_ms += clock_mono_ms() - began_ms;
+    space_report_delay(d, began_ms);
 }
 
 void disk_space_metrics(const struct disk_space *d, struct wr *w)
@@ -291,5 +297,5 @@ void disk_space_metrics(const struct disk_space *d, struct wr *w)
         if (d->disks[i].free >= 0)
             prom_sample(w, name, PROM_LABELS({ "directory", keys[i] }), (double)d->disks[i].free);
     prom_gauge(w, "quoll_disk_space_low", "1 if a disk will soon be full, or is too small for the retained snapshots.",
-               d->disks[SPACE_DATA].low || d->disks[SPACE_LOG].low);
+               d->disks[SPACE_DATA].low || d->disks[SPACE_LOG].low || disk_space_log_is_ahead(d));
 }

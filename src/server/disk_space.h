@@ -44,9 +44,10 @@ struct disk_space {
     _Atomic int64_t check_at_log;     /* meter.log_bytes at which the next check is due */
     _Atomic int64_t checked_log;      /* meter.log_bytes at the last check */
     _Atomic int64_t checked_snapshot; /* meter.snapshot_bytes at the last check */
-    _Atomic int64_t delayed_ms;       /* since that was last logged */
+    /* The rest belongs to the log thread. */
+    int64_t delayed_ms; /* since that was last logged */
     int64_t delay_reported_ms;
-    int64_t undelayed_bytes; /* too few for a millisecond; belongs to the log thread */
+    int64_t undelayed_bytes; /* too few for a millisecond */
 };
 
 /* Before the threads start. Attaches the meter to `storage`, which must outlive d. */

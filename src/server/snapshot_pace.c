@@ -7,7 +7,7 @@ enum {
     PACE_URGENT_BYTES = 32 << 20,
     PACE_LONGEST_PAUSE_US = 10 * 1000,
     PACE_IDLE_US = 1000 * 1000,
-    PACE_FILL_MS = 3600 * 1000, /* a log that needs longer to fill the disk is no burst */
+    PACE_FILL_MS = 600 * 1000, /* a log that needs longer to fill the disk is no burst */
     PACE_LEAD = 4, /* with less of a lead over the log, the next snapshot would be due before this one ends */
 };
 

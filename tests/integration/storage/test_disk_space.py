@@ -9,7 +9,7 @@ import pytest
 
 from harness import rawzk
 from harness.adminhttp import OPEN, fetch
-from harness.faulty import Faulty, FaultyEnsemble
+from harness.faulty import HANG, Faulty, FaultyEnsemble
 from harness.quollens import Ensemble, QuollMember
 from harness.skipping import skip_loudly
 from harness.zkserver import eventually, free_port
@@ -98,6 +98,14 @@ def test_log_waits_for_snapshots_on_a_slow_disk(build_dir):
         with server.disk(["write"], delay_ms=150):
             server.write(server.size * 5 // 4)
         assert DELAYED in server.log_tail(1000)
+
+
+def test_delay_is_reported_while_a_snapshot_hangs(build_dir):
+    with WithSlowSnapshots(build_dir) as server:
+        with server.disk(["sync"], delay_ms=HANG):
+            eventually(lambda: DELAYED in server.log_tail() or server.write(len(VALUE)))
+            eventually(lambda: server.metric("quoll_disk_space_low") == 1 or server.write(len(VALUE)))
+        eventually(lambda: server.metric("quoll_disk_space_low") == 0)
 
 
 class EnsembleOnSmallDisks(Ensemble):

@@ -92,6 +92,21 @@ static void test_size_limits_apply_across_log_files(void **state)
     }
 }
 
+static void test_failed_snapshot_is_repeated_before_the_log_uses_its_room(void **state)
+{
+    enum { LIMIT = 400 }; /* less than a log file */
+    struct world w;
+
+    start_with_znodes(&w, LARGE, true, 0);
+    core_limit_log(w.core, LIMIT);
+    for (int i = 0; i < ROUNDS; i++) {
+        core_snapshot_done(w.core, false);
+        assert_in_range(write_until_snapshot(&w, 1000).bytes, 1, LIMIT / 3);
+        assert_true(next_interval(&w).bytes > LIMIT / 2);
+    }
+    world_done(&w);
+}
+
 static void test_failed_snapshot_is_repeated_at_the_next_roll(void **state)
 {
     struct world w;
@@ -130,6 +145,7 @@ int main(void)
         cmocka_unit_test(test_large_tree_waits_for_its_share_and_keeps_rolling),
         cmocka_unit_test(test_count_applies_to_small_trees_and_when_set),
         cmocka_unit_test(test_size_limits_apply_across_log_files),
+        cmocka_unit_test(test_failed_snapshot_is_repeated_before_the_log_uses_its_room),
         cmocka_unit_test(test_failed_snapshot_is_repeated_at_the_next_roll),
         cmocka_unit_test(test_snapshot_that_is_due_follows_a_slow_one),
         cmocka_unit_test(test_replayed_log_counts),

@@ -57,9 +57,9 @@ static void test_underestimated_snapshot_gives_the_log_no_more_room(void **unuse
     assert_int_equal(pace_log_allowance(10000, 0, 0), 10000);
 }
 
-static void test_hung_snapshot_admits_what_would_fill_the_disk_in_an_hour(void **unused)
+static void test_hung_snapshot_admits_what_would_fill_the_disk_in_ten_minutes(void **unused)
 {
-    assert_int_equal(pace_least_log_rate(36000000000), 10000);
+    assert_int_equal(pace_least_log_rate(6000000000), 10000);
     assert_int_equal(pace_least_log_rate(-1), 1);
 }
 
@@ -71,7 +71,7 @@ int main(void)
         cmocka_unit_test(test_large_steps_when_the_log_could_fill_the_disk),
         cmocka_unit_test(test_steady_log_that_fits_is_never_delayed),
         cmocka_unit_test(test_underestimated_snapshot_gives_the_log_no_more_room),
-        cmocka_unit_test(test_hung_snapshot_admits_what_would_fill_the_disk_in_an_hour),
+        cmocka_unit_test(test_hung_snapshot_admits_what_would_fill_the_disk_in_ten_minutes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
