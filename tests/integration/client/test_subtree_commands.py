@@ -184,14 +184,15 @@ def test_a_copy_names_the_quota_that_stops_it(cli, zk, top):
 
 @pytest.mark.parametrize("interruption", ("kill", "disconnect"))
 def test_an_interrupted_import_is_completed(cli, server, zk, top, tmp_path, interruption):
-    fill(zk, f"{top}/a", [f"n{i:04}" for i in range(1500)], acl=READ_ONLY)
+    fill(zk, f"{top}/a", [f"n{i:04}" for i in range(2500)], acl=READ_ONLY)
     zk.set_acls(f"{top}/a", READ_ONLY)
     cli("export", f"{top}/a", tmp_path / "a")
     with contextlib.closing(Gate(server.port)) as gate:
-        gate.stop_before = f"{top}/b/n1400".encode()
+        gate.stop_before = f"{top}/b/n2400".encode()  # more than one read of the gate after the first batch
         run = cli.start("import", tmp_path / "a", f"{top}/b", "--zk", gate.address, stdout=subprocess.DEVNULL)
         assert gate.stopped.wait(WAIT_S)
         if interruption == "kill":
+            eventually(lambda: zk.exists(f"{top}/b"), what="the first batch")
             run.kill()
         gate.drop()
         gate.open()
