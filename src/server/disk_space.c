@@ -261,9 +261,9 @@ static void space_report_delay(struct disk_space *d, int64_t now_ms)
         return;
     d->delay_reported_ms = now_ms;
     log_warn("server",
-             "writes delayed for lack of disk space: %lld ms in total, so that the log does not fill the disk of %s "
+             "writes delayed for lack of disk space: the log would otherwise fill the disk of %s "
              "during a snapshot. Enlarge the disk",
-             (long long)d->delayed_ms, d->disks[SPACE_LOG].dir);
+             d->disks[SPACE_LOG].dir);
     d->delayed_ms = 0;
 }
 

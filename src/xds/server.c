@@ -189,8 +189,8 @@ static void xds_call_on_message(void *context, struct buf message)
     int returns = xds_stream_returns(c->stream);
     if (returns > before && xds_admission_note_return(c->server->admission, grpc_call_peer(c->call), returns > 1)) {
         failure_set(&line, RC_BUSY,
-                    "clients cannot reach a fresh instance: %s keeps returning, so its host stays here for 5 minutes; "
-                    "let that host reach every address of %s",
+                    "%s: the host of %s stays here for 5 minutes; check that it reaches every address of %s",
+                    returns > 1 ? "clients cannot reach a fresh instance" : "clients keep connecting after refusals",
                     grpc_call_peer(c->call), grpc_call_authority(c->call));
         xds_server_on_warning(c->server, line.text);
     }

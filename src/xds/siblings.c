@@ -184,9 +184,8 @@ static struct sibling_name *xds_siblings_name(struct xds_siblings *s, const char
             return name;
     }
     if (unused) {
-        *unused = (struct sibling_name){ .host = x_strdup(host),
-
-                                         .warn_at_ms = uv_now(s->timer.loop) + SIBLING_WARNING_MS };
+        *unused =
+            (struct sibling_name){ .host = x_strdup(host), .warn_at_ms = uv_now(s->timer.loop) + SIBLING_WARNING_MS };
         uv_timer_start(&s->timer, xds_siblings_on_timer, 0, SIBLING_POLL_MS);
     } else if (!s->warned_full) {
         log_warn("xds", "too many server names to probe: clients of %s stay here; let clients dial at most %d names",

@@ -88,6 +88,7 @@ def test_a_host_whose_clients_state_no_version_is_served_after_four_refusals(sce
     time.sleep(7)
     assert scene.subscribe()
     assert scene.stale.metric(DISMISSALS) == 4
+    assert "clients keep connecting after refusals" in scene.stale.log_tail(100)
 
 
 def test_a_client_that_returns_from_a_fresh_instance_is_moved_a_third_time(scene):
