@@ -32,6 +32,7 @@ void core_free(struct core *c)
     reaper_done(c);
     learner_forget(c);
     admissions_forget(c);
+    unanswered_give_up(c);
     sessions_done(c);
     u64map_done(&c->syncs_by_tag, NULL);
     core_effects_clear(c);
@@ -94,6 +95,8 @@ void session_ready(struct core *c, uint64_t conn, struct core_session *s)
         return;
     e->session_id = s->id;
     e->timeout_ms = s->timeout_ms;
+    if (s->conn == conn)
+        s->handshake = HANDSHAKE_DONE;
     s->holder = session_is_holder(c, s);
     e->lease = s->holder ? LEASE_HOLDER : 0;
     session_passwd(s->id, e->passwd);
@@ -111,7 +114,7 @@ void core_effects_clear(struct core *c)
         pending_unref(c->appended.items[i]);
     c->appended.len = 0;
     for (size_t i = 0; i < c->lent.len; i++)
-        auth_ids_unref(c->lent.items[i]);
+        core_request_unref(c->lent.items[i]);
     c->lent.len = 0;
     c->effects.len = 0;
     arena_reset(&c->out_arena);
@@ -126,7 +129,7 @@ int64_t core_last_proposed(const struct core *c)
 
 uint64_t core_outstanding(const struct core *c)
 {
-    return c->outstanding + c->requests;
+    return c->outstanding + c->requests - c->requests_proposed;
 }
 
 const struct core_quota_news *core_quota_news(const struct core *c)

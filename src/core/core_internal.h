@@ -14,6 +14,7 @@
  * roles.c       changing the role, syncs; what a leader does for learners
  * admission.c   when a client may continue its session on a new connection
  * learner.c     requests for the leader, and what comes back
+ * unanswered.c  own clients' requests until their response, also through a change of leader
  * lease.c       when a connection may be sent anything (net threads)
  * local.c       sessions of this server alone; the read-only role */
 #ifndef CORE_INTERNAL_H
@@ -29,6 +30,9 @@
 /* ---- sessions ---- */
 #define SESSION_RING 256 /* buckets; a session further away than the ring goes around once more */
 
+/* What a connection's unanswered ConnectRequest does with its session. */
+enum handshake { HANDSHAKE_DONE, HANDSHAKE_CREATES, HANDSHAKE_RESUMES };
+
 struct core_session {
     int64_t id;
     int32_t timeout_ms;
@@ -39,6 +43,7 @@ struct core_session {
     bool read_only;       /* local, and made in the READONLY role, with which it ends */
     bool holder;          /* what conn was last told: LEASE_HOLDER */
     bool in_doubt;        /* local: a change of role has dropped requests that a leader may still commit */
+    uint8_t handshake;    /* enum handshake, of conn */
     int64_t last_write;   /* leader, standalone: zxid of its last proposal */
     uint64_t conn;        /* 0: none at present */
     uint64_t peer;        /* leader: the learner that its client comes by */
@@ -276,6 +281,7 @@ int32_t prep_step(struct prep *pr, const struct core_op *op);
 int32_t prep_keeper_step(struct prep *pr, const struct core_op *op);
 int32_t prep_no_change(struct prep *pr, struct jstr path); /* logs a check */
 /* prep_removal.c */
+enum { PART_CXID = -3 }; /* no request has it, so no server takes a part for the answer to one */
 int32_t prep_remove_recursive(struct prep *pr, const struct core_op *op);
 /* Before the transaction of a multi begins; request->p is not used. ClickHouse 25.8 drops an S3Queue table with checks
  * and one unlimited removal, and has no other way. If such a request is valid but too large, this proposes transactions
@@ -315,7 +321,6 @@ void submit_session_moved(struct core *c, struct core_session *s);
 void submit_create_session(struct core *c, struct core_session *s, uint64_t conn);
 void pipeline_queue(struct core *c, struct pending_txn *p); /* at the end of what is to be applied */
 void pipeline_forget(struct core *c);                       /* all of it */
-void pipeline_cut_off(struct core *c);                      /* closes the connections that wait for some of it */
 void snapshot_when_due(struct core *c, size_t txn_len);
 /* LEADER: are this epoch's zxids used up? */
 bool pipeline_full(const struct core *c);
@@ -324,15 +329,14 @@ bool pipeline_full(const struct core *c);
  * stay on the other servers. */
 void submit_orphans(struct core *c);
 
-/* ---- own clients' requests that wait for the leader ----
- * LEARNER: all of them. LEADER: syncs, and the closing of a local session. A sync is answered
- * once everything that was committed before the client asked is applied here. Either core_synced
+/* ---- a member's own clients' requests that are not answered yet ----
+ * A sync is answered once everything that was committed before the client asked is applied here. Either core_synced
  * says so, or a transaction that was proposed after the sync is applied, which proves it. */
 struct waiting_request {
     struct list link;      /* struct core_session.requests, in the order they came */
     struct list sync_link; /* core.syncs, core.locals, or alone */
     int64_t session_id;
-    uint64_t conn, tag; /* tag: sync only, never 0 */
+    uint64_t conn, tag; /* tag: of a sync that was asked for in this role; else 0 */
     int64_t barrier; /* sync: answered at once when this is applied and it is confirmed; local: when this is applied */
     bool confirmed;  /* sync: core_synced was called */
     bool admits;     /* sync: not the client's. Its end answers the ConnectRequest of conn */
@@ -340,14 +344,36 @@ struct waiting_request {
     int32_t err;     /* what an error of SESSIONEXPIRED (-112) is shown as; 0: as it is */
     struct step_types requested;
     bool refused_extension; /* the leader lacks Keeper's extensions: the connection is closed after the error */
+    bool proposed;          /* LEADER: its transaction is in the pipeline */
+    bool begun;             /* a part of it is applied: see prep_removal_ahead */
+    uint32_t refs;          /* its session's, and one for an effect that borrows from it */
     int32_t xid, op;
-    size_t body_len; /* sync */
+    struct auth_ids *ids; /* a reference */
+    size_t body_len;
     uint8_t body[];
 };
-struct waiting_request *core_request_add(struct core *c, struct core_session *s, uint64_t conn, int32_t xid, int32_t op,
-                                         struct buf body);
-void core_request_free(struct core *c, struct waiting_request *r);
+struct waiting_request *core_request_add(struct core *c, struct core_session *s, const struct core_request *q);
+void core_request_free(struct core *c, struct waiting_request *r); /* its session gives it up */
+void core_request_unref(struct waiting_request *r);
 void requests_forget(struct core *c, struct core_session *s);
+struct waiting_request *requests_oldest_write(const struct core_session *s); /* NULL: none */
+
+struct kept_connect {
+    uint64_t conn;
+    int64_t session_id; /* 0: a new one */
+    int32_t timeout_ms;
+};
+/* From the end of a role until core_resubmit. */
+struct kept {
+    int64_t epoch; /* in which the sessions' requests were submitted; 0: nothing is kept */
+    struct VEC(struct kept_connect) connects;
+};
+/* Around the restart of the sessions, which closes each connection whose requests are not set aside. */
+void unanswered_set_aside(struct core *c, struct list *aside);
+void unanswered_put_back(struct core *c, struct list *aside);
+void unanswered_keep_connect(struct core *c, uint64_t conn, int64_t session_id, int32_t timeout_ms);
+void unanswered_give_up(struct core *c);
+
 /* Asks for a sync; the request's answer comes in the session's order. */
 void sync_submit(struct core *c, struct core_session *s, const struct core_request *q);
 /* LEARNER: answers the ConnectRequest of s->conn once all that the leader has received so far is applied here. */
@@ -359,7 +385,7 @@ void syncs_proven(struct core *c, int64_t zxid);
 /* Answers the confirmed syncs that only waited for transactions to be applied. To be called after
  * that reply. */
 void syncs_reached(struct core *c);
-struct core_effect *effect_forward(struct core *c, enum core_effect_type type, const struct core_request *q);
+struct core_effect *effect_forward(struct core *c, enum core_effect_type type, struct waiting_request *r);
 
 /* ---- learner ---- */
 /* expired_as: struct waiting_request.err. */
@@ -369,7 +395,8 @@ void learner_create_session(struct core *c, struct core_session *s, uint64_t con
 void learner_revalidate(struct core *c, uint64_t conn, int64_t session_id, int32_t timeout_ms);
 void learner_ask_deferred(struct core *c); /* requests were answered */
 void learner_disconnected(struct core *c, uint64_t conn);
-void learner_forget(struct core *c); /* revalidations under way: their connections are told to close */
+void learner_keep_connects(struct core *c); /* revalidations under way go to unanswered_keep_connect */
+void learner_forget(struct core *c);        /* revalidations under way: their connections are told to close */
 /* Finds which of our requests an applied transaction answers, if any: p->conn and p->op are set
  * then. */
 void learner_match(struct core *c, struct pending_txn *p, struct tree_result *res);
@@ -439,7 +466,9 @@ struct core {
     struct date_steps date_steps;
 
     enum core_role role;
-    uint64_t requests; /* of all sessions */
+    uint64_t requests;          /* of all sessions */
+    uint64_t requests_proposed; /* those that `outstanding` counts too */
+    struct kept kept;
     uint64_t last_tag;
     struct u64map syncs_by_tag;          /* struct waiting_request */
     struct list syncs;                   /* LEADER: all, in the order they came; LEARNER: the confirmed ones */
@@ -468,7 +497,7 @@ struct core {
 
     struct VEC(struct core_effect) effects;
     struct VEC(struct pending_txn *) appended; /* references that APPEND and PROPOSE effects hold */
-    struct VEC(struct auth_ids *) lent;        /* references that FORWARD and SYNC effects hold */
+    struct VEC(struct waiting_request *) lent; /* references that FORWARD and SYNC effects hold */
     struct arena prep_arena, apply_arena, out_arena;
     struct wr frame;                  /* scratch */
     struct VEC(struct core_op) steps; /* scratch of prep_multi */

@@ -50,17 +50,16 @@ static bool learner_decodes(struct core *c, const struct core_request *q)
  * earlier leader. Closing its connection after the error makes it read them again. */
 static void learner_forward(struct core *c, struct waiting_request *r, const struct core_request *q)
 {
-    struct core_request sent = *q;
+    struct core_effect *sent = effect_forward(c, CORE_FORWARD, r);
     bool decodes = learner_decodes(c, q);
     r->refused_extension =
         decodes && !c->leader_has_keeper_writes && logged_type(q->op) == ZK_OP_MULTI && multi_has_keeper_writes(c);
     if (!decodes || r->refused_extension) {
-        sent.op = ZK_OP_MULTI;
-        sent.body = buf_of(NULL, 0);
+        sent->op = ZK_OP_MULTI;
+        sent->bytes = buf_of(NULL, 0);
     } else if (q->op == ZK_OP_MULTI) {
         r->requested = multi_requested(c);
     }
-    (void)effect_forward(c, CORE_FORWARD, &sent);
 }
 
 void learner_submit(struct core *c, struct core_session *s, const struct core_request *q, int32_t expired_as)
@@ -70,7 +69,7 @@ void learner_submit(struct core *c, struct core_session *s, const struct core_re
         sync_submit(c, s, q);
         return;
     }
-    struct waiting_request *r = core_request_add(c, s, q->conn, q->xid, q->op, buf_of(NULL, 0));
+    struct waiting_request *r = core_request_add(c, s, q);
     r->err = expired_as;
     learner_forward(c, r, q);
 }
@@ -190,6 +189,17 @@ void learner_disconnected(struct core *c, uint64_t conn)
     }
 }
 
+void learner_keep_connects(struct core *c)
+{
+    LIST_EACH_SAFE(it, &c->revalidations)
+    {
+        struct revalidation *v = CONTAINER_OF(it, struct revalidation, link);
+        if (v->conn != 0)
+            unanswered_keep_connect(c, v->conn, v->session_id, v->timeout_ms);
+        revalidation_free(v);
+    }
+}
+
 void learner_forget(struct core *c)
 {
     LIST_EACH_SAFE(it, &c->revalidations)
@@ -251,17 +261,6 @@ int core_learner_txn(struct core *c, int64_t zxid, struct buf txn)
     return 0;
 }
 
-static struct waiting_request *oldest_write(const struct core_session *s)
-{
-    LIST_EACH(it, &s->requests)
-    {
-        struct waiting_request *r = CONTAINER_OF(it, struct waiting_request, link);
-        if (r->tag == 0 && !r->local)
-            return r;
-    }
-    return NULL;
-}
-
 /* An applied transaction that answers a request proves the syncs which were sent ahead of it: the
  * leader had them before. */
 static void take_request(struct core *c, struct core_session *s, struct waiting_request *r, struct pending_txn *p,
@@ -289,7 +288,14 @@ void learner_match(struct core *c, struct pending_txn *p, struct tree_result *re
         p->err = res->err;
     if (p->txn_type == ZK_OP_CREATE_SESSION && !s)
         s = core_session_add(c, p->session_id, tree_session_timeout(c->tree, p->session_id));
-    struct waiting_request *r = s ? oldest_write(s) : NULL;
-    if (r && r->xid == p->xid && (logged_type(r->op) == p->txn_type || p->txn_type == ZK_OP_ERROR))
+    bool kept = c->kept.epoch != 0, too_late = kept && p->zxid >> 32 != c->kept.epoch;
+    struct waiting_request *r = s && !too_late ? requests_oldest_write(s) : NULL;
+    if (r && r->xid == p->xid && (logged_type(r->op) == p->txn_type || p->txn_type == ZK_OP_ERROR)) {
         take_request(c, s, r, p, res);
+    } else if (r && p->xid == PART_CXID) {
+        r->begun = true;
+    } else if (kept && s && !s->local) { /* it moves the session, or came by another server */
+        session_detach(c, s);
+        requests_forget(c, s);
+    }
 }

@@ -61,7 +61,7 @@ static void answer_header(struct core *c, uint64_t conn, int64_t session_id, int
 
 static void end_submit(struct core *c, struct core_session *s, const struct core_request *q)
 {
-    struct waiting_request *r = core_request_add(c, s, q->conn, q->xid, q->op, buf_of(NULL, 0));
+    struct waiting_request *r = core_request_add(c, s, q);
     r->local = true;
     r->barrier = c->role == CORE_LEADER ? c->last_proposed : 0; /* a learner's writes are requests ahead of it */
     list_push_back(&c->locals, &r->sync_link);

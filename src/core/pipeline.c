@@ -101,18 +101,6 @@ void pipeline_forget(struct core *c)
     c->outstanding = c->outstanding_bytes = 0;
 }
 
-void pipeline_cut_off(struct core *c)
-{
-    for (struct pending_txn *p = c->head; p; p = p->next) {
-        struct core_session *s = p->conn != 0 ? core_session_find(c, p->session_id) : NULL;
-
-        if (p->conn != 0)
-            effect_add(c, CORE_CLOSE_CONN, p->conn);
-        if (s && s->conn == p->conn)
-            s->conn = 0;
-    }
-}
-
 /* The counter must never reach into the epoch's bits (ZOOKEEPER-1277). */
 bool pipeline_full(const struct core *c)
 {
@@ -157,15 +145,25 @@ bool core_op_is_submitted(enum core_role role, int32_t op)
     return core_op_is_write(op) || (op == ZK_OP_SYNC && role != CORE_STANDALONE);
 }
 
+/* A leader without zxids is about to stop, and leaves the request to its successor. */
+static bool leave_to_next_epoch(struct core *c, struct core_session *s, const struct core_request *req)
+{
+    if (pipeline_full(c))
+        (void)core_request_add(c, s, req);
+    return pipeline_full(c);
+}
+
 void core_submit(struct core *c, const struct core_request *req)
 {
     struct core_session *s = core_session_find(c, req->session_id);
     ASSERT(core_op_is_submitted(c->role == CORE_NONE ? CORE_LEARNER : c->role, req->op));
     if (!s)
         return; /* closed meanwhile: its connection is being closed too */
-    if (s->conn != req->conn || c->role == CORE_NONE || pipeline_full(c))
+    if (s->conn != req->conn || c->role == CORE_NONE)
         /* Of a connection that was told to go. What it sent before may be lost, so what it sent
          * behind must be. */
+        return;
+    if (leave_to_next_epoch(c, s, req))
         return;
     core_session_touch(c, s);
     if (c->role == CORE_READONLY) {
@@ -173,7 +171,7 @@ void core_submit(struct core *c, const struct core_request *req)
         return;
     }
     int32_t no_ephemerals = 0;
-    if (s->local && (local_submit(c, s, req, &no_ephemerals) || pipeline_full(c)))
+    if (s->local && (local_submit(c, s, req, &no_ephemerals) || leave_to_next_epoch(c, s, req)))
         return;
     if (c->role == CORE_LEARNER) {
         learner_submit(c, s, req, no_ephemerals);
@@ -186,8 +184,12 @@ void core_submit(struct core *c, const struct core_request *req)
     struct prep pr = { .c = c, .session = s, .ids = req->ids, .a = &c->prep_arena, .no_ephemerals = no_ephemerals };
     if (req->op == ZK_OP_MULTI)
         prep_removal_ahead(&pr, req->session_id, req->body);
-    if (pipeline_full(c))
+    if (leave_to_next_epoch(c, s, req))
         return;
+    if (c->role == CORE_LEADER) {
+        core_request_add(c, s, req)->proposed = true;
+        c->requests_proposed++;
+    }
     struct pending_txn *p = pr.p = pipeline_begin(c, req->session_id, req->xid, req->op, req->conn, req->body.n);
     arena_reset(&c->prep_arena);
     prep_request(&pr, req->body);
@@ -350,6 +352,8 @@ static void conclude(struct core *c, const struct pending_txn *p, const struct t
     if (s && p->conn != 0) {
         if (p->op == ZK_OP_CREATE_SESSION)
             session_ready(c, p->conn, p->err == 0 ? s : NULL); /* a learner's may be refused */
+        else if (session_moved(p, res) && s->conn == p->conn)
+            session_detach(c, s); /* its later requests must not be kept */
         else if (session_moved(p, res))
             effect_add(c, CORE_CLOSE_CONN, p->conn);
         else
@@ -360,6 +364,21 @@ static void conclude(struct core *c, const struct pending_txn *p, const struct t
     if (p->txn_type == ZK_OP_CLOSE_SESSION ||
         (c->role == CORE_LEARNER && s && p->op == ZK_OP_CREATE_SESSION && !tree_session_known(c->tree, s->id)))
         finish_close(c, p);
+}
+
+/* The leader's counterpart of learner_match. */
+static void leader_match(struct core *c, const struct pending_txn *p)
+{
+    syncs_proven(c, p->zxid);
+    if (p->conn == 0 && p->xid != PART_CXID)
+        return;
+    struct core_session *s = core_session_find(c, p->session_id);
+    struct waiting_request *r = s ? requests_oldest_write(s) : NULL;
+
+    if (r && p->conn == 0)
+        r->begun = true;
+    else if (r && p->op != ZK_OP_CREATE_SESSION)
+        core_request_free(c, r);
 }
 
 static void tell_ephemeral(void *data, const struct znode *n)
@@ -391,8 +410,8 @@ static void pipeline_apply_one(struct core *c, struct pending_txn *p)
 
     if (c->role == CORE_LEARNER)
         learner_match(c, p, &res);
-    else if (!list_empty(&c->syncs))
-        syncs_proven(c, p->zxid);
+    else if (c->role == CORE_LEADER)
+        leader_match(c, p);
     conclude(c, p, &res);
     if (!list_empty(&c->syncs))
         syncs_reached(c);

@@ -11,7 +11,6 @@ enum {
     DIVIDED_PATH_BYTES_MAX = 4 << 20,
     DIVIDED_CHECKS_MAX = 8,
     PART_BYTES = 256 << 10,
-    PART_CXID = -3,         /* no request has it, so no server takes a part for the answer to one */
     LOGGED_DELETE_LEN = 12, /* bytes of a step, without its path */
     TXN_SLACK = 128,        /* bytes for the header, the digest and the closing check */
 };

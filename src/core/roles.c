@@ -1,9 +1,9 @@
 /* roles.c - changing the role of a member of an ensemble; the leader's part in what learners'
  * clients want; syncs.
  *
- * A role ends wholly before the next begins. Requests under way are dropped: the logs that meet in
- * the next epoch decide whether they count. A client whose connection is closed cannot tell a lost
- * request from a lost answer. Its session does survive: the tree knows it.
+ * A role ends wholly before the next begins. The logs that meet in the next epoch decide whether the requests
+ * under way count. Those requests are either kept (unanswered.c), or dropped with their connections. A client whose
+ * connection is closed cannot tell a lost request from a lost answer. Its session does survive: the tree knows it.
  *
  * Syncs. What must hold when a sync is answered: everything that was committed anywhere before the
  * client asked is applied here. The shell asks the leader, which asks a quorum whether it still
@@ -37,6 +37,12 @@ static void role_change(struct core *c, enum core_role role, int64_t epoch, int6
     ASSERT(role != CORE_STANDALONE);
     ASSERT(!core_has_committed(c));
     c->now_ms = MAX(c->now_ms, now_ms);
+    struct list aside;
+    list_init(&aside);
+    if (keep)
+        unanswered_set_aside(c, &aside);
+    else
+        unanswered_give_up(c);
     c->role = role;
     c->epoch_start = (int64_t)((uint64_t)epoch << 32);
     if (role == CORE_LEADER) {
@@ -49,14 +55,13 @@ static void role_change(struct core *c, enum core_role role, int64_t epoch, int6
     c->leader_has_keeper_writes = false;
     c->orphans_due = role == CORE_LEADER;
     overlay_restart(c); /* before the sessions, on whose lists its changes are */
-    if (keep)
-        pipeline_cut_off(c);
     pipeline_forget(c);
     learner_forget(c);
     admissions_forget(c);
     sessions_restart(c, keep);
+    unanswered_put_back(c, &aside);
     reaper_restart(c);
-    ASSERT(c->requests == 0);
+    ASSERT(keep || c->requests == 0);
 }
 
 void core_become(struct core *c, enum core_role role, int64_t epoch, int64_t now_ms)
@@ -68,8 +73,7 @@ void core_hand_over(struct core *c, enum core_role role, int64_t epoch, int64_t 
 {
     ASSERT(c->role == CORE_LEADER || c->role == CORE_LEARNER);
     ASSERT(role == CORE_LEADER || role == CORE_LEARNER);
-    /* A leader without zxids has dropped requests, and does not know whose. */
-    role_change(c, role, epoch, now_ms, !pipeline_full(c) && (role != CORE_LEADER || !c->cfg.refuse_leading));
+    role_change(c, role, epoch, now_ms, role != CORE_LEADER || !c->cfg.refuse_leading);
 }
 
 void core_set_tree(struct core *c, struct tree *tree)
@@ -180,57 +184,22 @@ bool core_claim(struct core *c, uint64_t peer, int64_t session_id)
 
 /* ---- own clients' requests that wait ---- */
 
-struct waiting_request *core_request_add(struct core *c, struct core_session *s, uint64_t conn, int32_t xid, int32_t op,
-                                         struct buf body)
+/* The effect borrows the request's bytes and identities. */
+struct core_effect *effect_forward(struct core *c, enum core_effect_type type, struct waiting_request *r)
 {
-    struct waiting_request *r = x_calloc(1, sizeof(*r) + body.n);
-    list_init(&r->sync_link);
-    list_push_back(&s->requests, &r->link);
-    r->session_id = s->id;
-    r->conn = conn;
-    r->xid = xid;
-    r->op = op;
-    r->body_len = body.n;
-    if (body.n > 0)
-        memcpy(r->body, body.p, body.n);
-    c->requests++;
-    return r;
-}
-
-void core_request_free(struct core *c, struct waiting_request *r)
-{
-    list_remove(&r->link);
-    list_remove(&r->sync_link);
-    if (r->tag != 0)
-        (void)u64map_del(&c->syncs_by_tag, r->tag);
-    ASSERT(c->requests > 0);
-    c->requests--;
-    free(r->requested.p);
-    free(r);
-}
-
-void requests_forget(struct core *c, struct core_session *s)
-{
-    while (!list_empty(&s->requests))
-        core_request_free(c, CONTAINER_OF(s->requests.next, struct waiting_request, link));
-}
-
-/* Copies what the caller's request only lends. */
-struct core_effect *effect_forward(struct core *c, enum core_effect_type type, const struct core_request *q)
-{
-    const struct auth_ids *ids = q->ids;
+    const struct auth_ids *ids = r->ids;
     struct jids auth = { NULL, ids ? ids->n : 0 };
     if (auth.n > 0)
         auth.v = arena_calloc(&c->out_arena, (size_t)auth.n, sizeof(*auth.v));
     for (int32_t i = 0; i < auth.n; i++)
         auth.v[i] = (struct jid){ jstr_of(ids->v[i].scheme), jstr_of(ids->v[i].id) };
-    if (ids)
-        VEC_PUSH(&c->lent, auth_ids_ref(q->ids));
-    struct core_effect *e = effect_add(c, type, q->conn);
-    e->session_id = q->session_id;
-    e->xid = q->xid;
-    e->op = q->op;
-    e->bytes = buf_of(q->body.n > 0 ? arena_memdup(&c->out_arena, q->body.p, q->body.n) : NULL, q->body.n);
+    r->refs++;
+    VEC_PUSH(&c->lent, r);
+    struct core_effect *e = effect_add(c, type, r->conn);
+    e->session_id = r->session_id;
+    e->xid = r->xid;
+    e->op = r->op;
+    e->bytes = buf_of(r->body, r->body_len);
     e->auth = auth;
     return e;
 }
@@ -240,14 +209,14 @@ struct core_effect *effect_forward(struct core *c, enum core_effect_type type, c
 void sync_submit(struct core *c, struct core_session *s, const struct core_request *q)
 {
     ASSERT(c->role == CORE_LEADER || c->role == CORE_LEARNER);
-    struct waiting_request *r = core_request_add(c, s, q->conn, q->xid, q->op, q->body);
+    struct waiting_request *r = core_request_add(c, s, q);
     r->tag = ++c->last_tag;
     u64map_set(&c->syncs_by_tag, r->tag, r);
     if (c->role == CORE_LEADER) {
         r->barrier = c->last_proposed;
         list_push_back(&c->syncs, &r->sync_link);
     }
-    effect_forward(c, CORE_SYNC, q)->tag = r->tag;
+    effect_forward(c, CORE_SYNC, r)->tag = r->tag;
 }
 
 void sync_admit(struct core *c, struct core_session *s)
@@ -288,7 +257,7 @@ static void sync_reply(struct core *c, const struct waiting_request *r)
 
 void sync_answer(struct core *c, struct waiting_request *r)
 {
-    ASSERT(r->tag != 0); /* it is a sync */
+    ASSERT(r->op == ZK_OP_SYNC);
     if (r->admits)
         admit_client(c, r->conn, r->session_id);
     else

@@ -23,9 +23,15 @@ enum service keep_service_after(const struct keep *k, struct peer_life life, enu
     return SERVICE_NONE;
 }
 
-bool keep_may_defer(int32_t type, size_t bytes, size_t deferred_bytes)
+bool keep_may_defer(int32_t type, uint64_t deferred_bytes, uint64_t max_bytes)
 {
-    return type != ZK_OP_RECONFIG && deferred_bytes + bytes <= KEEP_DEFERRED_BYTES;
+    return type != ZK_OP_RECONFIG && deferred_bytes <= max_bytes;
+}
+
+/* A leader's tree names the start of its epoch until the first commit. */
+bool keep_ends_with(const struct keep *k, int64_t last_zxid, int64_t zxid)
+{
+    return zxid == (last_zxid == zxid_of(k->epoch, 0) ? k->start_zxid : last_zxid);
 }
 
 bool keep_may_serve(const struct keep *k, enum service kept, struct keep_next_role next)
@@ -62,4 +68,17 @@ bool keep_advance(struct keep *k, struct keep_disk disk, int64_t now_ms)
     if (disk.writing && now_ms <= k->limit_ms)
         k->until_ms += now_ms - disk.polled_ms;
     return true;
+}
+
+bool keep_extend(struct keep *k, struct keep_disk disk, int64_t now_ms)
+{
+    if (disk.writing || now_ms >= k->limit_ms)
+        return false;
+    k->until_ms = now_ms + KEEP_EXTENSION_MS;
+    return true;
+}
+
+bool keep_endangers(int32_t timeout_ms, int64_t kept_ms)
+{
+    return kept_ms + KEEP_EXTENSION_MS > timeout_ms / 3;
 }

@@ -18,25 +18,29 @@
 enum {
     KEEP_TRANSFER_MS = 2000, /* as long as several elections */
     KEEP_ELECTION_MS = 1000,
-    KEEP_DISK_STALL_MS = 2000,    /* without progress, a disk is no longer waited for */
-    KEEP_DEFERRED_BYTES = 8 << 20 /* a server that is further behind disconnects its clients */
+    KEEP_DISK_STALL_MS = 2000, /* without progress, a disk is no longer waited for */
+    KEEP_EXTENSION_MS = 100,
 };
 
 struct keep {
     /* Of the role that serves, or served last. */
     int64_t epoch;
-    bool logs_moves;  /* its leader does, and knows the sessions that are connected here */
-    bool moves_early; /* its leader admits clients before their moves are committed */
+    int64_t start_zxid; /* the end of the history when it began */
+    bool logs_moves;    /* its leader does, and knows the sessions that are connected here */
+    bool moves_early;   /* its leader admits clients before their moves are committed */
     /* While clients are kept. */
     int64_t until_ms;
-    int64_t limit_ms; /* a wait for the disk extends until_ms only up to this time */
+    int64_t limit_ms; /* until_ms is extended only up to this time */
+    bool sheds;       /* keep_endangers has closed a connection */
 };
 
 /* The service after a role has ended in this way. reconfiguring: a new membership is proposed. */
 enum service keep_service_after(const struct keep *k, struct peer_life life, enum zab_stop how, bool reconfiguring);
 
-/* May a transaction of this type and size wait, after `deferred_bytes` of others, until the next leader serves? */
-bool keep_may_defer(int32_t type, size_t bytes, size_t deferred_bytes);
+/* May a transaction of this type wait until the next leader serves? deferred_bytes includes it. */
+bool keep_may_defer(int32_t type, uint64_t deferred_bytes, uint64_t max_bytes);
+/* Is zxid the last transaction of a history that names last_zxid as its end? */
+bool keep_ends_with(const struct keep *k, int64_t last_zxid, int64_t zxid);
 
 struct keep_next_role {
     int64_t epoch;
@@ -56,5 +60,9 @@ struct keep_disk {
 void keep_start(struct keep *k, enum service kept, int64_t sync_limit_ms, int64_t now_ms);
 int64_t keep_deadline_ms(const struct keep *k, struct keep_disk disk);
 bool keep_advance(struct keep *k, struct keep_disk disk, int64_t now_ms); /* false: the deadline has passed */
+/* The deadline has passed, but a leader is elected and its epoch is being established. False: give up all the same. */
+bool keep_extend(struct keep *k, struct keep_disk disk, int64_t now_ms);
+/* During an extension: must the client try another server? The leader may already count down its session. */
+bool keep_endangers(int32_t timeout_ms, int64_t kept_ms);
 
 #endif

@@ -1,7 +1,7 @@
 /* peer_disk.c - the history of a quorum peer on its disk: the log up to a point, the window, truncation,
  * replacement.
  *
- * The history is changed in awaited jobs, while nobody is served and the tree stays as it is. What fails ends
+ * The history is changed in awaited jobs, while no role is served and the tree stays as it is. What fails ends
  * the process: what the disk holds then is found out by a restart. */
 #define PEER_RUNS_JOBS
 #include <stdlib.h>
@@ -240,10 +240,36 @@ static void truncated(struct peer *p, struct disk_job *job)
     peer_done(p, (struct done){ .what = DONE_TRUNCATED, .rc = h->rc });
 }
 
+static void truncate_unapplied(struct history_job *h)
+{
+    struct failure err = { "" };
+
+    h->rc = storage_truncate_unapplied(h->job.host->storage, h->zxid, &err);
+    if (h->rc < 0)
+        log_error("quorum", "cannot truncate the log: %s", err.text);
+    else
+        h->job.host->log_reopen(h->job.host->data, h->zxid);
+}
+
+static void truncated_unapplied(struct peer *p, struct disk_job *job)
+{
+    struct history_job *h = history_job_of(job);
+
+    if (h->rc == 0)
+        peer_log_moved(p, h->zxid);
+    peer_done(p, (struct done){ .what = DONE_TRUNCATED, .rc = h->rc });
+}
+
 void peer_truncate(struct peer *p, int64_t zxid)
 {
     log_warn("quorum", "truncating the log to zxid 0x%llx, from 0x%llx", (unsigned long long)zxid,
              (unsigned long long)peer_last_zxid(p));
+    if (keep_truncate(p, zxid)) {
+        p->host.snapper_hold(p->host.data);
+        history_changes(p);
+        history_start(p, zxid, truncate_unapplied, truncated_unapplied);
+        return;
+    }
     history_prepare(p);
     history_changes(p);
     history_start(p, zxid, truncate_log, truncated);

@@ -61,7 +61,7 @@ bool peer_hands_over(const struct peer *p)
 
 bool peer_holds_clients(const struct peer *p)
 {
-    return p->life.service == SERVICE_HELD || peer_is_kept(p);
+    return p->life.service == SERVICE_HELD || core_keeps_requests(p->core);
 }
 
 int32_t handover_request(void *peer, int64_t sid)
@@ -108,6 +108,14 @@ static void go_on(struct peer *p, const char *why)
         life_set_service(&p->life, SERVICE_OPEN);
 }
 
+/* The leader has named each session that has moved, so the requests that are still kept are safe to repeat. */
+static void claims_answered(struct peer *p, bool logs_moves)
+{
+    p->keep.logs_moves = logs_moves;
+    if (peer_serves(p))
+        core_resubmit(p->core);
+}
+
 bool handover_effect(struct peer *p, const struct zab_effect *e)
 {
     switch (e->type) {
@@ -128,7 +136,7 @@ bool handover_effect(struct peer *p, const struct zab_effect *e)
         return true;
     case ZAB_MOVED:
         if (e->session_id == ZAB_END_OF_CLAIMS)
-            p->keep.logs_moves = true;
+            claims_answered(p, e->valid);
         else if (peer_serves(p))
             core_moved(p->core, e->session_id);
         return true;

@@ -359,10 +359,13 @@ void keep_at_role_end(struct peer *p, enum zab_stop how); /* keeps the clients, 
 bool keep_defer(struct peer *p, struct buf txn);          /* ZAB_REPLAY while kept. False: replay it now */
 /* The end of this server's history: of the tree, and of the transactions that are deferred. */
 int64_t peer_last_zxid(const struct peer *p);
+/* TRUNC: forgets the deferred transactions after zxid. False: that would not suffice, and nothing was done. */
+bool keep_truncate(struct peer *p, int64_t zxid);
 void keep_drop(struct peer *p); /* the core is NONE: replays what was deferred */
 bool keep_continues(const struct peer *p, const struct zab_effect *serve); /* kept: keep_may_serve */
 void keep_serve(struct peer *p, enum core_role role, int64_t epoch);       /* kept: takes the new role */
-void keep_note_role(struct peer *p, int64_t epoch); /* a role begins to serve; after renew_begin */
+/* A role begins to serve with a history that ends at start_zxid; after renew_begin. */
+void keep_note_role(struct peer *p, int64_t epoch, int64_t start_zxid);
 void keep_claim(struct peer *p); /* a learner names its connected sessions, before it forwards a request */
 int64_t keep_next_wake(const struct peer *p);
 void keep_poll(struct peer *p); /* first in a turn, while polled_ms is the time of the last one */

@@ -5,13 +5,16 @@
  *            transactions only, so reads continue. Writes and connects wait (peer_holds_clients).
  * Deferred   The uncommitted end of the log and the next leader's DIFF wait in `later`. Votes and the
  *            sync count them (peer_last_zxid). When the next leader serves they are committed, and the
- *            core applies them like any transaction, so watches fire in order.
+ *            core applies them like any transaction, so watches fire in order and the requests among them
+ *            are answered (core_hand_over). A TRUNC that removes only deferred transactions leaves the tree alone.
  * Leases     No session is renewed meanwhile, so the net threads hold a lock holder's output and close its
  *            connection before its session can expire (core/lease.h).
- * Giving up  Whatever needs the tree to match the log (TRUNC, SNAP, a reconfiguration) calls
+ * Giving up  Whatever needs the tree to match the log (SNAP, any other TRUNC, a reconfiguration) calls
  *            peer_leave_core, which closes all connections. So does the deadline. */
 #include "base/log.h"
 #include "peer_internal.h"
+
+enum { APPLY_EVERY = 32 }; /* deferred transactions: the core copies each one until it is applied */
 
 /* ---- the end of a role ---- */
 
@@ -47,7 +50,7 @@ bool keep_defer(struct peer *p, struct buf txn)
 
     ASSERT(peer_is_kept(p));
     txn_header_read(&r, NULL, &h);
-    if (r.rc != 0 || !keep_may_defer(h.type, txn.n, p->later.bytes.n))
+    if (r.rc != 0 || !keep_may_defer(h.type, p->later.bytes.n + txn.n, lag_sync_bytes(lag_budget_now(p))))
         return false;
     struct log_entry entry = { h.zxid, p->later.bytes.n, txn.n };
     wr_bytes(&p->later.bytes, txn.p, txn.n);
@@ -60,6 +63,21 @@ int64_t peer_last_zxid(const struct peer *p)
     size_t count = p->later.entries.len;
 
     return count > 0 ? p->later.entries.items[count - 1].zxid : tree_last_zxid(p->tree);
+}
+
+bool keep_truncate(struct peer *p, int64_t zxid)
+{
+    const struct log_entry *entries = p->later.entries.items;
+    size_t count = p->later.entries.len;
+
+    while (count > 0 && entries[count - 1].zxid > zxid)
+        count--;
+    if (count == p->later.entries.len ||
+        !keep_ends_with(&p->keep, count > 0 ? entries[count - 1].zxid : tree_last_zxid(p->tree), zxid))
+        return false;
+    p->later.bytes.n = entries[count].off;
+    p->later.entries.len = count;
+    return true;
 }
 
 static struct buf later_txn(const struct peer *p, size_t i)
@@ -93,15 +111,8 @@ bool keep_continues(const struct peer *p, const struct zab_effect *serve)
     return keep_may_serve(&p->keep, p->life.service, next);
 }
 
-/* No kept connection has a request in flight, so a transaction of its session came by another server, or
- * ends the session. */
 static void commit_deferred(struct peer *p, int64_t zxid, struct buf txn)
 {
-    struct txn_header h;
-    struct rd r = rd_buf(txn);
-
-    txn_header_read(&r, NULL, &h);
-    core_moved(p->core, h.client_id);
     if (core_learner_txn(p->core, zxid, txn) < 0)
         peer_die(p, ZAB_EXIT_COMMIT_MISMATCH, "cannot apply a transaction from the leader");
     else
@@ -111,17 +122,22 @@ static void commit_deferred(struct peer *p, int64_t zxid, struct buf txn)
 void keep_serve(struct peer *p, enum core_role role, int64_t epoch)
 {
     ASSERT(epoch == p->keep.epoch + 1);
-    for (size_t i = 0; i < p->later.entries.len; i++)
+    for (size_t i = 0; i < p->later.entries.len; i++) {
         commit_deferred(p, p->later.entries.items[i].zxid, later_txn(p, i));
+        if ((i + 1) % APPLY_EVERY == 0)
+            p->host.drain(p->host.data);
+    }
     p->host.drain(p->host.data);
     p->host.hand_over(p->host.data, role, epoch);
     keep_end(p);
 }
 
-void keep_note_role(struct peer *p, int64_t epoch)
+void keep_note_role(struct peer *p, int64_t epoch, int64_t start_zxid)
 {
-    p->keep =
-        (struct keep){ .epoch = epoch, .logs_moves = p->leader != NULL, .moves_early = p->control.window != NULL };
+    p->keep = (struct keep){ .epoch = epoch,
+                             .start_zxid = start_zxid,
+                             .logs_moves = p->leader != NULL,
+                             .moves_early = p->control.window != NULL };
 }
 
 /* ---- claims ---- */
@@ -172,12 +188,40 @@ int64_t keep_next_wake(const struct peer *p)
     return peer_is_kept(p) ? keep_deadline_ms(&p->keep, disk_state(p)) : INT64_MAX;
 }
 
+static bool next_epoch_is_near(const struct peer *p)
+{
+    struct zab_learner_stats st;
+
+    if (!p->learner)
+        return p->leader != NULL;
+    zab_learner_stats(p->learner, &st);
+    return st.phase != ZAB_LEARNER_CONNECTING;
+}
+
+static void close_if_endangered(void *data, int64_t session_id, int32_t timeout_ms)
+{
+    struct peer *p = data;
+
+    if (!keep_endangers(timeout_ms, p->now_ms - p->unserved_ms))
+        return;
+    if (!p->keep.sheds)
+        log_warn("quorum", "disconnecting clients with short session timeouts: the elected leader does not serve here "
+                           "yet. Check the disks and the network between the servers");
+    p->keep.sheds = true;
+    p->host.ready_until(p->host.data, p->now_ms); /* so that they do not return here */
+    core_moved(p->core, session_id);
+}
+
 void keep_poll(struct peer *p)
 {
     if (!peer_is_kept(p) || keep_advance(&p->keep, disk_state(p), p->now_ms))
         return;
     if (p->life.service == SERVICE_KEPT_FOR_TRANSFER) {
         give_up_transfer(p);
+        return;
+    }
+    if (next_epoch_is_near(p) && keep_extend(&p->keep, disk_state(p), p->now_ms)) {
+        core_each_connected(p->core, close_if_endangered, p);
         return;
     }
     log_info("quorum", "disconnecting clients: no leader within %lld ms", (long long)(p->now_ms - p->unserved_ms));

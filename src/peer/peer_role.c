@@ -36,7 +36,7 @@ static void peer_note_service(struct peer *p, enum core_role role)
 
 void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
 {
-    int64_t epoch = e->epoch;
+    int64_t epoch = e->epoch, start_zxid = peer_last_zxid(p);
     const char *as = role == CORE_LEADER ? "leader" : p->state == ZAB_OBSERVING ? "observer" : "follower";
 
     ASSERT(!peer_serves(p) && p->life.role == ROLE_RUNS);
@@ -57,7 +57,9 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
     election_set_peer_epoch(p->election, epoch);
     life_set_service(&p->life, SERVICE_OPEN);
     renew_begin(p, e);
-    keep_note_role(p, epoch);
+    keep_note_role(p, epoch, start_zxid);
+    if (role == CORE_LEADER)
+        core_resubmit(p->core);
     liveness_begin(p->liveness, p->leader ? p->my_sid : p->follow_sid);
     slow_disk_begin(p, p->stop.stop == ZAB_STOP_HANDOVER);
     p->redial_ms = 0;

@@ -286,6 +286,13 @@ int storage_truncate(const struct storage_config *cfg, int64_t zxid, struct stor
     return 0;
 }
 
+int storage_truncate_unapplied(const struct storage_config *cfg, int64_t zxid, struct failure *err)
+{
+    int rc = cut_history(cfg, zxid, INT64_MAX, (struct cut_keep){ 0 }, err);
+
+    return rc == RC_NOTFOUND ? RC_IO : rc;
+}
+
 int storage_rewind(const struct storage_config *cfg, int64_t zxid, struct storage_recovered *ret, struct failure *err)
 {
     int rc = storage_recover_at(cfg, zxid, (struct storage_teller){ 0 }, ret, err);

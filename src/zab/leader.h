@@ -50,6 +50,7 @@ struct leader_peer {
     int64_t log_to;
     int log_passes;
     bool by_snapshot;
+    bool truncates; /* its log has to be cut to last_zxid */
     /* broadcast */
     int64_t sent;      /* last proposal queued for it, committed ones of its synchronisation included */
     int64_t live_sent; /* last proposal queued that it has to acknowledge */

@@ -87,6 +87,10 @@ static void position(struct zab_leader *l, struct leader_peer *p, size_t first)
 static void send_op(struct zab_leader *l, struct leader_peer *p, int32_t type, int64_t zxid)
 {
     ASSERT(!p->op_sent);
+    if (type == QP_DIFF && p->truncates) {
+        type = QP_TRUNC;
+        zxid = p->last_zxid;
+    }
     p->op_sent = true;
     l->diff_count += type == QP_DIFF;
     effects_add(&l->fx, ZAB_NOTE)->text =
@@ -146,8 +150,22 @@ static void forget_acks(struct zab_leader *l, int64_t sid)
             l->acks.items[i].zxid = 0;
 }
 
+/* The learner has proposals of the previous epoch that this leader lacks. Both were synced in that epoch, so their logs
+ * agree up to the zxid with which this leader was elected. Apache's leader sends a snapshot once its own epoch has a
+ * transaction, so Apache's learners get one too. */
+static bool has_lost_proposals(const struct zab_leader *l, const struct leader_peer *p)
+{
+    const struct zab_start *s = &l->opt.start;
+
+    return p->knows & QP_KNOWS_CONTROL && !s->newcomer && zxid_epoch(p->last_zxid) == s->current_epoch &&
+           p->last_zxid > s->last_zxid && zxid_counter(p->last_zxid) != 0 && zxid_counter(s->last_zxid) != 0;
+}
+
 void sync_start(struct zab_leader *l, struct leader_peer *p)
 {
+    p->truncates = has_lost_proposals(l, p);
+    if (p->truncates)
+        p->last_zxid = l->opt.start.last_zxid;
     forget_acks(l, p->sid);
     bool force = l->opt.force_snapshot || sid_set_has(&l->snap_next, p->sid);
     struct zab_sync_plan plan = zab_sync_decide(l->window, p->last_zxid, l->last_committed, force);

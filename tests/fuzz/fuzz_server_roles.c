@@ -191,8 +191,10 @@ static void event(struct target *t, uint8_t what, struct buf b)
     } else if (what == 53) {
         settle(t);
         core_hand_over(t->core[FOLLOWER], CORE_LEARNER, 0, t->now);
+        core_hand_over(t->core[FOLLOWER], CORE_LEARNER, t->epoch, t->now);
         if (!core_claim(t->core[LEADER], 2, t->session))
             core_moved(t->core[FOLLOWER], t->session);
+        core_resubmit(t->core[FOLLOWER]);
         pump(t);
     }
 }

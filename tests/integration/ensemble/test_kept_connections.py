@@ -104,7 +104,7 @@ def test_clients_stay_when_a_silent_leader_is_replaced(build_dir):
         leader.resume()
 
 
-def test_write_in_flight_closes_its_connection_and_fires_watches_once_committed(build_dir):
+def test_write_in_flight_is_answered_and_fires_watches_once_committed(build_dir):
     """Of five voters, only the leader and one follower have the write when the leader dies."""
     with Ensemble(build_dir, "qqqqq", {**PROPS, "quoll.leaderTimeoutMs": 0}) as e:
         leader = e.leader()
@@ -115,11 +115,12 @@ def test_write_in_flight_closes_its_connection_and_fires_watches_once_committed(
         writer.send(rawzk.create(1, "/doubtful"))
         eventually(lambda: logged(survivor, b"/doubtful"), what="the proposal in the follower's log")
         leader.kill9()
-        assert_closed(writer)
+        eventually(lambda: "stopped following the leader" in survivor.log_tail(), what="the election")
         assert watcher.call(rawzk.with_watch(2, rawzk.EXISTS, "/doubtful"))[2] == rawzk.NONODE
         for s in others:
             s.resume()
         assert_told_of_creation(watcher, "/doubtful")
+        assert writer.reply()[2] == 0
         assert watcher.call(rawzk.with_watch(3, rawzk.EXISTS, "/doubtful"))[2] == 0
 
 

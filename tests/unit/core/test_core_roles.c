@@ -602,7 +602,7 @@ static void count_connected(void *data, int64_t session_id, int32_t timeout_ms)
     *(int64_t *)data += session_id;
 }
 
-/* Connections stay open where nothing is unanswered, and requests go on in the new roles. */
+/* Connections stay open, and requests go on in the new roles. */
 static void test_hand_over(void **state)
 {
     int64_t s[MEMBERS], late = ensemble_connect(&e, 1, 9, 10000), connected = 0;
@@ -612,12 +612,12 @@ static void test_hand_over(void **state)
     }
     ensemble_submit(&e, 1, 9, late, 1, "create /unanswered ~ 0");
     ensemble_hand_over(&e, 1);
-    assert_int_equal(ensemble_count(&e, 1, CORE_CLOSE_CONN, 9), 1);
+    assert_int_equal(ensemble_count(&e, 1, CORE_CLOSE_CONN, 9), 0);
     for (int i = 0; i < MEMBERS; i++) {
         assert_int_equal(answered(i, 1, s[i], 2, "create /of ~ 3")->err, ZK_OK);
         assert_int_equal(ensemble_count(&e, i, CORE_CLOSE_CONN, 1), 0);
     }
-    assert_null(tree_find(e.m[0].tree, jstr_of("/unanswered")));
+    assert_int_equal(ensemble_reply(&e, 1, 9, 1)->err, ZK_OK);
     core_each_connected(core_of(2), count_connected, &connected);
     assert_int_equal(connected, s[2]);
 }

@@ -17,7 +17,13 @@ static void tell_client(const struct core_effect *e)
         c->session_id = e->session_id;
         c->admitted = e->session_id != 0;
     } else if (e->type == CORE_REPLY) {
+        struct rd xid = rd_init(e->bytes.p + 4, 4);
+
         c->answered++;
+        assert_true(c->closed || rd_i32(&xid) == c->answered);
+        c->failed += e->err != ZK_OK;
+        wr_reset(&c->response);
+        wr_bytes(&c->response, e->bytes.p, e->bytes.n);
         c->err = e->err;
     } else if (e->type == CORE_CLOSE_CONN) {
         c->closed = true;
@@ -270,7 +276,8 @@ static void server_start(struct rig_server *s)
 static void submit(struct rig_server *s, const struct rig_message *m)
 {
     const struct rig_client *c = m->client;
-    struct auth_ids *ids = auth_ids_from((struct jids){ 0 });
+    struct jid user = { jstr_of("digest"), jstr_of(m->user) };
+    struct auth_ids *ids = auth_ids_from((struct jids){ &user, m->user != NULL });
     uint8_t passwd[ZK_PASSWORD_LEN];
 
     session_passwd(c->session_id, passwd);
@@ -318,6 +325,19 @@ void rig_run(int64_t ms)
             if (!SERVER(sid)->paused)
                 server_turn(SERVER(sid));
     }
+}
+
+void rig_kill(int64_t sid)
+{
+    SERVER(sid)->paused = true;
+    rig_isolate(sid, RIG_ALL);
+    for (int other = rig.first; other <= rig.count; other++)
+        rig_reset(sid, other, RIG_ALL);
+}
+
+bool rig_is_kept(int64_t sid)
+{
+    return SERVER(sid)->serving && SERVER(sid)->epoch == 0;
 }
 
 bool rig_serves(int64_t sid, int64_t epoch)
@@ -439,8 +459,10 @@ int rig_teardown(void **state)
         server_config_done(&s->cfg);
         faultfs_free(s->fs);
     }
-    for (size_t i = 0; i < rig.clients.len; i++)
+    for (size_t i = 0; i < rig.clients.len; i++) {
+        wr_done(&rig.clients.items[i]->response);
         free(rig.clients.items[i]);
+    }
     VEC_DONE(&rig.clients);
     rig = (struct rig){ .first = 1 };
     return 0;
@@ -476,18 +498,30 @@ struct rig_client *rig_move(const struct rig_client *from, int64_t sid)
     return c;
 }
 
+void rig_request(struct rig_client *c, int32_t op, struct wr body)
+{
+    struct rig_message m = { .client = c, .op = op, .xid = ++c->sent, .body = body, .user = c->user };
+
+    VEC_PUSH(&c->server->inbox, m);
+}
+
+void rig_write_create(struct wr *w, const char *path, const char *owner)
+{
+    jute_write_str(w, jstr_of(path));
+    wr_i32(w, 0);  /* bytes of data */
+    wr_i32(w, 1);  /* entries of the ACL */
+    wr_i32(w, 31); /* all permissions */
+    jute_write_str(w, jstr_of(owner ? "digest" : "world"));
+    jute_write_str(w, jstr_of(owner ? owner : "anyone"));
+    wr_i32(w, 0); /* persistent */
+}
+
 void rig_create(struct rig_client *c, const char *path)
 {
-    struct rig_message m = { .client = c, .op = ZK_OP_CREATE, .xid = ++c->sent };
+    struct wr body = wr_init(0);
 
-    jute_write_str(&m.body, jstr_of(path));
-    wr_i32(&m.body, 0);  /* bytes of data */
-    wr_i32(&m.body, 1);  /* entries of the ACL */
-    wr_i32(&m.body, 31); /* all permissions */
-    jute_write_str(&m.body, jstr_of("world"));
-    jute_write_str(&m.body, jstr_of("anyone"));
-    wr_i32(&m.body, 0); /* persistent */
-    VEC_PUSH(&c->server->inbox, m);
+    rig_write_create(&body, path, NULL);
+    rig_request(c, ZK_OP_CREATE, body);
 }
 
 uint64_t rig_report(const struct rig_client *c)

@@ -26,6 +26,9 @@ struct rig_client {
     bool admitted, closed;
     int32_t sent, answered; /* requests */
     int32_t err;            /* of the last response */
+    int32_t failed; /* responses with an error */
+    struct wr response; /* the last frame */
+    const char *user; /* set by tests: the digest identity of the next requests, or NULL */
 };
 
 /* A request or connect that the core has not taken yet. */
@@ -33,6 +36,7 @@ struct rig_message {
     struct rig_client *client;
     int32_t op, xid, timeout_ms; /* op 0: a connect */
     struct wr body;
+    const char *user;
 };
 
 struct rig_server {
@@ -75,6 +79,7 @@ void rig_start(int count, void (*configure)(struct server_config *cfg));
 void rig_start_with_zero(int last); /* the same with the IDs 0 to last */
 /* Kills the server, and starts it with what its disk holds. */
 void rig_restart(int64_t sid);
+void rig_kill(int64_t sid); /* its process is gone, and its connections are reset */
 void rig_wipe(int64_t sid); /* rig_restart with a new disk */
 /* The same as rig_start, but all servers are absent, so none serves. */
 void rig_start_absent(int count, void (*configure)(struct server_config *cfg));
@@ -88,6 +93,7 @@ void rig_run(int64_t ms);
         if (rig.now_ms > until_ms)                                                  \
     fail_msg("timed out: %s", #condition)
 bool rig_serves(int64_t sid, int64_t epoch);
+bool rig_is_kept(int64_t sid); /* it has clients, but no role */
 struct peer_info rig_info(int64_t sid);
 int64_t rig_leader(void); /* of the newest epoch; -1: none serves */
 
@@ -109,6 +115,9 @@ struct rig_client *rig_connect(int64_t sid, int64_t session_id, int32_t timeout_
 struct rig_client *rig_session(int64_t sid, int32_t timeout_ms);                     /* a new one, admitted */
 struct rig_client *rig_move(const struct rig_client *from, int64_t sid);             /* admitted there */
 void rig_create(struct rig_client *c, const char *path);                             /* does not wait */
+void rig_request(struct rig_client *c, int32_t op, struct wr body); /* takes the body; does not wait */
+/* The body of a create. owner: the only digest identity with access; NULL: anyone. */
+void rig_write_create(struct wr *w, const char *path, const char *owner);
 /* Reports the client as a network thread does, and returns the ticket. */
 uint64_t rig_report(const struct rig_client *c);
 bool rig_has_znode(int64_t sid, const char *path);

@@ -84,10 +84,31 @@ static void test_kept_clients_continue_only_if_no_move_can_be_missed(void **stat
 
 static void test_a_reconfiguration_or_a_long_backlog_is_not_deferred(void **state)
 {
-    assert_true(keep_may_defer(ZK_OP_CREATE, 100, 0));
-    assert_true(keep_may_defer(ZK_OP_CREATE, 100, (8 << 20) - 100));
-    assert_false(keep_may_defer(ZK_OP_CREATE, 101, (8 << 20) - 100));
-    assert_false(keep_may_defer(ZK_OP_RECONFIG, 100, 0));
+    assert_true(keep_may_defer(ZK_OP_CREATE, 100, 8 << 20));
+    assert_true(keep_may_defer(ZK_OP_CREATE, 8 << 20, 8 << 20));
+    assert_false(keep_may_defer(ZK_OP_CREATE, (8 << 20) + 1, 8 << 20));
+    assert_false(keep_may_defer(ZK_OP_RECONFIG, 100, 8 << 20));
+}
+
+static void test_a_truncation_must_end_exactly_at_a_known_transaction(void **state)
+{
+    struct keep k = { .epoch = 3, .start_zxid = zxid_of(2, 7) };
+
+    assert_true(keep_ends_with(&k, zxid_of(3, 5), zxid_of(3, 5)));
+    assert_false(keep_ends_with(&k, zxid_of(3, 5), zxid_of(3, 4)));
+    assert_true(keep_ends_with(&k, zxid_of(3, 0), zxid_of(2, 7)));
+    assert_false(keep_ends_with(&k, zxid_of(3, 0), zxid_of(2, 6)));
+    assert_false(keep_ends_with(&k, zxid_of(3, 1), zxid_of(2, 7)));
+}
+
+static void test_an_elected_leader_is_awaited_until_sync_limit_unless_the_disk_stalls(void **state)
+{
+    struct keep k = { 0 };
+
+    keep_start(&k, ELECTION, 10000, 0);
+    assert_false(keep_extend(&k, (struct keep_disk){ .writing = true }, 3000));
+    assert_true(keep_extend(&k, (struct keep_disk){ 0 }, 9999));
+    assert_false(keep_extend(&k, (struct keep_disk){ 0 }, 10000));
 }
 
 /* Polls every millisecond. The disk is busy from the start, and completes a write every progress_ms. */
@@ -120,6 +141,8 @@ int main(void)
         cmocka_unit_test(test_the_service_after_each_end_of_a_role),
         cmocka_unit_test(test_kept_clients_continue_only_if_no_move_can_be_missed),
         cmocka_unit_test(test_a_reconfiguration_or_a_long_backlog_is_not_deferred),
+        cmocka_unit_test(test_a_truncation_must_end_exactly_at_a_known_transaction),
+        cmocka_unit_test(test_an_elected_leader_is_awaited_until_sync_limit_unless_the_disk_stalls),
         cmocka_unit_test(test_the_wait_for_the_own_disk_extends_the_time_within_limits),
     };
 

@@ -219,9 +219,16 @@ void core_snapshot_soon(struct core *c);
  * Under the write lock. */
 void core_become(struct core *c, enum core_role role, int64_t epoch, int64_t now_ms);
 /* From LEADER or LEARNER to LEADER or LEARNER, in a planned hand-over or a short election. As
- * core_become, but connections stay open if nothing that came by them is unanswered: the tree holds
- * only what is committed, and the connection's next request is served in the new role. */
+ * core_become, but connections stay open and their unanswered requests are kept (unanswered.c). With local or
+ * lenient sessions, a connection with such a request is closed. The steps:
+ *   1. When the old role ends, call this with LEARNER and epoch 0.
+ *   2. Apply the rest of the next leader's history, which answers the requests that it contains.
+ *   3. Call this with the new role.
+ *   4. If core_keeps_requests, call core_resubmit: on a learner, once the leader has answered its claims.
+ * New requests and connects must wait until all steps are done. */
 void core_hand_over(struct core *c, enum core_role role, int64_t epoch, int64_t now_ms);
+bool core_keeps_requests(const struct core *c);
+void core_resubmit(struct core *c);
 /* LEARNER, after core_hand_over: the global sessions whose clients are still connected here. The new
  * leader has to hear of them before any request of theirs: a client may have gone to another server
  * meanwhile, and what it had sent to this one must not come behind. */

@@ -141,7 +141,7 @@ struct peer_host {
     /* Changes the core's role and lets no read be executed in between by a connection that the
      * change closes. */
     void (*become)(void *data, enum core_role role, int64_t epoch);
-    /* The same by core_hand_over: connections that wait for nothing stay open. */
+    /* The same by core_hand_over: connections stay open. */
     void (*hand_over)(void *data, enum core_role role, int64_t epoch);
     /* The reports up to this ticket of peer_renew are confirmed: `checked` or `delivered`, as in struct
      * lease_news. All effects of the core have been carried out. */

@@ -118,7 +118,10 @@ void txnlog_reader_close(struct txnlog_reader *r);
  * damaged. A crash leaves the old history, the new one, or one that ends in between. */
 int storage_truncate(const struct storage_config *cfg, int64_t zxid, struct storage_recovered *ret,
                      struct failure *err);
-/* The same tree, but all that is behind zxid stays on disk. */
+/* Removes only the records after zxid, and loads nothing. The caller knows that the history leads to zxid, and that no
+ * snapshot has seen a later transaction. */
+int storage_truncate_unapplied(const struct storage_config *cfg, int64_t zxid, struct failure *err);
+/* The tree of storage_truncate, but all that is behind zxid stays on disk. */
 int storage_rewind(const struct storage_config *cfg, int64_t zxid, struct storage_recovered *ret, struct failure *err);
 /* Replaces this server's history with the tree t, which a leader sent by SNAP. First writes t as a
  * snapshot. Then removes everything behind its last zxid, and the whole log, because the log's

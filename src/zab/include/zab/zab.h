@@ -100,7 +100,7 @@ enum zab_effect_type {
 };
 
 /* A learner ends its claims with this session id. The leader refuses it like any unknown session, and the
- * learner gets ZAB_MOVED for it only from a leader that logs moves of sessions. */
+ * learner gets ZAB_MOVED for it, which is valid if the leader logs moves of sessions. */
 enum { ZAB_END_OF_CLAIMS = 0 };
 
 enum zab_stop {
