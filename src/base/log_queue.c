@@ -105,11 +105,13 @@ static void write_queued_lines(const struct queued_line *first)
     struct buf text = first->text;
 
     if (first->next) {
-        text = buf_of(joined, 0);
+        size_t n = 0;
+
         for (const struct queued_line *line = first; line; line = line->next) {
-            memcpy(joined + text.n, line->text.p, line->text.n);
-            text.n += line->text.n;
+            memcpy(joined + n, line->text.p, line->text.n);
+            n += line->text.n;
         }
+        text = buf_of(joined, n);
     }
     size_t done = write_stderr(text), end = 0;
     for (const struct queued_line *line = first; line; line = line->next) {
