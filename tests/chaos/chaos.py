@@ -20,7 +20,7 @@ from harness import zkjute  # noqa: E402
 from harness.apache import ApacheServer  # noqa: E402
 from kazoo.client import KazooClient  # noqa: E402
 
-RELEASE = "8592b16b"  # the commit of servers of kind r, unless a run names another
+RELEASE = "af8f67a5"  # the commit of servers of kind r, unless a run names another
 TICK_MS = 500
 PROPS = {"tickTime": TICK_MS, "initLimit": 10, "syncLimit": 4, "maxSessionTimeout": 20000, "snapCount": 3000, "preAllocSize": 1024}
 

@@ -1,4 +1,4 @@
-"""An ensemble's backups with its ID, compressed backups, and a snapshot that several logs follow."""
+"""An ensemble's backups with its ID, compressed backups, and several logs. In 0.3.0, they all follow one snapshot."""
 import json
 
 from compat import cmdline, data
@@ -13,7 +13,7 @@ ID_BYTES = slice(8, 16)  # the field dbid of a snapshot's header
 
 
 def ensemble_on(build, folder):
-    """Two members, and the address of the first one's AdminServer. Without snapCount, they take no snapshot."""
+    """Two members, and the address of the first one's AdminServer."""
     port = free_port()
     ensemble = Ensemble(build, "qq", props={"preAllocSize": 1, "reconfigEnabled": "true", "skipACL": "yes"})
     ensemble.servers[0].props |= {
@@ -21,10 +21,6 @@ def ensemble_on(build, folder):
     for server in ensemble.servers:
         (server.datadir / "data").symlink_to(folder / f"backups/member{server.myid}")
     return ensemble, f"127.0.0.1:{port}"
-
-
-def file_zxids(folder, kind):
-    return [int(path.suffix[1:], 16) for path in (folder / "backups/member1/version-2").glob(f"{kind}.*")]
 
 
 def kill(ensemble):
@@ -48,7 +44,6 @@ def write(build, folder):
             client.set("/app/last", b"in log %d" % log)
             clients.close(client)
         kill(ensemble)
-    assert sum(zxid > max(file_zxids(folder, "snapshot")) for zxid in file_zxids(folder, "log")) >= LOGS
 
 
 def observe_file(build, folder, backup):

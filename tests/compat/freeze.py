@@ -12,7 +12,8 @@ import sys
 import tarfile
 import tempfile
 
-from compat import backups, cmdline, data, files, frozen, library, manual, outside, stores
+from compat import (avoided, backups, cmdline, data, files, frozen, large_ids, library, manual, markers, outside,
+                    restored, stores)
 from harness import clients
 from harness.locking import QuollLock
 from harness.paths import TOP
@@ -22,14 +23,15 @@ from harness.zkserver import eventually
 
 # Sessions that are frozen with their ephemeral znodes must outlast the tests.
 LONG_SESSIONS = ["--set", "minSessionTimeout=3600000", "--set", "maxSessionTimeout=3600000"]
-# Scenarios that only later releases have, each with a command that came in the same release.
-LATER = {"stores": (stores, "etcd"), "files": (files, "xds"), "backups": (backups, "txnlog purge"),
-         "outside": (outside, "txnlog purge")}
+# Scenarios that only later releases have, by the first such release.
+LATER = {"46d74126": [stores], "f8c2b770": [files], "8592b16b": [backups, outside],
+         "af8f67a5": [avoided, large_ids, markers, restored]}
 
 
-def later_scenarios(tree):
-    commands = cmdline.commands(tree / "build")
-    return {name: module for name, (module, command) in LATER.items() if command in commands}
+def later_scenarios(release):
+    history = subprocess.check_output(["git", "rev-list", release], cwd=TOP, text=True).split()
+    return {module.__name__.removeprefix("compat."): module for first, modules in LATER.items()
+            if any(commit.startswith(first) for commit in history) for module in modules}
 
 
 def built(release):
@@ -89,13 +91,13 @@ def write_ensemble(build, folder):
             server.kill9()
 
 
-def write_archive(tree, archive):
+def write_archive(tree, later, archive):
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         shutil.copytree(tree / "examples/shop", folder / "manifests", ignore=shutil.ignore_patterns("*.c", "*.build"))
         for write in (write_stopped, write_killed, write_ensemble):
             write(tree / "build", folder)
-        for module in later_scenarios(tree).values():
+        for module in later:
             module.write(tree / "build", folder)
         with tarfile.open(archive, "w:gz") as tar:
             for part in sorted(folder.glob("*/")):
@@ -120,8 +122,8 @@ def freeze(release):
     with tempfile.TemporaryDirectory() as name:
         commands = cmdline.observe(tree / "build", pathlib.Path(name))
     save("commands", commands)
-    write_archive(tree, out / "data.tar.gz")
-    later = {name: module.observe for name, module in later_scenarios(tree).items()}
+    write_archive(tree, later_scenarios(release).values(), out / "data.tar.gz")
+    later = {name: module.observe for name, module in later_scenarios(release).items()}
     for scenario, observe in {**data.SCENARIOS, **later}.items():
         with tempfile.TemporaryDirectory() as name:
             shutil.unpack_archive(out / "data.tar.gz", name)

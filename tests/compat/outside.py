@@ -15,25 +15,33 @@ SERVICES = {
 }
 
 
-def write(build, folder):
-    (folder / "outside").mkdir()
-    source = manifests.write(folder / "outside.json", NODES, *SERVICES.values())
-    server = data.standalone(build, folder, "outside")
+def write_registry(build, folder, directory, nodes, services, flag):
+    (folder / directory).mkdir()
+    source = manifests.write(folder / f"{directory}.json", nodes, *services.values())
+    server = data.standalone(build, folder, directory)
     server.args += data.SMALL_FILES
     with server:
-        with QuollProcess(build, "sync", "--zk", server.address, "--manifests", source, "--pods") as sync:
+        with QuollProcess(build, "sync", "--zk", server.address, "--manifests", source, flag) as sync:
             eventually(lambda: all(cmdline.run(build, "resolve", f"{name}.shop", "--zk", server.address).returncode == 0
-                                   for name in SERVICES), what="all Services in the registry")
+                                   for name in services), what="all Services in the registry")
             sync.end()
         server.stop()
 
 
-def observe(build, folder):
+def observe_registry(build, folder, directory, services):
     """No sync runs, so the readers see the release's registry."""
-    with data.standalone(build, folder, "outside") as server:
-        lines = [f"resolve {name}.shop --outside -o plain" for name in SERVICES] + ["services --unexposed -o json"]
+    with data.standalone(build, folder, directory) as server:
+        lines = [f"resolve {name}.shop --outside -o plain" for name in services] + ["services --unexposed -o json"]
         found = {"znodes": data.znodes(server), "output": {line: data.answer(build, server, line, folder)
                                                            for line in lines}}
         port = free_port()
         with QuollProcess(build, "dns", "--zk", server.address, "--dns-listen", f"127.0.0.1:{port}", "--outside"):
-            return {**found, "dns": {name: dig(port, f"{name}.shop.svc.cluster.local") for name in SERVICES}}
+            return {**found, "dns": {name: dig(port, f"{name}.shop.svc.cluster.local") for name in services}}
+
+
+def write(build, folder):
+    write_registry(build, folder, "outside", NODES, SERVICES, "--pods")
+
+
+def observe(build, folder):
+    return observe_registry(build, folder, "outside", SERVICES)

@@ -3,7 +3,9 @@ import shutil
 
 import pytest
 
-from compat import backups, data, files, frozen, outside, stores
+from compat import avoided, backups, data, files, frozen, large_ids, markers, outside, restored, stores
+from harness.ownhosts import OwnHosts
+from harness.skipping import skip_loudly
 
 
 @pytest.mark.parametrize("scenario", data.SCENARIOS)
@@ -35,3 +37,29 @@ def test_old_backup_ids_compressed_backups_and_several_logs_still_work(build_dir
 def test_old_registry_gives_the_old_outside_addresses(build_dir, tmp_path, release):
     shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
     frozen.assert_kept(frozen.load(release, "outside"), outside.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("avoided.json"))
+def test_old_registry_still_marks_the_addresses_to_avoid(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "avoided"), avoided.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("markers.json"))
+def test_old_sync_mark_backup_key_and_initialize_keep_their_meaning(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "markers"), markers.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("large_ids.json"))
+def test_old_members_with_ids_above_255_keep_their_votes_and_sessions(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "large_ids"), large_ids.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("restored.json"))
+def test_old_volume_still_names_the_backup_that_it_was_restored_from(build_dir, tmp_path, release):
+    if reason := OwnHosts.missing():
+        skip_loudly(reason)
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "restored"), restored.observe(build_dir, tmp_path))

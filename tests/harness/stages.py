@@ -12,7 +12,7 @@ ASSIGNMENTS = TOP / "tests/stages.txt"
 DURATIONS = TOP / "tests/durations.txt"
 STAGES = ("test", "matrix", "slow", "sim", "sanitize", "comparison")
 UNKNOWN_S = 30.0
-LAST_RELEASE = "8592b16b"
+LAST_RELEASE = "af8f67a5"
 OLDER_RELEASES = {path.name for path in (TOP / "tests/compat/releases").iterdir()} - {LAST_RELEASE}
 WITH_APACHE = re.compile(r"apache|a|(?=.*[aA])[qa][qQaA]{2,}")  # a kind of server, or the shape of an ensemble
 

@@ -14,7 +14,7 @@ from harness.zkserver import eventually
 
 CHART = TOP / "deploy/kubernetes"
 IMAGE = "localhost/quoll:current"
-LAST_RELEASE = "8592b16b"
+LAST_RELEASE = "af8f67a5"
 HOOK_RESTORE_RELEASE = "f8c2b770"  # 0.2.0: its chart restores in a hook, and its image cannot restore by itself
 QUOLL_DNS = {"ipv4": "10.96.0.53", "ipv6": "fd00:96::53"}  # CoreDNS forwards quoll.internal to this cluster IP
 ROLLOUT_S = 240
