@@ -36,7 +36,8 @@ check:
 # WORKERS: the number of pytest processes. SHUFFLE: a seed for the order of the test files.
 WORKERS =
 SHUFFLE =
-STAGE = scripts/test $(WORKERS:%=--workers=%) $(SHUFFLE:%=--shuffle=%) --stage
+# scripts/test is a Python program, and a minimal system has no Python.
+STAGE = scripts/deps test && scripts/test $(WORKERS:%=--workers=%) $(SHUFFLE:%=--shuffle=%) --stage
 test:
 	@$(STAGE) $@
 
@@ -147,7 +148,9 @@ test-packages: deb build tarball
 	@$(MAKE) --no-print-directory tarball ARCH=arm64
 	@$(PYTEST) tests/packages
 
-bench: build
+bench:
+	@scripts/deps bench
+	@scripts/build $(BUILD) -Dtests=true quoll
 	@bench/run
 	@bench/size
 	@bench/snapshots written restart
@@ -163,6 +166,7 @@ sim: build
 	@$(BUILD)/quoll sim --seeds $${SIM_SEEDS:-1000} --servers 5
 
 fuzz:
+	@scripts/deps fuzz
 	@scripts/fuzz $${FUZZ_SECONDS:-60}
 
 lint:
@@ -171,6 +175,7 @@ lint:
 	@BUILD=$(BUILD) scripts/lint
 
 format:
+	@command -v clang-format >/dev/null || scripts/deps format
 	@git ls-files '*.c' '*.h' | xargs clang-format -i
 
 # PREFIX: where the files are used (default: /usr/local). DESTDIR: a staging directory in front of it.

@@ -1,0 +1,28 @@
+"""Each target of the Makefile can be the first command on a minimal Debian, which has no Python and no compiler."""
+import os
+import re
+import subprocess
+
+import pytest
+
+from harness.paths import TOP
+
+TARGETS = sorted(set(re.search(r"^\.PHONY:(.*)", (TOP / "Makefile").read_text(), re.M)[1].split()) - {"clean"})
+# A package, and the commands that cannot start without it.
+NEEDED_BY = {"python3": r"scripts/", "meson": r"meson |scripts/build ", "python3-pytest": r"-m pytest",
+             "python3-kazoo": r"\b(tests|bench)/", "clang-format": r"clang-format", "libclang-rt-dev": r"scripts/fuzz"}
+
+
+def output(*command):
+    return subprocess.check_output(command, cwd=TOP, env={"PATH": os.environ["PATH"]}, text=True)
+
+
+@pytest.mark.parametrize("target", TARGETS)
+def test_target_installs_packages_before_it_uses_them(target):
+    installed = set()
+    for command in re.split(r"\n|&&", output("make", "--dry-run", target).strip()):
+        if jobs := command.partition("scripts/deps ")[2].split():
+            installed.update(output("scripts/deps", "--list", *jobs).split())
+        else:
+            needed = {package for package, pattern in NEEDED_BY.items() if re.search(pattern, command)}
+            assert installed and needed <= installed, command
