@@ -3,8 +3,6 @@
  * once had a default of its own, and reported behaviour that no server has. */
 #include "config/defaults.h"
 
-enum { NEVER_USED_DEFAULT_MS = 300000 };
-
 void server_config_init(struct server_config *cfg)
 {
     *cfg = (struct server_config){
@@ -30,7 +28,6 @@ void server_config_init(struct server_config *cfg)
         .admin_snapshot = true,
         .container_check_ms = 60000,
         .container_max_per_minute = 10000,
-        .container_max_never_used_ms = -1,
         .sessionless_timeout_ms = 10000,
         .global_outstanding_limit = 1000,
         .connect_fill_ms = 1,
@@ -142,9 +139,7 @@ struct core_config server_core_config(const struct server_config *cfg)
         .snap_size_bytes = cfg->snap_size_limit_kb > 0 ? cfg->snap_size_limit_kb * 1024 : -1,
         .container_check_ms = cfg->container_check_ms,
         .container_max_per_minute = cfg->container_max_per_minute,
-        .container_max_never_used_ms =
-            cfg->container_max_never_used_ms < 0 ? NEVER_USED_DEFAULT_MS : cfg->container_max_never_used_ms,
-        .container_keep_data = cfg->container_max_never_used_ms < 0,
+        .container_max_never_used_ms = cfg->container_max_never_used_ms,
         .memory_max = tree_memory_max(cfg),
         .max_txn = (uint32_t)MIN((int64_t)cfg->max_buffer + cfg->extra_size, INT32_MAX),
     };

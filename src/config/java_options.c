@@ -251,19 +251,26 @@ static int apply_property(struct server_config *cfg, const struct strmap *file, 
     return rc < 0 ? failure_set(err, rc, "Java option -D%s: %s", p->key, err->text) : 0;
 }
 
-/* Apache ZooKeeper 3.10 takes Java's switch as the default of these keys. Their own properties are applied later. */
+/* Apache ZooKeeper 3.10 takes Java's switch as the default of these keys. */
 static void apply_revocation_switch(struct server_config *cfg, const struct strmap *file,
                                     const struct config_lines *properties)
 {
-    static const char *const keys[] = { "ssl.crl", "ssl.quorum.crl" };
+    static const char *const keys[] = { "zookeeper.ssl.crl", "zookeeper.ssl.quorum.crl" };
     const struct config_line *p = property_find(properties, REVOCATION_SWITCH);
 
     if (!p || !str_ieq(p->value, "true"))
         return;
-    log_info("config", "Java property %s=true: ssl.crl and ssl.quorum.crl are true unless they are set", p->key);
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-        if (!strmap_get_s(file, keys[i]))
-            (void)server_config_set(cfg, keys[i], "true", NULL); /* a flag takes any value */
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        const char *key = config_key_plain(keys[i]);
+
+        if (strmap_get_s(file, key) || property_find(properties, keys[i]))
+            continue;
+        (void)server_config_set(cfg, key, "true", NULL); /* a flag takes any value */
+        log_warn("config",
+                 "revocation checks turned on by a Java property: %s=true implies %s=true, unlike in Apache "
+                 "ZooKeeper 3.9 and earlier. Set that key to true or false",
+                 p->key, key);
+    }
 }
 
 /* With Java options, the file is most likely the one that Apache's server ran with. */

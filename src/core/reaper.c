@@ -40,7 +40,7 @@ static bool is_older_than(const struct core *c, const struct view *v, int64_t li
     return c->wall_ms - v->stat.mtime - date_steps_within(&c->date_steps, c->now_ms, limit_ms) > limit_ms;
 }
 
-/* As tree_reap_step, over what is under way, with container_keep_data, and without steps of the date. */
+/* As tree_reap_step, over what is under way, and without steps of the date. */
 static bool still_due(const struct core *c, const struct view *v)
 {
     int64_t ttl_ms = 0;
@@ -50,8 +50,6 @@ static bool still_due(const struct core *c, const struct view *v)
     case ZNODE_CONTAINER:
         if (v->stat.cversion > 0)
             return true;
-        if (c->cfg.container_keep_data && view_data(c, v).n > 0)
-            return false;
         return c->cfg.container_max_never_used_ms > 0 && is_older_than(c, v, c->cfg.container_max_never_used_ms);
     case ZNODE_TTL:
         return is_older_than(c, v, ttl_ms);

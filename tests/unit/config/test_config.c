@@ -406,17 +406,16 @@ static void test_defaults(void **state)
     server_config_done(&cfg);
 }
 
-static void test_unused_containers_keep_their_data_unless_the_key_is_set(void **state)
+static void test_unused_containers_are_kept_unless_the_key_is_set(void **state)
 {
     static const struct {
         const char *text;
         int64_t ms;
-        bool keep_data;
     } cases[] = {
-        { "dataDir=/d\n", 300000, true },
-        { "dataDir=/d\nznode.container.maxNeverUsedIntervalMs=soon\n", 300000, true },
-        { "dataDir=/d\nznode.container.maxNeverUsedIntervalMs=300000\n", 300000, false },
-        { "dataDir=/d\nznode.container.maxNeverUsedIntervalMs=0\n", 0, false },
+        { "dataDir=/d\n", 0 },
+        { "dataDir=/d\nznode.container.maxNeverUsedIntervalMs=soon\n", 0 },
+        { "dataDir=/d\nznode.container.maxNeverUsedIntervalMs=300000\n", 300000 },
+        { "dataDir=/d\nznode.container.maxNeverUsedIntervalMs=0\n", 0 },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -425,7 +424,6 @@ static void test_unused_containers_keep_their_data_unless_the_key_is_set(void **
 
         assert_int_equal(read_text(&cfg, cases[i].text, &err), 0);
         assert_int_equal(server_core_config(&cfg).container_max_never_used_ms, cases[i].ms);
-        assert_int_equal(server_core_config(&cfg).container_keep_data, cases[i].keep_data);
         server_config_done(&cfg);
     }
 }
@@ -534,7 +532,7 @@ int main(void)
         cmocka_unit_test(test_defaults),
         cmocka_unit_test(test_ensemble_values),
         cmocka_unit_test(test_forgiven_values),
-        cmocka_unit_test(test_unused_containers_keep_their_data_unless_the_key_is_set),
+        cmocka_unit_test(test_unused_containers_are_kept_unless_the_key_is_set),
     };
     int fd = mkstemp(path);
 

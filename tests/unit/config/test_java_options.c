@@ -57,12 +57,13 @@ static void test_the_file_replaces_only_the_properties_that_it_can_set(void **st
 
 static void test_javas_revocation_switch_is_the_default_of_both_crl_keys(void **state)
 {
-    assert_warns("", "-Dcom.sun.net.ssl.checkRevocation=true", NULL);
+    assert_warns("", "-Dcom.sun.net.ssl.checkRevocation=true", "implies ssl.crl=true");
     assert_true(cfg.client_tls.crl_download && cfg.quorum_tls.crl_download);
-    assert_warns("ssl.crl=false\n", "-Dcom.sun.net.ssl.checkRevocation=true", NULL);
+    assert_warns("ssl.crl=false\n", "-Dcom.sun.net.ssl.checkRevocation=true", "implies ssl.quorum.crl=true");
     assert_true(!cfg.client_tls.crl_download && cfg.quorum_tls.crl_download);
-    assert_warns("", "-Dzookeeper.ssl.quorum.crl=false -Dcom.sun.net.ssl.checkRevocation=true", NULL);
+    assert_warns("", "-Dzookeeper.ssl.quorum.crl=false -Dcom.sun.net.ssl.checkRevocation=true", "implies ssl.crl=true");
     assert_true(cfg.client_tls.crl_download && !cfg.quorum_tls.crl_download);
+    assert_warns("ssl.crl=true\n", "-Dzookeeper.ssl.quorum.crl=true -Dcom.sun.net.ssl.checkRevocation=true", NULL);
     assert_warns("", "-Dcom.sun.net.ssl.checkRevocation=false", NULL);
     assert_true(!cfg.client_tls.crl_download && !cfg.quorum_tls.crl_download);
 }

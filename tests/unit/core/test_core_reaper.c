@@ -67,23 +67,6 @@ static void test_never_used(void **state)
     world_done(&w);
 }
 
-static void test_never_used_with_data_is_kept(void **state)
-{
-    struct world w;
-    start(&w);
-    w.cfg.container_max_never_used_ms = 90000;
-    w.cfg.container_keep_data = true;
-    world_start(&w);
-    call(&w, "container /never x 4");
-    call(&w, "container /used x 4");
-    call(&w, "create /used/x x 0");
-    call(&w, "delete /used/x -1");
-    pass(&w, 300000);
-    assert_true(exists(&w, "/never"));
-    assert_false(exists(&w, "/used"));
-    world_done(&w);
-}
-
 static void test_ttl(void **state)
 {
     struct world w;
@@ -326,7 +309,6 @@ int main(void)
         cmocka_unit_test(test_rate),
         cmocka_unit_test(test_one_tick_deletes_only_a_slice),
         cmocka_unit_test(test_off),
-        cmocka_unit_test(test_never_used_with_data_is_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

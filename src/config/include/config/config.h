@@ -58,7 +58,7 @@ struct server_config {
         dir_autocreate, db_autocreate, last_zxid_section;
     bool emulate_353; /* emulate353TTLNodes: owners below 0 are TTLs, as 3.5.3 wrote them */
     int64_t container_check_ms;
-    int64_t container_max_never_used_ms; /* -1: not set, so five minutes, for containers without data only */
+    int64_t container_max_never_used_ms; /* 0: a container that never had a child is kept */
     int32_t container_max_per_minute;
     int32_t sessionless_timeout_ms;
     int32_t global_outstanding_limit;

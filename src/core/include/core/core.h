@@ -74,7 +74,6 @@ struct core_config {
     int64_t container_check_ms;          /* znode.container.checkIntervalMs, 60000 */
     int32_t container_max_per_minute;    /* 10000 */
     int64_t container_max_never_used_ms; /* 0 off */
-    bool container_keep_data;            /* that limit spares containers that hold data */
     uint32_t max_txn; /* a write whose transaction would be larger is refused, so that the log stays readable */
     /* LEADER, STANDALONE: bytes that the tree may take (tree_memory) with what is under way. A write
      * that makes it grow beyond is refused with SYSTEMERROR (-1). 0: no limit */
