@@ -310,6 +310,7 @@ int server_config_set(struct server_config *cfg, const char *key, const char *va
     config_key_warn_of_spelling(k, value);
     rc = set_key(cfg, k, key, value, err);
     cfg->admin_server_set |= strcmp(k->name, "admin.enableServer") == 0;
+    cfg->leader_timeout_set |= strcmp(k->name, "quoll.leaderTimeoutMs") == 0;
     if (rc == 0 && cfg->client_port >= 0 && str_has_prefix(k->name, "clientPort"))
         set_listen(cfg);
     if (strcmp(k->name, "4lw.commands.whitelist") == 0)

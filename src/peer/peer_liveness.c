@@ -3,6 +3,15 @@
 #include "base/log.h"
 #include "peer_internal.h"
 
+/* Outlasts a pause of 3 s, which may begin just before a heartbeat. */
+enum { PATIENT_TIMEOUT_MS = 3500 };
+
+/* With local or lenient sessions, an election closes the connections that have a request in flight. */
+static bool is_patient(const struct server_config *cfg)
+{
+    return !cfg->leader_timeout_set && (cfg->local_sessions || !cfg->strict_sessions);
+}
+
 void heartbeats_init(struct peer *p)
 {
     const struct server_config *cfg = p->host.cfg;
@@ -11,6 +20,7 @@ void heartbeats_init(struct peer *p)
         .timeout_ms = cfg->leader_timeout_ms,
         .max_ms = (int64_t)cfg->tick_ms * cfg->sync_limit,
         .busy_ms = (int64_t)cfg->tick_ms * ((int64_t)cfg->init_limit + cfg->sync_limit),
+        .min_ms = is_patient(cfg) ? PATIENT_TIMEOUT_MS : 0,
     };
 
     p->liveness = liveness_new(&opt, p->now_ms);
@@ -178,8 +188,10 @@ void heartbeats_poll(struct peer *p)
         if (peer_serves(p) && liveness_is_isolated(p->liveness))
             disconnect_endangered_clients(p);
     } else if (p->leader) {
-        p->counts.heartbeat_timeouts++;
-        log_warn("quorum", "heartbeat timeout: no quorum of followers was heard for %lld ms", timeout_ms);
+        if (liveness_is_alone(p->liveness)) {
+            p->counts.heartbeat_timeouts++;
+            log_warn("quorum", "heartbeat timeout: no quorum of followers was heard for %lld ms", timeout_ms);
+        }
         zab_leader_give_up(p->leader, "quorum lost");
     } else {
         leave_leader(p, verdict, timeout_ms);

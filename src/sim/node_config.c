@@ -29,6 +29,7 @@ void node_configure(struct node *n)
     cfg->init_limit = 10;
     cfg->sync_limit = 5;
     cfg->leader_timeout_ms = leader_timeout_of(n, cfg->leader_timeout_ms);
+    cfg->leader_timeout_set = true; /* so that seeds with local sessions have as many elections */
     cfg->snap_count = n->cl->snap_count;
     cfg->commit_log_count = n->cl->commit_log_count;
     cfg->snapshot_size_factor = rng_chance(&n->rng, 500) ? (char *)"1" : NULL;

@@ -1,6 +1,8 @@
 /* liveness.c - see liveness.h. */
 #include "zab/liveness.h"
 
+#include "zab/election.h"
+
 enum {
     REMOTES_MAX = 2 * QUORUM_MEMBERS_MAX, /* any caller of the election port can claim a new ID */
     BEATS_PER_TIMEOUT = 8,
@@ -40,6 +42,7 @@ struct remote {
     int64_t offset_ms;     /* from its clock to ours, by that response */
     int64_t doubted_ms;    /* until then, its suspicion does not count in the current pre-vote */
     int64_t epoch;         /* in its last notification */
+    bool electing;         /* by that one, it is in an election and its vote counts */
     bool connected;        /* to this leader's quorum port */
     bool blocked;          /* for BLOCKED_REPORT_MS */
     struct delay_peak round_trip;
@@ -77,6 +80,7 @@ struct liveness {
     bool suspects; /* the leader has been silent for its whole timeout */
     int64_t epoch; /* that this server leads */
     bool alone;
+    int64_t alone_ms;    /* since when */
     int64_t isolated_ms; /* since when the leader is known to be isolated; -1: it is not */
     int64_t penalty_until_ms;
     int64_t bulk_ms, bulk_until_ms;   /* what large transactions add to the timeout, and until when */
@@ -182,7 +186,7 @@ static int64_t measured_timeout(const struct liveness *l, const struct remote *r
     int64_t delay = MAX(peak_now(l, l->pause), r ? peak_now(l, r->round_trip) : 0);
     int64_t least = MAX(DELAY_FACTOR * delay, ELECTION_SYNCS * peak_now(l, l->sync));
 
-    return MIN(MAX(base_timeout(l) + bulk_now(l), least), l->opt.max_ms);
+    return MIN(MAX(MAX(base_timeout(l), l->opt.min_ms) + bulk_now(l), least), l->opt.max_ms);
 }
 
 static int64_t remote_timeout(const struct liveness *l, const struct remote *r)
@@ -404,6 +408,7 @@ void liveness_receive(struct liveness *l, int64_t sid, const struct notification
     }
     r->known = true;
     r->epoch = n->peer_epoch;
+    r->electing = n->state == ZAB_LOOKING && n->zxid != ELECTION_NO_ZXID;
     r->last = n->heartbeat;
     r->last_ms = r->notified_ms = l->now_ms;
     r->leader_sid = n->state == ZAB_LOOKING ? -1 : n->leader;
@@ -576,11 +581,21 @@ static bool is_connected(const struct liveness *l, const struct remote *r)
     return r->connected;
 }
 
-/* A voter that has left rejoins only a leader that a quorum follows. A notification after its last sign of life says
- * that it has left, even if the end of its connection does not arrive. */
+/* A voter that has left rejoins only a leader that a quorum follows. It shows that it has left by closing its
+ * connection, and by a notification that no longer names this leader. After the timeout, one of the two is enough. */
 static bool may_return(const struct liveness *l, const struct remote *r)
 {
-    return is_connected(l, r) && (r->leader_sid == l->leader_sid || r->notified_ms <= r->heard_ms);
+    bool follows = r->leader_sid == l->leader_sid;
+
+    if (is_heard(l, r))
+        return r->connected || follows;
+    return r->connected && (follows || r->notified_ms <= r->heard_ms);
+}
+
+/* The echo proves that a voter still runs, and that messages pass in both directions. */
+static bool would_vote(const struct liveness *l, const struct remote *r)
+{
+    return (r->electing || is_heard(l, r)) && echoes(l, &r->last, l->alone_ms);
 }
 
 enum own_vote { WITHOUT_SELF, WITH_SELF };
@@ -598,7 +613,19 @@ static bool voters_form_quorum(struct liveness *l, struct quorum_view view, cons
     return quorum_view_has_quorum(view, &l->scratch);
 }
 
-/* True: this leader is alone, and waiting for its followers is of no use. */
+/* For a leader that is alone. A voter that returns cannot join it, but may complete a quorum in an election. */
+static bool election_is_possible(struct liveness *l, struct quorum_view view, const struct sid_set *voters)
+{
+    for (size_t i = 0; i < voters->len; i++) {
+        const struct remote *r = remote_of(l, voters->items[i]);
+
+        if (r->electing && !would_vote(l, r))
+            queue_heartbeat(l, r->sid, HEARTBEAT_REQUEST);
+    }
+    return voters_form_quorum(l, view, voters, WITH_SELF, would_vote);
+}
+
+/* True: waiting for this leader's followers is of no use, or an election would end the wait. */
 static bool quorum_is_lost(struct liveness *l, struct quorum_view view)
 {
     struct sid_set voters = { 0 };
@@ -617,8 +644,13 @@ static bool quorum_is_lost(struct liveness *l, struct quorum_view view)
         note_blocked(l, sid);
     }
     l->voters_support = support;
-    l->alone = is_serving(l) && detection_applies(l) && !voters_form_quorum(l, view, &voters, WITH_SELF, is_heard);
-    bool lost = l->alone && (replaced || !voters_form_quorum(l, view, &voters, WITH_SELF, may_return));
+    bool detects = is_serving(l) && detection_applies(l);
+
+    if (!l->alone)
+        l->alone_ms = l->now_ms;
+    l->alone = detects && !voters_form_quorum(l, view, &voters, WITH_SELF, is_heard);
+    bool lost = (detects && !voters_form_quorum(l, view, &voters, WITH_SELF, may_return)) ||
+                (l->alone && (replaced || election_is_possible(l, view, &voters)));
     bool was_isolated = liveness_is_isolated(l);
 
     /* A follower that disconnects during the silence may be on its way to the election. */

@@ -13,6 +13,7 @@ static void long_tick(struct server_config *cfg)
 static void lenient(struct server_config *cfg)
 {
     cfg->strict_sessions = false;
+    cfg->leader_timeout_set = true;
 }
 
 static void test_no_session_expires_while_the_followers_pause(void **state)

@@ -74,6 +74,7 @@ struct server_config {
     int32_t server_id_offset;
     int64_t fsync_warn_ms;
     int32_t leader_timeout_ms; /* the silence after which a leader is replaced; 0: syncLimit alone applies */
+    bool leader_timeout_set;   /* quoll.leaderTimeoutMs was given */
     /* The ensemble. Several voters, or standaloneEnabled=false, make one; a single server line is
      * standalone still. */
     struct config_lines member_lines; /* server.N, group.N, weight.N */

@@ -6,10 +6,11 @@
  *            the learner sends its requests to all voters (a pre-vote). It leaves once a quorum has
  *            responded that it has no contact with that leader either. After a break in all links, TCP
  *            restores the connections at different times, so a voter's first responses do not count.
- * Leader     A leader that has heard no quorum for the timeout is *alone*. It keeps its role, because an
- *            election would only disconnect its clients, unless too few followers are left for a quorum or
- *            a later epoch exists. If its followers could elect another leader, it is also *isolated*. It
- *            tells the learners that still hear it, and they start a pre-vote.
+ * Leader     A leader steps down as soon as too few followers are left for a quorum, as when it wakes from
+ *            a pause. One that has heard no quorum for the timeout is *alone*. It keeps its role, because an
+ *            election without a quorum would only disconnect its clients, unless a later epoch exists or
+ *            voters that look for a leader complete a quorum. If its followers could elect another leader,
+ *            it is also *isolated*. It tells the learners that still hear it, and they start a pre-vote.
  * Ports      Either port may be blocked alone, so a leader also pings on the quorum connections. A
  *            server is silent only if it is silent on both. A learner also starts a pre-vote when
  *            only the leader's quorum port is silent. A follower that is heard only
@@ -39,6 +40,7 @@ struct liveness_options {
     int64_t timeout_ms; /* 0: off, and others take this server for one without heartbeats. Else at least the minimum */
     int64_t max_ms;     /* the timeout does not grow beyond this */
     int64_t busy_ms;    /* the timeout that this server asks of its leader while it syncs */
+    int64_t min_ms;     /* raises the timeout, but leaves the pace of heartbeats and pre-votes to timeout_ms */
 };
 
 struct liveness *liveness_new(const struct liveness_options *opt, int64_t now_ms);

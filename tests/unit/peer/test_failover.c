@@ -1,0 +1,164 @@
+/* When a leader is replaced, and when it is not. The server with the highest number leads first. */
+#include "rig.h"
+
+#include "config/config.h"
+
+enum { AT_ONCE_MS = 800 }; /* the heartbeat timeout and an election */
+
+static void start(int count, void (*configure)(struct server_config *cfg))
+{
+    rig_start(count, configure);
+    (void)rig_session(count, 10000);
+    rig_run(1000);
+}
+
+static void stop(int64_t sid)
+{
+    SERVER(sid)->paused = true;
+    rig_net_kill(sid);
+    rig_run(RIG_STEP_MS);
+    rig_set_absent(sid, true);
+}
+
+static void restart(int64_t sid)
+{
+    rig_set_absent(sid, false);
+    rig_restart(sid);
+}
+
+static void freeze(int64_t sid)
+{
+    SERVER(sid)->paused = true;
+    rig_isolate(sid, RIG_ALL);
+}
+
+static void each(const char *fates, const char *which, void (*happen)(int64_t sid))
+{
+    for (int sid = 1; sid <= rig.count; sid++)
+        if (strchr(which, fates[sid - 1]))
+            happen(sid);
+}
+
+static void assert_in_later_epoch(int64_t sid)
+{
+    assert_true(SERVER(sid)->serving);
+    assert_true(SERVER(sid)->epoch > 1);
+}
+
+/* A letter for each server. u: stays up. f: freezes. d: is down. r: is down and returns. */
+static void test_voters_that_can_form_a_quorum_do_so_at_once(void **state)
+{
+    static const char *const cases[] = { "rfu",   "fru",   "ruf",   "rdu",   "rrffu", "rfufu",
+                                         "rdfuu", "rrufu", "rrfuf", "rduuf", "rrdfu" };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        for (int64_t frozen_ms = 0; frozen_ms <= 2000; frozen_ms += 1000) {
+            print_message("case: %s, %lld ms\n", cases[i], (long long)frozen_ms);
+            start((int)strlen(cases[i]), NULL);
+            each(cases[i], "dr", stop);
+            rig_run(100);
+            each(cases[i], "f", freeze);
+            rig_run(frozen_ms);
+            each(cases[i], "r", restart);
+            each(cases[i], "f", freeze); /* a restart restores the server's links */
+            rig_run(AT_ONCE_MS);
+            each(cases[i], "ur", assert_in_later_epoch);
+            rig_teardown(state);
+        }
+    }
+}
+
+static void assert_leader_waits_for_server_2(void)
+{
+    freeze(2);
+    rig_run(2000);
+    assert_true(rig_serves(3, 1));
+}
+
+static void test_a_voter_that_returns_without_data_causes_no_election(void **state)
+{
+    start(3, NULL);
+    rig_wipe(1);
+    assert_leader_waits_for_server_2();
+}
+
+static void test_a_voter_that_does_not_hear_the_leader_causes_no_election(void **state)
+{
+    start(3, NULL);
+    rig_restart(1);
+    rig_block(3, 1, RIG_ALL);
+    assert_leader_waits_for_server_2();
+}
+
+static void test_a_voter_that_returned_and_died_causes_no_election(void **state)
+{
+    start(3, NULL);
+    freeze(2);
+    rig_restart(1);
+    rig_run(200);
+    stop(1);
+    assert_leader_waits_for_server_2();
+}
+
+static void pause_leader(int64_t ms)
+{
+    SERVER(3)->paused = true;
+    rig_run(ms);
+    SERVER(3)->paused = false;
+}
+
+/* Its clients have waited for the whole pause already. */
+static void test_a_replaced_leader_follows_its_successor_without_another_timeout(void **state)
+{
+    for (int64_t pause_ms = 500; pause_ms < 1500; pause_ms += 250) {
+        start(3, NULL);
+        pause_leader(pause_ms);
+        rig_run(150);
+        assert_true(rig_serves(3, 2));
+        rig_teardown(state);
+    }
+}
+
+static const struct patience {
+    const char *key, *value, *timeout;
+    int64_t pause_ms, epoch;
+} * patience;
+
+static void configure_patience(struct server_config *cfg)
+{
+    assert_int_equal(server_config_set(cfg, patience->key, patience->value, NULL), 0);
+    if (patience->timeout)
+        assert_int_equal(server_config_set(cfg, "quoll.leaderTimeoutMs", patience->timeout, NULL), 0);
+}
+
+static void test_local_and_lenient_sessions_tolerate_a_pause_of_3_s_by_default(void **state)
+{
+    static const struct patience cases[] = {
+        { "localSessionsEnabled", "true", NULL, 3000, 1 },  { "localSessionsEnabled", "true", NULL, 4000, 2 },
+        { "localSessionsEnabled", "true", "400", 600, 2 },  { "quoll.strictSessions", "false", NULL, 3000, 1 },
+        { "quoll.strictSessions", "false", "400", 600, 2 }, { "quoll.strictSessions", "true", NULL, 600, 2 },
+    };
+
+    for (patience = cases; patience < cases + ARRAY_LEN(cases); patience++) {
+        start(3, configure_patience);
+        pause_leader(patience->pause_ms);
+        rig_run(AT_ONCE_MS);
+        for (int sid = 1; sid <= 3; sid++)
+            assert_true(rig_serves(sid, patience->epoch));
+        rig_teardown(state);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_voters_that_can_form_a_quorum_do_so_at_once, rig_teardown),
+        cmocka_unit_test_teardown(test_a_voter_that_returns_without_data_causes_no_election, rig_teardown),
+        cmocka_unit_test_teardown(test_a_voter_that_does_not_hear_the_leader_causes_no_election, rig_teardown),
+        cmocka_unit_test_teardown(test_a_voter_that_returned_and_died_causes_no_election, rig_teardown),
+        cmocka_unit_test_teardown(test_a_replaced_leader_follows_its_successor_without_another_timeout, rig_teardown),
+        cmocka_unit_test_teardown(test_local_and_lenient_sessions_tolerate_a_pause_of_3_s_by_default, rig_teardown),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
