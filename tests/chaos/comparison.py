@@ -8,7 +8,8 @@ With the letter a, Apache ZooKeeper is compared with itself, which shows the noi
 A trouble in which Quoll is worse is repeated, and fails the run if the same difference shows in every attempt.
 comparison_verdict.py has the tolerances and the listed cases. Needs root, for network namespaces.
 
-Exit status 1: Quoll is worse, and the logs are kept. 77: this machine cannot run the comparison.
+Exit status 1: Quoll is worse or did not replace a paused leader, and the logs are kept.
+Exit status 77: this machine cannot run the comparison.
 """
 import argparse
 import contextlib
@@ -22,13 +23,15 @@ import time
 import chaos
 import comparison_verdict
 import netns
-from comparison_side import Side
+from comparison_side import Side, host_name
 from comparison_troubles import TROUBLES
 from compat import freeze
-from harness import apache, javaclient, kdc
+from harness import apache, javaclient, kdc, quorum_tls
 from harness.paths import TOP
+from harness.pki import Pki
 
 START_S = 0.2  # for the order to begin to reach all clients
+MISSED_ELECTIONS = 5  # on a busy machine, the heartbeat timeout exceeds the shortest pause for a while
 
 
 def serve(pipe, arguments):
@@ -68,40 +71,59 @@ def call(sides, method, argument):
     return results
 
 
-def attempt(sides, name, settings):
+def attempt(sides, name, allowance):
     trouble, measured = TROUBLES[name], []
     for turn in [[side] for side in sides] if trouble.heavy else [sides]:
         call(turn, "prepare", name)
         measured += call(turn, "run", time.monotonic() + START_S)
-    allowance = trouble.allowance.under(settings)
     return comparison_verdict.Attempt(*measured, comparison_verdict.compare(*measured, allowance))
 
 
 def examine(sides, name, args, log):
-    """Returns the Attempts at one trouble. Prints the largest differences, and writes all to the log."""
-    attempts = []
-    while len(attempts) < args.attempts:
+    """Returns the Attempts at one trouble, without those that lack an expected election.
+
+    Prints the largest differences, and writes all to the log.
+    """
+    mixed = {"quoll.leaderTimeoutMs": "0"} if "a" in args.kinds.lower() else {}
+    allowance = TROUBLES[name].allowance.under({**args.settings, **mixed})
+    attempts, missed = [], 0
+    while len(attempts) < args.attempts and missed < MISSED_ELECTIONS:
         began = time.monotonic()
-        attempts.append(attempt(sides, name, args.settings))
-        title = f"{name}, attempt {len(attempts)}: {time.monotonic() - began:.0f} s, load {os.getloadavg()[0]:.1f}"
-        print(title, *comparison_verdict.summary(attempts[-1].differences), sep="\n  ", flush=True)
-        print(title, *attempts[-1].differences, sep="\n  ", file=log, flush=True)
+        result = attempt(sides, name, allowance)
+        title = f"{name}, attempt {len(attempts) + 1}: {time.monotonic() - began:.0f} s, load {os.getloadavg()[0]:.1f}"
+        print(title, *comparison_verdict.summary(result.differences), sep="\n  ", flush=True)
+        print(title, *result.differences, sep="\n  ", file=log, flush=True)
+        if comparison_verdict.lacks_election(result, allowance):
+            print("  not counted: no election took place", flush=True)
+            missed += 1
+            continue
+        attempts.append(result)
         if not comparison_verdict.persistent(attempts):
             break
     return attempts
 
 
+def tls_settings(kinds, folder):
+    """One certificate names all servers. Apache also checks the address of a server that connects."""
+    pki = Pki(folder, "ca")
+    names = [f"DNS:{host_name(myid)},IP:{netns.Network.address(myid)}" for myid in range(1, len(kinds) + 1)]
+    return quorum_tls.tls_props(pki, pki.key("member", ",".join(names)), p12=True)
+
+
 def run(build_dir, args, folder):
+    settings = {**(tls_settings(args.kinds, folder) if args.tls else {}), **args.settings}
     release_dir = freeze.built(args.release) / "build" if "r" in args.kinds.lower() else None
     java = javaclient.command(TOP / "tests/drivers/java/ComparedClients.java", folder, javaclient.CURATOR_JARS)
     shapes = {"quoll": args.kinds, "apache": "".join("A" if kind.isupper() else "a" for kind in args.kinds)}
     with contextlib.ExitStack() as stack:
-        sides = [stack.enter_context(side_process(kinds, build_dir, release_dir, args.settings, args.timeouts, java,
+        sides = [stack.enter_context(side_process(kinds, build_dir, release_dir, settings, args.timeouts, java,
                                                   folder / name)) for name, kinds in shapes.items()]
         log = stack.enter_context(open(folder / "differences", "w", encoding="utf-8"))
         results = {name: examine(sides, name, args, log) for name in args.troubles}
-    print(f"\n{comparison_verdict.table(results)}\n")
     verdict = chaos.Verdict()
+    verdict.findings += [f"no election took place: {name}" for name, attempts in results.items() if not attempts]
+    results = {name: attempts for name, attempts in results.items() if attempts}
+    print(f"\n{comparison_verdict.table(results)}\n")
     verdict.figures.update(servers=args.kinds, troubles=len(results))
     for name, attempts in results.items():
         if worse := comparison_verdict.persistent(attempts):
@@ -120,6 +142,7 @@ def arguments():
                         metavar="SECONDS,...", help="session timeouts, from 4 to 40 (default: %(default)s)")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE",
                         help="add a line to the zoo.cfg of both ensembles (repeatable)")
+    parser.add_argument("--tls", action="store_true", help="use TLS between the servers of both ensembles")
     parser.add_argument("--keep", action="store_true", help="keep the logs of a good run too")
     args = parser.parse_args()
     if set(args.kinds.lower()) - set("qra") or sum(map(str.islower, args.kinds)) < 3:

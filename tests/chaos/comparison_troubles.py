@@ -147,10 +147,15 @@ def leader_dies(side, silence=None):
     time.sleep(5)
 
 
-def stall(kind, role, seconds, **allowance):
+def stall(kind, role, seconds):
     """Without the leader, no server gets a renewal confirmed."""
     return Trouble(functools.partial(kind, role=role, seconds=seconds),
-                   Allowance(unconfirmed=HOMES if role == "leader" else (role,), stall_s=seconds, **allowance))
+                   Allowance(unconfirmed=HOMES if role == "leader" else (role,), stall_s=seconds))
+
+
+def failover(seconds):
+    """The leader pauses for less than syncLimit. Its replacement may cost no connection and no request."""
+    return Trouble(functools.partial(pause, role="leader", seconds=seconds), Allowance(failover_s=seconds))
 
 
 def slow(**options):
@@ -162,7 +167,7 @@ def slow(**options):
 # Delays and large writes raise Quoll's heartbeat timeout for a while, so the short stalls come first.
 TROUBLES = {
     "calm": Trouble(calm),
-    "leader-paused-1s": stall(pause, "leader", 1, early_failover=True),
+    **{f"leader-paused-{seconds}s": failover(seconds) for seconds in (0.5, 1, 2, 5)},
     "follower-paused-5s": stall(pause, "follower", 5),
     "follower-cut-off-5s": stall(cut_off, "follower", 5),
     "one-down-follower-paused-3s": Trouble(functools.partial(pause_while_one_is_down, seconds=3),

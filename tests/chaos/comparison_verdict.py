@@ -13,6 +13,7 @@ HOMES = ("leader", "follower", "last")  # the last server is an observer, or els
 MEMORY_MIB = 512  # that each server is given
 ANSWER_S = 2  # a younger request has not failed by being unanswered at the end
 WRITER_PAUSE_S = 1  # before each write, while the client's read timeout already runs
+LEADER_TIMEOUT_MS, PATIENT_TIMEOUT_MS = 400, 3500  # Quoll's defaults; the second for local or lenient sessions
 
 COUNT_FACTOR = 1.25  # nothing is tolerated where Apache has none
 TIME_FACTOR, TIME_SLACK_S = 1.25, 1.2  # the Java client sleeps for up to a second, at random, before it reconnects
@@ -53,16 +54,18 @@ class Allowance:
     noise_s: float = 0.0  # by which times differ by chance, beyond the usual
     unconfirmed: tuple = ()  # the HOMES that can get no renewal confirmed by a quorum
     stall_s: float = 0.0  # and for how long
-    early_failover: bool = False  # the leader is silent for longer than Quoll waits, but not for syncLimit
+    failover_s: float = 0.0  # a pause of the leader that causes one election in Quoll, and none in Apache
     commit_s: float = 0.0  # for how long a client that reconnects may wait for its own write
     full_link: bool = False  # heartbeats and renewals take their bandwidth from the writes
 
     def under(self, settings):
         """Without the cases that these lines of zoo.cfg turn off."""
         strict = settings.get("quoll.strictSessions") != "false"
+        patient = not strict or settings.get("localSessionsEnabled") == "true"
+        timeout_ms = int(settings.get("quoll.leaderTimeoutMs", PATIENT_TIMEOUT_MS if patient else LEADER_TIMEOUT_MS))
         return dataclasses.replace(self, unconfirmed=self.unconfirmed if strict else (),
                                    commit_s=self.commit_s if strict else 0.0,
-                                   early_failover=self.early_failover and settings.get("quoll.leaderTimeoutMs") != "0")
+                                   failover_s=self.failover_s if 0 < timeout_ms < self.failover_s * 1000 else 0.0)
 
 
 class Difference(typing.NamedTuple):
@@ -149,11 +152,9 @@ def is_listed(metric, group, quoll, apache, allowance):
         return group.writes and allowance.commit_s > group.timeout_s and excess <= quoll["abandoned"]
     barely_answered = WRITER_PAUSE_S + apache["response_s"] * TIME_FACTOR >= group.timeout_s * 2 / 3
     lease_runs_out = group.lock and group.home in allowance.unconfirmed and allowance.stall_s > group.timeout_s / 3
-    loses_leader = allowance.early_failover and (group.home == "leader" or group.writes)
     return bool(lease_runs_out and metric in (*RECONNECTION, "delay_s")
                 or allowance.full_link and barely_answered and metric in RECONNECTION
-                or loses_leader and metric in RECONNECTION
-                or allowance.early_failover and metric == "elections" and excess == 1
+                or allowance.failover_s and metric == "elections" and excess == 1
                 or allowance.commit_s and group.writes and metric == "outage_s")
 
 
@@ -166,6 +167,11 @@ def compare(quoll, apache, allowance):
             listed = is_listed(metric, group, quoll[group], apache[group], allowance)
             found.append(Difference(metric, group, ours, theirs, listed))
     return found
+
+
+def lacks_election(attempt, allowance):
+    """Such an Attempt says nothing about the cost of a failover."""
+    return bool(allowance.failover_s) and not attempt.quoll[ENSEMBLE]["elections"]
 
 
 def losses(attempt):

@@ -3,13 +3,13 @@ from collections import Counter
 
 import pytest
 
-from comparison_verdict import (ENSEMBLE, Allowance, Attempt, Difference, Group, Report, combine, compare, measure,
-                                persistent, summary, table)
+from comparison_verdict import (ENSEMBLE, Allowance, Attempt, Difference, Group, Report, combine, compare,
+                                lacks_election, measure, persistent, summary, table)
 
 PLAIN, HOLDER = Group("follower", 10, False), Group("follower", 10, True)
 WRITER = PLAIN._replace(writes=True)
 CUT_OFF = Allowance(unconfirmed=("follower",), stall_s=5)
-FAILOVER, SLOW = Allowance(early_failover=True), Allowance(commit_s=5)
+FAILOVER, SLOW = Allowance(failover_s=1), Allowance(commit_s=5)
 
 MEASUREMENTS = {  # from 10 to 30: the reports, and the metrics that are not 0
     "a move": ([(12, "disconnected"), (13.5, "connected")], {"disconnections": 1, "outage_s": 1.5}),
@@ -77,7 +77,7 @@ def test_gain_of_one_group_does_not_hide_the_loss_of_another():
     ("disconnections", PLAIN, CUT_OFF, False), ("disconnections", HOLDER, Allowance(), False),
     ("disconnections", HOLDER._replace(home="leader"), CUT_OFF, False),
     ("disconnections", HOLDER._replace(timeout_s=40), CUT_OFF, False), ("elections", ENSEMBLE, CUT_OFF, False),
-    ("failed", WRITER, FAILOVER, True), ("disconnections", PLAIN._replace(home="leader"), FAILOVER, True),
+    ("failed", WRITER, FAILOVER, False), ("disconnections", PLAIN._replace(home="leader"), FAILOVER, False),
     ("disconnections", PLAIN, FAILOVER, False), ("expired", WRITER, FAILOVER, False),
     ("outage_s", WRITER, SLOW, True), ("outage_s", PLAIN, SLOW, False), ("expired", WRITER, SLOW, False)])
 def test_only_the_cases_of_the_manual_are_listed(metric, group, allowance, listed):
@@ -105,8 +105,16 @@ def test_early_failover_is_one_election():
     assert [differences({"elections": n}, {}, ENSEMBLE, FAILOVER)[0].listed for n in (1, 2)] == [True, False]
 
 
+@pytest.mark.parametrize("settings, elections, lacks", [
+    ({}, 0, True), ({}, 1, False), ({"quoll.leaderTimeoutMs": "2000"}, 0, False),
+    ({"localSessionsEnabled": "true"}, 0, False), ({"quoll.strictSessions": "false"}, 0, False),
+    ({"localSessionsEnabled": "true", "quoll.leaderTimeoutMs": "400"}, 0, True)])
+def test_pause_beyond_the_timeout_must_cause_an_election(settings, elections, lacks):
+    assert lacks_election(Attempt({ENSEMBLE: Counter(elections=elections)}, {}, []), FAILOVER.under(settings)) == lacks
+
+
 def test_settings_for_the_behavior_of_apache_leave_no_listed_case():
-    everything = Allowance(unconfirmed=("leader",), early_failover=True, commit_s=5)
+    everything = Allowance(unconfirmed=("leader",), failover_s=1, commit_s=5)
     assert everything.under({}) == everything
     assert everything.under({"quoll.strictSessions": "false", "quoll.leaderTimeoutMs": "0"}) == Allowance()
 
