@@ -26,9 +26,9 @@ struct rig_client {
     bool admitted, closed;
     int32_t sent, answered; /* requests */
     int32_t err;            /* of the last response */
-    int32_t failed; /* responses with an error */
-    struct wr response; /* the last frame */
-    const char *user; /* set by tests: the digest identity of the next requests, or NULL */
+    int32_t failed;         /* responses with an error */
+    struct wr response;     /* the last frame */
+    const char *user;       /* set by tests: the digest identity of the next requests, or NULL */
 };
 
 /* A request or connect that the core has not taken yet. */
@@ -115,7 +115,7 @@ struct rig_client *rig_connect(int64_t sid, int64_t session_id, int32_t timeout_
 struct rig_client *rig_session(int64_t sid, int32_t timeout_ms);                     /* a new one, admitted */
 struct rig_client *rig_move(const struct rig_client *from, int64_t sid);             /* admitted there */
 void rig_create(struct rig_client *c, const char *path);                             /* does not wait */
-void rig_request(struct rig_client *c, int32_t op, struct wr body); /* takes the body; does not wait */
+void rig_request(struct rig_client *c, int32_t op, struct wr body);                  /* takes the body; does not wait */
 /* The body of a create. owner: the only digest identity with access; NULL: anyone. */
 void rig_write_create(struct wr *w, const char *path, const char *owner);
 /* Reports the client as a network thread does, and returns the ticket. */
