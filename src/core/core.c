@@ -95,8 +95,7 @@ void session_ready(struct core *c, uint64_t conn, struct core_session *s)
         return;
     e->session_id = s->id;
     e->timeout_ms = s->timeout_ms;
-    if (s->conn == conn)
-        s->handshake = HANDSHAKE_DONE;
+    s->creator = 0;
     s->holder = session_is_holder(c, s);
     e->lease = s->holder ? LEASE_HOLDER : 0;
     session_passwd(s->id, e->passwd);

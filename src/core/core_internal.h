@@ -30,9 +30,6 @@
 /* ---- sessions ---- */
 #define SESSION_RING 256 /* buckets; a session further away than the ring goes around once more */
 
-/* What a connection's unanswered ConnectRequest does with its session. */
-enum handshake { HANDSHAKE_DONE, HANDSHAKE_CREATES, HANDSHAKE_RESUMES };
-
 struct core_session {
     int64_t id;
     int32_t timeout_ms;
@@ -43,7 +40,7 @@ struct core_session {
     bool read_only;       /* local, and made in the READONLY role, with which it ends */
     bool holder;          /* what conn was last told: LEASE_HOLDER */
     bool in_doubt;        /* local: a change of role has dropped requests that a leader may still commit */
-    uint8_t handshake;    /* enum handshake, of conn */
+    uint64_t creator;     /* the connection that has asked for this session and has no response yet, or 0 */
     int64_t last_write;   /* leader, standalone: zxid of its last proposal */
     uint64_t conn;        /* 0: none at present */
     uint64_t peer;        /* leader: the learner that its client comes by */
@@ -360,7 +357,6 @@ struct waiting_request *requests_oldest_write(const struct core_session *s); /* 
 
 struct kept_connect {
     uint64_t conn;
-    int64_t session_id; /* 0: a new one */
     int32_t timeout_ms;
 };
 /* From the end of a role until core_resubmit. */
@@ -371,7 +367,6 @@ struct kept {
 /* Around the restart of the sessions, which closes each connection whose requests are not set aside. */
 void unanswered_set_aside(struct core *c, struct list *aside);
 void unanswered_put_back(struct core *c, struct list *aside);
-void unanswered_keep_connect(struct core *c, uint64_t conn, int64_t session_id, int32_t timeout_ms);
 void unanswered_give_up(struct core *c);
 
 /* Asks for a sync; the request's answer comes in the session's order. */
@@ -395,8 +390,7 @@ void learner_create_session(struct core *c, struct core_session *s, uint64_t con
 void learner_revalidate(struct core *c, uint64_t conn, int64_t session_id, int32_t timeout_ms);
 void learner_ask_deferred(struct core *c); /* requests were answered */
 void learner_disconnected(struct core *c, uint64_t conn);
-void learner_keep_connects(struct core *c); /* revalidations under way go to unanswered_keep_connect */
-void learner_forget(struct core *c);        /* revalidations under way: their connections are told to close */
+void learner_forget(struct core *c); /* revalidations under way: their connections are told to close */
 /* Finds which of our requests an applied transaction answers, if any: p->conn and p->op are set
  * then. */
 void learner_match(struct core *c, struct pending_txn *p, struct tree_result *res);

@@ -189,17 +189,6 @@ void learner_disconnected(struct core *c, uint64_t conn)
     }
 }
 
-void learner_keep_connects(struct core *c)
-{
-    LIST_EACH_SAFE(it, &c->revalidations)
-    {
-        struct revalidation *v = CONTAINER_OF(it, struct revalidation, link);
-        if (v->conn != 0)
-            unanswered_keep_connect(c, v->conn, v->session_id, v->timeout_ms);
-        revalidation_free(v);
-    }
-}
-
 void learner_forget(struct core *c)
 {
     LIST_EACH_SAFE(it, &c->revalidations)

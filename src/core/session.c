@@ -447,7 +447,6 @@ void session_attach(struct core *c, uint64_t conn, struct core_session *s, int32
     if (s->conn != conn)
         session_detach(c, s);
     s->conn = conn;
-    s->handshake = HANDSHAKE_RESUMES;
     bool moved = session_move(c, s, PEER_OWN);
     ASSERT(moved); /* connect_client has looked at the pipeline */
     session_set_timeout(c, s, timeout_ms);
@@ -460,8 +459,7 @@ void session_attach(struct core *c, uint64_t conn, struct core_session *s, int32
 static void session_create(struct core *c, uint64_t conn, int32_t timeout_ms)
 {
     struct core_session *s = core_session_add(c, session_next_id(c), timeout_ms);
-    s->conn = conn;
-    s->handshake = HANDSHAKE_CREATES;
+    s->conn = s->creator = conn;
     if (local_sessions_born(c)) {
         local_session_begin(c, s);
         return;

@@ -10,8 +10,8 @@
  * Doubt      Request numbers are unique only within a connection. So until core_resubmit, any other transaction of a
  *            session closes its connection: a move, a request with another number, and everything from a later epoch.
  *            Moves of local and lenient sessions can go unnoticed, so their requests are not kept.
- * Connects   A ConnectRequest has no effect that matters, so it is simply repeated. If the first attempt has created
- *            a session, that session expires unused. */
+ * Connects   A request for a new session is simply repeated. If the first attempt has created a session, that one expires
+ *            unused. A reconnection is not kept: its client may have continued elsewhere, and would lose that connection. */
 #include "core_internal.h"
 
 /* ---- one request ---- */
@@ -91,14 +91,11 @@ struct waiting_request *requests_oldest_write(const struct core_session *s)
 
 /* ---- a change of role ---- */
 
-void unanswered_keep_connect(struct core *c, uint64_t conn, int64_t session_id, int32_t timeout_ms)
-{
-    VEC_PUSH(&c->kept.connects, ((struct kept_connect){ conn, session_id, timeout_ms }));
-}
-
 static bool requests_are_of_connection(const struct core_session *s)
 {
-    return !list_empty(&s->requests) && s->conn != 0 && request_at(s->requests.next)->conn == s->conn;
+    const struct waiting_request *oldest = list_empty(&s->requests) ? NULL : request_at(s->requests.next);
+
+    return oldest && s->conn != 0 && oldest->conn == s->conn && !oldest->admits;
 }
 
 /* A leader builds a response from its own proposal. From now on there is only the logged transaction. */
@@ -133,14 +130,13 @@ void unanswered_set_aside(struct core *c, struct list *aside)
     {
         struct core_session *s = slot->value;
 
-        if (s->conn != 0 && s->handshake != HANDSHAKE_DONE) {
-            unanswered_keep_connect(c, s->conn, s->handshake == HANDSHAKE_RESUMES ? s->id : 0, s->timeout_ms);
+        if (s->conn != 0 && s->conn == s->creator) {
+            VEC_PUSH(&c->kept.connects, ((struct kept_connect){ s->conn, s->timeout_ms }));
             s->conn = 0;
         } else if (requests_are_of_connection(s)) {
             session_set_aside(c, s, aside);
         }
     }
-    learner_keep_connects(c);
 }
 
 void unanswered_put_back(struct core *c, struct list *aside)
@@ -211,10 +207,8 @@ void core_resubmit(struct core *c)
     }
     for (size_t i = 0; i < c->kept.connects.len; i++) {
         const struct kept_connect *k = &c->kept.connects.items[i];
-        uint8_t passwd[ZK_PASSWORD_LEN];
 
-        session_passwd(k->session_id, passwd); /* the first attempt has checked the client's */
-        core_connect(c, k->conn, k->session_id, buf_of(passwd, sizeof(passwd)), k->timeout_ms);
+        core_connect(c, k->conn, 0, buf_of("", 0), k->timeout_ms);
     }
     VEC_DONE(&c->kept.connects);
 }

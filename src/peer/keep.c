@@ -28,12 +28,6 @@ bool keep_may_defer(int32_t type, uint64_t deferred_bytes, uint64_t max_bytes)
     return type != ZK_OP_RECONFIG && deferred_bytes <= max_bytes;
 }
 
-/* A leader's tree names the start of its epoch until the first commit. */
-bool keep_ends_with(const struct keep *k, int64_t last_zxid, int64_t zxid)
-{
-    return zxid == (last_zxid == zxid_of(k->epoch, 0) ? k->start_zxid : last_zxid);
-}
-
 bool keep_may_serve(const struct keep *k, enum service kept, struct keep_next_role next)
 {
     ASSERT(service_is_kept(kept));

@@ -24,10 +24,9 @@ enum {
 
 struct keep {
     /* Of the role that serves, or served last. */
-    int64_t epoch;
-    int64_t start_zxid; /* the end of the history when it began */
-    bool logs_moves;    /* its leader does, and knows the sessions that are connected here */
-    bool moves_early;   /* its leader admits clients before their moves are committed */
+    int64_t epoch, leader_sid;
+    bool logs_moves;  /* its leader does, and knows the sessions that are connected here */
+    bool moves_early; /* its leader admits clients before their moves are committed */
     /* While clients are kept. */
     int64_t until_ms;
     int64_t limit_ms; /* until_ms is extended only up to this time */
@@ -39,8 +38,6 @@ enum service keep_service_after(const struct keep *k, struct peer_life life, enu
 
 /* May a transaction of this type wait until the next leader serves? deferred_bytes includes it. */
 bool keep_may_defer(int32_t type, uint64_t deferred_bytes, uint64_t max_bytes);
-/* Is zxid the last transaction of a history that names last_zxid as its end? */
-bool keep_ends_with(const struct keep *k, int64_t last_zxid, int64_t zxid);
 
 struct keep_next_role {
     int64_t epoch;

@@ -159,6 +159,7 @@ void peer_explain(struct peer *p, const char *why)
 void peer_set_tree(struct peer *p, struct tree *t)
 {
     p->tree = t;
+    p->led = (struct epoch_mark){ 0 };
     p->host.set_tree(p->host.data, t);
 }
 

@@ -188,6 +188,10 @@ struct peer {
     struct renewal renewal;
     struct control control;
     int64_t known_move; /* as in struct learner_info */
+    /* A leader's tree names the start of its epoch until the next commit, but no log can be cut or continued there. */
+    struct epoch_mark {
+        int64_t zxid, last_txn;
+    } led;
 
     struct snap_decoder *decoder; /* learner: the snapshot being received */
     int64_t snap_zxid;
@@ -364,8 +368,7 @@ bool keep_truncate(struct peer *p, int64_t zxid);
 void keep_drop(struct peer *p); /* the core is NONE: replays what was deferred */
 bool keep_continues(const struct peer *p, const struct zab_effect *serve); /* kept: keep_may_serve */
 void keep_serve(struct peer *p, enum core_role role, int64_t epoch);       /* kept: takes the new role */
-/* A role begins to serve with a history that ends at start_zxid; after renew_begin. */
-void keep_note_role(struct peer *p, int64_t epoch, int64_t start_zxid);
+void keep_note_role(struct peer *p, int64_t epoch); /* a role begins to serve; after renew_begin */
 void keep_claim(struct peer *p); /* a learner names its connected sessions, before it forwards a request */
 int64_t keep_next_wake(const struct peer *p);
 void keep_poll(struct peer *p); /* first in a turn, while polled_ms is the time of the last one */

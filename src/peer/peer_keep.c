@@ -58,11 +58,17 @@ bool keep_defer(struct peer *p, struct buf txn)
     return true;
 }
 
+/* The end of the history with the first `count` deferred transactions. */
+static int64_t history_end(const struct peer *p, size_t count)
+{
+    int64_t zxid = count > 0 ? p->later.entries.items[count - 1].zxid : tree_last_zxid(p->tree);
+
+    return zxid == p->led.zxid ? p->led.last_txn : zxid;
+}
+
 int64_t peer_last_zxid(const struct peer *p)
 {
-    size_t count = p->later.entries.len;
-
-    return count > 0 ? p->later.entries.items[count - 1].zxid : tree_last_zxid(p->tree);
+    return history_end(p, p->later.entries.len);
 }
 
 bool keep_truncate(struct peer *p, int64_t zxid)
@@ -72,8 +78,7 @@ bool keep_truncate(struct peer *p, int64_t zxid)
 
     while (count > 0 && entries[count - 1].zxid > zxid)
         count--;
-    if (count == p->later.entries.len ||
-        !keep_ends_with(&p->keep, count > 0 ? entries[count - 1].zxid : tree_last_zxid(p->tree), zxid))
+    if (count == p->later.entries.len || history_end(p, count) != zxid)
         return false;
     p->later.bytes.n = entries[count].off;
     p->later.entries.len = count;
@@ -132,10 +137,11 @@ void keep_serve(struct peer *p, enum core_role role, int64_t epoch)
     keep_end(p);
 }
 
-void keep_note_role(struct peer *p, int64_t epoch, int64_t start_zxid)
+void keep_note_role(struct peer *p, int64_t epoch)
 {
     p->keep = (struct keep){ .epoch = epoch,
-                             .start_zxid = start_zxid,
+                             .leader_sid = p->leader ? p->my_sid : p->follow_sid,
+
                              .logs_moves = p->leader != NULL,
                              .moves_early = p->control.window != NULL };
 }
@@ -188,14 +194,17 @@ int64_t keep_next_wake(const struct peer *p)
     return peer_is_kept(p) ? keep_deadline_ms(&p->keep, disk_state(p)) : INT64_MAX;
 }
 
+/* Is a role beginning in which the clients could continue? */
 static bool next_epoch_is_near(const struct peer *p)
 {
     struct zab_learner_stats st;
 
     if (!p->learner)
-        return p->leader != NULL;
+        return p->leader && p->epochs.accepted <= p->keep.epoch + 1;
     zab_learner_stats(p->learner, &st);
-    return st.phase != ZAB_LEARNER_CONNECTING;
+    if (st.epoch != 0)
+        return st.epoch == p->keep.epoch + 1;
+    return st.phase != ZAB_LEARNER_CONNECTING && p->follow_sid != p->keep.leader_sid;
 }
 
 static void close_if_endangered(void *data, int64_t session_id, int32_t timeout_ms)
@@ -208,7 +217,6 @@ static void close_if_endangered(void *data, int64_t session_id, int32_t timeout_
         log_warn("quorum", "disconnecting clients with short session timeouts: the elected leader does not serve here "
                            "yet. Check the disks and the network between the servers");
     p->keep.sheds = true;
-    p->host.ready_until(p->host.data, p->now_ms); /* so that they do not return here */
     core_moved(p->core, session_id);
 }
 
@@ -221,6 +229,7 @@ void keep_poll(struct peer *p)
         return;
     }
     if (next_epoch_is_near(p) && keep_extend(&p->keep, disk_state(p), p->now_ms)) {
+        p->host.ready_until(p->host.data, p->now_ms); /* clients that connect now are better off elsewhere */
         core_each_connected(p->core, close_if_endangered, p);
         return;
     }

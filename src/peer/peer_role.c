@@ -36,7 +36,7 @@ static void peer_note_service(struct peer *p, enum core_role role)
 
 void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
 {
-    int64_t epoch = e->epoch, start_zxid = peer_last_zxid(p);
+    int64_t epoch = e->epoch, last_zxid = peer_last_zxid(p);
     const char *as = role == CORE_LEADER ? "leader" : p->state == ZAB_OBSERVING ? "observer" : "follower";
 
     ASSERT(!peer_serves(p) && p->life.role == ROLE_RUNS);
@@ -48,6 +48,8 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
         keep_serve(p, role, epoch);
     else
         p->host.become(p->host.data, role, epoch);
+    if (role == CORE_LEADER && last_zxid > 0)
+        p->led = (struct epoch_mark){ zxid_of(epoch, 0), last_zxid };
     if (role == CORE_LEARNER && e->knows & QP_KNOWS_KEEPER)
         core_leader_has_keeper_writes(p->core);
     if (role == CORE_LEARNER && (kept || trust_is_told(p, p->follow_sid)))
@@ -57,7 +59,7 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
     election_set_peer_epoch(p->election, epoch);
     life_set_service(&p->life, SERVICE_OPEN);
     renew_begin(p, e);
-    keep_note_role(p, epoch, start_zxid);
+    keep_note_role(p, epoch);
     if (role == CORE_LEADER)
         core_resubmit(p->core);
     liveness_begin(p->liveness, p->leader ? p->my_sid : p->follow_sid);

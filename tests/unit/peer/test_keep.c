@@ -90,17 +90,6 @@ static void test_a_reconfiguration_or_a_long_backlog_is_not_deferred(void **stat
     assert_false(keep_may_defer(ZK_OP_RECONFIG, 100, 8 << 20));
 }
 
-static void test_a_truncation_must_end_exactly_at_a_known_transaction(void **state)
-{
-    struct keep k = { .epoch = 3, .start_zxid = zxid_of(2, 7) };
-
-    assert_true(keep_ends_with(&k, zxid_of(3, 5), zxid_of(3, 5)));
-    assert_false(keep_ends_with(&k, zxid_of(3, 5), zxid_of(3, 4)));
-    assert_true(keep_ends_with(&k, zxid_of(3, 0), zxid_of(2, 7)));
-    assert_false(keep_ends_with(&k, zxid_of(3, 0), zxid_of(2, 6)));
-    assert_false(keep_ends_with(&k, zxid_of(3, 1), zxid_of(2, 7)));
-}
-
 static void test_an_elected_leader_is_awaited_until_sync_limit_unless_the_disk_stalls(void **state)
 {
     struct keep k = { 0 };
@@ -141,7 +130,6 @@ int main(void)
         cmocka_unit_test(test_the_service_after_each_end_of_a_role),
         cmocka_unit_test(test_kept_clients_continue_only_if_no_move_can_be_missed),
         cmocka_unit_test(test_a_reconfiguration_or_a_long_backlog_is_not_deferred),
-        cmocka_unit_test(test_a_truncation_must_end_exactly_at_a_known_transaction),
         cmocka_unit_test(test_an_elected_leader_is_awaited_until_sync_limit_unless_the_disk_stalls),
         cmocka_unit_test(test_the_wait_for_the_own_disk_extends_the_time_within_limits),
     };

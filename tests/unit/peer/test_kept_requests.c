@@ -168,12 +168,11 @@ static void waiting_connects(struct rig_client *c)
 
     fail_over();
     assert_true(fresh->admitted && !fresh->closed);
-    assert_true(again->admitted && !again->closed);
-    assert_int_equal(again->session_id, c->session_id);
+    assert_true(!again->admitted && again->closed);
     assert_false(rig_has_znode(1, "/a"));
 }
 
-static void test_a_client_that_is_connecting_is_admitted_by_the_next_leader(void **state)
+static void test_a_connect_is_repeated_only_for_a_new_session(void **state)
 {
     on_each_server(waiting_connects, NULL);
 }
@@ -356,7 +355,7 @@ int main(void)
         cmocka_unit_test_teardown(test_a_multi_is_answered_with_the_steps_that_it_requested, rig_teardown),
         cmocka_unit_test_teardown(test_a_repeated_write_has_the_identities_that_it_came_with, rig_teardown),
         cmocka_unit_test_teardown(test_a_session_is_closed_through_an_election, rig_teardown),
-        cmocka_unit_test_teardown(test_a_client_that_is_connecting_is_admitted_by_the_next_leader, rig_teardown),
+        cmocka_unit_test_teardown(test_a_connect_is_repeated_only_for_a_new_session, rig_teardown),
         cmocka_unit_test_teardown(test_a_reconfiguration_is_not_repeated, rig_teardown),
         cmocka_unit_test_teardown(test_requests_of_lenient_sessions_are_not_kept, rig_teardown),
         cmocka_unit_test_teardown(test_requests_of_local_sessions_are_not_kept, rig_teardown),
