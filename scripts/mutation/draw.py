@@ -18,7 +18,8 @@ EXCLUDED = {
            "steps",
     "core": "audit clientwire core keeper local overlay prep prep_keeper prep_multi prep_removal quotas readbatch "
             "reads readsteps reaper replies snapshots xid64",
-    "peer": "peer peer_info peer_lead peer_liveness peer_log_reader peer_no_leader peer_slow_disk summary",
+    "peer": "peer peer_info peer_lead peer_liveness peer_log_reader peer_no_leader peer_progress peer_slow_disk "
+            "summary",
     "storage": "foreign layout lock paths progress recent restore snap_net snap_records snap_stream snapshot_look "
                "snapshot_read txnlog_reader txnlog_verify vfs_posix vfs_text",
     "datadir": "explain pause",

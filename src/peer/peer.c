@@ -379,6 +379,7 @@ void peer_poll(struct peer *p)
     jobs_finish(p);
     if (p->awaited == 0)
         machines_poll(p);
+    progress_poll(p);
     handover_poll(p);
     p->host.net->run(p->net, p->now_ms);
     core_advance(p->core, p->host.now_ms(p->host.data)); /* the packets may be later than this turn's start */

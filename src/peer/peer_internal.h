@@ -5,6 +5,7 @@
  * peer_no_leader.c  why an election does not end
  * peer_provisional.c  the roles that empty servers report before they bootstrap
  * peer_lead.c    a leader's effects: snapshots for learners
+ * peer_progress.c    whether a learner's sync advances
  * peer_learn.c   a learner's effects: synchronisation, transactions
  * peer_config.c  configurations: requests, activation
  * peer_datadir.c the verdict on the data directory
@@ -46,6 +47,7 @@
 #pragma GCC poison storage_log_span storage_epochs_load storage_epochs_look storage_epoch_write storage_epoch_announce
 #pragma GCC poison storage_reached_set storage_purge storage_check_room storage_dir_size snapshot_write snapshot_load
 #pragma GCC poison txnlog_append txnlog_sync txnlog_roll txnlog_moved txnlog_reader_open txnlog_reader_next
+#pragma GCC poison log_cursor_open log_cursor_next log_cursor_close storage_newest_snapshot_bytes
 #pragma GCC poison dynconf_recall dynconf_remember dynconf_seen dynconf_active remember log_close log_reopen vfs
 #endif
 
@@ -185,6 +187,9 @@ struct peer {
     uint32_t awaited;               /* writes that the effects wait for */
     size_t machine_at, election_at; /* effects before these are carried out */
     struct VEC(struct log_read *) logs;
+    struct {
+        int64_t checked_ms, snapshot_bytes;
+    } progress;
     struct renewal renewal;
     struct control control;
     int64_t known_move; /* as in struct learner_info */
@@ -465,6 +470,9 @@ bool peer_votes_in_proposed(const struct peer *p);
 /* For an observer without a log that is about to vote: stores its tree as a snapshot first. What a
  * voter says it has must be on its disk, and its log goes on from there. */
 void peer_keep_unlogged(struct peer *p);
+
+/* peer_progress.c */
+void progress_poll(struct peer *p);
 
 /* peer_log_reader.c */
 void log_reader_begin(struct peer *p, const struct zab_effect *e); /* ZAB_READ_LOG */

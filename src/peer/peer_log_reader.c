@@ -1,32 +1,39 @@
-/* peer_log_reader.c - a leader reads its transaction log for a learner that the window does not reach.
+/* peer_log_reader.c - a leader sends a learner the transactions that it lacks, in slices, until it has caught up.
  *
- * Each slice is a job, and the next one begins when little is queued for the learner. There are two passes.
- * The first only finds out whether the log reaches far enough, since packets cannot be taken back. If the
- * disk does not answer, the learner gets a snapshot from memory instead. */
+ * The next slice begins when little is queued for the learner. It comes from the window if that has it. Otherwise a
+ * job reads it from the log, where the last one has stopped. If the disk does not answer, the learner gets a snapshot
+ * from memory instead. */
 #define PEER_RUNS_JOBS
 #include "base/log.h"
 #include "peer_internal.h"
+#include "storage/log_cursor.h"
 
 enum {
-    SLICE_RECORDS = 256,
-    SLICE_BYTES = 1 << 20,
+    /* Slices double in length, because each must outweigh what a turn of the core thread commits. */
+    SLICE_RECORDS_MIN = 64,
+    SLICE_RECORDS_MAX = 8192,
+    SLICE_BYTES = 4 << 20,
     QUEUED_MAX = 4 << 20, /* with more waiting for the learner's socket, no more is read */
-    MORE = 1,             /* result of a slice that is not the last */
+    /* A snapshot costs a Quoll learner its clients, so by default it gets this much log however small the tree is. */
+    SHORT_LOG_BYTES = 64 << 20,
 };
 
 struct log_read {
     struct disk_job job;
     /* The core thread's. */
     uint64_t conn;
-    bool running;   /* the fields below belong to the job */
     bool abandoned; /* no longer in peer.logs; freed when its file is closed */
-    int64_t due_ms; /* running: when it is abandoned */
+    int64_t due_ms; /* while it waits for the disk: when it is abandoned; otherwise 0 */
+    bool running;   /* the fields below belong to the job */
     /* The job's. */
-    int64_t from, to;
+    int64_t at;      /* the last record given to the leader; at first, where the learner is */
+    int64_t durable; /* the log is committed and durable up to here */
+    size_t slice_records;
     bool optional; /* the first slice compares the cost with that of a snapshot */
     bool any_size; /* and accepts any cost */
-    bool looking;  /* the first pass */
-    struct txnlog_reader *reader;
+    bool quoll_learner;
+    struct log_cursor *cursor;
+    int64_t cursor_at; /* the last record that it has read; -1: none */
     struct log_batch records;
     int rc;
 };
@@ -38,9 +45,10 @@ static struct log_read *log_read_of(struct peer_job *base)
 
 /* ---- on the reading thread ---- */
 
-/* Is reading the log from zxid on cheaper than a snapshot (snapshotSizeFactor)? */
-static bool is_affordable(const struct peer_host *host, int64_t zxid, bool any_size)
+/* Is the log cheaper than a snapshot (snapshotSizeFactor)? */
+static bool is_affordable(const struct log_read *r)
 {
+    const struct peer_host *host = r->job.host;
     const char *text = host->cfg->snapshot_size_factor;
     double factor = text ? strtod(text, NULL) : 0.33;
     struct failure err = { "" };
@@ -48,54 +56,55 @@ static bool is_affordable(const struct peer_host *host, int64_t zxid, bool any_s
 
     if (factor > 1)
         factor = 0.33; /* as in Apache ZooKeeper */
-    if (factor < 0 || storage_log_span(host->storage, zxid, &span, &err) < 0 || !span.covered)
+    if (factor < 0)
         return false;
-    int64_t limit = (int64_t)((double)span.snapshot_bytes * factor);
-    return any_size || limit <= 0 || span.log_bytes <= limit;
+    int64_t limit = (int64_t)((double)storage_newest_snapshot_bytes(host->storage) * factor);
+
+    if (r->any_size || limit <= 0)
+        return true;
+    if (r->quoll_learner && !text)
+        limit = MAX(limit, SHORT_LOG_BYTES);
+    if (txnlog_bytes_after(host->log, r->at) <= limit)
+        return true;
+    return storage_log_span(host->storage, r->at, &span, &err) == 0 && span.covered && span.log_bytes <= limit;
 }
 
 static void run_close(struct peer_job *base)
 {
     struct log_read *r = log_read_of(base);
 
-    if (r->reader)
-        txnlog_reader_close(r->reader);
-    r->reader = NULL;
+    log_cursor_close(r->cursor);
+    r->cursor = NULL;
 }
 
-static int end_pass(struct log_read *r, bool reached_end)
+static int open_cursor(struct log_read *r, struct failure *err)
 {
-    if (!r->looking)
-        return 0;
-    bool complete = reached_end && txnlog_reader_joined(r->reader);
+    const struct peer_host *host = r->job.host;
 
     run_close(&r->job.base);
-    r->looking = false;
-    return complete ? MORE : RC_UNAVAIL;
+    if (r->optional && !is_affordable(r))
+        return RC_UNAVAIL;
+    r->optional = false;
+    r->cursor_at = -1;
+    return log_cursor_open(host->storage, host->log, MIN(r->at, r->durable), r->durable, &r->cursor, err);
 }
 
 static int read_slice(struct log_read *r, struct failure *err)
 {
-    struct txn_header h;
-    struct buf txn;
-    size_t bytes = 0;
+    struct log_batch *b = &r->records;
 
-    for (int i = 0; i < SLICE_RECORDS && bytes < SLICE_BYTES; i++) {
-        int rc = txnlog_reader_next(r->reader, &h, &txn, err);
+    while (r->cursor_at < r->durable && b->entries.len < r->slice_records && b->bytes.n < SLICE_BYTES) {
+        struct buf txn;
+        int rc = log_cursor_next(r->cursor, &r->cursor_at, &txn, err);
 
         if (rc < 0)
             return rc;
-        if (rc == 0 || h.zxid > r->to)
-            return end_pass(r, false);
-        bytes += txn.n;
-        if (!r->looking) {
-            VEC_PUSH(&r->records.entries, ((struct log_entry){ h.zxid, r->records.bytes.n, txn.n }));
-            wr_bytes(&r->records.bytes, txn.p, txn.n);
-        }
-        if (h.zxid == r->to)
-            return end_pass(r, true);
+        if (r->cursor_at > r->durable)
+            return RC_NOTFOUND;
+        VEC_PUSH(&b->entries, ((struct log_entry){ r->cursor_at, b->bytes.n, txn.n }));
+        wr_bytes(&b->bytes, txn.p, txn.n);
     }
-    return MORE;
+    return 0;
 }
 
 static void run_slice(struct peer_job *base)
@@ -103,16 +112,11 @@ static void run_slice(struct peer_job *base)
     struct log_read *r = log_read_of(base);
     struct failure err = { "" };
 
-    r->rc = r->optional && !is_affordable(r->job.host, r->from, r->any_size) ? RC_UNAVAIL : 0;
-    r->optional = false;
-    if (r->rc == 0 && !r->reader)
-        r->rc = txnlog_reader_open(r->job.host->storage, r->from, &r->reader, &err);
+    r->rc = r->cursor && r->cursor_at == r->at ? 0 : open_cursor(r, &err); /* the window may have passed it */
     if (r->rc == 0)
         r->rc = read_slice(r, &err);
     if (r->rc < 0 && *err.text)
         log_warn("quorum", "cannot read the transaction log to sync a learner: %s", err.text);
-    if (r->rc != MORE)
-        run_close(base);
 }
 
 /* ---- on the core thread ---- */
@@ -136,7 +140,7 @@ static void start(struct peer *p, struct log_read *r, void (*run)(struct peer_jo
 
 static void dispose(struct peer *p, struct log_read *r)
 {
-    if (r->reader)
+    if (r->cursor)
         start(p, r, run_close);
     else
         log_read_free(&r->job);
@@ -155,12 +159,28 @@ static void abandon(struct peer *p, struct log_read *r)
         dispose(p, r);
 }
 
-static void log_read_end(struct peer *p, struct log_read *r, int rc)
+static void log_read_fail(struct peer *p, struct log_read *r)
 {
     uint64_t conn = r->conn;
 
     abandon(p, r);
-    zab_leader_log_end(p->leader, conn, rc);
+    zab_leader_log_end(p->leader, conn);
+}
+
+/* False: the leader needs no more, and r is gone. */
+static bool give_record(struct peer *p, struct log_read *r, int64_t zxid, struct buf txn)
+{
+    r->at = zxid;
+    if (zab_leader_log_record(p->leader, r->conn, zxid, txn))
+        return true;
+    abandon(p, r);
+    return false;
+}
+
+static void slice_sent(struct log_read *r)
+{
+    r->due_ms = 0;
+    r->slice_records = MIN(2 * r->slice_records, (size_t)SLICE_RECORDS_MAX);
 }
 
 static void slice_read(struct peer *p, struct disk_job *job)
@@ -172,15 +192,37 @@ static void slice_read(struct peer *p, struct disk_job *job)
         dispose(p, r);
         return;
     }
+    if (r->rc < 0) {
+        log_read_fail(p, r);
+        return;
+    }
     for (size_t i = 0; i < r->records.entries.len; i++) {
         const struct log_entry *e = &r->records.entries.items[i];
 
-        zab_leader_log_record(p->leader, r->conn, e->zxid, buf_of(r->records.bytes.p + e->off, e->len));
+        if (!give_record(p, r, e->zxid, buf_of(r->records.bytes.p + e->off, e->len)))
+            return;
     }
     r->records.entries.len = 0;
     wr_reset(&r->records.bytes);
-    if (r->rc != MORE)
-        log_read_end(p, r, r->rc);
+    slice_sent(r);
+}
+
+static void send_from_window(struct peer *p, struct log_read *r)
+{
+    for (size_t records = 0, bytes = 0; records < r->slice_records && bytes < SLICE_BYTES; records++) {
+        size_t next = zab_window_after(p->window, r->at); /* each record may evict earlier ones */
+
+        if (next == zab_window_len(p->window)) {
+            log_read_fail(p, r);
+            return;
+        }
+        const struct zab_txn *t = zab_window_at(p->window, next);
+
+        bytes += t->packet_len;
+        if (!give_record(p, r, t->zxid, zab_txn_bytes(t)))
+            return;
+    }
+    slice_sent(r);
 }
 
 void log_reader_begin(struct peer *p, const struct zab_effect *e)
@@ -190,11 +232,23 @@ void log_reader_begin(struct peer *p, const struct zab_effect *e)
     r->job.finish = slice_read;
     r->job.free = log_read_free;
     r->conn = e->conn;
-    r->from = e->zxid;
-    r->to = e->to_zxid;
-    r->optional = r->looking = !e->required;
+    r->at = e->zxid;
+    r->slice_records = SLICE_RECORDS_MIN;
+    r->optional = !e->required;
     r->any_size = e->any_size;
+    r->quoll_learner = e->knows != 0;
     VEC_PUSH(&p->logs, r);
+}
+
+static bool window_has_next(const struct peer *p, const struct log_read *r)
+{
+    return !r->optional && zab_window_base(p->window) <= r->at;
+}
+
+/* The followers may have committed what this server's log does not have yet. */
+static bool awaits_disk(const struct peer *p, const struct log_read *r)
+{
+    return r->running || (!r->optional && !window_has_next(p, r) && p->persisted <= r->at);
 }
 
 /* When there is something to do for this learner. */
@@ -202,7 +256,7 @@ static int64_t due_ms(const struct peer *p, const struct log_read *r)
 {
     struct qnet_peer_figures f;
 
-    if (r->running)
+    if (awaits_disk(p, r))
         return r->due_ms;
     return !p->host.net->peer_figures(p->net, r->conn, &f) || f.queued < QUEUED_MAX ? 0 : INT64_MAX;
 }
@@ -227,15 +281,20 @@ void log_reader_poll(struct peer *p)
 
         if (p->now_ms < due_ms(p, r) || (r->running && atomic_load(&r->job.base.done)))
             continue;
-        if (r->running) {
+        if (awaits_disk(p, r) && r->due_ms == 0) {
+            r->due_ms = p->now_ms + patience_ms;
+        } else if (awaits_disk(p, r)) {
             log_warn("quorum",
                      "slow disk: reading the transaction log has taken %lld ms, so a learner is synced by snapshot. "
                      "Check the disk of dataLogDir",
                      (long long)patience_ms);
-            log_read_end(p, r, RC_UNAVAIL);
+            log_read_fail(p, r);
         } else if (!p->host.net->peer_figures(p->net, r->conn, &f)) {
-            log_read_end(p, r, RC_CLOSED);
+            log_read_fail(p, r);
+        } else if (window_has_next(p, r)) {
+            send_from_window(p, r);
         } else {
+            r->durable = MIN(p->persisted, zab_window_max(p->window));
             r->due_ms = p->now_ms + patience_ms;
             start(p, r, run_slice);
         }

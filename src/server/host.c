@@ -652,6 +652,7 @@ int host_peer_new(struct server *s, struct failure *err)
         .data = s,
         .cfg = s->cfg,
         .storage = &s->storage,
+        .log = s->logger.log,
         .net = &host_net,
         .my_sid = s->my_sid,
         .seed = process_seed(),

@@ -603,6 +603,7 @@ void node_boot(struct node *n)
     host = peer_host_of(n);
     n->recovered_zxid = n->persisted = n->persisted_told = r.last_zxid;
     rc = txnlog_open(&n->storage, &n->log, &err);
+    host.log = n->log;
     if (rc == 0)
         txnlog_moved(n->log, r.last_zxid);
     if (rc == 0)

@@ -148,8 +148,7 @@ int storage_each_recent(const struct storage_config *cfg, int64_t last_zxid, int
 }
 
 /* Length of a log without the zeros at its end; a file that vanished (purged) counts as nothing. */
-static int used_bytes(const struct storage_config *cfg, const char *path, bool padded, int64_t *total,
-                      struct failure *err)
+static int used_bytes(const struct storage_config *cfg, const char *path, int64_t *total, struct failure *err)
 {
     struct log_file l;
     int rc = log_file_open(cfg, path, &l, err);
@@ -157,7 +156,7 @@ static int used_bytes(const struct storage_config *cfg, const char *path, bool p
         return 0;
     if (rc < 0)
         return rc;
-    *total += padded ? log_file_used(&l) : l.size;
+    *total += log_file_used(&l);
     log_file_close(&l);
     return 0;
 }
@@ -177,24 +176,18 @@ static double part_after(const struct zxid_files *logs, size_t i, int64_t zxid)
 
 int storage_log_span(const struct storage_config *cfg, int64_t zxid, struct storage_log_span *ret, struct failure *err)
 {
-    char *snap_dir = storage_dir(cfg, false), *log_dir = storage_dir(cfg, true);
-    struct zxid_files snaps = { 0 }, logs = { 0 };
+    char *log_dir = storage_dir(cfg, true);
+    struct zxid_files logs = { 0 };
     struct storage_log_span s = { 0 };
-    int rc = storage_list(cfg->vfs, snap_dir, false, &snaps, err);
-    if (rc == 0)
-        rc = storage_list(cfg->vfs, log_dir, true, &logs, err);
-    if (rc == 0 && snaps.len > 0)
-        rc = used_bytes(cfg, snaps.items[snaps.len - 1].path, false, &s.snapshot_bytes, err);
+    int rc = storage_list(cfg->vfs, log_dir, true, &logs, err);
     size_t first = storage_first_log(&logs, zxid);
     s.covered = rc == 0 && logs.len > 0 && logs.items[first].zxid <= zxid;
     for (size_t i = first; rc == 0 && i < logs.len; i++) {
-        rc = used_bytes(cfg, logs.items[i].path, true, &s.log_bytes, err);
+        rc = used_bytes(cfg, logs.items[i].path, &s.log_bytes, err);
         if (i == first)
             s.log_bytes = (int64_t)((double)s.log_bytes * part_after(&logs, i, zxid));
     }
-    zxid_files_done(&snaps);
     zxid_files_done(&logs);
-    free(snap_dir);
     free(log_dir);
     if (rc == 0)
         *ret = s;

@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 
 #include "base/log.h"
+#include "log_index.h"
 
 enum {
     LARGE_BATCH = 64 << 10, /* see zeros_ahead */
@@ -36,6 +37,7 @@ struct txnlog {
     bool failed;
     struct fingerprint first; /* of the transaction first_zxid */
     _Atomic int64_t synced;   /* the durable records of the open file end here; 0: there are none */
+    struct log_index index;
     /* Guards what the log's owner shares with who looks after the files: the log files that the
      * history consists of, and the file reachedZxid. */
     pthread_mutex_t mutex;
@@ -58,8 +60,14 @@ int txnlog_open(const struct storage_config *cfg, struct txnlog **ret, struct fa
     l->prealloc = cfg->prealloc_bytes ? cfg->prealloc_bytes : INT64_C(64) << 20;
     l->pending = wr_init(0);
     pthread_mutex_init(&l->mutex, NULL);
+    log_index_init(&l->index);
     *ret = l;
     return 0;
+}
+
+struct log_index *txnlog_index(struct txnlog *l)
+{
+    return &l->index;
 }
 
 /* If a file of this name exists, it can only hold a record that a crash cut short. Recovery has
@@ -242,6 +250,8 @@ int txnlog_sync(struct txnlog *l, struct failure *err)
         rc = sync_file(l, wrote, err);
     if (rc == 0 && wrote)
         sync_mark_write(l->vfs, l->mark, l->first, l->last_zxid);
+    if (rc == 0)
+        log_index_synced(&l->index, l->first_zxid, l->written);
     if (rc < 0)
         l->failed = true;
     else
@@ -253,6 +263,7 @@ void txnlog_moved(struct txnlog *l, int64_t zxid)
 {
     struct failure ignored; /* files that cannot be listed are not looked after */
     l->last_zxid = zxid > 0 ? zxid : NOTHING_BEHIND;
+    log_index_cut(&l->index, zxid);
     pthread_mutex_lock(&l->mutex);
     zxid_files_done(&l->files);
     (void)storage_list(l->vfs, l->dir, true, &l->files, &ignored);
@@ -275,6 +286,8 @@ int txnlog_append(struct txnlog *l, int64_t zxid, struct buf txn, struct failure
     }
     ASSERT(zxid > l->last_zxid); /* a reader takes what comes later for what is newer */
     l->last_zxid = zxid;
+    struct log_position at = { .zxid = zxid, .file = l->first_zxid, .offset = l->written + (int64_t)l->pending.n };
+    log_index_append(&l->index, at, (int64_t)txn.n + RECORD_OVERHEAD);
     wr_u64(&l->pending, libdeflate_adler32(1, txn.p, txn.n));
     wr_u32(&l->pending, (uint32_t)txn.n);
     wr_bytes(&l->pending, txn.p, txn.n);
@@ -327,6 +340,7 @@ void txnlog_close(struct txnlog *l)
     free(l->path);
     free(l->dir);
     zxid_files_done(&l->files);
+    log_index_done(&l->index);
     pthread_mutex_destroy(&l->mutex);
     free(l);
 }

@@ -4,13 +4,12 @@
 struct txnlog_reader {
     const struct storage_config *cfg; /* its strings are the caller's; copied by value below */
     struct storage_config copy;
-    struct zxid_files files, snaps;
+    struct zxid_files files;
     size_t next;     /* index of the next file to open */
     bool open, live; /* live: as of a log_file */
     struct log_file file;
     int64_t from;
     int64_t last; /* given; -1: none yet */
-    bool joined;
 };
 
 /* Within an epoch, a gap shows in the counter. A new epoch begins at counter 1 after any
@@ -31,15 +30,13 @@ bool log_follows(const struct zxid_files *snaps, int64_t prev, int64_t next)
     return true;
 }
 
-/* Takes the lists. */
-static struct txnlog_reader *reader_new(const struct storage_config *cfg, struct zxid_files files,
-                                        struct zxid_files snaps, int64_t from_zxid)
+/* Takes the list. */
+static struct txnlog_reader *reader_new(const struct storage_config *cfg, struct zxid_files files, int64_t from_zxid)
 {
     struct txnlog_reader *r = x_calloc(1, sizeof(*r));
     r->copy = *cfg;
     r->cfg = &r->copy;
     r->files = files;
-    r->snaps = snaps;
     r->from = from_zxid;
     r->last = -1;
     r->next = storage_first_log(&files, from_zxid);
@@ -49,19 +46,15 @@ static struct txnlog_reader *reader_new(const struct storage_config *cfg, struct
 int txnlog_reader_open(const struct storage_config *cfg, int64_t from_zxid, struct txnlog_reader **ret,
                        struct failure *err)
 {
-    char *log_dir = storage_dir(cfg, true), *snap_dir = storage_dir(cfg, false);
-    struct zxid_files files = { 0 }, snaps = { 0 };
+    char *log_dir = storage_dir(cfg, true);
+    struct zxid_files files = { 0 };
     int rc = storage_list(cfg->vfs, log_dir, true, &files, err);
-    if (rc == 0)
-        rc = storage_list(cfg->vfs, snap_dir, false, &snaps, err);
     free(log_dir);
-    free(snap_dir);
     if (rc < 0) {
         zxid_files_done(&files);
-        zxid_files_done(&snaps);
         return rc;
     }
-    *ret = reader_new(cfg, files, snaps, from_zxid);
+    *ret = reader_new(cfg, files, from_zxid);
     return 0;
 }
 
@@ -72,7 +65,7 @@ int txnlog_reader_open_named(const struct storage_config *cfg, const char *const
     int rc = storage_list_named(cfg, names, count, true, &files, err);
     if (rc < 0)
         return rc;
-    *ret = reader_new(cfg, files, (struct zxid_files){ 0 }, from_zxid);
+    *ret = reader_new(cfg, files, from_zxid);
     (*ret)->live = true;
     return 0;
 }
@@ -116,9 +109,6 @@ int txnlog_reader_next(struct txnlog_reader *r, struct txn_header *ret_header, s
         if (rc > 0) {
             if (ret_header->zxid < r->from)
                 continue;
-            r->joined = r->last < 0 ? ret_header->zxid == r->from
-                                    : r->joined && r->file.behind <= r->last &&
-                                          log_follows(&r->snaps, r->last, ret_header->zxid);
             r->last = ret_header->zxid;
             return 1;
         }
@@ -138,11 +128,6 @@ void txnlog_reader_skip(struct txnlog_reader *r)
         log_file_close(&r->file);
 }
 
-bool txnlog_reader_joined(const struct txnlog_reader *r)
-{
-    return r->joined;
-}
-
 void txnlog_reader_close(struct txnlog_reader *r)
 {
     if (!r)
@@ -150,6 +135,5 @@ void txnlog_reader_close(struct txnlog_reader *r)
     if (r->open)
         log_file_close(&r->file);
     zxid_files_done(&r->files);
-    zxid_files_done(&r->snaps);
     free(r);
 }

@@ -60,6 +60,7 @@ void zab_leader_free(struct zab_leader *l)
     VEC_DONE(&l->syncs);
     txn_fifo_done(&l->outstanding);
     zab_window_keep(l->window, INT64_MAX);
+    zab_window_hold(l->window, INT64_MAX);
     sid_set_done(&l->connecting);
     sid_set_done(&l->electing);
     sid_set_done(&l->vouching);
@@ -130,6 +131,7 @@ void leader_drop(struct zab_leader *l, struct leader_peer *p, const char *why)
         break;
     }
     free(p);
+    sync_hold_window(l);
 }
 
 void zab_leader_peer_open(struct zab_leader *l, uint64_t conn)
@@ -423,7 +425,7 @@ static void check_peer_times(struct zab_leader *l)
     for (size_t i = l->peers.len; i-- > 0;) {
         struct leader_peer *p = l->peers.items[i];
         if (p->read_deadline_ms <= l->now_ms)
-            leader_drop(l, p, "it timed out");
+            sync_give_up(l, p, "it timed out");
         else if (p->unacked_since_ms != NEVER_MS && l->now_ms - p->unacked_since_ms >= sync_ms(leader_start_of(l)))
             leader_drop(l, p, "it has stopped acknowledging proposals"); /* answers pings, and holds everything up */
     }
@@ -461,7 +463,7 @@ static void give_back(struct zab_leader *l, int64_t late_ms)
 static const char *timeout_cause(struct zab_leader *l)
 {
     if (l->phase == ZAB_LEADER_NEWLEADER)
-        return "timed out syncing a quorum (initLimit). If the followers are still receiving data, raise initLimit";
+        return "timed out syncing a quorum (initLimit): no follower made progress. Check their disks and the network, or raise initLimit";
     if (has_electing_quorum(l) && is_vouched_for(l))
         return "timed out waiting for a quorum of the proposed configuration (initLimit)";
     if (has_electing_quorum(l) && l->unvouched)

@@ -20,7 +20,7 @@ enum peer_state {
     PEER_WAIT_EPOCH,    /* told us its epoch; a quorum has to before ours is known */
     PEER_WAIT_ACKEPOCH, /* LEADERINFO sent */
     PEER_WAIT_QUORUM,   /* ACKEPOCH came; a quorum of those is missing */
-    PEER_LOG,           /* the log on disk is being read for it */
+    PEER_LOG,           /* it is sent what it lacks, from the log or the window */
     PEER_SNAP,          /* a snapshot is being sent */
     PEER_SYNCED,        /* NEWLEADER queued; live traffic goes to it */
     PEER_ACKED,         /* acknowledged NEWLEADER; we do not serve yet */
@@ -47,8 +47,7 @@ struct leader_peer {
     bool diff_counted, snap_counted; /* for the throttle */
     int64_t sync_at;                 /* everything committed up to here has been queued (or is in the snapshot) */
     int64_t log_prev;                /* walk over the log: the record before; -1 none */
-    int64_t log_to;
-    int log_passes;
+    uint64_t transferred;            /* zab_transfer.sent at the last check */
     bool by_snapshot;
     bool truncates; /* its log has to be cut to last_zxid */
     /* broadcast */
@@ -203,6 +202,9 @@ void leave_on_asked(struct zab_leader *l, struct leader_peer *p);
 /* leader_sync.c: may drop the peer */
 void sync_start(struct zab_leader *l, struct leader_peer *p);
 void sync_uncount(struct zab_leader *l, struct leader_peer *p);
+void sync_hold_window(struct zab_leader *l); /* after a syncing learner has advanced or left */
+void sync_advanced(struct zab_leader *l, struct leader_peer *p);
+void sync_give_up(struct zab_leader *l, struct leader_peer *p, const char *why); /* drops p for being too slow */
 
 /* leader_bcast.c */
 void bcast_ack(struct zab_leader *l, struct leader_peer *p, int64_t zxid);

@@ -48,11 +48,8 @@ static void drop_for_lag(struct zab_leader *l, struct leader_peer *p, struct lag
         "learner dropped for its lag: %llu MiB wait for server %lld, and all queues together may take %llu MiB. It "
         "will sync again. Check its disk and its network link, write less, or give the servers more memory",
         (unsigned long long)p->lag.bytes >> 20, (long long)p->sid, (unsigned long long)budget.bytes >> 20);
-    /* Its queue grew while it stored a snapshot, and would grow in the same way during the next one. */
-    if (p->by_snapshot && p->state == PEER_SYNCED)
-        sid_set_add(&l->log_next, p->sid);
     l->lag_drops++;
-    leader_drop(l, p, "its lag does not fit in memory");
+    sync_give_up(l, p, "its lag does not fit in memory");
 }
 
 static void forget_confirmed(struct zab_leader *l)

@@ -311,6 +311,8 @@ static void peer_on_traffic(struct zab_leader *l, struct leader_peer *p, const s
             bcast_ack(l, p, q->zxid);
         return;
     case QP_PING:
+        if (p->state == PEER_SYNCED) /* it is storing the snapshot */
+            sync_advanced(l, p);
         p->echoed = q->zxid;
         if (peer_take_touches(l, p, q))
             bcast_pong(l, p);

@@ -4,12 +4,26 @@
  * A learner is given its position, every outstanding proposal and its place in the broadcast in one
  * step (position), so that nothing proposed or committed meanwhile is left out or sent twice.
  * Unlike the reference, nothing is queued for a learner while a snapshot streams or the log is
- * read: what was committed meanwhile is sent afterwards from the window, or from the log on disk
- * when that took long. So a slow learner costs the leader no memory. NEWLEADER comes behind all
- * that is committed (ZOOKEEPER-3104), ahead of all that is not. */
+ * read. What is committed meanwhile stays in the window, up to a limit in bytes, and beyond that
+ * comes from the log on disk. It is sent at the learner's pace, until the rest is short. So a learner
+ * that is faster than the writes always arrives. NEWLEADER comes behind all that is committed
+ * (ZOOKEEPER-3104), ahead of all that is not. */
 #include "leader.h"
 
-#define LOG_PASSES_MAX 16 /* readings of the log one after another, each for what was committed during the one before */
+static bool is_catching_up(const struct leader_peer *p)
+{
+    return p->state == PEER_LOG || p->state == PEER_SNAP;
+}
+
+void sync_hold_window(struct zab_leader *l)
+{
+    int64_t oldest = INT64_MAX;
+
+    for (size_t i = 0; i < l->peers.len; i++)
+        if (is_catching_up(l->peers.items[i]))
+            oldest = MIN(oldest, l->peers.items[i]->sync_at);
+    zab_window_hold(l->window, oldest);
+}
 
 void sync_uncount(struct zab_leader *l, struct leader_peer *p)
 {
@@ -108,37 +122,35 @@ static void start_snapshot(struct zab_leader *l, struct leader_peer *p)
     p->state = PEER_SNAP;
     p->by_snapshot = true;
     p->sync_at = p->sent = l->applied;
+    sync_hold_window(l);
     send_op(l, p, QP_SNAP, l->applied);
     struct zab_effect *f = effects_add(&l->fx, ZAB_SEND_SNAPSHOT);
     f->conn = p->conn;
     f->zxid = l->applied;
 }
 
-static void leader_read_log(struct zab_leader *l, struct leader_peer *p, int64_t from)
+static void leader_read_log(struct zab_leader *l, struct leader_peer *p)
 {
     p->state = PEER_LOG;
     p->log_prev = -1;
-    p->log_to = zab_window_base(l->window);
-    p->log_passes++;
+    sync_hold_window(l);
     struct zab_effect *f = effects_add(&l->fx, ZAB_READ_LOG);
     f->conn = p->conn;
-    f->zxid = from;
-    f->to_zxid = p->log_to;
+    f->zxid = p->sync_at;
+    f->knows = p->knows;
     f->required = p->op_sent; /* there is no way back to another op */
     f->any_size = sid_set_remove(&l->log_next, p->sid);
 }
 
-/* Everything up to sync_at is there. The window takes over if it begins early enough. */
-static void leader_sync_go_on(struct zab_leader *l, struct leader_peer *p)
+/* Everything up to sync_at is there. False: the rest is too much to queue at once. */
+static bool try_position(struct zab_leader *l, struct leader_peer *p)
 {
-    if (zab_window_base(l->window) <= p->sync_at) {
+    bool near = zab_window_is_near_end(l->window, p->sync_at);
+
+    if (near)
         position(l, p, zab_window_after(l->window, p->sync_at));
-    } else if (p->log_passes < LOG_PASSES_MAX) {
-        leader_read_log(l, p, p->sync_at);
-    } else {
-        sid_set_add(&l->snap_next, p->sid);
-        leader_drop(l, p, "it falls behind faster than it can be synced");
-    }
+    sync_hold_window(l);
+    return near;
 }
 
 /* A server that comes back may be told to truncate proposals that it had acknowledged: until it
@@ -180,13 +192,16 @@ void sync_start(struct zab_leader *l, struct leader_peer *p)
             return;
         p->sync_at = p->sent = plan.how == ZAB_SYNC_TRUNC ? plan.zxid : p->last_zxid;
         send_op(l, p, plan.how == ZAB_SYNC_DIFF ? QP_DIFF : QP_TRUNC, plan.zxid);
-        position(l, p, plan.first);
+        if (zab_window_is_near_end(l->window, p->sync_at))
+            position(l, p, plan.first);
+        else
+            leader_read_log(l, p);
         return;
     case ZAB_SYNC_LOG:
         if (throttled(l, p, false))
             return;
         p->sync_at = p->last_zxid;
-        leader_read_log(l, p, p->last_zxid);
+        leader_read_log(l, p);
         return;
     }
 }
@@ -226,41 +241,38 @@ static void log_first(struct zab_leader *l, struct leader_peer *p, int64_t zxid,
     }
 }
 
-void zab_leader_log_record(struct zab_leader *l, uint64_t conn, int64_t zxid, struct buf txn)
+bool zab_leader_log_record(struct zab_leader *l, uint64_t conn, int64_t zxid, struct buf txn)
 {
     struct leader_peer *p = leader_find(l, conn);
     bool send = false;
 
     if (!p || p->state != PEER_LOG || l->phase == ZAB_LEADER_STOPPED)
-        return; /* dropped meanwhile, or given up for a snapshot */
+        return false;                          /* dropped meanwhile */
+    ASSERT(zxid <= zab_window_max(l->window)); /* the shell must not show what is not committed */
     if (p->op_sent)
         send = zxid > p->sync_at;
     else
         log_first(l, p, zxid, &send);
     if (leader_find(l, conn) != p || p->state != PEER_LOG)
-        return;
+        return false;
     p->log_prev = zxid;
-    if (!send)
-        return;
-    ASSERT(zxid <= p->log_to); /* the shell must not show what is not committed */
-    if (!zxid_follows(p->sync_at, zxid)) {
+    if (send && !zxid_follows(p->sync_at, zxid)) {
         log_useless(l, p); /* never send gaps: the learner would log them (ZOOKEEPER-4925) */
-        return;
+        return false;
     }
-    struct zab_txn *t = zab_txn_new(zxid, txn);
-    send_committed(l, p, t);
-    zab_txn_unref(t);
+    if (send) {
+        struct zab_txn *t = zab_txn_new(zxid, txn);
+        send_committed(l, p, t);
+        zab_txn_unref(t);
+    }
+    return !p->op_sent || !try_position(l, p);
 }
 
-void zab_leader_log_end(struct zab_leader *l, uint64_t conn, int rc)
+void zab_leader_log_end(struct zab_leader *l, uint64_t conn)
 {
     struct leader_peer *p = leader_find(l, conn);
 
-    if (!p || p->state != PEER_LOG || l->phase == ZAB_LEADER_STOPPED)
-        return;
-    if (rc == 0 && p->op_sent && p->sync_at >= p->log_to)
-        leader_sync_go_on(l, p);
-    else
+    if (p && p->state == PEER_LOG && l->phase != ZAB_LEADER_STOPPED)
         log_useless(l, p);
 }
 
@@ -272,6 +284,51 @@ void zab_leader_snapshot_done(struct zab_leader *l, uint64_t conn, int rc)
         return;
     if (rc != 0)
         leader_drop(l, p, "the snapshot could not be sent");
-    else
-        leader_sync_go_on(l, p);
+    else if (!try_position(l, p))
+        leader_read_log(l, p);
+}
+
+/* ---- time limits ---- */
+
+void sync_advanced(struct zab_leader *l, struct leader_peer *p)
+{
+    const struct zab_start *s = &l->opt.start;
+
+    p->read_deadline_ms = MAX(p->read_deadline_ms, l->now_ms + init_ms(s));
+    if (p->unacked_since_ms != NEVER_MS)
+        p->unacked_since_ms = l->now_ms;
+    p->deadline_tick = MAX(p->deadline_tick, l->tick + s->sync_limit);
+    if (l->phase != ZAB_LEADER_NEWLEADER || !quorum_view_is_voter(leader_view(l), p->sid))
+        return;
+    l->phase_deadline_ms = l->now_ms + init_ms(s);
+    /* The learners that wait for this one must not time out either. None responds to a ping before UPTODATE. */
+    for (size_t i = 0; i < l->peers.len; i++)
+        if (l->peers.items[i]->state == PEER_ACKED)
+            effects_send_bare(&l->fx, l->peers.items[i]->conn, QP_PING, l->last_proposed);
+}
+
+void zab_leader_check_transfers(struct zab_leader *l, struct zab_transfer (*transfer_of)(void *data, uint64_t conn),
+                                void *data)
+{
+    for (size_t i = 0; i < l->peers.len && l->phase != ZAB_LEADER_STOPPED; i++) {
+        struct leader_peer *p = l->peers.items[i];
+
+        /* UPTODATE may be queued after a long backlog. The first response to a ping shows that it has arrived. */
+        if (!p->op_sent || p->pings_heard > 0)
+            continue;
+        struct zab_transfer t = transfer_of(data, p->conn);
+
+        /* The socket of a frozen learner takes a trickle of live traffic for a long time, but no backlog. */
+        if (t.sent > p->transferred && (is_catching_up(p) || t.queued > 0))
+            sync_advanced(l, p);
+        p->transferred = t.sent;
+    }
+}
+
+void sync_give_up(struct zab_leader *l, struct leader_peer *p, const char *why)
+{
+    /* It was storing a snapshot, and the next one would end in the same way. */
+    if (p->by_snapshot && p->state == PEER_SYNCED)
+        sid_set_add(&l->log_next, p->sid);
+    leader_drop(l, p, why);
 }

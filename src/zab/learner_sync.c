@@ -270,6 +270,11 @@ static void sync_on_newleader(struct zab_learner *l, const struct qpacket *p)
     }
 }
 
+bool zab_learner_stores_snapshot(const struct zab_learner *l)
+{
+    return l->state == LEARNER_STORING;
+}
+
 void zab_learner_snapshot_stored(struct zab_learner *l)
 {
     if (l->state == LEARNER_STOPPED)

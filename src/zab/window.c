@@ -86,7 +86,7 @@ struct zab_window {
     struct zab_txn **items;
     size_t head, len, cap;
     int64_t base; /* zxid before items[head] */
-    int64_t keep;
+    int64_t keep, hold;
     size_t count_max;
     uint64_t bytes, bytes_max;
 };
@@ -97,7 +97,7 @@ struct zab_window *zab_window_new(size_t count, uint64_t max_bytes)
 
     w->count_max = count > 0 ? count : ZAB_WINDOW_COUNT;
     w->bytes_max = max_bytes ? max_bytes : ZAB_WINDOW_BYTES;
-    w->keep = INT64_MAX;
+    w->keep = w->hold = INT64_MAX;
     return w;
 }
 
@@ -120,9 +120,17 @@ static void drop_first(struct zab_window *w)
     zab_txn_unref(t);
 }
 
+/* Small transactions take up to twice their length in memory, so held ones get half of the bytes. */
+static bool is_overfull(const struct zab_window *w)
+{
+    bool held = w->items[w->head]->zxid > w->hold && w->bytes <= w->bytes_max / 2;
+
+    return (w->len > w->count_max && !held) || w->bytes > w->bytes_max;
+}
+
 static void evict(struct zab_window *w)
 {
-    while (w->len > 0 && (w->len > w->count_max || w->bytes > w->bytes_max) && w->items[w->head]->zxid <= w->keep)
+    while (w->len > 0 && is_overfull(w) && w->items[w->head]->zxid <= w->keep)
         drop_first(w);
 }
 
@@ -163,6 +171,17 @@ void zab_window_keep(struct zab_window *w, int64_t zxid)
 {
     w->keep = zxid;
     evict(w);
+}
+
+void zab_window_hold(struct zab_window *w, int64_t zxid)
+{
+    w->hold = zxid;
+    evict(w);
+}
+
+bool zab_window_is_near_end(const struct zab_window *w, int64_t zxid)
+{
+    return w->base <= zxid && (w->len <= w->count_max || w->items[w->head + w->len - w->count_max - 1]->zxid <= zxid);
 }
 
 void zab_window_truncate(struct zab_window *w, int64_t zxid)

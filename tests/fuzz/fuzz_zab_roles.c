@@ -84,7 +84,7 @@ static void leader_effects(struct zab_leader *l, bool disk)
         else if (e.type == ZAB_SEND_SNAPSHOT && disk)
             zab_leader_snapshot_done(l, e.conn, 0);
         else if (e.type == ZAB_READ_LOG && disk)
-            zab_leader_log_end(l, e.conn, RC_UNAVAIL);
+            zab_leader_log_end(l, e.conn);
         else if (e.type == ZAB_REVALIDATE)
             zab_leader_revalidated(l, e.conn, e.session_id, true);
         else if (e.type == ZAB_HELD)

@@ -264,6 +264,7 @@ static void server_start(struct rig_server *s)
     dynconf_recovered(&host.memory, &found);
     assert_int_equal(txnlog_open(&s->storage, &s->log, &err), 0);
     txnlog_moved(s->log, found.last_zxid);
+    host.log = s->log;
     s->tree = found.tree;
     assert_int_equal(peer_new(&host, s->tree, &s->peer, &err), 0);
     dynconf_memory_done(&host.memory);

@@ -54,7 +54,8 @@ struct rig_server {
 
     /* Set by tests. */
     bool paused, disk_stalled;
-    bool absent; /* see rig_set_absent */
+    bool absent;        /* see rig_set_absent */
+    int bytes_per_step; /* that it receives on the first connection to its leader; 0: all */
 
     /* What the peer has told its host. */
     struct quorum_config *proposed; /* a reference to the stored one, or NULL */

@@ -6,8 +6,9 @@ enum { SLOTS = RIG_SERVERS_MAX + 1 };
 /* One end of a connection to a quorum port. */
 struct end {
     struct wr in;
-    bool open;   /* its server has been told of the connection */
-    bool closed; /* by its server, or its server has been told */
+    uint64_t consumed, allowed; /* bytes in all; a packet that begins below `allowed` arrives */
+    bool open;                  /* its server has been told of the connection */
+    bool closed;                /* by its server, or its server has been told */
 };
 
 /* A wire's number is its index plus one. */
@@ -109,6 +110,7 @@ static void receive_vote(struct qnet *q, int64_t from)
 
 static void consume(struct end *end, size_t bytes)
 {
+    end->consumed += bytes;
     end->in.n -= bytes;
     memmove(end->in.p, end->in.p + bytes, end->in.n);
 }
@@ -132,11 +134,12 @@ static void receive_packet(struct qnet *q, uint64_t conn, struct wire *w, struct
 static void receive_snapshot(struct qnet *q, struct end *end)
 {
     bool complete = false;
-    int64_t used = q->take(q->take_data, end->in.p, end->in.n, &complete);
+    int64_t used = q->take(q->take_data, end->in.p, MIN(end->in.n, end->allowed - end->consumed), &complete);
 
-    assert_true(used > 0 && complete);
+    assert_true(used > 0);
     consume(end, (size_t)used);
-    q->take = NULL;
+    if (complete)
+        q->take = NULL;
 }
 
 static void end_stream(struct wire *w, uint64_t conn)
@@ -153,7 +156,8 @@ static void run_leader_end(struct qnet *q, uint64_t conn, struct wire *w)
     const struct qnet_events *ev = &q->server->events;
     bool flowing = flows(w->learner_sid, w->leader_sid, w->channel);
 
-    end_stream(w, conn);
+    if (SERVER(w->learner_sid)->bytes_per_step == 0 || w->learner.in.n == 0 || w->leader.closed)
+        end_stream(w, conn);
     if (!w->leader.open && q->listening && flowing && !w->learner.closed) {
         w->leader.open = true;
         ev->peer_open(ev->data, conn, &(struct sockaddr){ .sa_family = AF_INET });
@@ -175,7 +179,11 @@ static void run_learner_end(struct qnet *q, struct wire *w)
         w->learner.open = true;
         (first ? ev->leader_open : ev->control_open)(ev->data);
     }
-    while (!w->learner.closed && !w->reset && flowing && w->learner.in.n > 0 && !(first && q->paused)) {
+    uint64_t step = first && q->server->bytes_per_step > 0 ? (uint64_t)q->server->bytes_per_step : UINT32_MAX;
+
+    w->learner.allowed = MIN(w->learner.allowed, w->learner.consumed) + step;
+    while (!w->learner.closed && !w->reset && flowing && w->learner.in.n > 0 &&
+           w->learner.consumed < w->learner.allowed && !(first && q->paused)) {
         q->heard_ms = first ? rig.now_ms : q->heard_ms;
         if (first && q->take)
             receive_snapshot(q, &w->learner);
@@ -268,7 +276,7 @@ static bool net_peer_figures(const struct qnet *q, uint64_t conn, struct qnet_pe
 {
     const struct wire *w = net.wires.items[conn - 1];
 
-    *ret = (struct qnet_peer_figures){ .queued = w->learner.in.n, .from = "learner:1" };
+    *ret = (struct qnet_peer_figures){ .queued = w->learner.in.n, .sent = w->learner.consumed, .from = "learner:1" };
     return !w->leader.closed;
 }
 

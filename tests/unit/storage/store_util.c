@@ -272,3 +272,17 @@ void faultfs_import(struct faultfs *fs, const char *real_dir, const char *dir)
     }
     closedir(d);
 }
+
+bool log_is_joined(const struct storage_config *cfg, int64_t from, int64_t to)
+{
+    struct txnlog *log;
+    struct log_cursor *cursor = NULL;
+    struct failure err;
+
+    assert_int_equal(txnlog_open(cfg, &log, &err), 0);
+    int rc = log_cursor_open(cfg, log, from, to, &cursor, &err);
+
+    log_cursor_close(cursor);
+    txnlog_close(log);
+    return rc == 0;
+}

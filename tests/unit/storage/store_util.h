@@ -3,7 +3,7 @@
 #define TESTS_STORE_UTIL_H
 
 #include "faultfs.h"
-#include "storage/storage.h"
+#include "storage/log_cursor.h"
 
 /* Transactions as they stand in the log: header and body, without digest. The caller frees. Time is
  * a function of the zxid. */
@@ -38,6 +38,8 @@ void append_history(struct txnlog *l, int64_t from, int64_t to);
 /* The steps from..to as one new log; the tree after `zxid` steps as a snapshot. */
 void write_history(const struct storage_config *cfg, int64_t from, int64_t to);
 void write_history_snapshot(const struct storage_config *cfg, int64_t zxid);
+/* Would a server that starts with this log find all records from..to in it for a learner? */
+bool log_is_joined(const struct storage_config *cfg, int64_t from, int64_t to);
 
 /* Copies every file of a real directory into `dir` of the disk. */
 void faultfs_import(struct faultfs *fs, const char *real_dir, const char *dir);

@@ -579,9 +579,6 @@ static void test_log_between_epochs_missing(void **state)
     struct faultfs *fs = faultfs_new(1);
     struct storage_config cfg = history_config(fs);
     struct storage_recovered r;
-    struct txnlog_reader *reader;
-    struct txn_header h;
-    struct buf txn;
     struct txnlog *l;
     struct failure err;
     int recent = 0;
@@ -603,12 +600,8 @@ static void test_log_between_epochs_missing(void **state)
     assert_int_equal(storage_recover(&cfg, NULL, NULL, &r, &err), RC_CORRUPT);
     assert_non_null(strstr(err.text, "log.200000001 begins with zxid 0x200000001, but the previous log ends with 0x5"));
     assert_int_equal(storage_each_recent(&cfg, 2 * epoch + 5, 100, count_txn, &recent, &err), 5);
-    assert_int_equal(txnlog_reader_open(&cfg, 5, &reader, &err), 0);
-    assert_int_equal(txnlog_reader_next(reader, &h, &txn, &err), 1);
-    assert_true(txnlog_reader_joined(reader));
-    assert_int_equal(txnlog_reader_next(reader, &h, &txn, &err), 1);
-    assert_false(txnlog_reader_joined(reader));
-    txnlog_reader_close(reader);
+    assert_true(log_is_joined(&cfg, 5, 5));
+    assert_false(log_is_joined(&cfg, 5, 2 * epoch + 1));
     faultfs_delete(fs, DIR "log.1");
     faultfs_delete(fs, DIR "snapshot.0");
     for (int trusted = 0; trusted < 2; trusted++) { /* the log knows that it is not all */

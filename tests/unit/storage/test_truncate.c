@@ -416,23 +416,6 @@ static void count_one(void *data, const struct txn_header *h, struct buf txn)
     ++*n;
 }
 
-static bool log_joined(const struct storage_config *cfg, int64_t zxid)
-{
-    struct txnlog_reader *r;
-    struct failure err;
-    struct txn_header h;
-    struct buf txn;
-    int rc;
-    assert_int_equal(txnlog_reader_open(cfg, zxid, &r, &err), 0);
-    assert_false(txnlog_reader_joined(r)); /* nothing was read yet */
-    while ((rc = txnlog_reader_next(r, &h, &txn, &err)) > 0)
-        ;
-    assert_int_equal(rc, 0);
-    bool joined = txnlog_reader_joined(r);
-    txnlog_reader_close(r);
-    return joined;
-}
-
 /* Logged up to 58 of epoch 2, then a leader's snapshot of epoch 4, then epoch 5: what came between
  * is in no log here. Apache's servers leave such directories, and a crash right after such a
  * snapshot. */
@@ -459,10 +442,10 @@ static void test_gap_behind_a_snapshot(void **state)
         int n = 0;
         assert_int_equal(storage_each_recent(&cfg, 0x500000002, 100, count_one, &n, &err), cases[i].n);
         assert_int_equal(n, cases[i].n);
-        assert_int_equal(log_joined(&cfg, 0x200000039), cases[i].joined);
-        assert_true(log_joined(&cfg, 0x500000001));
-        assert_false(log_joined(&cfg, 0x200000038)); /* never logged */
-        assert_false(log_joined(&cfg, 0x500000003)); /* not yet */
+        assert_int_equal(log_is_joined(&cfg, 0x200000039, 0x500000002), cases[i].joined);
+        assert_true(log_is_joined(&cfg, 0x500000001, 0x500000002));
+        assert_false(log_is_joined(&cfg, 0x200000038, 0x500000002)); /* never logged */
+        assert_false(log_is_joined(&cfg, 0x500000003, 0x500000003)); /* not yet */
         faultfs_free(fs);
     }
 }
@@ -517,14 +500,14 @@ static void test_span(void **state)
         assert_int_equal(storage_log_span(&cfg, cases[i].zxid, &s, &err), 0);
         assert_int_equal(s.covered, cases[i].covered);
         assert_int_equal(s.log_bytes, (cases[i].files > 2 ? l1 : 0) + (cases[i].files > 1 ? l2 : 0) + l3);
-        assert_int_equal(s.snapshot_bytes, snap);
+        assert_int_equal(storage_newest_snapshot_bytes(&cfg), snap);
     }
     faultfs_free(fs);
     fs = faultfs_new(1);
     cfg = history_config(fs);
     assert_int_equal(storage_log_span(&cfg, 5, &s, &err), 0);
     assert_false(s.covered);
-    assert_int_equal(s.log_bytes + s.snapshot_bytes, 0);
+    assert_int_equal(s.log_bytes, 0);
     faultfs_free(fs);
 }
 

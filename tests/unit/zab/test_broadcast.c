@@ -1225,7 +1225,7 @@ static void test_a_learner_dropped_while_it_stores_a_snapshot_gets_the_log_next(
         s.log[0] = 0;
         join_with(&s, 3, E1 + 1, 1);
         EXPECT(&s, round == 1 ? "13:LEADERINFO 13:any log" : "13:LEADERINFO 13:log");
-        zab_leader_log_end(s.l, 13, RC_UNAVAIL);
+        zab_leader_log_end(s.l, 13);
         shell(&s);
         EXPECT(&s, "13:SNAP 13:NEWLEADER");
         if (round == 1)

@@ -87,7 +87,7 @@ struct link {
     int64_t stream_zxid;
     bool reading;
     bool read_required;
-    int64_t read_from, read_to;
+    int64_t read_from;
     size_t read_pos;
 };
 
@@ -437,7 +437,6 @@ static void net_effect(struct world *w, struct machine *m, const struct zab_effe
         k->reading = true;
         k->read_required = f->required;
         k->read_from = f->zxid;
-        k->read_to = f->to_zxid;
         k->read_pos = 0;
     } else if (m->role == LEADER ? k->learner_up : k->leader_up) {
         if (m->role == LEADER && load_u32(f->bytes.p) == QP_DIFF)
@@ -822,23 +821,24 @@ static void stream_progress(struct world *w, size_t index)
         zab_leader_snapshot_done(m->leader, index + 1, 0);
     } else if (k->reading) {
         size_t left = 1 + rnd(w, 5);
+        int64_t committed = zab_window_max(m->window);
         bool refuse = !k->read_required && k->read_pos == 0 && rnd(w, 6) == 0;
-        for (; !refuse && left > 0 && k->read_pos < m->log.len; k->read_pos++) {
+        for (; !refuse && k->reading && left > 0 && k->read_pos < m->log.len; k->read_pos++) {
             struct rec r = m->log.items[k->read_pos];
             bool next_too = k->read_pos + 1 < m->log.len && m->log.items[k->read_pos + 1].zxid <= k->read_from;
-            if (r.zxid > k->read_to)
+            if (r.zxid > committed)
                 break;
             if (next_too)
                 continue;
             struct wr b = wr_init(0);
             txn_write(&b, r);
-            zab_leader_log_record(m->leader, index + 1, r.zxid, buf_of(b.p, b.n));
+            k->reading = zab_leader_log_record(m->leader, index + 1, r.zxid, buf_of(b.p, b.n));
             wr_done(&b);
             left--;
         }
-        if (refuse || k->read_pos == m->log.len || m->log.items[k->read_pos].zxid > k->read_to) {
+        if (refuse || k->read_pos == m->log.len || m->log.items[k->read_pos].zxid > committed) {
             k->reading = false;
-            zab_leader_log_end(m->leader, index + 1, refuse ? RC_UNAVAIL : 0);
+            zab_leader_log_end(m->leader, index + 1);
         }
     }
     drain(w, k->leader);

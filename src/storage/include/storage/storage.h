@@ -94,16 +94,13 @@ void txnlog_close(struct txnlog *l); /* syncs what is appended */
  * the newest snapshot holds. Any thread, except while the history is replaced or cut. */
 bool txnlog_is_whole(struct txnlog *l, int64_t last);
 
-/* Iterates records with zxid >= from over all files, for tools, DIFF and tests. */
+/* Iterates records with zxid >= from over all files, for recovery, tools and tests. */
 struct txnlog_reader;
 int txnlog_reader_open(const struct storage_config *cfg, int64_t from_zxid, struct txnlog_reader **ret,
                        struct failure *err);
 /* 1: a record (borrowed until the next call); 0: end; RC_CORRUPT; RC_NOTFOUND if a purge has overtaken the reader. */
 int txnlog_reader_next(struct txnlog_reader *r, struct txn_header *ret_header, struct buf *ret_txn,
                        struct failure *err);
-/* True if the first record that was read is `from`, and none is missing behind it. A snapshot that
- * came from a leader can leave such a gap. */
-bool txnlog_reader_joined(const struct txnlog_reader *r);
 void txnlog_reader_close(struct txnlog_reader *r);
 
 /* ---- for a server in an ensemble ----
@@ -139,11 +136,10 @@ int storage_each_recent(const struct storage_config *cfg, int64_t last_zxid, int
                         struct failure *err);
 /* Compares a synchronisation from the log with one by snapshot (snapshotSizeFactor). log_bytes: the
  * log files from the one that holds zxid on, without padding; of a long file, only the estimated part
- * after zxid. snapshot_bytes: the newest snapshot.
- * covered: the log begins at or before zxid. */
+ * after zxid. covered: the log begins at or before zxid. */
 struct storage_log_span {
     bool covered;
-    int64_t log_bytes, snapshot_bytes;
+    int64_t log_bytes;
 };
 int storage_log_span(const struct storage_config *cfg, int64_t zxid, struct storage_log_span *ret, struct failure *err);
 

@@ -76,6 +76,11 @@ int zab_window_push(struct zab_window *w, struct zab_txn *t);
 int zab_window_push_bytes(struct zab_window *w, int64_t zxid, struct buf bytes);
 /* From now on only transactions up to this one may be evicted (INT64_MAX, the default: all). */
 void zab_window_keep(struct zab_window *w, int64_t zxid);
+/* A learner still needs the transactions above zxid (INT64_MAX, the default: none). They may exceed the count, as long
+ * as the window has no more than half of its bytes. */
+void zab_window_hold(struct zab_window *w, int64_t zxid);
+/* Does it have all transactions above zxid, and are they no more than its count? */
+bool zab_window_is_near_end(const struct zab_window *w, int64_t zxid);
 /* Removes what is above zxid: these transactions were withdrawn. */
 void zab_window_truncate(struct zab_window *w, int64_t zxid);
 

@@ -42,9 +42,10 @@ enum zab_effect_type {
     ZAB_CLOSE, /* send what is queued for conn, then close it; why is in text. No peer_closed is expected, none hurts */
     ZAB_SEND_SNAPSHOT, /* leader: the tree as a stream to conn, through its queue, then zab_leader_snapshot_done. Applied at least up to zxid.
                           When the connection takes nothing for syncLimit, the shell gives up: RC_TIMEOUT */
-    ZAB_READ_LOG, /* leader: records in order from the log: the last one at or below zxid if there is one, then those up to
-                          and including to_zxid (never beyond). Answer by zab_leader_log_record and _log_end. Unless `required`, the shell
-                          may refuse (snapshotSizeFactor): log_end(RC_UNAVAIL). Slow connections slow down the reading. */
+    /* leader: committed records in order, from the log or the window: the last one at or below zxid if there is one (not
+     * needed if `required`), then the later ones, as fast as the connection takes them. Answer by zab_leader_log_record
+     * until it returns false, or end by zab_leader_log_end. Unless `required`, the shell may refuse (snapshotSizeFactor) */
+    ZAB_READ_LOG,
     /* disk; each answered by an event once durable */
     ZAB_PERSIST_ACCEPTED_EPOCH, /* file acceptedEpoch := epoch */
     /* file currentEpoch := epoch, which may stand there. Leader: valid, unless it has transactions that fewer than a
@@ -121,14 +122,14 @@ struct zab_effect {
     enum zab_effect_type type;
     uint64_t conn;
     int64_t zxid;                     /* STOP: the last zxid appended: do not vote before the log is durable up to it */
-    int64_t to_zxid;                  /* READ_LOG; SERVE of a learner: the last proposal that it has received */
+    int64_t to_zxid;                  /* SERVE of a learner: the last proposal that it has received */
     int64_t epoch;                    /* STOP of a leader: late_promise for the next one, see zab_leader_options */
     struct buf bytes;                 /* SEND, APPEND, COMMIT, REPLAY */
     struct forwarded_request request; /* REQUEST */
     struct jids auth;                 /* REQUEST */
     int64_t session_id;               /* REVALIDATE, TOUCH, REVALIDATED */
     int32_t timeout_ms;
-    int32_t knows; /* REQUEST, SERVE of a learner: the other side's QP_KNOWS_* */
+    int32_t knows; /* REQUEST, READ_LOG, SERVE of a learner: the other side's QP_KNOWS_* */
     /* REVALIDATE, REVALIDATED, RENEWED, MAY_LEAVE, PERSIST_CURRENT_EPOCH; SERVE of a learner: zab_leader_has_all_moves */
     bool valid;
     bool required; /* READ_LOG */
@@ -239,8 +240,16 @@ void zab_leader_epoch_persisted(struct zab_leader *l, enum zab_epoch_file which)
 void zab_leader_applied(struct zab_leader *l, int64_t zxid); /* our tree has everything up to it */
 /* ZAB_REVALIDATE answered: an answer for a connection that is gone is ignored. */
 void zab_leader_revalidated(struct zab_leader *l, uint64_t conn, int64_t session_id, bool valid);
-void zab_leader_log_record(struct zab_leader *l, uint64_t conn, int64_t zxid, struct buf txn);
-void zab_leader_log_end(struct zab_leader *l, uint64_t conn, int rc); /* 0, RC_UNAVAIL, RC_CORRUPT, ... */
+bool zab_leader_log_record(struct zab_leader *l, uint64_t conn, int64_t zxid,
+                           struct buf txn);                   /* true: more are needed */
+void zab_leader_log_end(struct zab_leader *l, uint64_t conn); /* the next record is not available */
+/* Bytes that a connection's socket has taken so far, and bytes that wait for it. */
+struct zab_transfer {
+    uint64_t sent, queued;
+};
+/* Call it about twice a tick. The time limits of a sync begin again whenever its transfer has advanced. */
+void zab_leader_check_transfers(struct zab_leader *l, struct zab_transfer (*transfer_of)(void *data, uint64_t conn),
+                                void *data);
 /* The stream has been written to the connection, to its end (rc 0). */
 void zab_leader_snapshot_done(struct zab_leader *l, uint64_t conn, int rc);
 /* A planned hand-over to server `to`, or (-1) to the follower that is ready first. The leader asks
@@ -343,6 +352,7 @@ void zab_learner_opened(struct zab_learner *l);
 /* May the next packet be given? False while the machine waits for its disk: leave the bytes in the
  * socket. */
 bool zab_learner_ready(const struct zab_learner *l);
+bool zab_learner_stores_snapshot(const struct zab_learner *l);           /* ZAB_STORE_SNAPSHOT is not answered yet */
 void zab_learner_packet(struct zab_learner *l, const struct qpacket *p); /* only when ready */
 void zab_learner_closed(struct zab_learner *l);
 
