@@ -156,6 +156,7 @@ bench:
 	@bench/snapshots written restart
 	@bench/dns
 	@bench/ensemble
+	@bench/production
 	@bench/slow-disk
 	@bench/stalls
 	@bench/console
