@@ -3,6 +3,9 @@
 #include "base/log.h"
 #include "peer_internal.h"
 
+/* Held transactions are logged and applied in one turn, in which small ones take several times their size. */
+#define HELD_BYTES_MAX (UINT64_C(8) << 20)
+
 /* Does the leader, by its vote, have all that we have? */
 static bool vote_covers_us(const struct peer *p)
 {
@@ -32,7 +35,7 @@ void learn_begin(struct peer *p, bool observer, int64_t leader_sid)
         .resync = p->resync || needs_snapshot(p),
         .lost_zxid = p->datadir.lost_zxid,
         .leader_zxid = election_vote(p->election).zxid,
-        .max_held_bytes = lag_sync_bytes(lag_budget_now(p)),
+        .max_held_bytes = MIN(lag_sync_bytes(lag_budget_now(p)), HELD_BYTES_MAX),
     };
     int64_t delay = observer ? peer_random_delay(p, cfg->observer_reconnect_delay_ms) : 0;
 

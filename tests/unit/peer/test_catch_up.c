@@ -125,6 +125,43 @@ static void test_a_learner_arrives_although_each_turn_commits_more_than_the_wind
     assert_int_equal(rig_info(3).counts.snap_count, 0);
 }
 
+static void test_a_long_diff_is_applied_in_parts_however_much_memory_there_is(void **state)
+{
+    struct rig_client *c = start(3, NULL);
+
+    stop_server(1);
+    rig_create(c, "/first");
+    for (int i = 0; i < 5; i++)
+        write_and_wait(c, 4, 512 * KIB);
+    rig_create(c, "/last");
+    SERVER(1)->bytes_per_step = MIB;
+    SERVER(1)->paused = false;
+    rig_await(rig_has_znode(1, "/first"));
+    assert_true(tree_last_zxid(SERVER(1)->tree) < tree_last_zxid(SERVER(3)->tree) - 1);
+    rig_await(rig_has_znode(1, "/last"));
+}
+
+static void test_a_replaced_leader_is_truncated_from_the_log_and_keeps_its_client(void **state)
+{
+    for (int writes = 0; writes <= 100; writes += writes < 4 ? 1 : 96) { /* around the window's start, and far beyond */
+        struct rig_client *kept = start(3, short_window), *writer = rig_session(2, 10000);
+
+        rig_isolate(3, RIG_FIRST);
+        rig_create(kept, "/repeated");
+        rig_run(20);
+        SERVER(3)->paused = true;
+        rig_await(rig_serves(2, 2));
+        write_and_wait(writer, writes, 100);
+        rig_isolate(3, 0);
+        SERVER(3)->paused = false;
+        rig_await(rig_serves(3, 2));
+        assert_int_equal(rig_info(3).counts.snap_count, 0);
+        rig_await(kept->answered == 1);
+        assert_true(!kept->closed && kept->err == 0);
+        rig_teardown(state);
+    }
+}
+
 static void test_an_explicit_snapshot_size_factor_applies_to_a_short_log(void **state)
 {
     struct rig_client *c = start(3, explicit_factor);
@@ -267,6 +304,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_the_leader_reads_only_the_missing_log_and_only_once, rig_teardown),
         cmocka_unit_test_teardown(test_a_learner_arrives_although_each_turn_commits_more_than_the_window, rig_teardown),
+        cmocka_unit_test_teardown(test_a_long_diff_is_applied_in_parts_however_much_memory_there_is, rig_teardown),
+        cmocka_unit_test_teardown(test_a_replaced_leader_is_truncated_from_the_log_and_keeps_its_client, rig_teardown),
         cmocka_unit_test_teardown(test_an_explicit_snapshot_size_factor_applies_to_a_short_log, rig_teardown),
         cmocka_unit_test_teardown(test_writes_during_a_snapshot_come_from_memory, rig_teardown),
         cmocka_unit_test_teardown(test_a_learner_waits_for_what_the_leaders_disk_lacks, rig_teardown),

@@ -49,6 +49,25 @@ static struct zab_window *window_of(int64_t base, uint32_t from, uint32_t to, in
     return w;
 }
 
+static void test_held_transactions_exceed_the_count_but_not_half_of_the_bytes(void **state)
+{
+    enum { PACKET_BYTES = 21 };
+    struct zab_window *w = zab_window_new(2, 20 * PACKET_BYTES);
+
+    zab_window_hold(w, 0);
+    for (uint32_t c = 1; c <= 30; c++)
+        assert_int_equal(zab_window_push_bytes(w, Z(1, c), buf_str("x")), 0);
+    assert_int_equal(zab_window_base(w), Z(1, 20));
+    assert_false(zab_window_is_near_end(w, Z(1, 27)));
+    assert_true(zab_window_is_near_end(w, Z(1, 28)));
+    zab_window_hold(w, Z(1, 25));
+    assert_int_equal(zab_window_base(w), Z(1, 25));
+    zab_window_hold(w, INT64_MAX);
+    assert_int_equal(zab_window_len(w), 2);
+    assert_false(zab_window_is_near_end(w, Z(1, 27)));
+    zab_window_free(w);
+}
+
 static void test_decide(void **state)
 {
     static const struct {
@@ -180,6 +199,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_follows),
+        cmocka_unit_test(test_held_transactions_exceed_the_count_but_not_half_of_the_bytes),
         cmocka_unit_test(test_decide),
         cmocka_unit_test(test_walk),
         cmocka_unit_test(test_window),
