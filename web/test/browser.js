@@ -1,4 +1,6 @@
 // The parts of a browser that the modules use when they are loaded. Each test file imports this first.
+import { webcrypto } from "node:crypto";
+
 const ignore = () => undefined;
 
 Object.assign(globalThis, {
@@ -12,3 +14,4 @@ Object.assign(globalThis, {
     addEventListener: ignore,
   },
 });
+globalThis.crypto ??= webcrypto; // Debian 12 has Node.js 18, which lacks this global
