@@ -152,8 +152,6 @@ void unanswered_put_back(struct core *c, struct list *aside)
         else
             core_request_free(c, r);
     }
-    if (c->epoch_start != 0 && c->requests == 0 && c->kept.connects.len == 0)
-        c->kept.epoch = 0; /* new requests need not wait for core_resubmit */
 }
 
 void unanswered_give_up(struct core *c)

@@ -349,7 +349,8 @@ void ensemble_hand_over(struct ensemble *e, int next)
     e->epoch++;
     begin_epoch(e, core_hand_over);
     for (int i = 0; i < MEMBERS; i++) {
-        core_resubmit(e->m[i].core);
+        if (!e->claims_unanswered[i])
+            core_resubmit(e->m[i].core);
         ensemble_pump(e, i);
     }
 }

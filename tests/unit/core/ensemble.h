@@ -52,8 +52,9 @@ struct ensemble {
     struct auth_ids *ids;
     struct member m[MEMBERS];
     int leader;
-    bool quorum_is_silent;      /* only the test calls core_confirmed */
-    bool lacks_keeper[MEMBERS]; /* as an earlier release or Apache ZooKeeper; applies from the next epoch on */
+    bool quorum_is_silent;           /* only the test calls core_confirmed */
+    bool lacks_keeper[MEMBERS];      /* as an earlier release or Apache ZooKeeper; applies from the next epoch on */
+    bool claims_unanswered[MEMBERS]; /* ensemble_hand_over leaves its requests kept */
     int64_t epoch, now, committed;
     int64_t acked[MEMBERS];
     struct VEC(struct buf) log; /* of the leader, in this epoch and before: txns by zxid */

@@ -3,6 +3,7 @@
 #include "rig.h"
 
 #include "core/keeper.h"
+#include "peer_internal.h"
 
 enum { TIMEOUT_MS = 20000, OLD_LEADER = 3 };
 
@@ -348,6 +349,176 @@ static void test_a_slow_start_of_the_next_leader_disconnects_only_short_sessions
     assert_answered(patient, 0);
 }
 
+static void failing_multi(struct rig_client *c)
+{
+    struct wr body = wr_init(0);
+
+    for (int i = 0; i < 2; i++) {
+        multi_header_write(&body, &(struct multi_header){ .type = ZK_OP_CREATE });
+        rig_write_create(&body, "/twice", NULL);
+    }
+    jute_write_multi_end(&body);
+    rig_request(c, ZK_OP_MULTI, body);
+}
+
+/* The response must equal the one without an election, except for its xid and zxid. */
+static void assert_multi_fails_alike(struct rig_client *c)
+{
+    enum { LENGTH_XID_ZXID = 16 };
+
+    failing_multi(c);
+    fail_over();
+    struct rig_client *control = rig_session(1, TIMEOUT_MS);
+
+    failing_multi(control);
+    rig_await(control->answered == 1);
+    assert_answered(c, control->failed);
+    assert_int_equal(c->response.n, control->response.n);
+    assert_memory_equal(c->response.p + LENGTH_XID_ZXID, control->response.p + LENGTH_XID_ZXID,
+                        c->response.n - LENGTH_XID_ZXID);
+    assert_false(rig_has_znode(1, "/twice"));
+}
+
+static void logged_failing_multi(struct rig_client *c)
+{
+    log_without_commit();
+    assert_multi_fails_alike(c);
+}
+
+static void lost_failing_multi(struct rig_client *c)
+{
+    lose_proposals();
+    assert_multi_fails_alike(c);
+}
+
+static void test_a_failed_multi_is_answered_with_the_error_of_each_step(void **state)
+{
+    on_each_server(logged_failing_multi, NULL);
+    rig_teardown(NULL);
+    on_each_server(lost_failing_multi, NULL);
+}
+
+static void answered_write(struct rig_client *c)
+{
+    rig_create(c, "/a");
+    rig_await(c->answered == 1);
+    fail_over();
+    assert_answered(c, 0);
+}
+
+static void test_an_answered_write_is_not_repeated(void **state)
+{
+    on_each_server(answered_write, NULL);
+}
+
+/* The server and the leader of epoch 2 take turns until both serve. The server's later packets wait. */
+static void join_without_claims(int64_t sid)
+{
+    struct rig_server *leader = SERVER(rig_leader());
+
+    for (int turn = 0; !rig_serves(sid, 2); turn++) {
+        assert_true(turn < 1000);
+        leader->paused = turn % 2 == 0;
+        SERVER(sid)->paused = !leader->paused;
+        rig_run(RIG_STEP_MS);
+    }
+    leader->paused = false;
+    rig_block(sid, leader->sid, RIG_FIRST);
+}
+
+/* Server 1 joins the new epoch while a write of the session's next connection is proposed. That write commits before
+ * the leader sees the claims of server 1. */
+static void assert_unclaimed_connection_gets_no_response(bool write_is_kept)
+{
+    rig_start(5, NULL);
+    struct rig_client *old = rig_session(1, TIMEOUT_MS);
+
+    rig_isolate(1, RIG_ALL);
+    if (write_is_kept)
+        rig_create(old, "/old");
+    rig_run(20);
+    rig_kill(5);
+    rig_await(rig_serves(2, 2) && rig_serves(3, 2) && rig_serves(4, 2));
+    if (!write_is_kept)
+        rig_create(old, "/old");
+    struct rig_client *moved = rig_move(old, 4);
+
+    SERVER(2)->disk_stalled = SERVER(3)->disk_stalled = true;
+    rig_create(moved, "/new");
+    rig_isolate(1, 0);
+    join_without_claims(1);
+    rig_run(20);
+    assert_false(old->closed);
+    SERVER(2)->disk_stalled = SERVER(3)->disk_stalled = false;
+    rig_await(rig_has_znode(1, "/new"));
+    assert_int_equal(old->answered, 0);
+    assert_true(old->closed);
+}
+
+static void test_a_kept_write_waits_for_the_response_to_the_claims(void **state)
+{
+    assert_unclaimed_connection_gets_no_response(true);
+}
+
+static void test_a_new_write_waits_for_the_response_to_the_claims(void **state)
+{
+    assert_unclaimed_connection_gets_no_response(false);
+}
+
+/* The replaced leader follows, but has not repeated its client's writes yet. */
+static struct rig_client *start_with_unanswered_claims(void)
+{
+    rig_start(3, NULL);
+    struct rig_client *c = rig_session(OLD_LEADER, TIMEOUT_MS);
+
+    lose_proposals();
+    rig_create(c, "/a");
+    rig_create(c, "/a/b");
+    replace_leader();
+    SERVER(OLD_LEADER)->paused = false;
+    rig_isolate(OLD_LEADER, 0);
+    join_without_claims(OLD_LEADER);
+    assert_true(core_keeps_requests(SERVER(OLD_LEADER)->core));
+    return c;
+}
+
+static void test_a_request_outlives_a_transfer_that_begins_before_the_claims_are_answered(void **state)
+{
+    struct rig_client *c = start_with_unanswered_claims();
+
+    peer_hand_over(SERVER(2)->peer, 1);
+    rig_run(20);
+    rig_isolate(OLD_LEADER, 0);
+    rig_await(rig_serves(OLD_LEADER, 3));
+    rig_run(100);
+    assert_answered(c, 0);
+}
+
+static void test_a_new_write_does_not_pass_the_kept_ones(void **state)
+{
+    struct rig_client *c = start_with_unanswered_claims();
+
+    rig_create(c, "/new");
+    rig_run(20);
+    rig_isolate(OLD_LEADER, 0);
+    rig_run(100);
+    assert_answered(c, 0);
+}
+
+static void test_the_tree_is_not_kept_if_a_truncation_removes_an_applied_transaction(void **state)
+{
+    rig_start(3, NULL);
+    struct rig_client *c = rig_session(OLD_LEADER, TIMEOUT_MS);
+    struct peer *p = SERVER(OLD_LEADER)->peer;
+    int64_t applied = peer_last_zxid(p);
+
+    rig_isolate(OLD_LEADER, RIG_ALL);
+    rig_create(c, "/lost");
+    rig_await(rig_is_kept(OLD_LEADER) && peer_last_zxid(p) > applied);
+    assert_false(keep_truncate(p, applied - 1));
+    assert_true(keep_truncate(p, applied));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -366,6 +537,15 @@ int main(void)
         cmocka_unit_test_teardown(test_a_replaced_leader_cuts_its_log_and_keeps_its_tree, rig_teardown),
         cmocka_unit_test_teardown(test_a_leader_that_has_committed_nothing_keeps_its_tree_too, rig_teardown),
         cmocka_unit_test_teardown(test_a_slow_start_of_the_next_leader_disconnects_only_short_sessions, rig_teardown),
+        cmocka_unit_test_teardown(test_a_failed_multi_is_answered_with_the_error_of_each_step, rig_teardown),
+        cmocka_unit_test_teardown(test_an_answered_write_is_not_repeated, rig_teardown),
+        cmocka_unit_test_teardown(test_a_kept_write_waits_for_the_response_to_the_claims, rig_teardown),
+        cmocka_unit_test_teardown(test_a_new_write_waits_for_the_response_to_the_claims, rig_teardown),
+        cmocka_unit_test_teardown(test_a_request_outlives_a_transfer_that_begins_before_the_claims_are_answered,
+                                  rig_teardown),
+        cmocka_unit_test_teardown(test_a_new_write_does_not_pass_the_kept_ones, rig_teardown),
+        cmocka_unit_test_teardown(test_the_tree_is_not_kept_if_a_truncation_removes_an_applied_transaction,
+                                  rig_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

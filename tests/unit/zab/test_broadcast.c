@@ -725,6 +725,45 @@ static void join_with(struct stage *s, int64_t sid, int64_t zxid, int32_t curren
     join_having_had(s, sid, zxid, current_epoch, 0);
 }
 
+/* The leader was synced in epoch 3, and has committed a write in epoch 4. */
+static void test_lost_proposals_are_cut_only_from_a_quoll_learner_of_the_leaders_last_epoch(void **state)
+{
+    static const struct {
+        int32_t knows;
+        int64_t leader_zxid, learner_zxid;
+        bool truncates;
+    } cases[] = {
+        { QP_KNOWS_CONTROL, E1 + 5, 3 * E1 + 2, true },  { 0, E1 + 5, 3 * E1 + 2, false },
+        { QP_KNOWS_CONTROL, E1 + 5, 2 * E1 + 2, false }, /* epoch 2 may have begun without E1 + 5 */
+        { QP_KNOWS_CONTROL, E1 + 5, 3 * E1, false },     /* the start of an epoch is in no log */
+        { QP_KNOWS_CONTROL, 2 * E1, 3 * E1 + 2, false }, { QP_KNOWS_CONTROL, 3 * E1 + 5, 3 * E1 + 4, false },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct stage s = { .config = config_of(THREE), .window = zab_window_new(0, 0), .knows = cases[i].knows };
+        struct zab_leader_options o = { .start = start_with(s.config, s.window, 1) };
+
+        o.start.accepted_epoch = o.start.current_epoch = 3;
+        o.start.last_zxid = cases[i].leader_zxid;
+        zab_window_reset(s.window, E1 + 4);
+        assert_int_equal(zab_window_push_bytes(s.window, E1 + 5, buf_str("transaction")), 0);
+        for (int64_t zxid = 3 * E1 + 1; zxid <= o.start.last_zxid; zxid++)
+            assert_int_equal(zab_window_push_bytes(s.window, zxid, buf_str("transaction")), 0);
+        s.l = zab_leader_new(&o);
+        shell(&s);
+        join_with(&s, 2, o.start.last_zxid, 3);
+        hear_bare(&s, 12, QP_ACK, 4 * E1);
+        hear_bare(&s, 12, QP_ACK, 4 * E1);
+        write_one(&s);
+        hear_bare(&s, 12, QP_ACK, 4 * E1 + 1);
+        assert_non_null(strstr(s.log, "commit"));
+        join_with(&s, 3, cases[i].learner_zxid, (int32_t)zxid_epoch(cases[i].learner_zxid));
+        if ((strstr(s.log, "13:TRUNC") != NULL) != cases[i].truncates)
+            fail_msg("case %zu: %s", i, s.log);
+        tear_down(&s);
+    }
+}
+
 /* A server has lost its disk in the middle of an election, and is elected for what it had. Together with one
  * that lags behind it would be a quorum, and would cut off what the third one has. */
 static void test_newcomer_leads_only_when_nothing_can_be_missing(void **state)
@@ -1943,6 +1982,7 @@ int main(void)
         cmocka_unit_test(test_observers_are_not_in_step),
         cmocka_unit_test(test_pending_names_another),
         cmocka_unit_test(test_lost_logs),
+        cmocka_unit_test(test_lost_proposals_are_cut_only_from_a_quoll_learner_of_the_leaders_last_epoch),
         cmocka_unit_test(test_pending_member_has_lost_its_disk),
         cmocka_unit_test(test_imported_history_is_behind_every_member),
         cmocka_unit_test(test_newcomer_does_not_yield_to_weight_0),

@@ -223,10 +223,10 @@ void core_become(struct core *c, enum core_role role, int64_t epoch, int64_t now
  *   1. When the old role ends, call this with LEARNER and epoch 0.
  *   2. Apply the rest of the next leader's history, which answers the requests that it contains.
  *   3. Call this with the new role.
- *   4. If core_keeps_requests, call core_resubmit: on a learner, once the leader has answered its claims.
+ *   4. Call core_resubmit: on a learner, once the leader has answered its claims.
  * New requests and connects must wait until all steps are done. */
 void core_hand_over(struct core *c, enum core_role role, int64_t epoch, int64_t now_ms);
-bool core_keeps_requests(const struct core *c);
+bool core_keeps_requests(const struct core *c); /* from step 1 to step 4 */
 void core_resubmit(struct core *c);
 /* LEARNER, after core_hand_over: the global sessions whose clients are still connected here. The new
  * leader has to hear of them before any request of theirs: a client may have gone to another server
