@@ -211,6 +211,7 @@ struct commit {
     uint64_t hash;
     uint64_t digest; /* of the tree behind it */
     bool has_digest;
+    bool answered; /* a server has reported its success to a connection */
     int64_t at_us;
     int64_t known_us; /* when the first server took it for committed */
     uint8_t *txn;
@@ -350,7 +351,8 @@ void on_front(void *data, uint64_t arg);
 void inv_appended(struct node *n, int64_t zxid, struct buf txn);
 void inv_durable(struct node *n, int64_t zxid, int64_t at_us);
 void inv_log_moved(struct node *n, int64_t zxid, int64_t at_us);
-void inv_applied(struct node *n); /* one transaction, by core_apply */
+void inv_applied(struct node *n);                                   /* one transaction, by core_apply */
+void inv_response(struct node *n, const struct core_effect *reply); /* of that call */
 void inv_become(struct node *n, enum core_role role, int64_t epoch);
 void inv_sending(struct node *n, bool to_leader, struct buf packets);
 void inv_epoch_file(struct node *n, const char *path, struct buf content);

@@ -155,5 +155,8 @@ void drills_run(struct cluster *cl)
     run_drill(cl, SIM_FAULT_STRAGGLER, drill_straggler);
     run_drill(cl, SIM_FAULT_ROLLBACK, drill_rollback);
     run_drill(cl, SIM_FAULT_FOREIGN, drill_foreign);
+    run_drill(cl, SIM_FAULT_UNANSWERED, drill_unanswered_stay);
+    run_drill(cl, SIM_FAULT_UNANSWERED, drill_unanswered_twice);
+    run_drill(cl, SIM_FAULT_UNANSWERED, drill_unanswered_move);
     run_drill(cl, SIM_FAULT_RECONNECTS, drill_reconnects); /* last: another election would postpone its expiry */
 }

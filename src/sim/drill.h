@@ -32,4 +32,9 @@ void drill_rollback(struct fault *f, struct node *leader);
 void drill_foreign(struct fault *f, struct node *leader);
 void drill_reconnects(struct fault *f, struct node *leader);
 
+/* ---- drill_unanswered.c ---- */
+void drill_unanswered_stay(struct fault *f, struct node *leader);
+void drill_unanswered_twice(struct fault *f, struct node *leader);
+void drill_unanswered_move(struct fault *f, struct node *leader);
+
 #endif

@@ -260,6 +260,11 @@ static struct front_conn *front_conn_find(const struct front *f, uint64_t id)
     return u64map_get(&f->by_id, id);
 }
 
+bool front_is_open(const struct front *f, uint64_t id)
+{
+    return front_conn_find(f, id) != NULL;
+}
+
 static void want_turn(struct front *f, struct front_conn *c)
 {
     if (c->in_ready)

@@ -57,6 +57,7 @@ void front_opened(struct front *f, uint64_t conn, const char *ip_text, int64_t n
 /* Unknown connections are ignored in both. */
 void front_bytes(struct front *f, uint64_t conn, const void *p, size_t n, int64_t now_us);
 void front_closed(struct front *f, uint64_t conn);
+bool front_is_open(const struct front *f, uint64_t id);
 
 /* Executes what has come in, as far as the order of replies allows. Under no tree change. */
 void front_turn(struct front *f, int64_t now_us);

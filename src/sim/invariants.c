@@ -25,6 +25,8 @@
  *                           crashes
  *   zab.monotonic-read      the last transaction that a server shows never goes back while it
  *                           serves (TLA+: MonotonicRead, ProcessConsistency)
+ *   requests.one-response   a successful write answers only one request. The history cannot show
+ *                           this, because no client reads a connection that it has abandoned
  *   disk.ack-durable        ACK(z) leaves only when z and all before it are on disk
  *                           (ZOOKEEPER-3911, -4646)
  *   disk.newleader-durable  ACK(NEWLEADER) leaves only when the history and then currentEpoch are
@@ -340,6 +342,18 @@ void inv_applied(struct node *n)
     if (core_digest_mismatches(n->core) != 0)
         world_finding(n->w, "tree.digest", n->sid, "at 0x%llx the tree does not match the transaction's digest",
                       u(zxid));
+}
+
+/* The end of a local session has no transaction of its own. */
+void inv_response(struct node *n, const struct core_effect *reply)
+{
+    struct commit *c = commit_find(n->cl, reply->zxid);
+
+    if (n->dying || !c || reply->err != ZK_OK || !core_op_is_write(reply->op) || reply->op == ZK_OP_CLOSE_SESSION)
+        return;
+    if (c->answered)
+        world_finding(n->w, "requests.one-response", n->sid, "0x%llx answers two requests", u(reply->zxid));
+    c->answered = true;
 }
 
 /* ---- roles ---- */

@@ -2,7 +2,7 @@
 sources = files('check.c', 'check_acknowledged.c', 'check_availability.c', 'check_ephemerals.c', 'check_keeper.c', 'check_linear.c', 'check_local_sessions.c',
   'check_locks.c', 'check_log.c', 'check_multis.c', 'check_protocol.c', 'check_read_only.c', 'check_reads.c', 'check_reconfig.c', 'check_replicas.c', 'check_requests.c', 'check_sequential.c',
   'check_session_order.c', 'check_sessions.c', 'check_watches.c',
-  'drill.c', 'drill_foreign.c', 'drill_reconnects.c', 'drill_rollback.c', 'drill_shutdown.c', 'drill_straggler.c',
+  'drill.c', 'drill_foreign.c', 'drill_reconnects.c', 'drill_rollback.c', 'drill_shutdown.c', 'drill_straggler.c', 'drill_unanswered.c',
   'fault.c', 'fault_ambush.c', 'fault_data_loss.c', 'fault_disk.c', 'fault_network.c', 'fault_operator.c', 'fault_process.c', 'fault_slow.c',
   'fault_targets.c', 'fault_timeouts.c',
   'front.c', 'history.c', 'invariants.c',

@@ -138,6 +138,16 @@ void node_settle(struct node *n)
     node_carry_out(n, fx, count);
 }
 
+static void observe_responses(struct node *n, const struct core_effect *fx, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (fx[i].type != CORE_REPLY || !front_is_open(n->front, fx[i].conn))
+            continue;
+        inv_response(n, &fx[i]);
+        situations_response(n);
+    }
+}
+
 static void node_apply(struct node *n)
 {
     const struct core_effect *fx = NULL;
@@ -150,6 +160,7 @@ static void node_apply(struct node *n)
         count = core_effects(n->core, &fx);
         front_effects(n->front, fx + routed, count - routed);
         inv_applied(n);
+        observe_responses(n, fx + routed, count - routed);
     }
     node_carry_out(n, fx, count);
 }
@@ -216,6 +227,7 @@ static void node_host_log_moved(void *data, int64_t zxid)
     n->moving = false;
     n->persisted = zxid;
     inv_log_moved(n, zxid, node_time(n));
+    situations_log_moved(n);
 }
 
 static void node_host_log_reopen(void *data, int64_t zxid)

@@ -19,7 +19,6 @@ static const struct {
 } phrases[] = {
     { "after the election began", SIM_SITUATION_KEPT_ELECTION, true },
     { "after the leadership transfer began", SIM_SITUATION_KEPT_TRANSFER, true },
-    { "synchronising with the leader by TRUNC", SIM_SITUATION_CLOSED_SYNC, true },
     { "synchronising with the leader by SNAP", SIM_SITUATION_CLOSED_SYNC, true },
     { "disconnecting clients: no leader", SIM_SITUATION_CLOSED_ELECTION, true },
     { "leadership transfer timed out", SIM_SITUATION_CLOSED_TRANSFER, true },
@@ -59,6 +58,18 @@ void situations_become(struct node *n, int64_t epoch, bool keep)
         situation_reached(n->cl, SIM_SITUATION_CLOSED_REJOIN);
     else
         situation_reached(n->cl, epoch > n->kept.epoch + 1 ? SIM_SITUATION_CLOSED_EPOCH : SIM_SITUATION_CLOSED_MOVES);
+}
+
+void situations_log_moved(struct node *n)
+{
+    if (has_kept_clients(n) && n->serving)
+        situation_reached(n->cl, SIM_SITUATION_KEPT_TRUNC);
+}
+
+void situations_response(struct node *n)
+{
+    if (n->role == CORE_LEARNER && n->epoch == 0)
+        situation_reached(n->cl, SIM_SITUATION_FROM_HISTORY);
 }
 
 /* ---- the history ---- */

@@ -333,6 +333,18 @@ struct hist_op *vclient_request(struct vclient *v, const struct hist_op *op, int
     return o;
 }
 
+void vclient_authenticate(struct vclient *v, const char *secret)
+{
+    struct auth_packet login = { 0, jstr_of("digest"), { (const uint8_t *)secret, (int32_t)strlen(secret) } };
+
+    if (v->phase != V_UP)
+        return;
+    size_t frame = jute_frame_begin(&v->out);
+    request_header_write(&v->out, &(struct request_header){ ZK_XID_AUTH, ZK_OP_AUTH });
+    auth_packet_write(&v->out, &login);
+    jute_frame_end(&v->out, frame);
+}
+
 static void ping(struct vclient *v, int64_t now_us)
 {
     size_t frame = jute_frame_begin(&v->out);
@@ -613,7 +625,8 @@ static void got_session(struct vclient *v, struct rd *r, int64_t now_us)
     vclient_mark(v, (struct hist_mark){ .type = HIST_CONNECTED, .timeout_ms = a.timeout_ms, .fresh = fresh }, now_us);
     if (fresh)
         load_session_begun(v);
-    reconf_introduce(v, &v->out);
+    if (v->cfg.changes_members) /* only the superuser may write /zookeeper/config */
+        vclient_authenticate(v, SIM_SUPER);
     if (v->cfg.keeper)
         keeper_connected(v, now_us);
     send_watches(v, now_us);

@@ -85,9 +85,20 @@ void vclient_set_value_size(struct vclient *v, int32_t bytes);
 void vclient_go_to(struct vclient *v, uint32_t server, int32_t timeout_ms, int64_t now_us);
 void vclient_stay_away(struct vclient *v, int64_t now_us);     /* it hangs up, until vclient_go_to */
 void vclient_leave_session(struct vclient *v, int64_t now_us); /* the same, and its session is left to expire */
-enum vclient_request { VCLIENT_READ, VCLIENT_SYNC, VCLIENT_WRITE, VCLIENT_CREATE_EPHEMERAL };
+enum vclient_request {
+    VCLIENT_READ,
+    VCLIENT_SYNC,
+    VCLIENT_WRITE,
+    VCLIENT_CREATE_EPHEMERAL,
+    VCLIENT_FAILING_WRITE,
+    VCLIENT_MULTI,
+    VCLIENT_FAILING_MULTI,
+    VCLIENT_KEEPER_WRITE,
+};
 /* Returns the request's record in the history. NULL: the client is not connected. */
 const struct hist_op *vclient_send(struct vclient *v, enum vclient_request what, int64_t now_us);
+/* If it is connected, it sends this digest login ahead of its next packet. */
+void vclient_authenticate(struct vclient *v, const char *secret);
 
 /* Nothing new any more: what is under way is finished, then one sync and a read, which let the
  * checkers see that no event was missed. The client stays connected and goes on pinging. */

@@ -26,6 +26,16 @@ void vclient_go_to(struct vclient *v, uint32_t server, int32_t timeout_ms, int64
         v->cfg.timeout_ms = timeout_ms;
 }
 
+static struct hist_op checked_create(struct vclient *v, int32_t version)
+{
+    struct hist_op op = { .arg = { .op = ZK_OP_MULTI }, .step_count = 2 };
+
+    op.steps = arena_calloc(&v->h->arena, op.step_count, sizeof(*op.steps));
+    op.steps[0] = load_create_step(v, ZK_OP_CREATE, jstr_of("/q/n-"), ZK_PERSISTENT_SEQUENTIAL);
+    op.steps[1] = (struct hist_step){ .op = ZK_OP_CHECK, .path = jstr_of("/q"), .version = version };
+    return op;
+}
+
 const struct hist_op *vclient_send(struct vclient *v, enum vclient_request what, int64_t now_us)
 {
     struct hist_op op = { .arg = { .op = ZK_OP_GET_DATA, .path = jstr_of("/r"), .version = -1 } };
@@ -45,6 +55,16 @@ const struct hist_op *vclient_send(struct vclient *v, enum vclient_request what,
         break;
     case VCLIENT_CREATE_EPHEMERAL:
         op.arg = load_create_step(v, ZK_OP_CREATE, jstr_of("/q/n-"), ZK_EPHEMERAL_SEQUENTIAL);
+        break;
+    case VCLIENT_FAILING_WRITE:
+        op.arg = load_create_step(v, ZK_OP_CREATE, jstr_of("/missing/child"), ZK_PERSISTENT);
+        break;
+    case VCLIENT_MULTI:
+    case VCLIENT_FAILING_MULTI:
+        op = checked_create(v, what == VCLIENT_MULTI ? -1 : INT32_MAX);
+        break;
+    case VCLIENT_KEEPER_WRITE:
+        op.arg = load_create_step(v, ZK_OP_CREATE_IF_NOT_EXISTS, jstr_of("/t/0"), ZK_PERSISTENT);
         break;
     }
     return vclient_request(v, &op, now_us);

@@ -95,7 +95,6 @@ void keeper_note_answer(struct vclient *v, const struct hist_op *op);
 bool load_change_due(const struct vclient *v, int64_t now_us);
 void load_change(struct vclient *v, int64_t now_us);
 void reconf_note_answer(struct vclient *v, const struct hist_op *op);
-void reconf_introduce(struct vclient *v, struct wr *w); /* on every connection, behind the session */
 
 /* vclient_lock.c */
 void vlock_init(struct vclient *v, int64_t now_us);

@@ -197,19 +197,3 @@ void load_change(struct vclient *v, int64_t now_us)
         request_change(v, now_us);
     }
 }
-
-/* ---- the right to ---- */
-
-/* One who may write /zookeeper/config: the superuser. */
-void reconf_introduce(struct vclient *v, struct wr *w)
-{
-    static const char secret[] = SIM_SUPER;
-
-    if (!v->cfg.changes_members)
-        return;
-    size_t frame = jute_frame_begin(w);
-    request_header_write(w, &(struct request_header){ ZK_XID_AUTH, ZK_OP_AUTH });
-    auth_packet_write(
-        w, &(struct auth_packet){ 0, jstr_of("digest"), { (const uint8_t *)secret, (int32_t)sizeof(secret) - 1 } });
-    jute_frame_end(w, frame);
-}

@@ -58,7 +58,8 @@
     X(STRAGGLER, "straggler", "a follower holds an abandoned write through a transfer, and rejoins late") \
     X(ROLLBACK, "rollback", "a server's disk is rolled back to a volume snapshot")                        \
     X(FOREIGN, "foreign", "a server's address leads to a member of another ensemble")                     \
-    X(RECONNECTS, "reconnects", "a session's timeout changes during slow commits, and the leader fails")
+    X(RECONNECTS, "reconnects", "a session's timeout changes during slow commits, and the leader fails")  \
+    X(UNANSWERED, "unanswered", "the leader is replaced while a client waits for responses")
 enum sim_fault {
 #define X(id, name, text) SIM_FAULT_##id,
     SIM_FAULTS(X)

@@ -28,7 +28,12 @@
     X(ROLLBACK, "rollback-detected", "a server learns that its disk was rolled back")                                 \
     X(FOREIGN, "foreign-server-ignored", "a server ignores a member of another ensemble")                             \
     X(SHUTDOWN, "leader-shutdown", "a leader transfers leadership and shuts down")                                    \
-    X(RECOVERY, "forced-recovery", "an ensemble serves again after 'quoll ensemble recover'")
+    X(RECOVERY, "forced-recovery", "an ensemble serves again after 'quoll ensemble recover'")                         \
+    X(FROM_HISTORY, "answered-from-history", "the next leader's history answers a kept request")                      \
+    X(REPEATED, "request-repeated", "a kept request is submitted to the next leader, and succeeds")                   \
+    X(REPEATED_TWICE, "request-repeated-twice", "a kept request succeeds after two elections")                        \
+    X(SAME_NUMBER, "same-request-number", "a write of the new epoch has the number of an unanswered one")             \
+    X(KEPT_TRUNC, "kept-through-trunc", "a server truncates its log, and keeps its tree and its clients")
 enum sim_situation {
 #define X(id, name, text) SIM_SITUATION_##id,
     SIM_SITUATIONS(X)
