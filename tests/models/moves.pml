@@ -2,7 +2,8 @@
  * its earlier connections is visible there or never takes effect. scripts/models checks it.
  *
  * The write  The model follows one write, which the client sends to server 0. It may wait in the socket for any time,
- *            also while server 0 keeps the connection through elections and leadership transfers.
+ *            also while server 0 keeps the connection through elections and leadership transfers. That covers a
+ *            write that is lost and repeated; requests.pml shows that only a lost one is.
  * Servers    Any voter may lead. A server may leave its role at any time; nobody is told, so a replaced leader
  *            continues to lead. The packets between server 0 and its leader are queued, and a break loses any suffix.
  * Connects   A connect may reach any server at any time, also long after the client has abandoned it. The model
@@ -36,7 +37,7 @@
  *   ALL_MOVES         keep_may_serve: an election keeps connections only if the new leader lacks no admitted move
  *   NEXT_EPOCH        keep_may_serve: an election keeps connections only into the next epoch
  *   TRANSFER_EPOCH    keep_may_serve: so does a transfer
- *   DEFERRED_MOVE     commit_deferred: a deferred transaction closes its session's connection
+ *   DEFERRED_MOVE     learner_match: a deferred transaction closes its session's connection
  *   CLAIM_REFUSED     core_claim: the leader refuses the claim for a session that has another owner
  *   CLAIMS_ANSWERED   keep_service_after: a learner keeps connections only once its claims are answered
  *   ALL_HELD          handover_try: a transfer waits for each learner's response to HOLD, which follows its claims */
