@@ -244,7 +244,7 @@ static void truncate_unapplied(struct history_job *h)
 {
     struct failure err = { "" };
 
-    h->rc = storage_truncate_unapplied(h->job.host->storage, h->zxid, &err);
+    h->rc = storage_truncate_unapplied(h->job.host->storage, h->job.host->log, h->zxid, &err);
     if (h->rc < 0)
         log_error("quorum", "cannot truncate the log: %s", err.text);
     else

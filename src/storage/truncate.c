@@ -14,6 +14,7 @@
 #include "storage_internal.h"
 
 #include "base/log.h"
+#include "log_index.h"
 
 #include <stdio.h>
 
@@ -76,8 +77,8 @@ static int drop_own_snapshots(const struct storage_config *cfg, int64_t zxid, co
 }
 
 /* Where the records up to zxid end: at a later one, or where no record can be read any more. Damage
- * among them stays: the recovery has found that a snapshot makes up for it. */
-static int find_cut(const struct storage_config *cfg, const char *path, int64_t zxid, int64_t *ret_pos,
+ * among them stays: the recovery has found that a snapshot makes up for it. from: the offset of a record up to zxid, or 0. */
+static int find_cut(const struct storage_config *cfg, const char *path, int64_t from, int64_t zxid, int64_t *ret_pos,
                     int64_t *ret_size, struct failure *err)
 {
     struct log_file l;
@@ -86,7 +87,8 @@ static int find_cut(const struct storage_config *cfg, const char *path, int64_t 
         return rc;
     struct txn_header h;
     struct buf txn;
-    int64_t pos = 0;
+    int64_t pos = from;
+    l.pos = MAX(l.pos, from);
     do {
         while ((rc = log_file_next(&l, &h, &txn, err)) > 0 && h.zxid <= zxid)
             pos = l.pos;
@@ -198,8 +200,8 @@ static int keep_rest(const struct storage_config *cfg, const char *path, int64_t
 }
 
 /* Cuts the last log; one without a record to stay is dropped. */
-static int cut_last(const struct storage_config *cfg, const char *dir, int64_t zxid, const char *keep,
-                    struct failure *err)
+static int cut_last(const struct storage_config *cfg, const char *dir, int64_t zxid, struct log_position near,
+                    const char *keep, struct failure *err)
 {
     const struct vfs *vfs = cfg->vfs;
     struct zxid_files logs;
@@ -209,7 +211,7 @@ static int cut_last(const struct storage_config *cfg, const char *dir, int64_t z
     int64_t pos = 0, size = 0;
     const char *path = logs.len > 0 ? logs.items[logs.len - 1].path : NULL;
     if (path)
-        rc = find_cut(cfg, path, zxid, &pos, &size, err);
+        rc = find_cut(cfg, path, near.file == logs.items[logs.len - 1].zxid ? near.offset : 0, zxid, &pos, &size, err);
     if (path && rc == 0 && pos == 0) {
         rc = drop_behind(vfs, dir, true, logs.items[logs.len - 1].zxid - 1, keep, err);
     } else if (path && rc == 0 && pos < size) {
@@ -240,6 +242,7 @@ out:
 /* Where the cut part goes: directories for logs and for snapshots. NULL: it is removed. */
 struct cut_keep {
     char *logs, *snaps;
+    struct log_position near; /* a record that stays, if one is known: the search for the cut begins there */
 };
 
 /* Leaves records up to zxid and snapshots up to snapshot_zxid. */
@@ -251,7 +254,7 @@ static int cut_history(const struct storage_config *cfg, int64_t zxid, int64_t s
     if (rc == 0)
         rc = drop_behind(cfg->vfs, log_dir, true, zxid, keep.logs, err);
     if (rc == 0)
-        rc = cut_last(cfg, log_dir, zxid, keep.logs, err);
+        rc = cut_last(cfg, log_dir, zxid, keep.near, keep.logs, err);
     if (rc == 0)
         rc = drop_behind(cfg->vfs, snap_dir, false, snapshot_zxid, keep.snaps, err);
     free(snap_dir);
@@ -286,9 +289,10 @@ int storage_truncate(const struct storage_config *cfg, int64_t zxid, struct stor
     return 0;
 }
 
-int storage_truncate_unapplied(const struct storage_config *cfg, int64_t zxid, struct failure *err)
+int storage_truncate_unapplied(const struct storage_config *cfg, struct txnlog *log, int64_t zxid, struct failure *err)
 {
-    int rc = cut_history(cfg, zxid, INT64_MAX, (struct cut_keep){ 0 }, err);
+    struct cut_keep keep = { .near = log_index_find(txnlog_index(log), zxid) };
+    int rc = cut_history(cfg, zxid, INT64_MAX, keep, err);
 
     return rc == RC_NOTFOUND ? RC_IO : rc;
 }

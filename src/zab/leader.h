@@ -49,7 +49,7 @@ struct leader_peer {
     int64_t log_prev;                /* walk over the log: the record before; -1 none */
     uint64_t transferred;            /* zab_transfer.sent at the last check */
     bool by_snapshot;
-    bool truncates; /* its log has to be cut to last_zxid */
+    int64_t cut_from; /* where its log really ends, if that has to be cut to last_zxid; else 0 */
     /* broadcast */
     int64_t sent;      /* last proposal queued for it, committed ones of its synchronisation included */
     int64_t live_sent; /* last proposal queued that it has to acknowledge */

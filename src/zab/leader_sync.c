@@ -101,7 +101,7 @@ static void position(struct zab_leader *l, struct leader_peer *p, size_t first)
 static void send_op(struct zab_leader *l, struct leader_peer *p, int32_t type, int64_t zxid)
 {
     ASSERT(!p->op_sent);
-    if (type == QP_DIFF && p->truncates) {
+    if (type == QP_DIFF && p->cut_from != 0) {
         type = QP_TRUNC;
         zxid = p->last_zxid;
     }
@@ -110,7 +110,7 @@ static void send_op(struct zab_leader *l, struct leader_peer *p, int32_t type, i
     effects_add(&l->fx, ZAB_NOTE)->text =
         arena_printf(&l->fx.arena, "synchronising server %lld by %s%s at zxid 0x%llx: its last zxid is 0x%llx",
                      (long long)p->sid, qp_type_str(type), p->state == PEER_LOG ? " from the log" : "",
-                     (unsigned long long)zxid, (unsigned long long)p->last_zxid);
+                     (unsigned long long)zxid, (unsigned long long)(p->cut_from != 0 ? p->cut_from : p->last_zxid));
     effects_send_bare(&l->fx, p->conn, type, zxid);
 }
 
@@ -175,9 +175,10 @@ static bool has_lost_proposals(const struct zab_leader *l, const struct leader_p
 
 void sync_start(struct zab_leader *l, struct leader_peer *p)
 {
-    p->truncates = has_lost_proposals(l, p);
-    if (p->truncates)
+    if (has_lost_proposals(l, p)) {
+        p->cut_from = p->last_zxid;
         p->last_zxid = l->opt.start.last_zxid;
+    }
     forget_acks(l, p->sid);
     bool force = l->opt.force_snapshot || sid_set_has(&l->snap_next, p->sid);
     struct zab_sync_plan plan = zab_sync_decide(l->window, p->last_zxid, l->last_committed, force);

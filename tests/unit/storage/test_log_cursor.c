@@ -107,6 +107,20 @@ static void test_it_does_not_read_the_start_of_a_long_file(void **state)
     assert_in_range(txnlog_bytes_after(writer, 30), 1000000, 2200000);
 }
 
+static void test_a_long_file_is_cut_exactly_near_an_indexed_record(void **state)
+{
+    append(1, 30, 100000);
+    for (int64_t last = 29; last >= 10; last--) {
+        assert_int_equal(txnlog_roll(writer, &err), 0);
+        assert_int_equal(storage_truncate_unapplied(&cfg, writer, last, &err), 0);
+        txnlog_moved(writer, last);
+        append(EPOCH(1) + 1, EPOCH(1) + 1, 10);
+        assert_int_equal(open_at(last, EPOCH(1) + 1), 0);
+        assert_int_equal(next(), last);
+        assert_int_equal(next(), EPOCH(1) + 1);
+    }
+}
+
 static void test_a_purged_epoch_is_noticed(void **state)
 {
     append_and_roll(EPOCH(1) + 1, EPOCH(1) + 2);
@@ -156,6 +170,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_it_follows_appends_and_new_files, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_begins_before_a_zxid_that_was_never_logged, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_read_the_start_of_a_long_file, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_long_file_is_cut_exactly_near_an_indexed_record, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_purged_epoch_is_noticed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_gap_from_an_earlier_process_is_found_before_the_first_record, set_up,
                                         tear_down),

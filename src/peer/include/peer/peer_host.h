@@ -78,7 +78,7 @@ struct peer_host {
     const struct server_config *cfg; /* must outlive the peer, as the two below */
     const struct storage_config *storage;
     const struct peer_net *net;
-    struct txnlog *log; /* only read, by a leader's jobs */
+    struct txnlog *log; /* only read, by jobs */
     int64_t my_sid;
     uint64_t seed;                /* of random numbers; another one in each process */
     struct dynconf_memory memory; /* as it was at the start; its list is borrowed until peer_new returns */

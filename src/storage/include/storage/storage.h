@@ -117,7 +117,7 @@ int storage_truncate(const struct storage_config *cfg, int64_t zxid, struct stor
                      struct failure *err);
 /* Removes only the records after zxid, and loads nothing. The caller knows that the history leads to zxid, and that no
  * snapshot has seen a later transaction. */
-int storage_truncate_unapplied(const struct storage_config *cfg, int64_t zxid, struct failure *err);
+int storage_truncate_unapplied(const struct storage_config *cfg, struct txnlog *log, int64_t zxid, struct failure *err);
 /* The tree of storage_truncate, but all that is behind zxid stays on disk. */
 int storage_rewind(const struct storage_config *cfg, int64_t zxid, struct storage_recovered *ret, struct failure *err);
 /* Replaces this server's history with the tree t, which a leader sent by SNAP. First writes t as a
