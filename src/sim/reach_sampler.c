@@ -1,5 +1,5 @@
 /* reach_sampler.c - records who can reach a quorum (reach.h), from the state of the processes and links. */
-#include "cluster.h"
+#include "reconf.h"
 
 static bool is_intact(const struct cluster *cl, struct vnet_path path)
 {
@@ -15,7 +15,7 @@ static bool is_working(const struct node *n)
 /* Fills in the states of the leader and its learners, if they have a quorum. */
 static void sample_epoch(const struct cluster *cl, const struct node *leader, struct reach_state *states)
 {
-    struct sid_set linked = { 0 };
+    struct sid_set linked = { 0 }, voting = { 0 };
     struct vnet_path paths[NODES_MAX] = { 0 };
     int64_t voters_us = 0;
 
@@ -27,10 +27,14 @@ static void sample_epoch(const struct cluster *cl, const struct node *leader, st
         if (!is_working(n) || n->epoch != leader->epoch || !is_intact(cl, paths[i]))
             continue;
         sid_set_add(&linked, n->sid);
+        if (!reconf_is_observer(n))
+            sid_set_add(&voting, n->sid);
         if (!n->observer)
             voters_us = MAX(voters_us, paths[i].round_trip_us);
     }
-    bool quorum = quorum_view_has_quorum(vquorum_view(leader->net), &linked);
+    /* A proposed membership counts before the leader has stored it, but an observer that it promotes has no vote yet. */
+    bool quorum = quorum_view_has_quorum(vquorum_view(leader->net), &linked) &&
+                  reconf_has_proposed_quorum(cl, leader->epoch, &voting);
 
     for (uint32_t i = 0; i < cl->count && quorum; i++) {
         const struct node *n = &cl->nodes[i];
@@ -44,6 +48,7 @@ static void sample_epoch(const struct cluster *cl, const struct node *leader, st
                                               .started_us = n->started_us };
     }
     sid_set_done(&linked);
+    sid_set_done(&voting);
 }
 
 static bool client_reaches_all(const struct cluster *cl, uint32_t client)

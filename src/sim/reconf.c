@@ -67,6 +67,13 @@ bool reconf_has_quorum(const struct cluster *cl, int64_t zxid, const struct sid_
            (!own || quorum_config_has_quorum(own->config, set));
 }
 
+bool reconf_has_proposed_quorum(const struct cluster *cl, int64_t epoch, const struct sid_set *set)
+{
+    const struct config_change *last = &cl->reconf->changes.items[cl->reconf->changes.len - 1];
+
+    return last->committed || last->version >> 32 != epoch || quorum_config_has_quorum(last->config, set);
+}
+
 bool reconf_is_voter(const struct cluster *cl, int64_t sid)
 {
     if (cl->list_count > 1)

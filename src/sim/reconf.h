@@ -48,6 +48,8 @@ void reconf_final(struct cluster *cl);
 
 /* Is the set a quorum for the transaction zxid (INT64_MAX: for what comes next)? */
 bool reconf_has_quorum(const struct cluster *cl, int64_t zxid, const struct sid_set *set);
+/* Is the set a quorum of the membership that is proposed in this epoch? True if none is. */
+bool reconf_has_proposed_quorum(const struct cluster *cl, int64_t epoch, const struct sid_set *set);
 bool reconf_is_voter(const struct cluster *cl, int64_t sid);
 /* No server holds a configuration that is only proposed, and no client is asking for one. */
 bool reconf_quiet(const struct cluster *cl);
