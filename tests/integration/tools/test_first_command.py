@@ -8,9 +8,10 @@ import pytest
 from harness.paths import TOP
 
 TARGETS = sorted(set(re.search(r"^\.PHONY:(.*)", (TOP / "Makefile").read_text(), re.M)[1].split()) - {"clean"})
-# A package, and the commands that cannot start without it.
+# A package, and the commands that need it.
 NEEDED_BY = {"python3": r"scripts/", "meson": r"meson |scripts/build ", "python3-pytest": r"-m pytest",
-             "python3-kazoo": r"\b(tests|bench)/", "clang-format": r"clang-format", "libclang-rt-dev": r"scripts/fuzz"}
+             "python3-kazoo": r"\b(tests|bench)/", "clang-format": r"clang-format", "libclang-rt-dev": r"scripts/fuzz",
+             "dpkg-dev": r"scripts/install"}
 
 
 def output(*command):
