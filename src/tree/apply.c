@@ -307,15 +307,40 @@ static int32_t apply_set_acl(struct tree *t, const struct txn_op *op, struct tre
     return ZK_OK;
 }
 
+/* Half of the time of a deletion in a large tree is the wait for the index's memory. The waits of a group overlap. */
+static void delete_each(struct tree *t, const struct jstr *paths, int32_t count, int64_t zxid)
+{
+    enum { GROUP = 32 };
+
+    for (int32_t first = 0; first < count; first += GROUP) {
+        const struct jstr *group = paths + first;
+        int32_t size = MIN(count - first, (int32_t)GROUP);
+        uint32_t hashes[GROUP];
+
+        for (int32_t i = 0; i < size; i++)
+            hashes[i] = group[i].p ? path_hash(group[i]) : 0;
+        for (int32_t i = 0; i < size; i++)
+            index_expect_run(&t->index, hashes[i]);
+        for (int32_t i = 0; i < size; i++)
+            (void)apply_delete(t, group[i], zxid); /* replay: may be gone already */
+    }
+}
+
 static void apply_close_session(struct tree *t, const struct txn_header *h, const struct txn_op *op, struct arena *a)
 {
-    for (int32_t i = 0; op->has_paths && i < op->paths.n; i++)
-        (void)apply_delete(t, op->paths.v[i], h->zxid); /* replay: may be gone already */
-    const struct tree_session *s;
-    while ((s = session_get(t, h->client_id)) != NULL && s->count > 0) {
-        struct jstr path = znode_path(CONTAINER_OF(s->ephemerals.next, struct znode_ext, owned)->node, a);
-        int32_t err = apply_delete(t, path, h->zxid);
-        ASSERT(err == ZK_OK);
+    enum { BATCH = 256 };
+
+    if (op->has_paths)
+        delete_each(t, op->paths.v, op->paths.n, h->zxid);
+    for (const struct znode *n; (n = tree_next_ephemeral(t, h->client_id, NULL)) != NULL;) {
+        struct jstr unlisted[BATCH];
+        uint64_t before = t->stats.ephemerals;
+        int32_t count = 0;
+
+        for (; n && count < BATCH; n = tree_next_ephemeral(t, h->client_id, n))
+            unlisted[count++] = znode_path(n, a);
+        delete_each(t, unlisted, count, h->zxid);
+        ASSERT(t->stats.ephemerals < before);
     }
     session_remove(t, h->client_id);
 }

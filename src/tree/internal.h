@@ -19,6 +19,9 @@
 #include "tree/tree.h"
 #include "tree/view.h"
 
+/* GCC sees no effect in a function that only prefetches, and drops the calls that it has not inlined early. */
+#define PREFETCHER static inline __attribute__((always_inline)) void
+
 enum { NODE_NAME_MAX = (1 << 24) - 1 };
 /* A move visits each child. A node with more children than this never moves. */
 enum { MOVE_CHILDREN_MAX = 4096 };
@@ -98,12 +101,21 @@ static inline uint32_t index_home(uint32_t size, uint32_t hash)
     return (hash & 0xffff) * size >> 16;
 }
 /* The slots for this hash will be looked at soon. */
-static inline void index_expect(const struct index *x, uint32_t hash)
+PREFETCHER index_expect(const struct index *x, uint32_t hash)
 {
     const struct index_place *at = index_place(x, hash);
 
     __builtin_prefetch(at->seg);
     __builtin_prefetch(&at->seg->slots[index_home(at->size, hash)]);
+}
+/* The same for a removal, which also shifts the slots that follow. */
+PREFETCHER index_expect_run(const struct index *x, uint32_t hash)
+{
+    enum { SLOTS_PER_LINE = 8 };
+    const struct index_place *at = index_place(x, hash);
+
+    index_expect(x, hash);
+    __builtin_prefetch(&at->seg->slots[MIN(index_home(at->size, hash) + SLOTS_PER_LINE, at->size)]);
 }
 static inline struct znode *index_slot_node(uint64_t slot)
 {
@@ -268,7 +280,7 @@ static inline struct jstr znode_name_of(const struct znode *n)
 }
 /* Following the sibling list waits for memory at each node. But siblings that were loaded or created together lie at equal
  * distances, so the address of a later one can be guessed. A wrong guess is harmless. */
-static inline void node_expect_siblings(const struct znode *n)
+PREFETCHER node_expect_siblings(const struct znode *n)
 {
     enum { AHEAD = 32 };
     uintptr_t guess = (uintptr_t)n + AHEAD * ((uintptr_t)n->next - (uintptr_t)n);
