@@ -256,7 +256,7 @@ backup:
   volume: {}
   storage: 10Gi
   storageClass: ""
-  # Verifying a backup loads it into memory. Limits that are missing here or in restore are the servers'.
+  # A restore loads the backup into memory. Limits that are missing here or in restore are the servers'.
   resources:
     requests: {cpu: 50m, memory: 64Mi}
 

@@ -3,6 +3,7 @@
 
 #include <libdeflate.h>
 
+#include "base/map.h"
 #include "base/str.h"
 #include "storage/backup.h"
 
@@ -130,14 +131,14 @@ int backup_scan(const struct vfs *vfs, const char *path, void (*fn)(void *data, 
     return rc;
 }
 
-static enum snapshot_digest compare_digest(const struct tree *t, const struct snap_info *info, int64_t zxid)
+static enum snapshot_digest compare_digest(uint64_t digest, const struct snap_info *info, int64_t zxid)
 {
     if ((info->has_digest && info->digest_zxid != zxid) || (info->has_last_zxid && info->last_zxid != zxid))
         return SNAPSHOT_DIGEST_FUZZY;
     if (!info->has_digest)
         return SNAPSHOT_DIGEST_NONE;
     /* Before the first transaction the reference writes zeros. */
-    return zxid == 0 || info->digest == tree_digest(t) ? SNAPSHOT_DIGEST_RIGHT : SNAPSHOT_DIGEST_WRONG;
+    return zxid == 0 || info->digest == digest ? SNAPSHOT_DIGEST_RIGHT : SNAPSHOT_DIGEST_WRONG;
 }
 
 int snapshot_look(const struct storage_config *cfg, const char *path, struct storage_teller teller, struct tree **ret,
@@ -158,8 +159,63 @@ int snapshot_look(const struct storage_config *cfg, const char *path, struct sto
     if (!named)
         zxid = MAX(info.last_zxid, info.digest_zxid);
     tree_set_last_zxid(*ret, zxid);
-    *ret_facts = (struct snapshot_facts){ zxid, compare_digest(*ret, &info, zxid), origin_of_dbid(info.dbid) };
+    *ret_facts =
+        (struct snapshot_facts){ zxid, compare_digest(tree_digest(*ret), &info, zxid), origin_of_dbid(info.dbid) };
     tree_load_settle(*ret);
+    return 0;
+}
+
+struct backup_audit {
+    void (*fn)(void *data, const struct tree_image *znode);
+    void *data;
+    uint64_t digest;
+    struct u64map parents; /* hashes of the paths so far that may have children */
+    bool doubtful;         /* a znode's parent is not among them */
+};
+
+static void audit_znode(void *data, const struct tree_image *znode)
+{
+    struct backup_audit *a = data;
+    struct jstr path = znode->path;
+    const char *slash = path.n > 0 ? memrchr(path.p, '/', (size_t)path.n) : NULL;
+
+    if (slash && slash < path.p + path.n - 1)
+        a->doubtful |= !u64map_get(&a->parents, hash_bytes(path.p, (size_t)(slash - path.p)));
+    else
+        a->doubtful |= !path.p || path.n > 0 || a->parents.len > 0; /* unless it is the root, and the first */
+    if (!path.p)
+        return;
+    if (znode->stat.cversion != 0 || znode->stat.czxid <= 0)
+        (void)u64map_set(&a->parents, hash_bytes(path.p, (size_t)path.n), a);
+    if (tree_digest_covers(path))
+        a->digest += tree_node_digest(path, znode->data, &znode->stat);
+    a->fn(a->data, znode);
+}
+
+int backup_verify(const struct storage_config *cfg, const char *path,
+                  void (*fn)(void *data, const struct tree_image *znode), void *data, struct snapshot_facts *ret,
+                  struct failure *err)
+{
+    struct backup_audit audit = { .fn = fn, .data = data };
+    enum snap_format format = SNAP_PLAIN;
+    struct snap_info info;
+    int rc = format_at(cfg->vfs, path, &format, err);
+
+    if (rc == 0)
+        rc = snap_scan(cfg, path, format, audit_znode, &audit, &info, err);
+    audit.doubtful |= audit.parents.len == 0;
+    u64map_done(&audit.parents, NULL);
+    if (rc != 0)
+        return rc;
+    if (audit.doubtful) {
+        struct tree *t = NULL;
+
+        rc = snapshot_look(cfg, path, (struct storage_teller){ 0 }, &t, ret, err);
+        tree_free(t);
+        return rc;
+    }
+    int64_t zxid = MAX(info.last_zxid, info.digest_zxid);
+    *ret = (struct snapshot_facts){ zxid, compare_digest(audit.digest, &info, zxid), origin_of_dbid(info.dbid) };
     return 0;
 }
 

@@ -1,8 +1,8 @@
 /* backup.c - a running server's data as a file; see backup.h.
  *
  * The snapshot is checked before anything receives it. It waits in the new file, which only its owner can read since
- * a backup holds every secret. For a stream or a compressed file it waits in memory: the check loads the whole tree
- * anyway, and a container may have no writable directory. */
+ * a backup holds every secret. For a stream or a compressed file it waits in memory, because a container may
+ * have no writable directory. */
 #include "backup.h"
 
 #include <errno.h>
@@ -49,6 +49,8 @@ struct backup {
     struct failure tls; /* what is wrong with our files */
     struct wr answer;   /* what came in place of a snapshot */
     long status;
+    uint64_t znodes;            /* as in znode_count, the root counts twice */
+    struct lineage *lineage;    /* NULL: not needed */
     char server[ADDR_TEXT_MAX]; /* the address of the first connection, which further requests also use */
 };
 
@@ -249,10 +251,15 @@ static int backup_receive(struct backup *b, const char *address)
 
 /* ---- the file ---- */
 
-static void backup_tell(void *data, const char *text)
+static void backup_note_znode(void *data, const struct tree_image *znode)
 {
-    (void)data;
-    progress("checking: %s", text);
+    enum { PROGRESS_ZNODES = 1 << 18 };
+    struct backup *b = data;
+
+    if (++b->znodes % PROGRESS_ZNODES == 0)
+        progress("checking: %" PRIu64 " znodes", b->znodes);
+    if (b->lineage)
+        lineage_add(b->lineage, znode);
 }
 
 /* A read-only vfs in which every path is the received snapshot, which has no name yet. */
@@ -279,8 +286,7 @@ static void received_close(struct vfs_file *f)
     (void)f;
 }
 
-/* Reads the snapshot as a restore would. ret_lineage may be NULL. */
-static int backup_check(struct backup *b, struct tree_stats *ret, struct lineage **ret_lineage)
+static int backup_check(struct backup *b)
 {
     const struct vfs vfs = {
         .ctx = b, .open = received_open, .read_at = received_read, .size = received_size, .close = received_close
@@ -288,16 +294,13 @@ static int backup_check(struct backup *b, struct tree_stats *ret, struct lineage
     const struct storage_config cfg = { .vfs = &vfs, .keep_orphans = true, .tree.extended_types = true };
     struct snapshot_facts facts;
     struct failure err = { "" };
-    struct tree *t;
-    int rc = snapshot_look(&cfg, "the download", (struct storage_teller){ backup_tell, NULL }, &t, &facts, &err);
+    int rc = backup_verify(&cfg, "the download", backup_note_znode, b, &facts, &err);
 
     progress_end();
     if (rc < 0)
         return complain(exit_code_of(rc), "invalid snapshot received: %s", err.text);
-    tree_stats(t, ret);
-    if (ret_lineage)
-        *ret_lineage = lineage_new(t, &facts, clock_wall_ms());
-    tree_free(t);
+    if (b->lineage)
+        lineage_set_label(b->lineage, (struct backup_label){ facts.origin, facts.zxid });
     if (facts.digest == SNAPSHOT_DIGEST_WRONG)
         return complain(EXIT_FAILED, "invalid snapshot received: digest mismatch");
     if (facts.digest == SNAPSHOT_DIGEST_FUZZY || facts.zxid != b->zxid)
@@ -372,9 +375,7 @@ static void backup_rename(struct backup *b, const char *path)
 
 int backup_save(const char *address, const char *path, const struct backup_namer *namer)
 {
-    struct backup b = { .fd = -1, .zxid = -1, .answer = wr_init(ANSWER_MAX) };
-    struct tree_stats stats = { 0 };
-    struct lineage *lineage = NULL;
+    struct backup b = { .fd = -1, .zxid = -1, .znodes = 1, .answer = wr_init(ANSWER_MAX) };
 
     if (strstr(address, "://") && !admin_address_is_url(address))
         return complain(EXIT_USAGE, "invalid --http '%s': expected HOST:PORT, http://HOST:PORT or https://HOST:PORT",
@@ -382,17 +383,18 @@ int backup_save(const char *address, const char *path, const struct backup_namer
     int code = backup_open(&b, path);
     if (code == EXIT_OK)
         code = backup_receive(&b, address);
+    b.lineage = namer ? lineage_new(clock_wall_ms()) : NULL;
     if (code == EXIT_OK)
-        code = backup_check(&b, &stats, namer ? &lineage : NULL);
+        code = backup_check(&b);
     if (code == EXIT_OK && namer)
-        backup_rename(&b, namer->fn(namer->data, lineage));
+        backup_rename(&b, namer->fn(namer->data, b.lineage));
     else
-        lineage_free(lineage);
+        lineage_free(b.lineage);
     if (code == EXIT_OK)
         code = backup_publish(&b);
     if (code == EXIT_OK) /* standard output may be the stream */
         fprintf(b.file.stream ? stderr : stdout, "%s: %" PRIu64 " znodes at zxid 0x%" PRIx64 ", %" PRId64 " bytes\n",
-                b.file.path, stats.nodes, (uint64_t)b.zxid, b.written);
+                b.file.path, b.znodes, (uint64_t)b.zxid, b.written);
     if (b.buffered && b.fd >= 0)
         close(b.fd);
     atomic_file_done(&b.file);

@@ -2,7 +2,6 @@
 #include "backup_lineage.h"
 
 #include "base/random.h"
-#include "tree/survey.h"
 #include "zab/quorum.h"
 
 #define CONFIG_PATH "/zookeeper/config"
@@ -44,31 +43,23 @@ static void lineage_add_writes(struct lineage *l, const struct zk_stat_persisted
         VEC_PUSH(&l->writes, ((struct write_stamp){ stat->mzxid, stat->mtime }));
 }
 
-struct lineage *lineage_new(const struct tree *t, const struct snapshot_facts *facts, int64_t taken_ms)
+struct lineage *lineage_new(int64_t taken_ms)
 {
     struct lineage *l = x_calloc(1, sizeof(*l));
-    const struct znode *config = tree_find(t, jstr_of(CONFIG_PATH));
-    const struct znode *root = tree_find(t, jstr_of("/"));
-    struct zk_stat_persisted stat;
 
-    *l = (struct lineage){
-        .zxid = facts->zxid, .origin = facts->origin, .taken_ms = taken_ms, .top_present = znode_child_count(root) - 1
-    };
-    znode_stat_persisted(root, &stat);
-    lineage_add_root(l, &stat);
-    if (config)
-        lineage_add_members(l, znode_data(config));
-    for (const struct znode *n = NULL; (n = tree_next(t, n)) != NULL;) {
-        znode_stat_persisted(n, &stat);
-        if (n != config)
-            lineage_add_writes(l, &stat);
-    }
+    l->taken_ms = taken_ms;
     return l;
 }
 
-static void lineage_add_stored(void *data, const struct tree_image *znode)
+void lineage_set_label(struct lineage *l, struct backup_label label)
 {
-    struct lineage *l = data;
+    l->zxid = label.zxid;
+    l->origin = label.origin;
+}
+
+void lineage_add(void *lineage, const struct tree_image *znode)
+{
+    struct lineage *l = lineage;
 
     if (znode->path.n <= 0)
         lineage_add_root(l, &znode->stat);
@@ -82,18 +73,16 @@ static void lineage_add_stored(void *data, const struct tree_image *znode)
 
 int lineage_read(const char *path, int64_t taken_ms, struct lineage **ret)
 {
-    struct lineage *l = x_calloc(1, sizeof(*l));
+    struct lineage *l = lineage_new(taken_ms);
     struct backup_label label;
     struct failure ignored;
-    int rc = backup_scan(vfs_posix(), path, lineage_add_stored, l, &label, &ignored);
+    int rc = backup_scan(vfs_posix(), path, lineage_add, l, &label, &ignored);
 
     if (rc < 0) {
         lineage_free(l);
         return rc;
     }
-    l->zxid = label.zxid;
-    l->origin = label.origin;
-    l->taken_ms = taken_ms;
+    lineage_set_label(l, label);
     *ret = l;
     return 0;
 }

@@ -12,9 +12,11 @@
 
 struct lineage;
 
-/* Copies what it needs, at most 32 bytes per znode. taken_ms: wall time. */
-struct lineage *lineage_new(const struct tree *t, const struct snapshot_facts *facts, int64_t taken_ms);
-/* The same for a file, without loading its tree. Errors as for backup_scan. */
+struct lineage *lineage_new(int64_t taken_ms); /* wall time */
+/* For each znode of the backup. Copies at most 32 bytes. */
+void lineage_add(void *lineage, const struct tree_image *znode);
+void lineage_set_label(struct lineage *l, struct backup_label label);
+/* All three for a file. Errors as for backup_scan. */
 int lineage_read(const char *path, int64_t taken_ms, struct lineage **ret);
 struct backup_label lineage_label(const struct lineage *l);
 /* Whether l has a write with a later date than `other` and all of its writes. */

@@ -11,6 +11,7 @@ import socket
 import subprocess
 import threading
 import time
+import zlib
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -261,13 +262,31 @@ class Spoiled(http.server.BaseHTTPRequestHandler):
         pass
 
 
+def resealed(snapshot):
+    """With its three checksums computed again."""
+    for at in -67, -34, -13:
+        snapshot = snapshot[:at] + zlib.adler32(snapshot[:at]).to_bytes(8, "big") + snapshot[at + 8:]
+    return snapshot
+
+
+def test_saving_needs_less_memory_than_the_data(build_dir, alone, tmp_path):
+    """The manual runs it on the host of a server that may use all the memory."""
+    client = connect(alone.address)
+    for i in range(64):
+        client.create(f"/parent/{i}", bytes(1000000), makepath=True)
+    close(client)
+    limit = [] if "san" in build_dir.name else ["prlimit", f"--data={48 * MIB}"]
+    subprocess.run([*limit, build_dir / "quoll", "snapshot", "save", tmp_path / "backup", "--http",
+                    f"127.0.0.1:{alone.props['admin.serverPort']}"], check=True, timeout=WAIT_S)
+
+
 def test_damage(build_dir, alone, tmp_path):
     """In the file, and on the way: it is refused, and an older backup stays."""
     client = connect(alone.address)
     for i in range(100):
         client.create(f"/{i}", b"x" * 1000)
     good, bad, data = tmp_path / "good", tmp_path / "bad", tmp_path / "data"
-    save(build_dir, alone, good)
+    assert f": {alone.mntr()['zk_znode_count']} znodes" in save(build_dir, alone, good).stdout
     whole, zxid = good.read_bytes(), digest(good)[0]
     cut, changed = whole[:50000], whole[:50000] + b"?" + whole[50001:]
 
@@ -280,7 +299,9 @@ def test_damage(build_dir, alone, tmp_path):
     with http.server.HTTPServer(("127.0.0.1", 0), Spoiled) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         for server.answer, why in (((cut, len(whole), zxid), "interrupted after 50000 of"), ((cut, len(cut), zxid), "corrupt snapshot"),
-                                   ((changed, len(whole), zxid), "corrupt snapshot"), ((whole, len(whole), zxid - 1), "later changes")):
+                                   ((changed, len(whole), zxid), "corrupt snapshot"), ((whole, len(whole), zxid - 1), "later changes"),
+                                   ((resealed(whole.replace(b"x" * 1000, b"y" * 1000, 1)), len(whole), zxid), "digest mismatch"),
+                                   ((resealed(whole.replace(b"/zookeeper/quota", b"/no-parent/quota")), len(whole), zxid), "(nodes)")):
             done = quoll(build_dir, "snapshot", "save", good, "--http", f"127.0.0.1:{server.server_port}", check=False)
             assert done.returncode in (1, 5) and why in done.stderr, done
             assert good.read_bytes() == whole and not good.with_name("good.part").exists()

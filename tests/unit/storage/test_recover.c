@@ -10,6 +10,7 @@
 
 #include "base/log.h"
 #include "base/random.h"
+#include "storage/backup.h"
 #include "storage/inspect.h"
 #include "storage_internal.h"
 #include "store_util.h"
@@ -195,6 +196,25 @@ static bool later(void *data)
     return ((struct fuzzy *)data)->steps > 20;
 }
 
+static void count_znode(void *count, const struct tree_image *znode)
+{
+    ++*(uint64_t *)count;
+}
+
+static void assert_verified_alike(const struct storage_config *cfg, const char *path, const struct tree *t)
+{
+    struct snapshot_facts facts;
+    struct tree_stats stats;
+    struct failure err;
+    uint64_t znodes = 1; /* a tree counts its root twice */
+
+    tree_stats(t, &stats);
+    assert_int_equal(backup_verify(cfg, path, count_znode, &znodes, &facts, &err), 0);
+    assert_int_equal(facts.zxid, tree_last_zxid(t));
+    assert_int_equal(facts.digest, SNAPSHOT_DIGEST_RIGHT);
+    assert_int_equal(znodes, stats.nodes);
+}
+
 /* A backup is the tree of one zxid, without any log. The first one is given up half-way. */
 static void test_exact(void **state)
 {
@@ -220,6 +240,7 @@ static void test_exact(void **state)
         assert_int_equal(facts.zxid, zxid);
         assert_int_equal(facts.digest, SNAPSHOT_DIGEST_RIGHT);
         check_history(t, zxid);
+        assert_verified_alike(&cfg, path, t);
         tree_free(t);
         free(path);
 

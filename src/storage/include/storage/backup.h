@@ -30,4 +30,12 @@ bool snapshot_name_is_compressed(const char *name);
  * already has the other compression, and nothing was written. Other errors are those of vfs->write_at. */
 int snapshot_compress(struct buf snapshot, const char *name, const struct vfs *vfs, struct vfs_file *f);
 
+struct snapshot_facts;
+struct storage_config;
+/* backup_scan with the checks of snapshot_look, in little memory, so that it can run beside a full server. It loads the
+ * tree only if a znode seems to lack its parent. */
+int backup_verify(const struct storage_config *cfg, const char *path,
+                  void (*fn)(void *data, const struct tree_image *znode), void *data, struct snapshot_facts *ret,
+                  struct failure *err);
+
 #endif
