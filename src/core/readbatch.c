@@ -61,6 +61,8 @@ struct read_batch *read_batch_new(const struct read_batch_request *req)
     struct read_batch *b = x_calloc(1, sizeof(*b));
 
     b->req = *req;
+    if (req->slice_bytes == 0)
+        b->req.slice_bytes = SLICE_BYTES;
     b->steps.input_left = req->body_len;
     return b;
 }
@@ -150,7 +152,9 @@ static int32_t slice_get(struct batch_slice *s, struct jstr path, struct viewed_
 
 static size_t slice_room(const struct batch_slice *s)
 {
-    return SLICE_BYTES - MIN(s->w->n - s->start, (size_t)SLICE_BYTES);
+    size_t max = s->b->req.slice_bytes;
+
+    return max - MIN(s->w->n - s->start, max);
 }
 
 /* Continues to write these bytes. False: the slice is full. */
@@ -426,7 +430,7 @@ static bool slice_advance(struct batch_slice *s)
 /* Returns whether the pass is complete. */
 static bool slice_fill(struct batch_slice *s)
 {
-    while (s->work < SLICE_WORK && s->w->n - s->start < SLICE_BYTES)
+    while (s->work < SLICE_WORK && slice_room(s) > 0)
         if (!slice_advance(s))
             return true;
     return false;

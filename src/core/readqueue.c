@@ -279,6 +279,15 @@ static size_t reply_size_expected(const struct read_queue *rq, const struct clie
     return SIZE_MAX;
 }
 
+size_t read_reply_size(const struct client_request *q, const struct read_context *ctx)
+{
+    size_t size = reply_size_expected(&(struct read_queue){ 0 }, q, ctx);
+
+    if (size == SIZE_MAX) /* an incomplete batch, or setWatches, whose events repeat its paths */
+        size = q->op == ZK_OP_MULTI_READ ? CLIENT_OUT_SOFT : REPLY_FIXED + q->body.n;
+    return MIN(size, (size_t)CLIENT_OUT_SOFT);
+}
+
 /* ---- queueing ---- */
 
 static void read_queue_push(struct read_queue *rq, const struct client_request *q, uint32_t reserved)

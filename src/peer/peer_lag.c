@@ -12,8 +12,9 @@ enum {
 struct lag lag_budget_now(const struct peer *p)
 {
     const struct server_config *cfg = p->host.cfg;
+    uint64_t taken = tree_memory(p->tree) + (p->host.lent_to_clients ? p->host.lent_to_clients(p->host.data) : 0);
 
-    return lag_budget((int64_t)cfg->tick_ms * cfg->sync_limit, (uint64_t)cfg->memory_mb << 20, tree_memory(p->tree));
+    return lag_budget((int64_t)cfg->tick_ms * cfg->sync_limit, (uint64_t)cfg->memory_mb << 20, taken);
 }
 
 void lag_note_pushed(struct peer *p)

@@ -11,7 +11,7 @@
  * Limits     Writes under way are limited for each connection, by number and bytes, and for all
  *            together by globalOutstandingLimit. Unsent output is limited too: a client that does
  *            not read is not served, and is closed if it gets too many events. What all clients
- *            together make the server hold is limited by net_shed.
+ *            together make the server hold is limited too (client_memory.h).
  * Lease      A session with ephemeral znodes gets output only while it cannot expire (leases.c).
  * Source     NIOServerCnxn, ZooKeeperServer.processPacket (3.9). */
 #include <unistd.h>
@@ -52,6 +52,8 @@ void conn_enter(struct net *n, struct conn *c, enum conn_state to)
     ASSERT(steps[c->state] >> to & 1);
     c->state = to;
     c->state_ms = n->now_us / 1000;
+    if (to >= CONN_CLOSING)
+        memory_forget(n, c);
 }
 
 struct conn *conn_new(struct net *n, const struct accepted *a)
@@ -91,27 +93,6 @@ void conn_done(struct net *n, struct conn *c)
     wr_done(&c->out);
 }
 
-static void held_set(struct net *n, struct conn *c, size_t held, size_t watches)
-{
-    int64_t more = (int64_t)held - (int64_t)c->held, more_watches = (int64_t)watches - (int64_t)c->counted_watches;
-
-    /* one writer */
-    atomic_store_explicit(&n->held, atomic_load_explicit(&n->held, RELAXED) + more, RELAXED);
-    atomic_store_explicit(&n->held_watches, atomic_load_explicit(&n->held_watches, RELAXED) + more_watches, RELAXED);
-    c->held = held;
-    c->counted_watches = watches;
-}
-
-void conn_count(struct net *n, struct conn *c)
-{
-    size_t now = c->out.cap + c->in.cap + c->outstanding_bytes + c->held_watches;
-
-    if (UNLIKELY(c->batch))
-        now += conn_batch_memory(c);
-    if ((now != c->held || c->held_watches != c->counted_watches) && c->state != CONN_DEAD)
-        held_set(n, c, now, c->held_watches);
-}
-
 void conn_close(struct net *n, struct conn *c, const char *reason)
 {
     if (c->state == CONN_DEAD)
@@ -123,7 +104,6 @@ void conn_close(struct net *n, struct conn *c, const char *reason)
         stats_add(&n->stats, CTR_CONNECTIONS_DROPPED, 1);
     atomic_fetch_sub(&n->s->outstanding, (int64_t)c->outstanding);
     c->outstanding = 0;
-    held_set(n, c, 0, 0);
     backlog_done(&c->backlog);
     c->close_reason = reason;
     conn_enter(n, c, CONN_DEAD);
@@ -256,8 +236,10 @@ static void conn_read(struct net *n, struct conn *c, const struct client_request
     int32_t err = client_read_answer(&c->out, q, &ctx, &n->arena);
     size_t bytes = c->out.n - at;
 
-    if (UNLIKELY(bytes > CONN_OUT_KEPT) && !queued && conn_batch_replace_list(n, c, q, at))
+    if (UNLIKELY(bytes > CONN_OUT_KEPT) && !queued && conn_batch_replace(n, c, q, at))
         return;
+    if (UNLIKELY(conn_unsent(c) > SOCKET_UNSENT_MAX))
+        transport_limit_unsent(c);
     /* It may look at much of the tree for a small answer, and thousands of them fit into one packet. */
     c->rests = q->op == ZK_OP_GET_EPHEMERALS;
     if (since_us == n->now_us) {
@@ -310,20 +292,38 @@ static bool conn_read_queued(struct net *n, struct conn *c)
     return true;
 }
 
+/* May a read be executed although the memory for responses is used up? If not, it waits for its turn. */
+static bool conn_admit_read(struct net *n, struct conn *c, const struct client_request *q)
+{
+    if (c->memory.granted[USE_RESPONSES] > 0)
+        return true;
+    struct read_context ctx = conn_read_context(n, c);
+    size_t bytes = read_reply_size(q, &ctx);
+
+    return bytes <= SMALL_RESPONSE || memory_ask(n, c, USE_RESPONSES, 2 * bytes); /* buffers grow by doubling */
+}
+
 static enum request_route conn_route(struct net *n, struct conn *c, const struct client_request *q, uint32_t *reserved)
 {
     if (!conn_has_room(n, c))
         return ROUTE_WAIT;
     if (LIKELY(c->sent.len == 0)) /* no request of its own to wait for */
-        return ROUTE_NOW;
+        return LIKELY(!n->memory.is_full[USE_RESPONSES]) || q->class != CLIENT_READ || conn_admit_read(n, c, q)
+                   ? ROUTE_NOW
+                   : ROUTE_WAIT;
     struct read_context ctx = conn_read_context(n, c);
     /* A batch that is cut in two costs twice the system calls, and comes back in pieces. */
     int64_t limit = (int64_t)n->s->cfg->global_outstanding_limit * (c->began_idle ? 2 : 1);
     struct client_load load = { c->outstanding, c->outstanding_bytes,
                                 conn_unsent(c), atomic_load_explicit(&n->s->outstanding, RELAXED),
-                                limit,          n->short_of_memory };
+                                limit,          n->memory.is_short };
 
     return read_queue_offer(&c->reads, q, &load, &ctx, reserved);
+}
+
+static int conn_parse(const struct net *n, const struct conn *c, struct buf frame, struct client_request *ret)
+{
+    return c->xid64 ? xid64_request_read(frame, n->s->net_role, ret) : client_request_read(frame, n->s->net_role, ret);
 }
 
 /* frame: all or the start of the `len` bytes in c->view, without their length. Returns how many of those bytes it has
@@ -332,9 +332,8 @@ static size_t conn_request(struct net *n, struct conn *c, struct buf frame, size
 {
     struct client_request q;
     uint32_t reserved = 0;
-    int rc = c->xid64 ? xid64_request_read(frame, n->s->net_role, &q) : client_request_read(frame, n->s->net_role, &q);
 
-    if (rc < 0) {
+    if (conn_parse(n, c, frame, &q) < 0) {
         conn_close(n, c, "packet too short for a request header");
         return len;
     }
@@ -347,6 +346,7 @@ static size_t conn_request(struct net *n, struct conn *c, struct buf frame, size
     enum request_route route = conn_route(n, c, &q, &reserved);
     if (route == ROUTE_WAIT)
         return 0;
+    c->memory.granted[USE_REQUESTS] = c->memory.granted[USE_RESPONSES] = 0;
     if (c->xid64)
         xid64_expect(&c->xids, frame);
     conn_note_request(n, c, q.xid, q.op);
@@ -359,11 +359,20 @@ static size_t conn_request(struct net *n, struct conn *c, struct buf frame, size
         conn_write(n, c, &q);
     else if (q.class == CLIENT_AUTH)
         conn_auth(n, c, &q);
-    else if (UNLIKELY(read_is_batch(q.op)))
+    else if (UNLIKELY(conn_batch_suits(n, &q)))
         conn_batch_begin(n, c, &q, len - header_len);
     else if (LIKELY(!top_is_asked(&q)) || !conn_top(n, c, &q))
         conn_read(n, c, &q, c->in_since_us, false);
     return c->batch ? header_len : 4 + frame.n;
+}
+
+/* A large request gets all of its memory when its length is known, so that incomplete ones cannot wait for each other. */
+static bool conn_admit_frame(struct net *n, struct conn *c)
+{
+    size_t len = load_u32(c->view);
+
+    return LIKELY(len <= SMALL_REQUEST) || c->memory.granted[USE_REQUESTS] > 0 ||
+           memory_ask(n, c, USE_REQUESTS, WRITE_COPIES * MIN(len, (size_t)n->s->cfg->max_buffer));
 }
 
 /* Executes the first frame in c->view. False: there is none, or it has to wait. */
@@ -376,7 +385,9 @@ static bool conn_execute_frame(struct net *n, struct conn *c)
     int64_t len = conn_next_frame(n, c, buf_of(c->view, c->view_len), &frame);
     if (len < 0)
         conn_refuse_length(n, c);
-    if (len <= 0)
+    else
+        c->blocked = !conn_admit_frame(n, c);
+    if (len <= 0 || c->blocked)
         return false;
     size_t used = (size_t)len;
     if (c->state == CONN_NEW) {
@@ -394,7 +405,8 @@ static bool conn_execute_frame(struct net *n, struct conn *c)
 
 void conn_execute(struct net *n, struct conn *c)
 {
-    c->blocked = c->state == CONN_CONNECT || (c->queued > 0 && !conn_read_queued(n, c));
+    memory_look(n);
+    c->blocked = c->state == CONN_CONNECT || (c->queued > 0 && !conn_read_queued(n, c)) || c->memory.wanted > 0;
     c->rests = false;
     c->began_idle = c->outstanding == 0;
     while (!c->blocked && !c->rests && !c->batch && (c->state == CONN_NEW || c->state == CONN_OPEN)) {
@@ -415,7 +427,21 @@ void conn_execute(struct net *n, struct conn *c)
     c->rests &= c->view_len > 0 || c->queued > 0; /* else nothing of it waits */
     if (c->rests)
         net_want_ready(n, c);
-    c->held_watches = c->watcher.memory;
+}
+
+/* Client libraries know the response to a ping by its xid, so it may overtake others. */
+bool conn_answer_if_ping(struct net *n, struct conn *c, struct buf frame)
+{
+    struct client_request q;
+
+    if (conn_parse(n, c, frame, &q) < 0 || q.op != ZK_OP_PING || c->batch || !conn_has_room(n, c))
+        return false;
+    size_t at = c->out.n;
+    conn_note_request(n, c, q.xid, q.op);
+    reply_header_encode(&c->out, ZK_XID_PING, c->stats.last_zxid, ZK_OK);
+    conn_note_reply(n, c, c->out.n - at, c->stats.last_zxid, 0);
+    net_want_flush(n, c);
+    return true;
 }
 
 /* ---- what the core thread sends ---- */

@@ -9,6 +9,8 @@
 #include "core/readbatch.h"
 
 enum { SAMPLE_BYTES = 1024 };
+enum { LONG_LIST = 200000 }; /* children; in one step, they would hold up other clients for about 10 ms */
+enum { SHORT_SLICE = SMALL_RESPONSE - 256 }; /* a stat may follow in the same buffer */
 
 struct conn_batch {
     struct read_batch *read;
@@ -18,6 +20,15 @@ struct conn_batch {
     struct client_request sample; /* for `quoll top`: its body is only the start */
     uint8_t sample_body[];
 };
+
+bool conn_batch_suits_list(const struct net *n, const struct client_request *q)
+{
+    struct rd body = rd_buf(q->body);
+    struct jstr path = jute_read_str(&body);
+    const struct znode *parent = path.p ? tree_find(n->s->tree, path) : NULL;
+
+    return parent && znode_child_count(parent) >= LONG_LIST && n->memory.sliced_lists < SLICED_LISTS_MAX;
+}
 
 void conn_batch_begin(struct net *n, struct conn *c, const struct client_request *q, size_t body_len)
 {
@@ -29,13 +40,15 @@ void conn_batch_begin(struct net *n, struct conn *c, const struct client_request
                                                            .op = q->op,
                                                            .body_len = body_len,
                                                            .keeper_client = c->keeper_client,
-                                                           .path_max = n->s->cfg->max_buffer });
+                                                           .path_max = n->s->cfg->max_buffer,
+                                                           .slice_bytes = conn_batch_suits(n, q) ? 0 : SHORT_SLICE });
     b->since_us = c->in_since_us;
     b->request_len = body_len;
     b->was_queued = false;
     b->sample = *q;
     b->sample.body = buf_of(memcpy(b->sample_body, q->body.p, sample_len), sample_len);
     c->batch = b;
+    n->memory.sliced_lists += is_plain_list(q->op);
 }
 
 void conn_batch_begin_queued(struct net *n, struct conn *c, const struct client_request *q, int64_t since_us)
@@ -46,12 +59,10 @@ void conn_batch_begin_queued(struct net *n, struct conn *c, const struct client_
     (void)read_batch_take(c->batch->read, q->body); /* it takes all */
 }
 
-/* The size of a list is known only once it is built. Whole lists leave half of the memory to the slices of others. */
-bool conn_batch_replace_list(struct net *n, struct conn *c, const struct client_request *q, size_t at)
+/* The size of a list is known only once it is built. */
+bool conn_batch_replace(struct net *n, struct conn *c, const struct client_request *q, size_t at)
 {
-    if (q->op != ZK_OP_GET_CHILDREN && q->op != ZK_OP_GET_CHILDREN2)
-        return false;
-    if (clients_held(n->s) + (int64_t)c->out.cap <= n->s->clients_max / 2) {
+    if ((q->op != ZK_OP_GET_DATA && !is_plain_list(q->op)) || !memory_prefers_slices(n, c, is_plain_list(q->op))) {
         conn_count(n, c); /* at once, for the other net threads */
         return false;
     }
@@ -65,10 +76,11 @@ bool conn_batch_replace_list(struct net *n, struct conn *c, const struct client_
     return true;
 }
 
-void conn_batch_drop(struct conn *c)
+void conn_batch_drop(struct net *n, struct conn *c)
 {
     if (!c->batch)
         return;
+    n->memory.sliced_lists -= is_plain_list(c->batch->sample.op);
     read_batch_free(c->batch->read);
     free(c->batch);
     c->batch = NULL;
@@ -115,7 +127,7 @@ static void conn_batch_queue_missed_events(struct net *n, struct conn *c)
         event_encode(&frame, e.type, e.path, e.zxid);
         event_feed_put(feed, backlog_event_order(e.trigger), buf_of(frame.p, frame.n));
     } while (read_batch_next_missed(c->batch->read, &e));
-    backlog_join(&c->backlog, feed, &n->held);
+    backlog_join(&c->backlog, feed, &n->memory.held[USE_WAITING]);
     event_feed_unref(feed);
     wr_done(&frame);
 }
@@ -134,7 +146,7 @@ static void conn_batch_finish(struct net *n, struct conn *c)
     net_want_flush(n, c); /* for the backlog, even if the last slice was empty */
     if (result.err == ZK_MARSHALLINGERROR)
         conn_batch_note_refusal(c);
-    conn_batch_drop(c);
+    conn_batch_drop(n, c);
     c->rests = true; /* thousands of small ones fit into one packet */
 }
 
@@ -147,7 +159,7 @@ static void conn_batch_lose(struct net *n, struct conn *c)
     log_warn("server",
              "batched read abandoned: closing %s, because more than %lld MiB of the znodes that clients were reading "
              "changed meanwhile. Raise quoll.memoryInMb, or set quoll.disabledKeeperFlags=MULTI_READ",
-             c->peer, (long long)n->s->clients_max >> 20);
+             c->peer, (long long)n->s->clients.least >> 20);
     stats_add(&n->stats, CTR_SLOW_CLIENTS, 1);
     stats_add(&n->stats, CTR_CONNECTIONS_DROPPED, 1);
     conn_close(n, c, NULL);
@@ -161,7 +173,9 @@ static void conn_batch_run(struct net *n, struct conn *c)
     size_t at = c->out.n;
 
     read_batch_run(read, &ctx, &c->out);
-    if (!has_header)
+    if (has_header)
+        transport_limit_unsent(c);
+    else
         conn_finish_frames(c, c->out.n - at);
     if (c->out.n > at) {
         n->unsent += c->out.n - at;

@@ -7,6 +7,8 @@
 #include "base/log.h"
 #include "conn_internal.h"
 
+enum { PING_SEARCH_BYTES = 8 << 10 }; /* of the input of a connection that waits for memory */
+
 /* ---- frames ---- */
 
 /* ClickHouse's multiRead has no limit, and any long one is taken as it arrives (conn_batch.c). */
@@ -80,6 +82,7 @@ static void conn_got(struct net *n, struct conn *c, ssize_t r)
 {
     if (r > 0) {
         stats_add(&n->stats, CTR_BYTES_RECEIVED, (uint64_t)r);
+        c->memory.received_ms = n->now_us / 1000;
     } else if (r == 0) {
         c->eof = true;
         c->readable = false;
@@ -102,14 +105,23 @@ static bool conn_needs_more(const struct net *n, const struct conn *c)
 /* What is read and has to wait takes memory. When that is short, it had better wait in the sockets. */
 static size_t conn_chunk(const struct net *n, size_t have)
 {
-    return n->short_of_memory ? MIN(MAX(have, (size_t)NET_CHUNK_MIN), (size_t)NET_CHUNK) : NET_CHUNK;
+    return n->memory.is_short ? MIN(MAX(have, (size_t)NET_CHUNK_MIN), (size_t)NET_CHUNK) : NET_CHUNK;
+}
+
+static bool conn_wants_input(const struct net *n, const struct conn *c)
+{
+    size_t have = c->in.n - c->in_off;
+
+    if (UNLIKELY(c->memory.wanted > 0))
+        return have < PING_SEARCH_BYTES && !conn_needs_more(n, c);
+    return !c->blocked && ((have < NET_CHUNK && !n->memory.is_short) || conn_needs_more(n, c));
 }
 
 static void conn_receive_more(struct net *n, struct conn *c)
 {
     size_t have = c->in.n - c->in_off, chunk = conn_chunk(n, have);
 
-    if (!c->readable || c->blocked || ((have >= NET_CHUNK || n->short_of_memory) && !conn_needs_more(n, c)))
+    if (!c->readable || !conn_wants_input(n, c))
         return;
     if (c->in_off > 0) {
         memmove(c->in.p, c->in.p + c->in_off, have);
@@ -122,6 +134,7 @@ static void conn_receive_more(struct net *n, struct conn *c)
     if (r > 0)
         c->in.n += (size_t)r;
     conn_count(n, c); /* hundreds may do so in one turn */
+    memory_look(n);
 }
 
 void conn_receive(struct net *n, struct conn *c)
@@ -174,4 +187,22 @@ void conn_keep_rest(struct net *n, struct conn *c)
     c->view_len = 0;
     conn_count(n, c);
     atomic_store_explicit(&c->stats.paused, c->blocked || c->state == CONN_FOUR, RELAXED);
+}
+
+void conn_answer_pings(struct net *n, struct conn *c)
+{
+    size_t at = c->in_off, kept = at;
+    struct buf frame;
+
+    for (int64_t len; (len = frame_next(c->in.p + at, c->in.n - at, n->s->cfg->max_buffer, &frame)) > 0;
+         at += (size_t)len) {
+        if (at > c->in_off && conn_answer_if_ping(n, c, frame))
+            continue;
+        memmove(c->in.p + kept, c->in.p + at, (size_t)len);
+        kept += (size_t)len;
+    }
+    memmove(c->in.p + kept, c->in.p + at, c->in.n - at);
+    c->in.n -= at - kept;
+    if (c->readable && conn_wants_input(n, c))
+        net_want_ready(n, c);
 }

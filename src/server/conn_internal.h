@@ -2,6 +2,7 @@
 #ifndef SERVER_CONN_INTERNAL_H
 #define SERVER_CONN_INTERNAL_H
 
+#include "core/readbatch.h"
 #include "server_internal.h"
 
 /* For a counter with one writer. */
@@ -16,6 +17,8 @@ void conn_enter(struct net *n, struct conn *c, enum conn_state to);
 void conn_count_reply(struct net *n, struct conn *c, size_t bytes, int64_t zxid, int64_t latency_us);
 /* The last `bytes` of the output are a new reply. */
 void conn_note_reply(struct net *n, struct conn *c, size_t bytes, int64_t zxid, int64_t latency_us);
+/* False: the frame is no ping, or there is no room for the response. */
+bool conn_answer_if_ping(struct net *n, struct conn *c, struct buf frame);
 
 /* ---- conn_input.c ---- */
 /* frame_next with the limits of this connection. Of a long multiRead, *ret may be only the start. */
@@ -40,7 +43,9 @@ bool conn_clear_backlog(struct net *n, struct conn *c);
 /* May a reply be appended to the buffer now? If not, the connection becomes ready when that may have changed. */
 static inline bool conn_has_room(struct net *n, struct conn *c)
 {
-    return conn_unsent(c) <= CLIENT_OUT_SOFT && (LIKELY(backlog_is_empty(&c->backlog)) || conn_clear_backlog(n, c));
+    size_t max = UNLIKELY(n->memory.is_full[USE_RESPONSES]) ? SMALL_RESPONSE / 2 : CLIENT_OUT_SOFT;
+
+    return conn_unsent(c) <= max && (LIKELY(backlog_is_empty(&c->backlog)) || conn_clear_backlog(n, c));
 }
 /* Has the client left so much unread that it is to be closed? */
 bool conn_is_overfull(const struct conn *c);
@@ -49,16 +54,25 @@ void conn_put_reply(struct net *n, struct conn *c, const struct outbox_item *it,
 void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *bytes);
 
 /* ---- conn_batch.c ---- */
+static inline bool is_plain_list(int32_t op)
+{
+    return op == ZK_OP_GET_CHILDREN || op == ZK_OP_GET_CHILDREN2;
+}
+bool conn_batch_suits_list(const struct net *n, const struct client_request *q);
+/* Is this read a batch, however much memory is free? */
+static inline bool conn_batch_suits(const struct net *n, const struct client_request *q)
+{
+    return read_is_batch(q->op) || (is_plain_list(q->op) && conn_batch_suits_list(n, q));
+}
 /* q->body may be only the start of the body, and stays in c->view. */
 void conn_batch_begin(struct net *n, struct conn *c, const struct client_request *q, size_t body_len);
 /* q is complete, and comes from the read queue. */
 void conn_batch_begin_queued(struct net *n, struct conn *c, const struct client_request *q, int64_t since_us);
-/* The output from `at` on is a long response to q. If it is a list of children and memory is short, this discards it,
+/* The output from `at` on is a long response to q. If it is data or a list and memory is short, this discards it,
  * begins a batch for q and returns true. Keep the read slot until conn_batch_continue: the watch is set already. */
-bool conn_batch_replace_list(struct net *n, struct conn *c, const struct client_request *q, size_t at);
+bool conn_batch_replace(struct net *n, struct conn *c, const struct client_request *q, size_t at);
 /* Under the read slot: takes its input from c->view, and runs a slice. */
 void conn_batch_continue(struct net *n, struct conn *c);
-bool conn_batch_needs_input(const struct conn *c);
 bool conn_batch_holds_output(const struct conn *c); /* nothing else may go into the buffer */
 
 /* ---- conn_admit.c ---- */

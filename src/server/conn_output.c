@@ -47,7 +47,7 @@ static void conn_append(struct net *n, struct conn *c, uint64_t order, struct bu
 static void conn_put(struct net *n, struct conn *c, uint64_t order, struct buf frame)
 {
     if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c))))
-        backlog_put(&c->backlog, order, frame, &n->held);
+        backlog_put(&c->backlog, order, frame, &n->memory.held[USE_WAITING]);
     else
         conn_append(n, c, order, frame);
     n->unsent += frame.n;
@@ -100,7 +100,7 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
         return;
     }
     if (it->kind == OUT_FEED)
-        backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->held);
+        backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_WAITING]);
     else
         conn_put(n, c, backlog_event_order(it->trigger), buf_of(bytes, it->len));
     n->fan_out_bytes += it->len;
@@ -112,7 +112,7 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
 /* All is sent. */
 static void conn_flushed(struct net *n, struct conn *c)
 {
-    if (c->out.cap > CONN_OUT_KEPT)
+    if (c->out.cap > CONN_OUT_KEPT || (!c->batch && !memory_keeps_buffer(n, c->out.cap)))
         wr_done(&c->out);
     wr_reset(&c->out);
     c->out_sent = c->largest_read = 0;
@@ -142,7 +142,7 @@ static void conn_send_buffer(struct net *n, struct conn *c)
             return;
         }
         c->out_sent += (size_t)r;
-        c->took = true;
+        c->memory.sent_ms = n->now_us / 1000;
     }
 }
 

@@ -48,6 +48,7 @@ void fullness_look(struct server *s, int64_t now_ms)
     ASSERT(server_thread == s);
     look_at_quotas(s, now_ms);
     look_at_removals(s, now_ms);
+    clients_set_budget(s);
     uint64_t used = tree_memory(s->tree), refused = core_refused_for_memory(s->core);
     unsigned long long used_mb = used >> 20, max_mb = f->max >> 20, all_mb = (unsigned long long)s->cfg->memory_mb;
 

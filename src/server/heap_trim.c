@@ -9,7 +9,8 @@ enum {
     QUIET_MS = 1000,
     QUICK_BLOCKS = 16384, /* with a hole beside each, about 10 ms */
     QUICK_BYTES = 128 << 20,
-    LIMIT_SHARE = 8, /* of the data limit, by which freed memory may exceed it */
+    LIMIT_SHARE = 8,   /* of the data limit, by which freed memory may exceed it */
+    GROWTH_SHARE = 32, /* of the memory, by which a process beyond that may grow between two trims */
 };
 
 /* Returns the bytes that may have become free since a trim was last wanted; 0 while they are too few. */
@@ -49,4 +50,11 @@ bool heap_trim_is_due(struct heap_trim *h, const struct heap_use *use, int64_t n
         return false;
     h->deferred = 0;
     return true;
+}
+
+uint64_t resident_trim_level(uint64_t lowest, uint64_t memory, uint64_t tree_max)
+{
+    uint64_t tolerated = tree_max + tree_max / LIMIT_SHARE, grown = lowest + TOLERATED_BYTES + memory / GROWTH_SHARE;
+
+    return grown > tolerated ? grown : tolerated;
 }

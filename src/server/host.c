@@ -561,6 +561,14 @@ static void host_release_memory(void *data)
     (void)malloc_trim(0); /* tells only whether there was any */
 }
 
+static uint64_t host_lent_to_clients(void *data)
+{
+    const struct server *s = data;
+    int64_t lent = clients_held(s) - s->clients.least;
+
+    return (uint64_t)MAX(lent, 0);
+}
+
 static void host_serving(void *data, bool serving)
 {
     struct server *s = data;
@@ -687,6 +695,7 @@ int host_peer_new(struct server *s, struct failure *err)
         .provisional = host_provisional,
         .unsynced_voter = host_unsynced_voter,
         .release_memory = host_release_memory,
+        .lent_to_clients = host_lent_to_clients,
         .serving = host_serving,
     };
     int rc = host_load_credentials(s, err);

@@ -37,6 +37,7 @@
 #define TAG_MOVE     (UINT64_MAX - 1) /* the place that clients move to has an address */
 #define TAG_LISTENER (UINT64_MAX - 2) /* and below: listener index */
 enum { EPOLL_EVENTS = 256, ACCEPT_BATCH = 64, SWEEP_MS = 500, ACCEPT_PAUSE_MS = 100 };
+enum { MEMORY_POLL_MS = 10 };   /* other threads free memory without a word */
 enum { WATCHER_PACE_US = 100 }; /* each such part of a turn adds one waiting watcher to the next turn's batch */
 
 /* ---- lists ---- */
@@ -287,7 +288,7 @@ static void net_reap(struct net *n)
 
         ASSERT(n->slots.items[conn_id_slot(c->id)] == c);
         watch_retire(n->watches, &c->watcher);
-        conn_batch_drop(c);
+        conn_batch_drop(n, c);
         n->slots.items[conn_id_slot(c->id)] = NULL;
         VEC_PUSH(&n->free_slots, conn_id_slot(c->id));
     }
@@ -313,84 +314,8 @@ static void net_sweep_watches(struct net *n)
         return;
     treelock_read_lock(n->s->lock, n->index);
     n->has_retired = watch_sweep(n->watches, net_free_conn);
+    memory_count_watches(n);
     treelock_read_unlock(n->s->lock, n->index);
-}
-
-int64_t clients_held(const struct server *s)
-{
-    int64_t all = 0;
-
-    for (uint32_t i = 0; i < s->net_count; i++)
-        all += atomic_load_explicit(&s->nets[i].held, RELAXED);
-    return all;
-}
-
-/* Do all clients together hold more than `max`, and those of this thread more than their share? One
- * thread at least has more than its share then. */
-static bool net_holds_more(const struct net *n, int64_t max)
-{
-    return atomic_load_explicit(&n->held, RELAXED) > max / n->s->net_count && clients_held(n->s) > max;
-}
-
-/* Do requests and answers take half of the room that watches leave? Clients that wait make these less,
- * but not the watches: they would wait for ever. */
-static bool net_is_short(const struct net *n)
-{
-    int64_t watches = 0, max = n->s->clients_max;
-
-    if (LIKELY(!net_holds_more(n, max / 2)))
-        return false;
-    for (uint32_t i = 0; i < n->s->net_count; i++)
-        watches += atomic_load_explicit(&n->s->nets[i].held_watches, RELAXED);
-    return clients_held(n->s) - watches > (max - watches) / 2;
-}
-
-/* How much a client is to blame: a quarter, if it has read something lately. */
-static size_t conn_blame(const struct conn *c)
-{
-    return c->state == CONN_DEAD ? 0 : (c->held + c->backlog.bytes) / (c->took ? 4 : 1);
-}
-
-/* One client may make the server hold much, but not many clients at once, or the kernel would kill it.
- * The worst are closed first. Not under the read slot. */
-static void net_shed(struct net *n)
-{
-    if (LIKELY(!net_holds_more(n, n->s->clients_max)))
-        return;
-    treelock_read_lock(n->s->lock, n->index); /* watches that fired are gone */
-    for (size_t i = 0; i < n->slots.len; i++) {
-        struct conn *c = n->slots.items[i];
-
-        if (!c)
-            continue;
-        if (c->out.n == 0)
-            wr_done(&c->out); /* kept for the next answer */
-        c->held_watches = c->watcher.memory;
-        conn_count(n, c);
-    }
-    treelock_read_unlock(n->s->lock, n->index);
-    while (net_holds_more(n, n->s->clients_max)) {
-        struct conn *worst = NULL;
-
-        for (size_t i = 0; i < n->slots.len; i++) {
-            struct conn *c = n->slots.items[i];
-            if (c && conn_blame(c) > (worst ? conn_blame(worst) : 0))
-                worst = c;
-        }
-        if (!worst)
-            return;
-        log_warn("server",
-                 "client memory limit reached: closing %s (session 0x%llx), which uses the most: %zu KiB of unread "
-                 "responses, %zu KiB of requests, %zu KiB of watches. The limit for all clients is %lld MiB",
-                 worst->peer, (unsigned long long)worst->session_id, (worst->out.cap + worst->backlog.bytes) >> 10,
-                 (worst->in.cap + worst->outstanding_bytes + conn_batch_memory(worst)) >> 10, worst->held_watches >> 10,
-                 (long long)n->s->clients_max >> 20);
-        stats_add(&n->stats, CTR_SLOW_CLIENTS, 1);
-        stats_add(&n->stats, CTR_CONNECTIONS_DROPPED, 1);
-        conn_close(n, worst, NULL);
-        wr_done(&worst->out); /* now, because the rest of the turn may make as much again */
-        worst->out_sent = 0;
-    }
 }
 
 /* Closes connections that have waited too long: for a session, for the peer to read the last reply,
@@ -429,7 +354,9 @@ static void net_sweep(struct net *n)
             c->readable = true;
             net_want_ready(n, c);
         }
-        c->took = false;
+        if (c->memory.wanted > 0 && c->readable && !c->hung_up)
+            conn_touch(n, c, false); /* its pings may be stuck behind the input that waits */
+        evict_if_stalled(n, c);
     }
 }
 
@@ -441,6 +368,7 @@ static void net_swap_outbox(struct net *n)
 
     ASSERT(t.items.len == 0); /* all was delivered, or clients would wait for their replies for ever */
     watch_table_end_feeds(n->watches);
+    memory_count_watches(n);
     t.trigger = n->outbox.trigger;
     n->front = n->outbox;
     n->outbox = t;
@@ -483,8 +411,8 @@ static void net_flush(struct net *n, size_t fan_out_max)
 /* On a busy thread, watchers get as many system calls as replies do. */
 static size_t net_fan_out_share(const struct net *n)
 {
-    /* Neither a stop nor net_shed may close a connection whose events were never sent. */
-    if (n->quiescent || net_holds_more(n, n->s->clients_max))
+    /* Neither a stop nor an eviction may close a connection whose events were never sent. */
+    if (n->quiescent || memory_is_exhausted(n))
         return SIZE_MAX;
     return MAX(n->watcher_batch, n->flush.len);
 }
@@ -503,7 +431,7 @@ static bool net_deliver(struct net *n, bool locked)
         if (locked)
             treelock_read_unlock(n->s->lock, n->index);
         net_flush(n, SIZE_MAX);
-        net_shed(n);
+        evict_for_buffers(n);
         if (locked)
             treelock_read_lock(n->s->lock, n->index);
         let_go = locked;
@@ -528,7 +456,7 @@ void net_give_way(struct net *n)
     treelock_read_unlock(n->s->lock, n->index);
     if (much) {
         net_flush(n, SIZE_MAX);
-        net_shed(n);
+        evict_for_buffers(n);
     }
     treelock_read_lock(n->s->lock, n->index);
     net_catch_up(n);
@@ -571,7 +499,6 @@ static void net_receive(struct net *n)
             n->turn.len = i;
             break;
         }
-        n->short_of_memory = net_is_short(n);
         conn_receive(n, n->turn.items[i]);
     }
 }
@@ -584,14 +511,16 @@ static void net_execute(struct net *n, bool mail)
         return;
     treelock_read_lock(n->s->lock, n->index);
     if (n->turn.len > 0) {
-        n->short_of_memory = net_is_short(n);
         net_catch_up(n);
         for (size_t i = 0; i < n->turn.len; i++) {
             conn_execute(n, n->turn.items[i]);
             conn_keep_rest(n, n->turn.items[i]); /* before somebody is blamed for what he makes us hold */
+            if (UNLIKELY(n->turn.items[i]->memory.wanted > 0))
+                conn_answer_pings(n, n->turn.items[i]);
             if (UNLIKELY(n->unsent > NET_OUT_MAX))
                 net_give_way(n);
         }
+        memory_count_watches(n);
         treelock_read_unlock(n->s->lock, n->index);
         return;
     }
@@ -657,6 +586,7 @@ static void net_turn(struct net *n)
         net_take_fds(n);
     if (mail && n->index == 0)
         listen_take_move(n);
+    memory_begin_turn(n);
     if (!n->quiescent) {
         net_admit_herd(n);
         net_receive(n);
@@ -668,7 +598,8 @@ static void net_turn(struct net *n)
     leases_report(n);
     leases_renew(n, news);
     net_flush(n, net_fan_out_share(n));
-    net_shed(n);
+    evict_for_buffers(n);
+    evict_for_watches(n);
     if (n->now_us / 1000 >= n->next_sweep_ms)
         net_sweep(n);
     net_reap(n);
@@ -697,6 +628,8 @@ static void net_conn_event(struct net *n, struct conn *c, uint32_t events)
             net_want_ready(n, c);
         else if (!c->hung_up) /* its pings wait behind a write, but its session lives */
             conn_touch(n, c, false);
+        if (c->memory.wanted > 0)
+            net_want_ready(n, c); /* for conn_answer_pings */
         c->notified = false;
     }
     if (events & EPOLLOUT && !(events & EPOLLIN) &&
@@ -717,6 +650,8 @@ static int net_timeout(struct net *n)
     if (((n->ready.len > 0 || n->herd.len > 0) && !n->quiescent) || n->fan_out.len > 0 || n->has_retired)
         return 0;
     due = MIN(due, leases_next_wake(n));
+    if (memory_is_awaited(n))
+        due = MIN(due, now + MEMORY_POLL_MS);
     if (n->accept_again_ms > 0)
         due = MIN(due, n->accept_again_ms);
     return (int)MAX(due - now, 0);
@@ -823,6 +758,7 @@ int net_init(struct net *n, struct server *s, uint32_t index)
     n->s = s;
     atomic_init(&n->turn_ms, clock_mono_ms());
     n->index = index;
+    memory_init(n);
     n->rbuf = x_malloc(NET_RBUF);
     n->watches = watch_table_new(outbox_fire, n);
     watch_table_use_feeds(n->watches, &outbox_feeds);

@@ -18,7 +18,7 @@ static bool outbox_takes_reply(const struct server *s, struct outbox *o, size_t 
 {
     if (len <= 2 * reserved + EXCESS_SLACK)
         return true;
-    if (o->excess + len > (size_t)MIN((int64_t)CONN_OUT_HARD, s->clients_max / s->net_count))
+    if (o->excess + len > (size_t)MIN((int64_t)CONN_OUT_HARD, s->clients.least / s->net_count))
         return false;
     o->excess += len;
     return true;

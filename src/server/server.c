@@ -20,6 +20,7 @@
 #include "secure/credential_watch.h"
 #include "secure/revocation.h"
 #include "server_internal.h"
+#include "trimthread.h"
 #include "zab/quorum.h"
 
 enum { NET_THREADS_MAX = 64 };
@@ -196,6 +197,7 @@ static void server_free(struct server *s)
 {
     if (!s)
         return;
+    trim_thread_stop(s->trimmer);
     reporter_free(s->reporter);
     for (size_t i = 0; i < s->listeners.len; i++)
         if (s->listeners.items[i].fd >= 0)
@@ -368,8 +370,10 @@ int server_start(const struct server_config *cfg, struct server **ret, struct fa
         peer_core_config(s->peer, &core_cfg);
     atomic_store(&s->role, CORE_STANDALONE);
     atomic_store(&s->keeper_writes, !s->peer);
-    s->clients_max = (int64_t)s->cfg->memory_mb << 17; /* an eighth */
+    s->clients.least = (int64_t)s->cfg->memory_mb << 17; /* an eighth */
     s->fullness.max = core_cfg.memory_max;
+    clients_set_budget(s);
+    s->trimmer = trim_thread_start((uint64_t)s->cfg->memory_mb << 20, s->fullness.max);
     s->core = core_new(&core_cfg, s->tree, clock_mono_ms(), clock_wall_ms());
     core_count_logged(s->core, s->replayed_txns, s->replayed_bytes);
     if (atomic_exchange(&s->logs_pile_up, false))

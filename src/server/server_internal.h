@@ -34,6 +34,7 @@
 #include "admin/traffic.h"
 #include "admin/window.h"
 #include "backlog.h"
+#include "client_memory.h"
 #include "core/keeper.h"
 #include "core/lease.h"
 #include "core/readqueue.h"
@@ -251,10 +252,8 @@ struct conn {
     struct backlog backlog;   /* comes after `out` */
     struct conn_batch *batch; /* NULL: no batched read is in progress */
     size_t largest_read;      /* bytes of the largest response since `out` was empty; not counted for CONN_OUT_HARD */
-    bool took;                /* the peer has taken some of it since the last sweep */
-    size_t held;              /* what it makes us hold, as it was counted last; see conn_count */
-    size_t held_watches;      /* of that, as they are now */
-    size_t counted_watches;
+    bool unsent_is_limited;   /* see transport_limit_unsent */
+    struct conn_memory memory;
     uint32_t outstanding;               /* writes under way */
     uint32_t queued;                    /* reads in `reads`, or with their replies in the outbox */
     size_t outstanding_bytes;           /* of both */
@@ -332,10 +331,8 @@ struct net {
     uint64_t turn_requests, turn_reads;
     uint32_t handshakes; /* of TLS, worked on in this turn */
     size_t unsent;       /* bytes of output made since the last flush */
-    bool short_of_memory;
-    _Atomic int64_t held;         /* by all of its connections, and their feeds */
-    _Atomic int64_t held_watches; /* of that */
-    struct wr audit;              /* lines that are still to be written */
+    struct net_memory memory;
+    struct wr audit; /* lines that are still to be written */
     struct audit_wait audit_wait;
     struct thread_stats stats;
     _Atomic int64_t last_response_us, last_response_size, min_response_size, max_response_size; /* 0: none yet */
@@ -466,6 +463,7 @@ struct server {
     struct round *round;            /* the core thread's */
     struct fullness fullness;
     struct reclaim reclaim;
+    struct trim_thread *trimmer;
     struct disk_space space;
     uint64_t replayed_txns; /* at the start */
     int64_t replayed_bytes;
@@ -509,8 +507,8 @@ struct server {
     _Atomic int64_t outstanding;  /* writes under way, all connections */
     _Atomic int64_t connections;
     _Atomic int64_t connects_paid_us; /* see may_connect */
-    int64_t clients_max;              /* bytes that all clients together may make us hold */
-    _Atomic uint32_t generation;      /* of the figures */
+    struct server_memory clients;
+    _Atomic uint32_t generation; /* of the figures */
     int64_t started_ms;
     struct figures_page page;
     struct reporter *reporter;
@@ -545,7 +543,7 @@ static inline struct read_context conn_read_context(const struct net *n, struct 
                                   s->cfg->extended_types,
                                   &c->keeper_client,
                                   s->cfg->keeper_disabled,
-                                  (size_t)s->clients_max };
+                                  (size_t)s->clients.least };
 }
 
 /* Reader slots beside the net threads'. */
@@ -583,22 +581,24 @@ void conn_keep_rest(struct net *n, struct conn *c); /* after execution: keep wha
 void conn_deliver(struct net *n, const struct outbox_item *it, const uint8_t *bytes);
 void conn_flush(struct net *n, struct conn *c);
 void conn_close(struct net *n, struct conn *c, const char *reason); /* now; reason (static) NULL: in good order */
-/* Counts anew what the client makes us hold: output that it has not read, requests, watches (as they
- * were when conn_execute ran last). */
-void conn_count(struct net *n, struct conn *c);
-int64_t clients_held(const struct server *s); /* any thread */
 void conn_close_after_flush(struct net *n, struct conn *c);
 void conn_append_text(struct net *n, struct conn *c, struct buf text); /* a four-letter word's answer; then close */
 struct conn *net_find(struct net *n, uint64_t id);
 struct core_msg *net_message(struct net *n, enum core_msg_type type, const struct conn *c); /* in this turn's batch */
-void conn_done(struct net *n, struct conn *c); /* leaves the struct, to which watches may still point */
-void conn_batch_drop(struct conn *c);          /* under the read slot */
+void conn_done(struct net *n, struct conn *c);       /* leaves the struct, to which watches may still point */
+void conn_batch_drop(struct net *n, struct conn *c); /* under the read slot */
 size_t conn_batch_memory(const struct conn *c);
+bool conn_batch_needs_input(const struct conn *c);
+/* Under the read slot, after conn_keep_rest: answers the pings behind a request that waits for memory. */
+void conn_answer_pings(struct net *n, struct conn *c);
 /* transport.c. Bytes, 0 at the end, RC_BUSY, RC_IO. transport_recv clears c->readable when the
  * socket is drained. */
 ssize_t transport_recv(struct net *n, struct conn *c, uint8_t *p, size_t len);
 /* After RC_BUSY, the next call has to begin with the same bytes. */
 ssize_t transport_send(struct conn *c, const uint8_t *p, size_t n);
+/* From now on, the socket takes about SOCKET_UNSENT_MAX beyond the bytes in transit. By default it takes megabytes from
+ * a server whose client does not read, and they count for the container's limit. */
+void transport_limit_unsent(struct conn *c);
 bool transport_may_receive(struct net *n, const struct conn *c); /* false: in a later turn */
 /* ids (may be NULL) with the identities that a verified certificate gives. */
 struct auth_ids *transport_add_subject(const struct server *s, struct auth_ids *ids, const char *subject);

@@ -4,6 +4,8 @@
  * millisecond of computing, with long keys several, so a turn does only a few of them: when a
  * thousand clients return at once, those that are connected already are served in between. */
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -131,6 +133,15 @@ ssize_t transport_send(struct conn *c, const uint8_t *p, size_t n)
         r = send(c->fd, p, n, MSG_NOSIGNAL);
     while (r < 0 && errno == EINTR);
     return transport_result(r);
+}
+
+void transport_limit_unsent(struct conn *c)
+{
+    int bytes = SOCKET_UNSENT_MAX;
+
+    if (!c->unsent_is_limited)
+        (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)); /* it works without, too */
+    c->unsent_is_limited = true;
 }
 
 void transport_end(struct conn *c)

@@ -122,6 +122,11 @@ size_t tree_view_memory(const struct tree_view *v)
     return sizeof(*v) + v->filter_mask / 8;
 }
 
+size_t tree_views_memory(const struct tree *t)
+{
+    return atomic_load(&t->views->bytes);
+}
+
 static void view_count(struct tree_view *v, size_t bytes)
 {
     v->change_bytes += bytes;

@@ -15,8 +15,8 @@ enum watch_form {
     FORM_MEMBER, /* in a watch_member */
 };
 
-/* What a watch counts towards its client's memory, besides its path: a member, the path, and their slots. */
-enum { WATCH_COST = 128 };
+/* Bytes of a member, or of a watched path without its text, with the average of 16 for a slot in a set. */
+enum { WATCH_COST = 72 };
 enum { SWEEP_BYTES = 512 * WATCH_COST }; /* about 0.2 ms */
 enum {
     FEEDS_AFTER = 4096, /* watchers reached one by one */
@@ -59,6 +59,7 @@ struct watch_table {
     uint64_t data_watches, child_watches, data_paths, data_watchers;
     struct watch_set paths, members;
     struct watch_pool pool;
+    size_t path_bytes;
     struct VEC(struct watcher *) retired;
     size_t added;                    /* bytes of new watches since the last sweep, or since `retired` was empty */
     const struct watch_feeds *feeds; /* NULL: none are used */
@@ -90,6 +91,11 @@ void watch_table_free(struct watch_table *t)
     watch_set_done(&t->members);
     watch_pool_done(&t->pool);
     free(t);
+}
+
+size_t watch_table_memory(const struct watch_table *t)
+{
+    return (t->paths.len + t->members.len) * WATCH_COST + t->path_bytes;
 }
 
 void watch_table_use_feeds(struct watch_table *t, const struct watch_feeds *feeds)
@@ -230,6 +236,7 @@ static void watch_entry_free(struct watch_table *t, struct watch_entry *e)
         if (!list_empty(&p->entry.members))
             return;
     }
+    t->path_bytes -= p->len;
     watch_set_remove(&t->paths, p);
     watch_pool_put(&t->pool, p, p->entry.origin);
 }
@@ -244,6 +251,7 @@ static struct watch_entry *path_new(struct watch_table *t, struct jstr path, uin
     p->len = (uint32_t)path.n;
     if (path.n > 0)
         memcpy(p->path, path.p, (size_t)path.n);
+    t->path_bytes += p->len;
     watch_set_add(&t->paths, p);
     return &p->entry;
 }

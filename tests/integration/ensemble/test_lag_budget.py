@@ -2,6 +2,8 @@
 import contextlib
 import json
 import select
+import socket
+import struct
 import time
 
 import pytest
@@ -190,6 +192,7 @@ def test_followers_that_the_quorum_needs_are_not_dropped_for_writes_in_flight(bu
                 proposed = figure(leader, "proposal_count")
                 writer.send(rawzk.set_data(1, "/", HALF_MB))
                 eventually(lambda: figure(leader, "proposal_count") > proposed, what=e.logs)
+                writer.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # a reset
                 writer.close()
             assert min(figure(leader, f"learner_{s.myid}_queue_bytes") for s in followers) >> 20 > memory_mb * 3 / 4
             assert (figure(leader, "learners"), figure(leader, "learner_lag_drop_count")) == (2, 0)
@@ -201,12 +204,12 @@ def test_followers_that_the_quorum_needs_are_not_dropped_for_writes_in_flight(bu
 def test_followers_are_not_lagging_while_the_writes_wait_for_them(build_dir, stallable):
     with Ensemble(build_dir, "qqq", {**SETTINGS, "quoll.memoryInMb": 48}) as e:
         leader, followers = e.leader(), e.followers()
-        writers = [connect(s) for s in e.servers for _ in range(4)]
+        writers, value = [connect(s) for s in e.servers for _ in range(2)], bytes(1_000_000)  # a third would wait
         for s in followers:
             stallable(s).touch()
         for writer in writers:
-            writer.send(rawzk.set_data(1, "/", HALF_MB))
-        eventually(lambda: all(figure(s, "log_queue_bytes") >= len(writers) * len(HALF_MB) for s in followers))
+            writer.send(rawzk.set_data(1, "/", value))
+        eventually(lambda: all(figure(s, "log_queue_bytes") >= len(writers) * len(value) for s in followers))
         for s in followers:
             stallable(s).unlink()
         assert [writer.reply()[2] for writer in writers] == [0] * len(writers)

@@ -12,7 +12,7 @@ from harness.rawzk import frame
 from harness.reference import stated
 from harness.zkserver import WAIT_S, eventually
 
-MEMORY_MIB, MIB = 128, 1 << 20  # all clients together may hold 16 MiB
+MEMORY_MIB, MIB = 128, 1 << 20
 ROWS, ROW_BYTES = 40, 500_000  # more than sockets hold, so the server has to wait for the reader
 SLICE_BYTES = 120 << 10
 CREATED, CHANGED, CHILDREN = 1, 3, 4
@@ -144,19 +144,20 @@ def test_size_of_the_copies(server, writer, beyond):
 
 
 def test_memory_of_all_clients(server):
-    """Watches fill it, with 128 bytes and the path for each. Two of them leave room for the connection's buffers."""
+    """Watches fill it, with 72 bytes and the path for each. The share of the free memory is rounded down to MiB."""
     def watch(n):
-        assert client.ask(k.exists(f"/{n:0{size - 128 - 1}}", True))[0] == -101
+        assert client.ask(k.exists(f"/{n:0{size - 72 - 1}}", True))[0] == -101
 
-    size = 8192
-    count = share_of_the_memory("all clients together") // size
+    size = 65536
+    percent, empty = stated("plus up to #% of (memory - #)")
+    free = (MEMORY_MIB * MIB - empty) * percent // 100 // MIB * MIB
+    count = (share_of_the_memory("all clients together") + free) // size
     with k.KeeperClient(server.port) as client:
-        for n in range(count - 2):
+        for n in range(count):
             watch(n)
         client.must(k.sync())
         with pytest.raises(ConnectionError):
-            for n in range(count - 2, count + 1):
-                watch(n)
+            watch(count)
             client.must(k.sync())
 
 
@@ -214,10 +215,24 @@ def test_unread_long_lists_neither_delay_nor_close_a_client(server, writer, op):
 @pytest.mark.parametrize("code, xid64", [(8, False), (12, True)])
 def test_a_list_may_exceed_the_memory_for_clients(server, writer, code, xid64):
     op, write = k.children("/t/0", True, code), k.set_data("/t", b"")
-    with long_list(writer, 17 * MIB) as names, k.KeeperClient(server.port, xid64=xid64, probe=False) as reader:
+    with long_list(writer, 34 * MIB) as names, k.KeeperClient(server.port, xid64=xid64, probe=False) as reader:
         first, second = reader.post(write), reader.post(op)
         assert reader.answer(write, first)[0] == 0
         value = reader.answer(op, second)[1]
         assert sorted(value if code == 8 else value[0]) == names
         writer.must(k.multi(k.create("/t/0/a"), k.create("/t/0/b")))
         assert reader.take_events() == [(CHILDREN, "/t/0")]
+
+
+def test_a_list_of_very_many_children_is_sent_in_slices(build_dir):
+    names = [f"{n:020}" for n in range(stated("a list of at least # children"))]
+    op = k.children("/", True)
+    with QuollServer(build_dir, args=["--set", "forceSync=no"]) as server, k.KeeperClient(server.port) as writer, \
+            k.KeeperClient(server.port, probe=False) as reader:
+        for first in range(0, len(names), 10_000):
+            writer.must(k.multi(*(k.create(f"/{name}") for name in names[first:first + 10_000])))
+        xid = post_and_wait_for_the_start(reader, op)
+        writer.must(k.delete(f"/{names[0]}"))
+        assert int(server.mntr()["zk_client_memory_bytes"]) < MIB
+        assert sorted(reader.answer(op, xid)[1][0]) == [*names, "zookeeper"]
+        assert reader.take_events() == [(CHILDREN, "/")]

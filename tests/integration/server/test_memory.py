@@ -3,6 +3,7 @@
 The bound is the server's own promise: what the kernel has seen it use at most (VmHWM) stays below quoll.memoryInMb.
 """
 import resource
+import select
 
 import pytest
 from harness.clients import assert_equal_trees, close, connect
@@ -14,9 +15,10 @@ from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
 from harness.link import OPEN, Link
 from harness.goodclient import MB, GoodClient, call, reply, session
+from harness.zkserver import eventually
 
 MEMORY_MB = 192
-CLIENTS_MB = MEMORY_MB // 8
+CLIENTS_MB = MEMORY_MB // 8 + (MEMORY_MB - 32) * 3 // 5  # of a server with little data
 TREE_KB = (MEMORY_MB - 32) * 1024 * 3 // 5  # of a server alone; two fifths in an ensemble
 SIZE = 20000
 WINDOW = 100  # requests under way
@@ -115,16 +117,17 @@ def leave_unread(server, link):
 
 def read_a_little(server, link):
     leave_unread(server, link)
-    link.receive(1)
+    if select.select([link.socket], [], [], 0.005)[0]:  # else its request waits
+        link.receive(1)
 
 
 def send_half(server, link):
-    link.send(j.request(1, j.SET_DATA, j.set_data("/big", b"x" * MB, -1))[:-1])
+    link.send(j.request(1, j.SET_DATA, j.set_data("/big", b"x" * MB, -1))[:50000])
 
 
 def watch_long_paths(server, link):
     for n in range(10):
-        link.send(j.request(n, j.EXISTS, j.path_flag(f"/{n}" + "long" * 50000, 1)))
+        link.send(j.request(n, j.EXISTS, j.path_flag(f"/{id(link)}-{n}" + "long" * 50000, 1)))
 
 
 @pytest.fixture(scope="module")
@@ -138,15 +141,14 @@ def small(build_dir):
         yield server
 
 
-@pytest.mark.parametrize("attack", (leave_unread, read_a_little, send_half, watch_long_paths))
-def test_the_worst_clients_go(small, attack):
+@pytest.mark.parametrize("attack, count", ((leave_unread, 500), (read_a_little, 500), (send_half, 150), (watch_long_paths, 75)))
+def test_the_worst_clients_go(small, attack, count):
     said, closed = Said(small), figure(small, "slow_clients_closed")
     good = GoodClient(small)
-    crowd = []
-    while figure(small, "slow_clients_closed") < closed + 5:
-        assert len(crowd) < 500, f"{figure(small, 'client_memory_bytes')} bytes are held"
-        crowd.append(session(small))
-        attack(small, crowd[-1])
+    crowd = [session(small) for _ in range(count)]
+    for link in crowd:
+        attack(small, link)
+    eventually(lambda: figure(small, "slow_clients_closed") >= closed + 5, what=said.tail)
     assert figure(small, "client_memory_bytes") < (CLIENTS_MB + 20) * MB
     assert "client memory limit reached" in said.text()
     good.finish()

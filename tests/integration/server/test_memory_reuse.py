@@ -42,3 +42,23 @@ def test_growing_znodes_fit_on_every_member_and_in_a_replay(build_dir):
         assert_digests_agree(ensemble.servers)
         for server in ensemble.servers:
             assert is_sanitized(server) or server.rss_kb("VmHWM") < MEMORY_MB << 10
+
+
+def test_znodes_that_are_replaced_after_a_restart_leave_no_memory_behind(build_dir):
+    """The thread that loads them is not the one that creates the new ones."""
+    def create(numbers):
+        fragmentation.write_all(link, j.CREATE, (j.create(f"/n{n}", b"x" * 20000, OPEN, 0) for n in numbers))
+
+    count, step = 4400, 50
+    with QuollServer(build_dir, args=[*ARGS, "--set", "quoll.memoryInMb=192"]) as server:
+        link = session(server)
+        create(range(count))
+        link.hang_up()
+        server.stop()
+        server.start()
+        link = session(server)
+        for first in range(0, count, step):
+            fragmentation.write_all(link, j.DELETE, (j.path_version(f"/n{n}", -1) for n in range(first, first + step)))
+            create(range(count + first, count + first + step))
+        link.hang_up()
+        assert is_sanitized(server) or server.rss_kb("VmHWM") < 160 << 10

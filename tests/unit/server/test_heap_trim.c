@@ -88,6 +88,12 @@ static void test_growth_does_not_hide_memory_that_was_freed(void **state)
     assert_true(trims(&m));
 }
 
+static void test_a_process_is_trimmed_only_when_it_grows_beyond_the_data_limit(void **state)
+{
+    assert_int_equal(resident_trim_level(GIB, 16 * GIB, 8 * GIB), 9 * GIB);
+    assert_in_range(resident_trim_level(12 * GIB, 16 * GIB, 8 * GIB), 12 * GIB + 256 * MIB, 13 * GIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -95,6 +101,7 @@ int main(void)
         cmocka_unit_test(test_a_slow_trim_waits_while_there_is_room),
         cmocka_unit_test(test_a_slow_trim_comes_before_other_data_needs_the_room),
         cmocka_unit_test(test_growth_does_not_hide_memory_that_was_freed),
+        cmocka_unit_test(test_a_process_is_trimmed_only_when_it_grows_beyond_the_data_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

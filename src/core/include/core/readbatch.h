@@ -1,5 +1,5 @@
 /* readbatch.h - the reads whose request or reply has no small bound: multiRead, and Keeper's two lists.
- * An ordinary getChildren runs as a batch when memory is short, instead of waiting for memory that a slow client holds.
+ * An ordinary getData or getChildren runs as a batch when memory is short, so that a slow client holds little of it.
  *
  * Purpose    ClickHouse replaces any number of pipelined reads with one multiRead, and cannot split it. Such a request
  *            is taken as it arrives and answered in slices, between which the tree may change.
@@ -25,8 +25,9 @@ static inline bool read_is_batch(int32_t op)
 struct read_batch_request {
     int32_t xid, op;
     size_t body_len;
-    bool keeper_client; /* the steps of a multiRead follow Keeper's rules */
-    uint32_t path_max;  /* bytes */
+    bool keeper_client;   /* the steps of a multiRead follow Keeper's rules */
+    uint32_t path_max;    /* bytes */
+    uint32_t slice_bytes; /* 0: the default */
 };
 
 struct read_batch;

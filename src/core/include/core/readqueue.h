@@ -68,6 +68,9 @@ enum request_route read_queue_offer(struct read_queue *rq, const struct client_r
 void read_queue_submitted(struct read_queue *rq, const struct client_request *q);
 void read_queue_answered(struct read_queue *rq);
 
+/* About the bytes of the reply to a read with no write before it; at most CLIENT_OUT_SOFT. Sets no watch. */
+size_t read_reply_size(const struct client_request *q, const struct read_context *ctx);
+
 struct queued_read {
     struct client_request request; /* borrows from the queue until read_queue_pop */
     uint32_t reserved;

@@ -159,6 +159,8 @@ struct peer_host {
     void (*unsynced_voter)(void *data);
     /* A backlog has been freed, so its memory can go back to the system. May be NULL. */
     void (*release_memory)(void *data);
+    /* Bytes that clients hold of the memory that the data leaves free, which the lag budget then lacks. May be NULL. */
+    uint64_t (*lent_to_clients)(void *data);
     /* May clients come in? */
     void (*serving)(void *data, bool serving);
 };

@@ -27,6 +27,7 @@ void tree_view_hold(struct tree_view *v, size_t copies_max, struct watch_table *
 /* Ask after taking the lock again. A lost view can only be freed. */
 enum view_loss { VIEW_INTACT, VIEW_OVER_LIMIT, VIEW_TREE_REPLACED };
 enum view_loss tree_view_loss(const struct tree_view *v);
+size_t tree_views_memory(const struct tree *t); /* bytes that all views have kept of changed znodes */
 /* Under the write lock, before a tree that may have views is freed. */
 void tree_lose_views(struct tree *t);
 

@@ -20,7 +20,7 @@ struct watcher {
     struct watch_entry *entries; /* the table's, as are those below */
     uint32_t entry_count;        /* (path, watcher) pairs */
     uint32_t data_count;         /* of them with a data watch */
-    size_t memory;               /* bytes of them, at most */
+    size_t memory;               /* bytes of them, as if it shared no path */
     uint64_t told;               /* the last trigger that reached it */
     bool retired;                /* see watch_retire */
 };
@@ -36,6 +36,7 @@ typedef void (*watch_fire_fn)(void *data, struct watcher *w, enum zk_event_type 
 
 struct watch_table *watch_table_new(watch_fire_fn fire, void *data);
 void watch_table_free(struct watch_table *t);
+size_t watch_table_memory(const struct watch_table *t); /* bytes of its watches; a shared path counts once */
 
 /* Many changes with many persistent watchers would cost their product in calls of `fire`. Once a table has fired
  * thousands of events since watch_table_end_feeds, it opens a feed for the watchers that get the same events, and puts
