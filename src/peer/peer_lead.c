@@ -75,6 +75,7 @@ void lead_peer_closed(void *data, uint64_t conn, const char *why)
     if (control_peer_closed(p, conn))
         return;
     log_info("quorum", "learner disconnected: %s", why);
+    liveness_check_soon(p->liveness);
     control_learner_gone(p, conn);
     p->lag.discarded_ms = p->now_ms;
     if (p->leader)

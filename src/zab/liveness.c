@@ -673,6 +673,11 @@ bool liveness_endangers(const struct liveness *l, int32_t session_timeout_ms)
     return liveness_is_isolated(l) && silence_ms >= (int64_t)session_timeout_ms * 2 / 3;
 }
 
+void liveness_check_soon(struct liveness *l)
+{
+    l->due_ms = l->now_ms;
+}
+
 bool liveness_is_due(const struct liveness *l)
 {
     return l->now_ms >= liveness_next_wake(l);

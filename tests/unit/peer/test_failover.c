@@ -113,6 +113,11 @@ static void test_a_replaced_leader_follows_its_successor_without_another_timeout
     for (int64_t pause_ms = 500; pause_ms < 1500; pause_ms += 250) {
         start(3, NULL);
         pause_leader(pause_ms);
+        rig_isolate(3, RIG_FIRST); /* a real server needs several turns to read to the end of these connections */
+        rig_run(RIG_STEP_MS);
+        rig_isolate(3, 0);
+        rig_run(RIG_STEP_MS);
+        assert_int_not_equal(SERVER(3)->role, CORE_LEADER);
         rig_run(150);
         assert_true(rig_serves(3, 2));
         rig_teardown(state);

@@ -79,6 +79,7 @@ void liveness_sync(struct liveness *l, int64_t took_ms, bool ended);
  * that say so should be sent first. */
 bool liveness_transaction(struct liveness *l, size_t bytes);
 
+void liveness_check_soon(struct liveness *l);   /* for a leader: a learner has disconnected */
 bool liveness_is_due(const struct liveness *l); /* has liveness_check anything to do? */
 enum liveness_verdict {
     LIVENESS_OK,          /* after any other verdict, the role must end */
