@@ -2,6 +2,7 @@
 #include "server_internal.h"
 
 enum { EMPTY_SERVER_BYTES = 32 << 20 };
+enum { SOCKET_BYTES = 4 << 20 }; /* the default maximum of net.ipv4.tcp_wmem */
 
 /* Sets of uses. */
 enum {
@@ -153,6 +154,20 @@ bool memory_keeps_buffer(const struct net *n, size_t bytes)
     return !n->memory.is_short && (bytes <= SMALL_RESPONSE || !is_notable(n, OF_RESPONSES, n->memory.room));
 }
 
+/* A limited socket costs more system calls, so as many stay unlimited as fit into an eighth of the room. */
+void memory_bound_socket(struct net *n, struct conn *c)
+{
+    if (c->memory.socket != SOCKET_UNDECIDED)
+        return;
+    if (n->memory.unlimited_sockets < n->memory.room / 8 / SOCKET_BYTES / n->s->net_count) {
+        c->memory.socket = SOCKET_UNLIMITED;
+        n->memory.unlimited_sockets++;
+    } else {
+        c->memory.socket = SOCKET_LIMITED;
+        transport_limit_unsent(c);
+    }
+}
+
 /* A sliced response is lost if too much changes under it. Where that may happen, a response stays whole if it fits, and
  * the next ones wait. */
 bool memory_prefers_slices(const struct net *n, const struct conn *c, bool is_list)
@@ -202,6 +217,7 @@ void memory_forget(struct net *n, struct conn *c)
     if (c->memory.wanted > 0)
         queue_leave(n, c);
     c->memory.granted[USE_REQUESTS] = c->memory.granted[USE_RESPONSES] = 0;
+    n->memory.unlimited_sockets -= c->state == CONN_DEAD && c->memory.socket == SOCKET_UNLIMITED;
     conn_count(n, c);
 }
 

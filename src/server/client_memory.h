@@ -45,7 +45,8 @@ struct conn_memory {
     size_t wanted;                 /* 0: it is in no queue */
     enum memory_use queue;
     struct list in_queue;
-    int64_t sent_ms, received_ms; /* its last progress */
+    int64_t sent_ms, received_ms;                                       /* its last progress */
+    enum { SOCKET_UNDECIDED, SOCKET_UNLIMITED, SOCKET_LIMITED } socket; /* see memory_bound_socket */
 };
 
 struct net_memory {
@@ -53,7 +54,7 @@ struct net_memory {
     int64_t watches, room;
     struct list queues[MEMORY_QUEUES];
     bool newest_is_next[MEMORY_QUEUES];
-    uint32_t sliced_lists;
+    uint32_t sliced_lists, unlimited_sockets;
     /* As of memory_look: */
     bool is_full[MEMORY_QUEUES];
     bool is_short; /* input is read in small parts, and a connection has one write in flight at most */
@@ -79,6 +80,7 @@ void memory_look(struct net *n);
 int64_t memory_excess(const struct net *n, enum memory_use queue);
 bool memory_is_exhausted(const struct net *n); /* the buffers exceed the room, and this thread has its part in that */
 bool memory_keeps_buffer(const struct net *n, size_t bytes); /* an empty one, for the next response */
+void memory_bound_socket(struct net *n, struct conn *c);     /* before it is given much output */
 
 /* Grants memory for the connection's next request. False: it waits, and becomes ready with the grant. */
 bool memory_ask(struct net *n, struct conn *c, enum memory_use queue, size_t bytes);

@@ -155,7 +155,7 @@ void conn_note_reply(struct net *n, struct conn *c, size_t bytes, int64_t zxid, 
     conn_count_reply(n, c, bytes, zxid, latency_us);
 }
 
-static void conn_note_request(struct net *n, struct conn *c, int32_t xid, int32_t op)
+static inline void conn_note_request(struct net *n, struct conn *c, int32_t xid, int32_t op)
 {
     stats_add(&n->stats, CTR_PACKETS_RECEIVED, 1);
     stats_add_op(&n->stats, op);
@@ -239,7 +239,7 @@ static void conn_read(struct net *n, struct conn *c, const struct client_request
     if (UNLIKELY(bytes > CONN_OUT_KEPT) && !queued && conn_batch_replace(n, c, q, at))
         return;
     if (UNLIKELY(conn_unsent(c) > SOCKET_UNSENT_MAX))
-        transport_limit_unsent(c);
+        memory_bound_socket(n, c);
     /* It may look at much of the tree for a small answer, and thousands of them fit into one packet. */
     c->rests = q->op == ZK_OP_GET_EPHEMERALS;
     if (since_us == n->now_us) {
@@ -321,7 +321,7 @@ static enum request_route conn_route(struct net *n, struct conn *c, const struct
     return read_queue_offer(&c->reads, q, &load, &ctx, reserved);
 }
 
-static int conn_parse(const struct net *n, const struct conn *c, struct buf frame, struct client_request *ret)
+static inline int conn_parse(const struct net *n, const struct conn *c, struct buf frame, struct client_request *ret)
 {
     return c->xid64 ? xid64_request_read(frame, n->s->net_role, ret) : client_request_read(frame, n->s->net_role, ret);
 }

@@ -174,7 +174,7 @@ static void conn_batch_run(struct net *n, struct conn *c)
 
     read_batch_run(read, &ctx, &c->out);
     if (has_header)
-        transport_limit_unsent(c);
+        memory_bound_socket(n, c);
     else
         conn_finish_frames(c, c->out.n - at);
     if (c->out.n > at) {

@@ -252,7 +252,6 @@ struct conn {
     struct backlog backlog;   /* comes after `out` */
     struct conn_batch *batch; /* NULL: no batched read is in progress */
     size_t largest_read;      /* bytes of the largest response since `out` was empty; not counted for CONN_OUT_HARD */
-    bool unsent_is_limited;   /* see transport_limit_unsent */
     struct conn_memory memory;
     uint32_t outstanding;               /* writes under way */
     uint32_t queued;                    /* reads in `reads`, or with their replies in the outbox */
@@ -598,7 +597,7 @@ ssize_t transport_recv(struct net *n, struct conn *c, uint8_t *p, size_t len);
 ssize_t transport_send(struct conn *c, const uint8_t *p, size_t n);
 /* From now on, the socket takes about SOCKET_UNSENT_MAX beyond the bytes in transit. By default it takes megabytes from
  * a server whose client does not read, and they count for the container's limit. */
-void transport_limit_unsent(struct conn *c);
+void transport_limit_unsent(const struct conn *c);
 bool transport_may_receive(struct net *n, const struct conn *c); /* false: in a later turn */
 /* ids (may be NULL) with the identities that a verified certificate gives. */
 struct auth_ids *transport_add_subject(const struct server *s, struct auth_ids *ids, const char *subject);

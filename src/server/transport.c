@@ -135,13 +135,11 @@ ssize_t transport_send(struct conn *c, const uint8_t *p, size_t n)
     return transport_result(r);
 }
 
-void transport_limit_unsent(struct conn *c)
+void transport_limit_unsent(const struct conn *c)
 {
     int bytes = SOCKET_UNSENT_MAX;
 
-    if (!c->unsent_is_limited)
-        (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)); /* it works without, too */
-    c->unsent_is_limited = true;
+    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)); /* it works without, too */
 }
 
 void transport_end(struct conn *c)

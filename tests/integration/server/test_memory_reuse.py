@@ -1,4 +1,6 @@
 """Memory that resized and deleted znodes leave is reused, and returned to the system."""
+import time
+
 import pytest
 
 from harness import fragmentation
@@ -56,6 +58,7 @@ def test_znodes_that_are_replaced_after_a_restart_leave_no_memory_behind(build_d
         link.hang_up()
         server.stop()
         server.start()
+        time.sleep(1.5)  # the trim that follows the load would hide the growth
         link = session(server)
         for first in range(0, count, step):
             fragmentation.write_all(link, j.DELETE, (j.path_version(f"/n{n}", -1) for n in range(first, first + step)))

@@ -70,10 +70,10 @@ def test_watches_of_the_same_paths_use_the_memory_that_the_data_leaves(server, c
 
 
 def test_all_readers_of_a_large_value_are_answered(server, connect):
-    readers = [connect(server) for _ in range(100)]
+    readers = [connect(server) for _ in range(40)]
     with ThreadPoolExecutor(len(readers)) as pool:
-        results = pool.map(lambda link: value_of(link) == VALUE, readers)
-        together(server, readers, READ)
+        results = pool.map(lambda link: all(value_of(link) == VALUE for _ in range(6)), readers)
+        together(server, readers, READ * 6)  # more than a socket takes
         assert all(results)
 
 
