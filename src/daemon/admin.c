@@ -145,13 +145,17 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
         sync_stats(p->sync, &st);
         char *waiting = waiting_text(p->source, &st);
         /* A standby is of use as soon as it knows what it would write. */
-        bool ready = !waiting && (st.in_step || st.standing_by) && p->zk_connected;
+        bool useful = st.in_step || st.standing_by;
+        if (st.source_lost) /* that must not take the server and DNS of quoll up out of service */
+            useful = p->server || p->dns;
+        bool ready = !waiting && useful && p->zk_connected;
         const char *state =
             st.owner           ? "not writing: the registry belongs to another cluster; use a different --cluster, or "
                                  "start once with --adopt"
             : st.unprotectable ? "not writing: the registry cannot be protected with this identity; see the log"
             : waiting          ? waiting
             : !p->zk_connected ? "ZooKeeper is unreachable"
+            : st.source_lost   ? "not writing: source lost; the log has the cause"
             : !st.identified && !st.active
                 ? "not writing: the Namespace kube-system, whose UID identifies the cluster, was not found"
             : st.standing_by ? "standing by"
@@ -167,9 +171,10 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
     if (p->publish) {
         struct publish_stats st;
         publish_stats(p->publish, &st);
-        ready_line(res, "publish", st.known && (st.active || st.standing_by) && p->zk_connected,
+        ready_line(res, "publish", st.known && !st.source_lost && (st.active || st.standing_by) && p->zk_connected,
                    !p->zk_connected ? "ZooKeeper is unreachable"
                    : !st.known      ? "waiting for the first complete read of ZooKeeper and Kubernetes"
+                   : st.source_lost ? "not writing: source lost; the log has the cause"
                    : st.standing_by ? "standing by"
                    : !st.active     ? "electing a leader"
                    : st.in_step     ? "publishing"

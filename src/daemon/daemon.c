@@ -137,7 +137,7 @@ static bool is_storing(const struct daemon *d)
     if (!d->standalone || !d->opt->manifests)
         return false;
     sync_stats(d->parts.sync, &st);
-    return !st.in_step;
+    return !st.in_step && !st.source_lost;
 }
 
 /* There are no node ports before the Services are known. The first words wait for them, so that
@@ -228,6 +228,8 @@ static void stop_all(struct daemon *d)
         d->closing++, proxy_close(p->proxy, daemon_part_closed, d);
     if (p->membership)
         d->closing++, membership_close(p->membership, daemon_part_closed, d);
+    if (p->sync)
+        sync_set_source(p->sync, NULL);
     if (p->source)
         d->closing++, kube_source_close(p->source, daemon_part_closed, d);
     if (p->publish)

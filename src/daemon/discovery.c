@@ -131,6 +131,7 @@ int daemon_start_sync(struct daemon *d, bool required)
     } else {
         rc = open_api(d, pods);
     }
+    sync_set_source(d->parts.sync, d->parts.source);
     if (rc < 0) {
         bool asked = d->opt->manifests || d->opt->kubeconfig || have_api(d);
         return failure_set(&d->err, rc, "%s%s", d->err.text,

@@ -10,6 +10,9 @@
 #include "informer.h"
 #include "source.h"
 
+#define REVIEW_MS       250
+#define CONFIRM_WAIT_MS 5000 /* how long Pods, Nodes or one named namespace may hold up a confirmation */
+
 struct api;
 
 struct api_informer {
@@ -19,6 +22,7 @@ struct api_informer {
     const char *ns; /* NULL: all */
     enum kube_listing listing;
     bool fell_back; /* all namespaces were forbidden, so the named ones have informers of their own */
+    bool forgotten; /* at least once; see on_forget */
     char *problem;  /* the last one */
     uv_timer_t timer;
     struct kube_request *request;   /* running */
@@ -37,12 +41,16 @@ struct api {
     struct informer_options common;
     struct VEC(struct api_informer *) informers;
     enum kube_nodes nodes; /* the most that was wanted so far */
+    uv_timer_t review;
+    bool must_relist;
+    int64_t confirm_by_ms;
     size_t open_parts;
 };
 
 static void api_pump(struct api_informer *ai);
 static void api_note_failure(struct api_informer *ai);
 static void api_offer_nodes(struct api *a);
+static void api_review(uv_timer_t *timer);
 
 /* ---- requests ---- */
 
@@ -138,6 +146,7 @@ static void api_pump(struct api_informer *ai)
         return;
     int64_t wake_ms = informer_wake_ms(ai->informer), now_ms = clock_mono_ms();
     uv_update_time(ai->timer.loop);
+    uv_timer_start(&ai->api->review, api_review, 0, 0);
     if (wake_ms == INT64_MAX)
         uv_timer_stop(&ai->timer);
     else
@@ -178,7 +187,7 @@ static void api_tell_listing(struct api_informer *ai, enum kube_listing state)
     const struct kube_source *s = &ai->api->source;
 
     ai->listing = state;
-    if (!s->closing && ai->api->namespaces.len > 0 && ai->kind != KUBE_NODE && s->handler.on_listing)
+    if (!s->closing && (ai->api->namespaces.len > 0 || ai->forgotten) && ai->kind != KUBE_NODE && s->handler.on_listing)
         s->handler.on_listing(s->handler.data, ai->kind, ai->ns ? ai->ns : KUBE_OTHER_NAMESPACES, state);
 }
 
@@ -267,6 +276,88 @@ static void api_offer_nodes(struct api *a)
     start_informer(a, KUBE_NODE, NULL, a->nodes == KUBE_NODES_OPTIONAL);
 }
 
+/* ---- whether the view is current ---- */
+
+/* Beside named namespaces, Namespace objects are optional. */
+static bool api_is_dispensable(const struct api_informer *ai)
+{
+    return ai->kind == KUBE_NAMESPACE && ai->api->namespaces.len > 0;
+}
+
+/* Since when all informers of the kind fail; INT64_MAX: one works. Namespaces count only while they hold up a
+ * confirmation. */
+static int64_t api_failing_since_ms(const struct api *a, enum kube_kind kind)
+{
+    int64_t since_ms = 0;
+
+    for (size_t i = 0; i < a->informers.len; i++) {
+        const struct api_informer *ai = a->informers.items[i];
+
+        if (ai->kind != kind)
+            continue;
+        if (api_is_dispensable(ai) || (kind == KUBE_NAMESPACE && !informer_is_unconfirmed(ai->informer)))
+            return INT64_MAX;
+        since_ms = MAX(since_ms, informer_failing_since_ms(ai->informer));
+    }
+    return since_ms;
+}
+
+static void api_forget(struct api_informer *ai)
+{
+    const struct kube_handler *h = &ai->api->source.handler;
+
+    ai->forgotten = true;
+    ai->listing = KUBE_FAILED;
+    h->on_forget(h->data, ai->kind, ai->ns ? ai->ns : KUBE_OTHER_NAMESPACES);
+    informer_forget(ai->informer);
+}
+
+static void api_review_confirmation(struct api *a, bool overdue)
+{
+    for (size_t i = 0; i < a->informers.len; i++) {
+        const struct api_informer *ai = a->informers.items[i];
+        bool may_forget = overdue && (ai->kind >= KUBE_POD || api_is_named(ai) || ai->fell_back);
+
+        if (informer_is_unconfirmed(ai->informer) && !api_is_dispensable(ai) && !may_forget)
+            return;
+    }
+    for (size_t i = 0; i < a->informers.len && !a->source.closing; i++) {
+        struct api_informer *ai = a->informers.items[i];
+
+        if (informer_is_unconfirmed(ai->informer) && !api_is_dispensable(ai))
+            api_forget(ai);
+    }
+    kube_source_confirmed(&a->source);
+}
+
+static void api_review(uv_timer_t *timer)
+{
+    struct api *a = timer->data;
+    int64_t now_ms = clock_mono_ms(), since_ms = INT64_MAX;
+
+    for (size_t i = 0; a->must_relist && i < a->informers.len; i++) {
+        informer_confirm(a->informers.items[i]->informer, now_ms);
+        api_pump(a->informers.items[i]);
+    }
+    a->must_relist = false;
+    if (a->source.confirming)
+        api_review_confirmation(a, now_ms >= a->confirm_by_ms);
+    for (enum kube_kind k = 0; k < KUBE_POD; k++)
+        since_ms = MIN(since_ms, api_failing_since_ms(a, k));
+    kube_source_set_lost(&a->source, since_ms <= now_ms - KUBE_LOST_MS);
+    if (!a->source.closing && !a->source.lost && (a->source.confirming || since_ms != INT64_MAX))
+        uv_timer_start(timer, api_review, REVIEW_MS, 0);
+}
+
+static void api_confirm(struct kube_source *s)
+{
+    struct api *a = (struct api *)s;
+
+    a->must_relist = true;
+    a->confirm_by_ms = clock_mono_ms() + CONFIRM_WAIT_MS;
+    uv_timer_start(&a->review, api_review, 0, 0);
+}
+
 /* ---- life ---- */
 
 static void api_stats(const struct kube_source *s, struct kube_stats *ret)
@@ -314,11 +405,17 @@ static void api_on_timer_closed(uv_handle_t *handle)
     api_part_closed(ai->api);
 }
 
+static void api_on_review_closed(uv_handle_t *handle)
+{
+    api_part_closed(handle->data);
+}
+
 static void api_close(struct kube_source *s)
 {
     struct api *a = (struct api *)s;
 
-    a->open_parts = 2;
+    a->open_parts = 3;
+    uv_close((uv_handle_t *)&a->review, api_on_review_closed);
     for (size_t i = 0; i < a->informers.len; i++) {
         a->open_parts++;
         list_remove(&a->informers.items[i]->waiter.link);
@@ -328,7 +425,7 @@ static void api_close(struct kube_source *s)
     http_close(a->http, api_part_closed, a);
 }
 
-static const struct kube_source_ops api_ops = { api_stats, api_close };
+static const struct kube_source_ops api_ops = { api_stats, api_close, api_confirm };
 
 static uint32_t or_default(uint32_t v, uint32_t standard)
 {
@@ -377,6 +474,8 @@ int kube_api_open(uv_loop_t *loop, const struct kube_api_options *opt, const str
     a->cred = cred;
     a->http = http_new(loop, true);
     a->loop = loop;
+    uv_timer_init(loop, &a->review);
+    a->review.data = a;
     a->ns = x_strdup(opt->ns);
     for (size_t i = 0; i < opt->namespace_count; i++)
         strs_add(&a->namespaces, opt->namespaces[i]);

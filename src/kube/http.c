@@ -16,12 +16,12 @@
 #include "access/proxy_choice.h"
 
 #define CONNECT_TIMEOUT_MS   30000L
-#define PROBE_IDLE_MS        30000 /* silence before a health check; client-go's ReadIdleTimeout */
+#define PROBE_IDLE_MS        10000 /* silence before a health check */
 #define PROBE_WAITING_MS     3000  /* the same while a request waits for its response headers */
 #define PROBE_TIMEOUT_MS     15000 /* client-go's PingTimeout */
-#define KEEPALIVE_IDLE_S     20L
-#define KEEPALIVE_INTERVAL_S 10L
-#define UNACKED_TIMEOUT_MS   45000u              /* TCP_USER_TIMEOUT: sent bytes and probes that nobody acknowledges */
+#define KEEPALIVE_IDLE_S     10L
+#define KEEPALIVE_INTERVAL_S 5L
+#define UNACKED_TIMEOUT_MS   25000u              /* TCP_USER_TIMEOUT: sent bytes and probes that nobody acknowledges */
 #define UNREAD_BYTES_MAX     ((size_t)160 << 20) /* what one round of libcurl may collect for a request */
 
 struct http {
@@ -37,6 +37,7 @@ struct http {
     bool check_health, http1;   /* http1: the last response was HTTP/1, so no connection is shared */
     struct http_options route;  /* config, cert and key of the last request */
     struct kube_request *probe; /* NULL: none is in flight */
+    bool probe_failed;          /* it counts as unanswered until its time is up */
     int64_t heard_ms, probed_ms;
     size_t open_handles;
     bool closing;
@@ -60,7 +61,7 @@ struct kube_request {
     const struct kube_config *config;
     int64_t sent_ms; /* 0: still connecting */
     bool answered;   /* the response headers have arrived */
-    bool headers_due, done;
+    bool has_timeout, headers_due, done;
     CURLcode result;
     char error[CURL_ERROR_SIZE];
 };
@@ -354,6 +355,7 @@ struct kube_request *http_start(struct http *h, const struct http_options *opt, 
     r->http = h;
     r->handler = *handler;
     r->config = opt->config;
+    r->has_timeout = opt->timeout_ms > 0;
     h->route = (struct http_options){ .config = opt->config, .cert = opt->cert, .key = opt->key };
     h->http1 |= !str_has_prefix(opt->config->server, "https://");
     r->headers = curl_slist_append(opt->headers, "Accept: application/json");
@@ -513,12 +515,14 @@ static void probe_on_body(void *data, const uint8_t *p, size_t n)
 {
 }
 
-/* An error is a sign of life too: libcurl has dropped the connection by itself. */
+/* An error is a sign of life too: libcurl has dropped the connection by itself. With HTTP/1, that was not
+ * the connection of a watch, so the silence continues. */
 static void probe_on_end(void *data, const char *error, bool tls)
 {
     struct http *h = data;
     h->probe = NULL;
-    h->heard_ms = clock_mono_ms();
+    h->probe_failed = error && h->http1;
+    h->heard_ms = h->probe_failed ? h->probed_ms - 1 : clock_mono_ms();
 }
 
 /* When to send a probe or to give up on the one in flight. INT64_MAX: never. */
@@ -526,14 +530,14 @@ static int64_t health_due_ms(const struct http *h)
 {
     int64_t due_ms = INT64_MAX;
 
-    if (h->probe)
+    if (h->probe || h->probe_failed)
         return h->probed_ms + PROBE_TIMEOUT_MS;
-    if (!h->check_health || h->http1)
+    if (!h->check_health)
         return INT64_MAX;
     LIST_EACH(it, &h->requests)
     {
         const struct kube_request *r = CONTAINER_OF(it, struct kube_request, link);
-        if (r->sent_ms)
+        if (r->sent_ms && !(h->http1 && r->has_timeout))
             due_ms = MIN(due_ms, MAX(r->sent_ms, h->heard_ms) + (r->answered ? PROBE_IDLE_MS : PROBE_WAITING_MS));
     }
     return due_ms;
@@ -560,16 +564,17 @@ static void health_on_timer(uv_timer_t *timer)
     struct http *h = timer->data;
     bool due = clock_mono_ms() >= health_due_ms(h);
 
-    if (due && !h->probe) {
+    if (due && !h->probe && !h->probe_failed) {
         struct http_options opt = h->route;
         opt.target = "/livez"; /* exempt from the API server's rate limits; needs no credentials */
         h->probed_ms = clock_mono_ms();
         h->probe = http_start(h, &opt, &(struct http_handler){ h, probe_on_headers, probe_on_body, probe_on_end });
-    } else if (due && h->heard_ms >= h->probed_ms) {
+    } else if (due) {
         http_cancel(h->probe);
         h->probe = NULL;
-    } else if (due) {
-        drop_connections(h);
+        h->probe_failed = false;
+        if (h->heard_ms < h->probed_ms)
+            drop_connections(h);
     }
     drain(h);
 }

@@ -7,6 +7,7 @@
  * Health     All requests share one HTTP/2 connection. client-go sends a PING on a silent connection, and closes it
  *            if nothing arrives within 15 s. libcurl cannot send one, so GET /livez takes its place; any
  *            response counts. Without one, all requests fail and the next one opens a new connection.
+ *            With HTTP/1 the check covers the route to the server, and TCP keepalive covers each connection.
  * Errors     on_end gets NULL for a whole answer, or one line saying what broke. */
 #ifndef KUBE_HTTP_H
 #define KUBE_HTTP_H

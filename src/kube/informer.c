@@ -50,6 +50,7 @@ struct informer {
     bool beta;  /* discovery.k8s.io/v1 is not there */
     bool doubt; /* something has failed: rv may be from the future */
     bool probe; /* this list only asks for the present resourceVersion */
+    bool unconfirmed;
     /* The running answer. */
     int status;
     int64_t retry_after_ms;
@@ -59,6 +60,7 @@ struct informer {
     bool stop;      /* the stream was given up while its bytes were read */
     int64_t now_ms; /* of the running call */
     /* What went wrong lately. */
+    int64_t failing_since_ms;
     uint32_t failures, watch_failures;
     bool renewed; /* credentials were renewed because of the last 401 */
     bool gone;    /* a relist because of 410 brought us here, and the watch has not proved itself */
@@ -215,6 +217,7 @@ static void informer_begin(struct informer *inf)
 
 static void wait_ms(struct informer *inf, int64_t ms)
 {
+    inf->failing_since_ms = MIN(inf->failing_since_ms, inf->now_ms);
     inf->state = INF_WAIT;
     inf->wake_ms = inf->now_ms + ms;
 }
@@ -250,6 +253,10 @@ static void informer_back_off(struct informer *inf, const char *text, int64_t mi
     int64_t ms = backoff_ms(inf);
     const char *did = what(inf);
 
+    if (inf->status == 0 && inf->wake_ms != INT64_MAX) { /* the wait for a response counts toward the longest pause */
+        int64_t left_ms = inf->started_ms + inf->opt.backoff_max_ms - inf->now_ms;
+        ms = MAX(MIN(ms, left_ms), (int64_t)inf->opt.backoff_min_ms);
+    }
     ms = MAX(ms, min_ms);
     inf->doubt = true;
     inf->stats.errors++;
@@ -463,13 +470,11 @@ static void deleted(struct informer *inf, const json_t *obj)
     free(key);
 }
 
-/* What the list that just ended did not hold is gone. */
-static void remove_vanished(struct informer *inf)
+void informer_forget(struct informer *inf)
 {
     struct VEC(char *) gone = { 0 };
 
-    ASSERT(inf->state == INF_LIST);
-    ASSERT(!inf->cont); /* what is on a page that has not come yet is not gone */
+    inf->unconfirmed = false;
     STRMAP_EACH(slot, &inf->known)
     {
         if (((struct known *)slot->value)->round != inf->round)
@@ -545,7 +550,8 @@ static void list_page(struct informer *inf, const json_t *page, const struct jso
     free(inf->cont);
     inf->cont = NULL;
     replace_text(&inf->rv, rv);
-    remove_vanished(inf);
+    informer_forget(inf); /* what a complete list lacks is gone */
+    inf->failing_since_ms = INT64_MAX;
     inf->stats.lists++;
     inf->stats.forbidden[inf->opt.kind] = false;
     synced(inf);
@@ -692,7 +698,7 @@ struct informer *informer_new(const struct informer_options *opt)
     inf->rng = opt->seed;
     inf->page_limit = opt->page_limit;
     inf->body = wr_init(PAGE_BYTES_MAX);
-    inf->wake_ms = INT64_MAX;
+    inf->wake_ms = inf->failing_since_ms = INT64_MAX;
     json_split_init(&inf->split, EVENT_BYTES_MAX);
     return inf;
 }
@@ -756,6 +762,8 @@ void informer_on_headers(struct informer *inf, int64_t now_ms, int status, int64
     if (status == 200) {
         inf->renewed = false;
         inf->stats.watches += inf->state == INF_WATCH;
+        if (inf->state == INF_WATCH)
+            inf->failing_since_ms = INT64_MAX;
     }
     if (inf->state == INF_LIST)
         inf->wake_ms = now_ms + inf->deadline_ms;
@@ -825,6 +833,27 @@ void informer_on_tick(struct informer *inf, int64_t now_ms)
         informer_begin(inf);
     else if (running(inf))
         deadline(inf);
+}
+
+void informer_confirm(struct informer *inf, int64_t now_ms)
+{
+    inf->now_ms = now_ms;
+    inf->unconfirmed = inf->known.len > 0 || inf->stats.synced[inf->opt.kind];
+    if (inf->state == INF_WAIT && !inf->unconfirmed && !inf->cont)
+        return; /* its next request begins a list anyway */
+    cancel(inf);
+    inf->out.fresh = true;
+    begin_list(inf);
+}
+
+bool informer_is_unconfirmed(const struct informer *inf)
+{
+    return inf->unconfirmed;
+}
+
+int64_t informer_failing_since_ms(const struct informer *inf)
+{
+    return inf->failing_since_ms;
 }
 
 void informer_require(struct informer *inf)

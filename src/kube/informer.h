@@ -53,6 +53,13 @@ void informer_require(struct informer *inf); /* ends `optional` */
 bool informer_take(struct informer *inf, struct informer_action *ret);
 int64_t informer_wake_ms(const struct informer *inf); /* INT64_MAX: nothing is due */
 
+/* Abandons the running request and lists again. What was delivered so far is unconfirmed until that list is complete,
+ * or until informer_forget removes the objects that it has not reached. */
+void informer_confirm(struct informer *inf, int64_t now_ms);
+bool informer_is_unconfirmed(const struct informer *inf);
+void informer_forget(struct informer *inf);
+int64_t informer_failing_since_ms(const struct informer *inf); /* INT64_MAX: its last list or watch worked */
+
 /* The request that was taken is on its way: its deadline counts from here. */
 void informer_on_sent(struct informer *inf, int64_t now_ms);
 /* The answer's headers. retry_after_ms: 0 when the server named none. */

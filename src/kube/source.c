@@ -17,6 +17,28 @@ const char *kube_source_text(const struct kube_source *s)
     return s->text;
 }
 
+void kube_source_confirm(struct kube_source *s)
+{
+    s->confirming = true;
+    s->ops->confirm(s);
+}
+
+void kube_source_confirmed(struct kube_source *s)
+{
+    s->confirming = false;
+    if (!s->closing)
+        s->handler.on_confirmed(s->handler.data);
+}
+
+void kube_source_set_lost(struct kube_source *s, bool lost)
+{
+    if (s->lost == lost)
+        return;
+    s->lost = lost;
+    if (!s->closing && s->handler.on_lost)
+        s->handler.on_lost(s->handler.data, lost);
+}
+
 void kube_source_close(struct kube_source *s, void (*closed)(void *data), void *data)
 {
     if (!s)

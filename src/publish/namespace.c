@@ -1,6 +1,7 @@
 /* namespace.c - the Kubernetes side: the objects in the target namespace, and which publisher writes them. */
 #include "publish_internal.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 
 #define LOCKS "/quoll/publish"
@@ -64,8 +65,43 @@ static void publish_on_writer(void *data, bool active)
     log_info("publish", "%s",
              active ? "elected leader of quoll publish: this instance writes the Services"
                     : "leadership lost: this instance of quoll publish no longer writes the Services");
+    if (active && writer_follows_another(p->writer)) {
+        p->confirming = true;
+        kube_source_confirm(p->source);
+    }
     if (active)
         mark_all(p);
+}
+
+void publish_on_confirmed(void *data)
+{
+    struct publish *p = data;
+
+    p->confirming = false;
+    mark_all(p);
+}
+
+/* Only an instance that can read both sides is a candidate. */
+void review_candidacy(struct publish *p)
+{
+    if (p->fresh)
+        p->fresh_ms = clock_mono_ms();
+    bool lost = p->api_lost || clock_mono_ms() - p->fresh_ms >= KUBE_LOST_MS;
+
+    if (lost && !p->stats.source_lost && !p->on_request)
+        log_warn("publish", "source lost: this instance publishes nothing until it can read from %s",
+                 p->api_lost ? "the API server" : p->from);
+    p->stats.source_lost = lost;
+    if (p->writer)
+        writer_set_source_lost(p->writer, lost);
+}
+
+void publish_on_lost(void *data, bool lost)
+{
+    struct publish *p = data;
+
+    p->api_lost = lost;
+    review_candidacy(p);
 }
 
 static enum same_cluster same_target(void *data, const char *owner)

@@ -259,7 +259,7 @@ static bool both_sides_known(const struct publish *p)
 /* The API server can be asked, too, and it is our turn to write. */
 static bool may_publish(const struct publish *p)
 {
-    return both_sides_known(p) && clock_mono_ms() >= p->not_before_ms && p->requests_left > 0 &&
+    return both_sides_known(p) && !p->confirming && clock_mono_ms() >= p->not_before_ms && p->requests_left > 0 &&
            (p->on_request || writer_active(p->writer));
 }
 
@@ -333,6 +333,7 @@ static void publish_on_tick(uv_timer_t *timer)
     int64_t now = clock_mono_ms();
 
     p->requests_left = MIN(p->requests_left + REQUESTS_PER_TICK, (int)REQUESTS_SAVED);
+    review_candidacy(p);
     if (may_publish(p))
         judge_registry(p);
     STRMAP_EACH(slot, &p->targets)
@@ -370,7 +371,7 @@ void publish_stats(const struct publish *p, struct publish_stats *ret)
     ret->standing_by = p->writer && writer_standing_by(p->writer);
     ret->known = both_sides_known(p);
     ret->holding = ret->active && (p->mostly_empty || clock_mono_ms() < p->settled_ms);
-    ret->in_step = ret->active && ret->known && list_empty(&p->due);
+    ret->in_step = ret->active && ret->known && !p->confirming && !ret->source_lost && list_empty(&p->due);
 }
 
 void publish_failing_metrics(const struct publish *p, struct wr *w)
@@ -448,6 +449,7 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
                            .tree = x_strdup(format == FORMAT_DUBBO ? dubbo_applications_root(tree) : tree),
                            .ns = x_strdup(opt->ns ? opt->ns : NS_DEFAULT),
                            .settle_ms = opt->settle_ms,
+                           .fresh_ms = clock_mono_ms(),
                            .pause = { RETRY_MIN_MS, RETRY_MAX_MS },
                            .requests_left = REQUESTS_SAVED,
                            .purge = opt->purge,
@@ -463,7 +465,13 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
     uv_timer_init(loop, &p->tick);
     p->collect.data = p->tick.data = p->retry.data = p;
     *ret = p;
-    const struct kube_handler kh = { p, publish_on_upsert, publish_on_delete, publish_on_synced, publish_problem };
+    const struct kube_handler kh = { p,
+                                     publish_on_upsert,
+                                     publish_on_delete,
+                                     publish_on_synced,
+                                     publish_problem,
+                                     .on_lost = publish_on_lost,
+                                     .on_confirmed = publish_on_confirmed };
     struct kube_api_options api = { .kubeconfig = opt->kubeconfig, .context = opt->context, .ns = p->ns };
     rc = kube_caller_open(loop, &api, &p->caller, err);
     if (rc == 0) {

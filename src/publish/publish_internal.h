@@ -45,6 +45,7 @@ struct publish {
     quoll_cache *cache;            /* of the tree */
     struct dubbo_providers *dubbo; /* NULL in other formats */
     bool fresh;
+    int64_t fresh_ms;   /* when it last was, or the start */
     int64_t settled_ms; /* from then on programs have had time to register */
     bool mostly_empty;  /* more than half of the Services have lost all of their programs */
     struct host_table *hosts;
@@ -52,7 +53,8 @@ struct publish {
     struct kube_source *source;
     struct kube_caller *caller;
     bool known[KUBE_KIND_COUNT];
-    bool ns_hidden; /* we may not see whether the namespace is there */
+    bool api_lost, confirming; /* see on_lost and kube_source_confirm */
+    bool ns_hidden;            /* we may not see whether the namespace is there */
     struct publish_view view;
     char *registry, *former; /* of the view. registry NULL: not known yet */
 
@@ -105,6 +107,9 @@ void gather_dubbo(struct gathering *g, const char *source);
 
 /* namespace.c */
 void leave_election(struct publish *p);
+void review_candidacy(struct publish *p);
+void publish_on_lost(void *data, bool lost);
+void publish_on_confirmed(void *data);
 void publish_on_upsert(void *data, const struct kube_object *obj);
 void publish_on_delete(void *data, enum kube_kind kind, const char *ns, const char *name);
 void publish_on_synced(void *data, enum kube_kind kind);

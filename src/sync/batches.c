@@ -512,7 +512,9 @@ void sync_step(struct sync *s)
     dubbo_sync_wake(s->dubbo);
     if (s->manifests && writer_owner(s->writer))
         writer_look(s->writer); /* they may have become the same: see sync_same_cluster */
-    if (s->closing || s->in_flight || s->making_trees || !s->fresh || !writer_active(s->writer) ||
+    if (!s->in_flight && (s->confirming || !writer_active(s->writer)))
+        plan_drop(s);
+    if (s->closing || s->confirming || s->in_flight || s->making_trees || !s->fresh || !writer_active(s->writer) ||
         writer_is_recording(s->writer))
         return;
     if (now < s->not_before_ms) {
@@ -560,6 +562,11 @@ void sync_on_writer(void *data, bool active)
     if (active) {
         log_info("sync", "elected leader of quoll sync: this instance writes %s (sync election %llu)", s->base,
                  (unsigned long long)writer_epoch(s->writer));
+        if (s->source && writer_follows_another(s->writer)) {
+            s->confirming = true;
+            dubbo_sync_wake(s->dubbo); /* it drops its plan */
+            kube_source_confirm(s->source);
+        }
         make_trees(s);
         if (s->fresh)
             sync_compare_all(s);

@@ -162,8 +162,7 @@ static void update_for_pods(struct desired *d, int64_t now_ms)
 void node_addresses_update(struct desired *d, int64_t now_ms)
 {
     update_for_pods(d, now_ms);
-    if (d->outside.nodes_listed)
-        update_for_nodes(d, now_ms);
+    update_for_nodes(d, now_ms);
 }
 
 /* Copies to the endpoints on the same node, or with by_pod to those of the same Pod. */

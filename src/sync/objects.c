@@ -410,6 +410,37 @@ static void on_source_unreadable(void *data, bool unreadable)
     s->unreadable = unreadable;
 }
 
+static void on_source_lost(void *data, bool lost)
+{
+    struct sync *s = data;
+
+    if (lost)
+        sync_problem(s, "source lost: this instance does not update %s until it can read %s again", s->base,
+                     s->manifests ? "its manifests" : "from the API server");
+    else
+        log_info("sync", "source readable again");
+    s->stats.source_lost = lost;
+    writer_set_source_lost(s->writer, lost);
+}
+
+static void on_source_forget(void *data, enum kube_kind kind, const char *ns)
+{
+    struct sync *s = data;
+
+    if (kind == KUBE_NODE)
+        s->desired.outside.nodes_listed = false;
+    else
+        scope_note(&s->desired.scope, kind, ns, KUBE_FAILED);
+}
+
+static void on_source_confirmed(void *data)
+{
+    struct sync *s = data;
+
+    s->confirming = false;
+    sync_touch(s);
+}
+
 void on_source_problem(void *data, const char *text)
 {
     sync_problem(data, "%s", text);
@@ -426,5 +457,8 @@ struct kube_handler sync_source_handler(struct sync *s)
                                   .on_unreadable = on_source_unreadable,
                                   .on_listing = on_listing,
                                   .on_server = on_server,
-                                  .wants_nodes = wants_nodes };
+                                  .wants_nodes = wants_nodes,
+                                  .on_lost = on_source_lost,
+                                  .on_forget = on_source_forget,
+                                  .on_confirmed = on_source_confirmed };
 }

@@ -188,6 +188,12 @@ const struct kube_handler *sync_handler(struct sync *s)
     return &s->handler;
 }
 
+void sync_set_source(struct sync *s, struct kube_source *source)
+{
+    s->source = source;
+    s->confirming = !source;
+}
+
 const struct strmap *sync_skipped(const struct sync *s)
 {
     return &s->skipped;
@@ -210,10 +216,10 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->unprotectable = writer_unprotectable(s->writer);
     ret->protected =
         writer_is_closed(s->writer) && (!s->protect || !ret->active || s->swept) && s->unprotected_znodes == 0;
-    ret->in_step = ret->active && (!s->protect || s->swept) && ret->kinds_synced && s->fresh && !trees_any_hidden(s) &&
-                   !dubbo_sync_busy(s->dubbo) && !s->in_flight && !s->making_trees && s->plan.ops.len == 0 &&
-                   list_empty(&s->desired.dirty) && list_empty(&s->desired.sent) &&
-                   writer_progress(s->writer) >= source_progress(s) &&
+    ret->in_step = ret->active && !s->confirming && !ret->source_lost && (!s->protect || s->swept) &&
+                   ret->kinds_synced && s->fresh && !trees_any_hidden(s) && !dubbo_sync_busy(s->dubbo) &&
+                   !s->in_flight && !s->making_trees && s->plan.ops.len == 0 && list_empty(&s->desired.dirty) &&
+                   list_empty(&s->desired.sent) && writer_progress(s->writer) >= source_progress(s) &&
                    (writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE || !pods_complete(s));
 }
 

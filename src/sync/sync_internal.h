@@ -52,7 +52,9 @@ struct sync {
     struct dubbo_sync *dubbo;   /* NULL: without --format dubbo */
     struct writer *writer;
     struct kube_handler handler;
-    const char *base; /* <root>/<cluster> */
+    struct kube_source *source; /* NULL: the caller feeds the handler itself */
+    bool confirming;            /* the registry may be newer than `desired`, so nothing is written */
+    const char *base;           /* <root>/<cluster> */
     char **label_prefixes, **annotation_prefixes;
     struct convert_options convert;
     void (*on_problem)(void *data, const char *text);

@@ -281,7 +281,7 @@ static int tree_open(struct sync *s, enum format f, const char *name, char *path
 static struct dubbo_source source_for_dubbo(void *data)
 {
     const struct sync *s = data;
-    return (struct dubbo_source){ s->writer, endpoints_synced(s), may_remove_services(s) };
+    return (struct dubbo_source){ s->writer, endpoints_synced(s) && !s->confirming, may_remove_services(s) };
 }
 
 static void on_dubbo_read(void *data)

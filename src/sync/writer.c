@@ -3,7 +3,7 @@
  *
  *   (our cluster is not known yet: wait)
  *   (with `protect`, gate.h comes between cluster and candidates, once)
- *   parents -> ACL -> cluster -> candidates -> (the registry is another cluster's: take ours away; wait)
+ *   parents -> ACL -> cluster -> candidates -> (another cluster's registry, or no source: take ours away; wait)
  *                                           -> (none of them ours: enrol -> candidates)
  *                                           -> (ours is first: mark the cluster -> read the epoch -> claim it: active)
  *                                           -> (another is before ours: remove those that are dead; wait)
@@ -180,6 +180,7 @@ static void on_claimed(quoll_client *c, const struct quoll_result *res, void *da
         return;
     }
     w->version++; /* the one that was read, and has been set */
+    w->follows_another = !w->instance && w->claimed_epoch != w->epoch + 1;
     w->epoch = w->claimed_epoch;
     settled(w);
     set_active(w, true);
@@ -333,8 +334,7 @@ static void enrol(struct writer *w)
     free(path);
 }
 
-/* The registry belongs to another cluster. Removes our candidate, so that we do not become the
- * writer when that cluster's writer ends. */
+/* Removes our candidate, so that we do not become the writer when the present one ends. */
 static void withdraw(struct writer *w, const char *own)
 {
     set_active(w, false);
@@ -427,7 +427,7 @@ static void writer_judge(struct writer *w, const struct candidates *all)
             own_at = i;
         }
     }
-    if (w->owner) {
+    if (w->owner || w->source_lost) {
         withdraw(w, own);
         return;
     }
@@ -613,6 +613,19 @@ bool writer_is_closed(const struct writer *w)
 bool writer_unprotectable(const struct writer *w)
 {
     return w->unprotectable;
+}
+
+void writer_set_source_lost(struct writer *w, bool lost)
+{
+    if (w->instance || w->source_lost == lost)
+        return;
+    w->source_lost = lost;
+    writer_look(w);
+}
+
+bool writer_follows_another(const struct writer *w)
+{
+    return w->follows_another;
 }
 
 bool writer_active(const struct writer *w)

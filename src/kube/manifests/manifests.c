@@ -52,15 +52,16 @@ struct manifests {
     uv_timer_t settle, poll;
     struct stat watched; /* the directory that the watch is on */
     bool watching, forced;
-    char *why;               /* "PATH: why it tells nothing now", as reported; or NULL */
-    struct stat known;       /* the directory that files were last found in */
-    bool complete;           /* see COMPLETE_MS */
-    int64_t known_ms;        /* when that directory was first seen */
-    int64_t grown_ms;        /* when a file or an object was last added */
-    uint64_t bytes;          /* of the files that this scan has found */
-    uint64_t peak_bytes;     /* the most that this directory has held */
-    int64_t peak_ms;         /* when it reached that size */
-    struct manifest_gap gap; /* as told */
+    char *why;                /* "PATH: why it tells nothing now", as reported; or NULL */
+    struct stat known;        /* the directory that files were last found in */
+    bool complete;            /* see COMPLETE_MS */
+    int64_t known_ms;         /* when that directory was first seen */
+    int64_t grown_ms;         /* when a file or an object was last added */
+    uint64_t bytes;           /* of the files that this scan has found */
+    uint64_t peak_bytes;      /* the most that this directory has held */
+    int64_t peak_ms;          /* when it reached that size */
+    struct manifest_gap gap;  /* as told */
+    int64_t failing_since_ms; /* no file could be read since; 0: one can */
     bool gap_reported;
     char *first_unreadable;
     int64_t first_event_ms;  /* of the burst that waits; 0: none */
@@ -478,6 +479,48 @@ static void judge_completeness(struct manifests *m, int64_t now_ms)
     m->stats.filling = is_filling;
 }
 
+/* The last good version of a file may be older than what another instance has read, so it is dropped. The next scan
+ * reads the file as if for the first time. */
+static void forget_unreadable(struct manifests *m)
+{
+    bool changed = false;
+
+    STRMAP_EACH(slot, &m->files)
+    {
+        struct file *f = slot->value;
+
+        if (!f->read || !(f->why || f->manifest.unreadable))
+            continue;
+        manifest_done(&f->manifest);
+        f->manifest = (struct manifest){ 0 };
+        f->read = false;
+        changed = true;
+    }
+    if (changed)
+        manifests_deliver(m);
+}
+
+/* Reports a lost source. Returns whether the last scan has settled which files exist. */
+static bool judge_source(struct manifests *m)
+{
+    bool readable = m->files.len == 0, vanishing = false;
+    int64_t now_ms = clock_mono_ms();
+
+    STRMAP_EACH(slot, &m->files)
+    {
+        const struct file *f = slot->value;
+
+        readable |= !f->why;
+        vanishing |= f->vanish_ms && !f->why;
+    }
+    if (readable && !m->why)
+        m->failing_since_ms = 0;
+    else if (!m->failing_since_ms)
+        m->failing_since_ms = now_ms;
+    kube_source_set_lost(&m->source, m->failing_since_ms && now_ms - m->failing_since_ms >= KUBE_LOST_MS);
+    return m->delivered.len == 0 || (!m->failing_since_ms && !vanishing);
+}
+
 static void manifests_scan(struct manifests *m)
 {
     int64_t began_ms = clock_mono_ms();
@@ -517,19 +560,29 @@ static void manifests_scan(struct manifests *m)
 
 static void on_settle(uv_timer_t *timer)
 {
-    manifests_scan(timer->data);
+    struct manifests *m = timer->data;
+
+    manifests_scan(m);
+    if (!judge_source(m) || !m->source.confirming || m->source.closing)
+        return;
+    forget_unreadable(m);
+    manifests_scan(m);
+    kube_source_confirmed(&m->source);
 }
 
-static void manifests_on_poll(uv_timer_t *timer)
+static void manifests_confirm(struct kube_source *s)
 {
-    manifests_scan(timer->data);
+    struct manifests *m = (struct manifests *)s;
+
+    m->forced = true;
+    uv_timer_start(&m->settle, on_settle, 0, 0);
 }
 
 static void arm_poll(struct manifests *m)
 {
     struct stat st;
     bool blind = !m->watching || !m->complete || m->why || (lstat(m->path, &st) == 0 && S_ISLNK(st.st_mode));
-    uv_timer_start(&m->poll, manifests_on_poll, blind ? POLL_BLIND_MS : POLL_MS, 0);
+    uv_timer_start(&m->poll, on_settle, blind ? POLL_BLIND_MS : POLL_MS, 0);
 }
 
 /* ---- life ---- */
@@ -569,7 +622,7 @@ static void manifests_close(struct kube_source *s)
     uv_close((uv_handle_t *)&m->poll, manifests_on_handle_closed);
 }
 
-static const struct kube_source_ops manifests_ops = { manifests_stats, manifests_close };
+static const struct kube_source_ops manifests_ops = { manifests_stats, manifests_close, manifests_confirm };
 
 static int manifests_rc_of_errno(int e)
 {

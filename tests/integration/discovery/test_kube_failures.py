@@ -197,7 +197,7 @@ def http2(cluster, tmp_path):
 
 
 def test_silent_http2_connections_are_replaced(cluster, register, publish, http2):
-    """That of the writes after 18 s, that of the idle watches after 45 s."""
+    """That of the writes after 18 s, that of the idle watches after 25 s."""
     register("web", "10.0.0.1")
     with publish(f"https://127.0.0.1:{http2.listener.getsockname()[1]}") as p:
         eventually(lambda: p.metric("quoll_publish_in_step") == 1 and addresses(cluster, "web"), what=p.log_tail)

@@ -35,7 +35,7 @@ struct kube_object {
     bool unreadable;              /* it exists, but what it says cannot be used: json has its metadata only */
 };
 
-/* How far the first list of a kind in one namespace has come. It never goes back from KUBE_LISTED. */
+/* How far the first list of a kind in one namespace has come. Only on_forget takes it back. */
 enum kube_listing { KUBE_PENDING, KUBE_FAILED, KUBE_FORBIDDEN, KUBE_LISTED };
 #define KUBE_OTHER_NAMESPACES "" /* all that have no listing of their own */
 #define KUBE_NAMESPACES_MAX   200
@@ -69,6 +69,14 @@ struct kube_handler {
     /* Asked after every response of an API server. Once they are wanted, Nodes are delivered too. Manifests
      * always deliver them, without validation. May be NULL. */
     enum kube_nodes (*wants_nodes)(void *data);
+    /* lost: Services or EndpointSlices could not be read at all for KUBE_LOST_MS. Called when that changes. May be
+     * NULL. */
+    void (*on_lost)(void *data, bool lost);
+    /* These two follow kube_source_confirm. on_forget: the Pods, the Nodes or one named namespace could not be
+     * confirmed in time. They are unknown again, as at the start, until on_listing or, for Nodes, on_synced. The
+     * on_delete calls that follow withdraw the unconfirmed objects, which may still exist. */
+    void (*on_forget)(void *data, enum kube_kind kind, const char *ns);
+    void (*on_confirmed)(void *data);
 };
 
 struct kube_stats { /* for metrics and readiness */
@@ -85,6 +93,7 @@ struct kube_stats { /* for metrics and readiness */
 struct kube_source; /* one of the two below */
 
 #define KUBE_RESPONSE_TIMEOUT_MS 70000 /* an API server answers 504 by itself after 60 s */
+#define KUBE_LOST_MS             5000  /* long enough for two retries */
 #define KUBE_RETRY_AFTER_MAX_MS  300000
 
 struct kube_cred;
@@ -140,6 +149,9 @@ int kube_api_open(uv_loop_t *loop, const struct kube_api_options *opt, const str
 int kube_manifests_open(uv_loop_t *loop, const char *path, const struct kube_handler *h, struct kube_source **ret,
                         struct failure *err);
 
+/* Reads everything again. on_confirmed comes from the loop once no delivered object is older than this call. A watch
+ * cannot prove that: it may be silent, and resourceVersions also advance with other kinds. */
+void kube_source_confirm(struct kube_source *s);
 void kube_source_stats(const struct kube_source *s, struct kube_stats *ret);
 /* One line saying where objects come from: "https://10.0.0.1:6443 (context lab)" or "manifests in
  * examples/shop". */

@@ -33,6 +33,7 @@ struct publish_options {
 struct publish_stats {
     bool active, standing_by; /* as in sync_stats */
     bool known;               /* both sides have been read */
+    bool source_lost;         /* one of them cannot be read now, so this instance is no candidate */
     bool in_step;             /* active, and nothing waits to be written */
     bool holding;             /* active, but nothing is removed yet */
     uint64_t writes, errors;  /* requests that were carried out, and that failed */

@@ -60,6 +60,7 @@ struct sync_stats {
         *owner; /* the other cluster that the registry belongs to, so that nothing is written; else NULL. Borrowed */
     bool identified;    /* it is known which cluster this is: before, nothing is written, but with an `instance` */
     bool kinds_synced;  /* the source has delivered every kind that is stored */
+    bool source_lost;   /* see on_lost in kube.h */
     bool in_step;       /* active, everything wanted is written and nothing waits */
     bool protected;     /* no anonymous client may write the registry, as far as this instance has checked */
     bool unprotectable; /* `protect` has failed, so nothing is written */
@@ -79,6 +80,8 @@ int sync_check_namespace(const char *text, struct failure *err);
 int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *opt, struct sync **ret);
 /* What to hand to kube_api_open / kube_manifests_open: valid from sync_open to sync_close. */
 const struct kube_handler *sync_handler(struct sync *s);
+/* The source that has that handler, for a new leader to confirm its view. NULL: it is being closed. */
+void sync_set_source(struct sync *s, struct kube_source *source);
 void sync_stats(const struct sync *s, struct sync_stats *ret);
 /* Lets another writer take over and stops: no callback after the return; `closed` (may be NULL)
  * when all is freed. */

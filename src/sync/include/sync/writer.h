@@ -9,6 +9,8 @@
  * Cluster    <base> says which cluster it belongs to (identity.h). Only syncs of that cluster are
  *            candidates, since a writer removes what it does not know. Where <base> says nothing,
  *            the first writer puts its own cluster there.
+ * Source     An instance that has lost its source is no candidate. One that follows another writer
+ *            confirms its view after the claim, when its predecessor can write no more.
  * The dead   A candidate whose process has certainly ended is removed by the others: nobody waits
  *            for its session.
  * Watches    None of its own: the owner has a cache of <base>, whose recursive watch covers
@@ -58,6 +60,9 @@ bool writer_identified(const struct writer *w);
 const char *writer_owner(const struct writer *w);
 bool writer_is_closed(const struct writer *w);     /* anonymous clients may write neither <base> nor new znodes */
 bool writer_unprotectable(const struct writer *w); /* the server has refused the last attempt to close <base> */
+/* Leaves the election while the source is lost. With an `instance` there is nobody to give way to. */
+void writer_set_source_lost(struct writer *w, bool lost);
+bool writer_follows_another(const struct writer *w); /* another instance may have written before this term */
 bool writer_active(const struct writer *w);
 bool writer_standing_by(const struct writer *w); /* another one is active, and we are enrolled */
 uint64_t writer_epoch(const struct writer *w);   /* of the last time that we were active; 0: never */

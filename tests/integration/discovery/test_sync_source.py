@@ -1,0 +1,184 @@
+"""Only an instance that sees its source leads, and the registry never returns to an older state."""
+import contextlib
+import json
+import os
+import random
+import signal
+import time
+
+import pytest
+
+from harness import manifests
+from harness.gate import Gate
+from harness.kube_api import PublishedCluster, write_kubeconfig
+from harness.kube_cluster import Cluster
+from harness.quollproc import QuollProcess
+from harness.zkserver import eventually
+
+ARRIVAL_S = 45
+SEEDS = os.environ.get("SYNC_SEEDS", "1").split()
+
+
+class Fleet(contextlib.ExitStack):
+    """Instances of sync with their own routes. Change N moves `web` to 10.0.0.N, and replaces the Service only-N-1 by only-N."""
+
+    def __init__(self, build_dir, server, zk, tmp_path):
+        super().__init__()
+        self.build_dir, self.server, self.zk, self.dir = build_dir, server, zk, tmp_path
+        self.base = f"/quoll/registry/{tmp_path.name}"
+        self.api, self.number = Cluster(), 0
+        self.callback(self.api.stop)
+        self.api.put_service("shop", "web")
+        self.api.put_service("shop", "only-0")
+        self.slice = f"{self.base}/shop/web/web-{self.api.port}"
+        self.change()
+
+    def gate(self, port):
+        return self.enter_context(contextlib.closing(Gate(port)))
+
+    def sync(self, *flags):
+        to_api, to_zk = self.gate(self.api.port), self.gate(self.server.port)
+        if "--manifests" not in flags:
+            flags += "--kubeconfig", write_kubeconfig(self.dir / str(to_api.port), f"http://{to_api.address}")
+        sync = QuollProcess(self.build_dir, "sync", "--zk", to_zk.address, "--cluster", self.dir.name, *flags)
+        sync.to_api, sync.to_zk = to_api, to_zk
+        return self.enter_context(sync)
+
+    def change(self):
+        self.number += 1
+        self.api.put_slice("shop", "web", [{"addresses": [f"10.0.0.{self.number}"]}])
+        self.api.put_service("shop", f"only-{self.number}")
+        self.api.delete("services", "shop", f"only-{self.number - 1}")
+
+    def services(self):
+        return sorted(self.zk.get_children(f"{self.base}/shop"))
+
+    def await_arrival(self):
+        eventually(lambda: self.services() == [f"only-{self.number}", "web"]
+                   and number_in(self.zk.get(self.slice)[0]) == self.number, timeout=ARRIVAL_S, what=f"change {self.number}")
+
+
+def number_in(data):
+    return int(json.loads(data)["endpoints"][0]["address"].split(".")[-1]) if data else 0
+
+
+def cut(gate):
+    gate.shut()
+    gate.drop()
+
+
+def await_withdrawal(process, command="sync"):
+    eventually(lambda: process.metric(f"quoll_{command}_source_lost") == 1 and process.metric(f"quoll_{command}_leading") == 0,
+               what=process.log_tail)
+    status, text = process.http("/readyz")
+    assert status == 503 and "source lost" in text
+
+
+@pytest.fixture(name="fleet")
+def fleet_fixture(build_dir, server, zk, tmp_path):
+    with Fleet(build_dir, server, zk, tmp_path) as made:
+        yield made
+
+
+def test_a_standby_without_the_api_server_writes_nothing(fleet):
+    leader, standby = fleet.sync(), fleet.sync()
+    standby.to_api.shut()
+    fleet.change()
+    fleet.await_arrival()
+    leader.end()
+    await_withdrawal(standby)
+    assert standby.metric("quoll_sync_writes_total") == 0
+    standby.to_api.open()
+    fleet.change()
+    fleet.await_arrival()
+
+
+@pytest.mark.parametrize("fault", [cut, Gate.shut], ids=["errors", "silence"])
+def test_a_leader_without_the_api_server_gives_way(fleet, fault):
+    leader, _ = fleet.sync(), fleet.sync()
+    fault(leader.to_api)
+    fleet.change()
+    fleet.await_arrival()
+    await_withdrawal(leader)
+
+
+def test_an_unconfirmed_namespace_keeps_its_entries_and_stalls_no_other(fleet, zk):
+    curator = f"/{fleet.dir.name}"
+    leader, standby = (fleet.sync("-n", "shop", "-n", "mail", "--pods", f"--format=curator={curator}") for _ in range(2))
+    eventually(lambda: standby.metric("quoll_kube_watches_total") == 7)
+    standby.to_api.silence()
+    fleet.change()
+    eventually(lambda: sorted(zk.get_children(curator)) == ["only-2.shop", "web.shop"])
+    fleet.await_arrival()
+    fleet.api.answer = lambda resource, namespace: 403 if namespace == "shop" else 200
+    leader.end()
+    fleet.api.put_service("mail", "smtp")
+    eventually(lambda: sorted(zk.get_children(curator)) == ["only-2.shop", "smtp.mail", "web.shop"], what=standby.log_tail)
+    fleet.await_arrival()
+    fleet.api.answer = lambda resource, namespace: 200
+    fleet.change()
+    fleet.await_arrival()
+
+
+@pytest.mark.parametrize("missing", ["directory", "file"])
+def test_a_standby_does_not_write_manifests_that_it_cannot_read(fleet, tmp_path, missing):
+    for name in "ab":
+        (tmp_path / name).mkdir()
+        manifests.write(tmp_path / name / "web.json", manifests.service("web"))
+        manifests.write(tmp_path / name / "more.json", manifests.service("old"))
+    leader, standby = (fleet.sync("--manifests", tmp_path / name) for name in "ab")
+    if missing == "directory":
+        (tmp_path / "b").rename(tmp_path / "unmounted")
+    else:
+        (tmp_path / "b/more.json").write_text("")
+    manifests.write(tmp_path / "a/more.json", manifests.service("new"))
+    eventually(lambda: fleet.services() == ["new", "web"])
+    leader.end()
+    if missing == "directory":
+        await_withdrawal(standby)
+    else:
+        eventually(lambda: standby.metric("quoll_sync_in_step") == 1, what=standby.log_tail)
+    assert fleet.services() == ["new", "web"]
+
+
+def test_a_publisher_without_the_api_server_gives_way(build_dir, server, zk, tmp_path, fleet):
+    cluster = PublishedCluster()
+    fleet.callback(cluster.stop)
+    gates = [fleet.gate(cluster.port) for _ in range(2)]
+    leader, standby = (fleet.enter_context(QuollProcess(
+        build_dir, "publish", "--zk", server.address, "--to", "default", "--from", "curator=/programs",
+        "--kubeconfig", write_kubeconfig(tmp_path / str(gate.port), f"http://{gate.address}"))) for gate in gates)
+    cut(gates[0])
+    zk.create("/programs/web/1", b'{"address": "10.0.0.1", "port": 80}', makepath=True)
+    eventually(lambda: "Service default/web" in cluster.names(), timeout=ARRIVAL_S, what=standby.log_tail)
+    await_withdrawal(leader, "publish")
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_no_entry_goes_back_under_random_faults(fleet, zk, seed):
+    """In each round, two of three instances lose a route and then the leader restarts. SYNC_SEEDS="2 3" runs other seeds."""
+    rng, instances = random.Random(seed), [fleet.sync() for _ in range(3)]
+    numbers, listings = [], []
+    zk.DataWatch(fleet.slice, lambda data, stat: numbers.append(number_in(data)))
+    zk.ChildrenWatch(f"{fleet.base}/shop", listings.append)
+    faults = [(route, fault) for route in ("to_api", "to_zk") for fault in (cut, Gate.shut)] * 2
+    rng.shuffle(faults)
+    while faults:
+        gates = []
+        for victim in rng.sample(instances, 2):
+            route, fault = faults.pop()
+            gates.append(getattr(victim, route))
+            fault(gates[-1])
+            fleet.change()
+            time.sleep(rng.random())
+        for leader in [i for i in instances if eventually(lambda i=i: [i.metric("quoll_sync_leading")]) == [1]]:
+            leader.end(rng.choice([signal.SIGTERM, signal.SIGKILL]))
+            leader.start(ready=False)
+        fleet.change()
+        fleet.await_arrival()
+        for gate in gates:
+            gate.open()
+        eventually(lambda: all(i.ready() for i in instances), timeout=ARRIVAL_S)
+    assert numbers == sorted(numbers)
+    for name in set().union(*listings):
+        assert " " not in "".join("x" if name in names else " " for names in listings).strip(), f"{name} returned"
