@@ -55,10 +55,7 @@ static char *unknown_text(const struct kube_source *source)
     struct kube_stats k = { 0 };
     if (source)
         kube_source_stats(source, &k);
-    const char *nodes =
-        k.forbidden[KUBE_NODE]
-            ? "; node ports are not updated: access to Nodes is forbidden: grant the verbs list and watch on them in a ClusterRole"
-            : "";
+    const char *nodes = k.forbidden[KUBE_NODE] ? "; " KUBE_NODES_FORBIDDEN : "";
     if (!k.first_unreadable)
         return x_asprintf("%s%s", k.filling ? "; removals deferred: manifests keep being added" : "", nodes);
     char *more = k.unreadable > 1 ? x_asprintf(" (and %llu more)", (unsigned long long)k.unreadable - 1) : x_strdup("");

@@ -238,7 +238,7 @@ static void api_note_failure(struct api_informer *ai)
 {
     struct kube_stats st = { 0 };
 
-    if (ai->api->namespaces.len == 0 || ai->kind == KUBE_NODE || ai->listing >= KUBE_FORBIDDEN)
+    if ((ai->api->namespaces.len == 0 && ai->kind != KUBE_NODE) || ai->listing >= KUBE_FORBIDDEN)
         return;
     informer_stats(ai->informer, &st);
     if (!st.forbidden[ai->kind]) {
@@ -246,7 +246,9 @@ static void api_note_failure(struct api_informer *ai)
             api_tell_listing(ai, KUBE_FAILED);
         return;
     }
-    if (!ai->ns && ai->kind != KUBE_NAMESPACE) {
+    if (ai->kind == KUBE_NODE) {
+        kube_source_problem(&ai->api->source, KUBE_NODES_FORBIDDEN);
+    } else if (!ai->ns && ai->kind != KUBE_NAMESPACE) {
         log_info("kube", "listing %ss only in the namespaces of --namespace: access to all namespaces is forbidden",
                  kube_kind_name(ai->kind));
         ai->fell_back = true;
@@ -378,7 +380,7 @@ static void api_stats(const struct kube_source *s, struct kube_stats *ret)
     }
     for (int k = 0; k < KUBE_KIND_COUNT; k++) {
         ret->synced[k] = synced[k];
-        ret->forbidden[k] = forbidden[k] && !allowed[k] && (k != KUBE_NODE || a->nodes == KUBE_NODES_REQUIRED);
+        ret->forbidden[k] = forbidden[k] && !allowed[k];
     }
 }
 

@@ -6,17 +6,21 @@
 #define NODE_KEY "\"node\":\""
 #define POD_KEY  "\"pod\":\""
 
-static bool uses_node_ports(const char *json)
+static char policy_cluster_mark, policy_local_mark; /* values in node_port_services */
+
+/* NULL: clients do not use the Service's node ports. */
+static char *node_port_policy(const char *json)
 {
     struct svc *s;
 
     if (!json || svc_decode("", "", json, strlen(json), &s, NULL) < 0)
-        return false;
+        return NULL;
     struct address_choice choice = address_choice_of(s);
     bool uses = choice.kind == ADDRESS_NODE_PORT;
+    char *policy = s->external_local ? &policy_local_mark : &policy_cluster_mark;
     address_choice_done(&choice);
     svc_free(s);
-    return uses;
+    return uses ? policy : NULL;
 }
 
 /* Takes both. Returns the encoded slice, or `fallback` if that is too large for a znode. */
@@ -34,7 +38,7 @@ static char *encode_if_it_fits(struct slice *s, char *fallback)
 static char *with_addresses(struct outside *o, const char *ns, const char *path, const char *json)
 {
     const struct strmap *pods = host_ports_pods(&o->host_ports, ns);
-    bool node_ports = strmap_get_s(&o->node_port_services, path);
+    const char *node_ports = strmap_get_s(&o->node_port_services, path);
     struct slice *s;
 
     if (slice_decode("", json, strlen(json), &s, NULL) < 0)
@@ -44,6 +48,8 @@ static char *with_addresses(struct outside *o, const char *ns, const char *path,
         bool host_network = host_ports_fill(pods, s, ep), wanted = node_ports || ep->host_ports;
 
         outside_describe_node(wanted ? o : NULL, s->family, ep);
+        if (node_ports == &policy_cluster_mark && !ep->host_ports)
+            outside_replace_excluded(o, s->family, ep);
         if (wanted && host_network && !ep->node_down && ep->node_addr.family == 0)
             ep->node_addr = ep->addr;
         if (ep->host_ports && !strmap_get_s(&o->host_port_services, path)) /* the caller may be iterating over it */
@@ -95,8 +101,8 @@ bool node_addresses_put_service(struct desired *d, const char *ns, const char *n
 {
     struct strmap *services = &d->outside.node_port_services;
     char *path = x_asprintf("%s/%s", ns, name);
-    bool wanted = uses_node_ports(json);
-    bool was_wanted = (wanted ? strmap_set_s(services, path, d) : strmap_del_s(services, path)) != NULL;
+    char *wanted = node_port_policy(json);
+    const char *was_wanted = wanted ? strmap_set_s(services, path, wanted) : strmap_del_s(services, path);
     bool changed = update_slices(d, path, wanted == was_wanted ? POD_KEY : NULL,
                                  host_ports_pods(&d->outside.host_ports, ns), now_ms);
 
@@ -126,6 +132,7 @@ static void update_for_nodes(struct desired *d, int64_t now_ms)
 
     if (o->changed_nodes.len == 0)
         return;
+    outside_choose_nodes(o);
     STRMAP_EACH(slot, &o->node_port_services)
     {
         (void)update_slices(d, slot->key, NODE_KEY, &o->changed_nodes, now_ms);

@@ -80,6 +80,7 @@ static void note_nodes_listed(struct sync *s)
         return;
     o->nodes_listed = true;
     o->nodes_version++;
+    outside_choose_nodes(o);
     if (s->fresh)
         sync_compare_all(s); /* stored addresses of Nodes that are gone can be removed now */
     mark_node_port_services(s);

@@ -3,6 +3,7 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <xxhash.h>
 
 #include "discovery/select.h"
 #include "kube/address.h"
@@ -24,6 +25,22 @@ struct outside_node {
     bool avoided;                  /* load balancers would leave it out */
     bool down;                     /* it is not ready, and has no addresses here */
 };
+
+struct entry_node {
+    char *name;
+    uint64_t hash; /* of the name; the same in every process */
+    struct outside_node node;
+};
+
+static void entry_nodes_cut(struct entry_nodes *list, size_t len)
+{
+    while (list->len > len)
+        free(list->items[--list->len].name);
+    if (len == 0) {
+        free(list->items);
+        *list = (struct entry_nodes){ 0 };
+    }
+}
 
 static const char *text_at(const json_t *object, const char *key)
 {
@@ -49,6 +66,8 @@ void outside_done(struct outside *o)
 {
     strmap_done(&o->services, outside_service_free);
     strmap_done(&o->nodes, free);
+    entry_nodes_cut(&o->entry_v4, 0);
+    entry_nodes_cut(&o->entry_v6, 0);
     strmap_done(&o->node_port_services, NULL);
     strmap_done(&o->changed_nodes, NULL);
     strmap_done(&o->changed_pods, NULL);
@@ -282,6 +301,77 @@ bool outside_lacks_nodes(const struct outside *o)
     return false;
 }
 
+/* ---- entry nodes ---- */
+
+static int entry_node_cmp(const void *x, const void *y)
+{
+    const struct entry_node *a = x, *b = y;
+
+    return (a->hash > b->hash) - (a->hash < b->hash);
+}
+
+/* Returns whether *chosen has changed. */
+static bool choose_entry_nodes(const struct outside *o, uint8_t family, struct entry_nodes *chosen)
+{
+    static const struct svc policy_cluster;
+    struct entry_nodes list = { 0 };
+    unsigned best = UINT_MAX;
+
+    STRMAP_EACH(slot, &o->nodes)
+    {
+        const struct outside_node *n = slot->value;
+        struct slice_endpoint on;
+
+        node_describe(n, family, &on);
+        unsigned rank = address_node_rank(&policy_cluster, on.node_excluded, on.node_internal);
+        if (on.node_addr.family == 0 || rank > best)
+            continue;
+        if (rank < best)
+            entry_nodes_cut(&list, 0);
+        best = rank;
+        VEC_PUSH(&list, ((struct entry_node){ x_strdup(slot->key), XXH64(slot->key, strlen(slot->key), 0), *n }));
+    }
+    if (list.len > 0)
+        qsort(list.items, list.len, sizeof(*list.items), entry_node_cmp);
+    entry_nodes_cut(&list, ENTRY_NODES_MAX);
+    bool same = list.len == chosen->len;
+    for (size_t i = 0; same && i < list.len; i++)
+        same = list.items[i].hash == chosen->items[i].hash && !strmap_get_s(&o->changed_nodes, list.items[i].name);
+    entry_nodes_cut(chosen, 0);
+    *chosen = list;
+    return !same;
+}
+
+void outside_choose_nodes(struct outside *o)
+{
+    bool changed = choose_entry_nodes(o, 4, &o->entry_v4);
+
+    changed |= choose_entry_nodes(o, 6, &o->entry_v6);
+    if (!changed)
+        return;
+    o->nodes_version++;
+    STRMAP_EACH(slot, &o->nodes)
+    {
+        if (((const struct outside_node *)slot->value)->avoided)
+            (void)strmap_set_s(&o->changed_nodes, slot->key, o);
+    }
+}
+
+void outside_replace_excluded(const struct outside *o, uint8_t family, struct slice_endpoint *ep)
+{
+    const struct entry_nodes *list = family == 6 ? &o->entry_v6 : &o->entry_v4;
+
+    if (!ep->node_excluded || list->len == 0 || list->items[0].node.avoided)
+        return;
+    uint64_t own = XXH64(ep->node, strlen(ep->node), 0);
+    const struct entry_node *best = &list->items[0];
+    for (size_t i = 1; i < list->len; i++) /* rendezvous hashing: most changes of the list keep the choice */
+        if (hash_u64(own ^ list->items[i].hash) > hash_u64(own ^ best->hash))
+            best = &list->items[i];
+    node_describe(&best->node, family, ep);
+    ep->node_excluded = true;
+}
+
 /* ---- targets ---- */
 
 struct outside_target_list VEC(struct format_target);
@@ -325,10 +415,9 @@ static void add_node_targets(struct outside_target_list *list, const struct outs
         }
         return;
     }
-    STRMAP_EACH(slot, &o->nodes)
-    {
-        add_node_target(&choice, slot->key, slot->value);
-    }
+    const struct entry_nodes *entries = family == 6 ? &o->entry_v6 : &o->entry_v4;
+    for (size_t i = 0; i < entries->len; i++)
+        add_node_target(&choice, entries->items[i].name, &entries->items[i].node);
 }
 
 static void add_balancer_targets(struct outside_target_list *list, const struct address_choice *c, const struct svc *s)

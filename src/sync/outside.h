@@ -7,7 +7,13 @@
 #include "host_ports.h"
 #include "sync/formats.h"
 
+/* The nodes through which clients reach a node port under the traffic policy Cluster: those of the best rank, and of
+ * many a subset that depends on their names alone. A list of all could exceed jute.maxbuffer in a Java client. */
+#define ENTRY_NODES_MAX 250
+struct entry_nodes VEC(struct entry_node);
+
 struct outside {
+    struct entry_nodes entry_v4, entry_v6;
     struct strmap services;           /* "shop/web" -> struct outside_service; only those that have the annotation */
     struct strmap nodes;              /* name -> struct outside_node */
     struct strmap node_port_services; /* "shop/web"; see node_addresses.h */
@@ -29,6 +35,11 @@ bool outside_put_service(struct outside *o, const char *path, const json_t *obje
                          struct failure *ret_problem);
 /* object NULL: the Node is deleted. Returns whether the addresses of node ports may have changed. */
 bool outside_put_node(struct outside *o, const char *name, const json_t *object);
+
+/* Chooses the entry nodes after outside_put_node. If they change, the excluded Nodes are added to changed_nodes. */
+void outside_choose_nodes(struct outside *o);
+/* Gives an endpoint on an excluded node the address of an entry node. It stays marked, as a last resort. */
+void outside_replace_excluded(const struct outside *o, uint8_t family, struct slice_endpoint *ep);
 
 /* Sets the endpoint's node_* fields. Its address has family 0 if the Node is unknown, is not ready, or has none of this
  * family. o NULL: every Node is unknown. */

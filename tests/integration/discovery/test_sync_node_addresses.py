@@ -5,6 +5,7 @@ from harness import manifests
 from harness.kube_api import write_kubeconfig
 from harness.kube_cluster import Cluster
 from harness.quollproc import QuollProcess, quoll
+from harness.reference import stated
 from harness.zkserver import eventually
 
 PORTS = [{"name": "http", "port": 80, "nodePort": 30080}]
@@ -72,17 +73,51 @@ def test_stored_addresses_remain_until_a_restarted_sync_has_listed_the_nodes(bui
         sync.resolves_to("192.0.2.1:30080", "node-3:30080")
 
 
-def test_forbidden_nodes_are_a_problem_only_once_a_format_needs_them(build_dir, server, tmp_path, api):
+def test_forbidden_nodes_are_named_and_count_as_errors_only_once_a_format_needs_them(build_dir, server, tmp_path, api):
     api.answer = lambda resource, namespace: 403 if resource == "nodes" else 200
     api.put("services", service())
     with Sync(build_dir, server, tmp_path, "--kubeconfig", write_kubeconfig(tmp_path / "config", api.url),
               f"--format=curator=/{tmp_path.name}") as sync:
         sync.resolves_to("node-1:30080", "node-2:30080")
-        eventually(lambda: api.seen("nodes"), what="a request for Nodes")
-        assert "Nodes" not in sync.http("/readyz")[1] and "list nodes" not in sync.log_tail()
+        eventually(lambda: "access to Nodes is forbidden" in sync.http("/readyz")[1] and sync.ready(), what=sync.log_tail)
+        assert sync.log_tail().count("access to Nodes is forbidden") == 1
         assert sync.metric("quoll_kube_errors_total") == 0
         api.put("services", service(**{"quoll.dev/address": "node-port"}))
-        eventually(lambda: "access to Nodes is forbidden" in sync.http("/readyz")[1], what=sync.log_tail)
+        eventually(lambda: sync.metric("quoll_kube_errors_total") > 0, what=sync.log_tail)
+
+
+def test_another_node_stands_in_for_an_excluded_one(build_dir, server, tmp_path, api):
+    virtual, local = node(2, "192.0.2.2"), service()
+    virtual["metadata"]["labels"] = {"node.kubernetes.io/exclude-from-external-load-balancers": ""}
+    local["spec"]["externalTrafficPolicy"] = "Local"
+    api.put("nodes", virtual)
+    api.put("services", service())
+    api.put_slice("shop", "web", ENDPOINTS[1:])
+    with Sync(build_dir, server, tmp_path, "--kubeconfig", write_kubeconfig(tmp_path / "config", api.url)) as sync:
+        sync.resolves_to("192.0.2.1:30080")
+        api.delete("nodes", "", "node-1")
+        sync.resolves_to("192.0.2.2:30080")
+        api.put("nodes", node(3, "192.0.2.3"))
+        sync.resolves_to("192.0.2.3:30080")
+        api.put("services", local)
+        sync.resolves_to("192.0.2.2:30080")
+
+
+def test_a_format_gets_a_stable_subset_of_many_nodes(build_dir, server, zk, tmp_path, api):
+    def registered():
+        return {name.split(":")[0] for name in zk.get_children(f"/{tmp_path.name}/web.shop")}
+
+    limit = stated("at most # nodes", "registry-formats.md")
+    numbers = {f"198.18.{n // 200}.{n % 200 + 1}": n for n in range(limit + 50)}
+    for address, number in numbers.items():
+        api.put("nodes", node(number, address))
+    api.put("services", service(**{"quoll.dev/address": "node-port"}))
+    with Sync(build_dir, server, tmp_path, "--kubeconfig", write_kubeconfig(tmp_path / "config", api.url),
+              f"--format=curator=/{tmp_path.name}"):
+        eventually(lambda: len(registered()) == limit)
+        before = registered()
+        api.delete("nodes", "", f"node-{numbers[min(before)]}")
+        eventually(lambda: before - registered() == {min(before)} and len(registered()) == limit)
 
 
 def test_new_nodes_take_little_cpu_time(build_dir, server, tmp_path, api):

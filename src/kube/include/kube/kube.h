@@ -21,7 +21,9 @@
 #include "base/failure.h"
 
 enum kube_kind { KUBE_NAMESPACE, KUBE_SERVICE, KUBE_ENDPOINT_SLICE, KUBE_POD, KUBE_NODE, KUBE_KIND_COUNT };
-/* A missing permission for Nodes is a problem only if they are required. */
+#define KUBE_NODES_FORBIDDEN \
+    "node ports are not updated: access to Nodes is forbidden: grant the verbs list and watch on them in a ClusterRole"
+/* A missing permission for Nodes is reported once, and counts as an error only if they are required. */
 enum kube_nodes { KUBE_NODES_UNUSED, KUBE_NODES_OPTIONAL, KUBE_NODES_REQUIRED };
 const char *kube_kind_name(enum kube_kind kind); /* "Namespace", "Service", "EndpointSlice", "Pod", "Node" */
 
