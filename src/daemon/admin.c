@@ -142,7 +142,7 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
         sync_stats(p->sync, &st);
         char *waiting = waiting_text(p->source, &st);
         /* A standby is of use as soon as it knows what it would write. */
-        bool useful = st.in_step || st.standing_by;
+        bool useful = st.keeps_up || st.standing_by;
         if (st.source_lost) /* that must not take the server and DNS of quoll up out of service */
             useful = p->server || p->dns;
         bool ready = !waiting && useful && p->zk_connected;
@@ -157,7 +157,7 @@ static void page_readyz(void *data, const struct http_request *req, struct http_
                 ? "not writing: the Namespace kube-system, whose UID identifies the cluster, was not found"
             : st.standing_by ? "standing by"
             : !st.active     ? "electing a leader"
-            : st.in_step     ? "writing"
+            : st.keeps_up    ? "writing"
                              : "behind";
         char *unknown = unknown_text(p->source), *text = x_asprintf("%s%s", state, unknown);
         ready_line(res, "sync", ready, text);

@@ -4,7 +4,6 @@
 #include "base/escape.h"
 #include "base/log.h"
 #include "client/inside.h"
-#include "copies.h"
 #include "identity.h"
 #include "inherit.h"
 #include "node_addresses.h"
@@ -90,62 +89,16 @@ static void plan_drop(struct sync *s)
     if (s->first_op < s->plan.ops.len) {
         s->planned = REGISTRY_INCOMPLETE;
         s->planned_pods = false;
+    } else if (s->plan_has_all && !s->plan_outdated && s->stats.kinds_synced) {
+        lag_on_written(&s->lag);
     }
+    s->plan_has_all = false;
     plan_done(&s->plan);
     s->plan = (struct plan){ 0 };
     s->batch = s->first_op = 0;
 }
 
-/* ".pods" and the like are not copied; of a slice the Service is. */
-static char *service_of(const char *path)
-{
-    size_t ns = strcspn(path, "/");
-    return path[0] == '.' || !path[ns] ? NULL : x_strndup(path, ns + 1 + strcspn(path + ns + 1, "/"));
-}
-
-static void on_name_collision(void *data, const char *service, const char *name, const char *owner)
-{
-    const struct sync_tree *t = data;
-
-    sync_problem(t->s,
-                 "name collision: Service %s is omitted from %s because %s has the name %s; use --format with %s/%s",
-                 service, t->path, owner, name, t->path, FORMAT_NAMES_DEFAULT);
-}
-
-static void copy_services(struct sync *s, struct sync_tree *t, const struct strmap *services)
-{
-    const struct copy_rules rules = { t->format, s->mark, t->names, on_name_collision, t };
-
-    copies_update(&s->desired, &rules, services, may_remove_services(s), clock_mono_ms());
-    /* What was stored by another writer, or could not be judged before, is known to the cache alone. */
-    STRMAP_EACH(slot, services)
-    {
-        char *copy = copies_path(&rules, slot->key), *path = tree_absolute(t, copy);
-        report_dubbo_name(s, t, copy);
-        quoll_cache_children(t->cache, path, mark_unwanted, t);
-        free(path);
-        free(copy);
-    }
-}
-
-/* Services that may have changed are made anew in the other formats. */
-static void copy_dirty(struct sync *s)
-{
-    struct strmap services = { 0 };
-
-    LIST_EACH(it, &s->desired.dirty)
-    {
-        char *service = service_of(CONTAINER_OF(it, struct path_state, dirty)->path);
-        if (service)
-            strmap_set_s(&services, service, s);
-        free(service);
-    }
-    for (size_t i = 1; i < s->tree_count; i++)
-        copy_services(s, &s->trees[i], &services);
-    strmap_done(&services, NULL);
-}
-
-/* Takes what is dirty, and not on its way, into a new plan; what needs no write is settled. */
+/* Takes the next step's paths into a new plan; what needs no write is settled. */
 static void plan_next(struct sync *s)
 {
     ASSERT(s->plan.ops.len == 0);
@@ -161,30 +114,25 @@ static void plan_next(struct sync *s)
                             .on_displace = world_displace,
                             .keeps_host_ports = s->pods && !pods_complete(s),
                             .keeps_node_addresses = !s->desired.outside.nodes_listed };
-    struct VEC(char *) paths = { 0 };
+    struct strs paths = { 0 };
 
-    if (s->tree_count > 1) {
-        trees_freeze_unknown(s);
-        copy_dirty(s);
-    }
-    LIST_EACH_SAFE(it, &s->desired.dirty)
-    {
-        struct path_state *st = CONTAINER_OF(it, struct path_state, dirty);
-        if (list_empty(&st->sent))
-            VEC_PUSH(&paths, x_strdup(st->path));
-    }
+    s->plan_has_all = step_choose(s, &paths);
+    s->plan_outdated = false;
     plan_make(&w, (const char *const *)paths.items, paths.len, &s->limits, &s->plan);
-    s->planned = source_progress(s);
-    s->planned_pods = pods_complete(s);
+    if (s->plan_has_all) {
+        s->planned = source_progress(s);
+        s->planned_pods = pods_complete(s);
+        lag_on_planned(&s->lag);
+    }
     for (size_t i = 0; i < s->plan.ops.len; i++) {
         struct path_state *st = desired_need(&s->desired, s->plan.ops.items[i].path);
-        list_remove(&st->dirty);
+        list_remove(&st->sent);
         list_push_back(&s->desired.sent, &st->sent); /* also keeps it from being settled below */
         st->sent_ms = INT64_MAX;                     /* not before it has really been sent */
     }
     for (size_t i = 0; i < paths.len; i++) {
         struct path_state *st = desired_get(&s->desired, paths.items[i]);
-        if (st && list_empty(&st->sent))
+        if (st && list_empty(&st->sent) && list_empty(&st->dirty))
             desired_settle(&s->desired, st);
         free(paths.items[i]);
     }
@@ -473,7 +421,7 @@ enum same_cluster sync_same_cluster(void *data, const char *owner)
     node_addresses_update(&s->desired, clock_mono_ms());
     desired_mark_all(&s->desired);
     quoll_cache_children(s->trees[0].cache, s->base, mark_node, &s->trees[0]);
-    LIST_EACH_SAFE(it, &s->desired.dirty)
+    LIST_EACH_SAFE(it, &s->desired.backlog)
     {
         const char *path = CONTAINER_OF(it, struct path_state, dirty)->path;
         if (tree_of(s, path) == &s->trees[0]) /* the others may be new */
@@ -507,13 +455,12 @@ void sync_on_recorded(void *data)
 void sync_step(struct sync *s)
 {
     int64_t now = clock_mono_ms();
+    bool more = false;
 
     node_addresses_update(&s->desired, now);
     dubbo_sync_wake(s->dubbo);
     if (s->manifests && writer_owner(s->writer))
         writer_look(s->writer); /* they may have become the same: see sync_same_cluster */
-    if (!s->in_flight && (s->confirming || !writer_active(s->writer)))
-        plan_drop(s);
     if (s->closing || s->confirming || s->in_flight || s->making_trees || !s->fresh || !writer_active(s->writer) ||
         writer_is_recording(s->writer))
         return;
@@ -523,8 +470,7 @@ void sync_step(struct sync *s)
     }
     if (!sweep_step(s))
         return;
-    /* What changed while a plan is carried out may contradict what is left of it: plan again. */
-    if (s->plan.ops.len > 0 && (s->batch == s->plan.batch_ends.len || (!list_empty(&s->desired.dirty) && !s->touched)))
+    if (s->plan.ops.len > 0 && (s->batch == s->plan.batch_ends.len || s->plan_outdated))
         plan_drop(s);
     if (record_progress(s))
         return;
@@ -533,6 +479,7 @@ void sync_step(struct sync *s)
         recheck_sent(s, now);
         s->stats.skipped_objects -= desired_retry(&s->desired, now);
         plan_next(s);
+        more = !s->plan_has_all;
         if (s->plan.ops.len == 0)
             plan_drop(s);
         if (record_progress(s))
@@ -540,6 +487,8 @@ void sync_step(struct sync *s)
     }
     if (s->plan.ops.len > 0)
         send_batch(s);
+    else if (more)
+        sync_wake_in(s, 1); /* with 0, libuv would not poll in between */
     else if (!list_empty(&s->desired.sent))
         sync_wake_in(s, CONFIRM_MS);
     else if (s->desired.retry_ms)
@@ -557,6 +506,7 @@ void sync_on_writer(void *data, bool active)
     struct sync *s = data;
 
     sweep_reset(s);
+    s->lag.caught_up = s->plan_has_all = false;
     s->planned = REGISTRY_INCOMPLETE;
     s->planned_pods = false;
     if (active) {

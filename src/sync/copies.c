@@ -66,22 +66,25 @@ static void copy_owner(struct desired *d, const struct copy_rules *r, const char
 static char claim_untold, claim_told; /* has on_collision been called for it? */
 
 /* A Service that cannot be read may be the one whose instances are stored. */
-static bool wants_name(const struct path_state *service)
+bool copies_wants_name(struct path_state *service)
 {
     const struct svc_entry *e;
 
     if (!service || !service->data)
         return service && service->hold;
-    struct svc_table *t = copies_table(service, false, &e);
-    bool wants = format_has_service(e->svc);
-    table_free(t);
-    return wants;
+    if (!service->copy_judged) {
+        struct svc_table *t = copies_table(service, false, &e);
+        service->has_copy = format_has_service(e->svc);
+        service->copy_judged = true;
+        table_free(t);
+    }
+    return service->has_copy;
 }
 
 static void update_claim(struct desired *d, const char *path, const char *service)
 {
     struct copy_name *name = strmap_get_s(&d->names, path);
-    bool has = name && strmap_get_s(&name->claims, service), wants = wants_name(desired_get(d, service));
+    bool has = name && strmap_get_s(&name->claims, service), wants = copies_wants_name(desired_get(d, service));
 
     if (wants && !name) {
         name = x_calloc(1, sizeof(*name));
@@ -125,7 +128,7 @@ static void choose_owner(struct desired *d, const struct copy_rules *r, const ch
     }
 }
 
-static void update_name(struct desired *d, const struct copy_rules *r, const char *path, bool all_known, int64_t now_ms)
+void copies_update(struct desired *d, const struct copy_rules *r, const char *path, bool all_known, int64_t now_ms)
 {
     struct copy_name *name = strmap_get_s(&d->names, path);
 
@@ -144,29 +147,13 @@ static void update_name(struct desired *d, const struct copy_rules *r, const cha
         copy_owner(d, r, path, owner, now_ms);
 }
 
-char *copies_path(const struct copy_rules *r, const char *service)
+struct path_state *copies_claim(struct desired *d, const struct copy_rules *r, const char *service)
 {
     char *name = format_name(r->names, service), *path = x_asprintf("%s/%s", format_tree(r->format), name);
+    struct path_state *st = desired_need(d, path);
 
+    update_claim(d, path, service);
     free(name);
-    return path;
-}
-
-void copies_update(struct desired *d, const struct copy_rules *r, const struct strmap *services, bool all_known,
-                   int64_t now_ms)
-{
-    struct strmap paths = { 0 };
-
-    STRMAP_EACH(slot, services)
-    {
-        char *path = copies_path(r, slot->key);
-        update_claim(d, path, slot->key);
-        strmap_set_s(&paths, path, d);
-        free(path);
-    }
-    STRMAP_EACH(slot, &paths)
-    {
-        update_name(d, r, slot->key, all_known, now_ms);
-    }
-    strmap_done(&paths, NULL);
+    free(path);
+    return st;
 }

@@ -19,15 +19,14 @@ struct copy_rules {
     void *data;
 };
 
-/* services: its keys are the Services that have changed, or whose slices have: "shop/web". While a
- * Service cannot be read, what was wanted stands.
+/* Does the Service appear in other formats? The first call after a change decodes it. NULL is fine. */
+bool copies_wants_name(struct path_state *service);
+/* Adds or withdraws the claim of a changed Service ("shop/web"). Returns its name, ".curator/web.shop", to be marked. */
+struct path_state *copies_claim(struct desired *d, const struct copy_rules *r, const char *service);
+/* Generates the instances of a name, once all claims are current. While its Service cannot be read, they remain.
  * all_known: no Service can be missing. Until then no name gets an owner that it could lose to a missing
- * one; the caller names all Services again when the time has come. */
-void copies_update(struct desired *d, const struct copy_rules *r, const struct strmap *services, bool all_known,
-                   int64_t now_ms);
-
-/* Where the Service is in that format: ".curator/web.shop", owned. */
-char *copies_path(const struct copy_rules *r, const char *service);
+ * one; the caller updates all names again when the time has come. */
+void copies_update(struct desired *d, const struct copy_rules *r, const char *path, bool all_known, int64_t now_ms);
 
 /* The Service as every reader of the registry will see it. *ret_entry is borrowed from the table, which is owned. */
 struct svc_table *copies_table(const struct path_state *service, bool endpoints, const struct svc_entry **ret_entry);

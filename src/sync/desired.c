@@ -13,6 +13,8 @@ void desired_init(struct desired *d)
 {
     *d = (struct desired){ 0 };
     list_init(&d->dirty);
+    list_init(&d->backlog);
+    list_init(&d->unclaimed);
     list_init(&d->sent);
 }
 
@@ -22,6 +24,7 @@ static void state_free(void *p)
     list_remove(&st->dirty);
     list_remove(&st->sent);
     list_remove(&st->sibling);
+    list_remove(&st->unclaimed);
     free(st->path);
     free(st->data);
     free(st);
@@ -78,6 +81,7 @@ struct path_state *desired_need(struct desired *d, const char *path)
     list_init(&st->slices);
     list_init(&st->sibling);
     list_init(&st->dirty);
+    list_init(&st->unclaimed);
     list_init(&st->sent);
     strmap_set_s(&d->states, path, st);
     if (slash) {
@@ -106,10 +110,29 @@ static void desired_forget(struct desired *d, struct path_state *st)
     }
 }
 
+static void desired_enqueue(struct desired *d, struct path_state *st, bool urgent)
+{
+    if (list_empty(&st->dirty) || (urgent && st->deferred)) {
+        list_remove(&st->dirty);
+        list_push_back(urgent ? &d->dirty : &d->backlog, &st->dirty);
+        st->deferred = !urgent;
+    }
+    if (st->path[0] == '.' || !st->parent)
+        return;
+    struct path_state *service = is_service(st) ? st : st->parent;
+    service->claim_is_urgent |= urgent;
+    if (list_empty(&service->unclaimed))
+        list_push_back(&d->unclaimed, &service->unclaimed);
+}
+
 void desired_mark(struct desired *d, struct path_state *st)
 {
-    if (list_empty(&st->dirty))
-        list_push_back(&d->dirty, &st->dirty);
+    desired_enqueue(d, st, true);
+}
+
+void desired_defer(struct desired *d, struct path_state *st)
+{
+    desired_enqueue(d, st, false);
 }
 
 void desired_mark_slices(struct desired *d, const struct path_state *st)
@@ -120,9 +143,19 @@ void desired_mark_slices(struct desired *d, const struct path_state *st)
 
 void desired_mark_all(struct desired *d)
 {
+    while (!list_empty(&d->dirty)) { /* the newest goes to the front */
+        struct list *change = d->dirty.next;
+
+        list_remove(change);
+        list_push_front(&d->backlog, change);
+    }
     STRMAP_EACH(slot, &d->states)
     {
-        desired_mark(d, slot->value);
+        struct path_state *st = slot->value;
+
+        desired_defer(d, st);
+        st->deferred = true;
+        st->claim_is_urgent = false;
     }
 }
 
@@ -176,6 +209,7 @@ static bool set_data(struct desired *d, struct path_state *st, char *data, int64
     }
     free(st->data);
     st->data = data;
+    st->copy_judged = false;
     if (st->since_ms == 0)
         st->since_ms = now_ms;
     if (st->failures >= DESIRED_FAILURES_MAX)

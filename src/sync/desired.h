@@ -19,16 +19,20 @@
 #define DESIRED_RETRY_MS     (10 * 60 * 1000)
 
 struct path_state {
-    char *path;                /* relative to <root>/<cluster> */
-    char *data;                /* wanted; NULL: not */
-    bool hold;                 /* its object cannot be read: what the registry has stands */
-    struct path_state *parent; /* of a service its namespace, of a slice its service */
-    size_t users;              /* states that have this one as their parent */
-    size_t live;               /* of a namespace: services, or Pods, in it that are wanted or held */
-    struct list slices;        /* of a service: its slices; of a namespace of Pods: these; of a copy: its instances */
-    struct list sibling;       /* in that list */
-    struct list dirty;         /* in desired.dirty, or alone */
-    struct list sent;          /* in desired.sent, or alone: written, and not yet seen in the cache */
+    char *path;                 /* relative to <root>/<cluster> */
+    char *data;                 /* wanted; NULL: not */
+    bool hold;                  /* its object cannot be read: what the registry has stands */
+    struct path_state *parent;  /* of a service its namespace, of a slice its service */
+    size_t users;               /* states that have this one as their parent */
+    size_t live;                /* of a namespace: services, or Pods, in it that are wanted or held */
+    struct list slices;         /* of a service: its slices; of a namespace of Pods: these; of a copy: its instances */
+    struct list sibling;        /* in that list */
+    struct list dirty;          /* in desired.dirty or desired.backlog, or alone */
+    struct list unclaimed;      /* of a service: in desired.unclaimed, or alone */
+    struct list sent;           /* in desired.sent, or alone: written, and not yet seen in the cache */
+    bool deferred;              /* it went into the backlog */
+    bool claim_is_urgent;       /* it is unclaimed because of a change */
+    bool copy_judged, has_copy; /* of a service: the cached result of copies_wants_name */
     bool sent_present;
     bool sent_pure;     /* all that was written is what was wanted: no fields of others */
     uint64_t sent_hash; /* of the data written */
@@ -55,8 +59,10 @@ struct desired {
     struct scope scope;
     struct outside outside;
     struct strmap instance_options;
-    size_t claims; /* of all names together */
-    struct list dirty, sent;
+    size_t claims;              /* of all names together */
+    struct list dirty, backlog; /* changes; and bulk work, which they overtake */
+    struct list unclaimed;      /* Services that were marked, or whose slices were, since their last copies_claim */
+    struct list sent;
     int64_t retry_ms;                          /* when desired_retry is due; 0: nothing is left out */
     size_t services, slices, namespaces, pods; /* wanted */
 };
@@ -87,7 +93,8 @@ void desired_hold(struct desired *d, const char *ns, const char *name, const cha
 
 void desired_mark(struct desired *d, struct path_state *st);
 void desired_mark_slices(struct desired *d, const struct path_state *service);
-void desired_mark_all(struct desired *d);
+void desired_defer(struct desired *d, struct path_state *st); /* marks it for the backlog, unless it is marked */
+void desired_mark_all(struct desired *d); /* all of it becomes backlog, with the waiting changes first */
 /* No write of this node can succeed. */
 void desired_leave_out(struct desired *d, struct path_state *st, int64_t now_ms);
 /* A write failed over this node alone. True: it is left out from now on. */

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <xxhash.h>
 
+#include "base/json_writer.h"
 #include "base/str.h"
 #include "discovery/select.h"
 #include "outside.h"
@@ -180,26 +181,38 @@ char *format_text(json_t *o)
 /* Spring Cloud's payload. Without metadata it is null, which fits readers of every payload class. */
 static json_t *curator_payload(const char *service, const char *id, json_t *metadata)
 {
-    if (!metadata)
-        return json_null();
     return json_pack("{s:s,s:s,s:s,s:O}", "@class", "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance",
                      "id", id, "name", service, "metadata", metadata);
 }
 
-/* The time of the registration would change the data at every start; nobody reads it. */
+#define CURATOR_URI(before, after)                                                                                     \
+    ",\"uriSpec\":{\"parts\":[{\"value\":\"scheme\",\"variable\":true},{\"value\":\"" before "\",\"variable\":false}," \
+    "{\"value\":\"address\",\"variable\":true},{\"value\":\"" after "\",\"variable\":false},"                          \
+    "{\"value\":\"port\",\"variable\":true}]}"
+
+/* The time of the registration would change the data at every start; nobody reads it. The text is written directly,
+ * with sorted keys, because it is generated for every instance of a changed Service. */
 static char *curator_data(const char *service, const char *id, const char *address, const struct svc_port *port,
                           uint16_t number, json_t *metadata)
 {
     bool https = strcmp(port->name, "https") == 0 || strcmp(port->app_protocol, "https") == 0;
     bool ipv6 = strchr(address, ':') != NULL;
-    json_t *uri = json_pack("{s:[{s:s,s:b},{s:s,s:b},{s:s,s:b},{s:s,s:b},{s:s,s:b}]}", "parts", "value", "scheme",
-                            "variable", 1, "value", ipv6 ? "://[" : "://", "variable", 0, "value", "address",
-                            "variable", 1, "value", ipv6 ? "]:" : ":", "variable", 0, "value", "port", "variable", 1);
-    /* {scheme} is https where there is an sslPort, and {port} is the other one: both are this port. */
-    return format_text(json_pack("{s:s,s:s,s:s,s:i,s:o,s:o,s:i,s:s,s:o}", "name", service, "id", id, "address", address,
-                                 "port", number, "sslPort", https ? json_integer(number) : json_null(), "payload",
-                                 curator_payload(service, id, metadata), "registrationTimeUTC", 0, "serviceType",
-                                 "PERMANENT", "uriSpec", uri));
+    char *payload = metadata ? format_text(curator_payload(service, id, metadata)) : NULL;
+    struct wr w = wr_init(0);
+
+    wr_printf(&w, "{\"address\":\"%s\",\"id\":", address);
+    json_quote(&w, buf_str(id));
+    wr_printf(&w, ",\"name\":\"%s\",\"payload\":%s,\"port\":%u", service, payload ? payload : "null", number);
+    wr_text(&w, ",\"registrationTimeUTC\":0,\"serviceType\":\"PERMANENT\",\"sslPort\":");
+    if (https) /* {scheme} is https where there is an sslPort, and {port} is the other one: both are this port */
+        wr_printf(&w, "%u", number);
+    else
+        wr_text(&w, "null");
+    wr_text(&w, ipv6 ? CURATOR_URI("://[", "]:") "}" : CURATOR_URI("://", ":") "}");
+    char *text = x_strdup(wr_cstr(&w)); /* without spare capacity */
+    wr_done(&w);
+    free(payload);
+    return text;
 }
 
 /* ---- ServerSets ---- */

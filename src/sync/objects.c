@@ -2,6 +2,7 @@
 #include "sync_internal.h"
 
 #include "base/log.h"
+#include "copies.h"
 #include "identity.h"
 #include "node_addresses.h"
 #include "skipped.h"
@@ -96,13 +97,13 @@ static enum kube_nodes wants_nodes(void *data)
 
 /* ---- objects ---- */
 
-static bool service_is_known(struct sync *s, const struct kube_object *obj)
+static struct path_state *service_state(struct sync *s, const struct kube_object *obj)
 {
     char *path = x_asprintf("%s/%s", obj->ns, obj->name);
-    const struct path_state *st = desired_get(&s->desired, path);
+    struct path_state *st = desired_get(&s->desired, path);
 
     free(path);
-    return st && st->data;
+    return st;
 }
 
 static void on_upsert_service(struct sync *s, const struct kube_object *obj)
@@ -116,12 +117,15 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
         free(json);
     }
     if (rc == 0) {
-        bool known = service_is_known(s, obj);
+        const struct path_state *before = service_state(s, obj);
+        bool known = before && before->data;
         bool annotations_valid = note_format_annotations(s, obj->ns, obj->name, obj->json, known, &json);
         if (node_addresses_put_service(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
             sync_touch(s);
         if (desired_service(&s->desired, obj->ns, obj->name, json, clock_mono_ms()))
             sync_touch(s);
+        if (s->tree_count > 1) /* now, or a new leader would decode all Services in its first step */
+            (void)copies_wants_name(service_state(s, obj));
         if (!dubbo_sync_service(s->dubbo, obj->ns, obj->name, obj->json) || !annotations_valid)
             s->stats.skipped_objects++;
         return;
@@ -357,11 +361,7 @@ static void on_gap(void *data, enum kube_kind kind, bool open)
     bool services = may_remove_services(s), pods = may_remove_pods(s);
 
     s->gap[kind] = open;
-    if (open && s->plan.ops.len > 0) { /* its removals were right when it was made */
-        for (size_t i = s->first_op; i < s->plan.ops.len; i++)
-            desired_mark(&s->desired, desired_need(&s->desired, s->plan.ops.items[i].path));
-        sync_touch(s);
-    }
+    s->plan_outdated |= open; /* its removals were right when it was made */
     if (s->tree_count > 1 && may_remove_services(s) && !services)
         desired_mark_all(&s->desired); /* names in other formats may have waited for their owners */
     if (s->fresh && writer_active(s->writer) &&

@@ -1,6 +1,6 @@
 /* sync.c - the shell of the writer: the source's callbacks in, multis out, a cache of the registry in between.
  *
- *   source -> desired (dirty paths) -> copies in other formats -> plan (pure) -> one multi at a time
+ *   source -> desired (dirty paths) -> a step of them, with copies in other formats -> plan (pure) -> one multi at a time
  *   caches -> what others changed under our feet marks paths dirty; after every (re)connection everything is compared
  *   writer -> only the active one plans; every multi begins with its fence */
 #include "sync_internal.h"
@@ -49,12 +49,11 @@ void sync_wake_in(struct sync *s, int64_t ms)
  * brings. What comes while a write is on its way waits for the next one. */
 void sync_touch(struct sync *s)
 {
-    bool more_batches = s->batch + 1 < s->plan.batch_ends.len;
-
+    lag_on_change(&s->lag, clock_mono_ms());
     if (s->touched)
         return;
     s->touched = true;
-    sync_wake_in(s, more_batches ? REPLAN_MS : 0);
+    sync_wake_in(s, 0);
 }
 
 void sync_back_off(struct sync *s)
@@ -216,11 +215,14 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->unprotectable = writer_unprotectable(s->writer);
     ret->protected =
         writer_is_closed(s->writer) && (!s->protect || !ret->active || s->swept) && s->unprotected_znodes == 0;
-    ret->in_step = ret->active && !s->confirming && !ret->source_lost && (!s->protect || s->swept) &&
-                   ret->kinds_synced && s->fresh && !trees_any_hidden(s) && !dubbo_sync_busy(s->dubbo) &&
-                   !s->in_flight && !s->making_trees && s->plan.ops.len == 0 && list_empty(&s->desired.dirty) &&
-                   list_empty(&s->desired.sent) && writer_progress(s->writer) >= source_progress(s) &&
+    bool writing = ret->active && !s->confirming && !ret->source_lost && (!s->protect || s->swept) &&
+                   ret->kinds_synced && s->fresh && !trees_any_hidden(s) &&
+                   writer_progress(s->writer) >= source_progress(s) &&
                    (writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE || !pods_complete(s));
+    ret->in_step = writing && !dubbo_sync_busy(s->dubbo) && !s->in_flight && !s->making_trees && s->plan.ops.len == 0 &&
+                   list_empty(&s->desired.dirty) && list_empty(&s->desired.backlog) && list_empty(&s->desired.sent);
+    ret->keeps_up =
+        ret->in_step || (writing && lag_is_small(&s->lag, clock_mono_ms()) && dubbo_sync_keeps_up(s->dubbo));
 }
 
 void sync_each_refused(const struct sync *s, void (*fn)(const char *path, void *data), void *data)

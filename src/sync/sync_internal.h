@@ -1,13 +1,15 @@
-/* sync_internal.h - the state that sync.c, objects.c, trees.c and batches.c share. */
+/* sync_internal.h - the state that sync.c, objects.c, trees.c, steps.c and batches.c share. */
 #ifndef SYNC_SYNC_INTERNAL_H
 #define SYNC_SYNC_INTERNAL_H
 
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/str.h"
+#include "base/strs.h"
 #include "convert.h"
 #include "desired.h"
 #include "dubbo/dubbo_sync.h"
+#include "lag.h"
 #include "plan.h"
 #include "registry/model.h"
 #include "sync/formats.h"
@@ -15,9 +17,6 @@
 #include "sync/writer.h"
 #include "znodes/acl_list.h"
 
-/* Changes that come while a long plan is carried out make a new plan of what is left, but not each
- * of them its own. */
-#define REPLAN_MS 100
 /* A write that the cache does not show is checked again: after CONFIRM_MS, or if the cache is still reading then,
  * after CONFIRM_MAX_MS. */
 #define CONFIRM_MS      1000
@@ -88,6 +87,9 @@ struct sync {
     enum registry_progress planned; /* what the registry has reached once that is done */
     bool planned_pods;              /* and whether it has all Pods then */
     size_t batch, first_op;         /* its next batch, and that one's first op */
+    bool plan_has_all;              /* no dirty path was left for the next step */
+    bool plan_outdated;             /* the rest of it must not be written */
+    struct lag lag;
     bool in_flight;
     struct in_flight *in_flight_ref;
     struct making_trees *making_trees; /* NULL: no root of a format is being created */
@@ -139,6 +141,10 @@ void mark_unwanted(const struct quoll_cache_node *node, void *data);
 void report_dubbo_name(struct sync *s, const struct sync_tree *t, const char *path);
 void trees_freeze_unknown(struct sync *s);
 int trees_open(struct sync *s, const struct sync_options *opt);
+
+/* steps.c */
+/* Takes paths out of the queues; the caller settles or writes them. Returns false if more could be taken at once. */
+bool step_choose(struct sync *s, struct strs *ret_paths);
 
 /* batches.c */
 enum same_cluster sync_same_cluster(void *data, const char *owner);

@@ -51,14 +51,16 @@ void mark_node(const struct quoll_cache_node *node, void *data)
     char *path = tree_relative(t, node->path);
 
     if (is_written_path(t, path)) {
-        desired_mark(&t->s->desired, desired_need(&t->s->desired, path));
-        quoll_cache_children(t->cache, node->path, mark_node, t);
+        desired_defer(&t->s->desired, desired_need(&t->s->desired, path));
+        if (!t->names) /* instances are looked at when their name has its turn */
+            quoll_cache_children(t->cache, node->path, mark_node, t);
     }
     free(path);
 }
 
 void sync_compare_all(struct sync *s)
 {
+    s->plan_outdated = true;
     desired_mark_all(&s->desired);
     mark_trees(s, mark_node);
 }
@@ -72,7 +74,7 @@ void mark_unwanted(const struct quoll_cache_node *node, void *data)
     if (is_written_path(t, path)) {
         struct plan_want want = desired_want(d, path);
         if (!want.wanted && !want.hold)
-            desired_mark(d, desired_need(d, path));
+            desired_defer(d, desired_need(d, path));
         quoll_cache_children(t->cache, node->path, mark_unwanted, t);
     }
     free(path);

@@ -12,6 +12,7 @@
 #include "dubbo.h"
 #include "dubbo_plan.h"
 #include "inherit.h"
+#include "lag.h"
 #include "sync/dubbo_url.h"
 #include "sync/inherit_path.h"
 
@@ -66,6 +67,7 @@ struct dubbo_sync {
     int64_t recheck_at_ms; /* 0: no plan is due by time alone */
     json_t *memory;        /* see struct dubbo_world */
     struct backoff retry;
+    struct lag lag;
     bool told_unreadable, closing, timer_closed;
 };
 
@@ -378,6 +380,8 @@ static void dubbo_on_batch(quoll_client *c, const struct quoll_result *res, void
         d->opt.stats->batches++;
         backoff_reset(&d->retry);
         d->next = d->batch_end;
+        if (d->next == d->plan.ops.len)
+            lag_on_written(&d->lag);
         d->confirm_by_ms = clock_mono_ms() + CONFIRM_MS;
     } else {
         dubbo_batch_failed(d, res);
@@ -444,6 +448,8 @@ static void dubbo_step(uv_timer_t *timer)
     bool may_write = source.listed && writer_active(source.writer) && dubbo_caches_fresh(d);
     int64_t now = clock_mono_ms();
 
+    lag_on_change(&d->lag, now);
+    d->lag.caught_up &= may_write;
     if (d->in_flight)
         return;
     if (!may_write || source.may_remove != d->may_remove || d->next == d->plan.ops.len) {
@@ -471,6 +477,9 @@ static void dubbo_step(uv_timer_t *timer)
             dubbo_refresh(d);
         if (d->dirty)
             dubbo_replan(d);
+        lag_on_planned(&d->lag);
+        if (d->plan.ops.len == 0)
+            lag_on_written(&d->lag);
     }
     if (d->plan.ops.len > 0)
         dubbo_send_batch(d, source.writer);
@@ -573,6 +582,11 @@ void dubbo_sync_wake(struct dubbo_sync *d)
 bool dubbo_sync_busy(const struct dubbo_sync *d)
 {
     return d && (d->woken || d->dirty || d->plan.ops.len > 0 || d->unconfirmed.len > 0 || !dubbo_caches_fresh(d));
+}
+
+bool dubbo_sync_keeps_up(const struct dubbo_sync *d)
+{
+    return !d || (dubbo_caches_fresh(d) && lag_is_small(&d->lag, clock_mono_ms()));
 }
 
 struct dubbo_leaf_search {

@@ -42,6 +42,7 @@ void dubbo_sync_wake(struct dubbo_sync *d);
 bool dubbo_sync_busy(const struct dubbo_sync *d); /* something may be left to write */
 /* The URLs, instances and revisions of ours that exist. False: the caches are not up to date, and fn is not called. */
 bool dubbo_sync_each_leaf(const struct dubbo_sync *d, void (*fn)(const char *path, void *data), void *data);
+bool dubbo_sync_keeps_up(const struct dubbo_sync *d); /* see lag.h */
 /* The znodes that are skipped now because ZooKeeper refuses to write them, without their tokens. */
 void dubbo_sync_each_refused(const struct dubbo_sync *d, void (*fn)(const char *path, void *data), void *data);
 /* No callback after the return. The loop frees d later. */

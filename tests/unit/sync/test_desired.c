@@ -20,6 +20,7 @@ static const char *take(struct desired *d)
     char *paths[32];
     size_t n = 0;
     out[0] = '\0';
+    list_move(&d->dirty, &d->backlog);
     LIST_EACH(it, &d->dirty)
     {
         assert_true(n < ARRAY_LEN(paths));

@@ -88,13 +88,13 @@ static void tell_collision(void *data, const char *service, const char *name, co
 static void copy_changed(struct desired *d, enum format f, const char *names, const char *changed, bool all_known)
 {
     char **each = str_split(changed, " ", NULL);
-    struct strmap services = { 0 };
+    const struct copy_rules rules = { f, MARK, names, tell_collision, NULL };
 
     for (char **s = each; *s; s++)
-        strmap_set_s(&services, *s, d);
+        (void)copies_claim(d, &rules, *s);
     told[0] = '\0';
-    copies_update(d, &(struct copy_rules){ f, MARK, names, tell_collision, NULL }, &services, all_known, 1);
-    strmap_done(&services, NULL);
+    for (char **s = each; *s; s++)
+        copies_update(d, &rules, copies_claim(d, &rules, *s)->path, all_known, 1);
     str_split_free(each);
 }
 

@@ -62,6 +62,7 @@ struct sync_stats {
     bool kinds_synced;  /* the source has delivered every kind that is stored */
     bool source_lost;   /* see on_lost in kube.h */
     bool in_step;       /* active, everything wanted is written and nothing waits */
+    bool keeps_up;      /* in_step, except for the changes of the last seconds */
     bool protected;     /* no anonymous client may write the registry, as far as this instance has checked */
     bool unprotectable; /* `protect` has failed, so nothing is written */
     bool login_refused; /* with `protect`: the client has ended, so only a restart helps */

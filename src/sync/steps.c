@@ -1,0 +1,117 @@
+/* steps.c - chooses the dirty paths of the next plan: some of the changes, then some of the backlog.
+ *
+ * A Service goes into a plan with all its dirty slices, and a name in another format with all its instances, so that
+ * new endpoints are written before old ones are removed. Instances are generated only when their name has its turn. */
+#include "sync_internal.h"
+
+#include "copies.h"
+
+/* The limits of one step, for each of the two queues. */
+#define STEP_PATHS 512
+#define STEP_MS    20
+
+static void on_name_collision(void *data, const char *service, const char *name, const char *owner)
+{
+    const struct sync_tree *t = data;
+
+    sync_problem(t->s,
+                 "name collision: Service %s is omitted from %s because %s has the name %s; use --format with %s/%s",
+                 service, t->path, owner, name, t->path, FORMAT_NAMES_DEFAULT);
+}
+
+static struct copy_rules copy_rules_of(struct sync_tree *t)
+{
+    return (struct copy_rules){ t->format, t->s->mark, t->names, on_name_collision, t };
+}
+
+/* All claims must be known before a name gets its owner, so this is not divided into steps. */
+static void claim_names(struct sync *s)
+{
+    struct desired *d = &s->desired;
+
+    LIST_EACH_SAFE(it, &d->unclaimed)
+    {
+        struct path_state *service = CONTAINER_OF(it, struct path_state, unclaimed);
+
+        for (size_t i = 1; i < s->tree_count; i++) {
+            const struct copy_rules rules = copy_rules_of(&s->trees[i]);
+
+            (service->claim_is_urgent ? desired_mark : desired_defer)(d, copies_claim(d, &rules, service->path));
+        }
+        service->claim_is_urgent = false;
+        list_remove(it);
+    }
+}
+
+static void generate_instances(struct sync_tree *t, const char *name)
+{
+    const struct copy_rules rules = copy_rules_of(t);
+    char *path = tree_absolute(t, name);
+
+    copies_update(&t->s->desired, &rules, name, may_remove_services(t->s), clock_mono_ms());
+    report_dubbo_name(t->s, t, name);
+    quoll_cache_children(t->cache, path, mark_unwanted, t); /* only the cache knows what another writer has stored */
+    free(path);
+}
+
+struct step_choice {
+    struct strs *paths;
+    struct list unconfirmed; /* dirty paths whose last write the cache does not show yet */
+};
+
+static void step_take_path(struct step_choice *c, struct path_state *st)
+{
+    if (list_empty(&st->dirty))
+        return;
+    list_remove(&st->dirty);
+    if (list_empty(&st->sent))
+        strs_add(c->paths, st->path);
+    else
+        list_push_back(&c->unconfirmed, &st->dirty);
+}
+
+static void step_take_group(struct sync *s, struct step_choice *c, struct path_state *st)
+{
+    struct sync_tree *t = tree_of(s, st->path);
+
+    if (st->parent && !registry_in_pods(st->path)) {
+        st = st->parent->parent ? st->parent : st;
+        if (t->names)
+            generate_instances(t, st->path);
+        LIST_EACH(it, &st->slices)
+        step_take_path(c, CONTAINER_OF(it, struct path_state, sibling));
+    }
+    for (; st; st = st->parent) /* its parents may have to be created first */
+        step_take_path(c, st);
+}
+
+static void step_take_from(struct sync *s, struct step_choice *c, struct list *queue)
+{
+    size_t limit = c->paths->len + STEP_PATHS;
+    int64_t until_ms = clock_mono_ms() + STEP_MS;
+
+    while (!list_empty(queue) && c->paths->len < limit && clock_mono_ms() < until_ms) {
+        struct path_state *st = CONTAINER_OF(queue->next, struct path_state, dirty);
+
+        if (list_empty(&st->sent))
+            step_take_group(s, c, st);
+        else
+            step_take_path(c, st);
+    }
+}
+
+bool step_choose(struct sync *s, struct strs *ret_paths)
+{
+    struct desired *d = &s->desired;
+    struct step_choice choice = { .paths = ret_paths };
+
+    list_init(&choice.unconfirmed);
+    if (s->tree_count > 1)
+        trees_freeze_unknown(s);
+    claim_names(s);
+    step_take_from(s, &choice, &d->dirty);
+    step_take_from(s, &choice, &d->backlog);
+    bool all = list_empty(&d->dirty) && list_empty(&d->backlog);
+    list_move(&d->dirty, &choice.unconfirmed);
+    return all;
+}
