@@ -79,7 +79,8 @@ def test_forbidden_nodes_are_named_and_count_as_errors_only_once_a_format_needs_
     with Sync(build_dir, server, tmp_path, "--kubeconfig", write_kubeconfig(tmp_path / "config", api.url),
               f"--format=curator=/{tmp_path.name}") as sync:
         sync.resolves_to("node-1:30080", "node-2:30080")
-        eventually(lambda: "access to Nodes is forbidden" in sync.http("/readyz")[1] and sync.ready(), what=sync.log_tail)
+        eventually(lambda: "access to Nodes is forbidden" in sync.http("/readyz")[1], what=sync.log_tail)
+        eventually(sync.ready)
         assert sync.log_tail().count("access to Nodes is forbidden") == 1
         assert sync.metric("quoll_kube_errors_total") == 0
         api.put("services", service(**{"quoll.dev/address": "node-port"}))

@@ -20,7 +20,7 @@ SEEDS = os.environ.get("SYNC_SEEDS", "1").split()
 
 
 class Fleet(contextlib.ExitStack):
-    """Instances of sync with their own routes. Change N moves `web` to 10.0.0.N, and replaces the Service only-N-1 by only-N."""
+    """Instances of sync. Change N moves `web` to 10.0.0.N, and replaces the Service only-N-1 by only-N."""
 
     def __init__(self, build_dir, server, zk, tmp_path):
         super().__init__()
@@ -55,7 +55,8 @@ class Fleet(contextlib.ExitStack):
 
     def await_arrival(self):
         eventually(lambda: self.services() == [f"only-{self.number}", "web"]
-                   and number_in(self.zk.get(self.slice)[0]) == self.number, timeout=ARRIVAL_S, what=f"change {self.number}")
+                   and number_in(self.zk.get(self.slice)[0]) == self.number,
+                   timeout=ARRIVAL_S, what=f"change {self.number}")
 
 
 def number_in(data):
@@ -68,8 +69,8 @@ def cut(gate):
 
 
 def await_withdrawal(process, command="sync"):
-    eventually(lambda: process.metric(f"quoll_{command}_source_lost") == 1 and process.metric(f"quoll_{command}_leading") == 0,
-               what=process.log_tail)
+    eventually(lambda: process.metric(f"quoll_{command}_source_lost") == 1
+               and process.metric(f"quoll_{command}_leading") == 0, what=process.log_tail)
     status, text = process.http("/readyz")
     assert status == 503 and "source lost" in text
 
@@ -104,7 +105,8 @@ def test_a_leader_without_the_api_server_gives_way(fleet, fault):
 
 def test_an_unconfirmed_namespace_keeps_its_entries_and_stalls_no_other(fleet, zk):
     curator = f"/{fleet.dir.name}"
-    leader, standby = (fleet.sync("-n", "shop", "-n", "mail", "--pods", f"--format=curator={curator}") for _ in range(2))
+    flags = "-n", "shop", "-n", "mail", "--pods", f"--format=curator={curator}"
+    leader, standby = fleet.sync(*flags), fleet.sync(*flags)
     eventually(lambda: standby.metric("quoll_kube_watches_total") == 7)
     standby.to_api.silence()
     fleet.change()
@@ -113,7 +115,8 @@ def test_an_unconfirmed_namespace_keeps_its_entries_and_stalls_no_other(fleet, z
     fleet.api.answer = lambda resource, namespace: 403 if namespace == "shop" else 200
     leader.end()
     fleet.api.put_service("mail", "smtp")
-    eventually(lambda: sorted(zk.get_children(curator)) == ["only-2.shop", "smtp.mail", "web.shop"], what=standby.log_tail)
+    eventually(lambda: sorted(zk.get_children(curator)) == ["only-2.shop", "smtp.mail", "web.shop"],
+               what=standby.log_tail)
     fleet.await_arrival()
     fleet.api.answer = lambda resource, namespace: 200
     fleet.change()
@@ -156,7 +159,7 @@ def test_a_publisher_without_the_api_server_gives_way(build_dir, server, zk, tmp
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_no_entry_goes_back_under_random_faults(fleet, zk, seed):
-    """In each round, two of three instances lose a route and then the leader restarts. SYNC_SEEDS="2 3" runs other seeds."""
+    """In each round, two of three instances lose a route and then the leader restarts. SYNC_SEEDS lists the seeds."""
     rng, instances = random.Random(seed), [fleet.sync() for _ in range(3)]
     numbers, listings = [], []
     zk.DataWatch(fleet.slice, lambda data, stat: numbers.append(number_in(data)))
