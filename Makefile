@@ -102,9 +102,10 @@ test-upgrade: build
 	@QUOLL_BUILD=$(BUILD) QUOLL_TEST_SECONDS=1800 $(PYTEST) tests/compat/upgrade.py tests/compat/mixed_discovery.py \
 	  tests/integration/ensemble/test_keeper_ensemble.py::test_leadership_moves_to_an_earlier_release_and_back
 
-# ClickHouse, and PostgreSQL under Patroni, write while the servers of their ensemble are killed in turn; some minutes.
+# Kafka, HBase, ClickHouse and other programs write while the servers of their ensemble fail or are replaced.
 test-programs: build
 	@scripts/deps programs
+	@scripts/build $(BUILD) -Dtests=true quoll drivers
 	@$(PYTEST) -s tests/programs
 
 # The unit tests, the simulator and client suites of an arm64 build under qemu; data directories move between the architectures.

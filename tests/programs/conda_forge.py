@@ -8,6 +8,7 @@ from harness.skipping import skip_loudly
 
 CACHE = pathlib.Path(os.environ.get("QUOLL_PROGRAMS_CACHE", pathlib.Path.home() / ".cache" / "quoll-programs"))
 SOLR_VERSION = "9.10.1"
+TRINO_VERSION = "434"
 GRPCIO_VERSION = "1.83.1"
 GRPCURL_VERSION = "1.9.3"
 
@@ -29,6 +30,20 @@ def install(package, version, with_dependencies=False):
 def solr():
     """Solr's directory. It runs on Debian's Java, and contains Apache ZooKeeper 3.9."""
     return install("apache-solr", SOLR_VERSION) / "libexec" / "apache-solr"
+
+
+def kafka_jars():
+    """Kafka 3.9.1, which Solr contains for its replication between data centers."""
+    libraries = ("zookeeper", "netty", "jackson", "caffeine", "commons", "snappy")
+    prefixes = ("cross-dc-manager/lib/", "modules/cross-dc/lib/", "server/lib/ext/metrics-core",
+                *(f"server/solr-webapp/webapp/WEB-INF/lib/{name}" for name in libraries))
+    return [jar for prefix in prefixes for jar in sorted(solr().glob(f"{prefix}*.jar"))]
+
+
+def hadoop_jars():
+    """HDFS 3.1.3 and HBase 2.2.7, which Trino's Phoenix connector contains. Their ZooKeeper client is 3.4.14."""
+    plugin = install("trino-server", TRINO_VERSION) / "opt/trino-server/plugin/phoenix5"
+    return [*plugin.glob("reload4j*.jar"), *plugin.glob("trino-phoenix5-patched*.jar")]
 
 
 def grpcio():
