@@ -44,14 +44,18 @@ static int64_t stall_limit_ms(const struct peer *p)
     return (int64_t)cfg->tick_ms * (syncs ? MAX(cfg->init_limit, cfg->sync_limit) : cfg->sync_limit);
 }
 
+/* How often a pending write is looked at, and so the most that a pause of this process adds to stuck_ms. */
+static int64_t watch_step_ms(const struct peer *p)
+{
+    return MIN(p->host.cfg->tick_ms, KEEP_DISK_STALL_MS / 4);
+}
+
 /* When writes have waited for the disk for too long, this server leaves, and the quorum goes
  * on without it. Time in which this thread did not run does not count, since the log thread may not
  * have run either. */
 void peer_watch_log(struct peer *p)
 {
-    int32_t tick = p->host.cfg->tick_ms;
-
-    p->stuck_ms = peer_is_writing(p) ? p->stuck_ms + MIN(p->now_ms - p->polled_ms, tick) : 0;
+    p->stuck_ms = peer_is_writing(p) ? p->stuck_ms + MIN(p->now_ms - p->polled_ms, watch_step_ms(p)) : 0;
     p->polled_ms = p->now_ms;
     if (list_empty(&p->writes))
         liveness_sync(p->liveness, p->stuck_ms, false);
@@ -69,7 +73,8 @@ void peer_watch_log(struct peer *p)
 
 int64_t peer_log_next_wake(const struct peer *p)
 {
-    return peer_is_writing(p) && !peer_is_draining(p) ? p->polled_ms + p->host.cfg->tick_ms : INT64_MAX;
+    return peer_is_writing(p) && (!peer_is_draining(p) || peer_is_kept(p)) ? p->polled_ms + watch_step_ms(p)
+                                                                           : INT64_MAX;
 }
 
 /* ---- the window ---- */

@@ -124,6 +124,27 @@ static void test_a_replaced_leader_follows_its_successor_without_another_timeout
     }
 }
 
+static void usual_tick(struct server_config *cfg)
+{
+    cfg->tick_ms = 2000;
+}
+
+static void test_a_pause_during_a_sync_does_not_count_as_a_stalled_disk(void **state)
+{
+    start(3, usual_tick);
+    struct rig_client *c = rig_session(3, 30000);
+
+    SERVER(3)->disk_stalled = true;
+    rig_create(c, "/syncing");
+    rig_run(RIG_STEP_MS);
+    pause_leader(5000);
+    rig_run(100);
+    SERVER(3)->disk_stalled = false;
+    rig_await(rig_serves(3, 2));
+    assert_false(c->closed);
+    rig_await(c->answered == 1);
+}
+
 static const struct patience {
     const char *key, *value, *timeout;
     int64_t pause_ms, epoch;
@@ -162,6 +183,7 @@ int main(void)
         cmocka_unit_test_teardown(test_a_voter_that_does_not_hear_the_leader_causes_no_election, rig_teardown),
         cmocka_unit_test_teardown(test_a_voter_that_returned_and_died_causes_no_election, rig_teardown),
         cmocka_unit_test_teardown(test_a_replaced_leader_follows_its_successor_without_another_timeout, rig_teardown),
+        cmocka_unit_test_teardown(test_a_pause_during_a_sync_does_not_count_as_a_stalled_disk, rig_teardown),
         cmocka_unit_test_teardown(test_local_and_lenient_sessions_tolerate_a_pause_of_3_s_by_default, rig_teardown),
     };
 
