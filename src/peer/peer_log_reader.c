@@ -13,7 +13,6 @@ enum {
     SLICE_RECORDS_MIN = 64,
     SLICE_RECORDS_MAX = 8192,
     SLICE_BYTES = 4 << 20,
-    QUEUED_MAX = 4 << 20, /* with more waiting for the learner's socket, no more is read */
     /* A snapshot costs a Quoll learner its clients, so by default it gets this much log however small the tree is. */
     SHORT_LOG_BYTES = 64 << 20,
 };
@@ -29,8 +28,9 @@ struct log_read {
     int64_t at;      /* the last record given to the leader; at first, where the learner is */
     int64_t durable; /* the log is committed and durable up to here */
     size_t slice_records;
-    bool optional; /* the first slice compares the cost with that of a snapshot */
-    bool any_size; /* and accepts any cost */
+    size_t slice_bytes; /* with as much waiting for the learner's socket, no more is read */
+    bool optional;      /* the first slice compares the cost with that of a snapshot */
+    bool any_size;      /* and accepts any cost */
     bool quoll_learner;
     struct log_cursor *cursor;
     int64_t cursor_at; /* the last record that it has read; -1: none */
@@ -93,7 +93,7 @@ static int read_slice(struct log_read *r, struct failure *err)
 {
     struct log_batch *b = &r->records;
 
-    while (r->cursor_at < r->durable && b->entries.len < r->slice_records && b->bytes.n < SLICE_BYTES) {
+    while (r->cursor_at < r->durable && b->entries.len < r->slice_records && b->bytes.n < r->slice_bytes) {
         struct buf txn;
         int rc = log_cursor_next(r->cursor, &r->cursor_at, &txn, err);
 
@@ -209,7 +209,7 @@ static void slice_read(struct peer *p, struct disk_job *job)
 
 static void send_from_window(struct peer *p, struct log_read *r)
 {
-    for (size_t records = 0, bytes = 0; records < r->slice_records && bytes < SLICE_BYTES; records++) {
+    for (size_t records = 0, bytes = 0; records < r->slice_records && bytes < r->slice_bytes; records++) {
         size_t next = zab_window_after(p->window, r->at); /* each record may evict earlier ones */
 
         if (next == zab_window_len(p->window)) {
@@ -234,6 +234,7 @@ void log_reader_begin(struct peer *p, const struct zab_effect *e)
     r->conn = e->conn;
     r->at = e->zxid;
     r->slice_records = SLICE_RECORDS_MIN;
+    r->slice_bytes = MIN(lag_budget_now(p).bytes / 8, (uint64_t)SLICE_BYTES); /* or the sync would count as lag */
     r->optional = !e->required;
     r->any_size = e->any_size;
     r->quoll_learner = e->knows != 0;
@@ -258,7 +259,7 @@ static int64_t due_ms(const struct peer *p, const struct log_read *r)
 
     if (awaits_disk(p, r))
         return r->due_ms;
-    return !p->host.net->peer_figures(p->net, r->conn, &f) || f.queued < QUEUED_MAX ? 0 : INT64_MAX;
+    return !p->host.net->peer_figures(p->net, r->conn, &f) || f.queued < r->slice_bytes ? 0 : INT64_MAX;
 }
 
 int64_t log_reader_next_wake(const struct peer *p)
