@@ -18,7 +18,7 @@ static size_t conn_watch_memory(struct net *n, const struct conn *c)
     return bytes;
 }
 
-static void evict(struct net *n, struct conn *c, const char *which)
+static void evict_client(struct net *n, struct conn *c, const char *which)
 {
     size_t watches = conn_watch_memory(n, c);
 
@@ -78,9 +78,9 @@ void evict_if_stalled(struct net *n, struct conn *c)
     if (!delays_writes && !delays_reads)
         return;
     if (has_stopped_reading(c, now_ms))
-        evict(n, c, "has stopped reading");
+        evict_client(n, c, "has stopped reading");
     else if (has_stopped_sending(c, now_ms))
-        evict(n, c, "has stopped in the middle of a request");
+        evict_client(n, c, "has stopped in the middle of a request");
 }
 
 /* ---- the largest share ---- */
@@ -126,7 +126,7 @@ void evict_for_buffers(struct net *n)
         }
     }
     for (struct conn *worst; memory_is_exhausted(n) && (worst = conn_with_most(n, buffer_blame)) != NULL;)
-        evict(n, worst, "uses the most");
+        evict_client(n, worst, "uses the most");
 }
 
 static size_t watch_blame(const struct net *n, const struct conn *c)
@@ -150,6 +150,6 @@ void evict_for_watches(struct net *n)
         if (!worst)
             return;
         excess -= (int64_t)conn_watch_memory(n, worst);
-        evict(n, worst, "has the most watches");
+        evict_client(n, worst, "has the most watches");
     }
 }

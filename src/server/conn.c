@@ -321,7 +321,8 @@ static enum request_route conn_route(struct net *n, struct conn *c, const struct
     return read_queue_offer(&c->reads, q, &load, &ctx, reserved);
 }
 
-static inline int conn_parse(const struct net *n, const struct conn *c, struct buf frame, struct client_request *ret)
+static inline int conn_decode_request(const struct net *n, const struct conn *c, struct buf frame,
+                                      struct client_request *ret)
 {
     return c->xid64 ? xid64_request_read(frame, n->s->net_role, ret) : client_request_read(frame, n->s->net_role, ret);
 }
@@ -333,7 +334,7 @@ static size_t conn_request(struct net *n, struct conn *c, struct buf frame, size
     struct client_request q;
     uint32_t reserved = 0;
 
-    if (conn_parse(n, c, frame, &q) < 0) {
+    if (conn_decode_request(n, c, frame, &q) < 0) {
         conn_close(n, c, "packet too short for a request header");
         return len;
     }
@@ -434,7 +435,7 @@ bool conn_answer_if_ping(struct net *n, struct conn *c, struct buf frame)
 {
     struct client_request q;
 
-    if (conn_parse(n, c, frame, &q) < 0 || q.op != ZK_OP_PING || c->batch || !conn_has_room(n, c))
+    if (conn_decode_request(n, c, frame, &q) < 0 || q.op != ZK_OP_PING || c->batch || !conn_has_room(n, c))
         return false;
     size_t at = c->out.n;
     conn_note_request(n, c, q.xid, q.op);

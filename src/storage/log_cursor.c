@@ -13,7 +13,7 @@ struct log_cursor {
     struct log_position last; /* of the last record read; zxid -1: none */
 };
 
-static int list_files(const struct storage_config *cfg, bool logs, struct zxid_files *files, struct failure *err)
+static int cursor_list_files(const struct storage_config *cfg, bool logs, struct zxid_files *files, struct failure *err)
 {
     char *dir = storage_dir(cfg, logs);
 
@@ -48,7 +48,7 @@ static int enter_file(struct log_cursor *c, size_t i, struct failure *err)
 
 static int enter_next_file(struct log_cursor *c, struct failure *err)
 {
-    int rc = c->logs.items[c->logs.len - 1].zxid > c->file_zxid ? 0 : list_files(c->cfg, true, &c->logs, err);
+    int rc = c->logs.items[c->logs.len - 1].zxid > c->file_zxid ? 0 : cursor_list_files(c->cfg, true, &c->logs, err);
     size_t i = 0;
 
     while (i < c->logs.len && c->logs.items[i].zxid <= c->file_zxid)
@@ -99,7 +99,7 @@ static int skip_record(struct log_cursor *c, struct failure *err)
     return log_cursor_next(c, &zxid, &txn, err);
 }
 
-static int move_to(struct log_cursor *c, struct log_position at, struct failure *err)
+static int cursor_move_to(struct log_cursor *c, struct log_position at, struct failure *err)
 {
     int rc = at.file == c->file_zxid ? 0 : enter_file(c, storage_first_log(&c->logs, at.file), err);
 
@@ -116,12 +116,12 @@ static int move_to(struct log_cursor *c, struct log_position at, struct failure 
 static int approach(struct log_cursor *c, int64_t from, struct failure *err)
 {
     struct log_position indexed = log_index_find(c->index, from);
-    int rc = list_files(c->cfg, true, &c->logs, err);
+    int rc = cursor_list_files(c->cfg, true, &c->logs, err);
 
     if (rc == 0)
         rc = enter_file(c, storage_first_log(&c->logs, from), err);
     if (rc == 0 && indexed.file == c->file_zxid)
-        rc = move_to(c, indexed, err);
+        rc = cursor_move_to(c, indexed, err);
     if (rc == 0)
         rc = skip_record(c, err);
     if (rc == 0 && c->last.zxid > from && (c->file.behind == 0 || c->file.behind > from))
@@ -139,7 +139,7 @@ static int search(struct log_cursor *c, int64_t from, int64_t durable, struct lo
 {
     struct zxid_files snaps = { 0 };
     bool own = is_in_own_file(c);
-    int rc = own ? 0 : list_files(c->cfg, false, &snaps, err);
+    int rc = own ? 0 : cursor_list_files(c->cfg, false, &snaps, err);
 
     *ret = c->last;
     while (rc == 0 && c->last.zxid < (own ? from : durable)) {
@@ -172,7 +172,7 @@ int log_cursor_open(const struct storage_config *cfg, struct txnlog *log, int64_
     if (rc == 0)
         rc = search(c, from, durable, &first, err);
     if (rc == 0)
-        rc = move_to(c, first, err);
+        rc = cursor_move_to(c, first, err);
     if (rc == 0)
         *ret = c;
     else

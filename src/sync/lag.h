@@ -6,20 +6,20 @@
 
 #define LAG_MAX_MS 5000
 
-struct lag {
+struct sync_lag {
     int64_t unplanned_ms; /* arrival of the oldest change that no plan covers; 0: none */
     int64_t planned_ms;   /* the same for those in a plan */
     bool caught_up;       /* at least once */
 };
 
-static inline void lag_on_change(struct lag *lag, int64_t now_ms)
+static inline void lag_on_change(struct sync_lag *lag, int64_t now_ms)
 {
     if (!lag->unplanned_ms)
         lag->unplanned_ms = now_ms;
 }
 
 /* A plan covers all changes so far. */
-static inline void lag_on_planned(struct lag *lag)
+static inline void lag_on_planned(struct sync_lag *lag)
 {
     if (!lag->planned_ms)
         lag->planned_ms = lag->unplanned_ms;
@@ -27,13 +27,13 @@ static inline void lag_on_planned(struct lag *lag)
 }
 
 /* That plan is written. */
-static inline void lag_on_written(struct lag *lag)
+static inline void lag_on_written(struct sync_lag *lag)
 {
     lag->planned_ms = 0;
     lag->caught_up = true;
 }
 
-static inline bool lag_is_small(const struct lag *lag, int64_t now_ms)
+static inline bool lag_is_small(const struct sync_lag *lag, int64_t now_ms)
 {
     int64_t oldest_ms = lag->planned_ms ? lag->planned_ms : lag->unplanned_ms;
 

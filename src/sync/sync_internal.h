@@ -89,7 +89,7 @@ struct sync {
     size_t batch, first_op;         /* its next batch, and that one's first op */
     bool plan_has_all;              /* no dirty path was left for the next step */
     bool plan_outdated;             /* the rest of it must not be written */
-    struct lag lag;
+    struct sync_lag lag;
     bool in_flight;
     struct in_flight *in_flight_ref;
     struct making_trees *making_trees; /* NULL: no root of a format is being created */

@@ -67,7 +67,7 @@ struct dubbo_sync {
     int64_t recheck_at_ms; /* 0: no plan is due by time alone */
     json_t *memory;        /* see struct dubbo_world */
     struct backoff retry;
-    struct lag lag;
+    struct sync_lag lag;
     bool told_unreadable, closing, timer_closed;
 };
 
