@@ -400,8 +400,7 @@ void liveness_receive(struct liveness *l, int64_t sid, const struct notification
 
     if (sid == l->leader_sid && is_round_trip(l, r, &n->heartbeat))
         note_delay(l, &r->round_trip, l->now_ms - n->heartbeat.echo_ms, r);
-    if (l->polling)
-        note_late_response(l, r);
+    note_late_response(l, r); /* also between two parts of a pre-vote: see begin_polling */
     if (n->heartbeat.echo_ms != r->last.echo_ms && !n->heartbeat.isolated) {
         r->answered_ms = l->now_ms;
         r->offset_ms = l->now_ms - n->heartbeat.sent_ms;

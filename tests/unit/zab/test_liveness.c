@@ -343,6 +343,32 @@ static void a_break_in_all_links_ends_no_role_if_the_leader_returns_last(void **
     }
 }
 
+/* The connections keep their messages during the break, and then deliver them one after the other. */
+static void a_break_in_all_links_ends_no_role_in_any_order_of_their_return(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        struct world *w = world_new(0);
+
+        w->rng = seed;
+        w->delay_ms = (int64_t)random_below(&w->rng, 4);
+        run(w, (int64_t)random_below(&w->rng, 2 * (uint64_t)BEAT_MS));
+        for (enum port port = 0; port < PORTS; port++)
+            for (int64_t from = 1; from <= MEMBERS; from++)
+                for (int64_t to = 1; to <= MEMBERS; to++)
+                    w->link_ms[port][from][to] = w->now_ms + 1000 + (int64_t)random_below(&w->rng, BEAT_MS);
+        run(w, 1000);
+        for (size_t i = 0; i < w->flights.len; i++) {
+            struct flight *f = &w->flights.items[i];
+
+            f->at_ms = w->link_ms[f->port][f->from][f->to] += (int64_t)random_below(&w->rng, 2);
+        }
+        run(w, 2000);
+        assert_nobody_left(w);
+        world_free(w);
+    }
+}
+
 /* The leader's election connection to server 2 recovers long after its quorum connection, and delivers old news. */
 static void a_delayed_report_of_isolation_ends_no_role(void **state)
 {
@@ -804,6 +830,7 @@ int main(void)
         cmocka_unit_test(a_leader_steps_down_when_its_quorum_cannot_return),
         cmocka_unit_test(an_isolated_leader_and_its_learners_let_clients_go_after_two_thirds_of_their_timeout),
         cmocka_unit_test(a_break_in_all_links_ends_no_role_if_the_leader_returns_last),
+        cmocka_unit_test(a_break_in_all_links_ends_no_role_in_any_order_of_their_return),
         cmocka_unit_test(a_delayed_report_of_isolation_ends_no_role),
         cmocka_unit_test(a_leader_that_stays_silent_after_a_break_in_all_links_is_left),
         cmocka_unit_test(a_break_in_all_links_does_not_delay_the_next_detection),
