@@ -2,27 +2,20 @@
 #include "claims.h"
 
 #include "base/str.h"
+#include "object.h"
 
 #define BITNAMI_LOG_TEMPLATE "data-log"
-
-static const char *name_of(const json_t *object)
-{
-    const char *name = json_string_value(json_object_get(json_object_get(object, "metadata"), "name"));
-
-    return name ? name : "";
-}
 
 /* An unbound claim is empty, unless it names a volume or a source. */
 static bool may_hold_data(const json_t *claim)
 {
-    const json_t *spec = json_object_get(claim, "spec");
-    const char *phase = json_string_value(json_object_get(json_object_get(claim, "status"), "phase"));
+    const char *phase = object_text(claim, "status", "phase");
 
     if (json_object_get(json_object_get(claim, "metadata"), "deletionTimestamp"))
         return false;
-    return (phase && strcmp(phase, "Pending") != 0) || json_string_length(json_object_get(spec, "volumeName")) > 0 ||
-           json_is_object(json_object_get(spec, "dataSource")) ||
-           json_is_object(json_object_get(spec, "dataSourceRef"));
+    return (*phase && strcmp(phase, "Pending") != 0) || *object_text(claim, "spec", "volumeName") ||
+           json_is_object(object_member(claim, "spec", "dataSource")) ||
+           json_is_object(object_member(claim, "spec", "dataSourceRef"));
 }
 
 /* -1: the claim does not come from this template and StatefulSet. */
@@ -40,7 +33,7 @@ static int claim_check(const char *claim, const json_t *templates, const char *s
                        struct failure *err)
 {
     for (size_t i = 0; i < json_array_size(templates); i++) {
-        int64_t ordinal = claim_ordinal(claim, name_of(json_array_get(templates, i)), set);
+        int64_t ordinal = claim_ordinal(claim, object_text(json_array_get(templates, i), "metadata", "name"), set);
 
         if (ordinal >= 0 && ordinals_have(founders, ordinal))
             return 0;
@@ -68,7 +61,7 @@ int claims_check(const json_t *claims, const json_t *templates, const char *set,
         const json_t *claim = json_array_get(claims, i - 1);
 
         if (may_hold_data(claim))
-            rc = claim_check(name_of(claim), templates, set, founders, err);
+            rc = claim_check(object_text(claim, "metadata", "name"), templates, set, founders, err);
     }
     return rc;
 }

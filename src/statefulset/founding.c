@@ -4,13 +4,6 @@
 #include "base/str.h"
 #include "object.h"
 
-static const char *data_of(const json_t *config_map, const char *key)
-{
-    const char *text = json_string_value(json_object_get(json_object_get(config_map, "data"), key));
-
-    return text ? text : "";
-}
-
 /* "1-3": the numbers of the first and the last server. */
 static int founders_read(const char *text, struct ordinals *ret)
 {
@@ -29,7 +22,8 @@ static int founders_read(const char *text, struct ordinals *ret)
 
 int founding_read(const json_t *config_map, struct founding *ret, struct failure *err)
 {
-    const char *state = data_of(config_map, "state"), *founders = data_of(config_map, "founders");
+    const char *state = object_text(config_map, "data", "state"),
+               *founders = object_text(config_map, "data", "founders");
     struct founding f = { .over = strcmp(state, "founded") == 0 };
 
     if (!f.over && strcmp(state, "founding") != 0)

@@ -5,22 +5,22 @@
 #include <stdio.h>
 
 #include "base/str.h"
+#include "object.h"
 
 #define ID_KEY    "quoll.dev/ensemble-id"
 #define EPOCH_KEY "quoll.dev/epoch"
 
 enum { ID_DIGITS = 16 };
+enum { SUPERSEDED_MS = 10000 }; /* longer than a server takes to notice that its leader was replaced */
 
 struct ensemble_mark incumbent_read(const json_t *config_map)
 {
-    const json_t *annotations = json_object_get(json_object_get(config_map, "metadata"), "annotations");
-    const char *id = json_string_value(json_object_get(annotations, ID_KEY));
-    const char *epoch = json_string_value(json_object_get(annotations, EPOCH_KEY));
+    const char *id = object_annotation(config_map, ID_KEY);
     struct ensemble_mark mark = { 0 };
 
-    if (id && strlen(id) == ID_DIGITS && strspn(id, "0123456789abcdef") == ID_DIGITS)
+    if (strlen(id) == ID_DIGITS && strspn(id, "0123456789abcdef") == ID_DIGITS)
         mark.id = strtoull(id, NULL, 16);
-    if (epoch && str_to_i64(epoch, 0, UINT32_MAX, &mark.epoch) < 0)
+    if (str_to_i64(object_annotation(config_map, EPOCH_KEY), 0, UINT32_MAX, &mark.epoch) < 0)
         mark.epoch = 0;
     return mark;
 }
@@ -47,4 +47,51 @@ enum incumbency incumbent_compare(struct ensemble_mark recorded, struct ensemble
     if (own.epoch < recorded.epoch) /* only a forced recovery leaves a second quorum; volumes may be rolled back */
         return epoch_is_forced(recorded.epoch) ? INCUMBENT_SUPERSEDED : INCUMBENT_SAME;
     return own.epoch > recorded.epoch || (own.id && !recorded.id) ? INCUMBENT_BEHIND : INCUMBENT_SAME;
+}
+
+struct ensemble_mark guard_binding(const struct incumbent_guard *g, struct ensemble_mark own, bool leads)
+{
+    bool recovered = g->lacked_id && epoch_is_forced(own.epoch) && own.epoch > g->incumbent.epoch;
+
+    if (recovered || (g->sole_joiner && leads))
+        return (struct ensemble_mark){ 0 };
+    return g->incumbent;
+}
+
+static void explain_conflict(struct incumbent_guard *g, enum incumbency verdict, struct ensemble_mark own)
+{
+    if (verdict == INCUMBENT_FOREIGN)
+        failure_set(&g->conflict, RC_INVAL,
+                    "not serving: volume of another ensemble: its ID is %016llx, but the ConfigMap %s records "
+                    "%016llx. Each may have writes that the other lacks, so copy this volume before you replace it. "
+                    "If all pods report this, delete the ConfigMap; see \"Lost volumes\" in docs/kubernetes.md",
+                    (unsigned long long)own.id, g->map_name, (unsigned long long)g->incumbent.id);
+    else if (verdict == INCUMBENT_SUPERSEDED)
+        failure_set(&g->conflict, RC_INVAL,
+                    "not serving: outdated quorum: this server is in epoch %lld, but the ConfigMap %s records epoch "
+                    "%lld, as after a forced recovery. Copy this volume before you replace it. If you rolled all "
+                    "volumes back, delete the ConfigMap; see \"Lost volumes\" in docs/kubernetes.md",
+                    (long long)own.epoch, g->map_name, (long long)g->incumbent.epoch);
+    else
+        g->conflict = (struct failure){ "" };
+}
+
+enum incumbency guard_check(struct incumbent_guard *g, struct ensemble_mark own, bool leads, int64_t now_ms,
+                            bool *ret_stop)
+{
+    if (own.id && own.id == g->incumbent.id)
+        g->lacked_id = false;
+    enum incumbency verdict = incumbent_compare(guard_binding(g, own, leads), own);
+
+    explain_conflict(g, verdict, own);
+    if (verdict != INCUMBENT_SUPERSEDED)
+        g->superseded_ms = 0;
+    else if (g->superseded_ms == 0)
+        g->superseded_ms = now_ms;
+    *ret_stop = verdict == INCUMBENT_FOREIGN || (g->superseded_ms > 0 && now_ms - g->superseded_ms > SUPERSEDED_MS);
+    if (*g->conflict.text)
+        g->confirmed = false;
+    else if (own.epoch > 0 && verdict != INCUMBENT_NONE)
+        g->confirmed = true;
+    return verdict;
 }

@@ -1,12 +1,10 @@
-/* membership.c - the shell around pod.h and founding.h: asks the API server, one question after the
- * other, and acts on the answers.
+/* membership.c - the I/O around round.h: reads the facts of each round, and carries out its action.
  *
  * Each round reads the StatefulSet and the ConfigMap again, and every write names the version that it read. Only the
- * guard (guard.h) remembers anything between rounds. */
+ * guard (incumbent.h) remembers anything between rounds. */
 #include "statefulset/membership.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "applied_claim.h"
@@ -17,13 +15,12 @@
 #include "claims.h"
 #include "datadir/pause.h"
 #include "departure.h"
-#include "founding.h"
-#include "guard.h"
 #include "kube/call.h"
 #include "kube/kube.h"
 #include "object.h"
 #include "restore_protocol.h"
 #include "restore_receiver.h"
+#include "round.h"
 #include "stuck_pods.h"
 #include "volume.h"
 
@@ -39,22 +36,16 @@ struct membership {
     uv_timer_t timer;
     struct kube_caller *caller;
     struct stateful_pod pod;
-    char *set_path, *map_name, *maps_path, *map_path; /* of the StatefulSet and the ConfigMap */
-    struct server_config *cfg;                        /* of a server that is to start */
-    struct server *server;                            /* NULL until it has started */
-    bool joins;                                       /* it has no data, and must not found an ensemble */
-    bool knows;                                       /* cfg names the members */
-    bool asking;                                      /* a round of questions is under way */
-    int64_t ask_ms;                                   /* the next one is due */
-    struct ordinals wanted;                           /* of this round */
-    char set_uid[64];                                 /* the same; "": unknown */
-    json_t *set;                                      /* the same: the StatefulSet */
-    const json_t *templates;                          /* its volumeClaimTemplates */
-    json_t *map;                                      /* the same: the ConfigMap; NULL: there is none */
+    char *set_path, *map_name, *map_path; /* of the StatefulSet and the ConfigMap */
+    struct server_config *cfg;            /* of a server that is to start */
+    struct server *server;                /* NULL until it has started */
+    enum pod_state state;                 /* that it has without a quorum */
+    struct ordinals founders;             /* with which it started to bootstrap */
+    bool asking;                          /* a round is in progress */
+    int64_t ask_ms;                       /* when the next one is due */
+    json_t *set, *map;                    /* as this round has read them; map is NULL if there is none */
     struct failure waits;
     struct volume volume;
-    bool has_history;         /* an ensemble has served the volume's data */
-    struct ordinals founders; /* with which this server started to bootstrap; else none */
     struct incumbent_guard guard;
     int64_t check_deadline_ms; /* when it stops waiting for the ConfigMap; 0: it does not wait */
     struct restore_receiver *receiver;
@@ -62,8 +53,7 @@ struct membership {
     struct stuck_pods stuck;
     struct applied_claim data_claim, backup_claim;
     struct departure departure;
-    bool end_asked; /* this round of questions began after the departure */
-    int open_parts;
+    bool end_asked; /* this round began after the departure */
     void (*closed)(void *data);
     void *closed_data;
 };
@@ -80,47 +70,38 @@ static int look_at_volume(struct membership *m, struct failure *err)
     struct wr lines = wr_init(0);
     int rc = volume_inspect(&m->volume, &m->pod, &lines, err);
 
-    m->has_history = rc == 0 && lines.n > 0;
+    m->state = rc == 0 && lines.n > 0 ? POD_RETURNING : POD_NEW;
     m->guard.lacked_id = rc == 0 && volume_mark(&m->volume).id == 0;
     if (rc == 0)
         m->restored = volume_read_restore(&m->volume);
-    if (m->has_history)
+    if (m->state == POD_RETURNING)
         m->check_deadline_ms = clock_mono_ms() + CHECK_API_MS;
     wr_done(&lines);
     return rc;
 }
 
-static void say_how_it_begins(const struct membership *m, struct failure *ret)
-{
-    if (m->joins)
-        failure_set(
-            ret, 0,
-            "joining the ensemble: this server has no data and copies it from the leader. If all volumes are "
-            "lost, set the chart's restore values, or delete the ConfigMap %s and restart the pods to bootstrap "
-            "an empty ensemble",
-            m->map_name);
-    else
-        failure_set(ret, 0, "bootstrapping a new ensemble: all of its servers must start");
-}
+#define JOINING_TEXT                                                                                                 \
+    "joining the ensemble: this server has no data and copies it from the leader. If all volumes are lost, set the " \
+    "chart's restore values, or delete the ConfigMap %s and restart the pods to bootstrap an empty ensemble"
 
-static void begin_without_data(struct membership *m, const struct founding *f)
+static void begin_without_data(struct membership *m, const struct round_facts *f, enum pod_state state)
 {
     struct failure text;
     struct wr lines = wr_init(0);
 
     restore_receiver_close(&m->receiver);
-    m->joins = !founding_allows(f, m->pod.ordinal);
-    m->cfg->db_autocreate = !m->joins;
-    m->guard.sole_joiner = m->joins && m->wanted.count == 1;
-    if (!m->joins)
-        m->founders = f->founders;
-    say_how_it_begins(m, &text);
-    log_info("members", "%s", text.text);
-    stateful_members(&m->pod, founding_members(f, m->wanted, m->pod.ordinal), &lines);
+    m->state = state;
+    m->founders = f->map->founders;
+    m->cfg->db_autocreate = state == POD_BOOTSTRAPPING;
+    m->guard.sole_joiner = state == POD_JOINING && f->wanted.count == 1;
+    if (state == POD_JOINING)
+        log_info("members", JOINING_TEXT, m->map_name);
+    else
+        log_info("members", "bootstrapping a new ensemble: all of its servers must start");
+    stateful_members(&m->pod, founding_members(f->map, f->wanted, f->ordinal), &lines);
     int rc = set_members(m, wr_cstr(&lines), &text);
     ASSERT(rc == 0); /* they are our own lines */
     wr_done(&lines);
-    m->knows = true;
 }
 
 /* ---- one ensemble behind the Service ---- */
@@ -166,13 +147,13 @@ static enum incumbency check_incumbent(struct membership *m, struct ensemble_mar
 static void begin_with_history(struct membership *m)
 {
     struct wr lines = wr_init(0);
-    struct failure err = { "volume changed: its members file is gone" };
+    struct failure err = { "volume changed: its members file was deleted while the server waited to start" };
 
     if (volume_inspect(&m->volume, &m->pod, &lines, &err) < 0 || lines.n == 0 ||
         set_members(m, wr_cstr(&lines), &err) < 0)
         restart_container(err.text);
     wr_done(&lines);
-    m->knows = true;
+    m->state = POD_RESUMED;
 }
 
 /* Without an answer from the API server, a server with data starts and serves unless it knows of a conflict. */
@@ -203,7 +184,7 @@ static void look_at_quorum(struct membership *m)
     }
 }
 
-/* ---- questions ---- */
+/* ---- requests to the API server ---- */
 
 /* problem: "" when all is well. */
 static void round_over(struct membership *m, const char *problem)
@@ -242,18 +223,19 @@ static void on_map_written(void *data, const struct kube_answer *answer)
  * POST. Server-side apply needs the right to create only this name, and conflicts with another pod's values. */
 static void create_map(struct membership *m, const json_t *map)
 {
-    if (!*object_annotation(m->set, RESTORE_JOB_KEY)) {
-        kube_call(m->caller, "POST", m->maps_path, map, on_map_written, m);
-        return;
-    }
-    char *path = x_asprintf("%s?fieldManager=quoll-%lld", m->map_path, (long long)m->pod.ordinal);
-    kube_call(m->caller, "APPLY", path, map, on_map_written, m);
+    bool restores = *object_annotation(m->set, RESTORE_JOB_KEY);
+    char *path = restores ? x_asprintf("%s?fieldManager=quoll-%lld", m->map_path, (long long)m->pod.ordinal)
+                          : x_asprintf("/api/v1/namespaces/%s/configmaps", m->pod.ns);
+
+    kube_call(m->caller, restores ? "APPLY" : "POST", path, map, on_map_written, m);
     free(path);
 }
 
 static enum map_owner map_owner(const struct membership *m)
 {
-    return m->set_uid[0] ? founding_owner(m->map, m->set_uid) : MAP_OWNER_THIS;
+    const char *uid = object_text(m->set, "metadata", "uid");
+
+    return *uid ? founding_owner(m->map, uid) : MAP_OWNER_THIS;
 }
 
 /* Does this round's ConfigMap exist, and is it not a deleted StatefulSet's? */
@@ -262,28 +244,20 @@ static bool map_applies(const struct membership *m)
     return m->map && map_owner(m) != MAP_OWNER_DELETED;
 }
 
-/* A new bootstrap records its restore, because a rollback can remove the StatefulSet's annotation. */
-static void record_restore_request(const struct membership *m, json_t *map)
-{
-    const char *job = object_annotation(m->set, RESTORE_JOB_KEY);
-    json_t *annotations = json_object_get(json_object_get(map, "metadata"), "annotations");
-
-    if (strcmp(job, object_annotation(m->map, RESTORE_JOB_KEY)) != 0)
-        json_object_set_new(annotations, RESTORE_JOB_KEY, json_string(job));
-}
-
 /* The write fails if the ConfigMap has changed since this round read it. */
 static void write_map(struct membership *m, const struct founding *f, struct ensemble_mark incumbent, bool with_owner)
 {
     json_t *map = founding_config_map(m->map_name, f);
-    json_t *version = json_object_get(json_object_get(m->map, "metadata"), "resourceVersion");
+    json_t *version = object_member(m->map, "metadata", "resourceVersion");
+    const char *job = object_annotation(m->set, RESTORE_JOB_KEY), *uid = object_text(m->set, "metadata", "uid");
 
     incumbent_write(map, incumbent);
-    if (!f->over && !map_applies(m))
-        record_restore_request(m, map);
+    /* A new bootstrap records its restore, because a rollback can remove the StatefulSet's annotation. */
+    if (!f->over && !map_applies(m) && strcmp(job, object_annotation(m->map, RESTORE_JOB_KEY)) != 0)
+        json_object_set_new(object_member(map, "metadata", "annotations"), RESTORE_JOB_KEY, json_string(job));
     founding_set_labels(map, m->set);
-    if (with_owner && m->set_uid[0])
-        founding_set_owner(map, m->pod.set, m->set_uid);
+    if (with_owner && *uid)
+        founding_set_owner(map, m->pod.set, uid);
     if (version)
         json_object_set(json_object_get(map, "metadata"), "resourceVersion", version);
     if (m->map)
@@ -295,7 +269,7 @@ static void write_map(struct membership *m, const struct founding *f, struct ens
 
 static void write_founders(struct membership *m)
 {
-    write_map(m, &(struct founding){ .founders = m->wanted }, (struct ensemble_mark){ 0 }, !map_applies(m));
+    write_map(m, &(struct founding){ false, statefulset_pods(m->set) }, (struct ensemble_mark){ 0 }, !map_applies(m));
 }
 
 static void on_claims(void *data, const struct kube_answer *answer);
@@ -313,7 +287,9 @@ static void list_claims(struct membership *m, const char *from)
 static void on_claims(void *data, const struct kube_answer *answer)
 {
     struct membership *m = data;
-    const char *next = json_string_value(json_object_get(json_object_get(answer->object, "metadata"), "continue"));
+    const char *next = object_text(answer->object, "metadata", "continue");
+    const json_t *claims = json_object_get(answer->object, "items");
+    const json_t *templates = object_member(m->set, "spec", "volumeClaimTemplates");
     struct failure err;
 
     if (answer->status == 403 && !map_applies(m)) { /* the Role of an earlier release */
@@ -322,92 +298,48 @@ static void on_claims(void *data, const struct kube_answer *answer)
         write_founders(m);
     } else if (answer->status != 200) {
         round_answered(m, answer);
-    } else if (claims_check(json_object_get(answer->object, "items"), m->templates, m->pod.set, m->wanted, &err) < 0) {
+    } else if (claims_check(claims, templates, m->pod.set, statefulset_pods(m->set), &err) < 0) {
         round_over(m, err.text);
-    } else if (next && *next) {
+    } else if (*next) {
         list_claims(m, next);
     } else {
         write_founders(m);
     }
 }
 
-/* The StatefulSet's current pods become the founders, unless they leave a claim unused. */
-static void propose_founders(struct membership *m)
+/* Ends the round with this merge patch of the ConfigMap, which it frees, or else with the problem. */
+static void end_with_patch(struct membership *m, json_t *patch, const char *problem)
 {
-    if (json_array_size(m->templates) > 0)
-        list_claims(m, "");
+    if (patch)
+        kube_call(m->caller, "PATCH", m->map_path, patch, on_map_written, m);
     else
-        write_founders(m);
+        round_over(m, problem);
+    json_decref(patch);
 }
 
-/* Tells the server, which has started, what members there should be. It acts if it leads. */
-static void want_members(struct membership *m)
+/* ---- a round ---- */
+
+static json_t *report_for_job(const struct membership *m, const struct round_facts *f)
+{
+    struct restore_report report = { f->ordinal, object_annotation(m->set, RESTORE_JOB_KEY), &m->restored };
+
+    if (f->state != POD_NEW)
+        report.answer = f->state >= POD_FOLLOWING ? RESTORE_SERVING : f->empty ? RESTORE_EMPTY : RESTORE_HAS_DATA;
+    return f->map ? restore_report_patch(m->map, f->map, &report) : NULL;
+}
+
+static void serve_in_quorum(struct membership *m, const struct round_facts *f, struct ensemble_mark own)
 {
     struct wr lines = wr_init(0);
-
-    stateful_members(&m->pod, m->wanted, &lines);
-    server_want_members(m->server, wr_cstr(&lines));
-    wr_done(&lines);
-}
-
-/* True: the ConfigMap lacks the volume's restore record or this answer, and the round ends by writing them. */
-static bool report_to_job(struct membership *m, const struct founding *f, enum restore_answer answer)
-{
-    struct restore_report report = { m->pod.ordinal, object_annotation(m->set, RESTORE_JOB_KEY), &m->restored, answer };
-    json_t *patch = restore_report_patch(m->map, f, &report);
-
-    if (!patch)
-        return false;
-    kube_call(m->caller, "PATCH", m->map_path, patch, on_map_written, m);
-    json_decref(patch);
-    return true;
-}
-
-static void settle_restore(struct membership *m, struct ensemble_mark own)
-{
     struct failure err;
 
+    stateful_members(&m->pod, f->wanted, &lines);
+    if (f->state == POD_LEADING)
+        server_want_members(m->server, wr_cstr(&lines));
+    wr_done(&lines);
     if (restore_settle(&m->restored, own, volume_has_backup(&m->volume, &m->restored)) &&
         volume_write_restore(&m->volume, &m->restored, &err) < 0)
         log_warn("members", "cannot record the restore: %s", err.text);
-}
-
-/* The record comes before any change of members: a founder that loses its data must not bootstrap again. */
-static void act_in_quorum(struct membership *m, struct founding f, struct ensemble_mark own, enum incumbency verdict)
-{
-    struct ensemble_mark mark = { own.id ? own.id : guard_binding(&m->guard, own, is_leader(m)).id, own.epoch };
-    bool outdated = !f.over || verdict != INCUMBENT_SAME;
-
-    f.over = true;
-    if (outdated) {
-        write_map(m, &f, mark, !map_applies(m));
-        return;
-    }
-    if (server_leads(m->server))
-        want_members(m);
-    settle_restore(m, own);
-    if (report_to_job(m, &f, RESTORE_SERVING))
-        return;
-    if (server_leads(m->server) && map_owner(m) == MAP_OWNER_NONE)
-        write_map(m, &f, mark, true); /* last, since some clusters refuse it without the right to delete */
-    else
-        round_over(m, "");
-}
-
-static bool is_restoring(const struct membership *m, const struct founding *f)
-{
-    return !f->over && (*object_annotation(m->set, RESTORE_JOB_KEY) || *object_annotation(m->map, RESTORE_JOB_KEY));
-}
-
-static bool needs_backup(const struct membership *m, const struct founding *f)
-{
-    return is_restoring(m, f) && m->pod.ordinal == f->founders.first && volume_is_empty(&m->volume);
-}
-
-static bool holds_outdated_backup(const struct membership *m, const struct founding *f)
-{
-    return !f->over && restore_is_outdated(&m->restored, object_annotation(m->set, RESTORE_JOB_KEY)) &&
-           volume_is_unserved(&m->volume, &m->restored);
 }
 
 /* Ends the round. */
@@ -431,93 +363,84 @@ static void await_backup(struct membership *m)
                     "deploy again. To start without data, remove the restore values and delete the ConfigMap %s",
                     job, m->map_name);
     m->restored = volume_read_restore(&m->volume);
-    if (patch)
-        kube_call(m->caller, "PATCH", m->map_path, patch, on_map_written, m);
-    else
-        round_over(m, why.text);
+    end_with_patch(m, patch, why.text);
     if (rc > 0)
         m->ask_ms = 0; /* the next round reports the backup, and starts the server */
-    json_decref(patch);
 }
 
-/* A sole server leads with imported data, which may be a backup that it received while the others were down. */
-static bool holds_unused_backup(const struct membership *m, const struct founding *f)
+static void gather_facts(const struct membership *m, struct round_facts *f)
 {
-    return *object_annotation(m->map, RESTORE_HOST_KEY) && f->over && f->founders.count > 1 && m->wanted.count == 1 &&
-           !volume_is_empty(&m->volume);
-}
-
-/* Ends the round. */
-static void start_without_history(struct membership *m, const struct founding *f)
-{
+    const char *job = object_annotation(m->set, RESTORE_JOB_KEY);
     struct restore_record first = restore_record_parse(object_annotation(m->map, RESTORE_RECORD_KEY));
-    struct failure why = { "" };
 
-    if (holds_outdated_backup(m, f)) {
+    f->restore_requested = *job;
+    f->rollout_pending = stuck_pods_rollout_pending(m->set);
+    f->map_unowned = map_owner(m) == MAP_OWNER_NONE;
+    f->restore_recorded = *object_annotation(m->map, RESTORE_JOB_KEY);
+    f->backup_awaited = *object_annotation(m->map, RESTORE_HOST_KEY);
+    f->first_has_backup = *first.job;
+    f->first_is_outdated = restore_is_outdated(&first, job);
+    f->empty = volume_is_empty(&m->volume);
+    f->outdated_backup = restore_is_outdated(&m->restored, job) && volume_is_unserved(&m->volume, &m->restored);
+    json_t *report = report_for_job(m, f);
+    f->report_due = report != NULL;
+    json_decref(report);
+}
+
+/* Each action ends the round, at once or with the response to its request. */
+static void act_on_facts(struct membership *m, const struct round_facts *f, struct ensemble_mark own)
+{
+    struct ensemble_mark mark = { own.id ? own.id : guard_binding(&m->guard, own, is_leader(m)).id, own.epoch };
+    struct failure why = { "" };
+    enum round_action action = round_decide(f, m->map_name, &why);
+
+    switch (action) {
+    case ROUND_RESTART:
+        restart_container(why.text);
+    case ROUND_RECORD_ENSEMBLE:
+        write_map(m, &(struct founding){ true, f->map ? f->map->founders : f->wanted }, mark, !f->map);
+        return;
+    case ROUND_SERVE_AND_ADOPT:
+        serve_in_quorum(m, f, own);
+        write_map(m, f->map, mark, true);
+        return;
+    case ROUND_PROPOSE_FOUNDERS:
+        if (json_array_size(object_member(m->set, "spec", "volumeClaimTemplates")) > 0)
+            list_claims(m, "");
+        else
+            write_founders(m);
+        return;
+    case ROUND_RECEIVE_BACKUP:
+        await_backup(m);
+        return;
+    case ROUND_MOVE_BACKUP_ASIDE:
         (void)volume_move_aside(&m->volume, &m->restored, &why); /* after an error, the next round tries again */
         m->restored = volume_read_restore(&m->volume);
         round_over(m, why.text);
         return;
-    }
-    if (report_to_job(m, f, RESTORE_UNANSWERED))
-        return;
-    if (needs_backup(m, f)) {
-        await_backup(m);
-        return;
-    }
-    if (!f->over && restore_is_outdated(&first, object_annotation(m->set, RESTORE_JOB_KEY)))
-        failure_set(&why, 0, "waiting for the first server: it still has the backup of earlier restore values, %s",
-                    first.backup);
-    else if (is_restoring(m, f) && !*first.job && stuck_pods_rollout_pending(m->set))
-        failure_set(&why, 0,
-                    "waiting for the rollout: an outdated pod could ignore the restore and bootstrap an empty "
-                    "ensemble. If the rollout is stuck, set its partition to 0 if it has one, and delete the "
-                    "outdated pods");
-    else if (holds_unused_backup(m, f))
-        failure_set(&why, 0,
-                    "not starting: this volume may hold a backup that is older than the ensemble's data. Scale the "
-                    "StatefulSet to its previous size. To serve this volume instead, delete the ConfigMap %s",
-                    m->map_name);
-    else
-        begin_without_data(m, f);
-    round_over(m, why.text);
-}
-
-/* f: NULL if no ConfigMap applies. */
-static void act_without_quorum(struct membership *m, const struct founding *f)
-{
-    bool starts_empty = !m->server && !m->has_history, bootstraps = m->server && m->founders.count > 0;
-
-    if (!f || !f->over)
-        stuck_pods_replace(&m->stuck, m->set, m->has_history || !f);
-    if (f ? (starts_empty || bootstraps) && founding_lacks_pods(f, m->wanted) : starts_empty) {
-        propose_founders(m);
-        return;
-    }
-    if (f && bootstraps && !f->over && memcmp(&f->founders, &m->founders, sizeof(m->founders)) != 0)
-        restart_container("bootstrap members changed: the StatefulSet was scaled before the ensemble first served");
-    if (f && bootstraps && needs_backup(m, f))
-        restart_container("restore requested: this server had started to bootstrap an empty ensemble");
-    if (f && m->server && holds_outdated_backup(m, f))
-        restart_container("restore values changed: the backup that this server had received has never served");
-    if (m->server && m->joins && (!f || founding_allows(f, m->pod.ordinal)) &&
-        *object_annotation(m->set, RESTORE_JOB_KEY) && volume_is_empty(&m->volume))
-        restart_container("restore requested: the ensemble that this server was to join no longer exists");
-    if (starts_empty) {
-        start_without_history(m, f);
-        return;
-    }
-    if (!m->server)
+    case ROUND_BOOTSTRAP:
+    case ROUND_JOIN:
+        begin_without_data(m, f, action == ROUND_JOIN ? POD_JOINING : POD_BOOTSTRAPPING);
+        break;
+    case ROUND_RESUME:
         stop_waiting_for_check(m);
-    if (!f || !report_to_job(m, f, volume_is_empty(&m->volume) ? RESTORE_EMPTY : RESTORE_HAS_DATA))
-        round_over(m, "");
+        break;
+    case ROUND_SERVE:
+        serve_in_quorum(m, f, own);
+        break;
+    case ROUND_REPORT:
+    case ROUND_WAIT:
+        break;
+    }
+    end_with_patch(m, report_for_job(m, f), why.text);
 }
 
 static void on_map(void *data, const struct kube_answer *answer)
 {
     struct membership *m = data;
     struct failure err = { "" };
-    struct founding f = { .founders = m->wanted };
+    struct founding recorded = { 0 };
+    struct round_facts f = { m->state, m->pod.ordinal, statefulset_pods(m->set), m->founders };
 
     if (answer->status != 200 && answer->status != 404) {
         round_answered(m, answer);
@@ -525,7 +448,8 @@ static void on_map(void *data, const struct kube_answer *answer)
     }
     json_decref(m->map);
     m->map = answer->status == 200 ? json_deep_copy(answer->object) : NULL;
-    if (map_applies(m) && founding_read(m->map, &f, &err) < 0) {
+    f.map = map_applies(m) ? &recorded : NULL;
+    if (f.map && founding_read(m->map, &recorded, &err) < 0) {
         failure_set(&err, 0, "invalid ConfigMap %s: %s", m->map_name, err.text);
         stop_waiting_for_check(m);
         round_over(m, err.text);
@@ -533,33 +457,34 @@ static void on_map(void *data, const struct kube_answer *answer)
     }
     m->guard.incumbent = incumbent_read(map_applies(m) ? m->map : NULL);
     struct ensemble_mark own = own_mark(m);
-    enum incumbency verdict = check_incumbent(m, own);
-    if (*m->guard.conflict.text)
+    f.verdict = check_incumbent(m, own);
+    if (*m->guard.conflict.text) {
         round_over(m, m->guard.conflict.text);
-    else if (own.epoch > 0)
-        act_in_quorum(m, f, own, verdict);
-    else
-        act_without_quorum(m, map_applies(m) ? &f : NULL);
+        return;
+    }
+    if (own.epoch > 0)
+        f.state = is_leader(m) ? POD_LEADING : POD_FOLLOWING;
+    else if (!recorded.over)
+        stuck_pods_replace(&m->stuck, m->set, f.state == POD_RETURNING || f.state == POD_RESUMED || !f.map);
+    gather_facts(m, &f);
+    act_on_facts(m, &f, own);
 }
 
 static void on_statefulset(void *data, const struct kube_answer *answer)
 {
     struct membership *m = data;
     int status = answer->status;
+    struct ordinals wanted = statefulset_pods(status == 200 ? answer->object : NULL);
 
-    m->wanted = status == 200 ? statefulset_pods(answer->object) : (struct ordinals){ 0, 0 };
     json_decref(m->set);
     m->set = json_deep_copy(answer->object);
-    m->templates = json_object_get(json_object_get(m->set, "spec"), "volumeClaimTemplates");
     applied_claim_protect(&m->data_claim, m->pod.ns, m->set);
     applied_claim_protect(&m->backup_claim, m->pod.ns, m->set);
-    const char *uid = json_string_value(json_object_get(json_object_get(answer->object, "metadata"), "uid"));
-    (void)snprintf(m->set_uid, sizeof(m->set_uid), "%s", uid && strlen(uid) < sizeof(m->set_uid) ? uid : "");
     if (m->end_asked)
-        departure_learn(&m->departure, status, m->wanted, m->pod.ordinal);
+        departure_learn(&m->departure, status, wanted, m->pod.ordinal);
     if (status != 200)
         round_answered(m, answer);
-    else if (m->wanted.count == 0)
+    else if (wanted.count == 0)
         round_over(m, m->server ? "" : "not starting: the StatefulSet has 0 replicas or is being deleted");
     else
         kube_call(m->caller, "GET", m->map_path, NULL, on_map, m);
@@ -568,7 +493,7 @@ static void on_statefulset(void *data, const struct kube_answer *answer)
 static int64_t next_round_ms(const struct membership *m)
 {
     if (!m->server)
-        return m->knows ? INT64_MAX : m->ask_ms;
+        return membership_knows(m) ? INT64_MAX : m->ask_ms;
     return m->guard.confirmed && !server_leads(m->server) && !m->departure.may_end ? m->ask_ms + FOLLOWER_PAUSE_MS
                                                                                    : m->ask_ms;
 }
@@ -615,7 +540,6 @@ static void membership_free(struct membership *m)
     json_decref(m->map);
     free(m->set_path);
     free(m->map_name);
-    free(m->maps_path);
     free(m->map_path);
     free(m);
 }
@@ -642,8 +566,7 @@ int membership_open(uv_loop_t *loop, struct server_config *cfg, struct membershi
     m->data_claim = (struct applied_claim){ .caller = m->caller, .key = "quoll.dev/applied-claim" };
     m->backup_claim = (struct applied_claim){ .caller = m->caller, .key = "quoll.dev/applied-backup-claim" };
     m->guard.map_name = m->map_name;
-    m->maps_path = x_asprintf("/api/v1/namespaces/%s/configmaps", m->pod.ns);
-    m->map_path = x_asprintf("%s/%s", m->maps_path, m->map_name);
+    m->map_path = x_asprintf("/api/v1/namespaces/%s/configmaps/%s", m->pod.ns, m->map_name);
     uv_timer_init(loop, &m->timer);
     m->timer.data = m;
     uv_timer_start(&m->timer, membership_look, 0, LOOK_MS);
@@ -653,7 +576,7 @@ int membership_open(uv_loop_t *loop, struct server_config *cfg, struct membershi
 
 bool membership_knows(const struct membership *m)
 {
-    return m->knows;
+    return m->state != POD_NEW && m->state != POD_RETURNING;
 }
 
 bool membership_ready(const struct membership *m, struct failure *ret)
@@ -666,14 +589,14 @@ bool membership_ready(const struct membership *m, struct failure *ret)
         *ret = m->guard.conflict;
     else if (departing)
         failure_set(ret, 0, "%s", departing);
-    else if (m->joins && !(m->server && server_serving(m->server)))
-        say_how_it_begins(m, ret);
+    else if (m->state == POD_JOINING && !(m->server && server_serving(m->server)))
+        failure_set(ret, 0, JOINING_TEXT, m->map_name);
     else if (unconfirmed)
         failure_set(ret, 0, "waiting for the Kubernetes API: checking that no other ensemble serves");
-    else if (!m->knows && !*ret->text)
+    else if (!membership_knows(m) && !*ret->text)
         failure_set(ret, 0, "waiting for the Kubernetes API: checking whether the ensemble exists");
     /* Also while it is about to end: Kubernetes sends new clients to such a pod only if no other one is ready. */
-    return m->knows && !unconfirmed && !*m->guard.conflict.text;
+    return membership_knows(m) && !unconfirmed && !*m->guard.conflict.text;
 }
 
 void membership_serve(struct membership *m, struct server *s)
@@ -689,21 +612,17 @@ void membership_leave(struct membership *m, void (*may_end)(void *data), void *d
     m->ask_ms = 0;
 }
 
-static void membership_part_closed(void *data)
-{
-    struct membership *m = data;
-
-    if (--m->open_parts > 0)
-        return;
-    void (*closed)(void *) = m->closed;
-    void *closed_data = m->closed_data;
-    membership_free(m);
-    closed(closed_data);
-}
-
 static void on_look_closed(uv_handle_t *timer)
 {
-    membership_part_closed(timer->data);
+    struct membership *m = timer->data;
+
+    m->closed(m->closed_data);
+    membership_free(m);
+}
+
+static void on_api_closed(void *timer)
+{
+    uv_close(timer, on_look_closed);
 }
 
 void membership_close(struct membership *m, void (*closed)(void *data), void *data)
@@ -712,7 +631,6 @@ void membership_close(struct membership *m, void (*closed)(void *data), void *da
         log_warn("members", "shutting down immediately after a second signal: the ensemble may lose its quorum");
     m->closed = closed;
     m->closed_data = data;
-    m->open_parts = 2;
-    uv_close((uv_handle_t *)&m->timer, on_look_closed);
-    kube_caller_close(m->caller, membership_part_closed, m);
+    uv_timer_stop(&m->timer);
+    kube_caller_close(m->caller, on_api_closed, &m->timer);
 }

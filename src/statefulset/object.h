@@ -1,12 +1,17 @@
-/* object.h - the strings of a Kubernetes object. Each is borrowed, and "" if it is absent. */
+/* object.h - the members of a Kubernetes object. Each is borrowed; an absent string is "". */
 #ifndef STATEFULSET_OBJECT_H
 #define STATEFULSET_OBJECT_H
 
 #include <jansson.h>
 
+static inline json_t *object_member(const json_t *object, const char *section, const char *key)
+{
+    return json_object_get(json_object_get(object, section), key);
+}
+
 static inline const char *object_text(const json_t *object, const char *section, const char *key)
 {
-    const char *text = json_string_value(json_object_get(json_object_get(object, section), key));
+    const char *text = json_string_value(object_member(object, section, key));
 
     return text ? text : "";
 }

@@ -23,7 +23,6 @@ enum { ACCEPT_MS = 200 };
 
 struct restore_receiver {
     const struct volume *volume;
-    const struct storage_config *disk;
     struct pinned_tls tls;
     char *host, *dir;
     int listener;
@@ -42,7 +41,7 @@ static int begin_snapshot(struct restore_receiver *r, uint64_t zxid, struct fail
 {
     free(r->path);
     r->path = x_asprintf("%s/snapshot.%" PRIx64, r->dir, zxid);
-    if (r->disk->vfs->mkdir(r->disk->vfs->ctx, r->dir) < 0)
+    if (r->volume->disk.vfs->mkdir(r->volume->disk.vfs->ctx, r->dir) < 0)
         return failure_set(err, RC_IO, "cannot create %s", r->dir);
     int rc = atomic_file_locate(&r->file, r->path, ATOMIC_FILE_PUBLIC, err);
     return rc < 0 ? rc : atomic_file_begin(&r->file, err);
@@ -138,7 +137,6 @@ static struct restore_receiver *receiver_open(const struct volume *v, const stru
     struct restore_receiver *r = x_calloc(1, sizeof(*r));
 
     r->volume = v;
-    r->disk = &v->disk;
     r->dir = x_asprintf("%s/version-2", v->disk.data_dir);
     r->host = stateful_name(pod, pod->ordinal);
     r->listener = r->connection = -1;
@@ -164,7 +162,7 @@ static int install_snapshot(struct restore_receiver *r, const struct restore_rec
     for (size_t i = 0; i < ARRAY_LEN(leftovers) && rc == 0; i++)
         if (unlinkat(r->file.dir, leftovers[i], 0) < 0 && errno != ENOENT)
             rc = failure_set(err, RC_IO, "cannot remove %s/%s: %s", r->dir, leftovers[i], strerror(errno));
-    if (rc == 0 && r->disk->vfs->sync_dir(r->disk->vfs->ctx, r->dir) < 0)
+    if (rc == 0 && r->volume->disk.vfs->sync_dir(r->volume->disk.vfs->ctx, r->dir) < 0)
         rc = failure_set(err, RC_IO, "cannot sync %s", r->dir);
     if (rc == 0)
         rc = volume_write_restore(r->volume, offer, err);

@@ -36,7 +36,7 @@ struct restore_sender {
     uv_loop_t loop;
     struct kube_caller *caller;
     struct pinned_tls tls;
-    char *set_path, *map_path;
+    char *set_path, *map_path, *map_name; /* the name is the end of the path */
     char pod_name[256];
     int64_t announced_ms, patience_ms; /* see announce_sender */
     struct restore_record offer;       /* its job is "" unless the StatefulSet names this one */
@@ -75,11 +75,6 @@ static bool sender_call(struct restore_sender *s, const char *method, const char
     while (!s->answered)
         uv_run(&s->loop, UV_RUN_ONCE);
     return s->response != NULL;
-}
-
-static const char *config_map_name(const struct restore_sender *s)
-{
-    return strrchr(s->map_path, '/') + 1;
 }
 
 /* A Job can have two pods at once. Each leaves the other more and more time, so that one transfer completes. */
@@ -125,7 +120,7 @@ static enum sender_phase query_servers(struct restore_sender *s)
     failure_set(&why, 0,
                 "the ConfigMap %s records an ensemble, but no server has confirmed that it serves. A restore starts "
                 "only if all %lld servers run with empty volumes; so far, %lld do",
-                config_map_name(s), (long long)s->pods.count, (long long)empty);
+                s->map_name, (long long)s->pods.count, (long long)empty);
     note_wait(s, why.text);
     return SENDER_WAITS;
 }
@@ -188,7 +183,7 @@ static void forget_lost_ensemble(struct restore_sender *s)
 
     if (sender_call(s, "DELETE", s->map_path, options))
         log_info("restore", "all volumes are empty: deleted the ConfigMap %s, which recorded the lost ensemble",
-                 config_map_name(s));
+                 s->map_name);
     json_decref(options);
 }
 
@@ -307,6 +302,7 @@ int restore_sender_open(const char *statefulset, struct restore_sender **ret, st
     struct restore_sender *s = x_calloc(1, sizeof(*s));
     s->set_path = x_asprintf("/apis/apps/v1/namespaces/%.*s/statefulsets/%s", ns_len, statefulset, name);
     s->map_path = x_asprintf("/api/v1/namespaces/%.*s/configmaps/%s-ensemble", ns_len, statefulset, name);
+    s->map_name = strrchr(s->map_path, '/') + 1;
     uv_loop_init(&s->loop);
     int rc = pinned_tls_init(&s->tls, err);
     if (rc == 0 && gethostname(s->pod_name, sizeof(s->pod_name) - 1) < 0)

@@ -32,20 +32,24 @@ void volume_done(struct volume *v)
 
 /* ---- data in another directory of the volume ---- */
 
-/* A server that has only started leaves snapshot.0. */
-static bool holds_transactions(const char *dir)
+/* 1: version-2 has a file with this prefix. snapshot.0 does not count: a server that has only started leaves it. */
+static int holds_file(const char *dir, const char *prefix)
 {
     char *path = x_asprintf("%s/version-2", dir);
     DIR *d = opendir(path);
-    bool found = false;
+    int found = !d && errno != ENOENT ? RC_IO : 0;
 
     for (const struct dirent *e; d && !found && (e = readdir(d));)
-        found = str_has_prefix(e->d_name, "log.") ||
-                (str_has_prefix(e->d_name, "snapshot.") && !str_has_prefix(e->d_name, "snapshot.0"));
+        found = str_has_prefix(e->d_name, prefix) && !str_has_prefix(e->d_name, "snapshot.0");
     if (d)
         closedir(d);
     free(path);
     return found;
+}
+
+static bool holds_transactions(const char *dir)
+{
+    return dir && (holds_file(dir, "log.") > 0 || holds_file(dir, "snapshot.") > 0);
 }
 
 /* Data that was moved aside on purpose has no myid. With a separate dataLogDir, myid and snapshot.0 may be all that
@@ -94,7 +98,7 @@ static char *data_above(const char *data_dir)
 static int check_layout(const struct storage_config *disk, struct failure *err)
 {
     char *below = data_below(disk->data_dir), *other = below ? below : data_above(disk->data_dir);
-    bool used = holds_transactions(disk->data_dir) || (disk->log_dir && holds_transactions(disk->log_dir));
+    bool used = holds_transactions(disk->data_dir) || holds_transactions(disk->log_dir);
     int rc = 0;
 
     if (other && used)
@@ -175,7 +179,7 @@ struct ensemble_mark volume_mark(const struct volume *v)
 
 bool volume_is_empty(const struct volume *v)
 {
-    if (holds_transactions(v->disk.data_dir) || (v->disk.log_dir && holds_transactions(v->disk.log_dir)))
+    if (holds_transactions(v->disk.data_dir) || holds_transactions(v->disk.log_dir))
         return false;
     struct ensemble_mark mark = volume_mark(v);
     return mark.id == 0 && mark.epoch == 0;
@@ -224,20 +228,6 @@ bool volume_has_backup(const struct volume *v, const struct restore_record *r)
     return found;
 }
 
-static bool holds_logs(const char *dir)
-{
-    char *path = x_asprintf("%s/version-2", dir);
-    DIR *d = opendir(path);
-    bool found = !d && errno != ENOENT;
-
-    for (const struct dirent *e; d && !found && (e = readdir(d));)
-        found = str_has_prefix(e->d_name, "log.");
-    if (d)
-        closedir(d);
-    free(path);
-    return found;
-}
-
 bool volume_is_unserved(const struct volume *v, const struct restore_record *r)
 {
     struct dynconf_memory memory = { 0 };
@@ -249,7 +239,7 @@ bool volume_is_unserved(const struct volume *v, const struct restore_record *r)
     dynconf_memory_done(&memory);
     free(storage_newest_snapshot(&v->disk, &zxid));
     return imported && zxid == r->epoch << 32 && mark.id == 0 && mark.epoch <= r->epoch &&
-           !holds_logs(v->disk.log_dir ? v->disk.log_dir : v->disk.data_dir);
+           holds_file(v->disk.log_dir ? v->disk.log_dir : v->disk.data_dir, "log.") == 0;
 }
 
 int volume_move_aside(const struct volume *v, const struct restore_record *r, struct failure *err)

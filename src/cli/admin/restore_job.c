@@ -14,6 +14,7 @@
 #include "storage/backup.h"
 #include "storage/storage.h"
 #include "storage/vfs.h"
+#include "tree/tree.h"
 
 /* The first process of a container ignores a signal that has no handler. */
 static void exit_on_signal(int number)
@@ -54,14 +55,45 @@ static bool is_unused_directory(const char *path)
     return unused;
 }
 
+struct znode_times {
+    int64_t first_created_ms, last_changed_ms;
+};
+
+static void note_znode_times(void *data, const struct tree_image *znode)
+{
+    struct znode_times *t = data;
+
+    if (znode->stat.czxid == 0) /* built in */
+        return;
+    t->first_created_ms = MIN(t->first_created_ms, znode->stat.ctime);
+    t->last_changed_ms = MAX(t->last_changed_ms, znode->stat.mtime);
+}
+
+/* Was every znode of `own` created after the last change in `foreign`? Then the ensemble started empty in place of
+ * a lost one. A trial's backup is no such case, because it is younger than the ensemble that it was copied from. */
+static bool started_empty_after(const char *own, const char *foreign)
+{
+    struct znode_times ours = { INT64_MAX, 0 }, theirs = ours;
+    struct backup_label label;
+
+    return backup_scan(vfs_posix(), own, note_znode_times, &ours, &label, NULL) == 0 &&
+           backup_scan(vfs_posix(), foreign, note_znode_times, &theirs, &label, NULL) == 0 &&
+           theirs.last_changed_ms > 0 && theirs.last_changed_ms < ours.first_created_ms;
+}
+
 static enum restore_content content_for(const char *source, uint64_t ensemble)
 {
     struct strs backups = { 0 };
-    bool own = false;
+    const char *newest_own = NULL, *oldest_foreign = NULL;
 
     backup_series_list(source, &backups);
-    for (size_t i = 0; i < backups.len && !own; i++)
-        own = is_backup_of(backups.items[i], ensemble);
+    for (size_t i = 0; i < backups.len; i++) {
+        if (!is_backup_of(backups.items[i], ensemble))
+            oldest_foreign = backups.items[i];
+        else if (!newest_own)
+            newest_own = backups.items[i];
+    }
+    bool own = newest_own && !(oldest_foreign && started_empty_after(newest_own, oldest_foreign));
     strs_done(&backups);
     if (own)
         return RESTORE_OWN_SERIES;
@@ -70,7 +102,6 @@ static enum restore_content content_for(const char *source, uint64_t ensemble)
     return is_backup_of(source, ensemble) ? RESTORE_OWN_FILE : RESTORE_FOREIGN;
 }
 
-/* The files cannot show whether those are a trial's backups, or the wanted ones beside an ensemble that started empty. */
 static void name_foreign_backup(const char *dir, uint64_t ensemble)
 {
     struct strs backups = { 0 };

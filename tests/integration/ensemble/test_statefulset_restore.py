@@ -410,8 +410,8 @@ def test_backup_is_restored_only_after_all_volumes_are_lost(cluster, job):
     assert result(restore) == "Restored" and [znodes(pod) for pod in cluster.pods] == [{"saved"}] * 3
 
 
-def test_job_names_foreign_backups_beside_those_of_the_serving_ensemble(cluster, job):
-    """The Job must not fail: they may be a trial's. Here they are those of a lost ensemble."""
+@pytest.mark.parametrize("written", [None, "/written-since"])
+def test_job_fails_for_an_ensemble_that_started_empty_after_a_backup(cluster, job, written):
     pod, port, backups = cluster.pods[0], free_port(), cluster.dir / "backups"
     pod.args = ["--http-listen", f"127.0.0.1:{port}", "--set", "admin.enableServer=true"]
 
@@ -427,12 +427,14 @@ def test_job_names_foreign_backups_beside_those_of_the_serving_ensemble(cluster,
     wanted = next(backups.iterdir()).rename(backups / "quoll-20260101T000000Z.snapshot")
     lose_volume(pod)
     cluster.api.maps.clear()
-    bootstrap_and_back_up(None)
+    bootstrap_and_back_up(written)
     cluster.api.annotations["quoll.dev/restore-job"] = JOB
-    output = success(job(backups))
-    assert f"did not save, such as {wanted}" in output and "Nothing to restore" in output and znodes(pod) == set()
+    assert "not restored" in refusal(job(backups))
     wanted.unlink()
     assert "did not save" not in success(job(backups))
+    if written:  # a trial's data is younger than the ensemble, although its file may be the oldest
+        snapshot_with(cluster.program.parent, cluster.dir / "trial", "/tried").rename(wanted)
+        assert f"did not save, such as {wanted}" in success(job(backups))
 
 
 def test_file_is_restored_a_second_time_only_after_a_confirmation(cluster, job):

@@ -1,2 +1,2 @@
-names = ['claims', 'founding', 'guard', 'pod', 'restore_state']
+names = ['claims', 'founding', 'guard', 'pod', 'restore_state', 'round']
 unit += jansson_dep

@@ -1,7 +1,7 @@
 /* When a server that belongs to an outdated quorum exits. */
 #include "unit.h"
 
-#include "guard.h"
+#include "incumbent.h"
 
 static void test_an_outdated_quorum_stops_after_10_s(void **state)
 {
