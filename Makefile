@@ -67,7 +67,7 @@ test-kube: build
 	@scripts/deps kube
 	@QUOLL_TEST_SECONDS=$${QUOLL_TEST_SECONDS:-1800} $(PYTEST) -s tests/kube
 
-# Real servers under faults; CONTRIBUTING.md describes the parts. Needs root, for network namespaces.
+# Real servers under faults; tests/chaos/README.md describes the parts. Needs root, for network namespaces.
 # CHAOS_SHAPES and CHAOS_COMPARED have a word for each ensemble and a letter for each server, in capitals for an
 # observer: q is this build, a is Apache ZooKeeper, and r is the commit CHAOS_RELEASE.
 CHAOS_SECONDS ?= 600

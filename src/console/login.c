@@ -155,8 +155,10 @@ static bool login_try_browser_header(struct api_request *r, const char *password
     if (login_attempt(r->console->logins, forgiven_ms, password) == 0)
         return true;
     if (first)
-        log_info("console", "ignoring an Authorization header without the console's password, from %s",
-                 login_describe_client(r));
+        log_info(
+            "console",
+            "Authorization header ignored: the request from %s does not carry the console's password. That is expected behind a reverse proxy with its own login",
+            login_describe_client(r));
     return false;
 }
 

@@ -132,7 +132,8 @@ static void xds_lookup_run(struct xds_lookup *l)
         target_addresses_init(&l->addresses, &l->target, xds_lookup_host, l);
         l->target.entry = &l->addresses.entry;
         if (!xds_backends_select(&l->target, NULL, &c->backends))
-            failure_set(&l->problem, RC_TOOBIG, "too many endpoints: clients get the nearest %d", XDS_BACKENDS_MAX);
+            failure_set(&l->problem, RC_TOOBIG,
+                        "too many endpoints: each client gets only the %d with the highest priority", XDS_BACKENDS_MAX);
         else if (l->addresses.unresolved)
             failure_set(&l->problem, RC_NOTFOUND, "cannot resolve the %s %s", target_host_noun(&l->target),
                         l->addresses.unresolved);
@@ -189,8 +190,10 @@ static size_t xds_name_publish(struct xds_catalog *c, struct xds_name *name, con
     if (zone_count == XDS_ZONES_MAX && name->endpoints.len <= XDS_ZONES_MAX) {
         struct failure line;
 
-        failure_set(&line, RC_TOOBIG, "zone limit reached: xds:///%s: hints apply to at most %d zones", name->text,
-                    XDS_ZONES_MAX);
+        failure_set(
+            &line, RC_TOOBIG,
+            "zone limit reached: xds:///%s: topology hints are used for %d zones, and ignored for clients in any further zone",
+            name->text, XDS_ZONES_MAX);
         c->config.on_warning(c->config.data, line.text);
     }
     name->has_backends = c->backends.len > 0;
