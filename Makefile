@@ -3,7 +3,8 @@
 #   make run-kubernetes   a real kube-apiserver that stores its state in Quoll, with sync and DNS
 #   make check  the quick tests, for every small step
 #   make test   unit tests, a short simulation and the integration tests of every area
-#   make lint, sanitize, test-sim, test-rules, test-matrix, test-slow, test-comparison   the later stages; .ci/run runs them all
+#   make lint, sanitize, test-sim, test-rules, test-matrix, test-slow, test-shipped, test-comparison   the later stages; .ci/run runs them all
+#   scripts/test-extended   all tests that CI leaves out
 #   make test-migration   an Apache ensemble replaced by Quoll, server by server, and back
 # All install the Debian packages that they need.
 
@@ -13,6 +14,7 @@ DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
 .PHONY: run run-kubernetes check test test-sim test-rules test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball release chaos bench sim fuzz lint format install clean deps
+.PHONY: test-shipped test-long
 
 run:
 	@scripts/deps run
@@ -44,7 +46,7 @@ test:
 sanitize:
 	@$(STAGE) $@
 
-test-sim test-rules test-matrix test-slow test-comparison:
+test-sim test-rules test-matrix test-slow test-shipped test-comparison test-long:
 	@$(STAGE) $(@:test-%=%)
 
 deps:
@@ -60,7 +62,7 @@ tsan:
 	@meson test -C build-tsan --print-errorlogs
 
 integration:
-	@$(STAGE) test --stage matrix --stage slow tests/integration tests/chaos
+	@$(STAGE) test --stage matrix --stage slow --stage long tests/integration tests/chaos
 
 # The whole path with a real kube-apiserver, which is fetched once into ~/.cache/quoll-kube.
 test-kube: build
@@ -185,4 +187,4 @@ install: build
 	@scripts/install '$(BUILD)' '$(or $(PREFIX),$(prefix))' '$(DESTDIR)'
 
 clean:
-	rm -rf build build-asan build-tsan build-fuzz build-lint
+	rm -rf build build-debug build-asan build-tsan build-fuzz build-lint

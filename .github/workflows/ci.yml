@@ -14,7 +14,7 @@ jobs:
       fail-fast: false
       matrix:
         debian: [bookworm]
-        target: [test, lint, sanitize, test-sim, test-rules, test-matrix, test-slow, test-comparison]
+        target: [test, lint, sanitize, test-sim, test-rules, test-matrix, test-slow, test-shipped, test-comparison]
         # Other versions of the linters report other findings, so the later stages use one Debian release.
         include:
           - {debian: trixie, target: test}
@@ -32,4 +32,6 @@ jobs:
         run: apt-get update -qq && apt-get install -y -qq --no-install-recommends git make ca-certificates
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - if: matrix.target == 'test-shipped'
+        uses: mamba-org/setup-micromamba@v2
       - run: make ${{ matrix.target }}

@@ -10,7 +10,8 @@ from harness.paths import TOP
 
 ASSIGNMENTS = TOP / "tests/stages.txt"
 DURATIONS = TOP / "tests/durations.txt"
-STAGES = ("test", "matrix", "slow", "sim", "sanitize", "comparison")
+STAGES = ("test", "matrix", "slow", "sim", "sanitize", "shipped", "comparison", "long")
+CLUSTERS = {"control_plane", "two_clusters", "cluster", "swap_cluster"}  # fixtures of tests/kube
 UNKNOWN_S = 30.0
 LAST_RELEASE = "af8f67a5"
 OLDER_RELEASES = {path.name for path in (TOP / "tests/compat/releases").iterdir()} - {LAST_RELEASE}
@@ -38,6 +39,8 @@ def stage_of(file, name, parameters):
 
 
 def stage_of_item(item):
+    if item.path.match("kube/test_chart*.py") and not CLUSTERS & set(item.fixturenames):
+        return "shipped"
     return stage_of(item.path.name, item.name, item.callspec.params.values() if hasattr(item, "callspec") else ())
 
 

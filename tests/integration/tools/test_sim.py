@@ -87,7 +87,9 @@ def test_faults_reach_the_failure_detectors(build_dir, tmp_path, fault, expected
     assert excluded is None or excluded not in text
 
 
-@pytest.mark.parametrize("bug", sorted(p.stem for p in (TOP / "tests/relapses").glob("*.patch")))
+# A sample. `make test-long` searches for all of tests/relapses.
+@pytest.mark.parametrize("bug", ["ZOOKEEPER-2845", "ZOOKEEPER-2872", "ZOOKEEPER-4646", "event-waits-for-ping", "foreign-server-joins",
+                                 "logged-timeout-shrinks", "read-one-write-late", "rolled-back-disk-votes"])
 def test_finds_historical_bug(build_dir, bug):
     relapses(build_dir, bug)
 

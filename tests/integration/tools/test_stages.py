@@ -2,7 +2,11 @@
 import json
 import re
 import runpy
+import shutil
+import subprocess
 import types
+
+import yaml
 
 from harness import stages
 from harness.paths import TOP
@@ -52,6 +56,23 @@ def test_repetitions_belong_to_the_matrix():
         assert stages.stage_of("test_new.py", f"test_new[{parameter}]", [parameter]) == "matrix"
     for parameter in ("quoll", "qqqQ", "AAAA", 3, stages.LAST_RELEASE):
         assert stages.stage_of("test_new.py", f"test_new[{parameter}]", [parameter]) == "test"
+
+
+def test_the_workflows_run_every_stage_and_every_extended_part():
+    def matrix(name):
+        return yaml.safe_load((TOP / ".github/workflows" / name).read_text())["jobs"]["test"]["strategy"]["matrix"]
+
+    assert [target.removeprefix("test-") for target in matrix("ci.yml")["target"]] == ["test", *runner.LATER]
+    parts = subprocess.check_output([TOP / "scripts/test-extended", "--list"], text=True)
+    assert matrix("extended.yml")["part"] == parts.split()
+
+
+def test_a_failed_extended_part_fails_the_run_and_does_not_stop_the_next(tmp_path):
+    (tmp_path / "scripts").mkdir()
+    (tmp_path / "Makefile").write_text("fuzz:\n\tfalse\ntest-long:\n\ttrue\n")
+    script = shutil.copy(TOP / "scripts/test-extended", tmp_path / "scripts")
+    run = subprocess.run(["bash", script, "fuzz", "long"], capture_output=True, text=True, check=False)
+    assert run.returncode == 1 and "fuzz: FAILED" in run.stdout and "long: passed" in run.stdout
 
 
 def test_every_unit_test_file_is_built(build_dir):
