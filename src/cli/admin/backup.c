@@ -31,6 +31,7 @@ enum {
     SILENCE_MS = 60000, /* in the middle of the file; before it, the server writes a snapshot first */
     ANSWER_MAX = 64 << 10,
     KEY_ATTEMPTS = 5,
+    WRITE_BEHIND_BYTES = 8 << 20,
 };
 
 #define REFUSAL_ADVICE                                                                                              \
@@ -69,6 +70,15 @@ static size_t backup_on_header(char *p, size_t size, size_t n, void *data)
     return size * n;
 }
 
+/* One sync of the whole file would hold up the log of a server on the same disk. An error is reported only once, so
+ * the final sync would not repeat it. */
+static bool backup_write_behind(const struct backup *b, size_t added)
+{
+    if (b->got / WRITE_BEHIND_BYTES == (b->got + (int64_t)added) / WRITE_BEHIND_BYTES)
+        return true;
+    return fdatasync(b->fd) == 0 || errno == EINVAL;
+}
+
 static size_t backup_on_data(char *p, size_t size, size_t n, void *data)
 {
     struct backup *b = data;
@@ -79,7 +89,7 @@ static size_t backup_on_data(char *p, size_t size, size_t n, void *data)
         wr_bytes(&b->answer, p, n); /* what is beyond its limit is of no interest */
         return n;
     }
-    if (fd_write_all(b->fd, buf_of(p, n)) < 0) {
+    if (fd_write_all(b->fd, buf_of(p, n)) < 0 || !backup_write_behind(b, n)) {
         b->write_errno = errno;
         return 0;
     }
