@@ -15,13 +15,18 @@
 #include "secure/tls.h"
 #include "session.h"
 
+struct name_lookup;
 struct shell_conn;
 struct own_thread;
 
-/* Which addresses of a server's name had their turn last. */
+/* The addresses of a server's name, and which of them had their turn last. */
 struct turns {
     struct sockaddr_storage dialed, probed;
     bool probed_writes; /* .probed is the one to dial next */
+    quoll_client *client;
+    struct name_lookup *lookup; /* in flight; it outlives the attempt that began it */
+    struct addrinfo *found;     /* by the last lookup; NULL: nothing */
+    int64_t unused_since_ms;    /* when that answer came; 0: an attempt has used it */
 };
 
 struct deadline {

@@ -302,6 +302,17 @@ void session_resolved(struct client_session *s, size_t addresses, const char *ad
     silence_expect(s);
 }
 
+void session_resolved_late(struct client_session *s, size_t server, int64_t now_ms)
+{
+    set_now(s, now_ms);
+    if (s->phase != PHASE_WAITING && (s->phase != PHASE_DIALING || *s->address))
+        return;
+    forget_connection(s);
+    while (session_server(s) != server)
+        next_server(s);
+    session_dial(s);
+}
+
 void session_connected(struct client_session *s, int64_t now_ms)
 {
     set_now(s, now_ms);

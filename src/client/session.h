@@ -197,6 +197,9 @@ static inline bool session_finished(const struct client_session *s)
 /* The name that SESSION_DIAL gave has this many addresses (0: none), of which this one is dialed
  * now. */
 void session_resolved(struct client_session *s, size_t addresses, const char *address, int64_t now_ms);
+/* The lookup of this server's name has succeeded after its attempt ended. The server is tried at once, unless the
+ * session has a connection or an address to connect to. */
+void session_resolved_late(struct client_session *s, size_t server, int64_t now_ms);
 /* The shell has connected to the server that SESSION_DIAL named. */
 void session_connected(struct client_session *s, int64_t now_ms);
 void session_input(struct client_session *s, const void *p, size_t n, int64_t now_ms);

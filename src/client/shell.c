@@ -9,6 +9,7 @@
 
 #include "base/addr.h"
 #include "base/clock.h"
+#include "lookup.h"
 
 enum {
     READ_CHUNK = 65536,
@@ -24,7 +25,6 @@ struct shell_conn {
     bool own; /* a probe of the server that the session is connected to */
     const struct server_addr *server;
     struct turns *turns;
-    uv_getaddrinfo_t lookup;
     uv_tcp_t tcp;
     bool tcp_open, up;
     struct tls *tls; /* NULL: plain */
@@ -33,7 +33,7 @@ struct shell_conn {
     uv_write_t writing;
     struct wr out; /* being written */
     bool write_busy;
-    unsigned busy; /* libuv callbacks outstanding: lookup, connect, close of tcp */
+    unsigned busy; /* libuv callbacks outstanding: connect, write, close of tcp */
     char probe_answer[8];
     size_t probe_len;
     char *buffer;
@@ -96,8 +96,6 @@ static void shell_conn_detach(struct shell_conn *k)
     if (k->c && k->c->probe == k)
         k->c->probe = NULL;
     k->c = NULL;
-    if (k->busy)
-        (void)uv_cancel((uv_req_t *)&k->lookup); /* fails when it is not waiting; its callback comes either way */
     shell_conn_close_tcp(k);
     shell_conn_release(k);
 }
@@ -345,23 +343,58 @@ static void shell_conn_choose(struct shell_conn *k, const struct addrinfo *found
     session_resolved(&k->c->session, count, text, clock_mono_ms());
 }
 
-static void on_lookup(uv_getaddrinfo_t *req, int status, struct addrinfo *found)
+static void shell_conn_dial_next(struct shell_conn *k)
 {
-    struct shell_conn *k = req->data;
     struct sockaddr_storage sa;
-    k->busy--;
-    if (k->c && status == 0)
-        shell_conn_choose(k, found, &sa);
-    uv_freeaddrinfo(found);
-    if (!k->c) {
-        shell_conn_release(k);
-    } else if (status < 0) {
-        if (!k->probe)
-            session_resolved(&k->c->session, 0, "", clock_mono_ms());
-        shell_conn_failed(k, uv_strerror(status));
-    } else {
-        shell_conn_dial(k, (const struct sockaddr *)&sa);
+
+    k->turns->unused_since_ms = 0;
+    shell_conn_choose(k, k->turns->found, &sa);
+    shell_conn_dial(k, (const struct sockaddr *)&sa);
+}
+
+static void shell_forget_lookup(struct turns *t)
+{
+    if (t->lookup)
+        name_lookup_close(t->lookup);
+    if (t->found)
+        freeaddrinfo(t->found);
+    t->lookup = NULL;
+    t->found = NULL;
+}
+
+/* Continues the attempt, if it waits for this lookup. */
+static bool shell_conn_on_lookup(struct shell_conn *k, const struct turns *t, const char *why)
+{
+    if (!k || k->turns != t || k->tcp_open || t->lookup)
+        return false;
+    if (t->found) {
+        shell_conn_dial_next(k);
+        return true;
     }
+    if (!k->probe)
+        session_resolved(&k->c->session, 0, "", clock_mono_ms());
+    shell_conn_failed(k, why);
+    return true;
+}
+
+static void on_lookup(void *data, struct addrinfo *found, const char *why)
+{
+    struct turns *t = data;
+    quoll_client *c = t->client;
+
+    shell_forget_lookup(t);
+    t->found = found;
+    t->unused_since_ms = clock_mono_ms();
+    bool awaited = shell_conn_on_lookup(c->conn, t, why);
+    awaited |= shell_conn_on_lookup(c->probe, t, why);
+    if (found && !awaited)
+        session_resolved_late(&c->session, (size_t)(t - c->turns), clock_mono_ms());
+    shell_run(c);
+}
+
+static void on_lookup_closed(void *data)
+{
+    handle_gone(((struct turns *)data)->client);
 }
 
 static struct shell_conn *shell_conn_new(quoll_client *c, size_t server, bool probe)
@@ -377,18 +410,20 @@ static struct shell_conn *shell_conn_new(quoll_client *c, size_t server, bool pr
     return k;
 }
 
-/* Names are resolved again at every attempt: addresses of servers change under a name. */
+/* A name is resolved again for each pass over its addresses, because servers move. An answer that came too late for
+ * an earlier attempt of this outage is used instead, so that a slow name server cannot prevent every connection. */
 static void shell_conn_start(struct shell_conn *k)
 {
-    char port[8];
-    struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV };
-    snprintf(port, sizeof(port), "%d", k->server->port);
-    k->lookup.data = k;
-    k->busy++;
-    int rc = uv_getaddrinfo(k->counted->loop, &k->lookup, on_lookup, k->server->host, port, &hints);
-    if (rc < 0) {
-        k->busy--;
-        shell_conn_failed(k, uv_strerror(rc));
+    quoll_client *c = k->c;
+    struct turns *t = k->turns;
+
+    if (t->found && !k->probe && (c->session.tried > 0 || t->unused_since_ms > c->session.lost_ms)) {
+        shell_conn_dial_next(k);
+    } else if (!t->lookup) {
+        const struct name_lookup_handler handler = { t, on_lookup, on_lookup_closed };
+        c->handles++;
+        t->client = c;
+        t->lookup = name_lookup_start(c->loop, k->server->host, k->server->port, &handler);
     }
 }
 
@@ -417,6 +452,8 @@ static void tear_down(quoll_client *c)
     c->tearing_down = true;
     shell_conn_detach(c->conn);
     shell_conn_detach(c->probe);
+    for (size_t i = 0; i < c->servers.servers.len; i++)
+        shell_forget_lookup(&c->turns[i]);
     uv_close((uv_handle_t *)&c->timer, shell_on_handle_closed);
     uv_close((uv_handle_t *)&c->flush, shell_on_handle_closed);
 }

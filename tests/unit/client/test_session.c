@@ -858,6 +858,22 @@ static void fake_log(quoll_client *c, const char *text, void *data)
     tell("%s", text);
 }
 
+static void test_late_lookup_interrupts_only_another_lookup(void **state)
+{
+    size_t server;
+
+    fake_open((struct quoll_options){ .servers = "a,b,c" });
+    expect_dial(0);
+    session_resolved_late(F.s, 2, F.now);
+    assert_int_equal(session_poll(F.s, &server), SESSION_HANG_UP);
+    assert_int_equal(session_poll(F.s, &server), SESSION_DIAL);
+    assert_int_equal(server, 2);
+    session_resolved(F.s, 1, "10.0.0.3:2181", F.now);
+    session_resolved_late(F.s, 0, F.now);
+    assert_int_equal(session_poll(F.s, &server), SESSION_NOTHING);
+    fake_close();
+}
+
 static void test_timeout_names_the_lookup_or_the_connection(void **state)
 {
     fake_open((struct quoll_options){ .servers = "a", .on_log = fake_log });
@@ -976,6 +992,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_servers_in_turn),
         cmocka_unit_test(test_name_with_several_addresses),
+        cmocka_unit_test(test_late_lookup_interrupts_only_another_lookup),
         cmocka_unit_test(test_timeout_names_the_lookup_or_the_connection),
         cmocka_unit_test(test_no_zookeeper_there),
         cmocka_unit_test(test_ensure_path),

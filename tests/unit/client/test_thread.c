@@ -222,7 +222,10 @@ static void test_close_from_a_callback(void **state)
     sem_destroy(&closed);
 }
 
-/* Resolves "ensemble" to these addresses of loopback, and every other name as always. */
+/* A lookup of "slow" ends when the test says so, and one of "silent" never. */
+static sem_t slow_answers;
+
+/* Resolves "ensemble" to these addresses of loopback. */
 static const char *const ensemble[] = { "127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.3" };
 
 QUOLL_API int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **ret)
@@ -231,6 +234,14 @@ QUOLL_API int getaddrinfo(const char *name, const char *service, const struct ad
         (int (*)(const char *, const char *, const struct addrinfo *, struct addrinfo **))dlsym(RTLD_NEXT,
                                                                                                 "getaddrinfo");
     struct addrinfo *list = NULL;
+    if (hints && hints->ai_flags & AI_NUMERICHOST)
+        return real(name, service, hints, ret);
+    if (strcmp(name, "slow") == 0) {
+        sem_wait(&slow_answers);
+        return real("127.0.0.1", service, hints, ret);
+    }
+    while (strcmp(name, "silent") == 0)
+        pause();
     if (strcmp(name, "ensemble") != 0)
         return real(name, service, hints, ret);
     for (size_t i = 0; i < ARRAY_LEN(ensemble); i++) {
@@ -287,6 +298,28 @@ static void test_name_with_several_addresses(void **state)
     server_stop(&s);
 }
 
+static void answer_after_the_timeout(quoll_client *c, const char *text, void *data)
+{
+    if (strstr(text, "slow:") && strstr(text, "lookup of its name timed out"))
+        sem_post(&slow_answers);
+}
+
+static void test_lookup_that_outlasts_its_attempt_is_used(void **state)
+{
+    struct server s;
+    char servers[64];
+    quoll_client *c;
+
+    server_start(&s);
+    sem_init(&slow_answers, 0, 0);
+    snprintf(servers, sizeof(servers), "slow%s,silent:1", strchr(s.address, ':'));
+    struct quoll_options opt = { .servers = servers, .session_timeout_ms = 900, .on_log = answer_after_the_timeout };
+    assert_int_equal(open_client(opt, &c, NULL), 0);
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    quoll_close(c, NULL, NULL); /* does not wait for the other lookup */
+    server_stop(&s);
+}
+
 static void test_bad_options(void **state)
 {
     quoll_client *c;
@@ -304,6 +337,7 @@ int main(void)
         cmocka_unit_test(test_many_threads),
         cmocka_unit_test(test_close_without_server),
         cmocka_unit_test(test_close_from_a_callback),
+        cmocka_unit_test(test_lookup_that_outlasts_its_attempt_is_used),
         cmocka_unit_test(test_bad_options),
         cmocka_unit_test(test_name_with_several_addresses),
     };
