@@ -469,6 +469,26 @@ QUOLL_API int quoll_group_set(quoll_group *group, const void *value, size_t len)
  * or at any time after. NULL is fine. */
 QUOLL_API void quoll_group_close(quoll_group *group);
 
+/* ---- registering this program ---- */
+
+/* An instance of a service in Curator's format, which Spring Cloud, `quoll publish` and `quoll sync --from curator` read.
+ * For clients with their own thread. */
+typedef struct quoll_registration quoll_registration;
+
+struct quoll_register_options {
+    size_t size;      /* sizeof(struct quoll_register_options) */
+    const char *name; /* of the service, without a slash */
+    int32_t port;     /* 1 to 65535 */
+    const char
+        *address; /* IP address or host name. NULL or a wildcard: the local address of the connection to ZooKeeper */
+    const char *root; /* parent znode of all services; NULL: /services */
+};
+/* Registers, and returns at once. The instance is a member of the group ROOT/NAME with a unique id, so it returns with
+ * the next session, and the client's on_log reports what keeps it away. */
+QUOLL_API int quoll_register(quoll_client *c, const struct quoll_register_options *opt, quoll_registration **ret);
+/* Removes the instance, as quoll_group_close does. Call it before the program closes its port. NULL is fine. */
+QUOLL_API void quoll_registration_close(quoll_registration *registration);
+
 /* ---- tree cache ---- */
 
 /* A copy of the subtree at `root`, kept fresh by one persistent recursive watch (falls back to

@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 #include <uv.h>
 
+#include "base/addr.h"
 #include "client/connstr.h"
 #include "client/inside.h"
 #include "secure/tls.h"
@@ -64,6 +65,7 @@ struct quoll_client {
     struct shell_conn *probe;
     struct turns *turns; /* of each server of the connection string */
     uint64_t turns_seed;
+    char local_address[ADDR_TEXT_MAX];
     unsigned handles; /* open libuv handles of this client, conns included */
     bool in_core, tearing_down;
     void (*closed)(void *data);

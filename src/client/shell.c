@@ -233,6 +233,9 @@ static void shell_conn_up(struct shell_conn *k)
         addr_format((struct sockaddr *)&sa, text);
         client_publish_server(c, text);
     }
+    len = sizeof(sa);
+    if (uv_tcp_getsockname(&k->tcp, (struct sockaddr *)&sa, &len) == 0)
+        addr_format_ip((struct sockaddr *)&sa, c->local_address);
     session_connected(&c->session, clock_mono_ms());
     shell_run(c);
 }
@@ -509,6 +512,11 @@ static void shell_run(quoll_client *c)
 static void on_flush(uv_idle_t *h)
 {
     shell_run(h->data);
+}
+
+const char *client_local_address(const quoll_client *c)
+{
+    return c->local_address;
 }
 
 void shell_kick(quoll_client *c)

@@ -1,4 +1,5 @@
 /* group.c - a group of members: recipes/member.h joins, a configuration of the same path tells who is there.
+ * A registration is a member that does not read its group.
  *
  * Threading  The member belongs to the client's thread.
  * Ownership  The caller has a reference until quoll_group_close, the member until it has left, and so has each call that
@@ -7,20 +8,27 @@
 
 #include "client/inside.h"
 #include "jute/proto.h"
+#include "recipes/instance.h"
 #include "recipes/member.h"
+#include "registry/curator.h"
 #include "result.h"
 
 struct quoll_group {
     quoll_client *client;
     quoll_config *members;
     _Atomic int references;
-    _Atomic bool over; /* we are no member, and the client may be gone */
-    struct latch left; /* opens with `over` */
-    char *node;        /* the path of our member; NULL: we only see the others */
+    _Atomic bool over;            /* we are no member, and the client may be gone */
+    struct latch left;            /* opens with `over` */
+    char *node;                   /* the path of our member; NULL: we only see the others */
+    struct own_instance instance; /* all zero, except in a registration */
 
     /* Of the client's thread. */
     struct member *self;
     int told; /* what the log has as the reason why we are no member; 0: nothing */
+};
+
+struct quoll_registration {
+    quoll_group group;
 };
 
 /* What others are to read about us, on its way to the client's thread. */
@@ -35,6 +43,7 @@ static void group_unref(quoll_group *g)
     if (atomic_fetch_sub(&g->references, 1) > 1)
         return;
     latch_done(&g->left);
+    own_instance_done(&g->instance);
     free(g->node);
     free(g);
 }
@@ -55,8 +64,9 @@ static void group_on_news(enum member_news news, int err, void *data)
     if (client_is_outage(reason))
         return;
     if (reason != 0 && reason != g->told) {
-        char *text = x_asprintf("cannot join the group: %s: %s; retrying", g->node,
-                                news == MEMBER_TAKEN ? "the ID belongs to another session" : quoll_strerror(err));
+        char *text =
+            x_asprintf("%s: %s: %s; retrying", g->instance.id ? "cannot register" : "cannot join the group", g->node,
+                       news == MEMBER_TAKEN ? "the ID belongs to another session" : quoll_strerror(err));
         client_log(g->client, text);
         free(text);
     }
@@ -68,10 +78,13 @@ static void group_set(void *data)
     struct group_value *v = data;
     quoll_group *g = v->group;
 
-    if (!g->self)
+    if (!g->self) {
         g->self = member_open(g->client, g->node, v->p, v->len, group_on_news, g);
-    else if (!g->over)
+        if (g->instance.id)
+            member_generate_value(g->self, own_instance_value, &g->instance);
+    } else if (!g->over) {
         member_set(g->self, v->p, v->len);
+    }
     group_unref(g);
     free(v->p);
     free(v);
@@ -108,6 +121,37 @@ int quoll_group_set(quoll_group *g, const void *value, size_t len)
     return err;
 }
 
+static char *group_child(const char *parent, const char *name)
+{
+    return x_asprintf("%s/%s", strcmp(parent, "/") == 0 ? "" : parent, name);
+}
+
+/* Frees g after an error. */
+static int group_start(quoll_group *g, quoll_client *c, const struct quoll_group_options *opt)
+{
+    int err;
+
+    latch_init(&g->left);
+    g->client = c;
+    g->references = 1;
+    if (opt->id)
+        g->node = group_child(opt->path, opt->id);
+    if (g->node && zk_path_problem(g->node, (int32_t)strnlen(g->node, INT32_MAX)))
+        err = QUOLL_BAD_ARGUMENTS;
+    else
+        err = g->instance.id ? client_may_wait(c) : config_open(c, opt->path, true, &g->members);
+    if (err == 0 && g->node) {
+        g->references = 2; /* one is the member's */
+        err = quoll_group_set(g, opt->value, opt->len);
+    }
+    if (err != 0) {
+        quoll_config_close(g->members);
+        g->references = 1;
+        group_unref(g);
+    }
+    return err;
+}
+
 int quoll_group_open(quoll_client *c, const struct quoll_group_options *options, quoll_group **ret)
 {
     struct quoll_group_options opt;
@@ -118,26 +162,9 @@ int quoll_group_open(quoll_client *c, const struct quoll_group_options *options,
     if (!opt.path || (opt.id && strchr(opt.id, '/')))
         return QUOLL_BAD_ARGUMENTS;
     quoll_group *g = x_calloc(1, sizeof(*g));
-    latch_init(&g->left);
-    g->client = c;
-    g->references = 1;
-    if (opt.id)
-        g->node = x_asprintf("%s/%s", strcmp(opt.path, "/") == 0 ? "" : opt.path, opt.id);
-    if (g->node && zk_path_problem(g->node, (int32_t)strnlen(g->node, INT32_MAX)))
-        err = QUOLL_BAD_ARGUMENTS;
-    else
-        err = config_open(c, opt.path, true, &g->members);
-    if (err == 0 && g->node) {
-        g->references = 2; /* one is the member's */
-        err = quoll_group_set(g, opt.value, opt.len);
-    }
-    if (err == 0) {
+    err = group_start(g, c, &opt);
+    if (err == 0)
         *ret = g;
-    } else {
-        quoll_config_close(g->members);
-        g->references = 1;
-        group_unref(g);
-    }
     return err;
 }
 
@@ -159,4 +186,30 @@ void quoll_group_close(quoll_group *g)
     else if (may_wait)
         (void)latch_wait(&g->left, LATCH_LEAVE_MS);
     group_unref(g);
+}
+
+int quoll_register(quoll_client *c, const struct quoll_register_options *options, quoll_registration **ret)
+{
+    struct quoll_register_options opt;
+    int err = client_take_options(options, &opt, sizeof(opt));
+
+    if (err != 0)
+        return err;
+    if (!opt.name || !opt.name[0] || strchr(opt.name, '/') || opt.port < 1 || opt.port > UINT16_MAX ||
+        (opt.root && !opt.root[0]) || (opt.address && !own_instance_address_is_valid(opt.address)))
+        return QUOLL_BAD_ARGUMENTS;
+    quoll_registration *r = x_calloc(1, sizeof(*r));
+    char *path = group_child(opt.root ? opt.root : CURATOR_ROOT_DEFAULT, opt.name);
+    own_instance_init(&r->group.instance, opt.name, NULL, opt.address, (uint16_t)opt.port);
+    err = group_start(&r->group, c, &(struct quoll_group_options){ .path = path, .id = r->group.instance.id });
+    if (err == 0)
+        *ret = r;
+    free(path);
+    return err;
+}
+
+void quoll_registration_close(quoll_registration *registration)
+{
+    if (registration)
+        quoll_group_close(&registration->group);
 }

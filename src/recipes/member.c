@@ -14,6 +14,8 @@ struct member {
     char *node; /* its path */
     uint8_t *value;
     size_t len;
+    member_value_fn generate; /* may be NULL */
+    const void *generate_arg;
     struct state_listener listener;
     bool asks, again; /* a request is under way; something has happened since */
     bool away, leaves;
@@ -58,12 +60,24 @@ static void member_on_created(quoll_client *c, const struct quoll_result *res, v
     free(group);
 }
 
-static int member_change(struct member *m, bool there)
+static int member_replace(struct member *m)
+{
+    const struct quoll_op ops[] = {
+        { .type = QUOLL_OP_DELETE, .path = m->node, .version = -1 },
+        { .type = QUOLL_OP_CREATE, .path = m->node, .value = m->value, .len = m->len, .mode = QUOLL_EPHEMERAL },
+    };
+
+    return quoll_multi(m->client, ops, ARRAY_LEN(ops), member_on_changed, m);
+}
+
+static int member_change(struct member *m, bool there, bool left_over)
 {
     m->asks = true;
     if (m->away)
         return quoll_delete(m->client, m->node, -1, member_on_changed, m);
     m->written = true;
+    if (left_over)
+        return member_replace(m);
     if (there)
         return quoll_set(m->client, m->node, m->value, m->len, -1, member_on_changed, m);
     return quoll_create(m->client, m->node, m->value, m->len, NULL, 0, QUOLL_EPHEMERAL, 0, member_on_created, m);
@@ -96,29 +110,42 @@ static void member_end(struct member *m)
     member_free(m);
 }
 
+static void member_refresh_value(struct member *m)
+{
+    char *text = m->generate(m->client, m->generate_arg);
+
+    m->written &= buf_is(buf_of(m->value, m->len), text);
+    free(m->value);
+    m->value = (uint8_t *)text;
+    m->len = strlen(text);
+}
+
 static void member_on_seen(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct member *m = data;
     int64_t owner = res->err == 0 ? res->stat->ephemeral_owner : 0;
     bool there = res->err == 0, ours = there && owner == quoll_session_id(c);
+    bool left_over = !ours && owner != 0 && owner == m->session;
 
     m->asks = false;
+    if (ours)
+        m->session = owner;
+    if (m->generate && (there || res->err == QUOLL_NO_NODE))
+        member_refresh_value(m);
     if (m->again) {
         member_look(m);
     } else if (!there && res->err != QUOLL_NO_NODE) {
         member_failed(m, res->err);
-    } else if (m->leaves && !ours) {
+    } else if (m->leaves && !ours && !left_over) {
         member_end(m);
-    } else if (there && !ours) {
-        if (m->session == 0 || owner != m->session) /* else the server removes it soon */
-            m->on_news(MEMBER_TAKEN, 0, m->data);
+    } else if (there && !ours && !left_over) {
+        m->on_news(MEMBER_TAKEN, 0, m->data);
     } else if (m->away && !there) {
         m->on_news(MEMBER_AWAY, 0, m->data);
     } else if (ours && !m->away && m->written) {
-        m->session = owner;
         m->on_news(MEMBER_THERE, 0, m->data);
     } else {
-        int err = member_change(m, there);
+        int err = member_change(m, there, left_over);
         m->written &= err == 0;
         if (err != 0)
             member_failed(m, err);
@@ -180,6 +207,12 @@ void member_set(struct member *m, const void *value, size_t len)
     m->len = len;
     m->written = false;
     member_look(m);
+}
+
+void member_generate_value(struct member *m, member_value_fn generate, const void *arg)
+{
+    m->generate = generate;
+    m->generate_arg = arg;
 }
 
 void member_stay_away(struct member *m, bool away)

@@ -6,17 +6,17 @@
 #include <stdio.h>
 #include <xxhash.h>
 
-#include "base/json_writer.h"
 #include "base/str.h"
 #include "discovery/select.h"
 #include "outside.h"
+#include "registry/curator.h"
 #include "registry/model.h"
 #include "sync/dubbo_url.h"
 
 static const struct {
     const char *name, *tree, *path;
 } formats[] = {
-    [FORMAT_CURATOR] = { "curator", ".curator", "/services" }, /* as Spring Cloud has it */
+    [FORMAT_CURATOR] = { "curator", ".curator", CURATOR_ROOT_DEFAULT },
     [FORMAT_SERVERSET] = { "serverset", ".serverset", "/serversets" },
     [FORMAT_NERVE] = { "nerve", ".nerve", "/nerve/services" },
     [FORMAT_DUBBO] = { "dubbo", ".dubbo", DUBBO_ROOT },
@@ -185,32 +185,15 @@ static json_t *curator_payload(const char *service, const char *id, json_t *meta
                      "id", id, "name", service, "metadata", metadata);
 }
 
-#define CURATOR_URI(before, after)                                                                                     \
-    ",\"uriSpec\":{\"parts\":[{\"value\":\"scheme\",\"variable\":true},{\"value\":\"" before "\",\"variable\":false}," \
-    "{\"value\":\"address\",\"variable\":true},{\"value\":\"" after "\",\"variable\":false},"                          \
-    "{\"value\":\"port\",\"variable\":true}]}"
-
-/* The time of the registration would change the data at every start; nobody reads it. The text is written directly,
- * with sorted keys, because it is generated for every instance of a changed Service. */
+/* The time of the registration would change the data at every start; nobody reads it. */
 static char *curator_data(const char *service, const char *id, const char *address, const struct svc_port *port,
                           uint16_t number, json_t *metadata)
 {
     bool https = strcmp(port->name, "https") == 0 || strcmp(port->app_protocol, "https") == 0;
-    bool ipv6 = strchr(address, ':') != NULL;
     char *payload = metadata ? format_text(curator_payload(service, id, metadata)) : NULL;
-    struct wr w = wr_init(0);
+    char *text =
+        curator_instance_json(&(struct curator_instance){ service, id, address, number, https, .payload = payload });
 
-    wr_printf(&w, "{\"address\":\"%s\",\"id\":", address);
-    json_quote(&w, buf_str(id));
-    wr_printf(&w, ",\"name\":\"%s\",\"payload\":%s,\"port\":%u", service, payload ? payload : "null", number);
-    wr_text(&w, ",\"registrationTimeUTC\":0,\"serviceType\":\"PERMANENT\",\"sslPort\":");
-    if (https) /* {scheme} is https where there is an sslPort, and {port} is the other one: both are this port */
-        wr_printf(&w, "%u", number);
-    else
-        wr_text(&w, "null");
-    wr_text(&w, ipv6 ? CURATOR_URI("://[", "]:") "}" : CURATOR_URI("://", ":") "}");
-    char *text = x_strdup(wr_cstr(&w)); /* without spare capacity */
-    wr_done(&w);
     free(payload);
     return text;
 }

@@ -4,6 +4,7 @@
 
 #include "process/hook.h"
 #include "member_list.h"
+#include "recipes/instance.h"
 #include "recipes/member.h"
 #include "child.h"
 #include "zk.h"
@@ -15,13 +16,19 @@ enum {
 };
 
 static bool list;
-static char *id, *value, *check, *output;
-static int64_t wait_ms = -1, expected;
+static char *id, *value, *check, *output, *address;
+static int64_t wait_ms = -1, expected, port;
 
 static const struct flag flags[] = {
-    { "id", 0, FLAG_TEXT, "ID", "name of the member in the group (default: the host name)", &id, 0, 0 },
+    { "id", 0, FLAG_TEXT, "ID", "name of the member in the group (default: the host name; with --port, a unique ID)",
+      &id, 0, 0 },
     { "data", 0, FLAG_TEXT, "VALUE",
       "data of the member's znode; - reads standard input, @FILE a file (default: empty)", &value, 0, 0 },
+    { "port", 0, FLAG_INT, "PORT", "register an instance with this port in Curator's format; PATH is /services/NAME",
+      &port, 1, UINT16_MAX },
+    { "address", 0, FLAG_TEXT, "HOST",
+      "IP address or host name for --port (default: the local address of the connection to ZooKeeper)", &address, 0,
+      0 },
     { "check", 0, FLAG_TEXT, "CMD",
       "health check, run every 2s and limited to 5s. The member joins after one success and leaves after three failures in a row",
       &check, 0, 0 },
@@ -39,6 +46,7 @@ struct member_command {
     struct zk z;
     struct subprocess sub;
     struct member *member;
+    struct own_instance instance; /* with --port */
     uv_timer_t patience, next_check;
     char *node; /* its path */
     uint8_t *data;
@@ -168,6 +176,8 @@ static int member_join(struct member_command *m)
         uv_timer_start(&m->patience, member_no_patience, (uint64_t)wait_ms, 0);
     subprocess_open(&m->sub, &m->z.loop);
     m->member = member_open(m->z.client, m->node, m->data, m->len, member_on_news, m);
+    if (port)
+        member_generate_value(m->member, own_instance_value, &m->instance);
     if (m->sick)
         member_stay_away(m->member, true);
     while (m->code < 0 || m->sub.runs) {
@@ -183,6 +193,20 @@ static int member_join(struct member_command *m)
     return m->code;
 }
 
+static int member_check_instance_flags(const char *group)
+{
+    if (address && !port)
+        return complain(EXIT_USAGE, "missing --port: --address is part of a registration");
+    if (port && value)
+        return complain(EXIT_USAGE, "conflicting flags: use either --port or --data");
+    if (port && strrchr(group, '/') == group)
+        return complain(EXIT_USAGE, "invalid PATH '%s' for --port: expected ROOT/NAME, such as /services/web", group);
+    if (address && !own_instance_address_is_valid(address))
+        return complain(EXIT_USAGE, "invalid --address '%s': expected an IP address or a host name, without a port",
+                        address);
+    return EXIT_OK;
+}
+
 static int member_run(int argc, char **argv)
 {
     struct member_command m = { .code = -1 };
@@ -190,6 +214,8 @@ static int member_run(int argc, char **argv)
     char host[256] = "";
     int code = zk_check_path(group);
 
+    if (code == EXIT_OK)
+        code = member_check_instance_flags(group);
     if (code != EXIT_OK)
         return code;
     if (list && argc > 1)
@@ -200,6 +226,10 @@ static int member_run(int argc, char **argv)
     const char *name = id ? id : host;
     if (strchr(name, '/'))
         return complain(EXIT_USAGE, "invalid --id '%s': a member ID cannot contain a slash", name);
+    if (port) {
+        own_instance_init(&m.instance, strrchr(group, '/') + 1, id, address, (uint16_t)port);
+        name = m.instance.id;
+    }
     m.node = x_asprintf("%s/%s", strcmp(group, "/") == 0 ? "" : group, name);
     m.sub = (struct subprocess){ .on_end = member_on_end, .on_signal = member_on_signal, .data = &m };
     code = zk_check_path(m.node);
@@ -210,6 +240,7 @@ static int member_run(int argc, char **argv)
     if (code == EXIT_OK)
         code = member_join(&m);
     subprocess_done(&m.sub);
+    own_instance_done(&m.instance);
     free(m.data);
     free(m.node);
     return code;
@@ -225,6 +256,7 @@ const struct command cmd_member = {
             "\n"
             "  quoll member /groups/workers --data 10.0.0.7:8080 -- ./worker\n"
             "  quoll member /groups/web --check 'curl -fs localhost:8080/health' -- ./web\n"
+            "  quoll member /services/web --port 8080 -- ./web\n"
             "  quoll member /groups/workers --list\n"
             "  quoll member /groups/workers --list --expect 3 --wait 5m && ./begin\n"
             "\n"

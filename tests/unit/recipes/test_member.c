@@ -63,6 +63,14 @@ int quoll_delete(quoll_client *c, const char *path, int32_t version, quoll_done_
     return ask("delete", "", 0, f, data);
 }
 
+int quoll_multi(quoll_client *c, const struct quoll_op *ops, size_t count, quoll_done_fn f, void *data)
+{
+    assert_int_equal(count, 2);
+    assert_int_equal(ops[0].type, QUOLL_OP_DELETE);
+    assert_int_equal(ops[1].mode, QUOLL_EPHEMERAL);
+    return ask("replace ", ops[1].value, ops[1].len, f, data);
+}
+
 int quoll_ensure_path(quoll_client *c, const char *path, quoll_done_fn f, void *data)
 {
     return ask("ensure ", path, strlen(path), f, data);
@@ -207,8 +215,7 @@ static void test_next_session(void **state)
     session = NEXT;
     listener()->fn(listener(), QUOLL_STATE_CONNECTED);
     answer("exists", 0, OURS);
-    expect_rest(""); /* nobody has taken the id: the server removes what we left */
-    event(QUOLL_EVENT_DELETED);
+    answer("replace 1", QUOLL_NO_NODE, 0); /* the earlier session has just expired */
     answer("exists", QUOLL_NO_NODE, 0);
     answer("create 1", QUOLL_NODE_EXISTS, 0);
     answer("exists", 0, STRANGER);
@@ -217,6 +224,58 @@ static void test_next_session(void **state)
     answer("exists", QUOLL_NO_NODE, 0);
     answer("create 1", 0, NEXT);
     answer("exists", 0, NEXT);
+    expect_rest("there");
+}
+
+static void reconnect_in(int64_t id)
+{
+    session = id;
+    listener()->fn(listener(), QUOLL_STATE_CONNECTED);
+}
+
+static void test_znode_of_the_earlier_session_is_replaced_atomically(void **state)
+{
+    join();
+    reconnect_in(NEXT);
+    answer("exists", 0, OURS);
+    answer("replace 1", 0, NEXT);
+    answer("exists", 0, NEXT);
+    expect_rest("there");
+}
+
+static void test_leaving_removes_the_znode_of_the_earlier_session(void **state)
+{
+    join();
+    session = NEXT;
+    member_close(member);
+    answer("exists", 0, OURS);
+    answer("delete", 0, 0);
+    answer("exists", QUOLL_NO_NODE, 0);
+    expect_news("ended");
+}
+
+static void test_persistent_znode_is_not_replaced(void **state)
+{
+    answer("exists", 0, 0);
+    expect_rest("taken");
+}
+
+static char *copy_text(quoll_client *c, const void *text)
+{
+    return x_strdup(text);
+}
+
+static void test_generated_value_is_written_when_it_changes(void **state)
+{
+    char text[] = "1";
+
+    member_generate_value(member, copy_text, text);
+    join();
+    text[0] = '2';
+    reconnect_in(OURS);
+    answer("exists", 0, OURS);
+    answer("set 2", 0, OURS);
+    answer("exists", 0, OURS);
     expect_rest("there");
 }
 
@@ -287,6 +346,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_value_changes, begin, end),
         cmocka_unit_test_setup_teardown(test_answer_is_lost, begin, end),
         cmocka_unit_test_setup_teardown(test_next_session, begin, end),
+        cmocka_unit_test_setup_teardown(test_znode_of_the_earlier_session_is_replaced_atomically, begin, end),
+        cmocka_unit_test_setup_teardown(test_leaving_removes_the_znode_of_the_earlier_session, begin, end),
+        cmocka_unit_test_setup_teardown(test_persistent_znode_is_not_replaced, begin, end),
+        cmocka_unit_test_setup_teardown(test_generated_value_is_written_when_it_changes, begin, end),
         cmocka_unit_test_setup_teardown(test_changes_meanwhile, begin, end),
         cmocka_unit_test_setup_teardown(test_leaves, begin, end),
         cmocka_unit_test_setup_teardown(test_leaves_a_stranger_alone, begin, end),

@@ -26,6 +26,8 @@ void client_listen(quoll_client *c, struct state_listener *l);
 struct uv_loop_s *client_loop(quoll_client *c);     /* also of a client that has its own thread */
 bool client_is_over(const quoll_client *c);         /* for good: closed, refused, or expired without a new session */
 void client_log(quoll_client *c, const char *text); /* a line for options.on_log */
+/* The IP address of our end of the last connection; "" before the first. */
+const char *client_local_address(const quoll_client *c);
 /* The watcher gets no more events, not even from requests in flight. The server is asked to drop
  * its watch, unless another watcher of this client depends on it. */
 void client_forget_watch(quoll_client *c, const char *path, quoll_watch_fn watch, void *watch_data);

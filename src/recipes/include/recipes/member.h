@@ -1,8 +1,10 @@
 /* member.h - a member of a group: an ephemeral znode, which is made again in each session.
  *
  * Names      The znode is called as the member's id, as Curator's GroupMember has it.
- * Strangers  A znode of another session is left alone, and waited for. The server removes what an earlier session of
- *            ours has left.
+ * Strangers  A znode of another session is left alone, and waited for.
+ * Sessions   After an outage, the servers may still have a session that the client has given up. Its znode is replaced in
+ *            one transaction, so that the member stays listed. A delete cannot name the owner: a stranger that takes the
+ *            id within that round trip loses it again, and waits.
  * Threading  The client's loop.
  * Ownership  A member ends with its client at the latest. Its last news say so. */
 #ifndef RECIPES_MEMBER_H
@@ -28,6 +30,10 @@ struct member *member_open(quoll_client *c, const char *node, const void *value,
 void member_close(struct member *m); /* removes the znode. The only news then is MEMBER_ENDED */
 
 void member_set(struct member *m, const void *value, size_t len);
+/* Instead of member_set, for a value that depends on the connection. `generate` returns an owned text, and is called
+ * while the client is connected. arg is borrowed until MEMBER_ENDED. */
+typedef char *(*member_value_fn)(quoll_client *c, const void *arg);
+void member_generate_value(struct member *m, member_value_fn generate, const void *arg);
 void member_stay_away(struct member *m, bool away);
 
 #endif

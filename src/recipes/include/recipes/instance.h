@@ -1,0 +1,23 @@
+/* instance.h - a program that registers itself: the znode and the value of its member (member.h), in Curator's format. */
+#ifndef RECIPES_INSTANCE_H
+#define RECIPES_INSTANCE_H
+
+#include "quoll/quoll.h"
+
+struct own_instance {
+    char *name, *id;
+    char *address; /* NULL: the local address of the connection to ZooKeeper */
+    uint16_t port;
+    int64_t registered_ms;
+};
+
+/* An IP address without brackets, or a host name? */
+bool own_instance_address_is_valid(const char *address);
+/* Copies the texts. id NULL: a unique one, so that a restarted program does not wait for its earlier session.
+ * The addresses 0.0.0.0 and :: count as NULL. */
+void own_instance_init(struct own_instance *self, const char *name, const char *id, const char *address, uint16_t port);
+void own_instance_done(struct own_instance *self);
+/* For member_generate_value. On the client's loop, while it is connected. */
+char *own_instance_value(quoll_client *c, const void *instance);
+
+#endif
