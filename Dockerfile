@@ -4,6 +4,7 @@
 #   --target bitnami   replaces bitnami/zookeeper
 #   --target confluent replaces confluentinc/cp-zookeeper
 #   --target compat    replaces any of the three, and infers which
+#   --target symbols   the same program with its symbols, for scripts/symbolize; use it with --output DIR
 # Each original has its own target, because ENV, VOLUME and USER cannot be chosen at run time.
 # scripts/image-root chooses the files. scripts/image reads its settings from the stages of these names.
 
@@ -28,6 +29,9 @@ RUN --mount=type=cache,id=quoll,target=/root/.cache \
     for kind in minimal official bitnami confluent compat; do \
         scripts/image-root build/quoll $kind /$kind || exit; \
     done
+
+FROM scratch AS symbols
+COPY --from=files /src/build/quoll /quoll.debug
 
 FROM scratch AS official
 COPY --from=files /official /

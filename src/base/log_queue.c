@@ -14,6 +14,7 @@ enum {
     URGENT_RESERVE = 64 << 10,
     FLUSH_US = 1000000,
     EXIT_FLUSHES = 5,
+    SETTLE_MS = 200,
 };
 static const size_t capacity[LOG_STREAMS] = { [LOG_STREAM_LINES] = 1 << 20, [LOG_STREAM_AUDIT] = 16 << 20 };
 
@@ -32,7 +33,7 @@ static struct {
     pthread_mutex_t mutex;
     pthread_cond_t work, progress;
     struct queued_line *head, **tail;
-    uint64_t queued, finished; /* lines since the start */
+    _Atomic uint64_t queued, finished; /* lines since the start */
     size_t bytes[LOG_STREAMS];
     uint64_t gap[LOG_STREAMS]; /* dropped since the stream became full */
     _Atomic uint64_t dropped[LOG_STREAMS];
@@ -306,6 +307,19 @@ void log_abort(const char *text)
     }
     log_flush();
     abort();
+}
+
+void log_queue_settle(void)
+{
+    uint64_t position = queue.queued;
+
+    for (int ms = 0; ms < SETTLE_MS && queue.open && queue.finished < position; ms++)
+        (void)poll(NULL, 0, 1);
+}
+
+void log_queue_bypass(struct buf text)
+{
+    (void)write_fully(STDERR_FILENO, text);
 }
 
 /* The child has no writer, and the mutex may be held for ever. The parent writes what is queued. */

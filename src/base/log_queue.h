@@ -12,4 +12,9 @@ void log_queue_open(log_gap_fn describe_gap);
 /* Copies the text, or drops it if its stream is full; urgent text has a reserve. Without a queue, writes it. */
 void log_queue_put(int fd, enum log_stream stream, bool urgent, struct buf text);
 
+/* Both are safe in a signal handler. The first gives the writer up to 200 ms for the lines that are queued. The second
+ * writes to stderr itself, and may block. */
+void log_queue_settle(void);
+void log_queue_bypass(struct buf text);
+
 #endif

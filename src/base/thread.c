@@ -5,9 +5,13 @@
 #include <signal.h>
 #include <time.h>
 
+void (*thread_on_named)(void);
+
 void thread_set_name(const char *name)
 {
     (void)pthread_setname_np(pthread_self(), name); /* only for diagnosis */
+    if (thread_on_named)
+        thread_on_named();
 }
 
 int thread_spawn(void *(*fn)(void *data), void *data, pthread_t *ret)

@@ -5,12 +5,15 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/crash.h"
 #include "commit.h"
 #include "help.h"
 #include "shell/arguments.h"
 #include "shell/entry.h"
 #include "shell/guests.h"
 #include "suggest.h"
+
+static const char version_line[] = "quoll " QUOLL_VERSION " (commit " QUOLL_COMMIT ")";
 
 /* A closed descriptor would be given to the first file that we open, which then would be taken for standard
  * input or output. Writing there fails as before. */
@@ -111,7 +114,7 @@ static int dispatch(int argc, char **argv)
     if (help && argc == 2)
         return show_help(stdout, NULL, EXIT_OK);
     if (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "version") == 0) {
-        printf("quoll %s (commit %s)\n", QUOLL_VERSION, QUOLL_COMMIT);
+        puts(version_line);
         return EXIT_OK;
     }
     const char *name = argv[help ? 2 : 1];
@@ -122,6 +125,8 @@ static int dispatch(int argc, char **argv)
         const struct command *part = argc > 3 ? command_part(cmd, argv[3]) : NULL;
         return show_help(stdout, part ? part : cmd, EXIT_OK);
     }
+    if (cmd != &cmd_sim) /* it reports the crashes of its runs itself, from their last lines */
+        crash_report_install(version_line);
     if (command_is_client(cmd) || cmd == &cmd_shell)
         x_on_out_of_memory = output_exit_without_memory;
     return (cmd->parts ? run_family : run)(cmd, argc - 2, argv + 2);

@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include "base/thread.h"
 #include "znodes/channel.h"
 
 enum { WORKERS_MAX = 8, JOBS_MAX = 256, WORKER_IDLE_MS = 30000 };
@@ -64,6 +65,7 @@ static void worker_thread(void *data)
 {
     struct job_worker *w = data;
 
+    thread_set_name("quoll-console");
     for (;;) {
         while (!w->running && !w->exits)
             uv_run(&w->loop, UV_RUN_ONCE);

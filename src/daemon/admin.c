@@ -115,7 +115,7 @@ static void reader_ready_line(const struct parts *p, const char *part, const cha
     wr_done(&text);
 }
 
-static void page_readyz(void *data, const struct http_request *req, struct http_response *res)
+void page_readyz(void *data, const struct http_request *req, struct http_response *res)
 {
     (void)req;
     const struct parts *p = data;

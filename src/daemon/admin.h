@@ -11,6 +11,9 @@ struct http_route *admin_routes(struct parts *p);        /* of --http-listen */
 struct http_route *admin_server_routes(struct parts *p); /* the same pages, for the AdminServer's own port */
 struct http_route *admin_metrics_route(struct parts *p); /* /metrics alone */
 
+/* A line for each part. req may be NULL. */
+void page_readyz(void *data, const struct http_request *req, struct http_response *res);
+
 /* The answer {"error": why}, for a page of JSON. */
 void admin_refuse(struct http_response *res, int status, const char *why);
 

@@ -22,6 +22,7 @@
 #include "proxy/proxy.h"
 #include "publish/publish.h"
 #include "server/commands.h"
+#include "state_dump.h"
 #include "statefulset/membership.h"
 #include "sync/sync.h"
 #include "xds/server.h"
@@ -344,6 +345,7 @@ int daemon_run(unsigned which, struct daemon_options *opt, struct failure *err)
     uv_signal_start(&d.sigint, daemon_on_signal, SIGINT);
     uv_signal_start(&d.sigterm, daemon_on_signal, SIGTERM);
     handover_catch_hangup(&d);
+    state_dump_begin(&d.loop, &d.parts);
     int rc = start_all(&d, which);
     if (rc == 0)
         rc = handover_begin(&d, which);
@@ -352,6 +354,7 @@ int daemon_run(unsigned which, struct daemon_options *opt, struct failure *err)
     while (rc == 0 && !d.stopping)
         uv_run(&d.loop, UV_RUN_DEFAULT);
     handover_end();
+    state_dump_end();
     stop_all(&d);
     if (d.restarts)
         rc = refusal_restart(&d);

@@ -14,6 +14,7 @@
 #include "base/cpus.h"
 #include "base/fds.h"
 #include "base/log.h"
+#include "base/thread.h"
 
 enum {
     EVENTS_A_TURN = 256,
@@ -332,6 +333,7 @@ static void *worker_main(void *data)
 {
     struct worker *w = data;
 
+    thread_set_name("quoll-relay");
     w->now_ms = clock_mono_ms();
     while (!w->stopping)
         worker_turn(w);

@@ -9,7 +9,7 @@ sched_getaffinity sched_yield set_robust_list sysinfo uname getuid geteuid getgi
 getpeername getsockname getsockopt listen recvfrom recvmsg sendmsg sendto setsockopt shutdown socket
 """.split()
 NO_WAIT = re.compile(r"""(read|write|writev|close|fcntl|ioctl)\(\d+<(socket:|anon_inode:)  # sockets and eventfds
-                       | mmap\(.*MAP_ANONYMOUS | prctl\(PR_SET_NAME | --- | \+\+\+ | \?\?\?
+                       | mmap\(.*MAP_ANONYMOUS | prctl\(PR_SET_NAME | sigaltstack\( | --- | \+\+\+ | \?\?\?
                        # The kernel answers these from memory. malloc reads each once.
                        | .*(/proc/sys/vm/overcommit_memory|/sys/devices/system/cpu/online)""", re.X)
 

@@ -9,6 +9,8 @@
 /* Names the calling thread for top, gdb and the tests: "quoll-core". At most 15 bytes. A new thread has
  * the name of its creator until it calls this. */
 void thread_set_name(const char *name);
+/* Optional, for crash.h: thread_set_name calls it. Set before other threads run. */
+extern void (*thread_on_named)(void);
 /* Starts a thread that receives no signals. ret NULL: it is detached. RC_UNAVAIL: no more threads. */
 int thread_spawn(void *(*fn)(void *data), void *data, pthread_t *ret);
 /* A condition whose timeouts are on the monotonic clock. */
