@@ -2,6 +2,10 @@
 # Removes old snapshots and transaction logs of the server in zoo.cfg, as Apache ZooKeeper's script of this name does.
 # shellcheck disable=SC1091,SC2154 # zkServer.sh finds zoo.cfg and quoll
 
+PATH=${PATH:+$PATH:}/usr/local/bin:/usr/bin:/bin
+[ -n "${BASH_VERSION-}" ] || exec bash "$0" "$@" # started by sh
+set +o posix
+
 zk_options=() zk_named=()
 [[ $1 != --config ]] || { zk_options=("${@:1:2}") && shift 2; }
 (($# != 3)) || { zk_named=("$1") && shift; }

@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
 # Controls a Quoll server with the commands, output, exit statuses and files of Apache ZooKeeper's zkServer.sh.
 # It may be linked or copied into an Apache installation, so it includes no other file of Quoll.
-# Requires Linux's /proc, bash 4.2, mkdir, readlink, rm and sleep; flock is optional. See docs/reference/migration.md.
+# Requires Linux's /proc, bash 4.2, mkdir, readlink, rm, sleep, tail and wc; flock is optional.
+# See docs/reference/migration.md.
 
 PATH=${PATH:+$PATH:}/usr/local/bin:/usr/bin:/bin
+[ -n "${BASH_VERSION-}" ] || exec bash "$0" "$@" # started by sh
+set +o posix
 
 # ---- the installation and its environment files ----
 
@@ -278,13 +281,18 @@ fail() {
     exit 1
 }
 
+# Prints the log since this start. Apache's script empties the file, but Quoll has no other log.
+new_log() {
+    tail -c "+$((old_log_bytes + 1))" <"$out_file"
+}
+
 # The server prints "is running" once it has loaded its data and opened its client ports. The election port follows,
 # with retries. Without a line about that port, the server must stay up for a second. No quorum is needed.
 await_start() {
     local polls log quiet_polls=0
     for ((polls = 0; polls < START_WAIT_SECONDS * 10; polls++)); do
         is_running "$1" || return 1
-        log=$(<"$out_file")
+        log=$(new_log)
         if [[ $log == *' is running:'* ]]; then
             [[ $log == *'election port: listening'* ]] && return 0
             [[ $log != *'cannot listen on the election port'* ]] && ((++quiet_polls > 10)) && return 0
@@ -295,7 +303,7 @@ await_start() {
 }
 
 start() {
-    local pid
+    local pid old_log_bytes=0
     require_data_directories
     printf 'Starting zookeeper ... '
     pid=$(find_server) && fail "already running as process $pid."
@@ -306,8 +314,9 @@ start() {
     fi
     export_java_options
     mkdir -p -- "$data_dir"
-    { mkdir -p -- "${out_file%/*}" && : >"$out_file"; } ||
+    { mkdir -p -- "${out_file%/*}" && : >>"$out_file"; } ||
         fail "FAILED TO START" "cannot write $out_file: set ZOO_LOG_DIR to a writable directory"
+    [[ ! -f $out_file ]] || old_log_bytes=$(wc -c <"$out_file")
     [[ $pid_file != ?*/* ]] || mkdir -p -- "${pid_file%/*}"
     : >>"$pid_file" || fail "FAILED TO WRITE PID"
 
@@ -322,7 +331,7 @@ start() {
     fi
     if ! await_start "$pid"; then
         [[ $(number_in "$pid_file") != "$pid" ]] || rm -f -- "$pid_file"
-        fail "FAILED TO START" "the server has exited; $out_file says:"$'\n'"$(<"$out_file")"
+        fail "FAILED TO START" "the server has exited; $out_file says:"$'\n'"$(new_log)"
     fi
     echo STARTED
 }
@@ -340,7 +349,7 @@ start_foreground() {
 print_command() {
     find_quoll || exit 1
     export_java_options
-    printf 'QUOLL_JAVA_OPTIONS=%q %q server %q > %q 2>&1 < /dev/null\n' "$QUOLL_JAVA_OPTIONS" "$quoll" "$ZOOCFG" "$out_file"
+    printf 'QUOLL_JAVA_OPTIONS=%q %q server %q >> %q 2>&1 < /dev/null\n' "$QUOLL_JAVA_OPTIONS" "$quoll" "$ZOOCFG" "$out_file"
 }
 
 # Fails unless the absence of a server is certain.
@@ -481,7 +490,7 @@ version() {
 # ---- main ----
 
 trap : PIPE # a command continues if its output has no reader. Unlike an ignored signal, a trap is not inherited
-[[ -z ${zk_sourced-} ]] || return 0 # zkCleanup.sh needs only the configuration and the functions
+[[ -z ${zk_sourced-} ]] || return 0 # zkCleanup.sh and zkCli.sh need only the configuration and the functions
 echo "Using config: $ZOOCFG" >&2
 data_dir=$(property "$ZOOCFG" dataDir)
 pid_file=${ZOOPIDFILE:-$data_dir/zookeeper_server.pid}

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # Runs a Quoll server with the command line of Kafka's zookeeper-server-start.sh. It may be copied into Kafka's bin/.
 
+PATH=${PATH:+$PATH:}/usr/local/bin:/usr/bin:/bin
+[ -n "${BASH_VERSION-}" ] || exec bash "$0" "$@" # started by sh
+set +o posix
+
 daemon=
 if [[ $1 == -daemon ]]; then
     daemon=yes
@@ -11,7 +15,6 @@ if (($# == 0)); then
     exit 1
 fi
 
-PATH=${PATH:+$PATH:}/usr/local/bin:/usr/bin:/bin
 [[ $0 == */* ]] && bin=${0%/*} || bin=.
 script=$(readlink -f -- "$0")
 for quoll in "$bin/quoll" "${script%/*}/quoll" "${script%/share/quoll/bin/*}/bin/quoll" "$(type -P quoll)" ""; do
@@ -28,10 +31,15 @@ export STARTED_BY=zookeeper-server-start.sh # zookeeper-server-stop.sh looks for
 [[ $daemon ]] || exec "$quoll" server "$1"
 
 out_file=${LOG_DIR:-$bin/../logs}/zookeeper.out
-if ! { mkdir -p -- "${out_file%/*}" && : >"$out_file"; }; then
+if ! { mkdir -p -- "${out_file%/*}" && : >>"$out_file"; }; then
     echo "cannot write $out_file: set LOG_DIR to a writable directory" >&2
     exit 1
 fi
+old_log_bytes=0
+[[ ! -f $out_file ]] || old_log_bytes=$(wc -c <"$out_file")
+new_log() {
+    tail -c "+$((old_log_bytes + 1))" <"$out_file"
+}
 set -m # a process group of its own, which the terminal's Ctrl-C does not reach
 "$quoll" server "$1" >>"$out_file" 2>&1 </dev/null &
 set +m
@@ -39,10 +47,10 @@ disown
 # The same wait as in zkServer.sh, which explains it.
 for ((polls = 0, quiet_polls = 0; polls < 200; polls++)); do
     if ! kill -0 $! 2>/dev/null; then
-        printf 'the server has exited; %s says:\n%s\n' "$out_file" "$(<"$out_file")" >&2
+        printf 'the server has exited; %s says:\n%s\n' "$out_file" "$(new_log)" >&2
         exit 1
     fi
-    log=$(<"$out_file")
+    log=$(new_log)
     if [[ $log == *' is running:'* ]]; then
         [[ $log == *'election port: listening'* ]] && exit 0
         [[ $log != *'cannot listen on the election port'* ]] && ((++quiet_polls > 10)) && exit 0

@@ -3,6 +3,8 @@
 # SIGNAL replaces TERM. Unlike Kafka's script, this one waits for the servers to exit, and leaves containers alone.
 
 PATH=${PATH:+$PATH:}/usr/local/bin:/usr/bin:/bin
+[ -n "${BASH_VERSION-}" ] || exec bash "$0" "$@" # started by sh
+set +o posix
 
 # has_word FILE PATTERN: whether one of the NUL-terminated words of the file matches.
 has_word() {

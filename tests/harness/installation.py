@@ -11,8 +11,26 @@ from harness.paths import TOP
 from harness.zkserver import WAIT_S, free_port
 
 SCRIPTS = TOP / "deploy/zookeeper"
-PROGRAMS = ("bash", "mkdir", "readlink", "rm", "sleep")  # all that the scripts may require
+PROGRAMS = ("bash", "mkdir", "readlink", "rm", "sleep", "tail", "wc")  # all that the scripts may require
 Result = subprocess.CompletedProcess[str]
+
+
+def every_script(shell: str, port: int) -> str:
+    """Commands for an installation's directory that run each script of the archive by `shell`, which may be empty.
+
+    zkCli.sh must log in as the environment file says. Kafka's stop script needs a PID namespace."""
+    module = "org.apache.zookeeper.server.auth.DigestLoginModule required"
+    return f"""(set -e
+        echo 'Server {{ {module} user_ann="a"; }}; Client {{ {module} username="ann" password="a"; }};' >jaas
+        echo {{SERVER,CLIENT}}_JVMFLAGS=-Djava.security.auth.login.config=jaas >conf/zookeeper-env.sh
+        echo authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider >>conf/zoo.cfg
+        for command in version print-cmd restart status; do {shell} bin/zkServer.sh $command; done
+        {shell} bin/zkCli.sh -server 127.0.0.1:{port} create /private 'two words' sasl:ann:r
+        [[ $(echo get /private | {shell} bin/zkCli.sh --config conf -server 127.0.0.1:{port}) == *'two words'* ]]
+        {shell} bin/zkCleanup.sh -n 3
+        (cd bin && PATH=.:$PATH {shell} zkServer.sh stop)
+        {shell} bin/zookeeper-server-start.sh -daemon conf/zoo.cfg
+        {shell} bin/zookeeper-server-stop.sh)"""
 
 
 class Installation:

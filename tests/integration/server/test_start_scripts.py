@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from harness.installation import SCRIPTS, Installation
+from harness.installation import SCRIPTS, Installation, every_script
 from harness.lost_output import LOSSES, run_with_lost_output
 from harness.pki import PASSWORD, Pki
 from harness.processes import lives
@@ -387,3 +387,26 @@ def test_kafkas_scripts(zk, private):
     assert result.stdout.splitlines() == ["USAGE: bin/start [-daemon] zookeeper.properties", "1", "0", "imok", "1", "0",
                                           "No zookeeper server to stop", "1"]
     assert "in use" in result.stderr and "is running" in (zk.home / "logs/zookeeper.out").read_text()
+
+
+@pytest.mark.parametrize("command, log", [("zkServer.sh start", "zookeeper-zk-server-host.out"),
+                                          ("zookeeper-server-start.sh -daemon conf/zoo.cfg", "zookeeper.out")])
+def test_a_start_keeps_the_log_and_judges_only_its_own_part(zk, command, log):
+    name, *arguments = command.split()
+    earlier = "an earlier server is running: \xe4\0\nelection port: listening\n"
+    (zk.home / log).write_text(earlier)
+    zk.script = SCRIPTS / name
+    zk.configure("clientPort=none")
+    result = zk.run(*arguments, ZOOCFGDIR="conf", ZOO_LOG_DIR=zk.home, LOG_DIR=zk.home)
+    assert result.returncode == 1 and "clientPort" in result.stderr and "earlier" not in result.stderr
+    assert (zk.home / log).read_text().startswith(earlier)
+
+
+@pytest.mark.parametrize("shell", ["dash", "bash --posix"])
+def test_every_script_runs_by_sh(zk, private, shell):
+    zk.script.unlink()
+    for script in *SCRIPTS.glob("*.sh"), *SCRIPTS.parent.glob("tarball/*.sh"):
+        shutil.copy(script, zk.home / "bin")
+    done = subprocess.run([*private, "bash", "-c", every_script(f"/bin/{shell}", zk.port)], cwd=zk.home, env=zk.env,
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 0 and ".sh: " not in done.stderr, done.stdout + done.stderr
