@@ -13,7 +13,7 @@ MANIFESTS ?= examples/shop
 DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
-.PHONY: run run-kubernetes check test test-sim test-rules test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball release chaos bench sim fuzz lint format install clean deps
+.PHONY: run run-kubernetes check test test-sim test-rules test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball wheel release chaos bench sim fuzz lint format install clean deps
 .PHONY: test-shipped test-long
 
 run:
@@ -117,7 +117,7 @@ test-arm64:
 	@scripts/test-arm64 $(BUILD)
 
 # The container images, in $(BUILD)/image and $(BUILD)/image-KIND.
-# With ARCH=arm64 or ARCH=amd64, this target and the next two use $(BUILD)-ARCH.
+# With ARCH=arm64 or ARCH=amd64, this target and the next three use $(BUILD)-ARCH.
 ARCH =
 ARCH_BUILD = $(BUILD)$(ARCH:%=-%)
 image:
@@ -131,24 +131,30 @@ deb:
 	@scripts/deps deb $(ARCH)
 	@scripts/deb $(ARCH_BUILD)/deb $(ARCH)
 
-# The archive for any Linux, $(BUILD)/quoll-VERSION-linux-ARCH.tar.gz.
+# The archive for any Linux, $(BUILD)/quoll-VERSION-linux-ARCH.tar.gz, and its symbols.
 tarball:
 	@scripts/deps image $(ARCH)
 	@scripts/build $(ARCH_BUILD) --arch=$(ARCH) $$(test -f $(ARCH_BUILD)/build.ninja || echo -Dtests=false) quoll quoll.1
 	@scripts/tarball $(ARCH_BUILD)/quoll $(ARCH_BUILD)/quoll.1 $(BUILD)
 
-# Packages, archives, images, the chart and their checksums, in $(BUILD)/release. TAG must be vVERSION and checked out.
+# The Python package with libquoll and its libraries, $(BUILD)/quoll-VERSION-py3-none-PLATFORM.whl.
+wheel:
+	@scripts/deps wheel $(ARCH)
+	@scripts/build $(ARCH_BUILD) --arch=$(ARCH) $$(test -f $(ARCH_BUILD)/build.ninja || echo -Dtests=false) wheel-libraries
+	@scripts/wheel $(ARCH_BUILD) $(BUILD)
+
+# Packages, archives, symbols, wheels, images, the chart and their checksums, in $(BUILD)/release. TAG must be vVERSION and checked out.
 TAG =
 release: deps
 	@scripts/release --check $(BUILD) '$(TAG)'
-	@scripts/deps deb image amd64 arm64
+	@scripts/deps deb image wheel amd64 arm64
 	@scripts/release $(BUILD) '$(TAG)'
 
 # The images run without rights; buildah builds the Dockerfile; the Debian packages are installed, started, upgraded and purged.
-# The archive runs on other systems, and Ansible installs it.
-test-packages: deb build tarball
+# The archive and the wheel run on other systems, and Ansible installs the archive.
+test-packages: deb build tarball wheel
 	@scripts/deps packages arm64
-	@$(MAKE) --no-print-directory tarball ARCH=arm64
+	@$(MAKE) --no-print-directory tarball wheel ARCH=arm64
 	@$(PYTEST) tests/packages
 
 bench:

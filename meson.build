@@ -35,24 +35,25 @@ if get_option('fuzz')
 endif
 add_project_arguments('-DQUOLL_VERSION="@0@"'.format(meson.project_version()), language: 'c')
 
+with_program = not get_option('library_only')
 threads_dep = dependency('threads')
 uv_dep = dependency('libuv', version: '>=1.44')
 ssl_dep = dependency('libcrypto')
 tls_dep = dependency('libssl')
 sasl_dep = dependency('libsasl2')
 krb5_dep = [dependency('krb5-gssapi'), dependency('krb5')]
-pcre2_dep = dependency('libpcre2-8')
+pcre2_dep = dependency('libpcre2-8', required: with_program)
 curl_headers = dependency('libcurl').partial_dependency(compile_args: true) # the module `libcurl` loads the library
 jansson_dep = dependency('jansson')
-yaml_dep = dependency('yaml-0.1')
-lua_dep = dependency('lua5.4', 'lua-5.4', 'lua', version: ['>=5.4', '<5.5'])
-edit_dep = dependency('libedit')
-nghttp2_dep = dependency('libnghttp2')
-protobuf_dep = dependency('libprotobuf-c')
-deflate_dep = dependency('libdeflate')
-zlib_dep = dependency('zlib')
+yaml_dep = dependency('yaml-0.1', required: with_program)
+lua_dep = dependency('lua5.4', 'lua-5.4', 'lua', version: ['>=5.4', '<5.5'], required: with_program)
+edit_dep = dependency('libedit', required: with_program)
+nghttp2_dep = dependency('libnghttp2', required: with_program)
+protobuf_dep = dependency('libprotobuf-c', required: with_program)
+deflate_dep = dependency('libdeflate', required: with_program)
+zlib_dep = dependency('zlib', required: with_program)
 xxhash_dep = dependency('libxxhash')
-snappy_dep = cc.find_library('snappy', has_headers: 'snappy-c.h')
+snappy_dep = cc.find_library('snappy', has_headers: 'snappy-c.h', required: with_program)
 cmocka_dep = dependency('cmocka', required: get_option('tests'))
 # The tests give assert_string_equal() bytes, which only earlier versions of the macro cast to char.
 if cmocka_dep.found() and cmocka_dep.version().version_compare('>1.1.5')
@@ -62,7 +63,9 @@ m_dep = cc.find_library('m', required: false)
 
 public_dep = declare_dependency(include_directories: 'include') # quoll/quoll.h, the C library's header
 
-subdir('web') # the console's files, which the module `console` embeds
+if with_program
+  subdir('web') # the console's files, which the module `console` embeds
+endif
 
 # One static library per module. A module's meson.build makes `lib`, and says which others it `uses`; only their public headers
 # (src/<module>/include) are on its include path, not those that these use in turn. <module>_headers is for who
@@ -80,6 +83,9 @@ foreach module : ['base', 'libcurl', 'yamltree', 'acceptor', 'process', 'jute', 
   set_variable(module + '_dep', declare_dependency(link_with: lib, include_directories: headers))
   set_variable(module + '_headers', declare_dependency(include_directories: headers))
   all_headers += headers
+  if module == 'libquoll' and not with_program
+    subdir_done()
+  endif
 endforeach
 
 # Tests may include every module's public headers.
@@ -89,7 +95,7 @@ if get_option('tests') or get_option('fuzz')
 endif
 commit_h = vcs_tag(command: [find_program('scripts/commit')], input: 'src/cli/commit.h.in', output: 'commit.h', fallback: 'unknown')
 quoll = executable('quoll', 'src/cli/main.c', commit_h, include_directories: 'src/cli', dependencies: [cli_dep, base_dep, jansson_dep],
-  pie: true, install: true)
+  link_args: '-Wl,--build-id', pie: true, install: true)
 # The man page is generated from the descriptions of the commands, so that it cannot differ from --help.
 man_tool = executable('quoll-man', 'src/cli/man_main.c', include_directories: 'src/cli',
   dependencies: [cli_dep, base_dep, jansson_dep])
@@ -102,6 +108,7 @@ foreach shell, place : {'bash': ['quoll.bash', 'bash-completion/completions'],
     capture: true, install: true, install_dir: get_option('datadir') / place[1])
 endforeach
 
+subdir('deploy/wheel')
 subdir('deploy/zookeeper')
 subdir('examples/c')
 subdir('examples/shop')

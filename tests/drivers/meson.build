@@ -18,4 +18,5 @@ faulty_host = shared_module('faulty_host', 'faulty_host.c', 'fortified_calls.c',
 file_recorder = shared_module('file_recorder', 'file_recorder.c', 'fortified_calls.c', name_prefix: '',
   c_args: '-U_FORTIFY_SOURCE', dependencies: cc.find_library('dl'))
 manual_clock = shared_module('manual_clock', 'manual_clock.c', name_prefix: '', dependencies: cc.find_library('dl'))
-alias_target('drivers', slow_disk, faulty_host, manual_clock, file_recorder, storage_tool, kube_dump, dns_fixture_server, server_driver, client_driver, sync_driver, guard_driver, interrupt_login, libquoll_shared, libquoll_static, libquoll_cdef, examples)
+planted_fault = shared_module('planted_fault', 'planted_fault.c', name_prefix: '', dependencies: cc.find_library('dl'))
+alias_target('drivers', planted_fault, wheel_host, slow_disk, faulty_host, manual_clock, file_recorder, storage_tool, kube_dump, dns_fixture_server, server_driver, client_driver, sync_driver, guard_driver, interrupt_login, libquoll_shared, libquoll_static, libquoll_cdef, examples)

@@ -10,7 +10,7 @@ from harness.paths import TOP
 from harness.transcript import Shell
 
 UID = 4321
-SUITES = {"debian-11": "bullseye", "debian-13": "trixie"}
+SUITES = {"debian-11": "bullseye", "debian-12": "bookworm", "debian-13": "trixie"}
 # libnss-extrausers stands for a directory service: it is a module for the system's own C library.
 DEBIAN_PACKAGES = "procps,libnss-extrausers,libnss-myhostname"
 MOUNT = """
@@ -53,9 +53,9 @@ def make_busybox_root(root):
     subprocess.run(["chroot", root, "/bin/busybox", "--install", "-s", "/bin"], check=True)
 
 
-def template(build_dir, system):
+def template(build_dir, system, purpose="", packages=DEBIAN_PACKAGES):
     """Made once, and kept in the build directory."""
-    root = build_dir / "roots" / system
+    root = build_dir / "roots" / (system + purpose)
     if not root.exists():
         partial = root.with_suffix(".partial")
         shutil.rmtree(partial, ignore_errors=True)
@@ -63,7 +63,7 @@ def template(build_dir, system):
         if system in SUITES:
             # In a namespace, so that an interrupted run leaves nothing mounted.
             subprocess.run(["unshare", "--mount", "mmdebstrap", "--quiet", "--variant=essential",
-                            f"--include={DEBIAN_PACKAGES}", SUITES[system], partial,
+                            f"--include={packages}", SUITES[system], partial,
                             "http://deb.debian.org/debian"], check=True)
         else:
             make_busybox_root(partial)

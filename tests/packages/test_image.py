@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from harness import crashes
 from harness.skipping import skip_loudly
 from harness.zkserver import eventually
 
@@ -69,6 +70,10 @@ class Container:
     """`quoll ARGS` as a cluster runs it: no rights, nothing to write to but /data, and the processes of the container alone."""
 
     def __init__(self, bundle, user, *args):
+        if not shutil.which("crun"):
+            skip_loudly("crun is missing")
+        if subprocess.run(["unshare", "--mount", "mount", "-t", "cgroup2", "none", "/sys/fs/cgroup"], check=False).returncode:
+            skip_loudly("crun cannot run here: no right to mount")
         self.dir, image = bundle
         config = {
             "ociVersion": "1.0.0", "root": {"path": "rootfs", "readonly": True},
@@ -95,10 +100,6 @@ class Container:
 
 @pytest.mark.parametrize("user", [{"uid": 65532, "gid": 65532}, {"uid": 1000660000, "gid": 0}], ids=["as-it-says", "as-openshift-chooses"])
 def test_73_image_runs_as_any_user(bundle, user):
-    if not shutil.which("crun"):
-        skip_loudly("crun is missing")
-    if subprocess.run(["unshare", "--mount", "mount", "-t", "cgroup2", "none", "/sys/fs/cgroup"], check=False).returncode:
-        skip_loudly("crun cannot run here: no right to mount")
     assert bundle[1]["User"] == "65532"
     c = Container(bundle, user, "server", "--data", "/data")
     try:
@@ -109,3 +110,15 @@ def test_73_image_runs_as_any_user(bundle, user):
         assert c.stop() == 0
     finally:
         c.process.kill()
+
+
+def test_null_dereference_of_process_1_is_traced_to_its_line(bundle, build_dir, capfd):
+    where, settings = bundle
+    crashes.compile_driver(where / "rootfs/fault.so")
+    planted = {**settings, "Env": [*settings["Env"], "LD_PRELOAD=/fault.so", "PLANTED_FAULT=null"]}
+    c = Container((where, planted), {"uid": 65532, "gid": 65532}, "server", "--data", "/data")
+    try:
+        assert c.process.wait(timeout=30) == 139
+    finally:
+        c.process.kill()
+    crashes.check_null_dereference(capfd.readouterr().err, build_dir / "quoll")

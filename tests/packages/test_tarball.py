@@ -5,14 +5,17 @@ import hashlib
 import json
 import os
 import re
+import shlex
 import shutil
+import signal
 import subprocess
 import tarfile
 
 import pytest
 
 import foreign
-from harness import kerberos_login, quorum_sasl
+from harness import crashes, kerberos_login, quorum_sasl
+from harness.installation import every_script
 from harness.kdc import Kdc
 from harness.paths import TOP
 from harness.pki import PASSWORD, Pki
@@ -20,6 +23,7 @@ from harness.skipping import need_kdc, skip_loudly
 from harness.tmux import Screen
 from harness.transcript import Shell
 from harness.zkserver import eventually, free_port
+from programs import conda_forge
 
 SYSTEMS = ["debian-11", "debian-13", "busybox"]
 SASL_PROVIDER = "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
@@ -352,3 +356,38 @@ def test_launcher_refuses_raised_privileges(system, shell):
     system.quoll[0].chmod(0o4755)
     status, output = shell.run("quoll --version")
     assert status == 127 and "cannot run with setuid" in output
+
+
+@on("debian-13")
+@pytest.mark.parametrize("bash", ["4.4.18", "current"])
+@pytest.mark.parametrize("caller", ["", "bash", "sh", "dash"])
+def test_every_script_by_every_shell(system, shell, bash, caller):
+    """sh is a bash, as in Red Hat's family."""
+    if bash != "current":
+        shutil.copytree(conda_forge.install("bash", bash, with_dependencies=True), system.home / "old", symlinks=True)
+    shell.do('mkdir links; PATH=$PWD/links:$PWD/old/bin:$PATH; ln -s "$(type -P bash)" links/sh')
+    assert ("version 4.4" in shell.do("sh --version")) == (bash != "current")
+    port = start_server(shell)
+    assert ".sh: " not in shell.do(f"cd my*/zookeeper; {every_script(caller, port)}")
+
+
+@on("busybox", "linux-3.10")
+def test_server_survives_a_copy_over_its_installation(system, shell):
+    (system.home / "jaas.conf").write_text(f'Server {{ {quorum_sasl.MODULE} required user_ann="secret"; }};\n')
+    shell.do(f"export SERVER_JVMFLAGS=-Djava.security.auth.login.config={system.home}/jaas.conf")
+    start_server(shell, f"authProvider.1={SASL_PROVIDER}")
+    shell.do("quoll create /before --auth sasl:ann:secret")
+    assert "zookeeper/lib/" not in shell.do("cat /proc/$(cat /tmp/zookeeper/zookeeper_server.pid)/maps")
+    for path in filter(os.path.isfile, system.quoll_home.glob("lib/**/*")):
+        path.write_bytes(path.read_bytes())
+    shell.do("quoll create /after --auth sasl:ann:secret && zkServer.sh stop")
+    assert "fatal signal" not in shell.do("cat my*/zookeeper/logs/*")
+
+
+@on("busybox", "linux-3.10", "arm64")
+def test_null_dereference_is_traced_to_its_line(system, shell, build_dir):
+    crashes.compile_driver(system.home / "fault.so", "aarch64-linux-gnu-gcc" if system.name == "arm64" else "gcc")
+    status, log = shell.run(f"PLANTED_FAULT=null LD_PRELOAD=./fault.so {shlex.join(map(str, system.quoll))} "
+                            "server --data data")
+    assert status == 128 + signal.SIGSEGV
+    crashes.check_null_dereference(log, *build_dir.glob("quoll-*.debug"))

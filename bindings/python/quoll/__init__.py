@@ -24,7 +24,8 @@ from .services import Service, follow  # noqa: F401  pylint: disable=unused-impo
 
 ffi = cffi.FFI()
 ffi.cdef(pathlib.Path(__file__).with_name("quoll.cdef").read_text(encoding="utf-8"))
-lib = typing.cast(typing.Any, ffi.dlopen("libquoll.so.0"))
+_BUNDLED = pathlib.Path(__file__).absolute().with_name("libquoll.so")
+lib = typing.cast(typing.Any, ffi.dlopen(str(_BUNDLED) if _BUNDLED.exists() else "libquoll.so.0"))
 
 
 class Error(Exception):
