@@ -31,7 +31,7 @@ enum {
 
 /* From us to the guard, which answers with a struct guard_report whenever that has changed. */
 struct guard_order {
-    enum { ORDER_RUN, ORDER_ALLOW, ORDER_FREEZE, ORDER_SIGNAL } kind; /* the environment follows ORDER_RUN */
+    enum { ORDER_RUN, ORDER_ALLOW, ORDER_FREEZE, ORDER_SIGNAL, ORDER_SUPERVISE } kind; /* the environment follows RUN */
     int32_t sig;
     int64_t term_ms, kill_ms;
 };
@@ -57,6 +57,10 @@ struct keeper {
     int64_t freeze_ms;
     bool frozen;
     int64_t end_ms; /* KILL after a signal from outside */
+    bool service;
+    int64_t stop_timeout_ms;
+    int passed;                /* the last signal for the service; 0: none */
+    struct VEC(pid_t) reached; /* by that signal */
     struct guard_report now, told;
     char env[GUARD_ENV_MAX];
 };
@@ -203,6 +207,66 @@ static bool keeper_all_gone(const struct keeper *k)
     return keeper_group_gone(k) && keeper_signal_others(k, 0) == 0;
 }
 
+/* ---- a service ---- */
+
+static void keeper_pass_once(struct keeper *k, pid_t pid)
+{
+    for (size_t i = 0; i < k->reached.len; i++)
+        if (k->reached.items[i] == pid)
+            return;
+    VEC_PUSH(&k->reached, pid);
+    (void)kill(pid, k->passed);
+}
+
+/* Signals the command or, after its exit, the orphans that have not had the signal yet. */
+static void keeper_pass_on(struct keeper *k)
+{
+    if (k->now.state == GUARD_RUNNING) {
+        keeper_pass_once(k, k->group);
+        return;
+    }
+    struct processes session = session_read();
+    if (session.len == 0) /* not even the guard: /proc is missing */
+        keeper_pass_once(k, -k->group);
+    for (size_t i = 0; i < session.len; i++)
+        if (session.items[i].parent == getpid())
+            keeper_pass_once(k, session.items[i].pid);
+    VEC_DONE(&session);
+}
+
+static void keeper_pass(struct keeper *k, int sig)
+{
+    k->passed = sig;
+    k->reached.len = 0;
+    keeper_pass_on(k);
+    if (sig == SIGTERM)
+        keeper_signal(k, SIGCONT);
+}
+
+static void keeper_forward(struct keeper *k, int sig, bool has_deadline)
+{
+    /* A terminal signals a whole job, and a shell relies on that: it waits for its child after ctrl-C. */
+    bool from_terminal = (sig == SIGINT || sig == SIGQUIT || sig == SIGWINCH) && tcgetpgrp(k->terminal) == k->home;
+    bool stops = has_deadline || sig == SIGTERM || sig == SIGKILL;
+
+    if (!k->service || from_terminal || sig == SIGKILL || sig == SIGCONT)
+        keeper_signal(k, sig);
+    else
+        keeper_pass(k, sig);
+    k->now.ending |= k->service && stops;
+}
+
+/* The command has exited, but not of a signal that it was passed. */
+static void keeper_end_rest(struct keeper *k)
+{
+    if (!k->now.ending && k->now.status == 0)
+        return;
+    if (!k->now.ending)
+        k->end_ms = clock_boot_ms() + k->stop_timeout_ms;
+    k->now.ending = 1;
+    keeper_pass(k, k->now.overdue ? 0 : SIGTERM); /* all have had the TERM of a deadline */
+}
+
 /* ---- the command ---- */
 
 static _Noreturn void keeper_exec(struct keeper *k, pid_t guard, size_t env_len)
@@ -228,6 +292,7 @@ static void keeper_run(struct keeper *k, size_t env_len)
     pid_t guard = getpid();
 
     k->stopped = k->frozen = false;
+    k->passed = 0;
     k->end_ms = INT64_MAX;
     k->told = (struct guard_report){ 0 }; /* it may end as the one before */
     if (clock_boot_ms() >= MIN(MIN(k->term_ms, k->kill_ms), k->freeze_ms)) {
@@ -251,9 +316,12 @@ static void keeper_run(struct keeper *k, size_t env_len)
 /* Takes the dead from the group, also those whose parents died before them. */
 static void keeper_reap(struct keeper *k)
 {
+    bool pass_on = k->now.ending;
     int status;
 
     for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
+        bool died_of_it = WIFSIGNALED(status) && WTERMSIG(status) == k->passed;
+        pass_on |= died_of_it;
         if (pid != k->group)
             continue;
         if (WIFSTOPPED(status)) {
@@ -263,9 +331,13 @@ static void keeper_reap(struct keeper *k)
         k->now.state = GUARD_ENDED;
         k->now.status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
         k->stopped = false;
+        if (k->service && !died_of_it)
+            keeper_end_rest(k);
     }
     if (k->now.state != GUARD_ENDED)
         return;
+    if (pass_on)
+        keeper_pass_on(k);
     bool gone = keeper_all_gone(k);
     keeper_return_terminal(k);
     if (gone) {
@@ -338,7 +410,11 @@ static bool keeper_obey(struct keeper *k)
         /* KILL is repeated until all are gone: one of the others may have forked at that moment. */
         k->end_ms = o.sig == SIGKILL ? 0 : MIN(k->end_ms, o.kill_ms);
         if (k->group)
-            keeper_signal(k, o.sig);
+            keeper_forward(k, o.sig, o.kill_ms < INT64_MAX);
+        break;
+    case ORDER_SUPERVISE:
+        k->service = true;
+        k->stop_timeout_ms = o.kill_ms;
         break;
     }
     return true;
@@ -482,6 +558,13 @@ int guard_run(struct guard *g, const char *const *env, struct failure *err)
     return rc;
 }
 
+void guard_supervise(struct guard *g, int64_t stop_timeout_ms)
+{
+    struct guard_order o = { .kind = ORDER_SUPERVISE, .kill_ms = stop_timeout_ms };
+
+    (void)guard_send(g, &(struct iovec){ &o, sizeof(o) }, 1);
+}
+
 void guard_allow(struct guard *g, int64_t term_ms, int64_t kill_ms)
 {
     struct guard_order o = { .kind = ORDER_ALLOW, .term_ms = term_ms, .kill_ms = kill_ms };
@@ -518,6 +601,7 @@ static void guard_replace(struct guard *g)
         return;
     if (g->last.state != GUARD_ENDED)
         g->last.status = 128 + SIGKILL;
+    g->last.ending = 1;
     while (group && waitpid(-group, NULL, WNOHANG) > 0)
         ; /* as process 1 we inherit them */
     g->last.state = group && kill(-group, SIGKILL) == 0 ? GUARD_ENDED : GUARD_GONE;

@@ -2,17 +2,19 @@
 #include "process/subprocess.h"
 
 #include <assert.h>
+#include <fcntl.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/failure.h"
-
-enum { GRACE_MS = 10000 }; /* for COMMAND after the first signal that ends it */
+#include "base/log.h"
 
 int subprocess_prepare(struct subprocess *s, int argc, char **argv, struct failure *err)
 {
     if (argc == 0)
         return 0;
+    s->stop_timeout_ms = SUBPROCESS_STOP_MS;
     argv[argc] = NULL;        /* as execvp wants it: flags are gone from between */
     signal(SIGPIPE, SIG_DFL); /* COMMAND gets it as it is now */
     int rc = guard_new(argv, &s->guard, err);
@@ -20,11 +22,38 @@ int subprocess_prepare(struct subprocess *s, int argc, char **argv, struct failu
     return rc;
 }
 
+void subprocess_supervise(struct subprocess *s, int64_t stop_timeout_ms)
+{
+    int terminal = open("/dev/tty", O_RDONLY | O_CLOEXEC);
+
+    if (terminal >= 0)
+        close(terminal);
+    s->has_terminal = terminal >= 0;
+    s->service = true;
+    s->stop_timeout_ms = stop_timeout_ms;
+    guard_supervise(s->guard, stop_timeout_ms);
+}
+
+static void subprocess_stop(struct subprocess *s, int number)
+{
+    s->kill_ms = MIN(s->kill_ms, clock_boot_ms() + s->stop_timeout_ms);
+    guard_signal(s->guard, number, s->kill_ms);
+}
+
+void subprocess_proceed(struct subprocess *s)
+{
+    if (s->held_signal && s->runs)
+        subprocess_stop(s, s->held_signal);
+    s->held_signal = 0;
+}
+
 static void on_own_signal(uv_signal_t *handle, int number)
 {
     struct subprocess *s = handle->data;
     bool asks = number == SIGTERM || number == SIGINT || number == SIGQUIT;
-    bool ends = asks || number == SIGHUP;
+    /* A standby has nothing to reload, but must not outlive its terminal. */
+    bool reloads = s->service && (s->runs || !s->has_terminal);
+    bool ends = asks || (number == SIGHUP && !reloads);
 
     if (asks && last_signal_is_duplicate(&s->last_signal, number))
         return;
@@ -33,7 +62,15 @@ static void on_own_signal(uv_signal_t *handle, int number)
             s->on_signal(s->data, number);
         return;
     }
-    guard_signal(s->guard, number, ends ? clock_boot_ms() + GRACE_MS : INT64_MAX);
+    if (!ends) {
+        guard_signal(s->guard, number, INT64_MAX);
+    } else if (s->on_stopping && !s->asked_to_end) {
+        s->held_signal = number;
+        s->on_stopping(s->data);
+    } else {
+        subprocess_proceed(s);
+        subprocess_stop(s, number);
+    }
     s->asked_to_end |= ends;
 }
 
@@ -61,14 +98,33 @@ void subprocess_open(struct subprocess *s, uv_loop_t *loop)
     s->news.data = s;
 }
 
+/* COMMAND has exited without a stop, and other processes remain. */
+static void subprocess_on_orphans(struct subprocess *s, const struct guard_report *r)
+{
+    if (!r->ending) {
+        log_warn("command", "COMMAND has exited: status %d; waiting for the processes that it started", r->status);
+        return;
+    }
+    log_warn("command", "COMMAND has exited: status %d; stopping the processes that it started", r->status);
+    if (s->on_stopping)
+        s->on_stopping(s->data);
+}
+
 static void on_guard_news(uv_poll_t *p, int status, int events)
 {
     struct subprocess *s = p->data;
     struct guard_report r = guard_poll(s->guard);
 
     (void)status, (void)events;
+    if (s->service && r.state == GUARD_ENDED && s->kill_ms == INT64_MAX && !s->told_orphans) {
+        s->told_orphans = true;
+        subprocess_on_orphans(s, &r);
+    }
     if (r.state != GUARD_GONE)
         return;
+    if (s->service && clock_boot_ms() >= s->kill_ms)
+        log_warn("command", "COMMAND was killed: it did not stop within %.1f s; raise --stop-timeout",
+                 (double)s->stop_timeout_ms / 1000);
     (void)uv_poll_stop(p);
     s->runs = false;
     s->on_end(s->data, r.status, r.overdue);
@@ -81,13 +137,15 @@ int subprocess_start(struct subprocess *s, const char *const *env, struct failur
     if (rc < 0)
         return rc;
     s->runs = true;
+    s->told_orphans = false;
+    s->kill_ms = INT64_MAX;
     (void)uv_poll_start(&s->news, UV_READABLE, on_guard_news);
     return 0;
 }
 
 void subprocess_end(struct subprocess *s)
 {
-    guard_signal(s->guard, SIGTERM, clock_boot_ms() + GRACE_MS);
+    subprocess_stop(s, SIGTERM);
 }
 
 void subprocess_close(struct subprocess *s)

@@ -32,6 +32,8 @@ static const struct flag flags[] = {
     { "once", 0, FLAG_BOOL, NULL, "write the files once and exit; wait at most --timeout for missing keys", &once, 0,
       0 },
     PROGRAM_FLAG_ON_CHANGE,
+    PROGRAM_FLAG_SPLAY,
+    CHILD_FLAG_STOP_TIMEOUT,
     { 0 },
 };
 static const struct flag *const groups[] = { registry_flags, zk_flags, tls_flags, wait_flags, log_flags, NULL };

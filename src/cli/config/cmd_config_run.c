@@ -14,6 +14,8 @@ static char *cache;
 
 static const struct flag flags[] = {
     PROGRAM_FLAG_ON_CHANGE,
+    PROGRAM_FLAG_SPLAY,
+    CHILD_FLAG_STOP_TIMEOUT,
     { "cache", 0, FLAG_TEXT, "FILE",
       "save the values in FILE, and start with them if ZooKeeper is unreachable for --timeout", &cache, 0, 0 },
     { 0 },
@@ -230,7 +232,7 @@ const struct command cmd_config_run = {
     .args = "ROOT... -- COMMAND...",
     .summary = "run a command with the values as environment variables",
     .text = "Runs COMMAND with an environment variable for each value: db/url becomes DB_URL. A later ROOT "
-            "overrides an earlier one. When values change, COMMAND gets SIGTERM, and SIGKILL after 10 seconds, "
+            "overrides an earlier one. When values change, COMMAND gets SIGTERM, and SIGKILL after --stop-timeout, "
             "and restarts with the new values. It keeps running while ZooKeeper is unreachable.\n\n"
             "  quoll config run /config/orders -- ./orders\n"
             "  quoll config run /config/common /config/orders --on-change signal:HUP -- ./orders\n\n"

@@ -3,11 +3,13 @@
 
 #include <signal.h>
 
+#include "base/process.h"
 #include "base/str.h"
 
 enum { RESTART = -1, NOTHING = 0 }; /* or the number of a signal */
 
 char *program_on_change;
+int64_t program_splay_ms;
 
 static void program_finish(struct program *p, int code)
 {
@@ -50,16 +52,37 @@ static void program_on_signal(void *data, int number)
     program_finish(data, 128 + number);
 }
 
-static void program_tell(struct program *p)
+static void program_act(struct program *p)
 {
-    p->outdated = true;
-    if (p->on_change == RESTART && !p->restarts) {
+    if (!p->sub.runs || p->sub.asked_to_end)
+        return;
+    if (p->on_change == RESTART) {
         p->restarts = true;
         subprocess_end(&p->sub);
     } else if (p->on_change > 0) {
         guard_signal(p->sub.guard, p->on_change, INT64_MAX);
         p->outdated = false;
     }
+}
+
+static void program_on_splay(uv_timer_t *timer)
+{
+    struct program *p = timer->data;
+
+    program_act(p);
+    if (!p->outdated)
+        follower_tell(p->f);
+}
+
+static void program_tell(struct program *p)
+{
+    p->outdated = true;
+    if (p->restarts || uv_is_active((uv_handle_t *)&p->splay))
+        return; /* the pending action covers this change too */
+    if (program_splay_ms > 0)
+        uv_timer_start(&p->splay, program_on_splay, process_seed() % (uint64_t)program_splay_ms, 0);
+    else
+        program_act(p);
 }
 
 void program_update(struct program *p, bool changed)
@@ -95,18 +118,21 @@ int program_prepare(struct program *p, struct follower *f, int argc, char **argv
     *p = (struct program){ .f = f, .code = -1 };
     p->sub = (struct subprocess){ .on_end = program_on_end, .on_signal = program_on_signal, .data = p };
     int code = read_on_change(&p->on_change);
-    return code == EXIT_OK ? child_prepare(&p->sub, argc, argv) : code;
+    return code == EXIT_OK ? child_prepare_service(&p->sub, argc, argv) : code;
 }
 
 void program_open(struct program *p)
 {
     if (p->sub.guard)
         p->f->z.runs = &p->sub.runs;
+    uv_timer_init(&p->f->z.loop, &p->splay);
+    p->splay.data = p;
     subprocess_open(&p->sub, &p->f->z.loop);
 }
 
 void program_close(struct program *p)
 {
+    uv_close((uv_handle_t *)&p->splay, NULL);
     subprocess_close(&p->sub);
 }
 

@@ -16,6 +16,13 @@ extern char *program_on_change;
             "restart)",                                                                                      \
             &program_on_change, 0, 0                                                                         \
     }
+extern int64_t program_splay_ms;
+#define PROGRAM_FLAG_SPLAY                                                                                           \
+    {                                                                                                                \
+        "splay", 0, FLAG_TIME, "TIME",                                                                               \
+            "delay --on-change by a random time up to TIME, so that instances do not restart together (default: 0)", \
+            &program_splay_ms, 0, INT32_MAX                                                                          \
+    }
 
 struct program {
     struct follower *f;
@@ -24,6 +31,7 @@ struct program {
     int code;              /* its status, or why there is none; -1: it goes on */
     /* private: */
     int on_change;
+    uv_timer_t splay;
     bool started, restarts;
     bool outdated; /* it has not been told of the last change */
 };

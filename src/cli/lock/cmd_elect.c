@@ -2,12 +2,13 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "child.h"
 #include "hold.h"
 #include "recipes/lock.h"
 #include "zk.h"
 
 static bool observe;
-static struct hold_options options = { .session_ms = 15000, .wait_ms = -1, .again = true };
+static struct hold_options options = { .session_ms = 15000, .wait_ms = -1, .again = true, .service = true };
 
 static const struct flag flags[] = {
     { "observe", 0, FLAG_BOOL, NULL,
@@ -18,6 +19,7 @@ static const struct flag flags[] = {
     { "session-timeout", 0, FLAG_TIME, "TIME",
       "ZooKeeper session timeout. Without contact, COMMAND gets SIGTERM after 40% of it and SIGKILL after 60% (default: 15s)",
       &options.session_ms, 0, INT32_MAX },
+    CHILD_FLAG_STOP_TIMEOUT,
     { 0 },
 };
 static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };

@@ -13,6 +13,7 @@ enum {
     CHECK_EVERY_MS = 2000,
     CHECK_MOST_MS = 5000, /* then it has failed */
     CHECK_FAILURES = 3,   /* in a row */
+    LEAVE_MOST_MS = 1000, /* a stop waits this long for the removal of the znode */
 };
 
 static bool list;
@@ -32,6 +33,7 @@ static const struct flag flags[] = {
     { "check", 0, FLAG_TEXT, "CMD",
       "health check, run every 2s and limited to 5s. The member joins after one success and leaves after three failures in a row",
       &check, 0, 0 },
+    CHILD_FLAG_STOP_TIMEOUT,
     { "list", 'l', FLAG_BOOL, NULL, "list the members, and exit", &list, 0, 0 },
     { "expect", 0, FLAG_INT, "N", "make --list wait until the group has N members", &expected, 0, INT32_MAX },
     { "wait", 'w', FLAG_TIME, "TIME",
@@ -53,6 +55,7 @@ struct member_command {
     size_t len;
     bool begun;           /* COMMAND was started, or the path printed */
     bool check_due, sick; /* sick: by --check, it should be no member */
+    bool stopping;        /* it has left for good */
     int failures;         /* of --check, in a row */
     bool told;            /* that somebody else has the id */
     int code;             /* -1: it goes on */
@@ -109,8 +112,10 @@ static void member_on_news(enum member_news news, int err, void *data)
     struct member_command *m = data;
 
     if (m->code >= 0)
-        return;                                                        /* COMMAND must not begin now */
-    if (news == MEMBER_THERE || (news == MEMBER_AWAY && m->sub.guard)) /* --check may need COMMAND to succeed */
+        return; /* COMMAND must not begin now */
+    if (m->stopping)
+        subprocess_proceed(&m->sub);                                        /* it has left, or cannot */
+    else if (news == MEMBER_THERE || (news == MEMBER_AWAY && m->sub.guard)) /* --check may need COMMAND to succeed */
         member_begins(m);
     else if (news == MEMBER_TAKEN)
         member_is_taken(m);
@@ -129,6 +134,8 @@ static void member_check(struct member_command *m)
 {
     bool well = hook_run(&m->z.loop, check, NULL, CHECK_MOST_MS, NULL) == 0;
 
+    if (m->stopping)
+        return;
     m->failures = well ? 0 : m->failures + 1;
     if (well == m->sick && (well || m->failures >= CHECK_FAILURES)) {
         m->sick = !well;
@@ -153,6 +160,21 @@ static void member_on_end(void *data, int status, bool overdue)
 static void member_on_signal(void *data, int number)
 {
     member_finish(data, 128 + number);
+}
+
+static void member_on_leave_overdue(uv_timer_t *t)
+{
+    subprocess_proceed(&((struct member_command *)t->data)->sub);
+}
+
+/* A service may close its port as soon as it gets the signal, so the member leaves first. */
+static void member_on_stopping(void *data)
+{
+    struct member_command *m = data;
+
+    m->stopping = true;
+    uv_timer_start(&m->patience, member_on_leave_overdue, LEAVE_MOST_MS, 0);
+    member_stay_away(m->member, true);
 }
 
 static void member_no_patience(uv_timer_t *t)
@@ -182,7 +204,7 @@ static int member_join(struct member_command *m)
         member_stay_away(m->member, true);
     while (m->code < 0 || m->sub.runs) {
         uv_run(&m->z.loop, UV_RUN_ONCE);
-        if (m->check_due)
+        if (m->check_due && !m->stopping)
             member_check(m);
     }
     zk_end_client(&m->z); /* what it still tells us may need the timers */
@@ -231,12 +253,14 @@ static int member_run(int argc, char **argv)
         name = m.instance.id;
     }
     m.node = x_asprintf("%s/%s", strcmp(group, "/") == 0 ? "" : group, name);
-    m.sub = (struct subprocess){ .on_end = member_on_end, .on_signal = member_on_signal, .data = &m };
+    m.sub = (struct subprocess){
+        .on_end = member_on_end, .on_signal = member_on_signal, .on_stopping = member_on_stopping, .data = &m
+    };
     code = zk_check_path(m.node);
     if (code == EXIT_OK)
         code = zk_value(value ? value : "", &m.data, &m.len);
     if (code == EXIT_OK)
-        code = child_prepare(&m.sub, argc - 1, argv + 1);
+        code = child_prepare_service(&m.sub, argc - 1, argv + 1);
     if (code == EXIT_OK)
         code = member_join(&m);
     subprocess_done(&m.sub);
@@ -252,7 +276,7 @@ const struct command cmd_member = {
     .summary = "join a group while a command runs, or list its members",
     .text = "Registers a member in the group at PATH for as long as COMMAND runs, or without COMMAND until a\n"
             "signal arrives. COMMAND continues while ZooKeeper is unreachable. The member of a failed host\n"
-            "disappears when its session expires.\n"
+            "disappears when its session expires. A stop signal reaches COMMAND after the member has left.\n"
             "\n"
             "  quoll member /groups/workers --data 10.0.0.7:8080 -- ./worker\n"
             "  quoll member /groups/web --check 'curl -fs localhost:8080/health' -- ./web\n"

@@ -355,7 +355,7 @@ int hold(const struct hold_options *opt, int argc, char **argv)
     if (strcmp(opt->path, "/") == 0)
         return complain(EXIT_USAGE, "invalid lock path '/': use a znode below the root, such as /locks/job");
     h.sub = (struct subprocess){ .on_end = hold_on_end, .on_signal = hold_on_signal, .data = &h };
-    int code = child_prepare(&h.sub, argc, argv);
+    int code = opt->service ? child_prepare_service(&h.sub, argc, argv) : child_prepare(&h.sub, argc, argv);
     if (code != EXIT_OK)
         return code;
     zk_session_ms = (int32_t)opt->session_ms;

@@ -18,6 +18,7 @@ struct hold_options {
     bool freezes;
     /* After a loss, contend again and start COMMAND again. Else that is the end, with EXIT_LOST. */
     bool again;
+    bool service; /* see process/guard.h */
 };
 
 /* argv: COMMAND. Without it, the lock is held until standard input ends, or a signal comes. An exit code. */

@@ -10,6 +10,10 @@
  * has its own session, is left alone. What runs as another user, as below sudo, gets no signal of ours, unless
  * we are root: GUARD_GONE comes when it ends by itself.
  *
+ * A service (guard_supervise) manages its own workers, so guard_signal reaches only the command. Once that has exited,
+ * the processes that it left without a parent take its place. They get the signal of which it died, as a shell does; or
+ * TERM, if it failed or was being stopped. KILL and the deadlines of guard_allow always reach every process.
+ *
  * On a terminal the group is in the foreground, so that ctrl-C reaches it alone. The exception is a command
  * that writes to a pipe: the reader of the pipe, perhaps a pager, may need the terminal. Ctrl-C reaches us
  * then, and we pass it on. Ctrl-Z does not stop the command.
@@ -38,6 +42,7 @@ struct guard_report {
     int32_t status;  /* once the command has ended: its exit status, or 128 + N if signal N ended it. 126: it
                         cannot be executed, 127: it does not exist; stderr says so */
     int32_t overdue; /* 1: the time of guard_allow was over before all were gone */
+    int32_t ending;  /* 1: a service is being stopped, on request or because the command has failed */
     int32_t group;   /* its process group; 0: not known yet, or nothing was started */
 };
 
@@ -45,6 +50,8 @@ struct guard_report {
  * command gets: descriptors, ignored signals, environment. So call it before there are threads, connections
  * and handlers of signals, and once only. From then on we ignore the signals by which a terminal stops us. */
 int guard_new(char *const *argv, struct guard **ret, struct failure *err);
+/* Makes the command a service. After it has failed, the other processes get KILL in stop_timeout_ms, a duration. */
+void guard_supervise(struct guard *g, int64_t stop_timeout_ms);
 /* Starts the command with `env` ("NAME=value", ended by NULL) added to its environment. In GUARD_GONE
  * this may be done again. */
 int guard_run(struct guard *g, const char *const *env, struct failure *err);

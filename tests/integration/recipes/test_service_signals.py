@@ -1,0 +1,159 @@
+"""elect, member, config run and config render treat COMMAND as docker stop and systemd do."""
+import os
+import signal
+import sys
+
+import pytest
+
+from harness.gate import Gate
+from harness.processes import lives
+from harness.wrapped import Wrappers
+from harness.zkserver import eventually
+
+each_wrapper = pytest.mark.parametrize("kind", Wrappers.KINDS)
+
+# Prints the signals that it gets. Its worker dies of any signal, and otherwise exits after a line of input.
+MASTER = (sys.executable, "-Suc", """if True:
+    import os, signal
+    if os.fork() == 0:
+        os.read(0, 1)
+        os._exit(0)
+    signals = {signal.SIGHUP, signal.SIGTERM, signal.SIGCHLD}
+    signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+    print("ready")
+    while (number := signal.sigwait(signals)) != signal.SIGCHLD:
+        print(number.name)
+    print("worker", os.wait()[1])
+""")
+SHELL = ("sh", "-c", '"$@"; true', "sh")
+
+
+@pytest.fixture(name="wrappers")
+def fixture_wrappers(build_dir, server, tmp_path):
+    with Wrappers(build_dir, server.address, tmp_path) as wrappers:
+        yield wrappers
+
+
+def send(p, number):
+    p.process.send_signal(number)
+    assert p.line() == number.name
+
+
+def finish_work(p):
+    print(file=p.process.stdin, flush=True)
+    assert p.line() == "worker 0"
+
+
+@each_wrapper
+@pytest.mark.parametrize("shells", (0, 2))
+def test_stop_spares_the_workers(wrappers, kind, shells):
+    p = wrappers.start(kind, "--stop-timeout", "5m", "--", *SHELL * shells, *MASTER)
+    assert p.line() == "ready"
+    send(p, signal.SIGTERM)
+    finish_work(p)
+    assert p.wait() == (143 if shells else 0)
+
+
+@each_wrapper
+@pytest.mark.parametrize("shells", (0, 2))
+def test_reload_starts_no_deadline(wrappers, kind, shells):
+    p = wrappers.start(kind, "--stop-timeout", "0", "--", *SHELL * shells, *MASTER)
+    assert p.line() == "ready"
+    for _ in range(3):
+        send(p, signal.SIGHUP)
+    finish_work(p)
+
+
+@pytest.mark.parametrize("splay", ("0", "100ms"))
+@pytest.mark.parametrize("kind, action, name", [("run", "restart", "SIGTERM"), ("render", "signal:HUP", "SIGHUP")])
+def test_change_spares_the_workers(wrappers, kind, action, name, splay):
+    p = wrappers.start(kind, "--on-change", action, "--splay", splay, "--", *MASTER)
+    assert p.line() == "ready"
+    wrappers.change()
+    assert p.line() == name
+    finish_work(p)
+    assert p.line() == ("ready" if action == "restart" else "")
+
+
+def test_splay_delays_a_restart_but_not_a_stop(wrappers):
+    p = wrappers.start("render", "--splay", "500h", "--", *MASTER)
+    assert p.line() == "ready"
+    for _ in range(2):
+        value = wrappers.change()
+        eventually(lambda: wrappers.rendered.read_text() == value, what="the new file")
+    send(p, signal.SIGHUP)
+    send(p, signal.SIGTERM)
+    finish_work(p)
+    assert p.wait() == 0
+
+
+@each_wrapper
+def test_stop_timeout_kills_every_process(wrappers, kind):
+    p = wrappers.start(kind, "--stop-timeout", "50ms", "--", *MASTER)
+    assert p.line() == "ready"
+    p.process.terminate()
+    assert p.wait() == 137
+    assert "raise --stop-timeout" in p.process.stderr.read()
+
+
+@each_wrapper
+@pytest.mark.parametrize("trap, timeout", [("", "5m"), ("trap '' TERM;", "50ms")])
+def test_failure_ends_the_other_processes(wrappers, kind, trap, timeout):
+    p = wrappers.start(kind, "--stop-timeout", timeout, "--", "sh", "-c", f"{trap} sleep 600 & echo $!; exit 3")
+    assert p.wait() == 3
+    assert not lives(int(p.line()))
+
+
+def test_success_waits_for_the_other_processes(wrappers, zk):
+    p = wrappers.start("member", "--stop-timeout", "0", "--", "sh", "-c", "exec 3<&0; cat <&3 &")
+    assert "status 0; waiting for the processes" in p.process.stderr.readline()
+    print("alive", file=p.process.stdin, flush=True)
+    assert p.line() == "alive" and zk.get_children(wrappers.path)
+    assert p.end() == 0
+
+
+def test_clean_stop_ends_the_other_processes(wrappers):
+    p = wrappers.start("run", "--stop-timeout", "5m", "--", "sh", "-c", "sleep 600 & trap 'exit 0' TERM; echo $!; wait")
+    other = int(p.line())
+    p.process.terminate()
+    assert p.wait() == 0 and not lives(other)
+
+
+def test_member_leaves_while_its_service_drains(wrappers, zk):
+    p = wrappers.start("member", "--stop-timeout", "5m", "--", *MASTER)
+    assert p.line() == "ready"
+    send(p, signal.SIGTERM)
+    eventually(lambda: not zk.get_children(wrappers.path), what="an empty group")
+    finish_work(p)
+
+
+def test_member_leaves_as_soon_as_its_service_fails(wrappers, zk):
+    p = wrappers.start("member", "--stop-timeout", "5m", "--", "sh", "-c", "trap '' TERM; sleep 600 & echo $!; exit 3")
+    other = int(p.line())
+    eventually(lambda: not zk.get_children(wrappers.path), what="an empty group")
+    os.kill(other, signal.SIGKILL)
+    assert p.wait() == 3
+
+
+def test_member_stops_its_service_without_zookeeper(wrappers, server):
+    gate = Gate(server.port)
+    wrappers.callback(gate.close)
+    p = wrappers.start("member", "--zk", gate.address, "--", *MASTER)
+    assert p.line() == "ready"
+    gate.shut()
+    send(p, signal.SIGTERM)
+    gate.open()
+    finish_work(p)
+
+
+def test_standby_survives_a_reload_and_takes_over_despite_the_stop_timeout(wrappers, zk):
+    leader = wrappers.start("elect", "--stop-timeout", "5m", "--",
+                            "sh", "-c", "trap '' TERM; sleep 600 & echo $!; wait")
+    worker, nodes = int(leader.line()), zk.get_children(wrappers.path)
+    standby = wrappers.start("elect", "--", *MASTER)
+    eventually(lambda: len(zk.get_children(wrappers.path)) > len(nodes), what="the standby")
+    standby.process.send_signal(signal.SIGHUP)
+    zk.delete(f"{wrappers.path}/{nodes[0]}")
+    assert standby.line() == "ready" and not lives(worker)
+    leader.process.terminate()
+    assert leader.wait() == 143
