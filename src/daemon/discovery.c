@@ -8,6 +8,7 @@
 #include "dns/dns.h"
 #include "kube/kube.h"
 #include "publish/publish.h"
+#include "publish/sync_source.h"
 #include "sync/sync.h"
 
 enum { SYNC_CHECK_MS = 2000 };
@@ -101,6 +102,9 @@ int daemon_start_sync(struct daemon *d, bool required)
     }
     if (d->opt->manifests && d->opt->kubeconfig)
         return failure_set(&d->err, RC_INVAL, "conflicting flags: use either --manifests or --kubeconfig");
+    if (d->opt->sync_from && (d->opt->manifests || d->opt->kubeconfig))
+        return failure_set(&d->err, RC_INVAL,
+                           "conflicting flags: use only one of --from, --manifests and --kubeconfig");
     if (d->opt->protect && !has_auth(d, "") && !d->opt->client.tls_cert)
         return failure_set(
             &d->err, RC_INVAL,
@@ -118,6 +122,7 @@ int daemon_start_sync(struct daemon *d, bool required)
                                 .formats = (const char *const *)d->opt->formats.items,
                                 .format_count = d->opt->formats.len,
                                 .manifests = d->opt->manifests,
+                                .from = d->opt->sync_from,
                                 .adopt = d->opt->adopt || d->standalone,
                                 .protect = d->opt->protect,
                                 .certificate = has_auth(d, "x509:"),
@@ -128,12 +133,15 @@ int daemon_start_sync(struct daemon *d, bool required)
         return failure_set(&d->err, RC_UNAVAIL, "cannot start sync: %s", rc_str(rc));
     if (d->opt->manifests) {
         rc = kube_manifests_open(&d->loop, d->opt->manifests, sync_handler(d->parts.sync), &d->parts.source, &d->err);
+    } else if (d->opt->sync_from) {
+        rc = registrations_source_open(&d->loop, d->parts.client, d->opt->sync_from, d->parts.sync, &d->parts.source,
+                                       &d->err);
     } else {
         rc = open_api(d, pods);
     }
     sync_set_source(d->parts.sync, d->parts.source);
     if (rc < 0) {
-        bool asked = d->opt->manifests || d->opt->kubeconfig || have_api(d);
+        bool asked = d->opt->manifests || d->opt->sync_from || d->opt->kubeconfig || have_api(d);
         return failure_set(&d->err, rc, "%s%s", d->err.text,
                            asked ? "" : "; use --kubeconfig to read a cluster, or --manifests to read files");
     }

@@ -8,7 +8,7 @@
 #include "access/credentials.h"
 #include "http.h"
 #include "informer.h"
-#include "source.h"
+#include "kube/source.h"
 
 #define REVIEW_MS       250
 #define CONFIRM_WAIT_MS 5000 /* how long Pods, Nodes or one named namespace may hold up a confirmation */

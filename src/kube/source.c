@@ -1,5 +1,5 @@
 /* source.c - the part that API sources and manifest sources share. */
-#include "source.h"
+#include "kube/source.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -90,7 +90,7 @@ void review_candidacy(struct publish *p)
 
     if (lost && !p->stats.source_lost && !p->on_request)
         log_warn("publish", "source lost: this instance publishes nothing until it can read from %s",
-                 p->api_lost ? "the API server" : p->from);
+                 p->api_lost ? "the API server" : p->reader.from);
     p->stats.source_lost = lost;
     if (p->writer)
         writer_set_source_lost(p->writer, lost);
@@ -130,7 +130,8 @@ void leave_election(struct publish *p)
  * another uid. */
 static void stand_for_election(struct publish *p, const char *ns_uid)
 {
-    char *source = x_asprintf("%s%s", format_tree(p->format), p->from), *name = registration_service(source);
+    char *source = x_asprintf("%s%s", format_tree(p->reader.format), p->reader.from),
+         *name = registration_service(source);
     char *lock = x_asprintf(LOCKS "/%s/%s", ns_uid, name);
     const struct quoll_cache_handler h = { p, election_on_change, election_on_synced, NULL };
 

@@ -7,7 +7,6 @@
 #include "base/str.h"
 #include "requests.h"
 
-#define SERVICE_LABEL "kubernetes.io/service-name"
 #define MANAGER_LABEL "endpointslice.kubernetes.io/managed-by"
 
 /* An endpoint as slices have it: what a registration says, or what a slice said before. */
@@ -82,18 +81,21 @@ static bool read_endpoint(const json_t *endpoint, struct placed *ret)
     return address && ip_parse(address, &ret->ip) == 0;
 }
 
+json_t *publish_endpoint_json(const struct ip *ip, enum registration_state state)
+{
+    char address[IP_TEXT_MAX];
+
+    ip_format(ip, address);
+    return json_pack("{s:[s],s:{s:b,s:b,s:b}}", "addresses", address, "conditions", "ready",
+                     state == REGISTRATION_READY, "serving", state != REGISTRATION_NOT_READY, "terminating",
+                     state == REGISTRATION_ENDING);
+}
+
 static json_t *endpoints_json(const struct slice_plan *p)
 {
     json_t *all = json_array();
-    for (size_t i = 0; i < p->endpoints.len; i++) {
-        const struct placed *e = &p->endpoints.items[i];
-        char address[IP_TEXT_MAX];
-        ip_format(&e->ip, address);
-        json_array_append_new(all,
-                              json_pack("{s:[s],s:{s:b,s:b,s:b}}", "addresses", address, "conditions", "ready",
-                                        e->state == REGISTRATION_READY, "serving", e->state != REGISTRATION_NOT_READY,
-                                        "terminating", e->state == REGISTRATION_ENDING));
-    }
+    for (size_t i = 0; i < p->endpoints.len; i++)
+        json_array_append_new(all, publish_endpoint_json(&p->endpoints.items[i].ip, p->endpoints.items[i].state));
     return all;
 }
 
@@ -163,7 +165,7 @@ static int slice_order(const void *a, const void *b)
 static bool is_our_slice(const struct placement *p, const json_t *service, const json_t *slice)
 {
     return strcmp(publish_label(slice, MANAGER_LABEL), PUBLISH_MANAGED_BY) == 0 &&
-           strcmp(publish_label(slice, SERVICE_LABEL), p->s->name) == 0 &&
+           strcmp(publish_label(slice, PUBLISH_SERVICE_LABEL), p->s->name) == 0 &&
            (!is_left_over(service, slice) || publish_is_ours(p->v, slice));
 }
 
@@ -237,7 +239,7 @@ static struct publish_request create_slice(const struct placement *p, const stru
         name = x_asprintf("%s-%u", p->s->name, ++number);
     } while (strmap_get_s(&p->v->slices, name));
     json_t *labels = publish_labels(p->v);
-    json_object_set_new(labels, SERVICE_LABEL, json_string(p->s->name));
+    json_object_set_new(labels, PUBLISH_SERVICE_LABEL, json_string(p->s->name));
     json_object_set_new(labels, MANAGER_LABEL, json_string(PUBLISH_MANAGED_BY));
     json_t *owner = json_pack("{s:s,s:s,s:s,s:s}", "apiVersion", "v1", "kind", "Service", "name", p->s->name, "uid",
                               publish_meta(service, "uid"));

@@ -8,10 +8,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/prometheus.h"
-#include "client/inside.h"
-#include "sync/dubbo_url.h"
-
-#define NS_DEFAULT "zookeeper"
 
 enum {
     COLLECT_MS = 100, /* changes are collected for this long */
@@ -97,12 +93,34 @@ void mark_all(struct publish *p)
     }
 }
 
-/* ---- one step for one Service ---- */
-
-static int endpoint_order(const void *a, const void *b)
+static void tree_on_service(void *data, const char *name, const char *source)
 {
-    return ip_cmp(&((const struct publish_endpoint *)a)->ip, &((const struct publish_endpoint *)b)->ip);
+    struct published *t = target_need(data, name);
+
+    free(t->source);
+    t->source = x_strdup(source);
+    target_mark(data, t);
 }
+
+static void tree_on_synced(void *data)
+{
+    struct publish *p = data;
+    p->fresh = registration_reader_is_fresh(&p->reader);
+    p->settled_ms = clock_mono_ms() + p->settle_ms;
+    mark_all(p);
+}
+
+static void tree_on_stale(void *data, const char *path)
+{
+    struct publish *p = data;
+    p->fresh = false;
+    if (p->on_request && quoll_client_state(p->client) == QUOLL_STATE_CONNECTED) {
+        log_warn("publish", "cannot read %s: its ACL denies access; check --auth", path);
+        p->on_request(p->data, NULL);
+    }
+}
+
+/* ---- one step for one Service ---- */
 
 static bool target_is_held(void *data, const struct publish_request *r)
 {
@@ -153,7 +171,7 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
 {
     const char *source = target_source(p, t);
     struct publish_service s = { .name = t->name, .is_held = target_is_held, .data = t };
-    struct gathering g = { .p = p, .s = &s, .t = t };
+    struct gathering g = { &p->reader, &p->view, &s, &t->complaints };
     struct failure err = { "" };
 
     t->not_before_ms = 0;
@@ -161,15 +179,7 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
         p->view.may_remove = true;
         return publish_next(&p->view, &s, ret, &err);
     }
-    s.unclear = source[0] && cache_is_refused(p->cache, source);
-    if (s.unclear)
-        gather_complain(
-            &g, "cannot read all registrations of %s: an ACL denies access; no endpoint is removed meanwhile", source);
-    quoll_cache_children(p->cache, source, gather, &g);
-    if (p->dubbo)
-        gather_dubbo(&g, source);
-    if (s.endpoints.len > 0) /* children have no order of their own */
-        qsort(s.endpoints.items, s.endpoints.len, sizeof(*s.endpoints.items), endpoint_order);
+    gather_service(&g, source);
     int64_t removal = removal_ms(p, t, g.registrations.list.len > 0 || s.unclear);
     s.source = target_gone(p, t) ? NULL : source;
     p->view.may_remove = p->on_request || clock_mono_ms() >= removal;
@@ -177,10 +187,7 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
     bool found = publish_next(&p->view, &s, ret, &err);
     if (err.text[0])
         gather_complain(&g, "%s", err.text);
-    strmap_done(&t->complaints, NULL);
-    t->complaints = g.complaints;
-    registrations_done(&g.registrations);
-    VEC_DONE(&s.endpoints);
+    gathering_done(&g);
     return found;
 }
 
@@ -302,7 +309,7 @@ static void publish_step(struct publish *p)
     int64_t wait_ms = MAX(next_slot_ms(p), p->not_before_ms) - clock_mono_ms();
     if (wait_ms > 0 && wait_ms <= RETRY_MAX_MS)
         uv_timer_start(&p->retry, publish_on_collected, (uint64_t)wait_ms + 1, 0);
-    if (p->on_request && both_sides_known(p) && list_empty(&p->due) && !hosts_waiting(p->hosts))
+    if (p->on_request && both_sides_known(p) && list_empty(&p->due) && !hosts_waiting(p->reader.hosts))
         p->on_request(p->data, NULL);
 }
 
@@ -358,8 +365,7 @@ static void publish_free(struct publish *p)
 {
     strmap_done(&p->targets, target_free);
     publish_view_done(&p->view);
-    free(p->from);
-    free(p->tree);
+    registration_reader_done(&p->reader);
     free(p->ns);
     free(p);
 }
@@ -412,15 +418,14 @@ void publish_close(struct publish *p, void (*closed)(void *data), void *data)
     ASSERT(closed);
     p->closed = closed;
     p->closed_data = data;
-    p->open_parts += 3 + (p->hosts != NULL) + (p->caller != NULL) + (p->source != NULL);
+    p->open_parts += 3 + (p->reader.hosts != NULL) + (p->caller != NULL) + (p->source != NULL);
     leave_election(p);
-    quoll_cache_close(p->cache);
-    dubbo_providers_close(p->dubbo);
+    registration_reader_stop(&p->reader);
     uv_close((uv_handle_t *)&p->collect, publish_on_timer_closed);
     uv_close((uv_handle_t *)&p->retry, publish_on_timer_closed);
     uv_close((uv_handle_t *)&p->tick, publish_on_timer_closed);
-    if (p->hosts)
-        hosts_close(p->hosts, publish_part_closed, p);
+    if (p->reader.hosts)
+        hosts_close(p->reader.hosts, publish_part_closed, p);
     if (p->caller)
         kube_caller_close(p->caller, publish_part_closed, p);
     if (p->source)
@@ -430,24 +435,22 @@ void publish_close(struct publish *p, void (*closed)(void *data), void *data)
 int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_options *opt, struct publish **ret,
                  struct failure *err)
 {
-    const char *tree;
-    enum format format;
-    int rc = format_parse(opt->format ? opt->format : "curator", &format, &tree, err);
-    if (rc < 0)
-        return rc;
-    if (strchr(tree, '{'))
-        return failure_set(err, RC_INVAL,
-                           "invalid --from path %s: only quoll sync accepts a name template; give the parent znode",
-                           tree);
+    struct registration_reader reader = { .log_name = "publish",
+                                          .on_service = tree_on_service,
+                                          .on_synced = tree_on_synced,
+                                          .on_stale = tree_on_stale,
+                                          .on_hosts = publish_on_hosts };
+
     if (opt->ns && !name_is_label(opt->ns, strlen(opt->ns)))
         return failure_set(err, RC_INVAL, "invalid --to '%s': expected a namespace name", opt->ns);
+    int rc = registration_reader_init(&reader, opt->format ? opt->format : "curator", err);
+    if (rc < 0)
+        return rc;
     struct publish *p = x_calloc(1, sizeof(*p));
     *p = (struct publish){ .loop = loop,
                            .client = client,
-                           .format = format,
-                           .from = x_strdup(tree),
-                           .tree = x_strdup(format == FORMAT_DUBBO ? dubbo_applications_root(tree) : tree),
-                           .ns = x_strdup(opt->ns ? opt->ns : NS_DEFAULT),
+                           .reader = reader,
+                           .ns = x_strdup(opt->ns ? opt->ns : PUBLISH_NAMESPACE_DEFAULT),
                            .settle_ms = opt->settle_ms,
                            .fresh_ms = clock_mono_ms(),
                            .pause = { RETRY_MIN_MS, RETRY_MAX_MS },
@@ -463,7 +466,7 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
     uv_timer_init(loop, &p->retry);
     uv_timer_init(loop, &p->collect);
     uv_timer_init(loop, &p->tick);
-    p->collect.data = p->tick.data = p->retry.data = p;
+    p->reader.data = p->collect.data = p->tick.data = p->retry.data = p;
     *ret = p;
     const struct kube_handler kh = { p,
                                      publish_on_upsert,
@@ -478,13 +481,8 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
         api.credentials = kube_caller_credentials(p->caller);
         rc = kube_api_open(loop, &api, &kh, &p->source, err);
     }
-    const struct quoll_cache_handler h = { p, tree_on_change, tree_on_synced, tree_on_stale };
-    const struct dubbo_providers_handler dh = { p, tree_on_application, tree_on_synced, tree_on_stale };
-    if (rc == 0 && (quoll_cache_open(client, p->tree, &h, &p->cache) != 0 ||
-                    (format == FORMAT_DUBBO && !(p->dubbo = dubbo_providers_open(client, p->from, &dh)))))
-        rc = failure_set(err, RC_INVAL, "invalid --from path %s: expected an absolute znode path", tree);
-    if (rc == 0 && !(p->hosts = hosts_open(loop, publish_on_hosts, p)))
-        rc = failure_set(err, RC_IO, "cannot start the host name resolver: out of file descriptors");
+    if (rc == 0)
+        rc = registration_reader_start(&p->reader, loop, client, err);
     uv_timer_start(&p->tick, publish_on_tick, TICK_MS, TICK_MS);
     return rc;
 }

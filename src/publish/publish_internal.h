@@ -1,11 +1,10 @@
-/* publish_internal.h - the state that publish.c, gather.c and namespace.c share. */
+/* publish_internal.h - the state that publish.c and namespace.c share. */
 #ifndef PUBLISH_PUBLISH_INTERNAL_H
 #define PUBLISH_PUBLISH_INTERNAL_H
 
 #include "base/backoff.h"
 #include "base/list.h"
-#include "dubbo_providers.h"
-#include "discovery/hosts.h"
+#include "gather.h"
 #include "kube/call.h"
 #include "kube/kube.h"
 #include "publish/publish.h"
@@ -33,22 +32,17 @@ struct published {
 struct publish {
     uv_loop_t *loop;
     quoll_client *client;
-    enum format format;
-    char *from; /* the path of --from */
-    char *tree; /* the parent of the registered names: `from`, except in Dubbo's default layout */
     char *ns;
     int64_t settle_ms;
     bool purge, dry_run;
     void (*on_request)(void *data, const char *text); /* not NULL: everything is done once */
     void *data;
 
-    quoll_cache *cache;            /* of the tree */
-    struct dubbo_providers *dubbo; /* NULL in other formats */
+    struct registration_reader reader;
     bool fresh;
     int64_t fresh_ms;   /* when it last was, or the start */
     int64_t settled_ms; /* from then on programs have had time to register */
     bool mostly_empty;  /* more than half of the Services have lost all of their programs */
-    struct host_table *hosts;
 
     struct kube_source *source;
     struct kube_caller *caller;
@@ -79,31 +73,12 @@ struct publish {
     void *closed_data;
 };
 
-/* Everything that is registered for one Service. */
-struct gathering {
-    struct publish *p;
-    struct publish_service *s;
-    struct registrations registrations;
-    struct published *t;
-    struct strmap complaints;
-};
-
 /* publish.c */
 void publish_problem(void *data, const char *text);
 struct published *target_need(struct publish *p, const char *name);
 void target_mark(struct publish *p, struct published *t);
 void mark_all(struct publish *p);
 void publish_part_closed(void *data);
-
-/* gather.c */
-void tree_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
-                    void *data);
-void tree_on_application(void *data, const char *application);
-void tree_on_synced(quoll_cache *cache, void *data);
-void tree_on_stale(quoll_cache *cache, void *data);
-void gather_complain(struct gathering *g, const char *fmt, ...) PRINTF_LIKE(2, 3);
-void gather(const struct quoll_cache_node *node, void *data);
-void gather_dubbo(struct gathering *g, const char *source);
 
 /* namespace.c */
 void leave_election(struct publish *p);

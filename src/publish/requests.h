@@ -20,6 +20,7 @@
 #include "registry/model.h"
 
 #define PUBLISH_REGISTRY_LABEL "quoll.dev/registry"
+#define PUBLISH_SERVICE_LABEL  "kubernetes.io/service-name"
 #define PUBLISH_SOURCE         "quoll.dev/source" /* annotation: the znode */
 #define ENDPOINTS_MAX          100
 #define SERVICE_PORTS_MAX      100
@@ -78,6 +79,7 @@ void publish_view_done(struct publish_view *v);
 /* The slices' part of publish_next. service: as the API server has it. */
 bool publish_next_slice(const struct publish_view *v, const struct publish_service *s, const json_t *service,
                         struct publish_request *ret);
+json_t *publish_endpoint_json(const struct ip *ip, enum registration_state state); /* a new object */
 
 /* ---- ports.c; `ports` is spec.ports of the Service, or NULL ---- */
 

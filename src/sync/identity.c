@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/str.h"
 #include "base/textfile.h"
+#include "sync/formats.h"
 #include "convert.h"
 
 #define CLUSTER_UID  "clusterUID"
@@ -134,6 +135,14 @@ char *identity_of_manifests(const char *path)
     free(id.text);
     free(absolute);
     return text;
+}
+
+char *identity_of_registrations(const char *from)
+{
+    enum format f;
+    const char *path;
+
+    return format_parse(from, &f, &path, NULL) < 0 ? NULL : x_asprintf("registrations%s:%s", format_tree(f), path);
 }
 
 char *identity_of_server(const char *url, struct buf ca)

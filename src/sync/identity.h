@@ -27,6 +27,9 @@ char *identity_mark(const void *data, size_t len, const char *uid, bool same);
 char *identity_of_manifests(const char *path);
 #define IDENTITY_MANIFESTS "manifests:"
 
+/* "registrations.curator:/services". NULL if `from` is not FORMAT[=PATH]. */
+char *identity_of_registrations(const char *from);
+
 /* "server:<digest>", for a cluster whose kube-system may not be read. It is weaker than a uid: it changes with the
  * API server's address or CA, and stays if a cluster is rebuilt with both. */
 char *identity_of_server(const char *url, struct buf ca);

@@ -15,7 +15,7 @@ void sync_metrics(const struct sync *sync, const struct kube_source *source, str
     prom_gauge(w, "quoll_sync_leading", "1 while this process is the elected leader of quoll sync.", s.active);
     prom_gauge(w, "quoll_sync_epoch", "Epoch of this process's last term as leader; 0 if it never led.", s.epoch);
     prom_gauge(w, "quoll_sync_in_step", "1 when the registry matches the source.", s.in_step);
-    prom_gauge(w, "quoll_sync_source_lost", "1 while the API server or the manifests cannot be read.", s.source_lost);
+    prom_gauge(w, "quoll_sync_source_lost", "1 while the source of the Services cannot be read.", s.source_lost);
     prom_gauge(w, "quoll_sync_registry_protected", "1 when anonymous clients cannot write to the registry.",
                s.protected);
     prom_gauge(w, "quoll_sync_services", "Services that the registry should hold.", s.wanted_services);

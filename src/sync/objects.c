@@ -417,7 +417,9 @@ static void on_source_lost(void *data, bool lost)
 
     if (lost)
         sync_problem(s, "source lost: this instance does not update %s until it can read %s again", s->base,
-                     s->manifests ? "its manifests" : "from the API server");
+                     s->manifests       ? "its manifests"
+                     : s->registrations ? "the znodes of --from"
+                                        : "from the API server");
     else
         log_info("sync", "source readable again");
     s->stats.source_lost = lost;

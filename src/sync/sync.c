@@ -138,8 +138,11 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     }
     uv_timer_init(loop, &s->timer);
     s->timer.data = s;
-    char *identity = opt->manifests ? identity_of_manifests(opt->manifests) : NULL;
-    s->manifests = identity != NULL;
+    s->manifests = opt->manifests != NULL;
+    s->registrations = opt->from != NULL;
+    char *identity = s->manifests       ? identity_of_manifests(opt->manifests)
+                     : s->registrations ? identity_of_registrations(opt->from)
+                                        : NULL;
     struct writer_options wo = { s->base,
                                  identity,
                                  opt->instance,
@@ -191,6 +194,12 @@ void sync_set_source(struct sync *s, struct kube_source *source)
 {
     s->source = source;
     s->confirming = !source;
+}
+
+const quoll_cache *sync_registry(const struct sync *s, const char **ret_base)
+{
+    *ret_base = s->base;
+    return s->trees[0].cache;
 }
 
 const struct strmap *sync_skipped(const struct sync *s)

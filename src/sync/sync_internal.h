@@ -58,8 +58,9 @@ struct sync {
     struct convert_options convert;
     void (*on_problem)(void *data, const char *text);
     void *data;
-    bool pods;      /* are stored */
-    bool manifests; /* are the source: no object of theirs says which cluster this is */
+    bool pods;          /* are stored */
+    bool manifests;     /* are the source: no object of theirs says which cluster this is */
+    bool registrations; /* in ZooKeeper are the source */
 
     char *server_id;   /* identity_of_server; NULL for manifests */
     bool by_server_id; /* it identifies the cluster, because kube-system may not be read */

@@ -1,4 +1,5 @@
 /* cmd_sync.c - quoll sync: Kubernetes into the registry. */
+#include "publish/sync_source.h"
 #include "serve.h"
 #include "zk.h"
 
@@ -16,6 +17,8 @@ static const struct flag *const groups[] = { sync_flags, protect_flags, kubeconf
 static int sync_run(int argc, char **argv)
 {
     (void)argc, (void)argv;
+    if (daemon_options.sync_from && !registry_cluster_flag)
+        registry_cluster_flag = x_strdup(REGISTRATIONS_CLUSTER_DEFAULT);
     return serve_run(PART_SYNC);
 }
 
@@ -23,15 +26,17 @@ const struct command cmd_sync = {
     .name = "sync",
     .args = "",
     .summary = "copy Kubernetes Services into the registry in ZooKeeper",
-    .text = "Watches Services, EndpointSlices and Namespaces, and with --pods also Pods, and stores them in "
-            "ZooKeeper. The objects come from --manifests, or otherwise from the Kubernetes API server.\n\n"
-            "Several instances may run: the elected leader writes, and the others stand by. The registry keeps "
-            "its contents when sync stops or the API server is unreachable.\n\n"
-            "  quoll sync --zk zk1:2181,zk2:2181\n"
-            "  quoll sync --manifests examples/shop\n"
-            "  quoll sync --namespace shop --namespace billing --selector expose=true\n"
-            "  QUOLL_AUTH=digest:sync:PASSWORD quoll sync --protect\n"
-            "  quoll sync --format 'curator=/services/{name}'    # also for Spring Cloud",
+    .text =
+        "Watches Services, EndpointSlices and Namespaces, and with --pods also Pods, and stores them in "
+        "ZooKeeper. The objects come from --manifests, from the registrations of --from, or otherwise from the Kubernetes API server.\n\n"
+        "Several instances may run: the elected leader writes, and the others stand by. The registry keeps "
+        "its contents when sync stops or the API server is unreachable.\n\n"
+        "  quoll sync --zk zk1:2181,zk2:2181\n"
+        "  quoll sync --manifests examples/shop\n"
+        "  quoll sync --from curator                         # programs that register themselves\n"
+        "  quoll sync --namespace shop --namespace billing --selector expose=true\n"
+        "  QUOLL_AUTH=digest:sync:PASSWORD quoll sync --protect\n"
+        "  quoll sync --format 'curator=/services/{name}'    # also for Spring Cloud",
     .flags = sync_start_flags,
     .groups = groups,
     .run = sync_run,

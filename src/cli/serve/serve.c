@@ -78,9 +78,12 @@ const struct flag kubeconfig_flags[] = {
     }
 const struct flag adopt_flags[] = { ADOPT_FLAG, { 0 } };
 /* QUOLL_NAMESPACE and the key `namespace` are meant for quoll dns and quoll resolve. If sync obeyed them, it would
- * remove all other namespaces from the registry. */
+ * remove all other namespaces from the registry. Likewise, QUOLL_FROM is meant for quoll publish. */
 const struct flag sync_start_flags[] = {
     ADOPT_FLAG,
+    { "from", 0, FLAG_TEXT, "FORMAT[=PATH]",
+      "read registrations in ZooKeeper instead of Kubernetes: curator, serverset, nerve or dubbo, as in quoll publish. The namespace and the default --cluster are then zookeeper",
+      &O.sync_from, 0, 0, .check = sync_check_format },
     { "namespace", 'n', FLAG_LIST, "NAME",
       "store only this namespace, and remove all others from the registry; repeatable. A Role in each one is then enough (default: all)",
       &O.sync_namespaces, 0, 0, .check = sync_check_namespace, .warn_ignored = true },

@@ -19,7 +19,7 @@
 #include "base/str.h"
 #include "base/textfile.h"
 #include "manifest_file.h"
-#include "source.h"
+#include "kube/source.h"
 
 #define SETTLE_MS      50  /* quiet time after the last event before files are read */
 #define SETTLE_MAX_MS  400 /* no longer than this, however busy the directory is */

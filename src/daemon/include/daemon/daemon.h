@@ -39,7 +39,7 @@ struct daemon_options {
     bool kubernetes;
     bool check; /* validate the server's configuration, and start nothing */
     /* sync */
-    char *manifests, *kubeconfig, *context;
+    char *manifests, *sync_from, *kubeconfig, *context;
     struct strs formats;
     struct strs sync_namespaces; /* --namespace of quoll sync */
     char *selector, *node_address;

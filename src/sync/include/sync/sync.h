@@ -39,6 +39,7 @@ struct sync_options {
      * server, and the uid of its Namespace kube-system identifies the cluster. The registry of
      * another cluster is not written, unless `adopt` takes it over. */
     const char *manifests;
+    const char *from; /* instead: FORMAT[=PATH] of the registrations that are the source, and identify the cluster */
     bool adopt;
     /* Only the client's identity may write the registry, and everybody may read it. That is its password, if
      * it has one; with `certificate`, also its client certificate. */
@@ -83,6 +84,8 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
 const struct kube_handler *sync_handler(struct sync *s);
 /* The source that has that handler, for a new leader to confirm its view. NULL: it is being closed. */
 void sync_set_source(struct sync *s, struct kube_source *source);
+/* What the registry has below *ret_base, <root>/<cluster>. Both are borrowed until sync_close. */
+const quoll_cache *sync_registry(const struct sync *s, const char **ret_base);
 void sync_stats(const struct sync *s, struct sync_stats *ret);
 /* Lets another writer take over and stops: no callback after the return; `closed` (may be NULL)
  * when all is freed. */

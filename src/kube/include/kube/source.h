@@ -1,4 +1,4 @@
-/* source.h - what both kinds of sources are underneath. Private to the module. */
+/* source.h - what an implementation of a source (kube.h) builds on. */
 #ifndef KUBE_SOURCE_H
 #define KUBE_SOURCE_H
 

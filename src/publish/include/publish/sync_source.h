@@ -1,0 +1,21 @@
+/* sync_source.h - registrations in ZooKeeper as a source of quoll sync, beside an API server and manifests.
+ *
+ * Objects    Each registered name is a headless Service in the namespace PUBLISH_NAMESPACE_DEFAULT, with the name and
+ *            ports that quoll publish would give it. Each endpoint has an EndpointSlice that is named after its address
+ *            and ports, so all instances of sync agree on the slices.
+ * Removal    At once, and the Service goes with its last endpoint. While a registration cannot be read or resolved,
+ *            its Service keeps all that the registry has.
+ * Threading  The client's loop. */
+#ifndef PUBLISH_SYNC_SOURCE_H
+#define PUBLISH_SYNC_SOURCE_H
+
+#include "sync/sync.h"
+
+#define REGISTRATIONS_CLUSTER_DEFAULT "zookeeper"
+
+/* from: FORMAT[=PATH]. The sync and its client must outlive the source.
+ * RC_INVAL, RC_IO: *ret, NULL before, has to be closed then too. */
+int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char *from, struct sync *sync,
+                              struct kube_source **ret, struct failure *err);
+
+#endif

@@ -1,0 +1,354 @@
+/* sync_source.c - see sync_source.h. */
+#include "publish/sync_source.h"
+
+#include <xxhash.h>
+
+#include "base/clock.h"
+#include "client/inside.h"
+#include "gather.h"
+#include "kube/source.h"
+#include "publish/publish.h"
+
+#define NAMESPACE PUBLISH_NAMESPACE_DEFAULT
+
+enum {
+    FEED_COLLECT_MS = 50,      /* after the last change */
+    FEED_COLLECT_MAX_MS = 400, /* later changes do not prolong a collection */
+    FEED_TICK_MS = 1000,
+    FEED_COMPARE_TICKS = 600, /* a host name is refreshed only while it is used */
+};
+
+struct registered_service {
+    char *name;
+    char *source;   /* its znode; NULL: only the registry has the Service */
+    json_t *slices; /* as delivered, by name */
+    bool due, unclear;
+    struct strmap complaints;
+};
+
+struct registration_feed {
+    struct kube_source source;
+    struct registration_reader reader;
+    quoll_client *client;
+    const quoll_cache *registry;
+    char *stored; /* the znode of the namespace there */
+    struct strmap services;
+    uv_timer_t collect, tick;
+    uint64_t round;        /* of the reader's cache, at the last change */
+    int64_t collecting_ms; /* since when */
+    uint64_t ticks;
+    bool all_due;
+    int64_t unread_ms; /* since when the tree is unreadable despite a connection; 0: it is not */
+    struct kube_stats stats;
+    int open_parts;
+};
+
+static struct registered_service *registered_need(struct registration_feed *f, const char *name)
+{
+    struct registered_service *s = strmap_get_s(&f->services, name);
+
+    if (!s) {
+        s = x_calloc(1, sizeof(*s));
+        s->name = x_strdup(name);
+        strmap_set_s(&f->services, name, s);
+    }
+    return s;
+}
+
+static void registered_free(void *data)
+{
+    struct registered_service *s = data;
+
+    strmap_done(&s->complaints, NULL);
+    json_decref(s->slices);
+    free(s->source);
+    free(s->name);
+    free(s);
+}
+
+/* ---- one Service ---- */
+
+/* An object with only metadata is unreadable: the registry keeps what it has of it. */
+static void registered_upsert(const struct registration_feed *f, enum kube_kind kind, const char *name, json_t *object)
+{
+    const struct kube_object o = { kind, NAMESPACE, name, "", "", object, json_object_size(object) == 1 };
+
+    f->source.handler.on_upsert(f->source.handler.data, &o);
+}
+
+/* A Service keeps its port numbers through changes of its instances, and of the leader. */
+static json_t *registered_stored_ports(const struct registration_feed *f, const char *path, const char *name)
+{
+    const struct quoll_cache_node *node = quoll_cache_get(f->registry, path);
+    json_t *ports = json_array();
+    struct failure ignored;
+    struct svc *svc;
+
+    if (!node || svc_decode(NAMESPACE, name, node->data, node->data_len, &svc, &ignored) < 0)
+        return ports;
+    for (size_t i = 0; i < svc->port_count; i++)
+        json_array_append_new(ports, json_pack("{s:s,s:i}", "name", svc->ports[i].name, "port", svc->ports[i].port));
+    svc_free(svc);
+    return ports;
+}
+
+/* Of two registrations of one endpoint, the ready one applies. */
+static void registered_add_slice(json_t *slices, const char *service, const json_t *ports,
+                                 const struct publish_endpoint *e)
+{
+    json_t *own_ports = publish_slice_ports(ports, e->of);
+    char address[IP_TEXT_MAX];
+
+    ip_format(&e->ip, address);
+    char *key = format_text(json_pack("[s,O]", address, own_ports));
+    char *name = x_asprintf("%s-%016llx", service, (unsigned long long)XXH64(key, strlen(key), 0));
+    if (e->state == REGISTRATION_READY || !json_object_get(slices, name))
+        json_object_set_new(slices, name,
+                            json_pack("{s:s,s:O,s:[o]}", "addressType", e->ip.family == 4 ? "IPv4" : "IPv6", "ports",
+                                      own_ports, "endpoints", publish_endpoint_json(&e->ip, e->state)));
+    json_decref(own_ports);
+    free(name);
+    free(key);
+}
+
+static void registered_keep_slice(const struct quoll_cache_node *node, void *slices)
+{
+    const char *name = strrchr(node->path, '/') + 1;
+
+    if (!json_object_get(slices, name))
+        json_object_set_new(slices, name, json_object());
+}
+
+/* Takes `slices`, which maps names to objects without metadata. */
+static void registered_deliver(const struct registration_feed *f, struct registered_service *s, json_t *service,
+                               json_t *slices)
+{
+    const struct kube_handler *h = &f->source.handler;
+    json_t *metadata = json_pack("{s:{s:s}}", "labels", PUBLISH_SERVICE_LABEL, s->name), *slice;
+    const char *name;
+
+    if (json_object_size(slices) > 0)
+        registered_upsert(f, KUBE_SERVICE, s->name, service);
+    json_object_foreach(slices, name, slice)
+    {
+        json_object_set(slice, "metadata", metadata);
+        if (!json_equal(slice, json_object_get(s->slices, name)))
+            registered_upsert(f, KUBE_ENDPOINT_SLICE, name, slice);
+    }
+    json_object_foreach(s->slices, name, slice)
+    {
+        if (!json_object_get(slices, name))
+            h->on_delete(h->data, KUBE_ENDPOINT_SLICE, NAMESPACE, name);
+    }
+    if (json_object_size(slices) == 0 && json_object_size(s->slices) > 0)
+        h->on_delete(h->data, KUBE_SERVICE, NAMESPACE, s->name);
+    json_decref(metadata);
+    json_decref(s->slices);
+    s->slices = slices;
+}
+
+/* May an ACL hide the znode of a Service? */
+static bool registered_may_be_hidden(const struct registration_reader *r)
+{
+    return cache_is_refused(r->cache, r->tree) || (r->dubbo && dubbo_providers_refused(r->dubbo));
+}
+
+/* Returns false if the Service can be forgotten. */
+static bool registered_update(const struct registration_feed *f, struct registered_service *s)
+{
+    char *path = x_asprintf("%s/%s", f->stored, s->name);
+    json_t *spec = json_pack("{s:s,s:o}", "clusterIP", "None", "ports", registered_stored_ports(f, path, s->name));
+    /* The label keeps --format from registering the instances a second time. */
+    json_t *service =
+        json_pack("{s:{s:{s:s}},s:o}", "metadata", "labels", FORMAT_MANAGED_BY, PUBLISH_MANAGED_BY, "spec", spec);
+    struct publish_view view = { 0 };
+    struct publish_service found = { .name = s->name };
+    struct gathering g = { &f->reader, &view, &found, &s->complaints };
+
+    publish_view_put(&view.services, s->name, service);
+    gather_service(&g, s->source ? s->source : "");
+    json_t *more_ports = publish_service_ports(json_object_get(spec, "ports"), &found), *slices = json_object();
+    if (more_ports)
+        json_object_set_new(spec, "ports", more_ports);
+    for (size_t i = 0; i < found.endpoints.len; i++)
+        registered_add_slice(slices, s->name, json_object_get(spec, "ports"), &found.endpoints.items[i]);
+    s->due = false;
+    s->unclear = s->source ? found.unclear : registered_may_be_hidden(&f->reader);
+    if (s->unclear)
+        quoll_cache_children(f->registry, path, registered_keep_slice, slices);
+    registered_deliver(f, s, service, slices);
+    bool needed = s->unclear || g.registrations.list.len > 0 || g.complaints.len > 0;
+    gathering_done(&g);
+    publish_view_done(&view);
+    json_decref(service);
+    free(path);
+    return needed;
+}
+
+/* ---- when to deliver ---- */
+
+static void registrations_note_stored(const struct quoll_cache_node *node, void *data)
+{
+    (void)registered_need(data, strrchr(node->path, '/') + 1);
+}
+
+static void registrations_update_due(struct registration_feed *f)
+{
+    struct VEC(const char *) gone = { 0 };
+
+    if (f->all_due)
+        quoll_cache_children(f->registry, f->stored, registrations_note_stored, f);
+    STRMAP_EACH(slot, &f->services)
+    {
+        struct registered_service *s = slot->value;
+        if ((f->all_due || s->due || s->unclear) && !registered_update(f, s))
+            VEC_PUSH(&gone, s->name);
+    }
+    for (size_t i = 0; i < gone.len; i++)
+        registered_free(strmap_del_s(&f->services, gone.items[i]));
+    VEC_DONE(&gone);
+    f->all_due = false;
+}
+
+/* The session that won the election has received the events of all earlier changes. So the view is confirmed once the
+ * reads that those events caused have ended. The same wait hides the moment in which a member replaces its znode. */
+static void registrations_on_collected(uv_timer_t *timer)
+{
+    struct registration_feed *f = timer->data;
+    const struct kube_handler *h = &f->source.handler;
+
+    if (!registration_reader_is_fresh(&f->reader) || quoll_cache_stale_ms(f->registry) != 0 ||
+        (cache_is_reading(f->reader.cache) && cache_rounds(f->reader.cache) < f->round + 2))
+        return;
+    uv_timer_stop(timer);
+    registrations_update_due(f);
+    for (enum kube_kind kind = 0; kind < KUBE_KIND_COUNT && !f->stats.synced[kind]; kind++) {
+        f->stats.synced[kind] = true;
+        h->on_synced(h->data, kind);
+    }
+    f->stats.last_contact_ms = clock_mono_ms();
+    if (f->source.confirming)
+        kube_source_confirmed(&f->source);
+}
+
+static void registrations_collect(struct registration_feed *f)
+{
+    if (!uv_is_active((uv_handle_t *)&f->collect))
+        f->collecting_ms = clock_mono_ms();
+    else if (clock_mono_ms() - f->collecting_ms > FEED_COLLECT_MAX_MS)
+        return;
+    f->round = cache_rounds(f->reader.cache);
+    uv_timer_start(&f->collect, registrations_on_collected, FEED_COLLECT_MS, FEED_COLLECT_MS);
+}
+
+static void registrations_on_service(void *data, const char *name, const char *source)
+{
+    struct registration_feed *f = data;
+    struct registered_service *s = registered_need(f, name);
+
+    free(s->source);
+    s->source = x_strdup(source);
+    s->due = true;
+    f->stats.events++;
+    registrations_collect(f);
+}
+
+static void registrations_mark_all(void *data)
+{
+    struct registration_feed *f = data;
+
+    f->all_due = true;
+    registrations_collect(f);
+}
+
+/* Without a connection the instance is no candidate anyway. */
+static void registrations_on_tick(uv_timer_t *timer)
+{
+    struct registration_feed *f = timer->data;
+    int64_t now = clock_mono_ms();
+    bool fresh = registration_reader_is_fresh(&f->reader);
+
+    if (fresh || quoll_client_state(f->client) != QUOLL_STATE_CONNECTED)
+        f->unread_ms = 0;
+    else if (f->unread_ms == 0)
+        f->unread_ms = now;
+    if (fresh || (f->unread_ms && now - f->unread_ms >= KUBE_LOST_MS))
+        kube_source_set_lost(&f->source, !fresh);
+    f->all_due |= ++f->ticks % FEED_COMPARE_TICKS == 0;
+    registrations_collect(f);
+}
+
+/* ---- the source ---- */
+
+static void registrations_confirm(struct kube_source *source)
+{
+    struct registration_feed *f = CONTAINER_OF(source, struct registration_feed, source);
+
+    uv_timer_stop(&f->collect);
+    registrations_mark_all(f);
+}
+
+static void registrations_stats(const struct kube_source *source, struct kube_stats *ret)
+{
+    *ret = ((const struct registration_feed *)source)->stats;
+}
+
+static void registrations_part_closed(void *data)
+{
+    struct registration_feed *f = data;
+
+    if (--f->open_parts > 0)
+        return;
+    registration_reader_done(&f->reader);
+    strmap_done(&f->services, registered_free);
+    free(f->stored);
+    kube_source_closed(&f->source);
+}
+
+static void registrations_timer_closed(uv_handle_t *handle)
+{
+    registrations_part_closed(handle->data);
+}
+
+static void registrations_close(struct kube_source *source)
+{
+    struct registration_feed *f = CONTAINER_OF(source, struct registration_feed, source);
+
+    f->open_parts = 2 + (f->reader.hosts != NULL);
+    registration_reader_stop(&f->reader);
+    uv_close((uv_handle_t *)&f->collect, registrations_timer_closed);
+    uv_close((uv_handle_t *)&f->tick, registrations_timer_closed);
+    if (f->reader.hosts)
+        hosts_close(f->reader.hosts, registrations_part_closed, f);
+}
+
+int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char *from, struct sync *sync,
+                              struct kube_source **ret, struct failure *err)
+{
+    static const struct kube_source_ops ops = { registrations_stats, registrations_close, registrations_confirm };
+    struct registration_reader reader = { .log_name = "sync",
+                                          .allows_loopback = true,
+                                          .on_service = registrations_on_service,
+                                          .on_synced = registrations_mark_all,
+                                          .on_hosts = registrations_mark_all };
+    const char *base;
+    int rc = registration_reader_init(&reader, from, err);
+
+    if (rc < 0)
+        return rc;
+    struct registration_feed *f = x_malloc(sizeof(*f));
+    *f = (struct registration_feed){ .source = { &ops, *sync_handler(sync),
+                                                 x_asprintf("registrations in %s", reader.from) },
+                                     .reader = reader,
+                                     .client = client,
+                                     .registry = sync_registry(sync, &base) };
+    f->stored = x_asprintf("%s/" NAMESPACE, base);
+    uv_timer_init(loop, &f->collect);
+    uv_timer_init(loop, &f->tick);
+    f->reader.data = f->collect.data = f->tick.data = f;
+    *ret = &f->source;
+    rc = registration_reader_start(&f->reader, loop, client, err);
+    if (rc == 0)
+        uv_timer_start(&f->tick, registrations_on_tick, FEED_TICK_MS, FEED_TICK_MS);
+    return rc;
+}
