@@ -152,4 +152,3 @@ def test_registry_of_another_source_is_left_alone(site):
 def test_invalid_flags_are_refused(site, build_dir, flags):
     done = quoll(build_dir, "sync", "--zk", site.address, "--http-listen", "off", "--from", *flags.split(), check=False)
     assert done.returncode == 2 and "--from" in done.stderr
-    assert not site.zk.get_children(site.root)

@@ -1,12 +1,14 @@
 """elect, member, config run and config render treat COMMAND as docker stop and systemd do."""
 import os
 import signal
+import subprocess
 import sys
 
 import pytest
 
 from harness.gate import Gate
-from harness.processes import lives
+from harness.locking import QuollLock
+from harness.processes import Terminal, lives
 from harness.wrapped import Wrappers
 from harness.zkserver import eventually
 
@@ -117,6 +119,23 @@ def test_clean_stop_ends_the_other_processes(wrappers):
     other = int(p.line())
     p.process.terminate()
     assert p.wait() == 0 and not lives(other)
+
+
+def test_ctrl_c_reaches_the_child_of_a_shell_that_writes_to_a_pipe(wrappers, build_dir, server):
+    terminal = Terminal()
+    wrappers.callback(os.close, terminal.ours)
+    wrappers.callback(os.close, terminal.theirs)
+    options = terminal.options(stdout=subprocess.PIPE)
+    take_terminal = options.pop("preexec_fn")
+    p = QuollLock(build_dir, server.address, wrappers.path, "--stop-timeout", "5m", "--", "sh", "-c",
+                  'trap : INT; "$@"; exit 7', "sh", sys.executable, "-Suc",
+                  "import signal; signal.signal(2, signal.SIG_DFL); print('ready'); signal.pause()",
+                  verb="member", **options,
+                  preexec_fn=lambda: (take_terminal(), signal.signal(signal.SIGINT, signal.SIG_DFL)))
+    wrappers.callback(p.close)
+    assert p.line() == "ready"
+    terminal.type("\x03")
+    assert p.wait() == 7
 
 
 def test_member_leaves_while_its_service_drains(wrappers, zk):
