@@ -205,6 +205,12 @@ static int host_check_trial(const struct server *s, struct failure *err)
 
     if (!s->cfg->trial)
         return 0;
+    const struct quorum_member *copied = quorum_config_unreachable(s->cfg->members);
+    if (copied && copied != me && is_any_address(copied->addrs[0].host))
+        log_warn("config",
+                 "member address unknown: server.%lld has %s, so a trial observer on another host cannot follow that "
+                 "server. Put its real address in this zoo.cfg",
+                 (long long)copied->sid, copied->addrs[0].host);
     if (me && me->role == MEMBER_OBSERVER && s->cfg->members->version == 0)
         return host_check_trial_id(s, err);
     return failure_set(err, RC_INVAL,

@@ -136,7 +136,11 @@ static json_t *number_or_null(int64_t value)
 static char *row_problem(const struct surveyor *s, const struct status_row *row)
 {
     const struct survey_target *t = row->target;
+    bool has_address = t && (t->given || !survey_is_wildcard(t->name.host) || row_role(row) > ROLE_UNREACHABLE);
 
+    if (!has_address && row->member && survey_is_wildcard(row->member->addrs[0].host))
+        return x_asprintf("client address unknown: the membership has only the wildcard %s; add this server to --zk",
+                          row->member->addrs[0].host);
     if (!t)
         return x_strdup("client address unknown: the membership does not list it; add this server to --zk");
     if (t->last.srvr.awaited[0])

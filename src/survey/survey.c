@@ -130,11 +130,22 @@ static void survey_add_target(struct surveyor *s, const struct quorum_member *m,
     VEC_PUSH(&s->targets, t);
 }
 
-static const char *member_client_host(const struct quorum_member *m, const char *listed)
+/* A member may call itself 0.0.0.0 or localhost. The other servers then have its real address. */
+static const char *member_host(const struct surveyor *s, const struct quorum_member *m)
 {
-    bool wildcard = !listed || strspn(listed, "0.:") == strlen(listed);
+    for (size_t i = 0; i < s->targets.len && m == quorum_config_unreachable(s->members); i++) {
+        const struct quorum_config *theirs = s->targets.items[i]->own_members;
+        const struct quorum_member *same = theirs ? quorum_config_member(theirs, m->sid) : NULL;
 
-    return wildcard ? m->addrs[0].host : listed;
+        if (same && !survey_is_wildcard(same->addrs[0].host) && strcmp(same->addrs[0].host, m->addrs[0].host) != 0)
+            return same->addrs[0].host;
+    }
+    return m->addrs[0].host;
+}
+
+static const char *member_client_host(const struct surveyor *s, const struct quorum_member *m, const char *listed)
+{
+    return !listed || survey_is_wildcard(listed) ? member_host(s, m) : listed;
 }
 
 static bool member_shares_host(const struct quorum_config *all, const struct quorum_member *m)
@@ -148,9 +159,11 @@ static bool member_shares_host(const struct quorum_config *all, const struct quo
 /* Servers on different hosts usually have the same client port. */
 static void survey_assume_ports(struct surveyor *s, const struct quorum_member *m)
 {
-    const char *host = member_client_host(m, m->client_host);
+    const char *host = member_client_host(s, m, m->client_host);
     bool named = false;
 
+    if (survey_is_wildcard(host))
+        return;
     for (size_t i = 0; i < s->targets.len && s->targets.items[i]->given; i++) {
         if (strcasecmp(s->targets.items[i]->name.host, host) == 0) {
             s->targets.items[i]->member = m->sid;
@@ -187,13 +200,13 @@ static bool survey_is_complete(const struct surveyor *s)
 static void survey_find_member(struct surveyor *s, const struct quorum_member *m)
 {
     if (s->tls && m->secure_port) {
-        survey_add_target(s, m, member_client_host(m, m->secure_host), m->secure_port, false);
+        survey_add_target(s, m, member_client_host(s, m, m->secure_host), m->secure_port, false);
         return;
     }
     if ((s->tls || !m->client_port) && !member_shares_host(s->members, m))
         survey_assume_ports(s, m);
     if (m->client_port) /* it may take TLS as well: client.portUnification */
-        survey_add_target(s, m, member_client_host(m, m->client_host), m->client_port, false);
+        survey_add_target(s, m, member_client_host(s, m, m->client_host), m->client_port, false);
 }
 
 /* Forgets the addresses of members that have left. */

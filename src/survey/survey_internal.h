@@ -30,11 +30,12 @@ struct survey_target {
     bool stalled;                   /* it claims to serve, but a new session or an empty write has timed out */
     pthread_mutex_t mutex;          /* guards client_log, which the client's thread writes */
     struct failure client_log;
-    struct quoll_result *membership; /* read for this report; NULL: not read */
-    struct quoll_result *load;       /* the same */
-    char *membership_text;           /* as this session last read it; NULL: never */
-    double round_trip_ms;            /* of one read for this report; negative: not measured */
-    char *cons;                      /* the response to `cons`, during survey_sessions */
+    struct quoll_result *membership;   /* read for this report; NULL: not read */
+    struct quoll_result *load;         /* the same */
+    char *membership_text;             /* as this session last read it; NULL: never */
+    struct quorum_config *own_members; /* the list by which this server reaches the others; NULL: not known */
+    double round_trip_ms;              /* of one read for this report; negative: not measured */
+    char *cons;                        /* the response to `cons`, during survey_sessions */
 };
 
 struct surveyor {
@@ -61,6 +62,11 @@ void target_end_session(struct survey_target *t);
 static inline bool target_serves(const struct survey_target *t)
 {
     return t->last.srvr.role >= ROLE_READ_ONLY;
+}
+
+static inline bool survey_is_wildcard(const char *host)
+{
+    return strspn(host, "0.:*") == strlen(host);
 }
 
 /* A line of the report. */

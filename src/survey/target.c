@@ -34,6 +34,7 @@ void target_release(struct survey_target *t)
     pthread_mutex_destroy(&t->mutex);
     quoll_result_free(t->membership);
     quoll_result_free(t->load);
+    quorum_config_unref(t->own_members);
     free(t->name.host);
     free(t->text);
     free(t);
@@ -127,6 +128,30 @@ static struct quoll_result *target_read(const struct survey_target *t, const cha
     return res;
 }
 
+static void target_set_own_members(struct survey_target *t, const char *text)
+{
+    struct quorum_config *members;
+
+    if (!text ||
+        quorum_config_parse(buf_str(text), &(struct quorum_options){ .multi_address = true }, &members, NULL) < 0)
+        return;
+    quorum_config_unref(t->own_members);
+    t->own_members = members;
+}
+
+/* Apache ZooKeeper shows its own list in /zookeeper/config. Quoll shows the leader's, and its own in the load report. */
+static void target_read_own_members(struct survey_target *t)
+{
+    target_set_own_members(t, t->membership_text);
+    if (!t->own_members || !quorum_config_unreachable(t->own_members))
+        return;
+    struct quoll_result *res = target_read(t, ZK_TOP_PATH);
+    json_t *report = res->err == 0 && res->data ? json_loadb(res->data, res->data_len, 0, NULL) : NULL;
+    target_set_own_members(t, json_string_value(json_object_get(report, "members")));
+    json_decref(report);
+    quoll_result_free(res);
+}
+
 static void target_read_membership(struct survey_target *t)
 {
     t->membership = target_read(t, "/zookeeper/config");
@@ -134,6 +159,7 @@ static void target_read_membership(struct survey_target *t)
         return;
     free(t->membership_text);
     t->membership_text = x_asprintf("%.*s", (int)t->membership->data_len, (const char *)t->membership->data);
+    target_read_own_members(t);
 }
 
 void target_visit(struct survey_target *t)

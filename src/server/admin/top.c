@@ -137,7 +137,18 @@ static void top_hide_unreadable(const struct net *n, const struct auth_ids *ids,
     }
 }
 
-static void top_write_report(const struct net *n, const struct auth_ids *ids, enum traffic_detail detail, struct wr *w)
+/* /zookeeper/config shows the leader's list, in which the leader may call itself 0.0.0.0. This is the list with which
+ * this server has started, for clients that may read that znode. NULL otherwise. */
+static const char *top_members_for(const struct server *s, const struct auth_ids *ids)
+{
+    const struct znode *config = tree_find(s->tree, jstr_of("/zookeeper/config"));
+    bool allowed = config && tree_allows(s->tree, config, ids, ZK_PERM_READ);
+
+    return allowed && s->cfg->members ? (const char *)s->cfg->members->text.p : NULL;
+}
+
+static void top_write_report(const struct net *n, const struct auth_ids *ids, enum traffic_detail detail,
+                             const char *members, struct wr *w)
 {
     struct traffic_samples samples = { 0 };
     struct jsonw j = jsonw_init(w);
@@ -151,6 +162,8 @@ static void top_write_report(const struct net *n, const struct auth_ids *ids, en
     jsonw_whole(&j, "format", 1);
     traffic_summarize(&samples, detail, &j);
     credential_watch_report(&j);
+    if (members)
+        jsonw_text(&j, "members", members);
     jsonw_object_end(&j);
     VEC_DONE(&samples);
 }
@@ -163,11 +176,12 @@ bool top_answer(struct net *n, struct conn *c, const struct client_request *q)
         return false;
     const struct auth_ids *ids = c->watcher.ids;
     enum traffic_detail detail = top_detail_for(s, ids);
+    const char *members = top_members_for(s, ids);
     struct reply_header header = { .xid = q->xid, .zxid = tree_last_zxid(s->tree) };
     struct wr report = wr_init(0);
 
     treelock_read_unlock(s->lock, n->index); /* sorting takes milliseconds, and writes must not wait for it */
-    top_write_report(n, ids, detail, &report);
+    top_write_report(n, ids, detail, members, &report);
     treelock_read_lock(s->lock, n->index);
     size_t frame = jute_frame_begin(&c->out);
     reply_header_write(&c->out, &header);

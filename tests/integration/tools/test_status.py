@@ -5,6 +5,7 @@ import json
 import socket
 
 import pytest
+from kazoo.security import make_acl, make_digest_acl_credential
 
 from harness import client_sasl
 from harness.clients import close, connect
@@ -95,6 +96,43 @@ def test_members_without_client_addresses_are_found_by_the_port(build_dir, tmp_p
         assert "the port is assumed" in report["servers"][2]["problem"]
         code, report = status(build_dir, f"{clients[2]},{clients[0]}", *secure)
         assert code == HEALTHY and [s["address"] for s in report["servers"]] == clients
+
+
+def test_members_that_call_themselves_a_wildcard_are_found(build_dir):
+    """Each server takes clients only at its own address, as on three hosts."""
+    ensemble, port = Ensemble(build_dir, "qqq", {"quoll.leaderTimeoutMs": 0}), free_port()
+    addresses = [f"127.0.0.{n + 1}:{port}" for n in (1, 2, 3)]
+    with contextlib.closing(ensemble):
+        for s in ensemble.servers:
+            for n in (1, 2, 3):
+                host = "0.0.0.0" if n == s.myid else f"127.0.0.{n + 1}"
+                s.props[f"server.{n}"] = s.props[f"server.{n}"].replace("127.0.0.1", host)
+            s.props.update(clientPortAddress=f"127.0.0.{s.myid + 1}", clientPort=port)
+            s.start(wait=False)
+        eventually(lambda: status(build_dir, ",".join(addresses))[0] == HEALTHY, what=ensemble.logs)
+        for address in addresses:
+            code, report = status(build_dir, address)
+            assert (code, [s["address"] for s in report["servers"]]) == (HEALTHY, addresses), report
+
+
+def test_a_wildcard_without_a_known_address_is_named(build_dir):
+    lines = {f"server.{n}": f"0.0.0.0:{free_port()}:{free_port()}" for n in (1, 2)}
+    with Ensemble(build_dir, "qq", {**lines, "quoll.leaderTimeoutMs": 0}) as e:
+        code, report = status(build_dir, e.servers[0].address)
+        assert code == DEGRADED and "only the wildcard 0.0.0.0; add this server" in report["servers"][1]["problem"]
+        assert status(build_dir, e.hosts)[0] == HEALTHY
+
+
+def test_the_load_report_has_the_members_only_for_readers_of_the_membership(build_dir):
+    props = {"DigestAuthenticationProvider.superDigest": make_digest_acl_credential("super", "secret")}
+    with Ensemble(build_dir, "qq", {**props, "quoll.leaderTimeoutMs": 0}) as e:
+        anyone, admin = connect(e.servers[0].address), connect(e.servers[0].address)
+        admin.add_auth("digest", "super:secret")
+        assert b"server.2=" in anyone.get("/zookeeper/quoll-top")[0]
+        admin.set_acls("/zookeeper/config", [make_acl("world", "anyone", write=True)])
+        assert [b"server.2=" in zk.get("/zookeeper/quoll-top")[0] for zk in (anyone, admin)] == [False, True]
+        close(anyone)
+        close(admin)
 
 
 class Balancer(Gate):
