@@ -81,7 +81,8 @@ class MutatedPrograms(Programs):
         source = self.folder / "mutated" / file
         source.parent.mkdir(parents=True, exist_ok=True)
         source.write_text(text, encoding="utf-8")
-        done = run([*compile_command(file), "-w", "-O0", "-g0", "-o", source.with_suffix(".o"), "-c", source])
+        done = run([*compile_command(file), "-w", "-O0", "-g0", "-iquote", (TOP / file).parent,
+                    "-o", source.with_suffix(".o"), "-c", source])
         if done.status != 0:
             raise DoesNotCompile(f"mutant does not compile:\n{done.output}")
         return source.with_suffix(".o")

@@ -5,7 +5,7 @@ import re
 from . import Failure
 
 COMMENT_OR_LITERAL = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])+'""", re.S)
-DEFINITION = re.compile(r"^\w[^\n(;]*?(\w+)\([^;{}]*\)\n(\{\n.*?^\})", re.M | re.S)
+DEFINITION = re.compile(r"^(?:(?:static )?STACK_OF\(\w+\)|\w)[^\n(;]*?(\w+)\([^;{}]*\)\n(\{\n.*?^\})", re.M | re.S)
 
 
 def blanked(text: str) -> str:

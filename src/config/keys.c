@@ -135,6 +135,7 @@ const struct config_key config_keys[] = {
     { "ssl.quorum.clientHostnameVerification", K_BOOL, F(quorum_tls.verify_client_host) },
     { "ssl.quorum.crl", K_FLAG, F(quorum_tls.crl_download) },
     { "quoll.ssl.quorum.crlFile", K_STR, F(quorum_tls.crl_file) },
+    { "sslQuorumReloadCertFiles", K_NOT_FALSE, F(quorum_tls.no_reload) },
     { "ssl.quorum.ocsp", SAY(K_REFUSED, IF_TRUE, NO_OCSP("ssl.quorum.")) },
     { "ssl.quorum.context.supplier.class", SAY(K_REFUSED, ALWAYS, NO_SUPPLIER("ssl.quorum.")) },
 
@@ -155,6 +156,7 @@ const struct config_key config_keys[] = {
     { "ssl.clientHostnameVerification", K_BOOL, F(client_tls.verify_client_host) },
     { "ssl.crl", K_FLAG, F(client_tls.crl_download) },
     { "quoll.ssl.crlFile", K_STR, F(client_tls.crl_file) },
+    { "client.certReload", K_NOT_FALSE, F(client_tls.no_reload) },
     { "ssl.ocsp", SAY(K_REFUSED, IF_TRUE, NO_OCSP("ssl.")) },
     { "ssl.context.supplier.class", SAY(K_REFUSED, ALWAYS, NO_SUPPLIER("ssl.")) },
 
@@ -330,8 +332,6 @@ const struct config_key config_keys[] = {
     { "ssl.quorum.trustStore.type", K_IGNORED },
     { "ssl.quorum.sslProvider", K_IGNORED },
     { "ssl.quorum.handshakeDetectionTimeoutMillis", K_IGNORED },
-    { "client.certReload", K_IGNORED },
-    { "sslQuorumReloadCertFiles", K_IGNORED },
     { "jaasLoginRenew", K_IGNORED },
     { "kerberos.minReLoginTimeMs", K_IGNORED },
     { "kinit", K_IGNORED },

@@ -106,6 +106,8 @@ int daemon_check_server(struct daemon *d, struct failure *err)
     struct server_config *cfg = &d->server_cfg;
     int rc = daemon_configure_server(d, cfg);
 
+    /* A server starts with an expired CRL, so that a new one needs no restart. */
+    cfg->client_tls.needs_current_crls = cfg->quorum_tls.needs_current_crls = true;
     if (rc == 0)
         rc = server_check(cfg, d->opt->members.len == 0, &d->err);
     if (rc == 0)

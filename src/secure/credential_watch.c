@@ -8,24 +8,25 @@
 #include "base/log.h"
 #include "base/prometheus.h"
 #include "lifetimes.h"
+#include "revocation/crl.h"
 
 enum { REMINDER_MS = 24 * 3600 * 1000 };
 
-/* A part of the process, or another member. */
+/* A part of the process, a source of CRLs, or another member. */
 struct credential {
     char *use;
     struct tls_context *ctx; /* NULL: the certificates are pushed */
     struct lifetimes certs;
     char *peer;    /* a member's ID; NULL: it is none */
-    char *failure; /* of the last peer check, as a message; NULL: none */
+    char *failure; /* of the last check or update, as a message; NULL: none */
 };
 
 static struct {
     pthread_mutex_t looking; /* held while files are accessed; keeps the contexts alive; taken before `mutex` */
     pthread_mutex_t mutex;   /* the fields below */
     struct VEC(struct credential) all;
-    struct strmap logged; /* see watch_each_due */
-    int64_t logged_since_ms;
+    struct strmap logged; /* see watch_warn_of_due */
+    int64_t remind_at_ms;
 } watch = { .looking = PTHREAD_MUTEX_INITIALIZER, .mutex = PTHREAD_MUTEX_INITIALIZER };
 
 #define WATCH_EACH(w) \
@@ -72,6 +73,16 @@ static void credential_set(struct credential *w, struct lifetimes certs)
 {
     lifetimes_done(&w->certs);
     w->certs = certs;
+}
+
+/* Takes the failure, and returns whether it has changed. */
+static bool credential_set_failure(struct credential *w, char *failure)
+{
+    bool changed = strcmp(w->failure ? w->failure : "", failure ? failure : "") != 0;
+
+    free(w->failure);
+    w->failure = failure;
+    return changed;
 }
 
 /* ---- sources ---- */
@@ -126,14 +137,13 @@ void credential_watch_peer(int64_t sid, const char *failure, const struct tls *t
         lifetimes_add_peer(&certs, tls, use);
     pthread_mutex_lock(&watch.mutex);
     struct credential *w = credential_need(use);
-    if (message && (!w->failure || strcmp(w->failure, message) != 0))
+    bool changed = credential_set_failure(w, message);
+    if (changed && message)
         log_error("quorum", "%s", message);
-    else if (!message && w->failure)
+    else if (changed)
         log_info("quorum", "peer authentication check no longer fails: %s", use);
     if (!w->peer)
         w->peer = x_asprintf("%" PRId64, sid);
-    free(w->failure);
-    w->failure = message;
     credential_set(w, certs);
     pthread_mutex_unlock(&watch.mutex);
     free(use);
@@ -161,73 +171,22 @@ static char *lifetime_message(const struct lifetime *c, int64_t now_s)
         [LIFETIME_TRUSTED] = { "trusted in", "renew it, or remove it if it is no longer used" },
         [LIFETIME_PEER] = { "presented by", "renew it on that server" },
     };
-    char end[21];
+    char start[21], end[21];
 
+    clock_rfc3339(c->start_s * 1000, start);
     clock_rfc3339(c->end_s * 1000, end);
+    if (now_s < c->start_s - CRL_CLOCK_SKEW_S)
+        return x_asprintf(
+            "CRL not yet valid: %s: issuer %s, valid from %s. Check the clocks of this host and of the CA", c->origin,
+            c->subject, start);
+    if (c->kind == LIFETIME_CRL)
+        return x_asprintf("%s: %s: issuer %s, valid until %s. From %d minutes after that, new connections that need it "
+                          "are refused. Replace it with a new CRL",
+                          now_s >= c->end_s ? "CRL expired" : "CRL expires soon", c->origin, c->subject, end,
+                          CRL_CLOCK_SKEW_S / 60);
     return x_asprintf("%s: %s, %s %s, valid until %s; %s",
                       now_s >= c->end_s ? "certificate expired" : "certificate expires soon", c->subject,
                       texts[c->kind].what, c->origin, end, texts[c->kind].remedy);
-}
-
-/* Calls fn for the certificates whose renewal is due and that are not in `seen`, and adds them there. So a certificate
- * with several uses has one warning. Under the mutex. */
-static void watch_each_due(struct strmap *seen, void (*fn)(void *data, const char *message), void *data)
-{
-    int64_t now_s = clock_wall_ms() / 1000;
-
-    WATCH_EACH(w)
-    for (size_t i = 0; i < w->certs.len; i++) {
-        const struct lifetime *c = &w->certs.items[i];
-
-        if (now_s < c->due_s)
-            continue;
-        char *key = x_asprintf("%d %" PRId64 " %s", now_s >= c->end_s, c->end_s, c->subject);
-        if (!strmap_set_s(seen, key, seen)) {
-            char *message = lifetime_message(c, now_s);
-
-            fn(data, message);
-            free(message);
-        }
-        free(key);
-    }
-}
-
-static void watch_log_expiry(void *data, const char *message)
-{
-    (void)data;
-    log_warn("tls", "%s", message);
-}
-
-void credential_watch_look(void)
-{
-    struct VEC(struct tls_context *) contexts = { 0 };
-
-    pthread_mutex_lock(&watch.looking);
-    pthread_mutex_lock(&watch.mutex);
-    WATCH_EACH(w)
-    if (w->ctx)
-        VEC_PUSH(&contexts, w->ctx);
-    for (size_t i = 0; i < contexts.len; i++) {
-        struct lifetimes certs = { 0 };
-
-        pthread_mutex_unlock(&watch.mutex);
-        lifetimes_add_context(&certs, contexts.items[i]);
-        pthread_mutex_lock(&watch.mutex);
-        struct credential *w = credential_of_context(contexts.items[i]);
-        if (w)
-            credential_set(w, certs);
-        else
-            lifetimes_done(&certs);
-    }
-    if (clock_mono_ms() - watch.logged_since_ms >= REMINDER_MS || watch.logged_since_ms == 0) {
-        strmap_done(&watch.logged, NULL);
-        watch.logged = (struct strmap){ 0 };
-        watch.logged_since_ms = clock_mono_ms();
-    }
-    watch_each_due(&watch.logged, watch_log_expiry, NULL);
-    pthread_mutex_unlock(&watch.mutex);
-    pthread_mutex_unlock(&watch.looking);
-    VEC_DONE(&contexts);
 }
 
 static void watch_write_warning(struct jsonw *j, const char *code, const char *message)
@@ -238,9 +197,79 @@ static void watch_write_warning(struct jsonw *j, const char *code, const char *m
     jsonw_object_end(j);
 }
 
-static void watch_write_expiry(void *j, const char *message)
+/* Warns of what is due and not in `seen`, and adds it there. So a certificate with several uses has one warning.
+ * report: NULL for the log. Under the mutex. */
+static void watch_warn_of_due(struct strmap *seen, struct jsonw *report)
 {
-    watch_write_warning(j, "certificate-expiry", message);
+    int64_t now_s = clock_wall_ms() / 1000;
+
+    WATCH_EACH(w)
+    for (size_t i = 0; i < w->certs.len; i++) {
+        const struct lifetime *c = &w->certs.items[i];
+        bool is_crl = c->kind == LIFETIME_CRL, has_ended = now_s >= c->end_s;
+
+        if (now_s >= c->start_s - CRL_CLOCK_SKEW_S && now_s < c->due_s)
+            continue;
+        char *key = x_asprintf("%d %" PRId64 " %s", has_ended, c->end_s, c->subject),
+             *text = lifetime_message(c, now_s);
+        bool is_new = !strmap_set_s(seen, is_crl ? text : key, seen);
+        if (is_new && report)
+            watch_write_warning(report, is_crl ? "revocation" : "certificate-expiry", text);
+        else if (is_new)
+            log_line(is_crl && has_ended ? LOG_ERROR : LOG_WARN, "tls", "%s", text);
+        free(text);
+        free(key);
+    }
+}
+
+static void watch_log_due(void)
+{
+    if (clock_mono_ms() >= watch.remind_at_ms) {
+        strmap_done(&watch.logged, NULL);
+        watch.remind_at_ms = clock_mono_ms() + REMINDER_MS;
+    }
+    watch_warn_of_due(&watch.logged, NULL);
+}
+
+void credential_watch_revocation(const void *owner, char *failure, struct lifetimes crls)
+{
+    char *use = x_asprintf("%p", owner);
+
+    pthread_mutex_lock(&watch.mutex);
+    struct credential *w = credential_need(use);
+    if (credential_set_failure(w, failure) && failure)
+        log_warn("tls", "%s", failure);
+    credential_set(w, crls);
+    if (crls.len > 0)
+        watch_log_due();
+    else if (!failure)
+        credential_remove(w);
+    pthread_mutex_unlock(&watch.mutex);
+    free(use);
+}
+
+void credential_watch_look(void)
+{
+    pthread_mutex_lock(&watch.looking);
+    pthread_mutex_lock(&watch.mutex);
+    for (size_t i = watch.all.len; i-- > 0;) { /* backwards, so that a removal meanwhile makes it skip nothing */
+        struct tls_context *ctx = i < watch.all.len ? watch.all.items[i].ctx : NULL;
+        struct lifetimes certs = { 0 };
+
+        if (!ctx)
+            continue;
+        pthread_mutex_unlock(&watch.mutex);
+        lifetimes_add_context(&certs, ctx);
+        pthread_mutex_lock(&watch.mutex);
+        struct credential *w = credential_of_context(ctx);
+        if (w)
+            credential_set(w, certs);
+        else
+            lifetimes_done(&certs);
+    }
+    watch_log_due();
+    pthread_mutex_unlock(&watch.mutex);
+    pthread_mutex_unlock(&watch.looking);
 }
 
 void credential_watch_report(struct jsonw *j)
@@ -251,8 +280,8 @@ void credential_watch_report(struct jsonw *j)
     pthread_mutex_lock(&watch.mutex);
     WATCH_EACH(w)
     if (w->failure)
-        watch_write_warning(j, "peer-authentication", w->failure);
-    watch_each_due(&seen, watch_write_expiry, j);
+        watch_write_warning(j, w->peer ? "peer-authentication" : "revocation", w->failure);
+    watch_warn_of_due(&seen, j);
     pthread_mutex_unlock(&watch.mutex);
     jsonw_array_end(j);
     strmap_done(&seen, NULL);
@@ -271,8 +300,10 @@ static void watch_show_certificates(struct wr *page, const char *name, bool as_d
     for (size_t i = 0; i < w->certs.len; i++) {
         const struct lifetime *c = &w->certs.items[i];
 
-        prom_sample(page, name, PROM_LABELS({ "for", w->use }, { "kind", kinds[c->kind] }, { "subject", c->subject }),
-                    (double)(as_due ? now_s >= c->due_s : c->end_s));
+        if (c->kind != LIFETIME_CRL) /* see revocation_metrics */
+            prom_sample(page, name,
+                        PROM_LABELS({ "for", w->use }, { "kind", kinds[c->kind] }, { "subject", c->subject }),
+                        (double)(as_due ? now_s >= c->due_s : c->end_s));
     }
 }
 
@@ -283,7 +314,7 @@ void credential_watch_metrics(struct wr *page)
     pthread_mutex_lock(&watch.mutex);
     WATCH_EACH(w)
     {
-        has_certs |= w->certs.len > 0;
+        has_certs |= w->certs.len > 0 && w->certs.items[0].kind != LIFETIME_CRL;
         has_peers |= w->peer != NULL;
     }
     if (has_certs) {

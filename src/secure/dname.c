@@ -7,6 +7,7 @@
 #include <openssl/objects.h>
 #include <openssl/x509.h>
 
+#include "base/utf8.h"
 #include "store.h"
 
 /* Attributes with other names are written as numbers. */
@@ -18,20 +19,6 @@ static const struct {
     { NID_stateOrProvinceName, "ST" }, { NID_organizationName, "O" }, { NID_organizationalUnitName, "OU" },
     { NID_streetAddress, "STREET" },   { NID_domainComponent, "DC" }, { NID_userId, "UID" },
 };
-
-static bool is_utf8(const uint8_t *p, size_t n)
-{
-    while (n > 0) {
-        unsigned long letter;
-        int used = UTF8_getc(p, (int)MIN(n, (size_t)6), &letter);
-
-        if (used <= 0 || used > 4)
-            return false;
-        p += used;
-        n -= (size_t)used;
-    }
-    return true;
-}
 
 static bool is_ascii(const uint8_t *p, size_t n)
 {
@@ -50,7 +37,7 @@ static bool is_text(const ASN1_STRING *value)
 
     switch (ASN1_STRING_type(value)) {
     case V_ASN1_UTF8STRING:
-        return is_utf8(p, n);
+        return utf8_valid(buf_of(p, n));
     case V_ASN1_PRINTABLESTRING:
     case V_ASN1_IA5STRING:
     case V_ASN1_T61STRING:

@@ -3,7 +3,6 @@
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
-#include <time.h>
 
 #include "base/escape.h"
 
@@ -23,16 +22,9 @@ void lifetimes_done(struct lifetimes *l)
     VEC_DONE(l);
 }
 
-static int64_t lifetime_seconds(const ASN1_TIME *t)
-{
-    struct tm tm;
-
-    return ASN1_TIME_to_tm(t, &tm) == 1 ? timegm(&tm) : 0;
-}
-
 static void lifetimes_add(struct lifetimes *l, enum lifetime_kind kind, const X509 *cert, const char *origin)
 {
-    int64_t start_s = lifetime_seconds(X509_get0_notBefore(cert)), end_s = lifetime_seconds(X509_get0_notAfter(cert));
+    int64_t start_s = openssl_seconds(X509_get0_notBefore(cert)), end_s = openssl_seconds(X509_get0_notAfter(cert));
     int64_t due_s = end_s - MIN(MAX(end_s - start_s, (int64_t)0) / NOTICE_SHARE, (int64_t)NOTICE_MAX_S);
     char *name = dname_text(X509_get_subject_name(cert)), *subject = escape_line_dup(buf_str(name));
 
@@ -84,23 +76,16 @@ void lifetimes_add_context(struct lifetimes *l, struct tls_context *ctx)
 {
     const struct tls_options *opt;
     SSL_CTX *ssl = tls_context_current(ctx, &opt);
-    X509 *cert = SSL_CTX_get0_certificate(ssl);
-    STACK_OF(X509) *own = sk_X509_new_null(), *issuers = NULL;
+    STACK_OF(X509) *own = trust_own_chain(ssl);
 
-    ASSERT(own);
-    if (cert && SSL_CTX_get0_chain_certs(ssl, &issuers) == 1) {
-        bool listed = sk_X509_push(own, cert) && X509_add_certs(own, issuers, X509_ADD_FLAG_DEFAULT);
-
-        ASSERT(listed);
-        lifetimes_add_chain(l, LIFETIME_OWN, LIFETIME_ISSUER, own, opt->key.path);
-    }
+    lifetimes_add_chain(l, LIFETIME_OWN, LIFETIME_ISSUER, own, opt->key.path);
     if (store_is_set(opt->trust.path)) {
         STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ssl));
 
         lifetimes_add_trusted(l, trusted, own, opt->trust.path);
         sk_X509_pop_free(trusted, X509_free);
     }
-    sk_X509_free(own);
+    sk_X509_pop_free(own, X509_free);
     SSL_CTX_free(ssl);
 }
 

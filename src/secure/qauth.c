@@ -190,17 +190,14 @@ void qauth_free(struct qauth *a)
 
 /* Whoever has an account may call. But every service of a realm has a principal, so that it has to
  * name a host of the ensemble (SaslQuorumServerCallbackHandler). */
-static bool may_call(const struct qauth *a)
+bool qauth_names_member(const char *principal, const struct qauth_options *opt, const struct strs *canonical)
 {
-    const char *principal = qauth_user(a), *slash = strchr(principal, '/'), *at = strrchr(principal, '@');
+    const char *slash = strchr(principal, '/'), *at = strrchr(principal, '@');
 
-    if (!a->by_kerberos)
-        return true;
     if (!slash || !at || slash > at)
         return false;
     char *host = x_strndup(slash + 1, (size_t)(at - slash - 1));
-    bool may = a->opt.is_member(a->opt.data, host);
-    const struct strs *canonical = a->worker ? mech_worker_hosts(a->worker) : NULL;
+    bool may = opt->is_member(opt->data, host);
     for (size_t i = 0; canonical && i < canonical->len && !may; i++)
         may = str_ieq(canonical->items[i], host);
     free(host);
@@ -219,7 +216,8 @@ static enum qauth_result server_token(struct qauth *a, struct buf token, struct 
         put_packet(out, IN_PROGRESS, reply);
         return QAUTH_MORE;
     case MECH_DONE:
-        if (!may_call(a))
+        if (a->by_kerberos &&
+            !qauth_names_member(qauth_user(a), &a->opt, a->worker ? mech_worker_hosts(a->worker) : NULL))
             return qauth_refuse(a, "the host in the peer's principal is not an ensemble member", out);
         put_packet(out, SUCCESS, reply);
         return QAUTH_DONE;

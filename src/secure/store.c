@@ -2,6 +2,7 @@
 #include "store.h"
 
 #include <openssl/err.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/str.h"
@@ -16,6 +17,13 @@ const char *openssl_error(void)
 
     ERR_clear_error();
     return text ? text : "unknown reason";
+}
+
+int64_t openssl_seconds(const ASN1_TIME *time)
+{
+    struct tm tm;
+
+    return time && ASN1_TIME_to_tm(time, &tm) == 1 ? timegm(&tm) : 0;
 }
 
 int store_fail(const struct tls_options *opt, struct failure *err, int rc, const char *key, const char *path,
@@ -114,6 +122,16 @@ int store_parse(const struct store_input *in, struct store *s, struct failure *w
 }
 
 /* ---- files ---- */
+
+uint64_t store_file_mark(const char *path)
+{
+    struct stat st;
+
+    if (!path || stat(path, &st) != 0)
+        return 0;
+    const int64_t facts[] = { st.st_mtim.tv_sec, st.st_mtim.tv_nsec, (int64_t)st.st_ino, st.st_size };
+    return hash_bytes(facts, sizeof(facts));
+}
 
 /* One of the two stores of the options, while it is read. */
 struct store_file {

@@ -82,6 +82,7 @@ static inline bool store_is_set(const char *value)
 {
     return value && *value;
 }
+uint64_t store_file_mark(const char *path); /* changes with the file; 0: there is none */
 int store_load_keys(const struct tls_options *opt, struct store *ret, struct failure *err);
 int store_load_trust(const struct tls_options *opt, struct store *ret, struct failure *err);
 /* Where the private key is if it is not with the certificate. Owned. */
@@ -90,7 +91,8 @@ char *store_key_path(const struct tls_options *opt);
 /* "ssl.KEY: PATH: WHY". path may be NULL. Returns rc. */
 int store_fail(const struct tls_options *opt, struct failure *err, int rc, const char *key, const char *path,
                const char *why);
-const char *openssl_error(void); /* the last one; clears it */
+const char *openssl_error(void);                /* the last one; clears it */
+int64_t openssl_seconds(const ASN1_TIME *time); /* Unix time; 0: NULL or invalid */
 
 /* keys.c: each handshake presents the key entry that Java would choose. */
 int keys_use(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err);
@@ -111,7 +113,8 @@ int trust_check_peer(SSL_CTX *ssl, STACK_OF(X509) * presented, bool server, stru
 /* The same in place of X509_verify_cert in a handshake. It leaves the error in lookup, if the handshake must fail. */
 int trust_check_handshake(X509_STORE_CTX *lookup, struct trust_rules *rules);
 STACK_OF(X509) * trust_presented(const SSL *conn); /* the peer's certificates, its own first; owned */
-bool trust_pins(SSL_CTX *ssl, X509 *cert);         /* this very certificate is trusted */
+STACK_OF(X509) * trust_own_chain(SSL_CTX *ssl);    /* the same for this end; may be empty */
+uint64_t trust_fingerprint(SSL_CTX *ssl);          /* of the trusted certificates, in any order */
 bool trust_allows_role(X509 *cert, bool server);   /* by its extended key usage */
 
 /* tls.c. Loads changed files as a new connection would. The caller frees the result. */

@@ -8,29 +8,20 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "base/thread.h"
+#include "lifetimes.h"
 #include "revocation/crl.h"
-#include "secure/credential_watch.h"
-#include "store.h"
 #include "trusted_peers.h"
 
 enum { FILES = 5, WATCH_INTERVAL_US = 1000000 };
-enum { RELOAD_RETRY_MS = 5000 };
-
+enum { RELOAD_RETRY_MS = 5000, CRL_RECHECK_MS = 1000 };
+enum { TRUST_SETTLE_MS = 60000 };         /* keytool replaces a CA in two commands: -delete and -importcert */
 enum { CRL_TOUCH_INTERVAL_MS = 3600000 }; /* a review keeps the distribution points of open connections cached */
-
-/* What tells that a file is another one than before. */
-struct file_mark {
-    struct timespec time;
-    ino_t inode;
-    off_t size;
-};
 
 struct tls_context {
     const struct tls_options *opt;
@@ -40,11 +31,12 @@ struct tls_context {
     pthread_t watcher;
     struct revocation *revocation; /* NULL: not checked */
     struct trusted_peers peers;
-    _Atomic uint64_t changes;      /* counts the reloads, under mutex, and the periodic reviews */
-    pthread_mutex_t files_mutex;   /* held while files are accessed; guards marks */
-    struct file_mark marks[FILES]; /* of the files, when they were read */
-    int64_t retry_ms;              /* as marks: when to repeat a reload that has failed; 0: none has */
-    pthread_mutex_t mutex;         /* the fields below */
+    _Atomic uint64_t changes;    /* counts the reloads, under mutex, and the periodic reviews */
+    _Atomic int64_t settled_ms;  /* from then on, a missing CA ends connections; set before `ssl` */
+    pthread_mutex_t files_mutex; /* held while files are accessed; guards marks */
+    uint64_t marks[FILES];       /* of the files, when they were read */
+    int64_t retry_ms;            /* as marks: when to repeat a reload that has failed; 0: none has */
+    pthread_mutex_t mutex;       /* the fields below */
     SSL_CTX *ssl;
     pthread_cond_t wake; /* for the watcher */
     bool look_now;
@@ -64,12 +56,12 @@ struct tls {
     uint32_t reads_left;
     bool rejected; /* see tls_was_refused */
     bool ended;    /* the other end has closed, with TLS's goodbye or without */
-    char *refused; /* whose certificate was not accepted */
-    char *refused_why;
+    char *refused; /* whose certificate was not accepted, and why */
     char *peer_address;
     struct trusted_peer *peer; /* NULL: the peer is not reviewed */
     uint64_t generation;       /* of the trust by which the peer was last verified */
     bool may_wait, crl_pending;
+    int64_t recheck_ms; /* while crl_pending: the wait may also end by time */
     struct failure why;
 };
 
@@ -158,32 +150,30 @@ static BIO_METHOD *carrier_method(void)
 
 /* ---- rules ---- */
 
-static int client_auth_of(const struct tls_options *opt, enum tls_client_auth *ret, struct failure *err)
+/* For the side that accepts; the one that connects always looks at the certificate. */
+static int client_auth_use(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err)
 {
-    const char *text = store_is_set(opt->client_auth) ? opt->client_auth : NULL;
-    static const char *const words[] = {
-        [TLS_CLIENT_NEED] = "need", [TLS_CLIENT_WANT] = "want", [TLS_CLIENT_NONE] = "none"
-    };
+    const char *text = store_is_set(opt->client_auth) ? opt->client_auth : "need";
 
-    *ret = TLS_CLIENT_NEED;
-    for (size_t i = 0; text && i < ARRAY_LEN(words); i++)
-        if (str_ieq(text, words[i])) {
-            *ret = (enum tls_client_auth)i;
-            return 0;
-        }
-    return text ? store_fail(opt, err, RC_INVAL, "clientAuth", text, "invalid value; expected need, want or none") : 0;
+    if (str_ieq(text, "need"))
+        SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    else if (str_ieq(text, "want") || str_ieq(text, "none"))
+        SSL_CTX_set_verify(ssl, str_ieq(text, "want") ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, NULL);
+    else
+        return store_fail(opt, err, RC_INVAL, "clientAuth", text, "invalid value; expected need, want or none");
+    return 0;
 }
 
-/* The log should say whose certificate it was: one that is not accepted is not kept. */
-static int note_refused(int ok, X509_STORE_CTX *check)
+/* OpenSSL does not keep a certificate that is not accepted, and the log should name it. */
+static void tls_note_refusal(struct tls *t, const X509 *cert, int verdict, const struct failure *why)
 {
-    SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
-    struct tls *t = SSL_get_app_data(ssl);
-    X509 *cert = X509_STORE_CTX_get0_cert(check);
+    char *name = dname_text(X509_get_subject_name(cert));
 
-    if (!ok && cert && !t->refused)
-        t->refused = dname_text(X509_get_subject_name(cert));
-    return ok;
+    if (revocation_lacks_crl(verdict))
+        crl_count_refusal();
+    free(t->refused);
+    t->refused = x_asprintf("peer certificate rejected (%s): %s", name, why->text);
+    free(name);
 }
 
 static int tls_on_certificate(X509_STORE_CTX *lookup, void *data)
@@ -193,11 +183,8 @@ static int tls_on_certificate(X509_STORE_CTX *lookup, void *data)
     struct trust_rules rules = { .revocation = t->ctx->revocation, .may_wait = t->may_wait };
     int verdict = trust_check_handshake(lookup, &rules);
 
-    if (revocation_lacks_crl(verdict))
-        crl_count_refusal();
     if (X509_STORE_CTX_get_error(lookup) != X509_V_OK) {
-        free(t->refused_why);
-        t->refused_why = x_strdup(rules.why.text);
+        tls_note_refusal(t, X509_STORE_CTX_get0_cert(lookup), verdict, &rules.why);
         return 0;
     }
     t->crl_pending = verdict == X509_V_ERR_CRL_PENDING;
@@ -237,11 +224,10 @@ static int select_alpn(SSL *ssl, const uint8_t **ret, uint8_t *ret_len, const ui
 
 static int new_ssl(const struct tls_options *opt, SSL_CTX **ret, struct failure *err)
 {
-    enum tls_client_auth auth = TLS_CLIENT_NEED;
-    int rc = client_auth_of(opt, &auth, err);
     SSL_CTX *ssl = SSL_CTX_new(TLS_method());
 
     ASSERT(ssl);
+    int rc = client_auth_use(ssl, opt, err);
     if (rc == 0)
         rc = suites_use(ssl, opt, err);
     if (rc == 0 && !store_is_set(opt->key.path) && opt->prefix)
@@ -264,29 +250,8 @@ static int new_ssl(const struct tls_options *opt, SSL_CTX **ret, struct failure 
     (void)SSL_CTX_set_session_id_context(ssl, (const uint8_t *)"quoll", 5); /* needed with client certificates */
     if (opt->alpn)
         SSL_CTX_set_alpn_select_cb(ssl, select_alpn, (void *)opt->alpn);
-    /* For the side that accepts; the one that connects always looks at the certificate. */
-    SSL_CTX_set_verify(ssl,
-                       auth == TLS_CLIENT_NONE   ? SSL_VERIFY_NONE
-                       : auth == TLS_CLIENT_WANT ? SSL_VERIFY_PEER
-                                                 : SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
-                       note_refused);
     *ret = ssl;
     return 0;
-}
-
-static struct file_mark mark_of(const char *path)
-{
-    struct stat st = { 0 };
-
-    if (path && stat(path, &st) != 0)
-        st = (struct stat){ 0 };
-    return (struct file_mark){ st.st_mtim, st.st_ino, st.st_size };
-}
-
-static bool same_mark(const struct file_mark *a, const struct file_mark *b)
-{
-    return a->time.tv_sec == b->time.tv_sec && a->time.tv_nsec == b->time.tv_nsec && a->inode == b->inode &&
-           a->size == b->size;
 }
 
 /* Notes the marks of the stores, the key and the password files; returns whether one has changed. */
@@ -298,8 +263,8 @@ static bool note_marks(struct tls_context *ctx)
     bool changed = false;
 
     for (size_t i = 0; i < FILES; i++) {
-        struct file_mark m = mark_of(files[i]);
-        changed |= !same_mark(&m, &ctx->marks[i]);
+        uint64_t m = store_file_mark(files[i]);
+        changed |= m != ctx->marks[i];
         ctx->marks[i] = m;
     }
     free(key);
@@ -310,9 +275,8 @@ static bool note_marks(struct tls_context *ctx)
 static int64_t expires(SSL_CTX *ssl)
 {
     X509 *cert = SSL_CTX_get0_certificate(ssl);
-    struct tm tm;
 
-    return cert && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? timegm(&tm) : 0;
+    return cert ? openssl_seconds(X509_get0_notAfter(cert)) : 0;
 }
 
 static bool has_expired(SSL_CTX *ssl)
@@ -322,18 +286,13 @@ static bool has_expired(SSL_CTX *ssl)
     return end != 0 && end <= time(NULL);
 }
 
-/* What there is to say about the files. It is said when nothing is locked any more. */
-struct note {
-    enum log_level level;
-    struct failure text; /* empty: nothing */
-};
-
-static void note_say(const struct tls_options *opt, const struct note *n)
+/* Without a lock, because on_log may use the context. An empty note says nothing. */
+static void note_say(const struct tls_options *opt, enum log_level level, const struct failure *note)
 {
-    if (n->text.text[0] && opt->on_log)
-        opt->on_log(opt->log_data, n->text.text);
-    else if (n->text.text[0])
-        log_line(n->level, "tls", "%s", n->text.text);
+    if (note->text[0] && opt->on_log)
+        opt->on_log(opt->log_data, note->text);
+    else if (note->text[0])
+        log_line(level, "tls", "%s", note->text);
 }
 
 static void warn_of_no_trust_store(const struct tls_options *opt)
@@ -352,34 +311,6 @@ static void warn_of_no_trust_store(const struct tls_options *opt)
                  opt->prefix);
 }
 
-static int tls_context_load(const struct tls_options *opt, struct tls_context **ret, struct failure *err)
-{
-    struct tls_context *ctx = x_calloc(1, sizeof(*ctx));
-    struct note note = { LOG_WARN, { "" } };
-
-    ctx->opt = opt;
-    (void)note_marks(ctx);
-    int rc = new_ssl(opt, &ctx->ssl, err);
-    if (rc == 0)
-        rc = revocation_new(opt, &ctx->revocation, err);
-    if (rc < 0) {
-        SSL_CTX_free(ctx->ssl);
-        free(ctx);
-        return rc;
-    }
-    if (has_expired(ctx->ssl))
-        failure_set(&note.text, 0, "certificate expired: %s; peers refuse it until it is renewed", opt->key.path);
-    note_say(opt, &note);
-    warn_of_no_trust_store(opt);
-    ctx->carrier = carrier_method();
-    pthread_mutex_init(&ctx->files_mutex, NULL);
-    pthread_mutex_init(&ctx->mutex, NULL);
-    thread_cond_init(&ctx->wake);
-    trusted_peers_init(&ctx->peers);
-    *ret = ctx;
-    return 0;
-}
-
 void tls_context_free(struct tls_context *ctx)
 {
     if (!ctx)
@@ -391,6 +322,7 @@ void tls_context_free(struct tls_context *ctx)
         pthread_cond_signal(&ctx->wake);
         pthread_mutex_unlock(&ctx->mutex);
         pthread_join(ctx->watcher, NULL);
+        credential_watch_revocation(ctx, NULL, (struct lifetimes){ 0 });
     }
     SSL_CTX_free(ctx->ssl);
     revocation_free(ctx->revocation);
@@ -403,8 +335,8 @@ void tls_context_free(struct tls_context *ctx)
 }
 
 /* New files are used once they are complete and fit together. Until then the old ones stay in use.
- * Under files_mutex, which others wait for: some milliseconds, when files have changed. */
-static void look_for_new_files(struct tls_context *ctx, struct note *ret)
+ * Under files_mutex, which others wait for: some milliseconds, when files have changed. Negative: a warning. */
+static int look_for_new_files(struct tls_context *ctx, struct failure *note)
 {
     const struct tls_options *opt = ctx->opt;
     struct failure err = { "" };
@@ -413,37 +345,42 @@ static void look_for_new_files(struct tls_context *ctx, struct note *ret)
     /* The cause of a failure, such as a permission or a lack of file descriptors, can pass without a new mark. */
     bool changed = note_marks(ctx);
     if (!changed && (ctx->retry_ms == 0 || clock_mono_ms() < ctx->retry_ms))
-        return;
+        return 0;
+    if (opt->no_reload)
+        return failure_set(note, RC_DENIED,
+                           "certificates not reloaded: %s=false; restart the server to use the changed files",
+                           opt->port == TLS_PORT_CLIENT ? "client.certReload" : "sslQuorumReloadCertFiles");
     ctx->retry_ms = 0;
     if (new_ssl(opt, &ssl, &err) < 0) {
         ctx->retry_ms = clock_mono_ms() + RELOAD_RETRY_MS;
-        if (!changed)
-            return; /* it is logged already */
-        ret->level = LOG_WARN;
-        failure_set(&ret->text, 0, "certificate reload failed, keeping the old ones: %s", err.text);
-        return;
+        if (clock_mono_ms() < ctx->settled_ms) /* the edit is not over */
+            ctx->settled_ms = clock_mono_ms() + TRUST_SETTLE_MS;
+        return changed ? failure_set(note, RC_IO, "certificate reload failed, keeping the old ones: %s", err.text) : 0;
     }
     if (ctx->watched)
         trust_preload(ssl, opt);
+    if (opt->reviews_peers && trust_fingerprint(ssl) != trust_fingerprint(ctx->ssl))
+        ctx->settled_ms = clock_mono_ms() + TRUST_SETTLE_MS;
     pthread_mutex_lock(&ctx->mutex);
     SSL_CTX *old = ctx->ssl;
     ctx->ssl = ssl;
     ctx->changes++;
     pthread_mutex_unlock(&ctx->mutex);
     SSL_CTX_free(old); /* connections have references of their own */
-    ret->level = has_expired(ssl) ? LOG_WARN : LOG_INFO;
-    failure_set(&ret->text, 0, "key and certificates reloaded: %s%s", opt->key.path ? opt->key.path : opt->trust.path,
-                has_expired(ssl) ? "; the certificate has expired, and peers refuse it until it is renewed" : "");
+    return failure_set(note, has_expired(ssl) ? RC_INVAL : 0, "key and certificates reloaded: %s%s",
+                       opt->key.path ? opt->key.path : opt->trust.path,
+                       has_expired(ssl) ? "; the certificate has expired, and peers refuse it until it is renewed"
+                                        : "");
 }
 
 static void reload_changed_files(struct tls_context *ctx)
 {
-    struct note note = { LOG_INFO, { "" } };
+    struct failure note = { "" };
 
     pthread_mutex_lock(&ctx->files_mutex);
-    look_for_new_files(ctx, &note);
+    int rc = look_for_new_files(ctx, &note);
     pthread_mutex_unlock(&ctx->files_mutex);
-    note_say(ctx->opt, &note);
+    note_say(ctx->opt, rc < 0 ? LOG_WARN : LOG_INFO, &note);
 }
 
 /* Grows whenever the verdict on a peer may have changed. */
@@ -463,57 +400,48 @@ static SSL_CTX *tls_current_trust(struct tls_context *ctx, uint64_t *ret_generat
     return ssl;
 }
 
-/* What the watcher remembers of its last review. */
-struct tls_review {
-    bool done;
-    uint64_t generation;
-    int64_t touch_at_ms;
-    int own_verdict;
-};
-
 /* Peers mostly have the same issuer. So this downloads their CRL, or reports its absence, before they connect. */
-static void tls_check_own_certificate(struct tls_context *ctx, SSL_CTX *ssl, struct tls_review *last)
+static void tls_check_own_certificate(struct tls_context *ctx, SSL_CTX *ssl)
 {
     struct trust_rules rules = { .revocation = ctx->revocation };
-    STACK_OF(X509) *own = sk_X509_new_null(), *chain = NULL;
-    bool copied = own && X509_add_cert(own, SSL_CTX_get0_certificate(ssl), X509_ADD_FLAG_UP_REF) &&
-                  SSL_CTX_get0_chain_certs(ssl, &chain) && X509_add_certs(own, chain, X509_ADD_FLAG_UP_REF);
-
-    ASSERT(copied);
+    STACK_OF(X509) *own = trust_own_chain(ssl);
     int verdict = trust_check_peer(ssl, own, true, &rules);
-    if (verdict != last->own_verdict && (verdict == X509_V_ERR_CERT_REVOKED || revocation_lacks_crl(verdict)))
-        log_warn("tls", "this server's certificate fails the revocation check: %s: %s", ctx->opt->key.path,
-                 rules.why.text);
-    last->own_verdict = verdict;
+    bool fails = verdict == X509_V_ERR_CERT_REVOKED || revocation_lacks_crl(verdict);
+
+    failure_set(&rules.why, 0, "this server's certificate fails the revocation check: %s: %s", ctx->opt->key.path,
+                rules.why.text);
+    credential_watch_revocation(ctx, fails ? x_strdup(rules.why.text) : NULL, (struct lifetimes){ 0 });
     sk_X509_pop_free(own, X509_free);
 }
 
-static void tls_review_peers(struct tls_context *ctx, struct tls_review *last)
+/* Returns the generation that it has reviewed. */
+static uint64_t tls_review_peers(struct tls_context *ctx, uint64_t reviewed)
 {
     uint64_t generation;
-
-    if (ctx->opt->crl_download && clock_mono_ms() >= last->touch_at_ms) {
-        last->touch_at_ms = clock_mono_ms() + CRL_TOUCH_INTERVAL_MS;
-        ctx->changes += last->done;
-    }
+    int64_t now_ms = clock_mono_ms();
     SSL_CTX *ssl = tls_current_trust(ctx, &generation);
-    if (ctx->revocation && (!last->done || generation != last->generation))
-        tls_check_own_certificate(ctx, ssl, last);
-    trusted_peers_review(&ctx->peers, ssl, ctx->revocation, generation, &ctx->stop);
-    last->done = true;
-    last->generation = generation;
+
+    if (ctx->revocation && generation != reviewed)
+        tls_check_own_certificate(ctx, ssl);
+    trusted_peers_review(&ctx->peers, ssl, ctx->revocation, generation, now_ms >= ctx->settled_ms, &ctx->stop);
     SSL_CTX_free(ssl);
+    return generation;
 }
 
 static void *watcher_main(void *data)
 {
     struct tls_context *ctx = data;
-    struct tls_review review = { 0 };
+    uint64_t reviewed = UINT64_MAX;
+    int64_t touched_ms = clock_mono_ms();
 
     thread_set_name("quoll-tls");
     for (;;) {
+        if (ctx->opt->crl_download && clock_mono_ms() - touched_ms >= CRL_TOUCH_INTERVAL_MS) {
+            touched_ms = clock_mono_ms();
+            ctx->changes++;
+        }
         if (ctx->opt->reviews_peers)
-            tls_review_peers(ctx, &review);
+            reviewed = tls_review_peers(ctx, reviewed);
         int64_t due_us = clock_mono_us() + WATCH_INTERVAL_US;
 
         pthread_mutex_lock(&ctx->mutex);
@@ -530,11 +458,28 @@ static void *watcher_main(void *data)
 
 static int tls_context_start(const struct tls_options *opt, bool watched, struct tls_context **ret, struct failure *err)
 {
-    struct tls_context *ctx = NULL;
-    int rc = tls_context_load(opt, &ctx, err);
+    struct tls_context *ctx = x_calloc(1, sizeof(*ctx));
+    struct failure note = { "" };
 
-    if (rc < 0)
+    ctx->opt = opt;
+    (void)note_marks(ctx);
+    int rc = new_ssl(opt, &ctx->ssl, err);
+    if (rc == 0)
+        rc = revocation_new(opt, &ctx->revocation, err);
+    if (rc < 0) {
+        SSL_CTX_free(ctx->ssl);
+        free(ctx);
         return rc;
+    }
+    if (has_expired(ctx->ssl))
+        failure_set(&note, 0, "certificate expired: %s; peers refuse it until it is renewed", opt->key.path);
+    note_say(opt, LOG_WARN, &note);
+    warn_of_no_trust_store(opt);
+    ctx->carrier = carrier_method();
+    pthread_mutex_init(&ctx->files_mutex, NULL);
+    pthread_mutex_init(&ctx->mutex, NULL);
+    thread_cond_init(&ctx->wake);
+    trusted_peers_init(&ctx->peers);
     if (watched)
         trust_preload(ctx->ssl, opt);
     ctx->watched = watched;
@@ -558,8 +503,8 @@ int tls_context_new_watched(const struct tls_options *opt, struct tls_context **
     return tls_context_start(opt, true, ret, err);
 }
 
-/* Takes the mutex for a use of ctx->ssl, which is then as new as the context's kind allows. */
-static void lock_current(struct tls_context *ctx)
+/* As new as the context's kind allows. Returns a reference. */
+static SSL_CTX *tls_fresh_trust(struct tls_context *ctx, uint64_t *ret_generation)
 {
     if (!ctx->watched)
         reload_changed_files(ctx);
@@ -567,24 +512,22 @@ static void lock_current(struct tls_context *ctx)
     ctx->look_now = ctx->watched;
     if (ctx->watched)
         pthread_cond_signal(&ctx->wake);
+    pthread_mutex_unlock(&ctx->mutex);
+    return tls_current_trust(ctx, ret_generation);
 }
 
 int64_t tls_context_expires(struct tls_context *ctx)
 {
-    lock_current(ctx);
-    int64_t end = expires(ctx->ssl);
-    pthread_mutex_unlock(&ctx->mutex);
+    SSL_CTX *ssl = tls_fresh_trust(ctx, &(uint64_t){ 0 });
+    int64_t end = expires(ssl);
+    SSL_CTX_free(ssl);
     return end;
 }
 
 SSL_CTX *tls_context_current(struct tls_context *ctx, const struct tls_options **ret_opt)
 {
-    uint64_t generation;
-
-    if (!ctx->watched)
-        reload_changed_files(ctx);
     *ret_opt = ctx->opt;
-    return tls_current_trust(ctx, &generation);
+    return tls_fresh_trust(ctx, &(uint64_t){ 0 });
 }
 
 /* ---- connections ---- */
@@ -593,11 +536,10 @@ static struct tls *tls_new(struct tls_context *ctx, int fd, const char *const *h
 {
     struct tls *t = x_calloc(1, sizeof(*t));
     BIO *bio = BIO_new(ctx->carrier);
+    SSL_CTX *ssl = tls_fresh_trust(ctx, &t->generation);
 
-    lock_current(ctx);
-    t->ssl = SSL_new(ctx->ssl);
-    t->generation = tls_generation(ctx);
-    pthread_mutex_unlock(&ctx->mutex);
+    t->ssl = SSL_new(ssl);
+    SSL_CTX_free(ssl);
     ASSERT(t->ssl && bio);
     t->ctx = ctx;
     t->fd = fd;
@@ -622,7 +564,7 @@ struct tls *tls_connect(struct tls_context *ctx, int fd, const char *const *host
     t->address = x_strdup(address);
     if (count > 0 && !strchr(hosts[0], ':') && strspn(hosts[0], "0123456789.") != strlen(hosts[0]))
         (void)SSL_set_tlsext_host_name(t->ssl, hosts[0]);
-    SSL_set_verify(t->ssl, SSL_VERIFY_PEER, note_refused);
+    SSL_set_verify(t->ssl, SSL_VERIFY_PEER, NULL);
     SSL_set_connect_state(t->ssl);
     return t;
 }
@@ -648,7 +590,6 @@ void tls_free(struct tls *t)
     VEC_DONE(&t->hosts);
     free(t->address);
     free(t->refused);
-    free(t->refused_why);
     free(t->peer_address);
     wr_done(&t->in);
     wr_done(&t->out);
@@ -698,17 +639,11 @@ static int result(struct tls *t, int n)
         ERR_clear_error();
         return tls_break(t, "connection reset");
     default: {
-        long verdict = SSL_get_verify_result(t->ssl);
         struct failure why = { "" };
 
         t->rejected = !t->ended;
-        if (verdict == X509_V_OK)
-            why_ssl(&why);
-        else
-            failure_set(&why, RC_IO, "peer certificate rejected (%s): %s", t->refused ? t->refused : "",
-                        t->refused_why ? t->refused_why : X509_verify_cert_error_string(verdict));
-        ERR_clear_error();
-        return tls_break(t, why.text);
+        why_ssl(&why);
+        return tls_break(t, t->refused ? t->refused : why.text);
     }
     }
 }
@@ -721,10 +656,6 @@ static bool names(X509 *cert, const char *host)
 static int tls_check_peer(struct tls *t)
 {
     X509 *cert = SSL_get0_peer_certificate(t->ssl);
-    /* OpenSSL looks at the time only when it gets the certificate, not when a session is resumed. */
-    if (cert && X509_cmp_current_time(X509_get0_notAfter(cert)) < 0 && SSL_session_reused(t->ssl) &&
-        !trust_pins(SSL_get_SSL_CTX(t->ssl), cert))
-        return tls_break(t, "peer certificate rejected: certificate has expired");
     /* no certificate: the rules of clientAuth have allowed that */
     bool ok = !t->check || !cert || (t->address && names(cert, t->address));
 
@@ -748,32 +679,32 @@ static int tls_check_peer(struct tls *t)
     return tls_break(t, why.text);
 }
 
-/* After OpenSSL's handshake. The peer is verified again if its CRL has arrived, or the trust has changed meanwhile. */
+/* After OpenSSL's handshake. The peer is verified again if its CRL has arrived, the trust has changed meanwhile, or
+ * its certificate has expired, which OpenSSL does not notice in a resumed session. */
 static int tls_admit_peer(struct tls *t)
 {
     struct tls_context *ctx = t->ctx;
     X509 *cert = SSL_get0_peer_certificate(t->ssl);
 
-    if (!cert || !ctx->opt->reviews_peers)
+    if (!cert || !(ctx->opt->reviews_peers || SSL_session_reused(t->ssl)))
         return 0;
     if (!t->peer)
         t->peer = trusted_peer_new(&ctx->peers, t->ssl, t->peer_address, t->generation);
-    if (t->generation == tls_generation(ctx))
+    bool is_due =
+        t->crl_pending ? clock_mono_ms() >= t->recheck_ms : X509_cmp_current_time(X509_get0_notAfter(cert)) < 0;
+    if (t->generation == tls_generation(ctx) && !is_due)
         return t->crl_pending ? RC_BUSY : 0;
     struct trust_rules rules = { .revocation = ctx->revocation };
     SSL_CTX *ssl = tls_current_trust(ctx, &t->generation);
     int verdict = trusted_peer_verify(t->peer, ssl, &rules);
     SSL_CTX_free(ssl);
+    t->recheck_ms = clock_mono_ms() + CRL_RECHECK_MS;
     t->crl_pending = verdict == X509_V_ERR_CRL_PENDING && t->may_wait;
     if (verdict == X509_V_OK || t->crl_pending)
         return t->crl_pending ? RC_BUSY : 0;
-    if (revocation_lacks_crl(verdict))
-        crl_count_refusal();
-    char *name = dname_text(X509_get_subject_name(cert));
-    failure_set(&rules.why, 0, "peer certificate rejected (%s): %s", name, rules.why.text);
-    free(name);
+    tls_note_refusal(t, cert, verdict, &rules.why);
     t->rejected = true;
-    return tls_break(t, rules.why.text);
+    return tls_break(t, t->refused);
 }
 
 /* 0 when the connection may be used. */
@@ -925,14 +856,15 @@ void tls_chain_free(struct tls_chain *chain)
     free(chain);
 }
 
-int tls_chain_identify(const struct tls_chain *chain, const struct tls_options *opt, char **ret, struct failure *err)
+int tls_chain_identify(const struct tls_chain *chain, struct tls_context *ctx, const struct tls_options *opt,
+                       char **ret, struct failure *err)
 {
     char *name = dname_text(X509_get_subject_name(sk_X509_value(chain->certs, 0)));
-    SSL_CTX *ssl = SSL_CTX_new(TLS_method());
+    SSL_CTX *ssl = ctx ? tls_context_current(ctx, &opt) : SSL_CTX_new(TLS_method());
     struct revocation *revocation = NULL;
 
     ASSERT(ssl);
-    int rc = trust_use(ssl, opt, err);
+    int rc = ctx ? 0 : trust_use(ssl, opt, err);
     if (rc == 0)
         rc = revocation_new(opt, &revocation, err);
     struct trust_rules rules = { .revocation = revocation };

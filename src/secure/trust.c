@@ -113,7 +113,7 @@ static int trust_try_anchor(const struct trust_check *c, X509 *anchor, struct fa
     if (verdict != X509_V_OK)
         failure_set(why, 0, "%s", X509_verify_cert_error_string(verdict));
     else if (c->rules->revocation)
-        verdict = revocation_check(c->rules->revocation, X509_STORE_CTX_get0_chain(path), c->rules->is_open, why);
+        verdict = revocation_check(c->rules, lookup, X509_STORE_CTX_get0_chain(path), why);
     X509_STORE_CTX_free(path);
     sk_X509_free(trusted);
     return verdict;
@@ -169,8 +169,6 @@ int trust_check_handshake(X509_STORE_CTX *lookup, struct trust_rules *rules)
     /* For an expired CRL, OpenSSL would tell the peer that its certificate has expired. */
     int error = revocation_lacks_crl(verdict) ? X509_V_ERR_UNABLE_TO_GET_CRL : verdict;
     X509_STORE_CTX_set_error(lookup, error == X509_V_ERR_CRL_PENDING && rules->may_wait ? X509_V_OK : error);
-    if (X509_STORE_CTX_get_error(lookup) != X509_V_OK)
-        (void)X509_STORE_CTX_get_verify_cb(lookup)(0, lookup);
     return verdict;
 }
 
@@ -179,14 +177,27 @@ static int trust_on_handshake(X509_STORE_CTX *lookup, void *data)
     return trust_check_handshake(lookup, &(struct trust_rules){ 0 }) == X509_V_OK;
 }
 
-STACK_OF(X509) * trust_presented(const SSL *conn)
+static STACK_OF(X509) * trust_chain_of(X509 *cert, STACK_OF(X509) * issuers)
 {
     STACK_OF(X509) *certs = sk_X509_new_null();
-    bool copied = certs && X509_add_cert(certs, SSL_get0_peer_certificate(conn), X509_ADD_FLAG_UP_REF) &&
-                  X509_add_certs(certs, SSL_get_peer_cert_chain(conn), X509_ADD_FLAG_UP_REF);
+    bool copied = certs && (!cert || X509_add_cert(certs, cert, X509_ADD_FLAG_UP_REF)) &&
+                  X509_add_certs(certs, issuers, X509_ADD_FLAG_UP_REF);
 
     ASSERT(copied);
     return certs;
+}
+
+STACK_OF(X509) * trust_presented(const SSL *conn)
+{
+    return trust_chain_of(SSL_get0_peer_certificate(conn), SSL_get_peer_cert_chain(conn));
+}
+
+STACK_OF(X509) * trust_own_chain(SSL_CTX *ssl)
+{
+    STACK_OF(X509) *issuers = NULL;
+
+    (void)SSL_CTX_get0_chain_certs(ssl, &issuers);
+    return trust_chain_of(SSL_CTX_get0_certificate(ssl), issuers);
 }
 
 int trust_check_peer(SSL_CTX *ssl, STACK_OF(X509) * presented, bool server, struct trust_rules *rules)
@@ -204,15 +215,17 @@ int trust_check_peer(SSL_CTX *ssl, STACK_OF(X509) * presented, bool server, stru
     return verdict;
 }
 
-bool trust_pins(SSL_CTX *ssl, X509 *cert)
+uint64_t trust_fingerprint(SSL_CTX *ssl)
 {
-    X509_STORE_CTX *lookup = X509_STORE_CTX_new();
-    bool ready = lookup && X509_STORE_CTX_init(lookup, SSL_CTX_get_cert_store(ssl), cert, NULL);
+    STACK_OF(X509) *anchors = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ssl));
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    uint64_t sum = 0;
 
-    ASSERT(ready);
-    bool pinned = trust_has(lookup, cert);
-    X509_STORE_CTX_free(lookup);
-    return pinned;
+    for (int i = 0; i < sk_X509_num(anchors); i++)
+        if (X509_digest(sk_X509_value(anchors, i), EVP_sha256(), digest, NULL))
+            sum += hash_bytes(digest, sizeof(digest));
+    sk_X509_pop_free(anchors, X509_free);
+    return sum;
 }
 
 /* ---- loading ---- */

@@ -18,6 +18,7 @@ struct trusted_peer {
     bool is_server;
     char *address;
     uint64_t generation; /* once in the list, only for the reviewing thread */
+    bool is_spared;      /* the same: it is not trusted, but the trust store has not settled */
     char *_Atomic withdrawn;
 };
 
@@ -113,11 +114,14 @@ const char *trusted_peer_withdrawn(const struct trusted_peer *p)
     return atomic_load(&p->withdrawn);
 }
 
-static void trusted_peer_review(struct trusted_peer *p, SSL_CTX *ssl, const struct revocation *revocation)
+static void trusted_peer_review(struct trusted_peer *p, SSL_CTX *ssl, const struct revocation *revocation,
+                                bool is_settled)
 {
     struct trust_rules rules = { .revocation = revocation, .is_open = true };
+    int verdict = trusted_peer_verify(p, ssl, &rules);
 
-    if (trusted_peer_verify(p, ssl, &rules) == X509_V_OK)
+    p->is_spared = verdict != X509_V_OK && verdict != X509_V_ERR_CERT_REVOKED && !is_settled;
+    if (verdict == X509_V_OK || p->is_spared)
         return;
     char *name = dname_text(X509_get_subject_name(sk_X509_value(p->presented, 0)));
     char *why = x_asprintf("peer certificate no longer trusted (%s): %s", name, rules.why.text);
@@ -127,7 +131,7 @@ static void trusted_peer_review(struct trusted_peer *p, SSL_CTX *ssl, const stru
 }
 
 void trusted_peers_review(struct trusted_peers *list, SSL_CTX *ssl, const struct revocation *revocation,
-                          uint64_t generation, const atomic_bool *stop)
+                          uint64_t generation, bool is_settled, const atomic_bool *stop)
 {
     struct VEC(struct trusted_peer *) due = { 0 };
 
@@ -136,7 +140,7 @@ void trusted_peers_review(struct trusted_peers *list, SSL_CTX *ssl, const struct
     {
         struct trusted_peer *p = CONTAINER_OF(it, struct trusted_peer, link);
 
-        if (p->generation >= generation || trusted_peer_withdrawn(p))
+        if ((p->generation >= generation && !(p->is_spared && is_settled)) || trusted_peer_withdrawn(p))
             continue;
         p->generation = generation;
         atomic_fetch_add(&p->refs, 1);
@@ -145,7 +149,7 @@ void trusted_peers_review(struct trusted_peers *list, SSL_CTX *ssl, const struct
     pthread_mutex_unlock(&list->mutex);
     for (size_t i = 0; i < due.len; i++) {
         if (!atomic_load(stop) && atomic_load(&due.items[i]->refs) > 1) /* else its connection has closed */
-            trusted_peer_review(due.items[i], ssl, revocation);
+            trusted_peer_review(due.items[i], ssl, revocation, is_settled);
         trusted_peer_unref(due.items[i]);
     }
     VEC_DONE(&due);

@@ -31,8 +31,9 @@ int trusted_peer_verify(const struct trusted_peer *p, SSL_CTX *ssl, struct trust
 /* Why the connection has to end, or NULL. Borrowed. */
 const char *trusted_peer_withdrawn(const struct trusted_peer *p);
 
-/* Verifies the peers of earlier generations, and logs those that are no longer trusted. Returns early at *stop. */
+/* Verifies the peers of earlier generations, and logs those that are no longer trusted. Returns early at *stop.
+ * Until the trust store is_settled, it may be in the middle of an edit, so only a revocation withdraws a peer. */
 void trusted_peers_review(struct trusted_peers *list, SSL_CTX *ssl, const struct revocation *revocation,
-                          uint64_t generation, const atomic_bool *stop);
+                          uint64_t generation, bool is_settled, const atomic_bool *stop);
 
 #endif

@@ -16,10 +16,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ASSERT(set->crls.len > 0 && set->crls.len <= CRL_COUNT_MAX);
     for (size_t i = 0; i < set->crls.len; i++) {
         const struct crl *crl = &set->crls.items[i];
-        enum crl_age late = crl_age_at(crl, MAX(crl->this_update_s, crl->next_update_s) + CRL_CLOCK_SKEW_S + 1);
+        int late = crl_check_time(crl, MAX(crl->this_update_s, crl->next_update_s) + CRL_CLOCK_SKEW_S + 1);
 
-        ASSERT(crl->issuer && late == CRL_UNUSABLE);
-        ASSERT(crl_age_at(crl, crl->this_update_s - CRL_CLOCK_SKEW_S - 1) == CRL_FUTURE);
+        ASSERT(crl->issuer && late == X509_V_ERR_CRL_HAS_EXPIRED && crl_compare(crl->x509, crl->x509) == 0);
+        ASSERT(crl_check_time(crl, crl->this_update_s - CRL_CLOCK_SKEW_S - 1) == X509_V_ERR_CRL_NOT_YET_VALID);
     }
     crl_set_unref(set);
     return 0;

@@ -26,6 +26,8 @@ static const struct warning_kind
     peer_authentication = { "peer-authentication", "critical",
                             "do not restart a server now; renew the certificates or keytabs of both servers" },
     certificate_expiry = { "certificate-expiry", "warning", "replace the file; the server needs no restart" },
+    revocation = { "revocation", "warning",
+                   "provide a current CRL, or replace a revoked certificate; no restart is needed" },
     no_tolerance = { "no-fault-tolerance", "warning",
                      "do not restart a server now; bring the missing voters back, or run at least three" },
     member_lag = { "lag", "warning", "check the server's disk latency and its network to the leader" },
@@ -74,9 +76,13 @@ static void warnings_of_credentials(json_t *list, const json_t *server)
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *one = json_array_get(all, i);
         bool of_peer = strcmp(warning_text(one, "code"), peer_authentication.code) == 0;
+        bool of_crl = strcmp(warning_text(one, "code"), revocation.code) == 0;
 
-        warning_add(list, of_peer ? &peer_authentication : &certificate_expiry, server, -1,
-                    json_string(warning_text(one, "message")));
+        warning_add(list,
+                    of_peer  ? &peer_authentication
+                    : of_crl ? &revocation
+                             : &certificate_expiry,
+                    server, -1, json_string(warning_text(one, "message")));
     }
 }
 

@@ -11,11 +11,6 @@ enum {
     MODIFIED_MARGIN_S = 60, /* Last-Modified has whole seconds, so a CRL that is this new may change unnoticed */
 };
 
-void crl_download_init(void)
-{
-    (void)curl_global_init(CURL_GLOBAL_DEFAULT); /* after a failure, each download fails with a reason */
-}
-
 bool crl_url_is_supported(struct buf url)
 {
     static const char *const schemes[] = { "http://", "https://", "file:/" };

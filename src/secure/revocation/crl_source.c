@@ -1,46 +1,50 @@
 /* crl_source.c - keeps the CRLs of files and distribution points in memory; see crl.h.
  *
  * Each source has a thread, so a silent CRL server delays only its own CRL. A source that fails keeps its last CRLs. */
+#include <curl/curl.h>
 #include <openssl/err.h>
 #include <openssl/sha.h>
-#include <sys/stat.h>
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/escape.h"
 #include "base/log.h"
 #include "base/prometheus.h"
 #include "base/str.h"
 #include "base/textfile.h"
 #include "base/thread.h"
 #include "crl.h"
+#include "lifetimes.h"
 
 enum {
     REFRESH_MS = 30000, /* as long as Java caches a CRL */
     RETRY_MS = 5000,
-    WARN_AGAIN_MS = 3600000,
+    IMMINENT_MS = 3000,
     UNUSED_MS = 86400000, /* then a distribution point is forgotten; open connections use theirs every hour */
     TICK_US = 1000000,
 };
 
 struct crl_source {
     char *name; /* the path or URL */
-    X509 *ca;   /* of a URL: the issuer; NULL: a file */
+    X509 *ca;   /* of a URL: the issuer, which `signers` owns; NULL: a file */
     pthread_t thread;
     atomic_bool stop;
 
     /* Only for the thread. */
-    struct stat file;
+    uint64_t mark; /* of a file */
     int64_t modified_s;
     uint8_t digest[SHA256_DIGEST_LENGTH]; /* of the bytes of `set` */
-    uint8_t ages[CRL_COUNT_MAX];          /* enum crl_age */
-    int64_t load_at_ms, warn_at_ms;
+    int times;                            /* crl_set_times of `set` */
+    int rc;                               /* of the last load */
+    int64_t load_at_ms;
 
     /* Under sources.mutex. Only the thread changes the first three. */
     struct crl_set *set;
     struct failure why; /* empty: the last load succeeded */
     bool tried;
     bool retired; /* the thread has ended by itself */
-    int64_t used_ms;
+    int64_t started_ms, used_ms;
+    STACK_OF(X509) * signers; /* of a URL: those of all users. Each check accepts only its own */
     pthread_cond_t wake;
     size_t users; /* of a file; under sources.users_mutex */
 };
@@ -68,18 +72,25 @@ void crl_count_refusal(void)
 /* CRLs travel without TLS, so a download replaces the cached CRL only if it is authentic and not older. */
 static int crl_source_check_download(const struct crl_source *s, struct crl_set *set, struct failure *why)
 {
-    const struct crl *crl = &set->crls.items[0];
+    struct crl *crl = &set->crls.items[0];
+    bool is_authentic = false;
 
+    pthread_mutex_lock(&sources.mutex);
+    STACK_OF(X509) *signers = sk_X509_dup(s->signers);
+    pthread_mutex_unlock(&sources.mutex);
+    for (int i = 0; i < sk_X509_num(signers); i++)
+        is_authentic |= crl_is_issued_by(crl, sk_X509_value(signers, i));
+    sk_X509_free(signers);
     if (set->crls.len > 1)
         return failure_set(why, RC_MALFORMED, "a distribution point must serve one CRL, not %zu", set->crls.len);
-    if (!crl_is_issued_by(set, 0, s->ca))
+    if (!is_authentic)
         return failure_set(why, RC_DENIED,
                            "the CRL of %s is not signed by the certificate's issuer, or that CA lacks the key usage "
-                           "cRLSign",
+                           "cRLSign; if the CA has a new key, add its new certificate to the trust store",
                            crl->issuer);
-    if (crl_age_at(crl, time(NULL)) == CRL_FUTURE)
+    if (crl_check_time(crl, time(NULL)) == X509_V_ERR_CRL_NOT_YET_VALID)
         return failure_set(why, RC_INVAL, "the CRL is not yet valid; check the clocks of this host and of the CA");
-    if (s->set && crl->this_update_s < s->set->crls.items[0].this_update_s)
+    if (s->set && crl_compare(crl->x509, s->set->crls.items[0].x509) < 0)
         return failure_set(why, RC_INVAL, "the CRL is older than the cached one");
     return 0;
 }
@@ -106,16 +117,6 @@ static int crl_source_decode(struct crl_source *s, struct buf bytes, struct crl_
     return 0;
 }
 
-static bool crl_source_file_changed(struct crl_source *s)
-{
-    struct stat before = s->file;
-
-    if (stat(s->name, &s->file) != 0)
-        s->file = (struct stat){ 0 };
-    return before.st_ino != s->file.st_ino || before.st_size != s->file.st_size ||
-           before.st_ctim.tv_sec != s->file.st_ctim.tv_sec || before.st_ctim.tv_nsec != s->file.st_ctim.tv_nsec;
-}
-
 static int crl_source_read(struct crl_source *s, struct crl_set **ret, struct failure *why)
 {
     uint8_t *bytes = NULL;
@@ -132,7 +133,7 @@ static int crl_source_download(struct crl_source *s, struct crl_set **ret, struc
 {
     struct crl_download d = { .url = s->name, .stop = &s->stop, .body = wr_init(0) };
 
-    if (s->set && s->ages[0] == CRL_FRESH) /* later, a wrong Last-Modified must not hide the next CRL */
+    if (s->set && time(NULL) < s->set->crls.items[0].due_s) /* later, a wrong Last-Modified must not hide a CRL */
         d.modified_s = s->modified_s;
     int rc = crl_download(&d, why);
     if (rc < 0)
@@ -153,7 +154,7 @@ static const struct crl *crl_set_newest_like(const struct crl_set *set, const st
     for (size_t i = 0; i < set->crls.len; i++) {
         const struct crl *each = &set->crls.items[i];
 
-        if (strcmp(each->issuer, crl->issuer) == 0 && (!newest || each->this_update_s > newest->this_update_s))
+        if (strcmp(each->issuer, crl->issuer) == 0 && (!newest || crl_compare(each->x509, newest->x509) > 0))
             newest = each;
     }
     return newest;
@@ -165,7 +166,7 @@ static void crl_source_warn_of_rollback(const struct crl_source *s, const struct
     for (size_t i = 0; i < next->crls.len; i++) {
         const struct crl *crl = &next->crls.items[i], *before = crl_set_newest_like(s->set, crl);
 
-        if (before && before->this_update_s > crl->this_update_s && crl == crl_set_newest_like(next, crl))
+        if (before && crl_compare(before->x509, crl->x509) > 0 && crl == crl_set_newest_like(next, crl))
             log_warn("tls",
                      "CRL replaced by an older one: %s: issuer %s. Certificates that were revoked since are "
                      "accepted again; install the newest CRL",
@@ -173,11 +174,39 @@ static void crl_source_warn_of_rollback(const struct crl_source *s, const struct
     }
 }
 
+/* Changes when a CRL becomes valid or expires. */
+static int crl_set_times(const struct crl_set *set)
+{
+    int sum = 0;
+
+    for (size_t i = 0; set && i < set->crls.len; i++)
+        sum += crl_check_time(&set->crls.items[i], time(NULL));
+    return sum;
+}
+
+static void crl_source_report(const struct crl_source *s)
+{
+    const char *effect = s->set ? "The previous CRLs apply until they expire"
+                                : "Certificates that need this CRL are refused until a retry succeeds";
+    struct lifetimes crls = { 0 };
+
+    for (size_t i = 0; s->set && i < s->set->crls.len; i++) {
+        const struct crl *c = &s->set->crls.items[i];
+        char *issuer = escape_line_dup(buf_str(c->issuer)), *name = escape_line_dup(buf_str(s->name));
+
+        VEC_PUSH(&crls,
+                 ((struct lifetime){ LIFETIME_CRL, issuer, name, c->due_s, c->next_update_s, c->this_update_s }));
+    }
+    credential_watch_revocation(s, s->rc < 0 ? x_asprintf("CRL update failed: %s. %s", s->why.text, effect) : NULL,
+                                crls);
+}
+
 /* Takes set, which is NULL if the CRLs stay. */
 static void crl_source_publish(struct crl_source *s, struct crl_set *set, const struct failure *why)
 {
     struct crl_set *old = set ? s->set : NULL;
 
+    s->times = set ? crl_set_times(set) : s->times;
     pthread_mutex_lock(&sources.mutex);
     s->set = set ? set : s->set;
     s->why = *why;
@@ -187,72 +216,39 @@ static void crl_source_publish(struct crl_source *s, struct crl_set *set, const 
     pthread_mutex_unlock(&sources.mutex);
     crl_set_unref(old);
     s->load_at_ms = clock_mono_ms() + (why->text[0] ? RETRY_MS : REFRESH_MS);
-    if (!s->ca && !why->text[0])
-        s->load_at_ms = INT64_MAX; /* a file is read again when it changes */
     for (size_t i = 0; set && i < set->crls.len; i++) {
         const struct crl *crl = &set->crls.items[i];
         char until[21];
 
-        s->ages[i] = CRL_FRESH;
         clock_rfc3339(crl->next_update_s * 1000, until);
         log_info("tls", "CRL loaded: %s: issuer %s, %d revoked, valid until %s", s->name, crl->issuer,
                  MAX(0, sk_X509_REVOKED_num(X509_CRL_get_REVOKED(crl->x509))), until);
     }
 }
 
-static void crl_source_load(struct crl_source *s, bool must_warn)
+/* A file that is unusable from the start is not a warning, but its user's error. */
+static void crl_source_load(struct crl_source *s)
 {
     struct failure why = { "" };
     struct crl_set *set = NULL;
-    int rc = s->ca ? crl_source_download(s, &set, &why) : crl_source_read(s, &set, &why);
+    uint64_t mark = s->ca ? 0 : store_file_mark(s->name);
+    bool changed = mark != s->mark;
+    int before = s->rc;
 
-    if (atomic_load(&s->stop)) {
-        crl_set_unref(set);
+    if (!changed && clock_mono_ms() < s->load_at_ms)
         return;
-    }
+    s->mark = mark;
+    s->rc = s->ca ? crl_source_download(s, &set, &why) : crl_source_read(s, &set, &why);
     if (set && s->set)
         crl_source_warn_of_rollback(s, set);
-    bool had_failed = s->why.text[0];
     crl_source_publish(s, set, &why);
-    if (rc < 0 && (must_warn || !had_failed))
-        log_warn("tls", "CRL update failed: %s. %s", why.text,
-                 s->set ? "The previous CRLs apply until they expire"
-                        : "Certificates that need this CRL are refused until a retry succeeds");
-    else if (rc == 0 && had_failed)
+    if ((set || changed || s->rc != before) && (s->ca || s->set) && !atomic_load(&s->stop))
+        crl_source_report(s);
+    if (s->rc == 0 && before < 0)
         log_info("tls", "CRL update works again: %s", s->name);
 }
 
 /* ---- the thread ---- */
-
-static void crl_warn_of_age(const struct crl_source *s, const struct crl *crl, enum crl_age age)
-{
-    char time_text[21];
-
-    clock_rfc3339((age == CRL_FUTURE ? crl->this_update_s : crl->next_update_s) * 1000, time_text);
-    if (age == CRL_FUTURE)
-        log_warn("tls", "CRL not yet valid: %s: issuer %s, valid from %s. Check the clocks of this host and of the CA",
-                 s->name, crl->issuer, time_text);
-    else if (age != CRL_FRESH)
-        log_line(age == CRL_DUE ? LOG_WARN : LOG_ERROR, "tls",
-                 "%s: %s: issuer %s, valid until %s. From %d minutes after that, new connections with this "
-                 "issuer's certificates are refused. Publish a new CRL",
-                 age == CRL_DUE ? "CRL expires soon" : "CRL expired", s->name, crl->issuer, time_text,
-                 CRL_CLOCK_SKEW_S / 60);
-}
-
-static void crl_source_check_ages(struct crl_source *s, bool must_warn)
-{
-    for (size_t i = 0; s->set && i < s->set->crls.len; i++) {
-        enum crl_age age = crl_age_at(&s->set->crls.items[i], time(NULL));
-        bool changed = age != s->ages[i];
-
-        s->ages[i] = (uint8_t)age;
-        if (changed) /* ends the TLS sessions that were admitted with it */
-            atomic_fetch_add(&sources.generation, 1);
-        if (changed || must_warn)
-            crl_warn_of_age(s, &s->set->crls.items[i], age);
-    }
-}
 
 /* Returns false if the thread has to end. */
 static bool crl_source_pause(struct crl_source *s)
@@ -280,14 +276,12 @@ static void *crl_source_main(void *data)
 
     thread_set_name("quoll-crl");
     do {
-        bool must_warn = clock_mono_ms() >= s->warn_at_ms, changed = !s->ca && crl_source_file_changed(s);
-
-        if (must_warn)
-            s->warn_at_ms = clock_mono_ms() + WARN_AGAIN_MS;
-        if (changed || must_warn || clock_mono_ms() >= s->load_at_ms)
-            crl_source_load(s, changed || must_warn);
-        crl_source_check_ages(s, must_warn);
+        crl_source_load(s);
+        int times = crl_set_times(s->set);
+        atomic_fetch_add(&sources.generation, times != s->times); /* ends the tickets that an expired CRL admitted */
+        s->times = times;
     } while (crl_source_pause(s));
+    credential_watch_revocation(s, NULL, (struct lifetimes){ 0 });
     pthread_mutex_lock(&sources.mutex);
     s->retired = true;
     pthread_mutex_unlock(&sources.mutex);
@@ -296,14 +290,14 @@ static void *crl_source_main(void *data)
 
 /* ---- the list of sources ---- */
 
-static struct crl_source *crl_source_new(const char *name, X509 *ca)
+static struct crl_source *crl_source_new(const char *name, STACK_OF(X509) * signers)
 {
     struct crl_source *s = x_calloc(1, sizeof(*s));
 
     s->name = x_strdup(name);
-    s->ca = ca && X509_up_ref(ca) ? ca : NULL;
-    s->used_ms = clock_mono_ms();
-    s->warn_at_ms = s->used_ms + WARN_AGAIN_MS;
+    s->signers = signers ? X509_chain_up_ref(signers) : NULL;
+    s->ca = sk_X509_value(signers, 0);
+    s->started_ms = s->used_ms = clock_mono_ms();
     thread_cond_init(&s->wake);
     return s;
 }
@@ -311,7 +305,7 @@ static struct crl_source *crl_source_new(const char *name, X509 *ca)
 static void crl_source_free(struct crl_source *s)
 {
     crl_set_unref(s->set);
-    X509_free(s->ca);
+    sk_X509_pop_free(s->signers, X509_free);
     pthread_cond_destroy(&s->wake);
     free(s->name);
     free(s);
@@ -361,24 +355,28 @@ static size_t crl_sources_reap(void)
     return urls;
 }
 
-int crl_source_of_url(const char *url, X509 *ca, struct crl_set **ret, struct failure *why)
+enum crl_progress crl_source_of_url(const char *url, STACK_OF(X509) * signers, struct crl_set **ret,
+                                    struct failure *why)
 {
-    int rc = RC_BUSY;
+    enum crl_progress progress = CRL_TRIED;
 
     pthread_mutex_lock(&sources.mutex);
-    struct crl_source *s = crl_source_find(url, ca);
+    struct crl_source *s = crl_source_find(url, sk_X509_value(signers, 0));
     *ret = s ? crl_set_ref(s->set) : NULL;
     if (s) {
         s->used_ms = clock_mono_ms();
-        if (s->tried)
-            rc = s->why.text[0] ? failure_set(why, RC_IO, "%s", s->why.text) : 0;
+        (void)X509_add_certs(s->signers, signers, X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP);
+        if (!s->tried)
+            progress = s->used_ms - s->started_ms < IMMINENT_MS ? CRL_IMMINENT : CRL_SLOW;
+        else if (s->why.text[0])
+            *why = s->why;
     } else if (crl_sources_reap() >= CRL_URLS_MAX) {
-        rc = failure_set(why, RC_IO, "too many CRL distribution points: the limit is %d", CRL_URLS_MAX);
-    } else if (crl_source_start(crl_source_new(url, ca), why) < 0) {
-        rc = RC_IO;
+        failure_set(why, 0, "too many CRL distribution points: the limit is %d", CRL_URLS_MAX);
+    } else if (crl_source_start(crl_source_new(url, signers), why) == 0) {
+        progress = CRL_IMMINENT;
     }
     pthread_mutex_unlock(&sources.mutex);
-    return rc;
+    return progress;
 }
 
 struct crl_set *crl_source_current(struct crl_source *file)
@@ -389,53 +387,76 @@ struct crl_set *crl_source_current(struct crl_source *file)
     return set;
 }
 
-static int crl_source_open_file(const char *path, struct crl_source **ret, struct failure *err)
+static int crl_source_require_current(struct crl_source *file, struct failure *err)
+{
+    struct crl_set *set = crl_source_current(file);
+    int error = X509_V_OK;
+
+    for (size_t i = 0; i < set->crls.len && !error; i++)
+        if ((error = crl_check_time(crl_set_newest_like(set, &set->crls.items[i]), time(NULL))) != X509_V_OK)
+            failure_set(err, 0, "%s: %s: issuer %s; replace it with a current CRL", file->name,
+                        X509_verify_cert_error_string(error), set->crls.items[i].issuer);
+    crl_set_unref(set);
+    return error ? RC_INVAL : 0;
+}
+
+/* Under both mutexes; sources.mutex is released while the file is read. */
+static int crl_source_open_file(const char *path, struct failure *err)
 {
     struct crl_source *s = crl_source_new(path, NULL);
-    struct failure why = { "" };
-    struct crl_set *set = NULL;
 
-    (void)crl_source_file_changed(s);
-    int rc = crl_source_read(s, &set, &why);
-    if (rc < 0) {
-        crl_source_free(s);
-        return failure_set(err, rc, "%s", why.text);
-    }
-    crl_source_publish(s, set, &why);
-    pthread_mutex_lock(&sources.mutex);
-    rc = crl_source_start(s, err);
     pthread_mutex_unlock(&sources.mutex);
-    if (rc == 0)
-        *ret = s;
+    crl_source_load(s);
+    pthread_mutex_lock(&sources.mutex);
+    if (s->rc == 0)
+        return crl_source_start(s, err);
+    int rc = failure_set(err, s->rc, "%s", s->why.text);
+    crl_source_free(s);
     return rc;
 }
 
-int crl_sources_join(const char *path, struct crl_source **ret, struct failure *err)
+int revocation_new(const struct tls_options *opt, struct revocation **ret, struct failure *err)
 {
+    const char *path = store_is_set(opt->crl_file) ? opt->crl_file : NULL;
+
+    *ret = NULL;
+    if (!path && !opt->crl_download)
+        return 0;
     pthread_mutex_lock(&sources.users_mutex);
     pthread_mutex_lock(&sources.mutex);
-    *ret = path ? crl_source_find(path, NULL) : NULL;
-    pthread_mutex_unlock(&sources.mutex);
-    int rc = path && !*ret ? crl_source_open_file(path, ret, err) : 0;
-    if (*ret)
-        (*ret)->users++;
-    pthread_mutex_lock(&sources.mutex);
-    sources.users += rc == 0;
+    int rc = path && !crl_source_find(path, NULL) ? crl_source_open_file(path, err) : 0;
+    struct revocation *r = x_malloc(sizeof(*r));
+    *r = (struct revocation){ opt, path ? crl_source_find(path, NULL) : NULL };
+    sources.users++;
+    if (r->file)
+        r->file->users++;
     pthread_mutex_unlock(&sources.mutex);
     pthread_mutex_unlock(&sources.users_mutex);
-    return rc;
+    if (opt->crl_download)
+        (void)curl_global_init(CURL_GLOBAL_DEFAULT); /* after a failure, each download fails with a reason */
+    else if (r->file && opt->needs_current_crls)
+        rc = crl_source_require_current(r->file, err);
+    if (rc < 0) {
+        revocation_free(r);
+        return failure_set(err, rc, "quoll.%scrlFile: %s", opt->prefix, err->text);
+    }
+    *ret = r;
+    return 0;
 }
 
-void crl_sources_leave(struct crl_source *file)
+/* The last user stops all downloads. */
+void revocation_free(struct revocation *r)
 {
     struct VEC(struct crl_source *) ending = { 0 };
     size_t kept = 0;
 
+    if (!r)
+        return;
     pthread_mutex_lock(&sources.users_mutex);
     pthread_mutex_lock(&sources.mutex);
     sources.users--;
-    if (file)
-        file->users--;
+    if (r->file)
+        r->file->users--;
     for (size_t i = 0; i < sources.all.len; i++) {
         struct crl_source *s = sources.all.items[i];
 
@@ -455,6 +476,7 @@ void crl_sources_leave(struct crl_source *file)
     }
     VEC_DONE(&ending);
     pthread_mutex_unlock(&sources.users_mutex);
+    free(r);
 }
 
 /* ---- metrics; under sources.mutex ---- */

@@ -1,78 +1,32 @@
 /* revocation.c - checks a validated certificate path against CRLs; see secure/revocation.h.
  *
  * OpenSSL's verifier chooses the CRL, checks its scope and extensions, and looks for the certificate. It runs after
- * the path validation, because OpenSSL would otherwise ask for CRLs before it has verified any signature. */
+ * the path validation, because OpenSSL would otherwise ask for CRLs before it has verified any signature.
+ *
+ * A CA with a new key signs either one CRL for all its certificates, or one with each key (RFC 5280, 5.1.1.3). OpenSSL
+ * would consult only one key, so it runs for each, and a revocation by any of them applies. */
 #include <openssl/x509v3.h>
 #include <time.h>
 
-#include "store.h"
 #include "base/str.h"
 #include "crl.h"
-
-struct revocation {
-    const struct tls_options *opt;
-    struct crl_source *file; /* NULL: none */
-    X509_STORE *store;       /* empty; carries revocation_check_crl_time */
-};
 
 /* The check of one certificate. */
 struct crl_check {
     const struct revocation *revocation;
     X509 *cert, *ca;
-    bool is_open;
+    STACK_OF(X509) * signers;          /* ca, and the trusted CAs of the same name */
     struct VEC(struct crl_set *) sets; /* shared */
-    bool pending;
-    bool ca_has_crl;
+    enum crl_progress progress;
+    int time_error; /* of a CRL that is not current */
+    bool has_download, ca_has_crl;
     struct failure download; /* why the last distribution point has no new CRL */
 };
 
 /* Replaces OpenSSL's check of a CRL, which verifies the signature each time and tolerates no clock skew. */
-static int revocation_check_crl_time(X509_STORE_CTX *verifier, X509_CRL *x509)
+static int revocation_accept_crl(X509_STORE_CTX *verifier, X509_CRL *x509)
 {
-    const struct crl_check *c = X509_STORE_CTX_get_app_data(verifier);
-
-    for (size_t i = 0; i < c->sets.len && !c->is_open; i++)
-        for (size_t k = 0; k < c->sets.items[i]->crls.len; k++) {
-            const struct crl *crl = &c->sets.items[i]->crls.items[k];
-            enum crl_age age = crl->x509 == x509 ? crl_age_at(crl, time(NULL)) : CRL_FRESH;
-
-            if (age != CRL_FUTURE && age != CRL_UNUSABLE)
-                continue;
-            X509_STORE_CTX_set_error(verifier,
-                                     age == CRL_FUTURE ? X509_V_ERR_CRL_NOT_YET_VALID : X509_V_ERR_CRL_HAS_EXPIRED);
-            return 0;
-        }
-    return 1;
-}
-
-int revocation_new(const struct tls_options *opt, struct revocation **ret, struct failure *err)
-{
-    const char *path = store_is_set(opt->crl_file) ? opt->crl_file : NULL;
-    struct crl_source *file = NULL;
-
-    *ret = NULL;
-    if (!path && !opt->crl_download)
-        return 0;
-    int rc = crl_sources_join(path, &file, err);
-    if (rc < 0)
-        return failure_set(err, rc, "quoll.%scrlFile: %s", opt->prefix, err->text);
-    if (opt->crl_download)
-        crl_download_init();
-    struct revocation *r = x_malloc(sizeof(*r));
-    *r = (struct revocation){ opt, file, X509_STORE_new() };
-    ASSERT(r->store);
-    X509_STORE_set_check_crl(r->store, revocation_check_crl_time);
-    *ret = r;
-    return 0;
-}
-
-void revocation_free(struct revocation *r)
-{
-    if (!r)
-        return;
-    crl_sources_leave(r->file);
-    X509_STORE_free(r->store);
-    free(r);
+    return 1; /* crl_check_run has checked both */
 }
 
 static void crl_check_add_url(struct crl_check *c, const ASN1_IA5STRING *uri)
@@ -83,7 +37,9 @@ static void crl_check_add_url(struct crl_check *c, const ASN1_IA5STRING *uri)
     if (!crl_url_is_supported(text))
         return;
     char *url = x_strndup((const char *)text.p, text.n);
-    c->pending |= crl_source_of_url(url, c->ca, &set, &c->download) == RC_BUSY;
+    enum crl_progress progress = crl_source_of_url(url, c->signers, &set, &c->download);
+    c->progress = MAX(c->progress, progress);
+    c->has_download |= set != NULL;
     if (set)
         VEC_PUSH(&c->sets, set);
     free(url);
@@ -105,32 +61,65 @@ static void crl_check_add_distribution_points(struct crl_check *c)
     CRL_DIST_POINTS_free(points);
 }
 
-static int crl_check_run(struct crl_check *c)
+/* OpenSSL takes the first of several CRLs of the same second. */
+static int crl_newest_first(const X509_CRL *const *a, const X509_CRL *const *b)
 {
+    return crl_compare(*b, *a);
+}
+
+/* The verdict of the signer's newest CRL that covers the certificate. */
+static int crl_check_run(struct crl_check *c, X509 *signer, bool only_current)
+{
+    X509_STORE *store = X509_STORE_new();
     X509_STORE_CTX *verifier = X509_STORE_CTX_new();
     STACK_OF(X509) *pair = sk_X509_new_null();
-    STACK_OF(X509_CRL) *crls = sk_X509_CRL_new_null();
-    bool ready = verifier && pair && crls && X509_add_cert(pair, c->cert, X509_ADD_FLAG_UP_REF) &&
-                 X509_add_cert(pair, c->ca, X509_ADD_FLAG_UP_REF) &&
-                 X509_STORE_CTX_init(verifier, c->revocation->store, c->cert, NULL) &&
-                 X509_STORE_CTX_set_app_data(verifier, c);
+    STACK_OF(X509_CRL) *crls = sk_X509_CRL_new(crl_newest_first);
 
+    ASSERT(store && verifier && pair && crls);
+    X509_STORE_set_check_crl(store, revocation_accept_crl);
+    bool ready = X509_add_cert(pair, c->cert, X509_ADD_FLAG_UP_REF) &&
+                 X509_add_cert(pair, signer, X509_ADD_FLAG_UP_REF) &&
+                 X509_STORE_CTX_init(verifier, store, c->cert, NULL);
     for (size_t i = 0; i < c->sets.len; i++)
-        for (size_t k = 0; k < c->sets.items[i]->crls.len && ready; k++)
-            if (crl_is_issued_by(c->sets.items[i], k, c->ca))
-                ready = sk_X509_CRL_push(crls, c->sets.items[i]->crls.items[k].x509) > 0;
+        for (size_t k = 0; k < c->sets.items[i]->crls.len && ready; k++) {
+            struct crl *crl = &c->sets.items[i]->crls.items[k];
+
+            if (!crl_is_issued_by(crl, signer))
+                continue;
+            int time_error = crl_check_time(crl, time(NULL));
+            c->time_error = time_error ? time_error : c->time_error;
+            c->ca_has_crl = true;
+            ready = (time_error && only_current) || sk_X509_CRL_push(crls, crl->x509) > 0;
+        }
     ASSERT(ready);
-    c->ca_has_crl = sk_X509_CRL_num(crls) > 0;
+    sk_X509_CRL_sort(crls);
     X509_STORE_CTX_set0_verified_chain(verifier, pair);
     X509_STORE_CTX_set0_crls(verifier, crls);
-    X509_STORE_CTX_set_flags(verifier, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_NO_CHECK_TIME); /* the newest CRL applies */
+    X509_STORE_CTX_set_flags(verifier, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_NO_CHECK_TIME);
     bool valid = X509_STORE_CTX_get_check_revocation(verifier)(verifier) == 1;
     int error = X509_STORE_CTX_get_error(verifier);
     X509_STORE_CTX_free(verifier);
+    X509_STORE_free(store);
     sk_X509_CRL_free(crls);
-    if (valid)
-        return X509_V_OK;
-    return error == X509_V_ERR_CERT_REVOKED || revocation_lacks_crl(error) ? error : X509_V_ERR_UNABLE_TO_GET_CRL;
+    return valid ? X509_V_OK : error == X509_V_ERR_CERT_REVOKED ? error : X509_V_ERR_UNABLE_TO_GET_CRL;
+}
+
+/* A CRL that is not current admits nobody, but it still revokes. */
+static int crl_check_all_signers(struct crl_check *c)
+{
+    bool is_covered = false;
+
+    for (int i = 0; i < sk_X509_num(c->signers); i++) {
+        X509 *signer = sk_X509_value(c->signers, i);
+        int verdict = crl_check_run(c, signer, false);
+
+        if (verdict == X509_V_OK && c->time_error)
+            verdict = crl_check_run(c, signer, true);
+        if (verdict == X509_V_ERR_CERT_REVOKED)
+            return verdict;
+        is_covered |= verdict == X509_V_OK;
+    }
+    return is_covered ? X509_V_OK : c->time_error ? c->time_error : X509_V_ERR_UNABLE_TO_GET_CRL;
 }
 
 static void crl_check_explain(const struct crl_check *c, int verdict, struct failure *why)
@@ -160,34 +149,53 @@ static void crl_check_explain(const struct crl_check *c, int verdict, struct fai
     free(ca);
 }
 
-static int revocation_check_one(const struct revocation *r, X509 *cert, X509 *ca, bool is_open, struct failure *why)
+static STACK_OF(X509) * revocation_signers(X509_STORE_CTX *lookup, X509 *ca)
 {
-    struct crl_check c = { .revocation = r, .cert = cert, .ca = ca, .is_open = is_open };
+    STACK_OF(X509) *named = X509_STORE_CTX_get1_certs(lookup, X509_get_subject_name(ca)), *signers = sk_X509_new_null();
+    bool listed = signers && X509_add_cert(signers, ca, X509_ADD_FLAG_UP_REF);
+
+    for (int i = 0; i < sk_X509_num(named) && listed; i++)
+        if (X509_check_ca(sk_X509_value(named, i)))
+            listed = X509_add_cert(signers, sk_X509_value(named, i), X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP);
+    ASSERT(listed);
+    sk_X509_pop_free(named, X509_free);
+    return signers;
+}
+
+static int revocation_check_one(const struct trust_rules *rules, X509_STORE_CTX *lookup, X509 *cert, X509 *ca,
+                                struct failure *why)
+{
+    const struct revocation *r = rules->revocation;
+    struct crl_check c = { .revocation = r, .cert = cert, .ca = ca, .signers = revocation_signers(lookup, ca) };
 
     if (r->file)
         VEC_PUSH(&c.sets, crl_source_current(r->file));
     if (r->opt->crl_download)
         crl_check_add_distribution_points(&c);
-    int verdict = crl_check_run(&c);
-    if (revocation_lacks_crl(verdict) && is_open)
+    int verdict = crl_check_all_signers(&c);
+    /* The file may be older than the CRL that is about to arrive. */
+    bool waits = verdict == X509_V_OK ? c.progress == CRL_IMMINENT && !c.has_download : c.progress != CRL_TRIED;
+    if (verdict != X509_V_ERR_CERT_REVOKED && rules->is_open)
         verdict = X509_V_OK;
-    else if (revocation_lacks_crl(verdict) && c.pending)
+    else if (verdict != X509_V_ERR_CERT_REVOKED && waits)
         verdict = X509_V_ERR_CRL_PENDING;
     if (verdict != X509_V_OK)
         crl_check_explain(&c, verdict, why);
     for (size_t i = 0; i < c.sets.len; i++)
         crl_set_unref(c.sets.items[i]);
     VEC_DONE(&c.sets);
+    sk_X509_pop_free(c.signers, X509_free);
     return verdict;
 }
 
 /* From the anchor down: the distribution points below a revoked CA are never contacted. */
-int revocation_check(const struct revocation *r, STACK_OF(X509) * path, bool is_open, struct failure *why)
+int revocation_check(const struct trust_rules *rules, X509_STORE_CTX *lookup, STACK_OF(X509) * path,
+                     struct failure *why)
 {
     int verdict = X509_V_OK;
 
     for (int i = sk_X509_num(path) - 2; i >= 0 && verdict == X509_V_OK; i--)
-        verdict = revocation_check_one(r, sk_X509_value(path, i), sk_X509_value(path, i + 1), is_open, why);
+        verdict = revocation_check_one(rules, lookup, sk_X509_value(path, i), sk_X509_value(path, i + 1), why);
     return verdict;
 }
 

@@ -69,7 +69,7 @@ static struct auth_ids *identity_of_certificate(const struct server *s, const st
             &err, 0,
             "the x509 scheme is off; set secureClientPort, or name X509AuthenticationProvider in authProvider.x509");
     else if (q->certificates)
-        (void)tls_chain_identify(q->certificates, &s->cfg->client_tls, &name, &err);
+        (void)tls_chain_identify(q->certificates, s->client_tls, &s->cfg->client_tls, &name, &err);
     if (!name) {
         log_info("server", "AdminServer authentication failed for %s: %s", q->ip, err.text);
         return NULL;

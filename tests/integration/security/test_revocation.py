@@ -12,7 +12,7 @@ import pytest
 
 from harness import rawzk
 from harness.clients import close, connect, create_at_last
-from harness.clock import ManualClock
+from harness.clock import ManualClock, is_readable
 from harness.crls import HOUR, Authority, Certificate, CrlServer, admits, der, open_session, replace
 from harness.quollens import Ensemble, QuollMember, Said
 from harness.quollproc import quoll
@@ -33,6 +33,11 @@ class Server(QuollMember):
             "nio.sessionlessCnxnTimeout": 600000, "preAllocSize": 64, "ssl.trustStore.location": ca.crt,
             "ssl.keyStore.location": (own or ca.issue("server")).store, **props,
         }, args=["--http-listen", f"127.0.0.1:{self.http_port}"])
+
+    def on(self, clock):
+        args, env = self.command()
+        self.command = lambda: (args, {**(env or os.environ), **clock.env})
+        return self
 
     def says(self, text, times=1, timeout=WAIT_S):
         eventually(lambda: self.log_path.read_text().count(text) >= times, timeout,
@@ -115,13 +120,54 @@ def test_a_reload_ends_open_and_resumed_connections(build_dir, ca, crl, version)
 def test_a_connection_ends_when_its_ca_leaves_the_trust_store(build_dir, ca, tmp_path):
     old = Authority(tmp_path, "old")
     trust = replace(tmp_path / "trust.pem", old.crt.read_bytes() + ca.crt.read_bytes())
-    with Server(build_dir, ca, {"ssl.trustStore.location": trust}) as s:
+    clock = ManualClock(build_dir, tmp_path)
+    with Server(build_dir, ca, {"ssl.trustStore.location": trust}).on(clock) as s:
         stays, ends = (open_session(s.secure, c.issue(f"of-{c.name}").context()) for c in (ca, old))
         replace(trust, ca.crt.read_bytes())
+        assert not admits(s.secure, old.issue("late"))
+        clock.advance(1000 * stated("unchanged for # s", "security.md") - 1)
+        assert is_served(ends)
+        eventually(lambda: clock.jump(50) or is_readable(ends), what=s.log_tail)
         assert_ends(ends)
         s.says("no longer trusted (CN=of-old)")
         assert is_served(stays)
         assert s.metric("") == []
+
+
+def test_stores_are_not_reloaded_if_apaches_keys_say_so(build_dir, ca, tmp_path):
+    valid, new = ca.issue("valid"), Authority(tmp_path, "new")
+    keys = {"client.certReload": "false", "sslQuorumReloadCertFiles": "false"}
+    with Server(build_dir, ca, admin_props(ca, **keys)) as s, https(s, valid) as admin:
+        replace(ca.crt, new.crt.read_bytes())
+        for key in keys:
+            s.says(f"certificates not reloaded: {key}=false")
+        assert admits(s.secure, valid) and status_of(admin) == 200
+
+
+def test_status_warns_of_a_crl(build_dir, ca, crl):
+    with Server(build_dir, ca, {CRL_FILE: replace(crl, ca.crl(since=-20 * HOUR, until=HOUR))}) as s:
+        def status():
+            return quoll(build_dir, "status", "--zk", s.address).stdout
+
+        assert f"CRL expires soon: {crl}: issuer CN=ca" in status()
+        s.load(crl, Authority(ca.dir, "other").crl())
+        eventually(lambda: "fails the revocation check" in status(), what=status)
+        s.load(crl, ca.crl())
+        eventually(lambda: "warning" not in status(), what=status)
+
+
+def test_check_fails_with_a_crl_that_would_refuse_connections(build_dir, ca, crl, tmp_path):
+    expired = ca.crl(since=-2 * HOUR, until=-HOUR)
+    clients = {"secureClientPort": 2281, "ssl.keyStore.location": ca.issue("server").store, CRL_FILE: crl}
+    for props, content, error in ((clients, expired, "CRL has expired"), (clients, expired + ca.crl(), None),
+                                  (clients, ca.crl(since=HOUR), "CRL is not yet valid"),
+                                  ({**clients, "ssl.crl": "true"}, expired, None),
+                                  (admin_props(ca, **{QUORUM_CRL_FILE: crl}), expired, "CRL has expired")):
+        replace(crl, content)
+        done = quoll(build_dir, "server", "--check", "--data", tmp_path / "data",
+                     *(f"--set={key}={value}" for key, value in props.items()), check=False)
+        assert (done.returncode == 0) == ("is valid" in done.stdout) == (not error), done.stderr
+        assert (f"crlFile: {crl}: {error}: issuer CN=ca" if error else "CRL expired") in done.stderr
 
 
 def test_a_handshake_that_began_before_the_reload_is_checked_against_it(build_dir, ca, crl):
@@ -254,6 +300,16 @@ def test_a_crl_applies_only_to_its_own_ca(build_dir, ca, crl, tmp_path):
         assert [admits(s.secure, c) for c in (valid, stolen, of_ca)] == [True, False, True]
 
 
+def test_the_crl_of_a_new_key_covers_the_certificates_of_the_old_one(build_dir, ca, crl, tmp_path):
+    rekeyed, valid, stolen = Authority(tmp_path, "ca~rekeyed"), ca.issue("valid"), ca.issue("stolen")
+    trust = replace(tmp_path / "trust.pem", ca.crt.read_bytes() + rekeyed.crt.read_bytes())
+    with Server(build_dir, ca, {CRL_FILE: crl, "ssl.trustStore.location": trust}) as s:
+        ends = open_session(s.secure, stolen.context())
+        s.load(crl, rekeyed.crl(stolen))
+        assert admits(s.secure, valid) and not admits(s.secure, stolen)
+        assert_ends(ends)
+
+
 def test_a_ca_that_may_not_sign_crls_is_named(build_dir, tmp_path):
     ca = Authority(tmp_path, "ca", usage="keyCertSign")
     with Server(build_dir, ca, {CRL_FILE: replace(tmp_path / "ca.crl", ca.crl())}) as s:
@@ -380,9 +436,7 @@ def test_time_until_the_next_download(build_dir, ca, web, tmp_path, fails):
     clock, client = ManualClock(build_dir, tmp_path), ca.issue("client", web.url("ca"))
     if not fails:
         web.files["ca"] = der(ca.crl())
-    s = Server(build_dir, ca, {"ssl.crl": "true"})
-    args, env = s.command()
-    s.command = lambda: (args, {**(env or os.environ), **clock.env})
+    s = Server(build_dir, ca, {"ssl.crl": "true"}).on(clock)
     with s, client.context().wrap_socket(socket.create_connection(("127.0.0.1", s.secure), WAIT_S)):
         s.says("CRL update failed" if fails else "CRL loaded")
         clock.advance(1000 * seconds - 1)

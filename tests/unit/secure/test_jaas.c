@@ -276,6 +276,23 @@ static void test_false_server(void **state)
     qsasl_free(s);
 }
 
+static void test_success_with_a_challenge_proves_nothing(void **state)
+{
+    enum { STATUS_LOW_BYTE = 11 };
+    struct qsasl *s = sasl("a", "pa");
+    struct wr up = wr_init(0), down = wr_init(0);
+    struct qauth *server = accept_new(s, true, &down), *client = connect_new(s, &up);
+
+    assert_int_equal(deliver(server, &up, up.n, &down), QAUTH_MORE);
+    down.p[STATUS_LOW_BYTE] = 1;
+    assert_int_equal(deliver(client, &down, down.n, &up), QAUTH_FAILED);
+    qauth_free(server);
+    qauth_free(client);
+    wr_done(&up);
+    wr_done(&down);
+    qsasl_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -284,6 +301,7 @@ int main(void)
         cmocka_unit_test(test_exchange),
         cmocka_unit_test(test_not_authenticating),
         cmocka_unit_test(test_false_server),
+        cmocka_unit_test(test_success_with_a_challenge_proves_nothing),
         cmocka_unit_test(test_repeated_directive),
         cmocka_unit_test(test_answer_before_the_challenge),
     };

@@ -11,107 +11,23 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "secure/tls.h"
+#include "pki.h"
 
 static char dir[] = "/tmp/quoll-tls-XXXXXX";
-
-struct identity {
-    EVP_PKEY *key;
-    X509 *cert;
-};
 
 static char *in_dir(const char *name, const char *suffix)
 {
     return x_asprintf("%s/%s%s", dir, name, suffix);
 }
 
-/* Replaces a file, as a person would who cares: by a new one in its place. */
-static void put_file(const char *path, const struct identity *id)
-{
-    char *temporary = x_asprintf("%s.new", path);
-    FILE *f = fopen(temporary, "w");
-
-    assert_non_null(f);
-    assert_int_equal(PEM_write_PrivateKey(f, id->key, NULL, NULL, 0, NULL, NULL), 1);
-    assert_int_equal(PEM_write_X509(f, id->cert), 1);
-    fclose(f);
-    assert_int_equal(rename(temporary, path), 0);
-    free(temporary);
-}
-
 /* by NULL: signed by itself, an authority. */
 static struct identity identity_new(const char *name, const char *san, long days, const struct identity *by)
 {
-    struct identity id = { EVP_EC_gen("P-256"), X509_new() };
-    X509_NAME *subject = X509_get_subject_name(id.cert);
-    static long serial;
-    X509V3_CTX ctx;
+    char *names = x_asprintf("subjectAltName=%s", san ? san : "");
+    struct identity id = identity_issue((struct identity_spec){ name, by, { by ? names : CA }, .end_s = days * 86400 });
 
-    assert_non_null(id.key);
-    X509_set_version(id.cert, X509_VERSION_3);
-    ASN1_INTEGER_set(X509_get_serialNumber(id.cert), ++serial);
-    X509_gmtime_adj(X509_getm_notBefore(id.cert), -10 * 86400);
-    X509_gmtime_adj(X509_getm_notAfter(id.cert), days * 86400);
-    X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const uint8_t *)name, -1, -1, 0);
-    X509_set_issuer_name(id.cert, X509_get_subject_name(by ? by->cert : id.cert));
-    X509_set_pubkey(id.cert, id.key);
-    X509V3_set_ctx(&ctx, by ? by->cert : id.cert, id.cert, NULL, NULL, 0);
-    X509_EXTENSION *ext = X509V3_EXT_conf_nid(NULL, &ctx, by ? NID_subject_alt_name : NID_basic_constraints,
-                                              by ? san : "critical,CA:TRUE");
-    assert_non_null(ext);
-    X509_add_ext(id.cert, ext, -1);
-    X509_EXTENSION_free(ext);
-    assert_true(X509_sign(id.cert, by ? by->key : id.key, EVP_sha256()) > 0);
+    free(names);
     return id;
-}
-
-static void identity_free(struct identity *id)
-{
-    EVP_PKEY_free(id->key);
-    X509_free(id->cert);
-}
-
-/* Carries what one end has to say to the other, in pieces. True: there was something. */
-static bool carry(struct tls *from, struct tls *to, size_t piece)
-{
-    struct wr *w = tls_out(from);
-    bool any = w->n > 0;
-    uint8_t none;
-
-    for (size_t at = 0; at < w->n; at += piece) {
-        tls_take(to, w->p + at, MIN(piece, w->n - at));
-        if (!tls_is_ready(to))
-            (void)tls_recv(to, &none, 1);
-    }
-    wr_reset(w);
-    return any;
-}
-
-struct pair {
-    struct tls *server, *client;
-};
-
-static void shake_hands(const struct pair *p, size_t piece)
-{
-    uint8_t byte;
-
-    assert_int_equal(tls_recv(p->client, &byte, 1), RC_BUSY);
-    while (carry(p->client, p->server, piece) | carry(p->server, p->client, piece))
-        ;
-}
-
-static struct pair shake(struct tls_context *server, struct tls_context *client, const char *host, size_t piece)
-{
-    struct pair p = { tls_accept(server, -1, NULL, 0, "10.0.0.1"), tls_connect(client, -1, &host, 1, host) };
-
-    shake_hands(&p, piece);
-    return p;
-}
-
-static void pair_free(struct pair *p)
-{
-    tls_free(p->server);
-    tls_free(p->client);
 }
 
 static char *ca_path, *server_path, *client_path, *other_ca_path, *late_path;
@@ -125,11 +41,11 @@ static int begin(void **state)
     struct identity client = identity_new("client", "DNS:client.example", 2, &ca);
     struct identity late = identity_new("late", "DNS:client.example", -1, &ca);
 
-    put_file(ca_path = in_dir("ca", ".pem"), &ca);
-    put_file(other_ca_path = in_dir("other", ".pem"), &other);
-    put_file(server_path = in_dir("server", ".pem"), &server);
-    put_file(client_path = in_dir("client", ".pem"), &client);
-    put_file(late_path = in_dir("late", ".pem"), &late);
+    identity_write(ca_path = in_dir("ca", ".pem"), &ca);
+    identity_write(other_ca_path = in_dir("other", ".pem"), &other);
+    identity_write(server_path = in_dir("server", ".pem"), &server);
+    identity_write(client_path = in_dir("client", ".pem"), &client);
+    identity_write(late_path = in_dir("late", ".pem"), &late);
     identity_free(&other);
     identity_free(&server);
     identity_free(&client);
@@ -333,7 +249,7 @@ static void test_new_files(void **state)
     uint8_t byte;
 
     assert_int_equal(link(server_path, path), 0);
-    put_file(trusted, &ca);
+    identity_write(trusted, &ca);
     opt.key.path = path;
     opt.client_auth = (char *)(uintptr_t) "none";
     opt.on_log = count_line;
@@ -344,7 +260,7 @@ static void test_new_files(void **state)
     struct pair first = shake(server, knows_old, "zk.example", 1000);
     assert_int_equal(tls_recv(first.client, &byte, 1), RC_BUSY);
 
-    put_file(path, &next);
+    identity_write(path, &next);
     assert_true(tls_context_expires(server) > expires + 6 * 86400);
     assert_int_equal(lines, 1);
     struct pair second = shake(server, knows_new, "zk.example", 1000);

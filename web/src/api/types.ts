@@ -93,7 +93,8 @@ export interface Member {
 export type WarningCode =
   | "unavailable" | "several-leaders" | "no-leader" | "membership-unknown" | "member-down" | "member-not-serving"
   | "member-read-only" | "member-problem" | "no-fault-tolerance" | "even-voters" | "lag" | "backlog"
-  | "mixed-versions" | "frequent-elections" | "tls-failed" | "peer-authentication" | "certificate-expiry";
+  | "mixed-versions" | "frequent-elections" | "tls-failed" | "peer-authentication" | "certificate-expiry"
+  | "revocation";
 
 export interface Warning {
   code: WarningCode;

@@ -25,6 +25,7 @@ function warning({ code, message, params: { id, address, count = 0 } }: Warning)
     lag: [`${server}落后 Leader ${number(count)} 个事务`, "请检查它的磁盘、CPU 以及到 Leader 的网络。"],
     backlog: [`${server}有 ${number(count)} 个请求在排队`, "请在“活动”页面查找负载来源，并检查磁盘延迟。"],
     "peer-authentication": [`${server}与其他成员的新连接无法通过认证`, `请更新证书或 keytab。在此之前不要重启任何服务器。（${message}）`],
+    "revocation": [`${server}的证书吊销检查存在问题`, `请提供有效的 CRL，或更换已吊销的证书，无需重启。（${message}）`],
     "certificate-expiry": [`${server}依赖的证书即将过期或已过期`, `请更换证书文件，无需重启。（${message}）`],
     "mixed-versions": [`成员运行着 ${count} 个不同的版本`, "请完成滚动升级。"],
     "frequent-elections": [`十分钟内 Leader 变更了 ${count} 次`, "请在服务器日志中查找磁盘停顿、网络故障或重启。"],

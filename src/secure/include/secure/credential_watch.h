@@ -1,7 +1,7 @@
 /* credential_watch.h - the credentials of this process that do not work, or soon will not.
  *
- * Purpose    Established connections outlive their credentials. So the parts of a daemon name their certificates here,
- *            and a member the results of its peer checks. The log, the metrics and `quoll status` read from here.
+ * Purpose    Established connections outlive their credentials. So the parts of a daemon name their certificates and
+ *            CRLs here, and a member the results of its peer checks. The log, metrics and `quoll status` read them.
  * Renewal    is due in the last seventh of a certificate's lifetime, and at most 30 days before its end. Tools that
  *            renew short-lived certificates act before that.
  * Threading  Any thread. Only credential_watch_look accesses files, and only credential_watch_forget waits for it.
@@ -28,11 +28,10 @@ void credential_watch_pem(const char *use, struct credential_pem own, struct cre
 void credential_watch_peer(int64_t sid, const char *failure, const struct tls *tls);
 void credential_watch_forget_peer(int64_t sid);
 
-/* Loads changed stores. Logs each certificate when its renewal is due, when it has expired, and daily after either. */
+/* Loads changed stores. Logs each certificate and CRL when its renewal is due, when it has expired, and then daily. */
 void credential_watch_look(void);
 void credential_watch_metrics(struct wr *page);
-/* The array "credentials" of {code, message}. The codes are "peer-authentication" and
- * "certificate-expiry". */
+/* The array "credentials" of {code, message}. Codes: "peer-authentication", "certificate-expiry", "revocation". */
 void credential_watch_report(struct jsonw *j);
 
 #endif

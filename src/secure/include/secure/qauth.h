@@ -59,6 +59,8 @@ struct qauth_options {
     void *data;
     enum qauth_purpose purpose;
 };
+/* Whether the host in a Kerberos principal is a member's, by opt->is_member or in `canonical`, which may be NULL. */
+bool qauth_names_member(const char *principal, const struct qauth_options *opt, const struct strs *canonical);
 /* out gets our first packet, if we begin and can. Borrows s. */
 struct qauth *qauth_new(struct qsasl *s, const struct qauth_options *opt, struct wr *out);
 void qauth_free(struct qauth *a); /* NULL is fine */

@@ -24,7 +24,6 @@
 #include "base/bytes.h"
 #include "base/failure.h"
 
-enum tls_client_auth { TLS_CLIENT_NEED, TLS_CLIENT_WANT, TLS_CLIENT_NONE };
 /* The ports of Apache ZooKeeper differ in what they make of the same stores. */
 enum tls_port {
     TLS_PORT_OTHER,  /* quorum ports and clients. Without a trust store, the system's CAs are trusted */
@@ -43,13 +42,15 @@ struct tls_options {
     const char *prefix;
     struct tls_store key, trust;
     enum tls_port port;
-    char *key_file;    /* private key in PEM; NULL: see above */
-    char *client_auth; /* "need", "want", "none"; NULL: need */
-    char *protocol;    /* the highest: "TLSv1.2", or "TLSv1.3" (also "TLS" and NULL) */
-    char *protocols;   /* "TLSv1.2,TLSv1.3"; NULL: both, as far as protocol allows */
-    char *ciphers;     /* comma list of IANA's names (as Java's); NULL: OpenSSL's choice */
-    char *crl_file;    /* see revocation.h; NULL: none */
-    bool crl_download; /* from the distribution points of certificates */
+    char *key_file;          /* private key in PEM; NULL: see above */
+    char *client_auth;       /* "need", "want", "none"; NULL: need */
+    char *protocol;          /* the highest: "TLSv1.2", or "TLSv1.3" (also "TLS" and NULL) */
+    char *protocols;         /* "TLSv1.2,TLSv1.3"; NULL: both, as far as protocol allows */
+    char *ciphers;           /* comma list of IANA's names (as Java's); NULL: OpenSSL's choice */
+    char *crl_file;          /* see revocation.h; NULL: none */
+    bool crl_download;       /* from the distribution points of certificates */
+    bool needs_current_crls; /* without crl_download, a crl_file with an outdated issuer is an error */
+    bool no_reload;          /* the stores are read only once; CRLs are still updated */
     /* A thread looks for changed files every second, and withdraws the connections whose peers are revoked or no
      * longer trusted: see tls_is_withdrawn. */
     bool reviews_peers;
@@ -119,9 +120,10 @@ char *tls_peer_name(const struct tls *t);
 struct tls_chain;
 struct tls_chain *tls_peer_chain(const struct tls *t);
 void tls_chain_free(struct tls_chain *chain); /* NULL is fine */
-/* The client's name (owned), if the trust store and CRLs of opt admit it too. Reads that store. RC_DENIED, and
- * the errors of the file. */
-int tls_chain_identify(const struct tls_chain *chain, const struct tls_options *opt, char **ret, struct failure *err);
+/* The client's name (owned), if the trust store and CRLs of opt admit it too. ctx: the context of opt; if it is
+ * NULL, this reads the store. RC_DENIED, and the errors of the file. */
+int tls_chain_identify(const struct tls_chain *chain, struct tls_context *ctx, const struct tls_options *opt,
+                       char **ret, struct failure *err);
 
 /* Without a socket. */
 void tls_take(struct tls *t, const void *p, size_t n); /* copies what came from the other end */

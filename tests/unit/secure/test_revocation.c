@@ -1,0 +1,191 @@
+/* Which CRL decides about a certificate, and what the credential watch says about CRLs. */
+#include "pki.h"
+
+#include "revocation/crl.h"
+
+enum { REVOKED = X509_V_ERR_CERT_REVOKED, NO_CRL = X509_V_ERR_UNABLE_TO_GET_CRL, PENDING = X509_V_ERR_CRL_PENDING };
+
+static struct revocation *revocation_of(const struct tls_options *opt)
+{
+    struct revocation *r = NULL;
+
+    assert_int_equal(revocation_new(opt, &r, &(struct failure){ "" }), 0);
+    return r;
+}
+
+static int verdict_with(const struct tls_options *opt, const struct identity *client)
+{
+    struct revocation *r = revocation_of(opt);
+    int verdict = pki_verdict(opt->trust.path, client, &(struct trust_rules){ r });
+
+    revocation_free(r);
+    return verdict;
+}
+
+#define VERDICT(store, client, ...)                                                                                \
+    verdict_with(&(struct tls_options){ "ssl.", .trust.path = (store), .crl_file = CRL_FILE("crl", __VA_ARGS__) }, \
+                 client)
+
+static void test_every_certificate_below_the_anchor_is_checked(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *team = ISSUE("team", ca, { CA }), *web = ISSUE("web", team);
+
+    assert_int_equal(VERDICT(TRUST(ca), web, { ca, web }, { team, team }), X509_V_OK);
+    assert_int_equal(VERDICT(TRUST(ca), web, { ca }, { team, web }), REVOKED);
+    assert_int_equal(VERDICT(TRUST(ca), web, { ca, team }, { team }), REVOKED);
+    assert_int_equal(VERDICT(TRUST(ca), web, { ca }), NO_CRL);
+    assert_int_equal(VERDICT(TRUST(ca), web, { team }), NO_CRL);
+}
+
+static void test_a_crl_needs_a_trusted_signer_of_the_issuers_name(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca), *twin = ISSUE("ca", NULL, { CA });
+    const struct identity *leaf = ISSUE("ca"), *other = ISSUE("ca2", NULL, { CA }, .key_of = ca);
+    const struct identity *unfit = ISSUE("ca", NULL, { CA, "keyUsage=keyCertSign" });
+
+    assert_int_equal(VERDICT(TRUST(ca, twin), web, { twin }), X509_V_OK);
+    assert_int_equal(VERDICT(TRUST(ca), web, { twin }), NO_CRL);
+    assert_int_equal(VERDICT(TRUST(ca, leaf), web, { ca }, { leaf, web }), X509_V_OK);
+    assert_int_not_equal(VERDICT(TRUST(ca, leaf), web, { leaf }), X509_V_OK);
+    assert_int_equal(VERDICT(TRUST(ca, other), web, { other }), NO_CRL);
+    assert_int_equal(VERDICT(TRUST(ca, unfit), web, { ca }, { unfit, web }), X509_V_OK);
+    assert_int_not_equal(VERDICT(TRUST(ca, unfit), web, { unfit }), X509_V_OK);
+}
+
+static void test_either_key_of_a_ca_revokes(void **state)
+{
+    const struct identity *old = ISSUE("ca", NULL, { CA }), *new = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", old);
+    char *store = TRUST(old, new);
+
+    assert_int_equal(VERDICT(store, web, { old, NULL, -HOUR }, { new, web }), REVOKED);
+    assert_int_equal(VERDICT(store, web, { old, web, -HOUR }, { new }), REVOKED);
+    assert_int_equal(VERDICT(store, web, { old, web, -2 * HOUR, -HOUR }, { new }), REVOKED);
+    assert_int_equal(VERDICT(store, web, { old, NULL, -2 * HOUR, -HOUR }, { new }), X509_V_OK);
+}
+
+static void test_the_newest_crl_decides(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca);
+    char *store = TRUST(ca);
+
+    assert_int_equal(VERDICT(store, web, { ca, web, -1 }, { ca }), X509_V_OK);
+    assert_int_equal(VERDICT(store, web, { ca, NULL, -1 }, { ca, web }), REVOKED);
+    assert_int_equal(VERDICT(store, web, { ca, .number = 1 }, { ca, web, .number = 2 }), REVOKED);
+    assert_int_equal(VERDICT(store, web, { ca, web, .number = 2 }, { ca, .number = 1 }), REVOKED);
+}
+
+static void test_only_a_current_crl_admits(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca);
+    const struct crl times = { .this_update_s = 10000, .next_update_s = 20000 };
+    char *store = TRUST(ca);
+
+    assert_int_equal(VERDICT(store, web, { ca, NULL, -2 * HOUR, -901 }), X509_V_ERR_CRL_HAS_EXPIRED);
+    assert_int_equal(VERDICT(store, web, { ca, NULL, HOUR }), X509_V_ERR_CRL_NOT_YET_VALID);
+    assert_int_equal(VERDICT(store, web, { ca, NULL, HOUR }, { ca }), X509_V_OK);
+    assert_int_equal(VERDICT(store, web, { ca, NULL, HOUR }, { ca, web }), REVOKED);
+    assert_int_equal(VERDICT(store, web, { ca, web, -2 * HOUR, -HOUR }, { ca, NULL, -3 * HOUR }), REVOKED);
+    assert_true(crl_check_time(&times, 9099) && crl_check_time(&times, 20901));
+    assert_false(crl_check_time(&times, 9100) || crl_check_time(&times, 20900));
+}
+
+static void test_a_crl_admits_only_within_its_scope(void **state)
+{
+    static const char *const partial[] = { "issuingDistributionPoint=critical,onlyCA:TRUE",
+                                           "issuingDistributionPoint=critical,onlysomereasons:superseded",
+                                           "issuingDistributionPoint=critical,fullname:URI:file:/other",
+                                           "1.2.3.4=critical,DER:0500" };
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca);
+
+    for (size_t i = 0; i < ARRAY_LEN(partial); i++) {
+        assert_int_equal(VERDICT(TRUST(ca), web, { ca, .extension = partial[i] }), NO_CRL);
+        assert_int_equal(VERDICT(TRUST(ca), web, { ca, .extension = partial[i] }, { ca, web, -HOUR }), REVOKED);
+    }
+}
+
+static void test_an_older_file_waits_for_the_first_download(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca, { pki_distribution_point() });
+    const struct tls_options opt = { "ssl.", .trust.path = TRUST(ca), .crl_download = true,
+                                     .crl_file = CRL_FILE("crl", { ca, NULL, -HOUR }) };
+    struct revocation *cache = revocation_of(&opt);
+
+    CRL_FILE("published", { ca, web });
+    assert_int_equal(verdict_with(&opt, web), PENDING);
+    EVENTUALLY(verdict_with(&opt, web) == REVOKED);
+    revocation_free(cache);
+}
+
+/* Publishes a CRL, and waits until it has been downloaded or rejected. */
+static void publish(struct crl_spec crl)
+{
+    uint64_t before = crl_generation();
+
+    CRL_FILE("published", crl);
+    EVENTUALLY((pki_skip_ms(5000), crl_generation() != before || pki_warns("CRL update failed")));
+}
+
+static void test_a_download_may_have_the_new_key_but_no_other(void **state)
+{
+    const struct identity *old = ISSUE("ca", NULL, { CA }), *new = ISSUE("ca", NULL, { CA });
+    const struct identity *web = ISSUE("web", old, { pki_distribution_point() });
+    const struct tls_options opt = { "ssl.", .trust.path = TRUST(old), .crl_download = true };
+    struct revocation *cache = revocation_of(&opt);
+
+    CRL_FILE("published", { old, NULL, -HOUR });
+    EVENTUALLY(verdict_with(&opt, web) == X509_V_OK);
+    TRUST(old, new);
+    assert_int_equal(verdict_with(&opt, web), X509_V_OK);
+    publish((struct crl_spec){ new, web, -1 });
+    assert_int_equal(verdict_with(&opt, web), REVOKED);
+    publish((struct crl_spec){ ISSUE("ca", NULL, { CA }) });
+    assert_int_equal(verdict_with(&opt, web), REVOKED);
+    revocation_free(cache);
+}
+
+static void test_a_download_never_goes_back(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca, { pki_distribution_point() });
+    const struct tls_options opt = { "ssl.", .trust.path = TRUST(ca), .crl_download = true };
+    struct revocation *cache = revocation_of(&opt);
+
+    CRL_FILE("published", { ca, web, .number = 2 });
+    EVENTUALLY(verdict_with(&opt, web) == REVOKED);
+    publish((struct crl_spec){ ca, .number = 1 });
+    assert_int_equal(verdict_with(&opt, web), REVOKED);
+    revocation_free(cache);
+}
+
+static void test_the_watch_warns_of_a_crl_until_it_is_replaced(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    const struct tls_options opt = { "ssl.", .crl_file = CRL_FILE("crl", { ca, NULL, -4 * HOUR, HOUR },
+                                                                  { ca, NULL, -HOUR, -1 }, { ca, NULL, HOUR }) };
+    struct revocation *r = revocation_of(&opt);
+
+    assert_true(pki_warns("CRL expires soon") && pki_warns("CRL expired") && pki_warns("CRL not yet valid"));
+    CRL_FILE("crl", { ca, NULL, -2 * HOUR, HOUR });
+    EVENTUALLY(!pki_warns("revocation"));
+    assert_int_equal(unlink(opt.crl_file), 0);
+    EVENTUALLY(pki_warns("CRL update failed"));
+    revocation_free(r);
+    assert_false(pki_warns("revocation"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        PKI_TEST(test_every_certificate_below_the_anchor_is_checked),
+        PKI_TEST(test_a_crl_needs_a_trusted_signer_of_the_issuers_name),
+        PKI_TEST(test_either_key_of_a_ca_revokes),
+        PKI_TEST(test_the_newest_crl_decides),
+        PKI_TEST(test_only_a_current_crl_admits),
+        PKI_TEST(test_a_crl_admits_only_within_its_scope),
+        PKI_TEST(test_an_older_file_waits_for_the_first_download),
+        PKI_TEST(test_a_download_may_have_the_new_key_but_no_other),
+        PKI_TEST(test_a_download_never_goes_back),
+        PKI_TEST(test_the_watch_warns_of_a_crl_until_it_is_replaced),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,155 @@
+/* Which certificates a trust store admits. Each refused one differs from an admitted one in a single respect. */
+#include "pki.h"
+
+#include <openssl/pkcs12.h>
+
+static bool admits(char *trust_store, const struct identity *client)
+{
+    return pki_verdict(trust_store, client, NULL) == X509_V_OK;
+}
+
+static void test_a_trusted_name_is_not_a_trusted_certificate(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *pinned = ISSUE("web");
+    char *store = TRUST(ca, pinned);
+
+    assert_true(admits(store, pinned));
+    assert_false(admits(store, ISSUE("web", .serial_of = pinned)));
+    assert_false(admits(store, ISSUE("web", .key_of = pinned)));
+    assert_false(admits(store, ISSUE("admin", .key_of = pinned)));
+    assert_false(admits(store, ISSUE("ca", NULL, { CA }, .serial_of = ca)));
+}
+
+static void test_an_issuer_needs_the_key_of_a_trusted_ca(void **state)
+{
+    const struct identity *old = ISSUE("ca", NULL, { CA }), *new = ISSUE("ca", NULL, { CA });
+    const struct identity *of_twin = ISSUE("web", ISSUE("ca", NULL, { CA }));
+
+    assert_true(admits(TRUST(old, new), ISSUE("web", old)));
+    assert_true(admits(TRUST(old, new), ISSUE("web", new)));
+    assert_false(admits(TRUST(old, new), of_twin));
+    assert_false(admits(TRUST(old), of_twin));
+    assert_false(admits(TRUST(old), ISSUE("web", ISSUE("ca2", NULL, { CA }))));
+}
+
+static void test_only_a_ca_issues_certificates(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *leaf = ISSUE("web", ca);
+    const struct identity *signer = ISSUE("signer", NULL, { "keyUsage=keyCertSign" });
+
+    assert_true(admits(TRUST(ca), ISSUE("admin", ISSUE("team", ca, { CA }))));
+    assert_false(admits(TRUST(ca), ISSUE("admin", leaf)));
+    assert_false(admits(TRUST(leaf), ISSUE("admin", leaf)));
+    assert_false(admits(TRUST(signer), ISSUE("admin", signer)));
+}
+
+static void test_a_trusted_intermediate_does_not_admit_its_relatives(void **state)
+{
+    const struct identity *root = ISSUE("root", NULL, { CA }), *team = ISSUE("team", root, { CA });
+
+    assert_true(admits(TRUST(team), ISSUE("web", team)));
+    assert_false(admits(TRUST(team), ISSUE("web", root)));
+    assert_false(admits(TRUST(team), ISSUE("web", ISSUE("team", root, { CA }))));
+}
+
+static void test_only_the_anchor_is_excused(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA ",pathlen:0" }, .end_s = -1);
+    const struct identity *team = ISSUE("team", ca, { CA ",pathlen:0" }), *expired = ISSUE("web", ca, .end_s = -1);
+    char *store = TRUST(ca);
+
+    assert_true(admits(store, ISSUE("web", team)));
+    assert_false(admits(store, expired));
+    assert_int_equal(pki_verdict(store, expired, &(struct trust_rules){ .is_open = true }), X509_V_OK);
+    assert_false(admits(store, ISSUE("web", ca, .start_s = HOUR)));
+    assert_false(admits(store, ISSUE("web", ca, { "1.2.3.4=critical,DER:0500" })));
+    assert_false(admits(store, ISSUE("web", ISSUE("late", ca, { CA }, .end_s = -1))));
+    assert_false(admits(store, ISSUE("web", ISSUE("below", team, { CA }))));
+}
+
+static void test_the_constraints_of_an_anchor_apply(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA, "nameConstraints=permitted;DNS:shop.example" });
+
+    assert_true(admits(TRUST(ca), ISSUE("web", ca, { "subjectAltName=DNS:web.shop.example" })));
+    assert_false(admits(TRUST(ca), ISSUE("web", ca, { "subjectAltName=DNS:webshop.example" })));
+}
+
+static void test_a_certificate_must_allow_its_use(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    char *store = TRUST(ca);
+
+    assert_true(admits(
+        store, ISSUE("web", ca, { "extendedKeyUsage=clientAuth", "keyUsage=digitalSignature", "nsCertType=client" })));
+    assert_false(admits(store, ISSUE("web", ca, { "extendedKeyUsage=serverAuth" })));
+    assert_false(admits(store, ISSUE("web", ca, { "keyUsage=keyEncipherment" })));
+    assert_false(admits(store, ISSUE("web", ca, { "nsCertType=server" })));
+    assert_false(trust_allows_role(ISSUE("web", ca, { "extendedKeyUsage=clientAuth" })->cert, true));
+}
+
+static void test_a_weak_signature_is_refused(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+
+    assert_int_equal(pki_verdict(TRUST(ca), ISSUE("web", ca, .digest = EVP_sha1()), NULL), X509_V_ERR_CA_MD_TOO_WEAK);
+}
+
+static void test_the_client_port_never_trusts_the_cas_of_the_system(void **state)
+{
+    const struct identity *ca = ISSUE("public", NULL, { CA }), *client = ISSUE("web", ca);
+
+    assert_int_equal(setenv("SSL_CERT_FILE", pki_key_store("system", ca), 1), 0);
+    assert_false(admits(NULL, client));
+    assert_false(admits(TRUST(ISSUE("ca", NULL, { CA })), client));
+    assert_int_equal(unsetenv("SSL_CERT_FILE"), 0);
+}
+
+/* Whether a PKCS12 file has a trusted entry. own: its key entry; may be NULL. */
+static bool trusts_pkcs12(struct tls_options opt, const struct identity *own, const struct identity *unmarked)
+{
+    STACK_OF(X509) *certs = sk_X509_new_null();
+    SSL_CTX *ssl = SSL_CTX_new(TLS_method());
+
+    opt.trust.path = pki_path("store.p12");
+    sk_X509_push(certs, unmarked->cert);
+    PKCS12 *store = PKCS12_create("", "own", own ? own->key : NULL, own ? own->cert : NULL, certs, -1, -1, 1, -1, 0);
+    BIO *file = BIO_new_file(opt.trust.path, "w");
+    assert_int_equal(i2d_PKCS12_bio(file, store), 1);
+    BIO_free(file);
+    int rc = trust_use(ssl, &opt, &(struct failure){ "" });
+    PKCS12_free(store);
+    sk_X509_free(certs);
+    SSL_CTX_free(ssl);
+    return rc == 0;
+}
+
+static void test_only_marked_entries_of_a_java_store_are_trusted(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *own = ISSUE("zk", ca);
+    const struct tls_options server = { "ssl.", .port = TLS_PORT_CLIENT }, command = { 0 };
+
+    assert_true(trusts_pkcs12(command, NULL, ca));
+    assert_false(trusts_pkcs12(command, own, ca));
+    assert_false(trusts_pkcs12(server, NULL, ca));
+    assert_false(trusts_pkcs12(server, own, ca));
+    assert_true(trusts_pkcs12((struct tls_options){ "ssl.quorum.", .port = TLS_PORT_ADMIN }, own, ca));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        PKI_TEST(test_a_trusted_name_is_not_a_trusted_certificate),
+        PKI_TEST(test_an_issuer_needs_the_key_of_a_trusted_ca),
+        PKI_TEST(test_only_a_ca_issues_certificates),
+        PKI_TEST(test_a_trusted_intermediate_does_not_admit_its_relatives),
+        PKI_TEST(test_only_the_anchor_is_excused),
+        PKI_TEST(test_the_constraints_of_an_anchor_apply),
+        PKI_TEST(test_a_certificate_must_allow_its_use),
+        PKI_TEST(test_a_weak_signature_is_refused),
+        PKI_TEST(test_the_client_port_never_trusts_the_cas_of_the_system),
+        PKI_TEST(test_only_marked_entries_of_a_java_store_are_trusted),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
