@@ -42,7 +42,7 @@ class Session:
         self.socket: socket.socket | None = None
         self.received = b""
         self.settled = False  # connected, with its watches
-        self.waiting_since = self.due = 0.0
+        self.waiting_since = self.due = self.heard = 0.0
         self.on_timer: Callable[[], None] = self.connect
         self.on_response: Callable[[bytes], None] = self.connected
 
@@ -60,13 +60,15 @@ class Session:
         assert self.socket
         self.socket.sendall(packet)
         self.on_response = on_response
-        self.after(TIMEOUT_S * 2 / 3, self.reconnect)
+        # From the last response, as in Java's client. From the request, no time would be left to reconnect.
+        self.after(self.heard + TIMEOUT_S * 2 / 3 - time.monotonic(), self.reconnect)
 
     def receive(self) -> None:
         assert self.socket
         if not (data := self.socket.recv(4096)):
             raise ConnectionError("closed")
         self.received += data
+        self.heard = time.monotonic()
         if len(self.received) >= 4 + int.from_bytes(self.received[:4], "big"):
             response, self.received = self.received[4:], b""
             self.on_response(response)
