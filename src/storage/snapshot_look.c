@@ -7,8 +7,6 @@
 #include "base/str.h"
 #include "storage/backup.h"
 
-enum { COMPRESS_STEP = 1 << 20 };
-
 static bool format_of_head(const uint8_t head[4], enum snap_format *ret)
 {
     if (head[0] == 0x1f && head[1] == 0x8b)
@@ -32,20 +30,55 @@ bool snapshot_name_is_compressed(const char *name)
     return format_of_name(name) != SNAP_PLAIN;
 }
 
-int snapshot_compress(struct buf snapshot, const char *name, const struct vfs *vfs, struct vfs_file *f)
-{
-    enum snap_format present = SNAP_PLAIN, wanted = format_of_name(name);
-    int rc = 0;
+struct backup_packer {
+    const struct vfs *vfs;
+    struct vfs_file *f;
+    enum snap_format wanted, present;
+    uint8_t head[4];
+    size_t head_len;
+    struct snap_sink *sink; /* NULL until the head is complete */
+};
 
-    if (snapshot.n >= 4 && format_of_head(snapshot.p, &present) && present != SNAP_PLAIN && present != wanted)
-        return RC_UNSUPPORTED;
-    struct snap_sink *sink = snap_sink_new(vfs, f, present == wanted ? SNAP_PLAIN : wanted);
-    for (size_t at = 0; at < snapshot.n && rc == 0; at += COMPRESS_STEP)
-        rc = snap_sink_write(sink, snapshot.p + at, MIN(snapshot.n - at, (size_t)COMPRESS_STEP));
-    if (rc == 0)
-        rc = snap_sink_finish(sink);
-    snap_sink_free(sink);
-    return rc;
+struct backup_packer *backup_packer_new(const char *name, const struct vfs *vfs, struct vfs_file *f)
+{
+    struct backup_packer *p = x_malloc(sizeof(*p));
+
+    *p = (struct backup_packer){ .vfs = vfs, .f = f, .wanted = format_of_name(name), .present = SNAP_PLAIN };
+    return p;
+}
+
+int backup_packer_add(struct backup_packer *p, struct buf part)
+{
+    for (; part.n > 0 && p->head_len < sizeof(p->head); part.n--)
+        p->head[p->head_len++] = *part.p++;
+    if (p->head_len < sizeof(p->head))
+        return 0;
+    if (!p->sink) {
+        bool is_plain = format_of_head(p->head, &p->present) && p->present == SNAP_PLAIN;
+
+        p->sink = snap_sink_new(p->vfs, p->f, is_plain ? p->wanted : SNAP_PLAIN);
+        int rc = snap_sink_write(p->sink, p->head, sizeof(p->head));
+        if (rc < 0)
+            return rc;
+    }
+    return snap_sink_write(p->sink, part.p, part.n);
+}
+
+int backup_packer_finish(struct backup_packer *p)
+{
+    return p->sink ? snap_sink_finish(p->sink) : 0;
+}
+
+bool backup_packer_is_misnamed(const struct backup_packer *p)
+{
+    return p->wanted != SNAP_PLAIN && p->present != SNAP_PLAIN && p->present != p->wanted;
+}
+
+void backup_packer_free(struct backup_packer *p)
+{
+    if (p)
+        snap_sink_free(p->sink);
+    free(p);
 }
 
 /* Copies may have any name, so the content tells. */

@@ -1,8 +1,8 @@
 /* backup.c - a running server's data as a file; see backup.h.
  *
  * The snapshot is checked before anything receives it. It waits in the new file, which only its owner can read since
- * a backup holds every secret. For a stream or a compressed file it waits in memory, because a container may
- * have no writable directory. */
+ * a backup holds every secret. For a stream it waits in memory: a container may have no writable directory, and a
+ * pipe into an encrypting program must leave no plaintext on a disk. */
 #include "backup.h"
 
 #include <errno.h>
@@ -40,12 +40,11 @@ enum {
 
 struct backup {
     struct atomic_file file;
-    int fd;             /* receives the snapshot */
+    int fd;             /* receives the snapshot; in memory for a stream */
     int64_t zxid, size; /* as the server says; -1: it sends no snapshot */
     int64_t got, last_ms;
-    bool buffered;   /* fd is in memory */
-    int64_t written; /* the size of the file */
-    struct failure write_failure;
+    struct backup_packer *packer; /* writes to fd */
+    int64_t written;              /* the size of the file */
     int write_errno;
     struct failure tls; /* what is wrong with our files */
     struct wr answer;   /* what came in place of a snapshot */
@@ -74,7 +73,7 @@ static size_t backup_on_header(char *p, size_t size, size_t n, void *data)
  * the final sync would not repeat it. */
 static bool backup_write_behind(const struct backup *b, size_t added)
 {
-    if (b->got / WRITE_BEHIND_BYTES == (b->got + (int64_t)added) / WRITE_BEHIND_BYTES)
+    if (b->written / WRITE_BEHIND_BYTES == (b->written - (int64_t)added) / WRITE_BEHIND_BYTES)
         return true;
     return fdatasync(b->fd) == 0 || errno == EINVAL;
 }
@@ -89,10 +88,8 @@ static size_t backup_on_data(char *p, size_t size, size_t n, void *data)
         wr_bytes(&b->answer, p, n); /* what is beyond its limit is of no interest */
         return n;
     }
-    if (fd_write_all(b->fd, buf_of(p, n)) < 0 || !backup_write_behind(b, n)) {
-        b->write_errno = errno;
+    if (!b->packer || backup_packer_add(b->packer, buf_of(p, n)) < 0)
         return 0;
-    }
     b->got += (int64_t)n;
     return n;
 }
@@ -131,6 +128,11 @@ static int backup_complain_refused(const struct backup *b, const char *address)
                      error ? error : "no reason given", status, status == 401 || status == 403 ? REFUSAL_ADVICE : "");
     json_decref(answer);
     return code;
+}
+
+static int backup_complain_unwritten(const struct backup *b)
+{
+    return complain(EXIT_ACCESS, "cannot write %s: %s", b->file.path, strerror(b->write_errno));
 }
 
 /* The files of --tls-ca and its like may be of any kind, and curl reads PEM only. */
@@ -186,7 +188,7 @@ static int backup_request(struct backup *b, const char *address, const char *aut
     curl_slist_free_all(routes);
     free(route);
     if (b->write_errno)
-        return complain(EXIT_ACCESS, "cannot write %s: %s", b->file.path, strerror(b->write_errno));
+        return backup_complain_unwritten(b);
     if (rc != CURLE_OK && b->got > 0)
         return complain(EXIT_UNREACHABLE, "download from %s interrupted after %" PRId64 " of %" PRId64 " bytes: %s",
                         address, b->got, b->size, curl_easy_strerror(rc));
@@ -256,6 +258,8 @@ static int backup_receive(struct backup *b, const char *address)
     }
     if (code == EXIT_OK && (b->zxid < 0 || b->status != 200))
         code = backup_complain_refused(b, address);
+    if (code == EXIT_OK && backup_packer_finish(b->packer) < 0)
+        code = backup_complain_unwritten(b);
     return code;
 }
 
@@ -288,7 +292,7 @@ static int64_t received_read(struct vfs_file *f, void *p, size_t n, int64_t at)
 
 static int64_t received_size(struct vfs_file *f)
 {
-    return ((const struct backup *)f)->got;
+    return ((const struct backup *)f)->written;
 }
 
 static void received_close(struct vfs_file *f)
@@ -320,8 +324,20 @@ static int backup_check(struct backup *b)
     return EXIT_OK;
 }
 
+static int received_append(struct vfs_file *f, const void *p, size_t n, int64_t at)
+{
+    struct backup *b = (struct backup *)f;
+
+    b->written = at + (int64_t)n;
+    if (fd_write_all(b->fd, buf_of(p, n)) >= 0 && backup_write_behind(b, n))
+        return 0;
+    b->write_errno = errno;
+    return RC_IO;
+}
+
 static int backup_open(struct backup *b, const char *path)
 {
+    static const struct vfs appender = { .write_at = received_append };
     struct failure err = { "" };
 
     if (atomic_file_locate(&b->file, path, ATOMIC_FILE_PRIVATE | ATOMIC_FILE_STREAM, &err) < 0 ||
@@ -329,50 +345,31 @@ static int backup_open(struct backup *b, const char *path)
         return complain(EXIT_ACCESS, "%s", err.text);
     if (isatty(b->file.fd))
         return complain(EXIT_USAGE, "refusing to write a backup to a terminal: name a file, or redirect the output");
-    b->buffered = b->file.stream || snapshot_name_is_compressed(path);
-    b->fd = b->buffered ? memfd_create("quoll snapshot", MFD_CLOEXEC) : b->file.fd;
+    b->packer = backup_packer_new(path, &appender, (struct vfs_file *)b);
+    b->fd = b->file.stream ? memfd_create("quoll snapshot", MFD_CLOEXEC) : b->file.fd;
     return b->fd < 0 ? complain(EXIT_ACCESS, "cannot buffer the snapshot: %s", strerror(errno)) : EXIT_OK;
-}
-
-/* The write_at of a vfs whose only file is the backup's target. */
-static int target_append(struct vfs_file *f, const void *p, size_t n, int64_t at)
-{
-    struct backup *b = (struct backup *)f;
-
-    b->written = at + (int64_t)n;
-    return atomic_file_add(&b->file, buf_of(p, n), &b->write_failure);
-}
-
-static int backup_write_buffer(struct backup *b, struct buf snapshot)
-{
-    if (snapshot_name_is_compressed(b->file.path)) {
-        int rc =
-            snapshot_compress(snapshot, b->file.path, &(struct vfs){ .write_at = target_append }, (struct vfs_file *)b);
-        if (rc != RC_UNSUPPORTED)
-            return rc;
-        print_warning(
-            "file is not compressed as its name says: %s; use the suffix of the server's snapshot.compression.method",
-            b->file.path);
-    }
-    return atomic_file_add(&b->file, snapshot, &b->write_failure);
 }
 
 static int backup_publish(struct backup *b)
 {
+    struct failure err = { "" };
     int rc = 0;
 
-    b->written = b->got;
+    if (backup_packer_is_misnamed(b->packer))
+        print_warning(
+            "file is not compressed as its name says: %s; use the suffix of the server's snapshot.compression.method",
+            b->file.path);
     if (!snapshot_name_is_compressed(b->file.path))
         warn_of_compressed_name(b->file.path);
-    if (b->buffered) {
-        void *all = mmap(NULL, (size_t)b->got, PROT_READ, MAP_SHARED, b->fd, 0);
+    if (b->file.stream) {
+        void *all = mmap(NULL, (size_t)b->written, PROT_READ, MAP_SHARED, b->fd, 0);
         if (all == MAP_FAILED)
             return complain(EXIT_ACCESS, "cannot buffer the snapshot: %s", strerror(errno));
-        rc = backup_write_buffer(b, buf_of(all, (size_t)b->got));
-        munmap(all, (size_t)b->got);
+        rc = atomic_file_add(&b->file, buf_of(all, (size_t)b->written), &err);
+        munmap(all, (size_t)b->written);
     }
-    if (rc < 0 || atomic_file_commit(&b->file, &b->write_failure) < 0)
-        return complain(EXIT_ACCESS, "%s", b->write_failure.text);
+    if (rc < 0 || atomic_file_commit(&b->file, &err) < 0)
+        return complain(EXIT_ACCESS, "%s", err.text);
     return EXIT_OK;
 }
 
@@ -405,7 +402,8 @@ int backup_save(const char *address, const char *path, const struct backup_namer
     if (code == EXIT_OK) /* standard output may be the stream */
         fprintf(b.file.stream ? stderr : stdout, "%s: %" PRIu64 " znodes at zxid 0x%" PRIx64 ", %" PRId64 " bytes\n",
                 b.file.path, b.znodes, (uint64_t)b.zxid, b.written);
-    if (b.buffered && b.fd >= 0)
+    backup_packer_free(b.packer);
+    if (b.file.stream && b.fd >= 0)
         close(b.fd);
     atomic_file_done(&b.file);
     wr_done(&b.answer);

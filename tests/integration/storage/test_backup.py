@@ -275,9 +275,11 @@ def test_saving_needs_less_memory_than_the_data(build_dir, alone, tmp_path):
     for i in range(64):
         client.create(f"/parent/{i}", bytes(1000000), makepath=True)
     close(client)
-    limit = [] if "san" in build_dir.name else ["prlimit", f"--data={48 * MIB}"]
-    subprocess.run([*limit, build_dir / "quoll", "snapshot", "save", tmp_path / "backup", "--http",
-                    f"127.0.0.1:{alone.props['admin.serverPort']}"], check=True, timeout=WAIT_S)
+    limit = [] if "san" in build_dir.name else [f"--data={48 * MIB}"]
+    small_files = [f"--fsize={8 * MIB}"]  # also limits a file in memory, which --data does not count
+    for name, more in (("backup", []), ("backup.gz", small_files), ("backup.snappy", small_files)):
+        subprocess.run(["prlimit", *limit, *more, build_dir / "quoll", "snapshot", "save", tmp_path / name, "--http",
+                        f"127.0.0.1:{alone.props['admin.serverPort']}"], check=True, timeout=WAIT_S)
 
 
 def test_damage(build_dir, alone, tmp_path):

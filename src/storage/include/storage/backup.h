@@ -26,9 +26,14 @@ int backup_scan(const struct vfs *vfs, const char *path, void (*fn)(void *data, 
 
 /* Whether the name ends in .gz or .snappy. */
 bool snapshot_name_is_compressed(const char *name);
-/* Writes a snapshot to f, sequentially, with the compression that the name asks for. RC_UNSUPPORTED: the snapshot
- * already has the other compression, and nothing was written. Other errors are those of vfs->write_at. */
-int snapshot_compress(struct buf snapshot, const char *name, const struct vfs *vfs, struct vfs_file *f);
+
+/* Writes a snapshot to f as it arrives, sequentially, with the compression that the name asks for. A snapshot that is
+ * compressed already stays as it is. Errors are those of vfs->write_at. vfs and f are borrowed. */
+struct backup_packer *backup_packer_new(const char *name, const struct vfs *vfs, struct vfs_file *f);
+int backup_packer_add(struct backup_packer *p, struct buf part);
+int backup_packer_finish(struct backup_packer *p);
+bool backup_packer_is_misnamed(const struct backup_packer *p); /* the snapshot has the other compression */
+void backup_packer_free(struct backup_packer *p);              /* NULL is fine */
 
 struct snapshot_facts;
 struct storage_config;
