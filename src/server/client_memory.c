@@ -2,6 +2,7 @@
 #include "server_internal.h"
 
 enum { EMPTY_SERVER_BYTES = 32 << 20 };
+enum { FULL_SHARE_MEMBERS = 3 };
 enum { SOCKET_BYTES = 4 << 20 }; /* the default maximum of net.ipv4.tcp_wmem */
 
 /* Sets of uses. */
@@ -119,7 +120,7 @@ static unsigned queue_uses(enum memory_use queue)
 
 static int64_t queue_share(const struct net *n, enum memory_use queue)
 {
-    return queue == USE_REQUESTS ? n->memory.room / 4 : n->memory.room / 2;
+    return queue == USE_REQUESTS ? n->memory.request_share : n->memory.room / 2;
 }
 
 static inline bool share_is_used(const struct net *n, enum memory_use queue)
@@ -131,7 +132,7 @@ void memory_look(struct net *n)
 {
     struct net_memory *m = &n->memory;
 
-    if (LIKELY(!m->is_short && !is_notable(n, OF_PROCESS | OF_RESPONSES, m->room / 4)))
+    if (LIKELY(!m->is_short && !is_notable(n, OF_PROCESS | OF_RESPONSES, m->request_share)))
         return;
     m->is_full[USE_REQUESTS] = !list_empty(&m->queues[USE_REQUESTS]) || share_is_used(n, USE_REQUESTS);
     m->is_full[USE_RESPONSES] = !list_empty(&m->queues[USE_RESPONSES]) || share_is_used(n, USE_RESPONSES);
@@ -168,13 +169,38 @@ void memory_bound_socket(struct net *n, struct conn *c)
     }
 }
 
+void memory_count_sliced(struct net *n, struct sliced_value value, int readers)
+{
+    struct net_memory *m = &n->memory;
+
+    if (value.bytes == 0)
+        return;
+    intptr_t before = (intptr_t)u64map_del(&m->sliced_values, value.id), after = before + readers;
+
+    if (after > 0)
+        (void)u64map_set(&m->sliced_values, value.id, (void *)after);
+    if (before == 0 || after == 0)
+        m->sliced_value_bytes += readers * (int64_t)value.bytes;
+    if (m->sliced_values.len == 0)
+        u64map_done(&m->sliced_values, NULL);
+}
+
+static bool copies_would_fit(const struct net *n, struct sliced_value value)
+{
+    const struct net_memory *m = &n->memory;
+
+    if (value.bytes == 0)
+        return m->sliced_lists < SLICED_LISTS_MAX;
+    return m->sliced_values.len == 0 || u64map_get(&m->sliced_values, value.id) ||
+           (m->sliced_value_bytes + (int64_t)value.bytes) * n->s->net_count <= n->s->clients.least / 2;
+}
+
 /* A sliced response is lost if too much changes under it. Where that may happen, a response stays whole if it fits, and
  * the next ones wait. */
-bool memory_prefers_slices(const struct net *n, const struct conn *c, bool is_list)
+bool memory_prefers_slices(const struct net *n, const struct conn *c, struct sliced_value value)
 {
     int64_t held = held_by_all(n->s, OF_RESPONSES) - (int64_t)c->memory.counted[USE_RESPONSES] + (int64_t)c->out.cap;
-    bool may_be_lost = (is_list && n->memory.sliced_lists >= SLICED_LISTS_MAX) ||
-                       (int64_t)tree_views_memory(n->s->tree) > n->s->clients.least / 2;
+    bool may_be_lost = !copies_would_fit(n, value) || (int64_t)tree_views_memory(n->s->tree) > n->s->clients.least / 2;
 
     return held > n->memory.room / 8 * (may_be_lost ? 5 : 2);
 }
@@ -241,8 +267,10 @@ void memory_begin_turn(struct net *n)
 {
     const struct server_memory *all = &n->s->clients;
     int64_t budget = atomic_load_explicit(&all->budget, RELAXED);
+    int64_t members = atomic_load_explicit(&all->members, RELAXED);
 
     n->memory.room = MAX(budget - atomic_load_explicit(&all->watches, RELAXED), all->least / 2);
+    n->memory.request_share = n->memory.room / 4 * FULL_SHARE_MEMBERS / MAX(members, (int64_t)FULL_SHARE_MEMBERS);
     if (LIKELY(!n->memory.is_short)) /* then no connection waits */
         return;
     queue_serve(n, USE_REQUESTS);

@@ -5,6 +5,7 @@
  * Queues     Requests may take a quarter of the room, and responses half. Each has its own queue, so unread responses
  *            delay no write, and writes that wait for a leader delay no read. Only memory that becomes free without
  *            further admissions counts for a queue. The last quarter is for watch events, which cannot wait.
+ * Members    Each member holds the writes of all. So together they admit no more than three members would.
  * Small      A small request with a small response needs no admission. Pings pass a request that waits.
  * Slices     Before responses have to wait, the long ones are sent in slices (conn_batch.c). A client that does not read
  *            then holds little.
@@ -17,6 +18,7 @@
 #include <stdatomic.h>
 
 #include "base/list.h"
+#include "base/map.h"
 
 struct conn;
 struct net;
@@ -26,7 +28,7 @@ enum {
     SMALL_REQUEST = 4 << 10,
     SMALL_RESPONSE = 16 << 10,
     SOCKET_UNSENT_MAX = 64 << 10, /* see transport_limit_unsent */
-    WRITE_COPIES = 3,             /* that a server holds of a write in flight */
+    WRITE_COPIES = 3,             /* a write in flight counts so many times */
     SLICED_LISTS_MAX = 64,        /* on one thread. Each keeps its own record of the children that come and go */
 };
 
@@ -38,6 +40,12 @@ enum memory_use {
     MEMORY_USES,
 };
 enum { MEMORY_QUEUES = USE_RESPONSES + 1 };
+
+/* One version of a znode's data. If it changes while it is sent in slices, its readers share one copy. */
+struct sliced_value {
+    uint64_t id;
+    size_t bytes; /* 0: the response is no value */
+};
 
 struct conn_memory {
     size_t counted[MEMORY_USES];   /* see conn_count */
@@ -51,10 +59,12 @@ struct conn_memory {
 
 struct net_memory {
     _Atomic int64_t held[MEMORY_USES];
-    int64_t watches, room;
+    int64_t watches, room, request_share;
     struct list queues[MEMORY_QUEUES];
     bool newest_is_next[MEMORY_QUEUES];
     uint32_t sliced_lists, unlimited_sockets;
+    struct u64map sliced_values; /* the number of readers, by sliced_value.id */
+    int64_t sliced_value_bytes;  /* what their copies would take */
     /* As of memory_look: */
     bool is_full[MEMORY_QUEUES];
     bool is_short; /* input is read in small parts, and a connection has one write in flight at most */
@@ -63,6 +73,7 @@ struct net_memory {
 struct server_memory {
     int64_t least;                         /* of the budget; also the limit of the copies for batched reads */
     _Atomic int64_t budget;                /* set by the core thread */
+    _Atomic int64_t members;               /* with observers; set by the core thread */
     _Atomic int64_t watches;               /* of all net threads */
     _Atomic int64_t wanted[MEMORY_QUEUES]; /* by all connections that wait */
 };
@@ -88,7 +99,8 @@ void memory_forget(struct net *n, struct conn *c); /* it executes no more reques
 void memory_begin_turn(struct net *n);             /* serves the queues */
 bool memory_is_awaited(const struct net *n);
 /* Under the read slot. The connection's buffer ends with a long response: is it to be sent in slices instead? */
-bool memory_prefers_slices(const struct net *n, const struct conn *c, bool is_list);
+bool memory_prefers_slices(const struct net *n, const struct conn *c, struct sliced_value value);
+void memory_count_sliced(struct net *n, struct sliced_value value, int readers); /* 1 or -1 */
 
 /* ---- client_eviction.c. Not under the read slot ---- */
 void evict_if_stalled(struct net *n, struct conn *c);

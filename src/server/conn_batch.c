@@ -16,6 +16,7 @@ struct conn_batch {
     struct read_batch *read;
     int64_t since_us;
     size_t request_len;
+    struct sliced_value value;
     bool was_queued;              /* `quoll top` has counted it then */
     struct client_request sample; /* for `quoll top`: its body is only the start */
     uint8_t sample_body[];
@@ -44,6 +45,7 @@ void conn_batch_begin(struct net *n, struct conn *c, const struct client_request
                                                            .slice_bytes = conn_batch_suits(n, q) ? 0 : SHORT_SLICE });
     b->since_us = c->in_since_us;
     b->request_len = body_len;
+    b->value = (struct sliced_value){ 0 };
     b->was_queued = false;
     b->sample = *q;
     b->sample.body = buf_of(memcpy(b->sample_body, q->body.p, sample_len), sample_len);
@@ -59,10 +61,23 @@ void conn_batch_begin_queued(struct net *n, struct conn *c, const struct client_
     (void)read_batch_take(c->batch->read, q->body); /* it takes all */
 }
 
+static struct sliced_value value_read_by(const struct net *n, const struct client_request *q)
+{
+    struct rd body = rd_buf(q->body);
+    struct jstr path = jute_read_str(&body);
+    struct zk_stat stat;
+
+    if (q->op != ZK_OP_GET_DATA || tree_exists(n->s->tree, path, NULL, true, &stat) != ZK_OK)
+        return (struct sliced_value){ 0 };
+    return (struct sliced_value){ hash_bytes(path.p, (size_t)path.n) + (uint64_t)stat.mzxid, (size_t)stat.data_length };
+}
+
 /* The size of a list is known only once it is built. */
 bool conn_batch_replace(struct net *n, struct conn *c, const struct client_request *q, size_t at)
 {
-    if ((q->op != ZK_OP_GET_DATA && !is_plain_list(q->op)) || !memory_prefers_slices(n, c, is_plain_list(q->op))) {
+    struct sliced_value value = value_read_by(n, q);
+
+    if ((value.bytes == 0 && !is_plain_list(q->op)) || !memory_prefers_slices(n, c, value)) {
         conn_count(n, c); /* at once, for the other net threads */
         return false;
     }
@@ -73,6 +88,8 @@ bool conn_batch_replace(struct net *n, struct conn *c, const struct client_reque
     c->out = unsent;
     c->out_sent = 0;
     conn_batch_begin(n, c, q, q->body.n);
+    c->batch->value = value;
+    memory_count_sliced(n, value, 1);
     return true;
 }
 
@@ -81,6 +98,7 @@ void conn_batch_drop(struct net *n, struct conn *c)
     if (!c->batch)
         return;
     n->memory.sliced_lists -= is_plain_list(c->batch->sample.op);
+    memory_count_sliced(n, c->batch->value, -1);
     read_batch_free(c->batch->read);
     free(c->batch);
     c->batch = NULL;

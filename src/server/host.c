@@ -433,6 +433,7 @@ static void host_config_changed(void *data, const struct quorum_config *c)
     struct server *s = data;
 
     move_clients(s, c);
+    atomic_store(&s->clients.members, (int64_t)c->members_len);
     atomic_store(&s->listed, quorum_config_member(c, s->my_sid) != NULL);
 }
 
@@ -706,6 +707,7 @@ int host_peer_new(struct server *s, struct failure *err)
     };
     int rc = host_load_credentials(s, err);
 
+    atomic_store(&s->clients.members, (int64_t)s->cfg->members->members_len);
     s->keeper = (struct dynconf_keeper){ &s->storage, s->cfg->reconfig_enabled ? s->cfg->path : NULL, s->my_sid };
     if (rc == 0)
         rc = peer_new(&host, s->tree, &s->peer, err);

@@ -128,3 +128,30 @@ def test_writers_wait_for_a_slow_quorum_and_delay_no_reader(build_dir, connect):
             for follower in followers:
                 follower.resume()
         assert set(errors) == {0}
+
+
+def test_the_members_of_a_large_ensemble_admit_as_many_writes_as_three(build_dir, connect):
+    """The leader holds the writes of all. One of three members would admit seven here."""
+    props = {**PROPS, "tickTime": 2000, "quoll.memoryInMb": 128, "quoll.netThreads": 1, "quoll.leaderTimeoutMs": 0}
+    with Ensemble(build_dir, "qqqQQQQ", props) as e, ThreadPoolExecutor(8) as pool:
+        observer = e.servers[-1]
+        reader, *writers = (connect(observer) for _ in range(9))
+        assert call(reader, j.CREATE, j.create("/big", b"", OPEN, 0))[2] == 0
+        together(observer, writers, WRITE[:1000])
+        for _ in range(2):
+            call(reader, j.PING, xid=PING_XID)
+        assert figure(observer, "client_memory_bytes") // (3 * MB) == 3
+        assert set(pool.map(lambda link: link.send(WRITE[1000:]) or reply(link)[2], writers)) == {0}
+
+
+def test_readers_of_different_large_values_are_answered_although_all_of_them_change(server, connect):
+    paths, old, writer = [f"/{n}" for n in range(16)], VALUE[:MB // 2], connect(server)
+    for path in paths:
+        assert call(writer, j.CREATE, j.create(path, old, OPEN, 0))[2] == 0
+    readers = [connect(server) for _ in paths]
+    for link, path in zip(readers, paths):
+        link.send(j.request(7, j.GET_DATA, j.path_flag(path, 0)))
+    writer.send(b"".join(j.request(8, j.SET_DATA, j.set_data(path, b"new", -1)) for path in paths))
+    assert {reply(writer)[2] for _ in paths} == {0}
+    with ThreadPoolExecutor(len(readers)) as pool:
+        assert set(pool.map(value_of, readers)) <= {old, b"new"}
