@@ -189,6 +189,7 @@ struct peer {
     struct VEC(struct log_read *) logs;
     struct {
         int64_t checked_ms, snapshot_bytes;
+        bool received; /* more than pings from the leader, since checked_ms */
     } progress;
     struct renewal renewal;
     struct control control;

@@ -109,6 +109,7 @@ void learn_packet(void *data, const struct qpacket *q)
         return;
     liveness_traffic(p->liveness, p->follow_sid, p->now_ms);
     heartbeats_before_transaction(p, q->data.p ? (size_t)q->data.n : 0);
+    p->progress.received |= q->type != QP_PING;
     zab_learner_packet(p->learner, q);
     learn_settle_pause(p);
 }
@@ -147,6 +148,7 @@ static int64_t take_snapshot(void *data, const uint8_t *bytes, size_t n, bool *r
     struct failure err = { "" };
     size_t used = 0;
 
+    p->progress.received = true;
     zab_learner_heard(p->learner);
     int rc = snap_decoder_feed(p->decoder, bytes, n, &used, &err);
 

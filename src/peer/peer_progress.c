@@ -10,22 +10,30 @@ static struct zab_transfer transfer_of(void *data, uint64_t conn)
     return (struct zab_transfer){ .sent = f.sent, .queued = f.queued };
 }
 
-/* The learner reads nothing meanwhile, and its effects wait for the job. An Apache leader would take any packet for
- * the acknowledgement of NEWLEADER. */
-static void report_storing(struct peer *p)
+static bool snapshot_has_grown(struct peer *p)
 {
     int64_t written = p->host.storage->meter ? p->host.storage->meter->snapshot_bytes : 0;
-    struct wr ping = wr_init(0);
 
-    if (written == p->progress.snapshot_bytes)
-        return;
+    if (!zab_learner_stores_snapshot(p->learner) || written == p->progress.snapshot_bytes)
+        return false;
     p->progress.snapshot_bytes = written;
     p->stuck_ms = 0;
-    if (!trust_is_told(p, p->follow_sid))
+    return true;
+}
+
+/* The leader sees neither this disk nor the megabytes in sockets and proxies. The packet is no effect of the learner,
+ * because those wait while it stores a snapshot. */
+static void report_sync_progress(struct peer *p)
+{
+    bool advanced = snapshot_has_grown(p) || p->progress.received;
+    struct wr packet = wr_init(0);
+
+    p->progress.received = false;
+    if (!advanced || !zab_learner_reports_progress(p->learner))
         return;
-    ping_reply_packet(&ping, 0, NULL, 0);
-    p->host.net->leader_send(p->net, buf_of(ping.p, ping.n));
-    wr_done(&ping);
+    qpacket_encode_bare(&packet, QP_PROGRESS, 0);
+    p->host.net->leader_send(p->net, buf_of(packet.p, packet.n));
+    wr_done(&packet);
 }
 
 void progress_poll(struct peer *p)
@@ -35,6 +43,6 @@ void progress_poll(struct peer *p)
     p->progress.checked_ms = p->now_ms;
     if (p->leader && p->awaited == 0)
         zab_leader_check_transfers(p->leader, transfer_of, p);
-    else if (p->learner && zab_learner_stores_snapshot(p->learner))
-        report_storing(p);
+    else if (p->learner)
+        report_sync_progress(p);
 }

@@ -21,7 +21,7 @@ void peer_send_leaderinfo(struct zab_leader *l, struct leader_peer *p)
     p->state = PEER_WAIT_ACKEPOCH;
     p->read_deadline_ms = l->now_ms + init_ms(&l->opt.start);
     leader_info_packet(effects_packet(&l->fx), newleader_zxid(l),
-                       p->knows & (QP_KNOWS_RENEWALS | QP_KNOWS_KEEPER | QP_KNOWS_CONTROL));
+                       p->knows & (QP_KNOWS_RENEWALS | QP_KNOWS_KEEPER | QP_KNOWS_CONTROL | QP_KNOWS_PROGRESS));
     effects_send_scratch(&l->fx, p->conn);
 }
 
@@ -311,8 +311,6 @@ static void peer_on_traffic(struct zab_leader *l, struct leader_peer *p, const s
             bcast_ack(l, p, q->zxid);
         return;
     case QP_PING:
-        if (p->state == PEER_SYNCED) /* it is storing the snapshot */
-            sync_advanced(l, p);
         p->echoed = q->zxid;
         if (peer_take_touches(l, p, q))
             bcast_pong(l, p);
@@ -349,6 +347,10 @@ void zab_leader_peer_packet(struct zab_leader *l, uint64_t conn, const struct qp
 
     if (!p || l->phase == ZAB_LEADER_STOPPED)
         return;
+    if (q->type == QP_PROGRESS && p->op_sent) {
+        sync_advanced(l, p);
+        return;
+    }
     p->last_heard_ms = l->now_ms;
     if (p->state != PEER_NEW)
         p->deadline_tick = MAX(p->deadline_tick, l->tick + l->opt.start.sync_limit);

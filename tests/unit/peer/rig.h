@@ -54,8 +54,9 @@ struct rig_server {
 
     /* Set by tests. */
     bool paused, disk_stalled;
-    bool absent;        /* see rig_set_absent */
-    int bytes_per_step; /* that it receives on the first connection to its leader; 0: all */
+    bool absent;           /* see rig_set_absent */
+    int bytes_per_step;    /* that it receives on the first connection to its leader; 0: all */
+    size_t buffered_bytes; /* of that connection, which the leader takes for sent: sockets and proxies hold them */
 
     /* What the peer has told its host. */
     struct quorum_config *proposed; /* a reference to the stored one, or NULL */

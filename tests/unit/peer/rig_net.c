@@ -156,7 +156,8 @@ static void run_leader_end(struct qnet *q, uint64_t conn, struct wire *w)
     const struct qnet_events *ev = &q->server->events;
     bool flowing = flows(w->learner_sid, w->leader_sid, w->channel);
 
-    if (SERVER(w->learner_sid)->bytes_per_step == 0 || w->learner.in.n == 0 || w->leader.closed)
+    if (SERVER(w->learner_sid)->bytes_per_step == 0 || w->learner.in.n <= SERVER(w->learner_sid)->buffered_bytes ||
+        w->leader.closed)
         end_stream(w, conn);
     if (!w->leader.open && q->listening && flowing && !w->learner.closed) {
         w->leader.open = true;
@@ -275,8 +276,11 @@ static void net_peer_close(struct qnet *q, uint64_t conn)
 static bool net_peer_figures(const struct qnet *q, uint64_t conn, struct qnet_peer_figures *ret)
 {
     const struct wire *w = net.wires.items[conn - 1];
+    size_t buffered = MIN(w->learner.in.n, SERVER(w->learner_sid)->buffered_bytes);
 
-    *ret = (struct qnet_peer_figures){ .queued = w->learner.in.n, .sent = w->learner.consumed, .from = "learner:1" };
+    *ret = (struct qnet_peer_figures){ .queued = w->learner.in.n - buffered,
+                                       .sent = w->learner.consumed + buffered,
+                                       .from = "learner:1" };
     return !w->leader.closed;
 }
 

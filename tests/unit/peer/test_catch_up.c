@@ -115,6 +115,24 @@ static void test_the_leader_reads_only_the_missing_log_and_only_once(void **stat
     assert_in_range(read_bytes, 8 * MIB, written_bytes + 2 * MIB);
 }
 
+static void least_lag_budget(struct server_config *cfg)
+{
+    short_window(cfg);
+    cfg->memory_mb = 32; /* 4 MiB */
+}
+
+static void test_the_slices_for_a_slow_learner_fit_into_a_small_lag_budget(void **state)
+{
+    struct rig_client *c = start(3, least_lag_budget);
+
+    stop_server(1);
+    for (int i = 0; i < 10; i++)
+        write_and_wait(c, 8, 128 * KIB);
+    SERVER(1)->bytes_per_step = 64 * KIB;
+    rejoin_beside_writes(c, 0, 0);
+    assert_int_equal(rig_info(3).counts.snap_count, 0);
+}
+
 static void test_a_learner_arrives_although_each_turn_commits_more_than_the_window(void **state)
 {
     struct rig_client *c = start(3, short_window);
@@ -215,6 +233,21 @@ static void test_a_slow_diff_outlasts_init_limit(void **state)
     assert_true(rejoin_beside_writes(c, 0, 0) > 2 * INIT_LIMIT_MS);
 }
 
+static void test_a_slow_sync_outlasts_init_limit_in_the_buffers_of_the_network(void **state)
+{
+    for (int by_snapshot = 0; by_snapshot <= 1; by_snapshot++) {
+        struct rig_client *c = start(3, by_snapshot ? explicit_factor : NULL);
+
+        stop_server(1);
+        write_and_wait(c, by_snapshot ? 4 : 400, by_snapshot ? 500 * KIB : KIB);
+        SERVER(1)->bytes_per_step = 100;
+        SERVER(1)->buffered_bytes = MIB;
+        assert_true(rejoin_beside_writes(c, 0, 0) > 2 * INIT_LIMIT_MS);
+        assert_int_equal(rig_info(3).counts.snap_count, by_snapshot);
+        rig_teardown(state);
+    }
+}
+
 static void test_the_backlog_before_uptodate_outlasts_sync_limit(void **state)
 {
     struct rig_client *c = start(3, NULL);
@@ -303,6 +336,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_the_leader_reads_only_the_missing_log_and_only_once, rig_teardown),
+        cmocka_unit_test_teardown(test_the_slices_for_a_slow_learner_fit_into_a_small_lag_budget, rig_teardown),
         cmocka_unit_test_teardown(test_a_learner_arrives_although_each_turn_commits_more_than_the_window, rig_teardown),
         cmocka_unit_test_teardown(test_a_long_diff_is_applied_in_parts_however_much_memory_there_is, rig_teardown),
         cmocka_unit_test_teardown(test_a_replaced_leader_is_truncated_from_the_log_and_keeps_its_client, rig_teardown),
@@ -310,6 +344,7 @@ int main(void)
         cmocka_unit_test_teardown(test_writes_during_a_snapshot_come_from_memory, rig_teardown),
         cmocka_unit_test_teardown(test_a_learner_waits_for_what_the_leaders_disk_lacks, rig_teardown),
         cmocka_unit_test_teardown(test_a_slow_diff_outlasts_init_limit, rig_teardown),
+        cmocka_unit_test_teardown(test_a_slow_sync_outlasts_init_limit_in_the_buffers_of_the_network, rig_teardown),
         cmocka_unit_test_teardown(test_the_backlog_before_uptodate_outlasts_sync_limit, rig_teardown),
         cmocka_unit_test_teardown(test_a_new_leader_and_its_followers_wait_for_a_slow_snapshot, rig_teardown),
         cmocka_unit_test_teardown(test_a_new_leader_gives_up_on_a_snapshot_that_stands_still, rig_teardown),

@@ -43,7 +43,8 @@
     X(LEAVE, 1004)           \
     X(RENEW, 1005)           \
     X(CONTROL, 1006)         \
-    X(PROBE, 1007)
+    X(PROBE, 1007)           \
+    X(PROGRESS, 1008)
 /* From 1001 on: Quoll's own, for planned hand-overs and stops (zab.h). A leader sends them only to
  * servers that said QP_KNOWS_HANDOVER, so never to Apache's. Apache's leader ignores LEAVE. */
 enum qp_type {
@@ -102,6 +103,7 @@ static inline struct rd qp_data_rd(struct jbuf data)
 #define QP_IS_SUFFICIENT    64  /* it could lead without another server confirming its data */
 #define QP_KNOWS_KEEPER     128 /* the writes of core/keeper.h */
 #define QP_KNOWS_CONTROL    256 /* see control.h, and known_move */
+#define QP_KNOWS_PROGRESS   512 /* a learner sends PROGRESS while its sync advances */
 struct learner_info {
     bool anonymous; /* no sid: the leader assigns -1, -2, ... */
     int64_t sid;

@@ -352,6 +352,7 @@ void zab_learner_opened(struct zab_learner *l);
 /* May the next packet be given? False while the machine waits for its disk: leave the bytes in the
  * socket. */
 bool zab_learner_ready(const struct zab_learner *l);
+bool zab_learner_reports_progress(const struct zab_learner *l);          /* it syncs, and may send PROGRESS */
 bool zab_learner_stores_snapshot(const struct zab_learner *l);           /* ZAB_STORE_SNAPSHOT is not answered yet */
 void zab_learner_packet(struct zab_learner *l, const struct qpacket *p); /* only when ready */
 void zab_learner_closed(struct zab_learner *l);
