@@ -199,4 +199,4 @@ def ephemerals_and_sessions(server):
 def assert_digests_agree(servers):
     for s in servers:
         found = s.mntr().get("zk_digest_mismatches_count")
-        assert found == "0", f"server {s.myid}: {found}"
+        assert found == "0", f"server {s.myid}: {found}\n" + "".join(re.findall(r".*[Dd]igest.*\n", s.log_tail(5000))[:20])
