@@ -497,6 +497,98 @@ static void test_close_orders(void **state)
     }
 }
 
+static void open_with_children(int count)
+{
+    struct wr names = wr_init(0);
+
+    for (int i = 0; i < count; i++)
+        wr_printf(&names, "%s%d", i ? " " : "", i);
+    fake_open((struct quoll_options){ .servers = "a" });
+    assert_int_equal(quoll_cache_open(F.c, "/t", &HANDLER, &cache), 0);
+    fake_up();
+    expect_op(ZK_OP_ADD_WATCH);
+    answer(0);
+    give_data("/t", "r", stat_of(1, 3, count));
+    give_children("/t", wr_cstr(&names), stat_of(1, 3, count));
+    wr_done(&names);
+    (void)told();
+}
+
+static void test_a_change_overtakes_a_walk_with_its_ancestors(void **state)
+{
+    open_with_children(500);
+    event(QUOLL_EVENT_DATA_CHANGED, "/t/499/x");
+    for (int i = 0; i < 256; i++) { /* those in flight */
+        expect_op(ZK_OP_GET_DATA);
+        answer(QUOLL_NO_NODE);
+    }
+    give_data("/t/499", "p", stat_of(2, 3, 1));
+    give_data("/t/499/x", "new", stat_of(4, 4, 0));
+    assert_string_equal(told(), "+/t/499:p +/t/499/x:new ");
+    done();
+}
+
+static void test_a_walk_ends_while_a_node_keeps_changing(void **state)
+{
+    open_synced();
+    reconnect();
+    event(QUOLL_EVENT_DATA_CHANGED, "/t");
+    give_data("/t", "r", stat_of(1, 9, 2));
+    event(QUOLL_EVENT_DATA_CHANGED, "/t");
+    give_children("/t", "a b", stat_of(1, 9, 2));
+    event(QUOLL_EVENT_DATA_CHANGED, "/t");
+    give_data("/t", "s", stat_of(10, 9, 2));
+    give_data("/t/a", "1", stat_of(2, 2, 0));
+    event(QUOLL_EVENT_DATA_CHANGED, "/t/b");
+    give_data("/t/b", "2", stat_of(3, 3, 0));
+    assert_string_equal(told(), "*/t:s synced ");
+    done();
+}
+
+static void test_a_deletion_during_a_walk_follows_what_replaces_it(void **state)
+{
+    open_synced();
+    event(QUOLL_EVENT_CREATED, "/t/a/old");
+    give_data("/t/a/old", "1", stat_of(4, 4, 0));
+    (void)told();
+    reconnect();
+    event(QUOLL_EVENT_DELETED, "/t/a/old");
+    give_data("/t", "r", stat_of(1, 3, 2));
+    give_children("/t/a", "new", stat_of(2, 6, 1));
+    give_data("/t/b", "2", stat_of(3, 3, 0));
+    give_data("/t/a/new", "2", stat_of(5, 5, 0));
+    give_nothing("/t/a/old");
+    assert_string_equal(told(), "+/t/a/new:2 -/t/a/old:1 ");
+    done();
+}
+
+static void test_a_selection_with_per_node_watches(void **state)
+{
+    const struct cache_selection selection = { .subtrees = { (char *[]){ (char[]){ "/t/a/x" } }, 1 } };
+
+    fake_open((struct quoll_options){ .servers = "a" });
+    assert_int_equal(cache_open_selected(F.c, "/t", &selection, &HANDLER, &cache), 0);
+    fake_up();
+    expect_path(ZK_OP_ADD_WATCH, "/t/a/x");
+    answer(QUOLL_UNIMPLEMENTED);
+    cut();
+    expect_dial(0);
+    answer_connect(7, 7, 9000, false);
+    (void)told();
+    give_data("/t", "r", stat_of(1, 2, 100));
+    give_data("/t/a", "1", stat_of(2, 2, 100));
+    give_nothing("/t/a/x");
+    expect_path(ZK_OP_EXISTS, "/t/a/x");
+    answer(QUOLL_NO_NODE);
+    event(QUOLL_EVENT_CREATED, "/t/a/x");
+    give_data("/t/a/x", "2", stat_of(3, 3, 0));
+    give_children("/t/a/x", "", stat_of(3, 3, 0));
+    expect_silence();
+    assert_string_equal(told(), "+/t:r +/t/a:1 synced +/t/a/x:2 ");
+    assert_false(cache_selects(cache, "/t/a/xy"));
+    done();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -518,6 +610,10 @@ int main(void)
         cmocka_unit_test(test_close_from_a_callback),
         cmocka_unit_test(test_close_another_when_stale),
         cmocka_unit_test(test_close_orders),
+        cmocka_unit_test(test_a_change_overtakes_a_walk_with_its_ancestors),
+        cmocka_unit_test(test_a_walk_ends_while_a_node_keeps_changing),
+        cmocka_unit_test(test_a_deletion_during_a_walk_follows_what_replaces_it),
+        cmocka_unit_test(test_a_selection_with_per_node_watches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 #include "base/arena.h"
 #include "base/list.h"
 #include "base/str.h"
+#include "base/strs.h"
 #include "quoll/quoll.h"
 
 /* Follows the connection's state, as the tree cache does. */
@@ -36,6 +37,22 @@ void client_forget_watch(quoll_client *c, const char *path, quoll_watch_fn watch
  * QUOLL_MARSHALLING_ERROR, and the connection stays open. */
 int client_multi_read(quoll_client *c, const struct quoll_op *ops, size_t count, uint32_t max_reply, quoll_done_fn done,
                       void *data);
+
+/* A part of a cache's tree. The ancestors of the subtrees are cached too, without their other children. The root, if it
+ * is only an ancestor, is not watched: its changes and its deletion may go unnoticed. */
+struct cache_selection {
+    struct strs subtrees; /* absolute paths, which need not exist */
+    char *except;         /* a subtree of those that is not read; may be NULL */
+};
+/* quoll_cache_open for a part of the tree. The selection is copied. */
+int cache_open_selected(quoll_client *c, const char *root, const struct cache_selection *selection,
+                        const struct quoll_cache_handler *h, quoll_cache **ret);
+/* Returns whether the selection differs from the last one. If so, the znodes that have left it are reported as removed,
+ * and on_synced follows when the new ones are read. Not for the cache's own callbacks. */
+bool cache_select(quoll_cache *cache, const struct cache_selection *selection);
+bool cache_selects(const quoll_cache *cache, const char *path);
+/* Has the current connection shown that this znode exists, with the data that the cache has? */
+bool cache_has_confirmed(const quoll_cache *cache, const char *path);
 
 /* Does the server not let us read `path`, a znode above it, or one below it, for whatever reason? What the cache has
  * there may be old, and znodes may be missing. */
