@@ -165,6 +165,8 @@ sync:
 
 dns:
   enabled:
+  # Run this many pods. Empty: one on each node, which loads the ensemble in a large cluster.
+  replicas:
   # A separate zone, so that cluster.local never depends on ZooKeeper.
   zones: [quoll.internal]
   # Clusters to serve, nearest first. Empty: clusterName.

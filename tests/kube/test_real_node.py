@@ -2,6 +2,7 @@
 
 The pods' logs of each test are in the cluster's directory, as NAMESPACE.log.
 """
+import concurrent.futures
 import json
 import os
 import socket
@@ -139,6 +140,30 @@ def test_rolling_upgrade_and_scaling_lose_no_write_or_session(release):
     release.assert_nothing_lost(load)
     release.assert_no_restarts()
     release.test()
+
+
+def test_switching_between_dns_on_each_node_and_replicas_loses_no_query(release):
+    release.install(replicas=1, sync={"replicas": 1}, dns=dns_values(release))
+    check_discovery(release, "web")
+    query = ["dig", f"@{QUOLL_DNS[release.cluster.family]}", "+tries=1", f"web.{release.namespace}.svc.quoll.internal"]
+
+    def kinds():
+        names = release.kubectl("get", "daemonset,deployment", "-o", "name").split()
+        return [name.split(".")[0] for name in names if name.endswith("/quoll-dns")]
+
+    def switch(replicas, kind):
+        release.upgrade(dns={**dns_values(release), "replicas": replicas})
+        assert kinds() == ["daemonset", "deployment"]
+        release.upgrade()
+        assert kinds() == [kind]
+        release.wait(lambda: len(release.pods("dns")) == (replicas or 1), "the end of the old pods")
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for step in (2, "deployment"), (None, "daemonset"):
+            switching = pool.submit(switch, *step)
+            while not concurrent.futures.wait([switching], 0.2).done:
+                assert "status: NOERROR" in subprocess.check_output(query, text=True)
+            switching.result()
 
 
 def test_lost_volumes_are_repaired(release):

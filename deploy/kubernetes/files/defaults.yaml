@@ -104,6 +104,7 @@ sync:
     limits: {memory: 512Mi}
 dns:
   enabled: null
+  replicas: null
   zones: [quoll.internal]
   clusters: []
   outside: false

@@ -31,6 +31,18 @@ container:
   - {name: dns-tcp, protocol: TCP, containerPort: 1053}
 {{- end }}
 
+{{- /*
+After a switch between DaemonSet and Deployment, prints the old object as JSON until the new one has an available pod.
+Helm would otherwise delete it at once.
+*/}}
+{{- define "quoll.dns.outgoing" }}
+{{- $kinds := ternary (list "Deployment" "DaemonSet") (list "DaemonSet" "Deployment") (empty .Values.dns.replicas) }}
+{{- $old := lookup "apps/v1" (first $kinds) .Release.Namespace (print .Quoll.name "-dns") }}
+{{- $new := lookup "apps/v1" (last $kinds) .Release.Namespace (print .Quoll.name "-dns") }}
+{{- $serves := or (dig "status" "availableReplicas" 0 $new) (dig "status" "numberAvailable" 0 $new) }}
+{{- if and $old (include "quoll.owns" (list . $old)) (not $serves) }}{{ toJson $old }}{{ else }}{}{{ end }}
+{{- end }}
+
 {{- if .Quoll.dns }}
 {{- $name := print .Quoll.name "-dns" }}
 {{- $ports := list (dict "name" "dns" "protocol" "UDP" "port" 53 "targetPort" "dns") (dict "name" "dns-tcp" "protocol" "TCP" "port" 53 "targetPort" "dns-tcp") }}
@@ -47,6 +59,8 @@ already have that placement, which was the default of an earlier chart.
   {{- end }}
 {{- end }}
 {{- include "quoll.service" (list . "dns" $name .Values.dns.service $ports) }}
+{{- $outgoing := include "quoll.dns.outgoing" . | fromJson }}
+{{- if or $outgoing (not .Values.dns.replicas) }}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -56,4 +70,23 @@ spec:
   selector:
     matchLabels: {{- include "quoll.selector" (list . "dns") | nindent 6 }}
   template: {{- include "quoll.pod" (list . "dns" $values (include "quoll.dns.pod" .)) | nindent 4 }}
+{{- end }}
+{{- if or $outgoing .Values.dns.replicas }}
+  {{- if and .Values.dns.replicas (eq (toString ($values.service).internalTrafficPolicy) "Local") }}
+    {{- fail "dns.replicas conflicts with dns.service.internalTrafficPolicy=Local: nodes without a replica would have no DNS; remove one of them" }}
+  {{- end }}
+  {{- $values = deepCopy .Values.dns }}
+  {{- $_ := set $values "replicas" ($values.replicas | default ($outgoing.spec).replicas) }}
+  {{- $spread := list (dict "topologyKey" "kubernetes.io/hostname" "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway") }}
+  {{- $_ := set $values "topologySpreadConstraints" ($values.topologySpreadConstraints | default $spread) }}
+---
+{{ include "quoll.deployment" (list . "dns" $values (include "quoll.dns.pod" .)) }}
+  strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
+{{- if .Values.pdb.create }}
+---
+{{ include "quoll.budget" (list . "dns" $name 1) }}
+    {{- /* A budget that also matched the pods of a DaemonSet would allow no eviction. */}}
+    matchExpressions: [{key: pod-template-hash, operator: Exists}]
+{{- end }}
+{{- end }}
 {{- end }}
