@@ -227,6 +227,7 @@ static void stop_all(struct daemon *d)
         d->closing++, netfilter_close(p->netfilter, daemon_part_closed, d);
     if (p->proxy)
         d->closing++, proxy_close(p->proxy, daemon_part_closed, d);
+    p->proxy = NULL; /* the table still asks for its needs */
     if (p->membership)
         d->closing++, membership_close(p->membership, daemon_part_closed, d);
     if (p->sync)

@@ -4,6 +4,7 @@
 #include "base/addr.h"
 #include "base/map.h"
 #include "base/str.h"
+#include "discovery/needs.h"
 #include "discovery/outside.h"
 #include "dns/dns.h"
 #include "kube/kube.h"
@@ -156,12 +157,34 @@ int publish_begin(struct daemon *d)
 
 /* ---- the table of services, and what reads it ---- */
 
+static void daemon_needs(const struct svc_table *t, struct strs *paths, void *data)
+{
+    struct daemon *d = data;
+    const struct strs *namespaces = &d->opt->namespaces;
+    bool is_listed = d->parts.needs_all && t == d->parts.table;
+    bool by_namespace = d->parts.which == PART_DNS && namespaces->len > 0;
+    bool has_pods = pods_mode(d) == DNS_PODS_VERIFIED && (!d->first || t == d->first);
+
+    for (size_t i = 0; by_namespace && i < namespaces->len; i++) {
+        strs_add(paths, namespaces->items[i]);
+        if (has_pods)
+            VEC_PUSH(paths, x_asprintf(REGISTRY_PODS "/%s", namespaces->items[i]));
+    }
+    if (has_pods && !by_namespace)
+        strs_add(paths, REGISTRY_PODS);
+    if (d->parts.which == PART_PROXY && !d->opt->kernel && !is_listed)
+        daemon_proxy_needs(d, t, paths);
+    else if (!by_namespace || is_listed)
+        strs_add(paths, NEEDS_ALL);
+}
+
 static int open_table(struct daemon *d, const char *clusters, struct svc_table **ret)
 {
     *ret = table_new();
     if (d->opt->outside)
         table_set_outside(*ret);
-    int rc = table_attach(*ret, d->parts.client, d->opt->root ? d->opt->root : REGISTRY_ROOT_DEFAULT, clusters);
+    int rc = table_attach_needs(*ret, d->parts.client, d->opt->root ? d->opt->root : REGISTRY_ROOT_DEFAULT, clusters,
+                                (struct table_needs){ daemon_needs, d });
     return rc < 0 ? failure_set(&d->err, RC_INVAL, "invalid --registry-root or --cluster: %s", rc_str(rc)) : 0;
 }
 

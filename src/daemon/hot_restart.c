@@ -10,7 +10,7 @@
 #include "base/environment.h"
 #include "base/spare.h"
 #include "daemon_internal.h"
-#include "discovery/table.h"
+#include "discovery/needs.h"
 #include "dns/dns.h"
 #include "http/http.h"
 #include "proxy/proxy.h"
@@ -26,7 +26,7 @@ static struct {
     uv_process_t next; /* is to replace this process */
     bool next_runs;
     int64_t until_ms; /* when connections are reset; 0: this process accepts new ones */
-    uv_timer_t check;
+    uv_timer_t check; /* of a drain, or before that of a reload */
 } h;
 
 void supervisor_tell(const char *text)
@@ -50,16 +50,30 @@ void supervisor_tell(const char *text)
 
 /* ---- SIGHUP ---- */
 
-static void reload_maps(void)
+/* The old mappings serve until the Services of the new ones are read. */
+static void reload_when_read(uv_timer_t *t)
 {
-    if (h.until_ms)
-        return;
-    if (h.daemon->opt->reload() != 0)
-        log_error("main", "reload failed, keeping the current port mappings");
+    enum { POLL_MS = 5 };
+
+    uv_timer_stop(t);
+    if (table_is_loading(h.daemon->parts.table))
+        uv_timer_start(t, reload_when_read, POLL_MS, 0);
     else if (daemon_reload_maps(h.daemon) < 0)
         log_error("main", "reload failed, keeping the current port mappings: %s", h.daemon->err.text);
     else
         log_info("main", "port mappings reloaded");
+}
+
+static void reload_maps(void)
+{
+    if (h.until_ms)
+        return;
+    if (h.daemon->opt->reload() != 0) {
+        log_error("main", "reload failed, keeping the current port mappings");
+        return;
+    }
+    table_update_needs(h.daemon->parts.table);
+    reload_when_read(&h.check);
 }
 
 static void on_sighup(uv_signal_t *s, int number)

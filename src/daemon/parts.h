@@ -19,6 +19,7 @@ struct parts {
     struct kube_source *source;
     struct publish *publish;
     struct svc_table *table;
+    bool needs_all; /* an HTTP client has asked for a Service that no part uses */
     struct dns_server *dns;
     int dns_port;
     const struct strs *zones; /* of --zone */

@@ -113,6 +113,13 @@ static struct proxy_options proxy_options(const struct daemon *d)
     };
 }
 
+void daemon_proxy_needs(struct daemon *d, const struct svc_table *t, struct strs *paths)
+{
+    const struct proxy_options o = proxy_options(d);
+
+    proxy_needs(d->parts.proxy, t, &o, paths);
+}
+
 int daemon_start_proxy(struct daemon *d)
 {
     const struct proxy_options o = proxy_options(d);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin.h"
+#include "discovery/needs.h"
 #include "discovery/page.h"
 
 static bool asks_for(const struct http_request *req, const char *what)
@@ -12,7 +13,19 @@ static bool asks_for(const struct http_request *req, const char *what)
     return value && strcmp(value, "true") == 0;
 }
 
-static void answer_services(const struct parts *p, const char *name, const struct http_request *req,
+/* A process that reads only some Services reads all of them from the first request for another one on. */
+static bool services_are_read(struct parts *p, const struct resolve_query *q)
+{
+    if (table_state(p->table) == TABLE_UNREAD || table_can_resolve(p->table, q))
+        return true;
+    if (!p->needs_all) {
+        p->needs_all = true;
+        table_update_needs(p->table);
+    }
+    return table_can_resolve(p->table, q);
+}
+
+static void answer_services(struct parts *p, const char *name, const struct http_request *req,
                             struct http_response *res)
 {
     const struct resolve_query q = {
@@ -24,6 +37,13 @@ static void answer_services(const struct parts *p, const char *name, const struc
     };
     struct failure why;
     enum list_format format;
+
+    if (!services_are_read(p, &q)) {
+        res->again = table_is_loading(p->table);
+        if (!res->again)
+            admin_refuse(res, 503, "the registry is unavailable: this process has read only the Services that it uses");
+        return;
+    }
     int status = services_page_write(p->table, &q, req->query(req, "output"), &res->body, &format, &why);
 
     if (status != 200)
@@ -34,7 +54,7 @@ static void answer_services(const struct parts *p, const char *name, const struc
 
 void page_services(void *data, const struct http_request *req, struct http_response *res)
 {
-    const struct parts *p = data;
+    struct parts *p = data;
     const char *name = req->path + strlen(SERVICES_URL);
 
     if (!p->table)

@@ -1,5 +1,5 @@
 /* feed.c - the table's feed: a cache of <root>/<cluster>, whose differences become puts and
- * removes. A table of several clusters has a cache for each.
+ * removes. A table of several clusters has a cache for each. They hold only what the reader needs (needs.h).
  *
  * Puts always apply. A removal applies only while the cluster's registry is known to be complete; otherwise it is
  * deferred until then. So a ZooKeeper that comes back empty takes nothing from the table. */
@@ -10,12 +10,14 @@
 #include "base/str.h"
 #include "client/inside.h"
 #include "discovery/position.h"
+#include "needs_internal.h"
 #include "quoll/quoll.h"
 #include "registry/progress.h"
 #include "table_internal.h"
 
 /* The cache may show .leader before znodes that were written earlier, so a registry is judged when the cache has
- * nothing left to read. That is polled, and on a registry that never rests it is not waited for indefinitely. */
+ * nothing left to read. That is polled, and on a registry that never rests it is waited for only MARK_ROUNDS, and
+ * not indefinitely. */
 #define CATCH_UP_POLL_MS 5
 #define CATCH_UP_MAX_MS  10000
 /* An event can reveal four levels of znodes, each read as data and then as a list of children. The round in progress
@@ -31,9 +33,13 @@ struct feed_cluster {
     bool had_leader;   /* a sync has written it, so znodes without .leader are no registry made by hand */
     bool pods_pending; /* its writer has not stored all Pods yet */
     bool told_deferring;
-    uint64_t mark_round;            /* the cache has passed table_mark at this round, or when it is idle */
-    int64_t due_ms;                 /* since when it waits to be judged again; 0: it does not */
-    enum registry_progress now;     /* of the registry in ZooKeeper; REGISTRY_INCOMPLETE while that is not known */
+    bool loading;               /* its cache has not read the current selection yet */
+    bool searching;             /* without .leader, any namespace makes it complete, so all are read */
+    bool resumed;               /* it was complete when the connection was lost, and .leader has not changed since */
+    uint64_t due_round;         /* the cache has shown what was written before .leader at this round */
+    uint64_t mark_round;        /* the cache has passed table_mark at this round, or when it is idle */
+    int64_t due_ms;             /* since when it waits to be judged again; 0: it does not */
+    enum registry_progress now; /* of the registry in ZooKeeper; REGISTRY_INCOMPLETE while that is not known */
     enum registry_progress reached; /* of what the table has of it */
     struct strmap deferred;         /* paths that are gone from ZooKeeper and still in the table */
 };
@@ -44,6 +50,7 @@ struct table_feed {
     struct feed_cluster *clusters; /* the nearest first */
     size_t count;
     struct table_position position;
+    struct needs_state needs;
     bool changed;     /* the listeners are to be called */
     uv_timer_t timer; /* one call of the listeners for all changes of one turn of the loop */
 };
@@ -162,6 +169,7 @@ static void feed_judge_cluster(struct feed_cluster *c)
 {
     c->due_ms = 0;
     c->judged = true;
+    c->resumed = false;
     c->now = feed_progress(c);
     c->reached = MAX(c->reached, c->now);
     c->pods_pending = feed_pods_pending(c);
@@ -200,6 +208,65 @@ static void feed_judge_table(const struct table_feed *f)
                                            : TABLE_UNREAD);
 }
 
+/* ---- what the reader needs ---- */
+
+static struct cache_selection feed_selection(const struct feed_cluster *c)
+{
+    struct cache_selection s = { 0 };
+    bool has_pods = false;
+
+    VEC_PUSH(&s.subtrees, c->searching ? x_strdup(c->base) : x_asprintf("%s/" REGISTRY_LEADER, c->base));
+    STRMAP_EACH(slot, &c->feed->needs.wanted)
+    {
+        VEC_PUSH(&s.subtrees, x_asprintf("%s%s%s", c->base, slot->key_len ? "/" : "", slot->key));
+        has_pods |= registry_in_pods(slot->key);
+    }
+    s.except = has_pods ? NULL : x_asprintf("%s/" REGISTRY_PODS, c->base);
+    return s;
+}
+
+static void feed_selection_done(struct cache_selection *s)
+{
+    strs_done(&s->subtrees);
+    free(s->except);
+}
+
+static void feed_select(struct table_feed *f)
+{
+    needs_ask(&f->needs, f->table);
+    for (struct feed_cluster *c = f->clusters; c < f->clusters + f->count; c++) {
+        c->searching = !c->had_leader && (c->searching || (!c->loading && feed_progress(c) != REGISTRY_COMPLETE));
+        struct cache_selection s = feed_selection(c);
+
+        c->loading |= cache_select(c->cache, &s);
+        feed_selection_done(&s);
+    }
+}
+
+static bool feed_is_loading(const struct table_feed *f)
+{
+    for (size_t i = 0; i < f->count; i++)
+        if (f->clusters[i].loading && !f->clusters[i].refused)
+            return true;
+    return false;
+}
+
+/* A registry that has lost its znodes says nothing about a new need. */
+static void feed_note_read(struct table_feed *f)
+{
+    if (!f->needs.has_unread || feed_is_loading(f))
+        return;
+    for (const struct feed_cluster *c = f->clusters; c < f->clusters + f->count; c++) {
+        if (c->judged && (c->now != REGISTRY_INCOMPLETE || c->reached == REGISTRY_INCOMPLETE)) {
+            needs_note_read(&f->needs);
+            schedule(f);
+            return;
+        }
+    }
+}
+
+/* ---- a turn of the loop ---- */
+
 /* Judges the clusters that are due. Returns whether any has to wait for its cache. */
 static bool feed_judge(struct table_feed *f)
 {
@@ -209,7 +276,8 @@ static bool feed_judge(struct table_feed *f)
         struct feed_cluster *c = &f->clusters[i];
         if (c->due_ms == 0 || quoll_cache_stale_ms(c->cache) != 0)
             continue;
-        if (cache_is_reading(c->cache) && clock_mono_ms() - c->due_ms < CATCH_UP_MAX_MS) {
+        if (cache_is_reading(c->cache) && cache_rounds(c->cache) < c->due_round &&
+            clock_mono_ms() - c->due_ms < CATCH_UP_MAX_MS) {
             waiting = true;
         } else {
             feed_judge_cluster(c);
@@ -224,8 +292,12 @@ static bool feed_judge(struct table_feed *f)
 static void feed_on_timer(uv_timer_t *timer)
 {
     struct table_feed *f = timer->data;
-    bool waiting = feed_judge(f), changed = f->changed;
 
+    if (!feed_is_loading(f))
+        feed_select(f);
+    bool waiting = !feed_is_loading(f) && feed_judge(f);
+    feed_note_read(f);
+    bool changed = f->changed;
     f->changed = false;
     uv_timer_stop(timer);
     if (waiting)
@@ -243,6 +315,15 @@ static void feed_judge_soon(struct feed_cluster *c)
 
 /* ---- what the caches tell ---- */
 
+/* Does a removal prove that the znode is gone, and not that the registry was lost? */
+static bool feed_trusts_removal(const struct feed_cluster *c, const struct quoll_cache_node *node)
+{
+    if (c->now == REGISTRY_COMPLETE || c->reached == REGISTRY_INCOMPLETE || !cache_selects(c->cache, node->path))
+        return true;
+    const struct quoll_cache_node *leader = c->resumed ? feed_node(c, REGISTRY_LEADER) : NULL;
+    return leader && cache_has_confirmed(c->cache, leader->path);
+}
+
 static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
                            void *data)
 {
@@ -251,7 +332,7 @@ static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, c
     const char *path = is_base ? "" : node->path + strlen(c->base) + 1;
     bool is_leader = strcmp(path, REGISTRY_LEADER) == 0;
 
-    if (!path_is_within(path, REGISTRY_LEADER)) {
+    if (!path_is_within(path, REGISTRY_LEADER) && !registry_in_pods(path)) {
         c->feed->position.znodes += (change == QUOLL_CACHE_ADDED) - removed;
         if (!removed)
             position_note_write(&c->feed->position, &node->stat);
@@ -262,10 +343,11 @@ static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, c
         if (removed && c->now == REGISTRY_COMPLETE)
             c->reached = REGISTRY_PARTIAL;
         c->now = MIN(c->now, feed_progress(c));
+        c->resumed = false;
+        c->due_round = cache_rounds(cache) + MARK_ROUNDS;
     } else if (is_base || path_is_within(path, REGISTRY_LEADER)) {
         return;
-    } else if (c->now != REGISTRY_COMPLETE && c->reached != REGISTRY_INCOMPLETE &&
-               (removed || (node->data_len == 0 && change == QUOLL_CACHE_CHANGED))) {
+    } else if ((removed || (node->data_len == 0 && change == QUOLL_CACHE_CHANGED)) && !feed_trusts_removal(c, node)) {
         strmap_set_s(&c->deferred, path, c); /* an emptied Service counts as removed */
     } else {
         strmap_del_s(&c->deferred, path);
@@ -287,6 +369,8 @@ static void on_synced(quoll_cache *cache, void *data)
     struct feed_cluster *c = data;
 
     feed_set_refused(c, false);
+    c->loading = false;
+    c->due_round = cache_rounds(cache) + MARK_ROUNDS;
     c->due_ms = 0;
     feed_judge_soon(c);
 }
@@ -297,6 +381,7 @@ static void on_stale(quoll_cache *cache, void *data)
     enum quoll_state state = quoll_client_state(c->feed->client);
 
     feed_set_refused(c, state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY);
+    c->resumed |= c->now == REGISTRY_COMPLETE;
     c->now = REGISTRY_INCOMPLETE;
     if (table_stale_ms(c->feed->table) == 0)
         table_set_stale(c->feed->table, clock_mono_ms() - MAX(quoll_cache_stale_ms(cache), 0));
@@ -317,6 +402,7 @@ static void feed_close_clusters(struct table_feed *f)
         free(f->clusters[i].base);
     }
     free(f->clusters);
+    needs_done(&f->needs);
 }
 
 static int feed_open_cluster(struct table_feed *f, const char *root, const char *name)
@@ -328,7 +414,11 @@ static int feed_open_cluster(struct table_feed *f, const char *root, const char 
     while (n > 0 && root[n - 1] == '/')
         n--;
     *c = (struct feed_cluster){ .feed = f, .name = x_strdup(name), .base = x_asprintf("%.*s/%s", (int)n, root, name) };
-    return quoll_cache_open(f->client, c->base, &h, &c->cache) == 0 ? 0 : RC_INVAL;
+    c->loading = true;
+    struct cache_selection s = feed_selection(c);
+    int err = cache_open_selected(f->client, c->base, &s, &h, &c->cache);
+    feed_selection_done(&s);
+    return err == 0 ? 0 : RC_INVAL;
 }
 
 /* A label if there are several, since names of endpoints have it in them. */
@@ -341,7 +431,8 @@ static bool clusters_are_good(char *const *names, size_t count)
 }
 
 /* NULL: the root, a name or the client cannot be used. */
-static struct table_feed *feed_open(struct quoll_client *client, const char *root, char *const *names, size_t count)
+static struct table_feed *feed_open(struct svc_table *t, struct quoll_client *client, const char *root,
+                                    char *const *names, size_t count, struct table_needs needs)
 {
     struct table_feed *f;
 
@@ -349,6 +440,9 @@ static struct table_feed *feed_open(struct quoll_client *client, const char *roo
         return NULL;
     f = x_calloc(1, sizeof(*f));
     f->client = client;
+    f->table = t;
+    f->needs.source = needs;
+    needs_ask(&f->needs, t);
     f->clusters = x_calloc(count, sizeof(*f->clusters));
     for (size_t i = 0; i < count; i++) {
         if (feed_open_cluster(f, root, names[i]) < 0) {
@@ -362,10 +456,16 @@ static struct table_feed *feed_open(struct quoll_client *client, const char *roo
 
 int table_attach(struct svc_table *t, struct quoll_client *client, const char *root, const char *clusters)
 {
+    return table_attach_needs(t, client, root, clusters, (struct table_needs){ 0 });
+}
+
+int table_attach_needs(struct svc_table *t, struct quoll_client *client, const char *root, const char *clusters,
+                       struct table_needs needs)
+{
     struct table_feed **slot = table_feed_slot(t);
     size_t count;
     char **names = str_split(clusters, ",", &count);
-    struct table_feed *f = feed_open(client, root, names, count);
+    struct table_feed *f = feed_open(t, client, root, names, count, needs);
 
     ASSERT(*slot == NULL);
     if (f && count > 1)
@@ -374,12 +474,35 @@ int table_attach(struct svc_table *t, struct quoll_client *client, const char *r
         str_split_free(names);
     if (!f)
         return RC_INVAL;
-    f->table = t;
     uv_timer_init(quoll_client_loop(client), &f->timer);
     f->timer.data = f;
     *slot = f;
     table_set_scheduler(t, schedule, f);
     return 0;
+}
+
+void table_update_needs(struct svc_table *t)
+{
+    feed_select(*table_feed_slot(t));
+    feed_note_read(*table_feed_slot(t));
+}
+
+bool table_has_read(const struct svc_table *t, const char *path)
+{
+    const struct table_feed *f = table_feed_of(t);
+
+    return !f || needs_has_read(&f->needs, path);
+}
+
+bool table_is_loading(const struct svc_table *t)
+{
+    const struct table_feed *f = table_feed_of(t);
+    enum quoll_state state = quoll_client_state(f->client);
+    bool busy = false;
+
+    for (const struct feed_cluster *c = f->clusters; c < f->clusters + f->count; c++)
+        busy |= !c->refused && (c->loading || c->due_ms != 0);
+    return busy && f->needs.has_unread && (state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY);
 }
 
 bool table_is_refused(struct svc_table *t)

@@ -4,5 +4,5 @@ sources = files('clusterset.c', 'feed.c', 'listing.c', 'loopback.c', 'metrics.c'
 sources += files('outside_build.c', 'table_endpoints.c', 'table_outside.c', 'table_read.c', 'table_write.c')
 uses = [base_dep, public_dep, client_dep, registry_dep, jansson_dep, xxhash_dep]
 sources += files('hosts.c', 'position.c')
-sources += files('node_zone.c')
+sources += files('needs.c', 'node_zone.c')
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

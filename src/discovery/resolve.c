@@ -298,18 +298,25 @@ static const struct svc_endpoint *endpoints_named(const struct svc_table *t, con
     return found;
 }
 
-/* Moves from an ExternalName to the Service or the endpoint that it names. False: it names none in this table. */
-static bool follow_alias(const struct svc_table *t, const struct resolve_query *q, struct resolve_result *at)
+struct resolve_query resolve_alias_query(const struct resolve_query *q, const struct svc *alias)
 {
-    struct resolve_query link = { .name = at->entry->svc->external_name };
-    struct parsed p = { 0 };
-    struct meaning m[2] = { 0 };
-    size_t count;
+    struct resolve_query link = { .name = alias->external_name };
 
     if (!str_has_suffix(link.name, RESOLVE_CLUSTER_SUFFIX)) {
         link.zones = q->zones;
         link.zone_count = q->zone_count;
     }
+    return link;
+}
+
+/* Moves from an ExternalName to the Service or the endpoint that it names. False: it names none in this table. */
+static bool follow_alias(const struct svc_table *t, const struct resolve_query *q, struct resolve_result *at)
+{
+    const struct resolve_query link = resolve_alias_query(q, at->entry->svc);
+    struct parsed p = { 0 };
+    struct meaning m[2] = { 0 };
+    size_t count;
+
     bool is_service = parse_name(&p, &link) && p.has_svc && meanings_of(&p, &link, m) > 0;
     at->entry = is_service ? table_service(t, buf_str(m->ns), buf_str(m->name)) : NULL;
     const struct svc_endpoint *ep =

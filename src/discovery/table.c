@@ -100,6 +100,11 @@ struct table_feed **table_feed_slot(struct svc_table *t)
     return &t->feed;
 }
 
+const struct table_feed *table_feed_of(const struct svc_table *t)
+{
+    return t->feed;
+}
+
 void table_notify(struct svc_table *t)
 {
     ASSERT(!t->notifying); /* listeners read; they do not feed */

@@ -11,6 +11,7 @@ struct table_feed;
 void table_set_scheduler(struct svc_table *t, void (*schedule)(void *data), void *data);
 void table_notify(struct svc_table *t);
 struct table_feed **table_feed_slot(struct svc_table *t);
+const struct table_feed *table_feed_of(const struct svc_table *t);
 /* For an entry of table_each_service: a place for its JSON text, which the table frees and clears when the Service
  * changes. Encoding 10,000 Services again would block the loop, and DNS with it, for a quarter of a second. */
 char **table_json_slot(const struct svc_entry *e);

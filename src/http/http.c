@@ -4,7 +4,7 @@
 
 #include "http_internal.h"
 
-enum { CONNECTIONS_MAX = 64 };
+enum { CONNECTIONS_MAX = 64, AGAIN_MS = 10 };
 
 /* One request, from its body to its response. */
 struct http_exchange {
@@ -15,6 +15,7 @@ struct http_exchange {
     struct tls_chain *certificates;
     struct sockaddr_storage local;
     uv_work_t work;
+    uv_timer_t again;
 };
 
 /* Decodes in place; a malformed escape stays as it is. Returns false for %00. */
@@ -174,6 +175,21 @@ static void exchange_waited(uv_work_t *w, int status)
     respond(x);
 }
 
+static void exchange_on_timer_closed(uv_handle_t *timer)
+{
+    respond(timer->data);
+}
+
+static void exchange_ask_again(uv_timer_t *timer)
+{
+    struct http_exchange *x = timer->data;
+
+    x->res.again = false;
+    x->route->handle(x->route->data, &x->req, &x->res);
+    if (!x->res.again)
+        uv_close((uv_handle_t *)timer, exchange_on_timer_closed);
+}
+
 static size_t pages_on_head(void *data, struct http_call *call, const char *method, const char *path)
 {
     return HTTP_BODY_MAX;
@@ -189,6 +205,13 @@ static void pages_on_body(struct http_call *call, int rc)
         http_refuse(&x->res, 400, "invalid request target: it contains %00");
     else
         http_answer(x);
+    if (x->res.again) {
+        http_call_set_data(call, x);
+        uv_timer_init(call->server->loop, &x->again);
+        x->again.data = x;
+        uv_timer_start(&x->again, exchange_ask_again, AGAIN_MS, AGAIN_MS);
+        return;
+    }
     if (!x->res.later) {
         respond(x);
         return;
@@ -204,13 +227,16 @@ static void pages_on_gone(struct http_call *call)
 {
     struct http_exchange *x = http_call_data(call);
 
-    if (x) {
+    if (!x) {
+        x = exchange_new(call);
+        http_refuse(&x->res, 503, HTTP_STOPPING);
+        respond(x);
+    } else if (x->res.again) {
+        http_refuse(&x->res, 503, HTTP_STOPPING);
+        uv_close((uv_handle_t *)&x->again, exchange_on_timer_closed);
+    } else if (x->res.later) {
         (void)uv_cancel((uv_req_t *)&x->work);
-        return;
     }
-    x = exchange_new(call);
-    http_refuse(&x->res, 503, HTTP_STOPPING);
-    respond(x);
 }
 
 int http_server_new(uv_loop_t *loop, const struct sockaddr *addr, socklen_t addr_len, const struct http_route *routes,

@@ -5,23 +5,11 @@
 #include "base/clock.h"
 #include "base/strs.h"
 #include "client/inside.h"
+#include "discovery/needs.h"
 #include "registry/progress.h"
 #include "result.h"
 
-static void service_paths_add(struct strs *paths, const char *name)
-{
-    char *found[2];
-
-    for (size_t i = 0, n = resolve_paths(&(struct resolve_query){ .name = name }, found); i < n; i++) {
-        bool is_new = paths->len < SERVICE_PATHS_MAX;
-
-        for (size_t k = 0; k < paths->len; k++)
-            is_new &= strcmp(paths->items[k], found[i]) != 0;
-        if (is_new)
-            strs_add(paths, found[i]);
-        free(found[i]);
-    }
-}
+_Static_assert((int)SERVICE_PATHS_MAX == (int)RESOLVE_NEEDS_MAX, "a follower has room for every path");
 
 bool service_paths_update(const struct svc_table *t, const struct resolve_query *q, struct strs *paths)
 {
@@ -29,17 +17,9 @@ bool service_paths_update(const struct svc_table *t, const struct resolve_query 
     bool changed = false;
 
     *paths = (struct strs){ 0 };
-    service_paths_add(paths, q->name);
-    for (size_t i = 0; i < paths->len; i++) {
-        const char *path = paths->items[i];
-        size_t slash = strcspn(path, "/");
-        const struct svc_entry *e = t ? table_service(t, buf_of(path, slash), buf_str(path + slash + 1)) : NULL;
-        const char *target = q->outside && e && e->svc->type == SVC_EXTERNAL_NAME ? e->svc->external_name : "";
-
-        changed |= i >= before.len || strcmp(path, before.items[i]) != 0;
-        if (strcasestr(target, ".svc"))
-            service_paths_add(paths, target);
-    }
+    resolve_needs(t, q, paths);
+    for (size_t i = 0; i < paths->len; i++)
+        changed |= i >= before.len || strcmp(paths->items[i], before.items[i]) != 0;
     changed |= paths->len != before.len;
     strs_done(&before);
     return changed;

@@ -43,12 +43,14 @@ static void proxy_free_idle(struct proxy *p)
 
 /* ---- changes ---- */
 
-static void proxy_find_zone(struct proxy *p)
+bool proxy_find_zone(struct proxy *p)
 {
+    if (p->zone)
+        return true;
     p->place.zone = p->zone = node_zone_find(p->table, p->zone_searched, p->node);
     p->zone_searched = table_generation(p->table);
     if (!p->zone)
-        return;
+        return false;
     for (size_t i = 0; i < p->maps.len; i++)
         p->maps.items[i]->generation = 0;
     U64MAP_EACH(slot, &p->own_ports)
@@ -57,6 +59,7 @@ static void proxy_find_zone(struct proxy *p)
 
         port->generation = port->owner_generation = 0;
     }
+    return true;
 }
 
 static void proxy_update(struct proxy *p)
@@ -64,8 +67,7 @@ static void proxy_update(struct proxy *p)
     /* The process before a hot restart may know more than an incomplete registry. */
     if (p->others_serve ? !table_synced(p->table) : table_state(p->table) == TABLE_UNREAD)
         return;
-    if (!p->zone)
-        proxy_find_zone(p);
+    (void)proxy_find_zone(p);
     p->turn++;
     for (size_t i = 0; i < p->leaving.len; i++)
         port_follow_name(p->leaving.items[i]);

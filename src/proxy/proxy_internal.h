@@ -114,5 +114,6 @@ void proxy_take_answers(struct proxy *p);
 
 /* own_ports.c: opens the ports that Services have by themselves, and closes those that have gone. */
 void proxy_serve_own_ports(struct proxy *p);
+bool proxy_find_zone(struct proxy *p); /* returns whether it is known */
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/addr.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "discovery/needs.h"
 #include "discovery/outside.h"
 #include "discovery/target.h"
 #include "proxy_internal.h"
@@ -286,13 +287,35 @@ void port_follow(struct port *port, const struct svc_entry *e, const struct svc_
         port_follow_target(port, &target);
 }
 
+struct unread_search {
+    const struct svc_table *table;
+    bool found;
+};
+
+static void port_note_unread(void *data, const char *path)
+{
+    struct unread_search *s = data;
+
+    s->found |= !table_has_read(s->table, path);
+}
+
 void port_follow_name(struct port *port)
 {
-    const struct target_query q = { .name = port->spec->name, .port = port->spec->port, .udp = port->spec->udp };
+    struct unread_search unread = { .table = port->proxy->table };
+    const struct target_query q = { .name = port->spec->name,
+                                    .port = port->spec->port,
+                                    .udp = port->spec->udp,
+                                    .on_service = port_note_unread,
+                                    .data = &unread };
     struct svc_target found = { 0 };
     struct failure f = { "" };
 
     int rc = target_find(port->proxy->table, &q, &found, &f);
+    if (unread.found) { /* an ExternalName keeps its old target meanwhile */
+        if (!port->entry)
+            port_problem(port, x_asprintf("%s: waiting for the registry", port->spec->text));
+        return;
+    }
     if (rc < 0) { /* also RC_UNAVAIL: the table itself keeps the last known state */
         port_to_nowhere(port, &found,
                         rc == RC_INVAL ? x_asprintf("%s: %s", port->spec->text, f.text) : x_strdup(f.text));

@@ -7,7 +7,7 @@
 
 #include "base/str.h"
 #include "base/textfile.h"
-#include "discovery/resolve.h"
+#include "discovery/needs.h"
 #include "discovery/select.h"
 
 #define FILE_MAX (16u << 20)
@@ -132,6 +132,20 @@ static void push_endpoint(lua_State *L, const struct resolve_item *item)
     lua_setfield(L, -2, "zone");
 }
 
+static bool note_unread_services(struct rendering *r, const struct resolve_query *q)
+{
+    struct strs paths = { 0 };
+
+    if (r->data->services && table_can_resolve(r->data->services, q))
+        return false;
+    resolve_needs(NULL, q, &paths);
+    for (size_t i = 0; i < paths.len; i++)
+        wr_printf(&r->unread, "%s\n", paths.items[i]);
+    bool any = paths.len > 0;
+    strs_done(&paths);
+    return any;
+}
+
 /* endpoints(name, min): those that are ready. */
 static int lua_endpoints(lua_State *L)
 {
@@ -141,6 +155,10 @@ static int lua_endpoints(lua_State *L)
     struct resolve_result found = { 0 };
     struct failure err = { "" };
 
+    if (note_unread_services(rendering_of(L), &q)) { /* it continues only to find the others in the same run */
+        lua_newtable(L);
+        return 1;
+    }
     if (!services)
         return want(L, TEMPLATE_WANTS_SERVICES, "");
     int rc = resolve(services, &q, &found, &err);

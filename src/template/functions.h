@@ -12,6 +12,7 @@ enum { RENDERING_TEXT_MAX = 64 << 20 };
 struct rendering {
     const struct template_data *data;
     struct wr text;
+    struct wr unread;              /* the text for TEMPLATE_WANTS_SERVICES; if there is any, that is the outcome */
     enum template_outcome outcome; /* so far; what ends the program early says why */
 };
 

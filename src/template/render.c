@@ -132,7 +132,10 @@ static void limit_time(lua_State *L, lua_Debug *at)
 /* What cannot be written is for a process that has gone. */
 static _Noreturn void run_program(const struct template *t, const struct template_data *data, int out)
 {
-    struct rendering r = { .data = data, .text = wr_init(RENDERING_TEXT_MAX), .outcome = TEMPLATE_DONE };
+    struct rendering r = { .data = data,
+                           .text = wr_init(RENDERING_TEXT_MAX),
+                           .unread = wr_init(RENDERING_TEXT_MAX),
+                           .outcome = TEMPLATE_DONE };
 
     for (int sig = 1; sig < NSIG; sig++)
         (void)signal(sig, SIG_DFL); /* the parent's handlers would tell the parent */
@@ -149,6 +152,10 @@ static _Noreturn void run_program(const struct template *t, const struct templat
     int rc = program_load(L, t);
     if (rc == LUA_OK)
         rc = lua_pcall(L, 0, 0, 1);
+    if (r.unread.n > 0) {
+        (void)fd_write_all(out, buf_of(r.unread.p, r.unread.n));
+        _exit(TEMPLATE_WANTS_SERVICES);
+    }
     if (rc != LUA_OK && r.outcome <= TEMPLATE_SECRET)
         r.outcome = TEMPLATE_FAILED;
     if (rc == LUA_ERRMEM) /* which calls no handler */

@@ -4,6 +4,7 @@ import pytest
 from compat import freeze
 from harness import manifests
 from harness.exposed import node, pod, service
+from harness.proxying import Proxy
 from harness.quollproc import QuollProcess, dig, quoll
 from harness.quollsrv import QuollServer
 from harness.zkserver import eventually, free_port
@@ -55,3 +56,18 @@ def test_outside_readers_of_0_3_and_of_this_build_work_with_either_sync(build_di
             eventually(lambda: resolved(build_dir) == expected, what=f"the registry of {writer}")
             assert resolved(old) == mixed
             assert sync.end() == 0
+
+
+@pytest.mark.parametrize("old_writes", (True, False))
+def test_readers_of_0_4_and_of_this_build_follow_the_other_sync(build_dir, server, tmp_path, old_writes):
+    old, zk, port = freeze.built("af8f67a5") / "build", ("--zk", server.address), free_port()
+    writer, reader = (old, build_dir) if old_writes else (build_dir, old)
+    path = manifests.write(tmp_path / "m.json", pod("host-0", 81))
+    dns = (f"--dns-listen=127.0.0.1:{port}", "--namespace=shop", "--pods=verified")
+    with QuollProcess(reader, "dns", *zk, *dns), Proxy(reader, server.address, "0=web.shop") as proxy, \
+            QuollProcess(writer, "sync", *zk, "--manifests", path, "--pods"):
+        for address in "127.0.0.2", "127.0.0.3":
+            manifests.write(path, manifests.service("web", [address]), pod("host-0", 81))
+            eventually(lambda: dig(port, "web.shop.svc.cluster.local") == [address])
+            proxy.knows(address)
+            assert quoll(reader, "resolve", "web.shop", "-o", "plain", *zk).stdout == f"{address}:8080\n"

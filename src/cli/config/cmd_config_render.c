@@ -8,7 +8,8 @@
 #include "config_parts.h"
 #include "config_zk.h"
 #include "registry_flags.h"
-#include "discovery/table.h"
+#include "base/str.h"
+#include "discovery/needs.h"
 #include "process/hook.h"
 #include "program.h"
 #include "reload_note.h"
@@ -39,6 +40,8 @@ static const struct flag flags[] = {
 static const struct flag *const groups[] = { registry_flags, zk_flags, tls_flags, wait_flags, log_flags, NULL };
 
 enum { CHECK_MS = 60000 };
+/* Beyond so many runs of one round that each find more Services, or so many paths, it is cheaper to read all. */
+enum { SERVICE_RUNS_MAX = 8, NEEDED_PATHS_MAX = 2000 };
 
 struct target {
     struct template *template;
@@ -57,6 +60,9 @@ struct renderer {
     size_t count;
     struct svc_table *services; /* NULL: nobody has asked */
     struct table_listener listener;
+    struct strs needed; /* the Services that templates have asked for */
+    struct wr unread;   /* those that are new in this run, as lines */
+    unsigned service_runs;
 };
 
 /* ---- what ZooKeeper has ---- */
@@ -80,9 +86,18 @@ static int read_znodes(struct renderer *r)
 /* Waits until the registry is complete, also after an outage: endpoints would seem to be gone. */
 static int wait_for_registry(struct renderer *r)
 {
-    while (r->services && table_stale_ms(r->services) != 0 && !follower_is_over(&r->f))
+    while (r->services && (table_stale_ms(r->services) != 0 || table_is_loading(r->services)) &&
+           !follower_is_over(&r->f))
         follower_step(&r->f);
     return follower_is_over(&r->f) ? EXIT_UNREACHABLE : EXIT_OK;
+}
+
+static void render_needs(const struct svc_table *t, struct strs *paths, void *data)
+{
+    const struct strs *needed = data;
+
+    for (size_t i = 0; i < needed->len; i++)
+        strs_add(paths, needed->items[i]);
 }
 
 static int attach_services(struct renderer *r)
@@ -93,8 +108,27 @@ static int attach_services(struct renderer *r)
     r->services = table_new();
     r->listener = (struct table_listener){ .fn = on_services, .data = r };
     table_listen(r->services, &r->listener);
-    int rc = table_attach(r->services, r->f.z.client, top, cluster);
+    int rc =
+        table_attach_needs(r->services, r->f.z.client, top, cluster, (struct table_needs){ render_needs, &r->needed });
     return rc < 0 ? follower_say(&r->f, EXIT_USAGE, "invalid --registry-root or --cluster: %s", rc_str(rc)) : ASK_MORE;
+}
+
+static int need_services(struct renderer *r)
+{
+    char **paths = str_split(wr_cstr(&r->unread), "\n", NULL);
+
+    for (char **path = paths; *path; path++)
+        strs_add(&r->needed, *path);
+    str_split_free(paths);
+    wr_reset(&r->unread);
+    if (++r->service_runs > SERVICE_RUNS_MAX || r->needed.len > NEEDED_PATHS_MAX) {
+        strs_done(&r->needed);
+        strs_add(&r->needed, NEEDS_ALL);
+    }
+    if (!r->services)
+        return attach_services(r);
+    table_update_needs(r->services);
+    return ASK_MORE;
 }
 
 /* ---- a round ---- */
@@ -120,7 +154,8 @@ static int make_text(struct renderer *r, struct target *t)
         strs_add(&r->f.roots, text);
         return ASK_MORE;
     case TEMPLATE_WANTS_SERVICES:
-        return attach_services(r);
+        wr_printf(&r->unread, "%s\n", text);
+        return EXIT_OK; /* the Services of all templates are read together */
     case TEMPLATE_WAITS:
         return follower_say(&r->f, EXIT_NOT_FOUND, "%s", text);
     case TEMPLATE_FAILED:
@@ -134,12 +169,15 @@ static int make_texts(struct renderer *r)
 {
     int code;
 
+    r->service_runs = 0;
     do {
         code = read_znodes(r);
         if (code == EXIT_OK)
             code = wait_for_registry(r);
         for (size_t i = 0; code == EXIT_OK && i < r->count; i++)
             code = make_text(r, &r->targets[i]);
+        if (r->unread.n > 0)
+            code = need_services(r);
     } while (code == ASK_MORE);
     return code;
 }

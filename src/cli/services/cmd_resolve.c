@@ -49,10 +49,6 @@ static int resolve_run(int argc, char **argv)
     enum list_format format;
     if (list_format_parse(output ? output : "table", &format) < 0)
         return complain(EXIT_USAGE, "invalid --output '%s': expected table, json, plain or env", output);
-    struct lookup l;
-    int code = lookup_open(&l, registry_root_flag, registry_cluster_flag);
-    if (code != EXIT_OK)
-        return code;
     const struct resolve_query q = {
         .name = argv[0],
         .ns = ns,
@@ -62,6 +58,10 @@ static int resolve_run(int argc, char **argv)
         .outside = outside,
         .all = all,
     };
+    struct lookup l;
+    int code = lookup_open(&l, &q, registry_root_flag, registry_cluster_flag);
+    if (code != EXIT_OK)
+        return code;
     struct resolve_result res;
     struct failure why = { "" };
     int rc = resolve(l.table, &q, &res, &why);

@@ -65,7 +65,7 @@ static int services_run(int argc, char **argv)
     struct watching w = { .stop = false };
     if (list_format_parse(output ? output : "table", &w.format) < 0)
         return complain(EXIT_USAGE, "invalid --output '%s': expected table, json, plain or env", output);
-    int code = lookup_open(&w.lookup, registry_root_flag, registry_cluster_flag);
+    int code = lookup_open(&w.lookup, &(struct resolve_query){ .ns = ns }, registry_root_flag, registry_cluster_flag);
     if (code != EXIT_OK)
         return code;
     const struct svc_table *t = w.lookup.table;

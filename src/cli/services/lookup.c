@@ -1,15 +1,30 @@
 /* lookup.c - a service table for commands that ask it. */
 #include "lookup.h"
 
-int lookup_open(struct lookup *l, const char *root, const char *cluster)
+#include "base/str.h"
+
+enum { PROBED_NAMESPACES = 8 };
+
+static void lookup_needs(const struct svc_table *t, struct strs *paths, void *data)
 {
-    *l = (struct lookup){ 0 };
+    const struct resolve_query *q = data;
+
+    if (!q->name && q->ns)
+        strs_add(paths, q->ns);
+    else
+        resolve_needs(t, q, paths);
+}
+
+int lookup_open(struct lookup *l, const struct resolve_query *q, const char *root, const char *cluster)
+{
+    *l = (struct lookup){ .query = *q };
     int code = zk_open(&l->zk);
     if (code != EXIT_OK)
         return code;
     l->table = table_new();
-    int rc = table_attach(l->table, l->zk.client, root ? root : REGISTRY_ROOT_DEFAULT,
-                          cluster ? cluster : REGISTRY_CLUSTER_DEFAULT);
+    int rc = table_attach_needs(l->table, l->zk.client, root ? root : REGISTRY_ROOT_DEFAULT,
+                                cluster ? cluster : REGISTRY_CLUSTER_DEFAULT,
+                                (struct table_needs){ lookup_needs, &l->query });
     if (rc < 0)
         code = complain(EXIT_USAGE, "--registry-root, --cluster: %s", rc_str(rc));
     uint64_t seen = table_generation(l->table);
@@ -33,10 +48,43 @@ int lookup_open(struct lookup *l, const char *root, const char *cluster)
     return code;
 }
 
+/* Does one of the first namespaces of the nearest cluster have a child? */
+static bool lookup_probe(struct lookup *l, const char *root, const char *clusters)
+{
+    char *base =
+        x_asprintf("%s%s%.*s", root, str_has_suffix(root, "/") ? "" : "/", (int)strcspn(clusters, ","), clusters);
+    struct strs paths = { 0 };
+    struct quoll_stat stat;
+    bool found = false;
+
+    (void)channel_list(&l->zk.channel, base, &paths);
+    for (size_t i = 0; i < MIN(paths.len, (size_t)PROBED_NAMESPACES) && !found; i++)
+        found = strrchr(paths.items[i], '/')[1] != '.' && channel_stat(&l->zk.channel, paths.items[i], &stat) == 0 &&
+                stat.num_children > 0;
+    strs_done(&paths);
+    free(base);
+    return found;
+}
+
+/* Reads on until the first Service, unless a few requests find one. In doubt, false. */
+static bool lookup_is_empty(struct lookup *l, const char *root, const char *clusters)
+{
+    if (table_service_count(l->table) > 0 || (!table_has_read(l->table, NEEDS_ALL) && lookup_probe(l, root, clusters)))
+        return false;
+    l->query = (struct resolve_query){ 0 };
+    table_update_needs(l->table);
+    while (table_service_count(l->table) == 0 && table_is_loading(l->table) && channel_step(&l->zk.channel) == 0)
+        continue;
+    return table_service_count(l->table) == 0 && table_has_read(l->table, NEEDS_ALL);
+}
+
 void lookup_explain_empty(struct lookup *l, const char *root, const char *cluster)
 {
     const char *chroot;
-    if (table_service_count(l->table) > 0)
+
+    root = root ? root : REGISTRY_ROOT_DEFAULT;
+    cluster = cluster ? cluster : REGISTRY_CLUSTER_DEFAULT;
+    if (!lookup_is_empty(l, root, cluster))
         return;
     if ((chroot = zk_missing_chroot(&l->zk)) != NULL)
         complain(0, "the chroot of --zk does not exist: %s", chroot);
@@ -44,7 +92,7 @@ void lookup_explain_empty(struct lookup *l, const char *root, const char *cluste
         complain(0,
                  "no Services are stored below %s/%s; check that 'quoll sync' runs with the same --cluster and "
                  "--registry-root",
-                 root ? root : REGISTRY_ROOT_DEFAULT, cluster ? cluster : REGISTRY_CLUSTER_DEFAULT);
+                 root, cluster);
 }
 
 void lookup_close(struct lookup *l)

@@ -2,15 +2,17 @@
 #ifndef CLI_LOOKUP_H
 #define CLI_LOOKUP_H
 
-#include "discovery/table.h"
+#include "discovery/needs.h"
 #include "zk.h"
 
 struct lookup {
     struct zk zk;
     struct svc_table *table;
+    struct resolve_query query;
 };
-/* Connects and waits until the table is complete. EXIT_OK, or an exit code after a complaint. */
-int lookup_open(struct lookup *l, const char *root, const char *cluster);
+/* Connects and waits until the table is complete. EXIT_OK, or an exit code after a complaint.
+ * It has what the query needs; without a name, that is the namespace of the query, or else every Service. */
+int lookup_open(struct lookup *l, const struct resolve_query *q, const char *root, const char *cluster);
 /* A line for whom nothing is found because nothing is published there at all. */
 void lookup_explain_empty(struct lookup *l, const char *root, const char *cluster);
 void lookup_close(struct lookup *l);

@@ -58,6 +58,8 @@ void resolve_done(struct resolve_result *res);
 /* The Services that the name may mean, at most two, for those who read no others: paths as table_put takes them,
  * "default/my-service", owned by the caller. Returns their number; 0: it is not the name of a Service. */
 size_t resolve_paths(const struct resolve_query *q, char *ret[2]);
+/* The query for the target of an ExternalName that q has led to. It borrows from both. */
+struct resolve_query resolve_alias_query(const struct resolve_query *q, const struct svc *alias);
 
 enum list_format { LIST_TABLE, LIST_JSON, LIST_PLAIN, LIST_ENV };
 /* "table", "json", "plain", "env"; RC_INVAL. */

@@ -2,8 +2,8 @@
  * from.
  *
  * Purpose    Holds the Services and endpoints of one cluster's registry, indexed for look-ups by
- *            name, endpoint label and address. Fed by changes below <root>/<cluster> (one
- *            persistent recursive watch). Never emptied by a loss of the session: it grows stale,
+ *            name, endpoint label and address. Fed by changes below <root>/<cluster>
+ *            (persistent recursive watches). Never emptied by a loss of the session: it grows stale,
  *            and says so.
  * Clusters   A table may also hold several clusters as one. Services with one name and namespace are
  *            the same Service there, as KEP-1645 has it. Such a Service is described as the nearest
@@ -132,7 +132,8 @@ uint64_t table_bad_nodes(const struct svc_table *t);
 void table_check(const struct svc_table *t);
 
 /* Feeds t from <root>/<cluster> through a client on the same loop, until table_detach. root:
- * "/quoll/registry"; clusters: "default", or several, the nearest first: "east,west". RC_INVAL. */
+ * "/quoll/registry"; clusters: "default", or several, the nearest first: "east,west". RC_INVAL.
+ * It reads every Service and no Pods; needs.h reads other parts. */
 int table_attach(struct svc_table *t, struct quoll_client *client, const char *root, const char *clusters);
 void table_detach(struct svc_table *t);
 /* Does an ACL hide the registry of every cluster from the attached client? Listeners are called when that changes. */

@@ -48,6 +48,8 @@ struct http_response {
      * thread of libuv's pool. Such threads are few and not ours alone: it waits for seconds at
      * most, or has to be the only one that waits for longer. */
     http_handler later;
+    /* Set instead of a response by a handler that waits for something on the loop: it is called again shortly. */
+    bool again;
 };
 #define HTTP_ANY_PATH "*"
 struct http_route {

@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/failure.h"
+#include "base/strs.h"
 #include "discovery/loopback.h"
 
 struct proxy_options {
@@ -39,6 +40,8 @@ struct proxy;
  * again until it is free. */
 int proxy_open(uv_loop_t *loop, struct svc_table *table, const struct proxy_options *o, struct proxy **ret,
                struct failure *ret_failure);
+/* For discovery/needs.h: adds what p uses now, and what it would use with the options `next`. p may be NULL. */
+void proxy_needs(struct proxy *p, const struct svc_table *t, const struct proxy_options *next, struct strs *paths);
 /* Is this a map as --map takes it? RC_INVAL says what is wrong with it. */
 int proxy_check_map(const char *text, struct failure *ret_failure);
 /* KEY=VALUE, for all maps? */

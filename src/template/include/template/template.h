@@ -29,7 +29,7 @@ enum template_outcome {
     TEMPLATE_DONE,
     TEMPLATE_SECRET,         /* done, and not everybody may read all that is in it */
     TEMPLATE_WANTS_PATH,     /* the text is a path that `known` lacks */
-    TEMPLATE_WANTS_SERVICES, /* they were not there */
+    TEMPLATE_WANTS_SERVICES, /* the text has a line for each path (discovery/needs.h) that was not read */
     TEMPLATE_WAITS,          /* for something that does not exist yet: the text says what, and on which line */
     TEMPLATE_FAILED,         /* the text says why */
 };
