@@ -30,6 +30,9 @@ def test_learners_rejoin_at_the_first_attempt_beside_writes(build_dir, kinds):
         pytest.skip(missing)
     with contextlib.closing(Ensemble(build_dir, kinds, PROPS)) as e:
         learners = e.servers[2:]
+        if "a" in kinds:  # Apache may count a digest mismatch when it loads a snapshot that it took beside writes
+            for learner in learners:
+                learner.props["snapCount"] = 10_000_000
         for server in e.servers[:2]:
             server.props |= WINDOW
             expect_empty(server)
