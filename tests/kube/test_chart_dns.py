@@ -4,7 +4,9 @@ import subprocess
 import pytest
 
 import guide
+from release import IMAGE
 from rendering import render
+from statefulset import DEPLOY
 
 
 def dns_objects(**dns):
@@ -26,3 +28,25 @@ def test_values_that_leave_nodes_without_dns_are_refused(dns):
     with pytest.raises(subprocess.CalledProcessError) as refusal:
         dns_objects(**dns)
     assert "replicas" in refusal.value.stderr
+
+
+def test_the_old_workload_stays_until_the_new_one_has_a_ready_pod(namespace):
+    ns = namespace()
+    ns.stop_kubelet()
+    values = {"image": IMAGE, "replicas": 0, "sync": {"enabled": False}}
+
+    def workloads(**dns):
+        ns.helm("upgrade", "--install", "quoll", DEPLOY, values={**values, "dns": dns})
+        return {o["kind"]: o["spec"].get("replicas") for o in ns.get("daemonset,deployment")["items"]}
+
+    def replicas():
+        return ns.kubectl("get", "pods", "-l", "pod-template-hash", "-o", "jsonpath={.items[*].metadata.name}").split()
+
+    assert workloads() == {"DaemonSet": None}
+    assert workloads(replicas=2) == {"DaemonSet": None, "Deployment": 2}
+    ns.wait(replicas, "a replica")
+    ready = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+    ns.cp.patch(f"/api/v1/namespaces/{ns.name}/pods/{replicas()[0]}/status", {"status": ready})
+    ns.wait(lambda: ns.get("deployment", "quoll-dns")["status"].get("availableReplicas"), "an available replica")
+    assert workloads(replicas=2) == {"Deployment": 2}
+    assert workloads() == {"DaemonSet": None, "Deployment": 2}
