@@ -10,6 +10,7 @@
 #include "informer.h"
 #include "kube/source.h"
 
+#define SHORT_WATCH_S   20u /* or a second for each named namespace, which limits the rate of requests */
 #define REVIEW_MS       250
 #define CONFIRM_WAIT_MS 5000 /* how long Pods, Nodes or one named namespace may hold up a confirmation */
 
@@ -44,6 +45,10 @@ struct api {
     uv_timer_t review;
     bool must_relist;
     int64_t confirm_by_ms;
+    /* How long a confirmation may fail before the source is lost. It doubles with each one that loses the source, or
+     * the instances would pass the leadership around for as long as the API server is overloaded. */
+    int64_t patience_ms;
+    bool lost_while_confirming;
     size_t open_parts;
 };
 
@@ -346,7 +351,8 @@ static void api_review(uv_timer_t *timer)
         api_review_confirmation(a, now_ms >= a->confirm_by_ms);
     for (enum kube_kind k = 0; k < KUBE_POD; k++)
         since_ms = MIN(since_ms, api_failing_since_ms(a, k));
-    kube_source_set_lost(&a->source, since_ms <= now_ms - KUBE_LOST_MS);
+    kube_source_set_lost(&a->source, since_ms <= now_ms - (a->source.confirming ? a->patience_ms : KUBE_LOST_MS));
+    a->lost_while_confirming |= a->source.lost && a->source.confirming;
     if (!a->source.closing && !a->source.lost && (a->source.confirming || since_ms != INT64_MAX))
         uv_timer_start(timer, api_review, REVIEW_MS, 0);
 }
@@ -356,6 +362,9 @@ static void api_confirm(struct kube_source *s)
     struct api *a = (struct api *)s;
 
     a->must_relist = true;
+    a->patience_ms =
+        a->lost_while_confirming ? MIN(2 * a->patience_ms, (int64_t)KUBE_RETRY_AFTER_MAX_MS) : KUBE_LOST_MS;
+    a->lost_while_confirming = false;
     a->confirm_by_ms = clock_mono_ms() + CONFIRM_WAIT_MS;
     uv_timer_start(&a->review, api_review, 0, 0);
 }
@@ -443,6 +452,8 @@ static void start_informer(struct api *a, enum kube_kind kind, const char *ns, b
     o.kind = kind;
     o.ns = ns;
     o.optional = optional;
+    if (a->source.handler.on_lost && (kind == KUBE_SERVICE || kind == KUBE_ENDPOINT_SLICE))
+        o.short_watch_s = MAX(SHORT_WATCH_S, ns ? (uint32_t)a->namespaces.len : 0);
     o.seed += (uint64_t)a->informers.len * 0x9e3779b97f4a7c15u;
     o.sink = (struct informer_sink){ ai, sink_upsert, sink_remove, sink_synced, sink_problem };
     VEC_PUSH(&a->informers, ai);

@@ -27,6 +27,8 @@
 #define FORBIDDEN_NS_RETRY_MS (5 * 60 * 1000)
 #define EMPTY_WATCH_MS        1000  /* a watch that ends sooner without an event is no watch */
 #define HEALTHY_WATCH_MS      10000 /* one that lived so long ends a row of failures */
+#define SHORT_WATCH_GRACE_MS  5000
+#define SLOW_LIST_MS          10000 /* without a byte; the list then counts as failing, but continues */
 #define WATCH_FAILURES_MAX    3     /* in a row, before the resourceVersion is given up */
 
 enum informer_state { INF_IDLE, INF_WAIT, INF_LIST, INF_WATCH };
@@ -51,6 +53,7 @@ struct informer {
     bool doubt; /* something has failed: rv may be from the future */
     bool probe; /* this list only asks for the present resourceVersion */
     bool unconfirmed;
+    bool reconnect; /* idle connections may be dead, so none is reused until a watch has started */
     /* The running answer. */
     int status;
     int64_t retry_after_ms;
@@ -165,12 +168,14 @@ static void request(struct informer *inf, bool watch)
     ASSERT(!watch || inf->rv); /* a watch goes on where a list ended */
     put_path(inf, &w);
     if (watch) {
-        uint32_t timeout_s =
-            inf->opt.watch_timeout_min_s + (uint32_t)(random_u64(&inf->rng) % (inf->opt.watch_timeout_min_s + 1));
+        uint32_t max_s = inf->opt.short_watch_s ? inf->opt.short_watch_s : 2 * inf->opt.watch_timeout_min_s;
+        uint32_t min_s = inf->opt.short_watch_s ? max_s * 3 / 4 : inf->opt.watch_timeout_min_s;
+        uint32_t timeout_s = min_s + (uint32_t)(random_u64(&inf->rng) % (max_s - min_s + 1));
+        uint32_t grace_ms = inf->opt.short_watch_s ? SHORT_WATCH_GRACE_MS : inf->opt.watch_grace_ms;
         wr_text(&w, "watch=1&resourceVersion=");
         url_escape(&w, inf->rv);
         wr_printf(&w, "&allowWatchBookmarks=true&timeoutSeconds=%u", timeout_s);
-        inf->deadline_ms = (int64_t)timeout_s * 1000 + inf->opt.watch_grace_ms; /* relative until sent */
+        inf->deadline_ms = (int64_t)timeout_s * 1000 + grace_ms; /* relative until sent */
     } else {
         wr_printf(&w, "limit=%u", inf->probe ? 1 : inf->page_limit);
         if (inf->cont) {
@@ -190,6 +195,8 @@ static void request(struct informer *inf, bool watch)
     json_split_reset(&inf->split);
     inf->out.target = inf->target;
     inf->out.watch = watch;
+    inf->out.fresh |= inf->reconnect;
+    inf->reconnect &= !watch;
     inf->pending = true;
 }
 
@@ -217,7 +224,7 @@ static void informer_begin(struct informer *inf)
 
 static void wait_ms(struct informer *inf, int64_t ms)
 {
-    inf->failing_since_ms = MIN(inf->failing_since_ms, inf->now_ms);
+    inf->failing_since_ms = MIN(informer_failing_since_ms(inf), inf->now_ms);
     inf->state = INF_WAIT;
     inf->wake_ms = inf->now_ms + ms;
 }
@@ -542,6 +549,7 @@ static void list_page(struct informer *inf, const json_t *page, const struct jso
     if (!list_upsert(inf, list))
         return;
     inf->stats.last_contact_ms = inf->now_ms;
+    inf->failing_since_ms = INT64_MAX;
     if (cont && *cont) {
         replace_text(&inf->cont, cont);
         request(inf, false);
@@ -551,7 +559,6 @@ static void list_page(struct informer *inf, const json_t *page, const struct jso
     inf->cont = NULL;
     replace_text(&inf->rv, rv);
     informer_forget(inf); /* what a complete list lacks is gone */
-    inf->failing_since_ms = INT64_MAX;
     inf->stats.lists++;
     inf->stats.forbidden[inf->opt.kind] = false;
     synced(inf);
@@ -774,6 +781,8 @@ void informer_on_body(struct informer *inf, int64_t now_ms, const uint8_t *p, si
     ASSERT(running(inf));
     inf->now_ms = now_ms;
     if (inf->status == 200 && inf->state == INF_WATCH) {
+        if (inf->opt.short_watch_s)
+            inf->wake_ms = now_ms + inf->deadline_ms;
         watch_body(inf, p, n);
         return;
     }
@@ -824,6 +833,15 @@ static void deadline(struct informer *inf)
     informer_back_off(inf, text, 0);
 }
 
+/* This is not an error yet: the server may only ignore the timeout. */
+static void replace_silent_watch(struct informer *inf)
+{
+    inf->failing_since_ms = MIN(inf->failing_since_ms, inf->now_ms);
+    inf->doubt = inf->reconnect = true;
+    cancel(inf);
+    informer_begin(inf);
+}
+
 void informer_on_tick(struct informer *inf, int64_t now_ms)
 {
     inf->now_ms = now_ms;
@@ -831,6 +849,8 @@ void informer_on_tick(struct informer *inf, int64_t now_ms)
         return;
     if (inf->state == INF_WAIT)
         informer_begin(inf);
+    else if (inf->state == INF_WATCH && inf->status == 200 && inf->opt.short_watch_s)
+        replace_silent_watch(inf);
     else if (running(inf))
         deadline(inf);
 }
@@ -842,7 +862,7 @@ void informer_confirm(struct informer *inf, int64_t now_ms)
     if (inf->state == INF_WAIT && !inf->unconfirmed && !inf->cont)
         return; /* its next request begins a list anyway */
     cancel(inf);
-    inf->out.fresh = true;
+    inf->reconnect = true;
     begin_list(inf);
 }
 
@@ -853,6 +873,8 @@ bool informer_is_unconfirmed(const struct informer *inf)
 
 int64_t informer_failing_since_ms(const struct informer *inf)
 {
+    if (inf->state == INF_LIST && inf->wake_ms != INT64_MAX)
+        return MIN(inf->failing_since_ms, inf->wake_ms - inf->deadline_ms + SLOW_LIST_MS);
     return inf->failing_since_ms;
 }
 

@@ -34,6 +34,9 @@ struct informer_options {
     /* As in struct kube_api_options, here all set. */
     uint32_t page_limit, backoff_min_ms, backoff_max_ms, watch_timeout_min_s, watch_grace_ms;
     struct informer_sink sink;
+    /* Not 0: watches last at most this long, and one that is silent for longer is replaced. Only the end of a watch
+     * shows that it works: a proxy may lose it, and still pass health checks. */
+    uint32_t short_watch_s;
 };
 
 struct informer_action {
@@ -58,7 +61,8 @@ int64_t informer_wake_ms(const struct informer *inf); /* INT64_MAX: nothing is d
 void informer_confirm(struct informer *inf, int64_t now_ms);
 bool informer_is_unconfirmed(const struct informer *inf);
 void informer_forget(struct informer *inf);
-int64_t informer_failing_since_ms(const struct informer *inf); /* INT64_MAX: its last list or watch worked */
+/* INT64_MAX: its last list or watch worked. While a list waits for its response, the time may be in the future. */
+int64_t informer_failing_since_ms(const struct informer *inf);
 
 /* The request that was taken is on its way: its deadline counts from here. */
 void informer_on_sent(struct informer *inf, int64_t now_ms);

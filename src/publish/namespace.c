@@ -93,7 +93,7 @@ void review_candidacy(struct publish *p)
                  p->api_lost ? "the API server" : p->reader.from);
     p->stats.source_lost = lost;
     if (p->writer)
-        writer_set_source_lost(p->writer, lost);
+        writer_set_source(p->writer, lost ? WRITER_SOURCE_LOST : WRITER_SOURCE_READABLE);
 }
 
 void publish_on_lost(void *data, bool lost)

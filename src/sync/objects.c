@@ -414,7 +414,14 @@ static void on_source_unreadable(void *data, bool unreadable)
 static void on_source_lost(void *data, bool lost)
 {
     struct sync *s = data;
+    struct kube_stats source = { 0 };
 
+    if (s->source)
+        kube_source_stats(s->source, &source);
+    if (lost && source.no_files) {
+        writer_set_source(s->writer, WRITER_SOURCE_EMPTY);
+        return;
+    }
     if (lost)
         sync_problem(s, "source lost: this instance does not update %s until it can read %s again", s->base,
                      s->manifests       ? "its manifests"
@@ -423,7 +430,7 @@ static void on_source_lost(void *data, bool lost)
     else
         log_info("sync", "source readable again");
     s->stats.source_lost = lost;
-    writer_set_source_lost(s->writer, lost);
+    writer_set_source(s->writer, lost ? WRITER_SOURCE_LOST : WRITER_SOURCE_READABLE);
 }
 
 static void on_source_forget(void *data, enum kube_kind kind, const char *ns)

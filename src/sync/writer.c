@@ -427,9 +427,18 @@ static void writer_judge(struct writer *w, const struct candidates *all)
             own_at = i;
         }
     }
-    if (w->owner || w->source_lost) {
+    if (w->owner || w->source == WRITER_SOURCE_LOST) {
         withdraw(w, own);
         return;
+    }
+    for (size_t i = 0; w->source == WRITER_SOURCE_EMPTY && i < all->count; i++) {
+        /* Of several such instances, the last one remains. */
+        if (candidate_exists(all, i) && !is_ignored_candidate(w, all->names[i]) &&
+            (!own || (i != own_at && candidate_is_before(all, own_at, i)))) {
+            withdraw(w, own);
+            w->standing_by = true;
+            return;
+        }
     }
     if (!own) {
         set_active(w, false);
@@ -615,11 +624,11 @@ bool writer_unprotectable(const struct writer *w)
     return w->unprotectable;
 }
 
-void writer_set_source_lost(struct writer *w, bool lost)
+void writer_set_source(struct writer *w, enum writer_source source)
 {
-    if (w->instance || w->source_lost == lost)
+    if (w->instance || w->source == source)
         return;
-    w->source_lost = lost;
+    w->source = source;
     writer_look(w);
 }
 

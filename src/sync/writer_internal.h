@@ -49,7 +49,8 @@ struct writer {
     enum registry_pods pods, recorded_pods;
     bool stores_pods;
     bool recording;
-    bool source_lost, follows_another;
+    enum writer_source source;
+    bool follows_another;
     bool active, closing;
     bool standing_by; /* another candidate is before us, as far as we know */
     bool busy;        /* a step is under way, or waits for the timer after a failure */

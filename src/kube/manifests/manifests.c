@@ -513,6 +513,7 @@ static bool judge_source(struct manifests *m)
         readable |= !f->why;
         vanishing |= f->vanish_ms && !f->why;
     }
+    m->stats.no_files = m->files.len == 0;
     if (readable && !m->why)
         m->failing_since_ms = 0;
     else if (!m->failing_since_ms)

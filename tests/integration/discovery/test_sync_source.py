@@ -10,7 +10,7 @@ import pytest
 
 from harness import manifests
 from harness.gate import Gate
-from harness.kube_api import PublishedCluster, write_kubeconfig
+from harness.kube_api import PublishedCluster, status, write_kubeconfig
 from harness.kube_cluster import Cluster
 from harness.quollproc import QuollProcess
 from harness.zkserver import eventually
@@ -71,8 +71,8 @@ def cut(gate):
 def await_withdrawal(process, command="sync"):
     eventually(lambda: process.metric(f"quoll_{command}_source_lost") == 1
                and process.metric(f"quoll_{command}_leading") == 0, what=process.log_tail)
-    status, text = process.http("/readyz")
-    assert status == 503 and "source lost" in text
+    code, text = process.http("/readyz")
+    assert code == 503 and "source lost" in text
 
 
 @pytest.fixture(name="fleet")
@@ -103,11 +103,67 @@ def test_a_leader_without_the_api_server_gives_way(fleet, fault):
     await_withdrawal(leader)
 
 
+def test_a_silent_watch_is_replaced_while_health_checks_pass(fleet):
+    sync = fleet.sync()
+    eventually(lambda: len(fleet.api.watches) == 3)
+    fleet.api.watches.clear()
+    fleet.change()
+    fleet.await_arrival()
+    assert fleet.api.seen("livez") and sync.metric("quoll_sync_leading") == 1
+
+
+def test_a_new_leader_whose_list_hangs_gives_way(fleet):
+    leader, _, _ = (fleet.sync() for _ in range(3))
+    eventually(lambda: len(fleet.api.watches) == 9)
+    answers = iter([0])
+    fleet.api.answer = lambda resource, namespace: next(answers, 200) if resource == "services" else 200
+    leader.end()
+    fleet.change()
+    fleet.await_arrival()
+
+
+def test_an_overloaded_api_server_does_not_keep_the_leadership_moving(fleet):
+    """Each instance's list of Services is refused once, for longer than it takes to lose the source."""
+    def throttle(request):
+        if request.resource == "services" and not request.watch:
+            refused.symmetric_difference_update([request.headers["host"]])
+            if request.headers["host"] in refused:
+                request.answer(status(429, "TooManyRequests", retryAfterSeconds=6), 429)
+                return True
+        return fleet.api.serve(request)
+
+    leader, _, _ = (fleet.sync() for _ in range(3))
+    refused, fleet.api.before = set(), throttle
+    leader.end()
+    fleet.change()
+    fleet.await_arrival()
+
+
+def test_an_instance_without_manifests_stays_ready_and_gives_way(fleet, tmp_path):
+    (tmp_path / "empty").mkdir()
+    empty = [fleet.sync("--manifests", tmp_path / "empty") for _ in range(2)]
+    eventually(lambda: empty[1].metric("quoll_sync_leading") == 1, what=empty[1].log_tail)
+    eventually(lambda: empty[0].ready() and empty[1].ready())
+    empty[1].end()
+    eventually(lambda: empty[0].metric("quoll_sync_in_step") == 1 and empty[0].ready())
+    manifests.write(tmp_path / "empty/web.json", manifests.service("web"))
+    eventually(lambda: fleet.services() == ["web"])
+
+
+def test_a_new_leader_needs_only_a_role_in_its_namespace(fleet):
+    fleet.api.answer = lambda resource, namespace: 200 if namespace == "shop" else 403
+    leader, standby = (fleet.sync("-n", "shop") for _ in range(2))
+    leader.end()
+    fleet.change()
+    fleet.await_arrival()
+    eventually(standby.ready)
+
+
 def test_an_unconfirmed_namespace_keeps_its_entries_and_stalls_no_other(fleet, zk):
     curator = f"/{fleet.dir.name}"
     flags = "-n", "shop", "-n", "mail", "--pods", f"--format=curator={curator}"
     leader, standby = fleet.sync(*flags), fleet.sync(*flags)
-    eventually(lambda: standby.metric("quoll_kube_watches_total") == 7)
+    eventually(lambda: standby.metric("quoll_kube_watches_total") >= 7)
     standby.to_api.silence()
     fleet.change()
     eventually(lambda: sorted(zk.get_children(curator)) == ["only-2.shop", "web.shop"])

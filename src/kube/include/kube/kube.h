@@ -89,6 +89,7 @@ struct kube_stats { /* for metrics and readiness */
     bool by_namespace;            /* namespaces are listed one by one. A kind is forbidden if it is so in all of them */
     uint64_t unreadable;          /* files, documents and objects that cannot be used now; or lists of one namespace */
     const char *first_unreadable; /* "FILE:LINE: why", borrowed until the loop runs on; NULL when there is none */
+    bool no_files;                /* no manifest was found, and none is kept from before */
     bool filling;                 /* removals wait, for longer than usual, because manifests keep being added */
 };
 

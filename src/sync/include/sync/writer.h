@@ -60,8 +60,13 @@ bool writer_identified(const struct writer *w);
 const char *writer_owner(const struct writer *w);
 bool writer_is_closed(const struct writer *w);     /* anonymous clients may write neither <base> nor new znodes */
 bool writer_unprotectable(const struct writer *w); /* the server has refused the last attempt to close <base> */
-/* Leaves the election while the source is lost. With an `instance` there is nobody to give way to. */
-void writer_set_source_lost(struct writer *w, bool lost);
+enum writer_source {
+    WRITER_SOURCE_READABLE,
+    WRITER_SOURCE_EMPTY, /* it may not be mounted: the instance is a candidate only while no other one is */
+    WRITER_SOURCE_LOST,  /* the instance leaves the election */
+};
+/* Has no effect with an `instance`, where there is nobody to give way to. */
+void writer_set_source(struct writer *w, enum writer_source source);
 bool writer_follows_another(const struct writer *w); /* another instance may have written before this term */
 bool writer_active(const struct writer *w);
 bool writer_standing_by(const struct writer *w); /* another one is active, and we are enrolled */
