@@ -10,7 +10,9 @@
 #include "informer.h"
 #include "kube/source.h"
 
-#define SHORT_WATCH_S   20u /* or a second for each named namespace, which limits the rate of requests */
+#define SHORT_WATCH_S   20u  /* or a second for each named namespace, which limits the rate of requests */
+#define FORGET_STEP     5000 /* objects in one turn of the loop */
+#define SLICE_PAGE_MAX  100u /* a page is handled without a break, and a slice may have 100 endpoints */
 #define REVIEW_MS       250
 #define CONFIRM_WAIT_MS 5000 /* how long Pods, Nodes or one named namespace may hold up a confirmation */
 
@@ -316,25 +318,29 @@ static void api_forget(struct api_informer *ai)
     ai->forgotten = true;
     ai->listing = KUBE_FAILED;
     h->on_forget(h->data, ai->kind, ai->ns ? ai->ns : KUBE_OTHER_NAMESPACES);
-    informer_forget(ai->informer);
+    informer_forget(ai->informer, FORGET_STEP);
 }
 
-static void api_review_confirmation(struct api *a, bool overdue)
+/* Returns whether it has more to do at once. */
+static bool api_review_confirmation(struct api *a, bool overdue)
 {
     for (size_t i = 0; i < a->informers.len; i++) {
         const struct api_informer *ai = a->informers.items[i];
         bool may_forget = overdue && (ai->kind >= KUBE_POD || api_is_named(ai) || ai->fell_back);
 
         if (informer_is_unconfirmed(ai->informer) && !api_is_dispensable(ai) && !may_forget)
-            return;
+            return false;
     }
     for (size_t i = 0; i < a->informers.len && !a->source.closing; i++) {
         struct api_informer *ai = a->informers.items[i];
 
-        if (informer_is_unconfirmed(ai->informer) && !api_is_dispensable(ai))
+        if (informer_is_unconfirmed(ai->informer) && !api_is_dispensable(ai)) {
             api_forget(ai);
+            return true;
+        }
     }
     kube_source_confirmed(&a->source);
+    return false;
 }
 
 static void api_review(uv_timer_t *timer)
@@ -347,8 +353,11 @@ static void api_review(uv_timer_t *timer)
         api_pump(a->informers.items[i]);
     }
     a->must_relist = false;
-    if (a->source.confirming)
-        api_review_confirmation(a, now_ms >= a->confirm_by_ms);
+    if (a->source.confirming && api_review_confirmation(a, now_ms >= a->confirm_by_ms) && !a->source.closing) {
+        uv_update_time(a->loop);
+        uv_timer_start(timer, api_review, 1, 0);
+        return;
+    }
     for (enum kube_kind k = 0; k < KUBE_POD; k++)
         since_ms = MIN(since_ms, api_failing_since_ms(a, k));
     kube_source_set_lost(&a->source, since_ms <= now_ms - (a->source.confirming ? a->patience_ms : KUBE_LOST_MS));
@@ -452,6 +461,8 @@ static void start_informer(struct api *a, enum kube_kind kind, const char *ns, b
     o.kind = kind;
     o.ns = ns;
     o.optional = optional;
+    if (kind == KUBE_ENDPOINT_SLICE)
+        o.page_limit = MIN(o.page_limit, SLICE_PAGE_MAX);
     if (a->source.handler.on_lost && (kind == KUBE_SERVICE || kind == KUBE_ENDPOINT_SLICE))
         o.short_watch_s = MAX(SHORT_WATCH_S, ns ? (uint32_t)a->namespaces.len : 0);
     o.seed += (uint64_t)a->informers.len * 0x9e3779b97f4a7c15u;

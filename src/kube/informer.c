@@ -477,16 +477,16 @@ static void deleted(struct informer *inf, const json_t *obj)
     free(key);
 }
 
-void informer_forget(struct informer *inf)
+void informer_forget(struct informer *inf, size_t max)
 {
     struct VEC(char *) gone = { 0 };
 
-    inf->unconfirmed = false;
     STRMAP_EACH(slot, &inf->known)
     {
-        if (((struct known *)slot->value)->round != inf->round)
+        if (gone.len < max && ((struct known *)slot->value)->round != inf->round)
             VEC_PUSH(&gone, x_strdup(slot->key));
     }
+    inf->unconfirmed = gone.len == max;
     for (size_t i = 0; i < gone.len; i++) {
         remove_key(inf, gone.items[i]);
         free(gone.items[i]);
@@ -558,7 +558,7 @@ static void list_page(struct informer *inf, const json_t *page, const struct jso
     free(inf->cont);
     inf->cont = NULL;
     replace_text(&inf->rv, rv);
-    informer_forget(inf); /* what a complete list lacks is gone */
+    informer_forget(inf, SIZE_MAX); /* what a complete list lacks is gone */
     inf->stats.lists++;
     inf->stats.forbidden[inf->opt.kind] = false;
     synced(inf);

@@ -60,7 +60,7 @@ int64_t informer_wake_ms(const struct informer *inf); /* INT64_MAX: nothing is d
  * or until informer_forget removes the objects that it has not reached. */
 void informer_confirm(struct informer *inf, int64_t now_ms);
 bool informer_is_unconfirmed(const struct informer *inf);
-void informer_forget(struct informer *inf);
+void informer_forget(struct informer *inf, size_t max); /* at most `max` objects; the rest stays unconfirmed */
 /* INT64_MAX: its last list or watch worked. While a list waits for its response, the time may be in the future. */
 int64_t informer_failing_since_ms(const struct informer *inf);
 

@@ -420,7 +420,7 @@ enum same_cluster sync_same_cluster(void *data, const char *owner)
         return CLUSTER_UNSURE;
     node_addresses_update(&s->desired, clock_mono_ms());
     desired_mark_all(&s->desired);
-    quoll_cache_children(s->trees[0].cache, s->base, mark_node, &s->trees[0]);
+    quoll_cache_children(s->trees[0].cache, s->base, mark_unwanted, &s->trees[0]);
     LIST_EACH_SAFE(it, &s->desired.backlog)
     {
         const char *path = CONTAINER_OF(it, struct path_state, dirty)->path;
@@ -514,6 +514,7 @@ void sync_on_writer(void *data, bool active)
                  (unsigned long long)writer_epoch(s->writer));
         if (s->source && writer_follows_another(s->writer)) {
             s->confirming = true;
+            desired_drop_instances(&s->desired);
             dubbo_sync_wake(s->dubbo); /* it drops its plan */
             kube_source_confirm(s->source);
         }

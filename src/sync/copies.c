@@ -1,27 +1,65 @@
 /* copies.c - see copies.h. */
 #include "copies.h"
 
+#define KEEP_DECODED_ENDPOINTS 200 /* two full slices */
+
 struct copier {
     struct desired *d;
     const char *parent; /* ".curator/web.shop" */
     int64_t now_ms;
-    struct strmap wanted; /* paths of the instances that there are now */
+    struct strmap known; /* name of an instance -> its struct quoll_cache_node, &copy_pending or &copy_wanted */
 };
+static char copy_pending; /* it has a state, so a write may be in flight that the cache does not show */
+static char copy_wanted;
+
+static void note_stored_copy(const struct quoll_cache_node *node, void *data)
+{
+    struct copier *c = data;
+
+    strmap_set_s(&c->known, strrchr(node->path, '/') + 1, (void *)node);
+}
 
 static void copy_instance(void *data, const char *name, char *json)
 {
     struct copier *c = data;
-    char *path = x_asprintf("%s/%s", c->parent, name);
+    const void *known = strmap_set_s(&c->known, name, &copy_wanted);
+    const struct quoll_cache_node *stored = known == &copy_pending || known == &copy_wanted ? NULL : known;
 
-    strmap_set_s(&c->wanted, path, c);
+    if (stored && buf_is(buf_of(stored->data, stored->data_len), json)) {
+        free(json);
+        return;
+    }
+    char *path = x_asprintf("%s/%s", c->parent, name);
     desired_copy(c->d, path, json, c->now_ms);
     free(path);
 }
 
-struct svc_table *copies_table(const struct path_state *service, bool endpoints, const struct svc_entry **ret_entry)
+static void drop_unwanted_copies(struct copier *c)
+{
+    STRMAP_EACH(slot, &c->known)
+    {
+        if (slot->value == &copy_wanted)
+            continue;
+        char *path = x_asprintf("%s/%s", c->parent, slot->key);
+        desired_copy(c->d, path, NULL, c->now_ms);
+        if (slot->value != &copy_pending)
+            desired_mark(c->d, desired_need(c->d, path));
+        free(path);
+    }
+}
+
+static const struct svc_entry *decoded_entry(const struct svc_table *t, const char *path)
+{
+    const char *slash = strchr(path, '/');
+    const struct svc_entry *e = table_service(t, buf_of(path, (size_t)(slash - path)), buf_str(slash + 1));
+
+    ASSERT(e != NULL); /* convert.c has read the data back */
+    return e;
+}
+
+static struct svc_table *copies_table(const struct path_state *service, bool endpoints)
 {
     struct svc_table *t = table_new();
-    const char *slash = strchr(service->path, '/');
 
     table_put(t, service->path, service->data, strlen(service->data), 0);
     LIST_EACH(it, &service->slices)
@@ -30,35 +68,45 @@ struct svc_table *copies_table(const struct path_state *service, bool endpoints,
         if (endpoints && slice->data)
             table_put(t, slice->path, slice->data, strlen(slice->data), 0);
     }
-    *ret_entry = table_service(t, buf_of(service->path, (size_t)(slash - service->path)), buf_str(slash + 1));
-    ASSERT(*ret_entry != NULL); /* convert.c has read the data back */
     return t;
 }
 
+const struct svc_entry *copies_open(struct path_state *service)
+{
+    if (!service->table)
+        service->table = copies_table(service, true);
+    return decoded_entry(service->table, service->path);
+}
+
+void copies_close(struct path_state *service)
+{
+    if (decoded_entry(service->table, service->path)->endpoint_count >= KEEP_DECODED_ENDPOINTS)
+        return;
+    table_free(service->table);
+    service->table = NULL;
+}
+
 /* owner NULL: nothing is wanted at this path. */
-static void copy_owner(struct desired *d, const struct copy_rules *r, const char *path, const struct path_state *owner,
+static void copy_owner(struct desired *d, const struct copy_rules *r, const char *path, struct path_state *owner,
                        int64_t now_ms)
 {
     struct copier c = { .d = d, .parent = path, .now_ms = now_ms };
 
     desired_copy(d, path, owner ? x_strdup(r->mark) : NULL, now_ms);
-    if (owner) {
-        const struct svc_entry *e;
-        struct svc_table *t = copies_table(owner, true, &e);
-        format_instances(r->format, r->mark, strchr(path, '/') + 1, e, outside_route(&d->outside, owner->path),
-                         instance_options_get(&d->instance_options, owner->path), copy_instance, &c);
-        table_free(t);
-    }
-    struct path_state *copy = desired_get(d, path);
+    r->each_stored(r->data, path, note_stored_copy, &c);
+    const struct path_state *copy = desired_get(d, path);
     if (copy) {
         LIST_EACH(it, &copy->slices)
-        {
-            const struct path_state *instance = CONTAINER_OF(it, struct path_state, sibling);
-            if (!strmap_get_s(&c.wanted, instance->path))
-                desired_copy(d, instance->path, NULL, now_ms);
-        }
+        strmap_set_s(&c.known, strrchr(CONTAINER_OF(it, struct path_state, sibling)->path, '/') + 1, &copy_pending);
     }
-    strmap_done(&c.wanted, NULL);
+    if (owner) {
+        format_instances(r->format, r->mark, strchr(path, '/') + 1, copies_open(owner),
+                         outside_route(&d->outside, owner->path),
+                         instance_options_get(&d->instance_options, owner->path), copy_instance, &c);
+        copies_close(owner);
+    }
+    drop_unwanted_copies(&c);
+    strmap_done(&c.known, NULL);
 }
 
 /* ---- whose a name is ---- */
@@ -68,13 +116,11 @@ static char claim_untold, claim_told; /* has on_collision been called for it? */
 /* A Service that cannot be read may be the one whose instances are stored. */
 bool copies_wants_name(struct path_state *service)
 {
-    const struct svc_entry *e;
-
     if (!service || !service->data)
         return service && service->hold;
     if (!service->copy_judged) {
-        struct svc_table *t = copies_table(service, false, &e);
-        service->has_copy = format_has_service(e->svc);
+        struct svc_table *t = copies_table(service, false);
+        service->has_copy = format_has_service(decoded_entry(t, service->path)->svc);
         service->copy_judged = true;
         table_free(t);
     }
@@ -140,10 +186,12 @@ void copies_update(struct desired *d, const struct copy_rules *r, const char *pa
     /* Nothing is removed either while Services may be missing: the instances of two owners would be mixed. */
     if (all_known || strcmp(r->names, FORMAT_NAMES_DEFAULT) == 0)
         choose_owner(d, r, path, name);
-    const struct path_state *owner =
+    struct path_state *owner =
         name->owner && strmap_get_s(&name->claims, name->owner) ? desired_get(d, name->owner) : NULL;
-    if (owner && !owner->hold && !outside_is_unclear(&d->outside, owner->path) &&
-        !instance_options_unclear(&d->instance_options, owner->path))
+    if (strmap_get_s(&d->reserved, path))
+        copy_owner(d, r, path, NULL, now_ms);
+    else if (owner && !owner->hold && !outside_is_unclear(&d->outside, owner->path) &&
+             !instance_options_unclear(&d->instance_options, owner->path))
         copy_owner(d, r, path, owner, now_ms);
 }
 

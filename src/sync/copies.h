@@ -8,6 +8,7 @@
 #define SYNC_COPIES_H
 
 #include "desired.h"
+#include "quoll/quoll.h"
 #include "sync/formats.h"
 
 struct copy_rules {
@@ -17,18 +18,24 @@ struct copy_rules {
     /* Told once of each Service that is left out because the owner has its name. */
     void (*on_collision)(void *data, const char *service, const char *name, const char *owner);
     void *data;
+    /* Calls fn for each stored instance of the name at this path. The arguments remain valid during copies_update. */
+    void (*each_stored)(void *data, const char *path, void (*fn)(const struct quoll_cache_node *node, void *arg),
+                        void *arg);
 };
 
 /* Does the Service appear in other formats? The first call after a change decodes it. NULL is fine. */
 bool copies_wants_name(struct path_state *service);
 /* Adds or withdraws the claim of a changed Service ("shop/web"). Returns its name, ".curator/web.shop", to be marked. */
 struct path_state *copies_claim(struct desired *d, const struct copy_rules *r, const char *service);
-/* Generates the instances of a name, once all claims are current. While its Service cannot be read, they remain.
+/* Marks the instances of a name that differ from the stored ones, once all claims are current. While its Service
+ * cannot be read, they remain.
  * all_known: no Service can be missing. Until then no name gets an owner that it could lose to a missing
  * one; the caller updates all names again when the time has come. */
 void copies_update(struct desired *d, const struct copy_rules *r, const char *path, bool all_known, int64_t now_ms);
 
-/* The Service as every reader of the registry will see it. *ret_entry is borrowed from the table, which is owned. */
-struct svc_table *copies_table(const struct path_state *service, bool endpoints, const struct svc_entry **ret_entry);
+/* The Service, which must have data, as every reader of the registry will see it. Valid until copies_close. A large one
+ * stays decoded after that, so that a change decodes only its slice. */
+const struct svc_entry *copies_open(struct path_state *service);
+void copies_close(struct path_state *service);
 
 #endif

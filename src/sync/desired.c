@@ -25,6 +25,7 @@ static void state_free(void *p)
     list_remove(&st->sent);
     list_remove(&st->sibling);
     list_remove(&st->unclaimed);
+    table_free(st->table);
     free(st->path);
     free(st->data);
     free(st);
@@ -127,7 +128,7 @@ static void desired_enqueue(struct desired *d, struct path_state *st, bool urgen
 
 void desired_mark(struct desired *d, struct path_state *st)
 {
-    desired_enqueue(d, st, true);
+    desired_enqueue(d, st, !(d->listing_pods && registry_in_pods(st->path)));
 }
 
 void desired_defer(struct desired *d, struct path_state *st)
@@ -193,11 +194,43 @@ size_t desired_retry(struct desired *d, int64_t now_ms)
     return count;
 }
 
+static void drop_if_instance(struct path_state *st)
+{
+    enum format f;
+
+    if (st->parent && st->parent->parent && format_of_path(st->path, &f)) {
+        free(st->data);
+        st->data = NULL;
+    }
+}
+
+void desired_drop_instances(struct desired *d)
+{
+    STRMAP_EACH(slot, &d->states)
+    {
+        drop_if_instance(slot->value);
+    }
+}
+
 void desired_settle(struct desired *d, struct path_state *st)
 {
+    if (st->failures == 0) /* otherwise only other data may start the attempts again */
+        drop_if_instance(st);
     list_remove(&st->dirty);
     st->since_ms = 0;
     desired_forget(d, st);
+}
+
+static void update_decoded(struct path_state *st)
+{
+    struct svc_table *service = st->parent ? st->parent->table : NULL;
+
+    table_free(st->table);
+    st->table = NULL;
+    if (service && st->data)
+        table_put(service, st->path, st->data, strlen(st->data), 0);
+    else if (service)
+        table_remove(service, st->path, 0);
 }
 
 static bool set_data(struct desired *d, struct path_state *st, char *data, int64_t now_ms)
@@ -210,6 +243,7 @@ static bool set_data(struct desired *d, struct path_state *st, char *data, int64
     free(st->data);
     st->data = data;
     st->copy_judged = false;
+    update_decoded(st);
     if (st->since_ms == 0)
         st->since_ms = now_ms;
     if (st->failures >= DESIRED_FAILURES_MAX)

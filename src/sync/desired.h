@@ -2,7 +2,10 @@
  * have to be looked at.
  *
  * One state for each path of interest: its wanted data, whether it may differ from the registry
- * (dirty), and whether a write of it is on its way. Pure: no client; time is handed in. */
+ * (dirty), and whether a write of it is on its way. Pure: no client; time is handed in.
+ *
+ * An instance in another format has a state only until it is stored, to save memory. So desired_want is right about an
+ * instance only if it had a state at the last copies_update of its name, or got one there. */
 #ifndef SYNC_DESIRED_H
 #define SYNC_DESIRED_H
 
@@ -23,6 +26,7 @@ struct path_state {
     char *data;                 /* wanted; NULL: not */
     bool hold;                  /* its object cannot be read: what the registry has stands */
     struct path_state *parent;  /* of a service its namespace, of a slice its service */
+    struct svc_table *table;    /* of a service: it and its slices, decoded; see copies_open. May be NULL */
     size_t users;               /* states that have this one as their parent */
     size_t live;                /* of a namespace: services, or Pods, in it that are wanted or held */
     struct list slices;         /* of a service: its slices; of a namespace of Pods: these; of a copy: its instances */
@@ -31,6 +35,7 @@ struct path_state {
     struct list unclaimed;      /* of a service: in desired.unclaimed, or alone */
     struct list sent;           /* in desired.sent, or alone: written, and not yet seen in the cache */
     bool deferred;              /* it went into the backlog */
+    bool stored_unchecked;      /* of a namespace of Pods: its stored Pods are still to be compared */
     bool claim_is_urgent;       /* it is unclaimed because of a change */
     bool copy_judged, has_copy; /* of a service: the cached result of copies_wants_name */
     bool sent_present;
@@ -63,6 +68,7 @@ struct desired {
     struct list dirty, backlog; /* changes; and bulk work, which they overtake */
     struct list unclaimed;      /* Services that were marked, or whose slices were, since their last copies_claim */
     struct list sent;
+    bool listing_pods;                         /* their changes are bulk work */
     int64_t retry_ms;                          /* when desired_retry is due; 0: nothing is left out */
     size_t services, slices, namespaces, pods; /* wanted */
 };
@@ -87,6 +93,8 @@ bool desired_pod(struct desired *d, const char *ns, const char *name, char *data
 void desired_hold_pod(struct desired *d, const char *ns, const char *name);
 /* A node in the tree of another format (formats.h). Its data is taken; NULL: it is not wanted. */
 void desired_copy(struct desired *d, const char *path, char *data, int64_t now_ms);
+/* Forgets the instances that were not written. Another writer may have stored newer ones. */
+void desired_drop_instances(struct desired *d);
 /* The object could not be read: what is wanted, or stored, stands. service: of a slice, or NULL for
  * a Service. */
 void desired_hold(struct desired *d, const char *ns, const char *name, const char *service);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <xxhash.h>
 
+#include "base/json_writer.h"
 #include "base/str.h"
 #include "discovery/select.h"
 #include "outside.h"
@@ -200,32 +201,59 @@ static char *curator_data(const char *service, const char *id, const char *addre
 
 /* ---- ServerSets ---- */
 
-static json_t *host_port(const char *address, uint16_t port)
+static void write_host_port(struct wr *w, const char *key, const char *address, uint16_t port)
 {
-    return json_pack("{s:s,s:i}", "host", address, "port", port);
+    json_quote(w, buf_str(key));
+    wr_printf(w, ":{\"host\":\"%s\",\"port\":%u}", address, port);
 }
 
-static char *serverset_data(const char *mark, const struct format_target *t, const struct svc *s,
-                            struct format_route route, json_t *metadata)
+/* The target's TCP port whose name follows `after` in sorted order; port 0: there is none. */
+static struct slice_port next_named_port(const struct format_target *t, const struct svc *s, struct format_route route,
+                                         const char *after)
 {
     const struct svc_endpoint *ep = t->endpoint;
-    const char *address = t->address;
-    json_t *others = json_object();
+    struct slice_port next = { 0 };
 
-    for (size_t i = 0; !ep && i < s->port_count; i++) {
-        const struct svc_port *p = &s->ports[i];
-        if (p->name[0] && p->proto == PROTO_TCP && address_port_number(&route.address, s, p))
-            json_object_set_new(others, p->name, host_port(address, address_port_number(&route.address, s, p)));
+    for (size_t i = 0; i < (ep ? ep->port_count : s->port_count); i++) {
+        struct slice_port p = ep ? ep->ports[i]
+                                 : (struct slice_port){ .name = s->ports[i].name,
+                                                        .proto = s->ports[i].proto,
+                                                        .port = address_port_number(&route.address, s, &s->ports[i]) };
+
+        if (p.proto == PROTO_TCP && p.port && strcmp(p.name, after) > 0 &&
+            (!next.port || strcmp(p.name, next.name) <= 0))
+            next = p;
     }
-    for (size_t i = 0; ep && i < ep->port_count; i++) {
-        const struct slice_port *p = &ep->ports[i];
-        if (p->name[0] && p->proto == PROTO_TCP && p->port)
-            json_object_set_new(others, p->name, host_port(address, p->port));
-    }
+    return next;
+}
+
+static char *serverset_metadata(const char *mark, json_t *metadata)
+{
     json_t *marked = metadata ? json_copy(metadata) : json_object();
+
     json_object_set_new(marked, "managedBy", json_string(mark));
-    return format_text(json_pack("{s:o,s:o,s:s,s:o}", "serviceEndpoint", host_port(address, t->port),
-                                 "additionalEndpoints", others, "status", "ALIVE", "metadata", marked));
+    return format_text(marked);
+}
+
+/* Written directly, as for Curator. */
+static char *serverset_data(const struct format_target *t, const struct svc *s, struct format_route route,
+                            const char *metadata)
+{
+    struct wr w = wr_init(0);
+    const char *separator = "";
+
+    wr_text(&w, "{\"additionalEndpoints\":{");
+    for (struct slice_port p = next_named_port(t, s, route, ""); p.port; p = next_named_port(t, s, route, p.name)) {
+        wr_text(&w, separator);
+        write_host_port(&w, p.name, t->address, p.port);
+        separator = ",";
+    }
+    wr_text(&w, "},\"metadata\":");
+    wr_text(&w, metadata);
+    wr_text(&w, ",");
+    write_host_port(&w, "serviceEndpoint", t->address, t->port);
+    wr_text(&w, ",\"status\":\"ALIVE\"}");
+    return wr_take(&w);
 }
 
 /* Finagle reads a member once, so other data needs another name. Names are "member_" and a number
@@ -256,12 +284,13 @@ void format_instances(enum format f, const char *mark, const char *service, cons
 
     ASSERT(port != NULL);
     struct format_target *targets = format_targets(route, e, port, &count);
+    char *metadata = f == FORMAT_SERVERSET ? serverset_metadata(mark, options.metadata) : NULL;
     for (size_t i = 0; i < count; i++) {
         const char *address = targets[i].address;
         uint16_t number = targets[i].port;
         char *name, *data;
         if (f == FORMAT_SERVERSET) {
-            data = serverset_data(mark, &targets[i], e->svc, route, options.metadata);
+            data = serverset_data(&targets[i], e->svc, route, metadata);
             name = serverset_name(data);
         } else {
             name = x_asprintf("%s:%u-%s", address, number, mark);
@@ -271,6 +300,7 @@ void format_instances(enum format f, const char *mark, const char *service, cons
         fn(arg, name, data);
         free(name);
     }
+    free(metadata);
     free(targets);
 }
 

@@ -80,7 +80,6 @@ static void note_nodes_listed(struct sync *s)
     if (o->nodes_listed)
         return;
     o->nodes_listed = true;
-    o->nodes_version++;
     outside_choose_nodes(o);
     if (s->fresh)
         sync_compare_all(s); /* stored addresses of Nodes that are gone can be removed now */
@@ -346,6 +345,7 @@ static void on_kind_synced(void *data, enum kube_kind kind)
     if (kind == KUBE_NODE)
         note_nodes_listed(s);
     s->kind_synced[kind] = true;
+    s->desired.listing_pods &= kind != KUBE_POD;
     sync_touch(s); /* the registry may be complete now */
     s->stats.kinds_synced = services_synced(s) && (!s->pods || pods_synced(s));
     if (services == services_synced(s) && pods == pods_synced(s))
@@ -437,6 +437,7 @@ static void on_source_forget(void *data, enum kube_kind kind, const char *ns)
 {
     struct sync *s = data;
 
+    s->desired.listing_pods |= kind == KUBE_POD;
     if (kind == KUBE_NODE)
         s->desired.outside.nodes_listed = false;
     else

@@ -258,7 +258,6 @@ bool outside_put_node(struct outside *o, const char *name, const json_t *object)
         return false;
     free(object ? strmap_set_s(&o->nodes, name, x_memdup(&now, sizeof(now))) : strmap_del_s(&o->nodes, name));
     (void)strmap_set_s(&o->changed_nodes, name, o);
-    o->nodes_version++;
     return true;
 }
 
@@ -303,6 +302,8 @@ bool outside_lacks_nodes(const struct outside *o)
 
 /* ---- entry nodes ---- */
 
+#define STAND_INS_MAX ((size_t)250) /* the first entry nodes, which replace excluded ones */
+
 static int entry_node_cmp(const void *x, const void *y)
 {
     const struct entry_node *a = x, *b = y;
@@ -310,7 +311,7 @@ static int entry_node_cmp(const void *x, const void *y)
     return (a->hash > b->hash) - (a->hash < b->hash);
 }
 
-/* Returns whether *chosen has changed. */
+/* Returns whether the stand-ins among *chosen have changed. */
 static bool choose_entry_nodes(const struct outside *o, uint8_t family, struct entry_nodes *chosen)
 {
     static const struct svc policy_cluster;
@@ -333,9 +334,9 @@ static bool choose_entry_nodes(const struct outside *o, uint8_t family, struct e
     }
     if (list.len > 0)
         qsort(list.items, list.len, sizeof(*list.items), entry_node_cmp);
-    entry_nodes_cut(&list, ENTRY_NODES_MAX);
-    bool same = list.len == chosen->len;
-    for (size_t i = 0; same && i < list.len; i++)
+    size_t count = MIN(list.len, STAND_INS_MAX);
+    bool same = count == MIN(chosen->len, STAND_INS_MAX);
+    for (size_t i = 0; same && i < count; i++)
         same = list.items[i].hash == chosen->items[i].hash && !strmap_get_s(&o->changed_nodes, list.items[i].name);
     entry_nodes_cut(chosen, 0);
     *chosen = list;
@@ -349,7 +350,6 @@ void outside_choose_nodes(struct outside *o)
     changed |= choose_entry_nodes(o, 6, &o->entry_v6);
     if (!changed)
         return;
-    o->nodes_version++;
     STRMAP_EACH(slot, &o->nodes)
     {
         if (((const struct outside_node *)slot->value)->avoided)
@@ -365,7 +365,7 @@ void outside_replace_excluded(const struct outside *o, uint8_t family, struct sl
         return;
     uint64_t own = XXH64(ep->node, strlen(ep->node), 0);
     const struct entry_node *best = &list->items[0];
-    for (size_t i = 1; i < list->len; i++) /* rendezvous hashing: most changes of the list keep the choice */
+    for (size_t i = 1; i < MIN(list->len, STAND_INS_MAX); i++) /* rendezvous hashing: most changes keep the choice */
         if (hash_u64(own ^ list->items[i].hash) > hash_u64(own ^ best->hash))
             best = &list->items[i];
     node_describe(&best->node, family, ep);
@@ -400,9 +400,10 @@ static void add_node_target(struct node_choice *c, const char *name, const struc
     VEC_PUSH(c->list, t);
 }
 
-static void add_node_targets(struct outside_target_list *list, const struct outside *o, const struct svc *s,
+static void add_node_targets(struct outside_target_list *list, struct format_route route, const struct svc *s,
                              const struct selection *serving)
 {
+    const struct outside *o = route.outside;
     uint8_t family = s->cluster_ip_count > 0 ? s->cluster_ips[0].family : serving->items[0].endpoint->addr.family;
     struct node_choice choice = { list, s, family, UINT_MAX };
 
@@ -416,7 +417,7 @@ static void add_node_targets(struct outside_target_list *list, const struct outs
         return;
     }
     const struct entry_nodes *entries = family == 6 ? &o->entry_v6 : &o->entry_v4;
-    for (size_t i = 0; i < entries->len; i++)
+    for (size_t i = 0; i < entries->len && (route.nodes_max == 0 || i < route.nodes_max); i++)
         add_node_target(&choice, entries->items[i].name, &entries->items[i].node);
 }
 
@@ -452,7 +453,7 @@ struct format_target *outside_targets(struct format_route route, const struct sv
 
     select_endpoints(e, port, select_family(e), SELECT_AT_MAP, &(struct select_place){ 0 }, &serving);
     if (serving.used > 0 && number != 0 && route.address.kind == ADDRESS_NODE_PORT)
-        add_node_targets(&list, route.outside, e->svc, &serving);
+        add_node_targets(&list, route, e->svc, &serving);
     else if (serving.used > 0)
         add_balancer_targets(&list, &route.address, e->svc);
     bool terminating = serving.used > 0 && !serving.items[0].endpoint->ready;

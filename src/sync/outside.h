@@ -7,9 +7,8 @@
 #include "host_ports.h"
 #include "sync/formats.h"
 
-/* The nodes through which clients reach a node port under the traffic policy Cluster: those of the best rank, and of
- * many a subset that depends on their names alone. A list of all could exceed jute.maxbuffer in a Java client. */
-#define ENTRY_NODES_MAX 250
+/* The nodes through which clients reach a node port under the traffic policy Cluster: those of the best rank. Their
+ * order depends on their names alone, so the first ones are a stable subset. */
 struct entry_nodes VEC(struct entry_node);
 
 struct outside {
@@ -23,7 +22,6 @@ struct outside {
     bool nodes_wanted;                         /* a Service has asked for node ports since the start */
     bool nodes_listed, told_internal;
     bool external_nodes, has_formats; /* from the options of sync */
-    uint64_t nodes_version;           /* changes with `nodes` */
 };
 
 void outside_done(struct outside *o);

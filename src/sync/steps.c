@@ -19,9 +19,19 @@ static void on_name_collision(void *data, const char *service, const char *name,
                  service, t->path, owner, name, t->path, FORMAT_NAMES_DEFAULT);
 }
 
+static void each_stored_child(void *data, const char *name, void (*fn)(const struct quoll_cache_node *node, void *arg),
+                              void *arg)
+{
+    const struct sync_tree *t = data;
+    char *path = tree_absolute(t, name);
+
+    quoll_cache_children(t->cache, path, fn, arg);
+    free(path);
+}
+
 static struct copy_rules copy_rules_of(struct sync_tree *t)
 {
-    return (struct copy_rules){ t->format, t->s->mark, t->names, on_name_collision, t };
+    return (struct copy_rules){ t->format, t->s->mark, t->names, on_name_collision, t, each_stored_child };
 }
 
 /* All claims must be known before a name gets its owner, so this is not divided into steps. */
@@ -38,6 +48,7 @@ static void claim_names(struct sync *s)
 
             (service->claim_is_urgent ? desired_mark : desired_defer)(d, copies_claim(d, &rules, service->path));
         }
+        dubbo_sync_changed(s->dubbo, service->path, service->claim_is_urgent);
         service->claim_is_urgent = false;
         list_remove(it);
     }
@@ -46,12 +57,9 @@ static void claim_names(struct sync *s)
 static void generate_instances(struct sync_tree *t, const char *name)
 {
     const struct copy_rules rules = copy_rules_of(t);
-    char *path = tree_absolute(t, name);
 
     copies_update(&t->s->desired, &rules, name, may_remove_services(t->s), clock_mono_ms());
     report_dubbo_name(t->s, t, name);
-    quoll_cache_children(t->cache, path, mark_unwanted, t); /* only the cache knows what another writer has stored */
-    free(path);
 }
 
 struct step_choice {
@@ -81,13 +89,17 @@ static void step_take_group(struct sync *s, struct step_choice *c, struct path_s
         LIST_EACH(it, &st->slices)
         step_take_path(c, CONTAINER_OF(it, struct path_state, sibling));
     }
-    for (; st; st = st->parent) /* its parents may have to be created first */
+    for (; st; st = st->parent) { /* its parents may have to be created first */
+        if (st->stored_unchecked)
+            each_stored_child(t, st->path, mark_unwanted, t);
+        st->stored_unchecked = false;
         step_take_path(c, st);
+    }
 }
 
-static void step_take_from(struct sync *s, struct step_choice *c, struct list *queue)
+static void step_take_from(struct sync *s, struct step_choice *c, struct list *queue, size_t paths)
 {
-    size_t limit = c->paths->len + STEP_PATHS;
+    size_t limit = c->paths->len + paths;
     int64_t until_ms = clock_mono_ms() + STEP_MS;
 
     while (!list_empty(queue) && c->paths->len < limit && clock_mono_ms() < until_ms) {
@@ -109,8 +121,12 @@ bool step_choose(struct sync *s, struct strs *ret_paths)
     if (s->tree_count > 1)
         trees_freeze_unknown(s);
     claim_names(s);
-    step_take_from(s, &choice, &d->dirty);
-    step_take_from(s, &choice, &d->backlog);
+    step_take_from(s, &choice, &d->dirty, STEP_PATHS);
+    /* The next changes wait for every multi of this plan. While they keep coming, the backlog adds about one. */
+    step_take_from(s, &choice, &d->backlog,
+                   !list_empty(&d->dirty) ? 1
+                   : ret_paths->len > 0   ? BATCH_OPS_MAX
+                                          : STEP_PATHS);
     bool all = list_empty(&d->dirty) && list_empty(&d->backlog);
     list_move(&d->dirty, &choice.unconfirmed);
     return all;

@@ -122,7 +122,7 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     desired_init(&s->desired);
     s->desired.outside.external_nodes = opt->external_nodes;
     s->desired.outside.has_formats = opt->format_count > 0;
-    s->pods = opt->pods;
+    s->pods = s->desired.listing_pods = opt->pods;
     s->protect = opt->protect;
     if (s->pods)
         desired_pods_begin(&s->desired, clock_mono_ms());

@@ -51,8 +51,11 @@ void mark_node(const struct quoll_cache_node *node, void *data)
     char *path = tree_relative(t, node->path);
 
     if (is_written_path(t, path)) {
-        desired_defer(&t->s->desired, desired_need(&t->s->desired, path));
-        if (!t->names) /* instances are looked at when their name has its turn */
+        struct path_state *st = desired_need(&t->s->desired, path);
+
+        desired_defer(&t->s->desired, st);
+        st->stored_unchecked = st->parent && registry_in_pods(path);
+        if (!t->names && !st->stored_unchecked) /* instances and Pods are looked at when their parent has its turn */
             quoll_cache_children(t->cache, node->path, mark_node, t);
     }
     free(path);
@@ -61,6 +64,9 @@ void mark_node(const struct quoll_cache_node *node, void *data)
 void sync_compare_all(struct sync *s)
 {
     s->plan_outdated = true;
+    sync_touch(s);
+    if (!writer_active(s->writer))
+        return; /* its election compares everything */
     desired_mark_all(&s->desired);
     mark_trees(s, mark_node);
 }
@@ -73,9 +79,10 @@ void mark_unwanted(const struct quoll_cache_node *node, void *data)
 
     if (is_written_path(t, path)) {
         struct plan_want want = desired_want(d, path);
-        if (!want.wanted && !want.hold)
+        if (t->names || (!want.wanted && !want.hold))
             desired_defer(d, desired_need(d, path));
-        quoll_cache_children(t->cache, node->path, mark_unwanted, t);
+        if (!t->names)
+            quoll_cache_children(t->cache, node->path, mark_unwanted, t);
     }
     free(path);
 }

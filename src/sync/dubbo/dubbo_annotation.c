@@ -226,3 +226,12 @@ void dubbo_exports_done(struct dubbo_exports *exports)
     }
     VEC_DONE(&exports->list);
 }
+
+char *dubbo_export_application(const struct dubbo_export *x, const char *service, const char *owner)
+{
+    const char *slash = strchr(service, '/');
+
+    if (x->values[DUBBO_APPLICATION])
+        return x_strdup(x->values[DUBBO_APPLICATION]);
+    return x_asprintf("%s.%.*s.%s", slash + 1, (int)(slash - service), service, owner);
+}

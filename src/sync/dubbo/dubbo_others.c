@@ -189,6 +189,8 @@ static void view_add_application(struct dubbo_view *v, const char *application, 
 
     if (mapped && cache_is_refused(w->applications_cache, path))
         strmap_set_s(&v->hidden_apps, application, &present);
+    if (!str_has_suffix(application, w->owner)) /* a default name is in the group, or about to be removed */
+        dubbo_queue_note_read(w->queue, v->interface, application);
     v->reading = application;
     v->reading_mapped = mapped;
     quoll_cache_children(w->applications_cache, path, view_add_instance, v);
@@ -312,10 +314,9 @@ static void note_url_address(const struct quoll_cache_node *node, void *data)
     struct dubbo_others *o = data;
     struct dubbo_url u;
 
-    if (dubbo_url_decode(strrchr(node->path, '/') + 1, &u, NULL) < 0)
+    if (strstr(node->path, "%26" DUBBO_OWNER_KEY "%3D") || dubbo_url_decode(strrchr(node->path, '/') + 1, &u, NULL) < 0)
         return;
-    if (!dubbo_url_param(&u, DUBBO_OWNER_KEY)[0])
-        set_take(&o->url_addresses, dubbo_address(u.host, u.port));
+    set_take(&o->url_addresses, dubbo_address(u.host, u.port));
     dubbo_url_done(&u);
 }
 
@@ -335,6 +336,7 @@ static void view_add_unknown(struct dubbo_view *v, const struct other_instance *
     struct dubbo_others *o = v->others;
     char *address = dubbo_address(in->host, in->port);
 
+    dubbo_queue_note_read(o->w->queue, v->interface, DUBBO_ANY_URL);
     if (!o->url_addresses_read)
         quoll_cache_children(o->w->root_cache, o->w->root, note_interface_addresses, o);
     o->url_addresses_read = true;

@@ -25,6 +25,20 @@ bool dubbo_is_refused(const struct dubbo_world *w, const char *path)
     return false;
 }
 
+void dubbo_each_covered(const struct dubbo_world *w, const quoll_cache *cache, const char *parent,
+                        void (*fn)(const struct quoll_cache_node *node, void *data), void *data)
+{
+    for (size_t i = 0; i < w->names->len; i++) {
+        if (strchr(w->names->items[i], '/'))
+            continue; /* a Service */
+        char *path = x_asprintf("%s/%s", parent, w->names->items[i]);
+        const struct quoll_cache_node *node = quoll_cache_get(cache, path);
+        if (node)
+            fn(node, data);
+        free(path);
+    }
+}
+
 /* actual NULL: creates the znode. data NULL: removes it. */
 static void planner_add(struct dubbo_planner *p, enum dubbo_node node, const char *path, const char *data,
                         const struct quoll_cache_node *actual)
@@ -175,10 +189,10 @@ static void prune_unwanted(struct dubbo_planner *p)
     const struct dubbo_world *w = p->w;
     char *metadata = x_asprintf("%s/metadata", w->root), *mapping = x_asprintf("%s/mapping", w->root);
 
-    quoll_cache_children(w->root_cache, w->root, prune_interface, p);
-    quoll_cache_children(w->applications_cache, w->applications, prune_instances, p);
-    quoll_cache_children(w->root_cache, metadata, prune_revisions, p); /* needs kept_revisions */
-    quoll_cache_children(w->root_cache, mapping, prune_mapping, p);
+    dubbo_each_covered(w, w->root_cache, w->root, prune_interface, p);
+    dubbo_each_covered(w, w->applications_cache, w->applications, prune_instances, p);
+    dubbo_each_covered(w, w->root_cache, metadata, prune_revisions, p); /* needs kept_revisions */
+    dubbo_each_covered(w, w->root_cache, mapping, prune_mapping, p);
     free(metadata);
     free(mapping);
 }

@@ -10,14 +10,15 @@
 #ifndef SYNC_DUBBO_PLAN_H
 #define SYNC_DUBBO_PLAN_H
 
-#include "base/map.h"
 #include "discovery/table.h"
 #include "dubbo_annotation.h"
+#include "dubbo_queue.h"
 #include "quoll/quoll.h"
 #include "sync/formats.h"
 
 #define DUBBO_REVISION_KEY    "dubbo.metadata.revision"
-#define DUBBO_REVISION_DIGITS 16 /* in the name of a revision of ours, in front of "-" and the owner */
+#define DUBBO_ANY_URL         "*" /* for dubbo_queue_note_read: the providers of all interfaces */
+#define DUBBO_REVISION_DIGITS 16  /* in the name of a revision of ours, in front of "-" and the owner */
 
 struct dubbo_provider {
     const struct svc_entry *entry;
@@ -31,18 +32,22 @@ struct dubbo_world {
     const quoll_cache *root_cache, *applications_cache;
     const char *owner;           /* the mark in the characters that Dubbo allows in names: "quoll-sync.default" */
     const char *instance_suffix; /* of the names of our instances */
+    const struct strs *names;    /* that the plan covers: whole groups of the queue */
+    struct dubbo_queue *queue;   /* notes what the plan reads below other names */
     struct VEC(struct dubbo_provider) providers; /* sorted; of two with the same address, the first is registered */
     const struct strmap *refused;                /* paths that are not written for now, with everything below them */
     bool may_remove;                             /* no Service can be missing */
     int64_t wall_ms;
-    /* What one plan leaves for the next; *memory is NULL at first. It has the Services ("web.shop"), the timestamps of
-     * their endpoints ("web.shop ADDRESS"), which keep a URL's name stable until it is stored, and the beginning of
-     * each grace period ("grace/KEY"). */
-    json_t **memory;
+    /* What one plan leaves for the next: an object for each name. A Service's has the timestamps of its addresses, which
+     * keep a URL's name stable until it is stored. An interface's has the beginning of each grace period ("grace/KEY"),
+     * and what has been reported. */
+    json_t *memory;
     /* Is it unknown what this Service ("web.shop") provides? Then its znodes remain. */
     bool (*is_unclear)(void *data, struct buf service);
     /* No instances are wanted for this "group/interface:version", because other providers have only URLs. */
     void (*on_withheld)(void *data, const char *key);
+    /* Our URLs of this interface exceed the default jute.maxbuffer. Both are called only when the state begins. */
+    void (*on_too_large)(void *data, const char *interface);
     void *data;
 };
 
@@ -73,6 +78,9 @@ struct dubbo_wanted {
 /* Fills the map from paths to struct dubbo_wanted. Free it with strmap_done(map, free). Sets the plan's
  * recheck_ms and has_unreadable. */
 void dubbo_wanted_make(const struct dubbo_world *w, struct strmap *ret, struct dubbo_plan *plan);
+/* Calls fn for each child of `parent` whose name the plan covers. */
+void dubbo_each_covered(const struct dubbo_world *w, const quoll_cache *cache, const char *parent,
+                        void (*fn)(const struct quoll_cache_node *node, void *data), void *data);
 bool dubbo_is_refused(const struct dubbo_world *w, const char *path);
 
 #endif

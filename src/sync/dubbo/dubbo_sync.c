@@ -1,4 +1,4 @@
-/* dubbo_sync.c - see dubbo_sync.h. Any relevant change leads to a new plan of everything. */
+/* dubbo_sync.c - see dubbo_sync.h. Each plan covers some groups of the queue (dubbo_queue.h). */
 #include "dubbo_sync.h"
 
 #include <ctype.h>
@@ -19,7 +19,8 @@
 enum {
     BATCH_OPS = 128,
     BATCH_BYTES = 256 * 1024,
-    PLAN_PAUSE_FACTOR = 4, /* the pause after a plan, in multiples of its duration */
+    STEP_COST = 400,       /* names and URLs that a plan takes from the changes, and from the backlog */
+    PLAN_PAUSE_FACTOR = 4, /* the pause after the last plan, in multiples of its duration */
     PLAN_PAUSE_MAX_MS = 1000,
     CONFIRM_MS = 1000, /* how long the next plan waits for the caches to show the last writes */
     RETRY_MIN_MS = 50,
@@ -32,10 +33,6 @@ struct annotated {
     struct dubbo_exports exports; /* of its last valid annotation */
     bool unclear;                 /* there has been no valid one since this process started, or its port is gone */
     char *complaint;              /* logged for the current annotation; NULL: it is valid */
-    uint64_t digest;              /* of the Service and its slices, as the table has them */
-    struct svc_table *table;      /* NULL: the Service cannot be read */
-    const struct svc_entry *entry;
-    int64_t ready_by_ms; /* see struct dubbo_provider */
 };
 
 struct dubbo_write {
@@ -52,17 +49,18 @@ struct dubbo_sync {
     struct strmap services;                       /* "shop/web" -> struct annotated */
     uv_timer_t timer;
 
-    bool woken;             /* the Services may have changed */
-    bool dirty;             /* a new plan is needed */
-    bool may_remove;        /* when the plan was made */
-    bool held;              /* the plan has left znodes alone because a Service was unclear */
-    uint64_t nodes_version; /* of the Nodes that the plan has seen */
+    struct dubbo_queue queue; /* only kept up to date while `dirty` is false */
+    bool dirty;               /* all names need a new plan */
+    bool may_remove;          /* when the plan was made */
+    struct strmap held;       /* unclear Services whose znodes a plan has left alone */
+    struct strmap rechecks;   /* names that are due at recheck_at_ms */
+    struct strs names;        /* of the last plan */
     struct dubbo_plan plan;
     size_t next, batch_end; /* its first op that is not written; the end of the multi in flight */
     bool in_flight;
+    bool plan_has_all;         /* it has emptied the queue */
     struct strmap unconfirmed; /* written, and not reported by the caches since: path -> struct dubbo_write */
     struct strmap refused;
-    struct strmap withheld, withheld_before; /* service keys without instances, in this plan and in the last one */
     int64_t not_before_ms, confirm_by_ms, refused_until_ms;
     int64_t recheck_at_ms; /* 0: no plan is due by time alone */
     json_t *memory;        /* see struct dubbo_world */
@@ -91,8 +89,6 @@ static void annotated_free(void *data)
 {
     struct annotated *a = data;
 
-    if (a->table)
-        table_free(a->table);
     dubbo_exports_done(&a->exports);
     free(a->complaint);
     free(a);
@@ -122,6 +118,31 @@ static void annotated_read(struct dubbo_sync *d, struct annotated *a, const stru
     }
 }
 
+static void annotated_link(struct dubbo_sync *d, const char *service, const struct annotated *a)
+{
+    for (size_t i = 0; i < a->exports.list.len; i++) {
+        const struct dubbo_export *x = &a->exports.list.items[i];
+        char *directory = dubbo_url_encode(x->interface), *application = dubbo_export_application(x, service, d->owner);
+
+        dubbo_queue_link(&d->queue, service, x->interface); /* the name of its mapping is not encoded */
+        dubbo_queue_link(&d->queue, service, directory);
+        dubbo_queue_link(&d->queue, service, application);
+        free(application);
+        free(directory);
+    }
+}
+
+void dubbo_sync_changed(struct dubbo_sync *d, const char *service, bool urgent)
+{
+    const struct annotated *a = d && !d->dirty ? strmap_get_s(&d->services, service) : NULL;
+
+    if (!a)
+        return;
+    annotated_link(d, service, a); /* its former links remain until they have been planned */
+    dubbo_queue_mark(&d->queue, service, urgent);
+    dubbo_wake_at(d, 0);
+}
+
 bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, const json_t *object)
 {
     if (!d)
@@ -133,8 +154,6 @@ bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, 
     struct annotated *a = strmap_get_s(&d->services, path);
     struct svc *s = NULL;
 
-    if (a || text || d->held)
-        dubbo_touch(d);
     if (text && st && st->data && svc_decode(ns, name, st->data, strlen(st->data), &s, NULL) == 0 &&
         !format_is_published(s)) {
         if (!a) {
@@ -143,26 +162,15 @@ bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, 
             strmap_set_s(&d->services, path, a);
         }
         annotated_read(d, a, s, text);
+        dubbo_sync_changed(d, path, true);
     } else if (a) {
+        dubbo_sync_changed(d, path, true);
         annotated_free(strmap_del_s(&d->services, path));
         a = NULL;
     }
     svc_free(s);
     free(path);
     return !a || !a->complaint;
-}
-
-static uint64_t service_digest(const struct path_state *service)
-{
-    uint64_t digest = hash_bytes(service->data, strlen(service->data));
-
-    LIST_EACH(it, &service->slices)
-    {
-        const struct path_state *slice = CONTAINER_OF(it, struct path_state, sibling);
-        if (slice->data)
-            digest += hash_bytes(slice->data, strlen(slice->data));
-    }
-    return digest;
 }
 
 /* The last change of any of the Service's slices; 0 if one of them does not say. */
@@ -184,39 +192,97 @@ static int64_t service_changed_ms(const struct path_state *service)
     return unknown ? 0 : latest;
 }
 
-/* Rebuilds the tables of the annotated Services that have changed. */
-static void dubbo_refresh(struct dubbo_sync *d)
+static bool annotated_is_unclear(const struct dubbo_sync *d, const char *service)
 {
-    STRMAP_EACH(slot, &d->services)
-    {
-        struct annotated *a = slot->value;
-        const struct path_state *st = desired_get(d->opt.desired, slot->key);
-        uint64_t digest = st && st->data ? service_digest(st) : 0;
-        if (digest == a->digest)
-            continue;
-        if (a->table)
-            table_free(a->table);
-        a->table = digest ? copies_table(st, true, &a->entry) : NULL;
-        a->ready_by_ms = digest ? service_changed_ms(st) : 0;
-        a->digest = digest;
-        d->dirty = true;
-    }
-    d->dirty |= d->held || d->nodes_version != d->opt.desired->outside.nodes_version;
-    d->nodes_version = d->opt.desired->outside.nodes_version;
-    d->woken = false;
+    const struct annotated *a = strmap_get_s(&d->services, service);
+
+    return (a && a->unclear) || desired_service_unclear(d->opt.desired, service);
 }
 
 static bool dubbo_service_unclear(void *data, struct buf service)
 {
     struct dubbo_sync *d = data;
     char *ns = buf_dup(service), *name = strsep(&ns, "."), *path = x_asprintf("%s/%s", ns ? ns : "", name);
-    const struct annotated *a = strmap_get_s(&d->services, path);
-    bool unclear = (a && a->unclear) || desired_service_unclear(d->opt.desired, path);
+    bool unclear = annotated_is_unclear(d, path);
 
-    d->held |= unclear;
+    if (unclear)
+        strmap_set_s(&d->held, path, d);
     free(path);
     free(name);
     return unclear;
+}
+
+/* ---- what needs a plan ---- */
+
+static void dubbo_mark_stored(const struct quoll_cache_node *node, void *data)
+{
+    dubbo_queue_mark(data, strrchr(node->path, '/') + 1, false);
+}
+
+/* The Services come first, so that new znodes are written before those of former names are removed. */
+static void dubbo_mark_all(struct dubbo_sync *d)
+{
+    char *metadata = x_asprintf("%s/metadata", d->root), *mapping = x_asprintf("%s/mapping", d->root);
+
+    d->dirty = false;
+    strmap_done(&d->held, NULL);
+    STRMAP_EACH(slot, &d->services)
+    {
+        dubbo_sync_changed(d, slot->key, false);
+    }
+    quoll_cache_children(d->root_cache, mapping, dubbo_mark_stored, &d->queue);
+    quoll_cache_children(d->root_cache, d->root, dubbo_mark_stored, &d->queue);
+    quoll_cache_children(d->applications_cache, dubbo_applications_root(d->root), dubbo_mark_stored, &d->queue);
+    quoll_cache_children(d->root_cache, metadata, dubbo_mark_stored, &d->queue);
+    free(mapping);
+    free(metadata);
+}
+
+static void dubbo_mark_last_plan(struct dubbo_sync *d)
+{
+    for (size_t i = 0; i < d->names.len; i++)
+        dubbo_queue_mark(&d->queue, d->names.items[i], true);
+}
+
+/* below: the path of a changed znode after that of its cache's root. */
+static void dubbo_mark_znode(struct dubbo_sync *d, const char *below)
+{
+    if (str_has_prefix(below, "/mapping/") || str_has_prefix(below, "/metadata/"))
+        below = strchr(below + 1, '/');
+    if (!below[0])
+        return;
+    char *name = x_strndup(below + 1, strcspn(below + 1, "/"));
+    dubbo_queue_mark(&d->queue, name, true);
+    dubbo_queue_mark_readers(&d->queue, name);
+    if (strstr(below, "/providers/"))
+        dubbo_queue_mark_readers(&d->queue, DUBBO_ANY_URL);
+    free(name);
+}
+
+static bool dubbo_needs_all(const struct dubbo_sync *d)
+{
+    STRMAP_EACH(slot, &d->held)
+    {
+        if (!annotated_is_unclear(d, slot->key))
+            return true;
+    }
+    return d->dirty;
+}
+
+static void dubbo_mark_due(struct dubbo_sync *d, int64_t now)
+{
+    if (dubbo_needs_all(d))
+        dubbo_mark_all(d);
+    if (d->unconfirmed.len > 0)
+        dubbo_mark_last_plan(d);
+    if (now < d->recheck_at_ms)
+        return;
+    STRMAP_EACH(slot, &d->rechecks)
+    {
+        dubbo_queue_mark(&d->queue, slot->key, false);
+    }
+    strmap_done(&d->rechecks, NULL);
+    d->recheck_at_ms = 0;
 }
 
 /* ---- planning ---- */
@@ -232,13 +298,48 @@ static int dubbo_provider_cmp(const void *x, const void *y)
 
 static void dubbo_on_withheld(void *data, const char *key)
 {
-    struct dubbo_sync *d = data;
+    log_info(
+        "sync",
+        "registering at the interface level only: Dubbo 3 consumers find the self-registered providers of %s only by URL, and would stop calling them if sync wrote instances. No action is needed unless consumers use FORCE_APPLICATION",
+        key);
+}
 
-    if (!strmap_set_s(&d->withheld, key, d) && !strmap_get_s(&d->withheld_before, key))
-        log_info(
-            "sync",
-            "registering at the interface level only: Dubbo 3 consumers find the self-registered providers of %s only by URL, and would stop calling them if sync wrote instances. No action is needed unless consumers use FORCE_APPLICATION",
-            key);
+static void dubbo_on_too_large(void *data, const char *interface)
+{
+    const struct dubbo_sync *d = data;
+    struct failure line;
+
+    failure_set(&line, 0, "provider list too large: the URLs of %s exceed 1 MiB; raise jute.maxbuffer in its consumers",
+                interface);
+    d->opt.on_problem(d->opt.data, line.text);
+}
+
+/* Returns about how many URLs the name stands for. */
+static size_t dubbo_add_provider(struct dubbo_sync *d, struct dubbo_world *w, const char *name)
+{
+    const struct annotated *a = strmap_get_s(&d->services, name);
+    const struct outside *outside = &d->opt.desired->outside;
+    struct path_state *st = desired_get(d->opt.desired, name);
+
+    if (!a)
+        return 0;
+    annotated_link(d, name, a);
+    if (!st || !st->data || outside_is_unclear(outside, name))
+        return 0;
+    const struct dubbo_provider p = { copies_open(st), &a->exports, outside_route(outside, name),
+                                      json_object_get(d->memory, name) ? 0 : service_changed_ms(st) };
+    VEC_PUSH(&w->providers, p);
+    return a->exports.list.len *
+           (p.route.address.kind == ADDRESS_NODE_PORT ? outside->nodes.len : p.entry->endpoint_count);
+}
+
+static void dubbo_take_groups(struct dubbo_sync *d, struct dubbo_world *w, bool urgent)
+{
+    size_t cost = 0, next = d->names.len;
+
+    while (cost < STEP_COST && dubbo_queue_take(&d->queue, urgent, &d->names))
+        for (; next < d->names.len; next++)
+            cost += 1 + dubbo_add_provider(d, w, d->names.items[next]);
 }
 
 static void dubbo_drop_plan(struct dubbo_sync *d)
@@ -261,25 +362,27 @@ static void dubbo_replan(struct dubbo_sync *d)
                              .is_unclear = dubbo_service_unclear,
                              .on_withheld = dubbo_on_withheld,
                              .wall_ms = clock_wall_ms(),
-                             .memory = &d->memory,
+                             .memory = d->memory,
+                             .on_too_large = dubbo_on_too_large,
+                             .names = &d->names,
+                             .queue = &d->queue,
                              .data = d };
 
-    STRMAP_EACH(slot, &d->services)
-    {
-        const struct annotated *a = slot->value;
-        const struct outside *outside = &d->opt.desired->outside;
-        if (a->table && !outside_is_unclear(outside, slot->key))
-            VEC_PUSH(&w.providers, ((struct dubbo_provider){ a->entry, &a->exports, outside_route(outside, slot->key),
-                                                             a->ready_by_ms }));
-    }
+    strs_done(&d->names);
+    dubbo_take_groups(d, &w, true);
+    dubbo_take_groups(d, &w, false);
     if (w.providers.len > 0)
         qsort(w.providers.items, w.providers.len, sizeof(*w.providers.items), dubbo_provider_cmp);
     strmap_done(&d->unconfirmed, free);
-    d->dirty = d->held = false;
-    d->withheld_before = d->withheld;
-    d->withheld = (struct strmap){ 0 };
     dubbo_plan_make(&w, &d->plan);
-    strmap_done(&d->withheld_before, NULL);
+    for (size_t i = 0; i < d->names.len; i++) {
+        struct path_state *st = desired_get(d->opt.desired, d->names.items[i]);
+
+        if (st && st->table)
+            copies_close(st);
+        if (d->plan.recheck_ms)
+            strmap_set_s(&d->rechecks, d->names.items[i], d);
+    }
     VEC_DONE(&w.providers);
     int64_t now = clock_mono_ms();
     if (d->plan.has_unreadable && !d->told_unreadable)
@@ -287,8 +390,10 @@ static void dubbo_replan(struct dubbo_sync *d)
                           "cannot read some Dubbo providers: their ACLs hide them, so sync may not notice when they "
                           "start or stop; give sync the password of the Dubbo registry with --auth");
     d->told_unreadable |= d->plan.has_unreadable;
-    d->recheck_at_ms = d->plan.recheck_ms ? now + d->plan.recheck_ms : 0;
-    d->not_before_ms = now + MIN(PLAN_PAUSE_FACTOR * (now - start), (int64_t)PLAN_PAUSE_MAX_MS);
+    if (d->plan.recheck_ms && (!d->recheck_at_ms || now + d->plan.recheck_ms < d->recheck_at_ms))
+        d->recheck_at_ms = now + d->plan.recheck_ms;
+    int64_t pause_ms = dubbo_queue_is_empty(&d->queue) ? PLAN_PAUSE_FACTOR * (now - start) : 2; /* the loop must poll */
+    d->not_before_ms = now + MIN(pause_ms, (int64_t)PLAN_PAUSE_MAX_MS);
 }
 
 /* ---- writing ---- */
@@ -301,7 +406,10 @@ static void dubbo_free(struct dubbo_sync *d)
     strmap_done(&d->services, annotated_free);
     strmap_done(&d->unconfirmed, free);
     strmap_done(&d->refused, NULL);
-    strmap_done(&d->withheld, NULL);
+    strmap_done(&d->held, NULL);
+    strmap_done(&d->rechecks, NULL);
+    strs_done(&d->names);
+    dubbo_queue_done(&d->queue);
     json_decref(d->memory);
     free(d->root);
     free(d->owner);
@@ -363,7 +471,7 @@ static void dubbo_batch_failed(struct dubbo_sync *d, const struct quoll_result *
     for (size_t i = d->next; i < d->batch_end; i++)
         free(strmap_del_s(&d->unconfirmed, d->plan.ops.items[i].path));
     dubbo_drop_plan(d);
-    d->dirty = true;
+    dubbo_mark_last_plan(d);
 }
 
 static void dubbo_on_batch(quoll_client *c, const struct quoll_result *res, void *data)
@@ -380,7 +488,7 @@ static void dubbo_on_batch(quoll_client *c, const struct quoll_result *res, void
         d->opt.stats->batches++;
         backoff_reset(&d->retry);
         d->next = d->batch_end;
-        if (d->next == d->plan.ops.len)
+        if (d->next == d->plan.ops.len && d->plan_has_all)
             lag_on_written(&d->lag);
         d->confirm_by_ms = clock_mono_ms() + CONFIRM_MS;
     } else {
@@ -441,6 +549,18 @@ static bool dubbo_caches_fresh(const struct dubbo_sync *d)
     return quoll_cache_stale_ms(d->root_cache) == 0 && quoll_cache_stale_ms(d->applications_cache) == 0;
 }
 
+static void dubbo_plan_next(struct dubbo_sync *d, int64_t now)
+{
+    dubbo_mark_due(d, now);
+    if (!dubbo_queue_is_empty(&d->queue))
+        dubbo_replan(d);
+    d->plan_has_all = dubbo_queue_is_empty(&d->queue);
+    if (d->plan_has_all)
+        lag_on_planned(&d->lag);
+    if (d->plan_has_all && d->plan.ops.len == 0)
+        lag_on_written(&d->lag);
+}
+
 static void dubbo_step(uv_timer_t *timer)
 {
     struct dubbo_sync *d = timer->data;
@@ -472,17 +592,12 @@ static void dubbo_step(uv_timer_t *timer)
             dubbo_wake_at(d, due_ms);
             return;
         }
-        d->dirty |= d->unconfirmed.len > 0 || (d->recheck_at_ms && now >= d->recheck_at_ms);
-        if (d->woken || d->dirty)
-            dubbo_refresh(d);
-        if (d->dirty)
-            dubbo_replan(d);
-        lag_on_planned(&d->lag);
-        if (d->plan.ops.len == 0)
-            lag_on_written(&d->lag);
+        dubbo_plan_next(d, now);
     }
     if (d->plan.ops.len > 0)
         dubbo_send_batch(d, source.writer);
+    else if (!d->plan_has_all)
+        dubbo_wake_at(d, d->not_before_ms);
     else if (d->recheck_at_ms || d->refused_until_ms)
         dubbo_wake_at(d, d->recheck_at_ms ? d->recheck_at_ms : d->refused_until_ms);
 }
@@ -500,7 +615,8 @@ static void dubbo_on_change(quoll_cache *cache, enum quoll_cache_change change, 
     bool as_sent = sent && sent->removal == (change == QUOLL_CACHE_REMOVED) &&
                    (sent->removal || sent->digest == hash_bytes(node->data ? node->data : "", node->data_len));
     /* Our own writes need no new plan, except that a mapping decides whose instances count. */
-    d->dirty |= !as_sent || sent->node == DUBBO_NODE_MAPPING;
+    if (!d->dirty && (!as_sent || sent->node == DUBBO_NODE_MAPPING))
+        dubbo_mark_znode(d, node->path + strlen(cache == d->root_cache ? d->root : dubbo_applications_root(d->root)));
     free(sent);
     dubbo_wake_at(d, 0);
 }
@@ -565,6 +681,8 @@ int dubbo_sync_open(quoll_client *client, const struct dubbo_sync_options *opt, 
     d->instance_suffix = x_asprintf("-%s+dubbo", opt->mark);
     d->retry = (struct backoff){ RETRY_MIN_MS, RETRY_MAX_MS };
     d->dirty = true;
+    d->memory = json_object();
+    dubbo_queue_init(&d->queue);
     uv_timer_init(client_loop(client), &d->timer);
     d->timer.data = d;
     *ret = d;
@@ -573,15 +691,15 @@ int dubbo_sync_open(quoll_client *client, const struct dubbo_sync_options *opt, 
 
 void dubbo_sync_wake(struct dubbo_sync *d)
 {
-    if (!d)
-        return;
-    d->woken = true;
-    dubbo_wake_at(d, 0);
+    if (d)
+        dubbo_wake_at(d, 0);
 }
 
 bool dubbo_sync_busy(const struct dubbo_sync *d)
 {
-    return d && (d->woken || d->dirty || d->plan.ops.len > 0 || d->unconfirmed.len > 0 || !dubbo_caches_fresh(d));
+    return d && (dubbo_needs_all(d) || !dubbo_queue_is_empty(&d->queue) ||
+                 d->opt.source(d->opt.data).may_remove != d->may_remove || d->plan.ops.len > 0 ||
+                 d->unconfirmed.len > 0 || !dubbo_caches_fresh(d));
 }
 
 bool dubbo_sync_keeps_up(const struct dubbo_sync *d)

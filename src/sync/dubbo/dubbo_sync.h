@@ -21,7 +21,7 @@ struct dubbo_source {
 
 struct dubbo_sync_options {
     const char *root, *mark;
-    struct desired *desired;  /* borrowed, and only read */
+    struct desired *desired;  /* borrowed */
     struct sync_stats *stats; /* borrowed; its counters of writes and errors are increased */
     struct dubbo_source (*source)(void *data);
     void (*on_problem)(void *data, const char *text);
@@ -37,7 +37,9 @@ int dubbo_sync_open(quoll_client *client, const struct dubbo_sync_options *opt, 
 /* After desired_service: reads the annotation. object NULL: the Service is deleted. Returns false if the annotation is
  * invalid; the last valid one then still applies. */
 bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, const json_t *object);
-/* Services, endpoints or the dubbo_source may have changed. */
+/* The Service ("shop/web"), its slices or its nodes may have changed. urgent: it goes ahead of the backlog. */
+void dubbo_sync_changed(struct dubbo_sync *d, const char *service, bool urgent);
+/* The dubbo_source may have changed, or an unreadable Service may be readable again. */
 void dubbo_sync_wake(struct dubbo_sync *d);
 bool dubbo_sync_busy(const struct dubbo_sync *d); /* something may be left to write */
 /* The URLs, instances and revisions of ours that exist. False: the caches are not up to date, and fn is not called. */

@@ -9,7 +9,9 @@
 
 enum {
     INSTANCE_GRACE_MS = 5000,
-    UNREADABLE_RECHECK_MS = 10 * 1000, /* the cache does not report that an unreadable URL is gone */
+    LIST_BYTES_MAX = (1 << 20) - 128,               /* the default jute.maxbuffer, less the rest of a response */
+    NODE_BYTES_SHARE = LIST_BYTES_MAX - (64 << 10), /* leaves room for other providers */
+    UNREADABLE_RECHECK_MS = 10 * 1000,              /* the cache does not report that an unreadable URL is gone */
 };
 
 static char present; /* the value in maps that are sets */
@@ -22,12 +24,39 @@ struct wanted_builder {
     struct strmap ready_keys;       /* that a ready endpoint of ours provides */
     struct strmap stored_listeners; /* that have a URL of ours */
     json_t *stored_starts;          /* "service host" -> the timestamp in these URLs; 0: they have none */
-    json_t *memory;                 /* the next value of w->memory */
+    json_t *memory;                 /* the next entries of w->memory */
+    json_t *list_bytes;             /* interface -> the size of our URLs in a list of its providers */
+    json_t *node_bytes;             /* interface -> how much each entry node may add to that */
     json_t *instances;              /* path -> {app, host, port, service, started, services} */
     char *url_mark;
     int64_t recheck_ms;
     bool any_terminating;
 };
+
+static const json_t *memory_recall(const json_t *memory, const char *name, const char *key)
+{
+    return json_object_get(json_object_get(memory, name), key);
+}
+
+/* Returns whether neither this plan nor the last one had the key. */
+static bool memory_note(struct wanted_builder *b, const char *name, const char *key, int64_t value)
+{
+    bool is_new = !memory_recall(b->memory, name, key) && !memory_recall(b->w->memory, name, key);
+
+    if (!json_object_get(b->memory, name))
+        json_object_set_new(b->memory, name, json_object());
+    json_object_set_new(json_object_get(b->memory, name), key, json_integer(value));
+    return is_new;
+}
+
+/* Returns the new sum. */
+static json_int_t add_list_entry(json_t *sums, const char *interface, const char *name)
+{
+    json_int_t sum = json_integer_value(json_object_get(sums, interface)) + 4 + (json_int_t)strlen(name);
+
+    json_object_set_new(sums, interface, json_integer(sum));
+    return sum;
+}
 
 /* ---- what we have registered ---- */
 
@@ -116,7 +145,8 @@ struct export_names {
     const struct dubbo_provider *p;
     const struct dubbo_export *x;
     const struct dubbo_view *view;
-    char *service, *app, *key;
+    char *service, *path; /* "web.shop", "shop/web" */
+    char *app, *key;
     bool needs_urls;  /* see dubbo_view_needs_urls */
     int64_t grace_ms; /* see instance_grace_ms */
 };
@@ -135,28 +165,29 @@ static int64_t target_started(struct wanted_builder *b, const struct export_name
     if (!e->t->endpoint)
         return 0; /* a node or a load balancer needs no warm-up */
     char *endpoint = x_asprintf("%s %s", n->service, e->t->address);
-    const json_t *known = json_object_get(b->memory, endpoint);
+    const json_t *known = memory_recall(b->memory, n->path, e->t->address);
     int64_t started = b->w->wall_ms;
 
     known = known ? known : json_object_get(b->stored_starts, endpoint);
     json_t *metadata = known ? NULL : stored_instance_metadata(b->w, e->instance);
-    known = known ? known : json_object_get(*b->w->memory, endpoint);
+    known = known ? known : memory_recall(b->w->memory, n->path, e->t->address);
     if (metadata) {
         const char *text = json_string_value(json_object_get(metadata, "timestamp"));
         if (!text || str_to_i64(text, 0, INT64_MAX, &started) < 0)
             started = 0;
     } else if (known) {
         started = json_integer_value(known);
-    } else if (n->p->ready_by_ms > 0 && !json_object_get(*b->w->memory, n->service)) {
+    } else if (n->p->ready_by_ms > 0 && !json_object_get(b->w->memory, n->path)) {
         started = MIN(started, n->p->ready_by_ms);
     }
-    json_object_set_new(b->memory, endpoint, json_integer(started));
+    (void)memory_note(b, n->path, e->t->address, started);
     json_decref(metadata);
     free(endpoint);
     return started;
 }
 
-static void want_url(struct wanted_builder *b, const struct export_names *n, const struct export_target *e)
+static char *provider_url_name(const struct wanted_builder *b, const struct export_names *n,
+                               const struct export_target *e)
 {
     const struct dubbo_export *x = n->x;
     struct wr url = wr_init(0);
@@ -170,11 +201,21 @@ static void want_url(struct wanted_builder *b, const struct export_names *n, con
     if (e->started > 0)
         wr_printf(&url, "&timestamp=%lld", (long long)e->started);
     wr_printf(&url, "&" DUBBO_OWNER_KEY "=%s&" DUBBO_SERVICE_KEY "=%s", b->w->owner, n->service);
-    char *parent = dubbo_providers_path(b->w, x->interface), *name = dubbo_url_encode(wr_cstr(&url));
+    char *name = dubbo_url_encode(wr_cstr(&url));
+    wr_done(&url);
+    return name;
+}
+
+static void want_url(struct wanted_builder *b, const struct export_names *n, const struct export_target *e)
+{
+    const char *interface = n->x->interface;
+    char *parent = dubbo_providers_path(b->w, interface), *name = provider_url_name(b, n, e);
+
     wanted_add(b, DUBBO_NODE_URL, x_asprintf("%s/%s", parent, name), "");
+    if (add_list_entry(b->list_bytes, interface, name) > LIST_BYTES_MAX && memory_note(b, interface, "too large", 1))
+        b->w->on_too_large(b->w->data, interface);
     free(name);
     free(parent);
-    wr_done(&url);
 }
 
 /* Dubbo's ServiceInfo. Without a port in it, consumers use the port of each instance. Consumers that name no protocol
@@ -225,13 +266,13 @@ static bool target_gets_calls(struct wanted_builder *b, const struct export_name
 
 /* A provider that starts or stops has a URL and no instance for a moment. Our instances are not withdrawn for that,
  * because FORCE_APPLICATION consumers would have no provider meanwhile. Returns how much longer they remain. */
-static int64_t instance_grace_ms(struct wanted_builder *b, const char *key)
+static int64_t instance_grace_ms(struct wanted_builder *b, const struct export_names *n)
 {
-    char *name = x_asprintf("grace/%s", key);
-    const json_t *known = json_object_get(*b->w->memory, name);
+    char *name = x_asprintf("grace/%s", n->key);
+    const json_t *known = memory_recall(b->w->memory, n->x->interface, name);
     int64_t since = known ? MIN((int64_t)json_integer_value(known), b->w->wall_ms) : b->w->wall_ms;
 
-    json_object_set_new(b->memory, name, json_integer(since));
+    (void)memory_note(b, n->x->interface, name, since);
     free(name);
     return MAX(since + INSTANCE_GRACE_MS - b->w->wall_ms, (int64_t)0);
 }
@@ -261,7 +302,7 @@ static bool target_gets_instance(struct wanted_builder *b, const struct export_n
         b->recheck_ms = b->recheck_ms ? MIN(b->recheck_ms, n->grace_ms) : n->grace_ms;
         return true;
     }
-    if (n->needs_urls)
+    if (n->needs_urls && memory_note(b, n->x->interface, n->key, 1))
         b->w->on_withheld(b->w->data, n->key);
     return !n->needs_urls && !dubbo_view_has_instance(n->view, e->listener);
 }
@@ -285,21 +326,63 @@ static void want_target(struct wanted_builder *b, const struct export_names *n, 
     free(e.address);
 }
 
+static struct export_names export_names_of(const struct dubbo_world *w, const struct dubbo_provider *p,
+                                           const struct dubbo_export *x)
+{
+    const struct svc *s = p->entry->svc;
+    struct export_names n = { p, x, .service = x_asprintf("%s.%s", s->name, s->ns),
+                              .path = x_asprintf("%s/%s", s->ns, s->name) };
+
+    n.key = dubbo_service_key(x->values[DUBBO_GROUP], x->interface, x->values[DUBBO_VERSION]);
+    n.app = dubbo_export_application(x, n.path, w->owner);
+    return n;
+}
+
+static void export_names_done(struct export_names *n)
+{
+    free(n->service);
+    free(n->path);
+    free(n->app);
+    free(n->key);
+}
+
+/* Assumes the longest address, so that the number of nodes that fit does not change with the nodes. */
+static void measure_node_urls(struct wanted_builder *b, const struct dubbo_provider *p)
+{
+    static char ipv4[] = "255.255.255.255:65535", ipv6[] = "[ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff]:65535";
+    const struct svc *s = p->entry->svc;
+    bool has_ipv6 = s->cluster_ip_count > 0 ? s->cluster_ips[0].family == 6
+                                            : p->entry->endpoint_count > 0 && p->entry->endpoints[0].addr.family == 6;
+    const struct export_target longest = { .address = has_ipv6 ? ipv6 : ipv4 };
+
+    if (p->route.address.kind != ADDRESS_NODE_PORT || s->external_local)
+        return;
+    for (size_t i = 0; i < p->exports->list.len; i++) {
+        struct export_names n = export_names_of(b->w, p, &p->exports->list.items[i]);
+        char *name = provider_url_name(b, &n, &longest);
+
+        (void)add_list_entry(b->node_bytes, n.x->interface, name);
+        free(name);
+        export_names_done(&n);
+    }
+}
+
 /* Adds either the ready endpoints or the terminating ones. */
 static void want_export(struct wanted_builder *b, const struct dubbo_provider *p, const struct dubbo_export *x,
                         bool terminating)
 {
     const struct svc *s = p->entry->svc;
     const char *chosen = x->values[DUBBO_APPLICATION];
-    struct export_names n = { p, x, dubbo_others_view(&b->others, x->interface, chosen),
-                              x_asprintf("%s.%s", s->name, s->ns) };
+    struct export_names n = export_names_of(b->w, p, x);
+    struct format_route route = p->route;
+    json_int_t node_bytes = json_integer_value(json_object_get(b->node_bytes, x->interface));
 
-    n.key = dubbo_service_key(x->values[DUBBO_GROUP], x->interface, x->values[DUBBO_VERSION]);
-    n.app = chosen ? x_strdup(chosen) : x_asprintf("%s.%s", n.service, b->w->owner);
+    route.nodes_max = node_bytes > 0 ? (size_t)MAX(NODE_BYTES_SHARE / node_bytes, (json_int_t)1) : 0;
+    n.view = dubbo_others_view(&b->others, x->interface, chosen);
     bool announced;
     n.needs_urls = dubbo_view_needs_urls(n.view, x, &announced);
-    n.grace_ms = announced ? instance_grace_ms(b, n.key) : 0;
-    json_object_set_new(b->memory, n.service, json_true());
+    n.grace_ms = announced ? instance_grace_ms(b, &n) : 0;
+    (void)memory_note(b, n.path, "seen", 1);
     /* A chosen application may have instances of its own, which consumers would prefer to all URLs. */
     if (!terminating && !(chosen && n.needs_urls))
         want_application(b, x->interface, n.app);
@@ -307,7 +390,7 @@ static void want_export(struct wanted_builder *b, const struct dubbo_provider *p
         if (s->ports[i].proto != PROTO_TCP || strcmp(s->ports[i].name, x->values[DUBBO_PORT]) != 0)
             continue;
         size_t count;
-        struct format_target *targets = format_targets(p->route, p->entry, &s->ports[i], &count);
+        struct format_target *targets = format_targets(route, p->entry, &s->ports[i], &count);
         for (size_t k = 0; k < count; k++) {
             b->any_terminating |= targets[k].terminating;
             if (targets[k].terminating == terminating)
@@ -315,9 +398,7 @@ static void want_export(struct wanted_builder *b, const struct dubbo_provider *p
         }
         free(targets);
     }
-    free(n.service);
-    free(n.app);
-    free(n.key);
+    export_names_done(&n);
 }
 
 static void want_exports(struct wanted_builder *b, bool terminating)
@@ -369,12 +450,16 @@ void dubbo_wanted_make(const struct dubbo_world *w, struct strmap *ret, struct d
                                 .others = { .w = w },
                                 .stored_starts = json_object(),
                                 .memory = json_object(),
+                                .list_bytes = json_object(),
+                                .node_bytes = json_object(),
                                 .instances = json_object(),
                                 .url_mark = dubbo_url_mark(w->owner) };
     const char *path;
     json_t *collected;
 
-    quoll_cache_children(w->root_cache, w->root, note_stored_interface, &b);
+    dubbo_each_covered(w, w->root_cache, w->root, note_stored_interface, &b);
+    for (size_t i = 0; i < w->providers.len; i++)
+        measure_node_urls(&b, &w->providers.items[i]);
     want_exports(&b, false);
     if (b.any_terminating)
         want_exports(&b, true); /* needs ready_keys */
@@ -384,8 +469,11 @@ void dubbo_wanted_make(const struct dubbo_world *w, struct strmap *ret, struct d
     }
     plan->has_unreadable = b.others.has_unreadable;
     plan->recheck_ms = b.recheck_ms == 0 && plan->has_unreadable ? UNREADABLE_RECHECK_MS : b.recheck_ms;
-    json_decref(*w->memory);
-    *w->memory = b.memory;
+    for (size_t i = 0; i < w->names->len; i++)
+        json_object_del(w->memory, w->names->items[i]);
+    json_object_update_new(w->memory, b.memory);
+    json_decref(b.list_bytes);
+    json_decref(b.node_bytes);
     json_decref(b.instances);
     json_decref(b.stored_starts);
     strmap_done(&b.stored_listeners, NULL);

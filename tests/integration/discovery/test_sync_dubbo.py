@@ -1,5 +1,6 @@
 """quoll sync --format dubbo. The znodes are checked as data, the way Dubbo's consumers read them."""
 import json
+import random
 import signal
 import time
 from urllib.parse import parse_qsl, quote_plus, unquote_plus, urlsplit
@@ -456,3 +457,33 @@ def test_the_token_of_a_url_that_becomes_unreadable_is_not_logged(registry):
         sync.process.send_signal(signal.SIGCONT)
         eventually(lambda: "token%3D" in sync.log_tail(), what=sync.log_tail)
         assert "s3cret" not in sync.log_tail()
+
+
+def test_services_that_share_names_survive_plans_that_cover_only_some_services(registry):
+    """More endpoints than one plan takes. Services move between shared interfaces and applications."""
+    def draw():
+        return f"org.demo.Api${rng.randrange(20)}", rng.choice(["", "", f"?application=app{rng.randrange(4)}"])
+
+    def write():
+        registry.write(*(service("".join(export), hosts[n], name=f"s{n}") for n, export in exports.items()))
+
+    def urls_match():
+        return all(registry.urls(name) == sorted(f"dubbo://{host}:20880" for n in exports if exports[n][0] == name for host in hosts[n])
+                   for name in (f"org.demo.Api${k}" for k in range(20)))
+
+    rng = random.Random(1)
+    hosts = {n: [f"10.1.{n}.{k + 1}" for k in range(20)] for n in range(30)}
+    exports = {n: draw() for n in hosts}
+    write()
+    with registry.sync() as sync:
+        for _ in range(4):
+            moved, scaled, deleted = rng.sample(sorted(exports), 3)
+            exports[moved] = draw()
+            del exports[deleted], hosts[scaled][0]
+            write()
+            eventually(urls_match, what=sync.log_tail)
+            settle(sync)
+            instances = [name.split(":")[0] for app in registry.children("/services") for name in registry.children(f"/services/{app}")]
+            assert sorted(instances) == sorted(host for n in exports for host in hosts[n])
+    with registry.sync() as sync:
+        assert sync.metric("quoll_sync_writes_total") == 0

@@ -5,7 +5,6 @@ from harness import manifests
 from harness.kube_api import write_kubeconfig
 from harness.kube_cluster import Cluster
 from harness.quollproc import QuollProcess, quoll
-from harness.reference import stated
 from harness.zkserver import eventually
 
 PORTS = [{"name": "http", "port": 80, "nodePort": 30080}]
@@ -104,21 +103,32 @@ def test_another_node_stands_in_for_an_excluded_one(build_dir, server, tmp_path,
         sync.resolves_to("192.0.2.2:30080")
 
 
-def test_a_format_gets_a_stable_subset_of_many_nodes(build_dir, server, zk, tmp_path, api):
-    def registered():
-        return {name.split(":")[0] for name in zk.get_children(f"/{tmp_path.name}/web.shop")}
+def test_nodes_are_omitted_only_where_clients_could_not_list_them_and_no_pod_is_lost(build_dir, server, zk, tmp_path, api):
+    def providers():
+        return set(zk.get_children(f"/{tmp_path.name}/dubbo/{interface}/providers"))
 
-    limit = stated("at most # nodes", "registry-formats.md")
-    numbers = {f"198.18.{n // 200}.{n % 200 + 1}": n for n in range(limit + 50)}
+    def hosts():
+        return {url.split("%2F%2F")[1].split("%3A")[0] for url in providers()}
+
+    interface, long = "com.shop." + "X" * 180, "x" * 200
+    numbers = {f"198.18.{n // 200}.{n % 200 + 1}": n for n in range(600)}
     for address, number in numbers.items():
         api.put("nodes", node(number, address))
-    api.put("services", service(**{"quoll.dev/address": "node-port"}))
+    web = service(**{"quoll.dev/address": "node-port",
+                     "quoll.dev/dubbo": ",".join(f"{interface}?group={long}&version={version * 200}" for version in "12")})
+    api.put("services", web)
     with Sync(build_dir, server, tmp_path, "--kubeconfig", write_kubeconfig(tmp_path / "config", api.url),
-              f"--format=curator=/{tmp_path.name}"):
-        eventually(lambda: len(registered()) == limit)
-        before = registered()
-        api.delete("nodes", "", f"node-{numbers[min(before)]}")
-        eventually(lambda: before - registered() == {min(before)} and len(registered()) == limit)
+              f"--format=curator=/{tmp_path.name}/curator", f"--format=dubbo=/{tmp_path.name}/dubbo") as sync:
+        eventually(lambda: providers() and sync.metric("quoll_sync_in_step") == 1, what=sync.log_tail)
+        assert len(zk.get_children(f"/{tmp_path.name}/curator/web.shop")) == len(numbers)
+        assert 0.9 < sum(4 + len(url) for url in providers()) / 2 ** 20 < 1
+        before = hosts()
+        api.delete("nodes", "", f"node-{numbers.pop(min(before))}")
+        eventually(lambda: before - hosts() == {min(before)} and len(hosts()) == len(before))
+        assert "jute.maxbuffer" not in sync.log_tail()
+        api.put_slice("shop", "web", [{"addresses": [address], "nodeName": f"node-{n}"} for address, n in numbers.items()])
+        api.put("services", {**web, "spec": {**web["spec"], "externalTrafficPolicy": "Local"}})
+        eventually(lambda: hosts() == set(numbers) and sync.log_tail().count("jute.maxbuffer") == 1, what=sync.log_tail)
 
 
 def test_new_nodes_take_little_cpu_time(build_dir, server, tmp_path, api):

@@ -179,6 +179,28 @@ def test_an_unconfirmed_namespace_keeps_its_entries_and_stalls_no_other(fleet, z
     fleet.await_arrival()
 
 
+def test_a_former_leader_that_cannot_confirm_the_nodes_restores_no_instance(fleet, zk):
+    def move_node(address):
+        fleet.api.put("nodes", {"metadata": {"name": "a"}, "status": {
+            "addresses": [{"type": "InternalIP", "address": address}], "conditions": [{"type": "Ready", "status": "True"}]}})
+        eventually(lambda: registered() == [address])
+
+    def registered():
+        return [name.split(":")[0] for name in zk.get_children(f"/{fleet.dir.name}/web.shop")]
+
+    fleet.api.put("services", {"metadata": {"name": "web", "namespace": "shop", "annotations": {"quoll.dev/address": "node-port"}},
+                               "spec": {"type": "NodePort", "ports": [{"name": "http", "port": 80, "nodePort": 30080}]}})
+    first, second = (fleet.sync(f"--format=curator=/{fleet.dir.name}") for _ in range(2))
+    move_node("192.0.2.1")
+    cut(first.to_api)
+    move_node("192.0.2.2")
+    fleet.api.answer = lambda resource, namespace: 403 if resource == "nodes" else 200
+    second.end()
+    first.to_api.open()
+    eventually(lambda: first.metric("quoll_sync_in_step") == 1, timeout=ARRIVAL_S)
+    assert registered() == ["192.0.2.2"]
+
+
 @pytest.mark.parametrize("missing", ["directory", "file"])
 def test_a_standby_does_not_write_manifests_that_it_cannot_read(fleet, tmp_path, missing):
     for name in "ab":

@@ -4,7 +4,7 @@ import contextlib
 import pytest
 
 from harness.gate import Gate
-from harness.kube_api import write_kubeconfig
+from harness.kube_api import list_of, write_kubeconfig
 from harness.kube_cluster import Cluster
 from harness.quollproc import QuollProcess
 from harness.zkserver import eventually
@@ -51,3 +51,46 @@ def test_a_change_overtakes_the_filling_of_a_format(sync, zk):
     stats, urgent = [zk.exists(f"/filled/{name}") for name in names], zk.exists("/filled/urgent")
     assert {stat.numChildren for stat in stats} == {50}
     assert sum(stat.czxid > urgent.czxid for stat in stats) > len(names) / 2
+
+
+def test_a_change_overtakes_the_registration_of_other_dubbo_services(sync, zk):
+    names = [f"s{n}" for n in range(40)]
+    for name in names:
+        sync.api.put_service("shop", name, annotations={"quoll.dev/dubbo": f"org.{name}"})
+        sync.api.put_slice("shop", name, [{"addresses": [f"10.0.1.{n + 1}"]} for n in range(50)])
+    sync.start().end()
+    sync.args.append("--format=dubbo=/stepped")
+    sync.gate.stop_before = b"/stepped/org.s"
+    sync.start(ready=False)
+    eventually(sync.gate.stopped.is_set)
+    sync.api.put_service("shop", "urgent", annotations={"quoll.dev/dubbo": "org.urgent"})
+    eventually(lambda: sync.metric("quoll_sync_services") == sync.metric("quoll_sync_endpointslices") == len(names) + 2)
+    sync.gate.open()
+    eventually(lambda: sync.metric("quoll_sync_in_step") == 1)
+    urgent, *others = (zk.exists(f"/stepped/org.{name}/providers") for name in ["urgent", *names])
+    assert {stat.numChildren for stat in others} == {50}
+    assert any(stat.czxid > urgent.pzxid for stat in others)
+
+
+def test_a_change_overtakes_the_first_list_of_pods(sync, zk, tmp_path):
+    def endless_list(request):
+        if request.resource != "pods":
+            return sync.api.serve(request)
+        if "continue" in request.query:
+            request.hold()
+        else:
+            eventually(lambda: zk.exists(f"{base}/shop/web") and sync.metric("quoll_kube_watches_total") >= 3)
+            request.answer(list_of("Pod", pods, 1, "more"))
+        return True
+
+    base = f"/quoll/registry/{tmp_path.name}"
+    pods = [{"metadata": {"name": f"p{n}", "namespace": "shop"}, "status": {"podIP": "10.0.0.1"}} for n in range(2000)]
+    sync.api.before, sync.gate.stop_before = endless_list, b"/.pods/shop/p"
+    sync.args.append("--pods")
+    sync.start(ready=False)
+    eventually(sync.gate.stopped.is_set)
+    sync.api.put_service("shop", "urgent")
+    eventually(lambda: sync.metric("quoll_sync_services") == 2)
+    sync.gate.open()
+    last, urgent = (eventually(lambda path=path: zk.exists(base + path)) for path in ("/.pods/shop/p1500", "/shop/urgent"))
+    assert urgent.czxid < last.czxid

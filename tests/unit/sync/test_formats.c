@@ -84,11 +84,20 @@ static void tell_collision(void *data, const char *service, const char *name, co
     snprintf(told + n, sizeof(told) - n, "%s lost %s to %s;", service, name, owner);
 }
 
+static struct quoll_cache_node stored; /* path NULL: no instance is stored */
+
+static void each_stored(void *data, const char *path, void (*fn)(const struct quoll_cache_node *node, void *arg),
+                        void *arg)
+{
+    if (stored.path)
+        fn(&stored, arg);
+}
+
 /* changed: Services, apart by blanks. */
 static void copy_changed(struct desired *d, enum format f, const char *names, const char *changed, bool all_known)
 {
     char **each = str_split(changed, " ", NULL);
-    const struct copy_rules rules = { f, MARK, names, tell_collision, NULL };
+    const struct copy_rules rules = { f, MARK, names, tell_collision, NULL, each_stored };
 
     for (char **s = each; *s; s++)
         (void)copies_claim(d, &rules, *s);
@@ -290,6 +299,55 @@ static void test_follows_its_service(void **state)
     desired_done(&d);
 }
 
+static void test_a_stored_instance_has_no_state_until_it_differs(void **state)
+{
+    const char *path = INSTANCE("10.0.0.1:80");
+    struct desired d;
+    desired_init(&d);
+    put_service(&d, "{\"port\":80}");
+    put_endpoints(&d, "IPv4", A);
+    copy_web(&d, FORMAT_CURATOR);
+    char *data = x_strdup(wanted(&d, path));
+    stored = (struct quoll_cache_node){ .path = path, .data = data, .data_len = strlen(data) };
+    desired_settle(&d, desired_get(&d, path));
+    copy_web(&d, FORMAT_CURATOR);
+    assert_null(desired_get(&d, path));
+    put_endpoints(&d, "IPv4", B);
+    copy_web(&d, FORMAT_CURATOR);
+    assert_false(list_empty(&desired_get(&d, path)->dirty));
+    assert_string_equal(wanted(&d, path), "none");
+    put_endpoints(&d, "IPv4", A); /* it returns before the cache shows its removal */
+    copy_web(&d, FORMAT_CURATOR);
+    assert_string_equal(wanted(&d, path), data);
+    stored.path = NULL;
+    free(data);
+    desired_done(&d);
+}
+
+static void test_a_large_service_that_stays_decoded_follows_its_slices(void **state)
+{
+    struct wr many = wr_init(0);
+    struct desired d;
+    desired_init(&d);
+    for (int i = 1; i <= 250; i++)
+        wr_printf(&many, ",{\"address\":\"10.0.1.%d\"}", i);
+    put_service(&d, "{\"port\":80}");
+    put_endpoints(&d, "IPv4", wr_cstr(&many) + 1);
+    copy_web(&d, FORMAT_CURATOR);
+    assert_non_null(desired_get(&d, "shop/web")->table);
+    put_slice(&d, "a", "\"addressType\":\"IPv4\",\"ports\":[{\"port\":80}],\"endpoints\":[" A "]");
+    copy_web(&d, FORMAT_CURATOR);
+    assert_true(desired_want(&d, INSTANCE("10.0.0.1:80")).wanted);
+    (void)desired_slice(&d, "shop", "a", NULL, NULL, 1);
+    copy_web(&d, FORMAT_CURATOR);
+    assert_string_equal(wanted(&d, INSTANCE("10.0.0.1:80")), "none");
+    put_service(&d, "{\"name\":\"other\",\"port\":80}");
+    copy_web(&d, FORMAT_CURATOR);
+    assert_string_equal(wanted(&d, INSTANCE("10.0.1.1:80")), "none");
+    wr_done(&many);
+    desired_done(&d);
+}
+
 /* After a restart, of a Service or a slice that cannot be read: what is stored stands. */
 static void test_what_cannot_be_read_stands(void **state)
 {
@@ -446,6 +504,8 @@ int main(void)
         cmocka_unit_test(test_names_wait_until_all_is_known),
         cmocka_unit_test(test_an_owner_that_cannot_be_read_keeps_its_name),
         cmocka_unit_test(test_whose),
+        cmocka_unit_test(test_a_stored_instance_has_no_state_until_it_differs),
+        cmocka_unit_test(test_a_large_service_that_stays_decoded_follows_its_slices),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,6 +45,7 @@ bool format_is_published(const struct svc *s);
 struct format_route {
     struct address_choice address; /* borrowed */
     const struct outside *outside; /* has the Nodes */
+    size_t nodes_max; /* under the traffic policy Cluster, where every node leads to all endpoints; 0: no limit */
 };
 
 /* What a Service's annotations say about its instances: see instance_options.h. { 0 }: nothing. */
