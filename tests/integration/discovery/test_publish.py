@@ -1,5 +1,6 @@
 """quoll publish and a made-up API server. tests/kube has the tests with a real one."""
 import json
+import time
 import shutil
 
 import pytest
@@ -36,7 +37,7 @@ def flags_fixture(cluster, tmp_path):
 @pytest.fixture(name="publish")
 def publish_fixture(build_dir, server, flags):
     """From a tree of this test alone."""
-    return lambda tree: QuollProcess(build_dir, "publish", "--zk", server.address, *flags, "--from", f"curator={tree}")
+    return lambda tree, *more: QuollProcess(build_dir, "publish", "--zk", server.address, *flags, *more, "--from", f"curator={tree}")
 
 
 @pytest.fixture(name="once")
@@ -150,6 +151,28 @@ def test_registrations_that_may_not_be_read(zk, publish, once):
         zk.set_acls(path, [somebody])
         plan = once("--dry-run", "--from", f"curator={tree}")
         assert (plan.returncode, plan.stdout) == (returncode, "") and "read" in plan.stderr
+
+
+def test_a_restarted_publisher_adds_endpoints_at_once_and_removes_none_before_it_settles(zk, cluster, publish):
+    for host in "10.0.0.1", "10.0.0.2":
+        register(zk, "/settling/web/1", {"address": host, "port": 80})
+        with publish("/settling", "--settle=60m") as p:
+            rests(p)
+        zk.delete("/settling/web/1")
+    assert [e["addresses"] for e in cluster.objects["endpointslices"]["web-1"]["endpoints"]] == [["10.0.0.1"], ["10.0.0.2"]]
+
+
+def test_a_service_outlasts_its_registrations_and_endpoints_outlast_the_loss_of_most(zk, cluster, publish):
+    for name in "abc":
+        register(zk, f"/most/{name}/1", PROGRAM)
+    with publish("/most", "--settle=2s") as p:
+        rests(p)
+        zk.delete("/most/a/1")
+        eventually(lambda: "a-1" not in cluster.objects["endpointslices"])
+        zk.delete("/most/b/1")
+        eventually(lambda: "most registrations lost" in p.log_tail())
+        time.sleep(3)  # longer than --settle
+        assert sorted(cluster.objects["services"]) == ["a", "b", "c"] and "b-1" in cluster.objects["endpointslices"]
 
 
 def test_71_purge_leaves_another_registry_alone(zk, cluster, publish, once):

@@ -487,3 +487,16 @@ def test_services_that_share_names_survive_plans_that_cover_only_some_services(r
             assert sorted(instances) == sorted(host for n in exports for host in hosts[n])
     with registry.sync() as sync:
         assert sync.metric("quoll_sync_writes_total") == 0
+
+
+def test_a_cluster_with_a_longer_name_keeps_its_znodes(registry):
+    registry.write(service(API))
+    with registry.sync("--cluster", "east2") as sync:
+        settle(sync)
+    before = set(registry.snapshot())
+    registry.write(service(API, ["10.1.0.2"]))
+    with registry.sync("--cluster", "east") as sync:
+        registry.write(manifests.service("web"))
+        eventually(lambda: "order.shop.quoll-sync.east" not in registry.children("/services"))
+        settle(sync)
+    assert set(registry.snapshot()) == before and registry.mapping() == ["order.shop.quoll-sync.east2"]

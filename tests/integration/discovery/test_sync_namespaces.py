@@ -100,6 +100,36 @@ def test_an_unreadable_namespace_loses_nothing_and_stalls_no_other(s, code):
             eventually(lambda: not s.zk.get_children(f"{dubbo}/org.smtp/providers"), what="the removal in Dubbo's")
 
 
+@pytest.mark.parametrize("kind", ["services", "endpointslices", "pods"])
+def test_one_forbidden_kind_deletes_nothing_in_its_namespace(s, kind):
+    curator = f"/{s.dir.name}-curator"
+    flags = ["-n", "shop", "-n", "mail", "--pods", "--format", f"curator={curator}"]
+    parents = [f"{s.base}/mail/smtp", f"{s.base}/.pods/mail", f"{curator}/smtp.mail"]
+    for namespace in "shop", "mail":
+        s.api.put("pods", {"metadata": {"name": "p", "namespace": namespace}, "status": {"podIP": "10.0.0.1", "phase": "Running"}})
+    with s.sync(*flags):
+        eventually(lambda: all(s.zk.get_children(path) for path in [*parents, f"{s.base}/.pods/shop", f"{s.base}/shop"]))
+    s.api.answer = lambda resource, namespace: 403 if (resource, namespace) == (kind, "mail") else 200
+    s.api.delete("services", "shop", "web")
+    s.api.delete("pods", "shop", "p")
+    with s.sync(*flags) as sync:
+        eventually(lambda: sync.metric("quoll_kube_watches_total") >= 6 and "web.shop" not in s.services()
+                   and not s.zk.exists(f"{s.base}/.pods/shop") and sync.metric("quoll_sync_in_step") == 1, what=sync.log_tail)
+        assert all(s.zk.get_children(path) for path in parents)
+
+
+@pytest.mark.parametrize("kind", ["services", "endpointslices"])
+def test_nothing_is_deleted_while_one_kind_is_not_listed(s, kind):
+    s.sync().start().end()
+    s.api.answer = lambda resource, namespace: 0 if resource == kind else 200
+    with s.sync().start(ready=False) as sync:
+        eventually(lambda: sync.metric("quoll_sync_leading") == 1 and sync.metric("quoll_kube_watches_total") >= 2)
+        for name in "first", "second":  # the second write follows a plan of everything
+            s.api.put("namespaces", {"metadata": {"name": name}})
+            eventually(lambda name=name: s.zk.exists(f"{s.base}/{name}"), what=sync.log_tail)
+        assert s.zk.get_children(f"{s.base}/shop/web")
+
+
 def test_a_first_sync_without_one_namespace_is_partial(s):
     s.api.answer = role_in("shop")
     with s.sync("-n", "shop", "-n", "mail", "--pods"):

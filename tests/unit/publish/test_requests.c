@@ -475,6 +475,46 @@ static void test_back_off_is_per_object_and_request(void **state)
     publish_request_done(&other);
 }
 
+static void test_an_object_with_one_similar_label_is_not_deleted(void **state)
+{
+    static const struct {
+        bool slice;
+        const char *label, *value;
+    } cases[] = {
+        { false, FORMAT_MANAGED_BY, PUBLISH_MANAGED_BY "2" },
+        { false, PUBLISH_REGISTRY_LABEL, "1-23" },
+        { true, PUBLISH_REGISTRY_LABEL, "1-23" },
+        { true, "kubernetes.io/service-name", "web-1" },
+        { true, "endpointslice.kubernetes.io/managed-by", PUBLISH_MANAGED_BY "2" },
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct world w;
+        world_init(&w);
+        add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+        (void)run(&w);
+        json_t *meta = json_object_get(cases[i].slice ? strmap_get_s(&w.v.slices, "web-1") : service(&w), "metadata");
+        json_object_set_new(json_object_get(meta, "labels"), cases[i].label, json_string(cases[i].value));
+        forget_endpoints(&w);
+        w.s.source = NULL;
+        assert_string_equal(run(&w), cases[i].slice ? "- Service zk/web; " : "");
+        world_done(&w);
+    }
+}
+
+static void test_a_deletion_names_the_version_that_was_judged(void **state)
+{
+    struct world w;
+    world_init(&w);
+    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    (void)run(&w);
+    struct publish_request r = publish_removal(&w.v, PUBLISH_SERVICE, service(&w));
+    char *body = json_dumps(r.body, JSON_COMPACT | JSON_SORT_KEYS);
+    assert_string_equal(body, "{\"preconditions\":{\"resourceVersion\":\"1\",\"uid\":\"uid-1\"}}");
+    free(body);
+    publish_request_done(&r);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -482,6 +522,8 @@ int main(void)
         cmocka_unit_test(test_held_object_holds_up_no_other),
         cmocka_unit_test(test_back_off_is_per_object_and_request),
         cmocka_unit_test(test_follows),
+        cmocka_unit_test(test_an_object_with_one_similar_label_is_not_deleted),
+        cmocka_unit_test(test_a_deletion_names_the_version_that_was_judged),
         cmocka_unit_test(test_nothing_goes_while_not_all_is_known),
         cmocka_unit_test(test_others_are_left_alone),
         cmocka_unit_test(test_zookeeper_was_set_up_anew),

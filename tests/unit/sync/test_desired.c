@@ -179,6 +179,37 @@ static void test_pods(void **state)
     desired_done(&d);
 }
 
+static void test_each_unlisted_kind_holds_its_own_namespace(void **state)
+{
+    for (enum kube_kind kind = KUBE_SERVICE; kind <= KUBE_POD; kind++) {
+        for (enum kube_listing listing = KUBE_PENDING; listing <= KUBE_LISTED; listing++) {
+            const char *own = kind == KUBE_POD ? ".pods/a/p" : "a/s/e",
+                       *other = kind == KUBE_POD ? ".pods/ab/p" : "ab/s/e";
+            struct desired d;
+            desired_init(&d);
+            scope_note(&d.scope, kind, "a", listing);
+            assert_int_equal(desired_want(&d, own).hold, listing != KUBE_LISTED);
+            assert_int_equal(desired_service_unclear(&d, "a/s"), listing != KUBE_LISTED && kind != KUBE_POD);
+            assert_false(desired_want(&d, other).hold);
+            scope_note(&d.scope, kind, KUBE_OTHER_NAMESPACES, KUBE_FORBIDDEN);
+            assert_true(desired_want(&d, other).hold);
+            desired_done(&d);
+        }
+    }
+}
+
+static void test_a_selector_does_not_exclude_an_unreadable_service(void **state)
+{
+    struct scope scope = { 0 };
+    struct kube_object service = { .kind = KUBE_SERVICE, .ns = "a", .name = "s" };
+
+    assert_int_equal(label_selector_parse("team=a", &scope.selector, NULL), 0);
+    assert_false(scope_includes(&scope, &service));
+    service.unreadable = true;
+    assert_true(scope_includes(&scope, &service));
+    scope_done(&scope);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +219,8 @@ int main(void)
         cmocka_unit_test(test_hold),
         cmocka_unit_test(test_left_out_after_lost_connections),
         cmocka_unit_test(test_pods),
+        cmocka_unit_test(test_each_unlisted_kind_holds_its_own_namespace),
+        cmocka_unit_test(test_a_selector_does_not_exclude_an_unreadable_service),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

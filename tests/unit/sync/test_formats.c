@@ -487,6 +487,15 @@ static void test_whose(void **state)
     assert_false(format_is_ours(FORMAT_SERVERSET, MARK, ".serverset/web.shop/member_1", "", 0));
 }
 
+static void test_a_cluster_with_a_longer_name_is_another_owner(void **state)
+{
+    static const char data[] = "{\"metadata\":{\"managedBy\":\"" MARK "2\"}}";
+
+    assert_false(format_is_ours(FORMAT_CURATOR, MARK, ".curator/web.shop", MARK "2", strlen(MARK "2")));
+    assert_false(format_is_ours(FORMAT_CURATOR, MARK, INSTANCE("10.0.0.1:80") "2", "", 0));
+    assert_false(format_is_ours(FORMAT_SERVERSET, MARK, ".serverset/web.shop/member_1", data, strlen(data)));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -504,6 +513,7 @@ int main(void)
         cmocka_unit_test(test_names_wait_until_all_is_known),
         cmocka_unit_test(test_an_owner_that_cannot_be_read_keeps_its_name),
         cmocka_unit_test(test_whose),
+        cmocka_unit_test(test_a_cluster_with_a_longer_name_is_another_owner),
         cmocka_unit_test(test_a_stored_instance_has_no_state_until_it_differs),
         cmocka_unit_test(test_a_large_service_that_stays_decoded_follows_its_slices),
     };

@@ -177,6 +177,20 @@ static void test_rules(void **state)
           { "a", "b", "c" },
           "",
           "" },
+        { "not what a manager with a similar name made",
+          { { { 0 } },
+            { { "a", "{\"managedBy\":\"quoll-sync2\",\"schema\":1}" },
+              { "b", "{\"managedBy\":\"quoll\",\"schema\":1}" } } },
+          ALL,
+          { "a", "b" },
+          "",
+          "" },
+        { "not a foreign slice of a wanted Service",
+          { { { "a/s", OURS } }, { { "a/s", OURS }, { "a/s/x", HAND } } },
+          ALL,
+          { "a/s/x" },
+          "",
+          "" },
         { "not what is held",
           { {
                 { 0 },
@@ -338,6 +352,26 @@ static void test_kept_fields_are_written(void **state)
     plan_done(&p);
 }
 
+static void note_displaced(void *data, const char *path, const struct plan_actual *a)
+{
+    on_conflict(data, path, "displaced");
+}
+
+static void test_protection_removes_foreign_slices_only_from_wanted_services(void **state)
+{
+    struct world w = { { { "a", OURS }, { "a/s", OURS }, { ".curator/s.a", MARK } },
+                       { { "a/s/x", HAND }, { "a/t", HAND }, { "a/t/x", HAND }, { ".curator/s.a/x", HAND } } };
+    struct plan_world pw = {
+        &w, want, actual, children, on_conflict, true, .mark = MARK, .exclusive = true, .on_displace = note_displaced
+    };
+    struct plan p;
+    plan_make(&pw, (const char *const[]){ "a/s/x", "a/t", "a/t/x", ".curator/s.a/x" }, 4,
+              &(struct plan_limits){ 128, 1 << 20 }, &p);
+    assert_string_equal(show(&p), "-a/s/x@10 ");
+    assert_string_equal(w.conflicts, "a/s/x:displaced ");
+    plan_done(&p);
+}
+
 static void test_batches(void **state)
 {
     static const struct {
@@ -365,6 +399,7 @@ int main(void)
         cmocka_unit_test(test_rules),
         cmocka_unit_test(test_kept_fields_are_written),
         cmocka_unit_test(test_batches),
+        cmocka_unit_test(test_protection_removes_foreign_slices_only_from_wanted_services),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
