@@ -1,5 +1,6 @@
 /* cache_reads.c - sends the tree cache's reads, and applies their replies. */
 #include "cache_internal.h"
+#include "client/cache_data.h"
 
 /* The cause of a read that the reply about n calls for. */
 static struct read_cause next_cause(const struct cache_node *n)
@@ -304,4 +305,9 @@ static void read_done(struct cache_node *n, const struct quoll_result *res)
         node_refused(n, res->err); /* what is known stands */
     }
     cache_node_settle(n);
+}
+
+void cache_replace_data(const struct quoll_cache_node *node, const void *data, size_t len)
+{
+    data_store(CONTAINER_OF(node, struct cache_node, pub), &(struct quoll_result){ .data = data, .data_len = len });
 }

@@ -1,6 +1,8 @@
 /* copies.c - see copies.h. */
 #include "copies.h"
 
+#include "digest.h"
+
 #define KEEP_DECODED_ENDPOINTS 200 /* two full slices */
 
 struct copier {
@@ -25,7 +27,7 @@ static void copy_instance(void *data, const char *name, char *json)
     const void *known = strmap_set_s(&c->known, name, &copy_wanted);
     const struct quoll_cache_node *stored = known == &copy_pending || known == &copy_wanted ? NULL : known;
 
-    if (stored && buf_is(buf_of(stored->data, stored->data_len), json)) {
+    if (stored && cached_data_is(buf_of(stored->data, stored->data_len), json)) {
         free(json);
         return;
     }

@@ -8,6 +8,7 @@
 
 #include "base/json_writer.h"
 #include "base/str.h"
+#include "digest.h"
 #include "discovery/select.h"
 #include "outside.h"
 #include "registry/curator.h"
@@ -332,6 +333,8 @@ bool format_is_ours(enum format f, const char *mark, const char *path, const voi
         return service && len == strlen(mark) && memcmp(data, mark, len) == 0;
     if (f != FORMAT_SERVERSET)
         return str_has_suffix(instance, mark);
+    if (is_instance_digest(buf_of(data, len)))
+        return true;
     char *found = member_mark(data, len);
     bool ours = strcmp(found, mark) == 0;
     free(found);

@@ -3,6 +3,7 @@
 
 #include "base/map.h"
 #include "convert.h"
+#include "digest.h"
 #include "node_addresses.h"
 #include "sync/formats.h"
 #include "registry/model.h"
@@ -146,8 +147,7 @@ static void decide_wanted_copy(struct planner *p, enum format f, const char *pat
 
     if (!p->w->actual(p->w->data, path, &a))
         add_create(p, path, data);
-    else if ((a.len != strlen(data) || memcmp(a.data, data, a.len) != 0) &&
-             format_is_ours(f, p->w->mark, path, a.data, a.len))
+    else if (!cached_data_is(buf_of(a.data, a.len), data) && format_is_ours(f, p->w->mark, path, a.data, a.len))
         add_op(p, PLAN_SET, path, x_strdup(data), a.version);
 }
 

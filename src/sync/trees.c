@@ -1,6 +1,8 @@
 /* trees.c - the cached trees of znodes: their paths, and which paths a change in them makes dirty. */
 #include "sync_internal.h"
 
+#include "client/cache_data.h"
+#include "digest.h"
 #include "dubbo/dubbo.h"
 #include "sweep.h"
 
@@ -201,6 +203,16 @@ static void on_dubbo_mapping(quoll_cache *cache, enum quoll_cache_change change,
 
 /* ---- what the caches tell ---- */
 
+static void keep_digest_if_ours(const struct sync_tree *t, const char *path, const struct quoll_cache_node *node)
+{
+    bool is_instance = t->names && plan_is_known_path(path) && strchr(path, '/') != strrchr(path, '/');
+
+    if (!is_instance || node->data_len == 0 || !format_is_ours(t->format, t->s->mark, path, node->data, node->data_len))
+        return;
+    struct instance_digest digest = digest_of_instance(buf_of(node->data, node->data_len));
+    cache_replace_data(node, &digest, sizeof(digest));
+}
+
 static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
                             void *data)
 {
@@ -213,6 +225,8 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
         writer_look(s->writer); /* the root says which cluster all of this belongs to */
     if (path && is_written_path(t, path) && s->fresh && writer_active(s->writer))
         path_changed(s, path, change, node); /* otherwise whoever leads next compares everything */
+    if (path && change != QUOLL_CACHE_REMOVED)
+        keep_digest_if_ours(t, path, node);
     free(path);
 }
 

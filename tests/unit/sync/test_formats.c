@@ -8,6 +8,7 @@
 
 #include "base/str.h"
 #include "copies.h"
+#include "digest.h"
 
 #define MARK "quoll-sync@east"
 
@@ -308,7 +309,10 @@ static void test_a_stored_instance_has_no_state_until_it_differs(void **state)
     put_endpoints(&d, "IPv4", A);
     copy_web(&d, FORMAT_CURATOR);
     char *data = x_strdup(wanted(&d, path));
-    stored = (struct quoll_cache_node){ .path = path, .data = data, .data_len = strlen(data) };
+    struct instance_digest digest = digest_of_instance(buf_str(data));
+    assert_false(cached_data_is(buf_of(&digest, sizeof(digest)), "other"));
+    assert_false(is_instance_digest(buf_str("{\"sixteen\":true}")));
+    stored = (struct quoll_cache_node){ .path = path, .data = &digest, .data_len = sizeof(digest) };
     desired_settle(&d, desired_get(&d, path));
     copy_web(&d, FORMAT_CURATOR);
     assert_null(desired_get(&d, path));
