@@ -48,6 +48,7 @@ struct dubbo_sync {
     quoll_cache *root_cache, *applications_cache; /* the same cache if the paths are the same */
     struct strmap services;                       /* "shop/web" -> struct annotated */
     uv_timer_t timer;
+    uv_idle_t turn;
 
     struct dubbo_queue queue; /* only kept up to date while `dirty` is false */
     bool dirty;               /* all names need a new plan */
@@ -66,15 +67,25 @@ struct dubbo_sync {
     json_t *memory;        /* see struct dubbo_world */
     struct backoff retry;
     struct sync_lag lag;
-    bool told_unreadable, closing, timer_closed;
+    bool told_unreadable, closing;
+    unsigned handles_open;
 };
 
-static void dubbo_step(uv_timer_t *timer);
+static void dubbo_step(uv_idle_t *turn);
+
+/* One step for each turn of the loop. This timer and that of the registry would become due during each other's steps,
+ * and libuv would not poll in between. */
+static void dubbo_on_timer(uv_timer_t *timer)
+{
+    struct dubbo_sync *d = timer->data;
+
+    uv_idle_start(&d->turn, dubbo_step);
+}
 
 static void dubbo_wake_at(struct dubbo_sync *d, int64_t ms)
 {
     uv_update_time(d->timer.loop);
-    uv_timer_start(&d->timer, dubbo_step, (uint64_t)MAX(ms - clock_mono_ms(), 0), 0);
+    uv_timer_start(&d->timer, dubbo_on_timer, (uint64_t)MAX(ms - clock_mono_ms(), 0), 0);
 }
 
 static void dubbo_touch(struct dubbo_sync *d)
@@ -392,7 +403,7 @@ static void dubbo_replan(struct dubbo_sync *d)
     d->told_unreadable |= d->plan.has_unreadable;
     if (d->plan.recheck_ms && (!d->recheck_at_ms || now + d->plan.recheck_ms < d->recheck_at_ms))
         d->recheck_at_ms = now + d->plan.recheck_ms;
-    int64_t pause_ms = dubbo_queue_is_empty(&d->queue) ? PLAN_PAUSE_FACTOR * (now - start) : 2; /* the loop must poll */
+    int64_t pause_ms = dubbo_queue_is_empty(&d->queue) ? PLAN_PAUSE_FACTOR * (now - start) : 0;
     d->not_before_ms = now + MIN(pause_ms, (int64_t)PLAN_PAUSE_MAX_MS);
 }
 
@@ -400,7 +411,7 @@ static void dubbo_replan(struct dubbo_sync *d)
 
 static void dubbo_free(struct dubbo_sync *d)
 {
-    if (d->in_flight || !d->timer_closed)
+    if (d->in_flight || d->handles_open > 0)
         return;
     dubbo_drop_plan(d);
     strmap_done(&d->services, annotated_free);
@@ -561,13 +572,14 @@ static void dubbo_plan_next(struct dubbo_sync *d, int64_t now)
         lag_on_written(&d->lag);
 }
 
-static void dubbo_step(uv_timer_t *timer)
+static void dubbo_step(uv_idle_t *turn)
 {
-    struct dubbo_sync *d = timer->data;
+    struct dubbo_sync *d = turn->data;
     struct dubbo_source source = d->opt.source(d->opt.data);
     bool may_write = source.listed && writer_active(source.writer) && dubbo_caches_fresh(d);
     int64_t now = clock_mono_ms();
 
+    uv_idle_stop(turn);
     lag_on_change(&d->lag, now);
     d->lag.caught_up &= may_write;
     if (d->in_flight)
@@ -684,7 +696,9 @@ int dubbo_sync_open(quoll_client *client, const struct dubbo_sync_options *opt, 
     d->memory = json_object();
     dubbo_queue_init(&d->queue);
     uv_timer_init(client_loop(client), &d->timer);
-    d->timer.data = d;
+    uv_idle_init(client_loop(client), &d->turn);
+    d->timer.data = d->turn.data = d;
+    d->handles_open = 2;
     *ret = d;
     return 0;
 }
@@ -754,11 +768,11 @@ void dubbo_sync_each_refused(const struct dubbo_sync *d, void (*fn)(const char *
     }
 }
 
-static void dubbo_on_timer_closed(uv_handle_t *handle)
+static void dubbo_on_handle_closed(uv_handle_t *handle)
 {
     struct dubbo_sync *d = handle->data;
 
-    d->timer_closed = true;
+    d->handles_open--;
     dubbo_free(d);
 }
 
@@ -770,5 +784,6 @@ void dubbo_sync_close(struct dubbo_sync *d)
     if (d->applications_cache != d->root_cache)
         quoll_cache_close(d->applications_cache);
     quoll_cache_close(d->root_cache);
-    uv_close((uv_handle_t *)&d->timer, dubbo_on_timer_closed);
+    uv_close((uv_handle_t *)&d->timer, dubbo_on_handle_closed);
+    uv_close((uv_handle_t *)&d->turn, dubbo_on_handle_closed);
 }

@@ -468,7 +468,8 @@ def test_services_that_share_names_survive_plans_that_cover_only_some_services(r
         registry.write(*(service("".join(export), hosts[n], name=f"s{n}") for n, export in exports.items()))
 
     def urls_match():
-        return all(registry.urls(name) == sorted(f"dubbo://{host}:20880" for n in exports if exports[n][0] == name for host in hosts[n])
+        return all(registry.urls(name)
+                   == sorted(f"dubbo://{host}:20880" for n in exports if exports[n][0] == name for host in hosts[n])
                    for name in (f"org.demo.Api${k}" for k in range(20)))
 
     rng = random.Random(1)
@@ -483,7 +484,8 @@ def test_services_that_share_names_survive_plans_that_cover_only_some_services(r
             write()
             eventually(urls_match, what=sync.log_tail)
             settle(sync)
-            instances = [name.split(":")[0] for app in registry.children("/services") for name in registry.children(f"/services/{app}")]
+            instances = [name.split(":")[0] for app in registry.children("/services")
+                         for name in registry.children(f"/services/{app}")]
             assert sorted(instances) == sorted(host for n in exports for host in hosts[n])
     with registry.sync() as sync:
         assert sync.metric("quoll_sync_writes_total") == 0

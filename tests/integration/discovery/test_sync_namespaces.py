@@ -106,15 +106,17 @@ def test_one_forbidden_kind_deletes_nothing_in_its_namespace(s, kind):
     flags = ["-n", "shop", "-n", "mail", "--pods", "--format", f"curator={curator}"]
     parents = [f"{s.base}/mail/smtp", f"{s.base}/.pods/mail", f"{curator}/smtp.mail"]
     for namespace in "shop", "mail":
-        s.api.put("pods", {"metadata": {"name": "p", "namespace": namespace}, "status": {"podIP": "10.0.0.1", "phase": "Running"}})
+        s.api.put("pods", {"metadata": {"name": "p", "namespace": namespace},
+                           "status": {"podIP": "10.0.0.1", "phase": "Running"}})
     with s.sync(*flags):
-        eventually(lambda: all(s.zk.get_children(path) for path in [*parents, f"{s.base}/.pods/shop", f"{s.base}/shop"]))
+        eventually(lambda: all(s.zk.get_children(p) for p in [*parents, f"{s.base}/.pods/shop", f"{s.base}/shop"]))
     s.api.answer = lambda resource, namespace: 403 if (resource, namespace) == (kind, "mail") else 200
     s.api.delete("services", "shop", "web")
     s.api.delete("pods", "shop", "p")
     with s.sync(*flags) as sync:
         eventually(lambda: sync.metric("quoll_kube_watches_total") >= 6 and "web.shop" not in s.services()
-                   and not s.zk.exists(f"{s.base}/.pods/shop") and sync.metric("quoll_sync_in_step") == 1, what=sync.log_tail)
+                   and not s.zk.exists(f"{s.base}/.pods/shop")
+                   and sync.metric("quoll_sync_in_step") == 1, what=sync.log_tail)
         assert all(s.zk.get_children(path) for path in parents)
 
 

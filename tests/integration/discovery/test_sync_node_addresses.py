@@ -103,7 +103,7 @@ def test_another_node_stands_in_for_an_excluded_one(build_dir, server, tmp_path,
         sync.resolves_to("192.0.2.2:30080")
 
 
-def test_nodes_are_omitted_only_where_clients_could_not_list_them_and_no_pod_is_lost(build_dir, server, zk, tmp_path, api):
+def test_nodes_are_omitted_only_where_clients_cannot_list_them_and_no_pod_is_lost(build_dir, server, zk, tmp_path, api):
     def providers():
         return set(zk.get_children(f"/{tmp_path.name}/dubbo/{interface}/providers"))
 
@@ -115,7 +115,7 @@ def test_nodes_are_omitted_only_where_clients_could_not_list_them_and_no_pod_is_
     for address, number in numbers.items():
         api.put("nodes", node(number, address))
     web = service(**{"quoll.dev/address": "node-port",
-                     "quoll.dev/dubbo": ",".join(f"{interface}?group={long}&version={version * 200}" for version in "12")})
+                     "quoll.dev/dubbo": ",".join(f"{interface}?group={long}&version={v * 200}" for v in "12")})
     api.put("services", web)
     with Sync(build_dir, server, tmp_path, "--kubeconfig", write_kubeconfig(tmp_path / "config", api.url),
               f"--format=curator=/{tmp_path.name}/curator", f"--format=dubbo=/{tmp_path.name}/dubbo") as sync:
@@ -126,7 +126,7 @@ def test_nodes_are_omitted_only_where_clients_could_not_list_them_and_no_pod_is_
         api.delete("nodes", "", f"node-{numbers.pop(min(before))}")
         eventually(lambda: before - hosts() == {min(before)} and len(hosts()) == len(before))
         assert "jute.maxbuffer" not in sync.log_tail()
-        api.put_slice("shop", "web", [{"addresses": [address], "nodeName": f"node-{n}"} for address, n in numbers.items()])
+        api.put_slice("shop", "web", [{"addresses": [a], "nodeName": f"node-{n}"} for a, n in numbers.items()])
         api.put("services", {**web, "spec": {**web["spec"], "externalTrafficPolicy": "Local"}})
         eventually(lambda: hosts() == set(numbers) and sync.log_tail().count("jute.maxbuffer") == 1, what=sync.log_tail)
 

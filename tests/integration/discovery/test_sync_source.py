@@ -182,14 +182,16 @@ def test_an_unconfirmed_namespace_keeps_its_entries_and_stalls_no_other(fleet, z
 def test_a_former_leader_that_cannot_confirm_the_nodes_restores_no_instance(fleet, zk):
     def move_node(address):
         fleet.api.put("nodes", {"metadata": {"name": "a"}, "status": {
-            "addresses": [{"type": "InternalIP", "address": address}], "conditions": [{"type": "Ready", "status": "True"}]}})
+            "addresses": [{"type": "InternalIP", "address": address}],
+            "conditions": [{"type": "Ready", "status": "True"}]}})
         eventually(lambda: registered() == [address])
 
     def registered():
         return [name.split(":")[0] for name in zk.get_children(f"/{fleet.dir.name}/web.shop")]
 
-    fleet.api.put("services", {"metadata": {"name": "web", "namespace": "shop", "annotations": {"quoll.dev/address": "node-port"}},
-                               "spec": {"type": "NodePort", "ports": [{"name": "http", "port": 80, "nodePort": 30080}]}})
+    fleet.api.put("services", {
+        "metadata": {"name": "web", "namespace": "shop", "annotations": {"quoll.dev/address": "node-port"}},
+        "spec": {"type": "NodePort", "ports": [{"name": "http", "port": 80, "nodePort": 30080}]}})
     first, second = (fleet.sync(f"--format=curator=/{fleet.dir.name}") for _ in range(2))
     move_node("192.0.2.1")
     cut(first.to_api)

@@ -92,5 +92,5 @@ def test_a_change_overtakes_the_first_list_of_pods(sync, zk, tmp_path):
     sync.api.put_service("shop", "urgent")
     eventually(lambda: sync.metric("quoll_sync_services") == 2)
     sync.gate.open()
-    last, urgent = (eventually(lambda path=path: zk.exists(base + path)) for path in ("/.pods/shop/p1500", "/shop/urgent"))
+    last, urgent = (eventually(lambda p=p: zk.exists(base + p)) for p in ("/.pods/shop/p1500", "/shop/urgent"))
     assert urgent.czxid < last.czxid
