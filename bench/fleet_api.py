@@ -7,6 +7,7 @@ import json
 import ssl
 import subprocess
 import threading
+import time
 import urllib.parse
 from typing import Any
 
@@ -62,7 +63,7 @@ class ModelRequest(http.server.BaseHTTPRequestHandler):
                 return
             self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n")
             if "watch" in query:
-                self.send_events(kind, int(query["resourceVersion"]))
+                self.send_events(kind, int(query["resourceVersion"]), int(query.get("timeoutSeconds", 3600)))
             else:
                 self.send_list(kind, query)
 
@@ -74,11 +75,11 @@ class ModelRequest(http.server.BaseHTTPRequestHandler):
         meta = {"resourceVersion": str(version), "continue": f"{version}-{end}" if end < len(items) else ""}
         self.wfile.write(b'{"metadata":%s,"items":[%s]}' % (json.dumps(meta).encode(), b",".join(items[first:end])))
 
-    def send_events(self, kind: str, seen: int) -> None:
-        events = self.server.events
-        while True:
+    def send_events(self, kind: str, seen: int, seconds: int) -> None:
+        events, end = self.server.events, time.monotonic() + seconds
+        while time.monotonic() < end:
             with self.server.changed:
-                self.server.changed.wait_for(lambda: len(events) > seen)
+                self.server.changed.wait_for(lambda: len(events) > seen, 1)
                 new, seen = events[seen:], len(events)
             self.wfile.write(b"".join(b'{"type":"%s","object":%s}\n' % e[1:] for e in new if e[0] == kind))
 
