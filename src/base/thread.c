@@ -14,16 +14,23 @@ void thread_set_name(const char *name)
         thread_on_named();
 }
 
-int thread_spawn(void *(*fn)(void *data), void *data, pthread_t *ret)
+void thread_block_signals(sigset_t *ret_old)
 {
-    static const int faults[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT }; /* sanitizers report these */
-    pthread_t thread;
-    sigset_t all, old;
+    static const int faults[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS };
+    sigset_t all;
 
     sigfillset(&all);
     for (size_t i = 0; i < ARRAY_LEN(faults); i++)
         sigdelset(&all, faults[i]);
-    pthread_sigmask(SIG_SETMASK, &all, &old);
+    pthread_sigmask(SIG_SETMASK, &all, ret_old);
+}
+
+int thread_spawn(void *(*fn)(void *data), void *data, pthread_t *ret)
+{
+    pthread_t thread;
+    sigset_t old;
+
+    thread_block_signals(&old);
     int error = pthread_create(&thread, NULL, fn, data);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     if (error != 0)

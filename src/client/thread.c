@@ -165,9 +165,9 @@ int thread_start(quoll_client *c)
     t->wake.data = t;
     c->own = t;
     shell_start(c, &t->loop);
-    sigset_t all, old;
-    sigfillset(&all); /* signals are for the program's threads, and a broken connection is no reason to end it */
-    pthread_sigmask(SIG_SETMASK, &all, &old);
+    sigset_t old;
+    thread_block_signals(
+        &old); /* signals are for the program's threads, and a broken connection is no reason to end it */
     int rc = uv_thread_create(&t->thread, thread_main, t);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     if (rc == 0)

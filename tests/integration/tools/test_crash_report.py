@@ -4,6 +4,7 @@ import datetime
 import fcntl
 import json
 import os
+import pathlib
 import re
 import signal
 import subprocess
@@ -12,9 +13,13 @@ import time
 import pytest
 
 from harness import crashes
+from harness.console import Console
+from harness.quollens import QuollMember
 from harness.quollproc import QuollProcess, quoll
 from harness.threads import stopped, threads_of
 from harness.zkserver import WAIT_S, eventually, free_port
+
+FATAL = ["SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGABRT", "SIGTRAP", "SIGSYS"]
 
 
 @pytest.fixture
@@ -69,13 +74,27 @@ def test_blocked_stderr_does_not_keep_a_crashed_process_alive(crash):
         assert crash("null", stderr=writer)[0] == signal.SIGSEGV
 
 
-@pytest.mark.parametrize("name", ["SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGABRT", "SIGTRAP", "SIGSYS"])
+@pytest.mark.parametrize("name", FATAL)
 def test_a_fatal_signal_names_its_sender(build_dir, name):
     dns = QuollProcess(build_dir, "dns", "--dns-listen", "127.0.0.1:0", "--zk", f"127.0.0.1:{free_port()}")
     with contextlib.closing(dns.start(ready=False)):
         eventually(dns.out.read_text, what="the banner")
         assert dns.end(signal.Signals[name]) == -signal.Signals[name]
         assert re.search(rf"fatal signal: {name} in thread \S+, sent by process {os.getpid()};", dns.err.read_text())
+
+
+def test_no_thread_blocks_a_fatal_signal(build_dir):
+    """The kernel would kill the process without a report. The console has libquoll's threads too."""
+    def blocked(pid):
+        console.api.get("/v1/status")  # keeps its sessions open
+        for path in pathlib.Path(f"/proc/{pid}/task").glob("*/status"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                mask = int(re.search(r"SigBlk:\s*(\w+)", path.read_text())[1], 16)
+                yield from (name for name in FATAL if mask >> (signal.Signals[name] - 1) & 1)
+
+    with QuollMember(build_dir, 0, {}) as server, Console(build_dir, server.address) as console:
+        for pid in console.process.pid, server.process.pid:
+            eventually(lambda: not any(blocked(pid)) or time.sleep(0.2), what=lambda: str(set(blocked(pid))))
 
 
 def test_libquoll_has_no_handler(build_dir):

@@ -3,6 +3,7 @@
 #define BASE_THREAD_H
 
 #include <pthread.h>
+#include <signal.h>
 
 #include "base/base.h"
 
@@ -11,6 +12,8 @@
 void thread_set_name(const char *name);
 /* Optional, for crash.h: thread_set_name calls it. Set before other threads run. */
 extern void (*thread_on_named)(void);
+/* Blocks all signals but those of a crash, which would then go unreported. New threads inherit that. */
+void thread_block_signals(sigset_t *ret_old);
 /* Starts a thread that receives no signals. ret NULL: it is detached. RC_UNAVAIL: no more threads. */
 int thread_spawn(void *(*fn)(void *data), void *data, pthread_t *ret);
 /* A condition whose timeouts are on the monotonic clock. */
