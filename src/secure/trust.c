@@ -129,7 +129,8 @@ static int trust_find_path(const struct trust_check *c)
         int next = trust_try_anchor(c, sk_X509_value(anchors, i), &why);
 
         /* The anchor with the right key gives the reason that helps. */
-        if (next == X509_V_ERR_CERT_SIGNATURE_FAILURE || next == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY)
+        if (next == X509_V_ERR_CERT_SIGNATURE_FAILURE || next == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
+            next == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN)
             continue;
         if (next != X509_V_OK && (verdict == X509_V_ERR_CERT_REVOKED || verdict == X509_V_ERR_CRL_PENDING))
             continue;

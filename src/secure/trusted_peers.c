@@ -134,6 +134,7 @@ void trusted_peers_review(struct trusted_peers *list, SSL_CTX *ssl, const struct
                           uint64_t generation, bool is_settled, const atomic_bool *stop)
 {
     struct VEC(struct trusted_peer *) due = { 0 };
+    size_t spared = 0;
 
     pthread_mutex_lock(&list->mutex);
     LIST_EACH(it, &list->all)
@@ -150,7 +151,11 @@ void trusted_peers_review(struct trusted_peers *list, SSL_CTX *ssl, const struct
     for (size_t i = 0; i < due.len; i++) {
         if (!atomic_load(stop) && atomic_load(&due.items[i]->refs) > 1) /* else its connection has closed */
             trusted_peer_review(due.items[i], ssl, revocation, is_settled);
+        spared += due.items[i]->is_spared && !is_settled;
         trusted_peer_unref(due.items[i]);
     }
+    if (spared > 0)
+        log_warn("tls", "open TLS connections no longer trusted: %zu; restore their CA within a minute to keep them",
+                 spared);
     VEC_DONE(&due);
 }

@@ -134,7 +134,7 @@ def test_old_ca_removed_without_a_restart_loses_no_session_or_write(namespace, t
     load, processes = release.load(**tls), {pod: pod.process.pid for pod in release.pods("server")}
     for signer, trusted in (old, [old, new]), (new, [old, new]), (new, [new]):
         wait_for_certificate(release, issue(ns, signer, trusted, values), (2181, 3888))
-    ns.wait(lambda: any("no longer trusted" in pod.log() for pod in processes), "a closed connection")
+    ns.wait(lambda: any("closing the TLS connection" in pod.log() for pod in processes), "a closed connection")
     load.progress()
     ns.wait(lambda: all(pod.readyz()[0] == 200 for pod in processes), "three ready servers")
     release.assert_has(load.finish(), **tls)

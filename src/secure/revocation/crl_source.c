@@ -392,10 +392,9 @@ static int crl_source_require_current(struct crl_source *file, struct failure *e
     struct crl_set *set = crl_source_current(file);
     int error = X509_V_OK;
 
-    for (size_t i = 0; i < set->crls.len && !error; i++)
-        if ((error = crl_check_time(crl_set_newest_like(set, &set->crls.items[i]), time(NULL))) != X509_V_OK)
-            failure_set(err, 0, "%s: %s: issuer %s; replace it with a current CRL", file->name,
-                        X509_verify_cert_error_string(error), set->crls.items[i].issuer);
+    for (size_t i = 0; i < set->crls.len && (error = crl_check_time(&set->crls.items[i], time(NULL))); i++)
+        failure_set(err, 0, "%s: %s: issuer %s; replace it with a current CRL", file->name,
+                    X509_verify_cert_error_string(error), set->crls.items[i].issuer);
     crl_set_unref(set);
     return error ? RC_INVAL : 0;
 }

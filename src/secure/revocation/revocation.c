@@ -4,19 +4,22 @@
  * the path validation, because OpenSSL would otherwise ask for CRLs before it has verified any signature.
  *
  * A CA with a new key signs either one CRL for all its certificates, or one with each key (RFC 5280, 5.1.1.3). OpenSSL
- * would consult only one key, so it runs for each, and a revocation by any of them applies. */
+ * would consult only one key, so it runs for each, and a revocation by any of them applies. Unrelated CAs may have one
+ * name too, so the certificate's distribution point or a common parent must connect the keys (RFC 5280, 6.3.3 f). */
 #include <openssl/x509v3.h>
 #include <time.h>
 
 #include "base/str.h"
 #include "crl.h"
 
+enum { RANDOM_SERIAL_BYTES = 8 }; /* two CAs do not choose the same one by accident */
+
 /* The check of one certificate. */
 struct crl_check {
     const struct revocation *revocation;
     X509 *cert, *ca;
     STACK_OF(X509) * signers;          /* ca, and the trusted CAs of the same name */
-    struct VEC(struct crl_set *) sets; /* shared */
+    struct VEC(struct crl_set *) sets; /* shared; that of the file is the first */
     enum crl_progress progress;
     int time_error; /* of a CRL that is not current */
     bool has_download, ca_has_crl;
@@ -67,9 +70,19 @@ static int crl_newest_first(const X509_CRL *const *a, const X509_CRL *const *b)
     return crl_compare(*b, *a);
 }
 
-/* The verdict of the signer's newest CRL that covers the certificate. */
-static int crl_check_run(struct crl_check *c, X509 *signer, bool only_current)
+static bool is_same_ca(X509 *ca, X509 *namesake)
 {
+    const ASN1_OCTET_STRING *a = X509_get0_authority_key_id(ca), *b = X509_get0_authority_key_id(namesake);
+
+    return ca == namesake || (a && b && ASN1_OCTET_STRING_cmp(a, b) == 0);
+}
+
+/* The verdict of the signer's newest CRL that covers the certificate. A CRL that is not current, or that may be another
+ * CA's, can revoke but is not fit to_admit. */
+static int crl_check_run(struct crl_check *c, X509 *signer, bool to_admit)
+{
+    bool is_random = ASN1_STRING_length(X509_get0_serialNumber(c->cert)) >= RANDOM_SERIAL_BYTES;
+    size_t first_own = c->revocation->file && !is_same_ca(c->ca, signer) ? 1 : 0;
     X509_STORE *store = X509_STORE_new();
     X509_STORE_CTX *verifier = X509_STORE_CTX_new();
     STACK_OF(X509) *pair = sk_X509_new_null();
@@ -80,16 +93,16 @@ static int crl_check_run(struct crl_check *c, X509 *signer, bool only_current)
     bool ready = X509_add_cert(pair, c->cert, X509_ADD_FLAG_UP_REF) &&
                  X509_add_cert(pair, signer, X509_ADD_FLAG_UP_REF) &&
                  X509_STORE_CTX_init(verifier, store, c->cert, NULL);
-    for (size_t i = 0; i < c->sets.len; i++)
+    for (size_t i = is_random && !to_admit ? 0 : first_own; i < c->sets.len; i++)
         for (size_t k = 0; k < c->sets.items[i]->crls.len && ready; k++) {
             struct crl *crl = &c->sets.items[i]->crls.items[k];
 
             if (!crl_is_issued_by(crl, signer))
                 continue;
             int time_error = crl_check_time(crl, time(NULL));
-            c->time_error = time_error ? time_error : c->time_error;
-            c->ca_has_crl = true;
-            ready = (time_error && only_current) || sk_X509_CRL_push(crls, crl->x509) > 0;
+            c->time_error = time_error && i >= first_own ? time_error : c->time_error;
+            c->ca_has_crl |= i >= first_own;
+            ready = (time_error && to_admit) || sk_X509_CRL_push(crls, crl->x509) > 0;
         }
     ASSERT(ready);
     sk_X509_CRL_sort(crls);
@@ -104,7 +117,6 @@ static int crl_check_run(struct crl_check *c, X509 *signer, bool only_current)
     return valid ? X509_V_OK : error == X509_V_ERR_CERT_REVOKED ? error : X509_V_ERR_UNABLE_TO_GET_CRL;
 }
 
-/* A CRL that is not current admits nobody, but it still revokes. */
 static int crl_check_all_signers(struct crl_check *c)
 {
     bool is_covered = false;
@@ -113,7 +125,7 @@ static int crl_check_all_signers(struct crl_check *c)
         X509 *signer = sk_X509_value(c->signers, i);
         int verdict = crl_check_run(c, signer, false);
 
-        if (verdict == X509_V_OK && c->time_error)
+        if (verdict == X509_V_OK && (c->time_error || signer != c->ca))
             verdict = crl_check_run(c, signer, true);
         if (verdict == X509_V_ERR_CERT_REVOKED)
             return verdict;

@@ -8,6 +8,7 @@ from harness.clients import Load
 from harness.gate import Gate
 from harness.pki import Pki
 from harness.quollens import QuollMember, Said, assert_quiet
+from harness.quollproc import quoll
 from harness.quorum_tls import end_by_itself, logs_say, tls_props
 from harness.skipping import need_apache
 from harness.trial import CHECKS, TRIAL_ID, Trial
@@ -158,3 +159,17 @@ def test_a_configuration_that_could_vote_or_spread_is_refused(build_dir, tmp_pat
     with contextlib.closing(QuollMember(build_dir, myid, props, tmp_path)) as server:
         assert message in end_by_itself(server)
     assert [file.name for file in (tmp_path / "data").iterdir()] == ["myid"]
+
+
+@pytest.mark.parametrize("hosts, warned", [
+    (("127.0.0.1", "0.0.0.0", "127.0.0.1"), True),
+    (("127.0.0.1", "[::]", "0.0.0.0"), True),
+    (("127.0.0.1", "127.0.0.1", "0.0.0.0"), False),
+])
+def test_a_wildcard_that_was_copied_from_a_member_is_named(build_dir, tmp_path, hosts, warned):
+    members = "\n".join(f"server.{n}={host}:288{n}:388{n}" for n, host in enumerate(hosts, 1))
+    (tmp_path / "myid").write_text("3")
+    (tmp_path / "zoo.cfg").write_text(f"dataDir={tmp_path}\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n"
+                                      f"quoll.trial=true\n{members}:observer\n")
+    log = quoll(build_dir, "server", "--check", tmp_path / "zoo.cfg").stderr
+    assert log.count("member address unknown") == log.count("member address unknown: server.2 has") == warned

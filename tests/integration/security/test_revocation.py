@@ -13,6 +13,7 @@ import pytest
 from harness import rawzk
 from harness.clients import close, connect, create_at_last
 from harness.clock import ManualClock, is_readable
+from harness.console import Console
 from harness.crls import HOUR, Authority, Certificate, CrlServer, admits, der, open_session, replace
 from harness.quollens import Ensemble, QuollMember, Said
 from harness.quollproc import quoll
@@ -126,6 +127,7 @@ def test_a_connection_ends_when_its_ca_leaves_the_trust_store(build_dir, ca, tmp
         replace(trust, ca.crt.read_bytes())
         assert not admits(s.secure, old.issue("late"))
         clock.advance(1000 * stated("unchanged for # s", "security.md") - 1)
+        s.says("open TLS connections no longer trusted: 1;")
         assert is_served(ends)
         eventually(lambda: clock.jump(50) or is_readable(ends), what=s.log_tail)
         assert_ends(ends)
@@ -144,22 +146,28 @@ def test_stores_are_not_reloaded_if_apaches_keys_say_so(build_dir, ca, tmp_path)
         assert admits(s.secure, valid) and status_of(admin) == 200
 
 
-def test_status_warns_of_a_crl(build_dir, ca, crl):
+def test_status_and_console_warn_of_a_crl(build_dir, ca, crl):
     with Server(build_dir, ca, {CRL_FILE: replace(crl, ca.crl(since=-20 * HOUR, until=HOUR))}) as s:
         def status():
             return quoll(build_dir, "status", "--zk", s.address).stdout
 
         assert f"CRL expires soon: {crl}: issuer CN=ca" in status()
+        with Console(build_dir, s.address) as console:
+            def warnings():
+                return {w["code"]: w["message"] for w in console.api.get("/v1/status").json["warnings"]}
+
+            eventually(lambda: "CRL expires soon" in warnings().get("revocation", ""), what=warnings)
         s.load(crl, Authority(ca.dir, "other").crl())
         eventually(lambda: "fails the revocation check" in status(), what=status)
         s.load(crl, ca.crl())
         eventually(lambda: "warning" not in status(), what=status)
 
 
-def test_check_fails_with_a_crl_that_would_refuse_connections(build_dir, ca, crl, tmp_path):
+def test_check_fails_with_a_crl_file_that_admits_nobody(build_dir, ca, crl, tmp_path):
     expired = ca.crl(since=-2 * HOUR, until=-HOUR)
     clients = {"secureClientPort": 2281, "ssl.keyStore.location": ca.issue("server").store, CRL_FILE: crl}
     for props, content, error in ((clients, expired, "CRL has expired"), (clients, expired + ca.crl(), None),
+                                  (clients, expired + Authority(tmp_path, "successor").crl(), None),
                                   (clients, ca.crl(since=HOUR), "CRL is not yet valid"),
                                   ({**clients, "ssl.crl": "true"}, expired, None),
                                   (admin_props(ca, **{QUORUM_CRL_FILE: crl}), expired, "CRL has expired")):
@@ -300,14 +308,28 @@ def test_a_crl_applies_only_to_its_own_ca(build_dir, ca, crl, tmp_path):
         assert [admits(s.secure, c) for c in (valid, stolen, of_ca)] == [True, False, True]
 
 
-def test_the_crl_of_a_new_key_covers_the_certificates_of_the_old_one(build_dir, ca, crl, tmp_path):
-    rekeyed, valid, stolen = Authority(tmp_path, "ca~rekeyed"), ca.issue("valid"), ca.issue("stolen")
+def test_the_crl_of_a_new_key_covers_the_certificates_of_the_old_one(build_dir, tmp_path):
+    root = Authority(tmp_path, "root")
+    ca, rekeyed = Authority(tmp_path, "ca", root), Authority(tmp_path, "ca~rekeyed", root)
+    crl, valid, stolen = replace(tmp_path / "ca.crl", ca.crl()), ca.issue("valid"), ca.issue("stolen")
     trust = replace(tmp_path / "trust.pem", ca.crt.read_bytes() + rekeyed.crt.read_bytes())
     with Server(build_dir, ca, {CRL_FILE: crl, "ssl.trustStore.location": trust}) as s:
         ends = open_session(s.secure, stolen.context())
         s.load(crl, rekeyed.crl(stolen))
         assert admits(s.secure, valid) and not admits(s.secure, stolen)
         assert_ends(ends)
+
+
+def test_a_second_ca_of_the_same_name_does_not_hide_an_expired_crl(build_dir, ca, crl, tmp_path):
+    cas = ca, Authority(tmp_path, "ca~other")
+    trust = replace(tmp_path / "trust.pem", b"".join(c.crt.read_bytes() for c in cas))
+    replace(crl, b"".join(c.crl(since=-2 * HOUR, until=-HOUR) for c in cas))
+    with Server(build_dir, ca, {CRL_FILE: crl, "ssl.trustStore.location": trust}) as s:
+        for n, issuer in enumerate(cas):
+            client = issuer.issue(f"client{n}")
+            replace(client.store, client.store.read_bytes() + issuer.crt.read_bytes())
+            assert not admits(s.secure, client)
+            s.says(f"(CN=client{n}): CRL has expired")
 
 
 def test_a_ca_that_may_not_sign_crls_is_named(build_dir, tmp_path):

@@ -40,6 +40,8 @@ struct identity identity_issue(struct identity_spec spec)
     X509_set_version(id.cert, X509_VERSION_3);
     ASN1_INTEGER_set(X509_get_serialNumber(id.cert),
                      spec.serial_of ? ASN1_INTEGER_get(X509_get_serialNumber(spec.serial_of->cert)) : ++serial);
+    if (spec.serial)
+        ASN1_INTEGER_set(X509_get_serialNumber(id.cert), spec.serial);
     X509_gmtime_adj(X509_getm_notBefore(id.cert), spec.start_s ? spec.start_s : -10L * DAY);
     X509_gmtime_adj(X509_getm_notAfter(id.cert), spec.end_s ? spec.end_s : 10L * DAY);
     X509_NAME_add_entry_by_txt(X509_get_subject_name(id.cert), "CN", MBSTRING_UTF8, (const uint8_t *)spec.name, -1, -1,

@@ -26,6 +26,7 @@ struct identity_spec {
     long start_s, end_s;
     const struct identity *key_of, *serial_of; /* NULL: new ones */
     const EVP_MD *digest;                      /* NULL: SHA-256 */
+    long serial;                               /* 0: the next of a counter */
 };
 struct identity identity_issue(struct identity_spec spec);
 void identity_free(struct identity *id);

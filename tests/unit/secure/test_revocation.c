@@ -5,6 +5,9 @@
 
 enum { REVOKED = X509_V_ERR_CERT_REVOKED, NO_CRL = X509_V_ERR_UNABLE_TO_GET_CRL, PENDING = X509_V_ERR_CRL_PENDING };
 
+#define OF_ROOT       "authorityKeyIdentifier=DER:3003800101"
+#define OF_OTHER_ROOT "authorityKeyIdentifier=DER:3003800102"
+
 static struct revocation *revocation_of(const struct tls_options *opt)
 {
     struct revocation *r = NULL;
@@ -39,9 +42,11 @@ static void test_every_certificate_below_the_anchor_is_checked(void **state)
 
 static void test_a_crl_needs_a_trusted_signer_of_the_issuers_name(void **state)
 {
-    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca), *twin = ISSUE("ca", NULL, { CA });
-    const struct identity *leaf = ISSUE("ca"), *other = ISSUE("ca2", NULL, { CA }, .key_of = ca);
-    const struct identity *unfit = ISSUE("ca", NULL, { CA, "keyUsage=keyCertSign" });
+    const struct identity *root = ISSUE("root", NULL, { CA }), *ca = ISSUE("ca", root, { CA, OF_ROOT });
+    const struct identity *web = ISSUE("web", ca), *twin = ISSUE("ca", root, { CA, OF_ROOT });
+    const struct identity *leaf = ISSUE("ca", root, { OF_ROOT }),
+                          *other = ISSUE("ca2", root, { CA, OF_ROOT }, .key_of = ca);
+    const struct identity *unfit = ISSUE("ca", root, { CA, OF_ROOT, "keyUsage=keyCertSign" });
 
     assert_int_equal(VERDICT(TRUST(ca, twin), web, { twin }), X509_V_OK);
     assert_int_equal(VERDICT(TRUST(ca), web, { twin }), NO_CRL);
@@ -54,13 +59,43 @@ static void test_a_crl_needs_a_trusted_signer_of_the_issuers_name(void **state)
 
 static void test_either_key_of_a_ca_revokes(void **state)
 {
-    const struct identity *old = ISSUE("ca", NULL, { CA }), *new = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", old);
+    const struct identity *root = ISSUE("root", NULL, { CA }), *old = ISSUE("ca", root, { CA, OF_ROOT });
+    const struct identity *new = ISSUE("ca", root, { CA, OF_ROOT }), *web = ISSUE("web", old);
     char *store = TRUST(old, new);
 
     assert_int_equal(VERDICT(store, web, { old, NULL, -HOUR }, { new, web }), REVOKED);
     assert_int_equal(VERDICT(store, web, { old, web, -HOUR }, { new }), REVOKED);
     assert_int_equal(VERDICT(store, web, { old, web, -2 * HOUR, -HOUR }, { new }), REVOKED);
     assert_int_equal(VERDICT(store, web, { old, NULL, -2 * HOUR, -HOUR }, { new }), X509_V_OK);
+}
+
+static void check_separate_crls(const struct identity *ca, const struct identity *namesake)
+{
+    const struct identity *web = ISSUE("web", ca, .serial = (1L << 56) - 1);
+    const struct identity *stolen = ISSUE("stolen", namesake, .serial_of = web);
+    char *store = TRUST(ca, namesake);
+
+    assert_int_equal(VERDICT(store, web, { ca }, { namesake, stolen }), X509_V_OK);
+    assert_int_equal(VERDICT(store, stolen, { ca }, { namesake, stolen }), REVOKED);
+    assert_int_not_equal(VERDICT(store, web, { namesake }), X509_V_OK);
+    assert_int_not_equal(VERDICT(store, web, { ca, NULL, -2 * HOUR, -HOUR }, { namesake }), X509_V_OK);
+}
+
+static void test_unrelated_cas_of_one_name_have_separate_crls(void **state)
+{
+    check_separate_crls(ISSUE("ca", NULL, { CA }), ISSUE("ca", NULL, { CA }));
+    check_separate_crls(ISSUE("ca", ISSUE("root", NULL, { CA }), { CA, OF_ROOT }),
+                        ISSUE("ca", ISSUE("root", NULL, { CA }), { CA, OF_OTHER_ROOT }));
+}
+
+static void test_a_new_root_key_revokes_a_random_serial_but_admits_nobody(void **state)
+{
+    const struct identity *old = ISSUE("ca", NULL, { CA }), *new = ISSUE("ca", NULL, { CA });
+    const struct identity *web = ISSUE("web", old, .serial = 1L << 56);
+
+    assert_int_equal(VERDICT(TRUST(old, new), web, { old, NULL, -HOUR }, { new, web }), REVOKED);
+    assert_int_equal(VERDICT(TRUST(old, new), web, { old, NULL, -HOUR }, { new }), X509_V_OK);
+    assert_int_equal(VERDICT(TRUST(old, new), web, { new }), NO_CRL);
 }
 
 static void test_the_newest_crl_decides(void **state)
@@ -178,6 +213,8 @@ int main(void)
         PKI_TEST(test_every_certificate_below_the_anchor_is_checked),
         PKI_TEST(test_a_crl_needs_a_trusted_signer_of_the_issuers_name),
         PKI_TEST(test_either_key_of_a_ca_revokes),
+        PKI_TEST(test_unrelated_cas_of_one_name_have_separate_crls),
+        PKI_TEST(test_a_new_root_key_revokes_a_random_serial_but_admits_nobody),
         PKI_TEST(test_the_newest_crl_decides),
         PKI_TEST(test_only_a_current_crl_admits),
         PKI_TEST(test_a_crl_admits_only_within_its_scope),

@@ -49,7 +49,7 @@ struct tls_options {
     char *ciphers;           /* comma list of IANA's names (as Java's); NULL: OpenSSL's choice */
     char *crl_file;          /* see revocation.h; NULL: none */
     bool crl_download;       /* from the distribution points of certificates */
-    bool needs_current_crls; /* without crl_download, a crl_file with an outdated issuer is an error */
+    bool needs_current_crls; /* without crl_download, a crl_file with no current CRL is an error */
     bool no_reload;          /* the stores are read only once; CRLs are still updated */
     /* A thread looks for changed files every second, and withdraws the connections whose peers are revoked or no
      * longer trusted: see tls_is_withdrawn. */
