@@ -211,6 +211,8 @@ void dynconf_recovered(struct dynconf_memory *m, const struct storage_recovered 
     m->facts.created = r->created;
     m->facts.cut_short = r->cut_short;
     m->facts.own_logs = r->own_logs;
+    /* A server with a new dataLogDir may have crashed after it wrote the copy, and before the file itself. */
+    m->facts.no_log_copy |= m->log_copy_disagrees && !r->own_logs;
     m->facts.only_logs = r->only_logs;
     m->facts.other_history = r->other_history;
     m->facts.replayed = r->txns_replayed > 0;
@@ -241,6 +243,11 @@ static int memory_read(const struct vfs *vfs, const char *dir, struct dynconf_me
 
 #define CHECK_LOG_DIR "Check dataLogDir and its mount. If this server's logs are lost, use an empty dataLogDir"
 
+static bool state_is_trusted(enum memory_state state)
+{
+    return state == MEMORY_WHOLE || state == MEMORY_ACCEPTED;
+}
+
 /* The copy is written first, so a crash can leave it with a new myid or a later ensemble ID. Another
  * server's logs must be neither served nor replaced by a sync: their owner may need them. */
 static int compare_log_copy(const struct storage_config *disk, int64_t my_sid, struct dynconf_memory *m,
@@ -251,6 +258,7 @@ static int compare_log_copy(const struct storage_config *disk, int64_t my_sid, s
     int64_t sid = copy.sid;
     uint64_t ours = m->known.ensemble, theirs = copy.known.ensemble;
 
+    m->log_copy_disagrees = state_is_trusted(m->facts.recorded) && !state_is_trusted(copy.facts.recorded);
     dynconf_memory_done(&copy);
     m->facts.no_log_copy = rc == RC_NOTFOUND || rc == RC_CORRUPT || rc == RC_MALFORMED;
     if (rc < 0)

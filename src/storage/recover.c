@@ -737,7 +737,8 @@ static int make_durable(struct recovery *r)
         return rc;
     /* The names too: of logs, of snapshots and epoch files, and of a member's files beside version-2. */
     const char *dirs[] = { r->log_dir, storage_dirs_differ(r->cfg) ? r->snap_dir : NULL,
-                           r->cfg->keep_orphans ? r->cfg->data_dir : NULL };
+                           r->cfg->keep_orphans ? r->cfg->data_dir : NULL,
+                           r->cfg->keep_orphans && storage_dirs_differ(r->cfg) ? r->cfg->log_dir : NULL };
     for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
         rc = dirs[i] ? r->vfs->sync_dir(r->vfs->ctx, dirs[i]) : 0;
         if (rc < 0)

@@ -103,11 +103,85 @@ static void test_a_start_syncs_the_state_that_a_killed_process_has_stored(void *
     }
 }
 
+static enum memory_state judged_state(struct faultfs *fs, bool own_logs)
+{
+    struct storage_config disk = disk_of(fs);
+    struct dynconf_memory memory;
+
+    assert_int_equal(dynconf_recall(&disk, 1, &memory, NULL), 0);
+    dynconf_recovered(&memory, &(struct storage_recovered){ .last_zxid = 0x100000001, .own_logs = own_logs });
+    memory.facts.epochs = (struct storage_epochs){ .accepted = 1, .current = 1, .used = true };
+    enum memory_state state = datadir_judge(&memory.facts).state;
+    dynconf_memory_done(&memory);
+    return state;
+}
+
+static void is_joining(struct faultfs *left, void *data)
+{
+    assert_int_equal(judged_state(left, false), MEMORY_JOINING);
+}
+
+static struct machine machine_with_new_log_directory(void)
+{
+    struct machine m = machine_new();
+
+    assert_int_equal(store(&m, MEMORY_WHOLE), 0);
+    assert_int_equal(judged_state(m.fs, false), MEMORY_WHOLE);
+    faultfs_delete(m.fs, "/logs/members");
+    return m;
+}
+
+static void test_a_crash_between_the_two_files_does_not_hide_a_new_log_directory(void **state)
+{
+    struct machine m = machine_with_new_log_directory();
+
+    faultfs_check_each_step(m.fs, is_joining, NULL);
+    assert_int_equal(store(&m, MEMORY_JOINING), 0);
+    machine_done(&m);
+}
+
+static void test_a_start_syncs_the_copy_that_a_killed_process_has_stored(void **state)
+{
+    bool finished = false;
+
+    for (int64_t op = 0; !finished; op++) {
+        struct machine m = machine_with_new_log_directory();
+        struct storage_config disk = disk_of(m.fs);
+        struct storage_recovered r;
+        struct failure err;
+
+        faultfs_crash_at(m.fs, faultfs_ops(m.fs) + op);
+        finished = store(&m, MEMORY_WHOLE) == 0;
+        faultfs_restart_process(m.fs);
+        assert_int_equal(storage_recover(&disk, NULL, NULL, &r, &err), 0);
+        tree_free(r.tree);
+        m.before = m.after = judged_state(m.fs, false);
+        if (m.after == MEMORY_WHOLE)
+            faultfs_check_now(m.fs, has_either_state, &m);
+        machine_done(&m);
+    }
+}
+
+/* The server was started once while dataDir was not mounted. */
+static void test_own_logs_need_no_confirmation_by_the_copy(void **state)
+{
+    struct machine m = machine_with_new_log_directory();
+    struct storage_config disk = disk_of(m.fs);
+
+    disk.data_dir = "/unmounted";
+    assert_int_equal(dynconf_remember(&disk, 1, MEMORY_IMPORTED, m.members, &(struct dynconf_known){ 0 }, NULL), 0);
+    assert_int_equal(judged_state(m.fs, true), MEMORY_WHOLE);
+    machine_done(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_change_of_state_is_atomic_and_durable),
         cmocka_unit_test(test_a_start_syncs_the_state_that_a_killed_process_has_stored),
+        cmocka_unit_test(test_a_crash_between_the_two_files_does_not_hide_a_new_log_directory),
+        cmocka_unit_test(test_a_start_syncs_the_copy_that_a_killed_process_has_stored),
+        cmocka_unit_test(test_own_logs_need_no_confirmation_by_the_copy),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,6 +33,7 @@ struct dynconf_memory {
     struct quorum_config *members;
     int64_t sid;    /* the server that wrote the file */
     bool overrules; /* zoo.cfg has an older list, which does not count */
+    bool log_copy_disagrees; /* the file trusts the data, and its copy in dataLogDir does not */
     struct dynconf_known known;
 };
 void dynconf_memory_done(struct dynconf_memory *m);
