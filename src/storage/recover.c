@@ -63,6 +63,7 @@ struct recovery {
     struct VEC(struct tear) tears; /* torn ends with no record behind them so far */
     struct VEC(struct passed) passed;
     struct fingerprint newest; /* of the newest log that was written with these snapshots */
+    int64_t synced;            /* the sync mark, if it belongs to this history; else 0 */
     bool fingerprint_outdated;
     bool compare_digests;
     uint64_t digest_mismatches;
@@ -174,6 +175,8 @@ static int identify_logs(struct recovery *r, struct storage_recovered *ret)
     if (match == FINGERPRINT_OTHER)
         return refuse_other_logs(r, "has another transaction in place of the");
     ret->own_logs = match == FINGERPRINT_SAME;
+    if (!ret->own_logs && r->newest.zxid != 0)
+        r->synced = sync_mark_find(r->cfg, r->log_dir, r->newest);
     if (beside.zxid == 0 || (beside.zxid == r->newest.zxid && beside.crc == r->newest.crc))
         return 0;
     match = fingerprint_find(r->cfg, beside);
@@ -483,8 +486,8 @@ static int judge_end(struct recovery *r, struct log_file *l, bool last_file, int
         return failure_set(r->err, RC_CORRUPT,
                            "corrupt transaction log %s at offset %lld: %s, and complete transactions follow", l->path,
                            (long long)l->pos, l->why);
-    /* A copy of a running server must start, also if the server overtook it. A member can sync what is missing. */
-    if ((!r->cfg->keep_orphans || r->cfg->only_copy) && log_file_lacks_a_write(l))
+    /* A copy of a running server must start, also if the server overtook it. See synced_zxid for members. */
+    if (log_file_lacks_a_write(l))
         synced = 0;
     struct tear t = { .path = x_strdup(l->path),
                       .pos = l->pos,
@@ -523,6 +526,7 @@ static int replay_file(struct recovery *r, const char *path, bool last_file)
     l.skip_unreadable = true;
     r->new_file = true;
     r->repeated = 0;
+    r->synced = MAX(r->synced, synced);
     for (;;) {
         int64_t at = MAX(l.pos, FILE_HEADER_LEN);
         rc = log_file_next(&l, &h, &txn, r->err);
@@ -550,10 +554,11 @@ static int replay_file(struct recovery *r, const char *path, bool last_file)
     return MIN(rc, 0);
 }
 
-/* The last zxid that was synced in a log with a torn end. -1: there is no such log. */
-static int64_t synced_in_tears(const struct recovery *r)
+/* The zxid that the data must reach by the sync mark; at most 0: none. Where no leader can supply the rest, only
+ * a torn end is compared with the mark. */
+static int64_t synced_zxid(const struct recovery *r)
 {
-    int64_t synced = -1;
+    int64_t synced = r->cfg->keep_orphans && !r->cfg->only_copy ? r->synced : -1;
 
     for (size_t i = 0; i < r->tears.len; i++)
         synced = MAX(synced, r->tears.items[i].synced);
@@ -577,7 +582,7 @@ static int prepare_cut(struct recovery *r, const struct storage_recovered *found
             log_warn("storage", "cannot keep an incomplete write: %s", why.text);
     }
     /* With another history, the difference between the two files reachedZxid must remain. */
-    bool unrecorded = found->cut_short && found->lost_zxid == synced_in_tears(r) && !found->other_history;
+    bool unrecorded = found->cut_short && found->lost_zxid == synced_zxid(r) && !found->other_history;
     return unrecorded ? storage_reached_set(r->cfg, found->lost_zxid, r->err) : 0;
 }
 
@@ -616,6 +621,21 @@ static int cut_tears(struct recovery *r)
     return rc;
 }
 
+/* By now the loss is in reachedZxid, or is tolerated. The mark would still report it after a forced recovery. */
+static void drop_unreached_mark(const struct recovery *r, const struct storage_recovered *found)
+{
+    if (r->synced <= tree_last_zxid(r->tree) || found->other_history)
+        return;
+    char *inside = x_asprintf("%s/", r->log_dir);
+
+    log_warn("storage",
+             "transaction log ends before its sync mark: %s has zxid 0x%llx, but 0x%llx was synced. Unless this is a "
+             "copy of a running server, check the disk",
+             r->log_dir, (unsigned long long)tree_last_zxid(r->tree), (unsigned long long)r->synced);
+    sync_mark_remove(r->vfs, inside);
+    free(inside);
+}
+
 /* An unusable snapshot is no loss if the log has the transaction that it is named after. The log
  * lacks it if the snapshot came from a leader: the transactions before that snapshot were never in
  * this log, which may even hold another history. The zxids do not show such a gap, because a new
@@ -644,7 +664,7 @@ static int check_reached(struct recovery *r, struct storage_recovered *ret)
 
     if (rc < 0)
         return rc;
-    reached = MAX(reached, synced_in_tears(r));
+    reached = MAX(reached, synced_zxid(r));
     if (last >= reached)
         return 0;
     if (r->tears.len > 0) {
@@ -661,7 +681,7 @@ static int check_reached(struct recovery *r, struct storage_recovered *ret)
     }
     /* The note beside version-2 may be of an earlier history, in whose place a backup was put. */
     bool alone =
-        !r->cfg->keep_orphans || (r->cfg->only_copy && last < MAX(storage_reached(r->cfg), synced_in_tears(r)));
+        !r->cfg->keep_orphans || (r->cfg->only_copy && last < MAX(storage_reached(r->cfg), synced_zxid(r)));
     if (alone && r->tears.len > 0)
         return failure_set(r->err, RC_CORRUPT, "%s", why.text);
     if (alone)
@@ -828,6 +848,8 @@ static int recovery_run(struct recovery *r, struct storage_recovered *ret)
     if (rc == 0)
         rc = cut_tears(r);
     if (rc == 0)
+        drop_unreached_mark(r, ret);
+    if (rc == 0)
         rc = make_durable(r);
     if (rc == 0)
         forget_outdated_fingerprint(r, ret);
@@ -906,7 +928,7 @@ static int run_look(struct recovery *r, struct storage_recovered *ret)
     if (rc == 0)
         tree_load_settle(r->tree);
     if (r->stop == INT64_MAX)
-        reached = MAX(reached, synced_in_tears(r));
+        reached = MAX(reached, synced_zxid(r));
     ret->cut_short = tree_last_zxid(r->tree) < reached;
     ret->lost_zxid = ret->cut_short ? reached : 0;
     return rc;

@@ -76,14 +76,16 @@ int storage_reached_read(const struct storage_config *cfg, int64_t *ret, struct 
  * any acknowledgement. Missing bytes up to that zxid are corruption; later ones are an incomplete write.
  *
  * The mark itself is never synced. It is exact after a crash of the process, and may be older or absent after a
- * power failure, but it never claims too much. A log that ends between two records is not compared with it: that is
- * how a truncation leaves a log, and how a copy of a running server has it. */
+ * power failure, but it never claims too much. A copy of a running server can end between two records before its
+ * mark, so that counts as a loss only on a member that can sync from a leader. */
 /* NULL: it cannot be created, and the log does without. sync_mark_write accepts that. */
 struct vfs_file *sync_mark_create(const struct vfs *vfs, const char *log_path);
 void sync_mark_write(const struct vfs *vfs, struct vfs_file *mark, struct fingerprint first, int64_t zxid);
 void sync_mark_remove(const struct vfs *vfs, const char *log_path);
 /* 0: nothing is known of this log. Call it before reading the log, which a server may be writing. */
 int64_t sync_mark_read(const struct storage_config *cfg, const char *log_path);
+/* The same for the log with this fingerprint, which may be gone. */
+int64_t sync_mark_find(const struct storage_config *cfg, const char *log_dir, struct fingerprint log);
 
 /* ---- names ---- */
 enum snap_format { SNAP_PLAIN, SNAP_GZ, SNAP_SNAPPY };

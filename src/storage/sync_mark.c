@@ -66,7 +66,8 @@ static bool log_begins_with(const struct storage_config *cfg, const char *log_pa
     return same;
 }
 
-int64_t sync_mark_read(const struct storage_config *cfg, const char *log_path)
+/* 0: there is no valid mark. */
+static int64_t mark_load(const struct storage_config *cfg, const char *log_path, struct fingerprint *ret_first)
 {
     char *path = mark_path(log_path);
     struct vfs_file *f;
@@ -81,6 +82,24 @@ int64_t sync_mark_read(const struct storage_config *cfg, const char *log_path)
     if (n != MARK_LEN || load_u32(p) != MARK_VERSION ||
         load_u32(p + MARK_BODY_LEN) != libdeflate_crc32(0, p, MARK_BODY_LEN))
         return 0;
-    struct fingerprint first = { (int64_t)load_u64(p + 4), load_u32(p + 12) };
-    return log_begins_with(cfg, log_path, first) ? (int64_t)load_u64(p + 16) : 0;
+    *ret_first = (struct fingerprint){ (int64_t)load_u64(p + 4), load_u32(p + 12) };
+    return (int64_t)load_u64(p + 16);
+}
+
+int64_t sync_mark_read(const struct storage_config *cfg, const char *log_path)
+{
+    struct fingerprint first = { 0 };
+    int64_t zxid = mark_load(cfg, log_path, &first);
+
+    return zxid > 0 && log_begins_with(cfg, log_path, first) ? zxid : 0;
+}
+
+int64_t sync_mark_find(const struct storage_config *cfg, const char *log_dir, struct fingerprint log)
+{
+    char *inside = x_asprintf("%s/", log_dir);
+    struct fingerprint first = { 0 };
+    int64_t zxid = mark_load(cfg, inside, &first);
+
+    free(inside);
+    return first.zxid == log.zxid && first.crc == log.crc ? zxid : 0;
 }

@@ -451,6 +451,51 @@ static void test_a_text_file_has_up_to_1_mib(void **state)
     free(text);
 }
 
+static void test_a_member_notices_a_log_that_ends_between_two_synced_records(void **state)
+{
+    for (int64_t last = SYNCED - 2; last <= SYNCED + 1; last++) {
+        struct machine m = crashed(SYNCED, true);
+
+        truncate_log(&m, m.starts[last + 1]);
+        for (int round = 0; round < 2; round++)
+            assert_int_equal(start(&m.cfg, NULL), last < SYNCED ? CUT_SHORT : INTACT);
+        faultfs_free(m.fs);
+    }
+}
+
+static void test_a_member_notices_a_deleted_log_that_began_before_its_snapshot(void **state)
+{
+    struct machine m = crashed(LAST, true);
+
+    write_history_snapshot(&m.cfg, SYNCED);
+    faultfs_delete(m.fs, LOG);
+    check_loss_is_noticed(&m);
+}
+
+static void test_the_mark_does_not_outlive_an_accepted_loss(void **state)
+{
+    struct machine m = crashed(LAST, true);
+
+    truncate_log(&m, m.starts[SYNCED + 1]);
+    assert_int_equal(start(&m.cfg, NULL), CUT_SHORT);
+    assert_int_equal(storage_reached_set(&m.cfg, SYNCED, NULL), 0);
+    assert_int_equal(start(&m.cfg, NULL), INTACT);
+    faultfs_free(m.fs);
+}
+
+/* A shell's wildcard does not match the mark's name. */
+static void test_the_mark_does_not_outlive_a_reset(void **state)
+{
+    struct machine m = crashed(LAST, true);
+
+    faultfs_delete(m.fs, LOG);
+    faultfs_delete(m.fs, "/data/version-2/snapshot.0");
+    faultfs_delete(m.fs, "/data/version-2/reachedZxid");
+    assert_int_equal(start(&m.cfg, NULL), INTACT);
+    assert_int_equal(sync_mark_find(&m.cfg, "/data/version-2", (struct fingerprint){ .zxid = 1, .crc = 7 }), 0);
+    faultfs_free(m.fs);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -472,6 +517,10 @@ int main(void)
         cmocka_unit_test(test_a_record_with_only_a_header_is_intact),
         cmocka_unit_test(test_transactions_may_end_up_to_4_mib_after_a_lost_sector),
         cmocka_unit_test(test_a_text_file_has_up_to_1_mib),
+        cmocka_unit_test(test_a_member_notices_a_log_that_ends_between_two_synced_records),
+        cmocka_unit_test(test_a_member_notices_a_deleted_log_that_began_before_its_snapshot),
+        cmocka_unit_test(test_the_mark_does_not_outlive_an_accepted_loss),
+        cmocka_unit_test(test_the_mark_does_not_outlive_a_reset),
     };
 
     log_set_level(LOG_ERROR);
