@@ -79,6 +79,31 @@ static void known_text(struct wr *w, const struct dynconf_known *known)
                       (unsigned long long)known->reached[i].zxid);
 }
 
+/* This file in dataLogDir records that version-2 there is not Apache's, so its emptiness proves nothing. */
+#define LOGS_MISSING_FILE "quoll.logs-missing"
+
+static bool may_have_marker(const struct storage_config *disk, const char *dir, const char *name)
+{
+    char *path = x_asprintf("%s/%s", dir, name);
+    struct vfs_file *f;
+    int rc = disk->vfs->open(disk->vfs->ctx, path, VFS_READ, &f);
+
+    if (rc == 0)
+        disk->vfs->close(f);
+    free(path);
+    return rc != RC_NOTFOUND;
+}
+
+static void forget_missing_logs(const struct storage_config *disk)
+{
+    if (!other_dir(disk) || !may_have_marker(disk, disk->log_dir, LOGS_MISSING_FILE))
+        return;
+    char *path = x_asprintf("%s/" LOGS_MISSING_FILE, disk->log_dir);
+
+    (void)disk->vfs->remove(disk->vfs->ctx, path); /* it is not read while `members` exists */
+    free(path);
+}
+
 int dynconf_remember(const struct storage_config *disk, int64_t my_sid, enum memory_state state,
                      const struct quorum_config *members, const struct dynconf_known *known, struct failure *err)
 {
@@ -101,6 +126,8 @@ int dynconf_remember(const struct storage_config *disk, int64_t my_sid, enum mem
             rc = dynconf_replace(disk->vfs, path, NULL, buf_of(w.p, w.n), err);
         free(path);
     }
+    if (rc == 0 && state == MEMORY_WHOLE)
+        forget_missing_logs(disk);
     wr_done(&w);
     return rc;
 }
@@ -288,21 +315,6 @@ int dynconf_recall(const struct storage_config *disk, int64_t my_sid, struct dyn
     if (rc < 0)
         dynconf_memory_done(ret);
     return rc;
-}
-
-/* This file in dataLogDir records that version-2 there is not Apache's, so its emptiness proves nothing. */
-#define LOGS_MISSING_FILE "quoll.logs-missing"
-
-static bool may_have_marker(const struct storage_config *disk, const char *dir, const char *name)
-{
-    char *path = x_asprintf("%s/%s", dir, name);
-    struct vfs_file *f;
-    int rc = disk->vfs->open(disk->vfs->ctx, path, VFS_READ, &f);
-
-    if (rc == 0)
-        disk->vfs->close(f);
-    free(path);
-    return rc != RC_NOTFOUND;
 }
 
 int dynconf_check_logs(const struct storage_config *disk, struct dynconf_memory *m, struct failure *err)

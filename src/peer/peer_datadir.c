@@ -11,6 +11,16 @@ enum election_standing peer_standing(const struct peer *p)
     return peer_is_imported(p) ? ELECTION_IMPORTED : p->host.cfg->db_autocreate ? ELECTION_NEWCOMER : ELECTION_GUEST;
 }
 
+/* The next history may use the same zxids again, as after a reset of all servers. A rolled-back disk is still noticed,
+ * because the voters that could confirm it are intact, and keep their records. */
+static void forget_lost_history(struct peer *p, const struct datadir_facts *facts)
+{
+    if (p->datadir.state != MEMORY_WHOLE)
+        p->known.reached_len = 0;
+    if (facts->created)
+        p->known.ensemble = 0;
+}
+
 int peer_datadir_start(struct peer *p, struct failure *err)
 {
     const struct storage_config *disk = p->host.storage;
@@ -23,7 +33,8 @@ int peer_datadir_start(struct peer *p, struct failure *err)
     p->datadir = datadir_judge(&facts);
     datadir_explain(&p->datadir, disk->data_dir);
     p->known = m->known;
-    p->stored_ensemble = m->known.ensemble;
+    forget_lost_history(p, &facts);
+    p->stored_ensemble = p->known.ensemble;
     p->overrules = m->overrules;
     if (p->datadir.confirm)
         p->vouchers = quorum_config_ref(m->members);

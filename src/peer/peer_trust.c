@@ -167,6 +167,16 @@ static void warn_of_foreigner(const struct peer *p, int64_t sid, uint64_t ensemb
 
 /* ---- disks ---- */
 
+/* A server that serves with less than its record shows that the record is of an earlier history. */
+static void note_progress(struct peer *p, int64_t sid, int64_t reached)
+{
+    bool outdated = reached < dynconf_reached(&p->known, sid);
+
+    dynconf_set_reached(&p->known, sid, reached);
+    if (outdated && !peer_is_newcomer(p))
+        trust_keep(p);
+}
+
 static void compare_disk(struct peer *p, int64_t sid, int64_t had)
 {
     if (had <= with_epoch(p, peer_last_zxid(p)) || peer_is_newcomer(p) || !p->vouchers ||
@@ -226,7 +236,7 @@ bool trust_hear(struct peer *p, int64_t sid, const struct notification *n)
     if (!n->told || n->from != sid || n->to != p->my_sid)
         return true;
     if (n->reached > 0)
-        dynconf_set_reached(&p->known, sid, n->reached);
+        note_progress(p, sid, n->reached);
     note_unsynced(p, sid, n);
     compare_session_mode(p, sid, n->sessions);
     compare_disk(p, sid, n->yours);

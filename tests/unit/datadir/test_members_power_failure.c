@@ -174,6 +174,18 @@ static void test_own_logs_need_no_confirmation_by_the_copy(void **state)
     machine_done(&m);
 }
 
+static void test_missing_logs_are_on_record_until_the_server_is_synced(void **state)
+{
+    struct machine m = machine_new();
+
+    faultfs_put(m.fs, "/logs/quoll.logs-missing", "\n", 1);
+    assert_int_equal(store(&m, MEMORY_JOINING), 0);
+    assert_non_null(faultfs_get(m.fs, "/logs/quoll.logs-missing").p);
+    assert_int_equal(store(&m, MEMORY_WHOLE), 0);
+    assert_null(faultfs_get(m.fs, "/logs/quoll.logs-missing").p);
+    machine_done(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +194,7 @@ int main(void)
         cmocka_unit_test(test_a_crash_between_the_two_files_does_not_hide_a_new_log_directory),
         cmocka_unit_test(test_a_start_syncs_the_copy_that_a_killed_process_has_stored),
         cmocka_unit_test(test_own_logs_need_no_confirmation_by_the_copy),
+        cmocka_unit_test(test_missing_logs_are_on_record_until_the_server_is_synced),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

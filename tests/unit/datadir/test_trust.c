@@ -409,6 +409,48 @@ static void test_imported_data_keeps_the_marker_until_an_election_is_decided(voi
     member_free(m);
 }
 
+/* ---- records of an earlier history ---- */
+
+static struct member *member_with_record_of_server_2(void)
+{
+    struct member *m = member_new(whole_with_id);
+    struct notification n = following(2, OURS);
+
+    n.reached = ZXID;
+    member_hear(m, n);
+    member_restart(m);
+    assert_int_equal(m->told[2].yours, ZXID);
+    assert_int_equal(m->told[2].ensemble, OURS);
+    return m;
+}
+
+static void test_records_of_the_ensemble_end_with_the_data(void **state)
+{
+    struct member *m = member_with_record_of_server_2();
+
+    faultfs_delete(m->fs, "/data/version-2/snapshot.500000007");
+    faultfs_delete(m->fs, "/data/version-2/reachedZxid");
+    faultfs_delete(m->fs, "/data/version-2/acceptedEpoch");
+    faultfs_delete(m->fs, "/data/version-2/currentEpoch");
+    member_restart(m);
+    assert_int_equal(m->told[2].yours, 0);
+    assert_int_equal(member_stored(m).known.reached_len, 0);
+    assert_int_equal(member_stored(m).known.ensemble, 0);
+    member_free(m);
+}
+
+static void test_a_record_of_an_earlier_history_is_corrected_on_disk_at_once(void **state)
+{
+    struct member *m = member_with_record_of_server_2();
+    struct notification n = following(2, OURS);
+
+    for (n.reached = ZXID - 1; n.reached <= ZXID; n.reached++) { /* progress alone causes no write */
+        member_hear(m, n);
+        assert_int_equal(member_stored(m).known.reached[0].zxid, ZXID - 1);
+    }
+    member_free(m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -427,6 +469,8 @@ int main(void)
         cmocka_unit_test(test_the_greatest_provisional_id_of_the_epoch_is_kept),
         cmocka_unit_test(test_an_id_is_sent_only_once_it_is_stored),
         cmocka_unit_test(test_imported_data_keeps_the_marker_until_an_election_is_decided),
+        cmocka_unit_test(test_records_of_the_ensemble_end_with_the_data),
+        cmocka_unit_test(test_a_record_of_an_earlier_history_is_corrected_on_disk_at_once),
     };
 
     log_set_level(LOG_ERROR);
