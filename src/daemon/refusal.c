@@ -27,12 +27,18 @@ static struct {
 
 /* ---- the command to recommend ---- */
 
-static bool flags_override_file(const struct daemon_options *opt)
+static bool flags_set_key(const struct daemon_options *opt, const char *prefix)
 {
     for (size_t i = 0; i < opt->set.len; i++)
-        if (str_has_prefix(opt->set.items[i], "dataDir=") || str_has_prefix(opt->set.items[i], "server."))
+        if (str_has_prefix(opt->set.items[i], prefix))
             return true;
-    return opt->data || opt->members.len > 0;
+    return false;
+}
+
+static bool flags_override_file(const struct daemon_options *opt)
+{
+    return opt->data || opt->members.len > 0 || flags_set_key(opt, "dataDir=") || flags_set_key(opt, "server.") ||
+           flags_set_key(opt, "dynamicConfigFile=");
 }
 
 static bool is_relative(const char *path)
@@ -54,6 +60,10 @@ static char *recover_command(const struct daemon_options *opt, const struct serv
     }
     wr_text(&w, "quoll ensemble recover ");
     escape_shell(&w, buf_str(path));
+    if (cfg->log_dir && (path != opt->zoo_cfg || flags_set_key(opt, "dataLogDir="))) {
+        wr_text(&w, " ");
+        escape_shell(&w, buf_str(cfg->log_dir));
+    }
     char *command = x_strdup(wr_cstr(&w));
     wr_done(&w);
     free(cwd);

@@ -2,6 +2,7 @@
  * lost theirs. */
 #include "datadir/force_recover.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -240,7 +241,19 @@ int datadir_force_recover(const struct force_recovery *how, struct wr *report, s
     return rc;
 }
 
-int server_accept_history(const char *path, bool accepted, struct wr *report, struct failure *err)
+/* With a mistyped directory, the loss of all logs would be accepted. */
+static int override_log_dir(struct server_config *cfg, const char *log_dir, struct failure *err)
+{
+    char *logs = x_asprintf("%s/version-2", log_dir);
+    struct stat st;
+    int rc = stat(logs, &st) == 0 ? server_config_set(cfg, "dataLogDir", log_dir, err)
+                                  : failure_set(err, RC_NOTFOUND, "invalid log directory: %s: %s. Pass the server's dataLogDir", logs, strerror(errno));
+
+    free(logs);
+    return rc;
+}
+
+int server_accept_history(const char *path, const char *log_dir, bool accepted, struct wr *report, struct failure *err)
 {
     struct server_config cfg;
     struct storage_config disk;
@@ -248,6 +261,8 @@ int server_accept_history(const char *path, bool accepted, struct wr *report, st
 
     server_config_init(&cfg);
     int rc = read_server_config(&cfg, path, err);
+    if (rc == 0 && log_dir)
+        rc = override_log_dir(&cfg, log_dir, err);
     if (rc == 0) {
         server_config_settle(&cfg);
         disk = server_storage_config(&cfg);

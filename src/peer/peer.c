@@ -234,7 +234,7 @@ bool peer_common_effect(struct peer *p, const struct zab_effect *e)
         log_info("quorum", "%s", e->text);
         return true;
     case ZAB_WAITING:
-        no_leader_explain_loss(p, e->text);
+        no_leader_explain_unconfirmed(p, e);
         return true;
     case ZAB_STOP:
         p->stop = *e;

@@ -102,6 +102,7 @@ struct said {
     bool foreign;      /* it belongs to another ensemble */
     bool unsynced;     /* it had no data to vote with, and has not served since */
     bool other_mode;   /* its quoll.strictSessions differs from ours */
+    bool other_voters; /* so do the voters in its zoo.cfg */
     int64_t epoch;     /* in which it served with us, and ... */
     uint64_t ensemble; /* ... had this number of the ensemble */
 };
@@ -329,7 +330,7 @@ void role_poll(struct peer *p);
 
 /* peer_no_leader.c */
 void no_leader_explain(struct peer *p);                       /* by peer_explain */
-void no_leader_explain_loss(struct peer *p, const char *why); /* why: ends with where to accept the loss */
+void no_leader_explain_unconfirmed(struct peer *p, const struct zab_effect *waiting); /* ZAB_WAITING */
 
 /* peer_provisional.c */
 void provisional_begin(struct peer *p);
@@ -408,6 +409,7 @@ void trust_send(struct peer *p, int64_t sid, const struct notification *n);
 /* False: sid is of another ensemble, and what it says counts for nothing. */
 bool trust_hear(struct peer *p, int64_t sid, const struct notification *n);
 bool trust_is_told(const struct peer *p, int64_t sid); /* does it make use of what we say from time to time? */
+bool trust_lists_other_voters(const struct peer *p, int64_t sid);
 bool trust_is_foreign(const struct peer *p, int64_t sid);
 uint64_t trust_ensemble(const struct peer *p); /* 0: it has no identity yet */
 void trust_found(struct peer *p); /* a leader gives the ensemble an identity, in two steps, if it has none */

@@ -46,7 +46,18 @@ static const char *recover_command_of(const struct peer *p)
     return p->host.cfg->recover_command ? p->host.cfg->recover_command : "quoll ensemble recover";
 }
 
-/* "" when enough voters are connected: then the election is only slow. */
+/* A server ignores votes for a leader that it does not list. False: nothing was written. */
+static bool say_other_membership(const struct peer *p, int64_t sid, struct wr *w)
+{
+    if (!trust_lists_other_voters(p, sid) || obstacle_of(p, sid, NULL) != QNET_NO_OBSTACLE)
+        return false;
+    wr_printf(w, "membership differs: server %lld lists other voters than this server (", (long long)sid);
+    sid_set_print(&p->committed->voters, "", w);
+    wr_text(w, "). Restart each server that still runs with the old list, without waiting for the others");
+    return true;
+}
+
+/* "" when enough voters are connected and agree on the membership: then the election is only slow. */
 static void say_who_is_missing(struct peer *p)
 {
     struct sid_set voters = { 0 }, here = { 0 }, missing = { 0 }, blank = { 0 }, foreign = { 0 };
@@ -74,7 +85,12 @@ static void say_who_is_missing(struct peer *p)
                   ". If their volumes are lost for good, run '%s' in each pod that has data; "
                   "it reports the newest zxid and changes nothing",
                   recover_command_of(p));
-    peer_explain(p, enough ? "" : wr_cstr(&w));
+    if (enough)
+        wr_reset(&w);
+    for (size_t i = 0; enough && i < here.len; i++)
+        if (say_other_membership(p, here.items[i], &w))
+            break;
+    peer_explain(p, wr_cstr(&w));
     wr_done(&w);
     sid_set_done(&voters);
     sid_set_done(&here);
@@ -122,10 +138,19 @@ void no_leader_explain(struct peer *p)
         say_whom_we_wait_for(p);
 }
 
-void no_leader_explain_loss(struct peer *p, const char *why)
+/* A loss is accepted for good, so that is advised only when every voter has shown what it has. */
+void no_leader_explain_unconfirmed(struct peer *p, const struct zab_effect *waiting)
 {
-    char *text = x_asprintf("%s with '%s --accept-loss'", why, recover_command_of(p));
+    int64_t absent = waiting->designated;
+    struct wr w = wr_init(0);
 
-    peer_explain(p, text);
-    free(text);
+    if (absent < 0)
+        wr_printf(&w, "%s with '%s --accept-loss'", waiting->text, recover_command_of(p));
+    else if (!say_other_membership(p, absent, &w))
+        wr_printf(&w,
+                  "waiting for a voter: server %lld may have writes that this server lacks. Start it, or check its "
+                  "log. If its disk is lost, start it with an empty dataDir",
+                  (long long)absent);
+    peer_explain(p, wr_cstr(&w));
+    wr_done(&w);
 }

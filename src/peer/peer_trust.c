@@ -60,6 +60,11 @@ bool trust_is_foreign(const struct peer *p, int64_t sid)
     return said_by(p, sid)->foreign;
 }
 
+bool trust_lists_other_voters(const struct peer *p, int64_t sid)
+{
+    return said_by(p, sid)->other_voters;
+}
+
 /* How far a history has come. An epoch may have begun without a transaction. */
 static int64_t with_epoch(const struct peer *p, int64_t zxid)
 {
@@ -218,6 +223,23 @@ static void compare_session_mode(struct peer *p, int64_t sid, enum session_mode 
     said_to_change(p, sid)->other_mode = differs;
 }
 
+/* Only lists from files count: the servers resolve differences after a reconfiguration themselves. */
+static bool has_other_voters(const struct peer *p, struct buf config)
+{
+    const struct quorum_config *ours = p->committed;
+    struct quorum_config *theirs = NULL;
+
+    if (quorum_version_agreed(ours->version) || buf_eq(config, ours->text) ||
+        quorum_config_parse(config, &(struct quorum_options){ .multi_address = true }, &theirs, NULL) != 0)
+        return false;
+    bool differs = theirs->voters.len != ours->voters.len;
+    for (size_t i = 0; i < theirs->voters.len; i++)
+        differs |= !quorum_config_is_voter(ours, theirs->voters.items[i]);
+    differs &= !quorum_version_agreed(theirs->version);
+    quorum_config_unref(theirs);
+    return differs;
+}
+
 bool trust_hear(struct peer *p, int64_t sid, const struct notification *n)
 {
     if (sid < 0) /* an anonymous observer of Apache's */
@@ -228,6 +250,8 @@ bool trust_hear(struct peer *p, int64_t sid, const struct notification *n)
         warn_of_foreigner(p, sid, n->ensemble);
     s->tells = n->told;
     s->foreign = foreign;
+    if (n->config.n > 0)
+        s->other_voters = !foreign && !peer_serves(p) && has_other_voters(p, n->config);
     if (foreign) {
         if (n->state == ZAB_LOOKING && p->state != ZAB_LOOKING)
             election_tell(p->election, sid); /* so that it knows why it finds no leader */

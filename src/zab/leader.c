@@ -65,6 +65,7 @@ void zab_leader_free(struct zab_leader *l)
     sid_set_done(&l->electing);
     sid_set_done(&l->vouching);
     sid_set_done(&l->promised);
+    sid_set_done(&l->promised_before);
     sid_set_done(&l->remembering);
     sid_set_done(&l->not_ahead);
     sid_set_done(&l->newleader_acks);
@@ -239,13 +240,18 @@ static void epoch_accepted(struct zab_leader *l)
     leader_try_epoch_ack(l);
 }
 
-/* Those of weight 0 may be missing: no commit depends on them. */
-static bool has_all_voters(const struct quorum_config *c, const struct sid_set *set)
+/* -1: none. Those of weight 0 may be missing: no commit depends on them. */
+static int64_t first_missing_voter(const struct quorum_config *c, const struct sid_set *set)
 {
     for (size_t i = 0; i < c->voters.len; i++)
         if (!sid_set_has(set, c->voters.items[i]) && quorum_config_weight(c, c->voters.items[i]) > 0)
-            return false;
-    return true;
+            return c->voters.items[i];
+    return -1;
+}
+
+static bool has_all_voters(const struct quorum_config *c, const struct sid_set *set)
+{
+    return first_missing_voter(c, set) < 0;
 }
 
 /* A newcomer may have been elected by votes for what it had before it lost its disk. So the election
@@ -305,8 +311,12 @@ static void explain_unvouched(struct zab_leader *l)
                   "on the server with the newest data",
                   (long long)l->had_more.sid, (unsigned long long)l->had_more.zxid);
     }
-    if (w.n > 0)
-        effects_add(&l->fx, ZAB_WAITING)->text = arena_printf(&l->fx.arena, "%s", wr_cstr(&w));
+    if (w.n > 0) {
+        struct zab_effect *f = effects_add(&l->fx, ZAB_WAITING);
+
+        f->text = arena_printf(&l->fx.arena, "%s", wr_cstr(&w));
+        f->designated = first_missing_voter(l->committed, &l->promised);
+    }
     wr_done(&w);
 }
 
@@ -325,8 +335,21 @@ static bool proposed_members_agree(const struct zab_leader *l)
     return quorum_config_has_quorum(l->seen, &l->remembering) || has_all_voters(l->seen, &l->promised);
 }
 
+/* A server that had accepted our epoch from another leader cannot confirm our data in it, but can in the next one. */
+static bool needs_another_epoch(struct zab_leader *l)
+{
+    if (!has_electing_quorum(l) || is_vouched_for(l) || !l->unvouched)
+        return false;
+    for (size_t i = 0; i < l->promised_before.len; i++)
+        if (quorum_config_is_voter(leader_start_of(l)->vouchers, l->promised_before.items[i]))
+            return true;
+    return false;
+}
+
 void leader_try_epoch_ack(struct zab_leader *l)
 {
+    if (needs_another_epoch(l))
+        leader_end(l, ZAB_STOP_LEADERSHIP, "a voter that must confirm the data has accepted this epoch before");
     if (!has_electing_quorum(l) || !is_vouched_for(l) || !proposed_members_agree(l))
         return;
     l->phase = ZAB_LEADER_NEWLEADER;

@@ -96,6 +96,9 @@ static void peer_on_info(struct zab_leader *l, struct leader_peer *p, const stru
     p->state = PEER_WAIT_EPOCH;
     p->read_deadline_ms = NEVER_MS; /* it is our turn */
     replace_older(l, p);
+    if (!p->observer && l->epoch > 0 && zxid_epoch(q->zxid) == l->epoch && l->phase <= ZAB_LEADER_EPOCH_ACK &&
+        !sid_set_has(&l->promised, p->sid))
+        sid_set_add(&l->promised_before, p->sid);
     if (l->phase == ZAB_LEADER_DISCOVERY && !l->waiting_accepted) {
         l->max_accepted = MAX(l->max_accepted, zxid_epoch(q->zxid));
         if (!p->observer && quorum_config_is_voter(l->committed, p->sid))

@@ -323,7 +323,7 @@ static int ensemble_recover(int argc, char **argv)
         "Stop other members that have data, move version-2 and members away but keep myid, then start them.\n";
     struct failure err = { "" };
     struct wr report = wr_init(0);
-    int rc = server_accept_history(argv[0], accept_loss, &report, &err), code = EXIT_OK;
+    int rc = server_accept_history(argv[0], argc > 1 ? argv[1] : NULL, accept_loss, &report, &err), code = EXIT_OK;
 
     fputs(wr_cstr(&report), stdout);
     if (rc < 0)
@@ -366,14 +366,14 @@ static int ensemble_run(int argc, char **argv)
 
 static const struct command cmd_ensemble_recover = {
     .name = "ensemble recover",
-    .args = "ZOO.CFG|DIR",
+    .args = "ZOO.CFG|DIR [LOGDIR]",
     .summary = "restart an ensemble from one server after a quorum lost its data",
     .text = "An ensemble stops serving when a quorum has lost its data, because the remaining servers may lack "
             "acknowledged writes. This command reports the data of one server. Run it on each, then "
             "again with --accept-loss on the server with the most recent data. At its next start, that server "
             "treats its data as complete and the servers in ZOO.CFG as the membership.\n\n"
-            "Name a server without ZOO.CFG, as in Kubernetes, by its data directory, which must hold its "
-            "transaction logs too. It is then the only member until the others join.\n\n"
+            "Name a server without ZOO.CFG, as in Kubernetes, by its data directory. It is then the only member "
+            "until the others join. Add LOGDIR if the server has a dataLogDir that no ZOO.CFG names.\n\n"
             "A running member that has no quorum pauses for this command, and then restarts within its process, "
             "so you can run the command in its container. A standalone server or 'quoll up' must be stopped "
             "first.\n\n"
@@ -383,7 +383,7 @@ static const struct command cmd_ensemble_recover = {
     .flags = recover_flags,
     .groups = recover_groups,
     .min_args = 1,
-    .max_args = 1,
+    .max_args = 2,
     .run = ensemble_recover,
 };
 

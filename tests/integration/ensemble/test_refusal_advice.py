@@ -31,7 +31,7 @@ def run_in_shell(build_dir, command):
                           check=False)
 
 
-@pytest.mark.parametrize("layout", ("dataLogDir", "relative", "--data", "read-only"))
+@pytest.mark.parametrize("layout", ("dataLogDir", "relative", "--data", "--set", "read-only"))
 def test_logged_recovery_works_beside_the_running_server(build_dir, layout):
     e = Ensemble(build_dir)
     *emptied, survivor = e.servers
@@ -42,6 +42,9 @@ def test_logged_recovery_works_beside_the_running_server(build_dir, layout):
     elif layout == "--data":
         survivor.props["dataDir"] = survivor.datadir / "overridden"
         survivor.args = ["--data", survivor.datadir / "data"]
+        survivor.props["dataLogDir"] = survivor.datadir / "log"
+    elif layout == "--set":
+        survivor.args = ["--set", f"dataLogDir={survivor.datadir}/log"]
     else:
         survivor.props["readonlymode.enabled"] = "true"
     with e:
@@ -57,6 +60,9 @@ def test_logged_recovery_works_beside_the_running_server(build_dir, layout):
             report = run_in_shell(build_dir, command.removesuffix("--accept-loss"))
             assert "holds zxid" in report.stdout and "nothing was changed" in report.stderr
             assert all(s.mode() is None for s in emptied)
+        if layout == "--set":
+            mistyped = run_in_shell(build_dir, command.replace("/log ", "/logs "))
+            assert mistyped.returncode != 0 and "invalid log directory" in mistyped.stderr
         done = run_in_shell(build_dir, command)
         assert done.returncode == 0, done.stderr
         eventually(lambda: survivor.mode() in ("leader", "follower"), what=e.logs)

@@ -186,6 +186,11 @@ static void host_serving(void *data, bool serving)
     ((struct member *)data)->serving = serving;
 }
 
+static void host_explain(void *data, const char *why)
+{
+    failure_set(&((struct member *)data)->why, RC_UNAVAIL, "%s", why);
+}
+
 static void host_ignore(void *data)
 {
 }
@@ -226,6 +231,7 @@ static struct peer_host host_of(struct member *m)
         .renewed = host_renewed,
         .ready_until = host_ignore_number,
         .serving = host_serving,
+        .explain = host_explain,
     };
 }
 
@@ -339,7 +345,7 @@ void member_wait(struct member *m, int64_t ms)
 void member_hear(struct member *m, struct notification n)
 {
     n.version = 2;
-    n.config = m->cfg.members->text;
+    n.config = n.config.p ? n.config : m->cfg.members->text;
     n.told = true;
     n.to = n.to ? n.to : MY_SID;
     m->events.notification(m->events.data, n.from, &n);

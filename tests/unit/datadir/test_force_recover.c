@@ -63,7 +63,7 @@ static void write_member(int64_t last_zxid, const char *servers)
 static int recover(bool accept_loss)
 {
     struct wr report = wr_init(0);
-    int rc = server_accept_history(disk.data_dir, accept_loss, &report, &err);
+    int rc = server_accept_history(disk.data_dir, NULL, accept_loss, &report, &err);
 
     wr_done(&report);
     return rc;

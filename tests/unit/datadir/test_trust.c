@@ -46,6 +46,7 @@ struct voter {
     int64_t zxid, had_zxid;
     int32_t knows;
     uint64_t ensemble;
+    bool has_next_epoch; /* from another leader */
 };
 
 static const struct voter intact = { EPOCH, ZXID }, blank = { 0, 0 }, newcomer = { 0, ZXID },
@@ -58,7 +59,7 @@ static void connect_voter(struct member *m, uint8_t sid, const struct voter *v)
 {
     struct wr w = wr_init(0);
 
-    learner_info_packet(&w, false, EPOCH,
+    learner_info_packet(&w, false, EPOCH + v->has_next_epoch,
                         &(struct learner_info){ .sid = sid,
                                                 .protocol_version = QP_PROTOCOL_VERSION,
                                                 .knows = v->knows,
@@ -451,6 +452,58 @@ static void test_a_record_of_an_earlier_history_is_corrected_on_disk_at_once(voi
     member_free(m);
 }
 
+/* ---- a leader without confirmation ---- */
+
+/* While lists are edited, two servers with different lists can be elected, and choose the same epoch. */
+static void test_a_leader_begins_another_epoch_for_a_voter_that_it_needs(void **state)
+{
+    static const struct voter promised = { -1, ZXID, .has_next_epoch = true }, has_not_voted = { -1, ZXID };
+    static const struct {
+        const struct voter *second, *third;
+        enum zab_state then;
+    } cases[] = {
+        { &blank, &promised, ZAB_LOOKING },
+        { &intact, &promised, ZAB_LEADING },
+        { &blank, &has_not_voted, ZAB_LEADING },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct member *m = member_new(whole);
+
+        elect(m, 1);
+        connect_voter(m, 2, cases[i].second);
+        connect_voter(m, 3, cases[i].third);
+        assert_int_equal(m->told[2].state, cases[i].then);
+        assert_int_equal(member_stored_epoch(m), EPOCH + (cases[i].second == &intact));
+        member_free(m);
+    }
+}
+
+static void assert_explains(struct member *m, const char *phrase, bool advises_recovery)
+{
+    member_wait(m, m->cfg.tick_ms);
+    if (!strstr(m->why.text, phrase) || (strstr(m->why.text, "--accept-loss") != NULL) != advises_recovery)
+        fail_msg("expected '%s': %s", phrase, m->why.text);
+}
+
+static void test_accepting_a_loss_is_advised_only_when_all_voters_are_present(void **state)
+{
+    struct member *m = member_new(whole);
+    struct notification n = vote(3, 1, ZXID);
+
+    elect(m, 1);
+    connect_voter(m, 2, &blank);
+    n.config = buf_str("server.1=a:1:2\nserver.2=b:1:2\nserver.3=0.0.0.0:1:2\nserver.4=d:1:2:observer");
+    member_hear(m, n);
+    assert_explains(m, "waiting for a voter: server 3", false);
+    n.config = buf_str("server.1=a:1:2\nserver.3=c:1:2\nserver.4=d:1:2");
+    member_hear(m, n);
+    assert_explains(m, "membership differs: server 3", false);
+    connect_voter(m, 3, &blank);
+    assert_explains(m, "possible data loss", true);
+    member_free(m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -471,6 +524,8 @@ int main(void)
         cmocka_unit_test(test_imported_data_keeps_the_marker_until_an_election_is_decided),
         cmocka_unit_test(test_records_of_the_ensemble_end_with_the_data),
         cmocka_unit_test(test_a_record_of_an_earlier_history_is_corrected_on_disk_at_once),
+        cmocka_unit_test(test_a_leader_begins_another_epoch_for_a_voter_that_it_needs),
+        cmocka_unit_test(test_accepting_a_loss_is_advised_only_when_all_voters_are_present),
     };
 
     log_set_level(LOG_ERROR);

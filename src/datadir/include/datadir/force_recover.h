@@ -9,8 +9,8 @@
  * or its data directory. accepted: its next start takes that for the whole history, and the file's
  * list for the members; by its data directory, it is the only member until others join. Its zxids go
  * on above all that clients can have seen. RC_BUSY: the server runs, and does not pause
- * (pause.h). RC_NOTFOUND: a member that has nothing. */
-int server_accept_history(const char *path, bool accepted, struct wr *report, struct failure *err);
+ * (pause.h). RC_NOTFOUND: a member that has nothing. log_dir: replaces dataLogDir, or NULL. */
+int server_accept_history(const char *path, const char *log_dir, bool accepted, struct wr *report, struct failure *err);
 
 struct server_config;
 struct storage_config;

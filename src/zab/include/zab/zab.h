@@ -87,7 +87,7 @@ enum zab_effect_type {
     ZAB_REVALIDATED, /* learner: the answer for a session: valid. zxid: the last proposal before it */
     ZAB_NOTE,        /* nothing to do: text is worth a line in the log */
     ZAB_WARNING,     /* leader: the same, as a warning */
-    ZAB_WAITING,     /* leader: it cannot serve before somebody does something; text says what, for people */
+    ZAB_WAITING,     /* leader: its data is unconfirmed; text says why. designated: an absent voter, or -1 */
     /* the sync with this tag: everything committed before it was asked for has been given out as
      * ZAB_COMMIT */
     ZAB_SYNCED,
