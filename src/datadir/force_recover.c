@@ -246,8 +246,10 @@ static int override_log_dir(struct server_config *cfg, const char *log_dir, stru
 {
     char *logs = x_asprintf("%s/version-2", log_dir);
     struct stat st;
-    int rc = stat(logs, &st) == 0 ? server_config_set(cfg, "dataLogDir", log_dir, err)
-                                  : failure_set(err, RC_NOTFOUND, "invalid log directory: %s: %s. Pass the server's dataLogDir", logs, strerror(errno));
+    int rc = stat(logs, &st) == 0
+                 ? server_config_set(cfg, "dataLogDir", log_dir, err)
+                 : failure_set(err, RC_NOTFOUND, "invalid log directory: %s: %s. Pass the server's dataLogDir", logs,
+                               strerror(errno));
 
     free(logs);
     return rc;

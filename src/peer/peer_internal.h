@@ -329,7 +329,7 @@ int64_t role_next_wake(const struct peer *p);
 void role_poll(struct peer *p);
 
 /* peer_no_leader.c */
-void no_leader_explain(struct peer *p);                       /* by peer_explain */
+void no_leader_explain(struct peer *p);                                               /* by peer_explain */
 void no_leader_explain_unconfirmed(struct peer *p, const struct zab_effect *waiting); /* ZAB_WAITING */
 
 /* peer_provisional.c */

@@ -246,12 +246,12 @@ bool trust_hear(struct peer *p, int64_t sid, const struct notification *n)
         return true;
     struct said *s = said_to_change(p, sid);
     bool foreign = n->ensemble & p->known.ensemble & FOUNDED && n->ensemble != p->known.ensemble;
+    if (n->config.n > 0)
+        s->other_voters = !foreign && !peer_serves(p) && has_other_voters(p, n->config);
     if (foreign && !s->foreign)
         warn_of_foreigner(p, sid, n->ensemble);
     s->tells = n->told;
     s->foreign = foreign;
-    if (n->config.n > 0)
-        s->other_voters = !foreign && !peer_serves(p) && has_other_voters(p, n->config);
     if (foreign) {
         if (n->state == ZAB_LOOKING && p->state != ZAB_LOOKING)
             election_tell(p->election, sid); /* so that it knows why it finds no leader */

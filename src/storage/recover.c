@@ -680,8 +680,7 @@ static int check_reached(struct recovery *r, struct storage_recovered *ret)
                     r->log_dir, (unsigned long long)last, (unsigned long long)reached);
     }
     /* The note beside version-2 may be of an earlier history, in whose place a backup was put. */
-    bool alone =
-        !r->cfg->keep_orphans || (r->cfg->only_copy && last < MAX(storage_reached(r->cfg), synced_zxid(r)));
+    bool alone = !r->cfg->keep_orphans || (r->cfg->only_copy && last < MAX(storage_reached(r->cfg), synced_zxid(r)));
     if (alone && r->tears.len > 0)
         return failure_set(r->err, RC_CORRUPT, "%s", why.text);
     if (alone)

@@ -108,7 +108,7 @@ struct zab_leader {
     struct sid_set not_ahead;   /* servers whose last zxid is not above ours, also those that have no history */
     /* servers that had accepted our epoch before they connected, so that their ACKEPOCH does not count */
     struct sid_set promised_before;
-    struct sid_zxid had_more;   /* a voter whose had_zxid is above our history; zxid 0: none */
+    struct sid_zxid had_more; /* a voter whose had_zxid is above our history; zxid 0: none */
     struct sid_set scratch;
     struct sid_set snap_next; /* learners whose log walk failed halfway: they get a snapshot next time */
     struct sid_set log_next;  /* learners that were dropped while they stored a snapshot: they get the log */

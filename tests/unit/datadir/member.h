@@ -28,7 +28,7 @@ struct member {
     struct VEC(struct peer_job *) jobs;
     bool disk_stalled; /* jobs wait */
     bool serving;
-    struct failure why; /* it does not serve */
+    struct failure why;        /* it does not serve */
     bool opened[4], closed[4]; /* a leader's connections, 1 to 3 */
 
     /* What the peer has sent last. */

@@ -31,8 +31,8 @@ struct dynconf_memory {
     struct datadir_facts facts; /* for datadir_judge; the peer adds the epochs */
     /* the list under which the history was last served; a reference, NULL without a file */
     struct quorum_config *members;
-    int64_t sid;    /* the server that wrote the file */
-    bool overrules; /* zoo.cfg has an older list, which does not count */
+    int64_t sid;             /* the server that wrote the file */
+    bool overrules;          /* zoo.cfg has an older list, which does not count */
     bool log_copy_disagrees; /* the file trusts the data, and its copy in dataLogDir does not */
     struct dynconf_known known;
 };
