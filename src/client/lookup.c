@@ -52,7 +52,7 @@ static int name_lookup_query(const struct name_lookup *l, int flags, struct addr
 static const char *name_lookup_error(int rc)
 {
     if (rc == EAI_NONAME || rc == EAI_AGAIN)
-        return uv_strerror(rc == EAI_NONAME ? UV_EAI_NONAME : UV_EAI_AGAIN);
+        return rc == EAI_NONAME ? uv_strerror(UV_EAI_NONAME) : "DNS does not respond; check the name servers";
     return gai_strerror(rc);
 }
 
