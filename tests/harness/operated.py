@@ -1,4 +1,4 @@
-"""An ensemble in the hands of an operator, who stops, starts and edits servers, and follows the advice in their logs."""
+"""An ensemble in the hands of an operator, who stops, starts and edits servers, and follows their advice."""
 import contextlib
 import re
 import shlex
