@@ -6,7 +6,8 @@
  *            Without, the client runs a thread of its own: calls may come from any thread,
  *            callbacks come from the client's thread, and the *_sync calls and locks may be used
  *            (never from a callback). After fork(), the child has to open a client of its own: on the
- *            parent's, all calls give QUOLL_CLOSING, and quoll_close does nothing.
+ *            parent's client and its objects, all calls give QUOLL_CLOSING, closing does nothing, and
+ *            a lock is valid for 0 ms.
  * Signals    The client's own thread blocks all of them, and so does a program that a callback starts there.
  *            With options.loop, ignore SIGPIPE, as everybody who uses libuv has to.
  * Ordering   Requests are sent, and their results delivered, in the order of the calls. A watch
@@ -69,6 +70,8 @@ enum quoll_err {
     QUOLL_QUOTA_EXCEEDED = -125,
     QUOLL_THROTTLED = -127,           /* not executed: too much is pending, here or on the server */
     QUOLL_SEQUENCE_EXHAUSTED = -1000, /* a lock's znode has used up its sequence numbers (docs/reference/locks.md) */
+    QUOLL_NO_ENDPOINT = -1001,        /* the Service has no ready endpoint */
+    QUOLL_SEVERAL_PORTS = -1002,      /* the Service has several ports, and the name selects none */
 };
 /* "no node"; never NULL. */
 QUOLL_API const char *quoll_strerror(int err);
@@ -212,6 +215,17 @@ QUOLL_API void quoll_close(quoll_client *c, void (*closed)(void *data), void *da
 /* As quoll_close, but leaves the session open on the server until its timeout, so that another
  * client can take it over. */
 QUOLL_API void quoll_detach(quoll_client *c, void (*closed)(void *data), void *data);
+/* Clients with their own thread only: as quoll_close, but c stays valid, so other threads may still be using it. Their
+ * calls fail with QUOLL_CLOSING. Call it once, and quoll_close when they have returned. */
+QUOLL_API void quoll_stop(quoll_client *c);
+
+/* Why the client has no connection or login: its last line about that. The caller owns it. NULL: no known problem. */
+QUOLL_API char *quoll_last_problem(quoll_client *c);
+/* For programs whose logger must not run on a client's thread, such as interpreters. As options.on_log, quoll_log_put
+ * adds the line to a queue of the process, unless 1000 are waiting. quoll_log_take waits for the next one, which the
+ * caller owns. To end a wait, put NULL. */
+QUOLL_API void quoll_log_put(quoll_client *c, const char *text, void *data);
+QUOLL_API char *quoll_log_take(void);
 
 QUOLL_API enum quoll_state quoll_client_state(const quoll_client *c);
 QUOLL_API int64_t quoll_session_id(const quoll_client *c);
@@ -379,6 +393,32 @@ QUOLL_API int quoll_service_wait(quoll_service *service, int32_t timeout_ms, str
  * QUOLL_CLOSING. Close it before its client, at any time after, or from on_change. NULL is fine. */
 QUOLL_API void quoll_service_close(quoll_service *service);
 
+/* ---- picking an endpoint ---- */
+
+/* Follows a Service, and chooses one of its endpoints for each call. Any thread may pick and report failures. */
+typedef struct quoll_picker quoll_picker;
+
+struct quoll_endpoint {
+    char host[256]; /* "10.0.0.1", "fd00::1", or a name */
+    uint16_t port;  /* 0: the Service does not say */
+};
+
+/* As quoll_service_open, but opt NULL means the ready endpoints. `inherited` is NULL, except that a forked child may
+ * pass its parent's picker: the endpoints that it had at the fork are then used until ZooKeeper has answered. */
+QUOLL_API int quoll_picker_open(quoll_client *c, const char *name, const struct quoll_resolve_options *opt,
+                                const quoll_picker *inherited, quoll_picker **ret);
+/* Waits until the Service has been read once, and returns what quoll_pick would. QUOLL_OPERATION_TIMEOUT: not within
+ * timeout_ms (-1: no limit). Never call it on the client's thread or loop. */
+QUOLL_API int quoll_picker_wait(quoll_picker *picker, int32_t timeout_ms);
+/* The next endpoint in turn, from memory. Errors: those of quoll_service_open's results, QUOLL_NO_ENDPOINT,
+ * QUOLL_SEVERAL_PORTS, and QUOLL_OPERATION_TIMEOUT until the Service has been read. A picker stays with its port
+ * when the Service gains another. */
+QUOLL_API int quoll_pick(quoll_picker *picker, struct quoll_endpoint *ret);
+/* Reports a failed call. While there are others, the endpoint is avoided for about 10 s, then 20 s, up to 300 s. */
+QUOLL_API void quoll_picker_failed(quoll_picker *picker, const char *host, uint16_t port);
+/* No other thread may be using it. Close it before its client, or at any time after. NULL is fine. */
+QUOLL_API void quoll_picker_close(quoll_picker *picker);
+
 /* ---- locks ---- */
 
 /* Excludes `quoll lock`, and the locks of Curator, kazoo and go-zookeeper at the same path
@@ -432,6 +472,12 @@ QUOLL_API int quoll_config_open(quoll_client *c, const char *root, quoll_config 
  * the next call waits until it has passed. When the client has ended, all calls tell so. *ret is always set, and freed by
  * quoll_result_free. */
 QUOLL_API int quoll_config_wait(quoll_config *config, int32_t timeout_ms, struct quoll_result **ret);
+/* The current value of a key, from memory and on any thread; it does not affect quoll_config_wait. (*ret)->results has
+ * one entry, or none if there is no such key. With key NULL, it has all values of one moment. While ZooKeeper is
+ * unreachable, the last values stand. Errors: those of quoll_config_wait for as long as they last, and
+ * QUOLL_OPERATION_TIMEOUT until the first read. A forked child gets QUOLL_CLOSING, and in *ret the result as of the
+ * fork. *ret is always set, and freed by quoll_result_free. */
+QUOLL_API int quoll_config_get(quoll_config *config, const char *key, struct quoll_result **ret);
 /* Returns at once; a thread that still waits gets QUOLL_CLOSING. Close it before its client, or at any time after. NULL is
  * fine. */
 QUOLL_API void quoll_config_close(quoll_config *config);

@@ -3,6 +3,7 @@
 #include "client.h"
 
 #include "base/clock.h"
+#include "base/fork.h"
 #include "client/elsewhere.h"
 #include "client/settings.h"
 #include "ops.h"
@@ -17,6 +18,10 @@ const char *quoll_strerror(int err)
         return "client is closing";
     if (err == QUOLL_SEQUENCE_EXHAUSTED)
         return "sequence numbers exhausted; delete the lock's znode while the lock is free";
+    if (err == QUOLL_NO_ENDPOINT)
+        return "no ready endpoint";
+    if (err == QUOLL_SEVERAL_PORTS)
+        return "the Service has several ports; select one, as in _http._tcp.SERVICE.NAMESPACE";
     return zk_error_text(err);
 }
 
@@ -32,23 +37,9 @@ void quoll_free(void *p)
 
 /* ---- processes ---- */
 
-static unsigned forks; /* of which this process is the child: written before it has other threads */
-
-static void forks_count(void)
-{
-    forks++;
-}
-
-static void forks_watch(void)
-{
-    int rc = pthread_atfork(NULL, NULL, forks_count);
-    ASSERT(rc == 0);
-}
-
-/* Without a system call such as getpid: every request asks. */
 bool client_is_copy(const quoll_client *c)
 {
-    return c->forks != forks;
+    return c->forks != fork_generation();
 }
 
 /* ---- the object ---- */
@@ -64,10 +55,30 @@ static struct state_listener *listener_next(quoll_client *c, struct list *left)
     return CONTAINER_OF(l, struct state_listener, link);
 }
 
+static void client_set_problem(quoll_client *c, const char *text)
+{
+    pthread_mutex_lock(&c->problem_lock);
+    free(c->problem);
+    c->problem = x_strdup(text);
+    pthread_mutex_unlock(&c->problem_lock);
+}
+
+char *quoll_last_problem(quoll_client *c)
+{
+    if (client_is_copy(c))
+        return x_strdup("the client belongs to the parent process; open a new one after fork()");
+    pthread_mutex_lock(&c->problem_lock);
+    char *text = x_strdup(c->problem);
+    pthread_mutex_unlock(&c->problem_lock);
+    return text;
+}
+
 static void client_on_state(void *ctx, enum quoll_state state)
 {
     quoll_client *c = ctx;
     struct list left;
+    if (state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY)
+        client_set_problem(c, NULL);
     atomic_store(&c->id, c->session.id);
     atomic_store(&c->timeout_ms, c->session.timeout_ms);
     atomic_store(&c->state, state);
@@ -89,6 +100,7 @@ void client_log(quoll_client *c, const char *text)
 
 static void client_on_log(void *ctx, const char *text)
 {
+    client_set_problem(ctx, text);
     client_log(ctx, text);
 }
 
@@ -97,7 +109,7 @@ static void client_on_certificates(void *ctx, const char *text)
 {
     quoll_client *c = ctx;
     if (c->loop)
-        client_on_log(c, text);
+        client_log(c, text);
 }
 
 struct client_java_tls client_java_tls;
@@ -144,8 +156,6 @@ int client_new(const struct quoll_options *opt, uint64_t seed, int64_t now_ms, q
                            "invalid buffer limit: max_buffer and max_request must be below 2 GiB");
     if (connstr_parse(opt->servers, &servers, err) < 0)
         return QUOLL_BAD_ARGUMENTS;
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, forks_watch); /* cannot fail */
     quoll_client *c = x_calloc(1, sizeof(*c));
     int rc = client_read_certificates(c, opt, err);
     if (rc != 0) {
@@ -159,8 +169,9 @@ int client_new(const struct quoll_options *opt, uint64_t seed, int64_t now_ms, q
     c->opt.servers = c->opt.tls_ca = c->opt.tls_cert = c->opt.tls_key = NULL;
     c->max_request = opt->max_request ? opt->max_request : ZK_MAX_BUFFER_DEFAULT;
     c->clock = session_clock;
-    c->forks = forks;
+    c->forks = fork_generation();
     list_init(&c->listeners);
+    pthread_mutex_init(&c->problem_lock, NULL);
     pthread_mutex_init(&c->deadlines_lock, NULL);
     atomic_init(&c->server, "");
     atomic_init(&c->state, QUOLL_STATE_CONNECTING);
@@ -195,6 +206,8 @@ void client_free(quoll_client *c)
     session_done(&c->session);
     free(c->turns);
     strmap_done(&c->server_texts, free);
+    pthread_mutex_destroy(&c->problem_lock);
+    free(c->problem);
     pthread_mutex_destroy(&c->deadlines_lock);
     VEC_DONE(&c->deadlines);
     connstr_done(&c->servers);
@@ -327,7 +340,7 @@ void client_go_elsewhere(quoll_client *c)
 
 enum quoll_state quoll_client_state(const quoll_client *c)
 {
-    return (enum quoll_state)atomic_load(&c->state);
+    return client_is_copy(c) ? QUOLL_STATE_CLOSED : (enum quoll_state)atomic_load(&c->state);
 }
 
 int64_t quoll_session_id(const quoll_client *c)

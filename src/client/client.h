@@ -52,6 +52,8 @@ struct quoll_client {
     _Atomic int32_t timeout_ms;
     _Atomic(const char *) server;
     struct strmap server_texts; /* every address ever shown, kept so that quoll_server's text stays valid */
+    pthread_mutex_t problem_lock;
+    char *problem; /* of quoll_last_problem */
 
     /* Deadlines set by quoll_set_deadline, of each thread that did. */
     pthread_mutex_t deadlines_lock;

@@ -3,7 +3,10 @@
 
 #include <stdio.h>
 
+#include "base/fork.h"
 #include "base/thread.h"
+
+enum { LOOKUP_BLOCKED_AFTER_MS = 250 }; /* a longer lookup waits for a name server */
 
 struct name_lookup {
     uv_async_t answered;
@@ -62,7 +65,9 @@ static void *name_lookup_main(void *data)
     struct addrinfo *found = NULL;
 
     thread_set_name("quoll-lookup");
+    fork_gate_enter(LOOKUP_BLOCKED_AFTER_MS);
     int rc = name_lookup_query(l, 0, &found);
+    fork_gate_leave();
     name_lookup_finish(l, found, rc == 0 ? NULL : name_lookup_error(rc));
     name_lookup_unref(l);
     return NULL;

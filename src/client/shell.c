@@ -9,9 +9,11 @@
 
 #include "base/addr.h"
 #include "base/clock.h"
+#include "base/fork.h"
 #include "lookup.h"
 
 enum {
+    TLS_BLOCKED_AFTER_MS = 1000,
     READ_CHUNK = 65536,
     PLAIN_ROOM = READ_CHUNK + (32 << 10), /* and the longest record of TLS, the rest of which has come */
 };
@@ -41,6 +43,19 @@ struct shell_conn {
 
 static void shell_run(quoll_client *c);
 
+/* A handshake takes OpenSSL's global locks, and the program cannot know when the client's own thread makes one. */
+static void shell_enter_tls(const struct shell_conn *k)
+{
+    if (k->counted->own)
+        fork_gate_enter(TLS_BLOCKED_AFTER_MS);
+}
+
+static void shell_leave_tls(const struct shell_conn *k)
+{
+    if (k->counted->own)
+        fork_gate_leave();
+}
+
 static void handle_gone(quoll_client *c)
 {
     ASSERT(c->handles > 0);
@@ -63,7 +78,11 @@ static void shell_conn_release(struct shell_conn *k)
         return;
     quoll_client *c = k->counted;
     wr_done(&k->out);
-    tls_free(k->tls);
+    if (k->tls) {
+        shell_enter_tls(k);
+        tls_free(k->tls);
+        shell_leave_tls(k);
+    }
     free(k->plain);
     free(k->buffer);
     free(k);
@@ -248,8 +267,10 @@ static void shell_conn_decrypt(struct shell_conn *k)
     ssize_t r;
     if (!k->plain)
         k->plain = x_malloc(PLAIN_ROOM);
+    shell_enter_tls(k);
     while ((r = tls_recv(k->tls, k->plain + got, PLAIN_ROOM - got)) > 0)
         got += (size_t)r;
+    shell_leave_tls(k);
     ASSERT(got < PLAIN_ROOM);
     shell_conn_write_raw(k, tls_out(k->tls));
     if (!k->up && tls_is_ready(k->tls))
@@ -303,7 +324,9 @@ static void on_connected(uv_connect_t *req, int status)
         return;
     }
     const char *host = k->server->host;
+    shell_enter_tls(k);
     k->tls = tls_connect(c->tls, -1, &host, 1, host);
+    shell_leave_tls(k);
     shell_conn_decrypt(k); /* begins the handshake */
 }
 

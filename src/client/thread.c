@@ -12,11 +12,13 @@ struct own_thread {
     uv_loop_t loop;
     uv_async_t wake;
     uv_thread_t thread;
+    _Atomic bool ended;   /* a new thread may have its ID */
     pthread_mutex_t lock; /* the fields below */
     pthread_cond_t state_changed;
     struct VEC(struct inbox_item) inbox;
     size_t inbox_bytes;
     bool close, detach, closed;
+    bool joined; /* by quoll_stop */
     /* Set before the close is posted. */
     bool self_close; /* closed from a callback: nobody joins */
     void (*closed_fn)(void *data);
@@ -26,7 +28,7 @@ struct own_thread {
 bool thread_is_foreign(const quoll_client *c)
 {
     uv_thread_t self = uv_thread_self();
-    return !uv_thread_equal(&self, &c->own->thread);
+    return c->own->ended || !uv_thread_equal(&self, &c->own->thread);
 }
 
 static void deny(quoll_client *c, struct inbox_item *it, int err)
@@ -143,8 +145,10 @@ static void thread_main(void *arg)
     uv_run(&t->loop, UV_RUN_DEFAULT); /* until thread_may_end */
     uv_close((uv_handle_t *)&t->wake, NULL);
     uv_run(&t->loop, UV_RUN_DEFAULT);
-    if (!t->self_close)
+    if (!t->self_close) {
+        t->ended = true;
         return;
+    }
     void (*fn)(void *) = t->closed_fn;
     void *data = t->closed_data;
     thread_free(t);
@@ -186,6 +190,29 @@ no_loop:
     return QUOLL_SYSTEM_ERROR;
 }
 
+static void thread_join(struct own_thread *t)
+{
+    if (t->joined)
+        return;
+    uv_async_send(&t->wake);
+    uv_thread_join(&t->thread);
+    t->joined = true;
+}
+
+void quoll_stop(quoll_client *c)
+{
+    struct own_thread *t = c->own;
+    if (!t || client_is_copy(c))
+        return;
+    pthread_mutex_lock(&t->lock);
+    t->close = true;
+    pthread_mutex_unlock(&t->lock);
+    if (thread_is_foreign(c))
+        thread_join(t);
+    else
+        uv_async_send(&t->wake);
+}
+
 void thread_close(quoll_client *c, bool detach, void (*closed)(void *data), void *data)
 {
     struct own_thread *t = c->own;
@@ -203,8 +230,7 @@ void thread_close(quoll_client *c, bool detach, void (*closed)(void *data), void
         shell_close(c, detach, NULL, NULL);
         return;
     }
-    uv_async_send(&t->wake);
-    uv_thread_join(&thread);
+    thread_join(t);
     thread_free(t);
     if (closed)
         closed(data);

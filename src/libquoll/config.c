@@ -26,6 +26,8 @@ struct quoll_config {
     bool told; /* the caller knows of `seen`, and of nothing since */
 
     struct mailbox mailbox;
+    /* For quoll_config_get, sorted by key. Under the mailbox's mutex; a forked child reads it without. */
+    _Atomic(struct quoll_result *) current;
 };
 
 static void config_unref(quoll_config *f)
@@ -33,6 +35,7 @@ static void config_unref(quoll_config *f)
     if (atomic_fetch_sub(&f->references, 1) > 1)
         return;
     mailbox_done(&f->mailbox);
+    quoll_result_free(f->current);
     free(f->root);
     free(f);
 }
@@ -53,6 +56,24 @@ static struct quoll_result *result_of_values(const struct values *l)
     return res;
 }
 
+static int config_compare_keys(const void *a, const void *b)
+{
+    return strcmp(((const struct quoll_result *)a)->path, ((const struct quoll_result *)b)->path);
+}
+
+/* Takes res. */
+static void config_publish(quoll_config *f, struct quoll_result *res)
+{
+    struct quoll_result *current = result_copy(res);
+
+    if (current->result_count > 0)
+        qsort((void *)current->results, current->result_count, sizeof(*current), config_compare_keys);
+    uv_mutex_lock(&f->mailbox.mutex);
+    quoll_result_free(atomic_exchange(&f->current, current));
+    uv_mutex_unlock(&f->mailbox.mutex);
+    mailbox_put(&f->mailbox, res, 0);
+}
+
 static void config_count(const struct value *a, const struct value *b, void *data)
 {
     (void)a, (void)b;
@@ -69,7 +90,7 @@ static void config_take(quoll_config *f)
     values_done(&f->seen);
     f->seen = now;
     if (!f->told || differences > 0)
-        mailbox_put(&f->mailbox, result_of_values(&now), 0);
+        config_publish(f, result_of_values(&now));
     f->told = true;
 }
 
@@ -110,7 +131,7 @@ static void config_on_read(int err, const char *path, void *data)
     if (err == 0) {
         config_take(f);
     } else if (!is_about_connection(f->client, err)) {
-        mailbox_put(&f->mailbox, result_copy(&(struct quoll_result){ .err = err, .zxid = -1 }), 0);
+        config_publish(f, result_of_error(err));
         f->told = false;
     }
     if (f->again || err == QUOLL_OPERATION_TIMEOUT)
@@ -185,6 +206,7 @@ int config_open(quoll_client *c, const char *root, bool may_be_missing, quoll_co
     f->root = x_strdup(root);
     f->may_be_missing = may_be_missing;
     f->references = 2;
+    f->current = result_of_error(QUOLL_OPERATION_TIMEOUT);
     mailbox_init(&f->mailbox);
     err = client_call(c, config_begin, f);
     if (err == 0) {
@@ -207,6 +229,29 @@ int quoll_config_wait(quoll_config *f, int32_t timeout_ms, struct quoll_result *
     int err = mailbox_wait(&f->mailbox, timeout_ms, ret);
     config_unref(f);
     return err;
+}
+
+static struct quoll_result *config_select(const struct quoll_result *all, const char *key)
+{
+    struct quoll_result selected = *all, wanted = { .path = key };
+
+    if (key && all->result_count > 0) {
+        selected.results = bsearch(&wanted, all->results, all->result_count, sizeof(wanted), config_compare_keys);
+        selected.result_count = selected.results ? 1 : 0;
+    }
+    return result_copy(&selected);
+}
+
+int quoll_config_get(quoll_config *f, const char *key, struct quoll_result **ret)
+{
+    if (mailbox_is_copy(&f->mailbox)) {
+        *ret = config_select(f->current, key);
+        return QUOLL_CLOSING;
+    }
+    uv_mutex_lock(&f->mailbox.mutex);
+    *ret = f->mailbox.end ? result_of_error(f->mailbox.end) : config_select(f->current, key);
+    uv_mutex_unlock(&f->mailbox.mutex);
+    return (*ret)->err;
 }
 
 void quoll_config_close(quoll_config *f)

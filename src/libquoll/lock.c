@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "base/clock.h"
+#include "base/fork.h"
 #include "base/process.h"
 #include "client/inside.h"
 #include "result.h"
@@ -20,6 +21,7 @@ enum {
 
 struct quoll_lock {
     quoll_client *client;
+    unsigned generation; /* of base/fork.h: a forked child does not hold its parent's lock */
     struct lock_options options;
     _Atomic int references;
     _Atomic int64_t valid_until_ms; /* of clock_boot_ms; 0: not held */
@@ -169,6 +171,7 @@ int quoll_lock_open(quoll_client *c, const struct quoll_lock_options *options, q
         return QUOLL_BAD_ARGUMENTS;
     quoll_lock *l = x_calloc(1, sizeof(*l));
     l->client = c;
+    l->generation = fork_generation();
     l->options.path = x_strdup(opt.path);
     l->options.id = opt.id ? x_strdup(opt.id) : process_name();
     l->options.shared = opt.shared;
@@ -189,6 +192,8 @@ int quoll_lock_open(quoll_client *c, const struct quoll_lock_options *options, q
 
 int quoll_lock_wait(quoll_lock *l, int32_t timeout_ms)
 {
+    if (l->generation != fork_generation())
+        return QUOLL_CLOSING;
     return latch_wait(&l->settled, timeout_ms) ? l->err : QUOLL_OPERATION_TIMEOUT;
 }
 
@@ -208,6 +213,8 @@ void quoll_lock_close(quoll_lock *l)
 
 int32_t quoll_lock_valid_ms(const quoll_lock *l)
 {
+    if (l->generation != fork_generation())
+        return 0;
     return (int32_t)MAX(l->valid_until_ms - clock_boot_ms(), 0);
 }
 

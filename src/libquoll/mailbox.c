@@ -3,16 +3,24 @@
 
 #include "base/base.h"
 #include "base/clock.h"
+#include "base/fork.h"
 
 void mailbox_init(struct mailbox *m)
 {
-    *m = (struct mailbox){ 0 };
+    *m = (struct mailbox){ .generation = fork_generation() };
     uv_mutex_init(&m->mutex);
     uv_cond_init(&m->changed);
 }
 
+bool mailbox_is_copy(const struct mailbox *m)
+{
+    return m->generation != fork_generation();
+}
+
 void mailbox_done(struct mailbox *m)
 {
+    if (mailbox_is_copy(m))
+        return;
     uv_cond_destroy(&m->changed);
     uv_mutex_destroy(&m->mutex);
     quoll_result_free(m->news);
@@ -32,6 +40,11 @@ int mailbox_wait(struct mailbox *m, int32_t timeout_ms, struct quoll_result **re
 {
     int64_t until = timeout_ms < 0 ? INT64_MAX : clock_mono_ms() + timeout_ms;
 
+    if (mailbox_is_copy(m)) {
+        if (ret)
+            *ret = result_of_error(QUOLL_CLOSING);
+        return QUOLL_CLOSING;
+    }
     uv_mutex_lock(&m->mutex);
     for (int64_t left; !m->news && m->end == 0 && (left = until - clock_mono_ms()) > 0;)
         (void)uv_cond_timedwait(&m->changed, &m->mutex, (uint64_t)MIN(left, 3600000) * 1000000);

@@ -5,6 +5,7 @@
 #include "result.h"
 
 struct mailbox {
+    unsigned generation; /* of base/fork.h */
     uv_mutex_t mutex;
     uv_cond_t changed;
     struct quoll_result *news; /* NULL: it was taken */
@@ -12,6 +13,8 @@ struct mailbox {
 };
 void mailbox_init(struct mailbox *m);
 void mailbox_done(struct mailbox *m);
+/* Was it inherited through fork()? Then nothing will arrive, and its mutex must not be used. */
+bool mailbox_is_copy(const struct mailbox *m);
 /* Takes news, which may be NULL, and drops a result that nobody has taken. */
 void mailbox_put(struct mailbox *m, struct quoll_result *news, int end);
 /* As quoll_config_wait. */

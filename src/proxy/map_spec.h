@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 
 #include "base/failure.h"
-#include "pool.h"
+#include "discovery/pool.h"
 
 #define MAP_FOR_EVER INT64_MAX
 

@@ -17,7 +17,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "map_spec.h"
-#include "pool.h"
+#include "discovery/pool.h"
 
 /* Why a connection ended, as the access log and the metrics name it. */
 #define CONN_ENDS(X)                                                         \

@@ -6,7 +6,7 @@ secure_tls_lib = static_library('secure_tls', files('dname.c', 'jks.c', 'keys.c'
 secure_tls_dep = declare_dependency(link_with: secure_tls_lib, include_directories: headers)
 # So is what a client needs to log in.
 secure_sasl_lib = static_library('secure_sasl', files('digest.c', 'kerberos/client_kerberos.c', 'client_login.c',
-  'kerberos/kerberos.c', 'kerberos/kerberos_gate.c', 'kerberos/kerberos_keytab.c', 'kerberos/kerberos_library.c',
+  'kerberos/kerberos.c', 'kerberos/kerberos_keytab.c', 'kerberos/kerberos_library.c',
   'kerberos/kerberos_service.c', 'kerberos/kerberos_tickets.c'),
   include_directories: headers,
   dependencies: [base_dep, sasl_dep, krb5_dep, threads_dep], c_args: arguments, pic: true)

@@ -1,6 +1,6 @@
 /* Any order of events for a pool: each byte is one. Whoever holds a connection keeps its backend,
  * and the backends know how many are open. */
-#include "pool.h"
+#include "discovery/pool.h"
 
 #define HELD_MAX 64
 

@@ -48,7 +48,7 @@ fuzz_targets = {
   'kubeconfig': ['kube', []],
   'kube_watch': ['kube', []],
   'map_spec': ['proxy', []],
-  'pool': ['proxy', []],
+  'pool': ['discovery', []],
   'proxy_protocol': ['proxy', []],
   'relay': ['proxy', []],
   'grpc_session': ['grpc', []],

@@ -1,1 +1,1 @@
-names = ['map_spec', 'pool', 'proxy_protocol', 'ready', 'relay', 'udp_sessions']
+names = ['map_spec', 'proxy_protocol', 'ready', 'relay', 'udp_sessions']

@@ -1,4 +1,4 @@
-/* pool.h - the endpoints of one port map, and which of them gets the next connection.
+/* pool.h - the endpoints of one port map or picker, and which of them gets the next connection.
  *
  * Purpose    Policies, affinity of clients, ejection of endpoints that cannot be reached, slow
  *            start. Pure: time comes in, randomness from the seed.
@@ -10,8 +10,8 @@
  * Threading  None; whoever owns the pool has a lock around it. Threads may read the clock before
  *            they wait for that lock: a time before the newest one counts as the newest.
  * Units      *_ms: one monotonic clock, the caller's, above 0. */
-#ifndef PROXY_POOL_H
-#define PROXY_POOL_H
+#ifndef DISCOVERY_POOL_H
+#define DISCOVERY_POOL_H
 
 #include "registry/model.h"
 
@@ -27,6 +27,7 @@ struct pool_options {
     enum pool_policy policy;
     int64_t affinity_ms;   /* how long a client stays with its endpoint after its last connection; 0: no affinity */
     int64_t slow_start_ms; /* a new endpoint's share grows from a tenth to the whole in this time; 0: at once */
+    bool never_panics;     /* ejected endpoints are avoided while any other is left: see pool_panics */
 };
 
 /* An endpoint. Readers may look at all fields, while they hold the pool's lock. */
@@ -84,6 +85,8 @@ struct backend *pool_take(struct pool *p, const struct ip *client, const uint64_
  * endpoint cannot be reached gets another one, and stays there. */
 void pool_connected(struct pool *p, struct backend *b, int64_t now_ms);
 void pool_failed(struct pool *p, struct backend *b, int64_t now_ms);
+/* Ejects an endpoint as three failures would, for callers that report no successes. NULL: it is not in the set. */
+const struct backend *pool_eject(struct pool *p, const struct ip *ip, uint16_t port, int64_t now_ms);
 /* The connection has ended, or was not made. b must not be used afterwards. */
 void pool_give_back(struct pool *p, struct backend *b);
 

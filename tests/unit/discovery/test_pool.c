@@ -1,7 +1,7 @@
 #include "unit.h"
 
 #include "base/random.h"
-#include "pool.h"
+#include "discovery/pool.h"
 #include "sticky.h"
 
 #define START 1000000 /* ms: an ordinary moment of the monotonic clock */

@@ -2,8 +2,8 @@
  *
  * When there are too many clients, the one that was silent for the longest time is forgotten.
  * Every call takes constant time. */
-#ifndef PROXY_STICKY_H
-#define PROXY_STICKY_H
+#ifndef DISCOVERY_STICKY_H
+#define DISCOVERY_STICKY_H
 
 #include "base/list.h"
 #include "base/map.h"

@@ -1,17 +1,16 @@
-/* kerberos_gate.c - see kerberos_gate.h. */
-#include "kerberos_gate.h"
+/* fork.c - see fork.h. */
+#include "base/fork.h"
 
 #include "base/clock.h"
 #include "base/thread.h"
 
-enum { BLOCKED_AFTER_US = 1000000 };
-
+static unsigned generation; /* written in a child, before it has other threads */
 static pthread_once_t gate_once = PTHREAD_ONCE_INIT;
 static struct {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     int inside, closers;
-    int64_t last_entry_us;
+    int64_t patient_until_us;
 } gate = { .lock = PTHREAD_MUTEX_INITIALIZER };
 
 /* Returns with the lock held. */
@@ -19,7 +18,7 @@ static void gate_close(void)
 {
     pthread_mutex_lock(&gate.lock);
     gate.closers++;
-    while (gate.inside > 0 && thread_cond_wait_until(&gate.changed, &gate.lock, gate.last_entry_us + BLOCKED_AFTER_US))
+    while (gate.inside > 0 && thread_cond_wait_until(&gate.changed, &gate.lock, gate.patient_until_us))
         continue;
 }
 
@@ -32,6 +31,7 @@ static void gate_open_in_parent(void)
 
 static void gate_open_in_child(void)
 {
+    generation++;
     gate.inside = gate.closers = 0;
     thread_cond_init(&gate.changed);
     pthread_mutex_unlock(&gate.lock);
@@ -51,18 +51,24 @@ static void gate_init(void)
     ASSERT(rc == 0);
 }
 
-void kerberos_gate_enter(void)
+unsigned fork_generation(void)
+{
+    pthread_once(&gate_once, gate_init);
+    return generation;
+}
+
+void fork_gate_enter(int64_t patience_ms)
 {
     pthread_once(&gate_once, gate_init);
     pthread_mutex_lock(&gate.lock);
     while (gate.closers > 0)
         pthread_cond_wait(&gate.changed, &gate.lock);
     gate.inside++;
-    gate.last_entry_us = clock_mono_us();
+    gate.patient_until_us = MAX(gate.patient_until_us, clock_mono_us() + patience_ms * 1000);
     pthread_mutex_unlock(&gate.lock);
 }
 
-void kerberos_gate_leave(void)
+void fork_gate_leave(void)
 {
     pthread_mutex_lock(&gate.lock);
     gate.inside--;

@@ -1,4 +1,4 @@
-#include "pool.h"
+#include "discovery/pool.h"
 
 #include "base/random.h"
 #include "sticky.h"
@@ -461,12 +461,11 @@ void pool_connected(struct pool *p, struct backend *b, int64_t now_ms)
     pool_end_ejection(p, b);
 }
 
-void pool_failed(struct pool *p, struct backend *b, int64_t now_ms)
+static void pool_count_failures(struct pool *p, struct backend *b, uint32_t weight, int64_t now_ms)
 {
-    ASSERT(b->open > 0);
     pool_tick(p, now_ms);
     b->failures++;
-    b->in_a_row++;
+    b->in_a_row += weight;
     if (b->in_a_row < POOL_FAILURES_MAX || b->out_until_ms > p->now_ms || !pool_serves(b) || p->places.len == 1)
         return;
     pool_end_ejection(p, b); /* the one before, if pool_tick has not seen yet that it is over */
@@ -479,6 +478,25 @@ void pool_failed(struct pool *p, struct backend *b, int64_t now_ms)
     b->out_until_ms = p->now_ms + ms * 4 / 5 + (int64_t)random_below(&p->rng, (uint64_t)ms * 2 / 5);
     p->ejected++;
     p->ejections++;
+}
+
+void pool_failed(struct pool *p, struct backend *b, int64_t now_ms)
+{
+    ASSERT(b->open > 0);
+    pool_count_failures(p, b, 1, now_ms);
+}
+
+const struct backend *pool_eject(struct pool *p, const struct ip *ip, uint16_t port, int64_t now_ms)
+{
+    for (size_t i = 0; i < p->places.len; i++) {
+        struct backend *b = p->places.items[i].backend;
+
+        if (b->port == port && ip_eq(&b->ip, ip)) {
+            pool_count_failures(p, b, POOL_FAILURES_MAX, now_ms);
+            return b;
+        }
+    }
+    return NULL;
 }
 
 void pool_give_back(struct pool *p, struct backend *b)
@@ -501,5 +519,7 @@ uint64_t pool_ejections(const struct pool *p)
 
 bool pool_panics(const struct pool *p)
 {
+    if (p->options.never_panics)
+        return false;
     return p->farthest ? p->ejected == p->places.len : p->ejected * 2 > p->places.len;
 }
