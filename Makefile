@@ -171,6 +171,7 @@ bench:
 	@bench/console
 	@bench/etcd
 	@bench/xds
+	@bench/pick
 
 sim: build
 	@$(BUILD)/quoll sim --seeds $${SIM_SEEDS:-1000} --servers 5

@@ -58,23 +58,42 @@ def python_names(body, classes):
     found = {}
     for node in body:
         if isinstance(node, ast.FunctionDef):
-            found[node.name] = python_signature(node)
+            is_setter = f"{node.name}.setter" in map(ast.unparse, node.decorator_list)
+            found[node.name] = "attribute" if is_setter else python_signature(node)
         elif isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Name):
             found[node.targets[0].id] = ast.unparse(node.value) if "namedtuple" in ast.unparse(node.value) else "value"
+        elif isinstance(node, ast.AnnAssign):
+            found[node.target.id] = "value"
+        elif isinstance(node, ast.ClassDef) and "NamedTuple" in map(ast.unparse, node.bases):
+            fields = " ".join(n.target.id for n in node.body if isinstance(n, ast.AnnAssign))
+            found[node.name] = f"collections.namedtuple({node.name!r}, {fields!r})"
         elif isinstance(node, ast.ClassDef):
             members = {}
             for base in map(ast.unparse, node.bases):
                 members.update(classes.get(base, {}), **({} if base.startswith("_") else {f"is {base}": True}))
             members.update({n.attr: "attribute" for n in ast.walk(node) if isinstance(n, ast.Attribute)
                             and isinstance(n.ctx, ast.Store) and not n.attr.startswith("_")})
+            if "self._expose_closer()" in ast.unparse(node):
+                members["close"] = "attribute"
             found[node.name] = classes[node.name] = {**members, **python_names(node.body, classes)}
     return {name: value for name, value in found.items() if not re.match("_[^_]", name)}
 
 
+def module_names(path, classes, modules):
+    """What a module defines, and what it imports from the package's other modules."""
+    body, found = ast.parse(path.read_text(encoding="utf-8")).body, {}
+    for node in body:
+        if isinstance(node, ast.ImportFrom) and node.level == 1:
+            if node.module not in modules:
+                modules[node.module] = module_names(path.with_name(f"{node.module}.py"), classes, modules)
+            theirs = modules[node.module]
+            found.update({alias.name: theirs[alias.name] for alias in node.names if alias.name in theirs})
+    return {**found, **python_names(body, classes)}
+
+
 def python_api(tree):
     """The public names of the package, with inherited members and instance attributes."""
-    source = (tree / "bindings/python/quoll/__init__.py").read_text(encoding="utf-8")
-    return python_names(ast.parse(source).body, {})
+    return module_names(tree / "bindings/python/quoll/__init__.py", {}, {})
 
 
 def chart_values(tree):

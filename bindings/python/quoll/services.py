@@ -1,16 +1,17 @@
 """Follows the addresses of a Service. The package exports `follow` and `Service`."""
 from __future__ import annotations
 
-import math
-import threading
-import time
-import typing
-import weakref
+from typing import Any
 
-import quoll
+from ._addresses import Address, addresses_of
+from ._client import Client
+from ._errors import Error
+from ._followed import Followed
+from ._handle import Handle
+from ._library import ffi, lib
 
 
-class Service:
+class Service(Followed):
     """An iterator over the addresses of a Service: first the current list, then the list after each change.
 
         with quoll.follow("my-service.default", endpoints=True) as service:
@@ -24,75 +25,40 @@ class Service:
     addresses: the last list, or None before the first. exists: whether the Service existed then.
     """
 
-    def __init__(self, name: str, client: quoll.Client | None = None, *, endpoints: bool = False,
-                 outside: bool = False, registry: str | None = None) -> None:
+    _lib_wait = lib.quoll_service_wait
+
+    def __init__(self, name: str, client: Client | None = None, *, endpoints: bool | None = None,
+                 outside: bool | None = None, registry: str | None = None) -> None:
+        def opener(client: Client, _inherited: Any, ret: Any) -> Any:
+            lookup = client._settings.lookup(name, {"endpoints": endpoints, "outside": outside, "registry": registry})
+            return lib.quoll_service_open(client.c, *lookup, ffi.NULL, ffi.NULL, ret)
+
         self.name = name
-        self.addresses: list[quoll.Address] | None = None
+        self.addresses: list[Address] | None = None
         self.exists = False
-        c_name = quoll._c_string(name)
-        options, _texts = quoll._struct("quoll_resolve_options", endpoints=endpoints, outside=outside,
-                                        registry=registry)
-        self.client: quoll.Client = client or quoll.Client()
-        handle = quoll.ffi.new("quoll_service **")
-        code = quoll.lib.quoll_service_open(self.client.c, c_name, options, quoll.ffi.NULL, quoll.ffi.NULL, handle)
-        self._handle = handle[0]
-        self._in_use = threading.RLock()  # the library frees the handle when it is closed
-        self._finalizer = weakref.finalize(self, _close, self._handle, self._in_use, None if client else self.client)
-        if code:
-            self.close()
-            quoll._check(code, name)
+        super().__init__(Handle(name, client, opener, lib.quoll_service_close))
 
-    def close(self) -> None:
-        """Stops following, and closes the client if none was passed."""
-        self._finalizer()
-
-    def wait(self, timeout: float | None = None) -> bool:
-        """Waits for the next list, at most `timeout` seconds. Returns whether `addresses` has been replaced."""
-        until = math.inf if timeout is None else time.monotonic() + timeout
-        ret = quoll.ffi.new("struct quoll_result **")
-        while True:
-            with self._in_use:
-                if not self._finalizer.alive:
-                    quoll._check(quoll.lib.QUOLL_CLOSING, self.name)
-                code = quoll.lib.quoll_service_wait(self._handle, quoll._slice_ms(until), ret)
-                result = quoll.ffi.gc(ret[0], quoll.lib.quoll_result_free)
-            if code != quoll.lib.QUOLL_OPERATION_TIMEOUT:
-                break
-            if time.monotonic() >= until:
-                return False
-        if code != quoll.lib.QUOLL_NO_NODE:
-            quoll._check(code, self.name)
-        self.exists = code == 0
-        self.addresses = quoll._addresses(result)
-        return True
+    def _take(self, result: Any) -> bool:
+        if result.err != lib.QUOLL_NO_NODE:
+            self._object.check(result.err)
+        before = self.exists, self.addresses
+        self.exists, self.addresses = result.err == 0, addresses_of(result)
+        return (self.exists, self.addresses) != before
 
     def __iter__(self) -> Service:
         return self
 
-    def __next__(self) -> list[quoll.Address]:
+    def __next__(self) -> list[Address]:
         try:
             self.wait()
-        except quoll.Error:
-            if self._finalizer.alive:
+        except Error:
+            if self._closer.alive:
                 raise
             raise StopIteration from None
         return list(self.addresses or [])
 
-    def __enter__(self) -> Service:
-        return self
 
-    def __exit__(self, *exc: object) -> None:
-        self.close()
-
-
-def follow(name: str, client: quoll.Client | None = None, *, endpoints: bool = False, outside: bool = False,
+def follow(name: str, client: Client | None = None, *, endpoints: bool | None = None, outside: bool | None = None,
            registry: str | None = None) -> Service:
     """Follows a Service. The name and the options are those of quoll.resolve."""
     return Service(name, client, endpoints=endpoints, outside=outside, registry=registry)
-
-
-def _close(handle: typing.Any, in_use: threading.RLock, own_client: quoll.Client | None) -> None:
-    with in_use:
-        quoll.lib.quoll_service_close(handle)
-    if own_client:
-        own_client.close()

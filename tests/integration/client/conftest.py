@@ -1,13 +1,18 @@
 """The Python package under test."""
 import ctypes
 import importlib
+import os
+import pathlib
 import shutil
 import subprocess
 import sys
+import textwrap
 
 import pytest
 
+from harness.handmade_registry import Registry
 from harness.paths import TOP
+from harness.zkserver import WAIT_S
 
 
 @pytest.fixture(scope="session", name="quoll")
@@ -23,3 +28,24 @@ def fixture_quoll(build_dir, tmp_path_factory):
     ctypes.CDLL(build_dir / "src/libquoll/libquoll.so.0")  # found by this name from now on, as if it was installed
     sys.path.insert(0, str(site))
     return importlib.import_module("quoll")
+
+
+@pytest.fixture(name="registry")
+def fixture_registry(zk):
+    yield Registry(zk, "/quoll/registry/default")
+    zk.delete("/quoll", recursive=True)
+
+
+@pytest.fixture(name="python")
+def fixture_python(quoll, build_dir, server):
+    """Runs the parts of a program in a new interpreter, which must exit with status 0. Returns its stderr."""
+    def run(*parts, **variables):
+        env = {**os.environ, "QUOLL_ZK": server.address, "LD_LIBRARY_PATH": build_dir / "src/libquoll",
+               "PYTHONPATH": pathlib.Path(quoll.__file__).parents[1], **variables}
+        done = subprocess.run([sys.executable, "-W", "ignore::DeprecationWarning", "-c",
+                               "\n".join(map(textwrap.dedent, parts))],
+                              env=env, capture_output=True, text=True, timeout=2 * WAIT_S, check=False)
+        assert done.returncode == 0 and "Traceback" not in done.stderr, done.stderr
+        return done.stderr
+
+    return run

@@ -1,0 +1,143 @@
+"""The values of a program, as `quoll config` keeps them."""
+from __future__ import annotations
+
+import os
+from typing import Any, ItemsView, Iterator, KeysView, Mapping, ValuesView
+
+from ._client import Client, op, op_array
+from ._convert import c_string, field, result_of, values_of
+from ._followed import Followed
+from ._handle import Handle
+from ._library import ffi, lib
+from ._live import Live
+from ._waiting import blocking, for_requests
+
+
+def _open(root: str, client: Client | None) -> Handle:
+    return Handle(root, client, lambda client, _, ret: int(lib.quoll_config_open(client.c, c_string(root), ret)),
+                  lib.quoll_config_close)
+
+
+def _texts(result: Any) -> dict[str, str]:
+    return {key: value.decode("utf-8", "surrogateescape") for key, value in values_of(result).items()}
+
+
+def _change(key: str, value: str | bytes | None) -> dict[str, Any]:
+    if value is None:
+        return op("delete", key)
+    if not isinstance(value, (str, bytes)):
+        raise TypeError(f"value of {key!r}: expected str, bytes or None, not {type(value).__name__}")
+    return op("set", key, value if isinstance(value, bytes) else value.encode("utf-8", "surrogateescape"))
+
+
+class Config(Followed):
+    """Values that change together, and only in wait(). LiveConfig needs no wait().
+
+        config = quoll.Config("/config/orders")
+        while True:
+            serve(config["db/url"], int(config["db/pool"]))     # until something has changed
+            config.wait()
+
+    values: all of them, a dict. Bytes that are not UTF-8 are decoded with "surrogateescape".
+    """
+
+    _lib_wait = lib.quoll_config_wait
+
+    def __init__(self, root: str, client: Client | None = None) -> None:
+        self.root = root
+        self.values: dict[str, str] = {}
+        super().__init__(_open(root, client))
+        self._expose_closer()
+        self._wait_for_first()
+
+    def _take(self, result: Any) -> bool:
+        self._object.check(result.err)
+        before, self.values = self.values, _texts(result)
+        return self.values != before
+
+    def __getitem__(self, key: str) -> str:
+        return self.values[key]
+
+    def __contains__(self, key: object) -> bool:
+        return key in self.values
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.values)
+
+    def __len__(self) -> int:
+        return len(self.values)
+
+    def __bool__(self) -> bool:
+        return True  # also without values, as before it had a length
+
+    def get(self, key: str, default: Any = None) -> Any:
+        return self.values.get(key, default)
+
+    def keys(self) -> KeysView[str]:
+        return self.values.keys()
+
+    def items(self) -> ItemsView[str, str]:
+        return self.values.items()
+
+    def put(self, changes: Mapping[str, str | bytes | None], message: str | None = None) -> None:
+        """Creates a release: config.put({"db/pool": "20", "db/old": None}, "more connections").
+
+        Values are str or bytes, and None deletes the key. Other types raise TypeError: format numbers yourself.
+        """
+        client, ops = self.client, tuple(_change(key, value) for key, value in changes.items())
+        arguments = c_string(self.root), op_array(ops), len(ops), field(message)
+        client._check(blocking(lambda: int(lib.quoll_config_put(client.c, *arguments)), for_requests), self.root)
+
+
+class LiveConfig(Live, Mapping[str, str]):
+    """A read-only mapping of values that are always current. Reads come from memory.
+
+        config = quoll.LiveConfig("/config/orders")
+        timeout = float(config.get("cart/timeout", "2"))
+
+    Two reads may see different releases: take a snapshot() for values that belong together.
+    While ZooKeeper is unreachable, the last values stay. Reads raise an Error while the root is missing or unreadable.
+    """
+
+    def __init__(self, root: str, client: Client | None = None) -> None:
+        self.root = root
+        super().__init__(_open(root, client))
+
+    def _wait_once(self, ms: int) -> int:
+        with self._object.waiting:
+            code = result_of(lib.quoll_config_get, self._object.pointer, b"").err
+            if code == lib.QUOLL_OPERATION_TIMEOUT:
+                code = lib.quoll_config_wait(self._object.pointer, ms, ffi.NULL)
+            return int(code)
+
+    def _read(self, key: Any) -> dict[str, str]:
+        if self._pid != os.getpid():
+            self._resume()
+        handle = self._object
+        with handle.using:
+            result = result_of(lib.quoll_config_get, handle.pointer, key)
+        if result.err == lib.QUOLL_OPERATION_TIMEOUT and handle.inherited:
+            result = result_of(lib.quoll_config_get, handle.inherited, key)
+        handle.check(result.err)
+        return _texts(result)
+
+    def snapshot(self) -> dict[str, str]:
+        """All values of one moment."""
+        return self._read(ffi.NULL)
+
+    def __getitem__(self, key: str) -> str:
+        if not isinstance(key, str):
+            raise KeyError(key)
+        return self._read(c_string(key))[key]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.snapshot())
+
+    def __len__(self) -> int:
+        return len(self.snapshot())
+
+    def items(self) -> ItemsView[str, str]:
+        return self.snapshot().items()
+
+    def values(self) -> ValuesView[str]:
+        return self.snapshot().values()

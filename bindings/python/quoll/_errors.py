@@ -1,0 +1,54 @@
+"""The exceptions for libquoll's result codes."""
+from __future__ import annotations
+
+from typing import Any
+
+from ._library import ffi, lib
+
+
+class Error(Exception):
+    """code is one of libquoll's: quoll.lib.QUOLL_NO_AUTH, ..."""
+
+    def __init__(self, code: int, what: str, cause: str | None = None) -> None:
+        message = f"{what}: {ffi.string(lib.quoll_strerror(code)).decode()}"
+        super().__init__(f"{message} ({cause})" if cause else message)
+        self.code = code
+        self._arguments = code, what, cause
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), self._arguments, self.__dict__
+
+
+class NoNode(Error):
+    """There is no such znode, or Service."""
+
+
+class NodeExists(Error):
+    """The znode exists already."""
+
+
+class BadVersion(Error):
+    """Another client has changed the znode."""
+
+
+class Timeout(Error, TimeoutError):
+    """ZooKeeper did not respond in time, or the lock was not acquired in time."""
+
+
+class BadArguments(Error, ValueError):
+    """An argument is invalid, such as a path with a NUL character. Nothing was changed."""
+
+
+class NoEndpoint(Error, ConnectionError):
+    """The Service has no ready endpoint."""
+
+
+_ERRORS: dict[int, type[Error]] = {
+    lib.QUOLL_NO_NODE: NoNode, lib.QUOLL_NODE_EXISTS: NodeExists, lib.QUOLL_BAD_VERSION: BadVersion,
+    lib.QUOLL_OPERATION_TIMEOUT: Timeout, lib.QUOLL_BAD_ARGUMENTS: BadArguments,
+    lib.QUOLL_SEVERAL_PORTS: BadArguments, lib.QUOLL_NO_ENDPOINT: NoEndpoint}
+
+
+def check(code: int, what: str, cause: str | None = None) -> None:
+    if code:
+        raise _ERRORS.get(code, Error)(code, what, cause)

@@ -1,0 +1,109 @@
+"""An object of libquoll that threads share, and that a forked child opens again."""
+from __future__ import annotations
+
+import collections
+import os
+from typing import Any, Callable
+
+from ._client import Client
+from ._closing import Closable, Closer
+from ._convert import result_of
+from ._errors import Error
+from ._library import ffi, lib
+from ._threads import NativeRLock, process_lock
+
+# Gets the client, the parent's object or NULL, and where to store the new one. Returns a result code.
+Opener = Callable[[Client, Any, Any], int]
+
+
+class Handle:
+    """Use `pointer` under one of the locks: `waiting` for calls that block, `using` for the others."""
+
+    def __init__(self, what: str, client: Client | None, opener: Opener, closer: Any) -> None:
+        self.what, self._opener, self._closer = what, opener, closer
+        self.owns_client = client is None
+        self.client = client or Client()
+        self.closed = False
+        self._pointer = ffi.NULL
+        try:
+            self._open()
+        except BaseException:
+            if self.owns_client:
+                self.client.close()
+            raise
+
+    def _open(self) -> None:
+        self._client_memory = self.client.c  # closing needs it, even after the client was closed
+        ret = ffi.new("void **")
+        self.check(self._opener(self.client, self._pointer, ffi.cast("void *", ret)))
+        self.inherited, self._pointer = self._pointer, ret[0]
+        self.using, self.waiting = NativeRLock(), NativeRLock()
+        self.news: collections.deque[Any] = collections.deque()
+        self.pid = os.getpid()
+
+    def reopen_after_fork(self) -> None:
+        """Does not block. Call it before taking a lock, which a thread of the parent may have held."""
+        if self.pid == os.getpid():
+            return
+        with process_lock():
+            if self.closed:
+                raise Error(lib.QUOLL_CLOSING, self.what)
+            if self.pid != os.getpid():
+                self.client = self.client._in_this_process()
+                self._open()
+
+    @property
+    def pointer(self) -> Any:
+        if self.closed:
+            raise Error(lib.QUOLL_CLOSING, self.what)
+        return self._pointer
+
+    def check(self, code: int, hint: str | None = None) -> None:
+        self.client._check(code, self.what, hint)
+
+    def receive(self, wait: Any, ms: int) -> None:
+        """Waits until `news` has a result. It stays there for the next caller if this one was cancelled."""
+        self.reopen_after_fork()
+        if not self.waiting.acquire(timeout=ms / 1000):
+            return
+        try:
+            result = result_of(wait, self.pointer, 0 if self.news else ms)
+            if result.err != lib.QUOLL_OPERATION_TIMEOUT:
+                self.news = collections.deque([result])
+        finally:
+            self.waiting.release()
+
+    def disown_client(self) -> None:
+        """Leaves the client to the garbage collector, because the program may still refer to it."""
+        self.owns_client = False
+
+    def close(self) -> None:
+        with process_lock():
+            self.closed = True
+        if self.pid == os.getpid():
+            with self.waiting, self.using:
+                pass  # calls in progress have returned, and later ones are refused
+            self._closer(self._pointer)
+        self._client_memory = None
+        if self.owns_client:
+            self.client.close()
+
+
+class Resource(Closable):
+    """The public side of a Handle. close() also closes the client, if none was passed."""
+
+    def __init__(self, handle: Handle, on_collected: Callable[[], None] | None = None) -> None:
+        self._object, self._what = handle, handle.what
+        self._closer = Closer(self, handle.close, on_collected or handle.disown_client)
+
+    @property
+    def client(self) -> Client:
+        return self._object.client._in_this_process()
+
+    @client.setter
+    def client(self, client: Client) -> None:
+        self._object.client = client
+
+    @property
+    def _handle(self) -> Any:
+        return self._object.pointer

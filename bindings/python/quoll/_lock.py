@@ -1,0 +1,138 @@
+"""Locks and semaphores."""
+from __future__ import annotations
+
+import functools
+import os
+from typing import Any, Callable, Iterator, TypeVar
+
+import quoll
+
+from ._client import Client
+from ._convert import struct, text
+from ._errors import Timeout
+from ._handle import Handle
+from ._library import lib
+from ._threads import NativeLock, NativeRLock, per_process
+from ._waiting import blocking, slices
+
+T = TypeVar("T")
+
+
+class Attempt:
+    """One acquisition of a Lock: first the object's turn in this process, then the lock in ZooKeeper.
+
+    close() undoes whatever the steps have reached, even if the caller was cancelled while one runs on another thread.
+    """
+
+    def __init__(self, lock: Lock) -> None:
+        self.pid = os.getpid()
+        self.handle: Handle | None = None
+        self._client = lock.client if lock._pid == self.pid else lock.client._in_this_process()
+        self._path, self._wait, self._turn = lock.path, lock.wait, lock._turn()
+        self._options = struct("quoll_lock_options", path=lock.path, shared=lock.shared, tries=lock.wait == 0,
+                               holders=lock.holders)
+        self._stepping = NativeRLock()
+        self._has_turn = self._closed = False
+
+    def steps(self) -> Iterator[Callable[[], bool]]:
+        """Short blocking calls, to be made until one returns True. Raises Timeout after the last."""
+        for ms in slices(quoll.ANSWER_S if self._wait == 0 else self._wait):
+            yield functools.partial(self._step, ms)
+        self._client._check(lib.QUOLL_OPERATION_TIMEOUT, self._path)
+
+    def _step(self, ms: int) -> bool:
+        with self._stepping:
+            if self._closed or not self._take_turn(ms):
+                return False
+            if not self.handle:
+                options = self._options
+                self.handle = Handle(self._path, self._client,
+                                     lambda client, _, ret: int(lib.quoll_lock_open(client.c, options, ret)),
+                                     lib.quoll_lock_close)
+            code = lib.quoll_lock_wait(self.handle.pointer, ms)
+            if code != lib.QUOLL_OPERATION_TIMEOUT:
+                self.handle.check(lib.QUOLL_OPERATION_TIMEOUT if code == lib.QUOLL_NODE_EXISTS else code)
+            return not code
+
+    def _take_turn(self, ms: int) -> bool:
+        self._has_turn = self._has_turn or self._turn.acquire(timeout=0 if self._wait == 0 else ms / 1000)
+        if not self._has_turn and self._wait == 0:
+            raise Timeout(lib.QUOLL_OPERATION_TIMEOUT, self._path)
+        return self._has_turn
+
+    def close(self) -> None:
+        """Waits until the lock is free."""
+        if self.pid != os.getpid():
+            return
+        self._closed = True
+        with self._stepping:
+            try:
+                if self.handle:
+                    self.handle.close()
+            finally:
+                if self._has_turn:
+                    self._turn.release()
+
+
+class Lock:
+    """Excludes all others with a lock at this path, also Curator's and kazoo's.
+
+        with quoll.Lock("/locks/report") as lock:
+            while lock.valid_ms > 0 and work():
+                ...
+
+    valid_ms: for how long it is certain to be held. Read it before each step that needs the lock.
+    fence: grows from holder to holder. node: a znode that exists while the lock is held.
+    wait: seconds; None: no limit; 0: only if it is free. shared: together with other shared holders.
+    holders=3: a semaphore, which three may hold at a time. Then wait cannot be 0.
+    Threads that use the same object take turns, as with threading.Lock. A forked child does not hold its parent's
+    lock, but may acquire it through the same object.
+    """
+
+    def __init__(self, path: str, client: Client | None = None, wait: float | None = None, shared: bool = False,
+                 holders: int = 1) -> None:
+        self.path, self.wait, self.shared, self.holders = path, wait, shared, holders
+        self._held: Attempt | None = None
+        self._pid = os.getpid()
+        self._turn = per_process(NativeLock)
+        self.client = client or Client()
+
+    def __enter__(self) -> Lock:
+        attempt = Attempt(self)
+        try:
+            for step in attempt.steps():
+                if blocking(step):
+                    break
+            self._held = attempt
+        except BaseException:
+            blocking(attempt.close)
+            raise
+        return self
+
+    def __exit__(self, *exc: object) -> None:
+        attempt, self._held = self._held, None
+        if not attempt:
+            raise RuntimeError(f"cannot release {self.path}: the lock was not acquired")
+        blocking(attempt.close)
+
+    def __repr__(self) -> str:
+        return f"<quoll.Lock {self.path!r}{', held' if self.valid_ms else ''}>"
+
+    def _ask(self, question: Callable[[Any], T]) -> T | None:
+        attempt = self._held
+        if not attempt or not attempt.handle or attempt.pid != os.getpid():
+            return None
+        with attempt.handle.using:
+            return None if attempt.handle.closed else question(attempt.handle._pointer)
+
+    @property
+    def valid_ms(self) -> int:
+        return self._ask(lib.quoll_lock_valid_ms) or 0
+
+    @property
+    def fence(self) -> int | None:
+        return self._ask(lib.quoll_lock_fence)
+
+    @property
+    def node(self) -> str | None:
+        return self._ask(lambda pointer: text(lib.quoll_lock_node(pointer)))

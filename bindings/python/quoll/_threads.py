@@ -1,0 +1,65 @@
+"""Threads and locks of the operating system, even under gevent, and state that a forked child does not inherit."""
+from __future__ import annotations
+
+import importlib
+import os
+import signal
+import sys
+from typing import Any, Callable, TypeVar
+
+T = TypeVar("T")
+
+
+def _unpatched(module: str, name: str) -> Any:
+    monkey = sys.modules.get("gevent.monkey")
+    return monkey.get_original(module, name) if monkey else getattr(importlib.import_module(module), name)
+
+
+def is_patched(module: str) -> bool:
+    monkey: Any = sys.modules.get("gevent.monkey")
+    return hasattr(monkey, "is_module_patched") and bool(monkey.is_module_patched(module))
+
+
+# A greenlet must not switch while it holds one of these locks.
+NativeLock = _unpatched("_thread", "allocate_lock")
+NativeRLock = _unpatched("_thread", "RLock")
+NativeQueue = _unpatched("_queue", "SimpleQueue")
+native_sleep = _unpatched("time", "sleep")
+_start_new_thread = _unpatched("_thread", "start_new_thread")
+_this_thread = _unpatched("_thread", "_local")()
+_SIGNALS = signal.valid_signals() - {signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGABRT}
+
+
+def start_thread(function: Callable[[], object]) -> bool:
+    """Starts a daemon thread that leaves signals to the program. False: no thread can start, as during exit."""
+    def run() -> None:
+        _this_thread.function = function
+        function()
+
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
+    try:
+        _start_new_thread(run, ())
+    except RuntimeError:
+        return False
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+    return True
+
+
+def thread_function() -> object:
+    """What start_thread runs on this thread. None: it is a thread of the program."""
+    return getattr(_this_thread, "function", None)
+
+
+def per_process(create: Callable[[], T]) -> Callable[[], T]:
+    """Returns a getter of one value for each process. It needs no fork handler, which uWSGI would not call."""
+    values: dict[int, T] = {}
+
+    def get() -> T:
+        pid = os.getpid()
+        return values[pid] if pid in values else values.setdefault(pid, create())
+
+    return get
+
+
+process_lock = per_process(NativeRLock)  # for opening and closing; never held while waiting

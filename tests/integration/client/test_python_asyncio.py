@@ -1,0 +1,112 @@
+"""quoll.aio: await, async for, async with and cancellation."""
+import asyncio
+import contextlib
+import functools
+import importlib
+
+import pytest
+
+from harness.gate import Gate
+from harness.zkserver import WAIT_S
+
+
+@pytest.fixture(name="aio")
+def fixture_aio(quoll, server, monkeypatch):
+    monkeypatch.setenv("QUOLL_ZK", server.address)
+    monkeypatch.setenv("QUOLL_SESSION_TIMEOUT", "40s")
+    return importlib.import_module("quoll.aio")
+
+
+def in_loop(test):
+    @functools.wraps(test)
+    def run(**fixtures):
+        asyncio.run(asyncio.wait_for(test(**fixtures), WAIT_S))
+
+    return run
+
+
+async def until(check):
+    while not check():
+        await asyncio.sleep(0.01)
+
+
+async def cancel(task):
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+
+
+@in_loop
+async def test_requests_and_their_errors(quoll, aio):
+    async with aio.Client() as client:
+        await client.create("/many")
+        await asyncio.gather(*(client.create(f"/many/{n}") for n in range(100)))
+        await client.multi(quoll.op("delete", "/many/0"))
+        await client.delete("/many/1")
+        assert len(await client.children("/many")) == 98 and not await client.exists("/many/1")
+        assert (await client.set("/many", b"1")).version == 1 and (await client.get("/many"))[0] == b"1"
+        with pytest.raises(quoll.NoNode):
+            await client.get("/none")
+
+
+@in_loop
+async def test_iteration_gives_each_state_until_close(aio, registry):
+    registry.fill(1)
+    seen = []
+    async with aio.follow("web.shop") as service, aio.Picker("web.shop") as picker:
+        assert picker.pick().host == (await aio.resolve("web.shop"))[0].host
+        async for addresses in service:
+            seen.append(addresses[0].host)
+            registry.slice("a", 2)
+            if len(seen) == 2:
+                closing = asyncio.create_task(service.close())
+        await closing
+    assert seen == ["10.0.0.1", "10.0.0.2"]
+
+
+@in_loop
+async def test_a_cancelled_wait_loses_no_change(aio, zk):
+    zk.create("/settings")
+    async with aio.Config("/settings") as config, aio.LiveConfig("/settings") as live:
+        waiting = asyncio.create_task(config.wait())
+        await asyncio.sleep(0.01)
+        await cancel(waiting)
+        await config.put({"key": "1"})
+        await until(lambda: live.get("key") == "1")
+        assert config.values == {} and await config.wait() and config["key"] == "1"
+
+
+@in_loop
+async def test_tasks_take_turns_and_a_cancelled_one_leaves_the_queue(quoll, aio, zk):
+    shared, holders = aio.Lock("/turns"), []
+
+    async def work(lock):
+        async with lock:
+            holders.append(lock.fence)
+            await asyncio.sleep(0.001)
+            assert holders.pop() == lock.fence and not holders and lock.valid_ms > 0
+
+    async with aio.Client() as client:
+        async with shared:
+            own = set(zk.get_children("/turns"))
+            waiting = asyncio.create_task(work(aio.Lock("/turns", client)))
+            await until(lambda: set(zk.get_children("/turns")) != own)
+            await cancel(waiting)
+            await until(lambda: set(zk.get_children("/turns")) == own)
+            with pytest.raises(quoll.Timeout):
+                await work(aio.Lock("/turns", client, wait=0))
+        await asyncio.gather(*(work(lock) for _ in range(5) for lock in (shared, aio.Lock("/turns", client))))
+
+
+@in_loop
+async def test_a_cancelled_opening_leaves_nothing_behind(aio, server, zk, caplog):
+    zk.create("/team")
+    with contextlib.closing(Gate(server.port)) as gate:
+        async with aio.Client(gate.address, session_timeout_ms=40000) as client:
+            gate.stop_before = b"/team"
+            joining = asyncio.ensure_future(aio.Group("/team", "me", client=client))
+            await until(gate.stopped.is_set)
+            await cancel(joining)
+            gate.open()
+            await until(lambda: zk.exists("/team").cversion == 2)
+    assert "garbage collected" not in caplog.text
