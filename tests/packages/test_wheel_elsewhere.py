@@ -99,8 +99,9 @@ def test_git_url_needs_only_the_packages_that_its_error_names(build_dir, home, p
     """It installs the last commit. Debian's wheels of the build's requirements stand for PyPI."""
     named = runpy.run_path(TOP / "deploy/wheel/quoll_backend.py")["DEBIAN_PACKAGES"].replace(" ", ",")
     python = python_of("debian-12", "-compiler", f"{PYTHON},git,python3-venv,python3-wheel-whl,{named}")
-    # Not shallow: pip's partial clone of such a repository makes git 2.39 start fetches without end.
     subprocess.run(["git", "clone", "--quiet", "--bare", TOP, home / "quoll.git"], check=True)
+    if (home / "quoll.git/shallow").exists():  # pip's partial clone would make git 2.39 start fetches without end
+        skip_loudly("the checkout is shallow; run 'git fetch --unshallow'")
     python("-m", "venv", "--without-pip", "venv")
     python("-m", "pip", "--python", "venv/bin/python", *INSTALL[2:], "--find-links", "/usr/share/python-wheels",
            f"git+file://{home}/quoll.git")
