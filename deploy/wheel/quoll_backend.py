@@ -13,7 +13,7 @@ import tempfile
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 DEBIAN_PACKAGES = ("gcc meson libc6-dev pkg-config libuv1-dev libssl-dev libsasl2-dev libsasl2-modules libkrb5-dev "
-                   "libjansson-dev libxxhash-dev libcurl4-openssl-dev")
+                   "libjansson-dev libxxhash-dev libcurl4-openssl-dev libdeflate-dev")
 
 
 class UnsupportedOperation(Exception):
