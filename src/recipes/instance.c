@@ -43,12 +43,20 @@ void own_instance_done(struct own_instance *self)
     free(self->address);
 }
 
+/* A client picks among the addresses of "localhost" at random, and a server on 0.0.0.0 does not answer at ::1. */
+static const char *own_instance_default_address(const quoll_client *c)
+{
+    const char *local = client_local_address(c);
+
+    return strcmp(local, "::1") == 0 ? "127.0.0.1" : local;
+}
+
 char *own_instance_value(quoll_client *c, const void *instance)
 {
     const struct own_instance *self = instance;
     const struct curator_instance value = { .name = self->name,
                                             .id = self->id,
-                                            .address = self->address ? self->address : client_local_address(c),
+                                            .address = self->address ? self->address : own_instance_default_address(c),
                                             .port = self->port,
                                             .ephemeral = true,
                                             .registered_ms = self->registered_ms };

@@ -1,12 +1,14 @@
 """A program registers itself in Curator's format: quoll_register, and quoll member --port."""
 import contextlib
 import json
+import socket
 import subprocess
 
 import pytest
 
 from harness import javaclient
 from harness.either import server_of_each_kind
+from harness.gate import Gate
 from harness.locking import QuollLock
 from harness.paths import TOP
 from harness.quollproc import quoll as command
@@ -76,6 +78,14 @@ def test_invalid_option_is_refused(quoll, register, wrong):
 def test_invalid_flag_is_refused(build_dir, server, args):
     done = command(build_dir, "member", "--zk", server.address, *args.split(), "--", "true", check=False)
     assert done.returncode == 2
+
+
+@pytest.mark.parametrize("flags, address", [((), "127.0.0.1"), (("--address", "::1"), "::1")])
+def test_loopback_address_does_not_depend_on_how_localhost_resolves(build_dir, server, zk, flags, address):
+    with contextlib.closing(Gate(server.port, socket.create_server(("::1", 0), family=socket.AF_INET6))) as gate:
+        member = QuollLock(build_dir, f"[::1]:{gate.port}", "/services/local", "--port", "80", *flags, verb="member")
+        with contextlib.closing(member):
+            assert json.loads(zk.get(member.line())[0])["address"] == address
 
 
 def test_curator_finds_a_member(build_dir, server, tmp_path):
