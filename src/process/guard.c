@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -116,6 +117,40 @@ static bool process_read(pid_t pid, struct process *ret)
     return true;
 }
 
+/* By the executable, because the name of a script's process is that of the script. */
+static bool process_is_shell(pid_t pid)
+{
+    static const char *const shells[] = {
+        "sh", "ash", "bash", "busybox", "dash", "fish", "ksh", "mksh", "tcsh", "zsh"
+    };
+    char path[32], target[PATH_MAX] = "";
+
+    (void)snprintf(path, sizeof(path), "/proc/%d/exe", pid);
+    char *name = readlink(path, target, sizeof(target) - 1) > 0 ? strrchr(target, '/') : NULL;
+    if (!name)
+        return false;
+    name[strcspn(name, " -0123456789")] = '\0'; /* ksh93, zsh-5.9, and "bash (deleted)" after an upgrade */
+    for (size_t i = 0; i < ARRAY_LEN(shells); i++)
+        if (strcmp(name + 1, shells[i]) == 0)
+            return true;
+    return false;
+}
+
+static bool process_ignores(pid_t pid, int sig)
+{
+    char path[32], line[128];
+    unsigned long long ignored = 0;
+
+    (void)snprintf(path, sizeof(path), "/proc/%d/status", pid);
+    FILE *status = fopen(path, "re");
+    if (!status)
+        return false;
+    while (fgets(line, sizeof(line), status) && sscanf(line, "SigIgn: %llx", &ignored) != 1)
+        ;
+    (void)fclose(status);
+    return sig > 0 && (ignored >> (sig - 1) & 1);
+}
+
 /* Those of the guard's session, and so of the command's. */
 static struct processes session_read(void)
 {
@@ -209,28 +244,34 @@ static bool keeper_all_gone(const struct keeper *k)
 
 /* ---- a service ---- */
 
-static void keeper_pass_once(struct keeper *k, pid_t pid)
+/* A shell runs no trap before its foreground command has exited, and a process that ignores the signal cannot forward it.
+ * So their children get it too. `session` was read before, which spares the commands of a trap. */
+static void keeper_pass_once(struct keeper *k, const struct processes *session, pid_t pid)
 {
     for (size_t i = 0; i < k->reached.len; i++)
         if (k->reached.items[i] == pid)
             return;
     VEC_PUSH(&k->reached, pid);
+    bool to_children = process_is_shell(pid) || process_ignores(pid, k->passed);
     (void)kill(pid, k->passed);
+    for (size_t i = 0; to_children && i < session->len; i++)
+        if (session->items[i].parent == pid)
+            keeper_pass_once(k, session, session->items[i].pid);
 }
 
 /* Signals the command or, after its exit, the orphans that have not had the signal yet. */
 static void keeper_pass_on(struct keeper *k)
 {
-    if (k->now.state == GUARD_RUNNING) {
-        keeper_pass_once(k, k->group);
-        return;
-    }
     struct processes session = session_read();
-    if (session.len == 0) /* not even the guard: /proc is missing */
-        keeper_pass_once(k, -k->group);
-    for (size_t i = 0; i < session.len; i++)
-        if (session.items[i].parent == getpid())
-            keeper_pass_once(k, session.items[i].pid);
+
+    if (k->now.state == GUARD_RUNNING)
+        keeper_pass_once(k, &session, k->group);
+    else if (session.len == 0) /* not even the guard: /proc is missing */
+        keeper_pass_once(k, &session, -k->group);
+    else
+        for (size_t i = 0; i < session.len; i++)
+            if (session.items[i].parent == getpid())
+                keeper_pass_once(k, &session, session.items[i].pid);
     VEC_DONE(&session);
 }
 
@@ -264,7 +305,10 @@ static void keeper_end_rest(struct keeper *k)
     if (!k->now.ending)
         k->end_ms = clock_boot_ms() + k->stop_timeout_ms;
     k->now.ending = 1;
-    keeper_pass(k, k->now.overdue ? 0 : SIGTERM); /* all have had the TERM of a deadline */
+    if (k->now.overdue) /* all have had the TERM of a deadline */
+        keeper_pass(k, 0);
+    else if (k->passed != SIGTERM) /* a second one makes many servers give up their work */
+        keeper_pass(k, SIGTERM);
 }
 
 /* ---- the command ---- */

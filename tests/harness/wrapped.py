@@ -29,12 +29,13 @@ class Wrappers(contextlib.ExitStack):
         verb, *first = {"run": ("config", "run", self.config),
                         "render": ("config", "render", "-t", "template:rendered")}.get(kind, (kind, self.path))
         wrapper = QuollLock(self.build_dir, self.address, *first, *args, verb=verb, cwd=self.directory,
-                            start_new_session=True, preexec_fn=accept_sighup, **options)
+                            start_new_session=True, preexec_fn=accept_signals, **options)
         self.callback(wrapper.close)
         self.callback(wrapper.end)
         self.callback(wrapper.process.terminate)
         return wrapper
 
 
-def accept_sighup():
-    signal.signal(signal.SIGHUP, signal.SIG_DFL)  # the tests may run under nohup
+def accept_signals():
+    for number in signal.SIGHUP, signal.SIGINT, signal.SIGQUIT:  # the tests may run under nohup, or in the background
+        signal.signal(number, signal.SIG_DFL)

@@ -20,7 +20,7 @@ MASTER = (sys.executable, "-Suc", """if True:
     if os.fork() == 0:
         os.read(0, 1)
         os._exit(0)
-    signals = {signal.SIGHUP, signal.SIGTERM, signal.SIGCHLD}
+    signals = {signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGCHLD}
     signal.pthread_sigmask(signal.SIG_BLOCK, signals)
     print("ready")
     while (number := signal.sigwait(signals)) != signal.SIGCHLD:
@@ -63,6 +63,42 @@ def test_reload_starts_no_deadline(wrappers, kind, shells):
     assert p.line() == "ready"
     for _ in range(3):
         send(p, signal.SIGHUP)
+    finish_work(p)
+
+
+@pytest.mark.parametrize("shell", ("sh", "bash"))
+@pytest.mark.parametrize("name", ("TERM", "INT", "HUP"))
+@pytest.mark.parametrize("depth", (1, 2))
+def test_signal_reaches_the_service_of_a_script_that_traps_it(wrappers, shell, name, depth):
+    script = (shell, "-c", f"trap '/bin/echo cleanup; exit 7' {name}; \"$@\"; true", shell)
+    p = wrappers.start("run", "--stop-timeout", "30s", "--", *script * depth, *MASTER)
+    assert p.line() == "ready"
+    send(p, signal.Signals["SIG" + name])
+    finish_work(p)
+    assert p.wait() == 7 and p.process.stdout.read() == "cleanup\n" * depth
+
+
+@pytest.mark.parametrize("name", ("SIGINT", "SIGQUIT"))
+@pytest.mark.parametrize("launcher", [
+    ("bash", *SHELL[1:]),
+    (sys.executable, "-Sc", "import os, shlex, sys; os.system('exec ' + shlex.join(sys.argv[1:]))"),
+], ids=("bash", "system"))
+def test_signal_reaches_the_service_of_a_launcher_that_ignores_it(wrappers, launcher, name):
+    p = wrappers.start("elect", "--stop-timeout", "30s", "--", *launcher, *MASTER)
+    assert p.line() == "ready"
+    send(p, signal.Signals[name])
+    finish_work(p)
+
+
+def test_service_gets_no_second_sigterm_when_its_script_exits(wrappers):
+    script = """exec 3<&0; trap 'read line <go; exit' TERM; (sleep 600 & echo $!); "$@" <&3 & wait"""
+    os.mkfifo(wrappers.directory / "go")
+    p = wrappers.start("run", "--stop-timeout", "30s", "--", "sh", "-c", script, "sh", *MASTER)
+    orphan = int(p.line())
+    assert p.line() == "ready"
+    send(p, signal.SIGTERM)
+    (wrappers.directory / "go").write_text("\n")
+    eventually(lambda: not lives(orphan), what="the end of the other processes")
     finish_work(p)
 
 
@@ -176,3 +212,19 @@ def test_standby_survives_a_reload_and_takes_over_despite_the_stop_timeout(wrapp
     assert standby.line() == "ready" and not lives(worker)
     leader.process.terminate()
     assert leader.wait() == 143
+
+
+def test_leader_that_is_cut_off_during_a_long_stop_ends_every_process_in_time(wrappers, build_dir, server):
+    gate = Gate(server.port)
+    wrappers.callback(gate.close)
+    inner = (build_dir / "quoll", "config", "run", wrappers.config, "--splay", "1h", "--stop-timeout", "1h")
+    leader = wrappers.start("elect", "--zk", gate.address, "--session-timeout", "8s", "--stop-timeout", "1h", "--",
+                            *inner, "--", "sh", "-c", "trap '' TERM; sleep 600 & echo $!; wait")
+    worker = int(leader.line())
+    standby = wrappers.start("elect", "--", *MASTER)
+    wrappers.change()
+    leader.process.terminate()
+    gate.shut()
+    assert standby.line() == "ready" and not lives(worker)
+    gate.open()
+    assert leader.wait() == 123

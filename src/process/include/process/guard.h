@@ -10,8 +10,9 @@
  * has its own session, is left alone. What runs as another user, as below sudo, gets no signal of ours, unless
  * we are root: GUARD_GONE comes when it ends by itself.
  *
- * A service (guard_supervise) manages its own workers, so guard_signal reaches only the command. Once that has exited,
- * the processes that it left without a parent take its place. They get the signal of which it died, as a shell does; or
+ * A service (guard_supervise) manages its own workers, so guard_signal reaches only the command, and from there the
+ * children of each shell and of each process that ignores the signal. Once the command has exited,
+ * the processes that it left without a parent take its place. They get the signal of which it died; or
  * TERM, if it failed or was being stopped. KILL and the deadlines of guard_allow always reach every process.
  *
  * On a terminal the group is in the foreground, so that ctrl-C reaches it alone. The exception is a command
