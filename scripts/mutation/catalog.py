@@ -9,7 +9,7 @@ import tomllib
 from typing import Any
 
 from . import TOP, Failure
-from .detectors import Detector, parse_detector
+from .detectors import Detector, IntegrationTest, parse_detector
 from .programs import run
 from .source import Edit
 
@@ -72,12 +72,18 @@ def require_keys(table: dict[str, Any], required: set[str], optional: set[str]) 
 
 
 def parse_rule(area: str, name: str, table: dict[str, Any]) -> Rule:
-    require_keys(table, {"rule", "test", *EDIT_KEYS}, {"switches", "also"})
+    require_keys(table, {"rule", "test", *EDIT_KEYS}, {"switches", "also", "driver"})
     edits = [Edit(**{key: table[key] for key in EDIT_KEYS})]
     for other in table.get("also", []):
         require_keys(other, {"old", "new"}, EDIT_KEYS)
         edits.append(dataclasses.replace(edits[0], **other))
-    return Rule(name, area, table["rule"], [parse_detector(table["test"])], edits, table.get("switches", []))
+    detector = parse_detector(table["test"])
+    if "driver" in table:
+        program = f"tests/drivers/{table['driver']}"
+        if not isinstance(detector, IntegrationTest) or not (TOP / f"{program}.c").is_file():
+            raise Failure(f"invalid driver in {name}: expected a program of tests/drivers, and a pytest case")
+        detector = dataclasses.replace(detector, program=program)
+    return Rule(name, area, table["rule"], [detector], edits, table.get("switches", []))
 
 
 def read_rules(path: pathlib.Path) -> list[Mutant]:

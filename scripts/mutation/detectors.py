@@ -108,16 +108,20 @@ class UnitTest(FileTest):
         raise Failure(f"test has no result: {self} exited with status {done.status}\n{done.output}")
 
 
+@dataclasses.dataclass(frozen=True)
 class IntegrationTest(FileTest):
+    program: str = "quoll"
+
     def targets(self) -> list[str]:
         return ["quoll", "drivers"]
 
     def failure(self, programs: Programs) -> str | None:
-        """Only `quoll` has the mutant. The test finds all other programs through links to the build directory."""
-        folder = programs.path("quoll").parent
-        for entry in BUILD.iterdir():
-            if not (folder / entry.name).exists():
-                (folder / entry.name).symlink_to(entry)
+        """Only one program has the mutant. The test finds all others through links to the build directory."""
+        folder = programs.folder
+        for parent in programs.path(self.program).relative_to(folder).parents:
+            for entry in (BUILD / parent).iterdir():
+                if not (folder / parent / entry.name).exists():
+                    (folder / parent / entry.name).symlink_to(entry)
         done = run(["env", f"QUOLL_BUILD={folder}", sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-qx",
                     "--tb=short", str(self)], TOP)
         summary = done.output.strip().rpartition("\n")[2]

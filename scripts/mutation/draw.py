@@ -12,7 +12,7 @@ from . import TOP, Failure
 from .catalog import Mutant
 from .source import blanked, functions
 
-# The files of each module that are left out: codecs, reports, single requests, and what only serves availability.
+# The default modules, and the files left out: codecs, reports, single requests, and what only serves availability.
 EXCLUDED = {
     "zab": "addr_text connrule effects election_msg leader_leave liveness packet quorum_member quorum_text reconfig "
            "steps",
@@ -97,7 +97,8 @@ def changes(text: str) -> Iterator[Change]:
 
 
 def mutants_of(path: pathlib.Path) -> Iterator[Drawn]:
-    text, file, module = path.read_text(encoding="utf-8"), str(path.relative_to(TOP)), path.parent.name
+    text, file = path.read_text(encoding="utf-8"), str(path.relative_to(TOP))
+    stem = path.relative_to(TOP / "src").with_suffix("")
     bodies = functions(text)
     seen: collections.Counter[str] = collections.Counter()
     for change in changes(text):
@@ -109,18 +110,19 @@ def mutants_of(path: pathlib.Path) -> Iterator[Drawn]:
         new = " ".join((text[first:change.begin] + change.new + text[change.end:last]).split())
         key = f"{function} {old} {new}"
         seen[key] += 1
-        name = f"{module}/{path.stem}:{function}:{zlib.crc32(f'{key} {seen[key]}'.encode()):08x}"
+        name = f"{stem}:{function}:{zlib.crc32(f'{key} {seen[key]}'.encode()):08x}"
         line = text.count("\n", 0, change.begin) + 1
-        yield Drawn(name, module, f"{file}:{line}\n  - {old}\n  + {new}", [], file, text, change)
+        yield Drawn(name, stem.parts[0], f"{file}:{line}\n  - {old}\n  + {new}", [], file, text, change)
 
 
 def draw(seed: int, each: int, modules: list[str]) -> list[Drawn]:
     """Operators take turns, and so do modules, so that an interrupted run is still a fair sample."""
     samples = []
     for module in modules or EXCLUDED:
-        if module not in EXCLUDED:
-            raise Failure(f"unknown module: {module}; expected one of {', '.join(EXCLUDED)}")
-        paths = [path for path in sorted(TOP.glob(f"src/{module}/*.c")) if path.stem not in EXCLUDED[module].split()]
+        found = sorted([*TOP.glob(f"src/{module}/**/*.c"), *TOP.glob(f"src/{module}.c")])
+        paths = [path for path in found if path.stem not in EXCLUDED.get(module, "").split()]
+        if not paths:
+            raise Failure(f"unknown module: {module}; expected a folder or file in src, such as console or tree/acl")
         candidates = [mutant for path in paths for mutant in mutants_of(path)]
         random.Random(f"{seed} {module}").shuffle(candidates)
         operators = sorted({mutant.change.operator for mutant in candidates})

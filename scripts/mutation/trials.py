@@ -14,7 +14,8 @@ from .programs import MutatedPrograms
 FOLDER = BUILD / "mutants"
 # The folders of tests/unit that exercise a module, besides its own.
 ALSO_TESTED_IN = {"zab": ["peer", "datadir"], "core": ["peer"], "peer": ["datadir"], "storage": ["datadir", "peer"],
-                  "datadir": ["peer"]}
+                  "datadir": ["peer"], "tree": ["core"]}
+SIMULATED = {"zab", "core", "peer", "storage", "datadir", "tree"}
 SHORT_SIMULATION = Simulation("--servers 5", 1, 10)
 CALIBRATION_STARTS = (1, 100001, 200001)
 
@@ -39,7 +40,8 @@ def nearby_unit_tests(mutant: Mutant) -> list[UnitTest]:
 
 
 def nearby_tests(mutant: Mutant) -> list[Detector]:
-    return [*nearby_unit_tests(mutant), SHORT_SIMULATION]
+    simulated = any(file.split("/")[1] in SIMULATED for file in mutant.sources())
+    return [*nearby_unit_tests(mutant), *([SHORT_SIMULATION] if simulated else [])]
 
 
 def check(mutant: Mutant) -> str:

@@ -108,8 +108,9 @@ def test_rules_and_models_must_name_the_same_switches():
         catalog.match_switches([rule], {"leases THIRD"})
 
 
-def test_a_drawn_mutant_is_found_again_by_its_name():
-    drawn = draw.draw(7, 4, ["datadir"])
+@pytest.mark.parametrize("module", ["datadir", "etcd/core/plan"])
+def test_a_drawn_mutant_is_found_again_by_its_name(module):
+    drawn = draw.draw(7, 4, [module])
     assert len({mutant.change.operator for mutant in drawn}) == 4
     for mutant in drawn:
         assert draw.find_drawn(mutant.name).sources() == mutant.sources() != {mutant.file: mutant.text}
