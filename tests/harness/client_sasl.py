@@ -13,7 +13,8 @@ from harness.skipping import need_apache
 from harness.quorum_sasl import set_jaas
 
 SASL, PROVIDER = 102, {"authProvider.sasl": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"}
-PASSWORDS = {"joe": 'joe\'s \\"secret\\"', "ann": "ann's secret", "super": "super's secret", "root": "root's secret"}
+PASSWORDS = {"joe": 'joe\'s \\"secret\\"', "ann": "ann's secret", "super": "super's secret", "root": "root's secret",
+             "rooted": "rooted's secret", "roo": "roo's secret"}
 MODULE = "org.apache.zookeeper.server.auth.DigestLoginModule"
 KINDS = pytest.mark.parametrize("kind", ("q", "a"), ids=("quoll", "apache"))
 

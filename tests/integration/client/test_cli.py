@@ -46,6 +46,7 @@ def test_removal_that_is_refused(cli, zk):
     fill(zk, "/refused", ["a", "b"])
     done = cli("rm", "-r", "/refused", "--version", "3")
     assert done.returncode == 1 and "version" in done.stderr
+    assert cli("rm", "-r", "/refused", "--version", "1", "--exclude", "a").returncode == 1  # no batch has the root
     assert len(zk.get_children("/refused")) == 2
     zk.create("/refused/locked", acl=[make_digest_acl("bob", "secret", all=True)])
     zk.set_acls("/refused/a", [make_digest_acl("bob", "secret", all=True)])

@@ -179,7 +179,24 @@ def test_find_keeps_a_znode_that_is_written_after_the_test(cli, server, zk, top)
     assert names(zk, top) == ["/a"]
 
 
+def test_a_move_loses_no_write_that_follows_its_read(cli, server, zk, top):
+    zk.create(f"{top}/a/key", b"old value", makepath=True)
+    with held_before(cli, server, b"old value", "mv", f"{top}/a", f"{top}/b") as (run, gate):
+        zk.set(f"{top}/a/key", b"new value")
+        gate.open()
+        assert run.wait(WAIT_S) == 1
+    assert zk.get(f"{top}/a/key")[0] == b"new value"
+
+
 # ---- secrets ----
+
+def test_an_acl_edit_does_not_undo_a_concurrent_revocation(cli, server, zk, top):
+    with held_before(cli, server, b"192.0.2.1", "acl", "add", top, "ip:192.0.2.1:r") as (run, gate):
+        zk.set_acls(top, anyone(READ | ADMIN))
+        gate.open()
+        run.wait(WAIT_S)
+    assert zk.get_acls(top)[0][:1] == anyone(READ | ADMIN)
+
 
 @pytest.mark.parametrize("old_acl, new_acl", [(OPEN_ACL_UNSAFE, ALICE_ONLY), (ALICE_ONLY, OPEN_ACL_UNSAFE)],
                          ids=("narrower", "wider"))

@@ -32,9 +32,11 @@ def test_acls(build_dir, jaas, kind):
         joe.create("/joe", b"1", acl=acl("auth", ""))
         assert joe.get_acls("/joe")[0] == acl("sasl", "joe")
         assert joe.get("/joe")[0] == everybody.get("/joe")[0] == root.get("/joe")[0] == b"1"
-        for other in ann, nobody:
+        similar = [connect(s.address, **as_user(user)) for user in ("rooted", "roo")]
+        for other in ann, nobody, *similar:
             with pytest.raises(NoAuthError):
                 other.get("/joe")
+        close(*similar)
         nobody.create("/for ann", acl=acl("sasl", "ann"))
         ann.set("/for ann", b"2")
         with pytest.raises(NoAuthError):

@@ -739,6 +739,64 @@ static void test_snapshot_by_size(void **state)
     world_done(&w);
 }
 
+static int32_t result_with_permissions(const char *request, int32_t perms, bool acl_is_applied)
+{
+    struct world w;
+
+    world_init(&w);
+    world_start(&w);
+    assert_int_equal(call_err(&w, "multi create /top x 0 ; create /top/a x 0 ; create /top/a/child x 0"), ZK_OK);
+    submit(&w, arena_printf(&w.arena, "setacl /top/a world:anyone:%d -1", perms));
+    if (acl_is_applied)
+        world_flush(&w);
+    int32_t err = call_err(&w, request);
+    world_done(&w);
+    return err;
+}
+
+static void test_each_write_needs_exactly_its_permission(void **state)
+{
+    static const struct {
+        const char *request;
+        int32_t needed;
+    } cases[] = {
+        { "create /top/a/new x 0", ZK_PERM_CREATE },    { "create2 /top/a/new x 3", ZK_PERM_CREATE },
+        { "container /top/a/new x 4", ZK_PERM_CREATE }, { "delete /top/a/child -1", ZK_PERM_DELETE },
+        { "set /top/a y -1", ZK_PERM_WRITE },           { "setacl /top/a open -1", ZK_PERM_ADMIN },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        print_message("case: %s\n", cases[i].request);
+        for (int applied = 0; applied < 2; applied++) {
+            assert_int_equal(result_with_permissions(cases[i].request, cases[i].needed, applied), ZK_OK);
+            assert_int_equal(result_with_permissions(cases[i].request, ZK_PERM_ALL - cases[i].needed, applied),
+                             ZK_NOAUTH);
+        }
+    }
+}
+
+static void test_a_permitted_step_does_not_permit_the_next(void **state)
+{
+    static const char *const requests[] = {
+        "multi set /a y -1 ; check /a -1",
+        "multi set /a y -1 ; set /b y -1",
+        "multi create /c x 0 ; create /d x 0 world:anyone:29 ; set /c y -1 ; set /d y -1",
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
+        struct world w;
+        char steps[200];
+
+        world_init(&w);
+        world_start(&w);
+        submit(&w, "create /a x 0 world:anyone:30");
+        submit(&w, "create /b x 0 world:anyone:29");
+        describe_steps(call(&w, requests[i]), steps, sizeof(steps));
+        assert_string_equal(strrchr(steps, ':') ? strrchr(steps, ':') : steps, ":-102");
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -763,6 +821,8 @@ int main(void)
         cmocka_unit_test(test_sequence_overflow),
         cmocka_unit_test(test_snapshot_spacing),
         cmocka_unit_test(test_snapshot_by_size),
+        cmocka_unit_test(test_each_write_needs_exactly_its_permission),
+        cmocka_unit_test(test_a_permitted_step_does_not_permit_the_next),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

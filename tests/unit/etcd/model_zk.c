@@ -116,6 +116,7 @@ static int model_apply(struct model_zk *zk, struct model_undo *undo, const struc
     if (op->type == QUOLL_OP_CREATE) {
         struct quoll_stat stat = { .czxid = zk->zxid, .mzxid = zk->zxid, .pzxid = zk->zxid };
         bool is_public = op->acl_count == 0 || strcmp(op->acls[op->acl_count - 1].scheme, "world") == 0;
+        ASSERT(op->acl_count < 2 || op->acls[1].perms == QUOLL_PERM_READ); /* others only read a public key */
 
         if (znode)
             return QUOLL_NODE_EXISTS;

@@ -159,6 +159,7 @@ static void test_only_public_prefixes_are_readable(void **state)
     scene_finish(scene_start_put(scene, "/registry/services/ns/a", "x", 1));
     scene_put(scene, "/registry/services", "secret");
     scene_put(scene, "/registry/services-old/a", "secret");
+    scene_put(scene, "/registry/secrets/registry/services/a", "secret");
     STRMAP_EACH(slot, &scene->zk.znodes)
     {
         const struct model_znode *znode = slot->value;

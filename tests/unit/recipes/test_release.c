@@ -46,7 +46,7 @@ static void carry_out(const struct release_plan *p)
             continue;
         }
         assert_non_null(v);
-        assert_true(op->version == -1 || op->version == v->version);
+        assert_true(op->version == v->version || (op->version == -1 && strstr(op->path, LOG "/")));
         if (op->type == QUOLL_OP_DELETE) {
             assert_true(v + 1 == tree.items + tree.len || strncmp(v[1].key, op->path, strlen(op->path)) != 0 ||
                         v[1].key[strlen(op->path)] != '/');

@@ -97,10 +97,25 @@ static void test_statefulset(void **state)
     }
 }
 
+static void test_a_config_map_belongs_to_one_uid(void **state)
+{
+    json_t *map = json_pack("{s:{s:[{s:s, s:s}]}}", "metadata", "ownerReferences", "kind", "Application", "uid", "u2");
+
+    assert_int_equal(founding_owner(map, "u1"), MAP_OWNER_NONE);
+    founding_set_owner(map, "zk", "u1");
+    assert_int_equal(founding_owner(map, "u1"), MAP_OWNER_THIS);
+    assert_int_equal(founding_owner(map, "u11"), MAP_OWNER_DELETED);
+    json_decref(map);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(test_who_begins_with_whom), cmocka_unit_test(test_config_map),
-                                        cmocka_unit_test(test_statefulset) };
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_who_begins_with_whom),
+        cmocka_unit_test(test_config_map),
+        cmocka_unit_test(test_statefulset),
+        cmocka_unit_test(test_a_config_map_belongs_to_one_uid),
+    };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

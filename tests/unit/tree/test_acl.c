@@ -45,6 +45,10 @@ static void test_auth_packets(void **state)
         { "digest", "bob:secret", NULL, ZK_OK, 2, false },
         { "digest", "super:admin", "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=", ZK_OK, 3, true },
         { "digest", "super:wrong", "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=", ZK_OK, 2, false },
+        { "digest", "super:admin", "super:xQJmxLMiHGwaqBvst5y6rkB6HQS=", ZK_OK, 2, false },
+        { "digest", "super:admin", "super:", ZK_OK, 2, false },
+        { "digest", "super:admin", NULL, ZK_OK, 2, false },
+        { "sasl", "super", NULL, ZK_AUTHFAILED, 1, false },
         { "digest", NULL, NULL, ZK_AUTHFAILED, 1, false },
         { "ip", "1.2.3.4", NULL, ZK_OK, 1, false }, /* nobody names himself another address */
         { "world", "anyone", NULL, ZK_AUTHFAILED, 1, false },
@@ -106,6 +110,26 @@ static void test_allows(void **state)
         { "sasl", "joe", 31, 1, "sasl", "super", true },
         { "digest", "joe", 31, 1, "sasl", "super", false },
         { "sasl", "joe", 31, 1, "digest", "super", false },
+        { "sasl", "joe", 31, 1, "sasl", "superset", false },
+        { "sasl", "joe", 31, 1, "sasl", "super@OTHER", false },
+        { "sasl", "joe", 31, 1, "sasl", "supe", false },
+        { "sasl", "joe", 31, 1, "sasl", "Super", false },
+        { "sasl", "joe", 30, 1, "sasl", "super", false },
+        { "x509", "CN=joe", 31, 1, "x509", "super", false },
+        { "sasl", "joe", 31, 1, "superset", "", false },
+        { "sasl", "joe", 31, 1, "sasl", "joey", false },
+        { "sasl", "joe", 31, 1, "sasl", "jo", false },
+        { "sasl", "joe", 31, 1, "sasl", "Joe", false },
+        { "sasl", "joe", 31, 1, "sasl", "", false },
+        { "sasl", "joe", 30, 1, "sasl", "joe", false },
+        { "sasl", "anyone", 31, 1, NULL, NULL, false },
+        { "world", "anyone2", 31, 1, NULL, NULL, false },
+        { "ip", "10.1.2.3", 30, 1, NULL, NULL, false },
+        { "ip", "10.1.2.30", 31, 1, NULL, NULL, false },
+        { "ip", "10.1.3.0/24", 31, 1, NULL, NULL, false },
+        { "ip", "10.9.9.9", 31, 1, "sasl", "10.9.9.9", false },
+        { "ip", "192.168.0.0/16", 31, 1, "ip", "::fffe:192.168.7.7", false },
+        { "ip", "192.168.0.0/16", 31, 1, "ip", "1::ffff:192.168.7.7", false },
         { "ip", "10.1.2.3", 31, 1, NULL, NULL, true },
         { "ip", "10.1.2.4", 31, 1, NULL, NULL, false },
         { "ip", "10.1.2.0/24", 31, 1, NULL, NULL, true },
@@ -318,12 +342,44 @@ static void test_fixup_lists(void **state)
     arena_done(&a);
 }
 
+static void test_forwarded_identities_gain_no_rights(void **state)
+{
+    struct jid sent[] = { { jstr_of("sasl"), jstr_of("super") },
+                          { jstr_of("superset"), jstr_of("") },
+                          { jstr_of("sasl"), jstr_n("joe\0y", 5) },
+                          { jstr_of("super"), jstr_of("") } };
+
+    for (int32_t n = 3; n <= 4; n++) {
+        struct auth_ids *ids = auth_ids_from((struct jids){ sent, n });
+
+        assert_int_equal(ids->n, n - 1);
+        assert_int_equal(ids->super, n == 4);
+        auth_ids_unref(ids);
+    }
+}
+
+static void test_only_a_required_scheme_authenticates(void **state)
+{
+    char sasl[] = "sasl", x509[] = "x509", *required[] = { sasl, x509, NULL };
+    struct auth_ids *ids = auth_ids_add(auth_ids_new("10.1.2.3"), "digest", "sasl");
+
+    assert_false(auth_ids_have_one_of(ids, required));
+    ids = auth_ids_add(ids, "x509", "CN=joe");
+    assert_true(auth_ids_have_one_of(ids, required));
+    auth_ids_unref(ids);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_digest),      cmocka_unit_test(test_auth_packets),
-        cmocka_unit_test(test_allows),      cmocka_unit_test(test_fixup_entries),
-        cmocka_unit_test(test_fixup_lists), cmocka_unit_test(test_an_index_decides_as_its_list_does),
+        cmocka_unit_test(test_digest),
+        cmocka_unit_test(test_auth_packets),
+        cmocka_unit_test(test_allows),
+        cmocka_unit_test(test_fixup_entries),
+        cmocka_unit_test(test_fixup_lists),
+        cmocka_unit_test(test_an_index_decides_as_its_list_does),
+        cmocka_unit_test(test_forwarded_identities_gain_no_rights),
+        cmocka_unit_test(test_only_a_required_scheme_authenticates),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

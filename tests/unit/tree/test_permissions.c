@@ -1,0 +1,111 @@
+/* Each read, with every combination of permissions on a znode whose parent is open. */
+#include "util.h"
+
+#include "tree/view.h"
+
+static struct tree *tree_with_permissions(int32_t perms)
+{
+    struct jacl entries[] = { { perms, jstr_of("world"), jstr_of("anyone") },
+                              { ZK_PERM_ALL, jstr_of("digest"), jstr_of("u:hash") } };
+    struct tree *t = tree_new(NULL);
+
+    assert_int_equal(util_create_as(t, 1, ZK_OP_CREATE, "/s", "secret", (struct jacls){ entries, 2 }, 0, 1, 0), ZK_OK);
+    return t;
+}
+
+static void test_reads_need_the_read_permission(void **state)
+{
+    for (int32_t perms = 0; perms <= ZK_PERM_ALL; perms++) {
+        struct tree *t = tree_with_permissions(perms);
+        int32_t expected = perms & ZK_PERM_READ ? ZK_OK : ZK_NOAUTH, count;
+        struct wr w = wr_init(0);
+        struct zk_stat stat;
+        struct jbuf data;
+
+        assert_int_equal(tree_get_data(t, jstr_of("/s"), NULL, false, &data, &stat), expected);
+        assert_int_equal(tree_exists(t, jstr_of("/s"), NULL, false, &stat), expected);
+        assert_int_equal(tree_get_children(t, jstr_of("/s"), NULL, false, &w, &stat), expected);
+        assert_int_equal(tree_count_descendants(t, jstr_of("/s"), NULL, false, &count), expected);
+        wr_done(&w);
+        tree_free(t);
+    }
+}
+
+static void test_only_administrators_see_password_hashes(void **state)
+{
+    for (int32_t perms = 0; perms <= ZK_PERM_ALL; perms++) {
+        struct tree *t = tree_with_permissions(perms);
+        struct wr w = wr_init(0);
+        struct zk_stat stat;
+
+        assert_int_equal(tree_get_acl(t, jstr_of("/s"), NULL, false, &w, &stat),
+                         perms & (ZK_PERM_READ | ZK_PERM_ADMIN) ? ZK_OK : ZK_NOAUTH);
+        assert_int_equal(w.n > 0 && memmem(w.p, w.n, "hash", 4), (perms & ZK_PERM_ADMIN) != 0);
+        wr_done(&w);
+        tree_free(t);
+    }
+}
+
+static void test_a_view_needs_the_read_permission_before_and_after_a_write(void **state)
+{
+    for (int32_t perms = 0; perms <= ZK_PERM_ALL; perms++) {
+        struct tree *t = tree_with_permissions(perms);
+        struct tree_view *view = tree_view_new(1);
+        struct viewed_znode znode;
+        int32_t expected = perms & ZK_PERM_READ ? ZK_OK : ZK_NOAUTH;
+
+        tree_view_include(view, jstr_of("/s"), VIEW_ZNODE);
+        tree_view_begin(view, t, NULL, false);
+        tree_view_hold(view, 1 << 20, NULL);
+        assert_int_equal(tree_view_get(view, jstr_of("/s"), &znode), expected);
+        util_set(t, 2, "/s", "public", 1);
+        util_set_acl(t, 3, "/s", util_open, 1);
+        assert_int_equal(tree_view_get(view, jstr_of("/s"), &znode), expected);
+        tree_view_free(view);
+        tree_free(t);
+    }
+}
+
+static void count_missed(void *data, enum zk_event_type type, struct jstr path)
+{
+    ++*(int *)data;
+}
+
+static void count_fired(void *data, struct watcher *w, enum zk_event_type type, struct jstr path, int64_t zxid)
+{
+    count_missed(data, type, path);
+}
+
+static void test_watch_events_need_the_read_permission(void **state)
+{
+    for (int32_t perms = 0; perms <= ZK_PERM_ALL; perms++) {
+        int missed = 0, fired = 0;
+        struct tree *t = tree_with_permissions(perms);
+        struct watch_table *watches = watch_table_new(count_fired, &fired);
+        struct watcher watcher = { 0 };
+        struct jstr path = jstr_of("/s"), root = jstr_of("/");
+        const struct set_watches2 request = { .data = { &path, 1 }, .recursive = { &root, 1 } };
+
+        tree_attach_watches(t, watches);
+        assert_int_equal(tree_set_watches(t, watches, &watcher, &request, count_missed, &missed), ZK_OK);
+        util_set(t, 2, "/s", "new", 1);
+        util_delete(t, 3, "/s");
+        assert_int_equal(missed, perms & ZK_PERM_READ ? 1 : 0);
+        assert_int_equal(fired, perms & ZK_PERM_READ ? 2 : 0);
+        watch_remove_all(watches, &watcher);
+        tree_free(t);
+        watch_table_free(watches);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_reads_need_the_read_permission),
+        cmocka_unit_test(test_only_administrators_see_password_hashes),
+        cmocka_unit_test(test_a_view_needs_the_read_permission_before_and_after_a_write),
+        cmocka_unit_test(test_watch_events_need_the_read_permission),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
