@@ -98,6 +98,23 @@ static void test_watch_events_need_the_read_permission(void **state)
     }
 }
 
+static void test_an_ephemeral_is_listed_only_if_it_or_its_parent_is_readable(void **state)
+{
+    for (int32_t perms = 0; perms <= ZK_PERM_ALL; perms++) {
+        struct jacl unreadable = { ZK_PERM_ALL - ZK_PERM_READ, jstr_of("world"), jstr_of("anyone") };
+        struct tree *t = tree_with_permissions(perms);
+        struct wr w = wr_init(0);
+
+        util_session(t, 2, 7, 1000);
+        util_create(t, 3, "/open", "", 7);
+        util_create_as(t, 4, ZK_OP_CREATE, "/s/held", "", (struct jacls){ &unreadable, 1 }, 7, 1, 0);
+        assert_int_equal(tree_get_ephemerals(t, 7, jstr_of("/"), NULL, false, &w), ZK_OK);
+        assert_int_equal(memmem(w.p, w.n, "held", 4) != NULL, (perms & ZK_PERM_READ) != 0);
+        wr_done(&w);
+        tree_free(t);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -105,6 +122,7 @@ int main(void)
         cmocka_unit_test(test_only_administrators_see_password_hashes),
         cmocka_unit_test(test_a_view_needs_the_read_permission_before_and_after_a_write),
         cmocka_unit_test(test_watch_events_need_the_read_permission),
+        cmocka_unit_test(test_an_ephemeral_is_listed_only_if_it_or_its_parent_is_readable),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
