@@ -116,8 +116,9 @@ class LiveConfig(Live, Mapping[str, str]):
         handle = self._object
         with handle.using:
             result = result_of(lib.quoll_config_get, handle.pointer, key)
-        if result.err == lib.QUOLL_OPERATION_TIMEOUT and handle.inherited:
-            result = result_of(lib.quoll_config_get, handle.inherited, key)
+        for inherited in handle.inherited:
+            if result.err == lib.QUOLL_OPERATION_TIMEOUT:
+                result = result_of(lib.quoll_config_get, inherited, key)
         handle.check(result.err)
         return _texts(result)
 

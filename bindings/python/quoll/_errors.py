@@ -13,10 +13,18 @@ class Error(Exception):
         message = f"{what}: {ffi.string(lib.quoll_strerror(code)).decode()}"
         super().__init__(f"{message} ({cause})" if cause else message)
         self.code = code
-        self._arguments = code, what, cause
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), self._arguments, self.__dict__
+        return _blank, (type(self),), {**self.__dict__, "args": self.args}
+
+
+def _blank(kind: type[Error]) -> Error:
+    """Skips the constructor, whose arguments a subclass may have changed. Stored pickles refer to this name."""
+    base: Any = kind
+    while base.__module__ != "builtins":  # only the type that defines the memory layout may allocate
+        base = base.__base__
+    error: Error = base.__new__(kind)
+    return error
 
 
 class NoNode(Error):

@@ -25,6 +25,7 @@ class Handle:
         self.client = client or Client()
         self.closed = False
         self._pointer = ffi.NULL
+        self.inherited: list[Any] = []  # the objects of the parent, of its parent, ...
         try:
             self._open()
         except BaseException:
@@ -36,7 +37,9 @@ class Handle:
         self._client_memory = self.client.c  # closing needs it, even after the client was closed
         ret = ffi.new("void **")
         self.check(self._opener(self.client, self._pointer, ffi.cast("void *", ret)))
-        self.inherited, self._pointer = self._pointer, ret[0]
+        if self._pointer:
+            self.inherited.insert(0, self._pointer)
+        self._pointer = ret[0]
         self.using, self.waiting = NativeRLock(), NativeRLock()
         self.news: collections.deque[Any] = collections.deque()
         self.pid = os.getpid()
@@ -67,7 +70,8 @@ class Handle:
         if not self.waiting.acquire(timeout=ms / 1000):
             return
         try:
-            result = result_of(wait, self.pointer, 0 if self.news else ms)
+            # The pointer is read last, because a signal handler may close the object at any Python call.
+            result = result_of(lambda ret: wait(self.pointer, 0 if self.news else ms, ret))
             if result.err != lib.QUOLL_OPERATION_TIMEOUT:
                 self.news = collections.deque([result])
         finally:

@@ -15,7 +15,7 @@ from ._handle import Handle, Resource
 from ._library import lib
 from ._log import warn
 from ._threads import native_sleep, per_process, process_lock, start_thread
-from ._waiting import blocking, slices
+from ._waiting import blocking, for_waits, slices
 
 _FRESH_WITHIN_S = 1  # how long a child waits for ZooKeeper before it uses what it has inherited
 _IDLE_CHILD_S = 1  # by then, a child has called exec() or closed the file descriptors that it does not know
@@ -36,6 +36,14 @@ class Live(Resource):
             self.close()
             raise
         _handles.add(handle)
+
+    def close(self) -> None:
+        """Any thread or signal handler may call it, also repeatedly."""
+        if self._object.using._is_owned():  # a handler has interrupted a read, which must return first
+            self._object.closed = True
+            for_waits().submit(self._closer)
+        else:
+            super().close()
 
     def _wait_once(self, ms: int) -> int:
         """QUOLL_OPERATION_TIMEOUT until this process has read the object from ZooKeeper."""

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import functools
 import os
+import threading
 from typing import Any, Callable, Iterator, TypeVar
 
 import quoll
@@ -12,7 +13,7 @@ from ._convert import struct, text
 from ._errors import Timeout
 from ._handle import Handle
 from ._library import lib
-from ._threads import NativeLock, NativeRLock, per_process
+from ._threads import NativeLock, NativeRLock, per_process, uses_eventlet
 from ._waiting import blocking, slices
 
 T = TypeVar("T")
@@ -27,6 +28,7 @@ class Attempt:
     def __init__(self, lock: Lock) -> None:
         self.pid = os.getpid()
         self.handle: Handle | None = None
+        self.outer: Attempt | None = None  # the parent's, if it forked inside its `with` block
         self._client = lock.client if lock._pid == self.pid else lock.client._in_this_process()
         self._path, self._wait, self._turn = lock.path, lock.wait, lock._turn()
         self._options = struct("quoll_lock_options", path=lock.path, shared=lock.shared, tries=lock.wait == 0,
@@ -94,7 +96,8 @@ class Lock:
         self.path, self.wait, self.shared, self.holders = path, wait, shared, holders
         self._held: Attempt | None = None
         self._pid = os.getpid()
-        self._turn = per_process(NativeLock)
+        # Under eventlet the steps run in the green thread, which must let the holder run.
+        self._turn: Callable[[], Any] = per_process(lambda: threading.Lock() if uses_eventlet() else NativeLock())
         self.client = client or Client()
 
     def __enter__(self) -> Lock:
@@ -103,16 +106,17 @@ class Lock:
             for step in attempt.steps():
                 if blocking(step):
                     break
-            self._held = attempt
+            attempt.outer, self._held = self._held, attempt
         except BaseException:
             blocking(attempt.close)
             raise
         return self
 
     def __exit__(self, *exc: object) -> None:
-        attempt, self._held = self._held, None
+        attempt = self._held
         if not attempt:
             raise RuntimeError(f"cannot release {self.path}: the lock was not acquired")
+        self._held = attempt.outer
         blocking(attempt.close)
 
     def __repr__(self) -> str:

@@ -2,7 +2,7 @@
 
 No Python code runs on a client's thread, where a slow handler or a busy interpreter would cost the session. One other
 thread forwards the lines while any client is open. Under gevent it hands them to a greenlet, because the patched locks
-of `logging` do not reliably wake a greenlet from another thread.
+of `logging` do not reliably wake a greenlet from another thread. Under eventlet, the next blocking call writes them.
 """
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ from typing import Any
 
 from ._convert import owned_message
 from ._library import ffi, lib
-from ._threads import NativeQueue, NativeRLock, is_patched, per_process, process_lock, start_thread, thread_function
+from ._threads import (NativeQueue, NativeRLock, is_patched, per_process, process_lock, start_thread, thread_function,
+                       uses_eventlet)
 
 logger = logging.getLogger("quoll")
 _REPEAT_S = 60
@@ -80,7 +81,7 @@ class _Forwarder:
             if is_patched("threading"):
                 with contextlib.suppress(AttributeError, ValueError):  # without a hub, the next call writes them
                     self.hub.loop.run_callback_threadsafe(sys.modules["gevent"].spawn, self.write_lines)
-            else:
+            elif not uses_eventlet():
                 with self._writing:
                     self.write_lines()
         self._ended.put(None)

@@ -10,7 +10,14 @@ from typing import Any, Callable, TypeVar
 T = TypeVar("T")
 
 
+def uses_eventlet() -> bool:
+    patcher: Any = sys.modules.get("eventlet.patcher")
+    return hasattr(patcher, "is_monkey_patched") and bool(patcher.is_monkey_patched("thread"))
+
+
 def _unpatched(module: str, name: str) -> Any:
+    if uses_eventlet():
+        return getattr(sys.modules["eventlet.patcher"].original(module), name)
     monkey = sys.modules.get("gevent.monkey")
     return monkey.get_original(module, name) if monkey else getattr(importlib.import_module(module), name)
 

@@ -12,7 +12,7 @@ from ._convert import milliseconds
 from ._errors import Error
 from ._library import lib
 from ._log import forwarder
-from ._threads import NativeQueue, NativeRLock, is_patched, per_process, start_thread, thread_function
+from ._threads import NativeQueue, NativeRLock, is_patched, per_process, start_thread, thread_function, uses_eventlet
 
 T = TypeVar("T")
 _SLICE_S = 0.2
@@ -72,7 +72,10 @@ def blocking(call: Callable[[], T], helpers: Callable[[], Helpers] = for_waits) 
     gevent: Any = sys.modules.get("gevent")
     # Another thread may be in the middle of importing gevent.
     if not hasattr(gevent, "Greenlet") or thread_function() or not _may_switch(gevent):
-        return call()
+        result = call()
+        if uses_eventlet() and not thread_function():
+            forwarder().write_lines()
+        return result
     from gevent.event import Event
 
     results: list[T] = []

@@ -118,17 +118,26 @@ class _Followed(_Opened[F]):
                 return True
         return False
 
-    async def _states(self, state: Callable[[], T | None]) -> AsyncIterator[T]:
-        """The current state, then the state after each change, until close()."""
-        await self
-        while self._plain._closer.alive:
-            if (current := state()) is not None:
-                yield current
+
+class _States(AsyncIterator[T]):
+    """The current state, then the state after each change, until close(). A cancellation would end a generator."""
+
+    def __init__(self, followed: _Followed[Any], state: Callable[[], T | None]) -> None:
+        self._followed, self._state = followed, state
+        self._is_new = True
+
+    async def __anext__(self) -> T:
+        closer = (await self._followed)._plain._closer
+        while closer.alive:
+            if self._is_new and (current := self._state()) is not None:
+                self._is_new = False
+                return current
             try:
-                await self.wait()
+                self._is_new = await self._followed.wait()
             except quoll.Error:
-                if self._plain._closer.alive:
+                if closer.alive:
                     raise
+        raise StopAsyncIteration
 
 
 class Client(_Opened[quoll.Client]):
@@ -185,7 +194,7 @@ class Service(_Followed[quoll.Service]):
         return self._plain.exists
 
     def __aiter__(self) -> AsyncIterator[list[quoll.Address]]:
-        return self._states(lambda: self.addresses)
+        return _States(self, lambda: self.addresses)
 
 
 class Config(_Followed[quoll.Config]):
@@ -205,7 +214,7 @@ class Config(_Followed[quoll.Config]):
         return iter(self.values)
 
     def __aiter__(self) -> AsyncIterator[dict[str, str]]:
-        return self._states(lambda: self.values)
+        return _States(self, lambda: self.values)
 
     async def put(self, changes: Mapping[str, str | bytes | None], message: str | None = None) -> None:
         await _request(self._plain.put, changes, message)
@@ -223,7 +232,7 @@ class Group(_Followed[quoll.Group]):
         return self._plain.members
 
     def __aiter__(self) -> AsyncIterator[dict[str, bytes]]:
-        return self._states(lambda: self.members)
+        return _States(self, lambda: self.members)
 
     def set(self, value: Data) -> None:
         self._plain.set(value)

@@ -110,3 +110,15 @@ async def test_a_cancelled_opening_leaves_nothing_behind(aio, server, zk, caplog
             gate.open()
             await until(lambda: zk.exists("/team").cversion == 2)
     assert "garbage collected" not in caplog.text
+
+
+@in_loop
+async def test_an_iteration_continues_after_a_cancelled_step(aio, zk):
+    zk.create("/steps")
+    async with aio.Config("/steps") as config:
+        states = aiter(config)
+        assert await anext(states) == {}
+        with pytest.raises(asyncio.TimeoutError):
+            await asyncio.wait_for(anext(states), 0.01)
+        await config.put({"key": "1"})
+        assert await anext(states, None) == {"key": "1"}

@@ -1,4 +1,4 @@
-"""The library in forked children and under gevent. Each program runs in an interpreter of its own."""
+"""The library in forked children and under green threads. Each program runs in an interpreter of its own."""
 import pytest
 
 from harness.either import either_server
@@ -6,6 +6,7 @@ from harness.pki import Pki
 from harness.zkserver import free_port
 
 PATCH = "from gevent import monkey; monkey.patch_all()"
+EVENTLET = "import eventlet; eventlet.monkey_patch()"
 PRELUDE = """
     import ctypes, os, signal, sys, time, quoll
     from quoll import ffi, lib
@@ -98,8 +99,12 @@ def test_a_child_forked_during_an_outage_starts_with_the_parents_state(python, s
             change(1, 2)
             until(lambda: live["key"] == "2" and picker.pick().host == "10.0.0.2")
 
-            def child():
+            def read():
                 assert live["key"] == "2" and picker.pick().host == "10.0.0.2"
+
+            def child():
+                read()
+                in_child(read)
                 os.kill({server.process.pid}, signal.SIGCONT)
                 change(2, 3)
                 until(lambda: live["key"] == "3" and picker.pick().host == "10.0.0.3")
@@ -203,4 +208,67 @@ def test_helper_threads_use_no_lock_of_gevent(python):
             lib.quoll_log_put(ffi.NULL, b"a problem", ffi.NULL)
             until(lambda: "a problem" in log.getvalue())
         assert users == {thread_id()} and set(ffi._parsed_types) == known_types
+    """)
+
+
+@pytest.mark.parametrize("start", [(EVENTLET, PRELUDE), (PRELUDE, EVENTLET)], ids=("early", "late"))
+def test_green_threads_of_eventlet_take_turns_and_get_the_log(python, start):
+    log = python(*start, """
+        signal.alarm(60)
+        lock = quoll.Lock("/quoll/lock")
+
+        def work():
+            with lock:
+                eventlet.sleep(0.01)
+
+        for worker in [eventlet.spawn(work) for _ in range(3)]:
+            worker.wait()
+        import logging
+        logging.basicConfig(format="%(threadName)s: %(message)s")
+        lines = []
+        logging.getLogger("quoll").addFilter(lambda record: not lines.append(record))
+        lib.quoll_log_put(ffi.NULL, b"a problem", ffi.NULL)
+        until(lambda: lock.client.exists("/") and any("a problem" in line.getMessage() for line in lines))
+    """)
+    assert "MainThread: ZooKeeper client: a problem" in log
+
+
+@pytest.mark.parametrize("first, opened, read", [
+    ("", "LiveConfig('/quoll/app', client)", "get('key')"), ("", "follow('web.shop', client)", "wait(0)"),
+    (PATCH, "Picker('web.shop', client)", "pick()")], ids=("config", "service", "gevent"))
+def test_a_signal_handler_may_close_what_is_being_read(python, first, opened, read):
+    """Python runs handlers at the start of a function. A profiler stands in for a signal at each of them in turn."""
+    python(first, PRELUDE, f"""
+        import itertools
+        signal.alarm(60)
+        client = quoll.Client()
+
+        def handler(frame, event, _):
+            if event == "call" and next(calls) == moment:
+                it.close()
+                client.exists("/")  # the client's thread has freed its part
+
+        for moment in itertools.count():
+            it, calls = quoll.{opened}, itertools.count()
+            sys.setprofile(handler)
+            try:
+                it.{read}
+            except quoll.Error as error:
+                assert error.code == lib.QUOLL_CLOSING
+            sys.setprofile(None)
+            if next(calls) <= moment:
+                break
+            until(lambda: "closed" in repr(it))
+    """, MALLOC_PERTURB_="165", GLIBC_TUNABLES="glibc.malloc.tcache_count=0")
+
+
+def test_a_child_may_acquire_a_lock_inside_its_parents_block(python):
+    python(PRELUDE, """
+        def child():
+            with lock:
+                assert lock.node
+            assert not lock.node
+
+        with quoll.Lock("/quoll/lock", shared=True) as lock:
+            in_child(child)
     """)

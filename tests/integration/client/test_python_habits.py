@@ -96,3 +96,16 @@ def test_the_package_is_a_quiet_guest(python):
         while len(os.listdir("/proc/self/task")) > 1:
             time.sleep(0.01)
     """)
+
+
+def test_a_programs_own_errors_survive_pickling(python):
+    python("""
+        import pickle, quoll
+        for base in quoll.Error, *quoll.Error.__subclasses__():
+            class Own(base):
+                def __init__(self, what):
+                    super().__init__(-101, what)
+
+            copy = pickle.loads(pickle.dumps(Own("/a")))
+            assert (type(copy), copy.code, str(copy)) == (Own, -101, "/a: no node")
+    """)
