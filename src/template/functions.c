@@ -12,7 +12,7 @@
 
 #define FILE_MAX (16u << 20)
 
-static struct rendering *rendering_of(lua_State *L)
+struct rendering *rendering_of(lua_State *L)
 {
     return *(struct rendering **)lua_getextraspace(L);
 }
@@ -140,7 +140,7 @@ static bool note_unread_services(struct rendering *r, const struct resolve_query
         return false;
     resolve_needs(NULL, q, &paths);
     for (size_t i = 0; i < paths.len; i++)
-        wr_printf(&r->unread, "%s\n", paths.items[i]);
+        strmap_set_s(&r->unread, paths.items[i], r);
     bool any = paths.len > 0;
     strs_done(&paths);
     return any;

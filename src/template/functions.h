@@ -4,6 +4,7 @@
 
 #include <lua5.4/lua.h>
 
+#include "base/map.h"
 #include "template/template.h"
 
 enum { RENDERING_TEXT_MAX = 64 << 20 };
@@ -12,10 +13,11 @@ enum { RENDERING_TEXT_MAX = 64 << 20 };
 struct rendering {
     const struct template_data *data;
     struct wr text;
-    struct wr unread;              /* the text for TEMPLATE_WANTS_SERVICES; if there is any, that is the outcome */
+    struct strmap unread;          /* the paths for TEMPLATE_WANTS_SERVICES; if there is any, that is the outcome */
     enum template_outcome outcome; /* so far; what ends the program early says why */
 };
 
+struct rendering *rendering_of(lua_State *L);
 /* Gives L the functions, and nothing by which a program could change the world or survive an error. */
 void functions_open(lua_State *L, struct rendering *r);
 /* Handles errors: begins the message with the line of the template that it is about. */

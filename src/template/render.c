@@ -124,18 +124,18 @@ static void jansson_release(void *p)
 /* Called now and then while the program runs: the error names the line that it has come to. */
 static void limit_time(lua_State *L, lua_Debug *at)
 {
+    /* A run that takes unread Services for empty may loop forever, and its result is dropped anyway. */
+    clock_t limit = rendering_of(L)->unread.len > 0 ? CLOCKS_PER_SEC / 10 : CPU_S * CLOCKS_PER_SEC;
+
     (void)at;
-    if (clock() > CPU_S * CLOCKS_PER_SEC)
+    if (clock() > limit)
         luaL_error(L, "time limit exceeded: a template may use %d s of CPU time", CPU_S);
 }
 
 /* What cannot be written is for a process that has gone. */
 static _Noreturn void run_program(const struct template *t, const struct template_data *data, int out)
 {
-    struct rendering r = { .data = data,
-                           .text = wr_init(RENDERING_TEXT_MAX),
-                           .unread = wr_init(RENDERING_TEXT_MAX),
-                           .outcome = TEMPLATE_DONE };
+    struct rendering r = { .data = data, .text = wr_init(RENDERING_TEXT_MAX), .outcome = TEMPLATE_DONE };
 
     for (int sig = 1; sig < NSIG; sig++)
         (void)signal(sig, SIG_DFL); /* the parent's handlers would tell the parent */
@@ -152,8 +152,11 @@ static _Noreturn void run_program(const struct template *t, const struct templat
     int rc = program_load(L, t);
     if (rc == LUA_OK)
         rc = lua_pcall(L, 0, 0, 1);
-    if (r.unread.n > 0) {
-        (void)fd_write_all(out, buf_of(r.unread.p, r.unread.n));
+    if (r.unread.len > 0) {
+        STRMAP_EACH(slot, &r.unread)
+        {
+            (void)dprintf(out, "%s\n", slot->key);
+        }
         _exit(TEMPLATE_WANTS_SERVICES);
     }
     if (rc != LUA_OK && r.outcome <= TEMPLATE_SECRET)
