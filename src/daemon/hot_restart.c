@@ -27,6 +27,7 @@ static struct {
     bool next_runs;
     int64_t until_ms; /* when connections are reset; 0: this process accepts new ones */
     uv_timer_t check; /* of a drain, or before that of a reload */
+    bool told_delay;  /* of this reload */
 } h;
 
 void supervisor_tell(const char *text)
@@ -53,15 +54,24 @@ void supervisor_tell(const char *text)
 /* The old mappings serve until the Services of the new ones are read. */
 static void reload_when_read(uv_timer_t *t)
 {
-    enum { POLL_MS = 5 };
+    enum { POLL_MS = 5, OUTAGE_POLL_MS = 100 };
 
     uv_timer_stop(t);
-    if (table_is_loading(h.daemon->parts.table))
+    if (h.daemon->stopping) /* the table may be freed already */
+        return;
+    if (table_is_loading(h.daemon->parts.table)) {
         uv_timer_start(t, reload_when_read, POLL_MS, 0);
-    else if (daemon_reload_maps(h.daemon) < 0)
+    } else if (table_state(h.daemon->parts.table) != TABLE_UNREAD && !daemon_maps_are_read(h.daemon)) {
+        if (!h.told_delay)
+            log_warn("main", "reload delayed: the registry is unavailable; the current port mappings serve until "
+                             "the new Services can be read");
+        h.told_delay = true;
+        uv_timer_start(t, reload_when_read, OUTAGE_POLL_MS, 0);
+    } else if (daemon_reload_maps(h.daemon) < 0) {
         log_error("main", "reload failed, keeping the current port mappings: %s", h.daemon->err.text);
-    else
+    } else {
         log_info("main", "port mappings reloaded");
+    }
 }
 
 static void reload_maps(void)
@@ -72,6 +82,7 @@ static void reload_maps(void)
         log_error("main", "reload failed, keeping the current port mappings");
         return;
     }
+    h.told_delay = false;
     table_update_needs(h.daemon->parts.table);
     reload_when_read(&h.check);
 }

@@ -1,6 +1,7 @@
 /* proxy.c - starts port mappings and the nftables rules. */
 #include "daemon_internal.h"
 
+#include "discovery/needs.h"
 #include "netfilter/netfilter.h"
 #include "proxy/health_check.h"
 #include "proxy/proxy.h"
@@ -118,6 +119,19 @@ void daemon_proxy_needs(struct daemon *d, const struct svc_table *t, struct strs
     const struct proxy_options o = proxy_options(d);
 
     proxy_needs(d->parts.proxy, t, &o, paths);
+}
+
+bool daemon_maps_are_read(const struct daemon *d)
+{
+    const struct proxy_options o = proxy_options(d);
+    struct strs paths = { 0 };
+    bool all = true;
+
+    proxy_needs(NULL, d->parts.table, &o, &paths);
+    for (size_t i = 0; i < paths.len; i++)
+        all &= table_has_read(d->parts.table, paths.items[i]);
+    strs_done(&paths);
+    return all;
 }
 
 int daemon_start_proxy(struct daemon *d)

@@ -204,3 +204,40 @@ def test_a_removal_applies_during_a_walk_if_the_registry_is_intact(registry, sta
         registry.tap.open()
         eventually(registry.tap.stopped.is_set)
         assert dns.ask("web.shop.svc") == answer
+
+
+def test_a_reload_during_an_outage_keeps_the_old_mapping_until_it_ends(registry, tmp_path):
+    config = tmp_path / "proxy.yaml"
+    config.write_text("map: [0=web.shop, 0=unused.data]\n")
+    with registry.proxy("--config", config) as proxy:
+        registry.tap.shut()
+        registry.tap.drop()
+        eventually(lambda: proxy.metric("quoll_table_stale_seconds") > 0)
+        config.write_text("map: [0=web.shop]\n")  # needs nothing new
+        proxy.process.send_signal(signal.SIGHUP)
+        eventually(lambda: len(proxy.maps()) == 1)
+        config.write_text("map: [0=db.data]\n")
+        proxy.process.send_signal(signal.SIGHUP)
+        eventually(lambda: "reload delayed" in proxy.log_tail(1000) or not proxy.endpoints())
+        assert list(proxy.endpoints()) == ["127.0.0.2"]
+        registry.tap.open()
+        proxy.knows("127.0.0.3")
+
+
+def test_a_proxy_stops_while_a_reload_waits(registry, tmp_path):
+    config = tmp_path / "proxy.yaml"
+    config.write_text("map: [0=web.shop]\n")
+    with registry.proxy("--config", config) as proxy:
+        config.write_text("map: [0=db.data]\n")
+        registry.tap.stop_before = b"/data/db/a"
+        proxy.process.send_signal(signal.SIGHUP)
+        eventually(registry.tap.stopped.is_set)
+        assert proxy.end() == 0 and "reloaded" not in proxy.err.read_text()
+
+
+def test_a_template_may_rely_on_its_minimum_of_endpoints(registry, tmp_path):
+    (tmp_path / "t").write_text('{% local slots = {} while #slots < 3 do for e in service("web.shop", {min = 1}) do '
+                                'slots[#slots + 1] = e.address end end %}{{ join(slots, " ") }}')
+    done = registry.run("config", "render", "-t", tmp_path / "t")
+    assert done.stdout.split() == ["127.0.0.2"] * 3, done.stderr
+    assert b"unused" not in registry.tap.seen
