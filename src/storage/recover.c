@@ -487,7 +487,7 @@ static int judge_end(struct recovery *r, struct log_file *l, bool last_file, int
                            "corrupt transaction log %s at offset %lld: %s, and complete transactions follow", l->path,
                            (long long)l->pos, l->why);
     /* A copy of a running server must start, also if the server overtook it. See synced_zxid for members. */
-    if (log_file_lacks_a_write(l))
+    if (!r->read_only && log_file_lacks_a_write(l))
         synced = 0;
     struct tear t = { .path = x_strdup(l->path),
                       .pos = l->pos,
@@ -555,10 +555,10 @@ static int replay_file(struct recovery *r, const char *path, bool last_file)
 }
 
 /* The zxid that the data must reach by the sync mark; at most 0: none. Where no leader can supply the rest, only
- * a torn end is compared with the mark. */
+ * a torn end is compared with the mark. That includes the tools, which read copies of running servers. */
 static int64_t synced_zxid(const struct recovery *r)
 {
-    int64_t synced = r->cfg->keep_orphans && !r->cfg->only_copy ? r->synced : -1;
+    int64_t synced = r->cfg->keep_orphans && !r->cfg->only_copy && !r->read_only ? r->synced : -1;
 
     for (size_t i = 0; i < r->tears.len; i++)
         synced = MAX(synced, r->tears.items[i].synced);
@@ -621,6 +621,14 @@ static int cut_tears(struct recovery *r)
     return rc;
 }
 
+static void warn_of_unreached_mark(const struct recovery *r)
+{
+    log_warn("storage",
+             "transaction log ends before its sync mark: %s has zxid 0x%llx, but 0x%llx was synced. Unless this is a "
+             "copy of a running server, check the disk",
+             r->log_dir, (unsigned long long)tree_last_zxid(r->tree), (unsigned long long)r->synced);
+}
+
 /* By now the loss is in reachedZxid, or is tolerated. The mark would still report it after a forced recovery. */
 static void drop_unreached_mark(const struct recovery *r, const struct storage_recovered *found)
 {
@@ -628,10 +636,7 @@ static void drop_unreached_mark(const struct recovery *r, const struct storage_r
         return;
     char *inside = x_asprintf("%s/", r->log_dir);
 
-    log_warn("storage",
-             "transaction log ends before its sync mark: %s has zxid 0x%llx, but 0x%llx was synced. Unless this is a "
-             "copy of a running server, check the disk",
-             r->log_dir, (unsigned long long)tree_last_zxid(r->tree), (unsigned long long)r->synced);
+    warn_of_unreached_mark(r);
     sync_mark_remove(r->vfs, inside);
     free(inside);
 }
@@ -930,6 +935,8 @@ static int run_look(struct recovery *r, struct storage_recovered *ret)
         reached = MAX(reached, synced_zxid(r));
     ret->cut_short = tree_last_zxid(r->tree) < reached;
     ret->lost_zxid = ret->cut_short ? reached : 0;
+    if (rc == 0 && r->stop == INT64_MAX && !ret->cut_short && tree_last_zxid(r->tree) < r->synced)
+        warn_of_unreached_mark(r);
     return rc;
 }
 

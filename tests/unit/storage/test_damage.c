@@ -496,6 +496,24 @@ static void test_the_mark_does_not_outlive_a_reset(void **state)
     faultfs_free(m.fs);
 }
 
+/* The tools read every directory with a member's settings. A hole in the log remains an error for them. */
+static void test_the_tools_read_a_copy_whose_mark_is_newer_than_its_log(void **state)
+{
+    for (int hole = 0; hole < 2; hole++) {
+        struct machine m = crashed(LAST, true);
+        size_t end = m.starts[SYNCED + 1];
+        struct storage_recovered r;
+
+        zero(&m, end, hole ? (size_t)2 * SECTOR - end % SECTOR : SIZE_MAX);
+        assert_int_equal(storage_look(&m.cfg, INT64_MAX, (struct storage_teller){ 0 }, &r, NULL), 0);
+        assert_int_equal(r.last_zxid, SYNCED);
+        assert_int_equal(r.cut_short, hole);
+        assert_int_equal(sync_mark_read(&m.cfg, LOG), LAST);
+        tree_free(r.tree);
+        faultfs_free(m.fs);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -521,6 +539,7 @@ int main(void)
         cmocka_unit_test(test_a_member_notices_a_deleted_log_that_began_before_its_snapshot),
         cmocka_unit_test(test_the_mark_does_not_outlive_an_accepted_loss),
         cmocka_unit_test(test_the_mark_does_not_outlive_a_reset),
+        cmocka_unit_test(test_the_tools_read_a_copy_whose_mark_is_newer_than_its_log),
     };
 
     log_set_level(LOG_ERROR);
