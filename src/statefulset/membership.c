@@ -380,8 +380,10 @@ static void gather_facts(const struct membership *m, struct round_facts *f)
     f->backup_awaited = *object_annotation(m->map, RESTORE_HOST_KEY);
     f->first_has_backup = *first.job;
     f->first_is_outdated = restore_is_outdated(&first, job);
-    f->empty = volume_is_empty(&m->volume);
-    f->outdated_backup = restore_is_outdated(&m->restored, job) && volume_is_unserved(&m->volume, &m->restored);
+    if (f->state < POD_FOLLOWING) { /* a slow disk must not block the loop of a server with clients */
+        f->empty = volume_is_empty(&m->volume);
+        f->outdated_backup = restore_is_outdated(&m->restored, job) && volume_is_unserved(&m->volume, &m->restored);
+    }
     json_t *report = report_for_job(m, f);
     f->report_due = report != NULL;
     json_decref(report);
