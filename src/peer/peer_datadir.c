@@ -11,12 +11,19 @@ enum election_standing peer_standing(const struct peer *p)
     return peer_is_imported(p) ? ELECTION_IMPORTED : p->host.cfg->db_autocreate ? ELECTION_NEWCOMER : ELECTION_GUEST;
 }
 
-/* The next history may use the same zxids again, as after a reset of all servers. A rolled-back disk is still noticed,
- * because the voters that could confirm it are intact, and keep their records. */
+/* The next history may use lost zxids again, as after a reset of all servers. The records of the remaining data must
+ * stay: a rolled-back voter and an outdated one would otherwise replace what may be the only copy of it. */
 static void forget_lost_history(struct peer *p, const struct datadir_facts *facts)
 {
-    if (p->datadir.state != MEMORY_WHOLE)
+    bool joining = p->datadir.state == MEMORY_JOINING;
+    bool logs_may_return = joining && p->datadir.logs_missing && facts->no_log_copy;
+
+    if (p->datadir.state == MEMORY_WHOLE || logs_may_return)
+        return;
+    if (!joining || facts->last_zxid == 0)
         p->known.reached_len = 0;
+    for (size_t i = 0; i < p->known.reached_len; i++)
+        p->known.reached[i].zxid = MIN(p->known.reached[i].zxid, facts->last_zxid);
     if (facts->created)
         p->known.ensemble = 0;
 }

@@ -143,8 +143,14 @@ void no_leader_explain_unconfirmed(struct peer *p, const struct zab_effect *wait
 {
     int64_t absent = waiting->designated;
     struct wr w = wr_init(0);
+    bool all_present = absent < 0;
 
-    if (absent < 0)
+    if (all_present && p->vouchers && peer_last_zxid(p) == 0) /* the recovery command refuses an empty directory */
+        wr_text(&w, "possible data loss: the elected server has lost all its transactions. Check dataDir, dataLogDir "
+                    "and their mounts on every server. If no server has data, restore a backup, or bootstrap again: "
+                    "stop all servers, move 'members' and 'version-2' out of every dataDir and dataLogDir, and only "
+                    "then start them");
+    else if (all_present)
         wr_printf(&w, "%s with '%s --accept-loss'", waiting->text, recover_command_of(p));
     else if (!say_other_membership(p, absent, &w))
         wr_printf(&w,

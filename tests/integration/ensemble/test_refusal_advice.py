@@ -144,7 +144,8 @@ def test_advice_when_every_server_has_lost_its_logs_before_the_first_snapshot(bu
                 snapshot.unlink()
         started(*e.servers)
         leader = eventually(lambda: next(s for s in e.servers if "possible data loss" in s.log_tail()), what=e.logs)
-        refused = run_in_shell(build_dir, advised_command(leader))
+        assert "move 'members' and 'version-2'" in leader.log_tail() and "--accept-loss" not in leader.log_tail()
+        refused = run_in_shell(build_dir, f"quoll ensemble recover {leader.datadir}/zoo.cfg --accept-loss")
         assert refused.returncode != 0 and "move 'members' and 'version-2'" in refused.stderr
         for s in e.servers:
             s.stop()

@@ -332,6 +332,13 @@ void member_restart(struct member *m)
     member_start(m);
 }
 
+void member_restart_with_log_dir(struct member *m, const char *log_dir)
+{
+    member_stop(m);
+    m->disk.log_dir = log_dir;
+    member_start(m);
+}
+
 void member_wait(struct member *m, int64_t ms)
 {
     for (int64_t until_ms = m->now_ms + ms; m->now_ms < until_ms;) {

@@ -43,6 +43,7 @@ struct member *member_new(struct member_disk disk);
 void member_free(struct member *m);
 /* Shuts down in order, and starts again with the same disk. */
 void member_restart(struct member *m);
+void member_restart_with_log_dir(struct member *m, const char *log_dir);
 void member_wait(struct member *m, int64_t ms);
 
 /* Delivers an election message of n.from, which runs Quoll. n.to 0: it is meant for this member. */

@@ -504,6 +504,47 @@ static void test_accepting_a_loss_is_advised_only_when_all_voters_are_present(vo
     member_free(m);
 }
 
+/* If server 2 is rolled back, the unmounted disk may have the only copy of acknowledged writes. */
+static void test_records_remain_while_the_log_directory_is_not_mounted(void **state)
+{
+    struct member *m = member_with_record_of_server_2();
+    struct notification n = following(2, OURS);
+
+    n.reached = ZXID + 1; /* after the snapshot */
+    member_hear(m, n);
+    member_restart_with_log_dir(m, "/unmounted");
+    assert_int_equal(m->told[2].zxid, ELECTION_NO_ZXID);
+    assert_int_equal(m->told[2].yours, ZXID + 1);
+    member_free(m);
+}
+
+static void test_records_remain_as_far_as_the_remaining_data_reaches(void **state)
+{
+    for (int64_t reached = ZXID - 1; reached <= ZXID + 1; reached++) {
+        struct member *m = member_new(whole_with_id);
+        struct notification n = following(2, OURS);
+
+        n.reached = reached;
+        member_hear(m, n);
+        assert_int_equal(storage_reached_set(&m->disk, ZXID + 2, NULL), 0);
+        member_restart(m);
+        assert_int_equal(m->told[2].yours, MIN(reached, ZXID));
+        member_free(m);
+    }
+}
+
+/* The recovery command refuses a directory without data. */
+static void test_a_leader_without_data_does_not_advise_a_recovery(void **state)
+{
+    struct member *m = member_new((struct member_disk){ MEMORY_WHOLE, 0, ZXID });
+
+    elect(m, 1);
+    connect_voter(m, 2, &lost_its_logs);
+    connect_voter(m, 3, &lost_its_logs);
+    assert_explains(m, "move 'members' and 'version-2'", false);
+    member_free(m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -524,6 +565,9 @@ int main(void)
         cmocka_unit_test(test_imported_data_keeps_the_marker_until_an_election_is_decided),
         cmocka_unit_test(test_records_of_the_ensemble_end_with_the_data),
         cmocka_unit_test(test_a_record_of_an_earlier_history_is_corrected_on_disk_at_once),
+        cmocka_unit_test(test_records_remain_while_the_log_directory_is_not_mounted),
+        cmocka_unit_test(test_records_remain_as_far_as_the_remaining_data_reaches),
+        cmocka_unit_test(test_a_leader_without_data_does_not_advise_a_recovery),
         cmocka_unit_test(test_a_leader_begins_another_epoch_for_a_voter_that_it_needs),
         cmocka_unit_test(test_accepting_a_loss_is_advised_only_when_all_voters_are_present),
     };
