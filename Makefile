@@ -14,7 +14,7 @@ DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
 .PHONY: run run-kubernetes check test test-sim test-rules test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball wheel release chaos bench sim fuzz lint format install clean deps
-.PHONY: test-shipped test-long
+.PHONY: test-shipped test-long test-runbooks
 
 run:
 	@scripts/deps run
@@ -63,6 +63,11 @@ tsan:
 
 integration:
 	@$(STAGE) test --stage matrix --stage slow --stage long tests/integration tests/chaos
+
+# 100 drawn sequences of operators' procedures; CI runs three.
+test-runbooks:
+	@scripts/deps test
+	@RUNBOOK_SEEDS=1-100 scripts/test tests/integration/storage/test_runbooks.py
 
 # The whole path with a real kube-apiserver, which is fetched once into ~/.cache/quoll-kube.
 test-kube: build

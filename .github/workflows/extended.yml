@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [long, upgrades, programs, kubernetes, packages, arm64, tsan-units, tsan, fuzz, faults, soak]
+        part: [long, runbooks, upgrades, programs, kubernetes, packages, arm64, tsan-units, tsan, fuzz, faults, soak]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     container:
