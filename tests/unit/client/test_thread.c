@@ -334,12 +334,9 @@ static void test_bad_options(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_many_threads),
-        cmocka_unit_test(test_close_without_server),
-        cmocka_unit_test(test_close_from_a_callback),
-        cmocka_unit_test(test_lookup_that_outlasts_its_attempt_is_used),
-        cmocka_unit_test(test_bad_options),
-        cmocka_unit_test(test_name_with_several_addresses),
+        cmocka_unit_test(test_many_threads),          cmocka_unit_test(test_close_without_server),
+        cmocka_unit_test(test_close_from_a_callback), cmocka_unit_test(test_lookup_that_outlasts_its_attempt_is_used),
+        cmocka_unit_test(test_bad_options),           cmocka_unit_test(test_name_with_several_addresses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
