@@ -82,6 +82,7 @@ def test_every_value_has_an_effect():
         "imagePullPolicy": "Always",
         "type": "NodePort",
         "nodePort": 30000,
+        "replicas": 7,
         "externalTrafficPolicy": "Local",
         "imagePullSecrets": [{"name": "x"}],
         "updateStrategy": {"type": "OnDelete"},
