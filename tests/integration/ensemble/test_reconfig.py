@@ -560,11 +560,21 @@ def test_restart_before_it_is_added_and_after_it_is_removed(build_dir, files):
             e.reconfig(leaving=str(new.myid), hosts=members)
 
 
+def block_rewrites(server, *names):
+    """Puts directories where the server writes these files, after its rewrite for the first epoch has ended."""
+    current = f"zoo.cfg.dynamic.{version(config_text(server)[0].decode()):x}\n"
+    temporary = [server.datadir / f"{name}.tmp" for name in names]
+    eventually(lambda: current in server.config.read_text() and not any(path.exists() for path in temporary),
+               what="a zoo.cfg that names the current configuration")
+    for path in temporary:
+        path.mkdir()
+
+
 def test_change_that_zoo_cfg_does_not_show(build_dir):
     """A server that cannot rewrite its zoo.cfg has the change in its data directory: it does not come back as one of the old list."""
     with ensemble(build_dir, "qqq") as e:
         hindered = e.followers()[0]
-        (hindered.datadir / "zoo.cfg.tmp").mkdir()
+        block_rewrites(hindered, "zoo.cfg")
         a, b = e.joiner(), e.joiner()
         text = e.reconfig(joining=f"server.{a.myid}={e.lines[a.myid]},server.{b.myid}={e.lines[b.myid]}")
         wait_config(e, text)
@@ -581,8 +591,7 @@ def test_change_that_no_zoo_cfg_shows(build_dir):
     with ensemble(build_dir, "qqq") as e:
         old = list(e.servers)
         for s in old:
-            for name in ("zoo.cfg.tmp", "zoo.cfg.dynamic.next.tmp"):
-                (s.datadir / name).mkdir()
+            block_rewrites(s, "zoo.cfg", "zoo.cfg.dynamic.next")
         a, b = e.joiner(), e.joiner()
         leader = e.leader()
         others = [s for s in old if s is not leader]
