@@ -244,7 +244,7 @@ static void node_refused(struct cache_node *n, int err)
 {
     quoll_cache *k = n->cache;
 
-    /* What others keep from us and was never here is not missed; but whoever wanted this very tree should know. */
+    /* A denied read is logged only for the root or a znode that was cached; other errors always are. */
     if (list_empty(&n->refused) && (n->present || cache_node_is_root(n) || err != QUOLL_NO_AUTH))
         log_unreadable(n, err);
     list_remove(&n->refused);
