@@ -69,32 +69,41 @@ static void note_znode_times(void *data, const struct tree_image *znode)
     t->last_changed_ms = MAX(t->last_changed_ms, znode->stat.mtime);
 }
 
-/* Was every znode of `own` created after the last change in `foreign`? Then the ensemble started empty in place of
- * a lost one. A trial's backup is no such case, because it is younger than the ensemble that it was copied from. */
-static bool started_empty_after(const char *own, const char *foreign)
+static bool read_znode_times(const char *backup, struct znode_times *ret)
 {
-    struct znode_times ours = { INT64_MAX, 0 }, theirs = ours;
     struct backup_label label;
 
-    return backup_scan(vfs_posix(), own, note_znode_times, &ours, &label, NULL) == 0 &&
-           backup_scan(vfs_posix(), foreign, note_znode_times, &theirs, &label, NULL) == 0 &&
-           theirs.last_changed_ms > 0 && theirs.last_changed_ms < ours.first_created_ms;
+    *ret = (struct znode_times){ INT64_MAX, 0 };
+    return backup_scan(vfs_posix(), backup, note_znode_times, ret, &label, NULL) == 0;
+}
+
+/* Was every znode of the newest intact backup in `own` created after the last change in the oldest one with data in
+ * `foreign`? Then the ensemble started empty in place of a lost one. A trial's backup is no such case, because it is
+ * younger than the ensemble that it was copied from. Both lists begin with the newest. */
+static bool started_empty_after(const struct strs *own, const struct strs *foreign)
+{
+    struct znode_times ours, theirs = { 0 };
+    bool found = false;
+
+    for (size_t i = foreign->len; i > 0 && !found; i--)
+        found = read_znode_times(foreign->items[i - 1], &theirs) && theirs.last_changed_ms > 0;
+    for (size_t i = 0; i < own->len && found; i++)
+        if (read_znode_times(own->items[i], &ours))
+            return theirs.last_changed_ms < ours.first_created_ms;
+    return false;
 }
 
 static enum restore_content content_for(const char *source, uint64_t ensemble)
 {
-    struct strs backups = { 0 };
-    const char *newest_own = NULL, *oldest_foreign = NULL;
+    struct strs backups = { 0 }, ours = { 0 }, foreign = { 0 };
 
     backup_series_list(source, &backups);
-    for (size_t i = 0; i < backups.len; i++) {
-        if (!is_backup_of(backups.items[i], ensemble))
-            oldest_foreign = backups.items[i];
-        else if (!newest_own)
-            newest_own = backups.items[i];
-    }
-    bool own = newest_own && !(oldest_foreign && started_empty_after(newest_own, oldest_foreign));
+    for (size_t i = 0; i < backups.len; i++)
+        strs_add(is_backup_of(backups.items[i], ensemble) ? &ours : &foreign, backups.items[i]);
+    bool own = ours.len > 0 && !started_empty_after(&ours, &foreign);
     strs_done(&backups);
+    strs_done(&ours);
+    strs_done(&foreign);
     if (own)
         return RESTORE_OWN_SERIES;
     if (is_unused_directory(source))

@@ -424,12 +424,19 @@ def test_job_fails_for_an_ensemble_that_started_empty_after_a_backup(cluster, jo
     backups.mkdir()
     cluster.api.annotations = {}
     bootstrap_and_back_up("/wanted")
+    blank = next(pod.datadir.rglob("snapshot.0")).read_bytes()
     wanted = next(backups.iterdir()).rename(backups / "quoll-20260101T000000Z.snapshot")
     lose_volume(pod)
     cluster.api.maps.clear()
     bootstrap_and_back_up(written)
     cluster.api.annotations["quoll.dev/restore-job"] = JOB
     assert "not restored" in refusal(job(backups))
+    own = max(backups.iterdir()).read_bytes()
+    for year, content in (2025, blank), (2025, wanted.read_bytes()[:-100]), (2999, own[:-100]):
+        uninformative = backups / f"quoll-{year}0101T000000Z.snapshot"
+        uninformative.write_bytes(content)
+        assert "not restored" in refusal(job(backups))
+        uninformative.unlink()
     wanted.unlink()
     assert "did not save" not in success(job(backups))
     if written:  # a trial's data is younger than the ensemble, although its file may be the oldest
