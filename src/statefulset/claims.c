@@ -11,7 +11,7 @@ static bool may_hold_data(const json_t *claim)
 {
     const char *phase = object_text(claim, "status", "phase");
 
-    if (json_object_get(json_object_get(claim, "metadata"), "deletionTimestamp"))
+    if (object_member(claim, "metadata", "deletionTimestamp"))
         return false;
     return (*phase && strcmp(phase, "Pending") != 0) || *object_text(claim, "spec", "volumeName") ||
            json_is_object(object_member(claim, "spec", "dataSource")) ||

@@ -49,7 +49,7 @@ json_t *founding_config_map(const char *name, const struct founding *f)
 
 enum map_owner founding_owner(const json_t *config_map, const char *set_uid)
 {
-    const json_t *owners = json_object_get(json_object_get(config_map, "metadata"), "ownerReferences");
+    const json_t *owners = object_member(config_map, "metadata", "ownerReferences");
     enum map_owner found = MAP_OWNER_NONE;
 
     for (size_t i = 0; i < json_array_size(owners); i++) {
@@ -106,9 +106,9 @@ struct ordinals founding_members(const struct founding *f, struct ordinals wante
 struct ordinals statefulset_pods(const json_t *statefulset)
 {
     const json_t *spec = json_object_get(statefulset, "spec"), *replicas = json_object_get(spec, "replicas");
-    int64_t first = json_integer_value(json_object_get(json_object_get(spec, "ordinals"), "start"));
+    int64_t first = json_integer_value(object_member(spec, "ordinals", "start"));
     int64_t count = json_is_integer(replicas) ? json_integer_value(replicas) : 0;
-    bool deleted = json_object_get(json_object_get(statefulset, "metadata"), "deletionTimestamp");
+    bool deleted = object_member(statefulset, "metadata", "deletionTimestamp");
 
     if (deleted || count <= 0 || first < 0 || first >= SERVERS_MAX)
         return (struct ordinals){ 0, 0 };

@@ -36,7 +36,7 @@ struct membership {
     uv_timer_t timer;
     struct kube_caller *caller;
     struct stateful_pod pod;
-    char *set_path, *map_name, *map_path; /* of the StatefulSet and the ConfigMap */
+    char *set_path, *map_path, *map_name; /* of the StatefulSet and the ConfigMap; the name ends the path */
     struct server_config *cfg;            /* of a server that is to start */
     struct server *server;                /* NULL until it has started */
     enum pod_state state;                 /* that it has without a quorum */
@@ -541,7 +541,6 @@ static void membership_free(struct membership *m)
     json_decref(m->set);
     json_decref(m->map);
     free(m->set_path);
-    free(m->map_name);
     free(m->map_path);
     free(m);
 }
@@ -563,12 +562,11 @@ int membership_open(uv_loop_t *loop, struct server_config *cfg, struct membershi
         return rc;
     }
     m->set_path = x_asprintf("/apis/apps/v1/namespaces/%s/statefulsets/%s", m->pod.ns, m->pod.set);
-    m->map_name = x_asprintf("%s-ensemble", m->pod.set);
+    m->map_path = x_asprintf("/api/v1/namespaces/%s/configmaps/%s-ensemble", m->pod.ns, m->pod.set);
+    m->guard.map_name = m->map_name = strrchr(m->map_path, '/') + 1;
     m->stuck = (struct stuck_pods){ .caller = m->caller, .pod = &m->pod };
     m->data_claim = (struct applied_claim){ .caller = m->caller, .key = "quoll.dev/applied-claim" };
     m->backup_claim = (struct applied_claim){ .caller = m->caller, .key = "quoll.dev/applied-backup-claim" };
-    m->guard.map_name = m->map_name;
-    m->map_path = x_asprintf("/api/v1/namespaces/%s/configmaps/%s", m->pod.ns, m->map_name);
     uv_timer_init(loop, &m->timer);
     m->timer.data = m;
     uv_timer_start(&m->timer, membership_look, 0, LOOK_MS);

@@ -10,7 +10,7 @@
 
 static bool pod_is_stuck(const json_t *pod)
 {
-    const json_t *conditions = json_object_get(json_object_get(pod, "status"), "conditions");
+    const json_t *conditions = object_member(pod, "status", "conditions");
 
     for (size_t i = 0; i < json_array_size(conditions); i++) {
         const char *type, *status;
@@ -24,7 +24,7 @@ static bool pod_is_stuck(const json_t *pod)
 
 static bool pod_runs_server(const json_t *pod)
 {
-    const json_t *containers = json_object_get(json_object_get(pod, "status"), "containerStatuses");
+    const json_t *containers = object_member(pod, "status", "containerStatuses");
 
     for (size_t i = 0; i < json_array_size(containers); i++) {
         const char *name;
@@ -82,16 +82,15 @@ static void on_pod_read(void *data, const struct kube_answer *answer)
 
 bool stuck_pods_rollout_pending(const json_t *statefulset)
 {
-    const json_t *updated = json_object_get(json_object_get(statefulset, "status"), "updatedReplicas");
-
     return *object_text(statefulset, "status", "updateRevision") &&
-           json_integer_value(updated) < statefulset_pods(statefulset).count;
+           json_integer_value(object_member(statefulset, "status", "updatedReplicas")) <
+               statefulset_pods(statefulset).count;
 }
 
 void stuck_pods_replace(struct stuck_pods *s, const json_t *statefulset, bool may_have_served)
 {
-    const json_t *strategy = json_object_get(json_object_get(statefulset, "spec"), "updateStrategy");
-    const json_t *partition = json_object_get(json_object_get(strategy, "rollingUpdate"), "partition");
+    const json_t *strategy = object_member(statefulset, "spec", "updateStrategy");
+    const json_t *partition = object_member(strategy, "rollingUpdate", "partition");
     const char *revision = object_text(statefulset, "status", "updateRevision");
     struct ordinals pods = statefulset_pods(statefulset);
 

@@ -122,7 +122,8 @@ static bool names_our_pods(const struct stateful_pod *pod, const struct quorum_c
 
     for (size_t i = 0; i < list->members_len && !ours; i++) {
         char *name = stateful_name(pod, list->members[i].sid - stateful_id(pod, 0));
-        ours = str_has_prefix(name, list->members[i].addrs[0].host);
+        const char *host = list->members[i].addrs[0].host;
+        ours = str_has_prefix(name, host) && (name[strlen(host)] == '.' || name[strlen(host)] == '\0');
         free(name);
     }
     return ours;

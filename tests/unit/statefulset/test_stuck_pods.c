@@ -1,8 +1,6 @@
 /* Which pods an updated pod deletes. */
-#include "unit.h"
+#include "rig.h"
 
-#include "base/str.h"
-#include "object.h"
 #include "stuck_pods.h"
 
 struct rollout {
@@ -11,37 +9,32 @@ struct rollout {
     int partition;                                           /* -1: the strategy OnDelete */
     bool may_have_served;
     const char *deleted;
+    const char *racing; /* a pod that changes after it was read */
 };
 
-static const struct rollout *rollout;
-static struct wr deleted;
+static const char *const paths[] = { SHOP "/pods/zk-0", SHOP "/pods/zk-1", SHOP "/pods/zk-2" };
 
-/* meson.build makes the linker use this instead of kube_call. */
-void fake_call(struct kube_caller *c, const char *method, const char *path, const json_t *body, kube_answer_fn answer,
-               void *data) __asm__("__wrap_kube_call");
-
-void fake_call(struct kube_caller *c, const char *method, const char *path, const json_t *body, kube_answer_fn answer,
-               void *data)
+static void begin_rollout(const struct rollout *r)
 {
-    const char *revision = str_has_suffix(path, "-2") ? rollout->own_revision : rollout->revision;
-    json_t *pod = json_pack("{s:{s:s, s:{s:s}}, s:{s:[{s:s, s:s}, {s:s, s:s}], s:[{s:s, s:{s:{}}}]}}", "metadata",
-                            "resourceVersion", "7", "labels", "controller-revision-hash", revision, "status",
-                            "conditions", "type", "PodScheduled", "status", "True", "type", "Ready", "status",
-                            rollout->ready, "containerStatuses", "name", "quoll", "state", rollout->container);
-
-    assert_true(str_has_prefix(path, "/api/v1/namespaces/shop/pods/zk-"));
-    if (strcmp(method, "DELETE") == 0) {
-        assert_string_equal(object_text(body, "preconditions", "resourceVersion"), "7");
-        wr_text(&deleted, strrchr(path, '-') + 1);
-    }
-    answer(data, &(struct kube_answer){ 200, pod, "" });
-    json_decref(pod);
+    rig_reset(2);
+    rig.racing = r->racing;
+    rig_merge(SET, "{'status': {'updateRevision': 'new', 'updatedReplicas': 1}}");
+    if (r->partition >= 0)
+        rig_merge(SET, "{'spec': {'updateStrategy': {'rollingUpdate': {'partition': %d}}}}", r->partition);
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        rig_merge(paths[i],
+                  "{'metadata': {'labels': {'controller-revision-hash': '%s'}}, 'status': {"
+                  "'conditions': [{'type': 'PodScheduled', 'status': 'True'}, {'type': 'Ready', 'status': '%s'}],"
+                  "'containerStatuses': [{'name': 'mesh', 'state': {'running': {}}},"
+                  "{'name': 'quoll', 'state': {'%s': {}}}]}}",
+                  i == 2 ? r->own_revision : r->revision, r->ready, r->container);
 }
 
 static void test_only_outdated_pods_that_cannot_serve_are_deleted(void **state)
 {
     static const struct rollout cases[] = {
         { "stuck", "new", "old", "False", "running", 0, false, "10" },
+        { "changed", "new", "old", "False", "running", 0, false, "0", SHOP "/pods/zk-1" },
         { "ready", "new", "old", "True", "running", 0, false, "" },
         { "updated", "new", "new", "False", "running", 0, false, "" },
         { "unknown revision", "new", "", "False", "running", 0, false, "" },
@@ -54,18 +47,12 @@ static void test_only_outdated_pods_that_cannot_serve_are_deleted(void **state)
     char name[] = "zk", ns[] = "shop";
     const struct stateful_pod pod = { .set = name, .ns = ns, .ordinal = 2 };
 
-    for (rollout = cases; rollout < cases + ARRAY_LEN(cases); rollout++) {
-        json_t *set =
-            json_pack("{s:{s:i, s:{s:{s:o*}}}, s:{s:s, s:i}}", "spec", "replicas", 3, "updateStrategy", "rollingUpdate",
-                      "partition", rollout->partition < 0 ? NULL : json_integer(rollout->partition), "status",
-                      "updateRevision", "new", "updatedReplicas", 1);
-
-        print_message("case: %s\n", rollout->name);
-        deleted = wr_init(0);
-        stuck_pods_replace(&(struct stuck_pods){ .pod = &pod }, set, rollout->may_have_served);
-        assert_string_equal(wr_cstr(&deleted), rollout->deleted);
-        wr_done(&deleted);
-        json_decref(set);
+    for (const struct rollout *r = cases; r < cases + ARRAY_LEN(cases); r++) {
+        print_message("case: %s\n", r->name);
+        begin_rollout(r);
+        stuck_pods_replace(&(struct stuck_pods){ .pod = &pod }, rig_object(SET), r->may_have_served);
+        for (int i = 0; i < (int)ARRAY_LEN(paths); i++)
+            assert_int_equal(!rig_object(paths[i]), strchr(r->deleted, '0' + i) != NULL);
     }
 }
 
@@ -75,5 +62,5 @@ int main(void)
         cmocka_unit_test(test_only_outdated_pods_that_cannot_serve_are_deleted),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, rig_teardown);
 }
