@@ -14,7 +14,7 @@ DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
 .PHONY: run run-kubernetes check test test-sim test-rules test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball wheel release chaos bench sim fuzz lint format install clean deps
-.PHONY: test-shipped test-long test-runbooks
+.PHONY: test-shipped test-long test-runbooks test-full-disks
 
 run:
 	@scripts/deps run
@@ -69,9 +69,15 @@ test-runbooks:
 	@scripts/deps test
 	@RUNBOOK_SEEDS=1-100 scripts/test tests/integration/storage/test_runbooks.py
 
+# Every combination of a small disk and a way of purging; CI runs a third of them.
+test-full-disks:
+	@scripts/deps test
+	@QUOLL_WHOLE_GRID=1 scripts/test tests/integration/storage/test_disk_beside_apache.py
+
 # The whole path with a real kube-apiserver, which is fetched once into ~/.cache/quoll-kube.
 test-kube: build
 	@scripts/deps kube
+	@scripts/build $(BUILD) -Dtests=true quoll drivers
 	@QUOLL_TEST_SECONDS=$${QUOLL_TEST_SECONDS:-1800} $(PYTEST) -s tests/kube
 
 # Real servers under faults; tests/chaos/README.md describes the parts. Needs root, for network namespaces.
@@ -91,6 +97,8 @@ chaos_libraries = for k in $(CHAOS_KINDS); do tests/chaos/run.py --kinds $$k --s
 chaos_partitions = for n in $(CHAOS_SERVERS); do tests/chaos/netns.py --servers $$n --seconds $(CHAOS_SECONDS); done
 chaos_locks = tests/chaos/locks.py --seconds $(CHAOS_SECONDS)
 chaos_power = tests/chaos/power.py --seconds $(CHAOS_SECONDS)
+chaos_power-mutants = tests/chaos/power_mutants.py
+chaos_stability = tests/chaos/stability.py --seconds $(CHAOS_SECONDS)
 chaos_soak = tests/chaos/soak.py --seconds $(CHAOS_SECONDS)
 chaos_comparison = for k in $(CHAOS_COMPARED); do tests/chaos/comparison.py --kinds $$k --release $(CHAOS_RELEASE) $(CHAOS_TROUBLES); done
 chaos:

@@ -31,6 +31,8 @@ jobs:
       - name: Install make, and git, which the checkout and the linters need
         run: apt-get update -qq && apt-get install -y -qq --no-install-recommends git make ca-certificates
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the chart is compared with that of an earlier release
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: matrix.target == 'test-shipped'
         uses: mamba-org/setup-micromamba@v2

@@ -1,11 +1,13 @@
 """A pytest plugin that appends a line of JSON for each test to the file --results, which scripts/test reads."""
 import contextlib
+import fnmatch
 import json
 import os
 import pathlib
 
 import pytest
 
+from harness.paths import TOP
 from harness.stages import stage_of_item
 
 
@@ -80,6 +82,18 @@ class Recorder:
             print(json.dumps(result), file=file)
 
 
+class SkipCheck:
+    """Applies tests/skips.txt to a run in CI whose results scripts/test does not read."""
+
+    def pytest_sessionfinish(self, session):
+        terminal = session.config.pluginmanager.get_plugin("terminalreporter")
+        allowed = (TOP / "tests/skips.txt").read_text().splitlines()
+        for report in terminal.stats.get("skipped", []):
+            if not any(fnmatch.fnmatchcase(report.nodeid, name) for name in allowed):
+                terminal.write_line(f"unexpected skip: {report.nodeid}: {report.longrepr[2]}")
+                session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
+
+
 def pytest_addoption(parser):
     parser.addoption("--results", metavar="FILE", help="append the outcome and the CPU time of each test to this file")
 
@@ -89,3 +103,5 @@ def pytest_configure(config):
         config.pluginmanager.register(Meter())
         if not hasattr(config, "workerinput"):
             config.pluginmanager.register(Recorder(path))
+    elif os.environ.get("CI") and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(SkipCheck())

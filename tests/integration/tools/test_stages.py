@@ -75,6 +75,24 @@ def test_a_failed_extended_part_fails_the_run_and_does_not_stop_the_next(tmp_pat
     assert run.returncode == 1 and "fuzz: FAILED" in run.stdout and "long: passed" in run.stdout
 
 
+def test_an_extended_part_fails_for_an_unlisted_skip(tmp_path, monkeypatch):
+    (tmp_path / "scripts").mkdir()
+    (tmp_path / "test_outcomes.py").write_text(OUTCOMES)
+    pytest = " ".join([*runner.PYTEST, "-p", "harness.recording"])
+    (tmp_path / "Makefile").write_text(f"test-kube:\n\t{pytest} -k skips\ntest-programs:\n\t{pytest} -k passes\n")
+    monkeypatch.setenv("PYTHONPATH", str(TOP / "tests"))
+    monkeypatch.delenv("CI", raising=False)
+    script = shutil.copy(TOP / "scripts/test-extended", tmp_path / "scripts")
+    output = subprocess.run(["bash", script, "kubernetes", "programs"], capture_output=True, text=True).stdout
+    assert "unexpected skip" in output and "kubernetes: FAILED" in output and "programs: passed" in output
+
+
+def test_the_workflows_check_out_the_history_of_earlier_charts_and_releases():
+    for name in "ci.yml", "extended.yml":
+        steps = yaml.safe_load((TOP / ".github/workflows" / name).read_text())["jobs"]["test"]["steps"]
+        assert any(step.get("with") == {"fetch-depth": 0} for step in steps), name
+
+
 def test_every_unit_test_file_is_built(build_dir):
     built = {(build_dir / c["file"]).resolve() for c in json.loads((build_dir / "compile_commands.json").read_text())}
     assert not set(TOP.glob("tests/unit/*/test_*.c")) - built
