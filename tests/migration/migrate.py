@@ -53,6 +53,7 @@ class Member(ZkServer):
     def __init__(self, build_dir, base, myid, servers):
         super().__init__(base / f"server{myid}")
         self.build_dir, self.myid, self.kind = build_dir, myid, APACHE
+        self.got_fuzzy_snapshot = False
         self.config = self.datadir / "zoo.cfg"
         for name in ("data", "log"):
             (self.datadir / name).mkdir()
@@ -120,7 +121,7 @@ class Migration:
             differ = sorted(p for p in tree.keys() | trees[0].keys() if tree.get(p) != trees[0].get(p))
             wrong += [f"{p}: server {m.myid} ({m.kind}) has {tree.get(p)}, server 1 {trees[0].get(p)}" for p in differ[:3]]
         wrong += self.compare_sessions()
-        assert_digests_agree([m for m in self.members if not m.logged_twice()])
+        assert_digests_agree([m for m in self.members if not m.logged_twice() and not m.got_fuzzy_snapshot])
         self.load.figures.restart_gap()
         self.load.gate.reopen()
         assert not wrong, "\n".join(wrong)
@@ -152,8 +153,10 @@ class Migration:
         self.progress()
         gap = self.load.figures.restart_gap()
         self.worst_gap = max(self.worst_gap, gap)
-        nodes = self.compare()
         way = last_way(LEARNED, said.text()) or "as leader"
+        # Apache's leader keeps writing while it sends a snapshot, and Apache's learner counts the overlap as digest mismatches.
+        m.got_fuzzy_snapshot = way == "SNAP" and kind == leader.kind == APACHE
+        nodes = self.compare()
         kinds = "".join(x.kind[0] for x in self.members)
         self.line(f"server {m.myid}{' (leader)' if was_leader else ''} is {kind} now, synchronised {way}; ensemble {kinds}, "
                   f"{leader.myid} ({leader.kind}) leads; {nodes} nodes equal on 3 servers; longest time without a write {gap * 1000:.0f} ms")
