@@ -42,6 +42,7 @@ class Config(Followed):
     """
 
     _lib_wait = lib.quoll_config_wait
+    _shares_client = True
 
     def __init__(self, root: str, client: Client | None = None) -> None:
         self.root = root
@@ -84,7 +85,8 @@ class Config(Followed):
 
         Values are str or bytes, and None deletes the key. Other types raise TypeError: format numbers yourself.
         """
-        client, ops = self.client, tuple(_change(key, value) for key, value in changes.items())
+        client = self._object.client._in_this_process()
+        ops = tuple(_change(key, value) for key, value in changes.items())
         arguments = c_string(self.root), op_array(ops), len(ops), field(message)
         client._check(blocking(lambda: int(lib.quoll_config_put(client.c, *arguments)), for_requests), self.root)
 

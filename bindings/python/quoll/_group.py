@@ -26,6 +26,7 @@ class Group(Followed):
     """
 
     _lib_wait = lib.quoll_group_wait
+    _shares_client = True
 
     def __init__(self, path: str, id: str | None = None, value: Data = b"", client: Client | None = None) -> None:
         data = all_bytes(value)

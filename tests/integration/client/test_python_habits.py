@@ -72,10 +72,21 @@ def test_what_keeps_a_member_away_is_logged(quoll, zk, caplog):
 def test_close_ends_only_a_client_that_the_object_opened(quoll, zk, kind):
     zk.ensure_path("/empty")
     with getattr(quoll, kind)("/empty") as owner:
-        getattr(quoll, kind)("/empty", client=owner.client).close()
-        assert owner.client.exists("/empty")
+        if kind == "Config":
+            owner.put({"key": "value"})
     assert not owner.client.close.alive and repr(owner) == f"<quoll.{kind} '/empty', closed>"
-    assert getattr(quoll, kind)("/empty").client.exists("/empty")
+    with getattr(quoll, kind)("/empty").client as client:
+        getattr(quoll, kind)("/empty", client=client).close()
+        assert client.exists("/empty")
+
+
+@pytest.mark.parametrize("kind", ("Config", "Group"))
+def test_close_keeps_the_locks_of_a_client_that_the_program_shares(quoll, zk, kind):
+    zk.ensure_path("/empty")
+    owner = getattr(quoll, kind)("/empty")
+    with owner.client as client, quoll.Lock("/shared-lock", client):
+        owner.close()
+        assert zk.get_children("/shared-lock") and client.exists("/empty")
 
 
 def test_a_client_may_be_closed_during_another_threads_call(quoll, server):
