@@ -146,7 +146,7 @@ static void sweep_sent(struct sweep_item *it, int rc)
 /* The beginning of a callback. Ends the item if the sweep is over or the znode is gone. */
 static bool sweep_continues(struct sweep_item *it, const struct quoll_result *res)
 {
-    if (client_is_outage(res->err))
+    if (client_is_outage(res->err) || res->err == QUOLL_THROTTLED)
         sweep_abort(it->sweep);
     if (it->sweep->s && res->err != QUOLL_NO_NODE)
         return true;
