@@ -47,6 +47,15 @@ static void test_one_contradiction_voids_the_proof(void **state)
         { "only one ID", { 0, HERE, 1 }, { 7, HERE, 1 }, KINSHIP_POSSIBLE },
         { "neither", { 0, HERE, 1 }, { 0, HERE, 1 }, KINSHIP_POSSIBLE },
         { "another ID", { 7, HERE, 1, { 5 } }, { 8, HERE, 1, { 5 } }, KINSHIP_NONE },
+        { "another upper half of the ID", { 7, HERE, 1 }, { UINT64_C(0x100000007), HERE, 1 }, KINSHIP_NONE },
+        { "only the earlier ID", { 7, HERE, 1 }, { 0, HERE, 1 }, KINSHIP_POSSIBLE },
+        { "the ID of another kind of server", { 7, "", 1 }, { 7, HERE, 1 }, KINSHIP_NONE },
+        { "a contradiction before a common write", { 7, HERE, 1, { 5, 6 } }, { 7, HERE, 1, { 4, 6 } }, KINSHIP_NONE },
+        { "the same time with another zxid", { 7, HERE, 1, { 5 } }, { 7, HERE, 1, { 0, 5 } }, KINSHIP_NONE },
+        { "other hosts since before the backup",
+          { 7, HERE, 2, { 5 } },
+          { 7, "server.1=b:2888:3888:participant\nversion=100000001", 2, { 5 } },
+          KINSHIP_NONE },
         { "a copied standalone server", { 7, "", 0, { 5 } }, { 8, "", 0, { 5 } }, KINSHIP_MOVED },
         { "a clone that has diverged", { 7, HERE, 1, { 5, 6 } }, { 7, HERE, 1, { 5, 7 } }, KINSHIP_NONE },
         { "a write that the earlier lacks", { 7, HERE, 1 }, { 7, HERE, 1, { 5 } }, KINSHIP_NONE },
@@ -95,12 +104,42 @@ static void test_an_earlier_restore_of_a_backup_is_recognized(void **state)
     }
 }
 
+static void test_a_different_update_at_the_last_zxid_voids_the_proof(void **state)
+{
+    struct lineage *both[2];
+
+    for (int i = 0; i < 2; i++) {
+        both[i] = lineage_of(&(struct sketch){ 7, "", 0, { 5 } }, 10 + i);
+        lineage_add(both[i],
+                    &(struct tree_image){ .path = jstr_of("/a/x"), .stat = { .czxid = 3, .mzxid = 10, .mtime = i } });
+    }
+    assert_int_equal(lineage_compare(both[0], both[1]), KINSHIP_NONE);
+    assert_int_equal(lineage_compare(both[1], both[0]), KINSHIP_NONE);
+    lineage_free(both[0]);
+    lineage_free(both[1]);
+}
+
+static void test_an_emptied_server_does_not_continue_a_backup(void **state)
+{
+    for (int standalone = 0; standalone <= 1; standalone++) {
+        const char *members = standalone ? "" : HERE;
+        struct lineage *earlier = lineage_of(&(struct sketch){ 7, members, 1, { 5 } }, 10);
+        struct lineage *later = lineage_of(&(struct sketch){ 7, members, 1 }, standalone ? 20 : 10);
+        lineage_add(later, &(struct tree_image){ .path = jstr_of(""), .stat.cversion = 9 });
+        assert_int_equal(lineage_compare(earlier, later), KINSHIP_NONE);
+        lineage_free(earlier);
+        lineage_free(later);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_one_contradiction_voids_the_proof),
         cmocka_unit_test(test_new_znodes_continue_a_backup_only_if_the_root_counted_the_old_ones),
         cmocka_unit_test(test_an_earlier_restore_of_a_backup_is_recognized),
+        cmocka_unit_test(test_a_different_update_at_the_last_zxid_voids_the_proof),
+        cmocka_unit_test(test_an_emptied_server_does_not_continue_a_backup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

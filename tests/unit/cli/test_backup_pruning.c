@@ -1,6 +1,8 @@
 /* Which files `quoll snapshot save --keep` deletes. */
 #include "../tree/util.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "../datadir/remove_tree.h"
@@ -14,11 +16,13 @@ enum { OURS = 7, OTHER = 8, NO_ID = 0, NEW_ZXID = 5 };
 static struct arena arena;
 static const char *dir;
 static bool save_fails;
+static int same_second_origin; /* of a backup that has the name of the new one; -1: there is none */
 
 static int create_directory(void **state)
 {
     arena = arena_init();
     save_fails = false;
+    same_second_origin = -1;
     dir = mkdtemp(arena_printf(&arena, "/tmp/quoll-backups-XXXXXX"));
     return !dir;
 }
@@ -63,6 +67,8 @@ int fake_save(const char *address, const char *path, const struct backup_namer *
     struct lineage *lineage;
 
     assert_int_equal(lineage_read(download, 0, &lineage), 0);
+    if (same_second_origin >= 0)
+        put_backup(strrchr(path, '/') + 1, (uint64_t)same_second_origin, 1);
     const char *chosen = namer->fn(namer->data, lineage);
     return save_fails || rename(download, chosen) < 0 ? EXIT_FAILED : EXIT_OK;
 }
@@ -78,6 +84,9 @@ static void test_only_proven_backups_of_the_series_count_and_are_deleted(void **
     const char *kept[] = {
         put_backup("quoll-20190101T000000Z.snapshot.saved", OURS, 1),
         put_backup("quoll-20190101T000000Z-0123abcd.snapshot", OURS, 1),
+        put_backup("quoll-20190101T000000Z-mine.snapshot", OURS, 1),
+        put_backup("quoll-20190101T00000Z.snapshot", OURS, 1),
+        put_backup("my-quoll-20190101T000000Z.snapshot", OURS, 1),
         put_daily(2, NO_ID, 1),
         put_daily(3, OTHER, 1),
         put_daily(4, OURS, 2),
@@ -122,6 +131,77 @@ static void test_a_restore_does_not_choose_between_ensembles(void **state)
     assert_int_equal(backup_series_newest(dir, &chosen), EXIT_USAGE);
 }
 
+static void test_exactly_the_requested_number_remains(void **state)
+{
+    static const int keeps[] = { 0, 5, 4, 3, 2, 1 };
+
+    for (size_t i = 0; i < 2 * ARRAY_LEN(keeps); i++) {
+        struct strs left = { 0 };
+        int keep = keeps[i / 2];
+        for (int day = 1; day <= 3; day++)
+            put_daily(day, OURS, i % 2 ? NEW_ZXID : day); /* an idle ensemble repeats its zxid */
+        assert_int_equal(backup_series_save("", dir, keep), EXIT_OK);
+        backup_series_list(dir, &left);
+        assert_int_equal(left.len, keep ? MIN(keep, 4) : 4);
+        assert_null(strstr(left.items[0], "quoll-2020"));
+        assert_int_equal(unlink(left.items[0]), 0);
+        strs_done(&left);
+    }
+}
+
+static void test_later_data_outlasts_the_new_backup(void **state)
+{
+    const char *ahead = put_daily(1, OURS, NEW_ZXID + 1);
+
+    assert_int_equal(backup_series_save("", dir, 1), EXIT_OK);
+    assert_true(remains(ahead));
+}
+
+static void test_a_backup_of_the_same_second_is_replaced_only_with_proof(void **state)
+{
+    for (int origin = NO_ID; origin <= OURS; origin += OURS) {
+        struct strs left = { 0 };
+        same_second_origin = origin;
+        assert_int_equal(backup_series_save("", dir, 1), EXIT_OK);
+        backup_series_list(dir, &left);
+        assert_int_equal(left.len, origin == OURS ? 1 : 2);
+        for (size_t i = 0; i < left.len; i++)
+            assert_int_equal(unlink(left.items[i]), 0);
+        strs_done(&left);
+    }
+}
+
+/* The mark of a verified backup is in its size and modification time. */
+static void test_a_foreign_backup_with_our_mark_neither_counts_nor_is_deleted(void **state)
+{
+    const char *paths[] = { put_daily(1, OURS, 1), put_daily(2, OURS, 2), put_daily(3, OURS, 3) };
+    struct strs all = { 0 };
+    struct stat marked;
+
+    assert_int_equal(backup_series_save("", dir, 9), EXIT_OK);
+    backup_series_list(dir, &all);
+    assert_int_equal(unlink(all.items[0]), 0);
+    strs_done(&all);
+    assert_int_equal(stat(paths[1], &marked), 0);
+    assert_int_equal(
+        utimensat(AT_FDCWD, put_daily(2, OTHER, 2), (struct timespec[]){ marked.st_atim, marked.st_mtim }, 0), 0);
+    assert_int_equal(backup_series_save("", dir, 3), EXIT_OK);
+    assert_true(remains(paths[0]) && remains(paths[1]));
+}
+
+static void test_a_second_restore_needs_the_exact_name_of_its_successor(void **state)
+{
+    static const char *const answers[] = {
+        "quoll-20200102T000000Z.snapshot", "", "true", "quoll-20200102", "quoll-20200101T000000Z.snapshot",
+        "quoll-20200102T000000Z.snapshot2"
+    };
+    const char *named = put_daily(1, OURS, 1);
+
+    put_daily(2, OTHER, INT64_C(1) << 60);
+    for (size_t i = 0; i < ARRAY_LEN(answers); i++)
+        assert_int_equal(backup_series_check_named(named, answers[i]), i == 0 ? EXIT_OK : EXIT_USAGE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -130,6 +210,14 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_newest_by_name_and_by_zxid_remain, create_directory, remove_directory),
         cmocka_unit_test_setup_teardown(test_a_failed_backup_deletes_nothing, create_directory, remove_directory),
         cmocka_unit_test_setup_teardown(test_a_restore_does_not_choose_between_ensembles, create_directory,
+                                        remove_directory),
+        cmocka_unit_test_setup_teardown(test_exactly_the_requested_number_remains, create_directory, remove_directory),
+        cmocka_unit_test_setup_teardown(test_later_data_outlasts_the_new_backup, create_directory, remove_directory),
+        cmocka_unit_test_setup_teardown(test_a_backup_of_the_same_second_is_replaced_only_with_proof, create_directory,
+                                        remove_directory),
+        cmocka_unit_test_setup_teardown(test_a_foreign_backup_with_our_mark_neither_counts_nor_is_deleted,
+                                        create_directory, remove_directory),
+        cmocka_unit_test_setup_teardown(test_a_second_restore_needs_the_exact_name_of_its_successor, create_directory,
                                         remove_directory),
     };
 

@@ -447,6 +447,63 @@ static void test_back_off(void **state)
     informer_free(w.inf);
 }
 
+/* Plays a failed list, either as the first one or after one that had an object. */
+static void expect_not_listed(enum kube_kind kind, bool optional, bool again, const struct step *failure)
+{
+    struct world w = { .now_ms = 1000 };
+
+    w.inf = informer_new(&(struct informer_options){ .kind = kind,
+                                                     .ns = "d",
+                                                     .optional = optional,
+                                                     .page_limit = 500,
+                                                     .backoff_min_ms = 800,
+                                                     .watch_timeout_min_s = 300,
+                                                     .watch_grace_ms = 30000,
+                                                     .sink = { &w, on_upsert, on_remove, on_synced, on_problem } });
+    informer_start(w.inf, w.now_ms);
+    drain(&w);
+    if (again) {
+        play_step(&w, &(struct step){ LIST, LISTED("10", OBJ("a", "1")) });
+        informer_confirm(w.inf, w.now_ms);
+        drain(&w);
+    }
+    w.trace[0] = '\0';
+    if (failure->op == CUT)
+        play_step(&w, &(struct step){ STREAM, LISTED("20", "") });
+    play_step(&w, failure);
+    if (kind == KUBE_ENDPOINT_SLICE && failure->n == 404)
+        play_step(&w, failure); /* the beta version */
+    if (strstr(w.trace, "synced") || strstr(w.trace, "-d/a"))
+        fail_msg("%d %s: %s", failure->n, failure->text, w.trace);
+    assert_int_equal(informer_is_unconfirmed(w.inf), again);
+    informer_free(w.inf);
+}
+
+static void test_a_failed_list_is_not_an_empty_one(void **state)
+{
+    static const struct step failures[] = {
+        { REFUSE, LISTED("20", ""), 206 },
+        { REFUSE, LISTED("20", ""), 302 },
+        { REFUSE, LISTED("20", ""), 401 },
+        { REFUSE, LISTED("20", ""), 403 },
+        { REFUSE, LISTED("20", ""), 404 },
+        { REFUSE, LISTED("20", ""), 410 },
+        { REFUSE, LISTED("20", ""), 429 },
+        { REFUSE, LISTED("20", ""), 500 },
+        { CUT, "reset" },
+        { LIST, "{'items':[]}" },
+        { LIST, LISTED("", "") },
+        { LIST, LISTED("20", "{'metadata':?}") },
+        { LIST, "{'metadata':{'resourceVersion':'20'},'items':{}}" },
+        { LIST, "{'metadata':{'resourceVersion':'20','continue':'t'},'items':[]}" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(failures); i++)
+        for (enum kube_kind kind = KUBE_SERVICE; kind <= KUBE_POD; kind++)
+            for (int flags = 0; flags < 4; flags++)
+                expect_not_listed(kind, flags & 1, flags & 2, &failures[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -468,6 +525,7 @@ int main(void)
         cmocka_unit_test(test_refusal_counts),
         cmocka_unit_test(test_pods),
         cmocka_unit_test(test_back_off),
+        cmocka_unit_test(test_a_failed_list_is_not_an_empty_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -483,6 +483,13 @@ static void test_an_object_with_one_similar_label_is_not_deleted(void **state)
     } cases[] = {
         { false, FORMAT_MANAGED_BY, PUBLISH_MANAGED_BY "2" },
         { false, PUBLISH_REGISTRY_LABEL, "1-23" },
+        { false, FORMAT_MANAGED_BY, "quoll" },
+        { false, FORMAT_MANAGED_BY, "" },
+        { false, PUBLISH_REGISTRY_LABEL, "1-" },
+        { false, PUBLISH_REGISTRY_LABEL, "" },
+        { true, FORMAT_MANAGED_BY, "" },
+        { true, "kubernetes.io/service-name", "we" },
+        { true, "endpointslice.kubernetes.io/managed-by", "" },
         { true, PUBLISH_REGISTRY_LABEL, "1-23" },
         { true, "kubernetes.io/service-name", "web-1" },
         { true, "endpointslice.kubernetes.io/managed-by", PUBLISH_MANAGED_BY "2" },
@@ -515,6 +522,34 @@ static void test_a_deletion_names_the_version_that_was_judged(void **state)
     world_done(&w);
 }
 
+static void test_a_copy_with_a_similar_name_is_not_managed(void **state)
+{
+    static const char *const names[] = { "web", "web2", "we", "my-web" };
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        json_t *object =
+            json_pack("{s:{s:s, s:{s:s}, s:{s:s}}}", "metadata", "name", names[i], "labels", FORMAT_MANAGED_BY,
+                      PUBLISH_MANAGED_BY, "annotations", PUBLISH_SOURCE, "/services/web");
+        assert_int_equal(publish_is_managed(object), i == 0);
+        assert_false(publish_is_ours(&(struct publish_view){ .registry = "1-2", .former = "3-4" }, object));
+        json_decref(object);
+    }
+}
+
+static void test_the_slice_of_a_deleted_service_waits_like_any_other(void **state)
+{
+    for (int unclear = 0; unclear <= 1; unclear++) {
+        struct world w;
+        world_init(&w);
+        add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+        (void)run(&w);
+        publish_view_put(&w.v.services, "web", NULL);
+        w.v.may_remove = w.s.unclear = unclear;
+        assert_string_equal(run(&w), "+ Service zk/web; + EndpointSlice zk/web-2 +10.0.0.1; ");
+        world_done(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -534,6 +569,8 @@ int main(void)
         cmocka_unit_test(test_slice_of_the_controller),
         cmocka_unit_test(test_late_answers_count_for_nothing),
         cmocka_unit_test(test_56_many_endpoints),
+        cmocka_unit_test(test_a_copy_with_a_similar_name_is_not_managed),
+        cmocka_unit_test(test_the_slice_of_a_deleted_service_waits_like_any_other),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

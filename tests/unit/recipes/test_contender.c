@@ -259,6 +259,24 @@ static void test_smallest_limit_applies(void **state)
     contender_free(c);
 }
 
+static void test_a_lost_create_deletes_only_znodes_with_the_whole_uuid(void **state)
+{
+    static const char own[] = "_c_" OWN "-lock-0000000003";
+    static const char *const there[] = { "_c_29125da2-0000-4000-8000-000000000002-lock-0000000001",
+                                         "q29125da2000040008000000000000002__lock__0000000002", own, "leases" };
+    struct contender *c = contender_new("/lock", OWN, false, 1);
+
+    contender_session(c, 4000);
+    assert_int_equal(contender_next(c, 1000).ask, ASK_CREATE);
+    contender_answer(c, &(struct contender_answer){ .err = QUOLL_CONNECTION_LOSS }, 0);
+    answer(c, ASK_SYNC, there, ARRAY_LEN(there));
+    struct contender_request r = contender_next(c, 1000);
+    assert_int_equal(r.ask, ASK_DELETE);
+    assert_int_equal(r.count, 1);
+    assert_string_equal(r.paths[0] + strlen("/lock/"), own);
+    contender_free(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(test_16_17_numbers),
@@ -270,7 +288,8 @@ int main(void)
                                         cmocka_unit_test(test_14_no_room_after_all),
                                         cmocka_unit_test(test_semaphore_yields_to_a_lock),
                                         cmocka_unit_test(test_lock_waits_for_leases),
-                                        cmocka_unit_test(test_smallest_limit_applies) };
+                                        cmocka_unit_test(test_smallest_limit_applies),
+                                        cmocka_unit_test(test_a_lost_create_deletes_only_znodes_with_the_whole_uuid) };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

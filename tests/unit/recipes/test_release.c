@@ -322,6 +322,28 @@ static void test_merge(void **state)
     }
 }
 
+static void test_only_records_before_the_last_hundred_expire(void **state)
+{
+    static const char *const paths[] = { LOG "/0000000050", LOG "/0000000051",  LOG "/0000000051/0", LOG "/0000000052",
+                                         LOG "/0000000150", LOG "2/0000000050", ROOT "2/key",        ROOT };
+    struct release_state s = { .last = 150 };
+    struct values all = { 0 };
+    char *trees[RELEASE_TREES];
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        put(&all, paths[i], "{}", &open_acl);
+    release_state_trees(&s, ROOT, trees);
+    release_state_take(&s, trees, &all);
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        assert_int_equal(values_znode(&s.oldest, paths[i]) != NULL, i < 3);
+    assert_int_equal(s.values.len, 1);
+    for (size_t i = 0; i < RELEASE_TREES; i++)
+        free(trees[i]);
+    release_state_done(&s);
+    values_done(&all);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -333,6 +355,7 @@ int main(void)
         cmocka_unit_test_setup(test_too_large_to_read, start),
         cmocka_unit_test(test_no_note),
         cmocka_unit_test(test_merge),
+        cmocka_unit_test(test_only_records_before_the_last_hundred_expire),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -142,6 +142,17 @@ static void test_processes(void **state)
     free(self);
 }
 
+static void test_an_api_server_is_known_by_both_its_address_and_its_ca(void **state)
+{
+    char *ids[] = { identity_of_server("https://a", buf_str("1")), identity_of_server("https://a", buf_str("2")),
+                    identity_of_server("https://b", buf_str("1")) };
+
+    assert_string_not_equal(ids[0], ids[1]);
+    assert_string_not_equal(ids[0], ids[2]);
+    for (size_t i = 0; i < ARRAY_LEN(ids); i++)
+        free(ids[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -149,6 +160,7 @@ int main(void)
         cmocka_unit_test(test_former_names),
         cmocka_unit_test(test_manifests),
         cmocka_unit_test(test_processes),
+        cmocka_unit_test(test_an_api_server_is_known_by_both_its_address_and_its_ca),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

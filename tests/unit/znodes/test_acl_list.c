@@ -67,6 +67,29 @@ static void test_an_intersection_grants_what_both_grant(void **state)
     }
 }
 
+static void test_similar_identities_are_distinct(void **state)
+{
+    static const struct quoll_acl bob = { QUOLL_PERM_READ, "sasl", "bob" };
+    static const struct quoll_acl others[] = { { QUOLL_PERM_READ, "sasl", "bobby" },
+                                               { QUOLL_PERM_READ, "sasl", "bo" },
+                                               { QUOLL_PERM_READ, "sasl", "Bob" },
+                                               { QUOLL_PERM_READ, "digest", "bob" },
+                                               { QUOLL_PERM_READ, "sasl", "anyone" } };
+
+    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+        struct acl_list l = { 0 };
+        acl_list_intersect(&l, &bob, 1, &others[i], 1);
+        assert_int_equal(l.len, 0);
+        acl_list_grant(&l, &bob);
+        acl_list_grant(&l, &others[i]);
+        assert_false(acl_list_equal(l.items, l.len, &bob, 1));
+        assert_false(acl_list_equal(&bob, 1, l.items, l.len));
+        acl_list_revoke(&l, &others[i]);
+        assert_acl(&l, "sasl:bob:r");
+    }
+    assert_false(acl_list_equal(&bob, 1, &(struct quoll_acl){ QUOLL_PERM_ALL, "sasl", "bob" }, 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -74,6 +97,7 @@ int main(void)
         cmocka_unit_test(test_malformed_entries_are_refused),
         cmocka_unit_test(test_grant_merges_and_revoke_matches_a_whole_user),
         cmocka_unit_test(test_an_intersection_grants_what_both_grant),
+        cmocka_unit_test(test_similar_identities_are_distinct),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

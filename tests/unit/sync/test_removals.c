@@ -1,0 +1,442 @@
+/* What a running sync deletes and overwrites, in the registry and in every format. */
+#include "rig.h"
+
+#include "base/str.h"
+#include "kube/source.h"
+
+#define POD     BASE "/.pods/shop/web"
+#define FOREIGN "{\"managedBy\":\"quoll-sync2\",\"schema\":1}"
+#define OWNER   "quoll-sync.default"
+
+/* Patterns for the znodes that have the endpoint of "web". */
+static const char *const endpoints[] = { "/quoll/*/shop/web/web",       "/curator/web.shop/?*",
+                                         "/serverset/web.shop/?*",      "/nerve/web/?*",
+                                         "/dubbo/org.web/providers/?*", "/services/web.shop.*/?*" };
+
+static void restart_with(int kinds_of_web)
+{
+    rig_begin();
+    rig_start((struct sync_options){ 0 }, "uid");
+    rig_deliver(ALL_KINDS, "web2");
+    rig_deliver(kinds_of_web, "web");
+}
+
+static void expect_no_deletion(void)
+{
+    rig_run();
+    assert_deleted("");
+    assert_string_not_equal(fake_zk_data(WEB), "");
+    for (size_t i = 0; i < ARRAY_LEN(endpoints); i++)
+        assert_non_null(fake_zk_find(endpoints[i]));
+}
+
+static void expect_deletion_of_web(enum kube_kind kind)
+{
+    rig_run();
+    assert_null(strstr(fake_zk_deleted(), "web2"));
+    assert_int_equal(!fake_zk_data(POD), kind == KUBE_POD);
+    for (size_t i = 0; i < ARRAY_LEN(endpoints); i++)
+        assert_int_equal(!fake_zk_find(endpoints[i]), kind != KUBE_POD);
+}
+
+static int all_except(enum kube_kind kind)
+{
+    return ALL_KINDS & ~(kind == KUBE_NAMESPACE ? SERVICES : 1 << kind);
+}
+
+static void delete_web(enum kube_kind kind)
+{
+    rig_source->on_delete(rig_sync, kind, "shop", "web");
+}
+
+static void test_removals_wait_for_the_list_of_each_kind(void **state)
+{
+    for (enum kube_kind kind = 0; kind <= KUBE_POD; kind++) {
+        restart_with(all_except(kind));
+        rig_listed(~(1 << kind));
+        expect_no_deletion();
+        rig_listed(1 << kind);
+        expect_deletion_of_web(kind);
+        rig_end();
+    }
+}
+
+static void test_removals_wait_for_a_gap_in_each_kind(void **state)
+{
+    for (enum kube_kind kind = 0; kind <= KUBE_POD; kind++) {
+        restart_with(all_except(kind));
+        rig_source->on_gap(rig_sync, kind, true);
+        rig_listed(ALL_KINDS);
+        expect_no_deletion();
+        rig_source->on_gap(rig_sync, kind, false);
+        expect_deletion_of_web(kind);
+        rig_end();
+    }
+}
+
+static void test_removals_wait_for_the_list_of_their_namespace(void **state)
+{
+    for (enum kube_kind kind = KUBE_SERVICE; kind <= KUBE_POD; kind++) {
+        for (enum kube_listing listing = KUBE_PENDING; listing < KUBE_LISTED; listing++) {
+            restart_with(all_except(kind));
+            rig_source->on_listing(rig_sync, kind, "shop", listing);
+            rig_source->on_listing(rig_sync, kind, "shop2", KUBE_LISTED);
+            rig_listed(ALL_KINDS);
+            expect_no_deletion();
+            rig_source->on_listing(rig_sync, kind, "shop", KUBE_LISTED);
+            expect_deletion_of_web(kind);
+            rig_end();
+        }
+    }
+}
+
+static void test_an_unconfirmed_object_is_not_deleted(void **state)
+{
+    for (enum kube_kind kind = KUBE_SERVICE; kind <= KUBE_POD; kind++) {
+        restart_with(0);
+        rig_run_unchanged();
+        rig_source->on_forget(rig_sync, kind, "shop");
+        delete_web(kind);
+        expect_no_deletion();
+        rig_end();
+    }
+}
+
+static void test_an_unusable_object_keeps_its_znodes(void **state)
+{
+    static const struct {
+        enum kube_kind kind;
+        const char *patch; /* NULL: the source cannot read the object */
+    } cases[] = {
+        { KUBE_SERVICE },
+        { KUBE_ENDPOINT_SLICE },
+        { KUBE_POD },
+        { KUBE_SERVICE, "{\"spec\":{\"clusterIP\":\"x\"}}" },
+        { KUBE_SERVICE, "{\"metadata\":{\"annotations\":{\"quoll.dev/dubbo\":\"[{\"}}}" },
+        { KUBE_SERVICE, "{\"metadata\":{\"annotations\":{\"quoll.dev/address\":\"?\"}}}" },
+        { KUBE_SERVICE, "{\"metadata\":{\"annotations\":{\"quoll.dev/port\":\"?\"}}}" },
+        { KUBE_ENDPOINT_SLICE, "{\"endpoints\":5}" },
+        { KUBE_POD, "{\"status\":{\"podIPs\":[{\"ip\":\"x\"}]}}" },
+    };
+
+    for (size_t i = 0; i < 2 * ARRAY_LEN(cases); i++) {
+        enum kube_kind kind = cases[i / 2].kind;
+        const char *text = cases[i / 2].patch;
+        json_t *object = rig_object(kind, "web");
+        json_t *patch = json_loads(text ? text : "{\"spec\":null,\"endpoints\":[],\"status\":null}", 0, NULL);
+        print_message("case %zu\n", i);
+        restart_with(i % 2 ? ALL_KINDS : all_except(kind));
+        json_object_update_recursive(object, patch);
+        json_decref(patch);
+        rig_upsert(kind, object, !text);
+        assert_int_equal(rig_stats().skipped_objects, 1);
+        rig_listed(ALL_KINDS);
+        expect_no_deletion();
+        assert_non_null(strstr(fake_zk_data(WEB), "10.96.0.1"));
+        delete_web(kind);
+        expect_deletion_of_web(kind);
+        rig_end();
+    }
+}
+
+static void open_gap(void)
+{
+    rig_source->on_gap(rig_sync, KUBE_SERVICE, true);
+}
+
+/* The large Service needs a multi of its own, so the removals are in the next one. */
+static void test_a_gap_stops_the_removals_that_are_already_planned(void **state)
+{
+    json_t *large = rig_object(KUBE_SERVICE, "web2");
+
+    json_object_set_new(json_object_get(json_object_get(large, "metadata"), "labels"), "a",
+                        json_sprintf("%0600000d", 0));
+    restart_with(0);
+    rig_run_unchanged();
+    rig_upsert(KUBE_SERVICE, large, false);
+    delete_web(KUBE_SERVICE);
+    fake_zk.trap = (struct fake_trap){ "set " WEB "2", .before = open_gap };
+    rig_run();
+    assert_non_null(fake_zk_data(WEB "/web"));
+    rig_end();
+}
+
+static void test_a_deposed_leader_deletes_nothing(void **state)
+{
+    restart_with(0);
+    rig_run_unchanged();
+    fake_zk.lagging = true;
+    fake_zk_plant(LEADER "/other-0000000000", OPEN_ACL, true);
+    fake_zk_put(LEADER, "{\"epoch\":9}");
+    delete_web(KUBE_SERVICE);
+    expect_no_deletion();
+    rig_end();
+}
+
+static void test_a_standby_deletes_nothing(void **state)
+{
+    restart_with(0);
+    fake_zk_plant(LEADER "/other-0000000000", OPEN_ACL, true);
+    fake_zk.trap = (struct fake_trap){ "get " LEADER "/other-*", QUOLL_NO_AUTH };
+    rig_listed(ALL_KINDS);
+    expect_no_deletion();
+    fake_zk_remove(LEADER "/other-0000000000");
+    rig_deliver(PODS, "web");
+    expect_deletion_of_web(KUBE_SERVICE);
+    rig_end();
+}
+
+static void test_only_the_candidate_of_the_same_instance_is_evicted(void **state)
+{
+    rig_begin();
+    fake_zk_put(LEADER "/a-0000000000", "{\"instance\":\"pod-1\"}");
+    fake_zk_put(LEADER "/b-0000000001", "{\"instance\":\"pod-10\"}");
+    fake_zk_put(LEADER "/c-0000000002", "{\"instance\":\"pod-\"}");
+    rig_start((struct sync_options){ .instance = "pod-1" }, "uid");
+    rig_run();
+    assert_deleted(LEADER "/a-0000000000 ");
+    rig_end();
+}
+
+static void test_a_disconnected_cache_or_a_lost_source_stops_removals(void **state)
+{
+    for (int lost = 0; lost <= 1; lost++) {
+        restart_with(0);
+        rig_run_unchanged();
+        fake_zk.stale = lost ? NULL : "/";
+        rig_source->on_lost(rig_sync, lost);
+        rig_run();
+        delete_web(KUBE_SERVICE);
+        expect_no_deletion();
+        rig_end();
+    }
+}
+
+static void confirm_later(struct kube_source *source)
+{
+}
+
+static void test_a_new_leader_confirms_its_source_before_it_deletes(void **state)
+{
+    struct kube_source source = { &(struct kube_source_ops){ .confirm = confirm_later } };
+
+    restart_with(PODS);
+    sync_set_source(rig_sync, &source);
+    rig_listed(ALL_KINDS);
+    expect_no_deletion();
+    rig_source->on_confirmed(rig_sync);
+    expect_deletion_of_web(KUBE_SERVICE);
+    rig_end();
+}
+
+static void test_a_write_that_the_cache_has_missed_survives(void **state)
+{
+    static const char *const paths[] = { WEB, WEB "/web", "/curator/web.shop", "/dubbo/mapping/org.web" };
+
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        restart_with(0);
+        rig_run_unchanged();
+        fake_zk.lagging = true;
+        fake_zk_put(paths[i], FOREIGN);
+        delete_web(KUBE_SERVICE);
+        fake_time_pass(500);
+        fake_zk.lagging = false;
+        rig_run();
+        assert_non_null(fake_zk_data(paths[i]));
+        assert_string_equal(fake_zk_data(paths[i]), FOREIGN);
+        rig_end();
+    }
+}
+
+static void test_a_znode_that_another_manager_takes_over_is_not_overwritten(void **state)
+{
+    restart_with(0);
+    rig_deliver(ALL_KINDS, "new");
+    rig_run_unchanged();
+    const char *paths[] = { BASE "/shop/new", BASE "/.pods/shop/new", "/curator/new.shop",
+                            fake_zk_find("/serverset/new.shop/?*") };
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        fake_zk_put(paths[i], FOREIGN);
+        rig_run();
+        assert_string_equal(fake_zk_data(paths[i]), FOREIGN);
+    }
+    fake_zk_put(BASE "/shop/new/new", "{}");
+    rig_run();
+    assert_string_equal(fake_zk_data(BASE "/shop/new/new"), "{}");
+    rig_end();
+}
+
+static void test_znodes_that_resemble_ours_remain(void **state)
+{
+    static const char *const others[][2] = {
+        { BASE "/empty", "" },
+        { BASE "/shop/other", FOREIGN },
+        { BASE "/shop/text", "quoll-sync" },
+        { BASE "/shop/label", "{\"labels\":{\"managedBy\":\"quoll-sync\"}}" },
+        { WEB "2/empty", "" },
+        { WEB "2/other", FOREIGN },
+        { BASE "2/shop", "{\"managedBy\":\"quoll-sync\",\"schema\":1}" },
+        { "/curator/empty", "" },
+        { "/curator/longer", "quoll-sync@default2" },
+        { "/curator/shorter", "quoll-sync@defaul" },
+        { "/curator/web2.shop/a-quoll-sync@default2", "{}" },
+        { "/nerve/web2/a-quoll-sync@default@1a2b3c4d", "{}" },
+        { "/serverset/web2.shop/member_1", "{}" },
+        { "/serverset/web2.shop/member_2", "" },
+        { "/services/empty", "" },
+        { "/services/longer", OWNER "2" },
+        { "/services/shared", OWNER },
+        { "/services/shared/10.0.0.9:80", "{}" },
+        { "/services/shared/a-quoll-sync@default+dubbo2", "{}" },
+        { "/services/shared/a-quoll-sync@default", "{}" },
+        { "/dubbo/metadata/app/0123456789abcdef-" OWNER "2", "{}" },
+        { "/dubbo/metadata/app/0123456789abcdef", "{}" },
+        { "/dubbo/mapping/org.other", "app,a.b." OWNER "2,a.b.quoll-sync" },
+        { "/dubbo/org.other/providers/dubbo%3A%2F%2F10.0.0.9", "" },
+    };
+
+    restart_with(PODS);
+    for (size_t i = 0; i < 2 * ARRAY_LEN(others); i++) /* twice, so that the versions are not 0 */
+        fake_zk_put(others[i / 2][0], others[i / 2][1]);
+    fake_zk_put("/dubbo/mapping/org.web", "app,web.shop." OWNER);
+    rig_listed(ALL_KINDS);
+    expect_deletion_of_web(KUBE_SERVICE);
+    assert_int_equal(rig_stats().write_errors, 0);
+    assert_string_equal(fake_zk_data("/dubbo/mapping/org.web"), "app");
+    for (size_t i = 0; i < ARRAY_LEN(others); i++)
+        if (!fake_zk_data(others[i][0]) || strcmp(fake_zk_data(others[i][0]), others[i][1]) != 0)
+            fail_msg("deleted or changed: %s", others[i][0]);
+    rig_end();
+}
+
+static void test_a_registry_with_a_similar_path_owns_none_of_our_instances(void **state)
+{
+    static const struct sync_options others[] = { { .cluster = "defaul" },       { .cluster = "default2" },
+                                                  { .cluster = "efault" },       { .root = "/quoll/registr" },
+                                                  { .root = "/quoll/registrx" }, { .root = "/quoll/registry2" } };
+
+    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+        rig_begin();
+        rig_start(others[i], "uid");
+        rig_listed(ALL_KINDS);
+        expect_no_deletion();
+        assert_true(rig_stats().in_step);
+        rig_end();
+    }
+}
+
+static void test_the_registry_of_a_similar_cluster_is_not_touched(void **state)
+{
+    static const char mark[] = "{\"clusterUID\":\"uid\",\"formerClusterUIDs\":[\"old\"]}";
+    static const char *const clusters[] = { "ui", "uid2", "UID", "ol", "old2", NULL };
+
+    for (size_t i = 0; i < ARRAY_LEN(clusters); i++) {
+        rig_begin();
+        fake_zk_put(BASE, mark);
+        rig_start((struct sync_options){ .protect = true, .instance = "one" }, clusters[i]);
+        rig_listed(ALL_KINDS);
+        expect_no_deletion();
+        assert_string_equal(fake_zk_data(BASE), mark);
+        assert_string_equal(fake_zk_acl(BASE), OPEN_ACL);
+        rig_end();
+    }
+}
+
+static void test_common_names_do_not_prove_the_same_cluster(void **state)
+{
+    static const struct {
+        const char *owner, *manifests;
+        int kinds_of_web;
+        bool same;
+    } cases[] = {
+        { "{\"clusterUID\":\"manifests:x:/a\"}", "/b", ALL_KINDS, true },
+        { "{\"clusterUID\":\"manifests:x:/a\"}", "/b", PODS },
+        { "{\"clusterUID\":\"manifests:x:/a\"}", "/b", SERVICES | SLICES },
+        { "{\"clusterUID\":\"uid\"}", "/b", ALL_KINDS },
+        { "{\"clusterUID\":\"uid\"}", NULL, ALL_KINDS },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        rig_begin();
+        fake_zk_put(BASE, cases[i].owner);
+        rig_start((struct sync_options){ .manifests = cases[i].manifests }, cases[i].manifests ? "uid" : NULL);
+        if (!cases[i].manifests) {
+            rig_source->on_server(rig_sync, "https://api.invalid", buf_str("CA"));
+            rig_source->on_listing(rig_sync, KUBE_NAMESPACE, "", KUBE_FORBIDDEN);
+        }
+        rig_run();
+        rig_deliver(ALL_KINDS, "web2");
+        rig_deliver(cases[i].kinds_of_web, "web");
+        rig_listed(ALL_KINDS);
+        expect_no_deletion();
+        assert_int_equal(rig_stats().active, cases[i].same);
+        rig_end();
+    }
+}
+
+static void give_away_registry(void)
+{
+    fake_zk_put(BASE, "{\"clusterUID\":\"other\"}");
+}
+
+static void give_away_unnoticed(void)
+{
+    fake_zk.lagging = true;
+    give_away_registry();
+}
+
+static void test_a_cluster_that_takes_the_registry_during_the_election_keeps_it(void **state)
+{
+    for (int marked = 0; marked <= 1; marked++) {
+        restart_with(0);
+        if (!marked)
+            fake_zk_put(BASE, "");
+        fake_zk_plant(LEADER "/other-0000000000", OPEN_ACL, true);
+        rig_listed(ALL_KINDS);
+        rig_run();
+        fake_zk.trap = (struct fake_trap){ marked ? "set " LEADER : "set " BASE, .before = give_away_unnoticed };
+        fake_zk_remove(LEADER "/other-0000000000");
+        expect_no_deletion();
+        rig_end();
+    }
+}
+
+static void test_a_registry_is_adopted_only_once(void **state)
+{
+    rig_begin();
+    rig_start((struct sync_options){ .adopt = true }, "new");
+    rig_run_unchanged();
+    assert_true(rig_stats().active);
+    give_away_registry();
+    rig_run();
+    delete_web(KUBE_SERVICE);
+    expect_no_deletion();
+    rig_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_removals_wait_for_the_list_of_each_kind),
+        cmocka_unit_test(test_removals_wait_for_a_gap_in_each_kind),
+        cmocka_unit_test(test_removals_wait_for_the_list_of_their_namespace),
+        cmocka_unit_test(test_an_unconfirmed_object_is_not_deleted),
+        cmocka_unit_test(test_an_unusable_object_keeps_its_znodes),
+        cmocka_unit_test(test_a_gap_stops_the_removals_that_are_already_planned),
+        cmocka_unit_test(test_a_deposed_leader_deletes_nothing),
+        cmocka_unit_test(test_a_standby_deletes_nothing),
+        cmocka_unit_test(test_only_the_candidate_of_the_same_instance_is_evicted),
+        cmocka_unit_test(test_a_disconnected_cache_or_a_lost_source_stops_removals),
+        cmocka_unit_test(test_a_new_leader_confirms_its_source_before_it_deletes),
+        cmocka_unit_test(test_a_write_that_the_cache_has_missed_survives),
+        cmocka_unit_test(test_a_znode_that_another_manager_takes_over_is_not_overwritten),
+        cmocka_unit_test(test_znodes_that_resemble_ours_remain),
+        cmocka_unit_test(test_a_registry_with_a_similar_path_owns_none_of_our_instances),
+        cmocka_unit_test(test_the_registry_of_a_similar_cluster_is_not_touched),
+        cmocka_unit_test(test_common_names_do_not_prove_the_same_cluster),
+        cmocka_unit_test(test_a_cluster_that_takes_the_registry_during_the_election_keeps_it),
+        cmocka_unit_test(test_a_registry_is_adopted_only_once),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
