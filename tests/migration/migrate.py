@@ -203,6 +203,8 @@ class Migration:
         if self.load:
             self.load.abandon()
             self.load.watcher.ending = True
+            for worker in self.load.workers:
+                worker.client.stop()  # or it keeps reconnecting during later tests
         for m in self.members:
             m.close()
 
