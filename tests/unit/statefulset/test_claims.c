@@ -25,6 +25,8 @@ static void test_only_unused_claims_with_data_stop_a_bootstrap(void **state)
         { "data-zk-4", "{" PENDING ", \"spec\": {\"dataSourceRef\": {}}}", RC_EXISTS },
         { "data-zk-4", "{\"status\": {\"phase\": \"Lost\"}}", RC_EXISTS },
         { "data-log-zk-1", BOUND, RC_EXISTS },
+        { "data-log-zk-0", BOUND, RC_EXISTS },
+        { "data-db-4", BOUND, 0 },
         { "data-zk-2-4", BOUND, 0 },
         { "data-other-zk-4", BOUND, 0 },
         { "zk-backup", BOUND, 0 },

@@ -75,16 +75,21 @@ static void assert_waits(const char *reason)
         fail_msg("expected '%s': started %d, ready %d, '%s'", reason, started, ready, why.text);
 }
 
-static void serve_volume(const char *first_host, uint64_t id, int epoch)
+static void write_members(const char *first_host, uint64_t id, enum memory_state history)
 {
     const char *line = arena_printf(&rig.arena, "server.1=%s:2888:3888\n", first_host);
-    const struct dynconf_known known = { .ensemble = id | DYNCONF_ENSEMBLE_FINAL };
+    const struct dynconf_known known = { .ensemble = id ? id | DYNCONF_ENSEMBLE_FINAL : 0 };
     struct quorum_config *members;
     struct failure err;
 
     assert_int_equal(quorum_config_parse(buf_str(line), &(struct quorum_options){ 0 }, &members, &err), 0);
-    assert_int_equal(dynconf_remember(&rig.volume.disk, rig.volume.sid, MEMORY_WHOLE, members, &known, &err), 0);
+    assert_int_equal(dynconf_remember(&rig.volume.disk, rig.volume.sid, history, members, &known, &err), 0);
     quorum_config_unref(members);
+}
+
+static void serve_volume(const char *first_host, uint64_t id, int epoch)
+{
+    write_members(first_host, id, MEMORY_WHOLE);
     rig_file("version-2/currentEpoch", arena_printf(&rig.arena, "%d", epoch));
     rig_file("version-2/acceptedEpoch", arena_printf(&rig.arena, "%d", epoch));
 }
@@ -273,6 +278,23 @@ static void test_only_an_unserved_backup_of_another_job_is_moved_aside(void **st
     }
 }
 
+static void test_the_members_file_alone_protects_a_volume(void **state)
+{
+    const struct restore_record restored = { .epoch = 5 };
+
+    new_pod(0, NULL);
+    write_members(FIRST_POD, OURS, MEMORY_IMPORTED);
+    assert_false(volume_is_empty(&rig.volume));
+    rig_file(BACKUP, "");
+    assert_false(volume_is_unserved(&rig.volume, &restored));
+    serve_volume(FIRST_POD, 0, 5);
+    assert_false(volume_is_unserved(&rig.volume, &restored));
+    rig_file("members", "corrupt");
+    assert_false(volume_is_unserved(&rig.volume, &restored));
+    write_members(FIRST_POD, 0, MEMORY_IMPORTED);
+    assert_true(volume_is_unserved(&rig.volume, &restored));
+}
+
 static void assert_answers(const char *answer)
 {
     rig_annotate(MAP, RESTORE_SENDER_KEY, "job");
@@ -446,6 +468,18 @@ static void test_a_surplus_pod_exits_only_after_its_removal(void **state)
     assert_true(rig_look(ROUND_MS) && ended);
 }
 
+static void test_a_pod_without_a_statefulset_exits_at_once(void **state)
+{
+    for (int status = 403; status <= 404; status++) {
+        begin_departure(3, RC_BUSY);
+        if (status == 404) /* it also ends a wait */
+            assert_true(run_pod() && !ended);
+        rig.failing = SET;
+        rig.status = status;
+        assert_true(rig_look(ROUND_MS / 4) && ended);
+    }
+}
+
 static void test_a_request_from_before_the_signal_permits_no_exit(void **state)
 {
     resume_pod(2, "founded");
@@ -467,6 +501,7 @@ int main(void)
         cmocka_unit_test_teardown(test_applied_claims_lose_each_mark_for_pruning, stop_pod),
         cmocka_unit_test_teardown(test_no_server_starts_in_place_of_a_restore, stop_pod),
         cmocka_unit_test_teardown(test_only_an_unserved_backup_of_another_job_is_moved_aside, stop_pod),
+        cmocka_unit_test_teardown(test_the_members_file_alone_protects_a_volume, stop_pod),
         cmocka_unit_test_teardown(test_the_job_is_told_what_the_volume_holds_now, stop_pod),
         cmocka_unit_test_teardown(test_a_volume_must_list_a_pod_of_this_statefulset, stop_pod),
         cmocka_unit_test_teardown(test_a_server_in_conflict_neither_starts_nor_records_itself, stop_pod),
@@ -476,6 +511,7 @@ int main(void)
         cmocka_unit_test_teardown(test_a_server_with_data_waits_5_s_for_the_api_and_then_for_a_recovery, stop_pod),
         cmocka_unit_test_teardown(test_a_pod_that_may_be_wanted_exits_only_with_consent, stop_pod),
         cmocka_unit_test_teardown(test_a_surplus_pod_exits_only_after_its_removal, stop_pod),
+        cmocka_unit_test_teardown(test_a_pod_without_a_statefulset_exits_at_once, stop_pod),
         cmocka_unit_test_teardown(test_a_request_from_before_the_signal_permits_no_exit, stop_pod),
     };
 

@@ -84,7 +84,7 @@ static void test_restore_is_provisional_until_an_ensemble_serves(void **state)
 
 static void test_job_waits_for_the_first_server_even_if_it_has_lost_its_record(void **state)
 {
-    json_t *older = map_with(&provisional, (struct ensemble_mark){ ID, 4 });
+    json_t *older = map_with(&provisional, (struct ensemble_mark){ ID, EPOCH });
     json_t *map = map_with(&provisional, (struct ensemble_mark){ ID, EPOCH + 1 });
 
     (void)state;

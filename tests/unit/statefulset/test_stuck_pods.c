@@ -50,6 +50,8 @@ static void test_only_outdated_pods_that_cannot_serve_are_deleted(void **state)
     for (const struct rollout *r = cases; r < cases + ARRAY_LEN(cases); r++) {
         print_message("case: %s\n", r->name);
         begin_rollout(r);
+        stuck_pods_replace(&(struct stuck_pods){ .pod = &pod, .busy = true }, rig_object(SET), false);
+        assert_int_equal(rig.writes.n, 0);
         stuck_pods_replace(&(struct stuck_pods){ .pod = &pod }, rig_object(SET), r->may_have_served);
         for (int i = 0; i < (int)ARRAY_LEN(paths); i++)
             assert_int_equal(!rig_object(paths[i]), strchr(r->deleted, '0' + i) != NULL);
