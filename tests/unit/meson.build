@@ -11,7 +11,7 @@ unit_programs = []
 #   unit, support, defines, variables   dependencies, a library of helpers, compiler flags and the environment
 foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server', 'client', 'znodes', 'recipes', 'registry',
                   'discovery', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'proxy', 'http', 'bench', 'sim', 'cli',
-                  'grpc', 'etcd', 'xds', 'console']
+                  'grpc', 'etcd', 'xds', 'console', 'daemon']
   unit = [get_variable(module + '_dep'), any_dep, cmocka_dep,
           declare_dependency(include_directories: ['../../src' / module, '../support'])]
   programs = {}

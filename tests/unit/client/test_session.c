@@ -987,6 +987,30 @@ static void test_config_watch_under_its_chroot(void **state)
     fake_close();
 }
 
+static void test_a_server_must_prove_that_it_knows_the_password(void **state)
+{
+    static const char *const proofs[] = { "rspauth=00000000000000000000000000000000", "rspauth=", "" };
+    struct logins *logins = accounts();
+
+    for (size_t i = 0; i < ARRAY_LEN(proofs); i++) {
+        struct login *l = login_new(logins);
+
+        fake_open((struct quoll_options){ .servers = "a" });
+        quoll_add_auth(F.c, "sasl", "joe:a:b", 7, fake_done, (void *)"login");
+        fake_up();
+        fake_get("/x", "get");
+        assert_int_equal(answer_token(l), LOGIN_MORE);
+        expect_op(ZK_OP_SASL);
+        struct reply r = reply_begin(F.h.xid, 0, 0);
+        jute_write_str(&r.w, jstr_of(proofs[i]));
+        reply_end(&r);
+        assert_string_equal(told(), "login=-115 auth-failed get=-115 ");
+        fake_close();
+        login_free(l);
+    }
+    logins_free(logins);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1030,6 +1054,7 @@ int main(void)
         cmocka_unit_test(test_number_of_unfinished_requests),
         cmocka_unit_test(test_remove_watches),
         cmocka_unit_test(test_remove_beside_a_new_watcher),
+        cmocka_unit_test(test_a_server_must_prove_that_it_knows_the_password),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/addr.h"
 #include "console_internal.h"
 #include "views/views.h"
 #include "znode/routes.h"
@@ -133,16 +134,18 @@ static void test_every_route_has_its_guards(void **state)
 
     for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
         for (const struct api_route *route = tables[i]; route->method; route++) {
-            const char *request = arena_printf(&arena, "%s %s?probe", route->method, route->path);
+            const char *suffix = route->matches && !route->matches(route->path) ? "/rollback" : "";
+            const char *request = arena_printf(&arena, "%s %s%s?probe", route->method, route->path, suffix);
             bool writes = strcmp(route->method, "GET") != 0;
 
-            if (route->matches && !route->matches(route->path))
-                continue;
             console->ctx.writable = false;
             expect_response(request, WRITER BEARER, writes ? "read_only" : ADMITTED);
             console->ctx.writable = true;
             expect_response(request, WRITER BEARER, ADMITTED);
             expect_response(request, WRITER, "login_required");
+            expect_response(request, WRITER BEARER "Sec-Fetch-Site: cross-site\r\n", "foreign_origin");
+            expect_response(request, WRITER BEARER "Origin: http://other.test\r\n", "foreign_origin");
+            expect_response(request, "Host: other.test\r\n" BEARER, "unknown_host");
             expect_response(request, HOST BEARER, writes ? "missing_header" : ADMITTED);
         }
     }
@@ -214,8 +217,10 @@ static void test_a_cookie_admits_until_logout_or_expiry(void **state)
 
 static void test_similar_hosts_are_unknown(void **state)
 {
-    static const char *const hosts[] = { "zk.example.test", "a.zk.example",   "zk.exampl", "localhost.test",
-                                         "mylocalhost",     "127.0.0.1.test", "192.0.2.1", "[::11]" };
+    static const char *const hosts[] = { "zk.example.test", "a.zk.example",   "zk.exampl",   "localhost.test",
+                                         "mylocalhost",     "127.0.0.1.test", "192.0.2.1",   "[::11]",
+                                         "a.localhost",     "localhos",       "azk.example", "12.7.0.1",
+                                         "[127::1]",        "0.0.0.0",        ":1" };
 
     for (size_t i = 0; i < ARRAY_LEN(hosts); i++)
         expect_response(PROBE, arena_printf(&arena, BEARER "Host: %s\r\n", hosts[i]), "unknown_host");
@@ -264,7 +269,9 @@ static void test_doubtful_deletions_are_refused(void **state)
 
 static void test_unsafe_options_are_refused(void **state)
 {
-    static const char *const addresses[] = { "0.0.0.0:1", "[::]:1", "[::11]:1", "[127::1]:1", "192.0.2.127:1" };
+    static const char *const addresses[] = { "0.0.0.0:1",    "[::]:1",        "[::11]:1",
+                                             "[127::1]:1",   "192.0.2.127:1", "12.7.0.1:1",
+                                             "10.127.0.1:1", "[1::1]:1",      "[::ffff:192.0.2.1]:1" };
     struct failure err;
 
     for (size_t i = 0; i < 2 * ARRAY_LEN(addresses); i++) {
@@ -288,6 +295,221 @@ static void test_without_a_password_the_console_has_no_identity(void **state)
     assert_non_null(zk_session_settings(console, with_auth).auth);
 }
 
+static void test_no_header_or_option_replaces_the_password(void **state)
+{
+    static const char *const headers[] = {
+        "Authorization: Basic c2VzYW1lOg==",     /* sesame: */
+        "Authorization: Basic c2VzYW1l",         /* sesame */
+        "Authorization: Basic dTpzZXNhbWUAeA==", /* u:sesame\0x */
+        "Authorization: Basic dTp4OnNlc2FtZQ==", /* u:x:sesame */
+        "Authorization: Basic !",
+        "Authorization: Bearer sesame x",
+        "Authorization: Bearers sesame",
+        "Authorization: sesame",
+        "Cookie: quoll_session_1=",
+        "Cookie: quoll_session_1=sesame",
+        "X-Requested-By: console",
+        "X-Requested-By: console\r\nAuthorization: Bearer guess",
+        "X-Forwarded-User: admin\r\nX-Forwarded-For: 127.0.0.1",
+        "Sec-Fetch-Site: same-origin\r\nOrigin: http://localhost:1",
+    };
+    static const char *const bodies[] = { "", "{}", "{\"password\": true}", "{\"password\": \"sesame\\u0000x\"}" };
+
+    (void)log_in();
+    options.insecure = true;
+    assert_int_equal(cidr_parse("127.0.0.1", &console->proxies.ranges[0]), 0);
+    for (size_t i = 0; i < ARRAY_LEN(headers); i++) {
+        const char *all = arena_printf(&arena, HOST "%s\r\n", headers[i]);
+
+        now_ms += 60000;
+        expect_response(PROBE, all, "HTTP/1.1 401");
+        assert_null(strstr(response_to("GET /v1/session", all, ""), console->ctx.settings.servers));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(bodies); i++)
+        assert_non_null(strstr(response_to("POST /v1/session", WRITER, bodies[i]), "HTTP/1.1 400"));
+    expect_response(PROBE, HOST "Authorization: Basic dTpzZXNhbWU=\r\n", ADMITTED); /* u:sesame */
+    expect_response(PROBE, BEARER "Host: other.test\r\n", "unknown_host");
+    expect_response(PROBE, HOST BEARER "Origin: http://other.test\r\n", "foreign_origin");
+    expect_response("DELETE /v1/node/a?probe", WRITER BEARER, "read_only");
+}
+
+static void test_every_byte_of_the_password_file_counts(void **state)
+{
+    char *password = arena_printf(&arena, "two words #%01013d", 0);
+    struct failure err;
+
+    write_password("first\nsecond\n");
+    assert_int_equal(console_check(&options, &err), RC_INVAL);
+    write_password(password);
+    logins_close(console->logins);
+    assert_int_equal(logins_open(options.password_file, &console->logins, &err), 0);
+    expect_response(PROBE, arena_printf(&arena, HOST "Authorization: Bearer %s\r\n", password), ADMITTED);
+    expect_response(PROBE, arena_printf(&arena, HOST "Authorization: Bearer %s0\r\n", password), "wrong_password");
+    password[strlen(password) - 1] = '1';
+    expect_response(PROBE, arena_printf(&arena, HOST "Authorization: Bearer %s\r\n", password), "wrong_password");
+    unlink(options.password_file);
+    options.insecure = true;
+    assert_true(console_check(&options, &err) < 0);
+}
+
+static void test_a_success_or_a_neighboring_address_allows_no_more_guesses(void **state)
+{
+    assert_int_equal(cidr_parse("127.0.0.1", &console->proxies.ranges[0]), 0);
+    for (int i = 0; i <= 10; i++) {
+        const char *headers = arena_printf(&arena, WRITER "X-Forwarded-For: 2001:db8::%x:0:0:%d\r\n", i << 12, i);
+
+        assert_non_null(strstr(response_to("POST /v1/session", headers, "{\"password\": \"sesame\"}"),
+                               i < 10 ? "Set-Cookie" : "too_many_logins"));
+        assert_null(strstr(response_to("POST /v1/session", headers, "{\"password\": \"guess\"}"), "Set-Cookie"));
+    }
+}
+
+static void test_a_token_is_random_throughout(void **state)
+{
+    const char *first = strchr(log_in(), '='), *second = strchr(log_in(), '=');
+    size_t differing = 0;
+
+    for (size_t i = 0; first[i] && second[i]; i++)
+        differing += first[i] != second[i];
+    assert_in_range(differing, 36, 64); /* 60 on average */
+}
+
+static void test_only_a_trusted_chain_of_proxies_names_the_client(void **state)
+{
+    static const struct {
+        const char *peer, *header, *client;
+    } cases[] = {
+        { "10.0.0.255", "192.0.2.1", "192.0.2.1" },
+        { "10.0.1.0", "192.0.2.1", "10.0.1.0" },
+        { "a00::", "192.0.2.1", "a00::" },
+        { "127.0.0.1", "192.0.2.1, 10.0.0.1", "127.0.0.1" },
+        { "10.0.0.1", "192.0.2.1, unknown", "10.0.0.1" },
+        { "10.0.0.1", "192.0.2.1, 10.0.0.2, 192.0.2.2:80", "192.0.2.2" },
+    };
+    struct ip ip;
+    char text[IP_TEXT_MAX];
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_int_equal(ip_parse(cases[i].peer, &ip), 0);
+        ip = forwarded_client(&console->proxies, ip, cases[i].header);
+        ip_format(&ip, text);
+        assert_string_equal(text, cases[i].client);
+    }
+    assert_false(forwarded_is_trusted(&(struct trusted_proxies){ 0 }, &ip));
+}
+
+static void test_a_proxy_excuses_only_the_origins_that_it_explains(void **state)
+{
+    static const struct {
+        const char *host, *origin, *fetch_site;
+        bool own;
+    } cases[] = {
+        { "localhost", "http://localhost:2", NULL, true },
+        { "localhost", "http://zk.example", NULL, true },
+        { "localhost", "https://zk.example", "same-origin", true },
+        { "localhost", "https://zk.example" },
+        { "localhost", "http://zk.example", "none" },
+        { "localhost", "ftp://zk.example", "same-origin" },
+        { "localhost", "http://zk.example.test", "same-origin" },
+        { "localhost", "http://localhost:1@other.test", "same-origin" },
+        { "localhost", "http://127.0.0.1:2" },
+        { "localhost", "http://localhost.test" },
+        { "localhost", "https://localhost.test" },
+        { "localhost", "https://localhos" },
+        { "localhost", "http://localhost", "same-site" },
+        { "localhost", NULL, "same-origins" },
+        { "localhost", "" },
+        { "zk.example:1", "http://zk.example:2" },
+        { "127.0.0.1", "http://127.0.0.11" },
+        { "127.0.0.11", "http://127.0.0.1" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct request_site site = {
+            .host = cases[i].host, .origin = cases[i].origin, .fetch_site = cases[i].fetch_site, .proxied = true
+        };
+
+        if ((forwarded_judge_site(&site, (struct sockaddr *)&console->address, &options.hosts) == SITE_OWN) !=
+            cases[i].own)
+            fail_msg("case %zu", i);
+    }
+    expect_response("GET /", HOST "Origin: http://other.test\r\n", "foreign_origin");
+    expect_response("GET /uix", HOST "Sec-Fetch-Site: cross-site\r\n", "foreign_origin");
+    expect_response("GET /v1/node/ui?probe", HOST BEARER "Sec-Fetch-Site: cross-site\r\n", "foreign_origin");
+    expect_response("POST /v1/session", WRITER "Origin: http://other.test\r\n", "foreign_origin");
+}
+
+static void test_a_listener_allows_addresses_but_no_names(void **state)
+{
+    static const struct {
+        const char *listener, *host;
+        bool allowed;
+    } cases[] = {
+        { "192.0.2.11:1", "192.0.2.11", true },
+        { "192.0.2.11:1", "192.0.2.1" },
+        { "192.0.2.11:1", "192.0.2.111" },
+        { "0.0.0.0:1", "192.0.2.1", true },
+        { "0.0.0.0:1", "other.test" },
+        { "0.0.0.0:1", "1.other.test" },
+        { "[::]:1", "other.test" },
+        { "[::1]:1", "192.0.2.1" },
+    };
+    struct sockaddr_storage listener;
+    socklen_t len;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_int_equal(addr_parse(cases[i].listener, &listener, &len), 0);
+        assert_int_equal(syntax_host_allowed(cases[i].host, (struct sockaddr *)&listener, &(struct strs){ 0 }),
+                         cases[i].allowed);
+    }
+}
+
+static void test_a_prefix_stays_on_this_site(void **state)
+{
+    static const char *const invalid[] = { "//other.test", "/\\other.test",   "other.test", "/a/../b",
+                                           "/a/..",        "/a; Domain=test", "/a\"" };
+
+    for (size_t i = 0; i < ARRAY_LEN(invalid); i++)
+        assert_null(forwarded_prefix(invalid[i]).p);
+    assert_null(forwarded_below("/quolls/v1", forwarded_prefix("/quoll")));
+}
+
+/* "unavailable" shows that a write has passed every check, and would have gone to ZooKeeper. */
+static void test_a_write_is_not_guessed_from_a_similar_request(void **state)
+{
+    static const char *const cases[][3] = {
+        { "DELETE /v1/node/zookeeper?recursive=false", "", "unavailable" },
+        { "DELETE /v1/node/zookeeper?recursive=0", "", "unavailable" },
+        { "DELETE /v1/node/%7Aookeeper?recursive", "", "refusing to delete" },
+        { "DELETE /v1/node?recursive", "", "refusing to delete" },
+        { "DELETE /v1/node/a?recursive=true&recursive=false", "", "repeated query" },
+        { "DELETE /v1/node/a?recursive=10", "", "invalid recursive" },
+        { "DELETE /v1/node/a?recursiv", "", "unknown query" },
+        { "DELETE /v1/node/a?recursively", "", "unknown query" },
+        { "DELETE /v1/node/a%2", "", "invalid URL path" },
+        { "DELETE /v1/node/a/..?recursive", "", "HTTP/1.1 400" },
+        { "DELETE /v1/nodes/a", "", "no_route" },
+        { "PUT /v1/node/a", "Content-Range: bytes 0-1/9\r\n", "Content-Range" },
+        { "PUT /v1/node/a?acl=auth::r", "If-None-Match: *\r\n", "unavailable" },
+        { "PUT /v1/node/a?acl=auth::x", "If-None-Match: *\r\n", "HTTP/1.1 400" },
+        { "PUT /v1/node/a?acl=auth::r", "If-None-Match: \"0x1\"\r\n", "only to a new znode" },
+        { "PUT /v1/node/a?acl=auth::r", "", "only to a new znode" },
+        { "GET /v1/config/a/rollback?probe", "", "HTTP/1.1 405" },
+        { "GET /v1/import?probe", "", "HTTP/1.1 405" },
+    };
+    static const char *const versions[] = { "\"version\": 4294967295", "\"version\": -4294967297", "\"version\": \"1\"",
+                                            "\"versions\": 1" };
+
+    console->ctx.writable = true;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        expect_response(cases[i][0], arena_printf(&arena, WRITER BEARER "%s", cases[i][1]), cases[i][2]);
+    for (size_t i = 0; i < ARRAY_LEN(versions); i++) {
+        const char *body = arena_printf(&arena, "{\"ops\": [{\"op\": \"delete\", \"path\": \"/a\", %s}]}", versions[i]);
+
+        assert_non_null(strstr(response_to("POST /v1/multi", WRITER BEARER, body), "invalid ops[0]"));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -302,6 +524,19 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_doubtful_deletions_are_refused, open_console, close_console),
         cmocka_unit_test_setup_teardown(test_unsafe_options_are_refused, open_console, close_console),
         cmocka_unit_test_setup_teardown(test_without_a_password_the_console_has_no_identity, open_console,
+                                        close_console),
+        cmocka_unit_test_setup_teardown(test_no_header_or_option_replaces_the_password, open_console, close_console),
+        cmocka_unit_test_setup_teardown(test_every_byte_of_the_password_file_counts, open_console, close_console),
+        cmocka_unit_test_setup_teardown(test_a_success_or_a_neighboring_address_allows_no_more_guesses, open_console,
+                                        close_console),
+        cmocka_unit_test_setup_teardown(test_a_token_is_random_throughout, open_console, close_console),
+        cmocka_unit_test_setup_teardown(test_only_a_trusted_chain_of_proxies_names_the_client, open_console,
+                                        close_console),
+        cmocka_unit_test_setup_teardown(test_a_proxy_excuses_only_the_origins_that_it_explains, open_console,
+                                        close_console),
+        cmocka_unit_test_setup_teardown(test_a_listener_allows_addresses_but_no_names, open_console, close_console),
+        cmocka_unit_test_setup_teardown(test_a_prefix_stays_on_this_site, open_console, close_console),
+        cmocka_unit_test_setup_teardown(test_a_write_is_not_guessed_from_a_similar_request, open_console,
                                         close_console),
     };
 

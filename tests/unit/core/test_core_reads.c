@@ -374,6 +374,41 @@ static void test_reads_see_the_applied(void **state)
     reader_done(&r);
 }
 
+static void test_each_opcode_needs_the_read_permission(void **state)
+{
+    static const struct {
+        int32_t op;
+        const char *path;
+        int32_t rest, also_permitted; /* rest: the bytes for watch, kind, stats and data */
+    } reads[] = {
+        { ZK_OP_EXISTS, "/a/b", 0x01000000 },        { ZK_OP_GET_DATA, "/a/b", 0x01000000 },
+        { ZK_OP_GET_CHILDREN, "/a/b", 0x01000000 },  { ZK_OP_GET_CHILDREN2, "/a/b", 0x01000000 },
+        { ZK_OP_GET_ALL_CHILDREN_NUMBER, "/a/b" },   { ZK_OP_GET_ACL, "/a/b", 0, ZK_PERM_ADMIN },
+        { ZK_OP_FILTERED_LIST, "/a/b", 0x01000000 }, { ZK_OP_FILTERED_LIST, "/a", 0x01010000 },
+        { ZK_OP_LIST_WITH_DATA, "/a", 0x01000100 },  { ZK_OP_LIST_WITH_DATA, "/a", 0x01000001 },
+    };
+
+    for (int32_t perms = 0; perms <= ZK_PERM_ALL; perms++) {
+        struct reader r;
+        struct rd body;
+
+        reader_init(&r);
+        call(&r.w,
+             arena_printf(&r.w.arena, "multi create /a x 0 ; create /a/b x 0 ip:127.0.0.1:%d,ip:127.0.0.11:31", perms));
+        for (size_t i = 0; i < ARRAY_LEN(reads); i++) {
+            bool allowed = perms & (ZK_PERM_READ | reads[i].also_permitted);
+
+            assert_int_equal(read_body(&r, reads[i].op, path_and(&r, reads[i].path, 4, reads[i].rest), &body),
+                             allowed ? ZK_OK : ZK_NOAUTH);
+            assert_true(allowed || !watch_has(r.watches, &r.watcher, jstr_of(reads[i].path), ZK_WATCHER_ANY));
+        }
+        call(&r.w, "multi create /c x 0 world:anyone:30 ; create /c/d x 1 world:anyone:30");
+        assert_int_equal(read_body(&r, ZK_OP_GET_EPHEMERALS, path_and(&r, "/", 0, 0), &body), ZK_OK);
+        assert_int_equal(rd_i32(&body), 0);
+        reader_done(&r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -386,6 +421,7 @@ int main(void)
         cmocka_unit_test(test_multi_read),
         cmocka_unit_test(test_who_am_i),
         cmocka_unit_test(test_reads_see_the_applied),
+        cmocka_unit_test(test_each_opcode_needs_the_read_permission),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -744,6 +744,7 @@ static int32_t result_with_permissions(const char *request, int32_t perms, bool 
     struct world w;
 
     world_init(&w);
+    w.cfg.extended_types = true;
     world_start(&w);
     assert_int_equal(call_err(&w, "multi create /top x 0 ; create /top/a x 0 ; create /top/a/child x 0"), ZK_OK);
     submit(&w, arena_printf(&w.arena, "setacl /top/a world:anyone:%d -1", perms));
@@ -760,9 +761,22 @@ static void test_each_write_needs_exactly_its_permission(void **state)
         const char *request;
         int32_t needed;
     } cases[] = {
-        { "create /top/a/new x 0", ZK_PERM_CREATE },    { "create2 /top/a/new x 3", ZK_PERM_CREATE },
-        { "container /top/a/new x 4", ZK_PERM_CREATE }, { "delete /top/a/child -1", ZK_PERM_DELETE },
-        { "set /top/a y -1", ZK_PERM_WRITE },           { "setacl /top/a open -1", ZK_PERM_ADMIN },
+        { "create /top/a/new x 0", ZK_PERM_CREATE },
+        { "create2 /top/a/new x 3", ZK_PERM_CREATE },
+        { "container /top/a/new x 4", ZK_PERM_CREATE },
+        { "delete /top/a/child -1", ZK_PERM_DELETE },
+        { "set /top/a y -1", ZK_PERM_WRITE },
+        { "setacl /top/a open -1", ZK_PERM_ADMIN },
+        { "ttl /top/a/new x 5 1000", ZK_PERM_CREATE },
+        { "create /top/a/new x 1", ZK_PERM_CREATE },
+        { "ensure /top/a/new x 0", ZK_PERM_CREATE },
+        { "delete /top/a/child 0", ZK_PERM_DELETE },
+        { "tryremove /top/a/child -1", ZK_PERM_DELETE },
+        { "rmtree /top/a/child 9", ZK_PERM_DELETE },
+        { "rmtree /top 9", ZK_PERM_DELETE },
+        { "set /top/a ~ 0", ZK_PERM_WRITE },
+        { "absent /top/a 7", ZK_PERM_READ },
+        { "checkstat /top/a -1 -1 -1 -1", ZK_PERM_READ },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

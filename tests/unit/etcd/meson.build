@@ -1,4 +1,4 @@
-names = ['etcd_access', 'etcd_budgets', 'etcd_calls', 'etcd_output', 'etcd_overload', 'etcd_parts', 'etcd_terms']
+names = ['etcd_access', 'etcd_budgets', 'etcd_calls', 'etcd_deletions', 'etcd_output', 'etcd_overload', 'etcd_parts', 'etcd_terms']
 unit += [etcd_proto_dep, client_dep, grpc_dep]
 support = static_library('etcd_rig', 'model_zk.c', 'rig.c', 'scene.c', dependencies: unit)
 # It takes seeds as arguments.

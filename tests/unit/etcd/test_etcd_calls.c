@@ -159,6 +159,10 @@ static void test_only_public_prefixes_are_readable(void **state)
     scene_finish(scene_start_put(scene, "/registry/services/ns/a", "x", 1));
     scene_put(scene, "/registry/services", "secret");
     scene_put(scene, "/registry/services-old/a", "secret");
+    scene_put(scene, "/registry/servicez/a", "secret");
+    scene_put(scene, "/registry/service/a", "secret");
+    scene_put(scene, "/registry/Services/a", "secret");
+    scene_put(scene, "registry/services/a", "secret");
     scene_put(scene, "/registry/secrets/registry/services/a", "secret");
     STRMAP_EACH(slot, &scene->zk.znodes)
     {
@@ -368,6 +372,29 @@ static void test_stream_that_is_never_read_ends(void **state)
     assert_string_equal(scene_finish(call), "etcdserver: too many requests");
 }
 
+static int check_rights_of_others(void *data, const struct quoll_op *op)
+{
+    for (size_t i = 0; i < op->acl_count; i++)
+        assert_true(strcmp(op->acls[i].scheme, "auth") == 0 || op->acls[i].perms == QUOLL_PERM_READ);
+    return 0;
+}
+
+static void test_a_public_prefix_grants_only_reads_below_it(void **state)
+{
+    static const char *const prefixes[] = { "/pods" };
+    struct scene *scene = *state;
+
+    scene_put(scene, "/earlier", "secret");
+    scene->adapter.options.public_prefixes = prefixes;
+    scene->adapter.options.public_count = 1;
+    scene->zk.refuse = check_rights_of_others;
+    scene_next_term(scene);
+    scene_put(scene, "/pods/a", "x");
+    scene_put(scene, "/pod/a", "secret");
+    assert_true(scene_znode(scene, "/keys/pods/a")->is_public);
+    assert_false(scene_znode(scene, "/keys/pod")->is_public || scene_znode(scene, "/keys/earlier")->is_public);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -389,6 +416,7 @@ int main(void)
         SCENE_TEST(test_revocation_deletes_a_thousand_keys_per_revision),
         SCENE_TEST(test_queued_expiry_spares_a_new_lease_with_its_id),
         SCENE_TEST(test_stream_that_is_never_read_ends),
+        SCENE_TEST(test_a_public_prefix_grants_only_reads_below_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,1 +1,2 @@
 names = ['qnet']
+unit += pki_dep

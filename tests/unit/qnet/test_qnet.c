@@ -14,6 +14,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "pki.h"
 #include "qnet_internal.h"
 
 #define SERVERS_MAX 4
@@ -1514,6 +1515,97 @@ static void test_stream_cut(void **state)
     world_done(&w);
 }
 
+/* ---- admission ---- */
+
+enum caller { SPEAKS, STAYS_SILENT, HALF_CLOSES };
+
+/* Whether server 1 admits server 2 without TLS or SASL. A silent caller sends only the election's initial message. */
+static bool admits_plain_caller(struct qnet_options opt, bool election, enum caller caller)
+{
+    struct world w;
+    struct server *s = &w.s[1];
+    struct wr sent = wr_init(0);
+
+    world_init(&w, 2, NULL);
+    w.opt = opt;
+    w.opt.hello_timeout_ms = caller == STAYS_SILENT ? 20 : DEADLINE_MS;
+    start(&w, 1);
+    assert_int_equal(qnet_lead_start(s->q), 0);
+    UNTIL(&w, s->listening && qnet_election_listening(s->q));
+    if (election)
+        put_hello(&sent, 2);
+    if (caller == SPEAKS) /* FOLLOWERINFO, or the start of a vote */
+        wr_bytes(&sent, "\0\0\0\x0b\0\0\0\0\0\0\0\0\xff\xff\xff\xff\xff\xff\xff\xff", election ? 8 : 20);
+    int fd = raw_connect(&w, election ? w.election_port[1] : w.quorum_port[1]);
+    assert_int_equal(send(fd, wr_cstr(&sent), sent.n, MSG_NOSIGNAL), sent.n);
+    if (caller == HALF_CLOSES)
+        shutdown(fd, SHUT_WR);
+    UNTIL(&w, s->conns_len > 0 || conn_with(s, 2) || raw_closed(fd));
+    bool admitted = s->conns_len > 0 || conn_with(s, 2);
+    close(fd);
+    wr_done(&sent);
+    world_done(&w);
+    return admitted;
+}
+
+static void test_both_ports_require_sasl(void **state)
+{
+    char *jaas = pki_text_file("jaas", "QuorumServer { a.DigestLoginModule required user_a=b; };\n"
+                                       "QuorumLearner { a.DigestLoginModule required username=a password=b; };\n");
+    struct qsasl *sasl;
+
+    assert_int_equal(qsasl_new(&(struct qsasl_options){ 0 }, jaas, &sasl, &(struct failure){ "" }), 0);
+    for (int election = 0; election < 2; election++) {
+        assert_true(admits_plain_caller((struct qnet_options){ .sasl = sasl }, election, SPEAKS));
+        for (enum caller caller = SPEAKS; caller <= HALF_CLOSES; caller++)
+            assert_false(
+                admits_plain_caller((struct qnet_options){ .sasl = sasl, .sasl_required = true }, election, caller));
+    }
+    qsasl_free(sasl);
+}
+
+static struct tls_context *member_tls(const struct identity *ca, const char *name, const char *extension)
+{
+    return pki_context((struct tls_options){ "ssl.quorum.",
+                                             .key.path = pki_key_store(name, ISSUE(name, ca, { extension })),
+                                             .trust.path = TRUST(ca), .verify_client_host = true });
+}
+
+static void test_both_ports_require_tls(void **state)
+{
+    struct qnet_options opt = { .tls = member_tls(ISSUE("ca", NULL, { CA }), "zk", NULL), .tls_outgoing = true };
+
+    for (int i = 0; i < 4; i++) {
+        opt.tls_unification = i & 1;
+        assert_int_equal(admits_plain_caller(opt, i & 2, SPEAKS), opt.tls_unification);
+    }
+}
+
+static void test_a_caller_needs_the_whole_host_of_a_member(void **state)
+{
+    static const char *const callers[] = { "127.0.0.22", "127.0.0.2", "127.0.0.222", "127.0.0.1" };
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    const char *called = "zk";
+    struct world w;
+
+    world_init(&w, 2, callers[0]);
+    w.opt.tls = member_tls(ca, called, NULL);
+    start(&w, 1);
+    for (size_t i = 0; i < ARRAY_LEN(callers); i++) {
+        char *own_address = x_asprintf("subjectAltName=IP:%s", callers[i]);
+        struct pair p = { callers_accept(w.s[1].q, -1, callers[i]),
+                          tls_connect(member_tls(ca, "caller", own_address), -1, &called, 1, called) };
+
+        shake_hands(&p, 100000);
+        assert_int_equal(tls_is_ready(p.server), i == 0);
+        assert_int_equal(callers_have(w.s[1].q, callers[i]), i == 0);
+        pair_free(&p);
+        free(own_address);
+    }
+    assert_false(callers_have(w.s[1].q, ""));
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1551,6 +1643,9 @@ int main(void)
         cmocka_unit_test(test_long_queues_share_broadcasts_and_keep_their_order),
         cmocka_unit_test(test_stream),
         cmocka_unit_test(test_stream_cut),
+        PKI_TEST(test_both_ports_require_sasl),
+        PKI_TEST(test_both_ports_require_tls),
+        PKI_TEST(test_a_caller_needs_the_whole_host_of_a_member),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -128,6 +128,15 @@ char *pki_path(const char *name)
     return path;
 }
 
+char *pki_text_file(const char *name, const char *text)
+{
+    BIO *bytes = BIO_new(BIO_s_mem());
+
+    BIO_puts(bytes, text);
+    pki_replace(pki_path(name), bytes);
+    return pki_path(name);
+}
+
 const char *pki_distribution_point(void)
 {
     static char line[128];

@@ -1,4 +1,4 @@
-/* pki.h - certificates, CRLs and TLS connections without sockets, for the tests of secure. */
+/* pki.h - certificates, CRLs and TLS connections without sockets. */
 #ifndef TESTS_SECURE_PKI_H
 #define TESTS_SECURE_PKI_H
 
@@ -45,6 +45,7 @@ int pki_teardown(void **state);
 
 const struct identity *pki_issue(struct identity_spec spec);
 char *pki_path(const char *name);
+char *pki_text_file(const char *name, const char *text);
 const char *pki_distribution_point(void); /* an extension that names the file "published" */
 char *pki_key_store(const char *name, const struct identity *id);
 char *pki_trust_store(const struct identity *const *trusted);

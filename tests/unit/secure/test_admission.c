@@ -280,6 +280,180 @@ static void test_stores_stay_if_reloading_is_off(void **state)
     tls_free(t);
 }
 
+/* Whether data flows between a client with these options and a server with this certificate. */
+static bool reaches(struct tls_options opt, const struct identity *server, const char *host)
+{
+    const struct tls_options port = { "ssl.", .port = TLS_PORT_CLIENT, .key.path = pki_key_store("server", server),
+                                      .client_auth = (char *)"none" };
+    struct pair p = shake(pki_context(port), pki_context(opt), host, 100000);
+    bool ready = tls_is_ready(p.client);
+    uint8_t byte = 0;
+
+    (void)tls_send(p.server, &byte, 1);
+    (void)carry(p.server, p.client, 100000);
+    assert_int_equal(tls_recv(p.client, &byte, 1), ready ? 1 : RC_IO);
+    assert_int_equal(tls_send(p.client, &byte, 1), ready ? 1 : RC_IO);
+    assert_int_equal(tls_has_shaken_hands(p.client), ready);
+    pair_free(&p);
+    return ready;
+}
+
+static void test_a_server_needs_the_whole_called_name(void **state)
+{
+    static const char *const near[] = {
+        "zk.shop.example.org", "zk.shop",      "k.shop.example", "a.zk.shop.example", "shop.example",
+        "a.b.pods.example",    "pods.example", "10.0.0.20",      "10.0.0.3",          "::2",
+        "localhost",           "127.0.0.1",    "common.example"
+    };
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    const struct identity *zk =
+        ISSUE("common.example", ca, { "subjectAltName=DNS:zk.shop.example,DNS:*.pods.example,IP:10.0.0.2" });
+    const struct tls_options opt = { .trust.path = TRUST(ca) };
+
+    assert_true(reaches(opt, zk, "zk.shop.example") && reaches(opt, zk, "a.pods.example") &&
+                reaches(opt, zk, "10.0.0.2"));
+    for (size_t i = 0; i < ARRAY_LEN(near); i++)
+        if (reaches(opt, zk, near[i]))
+            fail_msg("accepted as %s", near[i]);
+}
+
+static void test_no_setting_excuses_an_untrusted_server(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *revoked = ISSUE("zk", ca);
+    const struct identity *near[] = { ISSUE("zk"),
+                                      ISSUE("zk", ISSUE("ca", NULL, { CA })),
+                                      ISSUE("zk", ca, .end_s = -1),
+                                      ISSUE("zk", ca, { "extendedKeyUsage=clientAuth" }),
+                                      ISSUE("zk", ca, { "nsCertType=client" }),
+                                      revoked };
+    const struct tls_options opt = { .trust.path = TRUST(ca),
+                                     .any_host = true,
+                                     .client_auth = (char *)"none",
+                                     .crl_file = CRL_FILE("crl", { ca, revoked }) };
+
+    assert_true(reaches(opt, ISSUE("other", ca), "zk"));
+    for (size_t i = 0; i < ARRAY_LEN(near); i++)
+        if (reaches(opt, near[i], "zk"))
+            fail_msg("accepted: case %zu", i);
+}
+
+static void test_only_a_quorum_port_without_a_store_trusts_the_system(void **state)
+{
+    const struct identity *public = ISSUE("public", NULL, { CA }), *web = ISSUE("web", public);
+    const struct tls_options own = port_of(ISSUE("ca", NULL, { CA }));
+
+    setenv("SSL_CERT_FILE", pki_key_store("system", public), 1);
+    setenv("SSL_CERT_DIR", pki_path("missing"), 1);
+    for (enum tls_port kind = TLS_PORT_OTHER; kind <= TLS_PORT_ADMIN; kind++) {
+        for (int variant = 0; variant < 4; variant++) {
+            struct tls_options opt = own;
+            struct tls_context *port;
+
+            opt.port = kind;
+            opt.trust.path = variant & 1 ? own.trust.path : NULL;
+            assert_int_equal(
+                (variant & 2 ? tls_context_new_watched : tls_context_new)(&opt, &port, &(struct failure){ "" }), 0);
+            assert_int_equal(ADMITS(port, web), kind == TLS_PORT_OTHER && !opt.trust.path);
+            tls_context_free(port);
+        }
+    }
+    unsetenv("SSL_CERT_FILE");
+    unsetenv("SSL_CERT_DIR");
+}
+
+static void test_a_ticket_ends_with_its_ca(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    struct tls_context *port = pki_context(port_of(ca));
+    SSL_SESSION *ticket = NULL;
+
+    assert_true(ADMITS(port, ISSUE("web", ca), .ticket = &ticket) && ADMITS(port, .ticket = &ticket));
+    TRUST(ISSUE("ca", NULL, { CA }));
+    assert_false(ADMITS(port, .ticket = &ticket));
+    SSL_SESSION_free(ticket);
+}
+
+static void test_a_ticket_does_not_skip_the_host_check(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    struct tls_options opt = port_of(ca);
+    SSL_SESSION *ticket = NULL;
+
+    opt.verify_client_host = true;
+    struct tls_context *port = pki_context(opt);
+    assert_true(ADMITS(port, ISSUE("zk1", ca), "zk1", &ticket) && ADMITS(port, NULL, "zk1", &ticket));
+    assert_false(ADMITS(port, NULL, "zk2", &ticket));
+    SSL_SESSION_free(ticket);
+}
+
+static void test_an_unusable_store_or_crl_opens_no_port(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    char *const files[] = { pki_path("missing"), pki_text_file("blank", "\n"),
+                            CRL_FILE("delta", { ca, .extension = "2.5.29.27=DER:020101" }) };
+
+    for (size_t i = 0; i < 2 * ARRAY_LEN(files); i++) {
+        struct tls_options opt = port_of(ca);
+        struct tls_context *port;
+
+        *(i % 2 ? &opt.trust.path : &opt.crl_file) = files[i / 2];
+        assert_true(tls_context_new(&opt, &port, &(struct failure){ "" }) < 0);
+    }
+}
+
+static void test_only_enabled_versions_and_suites_connect(void **state)
+{
+    static const struct {
+        const char *protocols, *ciphers, *client_protocols, *client_ciphers;
+        bool connects;
+    } cases[] = {
+        { NULL, NULL, "TLSv1.2", NULL, true },
+        { "TLSv1.3", NULL, "TLSv1.2" },
+        { "TLSv1.2", NULL, "TLSv1.3" },
+        { NULL, "TLS_AES_256_GCM_SHA384", "TLSv1.2" },
+        { NULL, "TLS_AES_256_GCM_SHA384", NULL, "TLS_AES_128_GCM_SHA256" },
+        { NULL, "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "TLSv1.3" },
+        { NULL, "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", NULL, "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256" },
+    };
+    const struct tls_options both = port_of(ISSUE("ca", NULL, { CA }));
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct tls_options server = both, client = both;
+
+        server.protocols = (char *)cases[i].protocols;
+        server.ciphers = (char *)cases[i].ciphers;
+        client.protocols = (char *)cases[i].client_protocols;
+        client.ciphers = (char *)cases[i].client_ciphers;
+        struct tls_context *port = pki_context(server);
+        struct pair p = shake(port, pki_context(client), "zk", 100000);
+        SSL_CTX *ssl = tls_context_current(port, &(const struct tls_options *){ NULL });
+
+        assert_int_equal(tls_is_ready(p.server), cases[i].connects);
+        assert_true(SSL_CTX_get_min_proto_version(ssl) >= TLS1_2_VERSION);
+        SSL_CTX_free(ssl);
+        pair_free(&p);
+    }
+}
+
+/* The other port has pinned these certificates, so it ignores their faults. */
+static void test_an_identity_from_another_port_must_be_a_valid_client(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    const struct identity *near[] = { ISSUE("admin", ca, .end_s = -1),
+                                      ISSUE("admin", ca, { "extendedKeyUsage=serverAuth" }) };
+    struct tls_options clients = port_of(ca), other = clients, unreadable = clients;
+
+    unreadable.trust.path = pki_path("missing");
+    for (size_t i = 0; i < ARRAY_LEN(near); i++) {
+        other.trust.path = pki_key_store("pinned", near[i]);
+        struct tls *t = VISIT(pki_context(other), near[i]);
+
+        assert_true(identifies(NULL, &other, t));
+        assert_false(identifies(NULL, &clients, t) || identifies(NULL, &unreadable, t));
+        tls_free(t);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -293,6 +467,14 @@ int main(void)
         PKI_TEST(test_a_missing_ca_ends_connections_a_minute_after_the_last_edit),
         PKI_TEST(test_an_identity_from_another_port_needs_this_ports_trust),
         PKI_TEST(test_stores_stay_if_reloading_is_off),
+        PKI_TEST(test_a_server_needs_the_whole_called_name),
+        PKI_TEST(test_no_setting_excuses_an_untrusted_server),
+        PKI_TEST(test_only_a_quorum_port_without_a_store_trusts_the_system),
+        PKI_TEST(test_a_ticket_ends_with_its_ca),
+        PKI_TEST(test_a_ticket_does_not_skip_the_host_check),
+        PKI_TEST(test_an_unusable_store_or_crl_opens_no_port),
+        PKI_TEST(test_only_enabled_versions_and_suites_connect),
+        PKI_TEST(test_an_identity_from_another_port_must_be_a_valid_client),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -293,6 +293,29 @@ static void test_success_with_a_challenge_proves_nothing(void **state)
     qsasl_free(s);
 }
 
+static void test_an_exchange_that_has_begun_cannot_be_skipped(void **state)
+{
+    static const uint8_t other[16];
+    struct qsasl *s = sasl("a", "pa");
+    struct wr up = wr_init(0), down = wr_init(0);
+    struct qauth *ends[] = { accept_new(s, false, &down), connect_new(s, &up),
+                             qauth_new(s, &(struct qauth_options){ .host = "host", .background = true }, &down) };
+    size_t used;
+
+    up.p[11] = 1; /* the status SUCCESS, which means nothing from a client */
+    assert_int_equal(deliver(ends[0], &up, up.n, &down), QAUTH_MORE);
+    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
+        assert_false(qauth_may_skip(ends[i]));
+        while (qauth_is_busy(ends[i]) && usleep(1000) == 0)
+            assert_int_equal(qauth_take(ends[i], other, 0, &used, &down), QAUTH_MORE);
+        assert_int_equal(qauth_take(ends[i], other, sizeof(other), &used, &down), QAUTH_FAILED);
+        qauth_free(ends[i]);
+    }
+    wr_done(&up);
+    wr_done(&down);
+    qsasl_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -304,6 +327,7 @@ int main(void)
         cmocka_unit_test(test_success_with_a_challenge_proves_nothing),
         cmocka_unit_test(test_repeated_directive),
         cmocka_unit_test(test_answer_before_the_challenge),
+        cmocka_unit_test(test_an_exchange_that_has_begun_cannot_be_skipped),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

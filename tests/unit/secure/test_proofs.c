@@ -61,7 +61,11 @@ static void test_a_login_needs_an_account_of_its_section_and_that_password(void 
                                         "joe@zk-sasl-md4:secret",
                                         "joe.zk-sasl-md5:secret",
                                         "bob:secret",
-                                        "tom:secret" };
+                                        "tom:secret",
+                                        "joe:",
+                                        "tom:",
+                                        "joe@zk-sasl-md55:secret",
+                                        "joe@ZK-SASL-MD5:secret" };
     const struct login_options opt = { .jaas_file = pki_path("jaas") };
     BIO *file = BIO_new_file(opt.jaas_file, "w");
     struct logins *logins = NULL;
@@ -137,6 +141,19 @@ static void test_only_the_keys_of_the_configured_principal_are_used(void **state
     krb5_free_context(context);
 }
 
+static void test_a_faulty_jaas_file_does_not_disable_sasl(void **state)
+{
+    const struct login_options faulty[] = {
+        { .jaas_file = pki_text_file("cut", "Server { a.DigestLoginModule required user_joe=") },
+        { .jaas_file = pki_text_file("other", "Server { a.DigestLoginModule required; };"),
+          .section = (char *)"Serve" },
+    };
+    struct logins *logins;
+
+    for (size_t i = 0; i < ARRAY_LEN(faulty); i++)
+        assert_true(logins_new(&faulty[i], &logins, &(struct failure){ "" }) < 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +162,7 @@ int main(void)
         PKI_TEST(test_a_principal_gets_a_short_name_only_by_a_whole_match),
         PKI_TEST(test_the_principal_of_a_member_names_its_host),
         PKI_TEST(test_only_the_keys_of_the_configured_principal_are_used),
+        PKI_TEST(test_a_faulty_jaas_file_does_not_disable_sasl),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

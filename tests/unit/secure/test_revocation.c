@@ -207,6 +207,50 @@ static void test_the_watch_warns_of_a_crl_until_it_is_replaced(void **state)
     assert_false(pki_warns("revocation"));
 }
 
+static void test_a_download_from_the_future_replaces_nothing(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca, { pki_distribution_point() });
+    const struct tls_options opt = { "ssl.", .trust.path = TRUST(ca), .crl_download = true };
+    struct revocation *cache = revocation_of(&opt);
+
+    CRL_FILE("published", { ca, web });
+    EVENTUALLY(verdict_with(&opt, web) == REVOKED);
+    publish((struct crl_spec){ ca, NULL, HOUR });
+    assert_int_equal(verdict_with(&opt, web), REVOKED);
+    revocation_free(cache);
+}
+
+static void test_a_failed_download_admits_nobody(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca, { pki_distribution_point() });
+    const struct tls_options opt = { "ssl.", .trust.path = TRUST(ca), .crl_download = true };
+    struct revocation *cache = revocation_of(&opt);
+
+    EVENTUALLY(verdict_with(&opt, web) != PENDING);
+    assert_int_equal(verdict_with(&opt, web), NO_CRL);
+    assert_int_equal(verdict_with(&opt, ISSUE("web", ca)), NO_CRL);
+    revocation_free(cache);
+}
+
+static void test_each_port_has_its_own_crl_file(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *web = ISSUE("web", ca);
+    const struct tls_options quorum = { "ssl.quorum.", .crl_file = CRL_FILE("crl2", { ca }) };
+    struct revocation *other = revocation_of(&quorum);
+
+    assert_int_equal(VERDICT(TRUST(ca), web, { ca, web }), REVOKED);
+    revocation_free(other);
+}
+
+static void test_a_crl_excuses_no_other_fault(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+
+    assert_int_equal(VERDICT(TRUST(ca), ISSUE("web", ca, .end_s = -1), { ca }), X509_V_ERR_CERT_HAS_EXPIRED);
+    assert_int_equal(VERDICT(TRUST(ca), ISSUE("web", ca, { "extendedKeyUsage=serverAuth" }), { ca }),
+                     X509_V_ERR_INVALID_PURPOSE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +266,10 @@ int main(void)
         PKI_TEST(test_a_download_may_have_the_new_key_but_no_other),
         PKI_TEST(test_a_download_never_goes_back),
         PKI_TEST(test_the_watch_warns_of_a_crl_until_it_is_replaced),
+        PKI_TEST(test_a_download_from_the_future_replaces_nothing),
+        PKI_TEST(test_a_failed_download_admits_nobody),
+        PKI_TEST(test_each_port_has_its_own_crl_file),
+        PKI_TEST(test_a_crl_excuses_no_other_fault),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 /* test_acl.c - identities, matching, and what create and setACL accept. */
 #include "util.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 
 #include "base/random.h"
@@ -48,6 +49,8 @@ static void test_auth_packets(void **state)
         { "digest", "super:admin", "super:xQJmxLMiHGwaqBvst5y6rkB6HQS=", ZK_OK, 2, false },
         { "digest", "super:admin", "super:", ZK_OK, 2, false },
         { "digest", "super:admin", NULL, ZK_OK, 2, false },
+        { "digest", "super:admin", "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=x", ZK_OK, 2, false },
+        { "digest", "super:admin", "other:xQJmxLMiHGwaqBvst5y6rkB6HQs=", ZK_OK, 2, false },
         { "sasl", "super", NULL, ZK_AUTHFAILED, 1, false },
         { "digest", NULL, NULL, ZK_AUTHFAILED, 1, false },
         { "ip", "1.2.3.4", NULL, ZK_OK, 1, false }, /* nobody names himself another address */
@@ -141,6 +144,12 @@ static void test_allows(void **state)
         { "ip", "2001:db8::/33", 31, 1, "ip", "2001:db8:7fff::1", true },
         { "ip", "2001:db8::/33", 31, 1, "ip", "2001:db8:8000::1", false },
         { "ip", "192.168.0.0/16", 31, 1, "ip", "::ffff:192.168.7.7", true },
+        { "ip", "::ffff:10.1.2.0/120", 31, 1, NULL, NULL, true },
+        { "ip", "::ffff:10.1.3.0/120", 31, 1, NULL, NULL, false },
+        { "ip", "10.9.9.9", 31, 1, "ip", "a09:909::", false },
+        { "ip", "10.9.9.9", 31, 1, "ip", "10.9.9.9/0", false },
+        { "x509", "CN=joe", 31, 1, "x509", "CN=joe,O=Other", false },
+        { "sasl", "joe", 31, 1, "sasl", "joe@OTHER", false },
         { "ip", "10.1.2.3/33", 31, 1, NULL, NULL, false },
         { "ip", "nonsense", 31, 1, NULL, NULL, false },
     };
@@ -369,6 +378,64 @@ static void test_only_a_required_scheme_authenticates(void **state)
     auth_ids_unref(ids);
 }
 
+static void test_every_bit_of_a_prefix_counts(void **state)
+{
+    for (int width = 32; width <= 128; width += 96) {
+        for (int bits = 0; bits <= width + 1; bits++) { /* the last entry has no prefix */
+            char *range = x_asprintf(bits > width ? "%s" : "%s/%d", width == 32 ? "0.0.0.0" : "::", bits);
+            struct jacl e = entry(ZK_PERM_READ, "ip", range);
+            struct acl_index *index = acl_index_new((struct jacls){ &e, 1 });
+
+            for (int differing = 0; differing < width; differing++) {
+                uint8_t address[16] = { 0 };
+                char text[INET6_ADDRSTRLEN];
+
+                address[differing / 8] = 0x80 >> differing % 8;
+                struct auth_ids *ids =
+                    auth_ids_new(inet_ntop(width == 32 ? AF_INET : AF_INET6, address, text, sizeof(text)));
+                assert_int_equal(acl_allows((struct jacls){ &e, 1 }, ids, ZK_PERM_READ), differing >= bits);
+                assert_int_equal(acl_index_allows(index, ids, ZK_PERM_READ), differing >= bits);
+                auth_ids_unref(ids);
+            }
+            acl_index_free(index);
+            free(range);
+        }
+    }
+}
+
+static void test_an_equal_hash_is_not_an_equal_identity(void **state)
+{
+    static const char *const near[] = { "joe:hash2", "joe:has", "joe:Hash", "joe:", "ann:hash" };
+    struct jacl e = entry(ZK_PERM_ALL, "digest", "joe:hash");
+    struct acl_index *index = acl_index_new((struct jacls){ &e, 1 });
+    struct auth_ids *owner = auth_ids_add(NULL, "digest", "joe:hash"), *ids = NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(near); i++) {
+        ids = auth_ids_add(ids, "digest", near[i]);
+        ids->v[i].hash = owner->v[0].hash;
+        assert_false(acl_allows((struct jacls){ &e, 1 }, ids, ZK_PERM_READ));
+        assert_false(acl_index_allows(index, ids, ZK_PERM_READ));
+    }
+    assert_false(acl_index_allows(index, NULL, ZK_PERM_READ));
+    auth_ids_unref(ids);
+    auth_ids_unref(owner);
+    acl_index_free(index);
+}
+
+static void test_the_scheme_auth_keeps_its_permissions(void **state)
+{
+    struct auth_ids *ids = auth_ids_add(auth_ids_add(auth_ids_new("10.1.2.3"), "super", ""), "x509", "CN=joe");
+    struct jacl e = entry(ZK_PERM_READ, "auth", "CN=ann"), expected = entry(ZK_PERM_READ, "x509", "CN=joe");
+    struct arena a = arena_init();
+    struct jacls out;
+
+    assert_int_equal(acl_fixup((struct jacls){ &e, 1 }, ids, ACL_SASL, &a, &out), ZK_INVALIDACL);
+    assert_int_equal(acl_fixup((struct jacls){ &e, 1 }, ids, ACL_X509, &a, &out), ZK_OK);
+    assert_true(acl_same(out, (struct jacls){ &expected, 1 }));
+    auth_ids_unref(ids);
+    arena_done(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -380,6 +447,9 @@ int main(void)
         cmocka_unit_test(test_an_index_decides_as_its_list_does),
         cmocka_unit_test(test_forwarded_identities_gain_no_rights),
         cmocka_unit_test(test_only_a_required_scheme_authenticates),
+        cmocka_unit_test(test_every_bit_of_a_prefix_counts),
+        cmocka_unit_test(test_an_equal_hash_is_not_an_equal_identity),
+        cmocka_unit_test(test_the_scheme_auth_keeps_its_permissions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

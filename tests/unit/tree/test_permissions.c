@@ -115,6 +115,57 @@ static void test_an_ephemeral_is_listed_only_if_it_or_its_parent_is_readable(voi
     }
 }
 
+static void note_fired(void *data, struct watcher *w, enum zk_event_type type, struct jstr path, int64_t zxid)
+{
+    *(unsigned *)data |= 1U << type;
+}
+
+static void test_an_event_needs_the_acl_of_the_znode_that_it_names(void **state)
+{
+    for (int variant = 0; variant < 4; variant++) {
+        bool parent = variant & 1, child = variant & 2;
+        struct jacl entry = { child ? ZK_PERM_READ : ZK_PERM_ALL - ZK_PERM_READ, jstr_of("world"), jstr_of("anyone") };
+        struct tree *t = tree_with_permissions(parent ? ZK_PERM_READ : ZK_PERM_ALL - ZK_PERM_READ);
+        unsigned fired = 0, of_child = 1U << ZK_EVENT_CREATED | 1U << ZK_EVENT_DELETED;
+        struct watch_table *watches = watch_table_new(note_fired, &fired);
+        struct watcher watcher = { 0 };
+
+        tree_attach_watches(t, watches);
+        watch_add_persistent(watches, &watcher, jstr_of("/s"), ZK_WATCH_PERSISTENT);
+        watch_add_persistent(watches, &watcher, jstr_of("/"), ZK_WATCH_PERSISTENT_RECURSIVE);
+        watch_add(watches, &watcher, jstr_of("/s/c"), WATCH_DATA, WATCH_STANDARD);
+        watch_add(watches, &watcher, jstr_of("/s/c"), WATCH_CHILD, WATCH_STANDARD);
+        util_create_as(t, 2, ZK_OP_CREATE, "/s/c", "", (struct jacls){ &entry, 1 }, 0, 1, 0);
+        util_delete(t, 3, "/s/c");
+        assert_int_equal(fired, (child ? of_child : 0) | (parent ? 1U << ZK_EVENT_CHILDREN_CHANGED : 0));
+        watch_remove_all(watches, &watcher);
+        tree_free(t);
+        watch_table_free(watches);
+    }
+}
+
+static void test_a_view_reports_a_missed_event_only_with_the_read_permission(void **state)
+{
+    for (int32_t perms = 0; perms <= ZK_PERM_ALL; perms++) {
+        struct jacl entry = { perms, jstr_of("world"), jstr_of("anyone") };
+        struct tree *t = tree_new(NULL);
+        struct watch_table *watches = watch_table_new(count_fired, &(int){ 0 });
+        struct tree_view *view = tree_view_new(1);
+        struct missed_event event;
+
+        tree_attach_watches(t, watches);
+        tree_view_include(view, jstr_of("/s"), VIEW_ZNODE);
+        tree_view_begin(view, t, NULL, false);
+        tree_view_hold(view, 1 << 20, watches);
+        util_create_as(t, 1, ZK_OP_CREATE, "/s", "", (struct jacls){ &entry, 1 }, 0, 1, 0);
+        (void)tree_view_claim_event(view, jstr_of("/s"), WATCH_DATA);
+        assert_int_equal(tree_view_next_missed(view, &event), (perms & ZK_PERM_READ) != 0);
+        tree_view_free(view);
+        tree_free(t);
+        watch_table_free(watches);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -123,6 +174,8 @@ int main(void)
         cmocka_unit_test(test_a_view_needs_the_read_permission_before_and_after_a_write),
         cmocka_unit_test(test_watch_events_need_the_read_permission),
         cmocka_unit_test(test_an_ephemeral_is_listed_only_if_it_or_its_parent_is_readable),
+        cmocka_unit_test(test_an_event_needs_the_acl_of_the_znode_that_it_names),
+        cmocka_unit_test(test_a_view_reports_a_missed_event_only_with_the_read_permission),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,2 @@
+names = ['admin_ports']
+unit += [pki_dep, uv_dep]
