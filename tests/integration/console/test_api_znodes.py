@@ -174,6 +174,61 @@ def test_if_match_notices_a_change_a_deletion_and_a_new_znode_of_the_same_versio
     assert api.request(method, url, b"", {"If-Match": api.get(url).headers["ETag"]}).status == 200
 
 
+def test_if_match_notices_a_change_between_its_check_and_the_write(build_dir, server, zk, top):
+    everybody = {"acl": [{"scheme": "world", "id": "anyone", "perms": "cdrwa"}]}
+    delete, set_data, set_acl, sync = 2, 5, 7, 9
+
+    def overtake(method, route, body, *stops):
+        """Changes the znode while the last of these ZooKeeper requests is held."""
+        headers = {"If-Match": console.api.get(route.partition("?")[0]).headers["ETag"]}
+        pending = None
+        for opcode, path in stops:
+            gate.stopped.clear()
+            gate.stop_before = opcode.to_bytes(4, "big") + len(path).to_bytes(4, "big") + path.encode()
+            gate.open()
+            pending = pending or console.api.send(method, route, body, headers)
+            assert gate.stopped.wait(WAIT_S)
+        zk.set(top, b"newer")
+        zk.set_acls(top, [make_acl("world", "anyone", all=True)])
+        gate.open()
+        return console.api.receive(pending).status
+
+    with contextlib.closing(Gate(server.port)) as gate, Console(build_dir, gate.address, "--writable") as console:
+        assert overtake("PUT", f"/v1/node{top}", b"older", (set_data, top)) == 412
+        assert overtake("PUT", f"/v1/acl{top}", everybody, (set_acl, top)) == 412
+        assert overtake("DELETE", f"/v1/node{top}", None, (delete, top)) == 412
+        zk.create(top + "/child")
+        assert overtake("DELETE", f"/v1/node{top}?recursive", None, (delete, top), (sync, "/")) == 412
+        assert zk.get_children(top) == ["child"]
+
+
+def test_every_kind_of_precondition_protects_the_znode(api, zk, top):
+    path, url = top + "/a", f"/v1/node{top}/a"
+    zk.create(path)
+    old_acl = api.get(f"/v1/acl{path}").json
+    zk.delete(path)
+    assert api.request("PUT", url, b"", {"If-Match": "*"}).status == 412
+    zk.create(path)
+    before = zk.set(path, b"kept")
+    etag = api.get(url).headers["ETag"]
+    for headers in {"If-None-Match": "*"}, {"If-None-Match": etag}, {"If-Match": etag[:-2]}, {"If-Match": '"*"'}:
+        for method, query in ("PUT", ""), ("DELETE", ""), ("DELETE", "?recursive"):
+            assert api.request(method, url + query, b"", headers).status == 412
+    for headers in {"If-Match": old_acl["etag"]}, CREATE_ONLY:
+        assert api.request("PUT", f"/v1/acl{path}?force", {"acl": old_acl["acl"]}, headers).status == 412
+    assert api.request("PUT", f"/v1/acl{path}", {"acl": [{**old_acl["acl"][0], "perms": "cdrw"}]}).status == 409
+    assert api.request("POST", "/v1/multi", {"ops": [{"op": "delete", "path": path, "version": 0}]}).status == 412
+    assert zk.get(path) == (b"kept", before)
+
+
+def test_a_multi_creates_a_znode_with_its_acl(api, zk, top):
+    owner = {"scheme": "digest", "id": "owner", "password": "secret", "perms": "cdrwa"}
+    for acl, status in ([], 400), ([owner, {**owner, "perms": "x"}], 400), ([owner], 200):
+        ops = [{"op": "create", "path": top + "/a", "acl": acl}]
+        assert api.request("POST", "/v1/multi", {"ops": ops}).status == status
+    assert zk.get_acls(top + "/a")[0] == OWNER_ONLY
+
+
 def test_create_modes(api, zk, top):
     url = f"/v1/node{top}"
     assert api.request("POST", url + "/job-", b"x").json["path"] == top + "/job-0000000000"

@@ -104,6 +104,16 @@ def test_standby_that_needs_client_certificates_relays_to_no_adapter_that_does_n
     call.cancel()
 
 
+def test_tls_alone_does_not_make_an_adapter_safe_to_relay_to(store, pki):
+    tls = ("--etcd-cert", pki.dir / "server-both.pem")
+    active = store.adapter(*tls)
+    standby = store.adapter(*tls, "--etcd-client-ca", pki.ca, ready=False)
+    call = store.client(standby, tls=(pki.ca,)).begin("Put", key=b"/without-certificate")
+    eventually(lambda: call.done() or "not relaying" in standby.log_tail())
+    assert store.client(active, tls=(pki.ca,)).under(b"") == []
+    call.cancel()
+
+
 def test_client_certificate_is_a_zookeeper_identity(build_dir, pki):
     port = free_port()
     keys = {"secureClientPort": port, "secureClientPortAddress": "127.0.0.1", "ssl.trustStore.location": pki.ca,

@@ -7,6 +7,7 @@ import socket
 import subprocess
 
 import pytest
+from kazoo.security import make_acl
 
 from harness.clients import close, connect
 from harness.either import either_server
@@ -193,6 +194,36 @@ def test_backup(build_dir, pki, tmp_path):
         assert refused.returncode == 5 and "certificate required" in refused.stderr and "set --tls-cert" in refused.stderr
         refused = save(tmp_path / "none.pem", check=False)
         assert refused.returncode == 2 and f"{tmp_path}/none.pem: No such file" in refused.stderr
+
+
+def test_commands_refuse_a_trusted_certificate_of_another_host(build_dir, pki, tmp_path):
+    store, port = pki.key("neighbor", san="IP:127.0.0.11")[0], free_port()
+    props = keys(pki, admin_forceHttps="true", ssl_quorum_keyStore_location=store, ssl_keyStore_location=store, ssl_clientAuth="none",
+                 secureClientPort=port, secureClientPortAddress="127.0.0.1")
+    with QuollMember(build_dir, 0, props):
+        ready(pki, props["admin.serverPort"], "--insecure")
+        saved = quoll(build_dir, "snapshot", "save", tmp_path / "backup", "--http", f"https://127.0.0.1:{props['admin.serverPort']}", "--tls-ca", pki.ca,
+                      check=False)
+        assert saved.returncode == 5 and "certificate" in saved.stderr
+
+        def status_names_the_cause():
+            done = quoll(build_dir, "status", "--zk", f"127.0.0.1:{port}", "--tls-ca", pki.ca, check=False)
+            assert "standalone" not in done.stdout
+            return "hostname mismatch" in done.stdout + done.stderr
+
+        eventually(status_names_the_cause)
+
+
+def test_the_scheme_ip_uses_the_source_address(build_dir):
+    port = free_port()
+    with QuollMember(build_dir, 0, {**OPEN, "admin.serverPort": port}) as s:
+        zk = connect(s.address)
+        zk.set_acls("/", [make_acl("ip", "127.0.0.1", all=True)])
+        close(zk)
+        eventually(lambda: plain_status(f"127.0.0.1:{port}", "commands/snapshot") == 401, what="the AdminServer")
+        for source, status in ("127.0.0.1", 200), ("127.0.0.11", 403):
+            args = "--interface", source, "-H", "Authorization: ip", "-H", "X-Forwarded-For: 127.0.0.1"
+            assert plain_status(f"127.0.0.1:{port}", "commands/snapshot", *args) == status
 
 
 def test_idle_connections(build_dir, pki):

@@ -6,6 +6,7 @@
 
 #include "client/elsewhere.h"
 #include "client/inside.h"
+#include "client/settings.h"
 #include "secure/login.h"
 
 static void fake_exists(const char *path, const char *name)
@@ -1011,6 +1012,23 @@ static void test_a_server_must_prove_that_it_knows_the_password(void **state)
     logins_free(logins);
 }
 
+static void test_a_restricted_client_adds_no_other_kerberos_identity(void **state)
+{
+    static const char *const near[] = { "kerberos:", "kerberos:jo", "kerberos:Joe", "kerberos:joe,keytab=other" };
+    struct strs allowed = { 0 };
+    struct failure err;
+
+    strs_add(&allowed, "kerberos:joe");
+    client_restrict_kerberos(&allowed);
+    fake_open((struct quoll_options){ .servers = "a" });
+    for (size_t i = 0; i < ARRAY_LEN(near); i++)
+        assert_int_equal(client_settings_add_auth(F.c, near[i], NULL, NULL, &err), RC_INVAL);
+    assert_int_equal(client_settings_add_auth(F.c, allowed.items[0], NULL, NULL, &err), 0);
+    fake_close();
+    client_restrict_kerberos(NULL);
+    strs_done(&allowed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1055,6 +1073,7 @@ int main(void)
         cmocka_unit_test(test_remove_watches),
         cmocka_unit_test(test_remove_beside_a_new_watcher),
         cmocka_unit_test(test_a_server_must_prove_that_it_knows_the_password),
+        cmocka_unit_test(test_a_restricted_client_adds_no_other_kerberos_identity),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

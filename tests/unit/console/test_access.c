@@ -68,7 +68,7 @@ static int open_console(void **state)
     options = (struct console_options){ .listen = copy_of("127.0.0.1:0"),
                                         .password_file = copy_of("/tmp/quoll-password-XXXXXX") };
     strs_add(&options.hosts, "zk.example");
-    strs_add(&options.trusted_proxies, "10.0.0.0/24");
+    strs_add(&options.trusted_proxies, "10.0.0.0/25");
     close(mkstemp(options.password_file));
     write_password("sesame\n");
     silent_server = socket(AF_INET, SOCK_STREAM, 0);
@@ -379,8 +379,8 @@ static void test_only_a_trusted_chain_of_proxies_names_the_client(void **state)
     static const struct {
         const char *peer, *header, *client;
     } cases[] = {
-        { "10.0.0.255", "192.0.2.1", "192.0.2.1" },
-        { "10.0.1.0", "192.0.2.1", "10.0.1.0" },
+        { "10.0.0.127", "192.0.2.1", "192.0.2.1" },
+        { "10.0.0.128", "192.0.2.1", "10.0.0.128" },
         { "a00::", "192.0.2.1", "a00::" },
         { "127.0.0.1", "192.0.2.1, 10.0.0.1", "127.0.0.1" },
         { "10.0.0.1", "192.0.2.1, unknown", "10.0.0.1" },

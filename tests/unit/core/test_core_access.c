@@ -164,6 +164,101 @@ static void test_the_reaper_checks_again_before_it_deletes(void **state)
     world_done(&w);
 }
 
+static void test_a_read_only_server_adopts_a_session_only_with_its_password(void **state)
+{
+    const int64_t session = INT64_C(9) << 56 | 1;
+    uint8_t password[ZK_PASSWORD_LEN];
+    struct ensemble e;
+
+    ensemble_init(&e);
+    ensemble_start(&e);
+    core_become(e.m[1].core, CORE_NONE, 0, e.now);
+    core_become(e.m[1].core, CORE_READONLY, 0, e.now);
+    session_passwd(session, password);
+    assert_false(resumes(&e, 1, session, buf_of(password, sizeof(password) - 1)));
+    assert_true(resumes(&e, 1, session, buf_of(password, sizeof(password))));
+    ensemble_done(&e);
+}
+
+static void test_no_write_is_accepted_after_the_end_of_its_session(void **state)
+{
+    static const char *const writes[] = { "create /b x 0", "container /b x 4", "set /a y -1", "setacl /a open -1",
+                                          "delete /a -1",  "tryremove /a -1",  "rmtree /a 9", "multi delete /a -1" };
+    struct ensemble e;
+
+    ensemble_init(&e);
+    ensemble_start(&e);
+    int64_t session = ensemble_connect(&e, 1, 1, 10000);
+    ensemble_submit(&e, 1, 1, session, 1, "create /a x 0");
+    ensemble_settle(&e);
+    uint64_t digest = tree_digest(e.m[0].tree);
+    for (size_t i = 0; i < ARRAY_LEN(writes); i++)
+        ensemble_submit(&e, 1, 1, session, 2 + (int32_t)i, writes[i]);
+    ensemble_pass(&e, 0, 20000);
+    ensemble_settle(&e);
+    assert_int_equal(tree_digest(e.m[0].tree), digest);
+    ensemble_done(&e);
+}
+
+static void test_znodes_with_pending_changes_keep_their_own_acls(void **state)
+{
+    struct world w;
+
+    world_init(&w);
+    world_start(&w);
+    call(&w, "multi create /a x 0 ; create /b x 0 world:anyone:27");
+    call(&w, "multi set /a y -1 ; set /b y -1 ; create /a/c x 0 ; create /b/c x 0");
+    assert_false(exists(&w, "/b/c"));
+    world_done(&w);
+}
+
+static void test_each_field_of_a_checked_stat_counts(void **state)
+{
+    static const size_t field_ends[] = { 8, 16, 24, 32, 36, 40, 44, 52, 56, 60, 68 };
+    struct world w;
+    struct wr body = wr_init(0);
+    struct zk_stat stat;
+
+    world_init(&w);
+    world_start(&w);
+    call(&w, "create /a x 1");
+    assert_int_equal(tree_exists(w.tree, jstr_of("/a"), NULL, true, &stat), ZK_OK);
+    jute_write_str(&body, jstr_of("/a"));
+    wr_i32(&body, -1);
+    size_t start = body.n;
+    zk_stat_write(&body, &stat);
+    for (size_t i = 0; i < 2 * ARRAY_LEN(field_ends); i++) {
+        body.p[start + field_ends[i / 2] - 1] ^= 1;
+        int32_t xid = submit_raw(&w, ZK_OP_CHECK_STAT, buf_of(body.p, body.n));
+
+        world_flush(&w);
+        assert_int_equal(reply_of(&w, xid)->err, i % 2 ? ZK_OK : ZK_BADVERSION);
+    }
+    wr_done(&body);
+    world_done(&w);
+}
+
+/* 5 MB of paths are too many to list, so the removal looks for leaves. Either order of the walk meets some first. */
+static void test_a_removal_in_shares_stops_at_a_protected_znode(void **state)
+{
+    struct world w;
+
+    world_init(&w);
+    w.cfg.max_txn = 1 << 20;
+    world_start(&w);
+    call(&w, "multi create /a x 0 ; create /a/b x 0");
+    for (int i = 0; i < 50; i++) {
+        call(&w, arena_printf(&w.arena, "create /a/b/%0100000d x 0", i));
+        if (i == 25)
+            call(&w, "multi create /a/b/c x 0 ; create /a/b/c/d x 0 world:anyone:23 ; create /a/b/c/d/e x 0");
+    }
+    size_t logged = w.log.len;
+    call(&w, "multi check /a 0 ; rmtree /a -1");
+    assert_int_equal(w.log.len, logged + 1);
+    assert_int_equal(znode_child_count(tree_find(w.tree, jstr_of("/a/b"))), 51);
+    world_done(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +267,11 @@ int main(void)
         cmocka_unit_test(test_a_deletion_spares_similar_znodes),
         cmocka_unit_test(test_a_refused_large_removal_deletes_no_part),
         cmocka_unit_test(test_the_reaper_checks_again_before_it_deletes),
+        cmocka_unit_test(test_a_read_only_server_adopts_a_session_only_with_its_password),
+        cmocka_unit_test(test_no_write_is_accepted_after_the_end_of_its_session),
+        cmocka_unit_test(test_znodes_with_pending_changes_keep_their_own_acls),
+        cmocka_unit_test(test_each_field_of_a_checked_stat_counts),
+        cmocka_unit_test(test_a_removal_in_shares_stops_at_a_protected_znode),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

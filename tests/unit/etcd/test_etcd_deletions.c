@@ -197,6 +197,37 @@ static void test_a_deletion_needs_the_current_term_and_version(void **state)
     }
 }
 
+static void test_a_lease_does_not_expire_while_it_is_being_granted(void **state)
+{
+    struct scene *scene = *state;
+    Pb__GrantRequest grant = PB__GRANT_REQUEST__INIT;
+
+    scene_grant(scene, 1, 2);
+    grant.id = 2;
+    grant.ttl = 60;
+    scene_start(scene, ETCD_LEASE_GRANT, &grant.base);
+    scene_pass_time(scene, 2000);
+    assert_non_null(scene_znode(scene, "/leases/0000000000000002"));
+}
+
+static int refuse_deletions(void *data, const struct quoll_op *op)
+{
+    return op->type == QUOLL_OP_DELETE ? QUOLL_SYSTEM_ERROR : 0;
+}
+
+static void test_a_refused_revocation_leaves_the_lease_its_ttl(void **state)
+{
+    struct scene *scene = *state;
+
+    scene_grant(scene, 1, 60);
+    scene_put_numbered(scene, 1, "x", 1);
+    scene->zk.refuse = refuse_deletions;
+    assert_string_not_equal(scene_finish(scene_start_lease(scene, ETCD_LEASE_REVOKE, 1)), "");
+    scene->zk.refuse = NULL;
+    scene_pass_time(scene, 59999);
+    assert_non_null(scene_get(scene, "/n/0000"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,6 +240,8 @@ int main(void)
         SCENE_TEST(test_a_lease_has_its_whole_ttl_in_a_new_term),
         SCENE_TEST(test_no_lease_expires_while_clients_cannot_renew_it),
         SCENE_TEST(test_a_deletion_needs_the_current_term_and_version),
+        SCENE_TEST(test_a_lease_does_not_expire_while_it_is_being_granted),
+        SCENE_TEST(test_a_refused_revocation_leaves_the_lease_its_ttl),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

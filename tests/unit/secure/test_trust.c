@@ -136,6 +136,50 @@ static void test_only_marked_entries_of_a_java_store_are_trusted(void **state)
     assert_true(trusts_pkcs12((struct tls_options){ "ssl.quorum.", .port = TLS_PORT_ADMIN }, own, ca));
 }
 
+static int parse_store(struct buf bytes, const char *password)
+{
+    struct store s = { 0 };
+    int rc = store_parse(&(struct store_input){ bytes, password }, &s, &(struct failure){ "" });
+
+    store_done(&s);
+    return rc;
+}
+
+static void test_a_store_needs_its_password_and_checksum(void **state)
+{
+    static const char summed[] = "\0pMighty Aphrodite\xfe\xed\xfe\xed\0\0\0\2\0\0\0\0";
+    enum { EMPTY_JKS_LEN = 12 };
+    const struct identity *id = ISSUE("zk");
+    PKCS12 *unencrypted = PKCS12_create("p", "own", id->key, id->cert, NULL, -1, -1, 1, 1, 0);
+    uint8_t jks[EMPTY_JKS_LEN + SHA_DIGEST_LENGTH], *der = NULL;
+    size_t der_len = (size_t)i2d_PKCS12(unencrypted, &der);
+    const struct buf stores[] = { buf_of(jks, sizeof(jks)), buf_of(der, der_len) };
+
+    memcpy(jks, summed + sizeof(summed) - 1 - EMPTY_JKS_LEN, EMPTY_JKS_LEN);
+    SHA1((const uint8_t *)summed, sizeof(summed) - 1, jks + EMPTY_JKS_LEN);
+    for (size_t i = 0; i < ARRAY_LEN(stores); i++) {
+        assert_int_equal(parse_store(stores[i], "p"), 0);
+        assert_int_equal(parse_store(stores[i], "P"), RC_DENIED);
+        ((uint8_t *)stores[i].p)[stores[i].n - 1] ^= 1;
+        assert_int_equal(parse_store(stores[i], "p"), RC_DENIED);
+    }
+    OPENSSL_free(der);
+    PKCS12_free(unencrypted);
+}
+
+static void test_an_unknown_issuer_is_refused_at_any_depth(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA }), *twin = ISSUE("ca", NULL, { CA }), *pinned = ISSUE("pinned");
+    struct identity appended = *ISSUE("admin");
+
+    assert_false(admits(TRUST(ca), ISSUE("web", ISSUE("team", twin, { CA }))));
+    assert_false(admits(TRUST(ca), ISSUE("web", ISSUE("team", ca, { CA, "keyUsage=digitalSignature" }))));
+    appended.issuer = pinned; /* presented after it, without having signed it */
+    assert_false(admits(TRUST(ca, pinned), &appended));
+    appended.issuer = ca;
+    assert_false(admits(TRUST(ca, pinned), &appended));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -149,6 +193,8 @@ int main(void)
         PKI_TEST(test_a_weak_signature_is_refused),
         PKI_TEST(test_the_client_port_never_trusts_the_cas_of_the_system),
         PKI_TEST(test_only_marked_entries_of_a_java_store_are_trusted),
+        PKI_TEST(test_a_store_needs_its_password_and_checksum),
+        PKI_TEST(test_an_unknown_issuer_is_refused_at_any_depth),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

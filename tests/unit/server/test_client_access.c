@@ -163,6 +163,29 @@ static void test_a_provisional_server_lists_only_the_root(void **state)
     }
 }
 
+static void test_the_defaults_verify_peers(void **state)
+{
+    guarded_start("# defaults");
+    const struct tls_options *clients = &guarded->cfg->client_tls, *members = &guarded->cfg->quorum_tls;
+
+    assert_int_equal(clients->port, TLS_PORT_CLIENT); /* which does not trust the system's CAs */
+    assert_true(clients->reviews_peers && members->reviews_peers && members->verify_client_host);
+    assert_false(clients->client_auth || members->client_auth || members->any_host);
+}
+
+static void test_only_yes_skips_acls(void **state)
+{
+    static const char *const values[] = { "yes", "no", "false", "y", "" };
+
+    for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+        guarded_start("skipACL=%s", values[i]);
+        struct visitor *v = visitor_with_session();
+
+        assert_int_equal(REQUEST(v, SET_ACL("/zookeeper/config", ZK_PERM_ALL, "world", "anyone")),
+                         i == 0 ? ZK_OK : ZK_NOAUTH);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -173,6 +196,8 @@ int main(void)
         GUARDED_TEST(test_direct_queued_and_batched_reads_check_the_acl),
         GUARDED_TEST(test_the_load_report_hides_what_its_reader_may_not_read),
         GUARDED_TEST(test_a_provisional_server_lists_only_the_root),
+        GUARDED_TEST(test_the_defaults_verify_peers),
+        GUARDED_TEST(test_only_yes_skips_acls),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
