@@ -192,6 +192,16 @@ def test_a_read_only_shell_refuses_each_kind_of_write(cli, zk, top, harmless):
         harmless(1, *(f"shell --read-only -c '{line}'" for line in lines))
 
 
+def test_a_failed_or_unreadable_edit_deletes_no_key(cli, harmless, tmp_path):
+    cli.env.update(VISUAL=f"sh {tmp_path}/editor", TMPDIR=str(tmp_path))
+    for script, status in (("echo 'key: new' >$1; exit 1", 1), ("echo 'key: [' >$1", 2), (": >$1", 2)):
+        (tmp_path / "editor").write_text(script)
+        harmless(status, "config edit ~/b")
+    assert len(list(tmp_path.glob("quoll-*/config.yaml"))) == 3
+    harmless(3, f"config import ~/b {tmp_path}/absent.yaml --prune")
+    harmless(4, "config rollback ~/b 7", "config put ~/b --delete ke")
+
+
 def test_a_discarded_transaction_deletes_nothing(harmless):
     harmless(0, "shell -c 'begin; delete ~/b/key; set ~/b x; rollback; begin; commit'")
     harmless(1, "shell -c 'begin; rm ~/b/key'", "shell -c 'begin; setAcl ~/b world:anyone:cdra'")

@@ -454,6 +454,8 @@ def test_quoll_ensemble(build_dir):
         assert [m["id"] for m in shown["members"]] == [1, 2, 3, 4] and {m["role"] for m in shown["members"]} == {"participant"}
         assert shown["members"][3]["client"] == new.address and int(shown["version"], 16) > 1 << 32
         gone = e.followers()[0].myid
+        for stale in ("0", "100000000"):
+            assert "version mismatch" in quoll("--remove", str(gone), "--if-version", stale, code=1)
         assert f"\n{gone} " not in quoll("--remove", str(gone))
         text = quoll("-o", "plain")
         members = e.leader().datadir / "members"

@@ -297,6 +297,9 @@ def test_damage(build_dir, alone, tmp_path):
         done = quoll(build_dir, "snapshot", "restore", bad, data, check=False)
         assert done.returncode == 1 and re.search(rf"corrupt snapshot {bad} at offset \d+", done.stderr), done
         assert not data.exists()
+    bad.write_bytes(resealed(whole.replace(b"x" * 1000, b"y" * 1000, 1)))
+    assert "does not match its digest" in quoll(build_dir, "snapshot", "restore", bad, data, check=False).stderr
+    assert not data.exists()
 
     with http.server.HTTPServer(("127.0.0.1", 0), Spoiled) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()

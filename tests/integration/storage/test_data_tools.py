@@ -107,6 +107,9 @@ def test_separate_logs(quoll, apaches):
         log.rename(logs / "version-2" / log.name)
     assert "if the server has a dataLogDir" in quoll("txnlog", "cut", apaches, "--after", "0x97", code=3)
     assert "has a separate dataLogDir" in quoll("snapshot", "info", apaches)
+    assert "add --log-dir" in quoll("snapshot", "restore", apaches, apaches.parent / "restored", code=1)
+    for flags in ([], ["--after", "0x97", "--to", "0x98"], ["--after", "0x97", "--path", "/app"]):
+        quoll("txnlog", "cut", apaches, logs, *flags, code=2)
     assert "zxid         0xae" in quoll("snapshot", "info", apaches, logs)
     quoll("txnlog", "cut", apaches, logs, "--after", "0xa0")
     assert "zxid         0xa0" in quoll("snapshot", "info", apaches, logs)

@@ -132,6 +132,21 @@ static void test_an_emptied_server_does_not_continue_a_backup(void **state)
     }
 }
 
+static void test_an_earlier_restore_is_recognized_after_all_znodes_were_replaced(void **state)
+{
+    struct lineage *backup = lineage_of(&(struct sketch){ 0, HERE, 1, { 5 } }, 10);
+    struct lineage *later = lineage_of(&(struct sketch){ 0, HERE, RESTORED }, 20);
+
+    lineage_add(later, &(struct tree_image){ .path = jstr_of("/new"), .stat.czxid = lineage_label(later).zxid });
+    assert_true(lineage_is_successor(backup, later));
+    const struct tree_image last = { .path = jstr_of("/last"), .stat.czxid = lineage_label(backup).zxid };
+    lineage_add(backup, &last);
+    lineage_add(later, &last);
+    assert_true(lineage_is_successor(backup, later));
+    lineage_free(backup);
+    lineage_free(later);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +155,7 @@ int main(void)
         cmocka_unit_test(test_an_earlier_restore_of_a_backup_is_recognized),
         cmocka_unit_test(test_a_different_update_at_the_last_zxid_voids_the_proof),
         cmocka_unit_test(test_an_emptied_server_does_not_continue_a_backup),
+        cmocka_unit_test(test_an_earlier_restore_is_recognized_after_all_znodes_were_replaced),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

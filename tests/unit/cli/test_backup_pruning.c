@@ -11,17 +11,21 @@
 #include "cli.h"
 #include "storage/vfs.h"
 
-enum { OURS = 7, OTHER = 8, NO_ID = 0, NEW_ZXID = 5 };
+enum { OURS = 7, OTHER = 8, NO_ID = 0, NEW_ZXID = 5, OWN_MS = 1000 };
 
 static struct arena arena;
 static const char *dir;
 static bool save_fails;
+static uint64_t saved_origin;
+static int64_t znode_ms;       /* when the one znode of each backup was created; 0: they have none */
 static int same_second_origin; /* of a backup that has the name of the new one; -1: there is none */
 
 static int create_directory(void **state)
 {
     arena = arena_init();
     save_fails = false;
+    saved_origin = OURS;
+    znode_ms = 0;
     same_second_origin = -1;
     dir = mkdtemp(arena_printf(&arena, "/tmp/quoll-backups-XXXXXX"));
     return !dir;
@@ -35,7 +39,7 @@ static int remove_directory(void **state)
     return rc;
 }
 
-/* A backup without znodes, so that only its ID can prove its origin. */
+/* Without a znode, only the ID of a backup can prove its origin. */
 static const char *put_backup(const char *name, uint64_t origin, int64_t zxid)
 {
     const struct storage_config cfg = { .vfs = vfs_posix(), .data_dir = dir };
@@ -44,6 +48,11 @@ static const char *put_backup(const char *name, uint64_t origin, int64_t zxid)
     struct failure err;
     int64_t bytes;
 
+    if (znode_ms) {
+        struct txn create = { .h = { .zxid = 1, .time_ms = znode_ms, .type = ZK_OP_CREATE } };
+        util_write_create(&create.body, ZK_OP_CREATE, jstr_of("/a"), util_data(""), util_open, false, -1, 0);
+        assert_int_equal(util_run(t, &create), 0);
+    }
     util_session(t, zxid, 1, 1000);
     assert_int_equal(cfg.vfs->mkdir(cfg.vfs->ctx, arena_printf(&arena, "%s/version-2", dir)), 0);
     assert_int_equal(snapshot_write_backup(&cfg, origin, t, NULL, &written, &zxid, &bytes, &err), 0);
@@ -63,7 +72,7 @@ int fake_save(const char *address, const char *path, const struct backup_namer *
 
 int fake_save(const char *address, const char *path, const struct backup_namer *namer)
 {
-    const char *download = put_backup("download", OURS, NEW_ZXID);
+    const char *download = put_backup("download", saved_origin, NEW_ZXID);
     struct lineage *lineage;
 
     assert_int_equal(lineage_read(download, 0, &lineage), 0);
@@ -171,10 +180,10 @@ static void test_a_backup_of_the_same_second_is_replaced_only_with_proof(void **
     }
 }
 
-/* The mark of a verified backup is in its size and modification time. */
-static void test_a_foreign_backup_with_our_mark_neither_counts_nor_is_deleted(void **state)
+/* The mark of a verified backup is in its size and modification time, so another file can have it. */
+static const char *put_marked_foreign(int day, uint64_t origin, int64_t zxid)
 {
-    const char *paths[] = { put_daily(1, OURS, 1), put_daily(2, OURS, 2), put_daily(3, OURS, 3) };
+    const char *path = put_daily(day, origin ? OURS : NO_ID, 2);
     struct strs all = { 0 };
     struct stat marked;
 
@@ -182,11 +191,37 @@ static void test_a_foreign_backup_with_our_mark_neither_counts_nor_is_deleted(vo
     backup_series_list(dir, &all);
     assert_int_equal(unlink(all.items[0]), 0);
     strs_done(&all);
-    assert_int_equal(stat(paths[1], &marked), 0);
-    assert_int_equal(
-        utimensat(AT_FDCWD, put_daily(2, OTHER, 2), (struct timespec[]){ marked.st_atim, marked.st_mtim }, 0), 0);
-    assert_int_equal(backup_series_save("", dir, 3), EXIT_OK);
-    assert_true(remains(paths[0]) && remains(paths[1]));
+    assert_int_equal(stat(path, &marked), 0);
+    znode_ms = OWN_MS + 1;
+    put_daily(day, origin, zxid);
+    znode_ms = OWN_MS;
+    assert_int_equal(utimensat(AT_FDCWD, path, (struct timespec[]){ marked.st_atim, marked.st_mtim }, 0), 0);
+    return path;
+}
+
+static void test_a_foreign_backup_with_our_mark_neither_counts_nor_is_deleted(void **state)
+{
+    static const struct {
+        uint64_t saved, later, foreign; /* IDs */
+        int64_t zxid;
+        int keep;
+    } cases[] = { { OURS, OURS, OTHER, 2, 3 },
+                  { OURS, OURS, OURS, 4, 3 },
+                  { OURS, NO_ID, NO_ID, 2, 1 },
+                  { NO_ID, NO_ID, NO_ID, 2, 1 } };
+
+    znode_ms = OWN_MS;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        print_message("case %zu\n", i);
+        assert_int_equal(remove_tree(dir), 0);
+        saved_origin = cases[i].saved;
+        const char *oldest = put_daily(1, OURS, 2);
+        put_daily(3, cases[i].later, 3);
+        const char *foreign = put_marked_foreign(2, cases[i].foreign, cases[i].zxid);
+        assert_int_equal(backup_series_save("", dir, cases[i].keep), EXIT_OK);
+        assert_true(remains(foreign));
+        assert_int_equal(remains(oldest), cases[i].keep == 3);
+    }
 }
 
 static void test_a_second_restore_needs_the_exact_name_of_its_successor(void **state)

@@ -446,6 +446,8 @@ static void test_held_object_holds_up_no_other(void **state)
     /* One that would move into it stays. */
     w.registrations.items[0]->ports[0].port = 81;
     assert_string_equal(run(&w), "");
+    w.registrations.items[1]->ports[0].port = 81;
+    assert_string_equal(run(&w), "");
     world_done(&w);
 }
 

@@ -237,6 +237,19 @@ static void test_nothing_is_swept_without_the_flag(void **state)
     rig_end();
 }
 
+static void test_a_failed_read_of_a_closed_parent_does_not_open_a_new_znode(void **state)
+{
+    rig_begin();
+    fake_zk_plant("/curator", "sasl:sync:cdrwa", false);
+    protect();
+    fake_zk.trap = (struct fake_trap){ "getAcl /curator", QUOLL_THROTTLED };
+    rig_deliver(ALL_KINDS, "new");
+    rig_run();
+    assert_null(fake_zk.trap.request);
+    assert_string_equal(fake_zk_acl("/curator/new.shop"), "sasl:sync:cdrwa");
+    rig_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -251,6 +264,7 @@ int main(void)
         cmocka_unit_test(test_the_sweep_does_not_open_a_closed_format),
         cmocka_unit_test(test_a_registry_that_is_opened_is_closed_again),
         cmocka_unit_test(test_nothing_is_swept_without_the_flag),
+        cmocka_unit_test(test_a_failed_read_of_a_closed_parent_does_not_open_a_new_znode),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

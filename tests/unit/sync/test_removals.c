@@ -354,6 +354,7 @@ static void test_common_names_do_not_prove_the_same_cluster(void **state)
         { "{\"clusterUID\":\"manifests:x:/a\"}", "/b", SERVICES | SLICES },
         { "{\"clusterUID\":\"uid\"}", "/b", ALL_KINDS },
         { "{\"clusterUID\":\"uid\"}", NULL, ALL_KINDS },
+        { "{\"clusterUID\":\"server:0123456789abcdef\"}", NULL, ALL_KINDS },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -414,6 +415,89 @@ static void test_a_registry_is_adopted_only_once(void **state)
     rig_end();
 }
 
+static void upsert_patched(enum kube_kind kind, const char *name, json_t *takes)
+{
+    json_t *object = rig_object(kind, name);
+
+    assert_int_equal(json_object_update_recursive(object, takes), 0);
+    json_decref(takes);
+    rig_upsert(kind, object, false);
+}
+
+static void test_a_clone_with_its_own_uid_is_another_cluster(void **state)
+{
+    static const char *const marks[] = { "{\"clusterUID\":\"uid\"}", "{\"clusterUID\":\"manifests:x:/a\"}" };
+
+    for (size_t i = 0; i < ARRAY_LEN(marks); i++) {
+        rig_begin();
+        fake_zk_put(BASE, marks[i]);
+        fake_zk_put(BASE "/kube-system2", fake_zk_data(BASE "/shop"));
+        rig_start((struct sync_options){ 0 }, "clone");
+        rig_source->on_server(rig_sync, "https://api.invalid", buf_str("CA"));
+        rig_source->on_upsert(rig_sync, &(struct kube_object){ KUBE_NAMESPACE, "", "kube-system2", "uid" });
+        rig_run_unchanged();
+        upsert_patched(KUBE_ENDPOINT_SLICE, "web", json_pack("{s:{s:s}}", "metadata", "generateName", "w"));
+        rig_run();
+        delete_web(KUBE_SERVICE);
+        expect_no_deletion();
+        rig_end();
+    }
+}
+
+static void test_a_shared_mapping_keeps_the_application_of_an_unlisted_service(void **state)
+{
+    restart_with(PODS);
+    fake_zk_put("/dubbo/mapping/org.web2", "web.shop." OWNER ",web2.shop." OWNER);
+    open_gap();
+    rig_listed(ALL_KINDS);
+    expect_no_deletion();
+    assert_non_null(strstr(fake_zk_data("/dubbo/mapping/org.web2"), "web.shop."));
+    rig_end();
+}
+
+static void test_an_oversized_service_keeps_its_znodes(void **state)
+{
+    restart_with(SLICES | PODS);
+    upsert_patched(KUBE_SERVICE, "web",
+                   json_pack("{s:{s:{s:o}}}", "metadata", "labels", "a", json_sprintf("%01048576d", 0)));
+    rig_listed(ALL_KINDS);
+    expect_no_deletion();
+    rig_end();
+}
+
+static void test_an_invalid_annotation_is_not_replaced_by_its_default(void **state)
+{
+    static const char *const keys[] = { "quoll.dev/address", "quoll.dev/port" };
+
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        restart_with(SLICES | PODS);
+        const char *instance = fake_zk_find("/curator/web.shop/?*");
+        fake_zk_put(instance, "as annotated before");
+        upsert_patched(KUBE_SERVICE, "web", json_pack("{s:{s:{s:s}}}", "metadata", "annotations", keys[i], "?"));
+        rig_listed(ALL_KINDS);
+        expect_no_deletion();
+        assert_string_equal(fake_zk_data(instance), "as annotated before");
+        rig_end();
+    }
+}
+
+static void test_node_port_instances_wait_for_the_nodes(void **state)
+{
+    restart_with(SLICES | PODS);
+    upsert_patched(KUBE_SERVICE, "web",
+                   json_pack("{s:{s:{s:s}}, s:{s:s, s:[{s:i, s:i}]}}", "metadata", "annotations", "quoll.dev/address",
+                             "node-port", "spec", "type", "NodePort", "ports", "port", 80, "nodePort", 30080));
+    rig_listed(ALL_KINDS);
+    expect_no_deletion();
+    rig_listed(1 << KUBE_NODE);
+    rig_source->on_forget(rig_sync, KUBE_NODE, "");
+    expect_no_deletion();
+    rig_listed(1 << KUBE_NODE);
+    rig_run();
+    assert_null(fake_zk_find("/curator/web.shop/?*"));
+    rig_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -436,6 +520,11 @@ int main(void)
         cmocka_unit_test(test_common_names_do_not_prove_the_same_cluster),
         cmocka_unit_test(test_a_cluster_that_takes_the_registry_during_the_election_keeps_it),
         cmocka_unit_test(test_a_registry_is_adopted_only_once),
+        cmocka_unit_test(test_a_clone_with_its_own_uid_is_another_cluster),
+        cmocka_unit_test(test_a_shared_mapping_keeps_the_application_of_an_unlisted_service),
+        cmocka_unit_test(test_an_oversized_service_keeps_its_znodes),
+        cmocka_unit_test(test_an_invalid_annotation_is_not_replaced_by_its_default),
+        cmocka_unit_test(test_node_port_instances_wait_for_the_nodes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
