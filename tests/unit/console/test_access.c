@@ -224,6 +224,8 @@ static void test_similar_hosts_are_unknown(void **state)
 
     for (size_t i = 0; i < ARRAY_LEN(hosts); i++)
         expect_response(PROBE, arena_printf(&arena, BEARER "Host: %s\r\n", hosts[i]), "unknown_host");
+    expect_response(PROBE, arena_printf(&arena, BEARER "Host: localhost.%0999d\r\n", 0), "unknown_host");
+    expect_response(PROBE, BEARER "Host: localhost@1\r\n", "Host header");
     expect_response(PROBE, BEARER "Host: ZK.example.:80\r\n", ADMITTED);
 }
 

@@ -236,6 +236,19 @@ static void test_the_client_port_answers_only_srvr_by_default(void **state)
     }
 }
 
+static void test_the_empty_tree_of_a_provisional_server_is_no_backup(void **state)
+{
+    const struct command_request q = { "snapshot", .authorization = AS_SUPERUSER, LOCAL };
+    struct command_snapshot snapshot;
+    struct wr page = wr_init(0);
+
+    guarded_start("# defaults");
+    guarded->provisional = true;
+    (void)server_command(guarded, &q, &page, &snapshot);
+    assert_int_equal(snapshot.file, -1);
+    wr_done(&page);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -247,6 +260,7 @@ int main(void)
         GUARDED_TEST(test_a_word_needs_its_exact_entry),
         GUARDED_TEST(test_the_exceptions_to_the_whitelist_are_narrow),
         GUARDED_TEST(test_the_client_port_answers_only_srvr_by_default),
+        GUARDED_TEST(test_the_empty_tree_of_a_provisional_server_is_no_backup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

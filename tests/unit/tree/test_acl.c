@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "base/map.h"
 #include "base/random.h"
 
 static struct jacl entry(int32_t perms, const char *scheme, const char *id)
@@ -436,6 +437,38 @@ static void test_the_scheme_auth_keeps_its_permissions(void **state)
     arena_done(&a);
 }
 
+static void test_lists_are_the_same_only_in_every_field(void **state)
+{
+    struct jacl near[] = { entry(1, "sasl", "joe"), entry(3, "sasl", "joe"), entry(1, "x509", "joe"),
+                           entry(1, "sasl", "joey") };
+
+    for (size_t i = 0; i < ARRAY_LEN(near); i++)
+        assert_int_equal(acl_same((struct jacls){ near, 1 }, (struct jacls){ &near[i], 1 }), i == 0);
+    assert_false(acl_same((struct jacls){ near, 1 }, (struct jacls){ near, 2 }));
+}
+
+static void test_entries_with_one_hash_keep_their_own_permissions(void **state)
+{
+    struct arena a = arena_init();
+    struct u64map by_hash = { 0 };
+    char *first = NULL, *second = NULL;
+
+    for (int i = 0; !first; i++) { /* some 80,000 names until two have the same 32 bits */
+        second = arena_printf(&a, "user%d", i);
+        first = u64map_set(&by_hash, (uint32_t)hash_bytes(second, strlen(second)), second);
+    }
+    struct jacl entries[] = { entry(ZK_PERM_ALL, "sasl", first), entry(ZK_PERM_READ, "sasl", second) };
+    struct acl_index *index = acl_index_new((struct jacls){ entries, 2 });
+    struct auth_ids *ids = auth_ids_add(NULL, "sasl", second);
+
+    assert_true(acl_index_allows(index, ids, ZK_PERM_READ));
+    assert_false(acl_index_allows(index, ids, ZK_PERM_WRITE));
+    auth_ids_unref(ids);
+    acl_index_free(index);
+    u64map_done(&by_hash, NULL);
+    arena_done(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -450,6 +483,8 @@ int main(void)
         cmocka_unit_test(test_every_bit_of_a_prefix_counts),
         cmocka_unit_test(test_an_equal_hash_is_not_an_equal_identity),
         cmocka_unit_test(test_the_scheme_auth_keeps_its_permissions),
+        cmocka_unit_test(test_lists_are_the_same_only_in_every_field),
+        cmocka_unit_test(test_entries_with_one_hash_keep_their_own_permissions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
