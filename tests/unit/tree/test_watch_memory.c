@@ -25,13 +25,17 @@ static struct process_memory process_memory(void)
     return (struct process_memory){ mapped * page, strtoul(rest, NULL, 10) * page };
 }
 
-/* AddressSanitizer holds freed memory back, and turns the slabs off. */
+/* AddressSanitizer holds freed memory back, and turns the slabs off. ThreadSanitizer adds shadow memory. */
 static bool is_measurable(void)
 {
+#ifdef __SANITIZE_THREAD__
+    return false;
+#else
     struct slabs probe;
 
     slabs_init(&probe);
     return probe.largest > 0;
+#endif
 }
 
 static void watch_numbered(struct watch_table *t, struct watcher *w, int length, int number)
