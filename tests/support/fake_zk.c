@@ -9,7 +9,8 @@
 #include "client/unrooted.h"
 #include "znodes/acl_list.h"
 
-enum { OWN_SESSION = 1, OTHER_SESSION = 2, ZNODES_MAX = 128 };
+/* Negative, like the sessions of a server with an ID above 127. */
+enum { OWN_SESSION = -2, OTHER_SESSION = -3, ZNODES_MAX = 128 };
 
 struct fake_znode {
     struct quoll_cache_node node;

@@ -7,7 +7,7 @@ import struct
 import pytest
 from kazoo.security import ACL, OPEN_ACL_UNSAFE, Id
 
-from harness.either import either_server
+from harness.quollens import Ensemble
 from harness.subtrees import ALICE, ALICE_ID, ALICE_ONLY, READ_ONLY, contents, fill, held_before
 from harness.subtrees import fixture_cli, fixture_top  # noqa: F401
 from harness.zkserver import WAIT_S
@@ -18,8 +18,9 @@ OTHER_ADDRESS = [ACL(1, Id("ip", "192.0.2.1"))]
 
 @pytest.fixture(scope="module", name="server")
 def fixture_server(build_dir):
-    with either_server(build_dir, "quoll", forceSync="no") as server:
-        yield server
+    """A server ID above 127 makes session IDs negative."""
+    with Ensemble(build_dir, "q", {"standaloneEnabled": "false", "forceSync": "no"}, ids=[200]) as ensemble:
+        yield ensemble.servers[0]
 
 
 @pytest.fixture(autouse=True)
@@ -96,6 +97,13 @@ def test_the_root_and_the_servers_znodes_are_refused(cli, zk, top, harmless):
         cli("acl", "set", "/", "world:anyone:cdrwa")
 
 
+def test_an_empty_chroot_is_the_real_root(server, harmless):
+    flag = f"--zk {server.address}/"
+    harmless(0, f"shell {flag} -c 'ls /'")
+    harmless(1, f"shell {flag} -c 'deleteall / -b 1'")
+    harmless(2, f"rm {flag} -rf /", f"cp {flag} -rf --delete ~/a /zookeeper/quota")
+
+
 def test_a_mirror_of_the_root_spares_only_the_servers_znodes(cli, zk, top, tmp_path):
     cli("export", "/", tmp_path / "file")
     zk.create("/zookeeper2")
@@ -136,6 +144,7 @@ def test_a_mirror_pairs_names_that_sort_around_the_slash(cli, zk, top):
 
 def test_ephemeral_znodes_keep_their_ancestors_and_their_owner(cli, zk, top, harmless):
     zk.create(f"{top}/b/extra/deep/lock", ephemeral=True, makepath=True)
+    assert zk.client_id[0] < 0
     harmless(0, "cp -rf --delete ~/a ~/b", "find ~/b/extra -delete -f", "find ~ -owner 0x1 -delete")
     harmless(1, "mv -f ~/b/extra/deep/lock ~/c", "cp -f ~/a/key ~/b/extra/deep/lock",
              "cp -rf --delete ~/b/extra/deep/lock ~/a")

@@ -168,6 +168,8 @@ def test_attempts_after_wrong_passwords(guarded, clock):
     assert attempt() == 429
     clock.advance(1)
     assert [attempt(), attempt()] == [401, 429]
+    clock.advance(1000 * seconds * burst * 2)
+    assert [attempt() for _ in range(burst + 1)] == [401] * burst + [429]
 
 
 def test_lifetime_of_a_login(guarded, clock):

@@ -127,6 +127,23 @@ def test_apaches_server_is_seen(quoll, tmp_path):
             assert "data directory in use" in quoll(*command, code=3)
 
 
+def test_an_open_log_is_found_among_other_descriptors(quoll, apaches):
+    log = next((apaches / "version-2").glob("log.*"))
+    for mode, code in (("ab", 3), ("rb", 0)):
+        with open(log, "rb"), open(log, mode), open(log, "rb"):
+            assert ("data directory in use" in quoll("txnlog", "cut", apaches, "--after", "0xa0", code=code)) == bool(code)
+
+
+def test_a_java_server_is_found_by_any_argument_or_setting(quoll, apaches, tmp_path):
+    (tmp_path / "first.cfg").write_text(f"dataDir={apaches}\ndataLogDir={tmp_path}\n")
+    (tmp_path / "second.cfg").write_text(f"dataDir={tmp_path}\ndataLogDir={apaches}\n")
+    for argument in (apaches, "first.cfg", "second.cfg"):
+        command = ["sh", "-c", "echo; read x", "org.apache.zookeeper.server.ZooKeeperServerMain", "2181", argument, "2000"]
+        with subprocess.Popen(command, cwd=tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
+            other.stdout.readline()
+            assert f"used by process {other.pid}" in quoll("txnlog", "cut", apaches, "--after", "0xa0", code=3)
+
+
 def test_containers(quoll, apaches):
     """In a container the same name may be another directory, and this directory may have another name."""
     if os.geteuid() != 0:

@@ -12,6 +12,7 @@
 
 #define INSTANCE(address) "{\"name\":\"a\",\"id\":\"1\",\"address\":\"" address "\",\"port\":80}"
 #define UNRESOLVED        "silent.invalid"
+#define PENDING           "slow.invalid"
 
 enum { SETTLE_MS = 40000, BELIEVE_MS = 600000, MARGIN_MS = 3000 };
 
@@ -33,6 +34,8 @@ __typeof__(hosts_lookup) real_hosts_lookup __asm__("__real_hosts_lookup");
 FAKE(int, hosts_lookup, struct host_table *hosts, const char *name, const struct ip **ret, size_t *ret_count)
 {
     *ret_count = 0;
+    if (strcmp(name, PENDING) == 0)
+        return RC_BUSY;
     return strcmp(name, UNRESOLVED) == 0 ? RC_UNAVAIL : real_hosts_lookup(hosts, name, ret, ret_count);
 }
 
@@ -298,6 +301,7 @@ static const struct damage {
     const char *path, *data; /* data NULL: an ACL hides the znode */
 } damages[] = { { "/services/a/1", "{\"name\":\"a\",\"id\":\"1\",\"address\":\"10.0.0.1\",\"port\":-1}" },
                 { "/services/a/1", INSTANCE(UNRESOLVED) },
+                { "/services/a/1", INSTANCE(PENDING) },
                 { "/services/a/1" },
                 { "/services/a" } };
 

@@ -10,6 +10,7 @@ struct rollout {
     bool may_have_served;
     const char *deleted;
     const char *racing; /* a pod that changes after it was read */
+    int first_ordinal;
 };
 
 static const char *const paths[] = { SHOP "/pods/zk-0", SHOP "/pods/zk-1", SHOP "/pods/zk-2" };
@@ -19,6 +20,7 @@ static void begin_rollout(const struct rollout *r)
     rig_reset(2);
     rig.racing = r->racing;
     rig_merge(SET, "{'status': {'updateRevision': 'new', 'updatedReplicas': 1}}");
+    rig_merge(SET, "{'spec': {'ordinals': {'start': %d}}}", r->first_ordinal);
     if (r->partition >= 0)
         rig_merge(SET, "{'spec': {'updateStrategy': {'rollingUpdate': {'partition': %d}}}}", r->partition);
     for (size_t i = 0; i < ARRAY_LEN(paths); i++)
@@ -42,6 +44,8 @@ static void test_only_outdated_pods_that_cannot_serve_are_deleted(void **state)
         { "may vote", "new", "old", "False", "running", 0, true, "" },
         { "cannot vote", "new", "old", "False", "waiting", 0, true, "10" },
         { "partition", "new", "old", "False", "running", 1, false, "1" },
+        { "first ordinal", "new", "old", "False", "running", 0, false, "1", .first_ordinal = 1 },
+        { "first ordinal and partition", "new", "old", "False", "running", 1, false, "", .first_ordinal = 1 },
         { "OnDelete", "new", "old", "False", "running", -1, false, "" },
     };
     char name[] = "zk", ns[] = "shop";
