@@ -22,6 +22,7 @@ from soak_sessions import TIMEOUT_S, create, delete, dial, new_address, serial
 SETTINGS = {"snapCount": 500, "preAllocSize": 64, "autopurge.purgeInterval": "3s", "syncLimit": 4,
             "znode.container.checkIntervalMs": 1000, "znode.container.maxNeverUsedIntervalMs": 5000}
 WORDS = "ruok isro srvr stat mntr conf envi wchs cons dump wchc wchp dirs".split()
+DNS_CACHE_ENTRIES = 10_000
 LIVE = 10  # Services, and registered instances, that exist at a time
 
 
@@ -40,6 +41,7 @@ class Site:
         self.start_ensemble()
         self.start_daemons()
         self.await_first_removal()
+        self.fill_dns_cache()
 
     def start_ensemble(self):
         self.ensemble = Ensemble(self.build_dir, props={
@@ -89,6 +91,15 @@ class Site:
         (self.folder / f"manifests/{self.services.pop()}.json").unlink()
         eventually(lambda: not dig(self.ports["dns"], name), what="the removal of a Service")
         self.deploy()
+
+    def fill_dns_cache(self):
+        """The load alone takes over an hour to fill it, which looks like a leak."""
+        with socket.socket(type=socket.SOCK_DGRAM) as s:
+            s.settimeout(TIMEOUT_S)
+            s.connect(("127.0.0.1", self.ports["dns"]))
+            for _ in range(DNS_CACHE_ENTRIES):
+                s.send(rawdns.query(f"x{next(serial)}.example.net", 1))
+                s.recv(4096)
 
     def loads(self):
         """{step: seconds between two of them}"""
