@@ -13,7 +13,7 @@ from harness import recording, stages
 from harness.javaclient import STARTS_SOON
 from harness.paths import TOP
 
-pytest.register_assert_rewrite("harness.grpc_scenarios")
+pytest.register_assert_rewrite("harness.grpc_scenarios", "harness.grpc_failover")
 
 
 def pytest_addoption(pluginmanager):

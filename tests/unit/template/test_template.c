@@ -233,7 +233,7 @@ static void test_asked_for(void **state)
 
 static bool runs_slowly(void)
 {
-#ifdef __SANITIZE_ADDRESS__
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
     return true;
 #else
     return getenv("MESON_EXE_WRAPPER") != NULL;
@@ -282,6 +282,9 @@ static void test_69_bounds(void **state)
 
 static void test_a_file_that_nobody_writes(void **state)
 {
+#ifdef __SANITIZE_THREAD__
+    skip(); /* the sanitizer's own thread uses CPU time, so the waiting process seems to work */
+#endif
     const struct world *w = *state;
     char dir[] = "/tmp/quoll-template-XXXXXX", got[512];
     assert_non_null(mkdtemp(dir));
