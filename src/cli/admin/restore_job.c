@@ -90,7 +90,7 @@ static bool started_empty_after(const struct strs *own, const struct strs *forei
     for (size_t i = 0; i < own->len && found; i++)
         if (read_znode_times(own->items[i], &ours))
             return theirs.last_changed_ms < ours.first_created_ms;
-    return false;
+    return found; /* corrupt backups do not show that the ensemble continues that data */
 }
 
 static enum restore_content content_for(const char *source, uint64_t ensemble)
