@@ -517,6 +517,14 @@ def test_shutdown_answers_waiters_and_ends_streams(build_dir, server, top):
         upload.close()
 
 
+def test_an_empty_chroot_is_the_real_root(build_dir, server):
+    with Console(build_dir, server.address + "/", "--writable") as console:
+        refused = console.api.request("DELETE", "/v1/node/zookeeper/quota/absent?recursive")
+        assert refused.status == 400 and "belongs to the server" in refused.json["error"]
+        file = console.api.get("/v1/export/zookeeper/quota").body
+        assert "belongs to the server" in console.api.request("POST", "/v1/import?dryRun", file).json["error"]
+
+
 def test_a_chroot_is_the_root(build_dir, server, zk, top):
     with Console(build_dir, server.address + top, "--writable") as console, \
             console.api.events("/v1/events/?recursive") as events:
@@ -524,6 +532,7 @@ def test_a_chroot_is_the_root(build_dir, server, zk, top):
         created = console.api.request("POST", "/v1/node/zookeeper/a?parents", b"x")
         assert created.json["path"] == "/zookeeper/a0000000000"
         assert events.take() == [("created", "/zookeeper")] and zk.get_children(top) == ["zookeeper"]
+        assert console.api.request("DELETE", "/v1/node/?recursive").status == 400
         assert console.api.request("DELETE", "/v1/node/zookeeper?recursive").json["deleted"] == 2
 
 

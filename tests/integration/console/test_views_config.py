@@ -51,7 +51,8 @@ def test_values_log_and_diff(console, root, zk):
 def test_a_rollback_is_a_release(console, cli, root):
     planned = roll_back(console, root, release=1, dryRun=True)
     assert (planned["release"], len(planned["changes"]), values(console, root)["db/pool"]) == (None, 3, "20")
-    assert roll_back(console, root, 412, release=1, ifRelease=1)["code"] == "release_mismatch"
+    for other in 0, 1, 3:
+        assert roll_back(console, root, 412, release=1, ifRelease=other)["code"] == "release_mismatch"
 
     done = roll_back(console, root, release=1, ifRelease=2, message="too many")
     assert (done["release"], done["changes"]) == (3, planned["changes"])
@@ -67,7 +68,7 @@ def test_bad_requests_name_their_cause(console, root, zk):
                                (f"{root}/rollback", 405, "POST")]:
         assert text in ask(console, f"/v1/config{rest}", status=status)["error"]
     for body in ({}, {"release": "1"}, {"release": 0}, {"release": 1, "dryrun": True},
-                 {"release": 1, "message": "m" * 5000}):
+                 {"release": 1, "ifRelease": -1}, {"release": 1, "message": "m" * 5000}):
         assert "invalid rollback" in roll_back(console, root, 400, **body)["error"]
     assert roll_back(console, root, 404, release=9)["code"] == "no_release"
     zk.set(f"/quoll/config-log{root}", b"{")

@@ -109,8 +109,16 @@ def test_a_conflict_stops_the_whole_import_unless_forced(console, cli, zk, sourc
     zk.delete(f"{source}/binary")
     assert send(console, file, dryRun="true")["obstacles"] == [{"path": f"{source}/text", "reason": "conflict"}]
     assert "nothing was changed" in send(console, file, 409)["error"] and not zk.exists(f"{source}/binary")
+    send(console, file, dryRun="true", force="true")
+    extra = zk.create(f"{source}/extra")
     done = send(console, file, force="true")
+    assert zk.exists(extra)
     assert (done["created"], done["updated"], zk.get(f"{source}/text")[0]) == (1, 1, b"one\ntwo")
+
+
+def test_the_acl_of_an_import_replaces_that_of_the_file(console, zk, top):
+    send(console, export_file(f"{top}/a", {"path": f"{top}/a"}), acl="world:anyone:r")
+    assert zk.get_acls(f"{top}/a")[0] == READ_ONLY
 
 
 def test_bad_imports_write_nothing(console, cli, zk, top, source):
@@ -122,6 +130,7 @@ def test_bad_imports_write_nothing(console, cli, zk, top, source):
     send(console, bare, 400, path=target, acl="world")
     send(console, bare, 400, path=target, acl="auth::cdrwa")
     send(console, file, 400, path="/zookeeper/copy")
+    send(console, export_file("/zookeeper/copy", {"path": "/zookeeper/copy"}), 400, force="true")
     assert send(console, file, 404, path=f"{target}/below")["path"] == target
     assert not zk.exists(target)
     saved_on_windows = b"\xef\xbb\xbf" + bare.replace(b"\n", b"\r\n")

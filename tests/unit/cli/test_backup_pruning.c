@@ -1,20 +1,24 @@
-/* Which files `quoll snapshot save --keep` deletes. */
+/* Which files `quoll snapshot save --keep` deletes, and what a restore concludes from those that remain. */
 #include "../tree/util.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "../datadir/remove_tree.h"
 #include "admin/backup.h"
 #include "admin/backup_series.h"
+#include "admin/restore_job.h"
 #include "cli.h"
+#include "fake_time.h"
+#include "statefulset/restore_sender.h"
 #include "storage/vfs.h"
 
-enum { OURS = 7, OTHER = 8, NO_ID = 0, NEW_ZXID = 5, OWN_MS = 1000 };
+enum { OURS = 7, OTHER = 8, NO_ID = 0, NEW_ZXID = 5, OWN_MS = 5000 };
 
 static struct arena arena;
-static const char *dir;
+static const char *dir, *compression;
 static bool save_fails;
 static uint64_t saved_origin;
 static int64_t znode_ms;       /* when the one znode of each backup was created; 0: they have none */
@@ -23,6 +27,7 @@ static int same_second_origin; /* of a backup that has the name of the new one; 
 static int create_directory(void **state)
 {
     arena = arena_init();
+    compression = "";
     save_fails = false;
     saved_origin = OURS;
     znode_ms = 0;
@@ -42,7 +47,7 @@ static int remove_directory(void **state)
 /* Without a znode, only the ID of a backup can prove its origin. */
 static const char *put_backup(const char *name, uint64_t origin, int64_t zxid)
 {
-    const struct storage_config cfg = { .vfs = vfs_posix(), .data_dir = dir };
+    const struct storage_config cfg = { .vfs = vfs_posix(), .data_dir = dir, .compression = compression };
     struct tree *t = tree_new(NULL);
     char *written, *path = arena_printf(&arena, "%s/%s", dir, name);
     struct failure err;
@@ -185,15 +190,17 @@ static const char *put_marked_foreign(int day, uint64_t origin, int64_t zxid)
 {
     const char *path = put_daily(day, origin ? OURS : NO_ID, 2);
     struct strs all = { 0 };
-    struct stat marked;
+    struct stat marked, other;
 
     assert_int_equal(backup_series_save("", dir, 9), EXIT_OK);
     backup_series_list(dir, &all);
     assert_int_equal(unlink(all.items[0]), 0);
     strs_done(&all);
     assert_int_equal(stat(path, &marked), 0);
-    znode_ms = OWN_MS + 1;
-    put_daily(day, origin, zxid);
+    do { /* the size of a compressed file varies */
+        assert_true(++znode_ms < OWN_MS + 100);
+        assert_int_equal(stat(put_daily(day, origin, zxid), &other), 0);
+    } while (other.st_size != marked.st_size);
     znode_ms = OWN_MS;
     assert_int_equal(utimensat(AT_FDCWD, path, (struct timespec[]){ marked.st_atim, marked.st_mtim }, 0), 0);
     return path;
@@ -237,6 +244,141 @@ static void test_a_second_restore_needs_the_exact_name_of_its_successor(void **s
         assert_int_equal(backup_series_check_named(named, answers[i]), i == 0 ? EXIT_OK : EXIT_USAGE);
 }
 
+static void test_one_false_mark_discredits_all_older_ones(void **state)
+{
+    znode_ms = OWN_MS;
+    put_daily(5, OURS, 3);
+    const char *own = put_daily(3, OURS, 2), *rolled_back = put_marked_foreign(2, OURS, 2);
+    put_marked_foreign(4, OTHER, 2);
+    assert_int_equal(backup_series_save("", dir, 1), EXIT_OK);
+    assert_true(remains(rolled_back));
+    assert_false(remains(own));
+}
+
+static void test_a_compressed_backup_is_read_before_it_is_deleted(void **state)
+{
+    compression = "snappy";
+    znode_ms = OWN_MS;
+    const char *own = put_daily(3, OURS, 3), *rolled_back = put_marked_foreign(2, OURS, 2);
+    assert_int_equal(backup_series_save("", dir, 1), EXIT_OK);
+    assert_true(remains(rolled_back));
+    assert_false(remains(own));
+}
+
+static void test_a_restore_notices_another_ensemble_at_either_end_or_in_any_series(void **state)
+{
+    static const char *const rivals[] = { "quoll-20200101T000000Z.snapshot", "quoll-20200107T000000Z.snapshot",
+                                          "quoll-20200105T000000Z-0123abcd.snapshot" };
+    char *chosen;
+
+    for (int day = 2; day <= 8; day += 2)
+        put_daily(day, OURS, day);
+    for (size_t i = 0; i < ARRAY_LEN(rivals); i++) {
+        const char *rival = put_backup(rivals[i], OTHER, 1);
+        assert_int_equal(backup_series_newest(dir, &chosen), EXIT_USAGE);
+        assert_int_equal(unlink(rival), 0);
+    }
+}
+
+static void test_other_backups_do_not_hide_a_successor(void **state)
+{
+    const char *named = put_daily(1, OURS, 1);
+
+    put_daily(2, OURS, 2);
+    put_backup("quoll-20200103T000000Z-0123abcd.snapshot", OTHER, INT64_C(1) << 60);
+    assert_int_equal(truncate(put_backup("quoll-20200104T000000Z-0123abcd.snapshot", OTHER, 1), 100), 0);
+    put_backup("quoll-20200105T000000Z-4567abcd.snapshot", OURS, 3);
+    assert_int_equal(backup_series_check_named(named, ""), EXIT_USAGE);
+}
+
+/* ---- the restore Job, beside an ensemble that already serves ---- */
+
+static enum restore_content job_content;
+
+FAKE(int, restore_sender_open, const char *statefulset, struct restore_sender **ret, struct failure *err)
+{
+    *ret = NULL;
+    return 0;
+}
+
+FAKE(bool, restore_sender_wanted, struct restore_sender *s)
+{
+    return false;
+}
+
+FAKE(uint64_t, restore_sender_ensemble, const struct restore_sender *s)
+{
+    return saved_origin;
+}
+
+FAKE(enum restore_result, restore_sender_result, const struct restore_sender *s, struct restore_source source,
+     struct failure *ret)
+{
+    job_content = source.content;
+    *ret = (struct failure){ "" };
+    return RESTORE_OTHER_DATA;
+}
+
+FAKE(void, restore_sender_close, struct restore_sender *s)
+{
+    (void)signal(SIGTERM, SIG_DFL); /* the Job has set a handler */
+}
+
+static enum restore_content content_of(const char *source)
+{
+    assert_int_equal(restore_job_run("shop/zk", source, dir, NULL), EXIT_FAILED);
+    return job_content;
+}
+
+static void test_the_job_tells_a_continued_series_from_an_empty_start(void **state)
+{
+    static const struct {
+        enum restore_content content;
+        struct {
+            uint64_t origin;
+            int64_t znode_ms;
+            bool corrupt;
+        } days[3];
+    } cases[] = {
+        { RESTORE_OWN_SERIES, { { OURS, 5 } } },
+        { RESTORE_OWN_SERIES, { { OURS, 5, true } } },
+        { RESTORE_OWN_SERIES, { { OTHER, 5 }, { OURS, 5 }, { OURS, 6, true } } },
+        { RESTORE_OWN_SERIES, { { OTHER, 5 }, { OURS, 5 } } },
+        { RESTORE_OWN_SERIES, { { OTHER, 0 }, { OURS, 5 } } },
+        { RESTORE_FOREIGN, { { OTHER, 5 } } },
+        { RESTORE_FOREIGN, { { OTHER, 5 }, { OURS, 6 } } },
+        { RESTORE_FOREIGN, { { OTHER, 5 }, { OURS, 0 } } },
+        { RESTORE_FOREIGN, { { OTHER, 5 }, { OURS, 6 }, { OTHER, 7 } } },
+        { RESTORE_FOREIGN, { { OTHER, 7, true }, { OTHER, 5 }, { OURS, 6 } } },
+        { RESTORE_FOREIGN, { { OTHER, 5 }, { OURS, 6 }, { OURS, 5, true } } },
+        { RESTORE_FOREIGN, { { OTHER, 5 }, { OURS, 6, true } } },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        print_message("case %zu\n", i);
+        assert_int_equal(remove_tree(dir), 0);
+        for (size_t k = 0; k < ARRAY_LEN(cases[i].days) && cases[i].days[k].origin; k++) {
+            znode_ms = cases[i].days[k].znode_ms;
+            const char *path = put_daily((int)k + 1, cases[i].days[k].origin, 2);
+            if (cases[i].days[k].corrupt)
+                assert_int_equal(truncate(path, 100), 0);
+        }
+        assert_int_equal(content_of(dir), cases[i].content);
+    }
+}
+
+static void test_the_job_takes_no_unknown_source_for_empty_or_its_own(void **state)
+{
+    assert_int_equal(mkdir(arena_printf(&arena, "%s/lost+found", dir), 0700), 0);
+    assert_int_equal(content_of(dir), RESTORE_NO_BACKUPS);
+    assert_int_equal(content_of(arena_printf(&arena, "%s/mistyped", dir)), RESTORE_FOREIGN);
+    assert_int_equal(content_of(put_backup("renamed", OURS, 1)), RESTORE_OWN_FILE);
+    assert_int_equal(content_of(dir), RESTORE_FOREIGN);
+    saved_origin = NO_ID;
+    put_daily(1, NO_ID, 1);
+    assert_int_equal(content_of(dir), RESTORE_FOREIGN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,6 +395,17 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_foreign_backup_with_our_mark_neither_counts_nor_is_deleted,
                                         create_directory, remove_directory),
         cmocka_unit_test_setup_teardown(test_a_second_restore_needs_the_exact_name_of_its_successor, create_directory,
+                                        remove_directory),
+        cmocka_unit_test_setup_teardown(test_one_false_mark_discredits_all_older_ones, create_directory,
+                                        remove_directory),
+        cmocka_unit_test_setup_teardown(test_a_compressed_backup_is_read_before_it_is_deleted, create_directory,
+                                        remove_directory),
+        cmocka_unit_test_setup_teardown(test_a_restore_notices_another_ensemble_at_either_end_or_in_any_series,
+                                        create_directory, remove_directory),
+        cmocka_unit_test_setup_teardown(test_other_backups_do_not_hide_a_successor, create_directory, remove_directory),
+        cmocka_unit_test_setup_teardown(test_the_job_tells_a_continued_series_from_an_empty_start, create_directory,
+                                        remove_directory),
+        cmocka_unit_test_setup_teardown(test_the_job_takes_no_unknown_source_for_empty_or_its_own, create_directory,
                                         remove_directory),
     };
 

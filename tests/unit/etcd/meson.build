@@ -4,3 +4,4 @@ support = static_library('etcd_rig', 'model_zk.c', 'rig.c', 'scene.c', dependenc
 # It takes seeds as arguments.
 programs = {'etcd_sim': executable('test_etcd_sim', 'test_etcd_sim.c', 'world_clients.c', 'world_truth.c', 'world_watchers.c',
   link_with: support, dependencies: unit, link_args: fast_linker)}
+unit += fake_zk_dep

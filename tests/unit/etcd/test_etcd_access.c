@@ -1,7 +1,8 @@
-/* The settings that the adapter refuses, and the ACLs of its znodes. */
+/* The settings and the roots that the adapter refuses, and the ACLs of its znodes. */
 #include "unit.h"
 
 #include "adapter/adapter_internal.h"
+#include "fake_zk.h"
 #include "grpc/listener.h"
 
 /* The certificate is missing, so even settings that pass as safe open no port. */
@@ -50,11 +51,72 @@ static void test_the_root_belongs_to_the_adapters(void **state)
     assert_string_equal(etcd_root_acl(&adapter)->scheme, "auth");
 }
 
+static void ignore_fatal(void *data, int rc, const char *why)
+{
+}
+
+static bool root_is_accepted(void)
+{
+    static char lock[] = "/etcd/lock";
+    struct etcd_adapter a = {
+        .config.on_fatal = ignore_fatal, .has_identity = true, .root = "/etcd", .lock_path = lock
+    };
+
+    etcd_root_check(&a);
+    fake_time_pass(0);
+    return a.root_state == ETCD_ROOT_CHECKED;
+}
+
+static void test_only_an_unused_root_or_a_store_is_accepted(void **state)
+{
+    static const struct {
+        const char *data;
+        bool has_child, accepted;
+    } cases[] = { { "", false, true },
+                  { "{\"format\":1}", true, true },
+                  { "", true },
+                  { "x" },
+                  { "{}" },
+                  { "{\"format\":2}" },
+                  { "{\"format\":-1}" },
+                  { "{\"format\":\"1\"}" },
+                  { "{\"format\":1}x" } };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        print_message("case %zu\n", i);
+        fake_zk_begin();
+        fake_zk_put("/etcd", cases[i].data);
+        if (cases[i].has_child)
+            fake_zk_put("/etcd/keys", "");
+        assert_int_equal(root_is_accepted(), cases[i].accepted);
+        assert_string_equal(fake_zk_data("/etcd"), cases[i].accepted ? "{\"format\":1}" : cases[i].data);
+        assert_string_equal(fake_zk_acl("/etcd/lock"), cases[i].accepted ? fake_zk.identities : "");
+        fake_zk_end();
+    }
+}
+
+static void use_root(void)
+{
+    fake_zk_put("/etcd", "theirs");
+}
+
+static void test_a_root_that_is_written_during_the_check_is_not_overwritten(void **state)
+{
+    fake_zk_begin();
+    fake_zk_put("/etcd", "");
+    fake_zk.trap = (struct fake_trap){ "set /etcd", .before = use_root };
+    assert_false(root_is_accepted());
+    assert_string_equal(fake_zk_data("/etcd"), "theirs");
+    fake_zk_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_unsafe_settings_are_refused),
         cmocka_unit_test(test_the_root_belongs_to_the_adapters),
+        cmocka_unit_test(test_only_an_unused_root_or_a_store_is_accepted),
+        cmocka_unit_test(test_a_root_that_is_written_during_the_check_is_not_overwritten),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

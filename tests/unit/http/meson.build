@@ -1,1 +1,1 @@
-names = ['http', 'http_budgets']
+names = ['http', 'http_budgets', 'http_parser']

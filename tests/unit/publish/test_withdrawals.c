@@ -361,6 +361,22 @@ static void test_sync_keeps_what_it_cannot_read_or_has_from_another_tree(void **
     }
 }
 
+static void test_a_publisher_that_leads_again_confirms_again(void **state)
+{
+    begin();
+    api.source->handler.on_lost(publisher, true);
+    fake_time_pass(MARGIN_MS);
+    fake_zk_put(fake_zk_find("*/.leader"), "{\"epoch\":2}");
+    api.source->handler.on_lost(publisher, false);
+    fake_time_pass(MARGIN_MS);
+    fake_zk_remove("/services/a/2");
+    expect_no_withdrawal();
+    api.source->handler.on_confirmed(publisher);
+    fake_time_pass(MARGIN_MS);
+    assert_int_equal(endpoints_in("a-1"), 1);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -374,6 +390,7 @@ int main(void)
         cmocka_unit_test(test_a_relabelled_service_is_written_at_its_version),
         cmocka_unit_test(test_an_unusable_registration_keeps_its_service),
         cmocka_unit_test(test_sync_keeps_what_it_cannot_read_or_has_from_another_tree),
+        cmocka_unit_test(test_a_publisher_that_leads_again_confirms_again),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -324,6 +324,8 @@ static void test_a_volume_must_list_a_pod_of_this_statefulset(void **state)
     } cases[] = { { FIRST_POD },
                   { "zk-0" },
                   { "zk-0.peers.shop" },
+                  { "zk-0:2888:3888\nserver.2=vm.invalid" },
+                  { "vm.invalid:2888:3888\nserver.2=zk-1" },
                   { "zk-0.peers.shop2.svc.test", RC_INVAL },
                   { "zk-1.peers.shop.svc.test", RC_INVAL },
                   { "zk-0.peers.sho", RC_INVAL } };

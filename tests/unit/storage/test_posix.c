@@ -7,7 +7,9 @@
 #include <cmocka.h>
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -305,6 +307,25 @@ static void test_dies_after_lies(void **state)
     assert_int_equal(recovered_after(*state, true), 0);
 }
 
+/* On a network file system, only the file is locked. */
+static void test_a_lock_file_in_either_directory_keeps_a_second_server_out(void **state)
+{
+    char *used = *state, *unused = x_asprintf("%s/unused", used), *file = x_asprintf("%s/quoll.lock", used);
+    int fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    struct failure err;
+
+    assert_int_equal(flock(fd, LOCK_SH), 0);
+    for (int logs = 0; logs <= 1; logs++) {
+        struct storage_config cfg = { .vfs = vfs_posix(),
+                                      .data_dir = logs ? unused : used,
+                                      .log_dir = logs ? used : unused };
+        assert_int_equal(storage_lock(&cfg, &err), RC_BUSY);
+    }
+    close(fd);
+    free(file);
+    free(unused);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -318,6 +339,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_version_2_comes_back, make_dir, remove_dir),
         cmocka_unit_test_setup_teardown(test_dies_unsynced, make_dir, remove_dir),
         cmocka_unit_test_setup_teardown(test_dies_after_lies, make_dir, remove_dir),
+        cmocka_unit_test_setup_teardown(test_a_lock_file_in_either_directory_keeps_a_second_server_out, make_dir,
+                                        remove_dir),
     };
     log_set_level(LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,6 +35,9 @@ static void test_znodes_are_as_closed_as_their_parents(void **state)
         { INHERIT_SHARED, "ip:10.0.0.0/8:cr", "", "ip:10.0.0.0/8:cdrwa", .anonymous = true },
         { INHERIT_SHARED, "digest:sync:x:cdrw", "", "auth::cdrwa" },
         { INHERIT_SHARED, "digest:sync:x:cdrw,digest:app:x:r", "", "auth::cdrwa,world:anyone:r", .incomplete = true },
+        { INHERIT_SHARED, "digest:sync:x:cdrw,sasl:app:r", "", "sasl:app:r,auth::cdrwa" },
+        { INHERIT_SHARED, "sasl:sync:cr," APP, "", "sasl:sync:cr," APP ",auth::cdrwa" },
+        { INHERIT_LEAF, APP ",sasl:blind:c", PROTECTED, "sasl:sync:cdrwa,sasl:app:r" },
         { INHERIT_LEAF, "", PROTECTED, PROTECTED, .incomplete = true },
     };
 

@@ -3,6 +3,7 @@
 
 #include "base/str.h"
 #include "kube/source.h"
+#include "registry/progress.h"
 
 #define POD     BASE "/.pods/shop/web"
 #define FOREIGN "{\"managedBy\":\"quoll-sync2\",\"schema\":1}"
@@ -498,6 +499,57 @@ static void test_node_port_instances_wait_for_the_nodes(void **state)
     rig_end();
 }
 
+static void deliver_slice_on_a_node(void)
+{
+    upsert_patched(KUBE_ENDPOINT_SLICE, "web",
+                   json_pack("{s:[{s:[s], s:s, s:{s:s, s:s}}]}", "endpoints", "addresses", "10.0.0.1", "nodeName",
+                             "node", "targetRef", "kind", "Pod", "name", "web"));
+}
+
+static void test_host_ports_remain_until_the_pods_of_their_namespace_are_listed(void **state)
+{
+    for (enum kube_listing listing = KUBE_PENDING; listing <= KUBE_LISTED; listing++) {
+        restart_with(SERVICES);
+        upsert_patched(KUBE_POD, "web", json_pack("{s:{s:b}}", "spec", "hostNetwork", true));
+        deliver_slice_on_a_node();
+        rig_listed(ALL_KINDS);
+        rig_run();
+        rig_stop();
+        rig_start((struct sync_options){ 0 }, "uid");
+        rig_deliver(SERVICES, "web");
+        deliver_slice_on_a_node();
+        rig_source->on_listing(rig_sync, KUBE_POD, "shop", listing);
+        rig_source->on_listing(rig_sync, KUBE_POD, "shop2", KUBE_LISTED);
+        rig_listed(~PODS);
+        rig_run();
+        assert_non_null(strstr(fake_zk_data(WEB "/web"), "hostPorts"));
+        rig_listed(PODS);
+        rig_run();
+        assert_int_equal(!strstr(fake_zk_data(WEB "/web"), "hostPorts"), listing == KUBE_LISTED);
+        rig_end();
+    }
+}
+
+/* Readers deny the names that a complete registry lacks. */
+static void test_a_registry_with_an_unlisted_namespace_is_not_declared_complete(void **state)
+{
+    for (enum kube_kind kind = KUBE_SERVICE; kind <= KUBE_POD; kind++) {
+        for (enum kube_listing listing = KUBE_PENDING; listing <= KUBE_LISTED; listing++) {
+            fake_zk_begin();
+            rig_start((struct sync_options){ 0 }, "uid");
+            rig_source->on_listing(rig_sync, kind, "shop", KUBE_LISTED);
+            rig_source->on_listing(rig_sync, kind, "shop2", listing);
+            rig_run_unchanged();
+            struct buf leader = buf_str(fake_zk_data(LEADER));
+            assert_int_equal(kind == KUBE_POD ? registry_pods_of(leader) == REGISTRY_PODS_COMPLETE
+                                              : registry_progress_of(&(struct registry_evidence){ true, leader }) ==
+                                                    REGISTRY_COMPLETE,
+                             listing == KUBE_LISTED);
+            rig_end();
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -525,6 +577,8 @@ int main(void)
         cmocka_unit_test(test_an_oversized_service_keeps_its_znodes),
         cmocka_unit_test(test_an_invalid_annotation_is_not_replaced_by_its_default),
         cmocka_unit_test(test_node_port_instances_wait_for_the_nodes),
+        cmocka_unit_test(test_host_ports_remain_until_the_pods_of_their_namespace_are_listed),
+        cmocka_unit_test(test_a_registry_with_an_unlisted_namespace_is_not_declared_complete),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -191,11 +191,15 @@ static void test_probes_go_only_to_the_own_port_of_ordinary_hosts(void **state)
                                            "[:18",
                                            "[]:18",
                                            "xds.test",
+                                           "xds.test:17",
                                            "xds.test:80",
                                            "a/b:18",
                                            "169.254.0.1:18",
                                            "[::ffff:169.254.0.1]:18",
                                            "224.0.0.1:18",
+                                           "239.0.0.1:18",
+                                           "255.255.255.255:18",
+                                           "[febf::1]:18",
                                            "[fe80::1]:18",
                                            "[ff02::1]:18" };
 

@@ -1,6 +1,7 @@
 /* The notation of ACLs, and changes to a list. */
 #include "unit.h"
 
+#include "interim.h"
 #include "znodes/acl_list.h"
 
 static void assert_acl(struct acl_list *l, const char *expected)
@@ -90,6 +91,39 @@ static void test_similar_identities_are_distinct(void **state)
     assert_false(acl_list_equal(&bob, 1, &(struct quoll_acl){ QUOLL_PERM_ALL, "sasl", "bob" }, 1));
 }
 
+static void test_an_interim_acl_grants_others_only_what_both_acls_do(void **state)
+{
+    static const struct quoll_acl own = { QUOLL_PERM_ALL, "sasl", "me" };
+    static const struct caller anonymous;
+    static const struct {
+        const char *old, *final;
+        const struct quoll_acl *entry;
+        const char *interim; /* "": there is none */
+    } cases[] = {
+        { "sasl:a:r", "sasl:a2:r", &own, "sasl:me:cdrwa" },
+        { "sasl:a:r", "digest:a:hash:r", &own, "sasl:me:cdrwa" },
+        { "sasl:a:rw", "sasl:a:cr", &own, "sasl:a:r,sasl:me:cdrwa" },
+        { "sasl:a:r", "world:anyone:cdrwa", &own, "sasl:a:r,sasl:me:cdrwa" },
+        { "world:anyone:cdrwa", "sasl:a:r", &own, "sasl:a:r,sasl:me:cdrwa" },
+        { "world:anyone:cdrwa", "sasl:a:r,world:anyone:c", NULL, "" },
+        { "world:anyone:cdrwa", "world:anyone:r", NULL, "world:anyone:cdrwa" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct interim in = { &anonymous, cases[i].entry };
+        struct acl_list old = { 0 }, final = { 0 }, result = { 0 };
+
+        assert_int_equal(acl_list_parse(&old, cases[i].old, NULL), 0);
+        assert_int_equal(acl_list_parse(&final, cases[i].final, NULL), 0);
+        const struct walk_node node = { .acls = old.items, .acl_count = old.len };
+        assert_int_equal(interim_acl(&in, &final, &node, QUOLL_PERM_WRITE, &result), *cases[i].interim != 0);
+        assert_acl(&result, cases[i].interim);
+        assert_false(interim_is_left_over(&in, &final, &node));
+        acl_list_done(&old);
+        acl_list_done(&final);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -98,6 +132,7 @@ int main(void)
         cmocka_unit_test(test_grant_merges_and_revoke_matches_a_whole_user),
         cmocka_unit_test(test_an_intersection_grants_what_both_grant),
         cmocka_unit_test(test_similar_identities_are_distinct),
+        cmocka_unit_test(test_an_interim_acl_grants_others_only_what_both_acls_do),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
