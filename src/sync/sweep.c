@@ -143,6 +143,12 @@ static void sweep_sent(struct sweep_item *it, int rc)
     sweep_item_end(it);
 }
 
+static void sweep_retry(struct sweep_item *it, int err)
+{
+    sync_problem(it->sweep->s, "cannot protect znode: %s: %s; retrying", it->path, quoll_strerror(err));
+    sweep_sent(it, err);
+}
+
 /* The beginning of a callback. Ends the item if the sweep is over or the znode is gone. */
 static bool sweep_continues(struct sweep_item *it, const struct quoll_result *res)
 {
@@ -172,6 +178,10 @@ static void sweep_on_children(quoll_client *c, const struct quoll_result *res, v
 
     if (!sweep_continues(it, res))
         return;
+    if (res->err != 0 && res->err != QUOLL_NO_AUTH) { /* a znode with another client's ACL was already reported */
+        sweep_retry(it, res->err);
+        return;
+    }
     for (size_t i = 0; i < res->child_count; i++) {
         if (it->depth == 0 && strcmp(res->children[i], REGISTRY_LEADER) == 0)
             continue; /* the gate's */
@@ -249,8 +259,7 @@ static void sweep_on_acl_set(quoll_client *c, const struct quoll_result *res, vo
     if (res->err == QUOLL_NO_AUTH) {
         sweep_remove(it);
     } else if (res->err != 0) {
-        sync_problem(it->sweep->s, "cannot protect znode: %s: %s; retrying", it->path, quoll_strerror(res->err));
-        sweep_sent(it, res->err);
+        sweep_retry(it, res->err);
     } else {
         it->sweep->converted++;
         sweep_closed(it, res->stat->num_children);

@@ -70,6 +70,7 @@ static void test_a_failed_request_is_repeated_and_deletes_nothing_else(void **st
         { "delete " CANDIDATE, QUOLL_NO_AUTH },
         { "ls " WEB, QUOLL_CONNECTION_LOSS },
         { "ls " WEB, QUOLL_THROTTLED },
+        { "ls " WEB, QUOLL_SYSTEM_ERROR },
         { "getAcl " WEB "/web", QUOLL_CONNECTION_LOSS },
         { "get " WEB "/web", QUOLL_SYSTEM_ERROR },
         { "setAcl " WEB "/web", QUOLL_CONNECTION_LOSS },
