@@ -104,6 +104,12 @@ def test_an_empty_chroot_is_the_real_root(server, harmless):
     harmless(2, f"rm {flag} -rf /", f"cp {flag} -rf --delete ~/a /zookeeper/quota")
 
 
+def test_a_chroot_does_not_hide_that_source_and_target_are_nested(server, harmless):
+    copy = f"cp -rf --delete --zk {server.address}~"
+    harmless(2, f"{copy} /b/key zk://{server.address}~/b", f"{copy} zk://{server.address}~/b/key /b",
+             f"{copy} /b zk://{server.address}~/b/key")
+
+
 def test_a_mirror_of_the_root_spares_only_the_servers_znodes(cli, zk, top, tmp_path):
     cli("export", "/", tmp_path / "file")
     zk.create("/zookeeper2")

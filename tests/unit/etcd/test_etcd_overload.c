@@ -199,6 +199,25 @@ static void test_expiring_leases_neither_fill_the_queue_nor_go_first(void **stat
     assert_int_equal(rig_stats(&scene->adapter).leases, 0);
 }
 
+static void test_a_backlog_of_expiries_spares_leases_that_were_granted_again(void **state)
+{
+    enum { LEASES = 12000, AGAIN = 5 };
+    struct scene *scene = *state;
+    Pb__GrantRequest grant = PB__GRANT_REQUEST__INIT;
+
+    for (int id = 1; id <= LEASES; id++)
+        scene_grant(scene, id, 2);
+    scene->now_ms += 2000;
+    assert_true(rig_tick(&scene->adapter));
+    grant.ttl = 60;
+    for (grant.id = LEASES / AGAIN; grant.id <= LEASES; grant.id += LEASES / AGAIN) {
+        scene_start_lease(scene, ETCD_LEASE_REVOKE, grant.id);
+        scene_start(scene, ETCD_LEASE_GRANT, &grant.base);
+    }
+    rig_settle(&scene->adapter);
+    assert_int_equal(rig_stats(&scene->adapter).leases, AGAIN);
+}
+
 static void test_large_requests_with_small_multis_do_not_pile_up_in_flight(void **state)
 {
     static uint8_t value[1 << 20];
@@ -423,6 +442,7 @@ int main(void)
         SCENE_TEST(test_busy_key_holds_up_no_other_key_and_keeps_its_order),
         SCENE_TEST(test_range_deletion_is_not_starved_by_puts),
         SCENE_TEST(test_expiring_leases_neither_fill_the_queue_nor_go_first),
+        SCENE_TEST(test_a_backlog_of_expiries_spares_leases_that_were_granted_again),
         SCENE_TEST(test_large_requests_with_small_multis_do_not_pile_up_in_flight),
         SCENE_TEST(test_long_reads_take_turns_by_connection),
         SCENE_TEST(test_compaction_after_a_large_deletion_spares_the_watches_of_other_ranges),

@@ -132,6 +132,8 @@ static void test_processes(void **state)
     assert_non_null(space);
     space[strlen("\"space\":\"")] = 'x';
     assert_false(identity_process_gone(elsewhere, strlen(elsewhere), NULL));
+    strstr(strcpy(elsewhere, who), "pid:[")[strlen("pid:[")] = '0';
+    assert_false(identity_process_gone(elsewhere, strlen(elsewhere), NULL));
 
     static const char *const unknown[] = {
         "", "x", "{}", "{\"pid\":1}", "{\"instance\":\"b\"}", "{\"pid\":-1,\"space\":\"\"}"
