@@ -121,5 +121,6 @@ void json_cut_items(struct buf text, struct wr *rest, struct json_items *ret)
             VEC_PUSH(ret, buf_of(text.p + start, copied - start));
         }
     }
-    wr_bytes(rest, text.p + copied, text.n - copied);
+    if (copied < text.n)
+        wr_bytes(rest, text.p + copied, text.n - copied);
 }
