@@ -15,6 +15,15 @@ from harness.paths import TOP
 from harness.zkserver import WAIT_S
 
 
+def pytest_collection_modifyitems(config, items):
+    """Python cannot load a library that is built for ThreadSanitizer."""
+    if os.environ.get("QUOLL_BUILD", "").endswith("tsan"):
+        here = pathlib.Path(__file__).parent
+        loading = {item for item in items if item.path.parent == here and "quoll" in item.fixturenames}
+        config.hook.pytest_deselected(items=list(loading))
+        items[:] = [item for item in items if item not in loading]
+
+
 @pytest.fixture(scope="session", name="quoll")
 def fixture_quoll(build_dir, tmp_path_factory):
     """The package as pip installs it from its source distribution, with the library of this build."""
