@@ -535,7 +535,7 @@ static void replay_multi(struct model_replay *r, struct rd *in, struct model_txn
         failed |= q.txns.v[i].type == ZK_OP_ERROR;
     t->failed = failed;
     for (int32_t i = 0; i < q.txns.n; i++) {
-        struct rd step = rd_init(q.txns.v[i].data.p, (size_t)MAX(q.txns.v[i].data.n, 0));
+        struct rd step = rd_buf(buf_of(q.txns.v[i].data.p, (size_t)MAX(q.txns.v[i].data.n, 0)));
 
         if (!failed || q.txns.v[i].type == ZK_OP_ERROR)
             replay_step(r, q.txns.v[i].type, &step, &t->steps[i]);

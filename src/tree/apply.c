@@ -95,7 +95,7 @@ static void decode_multi(struct rd *r, struct arena *a, int64_t session, struct 
     op->sub_count = MAX(m.txns.n, 0);
     op->sub = arena_calloc(a, (size_t)op->sub_count, sizeof(*op->sub));
     for (int32_t i = 0; i < op->sub_count; i++) {
-        struct rd sub = rd_init(m.txns.v[i].data.p, (size_t)m.txns.v[i].data.n);
+        struct rd sub = rd_buf(buf_of(m.txns.v[i].data.p, (size_t)m.txns.v[i].data.n));
         op->sub[i].type = m.txns.v[i].type;
         decode_op(&sub, a, session, true, &op->sub[i]);
         if (sub.rc != 0)
