@@ -111,7 +111,7 @@ int tree_txn_decode(const struct txn_header *h, struct buf body, struct arena *a
     if (r.rc != 0)
         return RC_MALFORMED;
     *ret = op;
-    *ret_len = (size_t)(r.p - body.p);
+    *ret_len = body.n - rd_left(&r);
     return 0;
 }
 
