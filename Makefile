@@ -168,7 +168,7 @@ release: deps
 test-packages: deb build tarball wheel
 	@scripts/deps packages arm64
 	@$(MAKE) --no-print-directory tarball wheel ARCH=arm64
-	@$(PYTEST) tests/packages
+	@QUOLL_TEST_SECONDS=$${QUOLL_TEST_SECONDS:-1800} $(PYTEST) tests/packages
 
 bench:
 	@scripts/deps bench
