@@ -8,7 +8,7 @@
  *            (never from a callback). After fork(), the child has to open a client of its own: on the
  *            parent's client and its objects, all calls give QUOLL_CLOSING, closing does nothing, and
  *            a lock is valid for 0 ms.
- * Signals    The client's own thread blocks all of them, and so does a program that a callback starts there.
+ * Signals    The client's own thread, and a program that a callback starts there, block all but faults (SIGSEGV, ...).
  *            With options.loop, ignore SIGPIPE, as everybody who uses libuv has to.
  * Ordering   Requests are sent, and their results delivered, in the order of the calls. A watch
  *            event is delivered before any result that shows the changed data.
