@@ -16,7 +16,8 @@ def dns_objects(**dns):
 def test_the_guide_selects_spread_replicas_behind_the_same_service():
     default, few = dns_objects(), dns_objects(**guide.values("Install")["dns"])
     assert set(default) == {"Service", "DaemonSet"}
-    assert set(few) == {"Service", "Deployment", "PodDisruptionBudget"} and few["Service"] == default["Service"]
+    assert set(few) == {"Service", "Deployment", "PodDisruptionBudget"}
+    assert few["Service"]["spec"] == default["Service"]["spec"]
     pod = few["Deployment"]["spec"]["template"]["spec"]
     assert pod["containers"] == default["DaemonSet"]["spec"]["template"]["spec"]["containers"]
     assert pod["topologySpreadConstraints"][0]["topologyKey"] == "kubernetes.io/hostname"
@@ -49,4 +50,17 @@ def test_the_old_workload_stays_until_the_new_one_has_a_ready_pod(namespace):
     ns.cp.patch(f"/api/v1/namespaces/{ns.name}/pods/{replicas()[0]}/status", {"status": ready})
     ns.wait(lambda: ns.get("deployment", "quoll-dns")["status"].get("availableReplicas"), "an available replica")
     assert workloads(replicas=2) == {"Deployment": 2}
-    assert workloads() == {"DaemonSet": None, "Deployment": 2}
+    for _ in range(2):
+        assert workloads() == {"DaemonSet": None, "Deployment": 2}
+
+
+def test_a_daemon_set_needs_no_permission_for_deployments(namespace):
+    ns = namespace()
+    ns.stop_kubelet()
+    kinds = "svc,pvc,pods,configmaps,secrets,sa,statefulsets,daemonsets,networkpolicies,pdb,roles,rolebindings"
+    ns.kubectl("create", "role", "narrow", "--verb=*", f"--resource={kinds}")
+    ns.kubectl("create", "rolebinding", "narrow", "--role=narrow", "--user=deployer")
+    values = {"image": IMAGE, "replicas": 0, "sync": {"enabled": False}}
+    for verb in ("install", "upgrade"):
+        ns.helm(verb, "quoll", DEPLOY, "--kube-as-user=deployer", values=values)
+    assert ns.get("daemonset", "quoll-dns")

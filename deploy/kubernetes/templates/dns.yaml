@@ -33,12 +33,17 @@ container:
 
 {{- /*
 After a switch between DaemonSet and Deployment, prints the old object as JSON until the new one has an available pod.
-Helm would otherwise delete it at once.
+Helm would otherwise delete it at once. The Service records whether there is a Deployment, so that a release without one
+needs no permission to read Deployments.
 */}}
 {{- define "quoll.dns.outgoing" }}
-{{- $kinds := ternary (list "Deployment" "DaemonSet") (list "DaemonSet" "Deployment") (empty .Values.dns.replicas) }}
-{{- $old := lookup "apps/v1" (first $kinds) .Release.Namespace (print .Quoll.name "-dns") }}
-{{- $new := lookup "apps/v1" (last $kinds) .Release.Namespace (print .Quoll.name "-dns") }}
+{{- $name := print .Quoll.name "-dns" }}
+{{- $recorded := lookup "v1" "Service" .Release.Namespace $name | dig "metadata" "annotations" "quoll.dev/deployment" "" }}
+{{- $deployment := dict }}
+{{- if or .Values.dns.replicas $recorded }}{{ $deployment = lookup "apps/v1" "Deployment" .Release.Namespace $name }}{{ end }}
+{{- $daemonSet := lookup "apps/v1" "DaemonSet" .Release.Namespace $name }}
+{{- $old := ternary $deployment $daemonSet (empty .Values.dns.replicas) }}
+{{- $new := ternary $daemonSet $deployment (empty .Values.dns.replicas) }}
 {{- $serves := or (dig "status" "availableReplicas" 0 $new) (dig "status" "numberAvailable" 0 $new) }}
 {{- if and $old (include "quoll.owns" (list . $old)) (not $serves) }}{{ toJson $old }}{{ else }}{}{{ end }}
 {{- end }}
@@ -58,8 +63,12 @@ already have that placement, which was the default of an earlier chart.
     {{- $_ := set $values "tolerations" (list $all) }}
   {{- end }}
 {{- end }}
-{{- include "quoll.service" (list . "dns" $name .Values.dns.service $ports) }}
 {{- $outgoing := include "quoll.dns.outgoing" . | fromJson }}
+{{- $service := $values.service | default dict }}
+{{- if or $outgoing .Values.dns.replicas }}
+  {{- $_ := set $service "annotations" (merge (dict "quoll.dev/deployment" "true") ($service.annotations | default dict)) }}
+{{- end }}
+{{- include "quoll.service" (list . "dns" $name $service $ports) }}
 {{- if or $outgoing (not .Values.dns.replicas) }}
 ---
 apiVersion: apps/v1
