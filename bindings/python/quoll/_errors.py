@@ -39,7 +39,7 @@ class BadVersion(Error):
     """Another client has changed the znode."""
 
 
-class Timeout(Error, TimeoutError):
+class Timeout(Error):
     """ZooKeeper did not respond in time, or the lock was not acquired in time."""
 
 

@@ -50,13 +50,18 @@ def test_variables_select_the_registry(quoll, server, zk, registry, setenv, capl
 
 def test_an_error_names_its_cause_and_survives_pickling(quoll):
     def failure():  # a busy machine may not get to a connection attempt in time
-        with pytest.raises(TimeoutError) as raised:
+        with pytest.raises(quoll.Timeout) as raised:
             quoll.Client(f"127.0.0.1:{free_port()}", timeout=0.2)
         return "connection refused" in str(raised.value) and raised.value
 
     error = eventually(failure)
     copy = pickle.loads(pickle.dumps(error))
     assert (type(copy), copy.code, str(copy)) == (quoll.Timeout, error.code, str(error))
+
+
+def test_a_handler_for_os_errors_does_not_catch_a_timeout(quoll):
+    """Programs written against earlier releases may have `except OSError` before `except quoll.Timeout`."""
+    assert not issubclass(quoll.Timeout, OSError)
 
 
 def test_what_keeps_a_member_away_is_logged(quoll, zk, caplog):
