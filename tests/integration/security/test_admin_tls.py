@@ -206,12 +206,11 @@ def test_commands_refuse_a_trusted_certificate_of_another_host(build_dir, pki, t
                       check=False)
         assert saved.returncode == 5 and "certificate" in saved.stderr
 
-        def status_names_the_cause():
+        def verdict():  # a busy machine may report a timeout instead
             done = quoll(build_dir, "status", "--zk", f"127.0.0.1:{port}", "--tls-ca", pki.ca, check=False)
-            assert "standalone" not in done.stdout
-            return "hostname mismatch" in done.stdout + done.stderr
+            return [words for words in ("standalone", "hostname mismatch") if words in done.stdout + done.stderr]
 
-        eventually(status_names_the_cause)
+        assert eventually(verdict) == ["hostname mismatch"]
 
 
 def test_the_scheme_ip_uses_the_source_address(build_dir):
