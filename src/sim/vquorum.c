@@ -110,7 +110,7 @@ static size_t queue_len(const struct vqueue *b)
 
 static const uint8_t *queue_at(const struct vqueue *b)
 {
-    return b->w.p + b->off;
+    return b->w.p ? b->w.p + b->off : NULL;
 }
 
 /* ---- connections ---- */
