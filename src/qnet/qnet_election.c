@@ -81,7 +81,9 @@ static void send_queued(struct qserver *s)
     if (!s->queued || !s->conn || s->conn->out.bytes > 0)
         return;
     s->queued = false;
-    qconn_send_bytes(s->conn, s->last.p, s->last.n);
+    /* With standaloneEnabled=false, a message without the membership ends Apache's election thread. */
+    if (s->last_has_config || s->conn->is_quoll)
+        qconn_send_bytes(s->conn, s->last.p, s->last.n);
 }
 
 void election_writable(struct qconn *c)
@@ -470,6 +472,7 @@ static void read_frame(struct qconn *c)
     if (s && s->conn == c)
         obstacle_heard(s);
     rc = notification_decode(payload, &n);
+    c->is_quoll |= rc == 0 && n.told;
     if (rc == 0 && n.state == ZAB_LEADING)
         follow_leader_elected(q, c->sid);
     if (rc != 0)
@@ -505,6 +508,7 @@ void qnet_election_send(struct qnet *q, int64_t sid, const struct notification *
     struct qserver *s = qserver_need(q, sid);
     wr_reset(&s->last);
     notification_frame(&s->last, n);
+    s->last_has_config = n->config.n > 0;
     s->queued = s->last.rc == 0;
     if (!s->queued) {
         log_error("quorum", "election notification too long: not sent to server %lld", (long long)sid);

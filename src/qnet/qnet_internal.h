@@ -104,6 +104,7 @@ struct qconn {
     struct tls *tls;   /* NULL: plain */
     bool detect;       /* accepted, and its first byte will tell whether it speaks TLS */
     bool shaking;      /* deadline_ms is the handshake's */
+    bool is_quoll;     /* a notification with Quoll's extra bytes has arrived */
     uint32_t interest; /* in the epoll set */
     char from[ADDR_TEXT_MAX];
     int64_t established_ms; /* since the epoch */
@@ -268,6 +269,7 @@ struct qserver {
     struct qconn *greeting; /* after the dial: authenticating */
     struct wr last;         /* the last message for it, framed */
     bool queued;            /* which waits to be sent */
+    bool last_has_config;   /* a heartbeat response may omit the membership */
     int64_t called_ms;      /* when we asked it to call us back */
     /* see qnet_obstacle.c */
     bool heard;                  /* a notification has come on conn */

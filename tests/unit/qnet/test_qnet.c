@@ -429,6 +429,35 @@ static void test_restarts(void **state)
     world_done(&w);
 }
 
+static void test_only_quoll_gets_messages_without_the_membership(void **state)
+{
+    struct notification brief = { .state = ZAB_LEADING, .zxid = 21, .config = buf_of("", 0), .told = true };
+    struct world w;
+
+    world_init(&w, 2, NULL);
+    start(&w, 1);
+    start(&w, 2);
+    UNTIL(&w, qnet_election_listening(w.s[1].q) && qnet_election_listening(w.s[2].q));
+    qnet_election_send(w.s[1].q, 2, &(struct notification){ .zxid = 12, .config = w.config->text, .told = true });
+    UNTIL(&w, w.s[2].last_zxid[1] == 12);
+    qnet_election_send(w.s[2].q, 1, &brief);
+    UNTIL(&w, w.s[1].last_zxid[2] == 21);
+
+    stop(&w, 1);
+    UNTIL(&w, !qnet_election_connected(w.s[2].q, 1));
+    start(&w, 1);
+    w.s[1].notifications = 0;
+    UNTIL(&w, qnet_election_listening(w.s[1].q));
+    say(&w.s[1], 2, 13); /* as Apache ZooKeeper does: without Quoll's extra bytes */
+    UNTIL(&w, w.s[2].last_zxid[1] == 13);
+    qnet_election_send(w.s[2].q, 1, &brief);
+    settle(&w);
+    say(&w.s[2], 1, 22);
+    UNTIL(&w, w.s[1].last_zxid[2] == 22);
+    assert_int_equal(w.s[1].notifications, 1);
+    world_done(&w);
+}
+
 /* A socket lives on while somebody else has it open: a process that is just being started, or lsof for
  * an instant. Its events must not come for an attempt that was given up. */
 static void test_socket_outlives_its_attempt(void **state)
@@ -1611,6 +1640,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pairs_converge),
         cmocka_unit_test(test_restarts),
+        cmocka_unit_test(test_only_quoll_gets_messages_without_the_membership),
         cmocka_unit_test(test_socket_outlives_its_attempt),
         cmocka_unit_test(test_latest_message_waits),
         cmocka_unit_test(test_pieces),

@@ -131,7 +131,8 @@ void qnet_set_configs(struct qnet *q, struct quorum_config *committed, struct qu
 
 /* Makes n the message that waits for sid (it replaces one that was not sent yet); connects when
  * there is no connection. Sent once more on every new connection until another replaces it. Unknown
- * servers without a connection: dropped. */
+ * servers without a connection: dropped. A message without a configuration is sent only on a connection on which a
+ * Quoll server has spoken. */
 void qnet_election_send(struct qnet *q, int64_t sid, const struct notification *n);
 /* As qnet_flush, for the election connections alone. */
 void qnet_election_flush(struct qnet *q);
