@@ -17,7 +17,8 @@ def test_the_guide_selects_spread_replicas_behind_the_same_service():
     default, few = dns_objects(), dns_objects(**guide.values("Install")["dns"])
     assert set(default) == {"Service", "DaemonSet"}
     assert set(few) == {"Service", "Deployment", "PodDisruptionBudget"}
-    assert few["Service"]["spec"] == default["Service"]["spec"]
+    assert few["Service"]["metadata"].pop("annotations") == {"quoll.dev/deployment": "true"}
+    assert few["Service"] == default["Service"]
     pod = few["Deployment"]["spec"]["template"]["spec"]
     assert pod["containers"] == default["DaemonSet"]["spec"]["template"]["spec"]["containers"]
     assert pod["topologySpreadConstraints"][0]["topologyKey"] == "kubernetes.io/hostname"
