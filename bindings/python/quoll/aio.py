@@ -57,9 +57,14 @@ async def _finish(cleanup: Callable[[], object]) -> None:
     await asyncio.shield(asyncio.wrap_future(_submit(cleanup)))
 
 
+def _closing(opened: Closable) -> Callable[[], None]:
+    """Keeps the object alive until the call. Its `close` may not, and the collector would then warn about it."""
+    return lambda: opened.close()
+
+
 def _close_unwanted(opening: concurrent.futures.Future[C]) -> None:
     if not opening.cancelled() and not opening.exception():
-        _submit(opening.result().close)
+        _submit(_closing(opening.result()))
 
 
 def _plain(client: Client | quoll.Client | None) -> quoll.Client | None:
@@ -106,7 +111,7 @@ class _Opened(Generic[C]):
 
     async def close(self) -> None:
         if self._object is not None:
-            await _finish(self._object.close)
+            await _finish(_closing(self._object))
 
 
 class _Followed(_Opened[F]):

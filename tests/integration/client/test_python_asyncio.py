@@ -2,7 +2,9 @@
 import asyncio
 import contextlib
 import functools
+import gc
 import importlib
+import time
 
 import pytest
 
@@ -15,6 +17,13 @@ def fixture_aio(quoll, server, monkeypatch):
     monkeypatch.setenv("QUOLL_ZK", server.address)
     monkeypatch.setenv("QUOLL_SESSION_TIMEOUT", "40s")
     return importlib.import_module("quoll.aio")
+
+
+@pytest.fixture(name="slow_helpers")
+def fixture_slow_helpers(aio, monkeypatch):
+    """Each job starts late on its thread, as on a busy machine."""
+    submit = aio.Helpers.submit
+    monkeypatch.setattr(aio.Helpers, "submit", lambda self, job: submit(self, lambda: time.sleep(0.2) or job()))
 
 
 def in_loop(test):
@@ -99,7 +108,7 @@ async def test_tasks_take_turns_and_a_cancelled_one_leaves_the_queue(quoll, aio,
 
 
 @in_loop
-async def test_a_cancelled_opening_leaves_nothing_behind(aio, server, zk, caplog):
+async def test_a_cancelled_opening_leaves_nothing_behind(aio, server, zk, caplog, slow_helpers):
     zk.create("/team")
     with contextlib.closing(Gate(server.port)) as gate:
         async with aio.Client(gate.address, session_timeout_ms=40000) as client:
@@ -109,6 +118,21 @@ async def test_a_cancelled_opening_leaves_nothing_behind(aio, server, zk, caplog
             await cancel(joining)
             gate.open()
             await until(lambda: zk.exists("/team").cversion == 2)
+    assert "garbage collected" not in caplog.text
+
+
+@in_loop
+async def test_a_cancelled_close_is_not_taken_for_garbage_collection(aio, zk, caplog, slow_helpers):
+    zk.create("/crew")
+    async with aio.Client() as client:
+        group = await aio.Group("/crew", "me", client=client)
+        await until(lambda: zk.exists("/crew/me"))
+        closing = asyncio.create_task(group.close())
+        await asyncio.sleep(0)
+        await cancel(closing)
+        del group, closing
+        gc.collect()
+        await until(lambda: not zk.exists("/crew/me"))
     assert "garbage collected" not in caplog.text
 
 
