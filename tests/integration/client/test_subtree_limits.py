@@ -20,6 +20,7 @@ def capped(megabytes):
     return lambda: resource.setrlimit(resource.RLIMIT_DATA, (megabytes << 20,) * 2)
 
 
+@pytest.mark.no_tsan("the sanitizer exceeds any limit on memory")
 def test_memory_does_not_grow_with_the_data(cli, zk, top):
     for i in range(80):
         zk.create(f"{top}/{i}", b"x" * 1_000_000)
@@ -37,6 +38,7 @@ def test_a_walk_ends_when_its_reader_leaves(cli, server, zk, top):
     assert int(server.mntr()["zk_packets_received"]) - before < 10_000
 
 
+@pytest.mark.no_tsan("the sanitizer exceeds any limit on memory")
 @pytest.mark.parametrize("text, message", [
     (HEADER + "x" * (33 << 20), ":2: too large"), (HEADER + "[" + "0," * (8 << 20), ":2: more than 2000 JSON values"),
     (None, "/dev/zero:1: not UTF-8")], ids=("line", "values", "endless"))
@@ -47,6 +49,7 @@ def test_an_oversized_file_is_refused_in_little_memory(cli, tmp_path, text, mess
     assert message in run.communicate(timeout=WAIT_S)[1] and run.returncode == 2
 
 
+@pytest.mark.no_tsan("the sanitizer exceeds any limit on memory")
 @pytest.mark.parametrize("line_mb, megabytes, message", [
     (15, 12, "not enough memory"), (7, 16, "not enough memory"), (7, 28, "not enough memory"),
     (31, 256, "jute.maxbuffer")], ids=("reading", "decoding", "parsing", "enough"))

@@ -19,6 +19,7 @@ def shell(build_dir, tmp_path):
         yield s
 
 
+@pytest.mark.no_tsan("Python cannot load a sanitized library")
 def test_the_tutorial_without_a_cluster(shell):
     shell.follow(without_section((TOP / "docs/tutorial.md").read_text(), "With a cluster"))
 

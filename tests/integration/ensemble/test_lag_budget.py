@@ -38,8 +38,13 @@ def figure(server, name):
     return int(server.mntr()[f"zk_{name}"])
 
 
+def resident_mb(server, what="VmRSS"):
+    """0 under ThreadSanitizer, whose own memory is several times the server's."""
+    return 0 if "tsan" in str(server.program) else server.rss_kb(what) >> 10
+
+
 def peak_mb(server):
-    return server.rss_kb("VmHWM") >> 10
+    return resident_mb(server, "VmHWM")
 
 
 def await_recovery(e, leader, small):
@@ -50,7 +55,7 @@ def await_recovery(e, leader, small):
 
     def has_shrunk():
         assert writer.call(rawzk.set_data(1, "/", b""))[2] == 0
-        return small.rss_kb() >> 10 < 32
+        return resident_mb(small) < 32
     eventually(has_shrunk, what=lambda: f"less memory than {small.rss_kb()} kB")
 
 

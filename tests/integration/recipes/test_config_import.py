@@ -161,6 +161,7 @@ def test_input_far_beyond_a_limit_is_refused_cheaply(build_dir, server, tmp_path
     assert done.returncode == 1 and cause in done.stderr, done
 
 
+@pytest.mark.no_tsan("the sanitizer exceeds any limit on memory")
 @pytest.mark.parametrize("name, form", (("one.json", '{"a": "X"}'), ("one.yaml", "a: X"), ("one.properties", "a=X")))
 def test_a_huge_value_under_a_memory_limit_fails_with_its_cause(build_dir, server, tmp_path, name, form):
     def limit():

@@ -53,6 +53,7 @@ def test_a_space_after_a_continuation_is_named(build_dir, tmp_path):
     assert "trailing space after a backslash" in done.stderr and "zoo.cfg:2" in done.stderr
 
 
+@pytest.mark.no_tsan("the sanitizer exceeds any limit on memory")
 def test_an_endless_file_is_refused_in_little_memory(build_dir):
     done = subprocess.run([build_dir / "quoll", "server", "/dev/zero"], capture_output=True, text=True, timeout=20,
                           preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (256 << 20,) * 2), check=False)

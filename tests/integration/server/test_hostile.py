@@ -155,6 +155,7 @@ def test_long_reads_in_a_row(server):
     link.socket.close()
 
 
+@pytest.mark.no_tsan("it keeps so slow a server busy for longer than its other client waits")
 def test_events_that_many_may_not_have(server):
     """Under the tree's lock, each change of a node with a long ACL has to be kept from each of its watchers."""
     writer = session(server)

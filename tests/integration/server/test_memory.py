@@ -146,14 +146,17 @@ def test_the_worst_clients_go(small, attack, count):
     said, closed = Said(small), figure(small, "slow_clients_closed")
     good = GoodClient(small)
     crowd = [session(small) for _ in range(count)]
-    for link in crowd:
-        attack(small, link)
-    eventually(lambda: figure(small, "slow_clients_closed") >= closed + 5, what=said.tail)
-    assert figure(small, "client_memory_bytes") < (CLIENTS_MB + 20) * MB
-    assert "client memory limit reached" in said.text()
-    good.finish()
-    for link in crowd:
-        link.socket.close()
+    try:
+        for link in crowd:
+            attack(small, link)
+        eventually(lambda: figure(small, "slow_clients_closed") >= closed + 5, what=said.tail)
+        assert figure(small, "client_memory_bytes") < (CLIENTS_MB + 20) * MB
+        assert "client memory limit reached" in said.text()
+        good.finish()
+    finally:  # later tests use the same server
+        good.done.set()
+        for link in crowd:
+            link.socket.close()
     assert_below(small)
 
 

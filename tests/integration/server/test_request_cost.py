@@ -52,7 +52,7 @@ def cheap(server):
     before = cpu_s(server)
     yield
     sanitized = "asan" in str(server.program) or "tsan" in str(server.program)
-    assert cpu_s(server) - before < CPU_MAX_S * (25 if sanitized else 1)
+    assert cpu_s(server) - before < CPU_MAX_S * (100 if sanitized else 1)
 
 
 def create(link, path, acl=OPEN, data=b""):

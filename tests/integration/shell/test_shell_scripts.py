@@ -174,6 +174,7 @@ def test_script_encodings(build_dir, server, zk, root, tmp_path, encoding):
     assert [zk.get(f"{root}/{name}")[0] for name in zk.get_children(root)] == ["é".encode()] * 2
 
 
+@pytest.mark.no_tsan("the sanitizer exceeds any limit on memory")
 @pytest.mark.parametrize("args", (["-f", "/dev/zero"], []))
 def test_endless_script_is_refused(build_dir, server, args):
     with open("/dev/zero", "rb") as zeros:

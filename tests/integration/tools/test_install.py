@@ -3,6 +3,8 @@ import os
 import re
 import subprocess
 
+import pytest
+
 from harness.paths import TOP
 
 
@@ -22,6 +24,7 @@ def test_prefix_and_destdir(tmp_path):
     assert (tmp_path / "configured/share/meson.build").exists()
 
 
+@pytest.mark.no_tsan("a sanitized build is not fortified")
 def test_program_and_library_are_hardened(build_dir):
     def elf(path):
         return subprocess.run(["readelf", "--wide", "--dyn-syms", "--dynamic", "--segments", path], check=True,

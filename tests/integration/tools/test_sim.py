@@ -88,6 +88,7 @@ def test_faults_reach_the_failure_detectors(build_dir, tmp_path, fault, expected
 
 
 # A sample. `make test-long` searches for all of tests/relapses.
+@pytest.mark.no_tsan("the sanitizer exceeds the mutants' limit on memory")
 @pytest.mark.parametrize("bug", ["ZOOKEEPER-2845", "ZOOKEEPER-2872", "ZOOKEEPER-4646", "event-waits-for-ping", "foreign-server-joins",
                                  "logged-timeout-shrinks", "read-one-write-late", "rolled-back-disk-votes"])
 def test_finds_historical_bug(build_dir, bug):
