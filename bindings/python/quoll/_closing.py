@@ -1,6 +1,7 @@
 """What closes an object: close(), `with`, the garbage collector or the program's exit."""
 from __future__ import annotations
 
+import functools
 import weakref
 from typing import Callable, NoReturn, TypeVar
 
@@ -21,8 +22,12 @@ class Closer(weakref.finalize):
             if self.alive and self._on_collected:
                 self._on_collected()
             super().__call__()
-        elif self.alive:
-            blocking(super().__call__)
+        elif pending := self.peek():
+            blocking(functools.partial(self._close, pending[0]))
+
+    def _close(self, _owner: object) -> None:
+        """The argument keeps the object from being collected first, if the calling greenlet is killed."""
+        super().__call__()
 
 
 class Closable:

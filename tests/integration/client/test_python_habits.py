@@ -125,3 +125,30 @@ def test_a_programs_own_errors_survive_pickling(python):
             copy = pickle.loads(pickle.dumps(Own("/a")))
             assert (type(copy), copy.code, str(copy)) == (Own, -101, "/a: no node")
     """)
+
+
+def test_a_greenlet_killed_during_a_close_is_not_taken_for_garbage_collection(python, zk):
+    zk.create("/killed")
+    assert not python("""
+        from gevent import monkey
+        monkey.patch_all()
+        import gc, gevent, gevent.event, quoll
+        from quoll._threads import native_sleep
+        from quoll._waiting import Helpers
+
+        def member():
+            with quoll.Group("/killed", "me", client=client) as group:
+                while "me" not in group.members:
+                    group.wait()
+                Helpers.submit = lambda self, job: submit(self, lambda: native_sleep(0.2) or job())
+                closing.set()
+
+        client, submit, closing = quoll.Client(), Helpers.submit, gevent.event.Event()
+        greenlet = gevent.spawn(member)
+        closing.wait()
+        greenlet.kill()
+        del greenlet
+        gc.collect()
+        while client.children("/killed"):
+            pass
+    """)
