@@ -34,7 +34,8 @@ def test_python_names_the_cause_of_a_failed_login(quoll, site):
     assert caught.value.code == quoll.lib.QUOLL_AUTH_FAILED
 
 
-@pytest.mark.parametrize("how", ("exit", "fork", "dlclose"))
+@pytest.mark.parametrize("how", (
+    "exit", pytest.param("fork", marks=pytest.mark.no_tsan("a forked child cannot start threads")), "dlclose"))
 def test_a_program_may_interrupt_a_login(build_dir, site, how):
     done = subprocess.run([build_dir / "tests/drivers/interrupt_login", how, build_dir / "src/libquoll/libquoll.so.0",
                            site.address, f"keytab={site.keytab}"],
