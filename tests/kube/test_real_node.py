@@ -151,16 +151,25 @@ def test_switching_between_dns_on_each_node_and_replicas_loses_no_query(release)
         names = release.kubectl("get", "daemonset,deployment", "-o", "name").split()
         return [name.split(".")[0] for name in names if name.endswith("/quoll-dns")]
 
+    def await_only(kind, pods):
+        assert kinds() == [kind]
+        release.wait(lambda: len(release.pods("dns")) == pods, "the end of the old pods")
+
     def switch(replicas, kind):
         release.upgrade(dns={**dns_values(release), "replicas": replicas})
         assert kinds() == ["daemonset", "deployment"]
         release.upgrade()
-        assert kinds() == [kind]
-        release.wait(lambda: len(release.pods("dns")) == (replicas or 1), "the end of the old pods")
+        await_only(kind, replicas or 1)
+
+    def roll_back(with_both, earlier):
+        release.helm("rollback", "quoll", with_both, "--wait")
+        assert kinds() == ["daemonset", "deployment"]
+        release.helm("rollback", "quoll", earlier, "--wait")
+        await_only("deployment", 2)
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        for step in (2, "deployment"), (None, "daemonset"):
-            switching = pool.submit(switch, *step)
+        for step in (switch, 2, "deployment"), (switch, None, "daemonset"), (roll_back, "4", "3"):
+            switching = pool.submit(*step)
             while not concurrent.futures.wait([switching], 0.2).done:
                 assert "status: NOERROR" in subprocess.check_output(query, text=True)
             switching.result()
