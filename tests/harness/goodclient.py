@@ -23,7 +23,6 @@ class GoodClient:
         self.zk = KazooClient(server.address, timeout=20)
         self.zk.start(timeout=WAIT_S)
         self.session, self.path = self.zk.client_id, path
-        self.limit_s = SLOWEST_S * (4 if "tsan" in str(getattr(server, "program", "")) else 1)
         self.zk.ensure_path(self.path)
         self.done, self.problem, self.slowest, self.rounds, self.machine_s = threading.Event(), None, 0.0, 0, 0.0
         self.threads = [threading.Thread(target=f, daemon=True) for f in (self.work, self.watch_machine)]
@@ -66,7 +65,7 @@ class GoodClient:
         self.zk.close()
         assert self.problem is None and same, f"the good client suffered: {self.problem!r}"
         assert (
-            self.rounds > rounds and self.slowest < self.limit_s + self.machine_s
+            self.rounds > rounds and self.slowest < SLOWEST_S + self.machine_s
         ), f"{self.rounds} rounds, the slowest {self.slowest:.1f} s; the machine stood still for {self.machine_s:.1f} s"
 
 

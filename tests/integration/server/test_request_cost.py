@@ -51,8 +51,8 @@ def cpu_s(server):
 def cheap(server):
     before = cpu_s(server)
     yield
-    slowdown = 100 if "tsan" in str(server.program) else 25 if "asan" in str(server.program) else 1
-    assert cpu_s(server) - before < CPU_MAX_S * slowdown
+    sanitized = "asan" in str(server.program) or "tsan" in str(server.program)
+    assert cpu_s(server) - before < CPU_MAX_S * (25 if sanitized else 1)
 
 
 def create(link, path, acl=OPEN, data=b""):
