@@ -108,6 +108,11 @@ class UnitTest(FileTest):
         raise Failure(f"test has no result: {self} exited with status {done.status}\n{done.output}")
 
 
+def pytest_summary(output: str) -> str:
+    """The line with the counts. Threads and servers that outlive a failed test may print after it."""
+    return ["", *re.findall(r"^\d+ \w+(?:, \d+ \w+)* in [\d.]+s", output, re.M)][-1]
+
+
 @dataclasses.dataclass(frozen=True)
 class IntegrationTest(FileTest):
     program: str = "quoll"
@@ -124,7 +129,7 @@ class IntegrationTest(FileTest):
                     (folder / parent / entry.name).symlink_to(entry)
         done = run(["env", f"QUOLL_BUILD={folder}", sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-qx",
                     "--tb=short", str(self)], TOP)
-        summary = done.output.strip().rpartition("\n")[2]
+        summary = pytest_summary(done.output)
         if done.status == 0 and "passed" in summary and "skipped" not in summary:
             return None
         if done.status == 1 and "failed" in summary and "still running after" not in done.output:

@@ -78,6 +78,18 @@ def test_any_other_failure_is_an_error(kill, detector, original, mutated, messag
         kill(detector, original, mutated)
 
 
+@pytest.mark.parametrize("ending, killed", [
+    ("1 failed in 3.69s\nConnection dropped: Network is unreachable", True),
+    ("1 failed, 2 warnings in 61.02s (0:01:01)", True),
+    ("1 passed in 0.50s\nConnection failed", False),
+], ids=["late-log-line", "slow", "pass"])
+def test_only_the_summary_of_pytest_decides(tmp_path, monkeypatch, ending, killed):
+    monkeypatch.setattr(detectors, "run", lambda *_: programs.Exit(int(killed), f"F\n{ending}\n"))
+    mutated = programs.Programs()
+    mutated.folder = tmp_path
+    assert bool(detectors.IntegrationTest("test_it.py").failure(mutated)) == killed
+
+
 def test_elapsed_time_kills_no_mutant(kill, monkeypatch):
     monkeypatch.setattr(programs, "PATIENCE_S", 0.1)
     with pytest.raises(mutation.Failure, match="no result after"):
