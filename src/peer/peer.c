@@ -199,7 +199,6 @@ bool peer_common_effect(struct peer *p, const struct zab_effect *e)
     switch (e->type) {
     case ZAB_PERSIST_ACCEPTED_EPOCH:
         peer_write_epoch(p, STORAGE_EPOCH_ACCEPTED, e->epoch);
-        peer_done(p, (struct done){ .what = DONE_ACCEPTED });
         return true;
     case ZAB_PERSIST_CURRENT_EPOCH:
         if (p->learner)
@@ -207,7 +206,6 @@ bool peer_common_effect(struct peer *p, const struct zab_effect *e)
         else
             peer_datadir_event(p, e->valid ? DATADIR_ON_CONFIRMED : DATADIR_ON_CONFIRMED_BY_FEW, p->committed);
         peer_write_epoch(p, STORAGE_EPOCH_CURRENT, e->epoch);
-        peer_done(p, (struct done){ .what = DONE_CURRENT });
         return true;
     case ZAB_APPEND:
         append(p, e);

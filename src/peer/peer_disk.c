@@ -39,7 +39,7 @@ static void peer_log_moved(struct peer *p, int64_t zxid)
 static int64_t stall_limit_ms(const struct peer *p)
 {
     const struct server_config *cfg = p->host.cfg;
-    bool syncs = p->awaited > 0 && !peer_serves(p);
+    bool syncs = !list_empty(&p->writes) && !peer_serves(p);
 
     return (int64_t)cfg->tick_ms * (syncs ? MAX(cfg->init_limit, cfg->sync_limit) : cfg->sync_limit);
 }

@@ -59,6 +59,20 @@ static void run_nothing(struct peer_job *base)
     (void)base;
 }
 
+static void epoch_written(struct peer *p, struct disk_job *job)
+{
+    bool accepted = file_job_of(&job->base)->which == STORAGE_EPOCH_ACCEPTED;
+
+    peer_done(p, (struct done){ .what = accepted ? DONE_ACCEPTED : DONE_CURRENT });
+}
+
+/* A leader with intact data lets its learners store the epoch at the same time. Any other leader stores it first: the
+ * verdict at its next start depends on its epoch files. */
+static bool epoch_is_awaited(const struct peer *p)
+{
+    return !p->leader || p->datadir.state != MEMORY_WHOLE;
+}
+
 void peer_write_epoch(struct peer *p, enum storage_epoch which, int64_t epoch)
 {
     int64_t *present = which == STORAGE_EPOCH_ACCEPTED ? &p->epochs.accepted : &p->epochs.current;
@@ -69,7 +83,8 @@ void peer_write_epoch(struct peer *p, enum storage_epoch which, int64_t epoch)
     *present = epoch;
     f->which = which;
     f->epoch = epoch;
-    jobs_write(p, &f->job, true);
+    f->job.finish = epoch_written;
+    jobs_write(p, &f->job, epoch_is_awaited(p));
 }
 
 static void run_announce(struct peer_job *base)

@@ -450,7 +450,7 @@ void jobs_discard(struct peer *p); /* the threads are gone */
 
 /* peer_files.c */
 void disk_job_fail(const struct disk_job *job, const char *what, struct failure *err); /* in a job: fatal */
-void peer_write_epoch(struct peer *p, enum storage_epoch which, int64_t epoch);        /* awaited */
+void peer_write_epoch(struct peer *p, enum storage_epoch which, int64_t epoch); /* the machine hears of its end */
 void peer_write_members(struct peer *p, struct quorum_config *members, bool awaited);
 void peer_write_seen(struct peer *p, struct quorum_config *c); /* NULL: nothing is proposed */
 void peer_write_active(struct peer *p, struct quorum_config *c);

@@ -1,6 +1,6 @@
 /* epoch.c - the two epoch files, myid and reachedZxid: small texts, read whole, replaced as a whole.
  *
- * Replacing a file takes two syncs, and an election waits for four epoch files in turn. So an epoch is changed
+ * Replacing a file takes two syncs, and an election waits for two epoch files in turn. So an epoch is changed
  * in place, with one sync, if only its last digit differs: no crash can tear the write of one byte.
  *
  * The reference uses currentEpoch.tmp while it replaces currentEpoch. If this file is there at the

@@ -184,21 +184,39 @@ static void each_peer_in(struct zab_leader *l, enum peer_state state,
     VEC_DONE(&conns);
 }
 
+/* The learners store the epoch while this server does. Its own promise must be durable before the next phase. */
+static void propose_epoch(struct zab_leader *l)
+{
+    const struct zab_start *s = leader_start_of(l);
+
+    l->epoch = l->max_accepted + 1;
+    l->waiting_accepted = true;
+    effects_add(&l->fx, ZAB_PERSIST_ACCEPTED_EPOCH)->epoch = l->epoch;
+    l->phase = ZAB_LEADER_EPOCH_ACK;
+    l->phase_deadline_ms = l->now_ms + init_ms(s);
+    sid_set_add(&l->promised, s->my_sid);
+    sid_set_add(&l->not_ahead, s->my_sid);
+    if (s->last_zxid != -1)
+        sid_set_add(&l->electing, s->my_sid);
+    if (!s->newcomer) {
+        sid_set_add(&l->vouching, s->my_sid);
+        sid_set_add(&l->remembering, s->my_sid);
+    }
+    each_peer_in(l, PEER_WAIT_EPOCH, peer_send_leaderinfo);
+}
+
 /* An epoch that is higher than any that a quorum has accepted is ours alone. The committed
  * configuration counts, as in the reference. */
 void leader_try_epoch(struct zab_leader *l)
 {
-    if (l->phase != ZAB_LEADER_DISCOVERY || l->waiting_accepted ||
-        !quorum_config_has_quorum(l->committed, &l->connecting) ||
+    if (l->phase != ZAB_LEADER_DISCOVERY || !quorum_config_has_quorum(l->committed, &l->connecting) ||
         !sid_set_has(&l->committed->voters, leader_start_of(l)->my_sid))
         return;
     if (l->max_accepted >= INT32_MAX) {
         leader_end(l, ZAB_STOP_LEADERSHIP, "the epoch counter is exhausted");
         return;
     }
-    l->epoch = l->max_accepted + 1;
-    l->waiting_accepted = true;
-    effects_add(&l->fx, ZAB_PERSIST_ACCEPTED_EPOCH)->epoch = l->epoch;
+    propose_epoch(l);
 }
 
 /* With reconfiguration on, a configuration from a static file gets its first version from the
@@ -220,23 +238,11 @@ static void share_config(struct zab_leader *l)
 
 static void epoch_accepted(struct zab_leader *l)
 {
-    const struct zab_start *s = leader_start_of(l);
-
-    ASSERT(l->phase == ZAB_LEADER_DISCOVERY && l->epoch > l->accepted_epoch);
+    ASSERT(l->phase == ZAB_LEADER_EPOCH_ACK && l->epoch > l->accepted_epoch);
     l->accepted_epoch = l->epoch;
-    l->phase = ZAB_LEADER_EPOCH_ACK;
-    l->phase_deadline_ms = l->now_ms + init_ms(s);
-    if (s->reconfig_enabled && l->committed->version == 0 && !l->seen)
+    l->phase_deadline_ms = l->now_ms + init_ms(leader_start_of(l));
+    if (leader_start_of(l)->reconfig_enabled && l->committed->version == 0 && !l->seen)
         share_config(l);
-    sid_set_add(&l->promised, s->my_sid);
-    sid_set_add(&l->not_ahead, s->my_sid);
-    if (s->last_zxid != -1)
-        sid_set_add(&l->electing, s->my_sid);
-    if (!s->newcomer) {
-        sid_set_add(&l->vouching, s->my_sid);
-        sid_set_add(&l->remembering, s->my_sid);
-    }
-    each_peer_in(l, PEER_WAIT_EPOCH, peer_send_leaderinfo);
     leader_try_epoch_ack(l);
 }
 
@@ -350,7 +356,7 @@ void leader_try_epoch_ack(struct zab_leader *l)
 {
     if (needs_another_epoch(l))
         leader_end(l, ZAB_STOP_LEADERSHIP, "a voter that must confirm the data has accepted this epoch before");
-    if (!has_electing_quorum(l) || !is_vouched_for(l) || !proposed_members_agree(l))
+    if (!has_electing_quorum(l) || !is_vouched_for(l) || l->waiting_accepted || !proposed_members_agree(l))
         return;
     l->phase = ZAB_LEADER_NEWLEADER;
     l->phase_deadline_ms = l->now_ms + init_ms(leader_start_of(l));
@@ -502,7 +508,8 @@ static void leader_pass_before_serving(struct zab_leader *l)
 
     if (waited_ms >= leader_start_of(l)->tick_ms / 2 && has_electing_quorum(l) && !is_vouched_for(l))
         explain_unvouched(l);
-    if (l->now_ms >= l->phase_deadline_ms)
+    /* The shell limits the wait for this server's own disk. */
+    if (l->now_ms >= l->phase_deadline_ms && !l->waiting_accepted && !l->waiting_current)
         leader_end(l, ZAB_STOP_LEADERSHIP, timeout_cause(l));
 }
 
@@ -640,8 +647,8 @@ static void check_peer(const struct zab_leader *l, const struct leader_peer *p)
     ASSERT(leader_find(l, p->conn) == p);
     ASSERT(p->acked <= p->sent || p->sent == 0);
     ASSERT(p->live_sent <= p->sent);
-    /* promised to us only after we promised ourselves */
-    ASSERT(p->state < PEER_WAIT_ACKEPOCH || l->accepted_epoch == l->epoch);
+    /* synced only after we have promised ourselves */
+    ASSERT(p->state <= PEER_WAIT_QUORUM || l->accepted_epoch == l->epoch);
     ASSERT(p->state != PEER_LIVE || l->phase >= ZAB_LEADER_SERVING);
     if (peer_is_live(p) && !p->observer && l->outstanding.len > 0 && l->phase == ZAB_LEADER_SERVING)
         ASSERT(p->sent == l->last_proposed); /* nothing is left out behind its position */

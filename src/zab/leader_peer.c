@@ -17,7 +17,7 @@ bool peer_in_sync(const struct zab_leader *l, const struct leader_peer *p)
 
 void peer_send_leaderinfo(struct zab_leader *l, struct leader_peer *p)
 {
-    ASSERT(l->accepted_epoch == l->epoch);
+    ASSERT(l->phase > ZAB_LEADER_DISCOVERY);
     p->state = PEER_WAIT_ACKEPOCH;
     p->read_deadline_ms = l->now_ms + init_ms(&l->opt.start);
     leader_info_packet(effects_packet(&l->fx), newleader_zxid(l),
@@ -99,12 +99,12 @@ static void peer_on_info(struct zab_leader *l, struct leader_peer *p, const stru
     if (!p->observer && l->epoch > 0 && zxid_epoch(q->zxid) == l->epoch && l->phase <= ZAB_LEADER_EPOCH_ACK &&
         !sid_set_has(&l->promised, p->sid))
         sid_set_add(&l->promised_before, p->sid);
-    if (l->phase == ZAB_LEADER_DISCOVERY && !l->waiting_accepted) {
+    if (l->phase == ZAB_LEADER_DISCOVERY) {
         l->max_accepted = MAX(l->max_accepted, zxid_epoch(q->zxid));
         if (!p->observer && quorum_config_is_voter(l->committed, p->sid))
             sid_set_add(&l->connecting, p->sid);
         leader_try_epoch(l);
-    } else if (l->phase > ZAB_LEADER_DISCOVERY) {
+    } else {
         late_info(l, p, zxid_epoch(q->zxid), info.ensemble);
     }
 }

@@ -81,6 +81,64 @@ static struct zab_leader *lead_server_2(void)
     return l;
 }
 
+static size_t count_sent(struct zab_leader *l, int32_t type)
+{
+    const struct zab_effect *effects;
+    size_t count = 0;
+
+    for (size_t i = zab_leader_effects(l, &effects); i-- > 0;)
+        count += effects[i].type == ZAB_SEND && (int32_t)load_u32(effects[i].bytes.p) == type;
+    return count;
+}
+
+/* Both followers are faster than the leader's disk, and would be a quorum without it. */
+static void test_each_phase_waits_for_the_leaders_own_epoch_file(void **state)
+{
+    struct zab_leader *l = zab_leader_new(&(struct zab_leader_options){ .start = start, .force_snapshot = true });
+
+    introduce(l, 2, false);
+    introduce(l, 3, false);
+    assert_int_equal(count_sent(l, QP_LEADERINFO), 2);
+    accept_epoch(l, 2);
+    accept_epoch(l, 3);
+    assert_int_equal(count_sent(l, QP_SNAP), 0);
+
+    zab_leader_epoch_persisted(l, ZAB_ACCEPTED_EPOCH);
+    finish_sync(l, 2);
+    finish_sync(l, 3);
+    assert_int_equal(count_sent(l, QP_NEWLEADER), 2);
+    assert_false(zab_leader_serves(l));
+
+    zab_leader_epoch_persisted(l, ZAB_CURRENT_EPOCH);
+    assert_int_equal(count_sent(l, QP_UPTODATE), 2);
+    zab_leader_free(l);
+}
+
+static bool stops_within(struct zab_leader *l, int64_t *now_ms, int ticks)
+{
+    struct zab_leader_stats stats;
+
+    for (int tick = 0; tick < ticks; tick++)
+        zab_leader_tick(l, *now_ms += TICK_MS);
+    zab_leader_stats(l, &stats);
+    return stats.phase == ZAB_LEADER_STOPPED;
+}
+
+static void test_a_leader_does_not_blame_its_followers_for_its_own_disk(void **state)
+{
+    struct zab_leader *l = zab_leader_new(&(struct zab_leader_options){ .start = start, .force_snapshot = true });
+    int64_t now_ms = 0;
+
+    introduce(l, 2, false);
+    accept_epoch(l, 2);
+    assert_false(stops_within(l, &now_ms, 2 * INIT_LIMIT));
+    zab_leader_epoch_persisted(l, ZAB_ACCEPTED_EPOCH);
+    assert_false(stops_within(l, &now_ms, 2 * INIT_LIMIT));
+    zab_leader_epoch_persisted(l, ZAB_CURRENT_EPOCH);
+    assert_true(stops_within(l, &now_ms, 1)); /* the follower has not finished its sync */
+    zab_leader_free(l);
+}
+
 /* The tick in which the leader steps down, after it has lost server 2 and has only one other connection. */
 static int64_t tick_of_stepping_down(enum remaining remaining)
 {
@@ -181,6 +239,8 @@ static void test_a_malformed_response_to_a_shutdown_request_ends_the_role(void *
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        CASE(test_each_phase_waits_for_the_leaders_own_epoch_file),
+        CASE(test_a_leader_does_not_blame_its_followers_for_its_own_disk),
         CASE(test_a_follower_that_never_finishes_its_sync_counts_only_for_a_while),
         CASE(test_only_a_voter_counts_toward_the_leaders_quorum),
         CASE(test_a_learner_reports_whether_it_may_shut_down),

@@ -1,0 +1,86 @@
+"""An election takes long, because the disks are slow or the servers are far apart."""
+import contextlib
+import tempfile
+import time
+
+import pytest
+from harness import rawzk
+from harness.faulty import HANG, FaultyEnsemble
+from harness.link import Closed, Link
+from harness.quollens import Said, identity
+from harness.relayed import RelayedEnsemble
+from harness.zkserver import eventually
+
+# With these limits, nothing times out during a test. A server without a leader stays ready for 40 s.
+PROPS = {"tickTime": 2000, "initLimit": 300, "syncLimit": 300, "preAllocSize": 1024,
+         "minSessionTimeout": 60_000, "maxSessionTimeout": 60_000}
+LONG_ELECTION_S = 1.8  # a second until the clients' wait is extended, and then a sweep of the connections
+
+
+@pytest.fixture(autouse=True)
+def data_in_memory(monkeypatch):
+    """A disk that others keep busy may make an election last longer than clients are kept."""
+    monkeypatch.setattr(tempfile, "tempdir", "/dev/shm")
+
+
+def roles(e):
+    """The leader, the server that will succeed it, and the others. Among equal data, the highest ID wins."""
+    identity(e)
+    leader = e.leader()
+    rawzk.RawClient(leader.port)  # an idle leader reports another zxid than its followers
+    eventually(lambda: len({s.zxid() for s in e.servers}) == 1, what="the same data on all servers")
+    return leader, *(s for s in reversed(e.servers) if s is not leader)
+
+
+def epoch_of(server, file):
+    return int((server.datadir / "data/version-2" / file).read_text())
+
+
+def test_a_follower_stores_each_epoch_while_its_leader_stores_its_own(build_dir):
+    with FaultyEnsemble(build_dir, "qqq", PROPS) as e:
+        old, elected, follower = roles(e)
+        epoch, said = epoch_of(follower, "currentEpoch"), Said(elected)
+        with elected.disk(("sync",), HANG):
+            old.kill9()
+            eventually(lambda: epoch_of(follower, "acceptedEpoch") == epoch + 1, what=e.logs)
+            assert "synchronising server" not in said.text()
+            with elected.disk(("write",), HANG):  # the sync of acceptedEpoch ends, and currentEpoch hangs
+                eventually(lambda: epoch_of(follower, "currentEpoch") == epoch + 1, what=e.logs)
+                assert epoch_of(elected, "currentEpoch") == epoch
+                assert "serving as leader" not in said.text()
+        eventually(lambda: "serving as leader" in said.text(), what=e.logs)
+
+
+def test_a_reconnection_waits_for_the_elected_leader(build_dir):
+    """No other server could serve the client, and Java's pauses between attempts can outlast a short session."""
+    with RelayedEnsemble(build_dir, "qqq", PROPS) as e:
+        client = rawzk.RawClient(e.leader().port)
+        old, elected, follower = roles(e)
+        e.cut(follower, elected, ["quorum"])
+        said = Said(follower)
+        old.kill9()
+        eventually(lambda: f"server {elected.myid} leads" in said.text(), what=e.logs)
+        links = [Link(server.port) for server in (elected, follower)]
+        links[0].send(rawzk.connect_request(session=client.session, passwd=client.passwd))
+        time.sleep(LONG_ELECTION_S)
+        links[1].send(rawzk.connect_request())
+        time.sleep(0.1)
+        e.heal()
+        resumed, new = (int.from_bytes(link.frame()[8:16], "big", signed=True) for link in links)
+        assert resumed == client.session and new != 0
+
+
+def test_a_server_that_lags_behind_a_serving_leader_refuses_new_clients(build_dir):
+    with RelayedEnsemble(build_dir, "qqqqq", PROPS) as e:
+        old, elected, *_, late = roles(e)
+        kept = rawzk.RawClient(late.port)
+        roles(e)
+        e.cut(late, elected, ["quorum"])
+        said = Said(elected)
+        old.kill9()
+        eventually(lambda: "serving as leader" in said.text(), what=e.logs)
+        with pytest.raises(Closed):
+            rawzk.RawClient(late.port, timeout_s=10)
+        e.heal()
+        with contextlib.closing(kept):
+            assert kept.call(rawzk.create(1, "/kept"))[2] == 0
