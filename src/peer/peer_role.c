@@ -496,7 +496,7 @@ static void leader_looking(struct peer *p)
         return;
     zab_learner_stats(p->learner, &st);
     if (st.phase == ZAB_LEARNER_CONNECTING)
-        learn_closed(p, "the elected server has started a new election");
+        learn_closed(p, "the elected server does not lead");
 }
 
 static void election_carry_out(struct peer *p, const struct election_effect *e)

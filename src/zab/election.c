@@ -639,6 +639,8 @@ static void answer_stranger(struct election *e, int64_t sid, const struct notifi
     struct vote mine = e->vote;
 
     mine.round = e->round;
+    if (n->state == ZAB_OBSERVING && n->leader == e->opt.my_sid && e->state == ZAB_FOLLOWING)
+        send_vote(e, sid, e->vote); /* it has missed a change of the votes */
     if (n->state != ZAB_LOOKING ||
         (e->state == ZAB_LOOKING && before && memcmp(&before->vote, &said.vote, sizeof(said.vote)) == 0))
         return;
@@ -669,6 +671,8 @@ void election_receive(struct election *e, int64_t sid, const struct notification
         loop(e, now_ms);
         return;
     }
+    if (n->state == ZAB_FOLLOWING && sid == e->vote.leader && v.round == e->vote.round && v.round > 0)
+        effect_push(e, ELECTION_LEADER_LOOKING)->sid = sid;
     if (n->state != ZAB_LOOKING)
         return;
     if (e->state == ZAB_LEADING)

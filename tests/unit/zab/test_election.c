@@ -511,6 +511,33 @@ static void test_leader_looks_again(void **state)
     fix_free(&f);
 }
 
+/* Voters send their votes only to each other, so an observer can miss the last change. */
+static void test_an_observer_learns_that_its_choice_follows_another_server(void **state)
+{
+    struct fix f = fix_new(2, OBSERVED, NULL);
+
+    (void)start(&f, 9, 1);
+    (void)recv(&f, 1, 'l', 3, 9, 1, 1);
+    assert_non_null(strstr(recv(&f, 3, 'l', 3, 9, 1, 1), "decided following 3"));
+    assert_string_equal(recv(&f, 9, 'o', 3, 9, 1, 1), "");
+    assert_string_equal(recv(&f, 9, 'o', 2, 9, 1, 1), "9 < following 3 zxid 9 round 1 epoch 1\n");
+    fix_free(&f);
+
+    f = fix_new(9, OBSERVED, NULL);
+    (void)start(&f, 5, 1);
+    (void)recv(&f, 1, 'l', 2, 9, 4, 1);
+    (void)recv(&f, 2, 'l', 2, 9, 4, 1);
+    assert_non_null(strstr(pass(&f, 200, true), "decided observing 2"));
+    assert_string_equal(recv(&f, 2, 'f', 3, 9, 3, 1), ""); /* from an earlier election */
+    assert_string_equal(recv(&f, 1, 'f', 3, 9, 4, 1), ""); /* not its leader */
+    assert_string_equal(recv(&f, 2, 'L', 2, 9, 4, 1), "");
+    assert_string_equal(recv(&f, 2, 'f', 3, 9, 4, 1), "leader 2 is looking\n");
+
+    assert_true(election_designate(f.e, 1, 9)); /* the successor may still follow a leader that was designated too */
+    assert_string_equal(recv(&f, 1, 'f', 2, 9, -1, 1), "");
+    fix_free(&f);
+}
+
 static void test_answers_when_settled(void **state)
 {
     struct fix f = fix_new(3, OBSERVED, NULL);
@@ -849,6 +876,7 @@ int main(void)
         cmocka_unit_test(test_changed_configs),
         cmocka_unit_test(test_withdrawn_proposal),
         cmocka_unit_test(test_left_out),
+        cmocka_unit_test(test_an_observer_learns_that_its_choice_follows_another_server),
         cmocka_unit_test(test_early_messages),
         cmocka_unit_test(test_alone),
     };

@@ -88,7 +88,7 @@ enum election_effect_type {
      * is a second ensemble */
     ELECTION_SECOND,
     /* we follow sid, but sid looks for a leader itself, in another round or with a vote for another
-     * server: it will not lead us */
+     * server, or follows the winner of our round: it will not lead us */
     ELECTION_LEADER_LOOKING,
 };
 struct election_effect {
