@@ -128,7 +128,7 @@ class IntegrationTest(FileTest):
                 if not (folder / parent / entry.name).exists():
                     (folder / parent / entry.name).symlink_to(entry)
         done = run(["env", f"QUOLL_BUILD={folder}", sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-qx",
-                    "--tb=short", str(self)], TOP)
+                    "--tb=short", "--color=no", str(self)], TOP)
         summary = pytest_summary(done.output)
         if done.status == 0 and "passed" in summary and "skipped" not in summary:
             return None

@@ -207,10 +207,12 @@ static bool next_epoch_is_near(const struct peer *p)
     return st.phase != ZAB_LEARNER_CONNECTING && p->follow_sid != p->keep.leader_sid;
 }
 
-/* Until then, a client that connects would be refused by every other server too. */
-static bool next_leader_serves(const struct peer *p)
+/* Until the next leader serves, every other server would refuse a client too. But this server may not hear of that. */
+static bool new_clients_should_try_elsewhere(const struct peer *p)
 {
-    return p->learner && zxid_epoch(dynconf_reached(&p->known, p->follow_sid)) > p->keep.epoch;
+    bool leader_serves = p->learner && zxid_epoch(dynconf_reached(&p->known, p->follow_sid)) > p->keep.epoch;
+
+    return leader_serves || p->now_ms - p->unserved_ms >= p->renewal.period_ms;
 }
 
 static void close_if_endangered(void *data, int64_t session_id, int32_t timeout_ms)
@@ -235,8 +237,8 @@ void keep_poll(struct peer *p)
         return;
     }
     if (next_epoch_is_near(p) && keep_extend(&p->keep, disk_state(p), p->now_ms)) {
-        if (next_leader_serves(p))
-            p->host.ready_until(p->host.data, p->now_ms); /* clients that connect now are better off elsewhere */
+        if (new_clients_should_try_elsewhere(p))
+            p->host.ready_until(p->host.data, p->now_ms);
         core_each_connected(p->core, close_if_endangered, p);
         return;
     }

@@ -118,7 +118,7 @@ static int epoch_overwrite(const struct vfs *vfs, const char *path, int64_t epoc
             rc = vfs->sync(f);
         if (rc < 0) {
             storage_fail_io(err, rc, "write", path);
-            (void)vfs->write_at(f, old + last, 1, last); /* either epoch is safe: nobody was told of the new one */
+            (void)vfs->write_at(f, old + last, 1, last); /* either epoch is safe: no quorum has counted this promise */
         }
     }
     vfs->close(f);

@@ -364,7 +364,7 @@ void leader_try_epoch_ack(struct zab_leader *l)
     struct zab_effect *f = effects_add(&l->fx, ZAB_PERSIST_CURRENT_EPOCH);
     f->epoch = l->epoch;
     f->valid = !is_vouched_for_by_few(l);
-    each_peer_in(l, PEER_WAIT_QUORUM, sync_start);
+    each_peer_in(l, PEER_WAIT_QUORUM, peer_try_sync);
 }
 
 static void epoch_current(struct zab_leader *l)
@@ -372,6 +372,7 @@ static void epoch_current(struct zab_leader *l)
     l->current_epoch = l->epoch;
     ASSERT(l->accepted_epoch >= l->current_epoch);
     sid_set_add(&l->newleader_acks, leader_start_of(l)->my_sid);
+    each_peer_in(l, PEER_WAIT_QUORUM, peer_try_sync);
     leader_try_serve(l);
 }
 

@@ -19,7 +19,7 @@ enum peer_state {
     PEER_NEW,           /* connected; FOLLOWERINFO or OBSERVERINFO comes next */
     PEER_WAIT_EPOCH,    /* told us its epoch; a quorum has to before ours is known */
     PEER_WAIT_ACKEPOCH, /* LEADERINFO sent */
-    PEER_WAIT_QUORUM,   /* ACKEPOCH came; a quorum of those is missing */
+    PEER_WAIT_QUORUM,   /* ACKEPOCH came; a quorum of those is missing, or one of our epoch files */
     PEER_LOG,           /* it is sent what it lacks, from the log or the window */
     PEER_SNAP,          /* a snapshot is being sent */
     PEER_SYNCED,        /* NEWLEADER queued; live traffic goes to it */
@@ -40,6 +40,7 @@ struct leader_peer {
     int64_t refused_until_ms; /* as the successor, after a failed transfer */
     bool leaving;             /* it may stop, and is about to */
     int64_t last_zxid;        /* as it said in ACKEPOCH */
+    bool has_served;          /* its ACKEPOCH named an epoch, so it is no newcomer */
     int64_t had_zxid;         /* as in struct learner_info */
     int64_t known_move;       /* the same */
     /* synchronisation */
@@ -177,6 +178,7 @@ void leader_activate(struct zab_leader *l, int64_t designated);
 
 /* leader_peer.c */
 void peer_send_leaderinfo(struct zab_leader *l, struct leader_peer *p);
+void peer_try_sync(struct zab_leader *l, struct leader_peer *p); /* may drop the peer */
 void peer_send_uptodate(struct zab_leader *l, struct leader_peer *p);
 /* ZAB_TOUCH for the sessions of a PING or RENEW. False: the packet is malformed, and p is dropped. */
 bool peer_take_touches(struct zab_leader *l, struct leader_peer *p, const struct qpacket *q);

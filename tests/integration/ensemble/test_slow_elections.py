@@ -84,3 +84,18 @@ def test_a_server_that_lags_behind_a_serving_leader_refuses_new_clients(build_di
         e.heal()
         with contextlib.closing(kept):
             assert kept.call(rawzk.create(1, "/kept"))[2] == 0
+
+
+@pytest.mark.parametrize("strict", ["true", "false"])
+def test_a_new_client_waits_only_for_a_while_if_the_elected_leader_is_unreachable(build_dir, strict):
+    props = {**PROPS, "minSessionTimeout": 4000, "quoll.strictSessions": strict}
+    with RelayedEnsemble(build_dir, "qqq", props) as e:
+        old, elected, follower = roles(e)
+        e.cut(follower, elected, ["quorum"])
+        said = Said(follower)
+        old.kill9()
+        eventually(lambda: f"server {elected.myid} leads" in said.text(), what=e.logs)
+        for server in elected, follower:
+            with pytest.raises(Closed):
+                rawzk.RawClient(server.port, timeout_s=10)
+            assert "not currently serving" in server.four_letter("srvr")

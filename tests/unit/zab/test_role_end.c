@@ -91,27 +91,65 @@ static size_t count_sent(struct zab_leader *l, int32_t type)
     return count;
 }
 
+static void join_as(struct zab_leader *l, int64_t sid, int32_t knows, int32_t current_epoch)
+{
+    zab_leader_peer_open(l, (uint64_t)sid);
+    learner_info_packet(&packet, false, 1,
+                        &(struct learner_info){ .sid = sid, .protocol_version = QP_PROTOCOL_VERSION, .knows = knows });
+    zab_leader_peer_packet(l, (uint64_t)sid, take_packet());
+    qp_i32_packet(&packet, QP_ACKEPOCH, 0, current_epoch);
+    zab_leader_peer_packet(l, (uint64_t)sid, take_packet());
+}
+
+static struct zab_leader *lead_after_epoch_1(void)
+{
+    start.accepted_epoch = start.current_epoch = 1;
+    return zab_leader_new(&(struct zab_leader_options){ .start = start });
+}
+
 /* Both followers are faster than the leader's disk, and would be a quorum without it. */
 static void test_each_phase_waits_for_the_leaders_own_epoch_file(void **state)
 {
-    struct zab_leader *l = zab_leader_new(&(struct zab_leader_options){ .start = start, .force_snapshot = true });
+    struct zab_leader *l = lead_after_epoch_1();
 
-    introduce(l, 2, false);
-    introduce(l, 3, false);
+    join_as(l, 2, QP_KNOWS_HANDOVER, 1);
+    join_as(l, 3, QP_KNOWS_HANDOVER, 1);
     assert_int_equal(count_sent(l, QP_LEADERINFO), 2);
-    accept_epoch(l, 2);
-    accept_epoch(l, 3);
-    assert_int_equal(count_sent(l, QP_SNAP), 0);
+    assert_int_equal(count_sent(l, QP_NEWLEADER), 0);
 
     zab_leader_epoch_persisted(l, ZAB_ACCEPTED_EPOCH);
-    finish_sync(l, 2);
-    finish_sync(l, 3);
     assert_int_equal(count_sent(l, QP_NEWLEADER), 2);
+    for (uint64_t conn = 2; conn <= 3; conn++)
+        zab_leader_peer_packet(l, conn, &(struct qpacket){ .type = QP_ACK, .zxid = 2 * EPOCH_START });
     assert_false(zab_leader_serves(l));
 
     zab_leader_epoch_persisted(l, ZAB_CURRENT_EPOCH);
     assert_int_equal(count_sent(l, QP_UPTODATE), 2);
     zab_leader_free(l);
+}
+
+/* Server 2 is in the leader's quorum, and server 3 comes late. */
+static void assert_synced_only_after_the_leaders_epoch(int32_t knows, int32_t current_epoch)
+{
+    struct zab_leader *l = lead_after_epoch_1();
+
+    join_as(l, 2, knows, current_epoch);
+    zab_leader_epoch_persisted(l, ZAB_ACCEPTED_EPOCH);
+    join_as(l, 3, knows, current_epoch);
+    assert_int_equal(count_sent(l, QP_NEWLEADER), 0);
+    zab_leader_epoch_persisted(l, ZAB_CURRENT_EPOCH);
+    assert_int_equal(count_sent(l, QP_NEWLEADER), 2);
+    zab_leader_free(l);
+}
+
+static void test_an_apache_server_enters_the_epoch_after_its_leader(void **state)
+{
+    assert_synced_only_after_the_leaders_epoch(0, 1);
+}
+
+static void test_a_newcomer_enters_the_epoch_after_its_leader(void **state)
+{
+    assert_synced_only_after_the_leaders_epoch(QP_KNOWS_HANDOVER, 0);
 }
 
 static bool stops_within(struct zab_leader *l, int64_t *now_ms, int ticks)
@@ -240,6 +278,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(test_each_phase_waits_for_the_leaders_own_epoch_file),
+        CASE(test_an_apache_server_enters_the_epoch_after_its_leader),
+        CASE(test_a_newcomer_enters_the_epoch_after_its_leader),
         CASE(test_a_leader_does_not_blame_its_followers_for_its_own_disk),
         CASE(test_a_follower_that_never_finishes_its_sync_counts_only_for_a_while),
         CASE(test_only_a_voter_counts_toward_the_leaders_quorum),
