@@ -169,6 +169,17 @@ bool datadir_is_sufficient(const struct datadir_verdict *v, const struct quorum_
            (v->state == MEMORY_WHOLE && served && served->voters.len == 1 && quorum_config_is_voter(served, my_sid));
 }
 
+bool datadir_is_settled(const struct datadir_verdict *v, const struct quorum_config *served,
+                        const struct quorum_config *committed)
+{
+    if (v->state != MEMORY_WHOLE || !served || served->voters.len != committed->voters.len)
+        return false;
+    for (size_t i = 0; i < served->voters.len; i++)
+        if (!quorum_config_is_voter(committed, served->voters.items[i]))
+            return false;
+    return true;
+}
+
 /* ---- while the server runs ---- */
 
 /* Once the file is written, logs that come back cannot restore the old verdict. */

@@ -287,6 +287,7 @@ struct zab_start peer_start(struct peer *p)
         .last_seen = p->seen,
         .vouchers = !p->vouchers && datadir_needs_quorum(&p->datadir, peer_last_zxid(p)) ? p->committed : p->vouchers,
         .sufficient = datadir_is_sufficient(&p->datadir, p->vouchers, p->my_sid),
+        .settled = datadir_is_settled(&p->datadir, p->vouchers, p->committed),
         .leaving = peer_is_leaving(p),
         .heartbeats = cfg->leader_timeout_ms > 0,
         .newcomer = peer_is_newcomer(p),

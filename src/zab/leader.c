@@ -372,6 +372,7 @@ static void epoch_current(struct zab_leader *l)
     l->current_epoch = l->epoch;
     ASSERT(l->accepted_epoch >= l->current_epoch);
     sid_set_add(&l->newleader_acks, leader_start_of(l)->my_sid);
+    l->phase_deadline_ms = l->now_ms + init_ms(leader_start_of(l));
     each_peer_in(l, PEER_WAIT_QUORUM, peer_try_sync);
     leader_try_serve(l);
 }

@@ -40,7 +40,6 @@ struct leader_peer {
     int64_t refused_until_ms; /* as the successor, after a failed transfer */
     bool leaving;             /* it may stop, and is about to */
     int64_t last_zxid;        /* as it said in ACKEPOCH */
-    bool has_served;          /* its ACKEPOCH named an epoch, so it is no newcomer */
     int64_t had_zxid;         /* as in struct learner_info */
     int64_t known_move;       /* the same */
     /* synchronisation */

@@ -137,10 +137,10 @@ static bool hides_more(const struct zab_leader *l, const struct leader_peer *p)
 }
 
 /* A learner that stores currentEpoch before this server does wins the election after a crash. Apache ZooKeeper 3.8 may
- * lack the history by then (ZOOKEEPER-4643), and a newcomer may find too few voters that can confirm it. */
+ * lack the history by then (ZOOKEEPER-4643), and after a change of the voters too few of them may be able to confirm it. */
 void peer_try_sync(struct zab_leader *l, struct leader_peer *p)
 {
-    if (!l->waiting_current || (p->knows != 0 && p->has_served))
+    if (!l->waiting_current || (l->opt.start.settled && p->knows & QP_IS_SETTLED))
         sync_start(l, p);
 }
 
@@ -156,7 +156,6 @@ static void peer_on_ackepoch(struct zab_leader *l, struct leader_peer *p, const 
     bool same = p->knows & QP_KNOWS_HANDOVER && names_our_history(l, epoch, q->zxid);
 
     p->last_zxid = same ? l->opt.start.last_zxid : q->zxid;
-    p->has_served = epoch > 0;
     p->state = PEER_WAIT_QUORUM;
     p->read_deadline_ms = NEVER_MS;
     if (l->phase != ZAB_LEADER_EPOCH_ACK) { /* a quorum stands already: no comparison any more */

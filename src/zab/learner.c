@@ -295,6 +295,7 @@ void zab_learner_opened(struct zab_learner *l)
                                  .config_version = l->committed->version,
                                  .knows = QP_KNOWS_HANDOVER | QP_KNOWS_RENEWALS | QP_KNOWS_KEEPER | QP_KNOWS_CONTROL |
                                           QP_KNOWS_PROGRESS | (learner_start_of(l)->sufficient ? QP_IS_SUFFICIENT : 0) |
+                                          (learner_start_of(l)->settled ? QP_IS_SETTLED : 0) |
                                           (learner_start_of(l)->leaving ? QP_IS_LEAVING : 0) |
                                           (learner_start_of(l)->heartbeats ? QP_KNOWS_HEARTBEATS : 0),
                                  .ensemble = learner_start_of(l)->ensemble,

@@ -166,7 +166,7 @@ static void test_a_learner_claims_only_what_its_disk_proves(void **state)
         const struct member_disk *disk;
         struct voter says;
     } cases[] = {
-        { "whole", &whole_with_id, { EPOCH, ZXID, .ensemble = OURS } },
+        { "whole", &whole_with_id, { EPOCH, ZXID, .knows = QP_IS_SETTLED, .ensemble = OURS } },
         { "accepted", &accepted, { EPOCH, ZXID, .knows = QP_IS_SUFFICIENT } },
         { "joining: confirms nothing", &joining, { 0, ZXID } },
         { "imported: needs a snapshot", &imported, { 0, 0 } },
@@ -182,10 +182,36 @@ static void test_a_learner_claims_only_what_its_disk_proves(void **state)
         assert_int_equal(m->acked_epoch, cases[i].says.epoch);
         assert_int_equal(m->acked_zxid, cases[i].says.zxid);
         assert_int_equal(m->info.had_zxid, cases[i].says.had_zxid);
-        assert_int_equal(m->info.knows & QP_IS_SUFFICIENT, cases[i].says.knows);
+        assert_int_equal(m->info.knows & (QP_IS_SUFFICIENT | QP_IS_SETTLED), cases[i].says.knows);
         assert_int_equal(m->info.ensemble, cases[i].says.ensemble);
         member_free(m);
     }
+}
+
+static void test_only_intact_data_with_unchanged_voters_is_settled(void **state)
+{
+    static const struct {
+        enum memory_state state;
+        const char *served;
+        bool settled;
+    } cases[] = {
+        { MEMORY_WHOLE, "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2", true },
+        { MEMORY_WHOLE, "server.1=a:1:2\nserver.2=b:1:2\nserver.3=moved:1:2\nserver.4=d:1:2:observer", true },
+        { MEMORY_WHOLE, "server.1=a:1:2\nserver.2=b:1:2\nserver.4=d:1:2", false },
+        { MEMORY_WHOLE, "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2:observer", false },
+        { MEMORY_JOINING, "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2", false },
+    };
+    struct quorum_config *lists[ARRAY_LEN(cases)];
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct datadir_verdict verdict = { .state = cases[i].state };
+
+        assert_int_equal(quorum_config_parse(buf_str(cases[i].served), &(struct quorum_options){ 0 }, &lists[i], NULL),
+                         0);
+        assert_int_equal(datadir_is_settled(&verdict, lists[i], lists[0]), cases[i].settled);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        quorum_config_unref(lists[i]);
 }
 
 static void test_a_newcomer_that_has_not_voted_is_no_part_of_the_leaders_quorum(void **state)
@@ -551,6 +577,7 @@ int main(void)
         cmocka_unit_test(test_a_leader_needs_confirmation_of_its_data),
         cmocka_unit_test(test_accepted_data_needs_confirmation_again_once_it_is_served),
         cmocka_unit_test(test_a_learner_claims_only_what_its_disk_proves),
+        cmocka_unit_test(test_only_intact_data_with_unchanged_voters_is_settled),
         cmocka_unit_test(test_a_newcomer_that_has_not_voted_is_no_part_of_the_leaders_quorum),
         cmocka_unit_test(test_a_learner_is_whole_before_it_acknowledges_the_sync),
         cmocka_unit_test(test_a_newcomer_votes_only_when_all_voters_are_in_election),

@@ -91,18 +91,19 @@ static size_t count_sent(struct zab_leader *l, int32_t type)
     return count;
 }
 
-static void join_as(struct zab_leader *l, int64_t sid, int32_t knows, int32_t current_epoch)
+static void join_as(struct zab_leader *l, int64_t sid, int32_t knows)
 {
     zab_leader_peer_open(l, (uint64_t)sid);
     learner_info_packet(&packet, false, 1,
                         &(struct learner_info){ .sid = sid, .protocol_version = QP_PROTOCOL_VERSION, .knows = knows });
     zab_leader_peer_packet(l, (uint64_t)sid, take_packet());
-    qp_i32_packet(&packet, QP_ACKEPOCH, 0, current_epoch);
+    qp_i32_packet(&packet, QP_ACKEPOCH, 0, 1);
     zab_leader_peer_packet(l, (uint64_t)sid, take_packet());
 }
 
-static struct zab_leader *lead_after_epoch_1(void)
+static struct zab_leader *lead_after_epoch_1(bool settled)
 {
+    start.settled = settled;
     start.accepted_epoch = start.current_epoch = 1;
     return zab_leader_new(&(struct zab_leader_options){ .start = start });
 }
@@ -110,10 +111,10 @@ static struct zab_leader *lead_after_epoch_1(void)
 /* Both followers are faster than the leader's disk, and would be a quorum without it. */
 static void test_each_phase_waits_for_the_leaders_own_epoch_file(void **state)
 {
-    struct zab_leader *l = lead_after_epoch_1();
+    struct zab_leader *l = lead_after_epoch_1(true);
 
-    join_as(l, 2, QP_KNOWS_HANDOVER, 1);
-    join_as(l, 3, QP_KNOWS_HANDOVER, 1);
+    join_as(l, 2, QP_IS_SETTLED);
+    join_as(l, 3, QP_IS_SETTLED);
     assert_int_equal(count_sent(l, QP_LEADERINFO), 2);
     assert_int_equal(count_sent(l, QP_NEWLEADER), 0);
 
@@ -129,13 +130,13 @@ static void test_each_phase_waits_for_the_leaders_own_epoch_file(void **state)
 }
 
 /* Server 2 is in the leader's quorum, and server 3 comes late. */
-static void assert_synced_only_after_the_leaders_epoch(int32_t knows, int32_t current_epoch)
+static void assert_synced_only_after_the_leaders_epoch(bool leader_is_settled, int32_t knows)
 {
-    struct zab_leader *l = lead_after_epoch_1();
+    struct zab_leader *l = lead_after_epoch_1(leader_is_settled);
 
-    join_as(l, 2, knows, current_epoch);
+    join_as(l, 2, knows);
     zab_leader_epoch_persisted(l, ZAB_ACCEPTED_EPOCH);
-    join_as(l, 3, knows, current_epoch);
+    join_as(l, 3, knows);
     assert_int_equal(count_sent(l, QP_NEWLEADER), 0);
     zab_leader_epoch_persisted(l, ZAB_CURRENT_EPOCH);
     assert_int_equal(count_sent(l, QP_NEWLEADER), 2);
@@ -144,12 +145,13 @@ static void assert_synced_only_after_the_leaders_epoch(int32_t knows, int32_t cu
 
 static void test_an_apache_server_enters_the_epoch_after_its_leader(void **state)
 {
-    assert_synced_only_after_the_leaders_epoch(0, 1);
+    assert_synced_only_after_the_leaders_epoch(true, 0);
 }
 
-static void test_a_newcomer_enters_the_epoch_after_its_leader(void **state)
+static void test_after_a_change_of_voters_the_leader_enters_the_epoch_first(void **state)
 {
-    assert_synced_only_after_the_leaders_epoch(QP_KNOWS_HANDOVER, 0);
+    assert_synced_only_after_the_leaders_epoch(true, QP_KNOWS_HANDOVER);
+    assert_synced_only_after_the_leaders_epoch(false, QP_KNOWS_HANDOVER | QP_IS_SETTLED);
 }
 
 static bool stops_within(struct zab_leader *l, int64_t *now_ms, int ticks)
@@ -173,6 +175,7 @@ static void test_a_leader_does_not_blame_its_followers_for_its_own_disk(void **s
     zab_leader_epoch_persisted(l, ZAB_ACCEPTED_EPOCH);
     assert_false(stops_within(l, &now_ms, 2 * INIT_LIMIT));
     zab_leader_epoch_persisted(l, ZAB_CURRENT_EPOCH);
+    assert_false(stops_within(l, &now_ms, INIT_LIMIT - 1));
     assert_true(stops_within(l, &now_ms, 1)); /* the follower has not finished its sync */
     zab_leader_free(l);
 }
@@ -279,7 +282,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(test_each_phase_waits_for_the_leaders_own_epoch_file),
         CASE(test_an_apache_server_enters_the_epoch_after_its_leader),
-        CASE(test_a_newcomer_enters_the_epoch_after_its_leader),
+        CASE(test_after_a_change_of_voters_the_leader_enters_the_epoch_first),
         CASE(test_a_leader_does_not_blame_its_followers_for_its_own_disk),
         CASE(test_a_follower_that_never_finishes_its_sync_counts_only_for_a_while),
         CASE(test_only_a_voter_counts_toward_the_leaders_quorum),

@@ -126,6 +126,9 @@ static inline bool datadir_keeps_marker(const struct datadir_verdict *v)
 
 /* May this server lead without any other server's confirmation? served: the voters that last served its data. */
 bool datadir_is_sufficient(const struct datadir_verdict *v, const struct quorum_config *served, int64_t my_sid);
+/* Is the data intact, and do the same voters elect this server and confirm its data? served may be NULL. */
+bool datadir_is_settled(const struct datadir_verdict *v, const struct quorum_config *served,
+                        const struct quorum_config *committed);
 
 /* These two are for the time before the recovery, and read only the facts from `members`. */
 

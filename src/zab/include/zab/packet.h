@@ -97,13 +97,14 @@ static inline struct rd qp_data_rd(struct jbuf data)
  * anonymous learner. Behind that Quoll's servers say what else they know; Apache's leader does not
  * read so far. */
 #define QP_KNOWS_HANDOVER   1
-#define QP_IS_LEAVING       2   /* it is about to stop: the others cannot count on it */
-#define QP_KNOWS_HEARTBEATS 4   /* see liveness.h */
-#define QP_KNOWS_RENEWALS   8   /* see RENEW */
-#define QP_IS_SUFFICIENT    64  /* it could lead without another server confirming its data */
-#define QP_KNOWS_KEEPER     128 /* the writes of core/keeper.h */
-#define QP_KNOWS_CONTROL    256 /* see control.h, and known_move */
-#define QP_KNOWS_PROGRESS   512 /* a learner sends PROGRESS while its sync advances */
+#define QP_IS_LEAVING       2    /* it is about to stop: the others cannot count on it */
+#define QP_KNOWS_HEARTBEATS 4    /* see liveness.h */
+#define QP_KNOWS_RENEWALS   8    /* see RENEW */
+#define QP_IS_SUFFICIENT    64   /* it could lead without another server confirming its data */
+#define QP_KNOWS_KEEPER     128  /* the writes of core/keeper.h */
+#define QP_KNOWS_CONTROL    256  /* see control.h, and known_move */
+#define QP_KNOWS_PROGRESS   512  /* a learner sends PROGRESS while its sync advances */
+#define QP_IS_SETTLED       1024 /* its data is intact, and it last served with the voters that it lists now */
 struct learner_info {
     bool anonymous; /* no sid: the leader assigns -1, -2, ... */
     int64_t sid;

@@ -157,6 +157,7 @@ struct zab_start {
      * quorum of them with their data: what the others have lost may have been committed */
     struct quorum_config *vouchers;
     bool sufficient;              /* see QP_IS_SUFFICIENT */
+    bool settled;                 /* see QP_IS_SETTLED */
     bool leaving;                 /* this server is about to stop */
     bool heartbeats;              /* this server takes part in liveness.h */
     bool newcomer;                /* our own history is not whole: it vouches for no leader's */
