@@ -110,7 +110,8 @@ class UnitTest(FileTest):
 
 def pytest_summary(output: str) -> str:
     """The line with the counts. Threads and servers that outlive a failed test may print after it."""
-    return ["", *re.findall(r"^\d+ \w+(?:, \d+ \w+)* in [\d.]+s", output, re.M)][-1]
+    summaries: list[str] = re.findall(r"^\d+ \w+(?:, \d+ \w+)* in [\d.]+s", output, re.M)
+    return summaries[-1] if summaries else ""
 
 
 @dataclasses.dataclass(frozen=True)
