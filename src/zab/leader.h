@@ -43,6 +43,7 @@ struct leader_peer {
     int64_t had_zxid;         /* as in struct learner_info */
     int64_t known_move;       /* the same */
     /* synchronisation */
+    bool syncs_early;                /* see peer_try_sync */
     bool op_sent;                    /* DIFF, TRUNC or SNAP has gone */
     bool diff_counted, snap_counted; /* for the throttle */
     int64_t sync_at;                 /* everything committed up to here has been queued (or is in the snapshot) */

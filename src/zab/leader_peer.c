@@ -140,7 +140,7 @@ static bool hides_more(const struct zab_leader *l, const struct leader_peer *p)
  * lack the history by then (ZOOKEEPER-4643), and after a change of the voters too few of them may be able to confirm it. */
 void peer_try_sync(struct zab_leader *l, struct leader_peer *p)
 {
-    if (!l->waiting_current || (l->opt.start.settled && p->knows & QP_IS_SETTLED))
+    if (!l->waiting_current || p->syncs_early)
         sync_start(l, p);
 }
 
@@ -156,6 +156,7 @@ static void peer_on_ackepoch(struct zab_leader *l, struct leader_peer *p, const 
     bool same = p->knows & QP_KNOWS_HANDOVER && names_our_history(l, epoch, q->zxid);
 
     p->last_zxid = same ? l->opt.start.last_zxid : q->zxid;
+    p->syncs_early = l->opt.start.settled && p->knows & QP_IS_SETTLED && epoch == l->opt.start.current_epoch;
     p->state = PEER_WAIT_QUORUM;
     p->read_deadline_ms = NEVER_MS;
     if (l->phase != ZAB_LEADER_EPOCH_ACK) { /* a quorum stands already: no comparison any more */

@@ -59,11 +59,12 @@ class Allowance:
     full_link: bool = False  # heartbeats and renewals take their bandwidth from the writes
     reconnection_s: float = 0.0  # that the follower's clients need on another server, with the round trip to a quorum
     observer_s: float = 0.0  # until an observer has synced what it lacks after a failover, and serves
-    servers: int = 3  # Java's client gives each of them an equal part of its timeout
+    servers: int = 3  # a Java or kazoo client gives each of them an equal part of its timeout
 
     def among(self, kinds):
         """For an ensemble of this shape, which has a capital letter for each observer."""
-        return dataclasses.replace(self, servers=len(kinds), observer_s=self.observer_s if kinds[-1].isupper() else 0.0)
+        return dataclasses.replace(self, servers=len(kinds), observer_s=0.0 if kinds.islower() else self.observer_s,
+                                   reconnection_s=self.reconnection_s if sum(map(str.islower, kinds)) > 3 else 0.0)
 
     def under(self, settings):
         """Without the cases that these lines of zoo.cfg turn off."""
@@ -166,7 +167,8 @@ def is_listed(metric, group, quoll, apache, allowance):
     lease_runs_out = group.lock and group.home in allowance.unconfirmed and allowance.stall_s > group.timeout_s / 3
     return bool(lease_runs_out and metric in (*RECONNECTION, "delay_s")
                 or allowance.full_link and barely_answered and metric in RECONNECTION
-                or (attempt_times_out or observer_is_late) and metric in ("outage_s", "delay_s")
+                or attempt_times_out and metric in ("outage_s", "delay_s") and excess <= group.timeout_s
+                or observer_is_late and metric in ("outage_s", "delay_s") and excess <= allowance.observer_s
                 or allowance.failover_s and metric == "elections" and excess == 1
                 or allowance.commit_s and group.writes and metric == "outage_s")
 

@@ -143,6 +143,21 @@ static void assert_synced_only_after_the_leaders_epoch(bool leader_is_settled, i
     zab_leader_free(l);
 }
 
+/* Its zoo.cfg may be as outdated as its data, with other voters or weights. */
+static void test_a_follower_that_has_missed_an_epoch_enters_the_next_after_its_leader(void **state)
+{
+    start.settled = true;
+    start.accepted_epoch = start.current_epoch = 2;
+    struct zab_leader *l = zab_leader_new(&(struct zab_leader_options){ .start = start });
+
+    join_as(l, 2, QP_IS_SETTLED);
+    zab_leader_epoch_persisted(l, ZAB_ACCEPTED_EPOCH);
+    assert_int_equal(count_sent(l, QP_NEWLEADER), 0);
+    zab_leader_epoch_persisted(l, ZAB_CURRENT_EPOCH);
+    assert_int_equal(count_sent(l, QP_NEWLEADER), 1);
+    zab_leader_free(l);
+}
+
 static void test_an_apache_server_enters_the_epoch_after_its_leader(void **state)
 {
     assert_synced_only_after_the_leaders_epoch(true, 0);
@@ -281,6 +296,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(test_each_phase_waits_for_the_leaders_own_epoch_file),
+        CASE(test_a_follower_that_has_missed_an_epoch_enters_the_next_after_its_leader),
         CASE(test_an_apache_server_enters_the_epoch_after_its_leader),
         CASE(test_after_a_change_of_voters_the_leader_enters_the_epoch_first),
         CASE(test_a_leader_does_not_blame_its_followers_for_its_own_disk),
