@@ -16,7 +16,9 @@ import chaos
 from harness.paths import TOP
 
 STATES, PATIENCE_S = 100, 20
-ATTEMPTS = 3  # the scheduling decides which states a recording offers
+# The scheduling decides which states a recording offers. Each is tried once, and some show a fault only if the damaged
+# server happens to start in a bare majority.
+ATTEMPTS = 20
 # The scenario that notices each mutant soonest.
 NOTICED_BY = {
     "standalone": ("log-is-synced", "file-sync-reaches-kernel", "directory-sync-reaches-kernel",

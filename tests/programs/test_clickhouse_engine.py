@@ -87,9 +87,9 @@ def run_statements(engine, after_each=lambda name: None):
     return results
 
 
-def is_registry_poll(request):
-    """An S3Queue table lists its servers once a second, whichever statement runs."""
-    return request.op == 12 and request.steps[0].path.endswith("/registry")
+def is_background_request(request):
+    """Whichever statement runs, an S3Queue table lists its servers once a second, and a replica its failed parts."""
+    return request.op == 12 and request.steps[0].path.endswith(("/registry", "/quorum/failed_parts"))
 
 
 class Recording:
@@ -100,7 +100,7 @@ class Recording:
         with either_server(build_dir, kind) as server, RequestRelay(server.port) as relay, kazoo(server) as client, \
                 Engine(directory, [relay.port]) as engine:
             def record(name):
-                self.requests[name] = [request for request in relay.take() if not is_registry_poll(request)]
+                self.requests[name] = [request for request in relay.take() if not is_background_request(request)]
                 # The parents of these paths are compared. Their own names contain a random UUID.
                 self.paths[name] = sorted(path.partition("/metadata/tables/")[0] for path in dump(client)
                                           if not path.startswith("/zookeeper"))
