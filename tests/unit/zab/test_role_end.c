@@ -245,6 +245,29 @@ static struct zab_effect only_effect(struct zab_learner *l)
     return effects[0];
 }
 
+/* The leader counts no ACKEPOCH with the epoch -1, so two leaders cannot both get a quorum for one epoch. */
+static void test_a_learner_promises_an_epoch_only_once(void **state)
+{
+    start.accepted_epoch = 2;
+    start.current_epoch = 1;
+    struct zab_learner *l = zab_learner_new(&(struct zab_learner_options){ .start = start, .leader_sid = 3 });
+
+    zab_learner_opened(l);
+    zab_learner_effects_clear(l);
+    leader_info_packet(&packet, 2 * EPOCH_START, 0);
+    zab_learner_packet(l, take_packet());
+    struct buf sent = only_effect(l).bytes;
+
+    wr_bytes(&packet, sent.p, sent.n);
+    const struct qpacket *ack = take_packet();
+    int32_t epoch = 0;
+
+    assert_int_equal(ack->type, QP_ACKEPOCH);
+    assert_int_equal(qp_i32_read(ack->data, &epoch), 0);
+    assert_int_equal(epoch, -1);
+    zab_learner_free(l);
+}
+
 static struct zab_learner *follow_and_ask_to_leave(void)
 {
     struct zab_learner *l = zab_learner_new(&(struct zab_learner_options){ .start = start, .leader_sid = 3 });
@@ -302,6 +325,7 @@ int main(void)
         CASE(test_a_leader_does_not_blame_its_followers_for_its_own_disk),
         CASE(test_a_follower_that_never_finishes_its_sync_counts_only_for_a_while),
         CASE(test_only_a_voter_counts_toward_the_leaders_quorum),
+        CASE(test_a_learner_promises_an_epoch_only_once),
         CASE(test_a_learner_reports_whether_it_may_shut_down),
         CASE(test_a_malformed_response_to_a_shutdown_request_ends_the_role),
     };
