@@ -85,7 +85,7 @@ def examine(sides, name, args, log):
     Prints the largest differences, and writes all to the log.
     """
     mixed = {"quoll.leaderTimeoutMs": "0"} if "a" in args.kinds.lower() else {}
-    allowance = TROUBLES[name].allowance.under({**args.settings, **mixed}).among(args.kinds)
+    allowance = TROUBLES[name].allowance.under({**args.settings, **mixed})
     attempts, missed = [], 0
     while len(attempts) < args.attempts and missed < MISSED_ELECTIONS:
         began = time.monotonic()

@@ -161,9 +161,7 @@ def failover(seconds):
 def slow(**options):
     """A write waits for one sync more or less, depending on when it arrives."""
     sync_s = SLOW_SYNC_MS / 1000
-    observer_s = 5 * sync_s if options.get("dies") == "leader" else 0.0  # two of the log, two epochs, and its own log
-    return Trouble(functools.partial(slow_disks, **options),
-                   Allowance(noise_s=sync_s, commit_s=2 * sync_s, observer_s=observer_s))
+    return Trouble(functools.partial(slow_disks, **options), Allowance(noise_s=sync_s, commit_s=2 * sync_s))
 
 
 # Delays and large writes raise Quoll's heartbeat timeout for a while, so the short stalls come first.
@@ -178,8 +176,7 @@ TROUBLES = {
     "narrow-uplinks": Trouble(narrow_uplinks),
     "distance-50ms": Trouble(functools.partial(distance, round_trip_s=0.05)),
     "distance-300ms": Trouble(functools.partial(distance, round_trip_s=0.3)),
-    "distance-300ms-follower-dies": Trouble(functools.partial(distance, round_trip_s=0.3, dies="follower"),
-                                            Allowance(reconnection_s=0.6)),
+    "distance-300ms-follower-dies": Trouble(functools.partial(distance, round_trip_s=0.3, dies="follower")),
     "distance-300ms-leader-dies": Trouble(functools.partial(distance, round_trip_s=0.3, dies="leader")),
     "slow-disks": slow(),
     "slow-disks-follower-dies": slow(dies="follower"),

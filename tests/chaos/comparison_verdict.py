@@ -57,14 +57,6 @@ class Allowance:
     failover_s: float = 0.0  # a pause of the leader that causes one election in Quoll, and none in Apache
     commit_s: float = 0.0  # for how long a client that reconnects may wait for its own write
     full_link: bool = False  # heartbeats and renewals take their bandwidth from the writes
-    reconnection_s: float = 0.0  # that the follower's clients need on another server, with the round trip to a quorum
-    observer_s: float = 0.0  # until an observer has synced what it lacks after a failover, and serves
-    servers: int = 3  # a Java or kazoo client gives each of them an equal part of its timeout
-
-    def among(self, kinds):
-        """For an ensemble of this shape, which has a capital letter for each observer."""
-        return dataclasses.replace(self, servers=len(kinds), observer_s=0.0 if kinds.islower() else self.observer_s,
-                                   reconnection_s=self.reconnection_s if sum(map(str.islower, kinds)) > 3 else 0.0)
 
     def under(self, settings):
         """Without the cases that these lines of zoo.cfg turn off."""
@@ -73,7 +65,6 @@ class Allowance:
         timeout_ms = int(settings.get("quoll.leaderTimeoutMs", PATIENT_TIMEOUT_MS if patient else LEADER_TIMEOUT_MS))
         return dataclasses.replace(self, unconfirmed=self.unconfirmed if strict else (),
                                    commit_s=self.commit_s if strict else 0.0,
-                                   reconnection_s=self.reconnection_s if strict else 0.0,
                                    failover_s=self.failover_s if 0 < timeout_ms < self.failover_s * 1000 else 0.0)
 
 
@@ -157,18 +148,12 @@ def limit(metric, group, apache, allowance):
 def is_listed(metric, group, quoll, apache, allowance):
     """Whether docs/reference/availability.md lists this cost. quoll, apache: the metrics of that group."""
     excess = quoll[metric] - apache[metric]
-    observer_is_late = group.home == "last" and allowance.observer_s > group.timeout_s
     if metric == "expired":  # only a session that Curator gave up
-        waits = observer_is_late or group.writes and allowance.commit_s > group.timeout_s
-        return waits and excess <= quoll["abandoned"]
-    attempt_times_out = (group.home == "follower"
-                         and allowance.reconnection_s * TIME_FACTOR > group.timeout_s / allowance.servers)
+        return group.writes and allowance.commit_s > group.timeout_s and excess <= quoll["abandoned"]
     barely_answered = WRITER_PAUSE_S + apache["response_s"] * TIME_FACTOR >= group.timeout_s * 2 / 3
     lease_runs_out = group.lock and group.home in allowance.unconfirmed and allowance.stall_s > group.timeout_s / 3
     return bool(lease_runs_out and metric in (*RECONNECTION, "delay_s")
                 or allowance.full_link and barely_answered and metric in RECONNECTION
-                or attempt_times_out and metric in ("outage_s", "delay_s") and excess <= group.timeout_s
-                or observer_is_late and metric in ("outage_s", "delay_s") and excess <= allowance.observer_s
                 or allowance.failover_s and metric == "elections" and excess == 1
                 or allowance.commit_s and group.writes and metric == "outage_s")
 
