@@ -172,12 +172,7 @@ bool datadir_is_sufficient(const struct datadir_verdict *v, const struct quorum_
 bool datadir_is_settled(const struct datadir_verdict *v, const struct quorum_config *served,
                         const struct quorum_config *committed)
 {
-    if (v->state != MEMORY_WHOLE || !served || served->voters.len != committed->voters.len)
-        return false;
-    for (size_t i = 0; i < served->voters.len; i++)
-        if (!quorum_config_is_voter(committed, served->voters.items[i]))
-            return false;
-    return true;
+    return v->state == MEMORY_WHOLE && served && quorum_config_same_voters(served, committed);
 }
 
 /* ---- while the server runs ---- */

@@ -232,10 +232,7 @@ static bool has_other_voters(const struct peer *p, struct buf config)
     if (quorum_version_agreed(ours->version) || buf_eq(config, ours->text) ||
         quorum_config_parse(config, &(struct quorum_options){ .multi_address = true }, &theirs, NULL) != 0)
         return false;
-    bool differs = theirs->voters.len != ours->voters.len;
-    for (size_t i = 0; i < theirs->voters.len; i++)
-        differs |= !quorum_config_is_voter(ours, theirs->voters.items[i]);
-    differs &= !quorum_version_agreed(theirs->version);
+    bool differs = !quorum_config_same_voters(theirs, ours) && !quorum_version_agreed(theirs->version);
     quorum_config_unref(theirs);
     return differs;
 }

@@ -189,6 +189,14 @@ bool quorum_config_same_members(const struct quorum_config *a, const struct quor
     return true;
 }
 
+bool quorum_config_same_voters(const struct quorum_config *a, const struct quorum_config *b)
+{
+    for (size_t i = 0; i < a->voters.len; i++)
+        if (!quorum_config_is_voter(b, a->voters.items[i]))
+            return false;
+    return a->voters.len == b->voters.len;
+}
+
 /* ---- quorums ---- */
 
 /* A group counts when more than half of its weight is in the set; more than half of the groups must

@@ -96,6 +96,7 @@ int64_t quorum_config_weight(const struct quorum_config *c, int64_t sid);
 /* The same members (ids, roles, all addresses, client addresses), whatever the versions. Groups and
  * weights are not looked at: so the reference. */
 bool quorum_config_same_members(const struct quorum_config *a, const struct quorum_config *b);
+bool quorum_config_same_voters(const struct quorum_config *a, const struct quorum_config *b); /* by their IDs */
 /* Finds a member whose address in this list is useless to the other servers: a wildcard (compose
  * files and images let a server name itself 0.0.0.0), or a loopback address when not all members
  * have one. Such a list is good for its own server only. NULL: there is none. */
