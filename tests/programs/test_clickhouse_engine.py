@@ -18,7 +18,7 @@ MAX_BUFFER = 0xfffff  # the default of jute.maxbuffer
 MOST_REQUESTS = {
     "insert": 2, "scan": 3, "update": 3, "delete": 3, "drop map": 915,
     "unordered: take": 44, "unordered: poll": 1, "unordered: drop": 3, "ordered: take": 88,
-    "create replica 1": 29, "create replica 2": 29, "drop replica 2": 34,
+    "create replica 1": 28, "create replica 2": 27, "drop replica 2": 34,
 }
 
 
