@@ -21,6 +21,8 @@ from harness.zkserver import eventually, free_port
 
 IDENTITY = ("digest", "app:secret")
 SMALL_FILES = ["--set", "snapCount=20", "--set", "preAllocSize=1"]
+# Sessions that are frozen with their ephemeral znodes must outlast the tests.
+LONG_SESSIONS = ["--set", "minSessionTimeout=3600000", "--set", "maxSessionTimeout=3600000"]
 NAMES = ["my-service.default", "my-service.default -e -a", "db.shop", "db-0.db.shop", "dual.shop", "pay.shop",
          "_http._tcp.my-service.default"]
 # Command lines whose exit status and output are compared, in this order. {data} is a stopped server's directory.

@@ -13,7 +13,7 @@ import tarfile
 import tempfile
 
 from compat import (avoided, backups, cmdline, data, files, frozen, large_ids, library, manual, markers, outside,
-                    restored, stores)
+                    registrations, restored, stores)
 from harness import clients
 from harness.locking import QuollLock
 from harness.paths import TOP
@@ -21,11 +21,9 @@ from harness.quollproc import QuollUp, quoll
 from harness.rawzk import Session
 from harness.zkserver import eventually
 
-# Sessions that are frozen with their ephemeral znodes must outlast the tests.
-LONG_SESSIONS = ["--set", "minSessionTimeout=3600000", "--set", "maxSessionTimeout=3600000"]
 # Scenarios that only later releases have, by the first such release.
 LATER = {"46d74126": [stores], "f8c2b770": [files], "8592b16b": [backups, outside],
-         "af8f67a5": [avoided, large_ids, markers, restored]}
+         "af8f67a5": [avoided, large_ids, markers, restored], "4d1cf76e": [registrations]}
 
 
 def later_scenarios(release):
@@ -60,7 +58,7 @@ def write_stopped(build, folder):
 def write_killed(build, folder):
     shutil.copytree(folder / "stopped", folder / "killed")
     server = data.standalone(build, folder, "killed")
-    server.args += data.SMALL_FILES + LONG_SESSIONS
+    server.args += data.SMALL_FILES + data.LONG_SESSIONS
     with server, contextlib.ExitStack() as stack:
         client = clients.connect(server.address)
         stack.callback(clients.close, client)

@@ -4,6 +4,7 @@ import pathlib
 
 FOLDER = pathlib.Path(__file__).resolve().parent / "releases"
 RELEASES = sorted(p.name for p in FOLDER.iterdir() if p.is_dir())
+LAST_RELEASE = (FOLDER.parent / "last-release").read_text().strip()
 
 
 def load(release, name):

@@ -10,6 +10,7 @@ from harness.paths import TOP
 
 # The first release's layouts of these differ from all later ones. The library converts them: see programs/unsized.c.
 CONVERTED = {"1c98e0b": ("quoll_options", "quoll_result")}
+TYPE_VARIABLES = ("T", "C", "F", "Self")  # of quoll.aio; no program uses them
 
 
 def without_comments(header):
@@ -48,7 +49,8 @@ def allow_growth(old, new):
 def python_signature(function):
     """Parameters by name: position and default. New ones need a default, which `required` checks."""
     names = [a.arg for a in function.args.args]
-    values = [None] * (len(names) - len(function.args.defaults)) + [ast.unparse(d) for d in function.args.defaults]
+    values = [None] * (len(names) - len(function.args.defaults)) + [
+        re.sub(r"^Default\((\d+)\)$", r"\1", ast.unparse(d)) for d in function.args.defaults]  # an int, too
     return {"parameters": {name: f"{i} {value}" for i, (name, value) in enumerate(zip(names, values))},
             "required": values.count(None), "variadic": [bool(function.args.vararg), bool(function.args.kwarg)],
             "decorators": [ast.unparse(d) for d in function.decorator_list]}
@@ -57,7 +59,7 @@ def python_signature(function):
 def python_names(body, classes):
     found = {}
     for node in body:
-        if isinstance(node, ast.FunctionDef):
+        if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef)):
             is_setter = f"{node.name}.setter" in map(ast.unparse, node.decorator_list)
             found[node.name] = "attribute" if is_setter else python_signature(node)
         elif isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Name):
@@ -73,7 +75,7 @@ def python_names(body, classes):
                 members.update(classes.get(base, {}), **({} if base.startswith("_") else {f"is {base}": True}))
             members.update({n.attr: "attribute" for n in ast.walk(node) if isinstance(n, ast.Attribute)
                             and isinstance(n.ctx, ast.Store) and not n.attr.startswith("_")})
-            if "self._expose_closer()" in ast.unparse(node):
+            if re.search(r"self\._expose_closer\(\)|@exposes_closer", ast.unparse(node)):
                 members["close"] = "attribute"
             found[node.name] = classes[node.name] = {**members, **python_names(node.body, classes)}
     return {name: value for name, value in found.items() if not re.match("_[^_]", name)}
@@ -93,7 +95,12 @@ def module_names(path, classes, modules):
 
 def python_api(tree):
     """The public names of the package, with inherited members and instance attributes."""
-    return module_names(tree / "bindings/python/quoll/__init__.py", {}, {})
+    package = tree / "bindings/python/quoll"
+    found = module_names(package / "__init__.py", {}, {})
+    if (package / "aio.py").exists():
+        names = python_names(ast.parse((package / "aio.py").read_text(encoding="utf-8")).body, {})
+        found["aio"] = {name: value for name, value in names.items() if name not in TYPE_VARIABLES}
+    return found
 
 
 def chart_values(tree):

@@ -71,3 +71,25 @@ def test_readers_of_0_4_and_of_this_build_follow_the_other_sync(build_dir, serve
             eventually(lambda: dig(port, "web.shop.svc.cluster.local") == [address])
             proxy.knows(address)
             assert quoll(reader, "resolve", "web.shop", "-o", "plain", *zk).stdout == f"{address}:8080\n"
+
+
+@pytest.mark.parametrize("release", ("f8c2b770", "4d1cf76e"))
+def test_earlier_readers_ignore_fqdn_slices_and_an_earlier_sync_removes_them(build_dir, server, tmp_path, release):
+    old, zk = freeze.built(release) / "build", ("--zk", server.address)
+    old_port, new_port, host = free_port(), free_port(), {"addresses": ["db.example.com"]}
+    path = manifests.write(tmp_path / "m.json", manifests.service("db"), manifests.fqdn_slice("db", host),
+                           manifests.service("mixed", ["10.1.1.1"]), manifests.fqdn_slice("mixed", host))
+
+    def answers(port):
+        return [dig(port, f"{name}.shop.svc.cluster.local") for name in ("db", "mixed")]
+
+    with QuollProcess(old, "dns", *zk, f"--dns-listen=127.0.0.1:{old_port}") as old_dns, \
+            QuollProcess(build_dir, "dns", *zk, f"--dns-listen=127.0.0.1:{new_port}"):
+        for writer, cname in (build_dir, ["db.example.com."]), (old, []):
+            with QuollProcess(writer, "sync", *zk, "--manifests", path) as sync:
+                eventually(lambda: answers(new_port) == [cname, ["10.1.1.1"]], what=f"the registry of {writer}")
+                eventually(lambda: answers(old_port) == [[], ["10.1.1.1"]])
+                for reader in old, build_dir:
+                    assert quoll(reader, "resolve", "mixed.shop", "-o", "plain", *zk).stdout == "10.1.1.1:8080\n"
+                assert old_dns.metric("quoll_table_bad_nodes_total") == 0
+                assert sync.end() == 0

@@ -3,7 +3,7 @@ import shutil
 
 import pytest
 
-from compat import avoided, backups, data, files, frozen, large_ids, markers, outside, restored, stores
+from compat import avoided, backups, data, files, frozen, large_ids, markers, outside, registrations, restored, stores
 from harness.ownhosts import OwnHosts
 from harness.skipping import skip_loudly
 
@@ -63,3 +63,9 @@ def test_old_volume_still_names_the_backup_that_it_was_restored_from(build_dir, 
         skip_loudly(reason)
     shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
     frozen.assert_kept(frozen.load(release, "restored"), restored.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("registrations.json"))
+def test_old_registrations_and_their_cluster_are_read_and_continued(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "registrations"), registrations.observe(build_dir, tmp_path))

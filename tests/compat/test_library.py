@@ -1,11 +1,13 @@
 """C programs, Python programs and Helm values that were written for earlier releases."""
+import shutil
 import subprocess
+import sys
 
 import pytest
 
-from compat import frozen, library
+from compat import cmdline, frozen, library
 from harness.paths import TOP
-from harness.quollproc import quoll
+from harness.quollproc import QuollProcess, quoll
 from harness.quollsrv import QuollServer
 from harness.zkserver import WAIT_S
 
@@ -14,6 +16,11 @@ OUTPUT = {
     "unsized": "large -8\nconnected, session timeout 12000\nmulti 0: [0 /old] [0 /old/a] [0 ]\n"
                "failed multi -101: [0 ] [-101 ] [-2 ]\nmulti_read 0: [0 a] [0 2]\ncache 2 version 1\n",
     "sized": "data, session timeout 12000\nmulti: [/old] [/old/a]\ngroup: [a1]\n",
+    "registered": "picked 127.0.0.1:8081\npicked 127.0.0.1:8081\nconfig b: [b 2]\nconfig none:\n"
+                  "config as a whole: [a 1] [b 2]\nstopped 1\nlogged 1, problem 1\n",
+    "registered.py": "picked 127.0.0.1:8081 127.0.0.1 8081\nconfig 1 default 2 [('a', '1'), ('b', '2')]\n"
+                     "znode b'2' 1 []\nlock True True\ngroup {'me': b'here'}\nconfig {'a': '1'}\n"
+                     "picked [2001:db8::1]:9000 9000\n",
 }
 
 
@@ -54,6 +61,32 @@ def fixture_run(build_dir, shared, server, tmp_path):
 def test_old_program_runs(run, program, release, flags):
     done = run(program, release, *flags)
     assert (done.returncode, done.stdout) == (0, OUTPUT[program]), done.stderr
+
+
+@pytest.fixture(name="sync")
+def fixture_sync(build_dir, server):
+    """Stores the programs' registrations in the registry."""
+    with QuollProcess(build_dir, "sync", "--from", "curator=/old", "--zk", server.address):
+        yield
+    for path in "/old", "/config", "/quoll":
+        quoll(build_dir, "rm", "-r", path, "--zk", server.address, check=False)
+
+
+@pytest.mark.usefixtures("sync")
+@pytest.mark.parametrize("release", [*frozen.having("registrations.json"), None])
+def test_old_program_registers_picks_and_reads_its_configuration(run, release):
+    done = run("registered", release)
+    assert (done.returncode, done.stdout) == (0, OUTPUT["registered"]), done.stderr
+
+
+@pytest.mark.usefixtures("sync")
+def test_old_python_program_runs(shared, server, tmp_path):
+    shutil.copytree(TOP / "bindings/python/quoll", tmp_path / "quoll")
+    shutil.copy(shared.with_name("quoll.cdef"), tmp_path / "quoll")
+    env = cmdline.clean_env(QUOLL_ZK=server.address, PYTHONPATH=tmp_path, LD_LIBRARY_PATH=shared.parent)
+    done = subprocess.run([sys.executable, frozen.FOLDER.parent / "programs/registered.py"], env=env,
+                          capture_output=True, text=True, timeout=WAIT_S, check=False)
+    assert (done.returncode, done.stdout) == (0, OUTPUT["registered.py"]), done.stderr
 
 
 @pytest.mark.parametrize("values, timeout", [("", 10000), ("12000", 12000), ("12000,30000,NULL,false", 12000)])
