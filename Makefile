@@ -20,7 +20,7 @@ run:
 	@scripts/deps run
 	@$(MAKE) --no-print-directory build
 	@exec $(if $(filter examples/shop,$(MANIFESTS)),$(BUILD)/examples/shop/backends 127.0.0.2:8080 127.0.0.3:8080 --) \
-	    $(BUILD)/quoll up --data $(DATA) --manifests $(MANIFESTS)
+	    $(BUILD)/quoll up --data $(DATA) --manifests $(MANIFESTS) --registrations curator
 
 # Fetches Kubernetes once into ~/.cache/quoll-kube. `scripts/run-kubernetes --help` lists the variables.
 run-kubernetes:
@@ -84,13 +84,13 @@ test-kube: build
 # CHAOS_SHAPES and CHAOS_COMPARED have a word for each ensemble and a letter for each server, in capitals for an
 # observer: q is this build, a is Apache ZooKeeper, and r is the commit CHAOS_RELEASE.
 CHAOS_SECONDS ?= 600
-CHAOS_PARTS ?= checker stalls libraries partitions locks power comparison
+CHAOS_PARTS ?= checker stalls libraries partitions locks power neighbours comparison
 CHAOS_SHAPES ?= qqq qqqqqQ qqa qqr
 CHAOS_SERVERS ?= 3 5
 CHAOS_KINDS ?= qqq qqqqq
 CHAOS_COMPARED ?= qqq qqqqqQ
 CHAOS_TROUBLES ?=
-CHAOS_RELEASE ?= af8f67a5
+CHAOS_RELEASE ?= $(file <tests/compat/last-release)
 chaos_checker = for k in $(CHAOS_SHAPES); do tests/chaos/checker.py --kinds $$k --release $(CHAOS_RELEASE) --seconds $(CHAOS_SECONDS); done
 chaos_stalls = tests/chaos/stalls.py
 chaos_libraries = for k in $(CHAOS_KINDS); do tests/chaos/run.py --kinds $$k --seconds $(CHAOS_SECONDS); done
@@ -98,6 +98,7 @@ chaos_partitions = for n in $(CHAOS_SERVERS); do tests/chaos/netns.py --servers 
 chaos_locks = tests/chaos/locks.py --seconds $(CHAOS_SECONDS)
 chaos_power = tests/chaos/power.py --seconds $(CHAOS_SECONDS)
 chaos_power-mutants = tests/chaos/power_mutants.py
+chaos_neighbours = tests/chaos/neighbours.py --seconds $(CHAOS_SECONDS)
 chaos_stability = tests/chaos/stability.py --seconds $(CHAOS_SECONDS)
 chaos_soak = tests/chaos/soak.py --seconds $(CHAOS_SECONDS)
 chaos_comparison = for k in $(CHAOS_COMPARED); do tests/chaos/comparison.py --kinds $$k --release $(CHAOS_RELEASE) $(CHAOS_TROUBLES); done

@@ -1,14 +1,18 @@
-"""A service that registers itself, reads live configuration and calls the Service `cart` of `make run`.
+"""A service that reads live configuration and calls the Service `cart` of `make run`.
 
     quoll config put /config/orders greeting=Hello
-    gunicorn --preload --workers 2 orders:wsgi
-    gunicorn --worker-class gevent --workers 2 orders:wsgi
-    uvicorn --workers 2 orders:asgi
-    celery --app tasks --broker redis://localhost worker
+
+`quoll member` registers it for as long as it takes requests. Run it in this folder:
+
+    quoll member /services/orders --port 8000 --check ./healthy -- gunicorn --preload --workers 2 -b :8000 orders:wsgi
+
+docs/library.md has the commands for uvicorn and uWSGI.
 """
 import asyncio
 import os
+from http.client import HTTPException
 from typing import Any
+from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import quoll
@@ -16,7 +20,6 @@ import quoll
 client = quoll.Client()
 config = quoll.LiveConfig("/config/orders", client)
 cart = quoll.Picker("_http._tcp.cart.shop", client)
-quoll.register("orders", int(os.environ.get("PORT", "8000")), client)
 
 
 def call_cart(retries: int = 1) -> str:
@@ -24,7 +27,9 @@ def call_cart(retries: int = 1) -> str:
     try:
         with urlopen(f"http://{endpoint}/", timeout=float(config.get("timeout", "2"))) as response:
             return str(response.read(), "utf-8")
-    except OSError:
+    except HTTPError:
+        raise  # a response, such as 404: the endpoint works
+    except (OSError, HTTPException):
         cart.failed(endpoint)
         if retries == 0:
             raise
@@ -32,17 +37,22 @@ def call_cart(retries: int = 1) -> str:
 
 
 def order() -> str:
-    return f"{config['greeting']} from {os.getpid()}: {call_cart()}"
+    return f"{config.get('greeting', 'Hello')} from {os.getpid()}: {call_cart()}"
+
+
+def respond(path: str) -> bytes:
+    # The health check does not call cart, whose failure would otherwise unregister every instance.
+    return b"ok" if path == "/health" else order().encode()
 
 
 def wsgi(environ: Any, start_response: Any) -> list[bytes]:
-    body = order()
-    start_response("200 OK", [("Content-Type", "text/plain")])
-    return [body.encode()]
+    body = respond(environ["PATH_INFO"])
+    start_response("200 OK", [("Content-Type", "text/plain"), ("Content-Length", str(len(body)))])
+    return [body]
 
 
 async def asgi(scope: Any, receive: Any, send: Any) -> None:
     if scope["type"] == "http":
-        body = await asyncio.to_thread(order)  # urlopen blocks; a pick and a read of the configuration do not
+        body = await asyncio.to_thread(respond, scope["path"])  # urlopen blocks; pick() and config do not
         await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/plain")]})
-        await send({"type": "http.response.body", "body": body.encode()})
+        await send({"type": "http.response.body", "body": body})

@@ -1,4 +1,7 @@
-"""orders.py as a Celery task."""
+"""orders.py as a Celery task. A worker has no port, so it is not registered.
+
+    celery --app tasks --broker redis://localhost worker
+"""
 from celery import Celery
 
 import orders

@@ -226,6 +226,8 @@ QUOLL_API char *quoll_last_problem(quoll_client *c);
  * caller owns. To end a wait, put NULL. */
 QUOLL_API void quoll_log_put(quoll_client *c, const char *text, void *data);
 QUOLL_API char *quoll_log_take(void);
+/* While on, quoll_log_put also writes to stderr, unless that is full, and takes the same line only once a minute. */
+QUOLL_API void quoll_log_to_stderr(bool on);
 
 QUOLL_API enum quoll_state quoll_client_state(const quoll_client *c);
 QUOLL_API int64_t quoll_session_id(const quoll_client *c);
@@ -403,18 +405,22 @@ struct quoll_endpoint {
     uint16_t port;  /* 0: the Service does not say */
 };
 
-/* As quoll_service_open, but opt NULL means the ready endpoints. `inherited` is NULL, except that a forked child may
- * pass its parent's picker: the endpoints that it had at the fork are then used until ZooKeeper has answered. */
+/* As quoll_service_open, but opt NULL means the endpoints, and the name may end in a TCP port of the Service, by name
+ * or number: "cart.shop:http". `inherited` is NULL, except that a forked child may pass its parent's picker: the
+ * endpoints that it had at the fork are then used until ZooKeeper has answered. */
 QUOLL_API int quoll_picker_open(quoll_client *c, const char *name, const struct quoll_resolve_options *opt,
                                 const quoll_picker *inherited, quoll_picker **ret);
 /* Waits until the Service has been read once, and returns what quoll_pick would. QUOLL_OPERATION_TIMEOUT: not within
- * timeout_ms (-1: no limit). Never call it on the client's thread or loop. */
+ * timeout_ms (-1: no limit). After QUOLL_NO_AUTH or QUOLL_AUTH_FAILED, quoll_pick continues with the last endpoints,
+ * and on_log reports it. Never call it on the client's thread or loop. */
 QUOLL_API int quoll_picker_wait(quoll_picker *picker, int32_t timeout_ms);
 /* The next endpoint in turn, from memory. Errors: those of quoll_service_open's results, QUOLL_NO_ENDPOINT,
  * QUOLL_SEVERAL_PORTS, and QUOLL_OPERATION_TIMEOUT until the Service has been read. A picker stays with its port
  * when the Service gains another. */
 QUOLL_API int quoll_pick(quoll_picker *picker, struct quoll_endpoint *ret);
-/* Reports a failed call. While there are others, the endpoint is avoided for about 10 s, then 20 s, up to 300 s. */
+/* Reports that the endpoint is unreachable or did not respond; a response such as HTTP 404 is not its failure. It is
+ * avoided for about 10 s, then 20 s, up to 300 s. While more than half of the endpoints are reported, all are used, and
+ * only the retry, which is this thread's next pick, avoids the reported ones. */
 QUOLL_API void quoll_picker_failed(quoll_picker *picker, const char *host, uint16_t port);
 /* No other thread may be using it. Close it before its client, or at any time after. NULL is fine. */
 QUOLL_API void quoll_picker_close(quoll_picker *picker);
@@ -473,11 +479,14 @@ QUOLL_API int quoll_config_open(quoll_client *c, const char *root, quoll_config 
  * quoll_result_free. */
 QUOLL_API int quoll_config_wait(quoll_config *config, int32_t timeout_ms, struct quoll_result **ret);
 /* The current value of a key, from memory and on any thread; it does not affect quoll_config_wait. (*ret)->results has
- * one entry, or none if there is no such key. With key NULL, it has all values of one moment. While ZooKeeper is
- * unreachable, the last values stand. Errors: those of quoll_config_wait for as long as they last, and
- * QUOLL_OPERATION_TIMEOUT until the first read. A forked child gets QUOLL_CLOSING, and in *ret the result as of the
+ * one entry, or none if there is no such key. With key NULL, it has all values of one moment. Once there are
+ * values, they remain until the client is closed. Until then, the error is quoll_config_stale's. A forked child gets QUOLL_CLOSING, and in *ret the result as of the
  * fork. *ret is always set, and freed by quoll_result_free. */
 QUOLL_API int quoll_config_get(quoll_config *config, const char *key, struct quoll_result **ret);
+/* 0: the values are current. Otherwise why not: QUOLL_OPERATION_TIMEOUT until the first read, QUOLL_CONNECTION_LOSS, or
+ * the error of quoll_config_wait. on_log names a znode that is missing or unreadable, and so does the path of that
+ * error's result. It is read again every 10 s. */
+QUOLL_API int quoll_config_stale(quoll_config *config);
 /* Returns at once; a thread that still waits gets QUOLL_CLOSING. Close it before its client, or at any time after. NULL is
  * fine. */
 QUOLL_API void quoll_config_close(quoll_config *config);
@@ -528,10 +537,16 @@ struct quoll_register_options {
     const char
         *address; /* IP address or host name. NULL or a wildcard: the local address of the connection to ZooKeeper */
     const char *root; /* parent znode of all services; NULL: /services */
+    /* If SIGTERM has its default action, a handler removes the instance first. The signal still ends the process, after
+     * a second at most. A handler that the program sets, earlier or later, takes precedence. */
+    bool leave_at_sigterm;
 };
 /* Registers, and returns at once. The instance is a member of the group ROOT/NAME with a unique id, so it returns with
  * the next session, and the client's on_log reports what keeps it away. */
 QUOLL_API int quoll_register(quoll_client *c, const struct quoll_register_options *opt, quoll_registration **ret);
+/* The name of its Service, without the namespace. It differs from options.name if that is not a valid name of a Service,
+ * such as "order_service"; on_log then reports it. Valid until the registration is closed. */
+QUOLL_API const char *quoll_registration_service(const quoll_registration *registration);
 /* Removes the instance, as quoll_group_close does. Call it before the program closes its port. NULL is fine. */
 QUOLL_API void quoll_registration_close(quoll_registration *registration);
 

@@ -124,6 +124,18 @@ void addr_settle_any(struct sockaddr_storage *sa, socklen_t *len)
     }
 }
 
+void addr_settle_like_java(struct sockaddr_storage *sa, bool ipv4_only)
+{
+    char ip[ADDR_TEXT_MAX], text[2 * ADDR_TEXT_MAX];
+    socklen_t len = sizeof(*sa);
+
+    addr_format_ip((struct sockaddr *)sa, ip);
+    bool any = strcmp(ip, "0.0.0.0") == 0 || strcmp(ip, "::") == 0;
+    snprintf(text, sizeof(text), "%s:%d", !any ? ip : ipv4_only ? "0.0.0.0" : "", addr_port((struct sockaddr *)sa));
+    (void)addr_parse(text, sa, &len); /* unmaps IPv4; an IPv6 address has no brackets here, and so stays */
+    addr_settle_any(sa, &len);
+}
+
 int addr_socket(struct sockaddr_storage *sa, socklen_t *len, int type)
 {
     addr_settle_any(sa, len);

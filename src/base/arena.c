@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #define CHUNK_MIN 4096
+#define CHUNK_MAX (1u << 20) /* unless one allocation is larger */
 
 struct arena_chunk {
     struct arena_chunk *next;
@@ -17,10 +18,7 @@ void *arena_alloc(struct arena *a, size_t n)
     n = (n + 15) & ~(size_t)15;
     if (UNLIKELY((size_t)(a->end - a->p) < n || a->p == NULL)) {
         size_t size = a->head ? a->head->size * 2 : CHUNK_MIN;
-        if (size > (1u << 20))
-            size = 1u << 20;
-        if (size < n)
-            size = n;
+        size = MAX(MIN(size, (size_t)CHUNK_MAX), n);
         struct arena_chunk *c = x_malloc(sizeof(*c) + size);
         c->size = size;
         c->next = a->head;
@@ -76,8 +74,10 @@ char *arena_printf(struct arena *a, const char *fmt, ...)
 void arena_reset(struct arena *a)
 {
     struct arena_chunk *keep = a->head;
-    if (!keep)
+    if (!keep || keep->size > CHUNK_MAX) {
+        arena_done(a);
         return;
+    }
     for (struct arena_chunk *c = keep->next, *next; c; c = next) {
         next = c->next;
         free(c);

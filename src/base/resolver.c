@@ -73,7 +73,7 @@ socklen_t net_addr_len(const struct sockaddr_storage *sa)
     return sa->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
 }
 
-static void set_port(struct sockaddr_storage *sa, uint16_t port)
+void net_addr_set_port(struct sockaddr_storage *sa, uint16_t port)
 {
     if (sa->ss_family == AF_INET6)
         ((struct sockaddr_in6 *)(void *)sa)->sin6_port = htons(port);
@@ -99,7 +99,7 @@ static int resolver_look_up(const char *host, int flags, struct sockaddr_storage
     return (int)n;
 }
 
-static int system_resolve(void *data, const char *host, struct sockaddr_storage *ret, size_t cap)
+int system_resolve(void *data, const char *host, struct sockaddr_storage *ret, size_t cap)
 {
     (void)data;
     return resolver_look_up(host, 0, ret, cap);
@@ -112,7 +112,7 @@ static size_t add_addrs(struct sockaddr_storage *all, size_t n, struct sockaddr_
     for (int i = 0; i < found_len && n < RESOLVER_ADDRS_MAX; i++) {
         bool known = false;
 
-        set_port(&found[i], port);
+        net_addr_set_port(&found[i], port);
         for (size_t k = 0; k < n && !known; k++)
             known = memcmp(&all[k], &found[i], net_addr_len(&found[i])) == 0;
         if (!known)

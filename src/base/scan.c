@@ -1,10 +1,9 @@
 /* scan.c - see scan.h. Entries move between slots, but keep their hash, so a step covers a range of hashes. */
 #include "base/scan.h"
 
-enum { SCAN_STEP_SLOTS = 32 };
-
-/* The entries whose probe begins in these slots. They lie before the first empty slot after the range. */
-static void scan_homes(const struct scan_table *table, size_t first, size_t count)
+/* The entries whose probe begins in these slots. They lie before the first empty slot after the range.
+ * If the table has shrunk, `span` exceeds its capacity, and entries of other ranges begin in the same slots. */
+static void scan_homes(const struct scan_table *table, size_t span, size_t first, size_t count)
 {
     size_t mask = table->cap - 1;
 
@@ -15,7 +14,7 @@ static void scan_homes(const struct scan_table *table, size_t first, size_t coun
 
         if (!used && i + 1 >= count)
             return;
-        if (used && ((hash - first) & mask) < count)
+        if (used && ((hash - first) & (span - 1)) < count)
             table->visit(table->data, slot);
     }
 }
@@ -24,11 +23,11 @@ bool scan_step(struct scan *scan, const struct scan_table *table)
 {
     if (scan->cap == 0)
         scan->cap = table->cap;
-    if (scan->next == scan->cap || table->cap < scan->cap)
+    if (scan->next == scan->cap || table->cap == 0)
         return false;
-    size_t count = MIN((size_t)SCAN_STEP_SLOTS, scan->cap - scan->next);
-    for (size_t first = scan->next; first < table->cap; first += scan->cap) /* more than once if it has grown */
-        scan_homes(table, first, count);
+    size_t count = MIN((size_t)SCAN_STEP_SLOTS, scan->cap - scan->next), span = MAX(scan->cap, table->cap);
+    for (size_t first = scan->next; first < span; first += scan->cap) /* more than once if it has grown */
+        scan_homes(table, span, first, count);
     scan->next += count;
     return scan->next < scan->cap;
 }

@@ -232,6 +232,19 @@ static void region_end_huge_pages(struct slabs *s, const struct slab *b)
     r->small_pages = true;
 }
 
+static void slab_release(struct slabs *s, struct slab *b)
+{
+    region_end_huge_pages(s, b);
+    (void)madvise(b, SLAB_BYTES, MADV_DONTNEED);
+    VEC_PUSH(&s->released, b);
+}
+
+void slabs_release_unused(struct slabs *s)
+{
+    while (s->unused.len > 0)
+        slab_release(s, s->unused.items[--s->unused.len]);
+}
+
 static void slab_retire(struct slabs *s, struct slab *b)
 {
     s->holes -= b->end - SLAB_HEAD;
@@ -242,13 +255,10 @@ static void slab_retire(struct slabs *s, struct slab *b)
     list_remove(&b->link);
     if (b == s->source.slab)
         s->source.slab = NULL;
-    if (s->unused.len < UNUSED_KEPT) {
+    if (s->unused.len < UNUSED_KEPT)
         VEC_PUSH(&s->unused, b);
-        return;
-    }
-    region_end_huge_pages(s, b);
-    (void)madvise(b, SLAB_BYTES, MADV_DONTNEED);
-    VEC_PUSH(&s->released, b);
+    else
+        slab_release(s, b);
 }
 
 /* The class of b gains an object. */
@@ -280,6 +290,13 @@ static void demand_lower(struct slabs *s, const struct slab *b)
 static bool has_room(const struct slab *b)
 {
     return b->used < b->slots;
+}
+
+size_t slabs_cost(const struct slabs *s, size_t n)
+{
+    uint8_t class = slabs_class(s, n);
+
+    return class == SLAB_LARGE ? sizeof(struct large) + n : slab_class_size(class);
 }
 
 void *slabs_get(struct slabs *s, size_t n)
@@ -380,14 +397,20 @@ static void source_begin(struct slabs *s, struct slab *b)
     }
 }
 
+void slabs_choose_source(struct slabs *s, uint8_t class)
+{
+    ASSERT(!s->source.slab);
+    ASSERT(!list_empty(&s->with_room[class]));
+    source_begin(s, slab_to_empty(&s->with_room[class]));
+}
+
 static bool choose_sparse_slab(struct slabs *s, bool eager)
 {
     for (int i = 0; i < SLAB_CLASSES; i++) {
         uint8_t class = s->source.class = (s->source.class + 1) % SLAB_CLASSES;
 
         if (s->demand[class].spare > 0 || (eager && !list_empty(&s->with_room[class]))) {
-            ASSERT(!list_empty(&s->with_room[class]));
-            source_begin(s, slab_to_empty(&s->with_room[class]));
+            slabs_choose_source(s, class);
             return true;
         }
     }

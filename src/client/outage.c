@@ -52,18 +52,20 @@ static void on_outage(uv_timer_t *t)
 
 void outage_init(struct outage *o, uv_loop_t *loop, const char *servers)
 {
-    *o = (struct outage){ .servers = x_strdup(servers) };
-    uv_timer_init(loop, &o->timer);
-    o->timer.data = o;
+    *o = (struct outage){ .timer = x_malloc(sizeof(*o->timer)), .servers = x_strdup(servers) };
+    uv_timer_init(loop, o->timer);
+    o->timer->data = o;
     outage_state(o, QUOLL_STATE_CONNECTING);
 }
 
 void outage_state(struct outage *o, enum quoll_state state)
 {
-    if (state == QUOLL_STATE_CONNECTING && !uv_is_active((uv_handle_t *)&o->timer))
-        uv_timer_start(&o->timer, on_outage, FIRST_MS, AGAIN_MS);
+    if (!o->timer)
+        return;
+    if (state == QUOLL_STATE_CONNECTING && !uv_is_active((uv_handle_t *)o->timer))
+        uv_timer_start(o->timer, on_outage, FIRST_MS, AGAIN_MS);
     else if (state != QUOLL_STATE_CONNECTING && state != QUOLL_STATE_EXPIRED)
-        uv_timer_stop(&o->timer);
+        uv_timer_stop(o->timer);
 }
 
 void outage_reason(struct outage *o, const char *text)
@@ -71,10 +73,16 @@ void outage_reason(struct outage *o, const char *text)
     (void)snprintf(o->reason, sizeof(o->reason), "%s", text); /* for people: may be cut */
 }
 
+static void outage_free_timer(uv_handle_t *timer)
+{
+    free(timer);
+}
+
 void outage_done(struct outage *o)
 {
-    if (o->timer.data)
-        uv_close((uv_handle_t *)&o->timer, NULL);
+    if (o->timer)
+        uv_close((uv_handle_t *)o->timer, outage_free_timer);
+    o->timer = NULL;
     free(o->servers);
     o->servers = NULL;
 }

@@ -460,7 +460,9 @@ void session_disconnected(struct client_session *s, const char *why, int64_t now
 {
     set_now(s, now_ms);
     if (s->phase == PHASE_HANDSHAKE && !str_has_prefix(why, "TLS: ")) { /* which says it all */
-        char *text = x_asprintf("%s before a session was established; the server may have no quorum", why);
+        char *text = x_asprintf("%s before a session was established; the server may have no quorum, or this "
+                                "address may have reached its maxClientCnxns",
+                                why);
         session_drop(s, text);
         free(text);
     } else {

@@ -2,7 +2,10 @@
  * threads hand in requests. */
 #include "client.h"
 
+#include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/thread.h"
@@ -11,6 +14,7 @@ struct own_thread {
     quoll_client *c;
     uv_loop_t loop;
     uv_async_t wake;
+    uv_check_t intact;
     uv_thread_t thread;
     _Atomic bool ended;   /* a new thread may have its ID */
     pthread_mutex_t lock; /* the fields below */
@@ -139,10 +143,32 @@ static void thread_free(struct own_thread *t)
     free(t);
 }
 
+/* A program may close all file descriptors just before it executes another, as uWSGI's master does at a reload. libuv
+ * aborts once it uses the loop's, so the thread stands still when it wakes up and finds that one closed. It wakes
+ * within a third of the session timeout, so the program ends before another can take its locks. */
+static void thread_check_descriptors(uv_check_t *intact)
+{
+    const struct client_session *s = &CONTAINER_OF(intact, struct own_thread, intact)->c->session;
+    int wait_ms = (s->timeout_ms > 0 ? s->timeout_ms : s->cfg.timeout_ms) / 2;
+
+    if (fcntl(uv_backend_fd(intact->loop), F_GETFD) >= 0)
+        return;
+    (void)dprintf(STDERR_FILENO,
+                  "libquoll: the program has closed the file descriptors of an open client: aborting in %d ms unless "
+                  "it calls exec; close the client first\n",
+                  wait_ms);
+    uv_sleep((unsigned)wait_ms);
+    abort();
+}
+
 static void thread_main(void *arg)
 {
     struct own_thread *t = arg;
+    uv_check_init(&t->loop, &t->intact);
+    uv_check_start(&t->intact, thread_check_descriptors);
+    uv_unref((uv_handle_t *)&t->intact);
     uv_run(&t->loop, UV_RUN_DEFAULT); /* until thread_may_end */
+    uv_close((uv_handle_t *)&t->intact, NULL);
     uv_close((uv_handle_t *)&t->wake, NULL);
     uv_run(&t->loop, UV_RUN_DEFAULT);
     if (!t->self_close) {

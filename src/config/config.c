@@ -206,7 +206,11 @@ static int set_line(struct config_lines *lines, const char *key, const char *val
 
 static int set_bool(bool *field, const char *key, const char *value, struct failure *err)
 {
-    if (!str_ieq(value, "true") && !str_ieq(value, "false"))
+    /* Apache ZooKeeper 3.7 reads any word as false in these keys. That is refused only where true may be meant. */
+    static const char *const lenient[] = { "ssl*", "portUnification", "quorum.auth.*", NULL };
+    bool is_off = config_name_is_among(lenient, config_key_plain(key)) && is_listed("no,off,0", value);
+
+    if (!str_ieq(value, "true") && !str_ieq(value, "false") && !is_off)
         return config_fail(err, RC_INVAL, key, "invalid value, expected true or false", value);
     *field = str_ieq(value, "true");
     return 0;
@@ -273,6 +277,8 @@ static int set_key(struct server_config *cfg, const struct config_key *k, const 
             return config_fail(err, RC_UNSUPPORTED, key, k->say, NULL);
         *(bool *)field = *(bool *)field || is_listed("SASLAuthenticationProvider", value);
         cfg->x509_provider = cfg->x509_provider || is_listed("X509AuthenticationProvider", value);
+        cfg->digest_provider = cfg->digest_provider || is_listed("DigestAuthenticationProvider", value);
+        cfg->ensemble_provider = cfg->ensemble_provider || is_listed("EnsembleAuthenticationProvider", value);
         return 0;
     case K_IGNORED:
         log_info("config", "ignoring key %s: %s", key, k->say ? k->say : "Quoll does not need it");
@@ -466,6 +472,8 @@ static const char *enforced_problem(const struct server_config *cfg)
         if (strcmp(*p, "sasl") == 0 && !cfg->sasl_acls)
             why = cfg->require_sasl ? "sessionRequireClientSASLAuth: needs " SASL_LINE
                                     : "enforce.auth.schemes: sasl needs " SASL_LINE;
+        else if (strcmp(*p, "digest") == 0 && server_config_auth(cfg).no_digest)
+            why = "enforce.auth.schemes: digest needs DigestAuthenticationProvider.enabled=true";
         else if (strcmp(*p, "sasl") != 0 && strcmp(*p, "digest") != 0 && strcmp(*p, "x509") != 0 &&
                  strcmp(*p, "ip") != 0)
             why = "enforce.auth.schemes: invalid scheme, expected digest, sasl, x509 or ip";
@@ -502,6 +510,8 @@ static int config_check(const struct server_config *cfg, const char *path, struc
     else if (cfg->quorum_sasl.server_require && !cfg->quorum_sasl.learner_require)
         why =
             "quorum.auth.serverRequireSasl: needs quorum.auth.learnerRequireSasl"; /* else the members would refuse each other */
+    else if (cfg->digest_algorithm && !digest_algorithm_exists(cfg->digest_algorithm))
+        why = "DigestAuthenticationProvider.digestAlg: invalid value, expected a hash such as SHA-256 or SHA3-256";
     else if (min > max)
         why = "minSessionTimeout: larger than maxSessionTimeout";
     return why ? config_refuse(err, path, why) : 0;

@@ -3,6 +3,8 @@
  * once had a default of its own, and reported behaviour that no server has. */
 #include "config/defaults.h"
 
+enum { SESSIONLESS_TIMEOUT_MS = 10000 };
+
 void server_config_init(struct server_config *cfg)
 {
     *cfg = (struct server_config){
@@ -22,13 +24,14 @@ void server_config_init(struct server_config *cfg)
         .four_letter_whitelist = x_strdup("srvr"),
         .force_sync = true,
         .digest_enabled = true,
+        .digest_auth = true,
         .dir_autocreate = true,
         .db_autocreate = true,
         .last_zxid_section = true,
         .admin_snapshot = true,
         .container_check_ms = 60000,
         .container_max_per_minute = 10000,
-        .sessionless_timeout_ms = 10000,
+        .sessionless_timeout_ms = SESSIONLESS_TIMEOUT_MS,
         .global_outstanding_limit = 1000,
         .connect_fill_ms = 1,
         .connect_fill_count = 1,
@@ -75,6 +78,8 @@ void server_config_settle(struct server_config *cfg)
         cfg->min_session_ms = 2 * cfg->tick_ms;
     if (cfg->max_session_ms < 0)
         cfg->max_session_ms = 20 * cfg->tick_ms;
+    if (cfg->sessionless_timeout_ms == 0) /* Apache ZooKeeper starts with it under Netty, which ignores the key */
+        cfg->sessionless_timeout_ms = SESSIONLESS_TIMEOUT_MS;
     if (cfg->request_throttle > 0)
         cfg->global_outstanding_limit = MIN(cfg->global_outstanding_limit, cfg->request_throttle);
     if (cfg->extra_size < 0)
@@ -113,6 +118,12 @@ static uint64_t tree_memory_max(const struct server_config *cfg)
     return MAX(all > empty ? (all - empty) / 5 * (cfg->members ? 2 : 3) : 0, all / 8);
 }
 
+struct auth_options server_config_auth(const struct server_config *cfg)
+{
+    return (struct auth_options){ cfg->super_digest, cfg->digest_algorithm, !cfg->digest_auth && !cfg->digest_provider,
+                                  cfg->ensemble_provider, cfg->ensemble_names };
+}
+
 bool server_config_has_x509(const struct server_config *cfg)
 {
     return cfg->x509_provider || cfg->secure_port > 0 || cfg->client_unification;
@@ -129,6 +140,7 @@ struct core_config server_core_config(const struct server_config *cfg)
         .extended_types = cfg->extended_types,
         .no_digest = !cfg->digest_enabled,
         .sasl_acls = cfg->sasl_acls,
+        .no_digest_acls = server_config_auth(cfg).no_digest,
         .x509_acls = server_config_has_x509(cfg),
         .local_sessions = cfg->local_sessions,
         .local_upgrade = cfg->local_upgrade,

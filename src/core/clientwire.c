@@ -74,7 +74,7 @@ bool client_may_go_on(const struct client_request *q, const struct client_load *
         return false;
     if (load->outstanding == 0 || q->class == CLIENT_AUTH)
         return true;
-    return q->class == CLIENT_SUBMITTED && !load->short_of_memory && load->outstanding < CLIENT_OUTSTANDING_MAX &&
+    return q->class == CLIENT_SUBMITTED && load->outstanding < CLIENT_OUTSTANDING_MAX &&
            load->outstanding_bytes + q->body.n <= CLIENT_OUTSTANDING_BYTES && load->all_outstanding <= load->all_limit;
 }
 
@@ -130,7 +130,7 @@ int32_t client_sasl_answer(struct wr *w, const struct client_request *q, const s
 }
 
 int32_t client_auth_answer(struct wr *w, const struct client_request *q, struct arena *a, struct auth_ids **ids,
-                           const char *super_digest)
+                           const struct auth_options *options)
 {
     struct rd r = rd_buf(q->body);
     struct auth_packet packet;
@@ -141,8 +141,9 @@ int32_t client_auth_answer(struct wr *w, const struct client_request *q, struct 
         return ZK_OK;
     }
     auth_packet_read(&r, a, &packet);
-    int32_t err = r.rc < 0 ? ZK_AUTHFAILED : auth_packet_apply(ids, packet.scheme, packet.auth, super_digest);
-    reply_header_encode(w, q->xid, 0, err);
+    int32_t err = r.rc < 0 ? ZK_AUTHFAILED : auth_packet_apply(ids, packet.scheme, packet.auth, options);
+    if (err != ZK_BADARGUMENTS) /* an error would be final for the client; without a reply, it tries another server */
+        reply_header_encode(w, q->xid, 0, err);
     return err;
 }
 

@@ -47,6 +47,7 @@ void core_free(struct core *c)
     arena_done(&c->prep_arena);
     arena_done(&c->apply_arena);
     arena_done(&c->out_arena);
+    arena_done(&c->path_arena);
     free(c);
 }
 
@@ -84,7 +85,13 @@ int64_t core_next_wake(const struct core *c)
 struct core_effect *effect_add(struct core *c, enum core_effect_type type, uint64_t conn)
 {
     VEC_PUSH(&c->effects, ((struct core_effect){ .type = type, .conn = conn }));
+    c->closed_connections += type == CORE_CLOSE_CONN;
     return &c->effects.items[c->effects.len - 1];
+}
+
+uint64_t core_closed_connections(const struct core *c)
+{
+    return c->closed_connections;
 }
 
 void session_ready(struct core *c, uint64_t conn, struct core_session *s)
@@ -107,6 +114,22 @@ size_t core_effects(struct core *c, const struct core_effect **ret)
     return c->effects.len;
 }
 
+/* A multi of 1 MiB needs over 30 MiB of these for a moment. */
+static void release_scratch(struct core *c)
+{
+    enum { KEPT_ITEMS = 8192, KEPT_FRAME = 256 << 10 };
+
+    arena_reset(&c->prep_arena);
+    arena_reset(&c->apply_arena);
+    arena_reset(&c->out_arena);
+    if (c->steps.cap > KEPT_ITEMS)
+        VEC_DONE(&c->steps);
+    if (c->effects.cap > KEPT_ITEMS)
+        VEC_DONE(&c->effects);
+    if (c->frame.cap > KEPT_FRAME)
+        wr_done(&c->frame);
+}
+
 void core_effects_clear(struct core *c)
 {
     for (size_t i = 0; i < c->appended.len; i++)
@@ -116,7 +139,7 @@ void core_effects_clear(struct core *c)
         core_request_unref(c->lent.items[i]);
     c->lent.len = 0;
     c->effects.len = 0;
-    arena_reset(&c->out_arena);
+    release_scratch(c);
 }
 
 /* ---- figures ---- */

@@ -6,6 +6,7 @@
  * prep.c        validates one operation and writes its txn
  * prep_multi.c  the same for many at once
  * prep_keeper.c the steps for ClickHouse Keeper's extensions (core/keeper.h)
+ * reserve.c     the data limit, and who holds the reserve above it
  * pipeline.c    zxids, append -> persisted -> apply
  * replies.c     what a client is sent
  * reads.c       everything that needs no zxid (net threads)
@@ -25,6 +26,7 @@
 #include "core/core.h"
 #include "core/keeper.h"
 #include "core/lease.h"
+#include "core/reserve.h"
 #include "date_steps.h"
 
 /* ---- sessions ---- */
@@ -60,6 +62,9 @@ struct sessions {
     int64_t lag_ms;         /* how long it stood still: the sessions' clock is behind ours by that */
     bool held;              /* it stands still: see core_hold_sessions */
     int64_t next_expiry_ms; /* like session.expiry_ms by the sessions' clock */
+    struct list overdue;    /* struct core_session.bucket of those that wait to expire: see expiry_waits */
+    size_t listed_bytes;    /* of the paths of the latest such sessions that have expired */
+    int64_t listed_zxid;    /* of the last of them */
     int64_t next_id;
     size_t live; /* global */
     size_t local;
@@ -141,6 +146,7 @@ struct pending_txn {
     bool has_digest;
     size_t body_len; /* txn bytes between header and digest */
     struct wr txn;   /* header, body, digest */
+    int64_t growth;  /* bytes that it adds to the tree, without what it frees; 0 on a learner */
     struct step_types requested;
     bool refused_extension; /* see waiting_request */
     struct VEC(struct quota_change) quotas;
@@ -168,7 +174,10 @@ struct overlay_change {
     uint64_t hash;
     int64_t zxid;
     bool deleted;
+    bool was_deleted;   /* by this transaction, which may have created it again */
+    uint8_t created_as; /* enum growth_kind, if this transaction creates it; else 0 */
     int32_t child_count;
+    int64_t growth;    /* bytes that this transaction adds to the znode, since any deletion; negative if it shrinks */
     uint64_t digest;   /* 0: deleted, or not covered */
     uint32_t body_crc; /* of path and data, if has_body_crc */
     bool has_body_crc;
@@ -184,7 +193,7 @@ struct overlay {
     struct overlay_change **buckets;
     size_t cap, len;
     struct list fifo;
-    struct u64map closing;                       /* a set: ids of sessions with a closeSession in flight */
+    struct u64map closing;                       /* session id -> its closeSession in flight, a struct pending_txn */
     struct VEC(struct overlay_change *) journal; /* changes of the transaction being prepared */
     uint64_t digest;                             /* of the tree once everything under way is applied */
     uint64_t digest_saved;                       /* before the transaction being prepared */
@@ -222,7 +231,9 @@ void change_seal(struct core *c, struct overlay_change *ch);
 /* A closeSession deletes ephemerals that have no change without making one. It calls overlay_forget_ephemeral for each,
  * and then overlay_close_session, which hides them all from view_find. Neither can be rolled back. */
 void overlay_forget_ephemeral(struct core *c, const struct view *v);
-void overlay_close_session(struct core *c, int64_t session_id);
+void overlay_close_session(struct core *c, struct pending_txn *close);
+/* Likewise for their parent, unless this returns false: the caller must then record the parent's change. */
+bool overlay_forget_child(struct core *c, const struct pending_txn *close, const struct znode *n, struct jstr parent);
 void overlay_drop(struct core *c, const struct pending_txn *applied);
 
 /* ---- preparation ---- */
@@ -250,6 +261,8 @@ struct prep {
     struct arena *a;
     struct granted_acl granted; /* the last one */
     uint64_t acl_work;          /* of the steps so far */
+    int64_t growth;             /* bytes that they add to the tree */
+    bool uses_reserve;          /* they exceed the data limit */
     int32_t no_ephemerals;      /* the error for those; 0: allowed */
     bool no_keeper_writes;      /* the client's server could not answer them */
     size_t logged_steps;        /* of a multi, so far */
@@ -306,6 +319,20 @@ int32_t quota_check(const struct prep *pr, struct jstr path, struct quota_use ch
 void quota_count(const struct prep *pr, struct jstr path, struct quota_use change);
 /* The transaction is applied, taken back or forgotten. */
 void quota_settle(struct core *c, struct pending_txn *p);
+
+/* ---- reserve.c ---- */
+struct reserve {
+    struct u64map charges;         /* hash of a path -> its latest struct reserve_charge */
+    struct u64map accounts;        /* session id -> struct reserve_account */
+    int64_t bytes;                 /* that these take themselves */
+    int64_t of_kind[GROWTH_KINDS]; /* bytes of the charges, by overlay_change.created_as */
+    struct refused_client refused;
+};
+/* May a step add `growth` bytes at `path`? ZK_OK or ZK_SYSTEMERROR. The caller then adds them to its change. */
+int32_t reserve_check(struct prep *pr, enum growth_kind kind, struct jstr path, int64_t growth);
+void reserve_settle(const struct prep *pr); /* charges and refunds the changes; just before overlay_commit */
+void reserve_refund(struct reserve *r, uint64_t hash, int64_t bytes); /* INT64_MAX: the znode is deleted */
+void reserve_forget(struct reserve *r);
 
 /* ---- pipeline ---- */
 struct pending_txn *pipeline_begin(struct core *c, int64_t session_id, int32_t xid, int32_t op, uint64_t conn,
@@ -476,8 +503,10 @@ struct core {
 
     int64_t epoch_start; /* LEADER, LEARNER: epoch << 32, before which all is applied; else 0 */
     int64_t last_proposed, committed;
-    struct pending_txn *head, **tail;        /* proposed, not applied, in zxid order */
-    uint64_t outstanding, outstanding_bytes; /* of that queue */
+    struct pending_txn *head, **tail; /* proposed, not applied, in zxid order */
+    uint64_t outstanding;             /* of that queue */
+    int64_t outstanding_growth;
+    struct reserve reserve;
     struct pending_pool pool;
     struct core_digest_checks digest_checks;
     uint64_t refused_for_memory;
@@ -490,9 +519,11 @@ struct core {
     struct snapshot_plan snapshots;
 
     struct VEC(struct core_effect) effects;
+    uint64_t closed_connections;
     struct VEC(struct pending_txn *) appended; /* references that APPEND and PROPOSE effects hold */
     struct VEC(struct waiting_request *) lent; /* references that FORWARD and SYNC effects hold */
     struct arena prep_arena, apply_arena, out_arena;
+    struct arena path_arena;          /* see scratch_path */
     struct wr frame;                  /* scratch */
     struct VEC(struct core_op) steps; /* scratch of prep_multi */
 };
@@ -507,6 +538,13 @@ static inline bool core_orders(const struct core *c)
 static inline bool core_settles_writes(const struct core *c)
 {
     return c->revalidation == CORE_REVALIDATES_EARLY && !c->cfg.lenient;
+}
+
+/* Valid until the next call. A znode stores only its name, so the paths of many can be far larger than the tree. */
+static inline struct jstr scratch_path(struct core *c, const struct znode *n)
+{
+    arena_reset(&c->path_arena);
+    return znode_path(n, &c->path_arena);
 }
 
 static inline struct jstr path_parent(struct jstr path)

@@ -11,11 +11,13 @@
  *
  * A session may own many thousands of ephemerals, and all other writes wait while its end is
  * prepared. So one entry in `closing` replaces the records of their deletion: an ephemeral of the
- * tree that has no record counts as deleted while its owner is listed there.
+ * tree that has no record counts as deleted while its owner is listed there. Each leaked lock
+ * has a parent of its own, so a parent with few children gets no record either: a lookup counts
+ * its deleted children.
  * Source: PrepRequestProcessor.outstandingChanges, getPendingChanges, rollbackPendingChanges (3.9). */
 #include "core_internal.h"
 
-#define BUCKETS_MIN 64
+enum { BUCKETS_MIN = 64, BUCKETS_KEPT = 32768, FEW_CHILDREN = 8 };
 
 void overlay_init(struct core *c)
 {
@@ -79,9 +81,8 @@ static struct overlay_change **overlay_slot_of(const struct overlay *o, const st
     return overlay_slot(o, jstr_n(ch->path, (size_t)ch->path_len), ch->hash);
 }
 
-static void overlay_grow(struct overlay *o)
+static void overlay_resize(struct overlay *o, size_t cap)
 {
-    size_t cap = o->cap * 2;
     struct overlay_change **buckets = x_calloc(cap, sizeof(struct overlay_change *));
     for (size_t i = 0; i < o->cap; i++)
         for (struct overlay_change *ch = o->buckets[i], *next; ch; ch = next) {
@@ -94,14 +95,34 @@ static void overlay_grow(struct overlay *o)
     o->cap = cap;
 }
 
-static bool overlay_owner_closes(const struct core *c, const struct znode *n)
+/* 0 for containers and TTL nodes, too. */
+static int64_t owning_session(const struct core *c, const struct znode *n)
 {
     struct zk_stat stat;
 
-    if (c->overlay.closing.len == 0)
-        return false;
-    znode_stat(c->tree, n, &stat); /* names no owner for containers and TTL nodes */
-    return stat.ephemeral_owner != 0 && u64map_get(&c->overlay.closing, (uint64_t)stat.ephemeral_owner);
+    znode_stat(c->tree, n, &stat);
+    return stat.ephemeral_owner;
+}
+
+/* The closeSession in flight that deletes n, or NULL. */
+static const struct pending_txn *closed_by(const struct core *c, const struct znode *n)
+{
+    int64_t owner = c->overlay.closing.len > 0 ? owning_session(c, n) : 0;
+
+    return owner != 0 ? u64map_get(&c->overlay.closing, (uint64_t)owner) : NULL;
+}
+
+/* The znode has no record, so nothing else in flight creates or deletes a child of it. */
+static void view_drop_closed_children(const struct core *c, struct view *v)
+{
+    for (const struct znode *n = znode_first_child(v->node); n; n = znode_next_sibling(n)) {
+        const struct pending_txn *close = closed_by(c, n);
+
+        if (close) {
+            v->child_count--;
+            v->stat.pzxid = MAX(v->stat.pzxid, close->zxid);
+        }
+    }
 }
 
 bool view_find(const struct core *c, struct jstr path, struct view *v)
@@ -121,11 +142,13 @@ bool view_find_node(const struct core *c, struct jstr path, const struct znode *
     }
     if (!n)
         n = tree_find(c->tree, path);
-    if (!n || overlay_owner_closes(c, n))
+    if (!n || closed_by(c, n))
         return false;
     v->node = n;
     znode_stat_persisted(v->node, &v->stat);
     v->child_count = znode_child_count(v->node);
+    if (c->overlay.closing.len > 0 && v->child_count <= FEW_CHILDREN)
+        view_drop_closed_children(c, v);
     return true;
 }
 
@@ -216,7 +239,7 @@ static struct overlay_change *change_new(struct overlay *o, const struct view *v
     } else {
         *at = ch;
         if (++o->len > o->cap)
-            overlay_grow(o);
+            overlay_resize(o, o->cap * 2);
     }
     VEC_PUSH(&o->journal, ch);
     return ch;
@@ -295,9 +318,29 @@ void overlay_forget_ephemeral(struct core *c, const struct view *v)
         c->overlay.digest -= tree_digest_of(znode_body_crc(c->tree, v->node, v->path), &v->stat);
 }
 
-void overlay_close_session(struct core *c, int64_t session_id)
+bool overlay_forget_child(struct core *c, const struct pending_txn *close, const struct znode *n, struct jstr parent)
 {
-    (void)u64map_set(&c->overlay.closing, (uint64_t)session_id, c);
+    struct view v;
+
+    if (znode_child_count(znode_parent(n)) > FEW_CHILDREN || !view_find_node(c, parent, znode_parent(n), &v) ||
+        v.change)
+        return false;
+    while ((n = znode_next_sibling(n)))
+        if (owning_session(c, n) == close->session_id)
+            return true; /* the digest changes once, for the last of them */
+    if (c->cfg.no_digest || !tree_digest_covers(parent))
+        return true;
+    uint32_t body_crc = znode_body_crc(c->tree, v.node, parent);
+    c->overlay.digest -= tree_digest_of(body_crc, &v.stat);
+    v.stat.pzxid = close->zxid;
+    c->overlay.digest += tree_digest_of(body_crc, &v.stat);
+    return true;
+}
+
+void overlay_close_session(struct core *c, struct pending_txn *close)
+{
+    if (!u64map_get(&c->overlay.closing, (uint64_t)close->session_id)) /* a repetition deletes nothing */
+        (void)u64map_set(&c->overlay.closing, (uint64_t)close->session_id, close);
 }
 
 void overlay_drop(struct core *c, const struct pending_txn *applied)
@@ -309,11 +352,15 @@ void overlay_drop(struct core *c, const struct pending_txn *applied)
     while (!list_empty(&o->fifo)) {
         struct overlay_change *ch = CONTAINER_OF(o->fifo.next, struct overlay_change, fifo);
         if (ch->zxid > applied->zxid)
-            return;
+            break;
         struct overlay_change **at = overlay_slot_of(o, ch);
         ASSERT(*at == ch);
         *at = ch->chain;
         o->len--;
         change_free(ch);
+    }
+    if (o->cap > BUCKETS_KEPT && o->len < BUCKETS_KEPT / 4) {
+        overlay_resize(o, BUCKETS_KEPT);
+        VEC_DONE(&o->journal);
     }
 }

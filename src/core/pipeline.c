@@ -86,7 +86,7 @@ void pipeline_queue(struct core *c, struct pending_txn *p)
     *c->tail = p;
     c->tail = &p->next;
     c->outstanding++;
-    c->outstanding_bytes += p->txn.n;
+    c->outstanding_growth += p->growth;
 }
 
 void pipeline_forget(struct core *c)
@@ -98,7 +98,9 @@ void pipeline_forget(struct core *c)
     }
     c->head = NULL;
     c->tail = &c->head;
-    c->outstanding = c->outstanding_bytes = 0;
+    c->outstanding = 0;
+    c->outstanding_growth = 0;
+    reserve_forget(&c->reserve);
 }
 
 /* The counter must never reach into the epoch's bits (ZOOKEEPER-1277). */
@@ -111,6 +113,10 @@ bool pipeline_full(const struct core *c)
 void pipeline_append(struct core *c, struct pending_txn *p)
 {
     ASSERT(p->zxid == c->last_proposed);
+    if (p->txn.cap > p->txn.n + p->txn.n / 8 + POOLED_TXN_CAP) { /* it was refused, or the buffer has doubled */
+        p->txn.p = x_realloc(p->txn.p, p->txn.n);
+        p->txn.cap = p->txn.n;
+    }
     pipeline_queue(c, p);
     struct core_effect *e = effect_add(c, c->role == CORE_LEADER ? CORE_PROPOSE : CORE_APPEND, 0);
     e->zxid = p->zxid;
@@ -386,7 +392,7 @@ static void tell_ephemeral(void *data, const struct znode *n)
     struct core *c = data;
     struct zk_stat_persisted st;
     znode_stat_persisted(n, &st);
-    c->cfg.ephemeral_gone(c->cfg.ephemeral_gone_data, st.ephemeral_owner, znode_path(n, &c->apply_arena));
+    c->cfg.ephemeral_gone(c->cfg.ephemeral_gone_data, st.ephemeral_owner, scratch_path(c, n));
 }
 
 static void pipeline_apply_one(struct core *c, struct pending_txn *p)
@@ -429,7 +435,7 @@ void core_apply(struct core *c, uint32_t max_txns)
         if (!c->head)
             c->tail = &c->head;
         c->outstanding--;
-        c->outstanding_bytes -= p->txn.n;
+        c->outstanding_growth -= p->growth;
         pipeline_apply_one(c, p);
         pending_unref(p);
     }

@@ -6,14 +6,16 @@
  * Source: PrepRequestProcessor.pRequest2Txn (3.9). */
 #include "base/str.h"
 #include "core_internal.h"
+#include "tree/memory.h"
 
 #include <stdio.h>
 
-enum { SMALL_GROWTH = 1024 }; /* bytes of one node: see check_memory */
+enum { SMALL_GROWTH = 1024 }; /* bytes; an update that adds less is GROWTH_URGENT */
 
 static unsigned core_acl_schemes(const struct core *c)
 {
-    return (c->cfg.sasl_acls ? ACL_SASL : 0) | (c->cfg.x509_acls ? ACL_X509 : 0);
+    return (c->cfg.sasl_acls ? ACL_SASL : 0) | (c->cfg.x509_acls ? ACL_X509 : 0) |
+           (c->cfg.no_digest_acls ? ACL_NO_DIGEST : 0);
 }
 
 bool op_decode(struct rd *r, struct arena *a, int32_t type, struct core_op *op)
@@ -171,9 +173,9 @@ static bool path_is_special(struct jstr path)
     return false;
 }
 
-/* Flags and TTL. Two requests that the reference lets through and then regrets are refused: a plain
- * create with the container flag (which upsets its digest) and a TTL create without a TTL (which
- * stops it at apply, and again at each restart). */
+/* Flags and TTL. The opcode alone decides what is created: a plain create with the container flag makes a
+ * persistent znode, and clients rely on that. A TTL create without a TTL is refused, because it stops Apache
+ * ZooKeeper at apply, and again at each restart. */
 static int32_t check_create_mode(const struct prep *pr, const struct core_op *op)
 {
     bool ttl_flag = zk_flag_is_ttl(op->flags);
@@ -191,7 +193,7 @@ static int32_t check_create_mode(const struct prep *pr, const struct core_op *op
     default:
         if (ttl_flag)
             return pr->c->cfg.extended_types ? ZK_BADARGUMENTS : ZK_UNIMPLEMENTED;
-        return op->flags == ZK_CONTAINER ? ZK_BADARGUMENTS : ZK_OK;
+        return ZK_OK;
     }
 }
 
@@ -203,20 +205,35 @@ int32_t prep_check_size(const struct prep *pr)
     return w->rc != 0 || (max != 0 && w->n + TXN_DIGEST_LEN > max) ? ZK_MARSHALLINGERROR : ZK_OK;
 }
 
-/* Beyond the limit, the kernel would soon kill the server, and at the next start again. What a change
- * adds is about as long as its transaction. An eighth more is for what programs need to go on while
- * somebody makes room: ephemeral nodes, which go with their sessions; small changes of data that is
- * there; and ACLs, without which nobody may be able to delete. The error is one that every client
- * library knows. */
-static int32_t check_memory(const struct prep *pr, bool urgent)
-{
-    struct core *c = pr->c;
-    uint64_t max = c->cfg.memory_max;
+/* ---- the memory that a change adds ---- */
 
-    if (max == 0 || tree_memory(c->tree) + c->outstanding_bytes + pr->p->txn.n <= max + (urgent ? max / 8 : 0))
-        return ZK_OK;
-    c->refused_for_memory++;
-    return ZK_SYSTEMERROR;
+static int64_t znode_memory(const struct prep *pr, struct jstr path, struct jbuf data)
+{
+    int32_t name_len = 0;
+
+    while (name_len < path.n && path.p[path.n - 1 - name_len] != '/')
+        name_len++;
+    return tree_znode_memory(pr->c->tree, name_len, data.p ? data.n : 0);
+}
+
+/* The ACL that it replaces earns no credit: a write in flight may give that one to another znode. */
+static int64_t new_acl_memory(const struct prep *pr, size_t off, size_t len)
+{
+    return tree_new_acl_memory(pr->c->tree, buf_of(pr->p->txn.p + off, len));
+}
+
+static int64_t extension_memory(const struct view *v)
+{
+    return v->stat.ephemeral_owner == 0 && v->stat.cversion == 0 && v->stat.aversion == 0 ? TREE_EXTENSION_BYTES : 0;
+}
+
+static enum growth_kind create_kind(const struct core_op *op)
+{
+    if (zk_flag_is_ephemeral(op->flags))
+        return GROWTH_URGENT;
+    if (zk_flag_is_sequential(op->flags) || (op->data.p && op->data.n > 0))
+        return GROWTH_DATA;
+    return op->type == ZK_OP_CREATE_CONTAINER ? GROWTH_CONTAINER : GROWTH_PARENT;
 }
 
 /* ---- what a change does to the parent ---- */
@@ -261,7 +278,8 @@ static void node_goes(struct prep *pr, const struct view *v)
 {
     quota_loses_node(pr, v);
     struct overlay_change *ch = change_edit(pr->c, pr->p->zxid, v);
-    ch->deleted = true;
+    ch->deleted = ch->was_deleted = true;
+    ch->growth = 0;
     change_set_data(ch, NULL, 0, 0);
     change_set_acl(ch, NULL, 0, 0);
     change_seal(pr->c, ch);
@@ -293,8 +311,8 @@ static int64_t create_owner(const struct prep *pr, const struct core_op *op)
     }
 }
 
-static void create_record(struct prep *pr, const struct core_op *op, const struct view *node, size_t data_off,
-                          size_t acl_off, size_t acl_len)
+static struct overlay_change *create_record(struct prep *pr, const struct core_op *op, const struct view *node,
+                                            size_t data_off, size_t acl_off, size_t acl_len)
 {
     struct pending_txn *p = pr->p;
     struct overlay_change *ch = change_edit(pr->c, p->zxid, node);
@@ -309,6 +327,8 @@ static void create_record(struct prep *pr, const struct core_op *op, const struc
     change_set_data(ch, p, data_off, op->data.p ? op->data.n : -1);
     change_set_acl(ch, p, acl_off, acl_len);
     change_seal(pr->c, ch);
+    ch->created_as = (uint8_t)create_kind(op);
+    return ch;
 }
 
 /* Writes the txn's body and records what it does. */
@@ -328,12 +348,16 @@ static int32_t create_write(struct prep *pr, const struct core_op *op, struct ja
     wr_i32(w, parent_cversion);
     if (op->type == ZK_OP_CREATE_TTL)
         wr_i64(w, op->ttl);
-    int32_t err;
-    if ((err = prep_check_size(pr)) || (err = check_memory(pr, zk_flag_is_ephemeral(op->flags))))
+    int32_t err = prep_check_size(pr);
+    if (err)
+        return err;
+    int64_t memory = znode_memory(pr, node->path, op->data) + TREE_INDEX_BYTES + extension_memory(parent) +
+                     (create_owner(pr, op) != 0 ? TREE_EXTENSION_BYTES : 0) + new_acl_memory(pr, acl_off, acl_len);
+    if ((err = reserve_check(pr, create_kind(op), node->path, memory)))
         return err;
     quota_count(pr, node->path, (struct quota_use){ 1, op->data.p ? op->data.n : 0 });
     parent_gains_child(pr, parent);
-    create_record(pr, op, node, data_off, acl_off, acl_len);
+    create_record(pr, op, node, data_off, acl_off, acl_len)->growth = memory;
     return ZK_OK;
 }
 
@@ -422,10 +446,13 @@ static int32_t prep_set_data(struct prep *pr, const struct core_op *op)
     jute_write_buf(w, op->data);
     int32_t version = next_version(node.stat.version);
     wr_i32(w, version);
-    if ((err = prep_check_size(pr)) || (growth > 0 && (err = check_memory(pr, growth < SMALL_GROWTH))))
+    int64_t memory = growth != 0 ? znode_memory(pr, op->path, op->data) - znode_memory(pr, op->path, old) : 0;
+    if ((err = prep_check_size(pr)) ||
+        (err = reserve_check(pr, growth < SMALL_GROWTH ? GROWTH_URGENT : GROWTH_DATA, op->path, memory)))
         return err;
     quota_count(pr, op->path, (struct quota_use){ 0, growth });
     struct overlay_change *ch = change_edit(pr->c, pr->p->zxid, &node);
+    ch->growth += memory;
     ch->stat.version = version;
     ch->stat.mzxid = pr->p->zxid;
     ch->stat.mtime = pr->p->time_ms;
@@ -453,9 +480,13 @@ static int32_t prep_set_acl(struct prep *pr, const struct core_op *op)
     size_t acl_len = w->n - acl_off;
     int32_t version = next_version(node.stat.aversion);
     wr_i32(w, version);
-    if ((err = prep_check_size(pr)) || (err = check_memory(pr, true)))
+    if ((err = prep_check_size(pr)))
+        return err;
+    int64_t memory = new_acl_memory(pr, acl_off, acl_len) + extension_memory(&node);
+    if ((err = reserve_check(pr, GROWTH_URGENT, op->path, memory)))
         return err;
     struct overlay_change *ch = change_edit(pr->c, pr->p->zxid, &node);
+    ch->growth += memory;
     ch->stat.aversion = version;
     change_set_acl(ch, pr->p, acl_off, acl_len);
     change_seal(pr->c, ch);
@@ -498,22 +529,32 @@ int32_t prep_op(struct prep *pr, const struct core_op *op)
 
 struct close_walk {
     struct prep *pr;
-    int32_t listed;     /* paths in the txn */
-    struct jstr parent; /* of the latest ephemerals, which are usually siblings */
-    int32_t lost;       /* children of that parent that are not recorded yet */
+    int32_t listed;   /* paths in the txn */
+    struct wr parent; /* the path above the latest ephemerals, which are usually siblings */
+    int32_t lost;     /* children of that parent that are not recorded yet */
 };
 
 static void close_settle_parent(struct close_walk *cw)
 {
     struct view parent;
-    if (cw->lost > 0 && view_find(cw->pr->c, cw->parent, &parent))
+    if (cw->lost > 0 && view_find(cw->pr->c, jstr_n((const char *)cw->parent.p, cw->parent.n), &parent))
         parent_loses_children(cw->pr, &parent, cw->lost);
     cw->lost = 0;
 }
 
+static void close_count_child(struct close_walk *cw, struct jstr parent)
+{
+    if (!buf_eq(buf_of(parent.p, (size_t)parent.n), buf_of(cw->parent.p, cw->parent.n))) {
+        close_settle_parent(cw);
+        wr_reset(&cw->parent);
+        wr_bytes(&cw->parent, parent.p, (size_t)parent.n);
+    }
+    cw->lost++;
+}
+
 /* Applying deletes what the session still owns, listed or not, so a list that would make the txn
- * too large for the log's reader is simply cut. The path of v must last as long as the walk. */
-static void close_ephemeral(struct close_walk *cw, const struct view *v)
+ * too large for the log's reader is simply cut. stored: the tree's znode, or NULL. */
+static void close_ephemeral(struct close_walk *cw, const struct view *v, const struct znode *stored)
 {
     struct prep *pr = cw->pr;
     struct jstr parent = path_parent(v->path);
@@ -523,15 +564,14 @@ static void close_ephemeral(struct close_walk *cw, const struct view *v)
         jute_write_str(&pr->p->txn, v->path);
         cw->listed++;
     }
-    if (!jstr_eq(parent, cw->parent))
-        close_settle_parent(cw);
-    cw->parent = parent;
-    cw->lost++;
+    if (!stored || !overlay_forget_child(pr->c, pr->p, stored, parent))
+        close_count_child(cw, parent);
     if (v->change) {
         node_goes(pr, v);
         return;
     }
     quota_loses_node(pr, v);
+    reserve_refund(&pr->c->reserve, v->hash, INT64_MAX);
     overlay_forget_ephemeral(pr->c, v);
 }
 
@@ -540,8 +580,8 @@ static void close_committed(void *data, const struct znode *n)
 {
     struct close_walk *cw = data;
     struct view v;
-    if (view_find_node(cw->pr->c, znode_path(n, cw->pr->a), n, &v) && v.stat.ephemeral_owner == cw->pr->p->session_id)
-        close_ephemeral(cw, &v);
+    if (view_find_node(cw->pr->c, scratch_path(cw->pr->c, n), n, &v) && v.stat.ephemeral_owner == cw->pr->p->session_id)
+        close_ephemeral(cw, &v, n);
 }
 
 /* Ephemerals that only what is under way creates. The list keeps their old changes until overlay_commit. */
@@ -552,14 +592,14 @@ static void close_pending(struct close_walk *cw, const struct core_session *s)
         const struct overlay_change *ch = CONTAINER_OF(it, struct overlay_change, owned);
         struct view v;
         if (view_find(cw->pr->c, jstr_n(ch->path, (size_t)ch->path_len), &v)) /* else close_committed had it */
-            close_ephemeral(cw, &v);
+            close_ephemeral(cw, &v, NULL);
     }
 }
 
 /* Lists the session's ephemerals in the txn. */
 static int32_t prep_close_session(struct prep *pr)
 {
-    struct close_walk cw = { .pr = pr };
+    struct close_walk cw = { .pr = pr, .parent = wr_init(0) };
     size_t count_at = pr->p->txn.n;
 
     wr_i32(&pr->p->txn, 0);
@@ -567,7 +607,8 @@ static int32_t prep_close_session(struct prep *pr)
     if (pr->session)
         close_pending(&cw, pr->session);
     close_settle_parent(&cw);
-    overlay_close_session(pr->c, pr->p->session_id);
+    wr_done(&cw.parent);
+    overlay_close_session(pr->c, pr->p);
     wr_patch_u32(&pr->p->txn, count_at, (uint32_t)cw.listed);
     if (pr->session)
         core_session_set_closing(pr->c, pr->session);
@@ -712,6 +753,7 @@ static void prep_end(struct prep *pr, int32_t err)
         wr_patch_u32(&p->txn, TXN_TYPE_OFFSET, (uint32_t)ZK_OP_ERROR);
         wr_i32(&p->txn, err);
     } else {
+        reserve_settle(pr);
         overlay_commit(pr->c);
     }
     p->body_len = p->txn.n - TXN_HEADER_LEN;

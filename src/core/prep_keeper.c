@@ -49,7 +49,7 @@ static int32_t prep_create_if_not_exists(struct prep *pr, const struct core_op *
 {
     struct view v;
 
-    if (zk_flag_is_sequential(op->flags))
+    if (zk_flag_is_sequential(op->flags) || op->flags == ZK_CONTAINER)
         return ZK_BADARGUMENTS;
     int32_t err = step_as(pr, op, ZK_OP_CREATE);
     if (err == ZK_NODEEXISTS || (err == ZK_NOAUTH && view_find(pr->c, op->path, &v)))

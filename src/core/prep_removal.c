@@ -27,7 +27,7 @@ struct subtree_removal {
     uint64_t children; /* that those znodes have together */
 };
 
-/* v->path must outlive the removal. The ACL comes first, or the limit would reveal the number of children. */
+/* The ACL comes first, or the limit would reveal the number of children. */
 static int32_t removal_add(struct subtree_removal *rm, const struct view *v)
 {
     int32_t err = prep_check_acl(rm->pr, v, ZK_PERM_DELETE);
@@ -38,7 +38,7 @@ static int32_t removal_add(struct subtree_removal *rm, const struct view *v)
     rm->children += (uint64_t)v->child_count;
     if (rm->children >= rm->limit || (rm->bytes_max != 0 && rm->bytes > rm->bytes_max))
         return ZK_NOTEMPTY;
-    VEC_PUSH(&rm->paths, v->path);
+    VEC_PUSH(&rm->paths, jstr_n(arena_memdup(rm->pr->a, v->path.p, (size_t)v->path.n), (size_t)v->path.n));
     return ZK_OK;
 }
 
@@ -48,11 +48,11 @@ static int32_t removal_add_stored_children(struct subtree_removal *rm, struct js
     const struct znode *parent = tree_find(pr->c->tree, path);
 
     for (const struct znode *n = parent ? znode_first_child(parent) : NULL; n; n = znode_next_sibling(n)) {
-        struct jstr child = znode_path(n, pr->a);
+        struct jstr child = scratch_path(pr->c, n);
         struct view v;
         int32_t err;
 
-        pr->remove_visits += 1 + (uint64_t)child.n / 64; /* this also bounds the memory for deleted ones */
+        pr->remove_visits += 1 + (uint64_t)child.n / 64;
         if (pr->remove_visits > REMOVE_VISITS_MAX)
             return ZK_NOTEMPTY;
         if (view_find(pr->c, child, &v) && (err = removal_add(rm, &v)))
@@ -83,7 +83,6 @@ static int32_t removal_add_pending(struct subtree_removal *rm, struct jstr top)
 
         if (!is_below(path, top) || !view_find(pr->c, path, &v) || v.change != ch || tree_find(pr->c->tree, path))
             continue;
-        v.path.p = arena_memdup(pr->a, path.p, (size_t)path.n);
         if ((err = removal_add(rm, &v)))
             return err;
     }
@@ -216,7 +215,7 @@ static int32_t removal_add_leaves(struct subtree_removal *rm, const struct check
         VEC_PUSH(&next, znode_next_sibling(n));
         if (next.len < min_depth && !znode_first_child(n))
             continue;
-        struct jstr path = znode_path(n, pr->a);
+        struct jstr path = scratch_path(pr->c, n);
         pr->remove_visits += 1 + (uint64_t)path.n / 64;
         if (pr->remove_visits > REMOVE_VISITS_MAX || rm->paths.len == rm->limit) {
             err = ZK_NOTEMPTY;

@@ -56,13 +56,17 @@ struct batch_slice {
     uint64_t work;
 };
 
+void read_batch_set_slice(struct read_batch *b, uint32_t bytes)
+{
+    b->req.slice_bytes = bytes > 0 ? bytes : SLICE_BYTES;
+}
+
 struct read_batch *read_batch_new(const struct read_batch_request *req)
 {
     struct read_batch *b = x_calloc(1, sizeof(*b));
 
     b->req = *req;
-    if (req->slice_bytes == 0)
-        b->req.slice_bytes = SLICE_BYTES;
+    read_batch_set_slice(b, req->slice_bytes);
     b->steps.input_left = req->body_len;
     return b;
 }
@@ -81,6 +85,11 @@ void read_batch_free(struct read_batch *b)
 size_t read_batch_memory(const struct read_batch *b)
 {
     return b->steps.packed.n + b->steps.path.cap + b->child.path.cap + (b->view ? tree_view_memory(b->view) : 0);
+}
+
+size_t read_batch_copies(const struct read_batch *b)
+{
+    return b->view ? tree_view_copies(b->view) : 0;
 }
 
 size_t read_batch_take(struct read_batch *b, struct buf input)
@@ -513,5 +522,5 @@ void read_batch_run(struct read_batch *b, const struct read_context *ctx, struct
     else if (b->phase == BATCH_WRITING)
         batch_write_reply(&s);
     if (b->phase == BATCH_MEASURING || b->phase == BATCH_WRITING)
-        tree_view_hold(b->view, ctx->copies_max, b->sets_watches ? ctx->watches : NULL);
+        tree_view_hold(b->view, ctx->copies_max, b->sets_watches && b->phase == BATCH_MEASURING ? ctx->watches : NULL);
 }

@@ -310,11 +310,11 @@ static enum request_route read_queue_offer_read(struct read_queue *rq, const str
                                                 const struct client_load *load, const struct read_context *ctx,
                                                 uint32_t *ret_reserved)
 {
-    if (rq->over_budget || load->unsent > CLIENT_OUT_SOFT || load->short_of_memory ||
-        rq->count >= CLIENT_OUTSTANDING_MAX)
+    if (rq->over_budget || load->unsent > CLIENT_OUT_SOFT || rq->count >= CLIENT_OUTSTANDING_MAX)
         return ROUTE_WAIT;
     size_t reply = reply_size_expected(rq, q, ctx);
-    if (reply > CLIENT_OUT_SOFT || rq->reserved + reply + q->body.n > CLIENT_OUT_SOFT) {
+    if (reply > CLIENT_OUT_SOFT || rq->reserved + reply + q->body.n > CLIENT_OUT_SOFT ||
+        (load->read_max > 0 && reply + q->body.n > load->read_max)) {
         rq->over_budget = true; /* so that a long list is measured only once */
         return ROUTE_WAIT;
     }

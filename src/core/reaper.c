@@ -62,7 +62,7 @@ static bool still_due(const struct core *c, const struct view *v)
 static void reaper_collect(void *data, const struct znode *n)
 {
     struct core *c = data;
-    struct jstr path = znode_path(n, &c->prep_arena);
+    struct jstr path = scratch_path(c, n);
     struct view v;
 
     if (view_find(c, path, &v) && still_due(c, &v))
@@ -90,11 +90,9 @@ void reaper_tick(struct core *c)
         r->scanning = true;
         tree_reap_begin(c->tree);
     }
-    if (r->queue.len == 0 && r->scanning) {
-        arena_reset(&c->prep_arena);
+    if (r->queue.len == 0 && r->scanning)
         r->scanning =
             tree_reap_step(c->tree, REAPER_SLICE, c->wall_ms, c->cfg.container_max_never_used_ms, reaper_collect, c);
-    }
     while (r->queue.len > 0 && r->next_delete_ms <= c->now_ms) {
         char *path = r->queue.items[--r->queue.len];
         reap_path(c, jstr_of(path));

@@ -11,6 +11,8 @@
 
 #include "base/scan.h"
 
+enum { SHORT_LIST_BYTES = 8 << 10 }; /* of a session's ephemeral paths: see expiry_waits */
+
 int32_t session_timeout_clamp(int32_t requested_ms, int32_t min_ms, int32_t max_ms)
 {
     return MIN(MAX(requested_ms, min_ms), max_ms);
@@ -48,8 +50,27 @@ static int64_t sessions_now(const struct core *c)
     return c->now_ms - c->sessions.lag_ms;
 }
 
+static bool lists_are_in_flight(const struct core *c)
+{
+    return c->head && c->head->zxid <= c->sessions.listed_zxid;
+}
+
+/* The sessions of a crashed program expire in one tick, and each may list 1 MiB of paths. So those with long lists
+ * expire in batches, each after the one before is applied. Other sessions never wait. */
+static bool expiry_waits(const struct core *c)
+{
+    return lists_are_in_flight(c) && c->cfg.memory_max != 0 && c->sessions.listed_bytes > c->cfg.memory_max / 64;
+}
+
+static bool overdue_may_expire(const struct core *c)
+{
+    return !list_empty(&c->sessions.overdue) && !c->sessions.held && !expiry_waits(c);
+}
+
 int64_t sessions_next_wake(const struct core *c)
 {
+    if (overdue_may_expire(c))
+        return c->now_ms;
     return c->sessions.held ? INT64_MAX : c->sessions.next_expiry_ms + c->sessions.lag_ms;
 }
 
@@ -130,6 +151,8 @@ static void sessions_begin(struct core *c)
     for (size_t i = 0; i < SESSION_RING; i++)
         list_init(&ss->ring[i]);
     list_init(&ss->touched);
+    list_init(&ss->overdue);
+    ss->listed_zxid = 0;
     ended_forget(ss, INT64_MAX);
     ss->live = ss->local = 0;
     ss->ticked_ms = c->now_ms;
@@ -379,6 +402,31 @@ void sessions_advance(struct core *c)
         ss->lag_ms += late;
 }
 
+static void session_expire(struct core *c, struct core_session *s)
+{
+    s->expired = true;
+    if (s->local)
+        local_session_expire(c, s);
+    else
+        submit_close_session(c, s);
+}
+
+static void overdue_expire(struct core *c)
+{
+    struct sessions *ss = &c->sessions;
+
+    while (overdue_may_expire(c)) {
+        struct core_session *s = CONTAINER_OF(ss->overdue.next, struct core_session, bucket);
+
+        if (!lists_are_in_flight(c))
+            ss->listed_bytes = 0;
+        ss->listed_bytes += tree_ephemeral_list_bytes(c->tree, s->id, c->cfg.max_txn);
+        list_remove(&s->bucket);
+        session_expire(c, s);
+        ss->listed_zxid = c->last_proposed;
+    }
+}
+
 /* Closing unlinks from the bucket, and only from there: the walk is safe. */
 void sessions_expire(struct core *c)
 {
@@ -391,14 +439,16 @@ void sessions_expire(struct core *c)
             struct core_session *s = CONTAINER_OF(it, struct core_session, bucket);
             if (s->expiry_ms > ss->next_expiry_ms)
                 continue;
-            s->expired = true;
-            if (s->local)
-                local_session_expire(c, s);
-            else
-                submit_close_session(c, s);
+            if (tree_ephemeral_list_bytes(c->tree, s->id, SHORT_LIST_BYTES) < SHORT_LIST_BYTES) {
+                session_expire(c, s);
+                continue;
+            }
+            list_remove(&s->bucket);
+            list_push_back(&ss->overdue, &s->bucket);
         }
         ss->next_expiry_ms += ss->interval_ms;
     }
+    overdue_expire(c);
 }
 
 void core_hold_sessions(struct core *c, bool hold)

@@ -159,7 +159,11 @@ void page_readyz(void *data, const struct http_request *req, struct http_respons
             : !st.active     ? "electing a leader"
             : st.keeps_up    ? "writing"
                              : "behind";
-        char *unknown = unknown_text(p->source), *text = x_asprintf("%s%s", state, unknown);
+        const char *registrations = st.registrations_lost ? "; registrations are unreadable"
+                                    : p->registrations && st.active && st.source_lost
+                                        ? "; registrations are still written"
+                                        : "";
+        char *unknown = unknown_text(p->source), *text = x_asprintf("%s%s%s", state, unknown, registrations);
         ready_line(res, "sync", ready, text);
         free(waiting);
         free(unknown);
@@ -177,9 +181,11 @@ void page_readyz(void *data, const struct http_request *req, struct http_respons
                    : st.in_step     ? "publishing"
                                     : "behind");
     }
-    if (p->dns)
-        reader_ready_line(p, "dns", dns_server_can_forward(p->dns) ? NULL : "no upstream server of --forward works",
-                          true, res);
+    if (p->dns) {
+        char *problem = x_asprintf("no upstream server of %s works", dns_server_forward_flag(p->dns));
+        reader_ready_line(p, "dns", dns_server_can_forward(p->dns) ? NULL : problem, true, res);
+        free(problem);
+    }
     if (p->xds && !p->dns) /* beside DNS, it would repeat that line */
         reader_ready_line(p, "xds", xds_server_problem(p->xds), !xds_server_problem(p->xds), res);
     if (p->netfilter) {
@@ -308,10 +314,12 @@ static const char *command_name(const struct parts *p, const char *path)
 static void command_page(void *data, const struct http_request *req, struct http_response *res)
 {
     const struct parts *p = data;
-    char ip[ADDR_TEXT_MAX] = "", local[ADDR_TEXT_MAX] = "";
+    char ip[ADDR_TEXT_MAX] = "", peer[ADDR_TEXT_MAX] = "", local[ADDR_TEXT_MAX] = "";
 
-    if (req->from)
+    if (req->from) {
         addr_format_ip(req->from, ip);
+        addr_format(req->from, peer);
+    }
     if (req->to)
         addr_format(req->to, local);
     const struct command_request q = {
@@ -323,18 +331,23 @@ static void command_page(void *data, const struct http_request *req, struct http
         .local_address = local,
         .certificates = req->certificates,
         .streaming = req->query(req, "streaming"),
+        .peer_address = peer,
+        .wake = http_stream_wake,
+        .wake_data = res,
     };
-    struct command_snapshot snapshot;
-    res->status = server_command(p->server, &q, &res->body, &snapshot);
-    res->content_type = snapshot.file < 0 ? "application/json" : "application/octet-stream";
-    res->file = snapshot.file;
-    res->file_bytes = snapshot.bytes;
-    if (snapshot.zxid < 0)
+    struct command_result result;
+    res->status = server_command(p->server, &q, &res->body, &result);
+    res->content_type = result.file < 0 ? "application/json" : "application/octet-stream";
+    res->file = result.file;
+    res->file_bytes = result.bytes;
+    if (result.report)
+        res->stream = (struct http_stream){ report_read, report_close, result.report };
+    if (result.zxid < 0)
         return;
     res->headers[0].name = "last_zxid";
     res->headers[1].name = "snapshot_size";
-    (void)snprintf(res->headers[0].value, sizeof(res->headers[0].value), "0x%" PRIx64, (uint64_t)snapshot.zxid);
-    (void)snprintf(res->headers[1].value, sizeof(res->headers[1].value), "%" PRId64, snapshot.bytes); /* both fit */
+    (void)snprintf(res->headers[0].value, sizeof(res->headers[0].value), "0x%" PRIx64, (uint64_t)result.zxid);
+    (void)snprintf(res->headers[1].value, sizeof(res->headers[1].value), "%" PRId64, result.bytes); /* both fit */
 }
 
 static void page_commands(void *data, const struct http_request *req, struct http_response *res)

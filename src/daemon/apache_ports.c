@@ -1,13 +1,11 @@
 /* apache_ports.c - HTTP ports as Apache's configuration file names them; see apache_ports.h. */
 #include "apache_ports.h"
 
-#include <netdb.h>
-#include <stdio.h>
-
 #include "admin.h"
 #include "base/addr.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "config/java_net.h"
 #include "secure/credential_watch.h"
 
 enum { ADMIN_PORT = 8080 };
@@ -15,42 +13,24 @@ enum { ADMIN_PORT = 8080 };
 
 /* ---- one port ---- */
 
-/* IPv4 wins, as it does in Java: "localhost" is 127.0.0.1. */
-static const struct addrinfo *address_to_bind(const struct addrinfo *list)
-{
-    for (const struct addrinfo *a = list; a; a = a->ai_next)
-        if (a->ai_family == AF_INET)
-            return a;
-    return list;
-}
-
 /* Owned. NULL: the host stands for all addresses; "": it has none. */
 static char *single_address_of(const char *host)
 {
-    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
-    struct addrinfo *list = NULL;
+    struct sockaddr_storage at;
     char ip[ADDR_TEXT_MAX] = "";
 
-    if (getaddrinfo(host, NULL, &hints, &list) == 0) {
-        addr_format_ip(address_to_bind(list)->ai_addr, ip);
-        freeaddrinfo(list);
-    }
+    if (java_net_listen_address(host, 0, &at) == 0)
+        addr_format_ip((struct sockaddr *)&at, ip);
     return strcmp(ip, "0.0.0.0") == 0 || strcmp(ip, "::") == 0 ? NULL : x_strdup(ip);
 }
 
 static void apache_port_open(struct apache_port *p, uv_loop_t *loop)
 {
-    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV };
-    struct addrinfo *list = NULL;
-    char port[16];
     int rc = RC_NOTFOUND;
 
-    (void)snprintf(port, sizeof(port), "%d", p->port); /* fits */
-    if (getaddrinfo(p->host, port, &hints, &list) == 0) {
-        const struct addrinfo *at = address_to_bind(list);
-
-        rc = http_server_new(loop, at->ai_addr, at->ai_addrlen, p->routes, &p->server, &p->port);
-        freeaddrinfo(list);
+    if (java_net_listen_address(p->host, (uint16_t)p->port, &p->at) == 0) {
+        addr_settle_like_java(&p->at, java_net_ipv4_only());
+        rc = http_server_new(loop, (struct sockaddr *)&p->at, net_addr_len(&p->at), p->routes, &p->server, &p->port);
     }
     if (rc == 0 && p->tls)
         http_server_use_tls(p->server, p->tls, p->plain_too);

@@ -11,6 +11,7 @@
 struct apache_port {
     const char *name, *key; /* for people; in zoo.cfg */
     const char *host;
+    struct sockaddr_storage at; /* of the host, once the port is open */
     int port;
     const char *path; /* of what is of interest there */
     struct http_route *routes;

@@ -50,13 +50,14 @@ char *daemon_bound_address(const char *listen, int port)
 /* The AdminServer serves all pages of --http-listen, and both default to port 8080. */
 static bool admin_server_covers(const struct apache_port *admin, const struct sockaddr *sa)
 {
-    char ip[ADDR_TEXT_MAX];
+    char ip[ADDR_TEXT_MAX], own[ADDR_TEXT_MAX];
 
     if (!admin->server || (admin->tls && !admin->plain_too) || admin->port != addr_port(sa))
         return false;
     addr_format_ip(sa, ip);
-    return strcmp(admin->host, ip) == 0 ||
-           (strcmp(admin->host, "0.0.0.0") == 0 && (sa->sa_family == AF_INET || addr_is_any6(sa)));
+    addr_format_ip((const struct sockaddr *)&admin->at, own);
+    return strcmp(own, ip) == 0 || strcmp(own, "::") == 0 ||
+           (strcmp(own, "0.0.0.0") == 0 && (sa->sa_family == AF_INET || addr_is_any6(sa)));
 }
 
 int daemon_start_http(struct daemon *d)
@@ -118,7 +119,8 @@ static bool services_known(const struct parts *p)
     if (!table_ready(p->table) || !p->sync)
         return table_ready(p->table);
     sync_stats(p->sync, &st);
-    return st.kinds_synced && st.in_step && table_service_count(p->table) == st.wanted_services;
+    return st.kinds_synced && st.in_step &&
+           table_service_count(p->table) == st.wanted_services + st.registered_services;
 }
 
 static void services_on_settled(uv_timer_t *t)
@@ -234,6 +236,10 @@ static void stop_all(struct daemon *d)
         sync_set_source(p->sync, NULL);
     if (p->source)
         d->closing++, kube_source_close(p->source, daemon_part_closed, d);
+    if (p->registrations) {
+        sync_set_registrations(p->sync, NULL);
+        d->closing++, kube_source_close(p->registrations, daemon_part_closed, d);
+    }
     if (p->publish)
         d->closing++, publish_close(p->publish, daemon_part_closed, d);
     wait_closed(d);

@@ -95,8 +95,48 @@ static int open_api(struct daemon *d, bool pods)
     return rc;
 }
 
+static const char *registrations_namespace(const struct daemon *d)
+{
+    const char *chosen = d->opt->registrations_namespace;
+
+    return !d->opt->registrations ? NULL : chosen ? chosen : PUBLISH_NAMESPACE_DEFAULT;
+}
+
+static int start_registrations(struct daemon *d)
+{
+    struct parts *p = &d->parts;
+    int rc = registrations_source_open(&d->loop, p->client, d->opt->registrations, p->sync, &p->registrations, &d->err);
+
+    sync_set_registrations(p->sync, p->registrations);
+    if (rc < 0)
+        return failure_set(&d->err, rc, "cannot use --registrations: %s", d->err.text);
+    VEC_PUSH(&d->listening,
+             x_asprintf("NAME.%-14s %s", registrations_namespace(d), kube_source_text(p->registrations)));
+    return 0;
+}
+
+/* The default namespace usually has Quoll's own Services. If sync does not list it, a registration could take their names. */
+static bool registrations_are_blind(const struct daemon *d)
+{
+    const struct strs *listed = &d->opt->sync_namespaces;
+    bool blind = d->opt->registrations && !d->opt->registrations_namespace && !d->opt->manifests && listed->len > 0;
+
+    for (size_t i = 0; i < listed->len; i++)
+        blind &= strcmp(listed->items[i], PUBLISH_NAMESPACE_DEFAULT) != 0;
+    return blind;
+}
+
 int daemon_start_sync(struct daemon *d, bool required)
 {
+    if (registrations_are_blind(d))
+        return failure_set(&d->err, RC_INVAL,
+                           "--registrations could take the names of Services that --namespace leaves out: add "
+                           "--namespace " PUBLISH_NAMESPACE_DEFAULT ", or set --registrations-namespace to a namespace "
+                           "that Kubernetes does not use");
+    if (d->opt->registrations && (d->opt->sync_from || (!required && !d->opt->manifests && !have_api(d))))
+        return failure_set(&d->err, RC_INVAL,
+                           "--registrations adds to the Services of --manifests or --kubeconfig: give one of these, or "
+                           "use only quoll sync --from");
     if (!required && !d->opt->manifests && !have_api(d)) {
         log_warn("sync", "sync disabled: give --manifests or --kubeconfig to publish Services");
         return 0;
@@ -124,6 +164,7 @@ int daemon_start_sync(struct daemon *d, bool required)
                                 .format_count = d->opt->formats.len,
                                 .manifests = d->opt->manifests,
                                 .from = d->opt->sync_from,
+                                .registrations_namespace = registrations_namespace(d),
                                 .adopt = d->opt->adopt || d->standalone,
                                 .protect = d->opt->protect,
                                 .certificate = has_auth(d, "x509:"),
@@ -147,7 +188,7 @@ int daemon_start_sync(struct daemon *d, bool required)
                            asked ? "" : "; use --kubeconfig to read a cluster, or --manifests to read files");
     }
     VEC_PUSH(&d->listening, x_asprintf("Services from       %s", kube_source_text(d->parts.source)));
-    return 0;
+    return d->opt->registrations ? start_registrations(d) : 0;
 }
 
 int publish_begin(struct daemon *d)
@@ -243,6 +284,7 @@ int daemon_start_first_table(struct daemon *d)
 
 int daemon_start_dns(struct daemon *d)
 {
+    const struct strs *upstreams = d->opt->forward.len > 0 ? &d->opt->forward : &d->opt->forward_targets;
     struct dns_config cfg = {
         .zones = (const char *const *)d->opt->zones.items,
         .zone_count = d->opt->zones.len,
@@ -253,8 +295,9 @@ int daemon_start_dns(struct daemon *d)
         .namespace_count = d->opt->namespaces.len,
         .pods = pods_mode(d),
         .ignore_empty = d->opt->ignore_empty,
-        .forward = (const char *const *)d->opt->forward.items,
-        .forward_count = d->opt->forward.len,
+        .forward = (const char *const *)upstreams->items,
+        .forward_count = upstreams->len,
+        .targets_only = d->opt->forward.len == 0,
         .loopback = d->loopback,
         .clusters = d->first ? d->parts.table : NULL,
     };

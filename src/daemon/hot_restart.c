@@ -98,8 +98,8 @@ static void on_sighup(uv_signal_t *s, int number)
         daemon_stop(d);
     } else if (h.restarts) {
         reload_maps();
-    } else if (d->parts.dns && d->opt->forward.len > 0) {
-        log_info("main", "received SIGHUP: reloading the files of --forward");
+    } else if (d->parts.dns && d->opt->forward.len + d->opt->forward_targets.len > 0) {
+        log_info("main", "received SIGHUP: reloading the files of %s", dns_server_forward_flag(d->parts.dns));
         dns_server_reload(d->parts.dns);
     } else {
         log_info("main", "ignoring SIGHUP: this process has nothing to reload; restart it to change its settings");

@@ -16,7 +16,7 @@ struct parts {
     struct quoll_client *client;
     bool zk_connected;
     struct sync *sync;
-    struct kube_source *source;
+    struct kube_source *source, *registrations;
     struct publish *publish;
     struct svc_table *table;
     bool needs_all; /* an HTTP client has asked for a Service that no part uses */

@@ -22,6 +22,7 @@ static void choose_client_addresses(struct daemon *d, struct server_config *cfg)
         cfg->listen = x_reallocarray(cfg->listen, d->opt->client_listen.len, sizeof(char *));
         cfg->listen_count = d->opt->client_listen.len;
         cfg->client_port = -1; /* the flag wins */
+        cfg->listen_by_flag = true;
         for (size_t i = 0; i < d->opt->client_listen.len; i++)
             cfg->listen[i] = x_strdup(d->opt->client_listen.items[i]);
     }

@@ -113,10 +113,10 @@ int dynconf_remember(const struct storage_config *disk, int64_t my_sid, enum mem
     int rc = 0;
 
     ASSERT(state != MEMORY_UNKNOWN);
-    wr_printf(
-        &w,
-        "# Kept by the server. What it knows of its ensemble; newer than zoo.cfg after members have changed.\nme=%lld\nhistory=%s\n",
-        (long long)my_sid, memory_names[state]);
+    wr_text(&w,
+            "# Kept by the server. What it knows of its ensemble; newer than zoo.cfg after members have changed.\n");
+    wr_printf(&w, "%sme=%lld\nhistory=%s\n", known->old_addresses ? "" : "addresses=java\n", (long long)my_sid,
+              memory_names[state]);
     known_text(&w, known);
     dynconf_text(&w, members, true);
     wr_text(&w, "\n");
@@ -190,9 +190,11 @@ static int memory_parse(struct buf text, struct dynconf_memory *ret, struct fail
     bool complete = false; /* the version follows the servers; with some of those missing, fewer voters would do */
     int rc = 0;
 
+    ret->known.old_addresses = true;
     while (rc == 0 && (rc = properties_next(&in)) > 0) {
         const char *key = wr_cstr(&in.key), *value = wr_cstr(&in.value);
 
+        ret->known.old_addresses &= strcmp(key, "addresses") != 0;
         complete |= strcmp(key, "version") == 0;
         rc = memory_set(ret, &sid, key, value);
         if (rc == RC_NOTFOUND)

@@ -1,8 +1,9 @@
 /* feed.c - the table's feed: a cache of <root>/<cluster>, whose differences become puts and
  * removes. A table of several clusters has a cache for each. They hold only what the reader needs (needs.h).
  *
- * Puts always apply. A removal applies only while the cluster's registry is known to be complete; otherwise it is
- * deferred until then. So a ZooKeeper that comes back empty takes nothing from the table. */
+ * A removal applies only while the cluster's registry is known to be usable; otherwise it waits for a complete one.
+ * So a ZooKeeper that comes back empty takes nothing from the table. After the loss of the session, the registry may
+ * be a restored backup. Its older znodes are then deferred too, until a sync has confirmed it. */
 #include <uv.h>
 
 #include "base/clock.h"
@@ -33,15 +34,18 @@ struct feed_cluster {
     bool had_leader;   /* a sync has written it, so znodes without .leader are no registry made by hand */
     bool pods_pending; /* its writer has not stored all Pods yet */
     bool told_deferring;
-    bool loading;               /* its cache has not read the current selection yet */
-    bool searching;             /* without .leader, any namespace makes it complete, so all are read */
-    bool resumed;               /* it was complete when the connection was lost, and .leader has not changed since */
-    uint64_t due_round;         /* the cache has shown what was written before .leader at this round */
-    uint64_t mark_round;        /* the cache has passed table_mark at this round, or when it is idle */
-    int64_t due_ms;             /* since when it waits to be judged again; 0: it does not */
-    enum registry_progress now; /* of the registry in ZooKeeper; REGISTRY_INCOMPLETE while that is not known */
+    bool loading;                   /* its cache has not read the current selection yet */
+    bool searching;                 /* without .leader, any namespace makes it complete, so all are read */
+    bool resumed;                   /* it was usable when the connection was lost, and .leader has not changed since */
+    uint64_t due_round;             /* the cache has shown what was written before .leader at this round */
+    uint64_t mark_round;            /* the cache has passed table_mark at this round, or when it is idle */
+    int64_t due_ms;                 /* since when it waits to be judged again; 0: it does not */
+    enum registry_progress now;     /* of the registry in ZooKeeper; REGISTRY_INCOMPLETE while that is not known */
     enum registry_progress reached; /* of what the table has of it */
-    struct strmap deferred;         /* paths that are gone from ZooKeeper and still in the table */
+    struct strmap deferred;         /* paths that are gone from ZooKeeper, or older there than in the table */
+    bool had_candidate;             /* a running sync was seen, so one can be expected to confirm a restore */
+    int64_t session;                /* the last one in which the registry was confirmed */
+    int64_t known_zxid, known_ms;   /* the latest write that was seen until that session ended */
 };
 
 struct table_feed {
@@ -117,12 +121,80 @@ static void feed_apply_deferred(struct feed_cluster *c)
     c->deferred = (struct strmap){ 0 };
     STRMAP_EACH(slot, &deferred)
     {
-        if (c->pods_pending && registry_in_pods(slot->key))
+        const struct quoll_cache_node *node = feed_node(c, slot->key);
+        bool is_removal = !node || (node->data_len == 0 && strchr(slot->key, '/'));
+
+        if (is_removal && (c->now != REGISTRY_COMPLETE || (c->pods_pending && registry_in_pods(slot->key))))
             strmap_set_s(&c->deferred, slot->key, c);
         else
-            feed_table(c, slot->key, feed_node(c, slot->key));
+            feed_table(c, slot->key, node);
     }
     strmap_done(&deferred, NULL);
+}
+
+/* ---- is the registry a restored backup? ---- */
+
+static bool feed_is_unconfirmed(const struct feed_cluster *c)
+{
+    return c->had_candidate && c->reached != REGISTRY_INCOMPLETE && c->session != quoll_session_id(c->feed->client);
+}
+
+/* A restored ensemble may have lower zxids, and a new leader an earlier clock. */
+static bool feed_is_news(const struct feed_cluster *c, const struct quoll_cache_node *node)
+{
+    return node->stat.mzxid > c->known_zxid || node->stat.mtime > c->known_ms;
+}
+
+struct survivor_search {
+    const struct feed_cluster *cluster;
+    bool found;
+};
+
+static void feed_note_survivor(const struct quoll_cache_node *child, void *data)
+{
+    struct survivor_search *s = data;
+
+    s->found |= child->stat.ephemeral_owner != 0 && !feed_is_news(s->cluster, child);
+}
+
+/* A restore ends all sessions, so a sync that has kept its own proves that there was none. */
+static bool feed_sync_confirms(const struct feed_cluster *c)
+{
+    const struct quoll_cache_node *leader = feed_node(c, REGISTRY_LEADER);
+    struct survivor_search survivor = { c };
+
+    if (!leader)
+        return false;
+    quoll_cache_children(c->cache, leader->path, feed_note_survivor, &survivor);
+    return survivor.found ||
+           (feed_is_news(c, leader) && !registry_is_catching_up(buf_of(leader->data, leader->data_len)));
+}
+
+/* A deletion raises the pzxid of the parent. A znode that is only younger than a backup leaves no such trace. */
+static bool feed_was_deleted_since(const struct feed_cluster *c, const char *path)
+{
+    char *full = x_asprintf("%s/%s", c->base, path);
+    const struct quoll_cache_node *above = NULL;
+
+    while (!above && strlen(full) > strlen(c->base)) {
+        *strrchr(full, '/') = '\0';
+        above = quoll_cache_get(c->cache, full);
+    }
+    free(full);
+    return above && above->stat.pzxid > c->known_zxid && above->stat.cversion > above->stat.num_children;
+}
+
+/* Is there a difference that no later write explains? */
+static bool feed_went_back(const struct feed_cluster *c)
+{
+    STRMAP_EACH(slot, &c->deferred)
+    {
+        const struct quoll_cache_node *node = feed_node(c, slot->key);
+
+        if (node ? !feed_is_news(c, node) : !feed_was_deleted_since(c, slot->key))
+            return true;
+    }
+    return false;
 }
 
 /* ---- is the registry complete? ---- */
@@ -145,6 +217,12 @@ static enum registry_progress feed_progress(const struct feed_cluster *c)
     return registry_progress_of(&found);
 }
 
+/* It may be a backup, but it has been read, and it is a whole registry. */
+static bool feed_awaits_only_confirmation(const struct feed_cluster *c)
+{
+    return feed_is_unconfirmed(c) && quoll_cache_stale_ms(c->cache) == 0 && feed_progress(c) != REGISTRY_INCOMPLETE;
+}
+
 static bool feed_pods_pending(const struct feed_cluster *c)
 {
     const struct quoll_cache_node *leader = feed_node(c, REGISTRY_LEADER);
@@ -157,9 +235,10 @@ static void feed_tell_deferring(struct feed_cluster *c)
     bool deferring = c->deferred.len > 0;
 
     if (deferring && !c->told_deferring)
-        feed_log(c, x_asprintf("registry is incomplete: %s has lost znodes; serving the last known state until "
-                               "'quoll sync' has written it again",
-                               c->base));
+        feed_log(c,
+                 x_asprintf("registry is incomplete: %s has lost znodes or changes; serving the last known state until "
+                            "'quoll sync' has written it again",
+                            c->base));
     else if (!deferring && c->told_deferring && c->now == REGISTRY_COMPLETE)
         feed_log(c, x_asprintf("registry is complete again: %s", c->base));
     c->told_deferring = deferring || (c->told_deferring && c->now != REGISTRY_COMPLETE);
@@ -170,11 +249,13 @@ static void feed_judge_cluster(struct feed_cluster *c)
     c->due_ms = 0;
     c->judged = true;
     c->resumed = false;
-    c->now = feed_progress(c);
+    if (!feed_is_unconfirmed(c) || !feed_went_back(c) || feed_sync_confirms(c))
+        c->session = quoll_session_id(c->feed->client);
+    c->now = feed_is_unconfirmed(c) ? REGISTRY_INCOMPLETE : feed_progress(c);
     c->reached = MAX(c->reached, c->now);
     c->pods_pending = feed_pods_pending(c);
     table_set_pods_pending(c->feed->table, c->feed->count == 1 && c->pods_pending);
-    if (c->now == REGISTRY_COMPLETE)
+    if (c->now != REGISTRY_INCOMPLETE)
         feed_apply_deferred(c);
     feed_tell_deferring(c);
 }
@@ -257,7 +338,8 @@ static void feed_note_read(struct table_feed *f)
     if (!f->needs.has_unread || feed_is_loading(f))
         return;
     for (const struct feed_cluster *c = f->clusters; c < f->clusters + f->count; c++) {
-        if (c->judged && (c->now != REGISTRY_INCOMPLETE || c->reached == REGISTRY_INCOMPLETE)) {
+        if (c->judged &&
+            (c->now != REGISTRY_INCOMPLETE || c->reached == REGISTRY_INCOMPLETE || feed_awaits_only_confirmation(c))) {
             needs_note_read(&f->needs);
             schedule(f);
             return;
@@ -318,10 +400,31 @@ static void feed_judge_soon(struct feed_cluster *c)
 /* Does a removal prove that the znode is gone, and not that the registry was lost? */
 static bool feed_trusts_removal(const struct feed_cluster *c, const struct quoll_cache_node *node)
 {
-    if (c->now == REGISTRY_COMPLETE || c->reached == REGISTRY_INCOMPLETE || !cache_selects(c->cache, node->path))
+    if (c->now != REGISTRY_INCOMPLETE || c->reached == REGISTRY_INCOMPLETE || !cache_selects(c->cache, node->path) ||
+        feed_awaits_only_confirmation(c))
         return true;
     const struct quoll_cache_node *leader = c->resumed ? feed_node(c, REGISTRY_LEADER) : NULL;
-    return leader && cache_has_confirmed(c->cache, leader->path);
+    return leader && !feed_is_unconfirmed(c) && cache_has_confirmed(c->cache, leader->path);
+}
+
+/* The table has no later state of a Service that it has never read. */
+static bool feed_is_new_need(const struct feed_cluster *c, const char *path)
+{
+    size_t ns_len = strcspn(path, "/");
+    char *service = x_strndup(path, path[ns_len] ? ns_len + 1 + strcspn(path + ns_len + 1, "/") : ns_len);
+    bool is_new = !needs_has_read(&c->feed->needs, service);
+
+    free(service);
+    return is_new;
+}
+
+static bool feed_trusts_change(const struct feed_cluster *c, enum quoll_cache_change change, const char *path,
+                               const struct quoll_cache_node *node)
+{
+    /* An emptied Service counts as removed. */
+    if (change == QUOLL_CACHE_REMOVED || (node->data_len == 0 && change == QUOLL_CACHE_CHANGED))
+        return feed_trusts_removal(c, node);
+    return !feed_is_unconfirmed(c) || feed_is_news(c, node) || feed_is_new_need(c, path);
 }
 
 static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
@@ -337,6 +440,11 @@ static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, c
         if (!removed)
             position_note_write(&c->feed->position, &node->stat);
     }
+    if (!feed_is_unconfirmed(c)) {
+        c->known_zxid = MAX(c->known_zxid, node->stat.mzxid);
+        c->known_ms = MAX(c->known_ms, node->stat.mtime);
+        c->had_candidate |= path_is_within(path, REGISTRY_LEADER) && node->stat.ephemeral_owner != 0;
+    }
     c->had_leader |= is_leader;
     if (is_leader || (is_base && removed)) {
         /* The registry is being deleted, and the table has followed so far: that is no state to deny names from. */
@@ -347,8 +455,8 @@ static void feed_on_change(quoll_cache *cache, enum quoll_cache_change change, c
         c->due_round = cache_rounds(cache) + MARK_ROUNDS;
     } else if (is_base || path_is_within(path, REGISTRY_LEADER)) {
         return;
-    } else if ((removed || (node->data_len == 0 && change == QUOLL_CACHE_CHANGED)) && !feed_trusts_removal(c, node)) {
-        strmap_set_s(&c->deferred, path, c); /* an emptied Service counts as removed */
+    } else if (!feed_trusts_change(c, change, path, node)) {
+        strmap_set_s(&c->deferred, path, c);
     } else {
         strmap_del_s(&c->deferred, path);
         feed_table(c, path, removed ? NULL : node);
@@ -381,7 +489,7 @@ static void on_stale(quoll_cache *cache, void *data)
     enum quoll_state state = quoll_client_state(c->feed->client);
 
     feed_set_refused(c, state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY);
-    c->resumed |= c->now == REGISTRY_COMPLETE;
+    c->resumed |= c->now != REGISTRY_INCOMPLETE;
     c->now = REGISTRY_INCOMPLETE;
     if (table_stale_ms(c->feed->table) == 0)
         table_set_stale(c->feed->table, clock_mono_ms() - MAX(quoll_cache_stale_ms(cache), 0));

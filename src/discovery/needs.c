@@ -5,12 +5,13 @@
 
 /* ---- of a name ---- */
 
-static void needs_add_meanings(struct strs *paths, const struct resolve_query *q)
+/* most: of its meanings. */
+static void needs_add_meanings(struct strs *paths, const struct resolve_query *q, size_t most)
 {
     char *found[2];
 
     for (size_t i = 0, n = resolve_paths(q, found); i < n; i++) {
-        bool is_new = paths->len < RESOLVE_NEEDS_MAX;
+        bool is_new = i < most && paths->len < RESOLVE_NEEDS_MAX;
 
         for (size_t k = 0; k < paths->len; k++)
             is_new &= strcmp(paths->items[k], found[i]) != 0;
@@ -20,36 +21,62 @@ static void needs_add_meanings(struct strs *paths, const struct resolve_query *q
     }
 }
 
-void resolve_needs(const struct svc_table *t, const struct resolve_query *q, struct strs *paths)
+static const struct svc_entry *entry_of_path(const struct svc_table *t, const char *path)
+{
+    size_t slash = strcspn(path, "/");
+
+    return table_service(t, buf_of(path, slash), buf_str(path + slash + 1));
+}
+
+static void needs_of(const struct svc_table *t, const struct resolve_query *q, size_t meanings, struct strs *paths)
 {
     if (!q->name) {
         strs_add(paths, NEEDS_ALL);
         return;
     }
-    needs_add_meanings(paths, q);
+    needs_add_meanings(paths, q, meanings);
     for (size_t i = 0; t && q->outside && i < paths->len; i++) {
-        const char *path = paths->items[i];
-        size_t slash = strcspn(path, "/");
-        const struct svc_entry *e = table_service(t, buf_of(path, slash), buf_str(path + slash + 1));
+        const struct svc_entry *e = entry_of_path(t, paths->items[i]);
 
         if (e && e->svc->type == SVC_EXTERNAL_NAME && strcasestr(e->svc->external_name, ".svc")) {
             const struct resolve_query link = resolve_alias_query(q, e->svc);
 
-            needs_add_meanings(paths, &link);
+            needs_add_meanings(paths, &link, SIZE_MAX);
         }
     }
 }
 
-bool table_can_resolve(const struct svc_table *t, const struct resolve_query *q)
+void resolve_needs(const struct svc_table *t, const struct resolve_query *q, struct strs *paths)
 {
-    struct strs paths = { 0 };
+    needs_of(t, q, SIZE_MAX, paths);
+}
+
+static bool table_has_read_all(const struct svc_table *t, const struct strs *paths)
+{
     bool all = true;
 
-    resolve_needs(t, q, &paths);
-    for (size_t i = 0; i < paths.len; i++)
-        all &= table_has_read(t, paths.items[i]);
-    strs_done(&paths);
+    for (size_t i = 0; i < paths->len; i++)
+        all &= table_has_read(t, paths->items[i]);
     return all;
+}
+
+bool table_can_resolve(const struct svc_table *t, const struct resolve_query *q)
+{
+    struct strs paths = { 0 }, first = { 0 };
+    struct resolve_result res;
+
+    resolve_needs(t, q, &paths);
+    bool can = table_has_read_all(t, &paths);
+    if (!can && q->name) { /* the second meaning matters only if the first one fails */
+        needs_of(t, q, 1, &first);
+        if (table_has_read_all(t, &first) && resolve(t, q, &res, NULL) == 0) {
+            can = res.entry == entry_of_path(t, first.items[0]);
+            resolve_done(&res);
+        }
+    }
+    strs_done(&paths);
+    strs_done(&first);
+    return can;
 }
 
 /* ---- of a table ---- */

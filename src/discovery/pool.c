@@ -17,15 +17,20 @@ struct pool_place {
     uint64_t hash; /* of its address, beside the others', so that POOL_HASH reads them in one go */
 };
 
+/* The backends of one distance. */
+struct pool_tier {
+    size_t size, ejected;
+};
+
 struct pool {
     struct pool_options options;
     struct VEC(struct pool_place) places; /* backends that can get new connections */
     struct VEC(struct backend *) leaving; /* those that have old ones only */
     struct u64map by_id;                  /* the backends in `places` */
     struct sticky sticky;
-    size_t turn;     /* round robin: the place that is next */
-    size_t ejected;  /* backends in `places` with out_until_ms */
-    size_t farthest; /* distance of a backend in `places`, at most; 0: they are of one cluster */
+    struct VEC(struct pool_tier) tiers; /* of `places`, by distance */
+    size_t turn;                        /* round robin: the place that is next */
+    size_t ejected;                     /* backends in `places` with out_until_ms */
     int64_t returns_ms;
     int64_t now_ms;
     uint64_t last_id, ejections, rng;
@@ -37,6 +42,8 @@ struct pool_wish {
     size_t tried_count;
     size_t distance; /* of the cluster, or POOL_ANYWHERE */
     bool ejected_too;
+    bool proven_only; /* see pool_is_on_probation */
+    bool out_of_turn; /* round robin must not advance, or it would skip the same backends in every round */
 };
 
 /* Not hash_bytes, which differs from process to process: a cache behind several proxies wants that
@@ -70,6 +77,7 @@ void pool_free(struct pool *p)
     }
     VEC_DONE(&p->places);
     VEC_DONE(&p->leaving);
+    VEC_DONE(&p->tiers);
     u64map_done(&p->by_id, NULL);
     sticky_done(&p->sticky);
     free(p);
@@ -93,6 +101,7 @@ static void pool_end_ejection(struct pool *p, struct backend *b)
         return;
     ASSERT(p->ejected > 0);
     p->ejected--;
+    p->tiers.items[b->distance].ejected--;
     b->out_until_ms = 0;
     b->back_ms = p->now_ms;
 }
@@ -125,7 +134,6 @@ static void pool_settle(struct pool *p, struct backend *b)
     if (pool_serves(b)) {
         struct pool_place place = { b, pool_hash(&b->ip, b->port) };
 
-        p->farthest = MAX(p->farthest, b->distance);
         b->at = p->places.len;
         VEC_PUSH(&p->places, place);
         (void)u64map_set(&p->by_id, b->id, b);
@@ -145,7 +153,6 @@ static void pool_update(struct pool *p, struct backend *b, const struct pool_mem
 {
     if (m) {
         b->gone_ms = 0;
-        b->distance = m->distance;
         b->owner = m->owner;
         if (!m->draining)
             b->draining_ms = 0;
@@ -158,8 +165,10 @@ static void pool_update(struct pool *p, struct backend *b, const struct pool_mem
         pool_end_ejection(p, b);
         b->in_a_row = b->ejections = 0;
     }
-    if (m)
+    if (m) {
         b->record = m->record;
+        b->distance = m->distance;
+    }
 }
 
 static struct backend *pool_join(const struct pool_member *m, uint64_t id, int64_t joined_ms)
@@ -211,7 +220,6 @@ static struct backend **pool_gather(struct pool *p, size_t *ret_count)
     for (size_t i = 0; i < n; i++)
         all[i] = i < p->places.len ? p->places.items[i].backend : p->leaving.items[i - p->places.len];
     p->places.len = p->leaving.len = 0;
-    p->farthest = 0;
     *ret_count = n;
     return all;
 }
@@ -242,6 +250,15 @@ void pool_set(struct pool *p, const struct pool_member *members, size_t n, int64
         if (!known[i] && !sorted[i].draining)
             pool_settle(p, pool_join(&sorted[i], ++p->last_id, joined_ms));
     }
+    p->tiers.len = 0;
+    for (size_t i = 0; i < p->places.len; i++) {
+        const struct backend *b = p->places.items[i].backend;
+
+        while (p->tiers.len <= b->distance)
+            VEC_PUSH(&p->tiers, (struct pool_tier){ 0 });
+        p->tiers.items[b->distance].size++;
+        p->tiers.items[b->distance].ejected += b->out_until_ms != 0;
+    }
     free(old);
     free(known);
     free(sorted);
@@ -262,8 +279,16 @@ const struct backend *pool_at(const struct pool *p, size_t i)
 
 /* ---- the choice ---- */
 
+/* Its ejection is just over, and it has not been reached since. A picker reports no success, so this ends with time. */
+static bool pool_is_on_probation(const struct pool *p, const struct backend *b)
+{
+    return b->in_a_row >= POOL_FAILURES_MAX && (b->out_until_ms != 0 || p->now_ms - b->back_ms < POOL_EJECT_MS);
+}
+
 static bool pool_accepts(const struct pool *p, const struct pool_wish *w, const struct backend *b)
 {
+    if (w->proven_only && pool_is_on_probation(p, b))
+        return false;
     if (w->distance != POOL_ANYWHERE && b->distance != w->distance)
         return false;
     if (b->out_until_ms > p->now_ms && !w->ejected_too)
@@ -388,7 +413,7 @@ static struct backend *pool_pick(struct pool *p, const struct pool_wish *w, cons
 {
     switch (p->options.policy) {
     case POOL_ROUND_ROBIN:
-        return pool_pick_next(p, w);
+        return w->out_of_turn ? pool_pick_random(p, w) : pool_pick_next(p, w);
     case POOL_RANDOM:
         return pool_pick_random(p, w);
     case POOL_HASH:
@@ -402,13 +427,43 @@ static struct backend *pool_pick(struct pool *p, const struct pool_wish *w, cons
 static struct backend *pool_pick_nearest(struct pool *p, struct pool_wish *w, const struct ip *client)
 {
     struct backend *b = NULL;
-    size_t first = w->tried_count / POOL_NEAR_TRIES, clusters = p->farthest + 1;
+    size_t first = w->tried_count / POOL_NEAR_TRIES, clusters = p->tiers.len;
 
     for (size_t i = 0; !b && i < clusters; i++) {
         w->distance = (first + i) % clusters;
         b = pool_pick(p, w, client);
     }
     return b;
+}
+
+/* The nearest tier from `from` on that has a backend left or, with `sound`, at least half of them. tiers.len: none. */
+static size_t pool_find_tier(const struct pool *p, size_t from, bool sound)
+{
+    for (; from < p->tiers.len; from++) {
+        const struct pool_tier *t = &p->tiers.items[from];
+
+        if (t->ejected < t->size && (!sound || t->ejected * 2 <= t->size))
+            break;
+    }
+    return from;
+}
+
+/* For a first attempt. A tier keeps as many connections as its remaining backends take at twice their share. */
+static struct backend *pool_pick_within_share(struct pool *p, struct pool_wish w, const struct ip *client)
+{
+    size_t near = pool_find_tier(p, 0, false), sound = pool_find_tier(p, near, true);
+
+    if (near == p->tiers.len)
+        return NULL;
+    w.distance = near;
+    if (sound != near && sound < p->tiers.len) {
+        const struct pool_tier *t = &p->tiers.items[near];
+        uint64_t dice = p->options.policy == POOL_HASH && client->family ? pool_hash(client, 0) : random_u64(&p->rng);
+
+        w.out_of_turn = dice % t->size >= 2 * (t->size - t->ejected);
+        w.distance = w.out_of_turn ? sound : near;
+    }
+    return pool_pick(p, &w, client);
 }
 
 /* The backend that the client had last, if it is still a good one. */
@@ -430,11 +485,18 @@ struct backend *pool_take(struct pool *p, const struct ip *client, const uint64_
     pool_tick(p, now_ms);
     if (p->places.len == 0)
         return NULL;
-    wish.ejected_too = pool_panics(p);
+    if (pool_panics(p)) {
+        wish.ejected_too = tried_count == 0;
+        wish.out_of_turn = wish.proven_only = tried_count > 0; /* the first attempt may have been spent knowingly */
+    }
     if (sticky)
         b = pool_pick_again(p, &wish, client);
     if (!b)
+        b = tried_count ? pool_pick_nearest(p, &wish, client) : pool_pick_within_share(p, wish, client);
+    if (!b && wish.proven_only) {
+        wish.proven_only = false;
         b = pool_pick_nearest(p, &wish, client);
+    }
     if (!b) { /* An ejected one may be back by now, those that were tried are not. */
         wish.ejected_too = true;
         b = pool_pick_nearest(p, &wish, client);
@@ -477,6 +539,7 @@ static void pool_count_failures(struct pool *p, struct backend *b, uint32_t weig
     /* A fifth more or less, so that not all proxies try it again at the same time. */
     b->out_until_ms = p->now_ms + ms * 4 / 5 + (int64_t)random_below(&p->rng, (uint64_t)ms * 2 / 5);
     p->ejected++;
+    p->tiers.items[b->distance].ejected++;
     p->ejections++;
 }
 
@@ -519,7 +582,5 @@ uint64_t pool_ejections(const struct pool *p)
 
 bool pool_panics(const struct pool *p)
 {
-    if (p->options.never_panics)
-        return false;
-    return p->farthest ? p->ejected == p->places.len : p->ejected * 2 > p->places.len;
+    return p->ejected > 0 && pool_find_tier(p, 0, true) == p->tiers.len;
 }

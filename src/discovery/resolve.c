@@ -1,6 +1,8 @@
 /* resolve.c - names to addresses and ports over the service table. */
 #include "discovery/resolve.h"
 
+#include <stdio.h>
+
 #include "base/map.h"
 #include "base/str.h"
 #include "discovery/outside.h"
@@ -12,6 +14,7 @@
 struct parsed {
     char *text;               /* lower case, cut at the dots: what the labels point into */
     const char *port, *proto; /* without the underscore; NULL: not asked for */
+    char suffix[64];          /* the name or number of a port after a colon, in lower case */
     const char *labels[LABELS_MAX];
     size_t count;
     bool has_svc; /* ".svc" was there: the last label is the namespace for sure */
@@ -19,13 +22,14 @@ struct parsed {
 
 static bool zone_known(const struct resolve_query *q, const char *zone)
 {
-    if (q->zone_count == 0)
-        return strcmp(zone, "cluster.local") == 0 || strcmp(zone, "clusterset.local") == 0;
-    for (size_t i = 0; i < q->zone_count; i++) {
-        size_t n = strlen(q->zones[i]);
-        if (n > 0 && q->zones[i][n - 1] == '.')
+    static const char *const defaults[] = { "cluster.local", "clusterset.local", "quoll.internal" };
+    const char *const *zones = q->zone_count ? q->zones : defaults;
+
+    for (size_t i = 0; i < (q->zone_count ? q->zone_count : ARRAY_LEN(defaults)); i++) {
+        size_t n = strlen(zones[i]);
+        if (n > 0 && zones[i][n - 1] == '.')
             n--;
-        if (strlen(zone) == n && strncasecmp(zone, q->zones[i], n) == 0)
+        if (strlen(zone) == n && strncasecmp(zone, zones[i], n) == 0)
             return true;
     }
     return false;
@@ -64,8 +68,15 @@ static bool parse_cut_zone(struct parsed *p, const struct resolve_query *q)
 
 static bool parse_name(struct parsed *p, const struct resolve_query *q)
 {
-    size_t n = strlen(q->name);
+    size_t n = strcspn(q->name, ":");
 
+    if (q->name[n]) {
+        size_t length = (size_t)snprintf(p->suffix, sizeof(p->suffix), "%s", q->name + n + 1);
+
+        str_lower(p->suffix);
+        if (q->name[0] == '_' || length >= sizeof(p->suffix) || !name_is_label(p->suffix, length))
+            return false;
+    }
     if (n > 0 && q->name[n - 1] == '.')
         n--;
     if (!name_is_dns(q->name, n))
@@ -99,7 +110,8 @@ static bool parse_name(struct parsed *p, const struct resolve_query *q)
 
 static bool port_wanted(const struct parsed *p, const char *name, enum svc_proto proto)
 {
-    return !p->port || (name[0] && strcmp(p->port, name) == 0 && strcmp(p->proto, svc_proto_label(proto)) == 0);
+    return !p->port ||
+           ((name[0] || p->suffix[0]) && strcmp(p->port, name) == 0 && strcmp(p->proto, svc_proto_label(proto)) == 0);
 }
 
 static bool service_has_port(const struct parsed *p, const struct svc *s)
@@ -342,7 +354,25 @@ static bool add_aliased(const struct svc_table *t, const struct parsed *p, const
     return port_found;
 }
 
-static int resolve_in(const struct svc_table *t, const struct resolve_query *q, const struct parsed *p,
+/* Makes NAME:PORT a query for that port of the Service. TCP takes precedence. */
+static void select_suffix_port(struct parsed *p, const struct svc *s)
+{
+    p->port = p->suffix;
+    p->proto = svc_proto_label(PROTO_TCP);
+    for (size_t i = 0; i < s->port_count; i++) {
+        const struct svc_port *port = &s->ports[i];
+        char number[8];
+
+        (void)snprintf(number, sizeof(number), "%u", port->port);
+        if ((strcmp(p->suffix, port->name) == 0 || strcmp(p->suffix, number) == 0) &&
+            (p->port == p->suffix || port->proto == PROTO_TCP)) {
+            p->port = port->name;
+            p->proto = svc_proto_label(port->proto);
+        }
+    }
+}
+
+static int resolve_in(const struct svc_table *t, const struct resolve_query *q, struct parsed *p,
                       const struct meaning *m, struct resolve_result *ret, struct failure *err)
 {
     const char *endpoint = m->endpoint, *name = m->name, *ns = m->ns;
@@ -355,6 +385,8 @@ static int resolve_in(const struct svc_table *t, const struct resolve_query *q, 
     if (!res.entry)
         return failure_set(err, RC_NOTFOUND, "no service %s in namespace %s", name, ns);
     const struct svc *s = res.entry->svc;
+    if (p->suffix[0])
+        select_suffix_port(p, s);
     res.chosen = (endpoint || q->endpoints || q->outside) && s->type != SVC_EXTERNAL_NAME;
     if (endpoint) {
         size_t n;
@@ -370,7 +402,8 @@ static int resolve_in(const struct svc_table *t, const struct resolve_query *q, 
     if (!port_found) {
         ret->entry = res.entry;
         resolve_done(&res);
-        return failure_set(err, RC_NOTFOUND, "%s.%s has no port %s/%s", name, ns, p->port, p->proto);
+        return failure_set(err, RC_NOTFOUND, "%s.%s has no port %s/%s", name, ns, p->suffix[0] ? p->suffix : p->port,
+                           p->proto);
     }
     *ret = res;
     return 0;
@@ -399,7 +432,7 @@ int resolve(const struct svc_table *t, const struct resolve_query *q, struct res
         free(p.text);
         return failure_set(
             err, RC_MALFORMED,
-            "invalid Service name '%s': expected SERVICE.NAMESPACE, _PORT._PROTOCOL.SERVICE.NAMESPACE or "
+            "invalid Service name '%s': expected SERVICE.NAMESPACE[:PORT], _PORT._PROTOCOL.SERVICE.NAMESPACE or "
             "ENDPOINT.SERVICE.NAMESPACE, optionally followed by .svc or .svc.ZONE",
             q->name);
     }

@@ -115,6 +115,26 @@ uint8_t select_family(const struct svc_entry *e)
     return 0;
 }
 
+/* A pod has an endpoint in each family. Other endpoints of a headless Service may be different hosts. */
+static bool may_have_twin(const struct svc *s, const struct selected *it)
+{
+    return s->headless && (s->merged_dual_stack || it->endpoint->pod[0]) && it->endpoint->distance < 64;
+}
+
+void select_mark_twins(const struct svc_entry *e, const char *label, struct selection *s)
+{
+    uint8_t given = select_family(e), first = given ? given : e->svc->ipv6_first ? 6 : 4;
+    uint64_t clusters = 0; /* a bit for each whose pods serve in the first family; the others keep their second */
+
+    for (const struct selected *it = s->items; it < s->items + s->count; it++)
+        if (it->endpoint->addr.family == first && select_is_eligible(it) && may_have_twin(e->svc, it) &&
+            (!label || strcmp(it->endpoint->label, label) == 0))
+            clusters |= UINT64_C(1) << it->endpoint->distance;
+    for (struct selected *it = s->items; it < s->items + s->count; it++)
+        it->is_twin = it->endpoint->addr.family != first &&
+                      (given || (may_have_twin(e->svc, it) && (clusters >> it->endpoint->distance & 1)));
+}
+
 bool select_answers(const struct svc_endpoint *ep)
 {
     return endpoint_state(ep) != STATE_UNUSABLE;

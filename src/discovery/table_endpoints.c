@@ -202,6 +202,25 @@ static void rebuild_endpoints(struct svc_node *n)
     n->entry = (struct svc_entry){ n->svc, n->endpoints, count, ready, n->generation };
 }
 
+const char *table_fqdn(const struct svc_entry *e, struct buf label, uint64_t seed)
+{
+    const char *best = NULL;
+    uint64_t best_rank = UINT64_MAX;
+
+    STRMAP_EACH(slot, &CONTAINER_OF(e, struct svc_node, entry)->slices)
+    {
+        const struct slice_node *sn = slot->value;
+        for (size_t i = 0; i < sn->slice->fqdns.n; i++) {
+            const struct kv *ep = &sn->slice->fqdns.v[i];
+            uint64_t rank =
+                (uint64_t)sn->distance << 32 | (uint32_t)hash_u64(hash_bytes(ep->value, strlen(ep->value)) + seed);
+            if (rank < best_rank && (!label.p || (!sn->cluster && buf_is(label, ep->key))))
+                best = ep->value, best_rank = rank;
+        }
+    }
+    return best;
+}
+
 /* ---- rebuilding ---- */
 
 /* A read first rebuilds the service's lists if they are out of date. So this changes the table,

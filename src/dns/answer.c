@@ -121,8 +121,12 @@ static enum dns_verdict upstream_merge(struct answer *a, struct dns_reply *reply
 /* A name that is not in our zones, asked for directly or as the target of an ExternalName service. */
 static enum dns_verdict answer_foreign(struct answer *a, struct dns_reply *reply)
 {
-    if (a->c->forwarding && (a->q.flags & DNS_F_RD)) {
+    if ((a->chained ? a->c->resolves_targets : a->c->forwarding) && (a->q.flags & DNS_F_RD)) {
         if (upstream_fits(a)) {
+            const struct dns_msg *m = a->req->upstream->msg;
+
+            if (!a->c->forwarding && (!m || m->rcode != DNS_NOERROR))
+                return reply_end(a, reply); /* the client's own resolver may know the target */
             if (!a->chained)
                 reply_start(a, reply);
             return upstream_merge(a, reply);

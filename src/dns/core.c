@@ -133,7 +133,8 @@ int dns_core_new(const struct dns_config *cfg, const struct svc_table *table, ui
     c->pods = cfg->pods;
     c->ignore_empty = cfg->ignore_empty;
     c->loopback = cfg->loopback;
-    c->forwarding = cfg->forward_count > 0;
+    c->resolves_targets = cfg->forward_count > 0;
+    c->forwarding = c->resolves_targets && !cfg->targets_only;
     c->outside = table_is_outside(table);
     c->rng = seed;
     *ret = c;

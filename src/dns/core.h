@@ -34,7 +34,8 @@ struct dns_core {
     uint32_t ttl_s;
     struct strmap allowed; /* namespaces; empty: all */
     enum dns_pods pods;
-    bool ignore_empty, forwarding, outside;
+    bool ignore_empty, outside;
+    bool forwarding, resolves_targets; /* upstream servers get all other names; they get the targets of CNAMEs */
     struct VEC(struct dname) name_servers;
     struct loopback *loopback; /* NULL: addresses are the cluster's */
     struct VEC(struct ip) self;

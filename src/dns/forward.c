@@ -264,7 +264,7 @@ static void query_answered(struct forward_query *q, struct dns_msg *msg)
     int64_t now = clock_mono_ms();
 
     if (msg->rcode == DNS_REFUSED)
-        upstream_failed(server, "it refuses queries");
+        upstream_failed(&q->f->upstreams, server, "it refuses queries");
     else
         upstream_responded(server);
     if (!refused && !edns && now >= server->plain_until_ms)
@@ -296,7 +296,7 @@ static void on_timeout(uv_timer_t *t)
     if (q->attempt && q->attempt->tcp && !q->attempt->connected)
         query_server(q)->no_tcp_until_ms = clock_mono_ms() + NO_TCP_MS;
     else if (q->attempt && !q->attempt->tcp && !q->large)
-        upstream_failed(query_server(q), "no response in time");
+        upstream_failed(&q->f->upstreams, query_server(q), "no response in time");
     query_next(q);
 }
 
@@ -341,7 +341,7 @@ static void on_udp(uv_poll_t *h, int status, int events)
         if (n < 0 && status == 0 && (errno == EAGAIN || errno == EINTR))
             return;
         if (n < 0) { /* ECONNREFUSED: nobody listens there */
-            upstream_failed(query_server(q), strerror(errno));
+            upstream_failed(&q->f->upstreams, query_server(q), strerror(errno));
             query_next(q);
             return;
         }
@@ -360,7 +360,7 @@ static int attempt_udp(struct attempt *at, struct upstream *u)
     if (connect(at->fd, (const struct sockaddr *)&u->sa, u->len) < 0 ||
         send(at->fd, at->out + 2, at->out_len - 2, MSG_NOSIGNAL) < 0 ||
         uv_poll_init(at->f->loop, &at->poll, at->fd) < 0) {
-        upstream_failed(u, strerror(errno));
+        upstream_failed(&at->f->upstreams, u, strerror(errno));
         (void)close(at->fd);
         return RC_IO;
     }

@@ -30,18 +30,18 @@ static bool has_named_port(const struct svc_entry *e, bool headless, struct buf 
     return false;
 }
 
-static enum look lookup_external(struct answer *a, const struct svc *svc)
+static enum look lookup_external(struct answer *a, const char *name)
 {
     struct ip literal;
 
-    if (!svc->external_name[0] || ip_parse(svc->external_name, &literal) == 0)
+    if (!name[0] || ip_parse(name, &literal) == 0)
         return LOOK_NXDOMAIN;
     switch (a->q.q.type) {
     case DNS_T_A:
     case DNS_T_AAAA:
     case DNS_T_CNAME:
     case DNS_T_ANY:
-        return put_cname(a, svc->external_name);
+        return put_cname(a, name);
     default:
         return LOOK_NODATA;
     }
@@ -96,7 +96,7 @@ static enum look lookup_service(struct answer *a, const struct svc_entry *e, siz
     bool headless = by_endpoints || svc->headless || svc->cluster_ip_count == 0;
 
     if (svc->type == SVC_EXTERNAL_NAME)
-        return left == 0 ? lookup_external(a, svc) : LOOK_NXDOMAIN;
+        return left == 0 ? lookup_external(a, svc->external_name) : LOOK_NXDOMAIN;
     if (e->ready_count == 0 && (headless || a->c->ignore_empty))
         return LOOK_NXDOMAIN;
     if (left == 1 || left == 2) {
@@ -118,6 +118,18 @@ static enum look lookup_service(struct answer *a, const struct svc_entry *e, siz
     s.port = strip_underscore(name_label(&a->lower, 0));
     s.proto = strip_underscore(name_label(&a->lower, 1));
     return choice_exists(&s) ? put_choice(a, &s) : LOOK_NXDOMAIN;
+}
+
+/* A name with a CNAME has no other record (RFC 2181 section 10.1), so this is only for names without addresses. The
+ * query's ID chooses among several targets: it is the same again when the upstream server has responded. */
+static enum look lookup_fqdn(struct answer *a, const struct svc_entry *e, size_t left)
+{
+    if (left > 1 || e->svc->type == SVC_EXTERNAL_NAME || (left == 0 && !e->svc->headless))
+        return LOOK_NXDOMAIN;
+    const char *name = table_fqdn(e, left ? name_label(&a->lower, 0) : (struct buf){ 0 }, a->q.id);
+    struct ip literal;
+
+    return !name ? LOOK_NXDOMAIN : ip_parse(name, &literal) == 0 ? put_addr(a, &literal) : lookup_external(a, name);
 }
 
 static enum look lookup_outside(struct answer *a, const struct svc_entry *e, size_t left)
@@ -177,7 +189,11 @@ static enum look lookup_svc(struct answer *a, size_t n)
 
     if (!e)
         return LOOK_NXDOMAIN;
-    return a->c->outside ? lookup_outside(a, e, n - 3) : lookup_service(a, e, n - 3, false);
+    if (a->c->outside)
+        return lookup_outside(a, e, n - 3);
+    enum look look = lookup_service(a, e, n - 3, false);
+
+    return look == LOOK_NXDOMAIN ? lookup_fqdn(a, e, n - 3) : look;
 }
 
 /* a-b-c-d or an IPv6 address with dashes for colons. Three dashes and no pair of them mean IPv4. */

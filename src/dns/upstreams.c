@@ -24,7 +24,7 @@ struct file_version {
     uint64_t device, inode, size, changed_s, changed_ns;
 };
 
-/* One value of --forward. */
+/* One value of --forward or --forward-targets. */
 struct upstream_source {
     char *path; /* NULL: an address, or a pipe, which can be read only once */
     struct file_version loaded, seen;
@@ -141,7 +141,7 @@ static bool rebuild_servers(struct upstreams *u)
         changed = !addr_eq(&list.items[i].sa, &u->servers.items[i].sa);
     VEC_DONE(&u->servers);
     u->servers = list;
-    if (changed && list.len == 0)
+    if (changed && list.len == 0) /* only with --forward: otherwise the query that detects a loop is refused */
         log_error("dns", "no usable upstream DNS server: names outside the zones get SERVFAIL; give --forward another "
                          "server, or a file that does not point to this process");
     return changed;
@@ -214,7 +214,7 @@ static int source_init(struct upstream_source *source, const char *text, struct 
 }
 
 /* Returns whether the file was read. */
-static bool source_reload(struct upstream_source *source, bool force)
+static bool source_reload(struct upstream_source *source, const char *flag, bool force)
 {
     struct file_version before = source->seen;
     bool regular = file_version_of(source->path, &source->seen);
@@ -228,7 +228,7 @@ static bool source_reload(struct upstream_source *source, bool force)
     if (!regular) /* reading a pipe would block */
         failure_set(&why, RC_INVAL, "%s is not a regular file", source->path);
     if (!regular || resolv_conf_read(source->path, &addresses, &why) < 0) {
-        log_warn("dns", "reload of --forward failed, keeping the current upstream servers: %s", why.text);
+        log_warn("dns", "reload of %s failed, keeping the current upstream servers: %s", flag, why.text);
         return false;
     }
     VEC_DONE(&source->addresses);
@@ -238,7 +238,7 @@ static bool source_reload(struct upstream_source *source, bool force)
 
 int upstreams_init(struct upstreams *u, const struct dns_config *cfg, struct failure *err)
 {
-    *u = (struct upstreams){ .check.fd = -1 };
+    *u = (struct upstreams){ .check.fd = -1, .flag = cfg->targets_only ? "--forward-targets" : "--forward" };
     for (size_t i = 0; i < cfg->forward_count; i++) {
         VEC_PUSH(&u->sources, (struct upstream_source){ 0 });
         int rc = source_init(&u->sources.items[i], cfg->forward[i], err);
@@ -269,7 +269,7 @@ bool upstreams_reload(struct upstreams *u, bool force)
     bool any_read = false;
 
     for (size_t i = 0; i < u->sources.len; i++)
-        any_read |= u->sources.items[i].path && source_reload(&u->sources.items[i], force);
+        any_read |= u->sources.items[i].path && source_reload(&u->sources.items[i], u->flag, force);
     if (!any_read || !rebuild_servers(u))
         return false;
     log_servers(&u->servers);
@@ -295,7 +295,7 @@ void upstream_responded(struct upstream *server)
     server->reported = false;
 }
 
-void upstream_failed(struct upstream *server, const char *why)
+void upstream_failed(const struct upstreams *u, struct upstream *server, const char *why)
 {
     int64_t now = clock_mono_ms();
     char text[ADDR_TEXT_MAX];
@@ -308,9 +308,8 @@ void upstream_failed(struct upstream *server, const char *why)
     server->quiet_until_ms = now + REPORT_INTERVAL_MS;
     addr_format((const struct sockaddr *)&server->sa, text);
     log_warn("dns",
-             "upstream DNS server is failing: %s: %s; check --forward, and that this server does not forward "
-             "back to Quoll",
-             text, why);
+             "upstream DNS server is failing: %s: %s; check %s, and that this server does not forward back to Quoll",
+             text, why, u->flag);
 }
 
 static void finish_check(struct upstreams *u, const struct dname *name)

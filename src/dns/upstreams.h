@@ -28,6 +28,7 @@ struct upstream_list VEC(struct upstream);
 
 struct upstreams {
     struct upstream_list servers;
+    const char *flag; /* that names the servers, for messages */
     struct VEC(struct upstream_source) sources;
     struct resolv_servers listeners, looping;
     struct {
@@ -52,7 +53,7 @@ void upstreams_add_listener(struct upstreams *u, const struct sockaddr_storage *
 void upstreams_check(struct upstreams *u);
 
 void upstream_responded(struct upstream *server);
-void upstream_failed(struct upstream *server, const char *why);
+void upstream_failed(const struct upstreams *u, struct upstream *server, const char *why);
 bool upstream_is_up(const struct upstream *server);
 
 #endif

@@ -1,6 +1,7 @@
 /* connection.c - one client's socket, plain or with TLS. It has one call at a time, and reads the next request only
  * after the response to the previous one is sent. */
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -14,6 +15,7 @@ enum {
     STEPS_PER_TURN = 64,
     TLS_READS_PER_TURN = 256,
     LINGER_BYTES_MAX = 32 << 20,
+    UNSENT_MAX = 64 << 10,
 };
 
 enum conn_phase {
@@ -78,6 +80,11 @@ static void release(struct wr *w)
     *w = wr_init(0);
 }
 
+static bool conn_is_streaming(const struct http_conn *c)
+{
+    return c->call && c->call->streams && c->call->state != HTTP_CALL_FINISHED;
+}
+
 /* Sends from `out` once. Returns a count, RC_BUSY or RC_IO. */
 static ssize_t conn_send(struct http_conn *c)
 {
@@ -90,8 +97,8 @@ static ssize_t conn_send(struct http_conn *c)
     c->out.n -= (size_t)n;
     memmove(c->out.p, c->out.p + n, c->out.n);
     conn_restart_timeout(c);
-    if (!c->server->policy->protects_calls) /* a download in progress is not idle */
-        conn_move(c, &c->server->conns);
+    if (!c->server->policy->protects_calls) /* a download in progress is not idle; a stream's source limits its time */
+        conn_move(c, conn_is_streaming(c) ? &c->server->busy : &c->server->conns);
     return n;
 }
 
@@ -126,6 +133,8 @@ static void http_conn_close(struct http_conn *c)
     uv_close((uv_handle_t *)&c->poll, conn_on_closed); /* first: it names the descriptor */
     uv_close((uv_handle_t *)&c->timeout, conn_on_closed);
     tls_free(c->tls);
+    if (c->call && c->call->streams && !c->server->policy->protects_calls) /* in HTTP/1.0, only a reset shows the cut */
+        (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &(struct linger){ .l_onoff = 1 }, sizeof(struct linger));
     close(c->fd);
     conn_detach_call(c);
 }
@@ -363,7 +372,7 @@ static void conn_run(struct http_conn *c)
 static void conn_on_input_ended(struct http_conn *c)
 {
     c->input_ended = true;
-    if (c->call && c->call->head_sent)
+    if (c->call && c->call->head_sent && c->server->policy->protects_calls) /* a page's next piece tells, too */
         http_conn_close(c);
     else if (c->call && c->call->status == 0) {
         wr_text(&c->out, HTTP_STATUS_LINE_START);
@@ -442,6 +451,13 @@ void http_conn_wake(struct http_conn *c)
     conn_wait_for(c, UV_WRITABLE);
     if (!uv_is_active((uv_handle_t *)&c->timeout))
         conn_restart_timeout(c);
+}
+
+void http_conn_limit_unsent(struct http_conn *c, bool limit)
+{
+    int bytes = limit ? UNSENT_MAX : 0; /* 0: the system's default */
+
+    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)); /* it works without */
 }
 
 void http_conn_disconnect(struct http_conn *c)

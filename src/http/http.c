@@ -16,6 +16,7 @@ struct http_exchange {
     struct sockaddr_storage local;
     uv_work_t work;
     uv_timer_t again;
+    uv_async_t news; /* of a stream */
 };
 
 /* Decodes in place; a malformed escape stays as it is. Returns false for %00. */
@@ -59,6 +60,8 @@ static const char *header_value(const struct http_request *req, const char *name
     return http_call_header(req->impl, name);
 }
 
+static void exchange_on_news(uv_async_t *news);
+
 static struct http_exchange *exchange_new(struct http_call *call)
 {
     struct http_exchange *x = x_calloc(1, sizeof(*x));
@@ -79,20 +82,44 @@ static struct http_exchange *exchange_new(struct http_call *call)
     x->res = (struct http_response){
         .status = 200, .content_type = "text/plain; charset=utf-8", .body = wr_init(0), .file = -1
     };
-    x->work.data = x;
+    uv_async_init(call->server->loop, &x->news, exchange_on_news);
+    x->work.data = x->news.data = x;
     return x;
 }
 
-/* Frees x. */
-static void respond(struct http_exchange *x)
+static void add_headers(struct http_exchange *x)
 {
-    struct http_response *res = &x->res;
+    const struct http_response *res = &x->res;
 
     for (size_t i = 0; i < ARRAY_LEN(res->headers) && res->headers[i].name; i++)
         http_call_add_header(x->call, res->headers[i].name, res->headers[i].value);
     http_call_add_header(x->call, "Content-Type", res->content_type);
     http_call_add_header(x->call, "Cache-Control", "no-store");
     http_call_add_header(x->call, "X-Content-Type-Options", "nosniff");
+}
+
+static void exchange_free(uv_handle_t *news)
+{
+    struct http_exchange *x = news->data;
+
+    wr_done(&x->res.body);
+    tls_chain_free(x->certificates);
+    free(x);
+}
+
+/* Finishes the call, and frees x. */
+static void respond(struct http_exchange *x)
+{
+    struct http_response *res = &x->res;
+
+    if (res->stream.close)
+        res->stream.close(res->stream.data);
+    uv_close((uv_handle_t *)&x->news, exchange_free);
+    if (x->call->streams) {
+        (res->status == 200 ? http_call_end : http_call_abort)(x->call);
+        return;
+    }
+    add_headers(x);
     if (res->file >= 0) {
         http_call_respond_file(x->call, res->status, res->file, (uint64_t)res->file_bytes);
     } else {
@@ -100,9 +127,42 @@ static void respond(struct http_exchange *x)
         http_call_respond(x->call, res->status, body);
         http_blob_unref(body);
     }
-    wr_done(&res->body);
-    tls_chain_free(x->certificates);
-    free(x);
+}
+
+void http_stream_wake(void *response)
+{
+    uv_async_send(&CONTAINER_OF(response, struct http_exchange, res)->news);
+}
+
+/* Takes the next piece of a stream once the connection has the previous one. */
+static void exchange_on_news(uv_async_t *news)
+{
+    struct http_exchange *x = news->data;
+    struct http_response *res = &x->res;
+    int rc = res->stream.read(res->stream.data, http_call_backlog(x->call) == 0 ? &res->body : NULL, &res->status);
+
+    if (rc >= 0 && rc != 1 && res->body.n > 0 && !x->call->streams) {
+        add_headers(x);
+        http_conn_limit_unsent(x->call->conn, true);
+        http_call_stream(x->call);
+    }
+    if (x->call->streams) {
+        http_call_write(x->call, buf_of(res->body.p, res->body.n));
+        wr_reset(&res->body);
+    }
+    if (rc > 0 && x->call->streams)
+        http_conn_limit_unsent(x->call->conn, false);
+    if (rc < 0)
+        res->status = 503;
+    if (rc < 0 || (rc == 1 && http_call_backlog(x->call) == 0))
+        respond(x);
+}
+
+static void pages_on_drained(struct http_call *call)
+{
+    struct http_exchange *x = http_call_data(call);
+
+    http_stream_wake(&x->res);
 }
 
 static bool route_matches(const struct http_route *r, const char *path)
@@ -212,11 +272,13 @@ static void pages_on_body(struct http_call *call, int rc)
         uv_timer_start(&x->again, exchange_ask_again, AGAIN_MS, AGAIN_MS);
         return;
     }
-    if (!x->res.later) {
+    if (!x->res.later && !x->res.stream.read) {
         respond(x);
         return;
     }
     http_call_set_data(call, x);
+    if (x->res.stream.read)
+        return;
     call->server->waiting_count++;
     rc = uv_queue_work(call->server->loop, &x->work, exchange_wait, exchange_waited);
     ASSERT(rc == 0);
@@ -227,8 +289,8 @@ static void pages_on_gone(struct http_call *call)
 {
     struct http_exchange *x = http_call_data(call);
 
-    if (!x) {
-        x = exchange_new(call);
+    if (!x || x->res.stream.read) {
+        x = x ? x : exchange_new(call);
         http_refuse(&x->res, 503, HTTP_STOPPING);
         respond(x);
     } else if (x->res.again) {
@@ -246,9 +308,9 @@ int http_server_new(uv_loop_t *loop, const struct sockaddr *addr, socklen_t addr
     static const struct http_policy policy = {
         .connections_max = CONNECTIONS_MAX, .head_max = HTTP_HEAD_MAX, .fds = FDS_FOR_FEW, .lenient = true
     };
-    static const struct http_call_handler pages = { .on_head = pages_on_head,
-                                                    .on_body = pages_on_body,
-                                                    .on_gone = pages_on_gone };
+    static const struct http_call_handler pages = {
+        .on_head = pages_on_head, .on_body = pages_on_body, .on_gone = pages_on_gone, .on_drained = pages_on_drained
+    };
     int rc = http_server_start(loop, addr, addr_len, &policy, &pages, ret, ret_port);
 
     if (rc == 0)

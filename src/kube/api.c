@@ -10,7 +10,8 @@
 #include "informer.h"
 #include "kube/source.h"
 
-#define SHORT_WATCH_S   20u  /* or a second for each named namespace, which limits the rate of requests */
+#define SHORT_WATCH_S   20u /* or a second for each named namespace, which limits the rate of requests */
+#define STANDBY_WATCH_S 3600
 #define FORGET_STEP     5000 /* objects in one turn of the loop */
 #define SLICE_PAGE_MAX  100u /* a page is handled without a break, and a slice may have 100 endpoints */
 #define REVIEW_MS       250
@@ -32,6 +33,9 @@ struct api_informer {
     struct informer_action waiting; /* to be sent when there are credentials */
     struct kube_cred_waiter waiter;
     uint64_t generation; /* of the credentials of the last request */
+    bool follows_deletions;
+    struct kube_request *standby; /* running; see api_renew_standby */
+    int64_t standby_until_ms;
 };
 
 struct api {
@@ -61,10 +65,25 @@ static void api_review(uv_timer_t *timer);
 
 /* ---- requests ---- */
 
+/* Without slices the source may soon be lost. The Services that are being deleted have to be withdrawn before that. */
+static void api_check_service_access(const struct api *a, const char *ns)
+{
+    for (size_t i = 0; i < a->informers.len; i++) {
+        struct api_informer *ai = a->informers.items[i];
+
+        if (ai->follows_deletions && ns && strcmp(ai->ns, ns) == 0) {
+            informer_renew_watch(ai->informer);
+            api_pump(ai);
+        }
+    }
+}
+
 static void api_on_headers(void *data, int status, int64_t retry_after_ms)
 {
     struct api_informer *ai = data;
     informer_on_headers(ai->informer, clock_mono_ms(), status, retry_after_ms);
+    if (status == 403 && ai->kind == KUBE_ENDPOINT_SLICE)
+        api_check_service_access(ai->api, ai->ns);
     api_pump(ai);
 }
 
@@ -85,6 +104,39 @@ static void api_on_end(void *data, const char *error, bool tls)
     api_pump(ai);
 }
 
+static void api_on_standby_headers(void *data, int status, int64_t retry_after_ms)
+{
+    informer_on_standby(((struct api_informer *)data)->informer, NULL, 0);
+}
+
+static void api_on_standby_body(void *data, const uint8_t *p, size_t n)
+{
+    informer_on_standby(((struct api_informer *)data)->informer, p, n);
+}
+
+static void api_on_standby_end(void *data, const char *error, bool tls)
+{
+    ((struct api_informer *)data)->standby = NULL;
+}
+
+/* Deleting a namespace may remove the Role before the Services, and the next short watch is then forbidden. A watch is
+ * authorized only when it begins, so a long copy of `watch` still reports the deletions. */
+static void api_renew_standby(struct api_informer *ai, struct http_options watch)
+{
+    const struct http_handler handler = { ai, api_on_standby_headers, api_on_standby_body, api_on_standby_end };
+
+    if (ai->standby && !watch.fresh && clock_mono_ms() < ai->standby_until_ms)
+        return;
+    char *target =
+        x_asprintf("%.*s=%d", (int)(strrchr(watch.target, '=') - watch.target), watch.target, STANDBY_WATCH_S);
+    watch.target = target; /* its last parameter is timeoutSeconds */
+    watch.headers = kube_cred_headers(ai->api->cred, NULL);
+    http_cancel(ai->standby);
+    ai->standby = http_start(ai->api->http, &watch, &handler);
+    ai->standby_until_ms = clock_mono_ms() + STANDBY_WATCH_S * 1000L;
+    free(target);
+}
+
 static void api_send_request(struct api_informer *ai)
 {
     struct api *a = ai->api;
@@ -102,6 +154,8 @@ static void api_send_request(struct api_informer *ai)
         .fresh = ai->waiting.fresh,
     };
     ai->request = http_start(a->http, &opt, &handler);
+    if (opt.stream && ai->follows_deletions)
+        api_renew_standby(ai, opt);
     informer_on_sent(ai->informer, clock_mono_ms());
 }
 
@@ -395,6 +449,8 @@ static void api_stats(const struct kube_source *s, struct kube_stats *ret)
         ret->by_namespace |= api_is_named(ai);
         if (api_is_named(ai) && (refused || ai->listing == KUBE_FAILED) && ret->unreadable++ == 0)
             ret->first_unreadable = ai->problem;
+        if (api_is_named(ai))
+            ret->unreadable_ms = MAX(ret->unreadable_ms, clock_mono_ms() - informer_failing_since_ms(ai->informer));
     }
     for (int k = 0; k < KUBE_KIND_COUNT; k++) {
         ret->synced[k] = synced[k];
@@ -465,6 +521,7 @@ static void start_informer(struct api *a, enum kube_kind kind, const char *ns, b
         o.page_limit = MIN(o.page_limit, SLICE_PAGE_MAX);
     if (a->source.handler.on_lost && (kind == KUBE_SERVICE || kind == KUBE_ENDPOINT_SLICE))
         o.short_watch_s = MAX(SHORT_WATCH_S, ns ? (uint32_t)a->namespaces.len : 0);
+    o.follows_deletions = ai->follows_deletions = kind == KUBE_SERVICE && ns && a->namespaces.len > 0;
     o.seed += (uint64_t)a->informers.len * 0x9e3779b97f4a7c15u;
     o.sink = (struct informer_sink){ ai, sink_upsert, sink_remove, sink_synced, sink_problem };
     VEC_PUSH(&a->informers, ai);

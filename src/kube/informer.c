@@ -9,7 +9,7 @@
  * caught up (kubernetes#107457).
  *
  * Two rules keep the registry whole: nothing is removed before a list is complete, and a failure
- * removes nothing. */
+ * removes nothing that is not known to be deleted. */
 #include "informer.h"
 
 #include <stdarg.h>
@@ -36,6 +36,7 @@ enum informer_state { INF_IDLE, INF_WAIT, INF_LIST, INF_WATCH };
 struct known {      /* an object that the consumer has */
     uint64_t round; /* the list that saw it last */
     char *uid, *rv;
+    bool deleting; /* the API server has reported its deletion, which cannot be undone */
 };
 
 struct informer {
@@ -58,7 +59,7 @@ struct informer {
     int status;
     int64_t retry_after_ms;
     struct wr body;
-    struct json_split split;
+    struct json_split split, standby_split;
     bool progress;  /* this watch brought something new */
     bool stop;      /* the stream was given up while its bytes were read */
     int64_t now_ms; /* of the running call */
@@ -310,6 +311,7 @@ static void unauthorized(struct informer *inf, const char *text)
 }
 
 static bool upsert(struct informer *inf, json_t *obj);
+static size_t remove_known(struct informer *inf, size_t max, bool deleting);
 
 static void informer_emit(struct informer *inf, const char *ns, const char *name, const char *uid, const char *rv,
                           json_t *json)
@@ -348,6 +350,8 @@ static void informer_refused(struct informer *inf, int code, const char *text)
 
     if (!watch && code == 403)
         inf->stats.forbidden[inf->opt.kind] = true;
+    if (!watch && code == 403 && inf->opt.follows_deletions)
+        (void)remove_known(inf, SIZE_MAX, true);
     if (code == 401) {
         unauthorized(inf, text);
     } else if (code == 410) {
@@ -443,6 +447,8 @@ static bool upsert(struct informer *inf, json_t *obj)
     }
     free(key);
     k->round = inf->round;
+    k->deleting &= inf->state == INF_WATCH && k->uid && strcmp(k->uid, uid) == 0; /* the standby may be ahead */
+    k->deleting |= *kube_meta(obj, "deletionTimestamp") != '\0';
     if (same)
         return true;
     replace_text(&k->uid, uid);
@@ -477,21 +483,28 @@ static void deleted(struct informer *inf, const json_t *obj)
     free(key);
 }
 
-void informer_forget(struct informer *inf, size_t max)
+/* Removes the objects that are being deleted, or else those that the last list has not reached. */
+static size_t remove_known(struct informer *inf, size_t max, bool deleting)
 {
     struct VEC(char *) gone = { 0 };
 
     STRMAP_EACH(slot, &inf->known)
     {
-        if (gone.len < max && ((struct known *)slot->value)->round != inf->round)
+        const struct known *k = slot->value;
+        if (gone.len < max && (deleting ? k->deleting : k->round != inf->round))
             VEC_PUSH(&gone, x_strdup(slot->key));
     }
-    inf->unconfirmed = gone.len == max;
     for (size_t i = 0; i < gone.len; i++) {
         remove_key(inf, gone.items[i]);
         free(gone.items[i]);
     }
-    VEC_DONE(&gone);
+    free(gone.items);
+    return gone.len;
+}
+
+void informer_forget(struct informer *inf, size_t max)
+{
+    inf->unconfirmed = remove_known(inf, max, false) == max;
 }
 
 /* ---- lists ---- */
@@ -693,7 +706,33 @@ static void watch_ended(struct informer *inf, const char *error)
         informer_back_off(inf, error ? error : "the watch closed in the middle of an event", 0);
 }
 
+/* The two watches are not in order with each other, but the deletion of a UID is final. */
+static int standby_event(void *data, const char *text, size_t len)
+{
+    struct informer *inf = data;
+    json_t *ev = lenient_json_load(buf_of(text, len), NULL), *obj = json_object_get(ev, "object");
+    const char *type = json_string_value(json_object_get(ev, "type"));
+    char *key = informer_key(kube_meta(obj, "namespace"), kube_meta(obj, "name"));
+    struct known *k = strmap_get_s(&inf->known, key);
+
+    if (k && *k->uid && strcmp(k->uid, kube_meta(obj, "uid")) == 0)
+        k->deleting |= *kube_meta(obj, "deletionTimestamp") || (type && strcmp(type, "DELETED") == 0);
+    if (k && k->deleting && inf->stats.forbidden[inf->opt.kind])
+        remove_key(inf, key);
+    free(key);
+    json_decref(ev);
+    return 0;
+}
+
 /* ---- events from the shell ---- */
+
+void informer_on_standby(struct informer *inf, const uint8_t *p, size_t n)
+{
+    if (p)
+        (void)json_split_feed(&inf->standby_split, p, n, standby_event, inf);
+    else
+        json_split_reset(&inf->standby_split);
+}
 
 struct informer *informer_new(const struct informer_options *opt)
 {
@@ -707,6 +746,7 @@ struct informer *informer_new(const struct informer_options *opt)
     inf->body = wr_init(PAGE_BYTES_MAX);
     inf->wake_ms = inf->failing_since_ms = INT64_MAX;
     json_split_init(&inf->split, EVENT_BYTES_MAX);
+    json_split_init(&inf->standby_split, EVENT_BYTES_MAX);
     return inf;
 }
 
@@ -716,6 +756,7 @@ void informer_free(struct informer *inf)
         return;
     strmap_done(&inf->known, known_free);
     json_split_done(&inf->split);
+    json_split_done(&inf->standby_split);
     wr_done(&inf->body);
     free((char *)inf->opt.ns);
     free(inf->rv);
@@ -864,6 +905,14 @@ void informer_confirm(struct informer *inf, int64_t now_ms)
     cancel(inf);
     inf->reconnect = true;
     begin_list(inf);
+}
+
+void informer_renew_watch(struct informer *inf)
+{
+    if (inf->state != INF_WATCH)
+        return;
+    cancel(inf);
+    request(inf, true);
 }
 
 bool informer_is_unconfirmed(const struct informer *inf)

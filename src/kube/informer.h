@@ -37,6 +37,7 @@ struct informer_options {
     /* Not 0: watches last at most this long, and one that is silent for longer is replaced. Only the end of a watch
      * shows that it works: a proxy may lose it, and still pass health checks. */
     uint32_t short_watch_s;
+    bool follows_deletions; /* a forbidden list removes the objects that are being deleted, whose end it would hide */
 };
 
 struct informer_action {
@@ -71,6 +72,9 @@ void informer_on_headers(struct informer *inf, int64_t now_ms, int status, int64
 void informer_on_body(struct informer *inf, int64_t now_ms, const uint8_t *p, size_t n);
 /* The answer ended. error: NULL for a complete answer, else what broke, for people. */
 void informer_on_end(struct informer *inf, int64_t now_ms, const char *error);
+/* Bytes of a second watch of the same objects, from which only deletions are taken. p NULL: a new one begins. */
+void informer_on_standby(struct informer *inf, const uint8_t *p, size_t n);
+void informer_renew_watch(struct informer *inf); /* if one is running; the API server then authorizes it again */
 void informer_on_tick(struct informer *inf, int64_t now_ms);
 
 /* Adds this informer's figures to *ret. */

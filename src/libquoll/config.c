@@ -6,9 +6,12 @@
 #include <stdatomic.h>
 #include <uv.h>
 
+#include "base/clock.h"
 #include "client/inside.h"
 #include "recipes/followed.h"
 #include "mailbox.h"
+
+enum { CONFIG_RETRY_MS = 10000 }; /* a new ACL makes no event */
 
 struct quoll_config {
     quoll_client *client;
@@ -16,6 +19,7 @@ struct quoll_config {
     bool may_be_missing; /* the root */
     _Atomic int references;
     _Atomic bool over; /* the client has ended */
+    _Atomic int stale; /* for quoll_config_stale */
 
     /* Of the client's thread. */
     struct followed trees;
@@ -23,7 +27,8 @@ struct quoll_config {
     bool reads, again; /* a reading is under way; something has changed since it began */
     bool left;         /* the caller follows no longer */
     struct values seen;
-    bool told; /* the caller knows of `seen`, and of nothing since */
+    bool told;     /* the caller knows of `seen`, and of nothing since */
+    char *problem; /* what was logged since the last values; NULL: nothing */
 
     struct mailbox mailbox;
     /* For quoll_config_get, sorted by key. Under the mailbox's mutex; a forked child reads it without. */
@@ -36,6 +41,7 @@ static void config_unref(quoll_config *f)
         return;
     mailbox_done(&f->mailbox);
     quoll_result_free(f->current);
+    free(f->problem);
     free(f->root);
     free(f);
 }
@@ -61,7 +67,7 @@ static int config_compare_keys(const void *a, const void *b)
     return strcmp(((const struct quoll_result *)a)->path, ((const struct quoll_result *)b)->path);
 }
 
-/* Takes res. */
+/* Takes res. An error does not replace values. */
 static void config_publish(quoll_config *f, struct quoll_result *res)
 {
     struct quoll_result *current = result_copy(res);
@@ -69,8 +75,11 @@ static void config_publish(quoll_config *f, struct quoll_result *res)
     if (current->result_count > 0)
         qsort((void *)current->results, current->result_count, sizeof(*current), config_compare_keys);
     uv_mutex_lock(&f->mailbox.mutex);
-    quoll_result_free(atomic_exchange(&f->current, current));
+    if (res->err == 0 || atomic_load(&f->current)->err != 0)
+        current = atomic_exchange(&f->current, current);
+    f->stale = res->err;
     uv_mutex_unlock(&f->mailbox.mutex);
+    quoll_result_free(current);
     mailbox_put(&f->mailbox, res, 0);
 }
 
@@ -92,6 +101,26 @@ static void config_take(quoll_config *f)
     if (!f->told || differences > 0)
         config_publish(f, result_of_values(&now));
     f->told = true;
+    f->stale = 0;
+    free(f->problem);
+    f->problem = NULL;
+}
+
+static void config_keep_last(quoll_config *f, int err, const char *path)
+{
+    char *text = x_asprintf("cannot read %s: %s; keeping the last values of %s", path, quoll_strerror(err), f->root);
+
+    if (!f->problem || strcmp(f->problem, text) != 0) {
+        if (atomic_load(&f->current)->err == 0)
+            client_log(f->client, text);
+        config_publish(f, result_copy(&(struct quoll_result){ .err = err, .zxid = -1, .path = path }));
+    }
+    free(f->problem);
+    f->problem = text;
+    f->stale = err;
+    f->told = false;
+    if (err == QUOLL_NO_AUTH || err == QUOLL_NO_NODE)
+        f->listener.wake_ms = clock_mono_ms() + CONFIG_RETRY_MS;
 }
 
 static void config_free_trees(quoll_config *f)
@@ -114,7 +143,7 @@ static void config_follow(void *data);
 static bool is_about_connection(const quoll_client *c, int err)
 {
     return client_is_over(c) || err == QUOLL_CONNECTION_LOSS || err == QUOLL_SESSION_EXPIRED ||
-           err == QUOLL_OPERATION_TIMEOUT;
+           err == QUOLL_OPERATION_TIMEOUT || err == QUOLL_CLOSING;
 }
 
 static void config_on_read(int err, const char *path, void *data)
@@ -128,12 +157,10 @@ static void config_on_read(int err, const char *path, void *data)
     }
     if (err == 0 && !f->may_be_missing && !values_znode(&f->trees.znodes, f->root))
         err = QUOLL_NO_NODE;
-    if (err == 0) {
+    if (err == 0)
         config_take(f);
-    } else if (!is_about_connection(f->client, err)) {
-        config_publish(f, result_of_error(err));
-        f->told = false;
-    }
+    else if (!is_about_connection(f->client, err))
+        config_keep_last(f, err, path ? path : f->root);
     if (f->again || err == QUOLL_OPERATION_TIMEOUT)
         config_follow(f);
 }
@@ -153,10 +180,18 @@ static void config_on_client(struct state_listener *listener, enum quoll_state s
 {
     quoll_config *f = CONTAINER_OF(listener, quoll_config, listener);
 
+    if (f->stale == 0 && state != QUOLL_STATE_CONNECTED && state != QUOLL_STATE_READ_ONLY)
+        f->stale = QUOLL_CONNECTION_LOSS;
     if (client_is_over(f->client))
         mailbox_put(&f->mailbox, NULL, client_end_error(state));
     else
         followed_on_state(&f->trees, state);
+}
+
+static void config_on_wake(struct state_listener *listener)
+{
+    listener->wake_ms = 0;
+    config_follow(CONTAINER_OF(listener, quoll_config, listener));
 }
 
 static void config_on_gone(struct state_listener *listener)
@@ -172,7 +207,7 @@ static void config_begin(void *data)
     quoll_config *f = data;
 
     f->trees = (struct followed){ .client = f->client, .on_change = config_follow, .data = f };
-    f->listener = (struct state_listener){ .fn = config_on_client, .gone = config_on_gone };
+    f->listener = (struct state_listener){ .fn = config_on_client, .gone = config_on_gone, .wake = config_on_wake };
     client_listen(f->client, &f->listener);
     if (client_is_over(f->client)) /* which nobody will tell us any more */
         mailbox_put(&f->mailbox, NULL, client_end_error(quoll_client_state(f->client)));
@@ -206,7 +241,8 @@ int config_open(quoll_client *c, const char *root, bool may_be_missing, quoll_co
     f->root = x_strdup(root);
     f->may_be_missing = may_be_missing;
     f->references = 2;
-    f->current = result_of_error(QUOLL_OPERATION_TIMEOUT);
+    f->stale = QUOLL_OPERATION_TIMEOUT;
+    f->current = result_of_error(f->stale);
     mailbox_init(&f->mailbox);
     err = client_call(c, config_begin, f);
     if (err == 0) {
@@ -249,9 +285,20 @@ int quoll_config_get(quoll_config *f, const char *key, struct quoll_result **ret
         return QUOLL_CLOSING;
     }
     uv_mutex_lock(&f->mailbox.mutex);
-    *ret = f->mailbox.end ? result_of_error(f->mailbox.end) : config_select(f->current, key);
+    bool ended = f->mailbox.end == QUOLL_CLOSING || (f->mailbox.end != 0 && atomic_load(&f->current)->err != 0);
+    *ret = ended ? result_of_error(f->mailbox.end) : config_select(f->current, key);
     uv_mutex_unlock(&f->mailbox.mutex);
     return (*ret)->err;
+}
+
+int quoll_config_stale(quoll_config *f)
+{
+    if (mailbox_is_copy(&f->mailbox))
+        return QUOLL_CLOSING;
+    uv_mutex_lock(&f->mailbox.mutex);
+    int err = f->mailbox.end ? f->mailbox.end : f->stale;
+    uv_mutex_unlock(&f->mailbox.mutex);
+    return err;
 }
 
 void quoll_config_close(quoll_config *f)

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/fork.h"
 #include "base/map.h"
+#include "candidates.h"
 #include "client/inside.h"
 #include "discovery/pool.h"
 #include "result.h"
@@ -17,15 +18,20 @@ struct quoll_picker {
     struct latch known;  /* opens with the first result */
 
     uv_mutex_t mutex;
-    int err; /* why nothing can be picked */
+    int err;     /* why nothing can be picked */
+    int refusal; /* why the list is no longer updated */
+    char *name;
     /* The last addresses, all of one port; NULL: none yet. A forked child reads it without the mutex. */
     _Atomic(struct quoll_result *) list;
     char *port_name;   /* of the port that is in use; NULL: none yet */
     struct pool *pool; /* a backend's owner is its index in the list */
-    /* If all endpoints are ejected, a retry still avoids the one that has just failed. */
-    uint64_t last_failed;
-    int64_t last_failed_until_ms;
 };
+
+/* A thread's first pick after its report is taken for the retry of that call. */
+static _Thread_local struct {
+    const quoll_picker *picker; /* only compared */
+    uint64_t backend;
+} last_failed;
 
 /* The pool tells endpoints apart by address, so a host name needs a stand-in. */
 static struct ip picker_key(const char *host)
@@ -71,7 +77,9 @@ static void picker_take(quoll_picker *p, const struct quoll_result *res)
 
         if (strcmp(a->port_name, p->port_name) != 0)
             continue;
-        members[n] = (struct pool_member){ .ip = picker_key(a->host), .port = a->port, .owner = n };
+        members[n] = (struct pool_member){
+            .ip = picker_key(a->host), .port = a->port, .distance = strcmp(a->protocol, CANDIDATE_TWIN) == 0, .owner = n
+        };
         addresses[n++] = *a;
     }
     pool_set(p->pool, members, n, clock_mono_ms());
@@ -82,14 +90,25 @@ static void picker_take(quoll_picker *p, const struct quoll_result *res)
     free(addresses);
 }
 
+/* A refusal says nothing about the endpoints, so it does not replace them. */
 static void picker_on_change(quoll_client *c, const struct quoll_result *res, void *data)
 {
     quoll_picker *p = data;
 
     uv_mutex_lock(&p->mutex);
-    picker_take(p, res);
+    bool keeps = p->err == 0 && (res->err == QUOLL_NO_AUTH || res->err == QUOLL_AUTH_FAILED);
+    p->refusal = keeps ? res->err : 0;
+    if (!keeps)
+        picker_take(p, res);
     uv_mutex_unlock(&p->mutex);
     latch_open(&p->known);
+    if (keeps) {
+        char *text =
+            x_asprintf("cannot read the Service %s: %s; keeping its last endpoints", p->name, quoll_strerror(res->err));
+
+        client_log(c, text);
+        free(text);
+    }
 }
 
 static bool picker_is_copy(const quoll_picker *p)
@@ -101,21 +120,22 @@ int quoll_picker_open(quoll_client *c, const char *name, const struct quoll_reso
                       const quoll_picker *inherited, quoll_picker **ret)
 {
     const struct quoll_resolve_options endpoints = { .size = sizeof(endpoints), .endpoints = true };
-    const struct pool_options balancing = { .policy = POOL_ROUND_ROBIN, .never_panics = true };
+    const struct pool_options balancing = { .policy = POOL_ROUND_ROBIN };
 
-    if (inherited && !picker_is_copy(inherited))
+    if (!name || (inherited && !picker_is_copy(inherited)))
         return QUOLL_BAD_ARGUMENTS;
     const struct quoll_result *last = inherited ? inherited->list : NULL;
     quoll_picker *p = x_calloc(1, sizeof(*p));
 
     p->generation = fork_generation();
+    p->name = x_strdup(name);
     p->err = QUOLL_OPERATION_TIMEOUT;
     p->pool = pool_new(&balancing, (uint64_t)clock_mono_us());
     latch_init(&p->known);
     uv_mutex_init(&p->mutex);
     if (last && last->address_count > 0)
         picker_take(p, last);
-    int err = quoll_service_open(c, name, opt ? opt : &endpoints, picker_on_change, p, &p->service);
+    int err = service_open_candidates(c, name, opt ? opt : &endpoints, picker_on_change, p, &p->service);
     if (err == 0)
         *ret = p;
     else
@@ -130,7 +150,7 @@ int quoll_picker_wait(quoll_picker *p, int32_t timeout_ms)
     if (!latch_wait(&p->known, timeout_ms))
         return QUOLL_OPERATION_TIMEOUT;
     uv_mutex_lock(&p->mutex);
-    int err = p->err;
+    int err = p->refusal ? p->refusal : p->err;
     uv_mutex_unlock(&p->mutex);
     return err;
 }
@@ -144,9 +164,11 @@ int quoll_pick(quoll_picker *p, struct quoll_endpoint *ret)
     uv_mutex_lock(&p->mutex);
     int err = p->err;
     if (err == 0) {
-        size_t avoided = now_ms < p->last_failed_until_ms ? 1 : 0;
-        struct backend *b = pool_take(p->pool, &(struct ip){ 0 }, &p->last_failed, avoided, now_ms);
+        bool is_retry = last_failed.picker == p;
+        struct backend *b = pool_take(p->pool, &(struct ip){ 0 }, &last_failed.backend, is_retry, now_ms);
 
+        if (is_retry)
+            last_failed.picker = NULL;
         (void)snprintf(ret->host, sizeof(ret->host), "%s", atomic_load(&p->list)->addresses[b->owner].host);
         ret->port = b->port;
         pool_give_back(p->pool, b);
@@ -163,10 +185,8 @@ void quoll_picker_failed(quoll_picker *p, const char *host, uint16_t port)
 
     uv_mutex_lock(&p->mutex);
     const struct backend *b = pool_eject(p->pool, &key, port, clock_mono_ms());
-    if (b) {
-        p->last_failed = b->id;
-        p->last_failed_until_ms = b->out_until_ms;
-    }
+    last_failed.picker = p;
+    last_failed.backend = b ? b->id : 0;
     uv_mutex_unlock(&p->mutex);
 }
 
@@ -178,6 +198,7 @@ void quoll_picker_close(quoll_picker *p)
     pool_free(p->pool);
     quoll_result_free(p->list);
     free(p->port_name);
+    free(p->name);
     uv_mutex_destroy(&p->mutex);
     latch_done(&p->known);
     free(p);

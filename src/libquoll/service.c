@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/strs.h"
+#include "candidates.h"
 #include "client/inside.h"
 #include "discovery/resolve.h"
 #include "jute/proto.h"
@@ -27,6 +28,7 @@ struct quoll_service {
     quoll_done_fn on_change; /* NULL: results go to the mailbox */
     void *data;
     struct resolve_query query; /* owns the name */
+    char *port;                 /* for candidates_of; NULL: it delivers all addresses */
     char *registry, *leader;
     struct strs paths; /* the roots, relative to the registry */
     char *roots[SERVICE_PATHS_MAX];
@@ -60,6 +62,7 @@ static void service_unref(quoll_service *s)
         free(s->roots[i]);
     strs_done(&s->paths);
     free((char *)s->query.name);
+    free(s->port);
     free(s->registry);
     free(s->leader);
     free(s);
@@ -122,7 +125,9 @@ static struct quoll_result *service_look_up(const quoll_service *s)
             exists = resolve(s->table, &(struct resolve_query){ .name = s->query.name }, &found, NULL) >= 0;
         }
     }
-    struct quoll_result *res = exists ? result_of_addresses(&found) : result_of_error(QUOLL_NO_NODE);
+    struct quoll_result *res = !exists   ? result_of_error(QUOLL_NO_NODE)
+                               : s->port ? candidates_of(s->table, &s->query, s->port, &found)
+                                         : result_of_addresses(&found);
 
     if (exists)
         resolve_done(&found);
@@ -363,20 +368,26 @@ static bool service_path_is_valid(const char *path)
 }
 
 /* NULL: the name or the registry is invalid. The caller has the only reference. */
-static quoll_service *service_new(const char *name, const struct quoll_resolve_options *opt)
+static quoll_service *service_new(const char *name, const struct quoll_resolve_options *opt, bool candidates)
 {
+    const char *colon = candidates ? strchr(name, ':') : NULL;
     quoll_service *s = x_calloc(1, sizeof(*s));
 
     s->references = 1;
     mailbox_init(&s->mailbox);
     uv_mutex_init_recursive(&s->delivering);
-    s->query = (struct resolve_query){ .name = x_strdup(name), .endpoints = opt->endpoints, .outside = opt->outside };
+    s->query = (struct resolve_query){ .name = x_strndup(name, colon ? (size_t)(colon - name) : strlen(name)),
+                                       .endpoints = opt->endpoints,
+                                       .all = candidates && !opt->outside,
+                                       .outside = opt->outside };
+    s->port = candidates ? x_strdup(colon ? colon + 1 : "") : NULL;
     s->registry = x_strdup(opt->registry ? opt->registry : REGISTRY_ROOT_DEFAULT "/" REGISTRY_CLUSTER_DEFAULT);
     s->leader = x_asprintf("%s/" REGISTRY_LEADER, s->registry);
     (void)service_paths_update(NULL, &s->query, &s->paths);
     service_set_roots(s);
     s->own_count = s->root_count;
-    bool valid = s->root_count > 0 && service_path_is_valid(s->registry) && service_path_is_valid(s->leader);
+    bool valid = s->root_count > 0 && service_path_is_valid(s->registry) && service_path_is_valid(s->leader) &&
+                 (!colon || name_is_label(s->port, strlen(s->port)));
     for (size_t i = 0; i < s->root_count; i++)
         valid = valid && service_path_is_valid(s->roots[i]);
     if (valid)
@@ -385,8 +396,8 @@ static quoll_service *service_new(const char *name, const struct quoll_resolve_o
     return NULL;
 }
 
-int quoll_service_open(quoll_client *c, const char *name, const struct quoll_resolve_options *options,
-                       quoll_done_fn on_change, void *data, quoll_service **ret)
+static int service_open(quoll_client *c, const char *name, const struct quoll_resolve_options *options, bool candidates,
+                        quoll_done_fn on_change, void *data, quoll_service **ret)
 {
     struct quoll_resolve_options opt = { 0 };
     int err = client_may_wait(c);
@@ -397,7 +408,7 @@ int quoll_service_open(quoll_client *c, const char *name, const struct quoll_res
     if (!name || (options && client_take_options(options, &opt, sizeof(opt)) != 0) ||
         (!on_change && quoll_client_loop(c)))
         return QUOLL_BAD_ARGUMENTS;
-    quoll_service *s = service_new(name, &opt);
+    quoll_service *s = service_new(name, &opt, candidates);
     if (!s)
         return QUOLL_BAD_ARGUMENTS;
     s->client = c;
@@ -416,6 +427,18 @@ int quoll_service_open(quoll_client *c, const char *name, const struct quoll_res
         service_unref(s);
     }
     return err;
+}
+
+int quoll_service_open(quoll_client *c, const char *name, const struct quoll_resolve_options *options,
+                       quoll_done_fn on_change, void *data, quoll_service **ret)
+{
+    return service_open(c, name, options, false, on_change, data, ret);
+}
+
+int service_open_candidates(quoll_client *c, const char *name, const struct quoll_resolve_options *options,
+                            quoll_done_fn on_change, void *data, quoll_service **ret)
+{
+    return service_open(c, name, options, true, on_change, data, ret);
 }
 
 int quoll_service_wait(quoll_service *s, int32_t timeout_ms, struct quoll_result **ret)

@@ -23,6 +23,7 @@ void control_link_opened(struct control_link *l, int64_t now_ms)
 void control_link_heard(struct control_link *l, int64_t now_ms)
 {
     l->heard_ms = now_ms;
+    l->has_worked = true;
     l->failures = 0;
     l->delay_ms = 0;
 }
@@ -30,8 +31,15 @@ void control_link_heard(struct control_link *l, int64_t now_ms)
 void control_link_closed(struct control_link *l, int64_t now_ms)
 {
     l->open = false;
+    if (l->delay_ms == 0)
+        l->lost_ms = now_ms;
     l->delay_ms = MIN(MAX(2 * l->delay_ms, CONTROL_REDIAL_MIN_MS), CONTROL_REDIAL_MAX_MS);
     l->redial_ms = now_ms + l->delay_ms;
+}
+
+bool control_link_is_lost(const struct control_link *l, int64_t confirmed_ms)
+{
+    return l->has_worked && l->delay_ms > 0 && confirmed_ms <= l->lost_ms;
 }
 
 /* A failure counts only if the first connection has worked since the last one. Otherwise the leader has stopped, or has

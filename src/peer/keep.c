@@ -1,9 +1,11 @@
 /* keep.c - the decisions about clients that stay connected between two roles. */
 #include "keep.h"
 
+/* The leader that a reconfiguration names establishes its epoch as if it were elected. */
 static bool election_follows(enum zab_stop how)
 {
-    return how == ZAB_STOP_LOST || how == ZAB_STOP_LEADERSHIP || how == ZAB_STOP_ASKED || how == ZAB_STOP_COUNTER;
+    return how == ZAB_STOP_LOST || how == ZAB_STOP_LEADERSHIP || how == ZAB_STOP_ASKED || how == ZAB_STOP_COUNTER ||
+           how == ZAB_STOP_RECONFIG;
 }
 
 enum service keep_service_after(const struct keep *k, struct peer_life life, enum zab_stop how, bool reconfiguring)
@@ -69,10 +71,11 @@ bool keep_extend(struct keep *k, struct keep_disk disk, int64_t now_ms)
     if (disk.writing || now_ms >= k->limit_ms)
         return false;
     k->until_ms = now_ms + KEEP_EXTENSION_MS;
+    k->is_late = true;
     return true;
 }
 
-bool keep_endangers(int32_t timeout_ms, int64_t kept_ms)
+int64_t keep_patience_ends_ms(const struct keep *k, int32_t timeout_ms, int64_t since_ms)
 {
-    return kept_ms + KEEP_EXTENSION_MS > timeout_ms / 3;
+    return k->is_late ? since_ms + timeout_ms / 3 : INT64_MAX;
 }

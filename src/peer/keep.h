@@ -30,7 +30,7 @@ struct keep {
     /* While clients are kept. */
     int64_t until_ms;
     int64_t limit_ms; /* until_ms is extended only up to this time */
-    bool sheds;       /* keep_endangers has closed a connection */
+    bool is_late;     /* a leader is elected, and has not served here within KEEP_ELECTION_MS */
 };
 
 /* The service after a role has ended in this way. reconfiguring: a new membership is proposed. */
@@ -59,7 +59,7 @@ int64_t keep_deadline_ms(const struct keep *k, struct keep_disk disk);
 bool keep_advance(struct keep *k, struct keep_disk disk, int64_t now_ms); /* false: the deadline has passed */
 /* The deadline has passed, but a leader is elected and its epoch is being established. False: give up all the same. */
 bool keep_extend(struct keep *k, struct keep_disk disk, int64_t now_ms);
-/* During an extension: must the client try another server? The leader may already count down its session. */
-bool keep_endangers(int32_t timeout_ms, int64_t kept_ms);
+/* When a client has waited long enough for a late leader, since since_ms. Its next server may be down too. */
+int64_t keep_patience_ends_ms(const struct keep *k, int32_t timeout_ms, int64_t since_ms);
 
 #endif

@@ -171,7 +171,7 @@ void peer_replay(struct peer *p, struct buf txn)
         keep_at_role_end(p, ZAB_STOP_LOST);
     if (peer_is_kept(p) && keep_defer(p, txn))
         return;
-    peer_leave_core(p);
+    peer_leave_core(p, "this server has missed a reconfiguration or too many transactions");
     p->host.tree_lock(p->host.data);
     int rc = core_replay(p->core, txn);
     p->host.tree_unlock(p->host.data);
@@ -225,7 +225,7 @@ bool peer_common_effect(struct peer *p, const struct zab_effect *e)
         return true;
     case ZAB_CONFIG_ACTIVATE:
         if (peer_is_kept(p)) /* /zookeeper/config would show it ahead of its transaction */
-            peer_leave_core(p);
+            peer_leave_core(p, "the membership has changed during an election");
         config_activate(p, e->config, e->designated);
         return true;
     case ZAB_NOTE:
@@ -348,7 +348,7 @@ int64_t peer_next_wake(const struct peer *p)
 {
     int64_t wake = MIN(p->host.net->next_wake(p->net), liveness_next_wake(p->liveness));
 
-    wake = MIN(wake, control_next_wake(p));
+    wake = MIN(wake, MIN(control_next_wake(p), endangered_next_wake(p)));
     if (p->awaited == 0)
         wake = MIN(wake, machines_next_wake(p));
     return MIN(wake, MIN(handover_next_wake(p), peer_log_next_wake(p)));
@@ -382,6 +382,7 @@ void peer_poll(struct peer *p)
     p->host.net->run(p->net, p->now_ms);
     core_advance(p->core, p->host.now_ms(p->host.data)); /* the packets may be later than this turn's start */
     heartbeats_poll(p);
+    endangered_poll(p);
     if (p->awaited == 0)
         election_tick(p->election, p->now_ms, p->host.net->election_queue_empty(p->net));
 }
@@ -497,7 +498,7 @@ void peer_end(struct peer *p)
 {
     role_read_only_end(p);
     if (peer_is_kept(p))
-        peer_leave_core(p);
+        peer_leave_core(p, "this server stops");
     life_set_process(&p->life, PROCESS_ENDS);
     if (p->leader)
         zab_leader_stop(p->leader);

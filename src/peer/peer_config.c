@@ -67,7 +67,7 @@ static int peer_change_members(struct peer *p, const struct quorum_config *from,
         quorum_config_unref(next);
         return RC_INVAL;
     }
-    const struct quorum_member *m = quorum_config_unreachable(next);
+    const struct quorum_member *m = quorum_change_unreachable(from, next);
     if (m) {
         log_warn("quorum",
                  "reconfiguration refused: server %lld has the address %s, which the other servers cannot "
@@ -157,6 +157,21 @@ static void unblock_shrink(struct peer *p, const struct quorum_config *wanted, c
     wr_done(&leaving);
 }
 
+/* A leader that is not wanted transfers its role first, so that the change is an ordinary write. It tries that once. */
+static bool transfer_to_wanted(struct peer *p, const struct quorum_config *wanted)
+{
+    if (quorum_config_member(wanted, p->my_sid) || p->transfer_epoch == p->epochs.current)
+        return false;
+    for (size_t i = 0; i < wanted->voters.len; i++) {
+        if (zab_leader_may_hand_over(p->leader, wanted->voters.items[i]) != 0)
+            continue;
+        p->transfer_epoch = p->epochs.current;
+        peer_hand_over(p, wanted->voters.items[i]);
+        return true;
+    }
+    return false;
+}
+
 void peer_want_members(struct peer *p, const struct quorum_config *wanted)
 {
     struct sid_set in_step = { 0 };
@@ -166,7 +181,9 @@ void peer_want_members(struct peer *p, const struct quorum_config *wanted)
     servers_in_step(p, &in_step);
     struct quorum_step s = quorum_next_step(p->committed, wanted, &in_step);
     unblock_shrink(p, wanted, &in_step, &s);
-    if (s.joining.n > 0 || s.leaving.n > 0) {
+    if (s.leaving.n > 0 && transfer_to_wanted(p, wanted)) {
+        log_info("quorum", "reconfiguration postponed: the next leader will remove this server");
+    } else if (s.joining.n > 0 || s.leaving.n > 0) {
         log_info("quorum", "reconfiguring: joining %s, leaving %s", s.joining.n ? wr_cstr(&s.joining) : "none",
                  s.leaving.n ? wr_cstr(&s.leaving) : "none");
         core_reconfigure(p->core, s.joining.n ? wr_cstr(&s.joining) : NULL, s.leaving.n ? wr_cstr(&s.leaving) : NULL);
@@ -409,7 +426,7 @@ void config_activate(struct peer *p, struct quorum_config *c, int64_t designated
 void config_adopt(struct peer *p, struct quorum_config *c)
 {
     if (peer_is_kept(p)) /* /zookeeper/config would show it ahead of its transaction */
-        peer_leave_core(p);
+        peer_leave_core(p, "the membership has changed during an election");
     install(p, c);
     config_show(p, NULL);
     peer_keep_unlogged(p); /* it may make a voter of us, and the votes go out behind this */

@@ -155,7 +155,7 @@ static void history_job_free(struct disk_job *job)
 /* Before the files that have to precede the change are written. */
 static void history_prepare(struct peer *p)
 {
-    peer_leave_core(p);
+    peer_leave_core(p, "this server must load its data again, from the leader's snapshot or from its disk");
     ASSERT(!peer_serves(p));
     peer_push_log(p);
 }
@@ -387,7 +387,7 @@ void peer_keep_unlogged(struct peer *p)
     p->unlogged = false;
     log_info("quorum", "observer becomes a voter: writing a snapshot, since it kept no transaction log "
                        "(syncEnabled=false)");
-    peer_leave_core(p);
+    peer_leave_core(p, "this observer becomes a voter");
     peer_store_snapshot(p, tree_last_zxid(p->tree));
     config_served(p, NULL);
 }

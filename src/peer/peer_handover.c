@@ -111,9 +111,12 @@ static void go_on(struct peer *p, const char *why)
 /* The leader has named each session that has moved, so the requests that are still kept are safe to repeat. */
 static void claims_answered(struct peer *p, bool logs_moves)
 {
+    uint64_t closed = core_closed_connections(p->core);
+
     p->keep.logs_moves = logs_moves;
     if (peer_serves(p))
         core_resubmit(p->core);
+    keep_say_closed(p, closed);
 }
 
 bool handover_effect(struct peer *p, const struct zab_effect *e)

@@ -218,8 +218,9 @@ struct peer {
     struct peer_trial trial;
     struct peer_provisional provisional;
     /* planned hand-overs: see peer_handover.c */
-    int leave_answer;     /* of the leader, since peer_ask_to_leave was last called; as that returns it */
-    int64_t hand_over_to; /* as a client asked; -1: nobody did */
+    int leave_answer;       /* of the leader, since peer_ask_to_leave was last called; as that returns it */
+    int64_t hand_over_to;   /* as a client asked; -1: nobody did */
+    int64_t transfer_epoch; /* in which this leader tried to transfer its role before its own removal */
     struct keep keep;
     struct log_batch later; /* kept: transactions that count once the new leader serves */
     uint64_t rng;           /* of such delays */
@@ -316,8 +317,10 @@ enum election_standing peer_standing(const struct peer *p);
 struct zab_start peer_start(struct peer *p);
 int64_t peer_random_delay(struct peer *p, int32_t max_ms); /* below max_ms; 0 when that is */
 /* The core has no role any more: committed transactions are applied and answered, clients gone, no
- * snapshot is being written. */
-void peer_leave_core(struct peer *p);
+ * snapshot is being written. `why` is logged if there were clients. */
+void peer_leave_core(struct peer *p, const char *why);
+/* Logs the connections that the core has closed since core_closed_connections had that value, if there are any. */
+void peer_say_disconnected(const struct peer *p, uint64_t closed_before, const char *why);
 void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e); /* e: ZAB_SERVE */
 void role_look(struct peer *p);
 void role_call_voters(struct peer *p, bool all); /* all: not only those that are not connected */
@@ -377,6 +380,7 @@ bool keep_continues(const struct peer *p, const struct zab_effect *serve); /* ke
 void keep_serve(struct peer *p, enum core_role role, int64_t epoch);       /* kept: takes the new role */
 void keep_note_role(struct peer *p, int64_t epoch); /* a role begins to serve; after renew_begin */
 void keep_claim(struct peer *p); /* a learner names its connected sessions, before it forwards a request */
+void keep_say_closed(const struct peer *p, uint64_t closed_before); /* while the other connections are kept */
 int64_t keep_next_wake(const struct peer *p);
 void keep_poll(struct peer *p); /* first in a turn, while polled_ms is the time of the last one */
 
@@ -429,6 +433,8 @@ void renew_take_touches(struct peer *p);
 void renew_step(struct peer *p);
 void renew_confirmed(struct peer *p, bool checked); /* after the core's effects are carried out */
 int64_t renew_next_wake(const struct peer *p);
+void endangered_poll(struct peer *p); /* once a turn, after the sockets, whatever the server waits for */
+int64_t endangered_next_wake(const struct peer *p);
 
 /* peer_control.c */
 void control_begin(struct peer *p, int32_t leader_knows);

@@ -8,7 +8,7 @@
  *            core applies them like any transaction, so watches fire in order and the requests among them
  *            are answered (core_hand_over). A TRUNC that removes only deferred transactions leaves the tree alone.
  * Leases     No session is renewed meanwhile, so the net threads hold a lock holder's output and close its
- *            connection before its session can expire (core/lease.h).
+ *            connection before its session can expire (core/lease.h). endangered_poll closes the others.
  * Giving up  Whatever needs the tree to match the log (SNAP, any other TRUNC, a reconfiguration) calls
  *            peer_leave_core, which closes all connections. So does the deadline. */
 #include "base/log.h"
@@ -18,15 +18,36 @@ enum { APPLY_EVERY = 32 }; /* deferred transactions: the core copies each one un
 
 /* ---- the end of a role ---- */
 
+void keep_say_closed(const struct peer *p, uint64_t closed_before)
+{
+    peer_say_disconnected(p, closed_before,
+                          "the leader changes, and their sessions have moved or ended, their requests cannot be "
+                          "repeated, or this server leads with leaderServes=no");
+}
+
 static void keep_begin(struct peer *p, enum service kept)
 {
     ASSERT(p->later.entries.len == 0);
     ASSERT(p->keep.epoch == p->epochs.current);
     life_set_service(&p->life, kept);
     p->host.drain(p->host.data);
+    uint64_t closed = core_closed_connections(p->core);
+
     p->host.hand_over(p->host.data, CORE_LEARNER, 0); /* also the leader: from now on it expires no session */
+    keep_say_closed(p, closed);
     p->unserved_ms = p->now_ms;
     keep_start(&p->keep, kept, peer_sync_limit_ms(p), p->now_ms);
+}
+
+static const char *why_not_kept(const struct peer *p, enum zab_stop how)
+{
+    if (peer_is_ending(p) || how == ZAB_STOP_FATAL)
+        return "this server stops";
+    if (how == ZAB_STOP_RESYNC)
+        return "this server needs a snapshot from the leader";
+    if (!p->keep.logs_moves)
+        return "the last leader runs Apache ZooKeeper or an older Quoll release, or has only just begun to serve";
+    return p->seen ? "a reconfiguration was interrupted" : "a leadership transfer was interrupted";
 }
 
 void keep_at_role_end(struct peer *p, enum zab_stop how)
@@ -34,7 +55,7 @@ void keep_at_role_end(struct peer *p, enum zab_stop how)
     enum service next = keep_service_after(&p->keep, p->life, how, p->seen != NULL);
 
     if (next == SERVICE_NONE)
-        peer_leave_core(p);
+        peer_leave_core(p, why_not_kept(p, how));
     else if (peer_serves(p))
         keep_begin(p, next);
     else if (next != p->life.service)
@@ -175,7 +196,7 @@ void keep_claim(struct peer *p)
 static void give_up_transfer(struct peer *p)
 {
     log_warn("quorum", "leadership transfer timed out: starting an election");
-    peer_leave_core(p);
+    peer_leave_core(p, "the leadership transfer has failed");
     if (p->leader)
         zab_leader_stop(p->leader);
     else if (p->learner)
@@ -208,40 +229,30 @@ static bool next_epoch_is_near(const struct peer *p)
 }
 
 /* Until the next leader serves, every other server would refuse a client too. But this server may not hear of that. */
-static bool new_clients_should_try_elsewhere(const struct peer *p)
+static void note_long_wait(struct peer *p)
 {
     bool leader_serves = p->learner && zxid_epoch(dynconf_reached(&p->known, p->follow_sid)) > p->keep.epoch;
 
-    return leader_serves || p->now_ms - p->unserved_ms >= p->renewal.period_ms;
-}
-
-static void close_if_endangered(void *data, int64_t session_id, int32_t timeout_ms)
-{
-    struct peer *p = data;
-
-    if (!keep_endangers(timeout_ms, p->now_ms - p->unserved_ms))
-        return;
-    if (!p->keep.sheds)
-        log_warn("quorum", "disconnecting clients with short session timeouts: the elected leader does not serve here "
-                           "yet. Check the disks and the network between the servers");
-    p->keep.sheds = true;
-    core_moved(p->core, session_id);
+    p->keep.is_late |= leader_serves;
+    if (leader_serves || p->now_ms - p->unserved_ms >= p->renewal.period_ms)
+        p->host.ready_until(p->host.data, p->now_ms);
 }
 
 void keep_poll(struct peer *p)
 {
-    if (!peer_is_kept(p) || keep_advance(&p->keep, disk_state(p), p->now_ms))
+    if (!peer_is_kept(p))
+        return;
+    if (p->now_ms - p->unserved_ms >= KEEP_ELECTION_MS)
+        note_long_wait(p);
+    if (keep_advance(&p->keep, disk_state(p), p->now_ms))
         return;
     if (p->life.service == SERVICE_KEPT_FOR_TRANSFER) {
         give_up_transfer(p);
-        return;
+    } else if (!next_epoch_is_near(p) || !keep_extend(&p->keep, disk_state(p), p->now_ms)) {
+        char *why = x_asprintf("no leader within %lld ms%s", (long long)(p->now_ms - p->unserved_ms),
+                               peer_is_writing(p) ? ", and this server waits for its disk" : "");
+
+        peer_leave_core(p, why);
+        free(why);
     }
-    if (next_epoch_is_near(p) && keep_extend(&p->keep, disk_state(p), p->now_ms)) {
-        if (new_clients_should_try_elsewhere(p))
-            p->host.ready_until(p->host.data, p->now_ms);
-        core_each_connected(p->core, close_if_endangered, p);
-        return;
-    }
-    log_info("quorum", "disconnecting clients: no leader within %lld ms", (long long)(p->now_ms - p->unserved_ms));
-    peer_leave_core(p);
 }

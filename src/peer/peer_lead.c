@@ -125,7 +125,7 @@ static void send_snapshot(struct peer *p, const struct zab_effect *e)
     struct snapshot_stream *st = x_calloc(1, sizeof(*st));
 
     if (p->later.entries.len > 0) /* the snapshot has to hold them */
-        peer_leave_core(p);
+        peer_leave_core(p, "a learner needs a snapshot with transactions that are not committed yet");
     ASSERT(tree_last_zxid(p->tree) >= e->zxid);
     st->p = p;
     st->encoder = snap_encoder_new(p->tree, &(struct snapshot_locks){ .lock = no_tree_lock,

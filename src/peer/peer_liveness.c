@@ -1,5 +1,5 @@
-/* peer_liveness.c - runs the failure detector (zab/liveness.h): its heartbeats, the end of a role whose leader or
- * quorum is lost, and the departure of an isolated leader's clients. */
+/* peer_liveness.c - runs the failure detector (zab/liveness.h): its heartbeats, and the end of a role whose leader or
+ * quorum is lost. */
 #include "base/log.h"
 #include "peer_internal.h"
 
@@ -127,37 +127,6 @@ static void leave_leader(struct peer *p, enum liveness_verdict verdict, long lon
                                                                     : "no heartbeats from the leader");
 }
 
-struct endangered {
-    struct peer *p;
-    size_t count;
-};
-
-static void disconnect_if_endangered(void *data, int64_t session_id, int32_t timeout_ms)
-{
-    struct endangered *e = data;
-
-    if (!liveness_endangers(e->p->liveness, timeout_ms))
-        return;
-    core_moved(e->p->core, session_id);
-    e->count++;
-}
-
-/* Leases do this for sessions with ephemeral znodes only. The server admits no client until the next confirmed
- * renewal, so that the clients do not return here. */
-static void disconnect_endangered_clients(struct peer *p)
-{
-    struct endangered e = { .p = p };
-
-    core_each_connected(p->core, disconnect_if_endangered, &e);
-    if (e.count == 0)
-        return;
-    p->host.ready_until(p->host.data, p->now_ms);
-    log_warn("quorum",
-             "disconnecting clients of an isolated leader: %zu sessions could expire if the other servers have "
-             "elected another one. Check the other servers and the network",
-             e.count);
-}
-
 void heartbeats_poll(struct peer *p)
 {
     int64_t sid;
@@ -185,8 +154,6 @@ void heartbeats_poll(struct peer *p)
                      "waiting for a quorum of followers: none was heard for %lld ms. Writes wait, and this server "
                      "leads until syncLimit. Check the other servers and the network",
                      timeout_ms);
-        if (peer_serves(p) && liveness_is_isolated(p->liveness))
-            disconnect_endangered_clients(p);
     } else if (p->leader) {
         if (liveness_is_alone(p->liveness)) {
             p->counts.heartbeat_timeouts++;

@@ -119,7 +119,8 @@ static void say_whom_we_wait_for(struct peer *p)
     }
     /* A pod that does not start may have the only copy of the data. */
     if (p->host.cfg->in_statefulset)
-        wr_text(&w, ". Check the other pods with 'kubectl describe pod': all of them must be running and reachable");
+        wr_printf(&w, ". Check the other pods with 'kubectl describe pod': all of them must be running and reachable%s",
+                  bootstraps ? "" : ". If all volumes are lost, see \"Restore a backup\" in docs/kubernetes.md");
     else
         wr_printf(&w,
                   ". To bootstrap a new ensemble%s, create an empty file 'initialize' in the data directory of each "

@@ -7,15 +7,26 @@
 
 /* ---- the core ---- */
 
-void peer_leave_core(struct peer *p)
+void peer_say_disconnected(const struct peer *p, uint64_t closed_before, const char *why)
+{
+    uint64_t count = core_closed_connections(p->core) - closed_before;
+
+    if (count > 0)
+        log_info("quorum", "disconnecting clients: %s (connections: %llu)", why, (unsigned long long)count);
+}
+
+void peer_leave_core(struct peer *p, const char *why)
 {
     if (!peer_serves(p) && !peer_is_kept(p))
         return;
+    uint64_t closed = core_closed_connections(p->core);
+
     p->unserved_ms = peer_serves(p) ? p->now_ms : p->unserved_ms;
     life_set_service(&p->life, SERVICE_NONE); /* from here on, the core's effects are not for the machine */
     p->host.serving(p->host.data, false);
     p->host.drain(p->host.data);
     p->host.become(p->host.data, CORE_NONE, 0);
+    peer_say_disconnected(p, closed, why);
     /* A snapshot that saw the uncommitted tail would bring it back after it was withdrawn
      * (ZOOKEEPER-1549). */
     p->host.snapper_hold(p->host.data);
@@ -42,8 +53,12 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
     ASSERT(!peer_serves(p) && p->life.role == ROLE_RUNS);
     config_served(p, e->config);
     if (peer_is_kept(p) && !keep_continues(p, e))
-        peer_leave_core(p);
+        peer_leave_core(p, epoch == p->keep.epoch      ? "this server rejoins the same leader"
+                           : epoch > p->keep.epoch + 1 ? "this server has missed an epoch"
+                                                       : "the new leader may not know which sessions have moved");
     bool kept = peer_is_kept(p), planned = p->life.service == SERVICE_KEPT_FOR_TRANSFER;
+    uint64_t closed = core_closed_connections(p->core);
+
     if (kept)
         keep_serve(p, role, epoch);
     else
@@ -62,6 +77,7 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
     keep_note_role(p, epoch);
     if (role == CORE_LEADER)
         core_resubmit(p->core);
+    keep_say_closed(p, closed);
     liveness_begin(p->liveness, p->leader ? p->my_sid : p->follow_sid);
     slow_disk_begin(p, p->stop.stop == ZAB_STOP_HANDOVER);
     p->redial_ms = 0;
@@ -167,7 +183,10 @@ void role_read_only_end(struct peer *p)
         return;
     life_set_service(&p->life, SERVICE_NONE);
     p->host.serving(p->host.data, false);
+    uint64_t closed = core_closed_connections(p->core);
+
     p->host.become(p->host.data, CORE_NONE, 0);
+    peer_say_disconnected(p, closed, "read-only mode ends");
 }
 
 int64_t peer_random_delay(struct peer *p, int32_t max_ms)
@@ -236,7 +255,7 @@ static void look_soon(struct peer *p)
     if (p->state == ZAB_OBSERVING)
         delay += peer_random_delay(p, p->host.cfg->observer_election_delay_ms) + trial_take_rest_ms(p);
     if (p->life.service != SERVICE_KEPT_FOR_ELECTION)
-        peer_leave_core(p);
+        peer_leave_core(p, "the leadership transfer has failed");
     if (delay == 0) {
         role_look(p);
         return;

@@ -62,3 +62,8 @@ int64_t renewal_ready_until_ms(const struct renewal *r)
 {
     return r->confirmed_ms + r->period_ms;
 }
+
+int64_t renewal_endangered_ms(const struct renewal *r, int32_t timeout_ms)
+{
+    return r->confirmed_ms + (int64_t)timeout_ms * 2 / 3;
+}

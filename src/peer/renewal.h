@@ -25,6 +25,7 @@ struct renewal {
     bool in_flight;
     uint64_t checked, delivered; /* the newest tickets that are confirmed in this role, as in struct lease_news */
     int64_t confirmed_ms;        /* when the newest request was made that is confirmed */
+    int64_t reviewed_ms;         /* when the connections were last compared with renewal_endangered_ms */
 };
 
 /* A role begins to serve. Nothing that was asked of an earlier leader counts. */
@@ -40,5 +41,9 @@ struct renewal_request renewal_answered(struct renewal *r); /* returns what was 
 /* True: the confirmation covers a report that no earlier one of its kind has covered. */
 bool renewal_confirm(struct renewal *r, struct renewal_request request, bool checked);
 int64_t renewal_ready_until_ms(const struct renewal *r);
+/* Without a further confirmation, a client with this session timeout must try another server from then on. A later
+ * leader begins after the last confirmed request and grants the whole timeout, so a third is left for the move. The
+ * same leader may expire the session right then, if the client was last heard a ping interval before that request. */
+int64_t renewal_endangered_ms(const struct renewal *r, int32_t timeout_ms);
 
 #endif

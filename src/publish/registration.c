@@ -2,7 +2,6 @@
 #include "registration.h"
 
 #include <jansson.h>
-#include <xxhash.h>
 
 #include "base/str.h"
 #include "kube/lenient_json.h"
@@ -12,41 +11,6 @@
 #define PORTS_MAX 100
 #define LABEL_MAX 63
 #define MAIN_PORT REGISTRATION_MAIN_PORT
-
-/* ---- names ---- */
-
-/* Lower case, and a dash for each run of what a DNS label cannot have. */
-static char *label_of(const char *text)
-{
-    char *label = x_strdup(text);
-    size_t n = 0;
-
-    str_lower(label);
-    for (const char *p = label; *p; p++) {
-        if ((*p >= 'a' && *p <= 'z') || (*p >= '0' && *p <= '9'))
-            label[n++] = *p;
-        else if (n > 0 && label[n - 1] != '-')
-            label[n++] = '-';
-    }
-    while (n > 0 && label[n - 1] == '-')
-        n--;
-    label[n] = '\0';
-    return label;
-}
-
-char *registration_service(const char *path)
-{
-    enum { KEPT = LABEL_MAX - 11 }; /* "s-" in front, a dash and eight digits behind */
-
-    if (name_is_label(path, strlen(path)) && path[0] >= 'a') /* names of Services begin with a letter */
-        return x_strdup(path);
-    char *label = label_of(path);
-    size_t n = strnlen(label, KEPT);
-    char *name = x_asprintf("%s%.*s%s%08x", n > 0 && label[0] >= 'a' ? "" : "s-", (int)n, label,
-                            n > 0 && label[n - 1] != '-' ? "-" : "", (unsigned)XXH64(path, strlen(path), 0));
-    free(label);
-    return name;
-}
 
 /* ---- ports ---- */
 
@@ -79,7 +43,7 @@ static uint16_t port_number(struct registration *r, const char *name, const json
 
 static void add_port(struct registration *r, const char *name, const json_t *value)
 {
-    struct registration_port port = { label_of(name), port_number(r, name, value), false };
+    struct registration_port port = { registration_label(name), port_number(r, name, value), false };
     const struct registration_port *namesake = NULL;
 
     for (size_t i = 0; i < r->port_count; i++) {
@@ -234,7 +198,7 @@ int registration_decode_url(const char *name, struct registration **ret, char **
     if (dubbo_url_decode(name, &u, err) < 0)
         return RC_MALFORMED;
     const char *application = dubbo_url_param(&u, "application");
-    char *protocol = label_of(u.protocol);
+    char *protocol = registration_label(u.protocol);
     int rc = 0;
 
     if (dubbo_url_param(&u, DUBBO_OWNER_KEY)[0]) {

@@ -6,6 +6,7 @@
 #ifndef PUBLISH_REGISTRATION_H
 #define PUBLISH_REGISTRATION_H
 
+#include "registry/curator.h"
 #include "sync/formats.h"
 
 enum registration_state {
@@ -49,9 +50,5 @@ struct registrations {
     struct VEC(struct registration *) list;
 };
 void registrations_done(struct registrations *all);
-
-/* The Service for what is registered below this path: "web" stays, "org.demo.Api" and "a/b" become
- * names that Kubernetes takes, with a digest so that no two meet. Owned. */
-char *registration_service(const char *path);
 
 #endif

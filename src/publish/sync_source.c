@@ -9,8 +9,6 @@
 #include "kube/source.h"
 #include "publish/publish.h"
 
-#define NAMESPACE PUBLISH_NAMESPACE_DEFAULT
-
 enum {
     FEED_COLLECT_MS = 50,      /* after the last change */
     FEED_COLLECT_MAX_MS = 400, /* later changes do not prolong a collection */
@@ -31,6 +29,8 @@ struct registration_feed {
     struct registration_reader reader;
     quoll_client *client;
     const quoll_cache *registry;
+    const char *ns;
+    bool shared;  /* Kubernetes has Services in that namespace too */
     char *stored; /* the znode of the namespace there */
     struct strmap services;
     uv_timer_t collect, tick;
@@ -71,20 +71,28 @@ static void registered_free(void *data)
 /* An object with only metadata is unreadable: the registry keeps what it has of it. */
 static void registered_upsert(const struct registration_feed *f, enum kube_kind kind, const char *name, json_t *object)
 {
-    const struct kube_object o = { kind, NAMESPACE, name, "", "", object, json_object_size(object) == 1 };
+    const struct kube_object o = { kind, f->ns, name, "", "", object, json_object_size(object) == 1 };
 
     f->source.handler.on_upsert(f->source.handler.data, &o);
+}
+
+/* NULL: the registry has no such Service of registrations. */
+static const struct quoll_cache_node *registered_stored(const struct registration_feed *f, const char *path)
+{
+    const struct quoll_cache_node *node = quoll_cache_get(f->registry, path);
+
+    return node && (!f->shared || sync_is_registered(node)) ? node : NULL;
 }
 
 /* A Service keeps its port numbers through changes of its instances, and of the leader. */
 static json_t *registered_stored_ports(const struct registration_feed *f, const char *path, const char *name)
 {
-    const struct quoll_cache_node *node = quoll_cache_get(f->registry, path);
+    const struct quoll_cache_node *node = registered_stored(f, path);
     json_t *ports = json_array();
     struct failure ignored;
     struct svc *svc;
 
-    if (!node || svc_decode(NAMESPACE, name, node->data, node->data_len, &svc, &ignored) < 0)
+    if (!node || svc_decode(f->ns, name, node->data, node->data_len, &svc, &ignored) < 0)
         return ports;
     for (size_t i = 0; i < svc->port_count; i++)
         json_array_append_new(ports, json_pack("{s:s,s:i}", "name", svc->ports[i].name, "port", svc->ports[i].port));
@@ -93,15 +101,16 @@ static json_t *registered_stored_ports(const struct registration_feed *f, const 
 }
 
 /* Of two registrations of one endpoint, the ready one applies. */
-static void registered_add_slice(json_t *slices, const char *service, const json_t *ports,
-                                 const struct publish_endpoint *e)
+static void registered_add_slice(const struct registration_feed *f, json_t *slices, const char *service,
+                                 const json_t *ports, const struct publish_endpoint *e)
 {
     json_t *own_ports = publish_slice_ports(ports, e->of);
     char address[IP_TEXT_MAX];
 
     ip_format(&e->ip, address);
     char *key = format_text(json_pack("[s,O]", address, own_ports));
-    char *name = x_asprintf("%s-%016llx", service, (unsigned long long)XXH64(key, strlen(key), 0));
+    char *name = x_asprintf("%s%s-%016llx", f->shared ? SYNC_REGISTERED_SLICE : "", service,
+                            (unsigned long long)XXH64(key, strlen(key), 0));
     if (e->state == REGISTRATION_READY || !json_object_get(slices, name))
         json_object_set_new(slices, name,
                             json_pack("{s:s,s:O,s:[o]}", "addressType", e->ip.family == 4 ? "IPv4" : "IPv6", "ports",
@@ -138,10 +147,10 @@ static void registered_deliver(const struct registration_feed *f, struct registe
     json_object_foreach(s->slices, name, slice)
     {
         if (!json_object_get(slices, name))
-            h->on_delete(h->data, KUBE_ENDPOINT_SLICE, NAMESPACE, name);
+            h->on_delete(h->data, KUBE_ENDPOINT_SLICE, f->ns, name);
     }
     if (json_object_size(slices) == 0 && json_object_size(s->slices) > 0)
-        h->on_delete(h->data, KUBE_SERVICE, NAMESPACE, s->name);
+        h->on_delete(h->data, KUBE_SERVICE, f->ns, s->name);
     json_decref(metadata);
     json_decref(s->slices);
     s->slices = slices;
@@ -171,10 +180,10 @@ static bool registered_update(const struct registration_feed *f, struct register
     if (more_ports)
         json_object_set_new(spec, "ports", more_ports);
     for (size_t i = 0; i < found.endpoints.len; i++)
-        registered_add_slice(slices, s->name, json_object_get(spec, "ports"), &found.endpoints.items[i]);
+        registered_add_slice(f, slices, s->name, json_object_get(spec, "ports"), &found.endpoints.items[i]);
     s->due = false;
     s->unclear = s->source ? found.unclear : registered_may_be_hidden(&f->reader);
-    if (s->unclear)
+    if (s->unclear && registered_stored(f, path))
         quoll_cache_children(f->registry, path, registered_keep_slice, slices);
     registered_deliver(f, s, service, slices);
     bool needed = s->unclear || g.registrations.list.len > 0 || g.complaints.len > 0;
@@ -331,18 +340,21 @@ int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char 
                                           .on_service = registrations_on_service,
                                           .on_synced = registrations_mark_all,
                                           .on_hosts = registrations_mark_all };
-    const char *base;
+    const char *base, *ns;
+    const struct kube_handler *second = sync_registrations_handler(sync, &ns);
     int rc = registration_reader_init(&reader, from, err);
 
     if (rc < 0)
         return rc;
     struct registration_feed *f = x_malloc(sizeof(*f));
-    *f = (struct registration_feed){ .source = { &ops, *sync_handler(sync),
+    *f = (struct registration_feed){ .source = { &ops, second ? *second : *sync_handler(sync),
                                                  x_asprintf("registrations in %s", reader.from) },
                                      .reader = reader,
                                      .client = client,
+                                     .ns = second ? ns : PUBLISH_NAMESPACE_DEFAULT,
+                                     .shared = second != NULL,
                                      .registry = sync_registry(sync, &base) };
-    f->stored = x_asprintf("%s/" NAMESPACE, base);
+    f->stored = x_asprintf("%s/%s", base, f->ns);
     uv_timer_init(loop, &f->collect);
     uv_timer_init(loop, &f->tick);
     f->reader.data = f->collect.data = f->tick.data = f;

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #define NOT_LAST_MS 1000 /* an address that does not answer gives way to the next */
+#define LOOKUP_MS   5000 /* a shorter cnxTimeout does not limit a lookup */
 #define LOOKUPS_MAX 2    /* in flight for a name that is late */
 
 struct qdial *qdial_new(struct qnet *q, bool to_leader, int64_t sid, struct net_name *names, size_t n, int64_t end_ms)
@@ -94,7 +95,7 @@ static void address_failed(struct qdial *d, int error)
     d->silent = error == ETIMEDOUT;
 }
 
-static bool answer_has(const struct resolver_answer *a, const struct sockaddr_storage *at)
+bool answer_has(const struct resolver_answer *a, const struct sockaddr_storage *at)
 {
     for (size_t i = 0; i < a->n; i++)
         if (memcmp(&a->addrs[i], at, net_addr_len(at)) == 0)
@@ -118,9 +119,9 @@ void qdial_set_fallback(struct qdial *d, const struct sockaddr_storage *at)
 static bool try_address(struct qdial *d, const struct sockaddr_storage *at)
 {
     struct qnet *q = d->q;
-    int64_t limit = d->end_ms == QNET_NEVER
-                        ? q->opt.cnx_timeout_ms
-                        : MIN(MAX(d->end_ms - q->now_ms, 1), MIN(q->opt.cnx_timeout_ms, q->opt.hello_timeout_ms));
+    /* Apache ZooKeeper applies cnxTimeout only to election ports. */
+    int64_t to_leader_ms = MIN(MAX(q->opt.cnx_timeout_ms, NOT_LAST_MS), q->opt.hello_timeout_ms);
+    int64_t limit = d->end_ms == QNET_NEVER ? q->opt.cnx_timeout_ms : MIN(MAX(d->end_ms - q->now_ms, 1), to_leader_ms);
 
     d->at = *at;
     d->next++;
@@ -221,7 +222,8 @@ static void qdial_begin(struct qdial *d)
     if (begin_at_known_address(d))
         return;
     d->job = resolver_ask(q->resolver, d->names, d->names_len);
-    d->job_end_ms = d->end_ms == QNET_NEVER ? q->now_ms + q->opt.cnx_timeout_ms : MAX(d->end_ms, q->now_ms + 1);
+    d->job_end_ms =
+        d->end_ms == QNET_NEVER ? q->now_ms + MAX(q->opt.cnx_timeout_ms, LOOKUP_MS) : MAX(d->end_ms, q->now_ms + 1);
     d->deadline_ms = MIN(d->job_end_ms, q->now_ms + QNET_PATIENCE_MS);
 }
 

@@ -115,7 +115,7 @@ void election_closed(struct qconn *c)
 static void adopt(struct qnet *q, struct qserver *s, struct qconn *c)
 {
     struct qconn *old = s->conn, *greeting = s->greeting;
-    unsigned silent_ms = (unsigned)MAX(q->opt.cnx_timeout_ms, q->opt.hello_timeout_ms);
+    unsigned silent_ms = (unsigned)qnet_exchange_ms(q);
 
     ASSERT(old != c);
     obstacle_closed(q, s);
@@ -202,9 +202,9 @@ static bool greet_by_tls(struct qnet *q, struct qserver *s, const struct qdial *
     if (keep) {
         adopt(q, s, c);
         c->shaking = true;
-        c->deadline_ms = qnet_now(q) + q->opt.cnx_timeout_ms;
+        c->deadline_ms = qnet_now(q) + qnet_exchange_ms(q);
     } else {
-        qconn_linger(c, q->opt.cnx_timeout_ms);
+        qconn_linger(c, qnet_exchange_ms(q));
     }
     return !c->broken;
 }
@@ -310,7 +310,7 @@ static void close_greeted(struct qconn *c)
         return;
     }
     qnet_hello_over(c->q);
-    qconn_linger(c, c->q->opt.cnx_timeout_ms);
+    qconn_linger(c, qnet_exchange_ms(c->q));
 }
 
 /* This server may not connect to a member that has called it until that member leads. The KDC may be down then. */

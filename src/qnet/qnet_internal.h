@@ -220,6 +220,7 @@ struct qdial *qdial_new(struct qnet *q, bool to_leader, int64_t sid, struct net_
 void qdial_cancel(struct qdial *d); /* NULL is fine */
 /* Adds an address that is tried if the names have none that accepts the connection. */
 void qdial_set_fallback(struct qdial *d, const struct sockaddr_storage *at);
+bool answer_has(const struct resolver_answer *a, const struct sockaddr_storage *at);
 bool qdial_has_fallback(const struct qdial *d); /* one that is still to be tried */
 /* Has an address not answered for so long? False while names are resolved, and for NULL. */
 bool qdial_hangs(const struct qdial *d, int64_t silent_ms);
@@ -234,6 +235,7 @@ struct qport;
 struct qlistener {
     struct qsource source;
     struct qport *port;
+    struct sockaddr_storage at;
     int fd;
     int64_t muted_until_ms; /* no descriptors left; 0: it listens */
 };
@@ -336,6 +338,12 @@ struct qnet {
 };
 
 /* Now, for deadlines: functions of the public header are called between turns too. */
+/* For a TLS handshake, or for output to be taken. Many files have a cnxTimeout that is enough only for a TCP connect. */
+static inline int32_t qnet_exchange_ms(const struct qnet *q)
+{
+    return MAX(q->opt.cnx_timeout_ms, q->opt.hello_timeout_ms);
+}
+
 static inline int64_t qnet_now(const struct qnet *q)
 {
     return q->running ? q->now_ms : clock_mono_ms();

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/fds.h"
+#include "base/str.h"
 
 #define RETRY_MS     1000
 #define MUTE_MS      1000
@@ -64,7 +65,7 @@ static int listen_at(struct qport *p, const struct sockaddr_storage *sa)
     if (fd < 0)
         return errno;
     struct qlistener *l = x_calloc(1, sizeof(*l));
-    *l = (struct qlistener){ .source.kind = QSOURCE_LISTENER, .port = p, .fd = fd };
+    *l = (struct qlistener){ .source.kind = QSOURCE_LISTENER, .port = p, .at = *sa, .fd = fd };
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) == 0 &&
         (sa->ss_family != AF_INET6 || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &v6only, sizeof(v6only)) == 0) &&
         bind(fd, (const struct sockaddr *)sa, net_addr_len(sa)) == 0 && listen(fd, BACKLOG) == 0 &&
@@ -78,6 +79,35 @@ static int listen_at(struct qport *p, const struct sockaddr_storage *sa)
     return error;
 }
 
+/* Whether other machines can already reach the port at one of these addresses. */
+static bool qport_is_reachable(const struct qport *p, const struct resolver_answer *a)
+{
+    for (size_t i = 0; i < p->listeners.len; i++) {
+        const struct sockaddr_storage *at = &p->listeners.items[i]->at;
+        char ip[ADDR_TEXT_MAX];
+
+        addr_format_ip((const struct sockaddr *)at, ip);
+        if (answer_has(a, at) && (p->q->opt.on_one_host || (!str_has_prefix(ip, "127.") && strcmp(ip, "::1") != 0)))
+            return true;
+    }
+    return false;
+}
+
+/* Whether every name with this address already has a listener. */
+static bool address_is_surplus(const struct qport *p, const struct sockaddr_storage *at)
+{
+    bool surplus = p->q->opt.one_address_per_name && !p->wildcard && p->listeners.len > 0;
+
+    for (size_t i = 0; i < p->names_len && surplus; i++) {
+        struct resolver_answer a = { 0 };
+
+        if (resolve_literals(&p->names[i], 1, &a) || resolver_recall(p->q->resolver, &p->names[i], 1, &a))
+            surplus = !answer_has(&a, at) || qport_is_reachable(p, &a);
+        free(a.addrs);
+    }
+    return surplus;
+}
+
 /* Some of a name's addresses may be valid only for other machines. One address that can be bound is
  * enough. An address in use is a failure. */
 static int bind_all(struct qport *p, const struct resolver_answer *a, struct failure *err)
@@ -85,10 +115,19 @@ static int bind_all(struct qport *p, const struct resolver_answer *a, struct fai
     failure_set(err, RC_UNAVAIL, "cannot resolve %s: %s", p->names[0].host,
                 qnet_lookup_failure(p->q, p->names[0].host));
     for (size_t i = 0; i < a->n; i++) {
+        struct sockaddr_storage at = a->addrs[i];
         char text[ADDR_TEXT_MAX];
-        int error = listen_at(p, &a->addrs[i]);
 
-        addr_format((const struct sockaddr *)&a->addrs[i], text);
+        addr_settle_like_java(&at, p->q->opt.ipv4_only);
+        addr_format((const struct sockaddr *)&at, text);
+        if (address_is_surplus(p, &a->addrs[i])) {
+            log_info("quorum",
+                     "%s port: not opened on %s, a further address of its name; if members need it, set "
+                     "quorumListenOnAllIPs=true",
+                     port_name(p), text);
+            continue;
+        }
+        int error = listen_at(p, &at);
         if (error == 0)
             log_info("quorum", "%s port: listening on %s", port_name(p), text);
         else
@@ -130,19 +169,14 @@ static void qport_opened(struct qport *p)
         q->ev.lead_listening(q->ev.data);
 }
 
-/* The ports on every address: IPv6 with IPv4 in it, or IPv4 where there is no IPv6. */
 static void bind_wildcard(struct qport *p)
 {
     struct net_name *names = x_calloc(p->names_len, sizeof(*names));
-    int probe = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    const char *any = probe >= 0 ? "::" : "0.0.0.0";
     struct resolver_answer a;
     struct failure err = { "" };
 
-    if (probe >= 0)
-        close(probe);
     for (size_t i = 0; i < p->names_len; i++)
-        names[i] = (struct net_name){ x_strdup(any), p->names[i].port };
+        names[i] = (struct net_name){ x_strdup("0.0.0.0"), p->names[i].port };
     bool numeric = resolve_literals(names, p->names_len, &a);
     ASSERT(numeric);
     net_names_free(names, p->names_len);
@@ -161,7 +195,7 @@ static bool is_own_name_only(const struct qport *p, const struct resolver_answer
                                        ? (const struct sockaddr_in *)(const void *)&a->addrs[0]
                                        : NULL;
 
-    return in && in->sin_family == AF_INET && in->sin_addr.s_addr == htonl(0x7f000101);
+    return in && !p->q->opt.on_one_host && in->sin_family == AF_INET && in->sin_addr.s_addr == htonl(0x7f000101);
 }
 
 void qport_resolved(struct qport *p, const struct resolver_answer *a)

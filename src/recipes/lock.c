@@ -5,6 +5,7 @@
 #include <sys/random.h>
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/str.h"
 #include "client/elsewhere.h"
 #include "client/inside.h"
@@ -13,11 +14,12 @@
 struct lock {
     quoll_client *client;
     struct contender *contender;
-    char *id;
+    char *path, *id;
     const struct quoll_acl *acl;
     bool must_exist;
     char *watched;       /* the last one; NULL: none */
     const char *missing; /* a directory that is being made; borrowed */
+    bool refused;        /* see lock_is_refused */
     void (*on_change)(void *data);
     void *data;
 };
@@ -44,6 +46,7 @@ struct lock *lock_open(quoll_client *c, const struct lock_options *opt, void (*o
     uuid_new(uuid);
     *l = (struct lock){ .client = c,
                         .contender = contender_new(opt->path, uuid, opt->shared, opt->holders),
+                        .path = x_strdup(opt->path),
                         .id = x_strdup(opt->id),
                         .acl = opt->acl,
                         .must_exist = opt->must_exist,
@@ -58,6 +61,7 @@ void lock_free(struct lock *l)
     if (!l)
         return;
     contender_free(l->contender);
+    free(l->path);
     free(l->id);
     free(l->watched);
     free(l);
@@ -67,7 +71,14 @@ void lock_free(struct lock *l)
 
 static void answered(struct lock *l, const struct contender_answer *a)
 {
+    if (a->err == QUOLL_SYSTEM_ERROR && !l->refused && lock_state(l) == LOCK_WAITS)
+        log_warn(
+            "lock",
+            "cannot take the lock yet: ZooKeeper refuses new znodes for %s, probably at its data limit. See the server's log",
+            l->path);
+    l->refused |= a->err == QUOLL_SYSTEM_ERROR;
     contender_answer(l->contender, a, clock_boot_ms());
+    l->refused &= lock_state(l) != LOCK_HELD && !lock_is_behind(l);
     lock_run(l);
 }
 
@@ -319,6 +330,11 @@ enum lock_state lock_state(const struct lock *l)
 bool lock_is_behind(const struct lock *l)
 {
     return contender_is_behind(l->contender);
+}
+
+bool lock_is_refused(const struct lock *l)
+{
+    return l->refused;
 }
 
 bool lock_lost(const struct lock *l)

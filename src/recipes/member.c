@@ -3,6 +3,7 @@
 #include "recipes/member.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "client/inside.h"
 
 enum { PAUSE_MS = 1000 }; /* before something that failed is tried again */
@@ -19,6 +20,7 @@ struct member {
     struct state_listener listener;
     bool asks, again; /* a request is under way; something has happened since */
     bool away, leaves;
+    bool refused;    /* at the server's data limit; logged once */
     bool written;    /* the node has the value, if no answer says otherwise */
     int64_t session; /* in which it was there last; 0: it never was */
 };
@@ -44,6 +46,11 @@ static void member_on_changed(quoll_client *c, const struct quoll_result *res, v
     (void)c;
     m->asks = false;
     m->written &= res->err == 0;
+    if (res->err == QUOLL_SYSTEM_ERROR && !m->refused)
+        log_warn("member",
+                 "cannot register yet: ZooKeeper refuses %s, probably at its data limit. See the server's log",
+                 m->node);
+    m->refused = res->err == QUOLL_SYSTEM_ERROR;
     if (res->err == 0 || res->err == QUOLL_NO_NODE || res->err == QUOLL_NODE_EXISTS)
         member_look(m);
     else

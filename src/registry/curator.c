@@ -2,7 +2,12 @@
  * Service. */
 #include "registry/curator.h"
 
+#define XXH_INLINE_ALL /* programs link libquoll.a without libxxhash */
+#include <xxhash.h>
+
 #include "base/json_writer.h"
+#include "base/str.h"
+#include "registry/model.h"
 
 #define CURATOR_URI(before, after)                                                                                     \
     ",\"uriSpec\":{\"parts\":[{\"value\":\"scheme\",\"variable\":true},{\"value\":\"" before "\",\"variable\":false}," \
@@ -31,4 +36,36 @@ char *curator_instance_json(const struct curator_instance *instance)
     char *text = x_strdup(wr_cstr(&w)); /* without spare capacity */
     wr_done(&w);
     return text;
+}
+
+char *registration_label(const char *text)
+{
+    char *label = x_strdup(text);
+    size_t n = 0;
+
+    str_lower(label);
+    for (const char *p = label; *p; p++) {
+        if ((*p >= 'a' && *p <= 'z') || (*p >= '0' && *p <= '9'))
+            label[n++] = *p;
+        else if (n > 0 && label[n - 1] != '-')
+            label[n++] = '-';
+    }
+    while (n > 0 && label[n - 1] == '-')
+        n--;
+    label[n] = '\0';
+    return label;
+}
+
+char *registration_service(const char *path)
+{
+    enum { KEPT = 63 - 11 }; /* "s-" in front, a dash and eight digits behind */
+
+    if (name_is_label(path, strlen(path)) && path[0] >= 'a') /* names of Services begin with a letter */
+        return x_strdup(path);
+    char *label = registration_label(path);
+    size_t n = strnlen(label, KEPT);
+    char *name = x_asprintf("%s%.*s%s%08x", n > 0 && label[0] >= 'a' ? "" : "s-", (int)n, label,
+                            n > 0 && label[n - 1] != '-' ? "-" : "", (unsigned)XXH64(path, strlen(path), 0));
+    free(label);
+    return name;
 }

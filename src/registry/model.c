@@ -171,6 +171,7 @@ void slice_free(struct slice *s)
     }
     free(s->ports);
     free(s->endpoints);
+    kvs_done(&s->fqdns);
     free(s->managed_by);
     free(s->name);
     free(s);

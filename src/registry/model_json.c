@@ -36,9 +36,9 @@ static const char *const known_service[] = { "schema",
                                              "labels",
                                              "annotations",
                                              NULL };
-static const char *const known_slice[] = { "schema", "managedBy", "addressType",
-                                           "ports",  "endpoints", "lastChangeTriggerTimeMs",
-                                           NULL };
+static const char *const known_slice[] = {
+    "schema", "managedBy", "addressType", "ports", "endpoints", "fqdns", "lastChangeTriggerTimeMs", NULL
+};
 static const char *const known_pod[] = { "schema", "managedBy", "ips", NULL };
 
 /* ---- encoding ---- */
@@ -242,6 +242,7 @@ char *slice_encode(const struct slice *s)
     for (size_t i = 0; i < s->endpoint_count; i++)
         json_array_append_new(list, endpoint_json(&s->endpoints[i], s->port_count));
     put_list(o, "endpoints", list);
+    put_kvs(o, "fqdns", &s->fqdns);
     if (s->trigger_time_ms > 0)
         json_object_set_new(o, "lastChangeTriggerTimeMs", json_integer(s->trigger_time_ms));
     return dump(o);
@@ -526,7 +527,7 @@ static void endpoint_decode(struct jread *r, const json_t *list, size_t i, const
     ret->terminating = jread_bool(r, o, at, "terminating", false);
 }
 
-static void slice_fields_decode(struct jread *r, const json_t *o, struct slice *s)
+static void slice_fields_decode(struct jread *r, json_t *o, struct slice *s)
 {
     free(s->managed_by);
     s->managed_by = get_text(r, o, "", "managedBy", TEXT_MAX);
@@ -545,6 +546,11 @@ static void slice_fields_decode(struct jread *r, const json_t *o, struct slice *
     s->endpoints = s->endpoint_count ? x_calloc(s->endpoint_count, sizeof(*s->endpoints)) : NULL;
     for (size_t i = 0; i < s->endpoint_count; i++)
         endpoint_decode(r, list, i, s, &s->endpoints[i]);
+    get_kvs(r, o, "fqdns", &s->fqdns);
+    for (size_t i = 0; i < s->fqdns.n; i++)
+        if (!name_is_dns(s->fqdns.v[i].value, strlen(s->fqdns.v[i].value)))
+            jread_fail(r, "fqdns: an address is not a DNS name with labels of up to 63 characters: %s",
+                       s->fqdns.v[i].value);
     s->trigger_time_ms = jread_int(r, o, "", "lastChangeTriggerTimeMs", 0, INT64_MAX, 0);
 }
 

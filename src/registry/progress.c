@@ -39,6 +39,15 @@ enum registry_pods registry_pods_of(struct buf leader)
     return pods;
 }
 
+bool registry_is_catching_up(struct buf leader)
+{
+    json_t *json = registry_leader_json(leader);
+    bool catching_up = json_is_true(json_object_get(json, "catchingUp"));
+
+    json_decref(json);
+    return catching_up;
+}
+
 enum registry_progress registry_progress_of(const struct registry_evidence *found)
 {
     if (!found->has_leader)

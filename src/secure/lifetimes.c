@@ -51,7 +51,7 @@ static void lifetimes_add_chain(struct lifetimes *l, enum lifetime_kind first, e
     for (int i = 0; i < sk_X509_num(chain); i++) {
         X509 *cert = sk_X509_value(chain, i);
 
-        if (i == 0 || !(X509_get_extension_flags(cert) & EXFLAG_SS))
+        if (i == 0 || X509_self_signed(cert, 1) != 1)
             lifetimes_add(l, i == 0 ? first : rest, cert, origin);
     }
 }

@@ -3,6 +3,7 @@
  * The file is a flat list of keys and certificates. A certificate is a trusted entry only if it has the
  * attribute that keytool writes. The chain of a key is found by issuer, in any order of the file.
  * Source     sun.security.pkcs12.PKCS12KeyStore (OpenJDK), by its behaviour; RFC 7292. */
+#include <openssl/err.h>
 #include <openssl/pkcs12.h>
 #include <openssl/x509v3.h>
 
@@ -117,13 +118,24 @@ static int pkcs12_read_part(struct pkcs12_reader *r, PKCS7 *part)
 static int pkcs12_check_mac(struct pkcs12_reader *r, PKCS12 *file)
 {
     const ASN1_INTEGER *iterations = NULL;
+    const X509_ALGOR *how = NULL;
+    char name[80] = "";
 
     if (!PKCS12_mac_present(file))
         return 0;
-    PKCS12_get0_mac(NULL, NULL, NULL, &iterations, file);
+    PKCS12_get0_mac(NULL, &how, NULL, &iterations, file);
     int rc = pbe_check_iterations(iterations, r->why);
+    ERR_clear_error();
     if (rc < 0 || PKCS12_verify_mac(file, r->password, -1))
         return rc;
+    if (ERR_GET_REASON(ERR_peek_last_error()) == PKCS12_R_MAC_GENERATION_ERROR) {
+        (void)OBJ_obj2txt(name, sizeof(name), how->algorithm, 0);
+        return failure_set(
+            r->why, RC_UNSUPPORTED,
+            "unsupported integrity check %s: this OpenSSL or its FIPS provider cannot compute it; export "
+            "the file again with another MAC, or use PEM",
+            name);
+    }
     if (*r->password || !PKCS12_verify_mac(file, NULL, 0))
         return RC_DENIED;
     r->password = NULL;

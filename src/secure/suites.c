@@ -1,4 +1,5 @@
 /* suites.c - protocol versions and cipher suites, by the names that Java gives them; see store.h. */
+#include "base/log.h"
 #include "base/str.h"
 #include "store.h"
 
@@ -83,6 +84,21 @@ static int suites_limit(SSL_CTX *ssl, const struct tls_options *opt, struct vers
     return rc;
 }
 
+/* A new context has the MinProtocol and MaxProtocol of openssl.cnf. A version that the settings ask for remains.
+ * A client has no such setting, and its server may offer only one version. */
+static void suites_obey_host(SSL_CTX *ssl, const struct tls_options *opt, struct versions *on)
+{
+    bool is_client = !opt->prefix && opt->port == TLS_PORT_OTHER;
+
+    if (is_client || !on->v12 || !on->v13 || store_is_set(opt->protocols))
+        return;
+    on->v12 = SSL_CTX_get_min_proto_version(ssl) != TLS1_3_VERSION;
+    on->v13 = !on->v12 || SSL_CTX_get_max_proto_version(ssl) != TLS1_2_VERSION;
+    if (opt->prefix && on->v12 != on->v13)
+        log_info("tls", "TLS versions limited by openssl.cnf: only %s; set %senabledProtocols to override it",
+                 on->v13 ? "TLSv1.3" : "TLSv1.2", opt->prefix);
+}
+
 int suites_use(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err)
 {
     struct versions on;
@@ -92,6 +108,7 @@ int suites_use(SSL_CTX *ssl, const struct tls_options *opt, struct failure *err)
         rc = suites_limit(ssl, opt, &on, err);
     if (rc < 0)
         return rc;
+    suites_obey_host(ssl, opt, &on);
     SSL_CTX_set_min_proto_version(ssl, on.v12 ? TLS1_2_VERSION : TLS1_3_VERSION);
     SSL_CTX_set_max_proto_version(ssl, on.v13 ? TLS1_3_VERSION : TLS1_2_VERSION);
     return 0;

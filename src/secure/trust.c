@@ -1,10 +1,11 @@
 /* trust.c - which peers a trust store admits; see store.h.
  *
- * OpenSSL validates the path. Java's rules replace its own in three places:
+ * OpenSSL validates the path. Java's rules replace its own in four places:
  *   - Every trusted certificate is an anchor, self-signed or not. Its validity period, path length and
  *     revocation are not checked, and all anchors of one name are tried.
  *   - A peer whose own certificate is trusted is admitted without further checks.
  *   - Only the peer's own certificate has to allow the role of client or server.
+ *   - A certificate with the name of its issuer is self-signed only if its own key has signed it.
  * Source     sun.security.validator.PKIXValidator and EndEntityChecker (OpenJDK), by their behaviour. */
 #include <dirent.h>
 #include <fnmatch.h>
@@ -17,6 +18,7 @@
 
 /* Java refuses a handshake message of more than 32 KiB. A longer list of CA names is left out. */
 enum { CA_NAMES_BYTES_MAX = 30000 };
+enum { CHAIN_MAX = 10 }; /* Java's limit */
 
 /* One peer to verify. */
 struct trust_check {
@@ -77,6 +79,38 @@ static int trust_excuse_anchor(int ok, X509_STORE_CTX *path)
            error == X509_V_ERR_PATH_LENGTH_EXCEEDED || error == X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION;
 }
 
+/* OpenSSL ends a path at a certificate that has its issuer's name and no key identifiers. This continues it, in the
+ * order of the handshake. OpenSSL then checks the signatures and constraints of the whole path. */
+static bool trust_continue_path(X509_STORE_CTX *path, X509 *anchor)
+{
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(path);
+
+    for (int n = sk_X509_num(chain); anchor && n <= CHAIN_MAX; n++) {
+        X509 *last = sk_X509_value(chain, n - 1);
+        bool ends = X509_verify(last, X509_get0_pubkey(anchor)) == 1;
+        X509 *next = ends ? anchor : sk_X509_value(X509_STORE_CTX_get0_untrusted(path), n);
+
+        if (!next || X509_NAME_cmp(X509_get_issuer_name(last), X509_get_subject_name(next)) != 0 ||
+            !X509_add_cert(chain, next, X509_ADD_FLAG_UP_REF))
+            return false;
+        if (ends)
+            return true;
+    }
+    return false;
+}
+
+static bool error_is_self_signed(int error)
+{
+    return error == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT || error == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN;
+}
+
+static int trust_on_step(int ok, X509_STORE_CTX *path)
+{
+    if (!ok && error_is_self_signed(X509_STORE_CTX_get_error(path)))
+        return trust_continue_path(path, X509_STORE_CTX_get_app_data(path));
+    return trust_excuse_anchor(ok, path);
+}
+
 static int trust_validate_path(X509_STORE_CTX *path, X509 *anchor)
 {
     if (X509_verify_cert(path) != 1) {
@@ -107,7 +141,7 @@ static int trust_try_anchor(const struct trust_check *c, X509 *anchor, struct fa
         X509_STORE_CTX_set_flags(path, X509_V_FLAG_NO_CHECK_TIME);
     X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(path),
                                      X509_VERIFY_PARAM_get_auth_level(X509_STORE_CTX_get0_param(lookup)));
-    X509_STORE_CTX_set_verify_cb(path, trust_excuse_anchor);
+    X509_STORE_CTX_set_verify_cb(path, trust_on_step);
     (void)X509_STORE_CTX_set_app_data(path, anchor);
     int verdict = trust_validate_path(path, anchor);
     if (verdict != X509_V_OK)
@@ -130,7 +164,7 @@ static int trust_find_path(const struct trust_check *c)
 
         /* The anchor with the right key gives the reason that helps. */
         if (next == X509_V_ERR_CERT_SIGNATURE_FAILURE || next == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
-            next == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN)
+            error_is_self_signed(next))
             continue;
         if (next != X509_V_OK && (verdict == X509_V_ERR_CERT_REVOKED || verdict == X509_V_ERR_CRL_PENDING))
             continue;
@@ -190,7 +224,9 @@ static STACK_OF(X509) * trust_chain_of(X509 *cert, STACK_OF(X509) * issuers)
 
 STACK_OF(X509) * trust_presented(const SSL *conn)
 {
-    return trust_chain_of(SSL_get0_peer_certificate(conn), SSL_get_peer_cert_chain(conn));
+    STACK_OF(X509) *sent = SSL_get_peer_cert_chain(conn); /* on a client, it begins with the server's own */
+
+    return trust_chain_of(sent && !SSL_is_server(conn) ? NULL : SSL_get0_peer_certificate(conn), sent);
 }
 
 STACK_OF(X509) * trust_own_chain(SSL_CTX *ssl)

@@ -1,6 +1,7 @@
 /* trusted_peers.c - see trusted_peers.h. */
 #include "trusted_peers.h"
 
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 
 #include "base/log.h"
@@ -37,15 +38,17 @@ void trusted_peer_keep_chain_in_ticket(SSL *conn, STACK_OF(X509) * presented)
 {
     struct wr chain = wr_init(0);
 
+    (void)ERR_set_mark(); /* SSL_get_error would take a signature that does not fit for a failed handshake */
     for (int i = 1; i < sk_X509_num(presented); i++) {
         X509 *cert = sk_X509_value(presented, i);
         uint8_t *der = NULL;
-        int n = X509_get_extension_flags(cert) & EXFLAG_SS ? 0 : i2d_X509(cert, &der);
+        int n = X509_self_signed(cert, 1) == 1 ? 0 : i2d_X509(cert, &der);
 
         if (n > 0 && chain.n + (size_t)n <= TICKET_CHAIN_BYTES_MAX)
             wr_bytes(&chain, der, (size_t)n);
         OPENSSL_free(der);
     }
+    (void)ERR_pop_to_mark();
     (void)SSL_SESSION_set1_ticket_appdata(SSL_get_session(conn), chain.p, chain.n);
     wr_done(&chain);
 }

@@ -53,9 +53,12 @@ void audit_answer(struct net *n, const struct conn *c, struct asked_change *k, s
 
 void audit_gone(void *server, int64_t session_id, struct jstr path)
 {
+    enum { BUFFER_MAX = 256 << 10 }; /* a session may own millions of znodes */
     struct server *s = server;
 
     audit_ephemeral(&s->audit, session_id, s->user, path);
+    if (s->audit.n > BUFFER_MAX)
+        audit_flush(&s->audit);
 }
 
 void audit_flush(struct wr *w)

@@ -1,284 +1,225 @@
-/* client_memory.c - see client_memory.h. */
-#include "server_internal.h"
+/* client_memory.c - counts the memory of clients, and derives their allowances. See client_memory.h. */
+#include "conn_internal.h"
 
-enum { EMPTY_SERVER_BYTES = 32 << 20 };
-enum { FULL_SHARE_MEMBERS = 3 };
 enum { SOCKET_BYTES = 4 << 20 }; /* the default maximum of net.ipv4.tcp_wmem */
+enum { TURN_LEAST = 128 << 10, TURN_MOST = 16 << 20 };
 
-/* Sets of uses. */
-enum {
-    OF_REQUESTS = 1 << USE_REQUESTS,
-    OF_RESPONSES = 1 << USE_RESPONSES | 1 << USE_SOCKETS,
-    OF_INPUT = 1 << USE_REQUESTS | 1 << USE_WAITING,
-    OF_PROCESS = OF_INPUT | 1 << USE_RESPONSES,
-};
+#define LOAD(atomic) atomic_load_explicit(&(atomic), RELAXED)
 
-/* ---- the budget ---- */
-
-/* On a member, a byte of data takes one and a half from the budget, which leaves room for a second tree. */
-int64_t clients_budget(int64_t memory, uint64_t data, uint64_t data_max)
+/* Other threads keep their copy of the cache line while the value stays. */
+static void store_if_changed(_Atomic int64_t *to, int64_t value)
 {
-    int64_t shared = MAX(memory - EMPTY_SERVER_BYTES, 0) / 5 * 3;
-    double unused = data < data_max ? 1 - (double)data / (double)data_max : 0;
-
-    return memory / 8 + ((int64_t)((double)shared * unused) >> 20 << 20); /* in whole MiB, so it seldom changes */
+    if (LOAD(*to) != value)
+        atomic_store_explicit(to, value, RELAXED);
 }
 
-void clients_set_budget(struct server *s)
+static int64_t server_memory(const struct server *s)
 {
-    int64_t budget = clients_budget((int64_t)s->cfg->memory_mb << 20, tree_memory(s->tree), s->fullness.max);
-
-    if (budget != atomic_load_explicit(&s->clients.budget, RELAXED))
-        atomic_store_explicit(&s->clients.budget, budget, RELAXED);
+    return (int64_t)s->cfg->memory_mb << 20;
 }
 
-/* ---- counting ---- */
+/* ---- the server ---- */
 
-static inline int64_t held_by_thread(const struct net *n, unsigned uses)
-{
-    int64_t sum = 0;
-
-#pragma GCC unroll 4
-    for (int use = 0; use < MEMORY_USES; use++)
-        if (uses >> use & 1)
-            sum += atomic_load_explicit(&n->memory.held[use], RELAXED);
-    return sum;
-}
-
-static int64_t held_by_all(const struct server *s, unsigned uses)
+int64_t clients_held(const struct server *s)
 {
     int64_t sum = 0;
 
     for (uint32_t i = 0; i < s->net_count; i++)
-        sum += held_by_thread(&s->nets[i], uses);
+        for (int use = 0; use < USE_SOCKETS; use++)
+            sum += LOAD(s->nets[i].memory.held[use]);
     return sum;
 }
 
-int64_t clients_held(const struct server *s)
+static struct memory_shares clients_shares(const struct server *s)
 {
-    return held_by_all(s, OF_PROCESS) + atomic_load_explicit(&s->clients.watches, RELAXED);
+    const struct server_memory *all = &s->clients;
+
+    return memory_shares(&(struct memory_facts){ .memory = server_memory(s),
+                                                 .budget = LOAD(all->budget),
+                                                 .watches_limit = LOAD(all->watches_limit),
+                                                 .data = LOAD(all->data),
+                                                 .watches = LOAD(all->held[USE_WATCHES]),
+                                                 .overhead = LOAD(all->overhead) + MIN(LOAD(all->copies), all->least),
+                                                 .members = LOAD(all->members) });
 }
 
-void memory_init(struct net *n)
+int64_t clients_limit(const struct server *s)
 {
-    for (int queue = 0; queue < MEMORY_QUEUES; queue++)
-        list_init(&n->memory.queues[queue]);
+    return clients_shares(s).watches;
 }
+
+void clients_set_budget(struct server *s)
+{
+    struct server_memory *all = &s->clients;
+    uint64_t data = tree_memory(s->tree);
+    int64_t budget = clients_budget(server_memory(s), data, s->fullness.max);
+
+    store_if_changed(&all->budget, budget);
+    store_if_changed(&all->watches_limit,
+                     watches_limit(server_memory(s), budget, LOAD(all->held[USE_WATCHES]), LOAD(all->watches_limit)));
+    store_if_changed(&all->data, (int64_t)(data >> 20 << 20));
+    store_if_changed(&all->copies, (int64_t)(tree_views_memory(s->tree) >> 20 << 20));
+    int64_t buffers = 0;
+    for (int use = 0; use <= USE_BATCHES; use++)
+        buffers += LOAD(all->held[use]);
+    store_if_changed(&all->copies_limit, copies_limit(server_memory(s), clients_shares(s).buffers, buffers));
+    tree_views_set_limit(s->tree, (size_t)LOAD(all->copies_limit));
+}
+
+/* ---- counting ---- */
 
 static inline void count_use(struct net *n, struct conn *c, enum memory_use use, size_t bytes)
 {
-    _Atomic int64_t *held = &n->memory.held[use];
     int64_t more = (int64_t)bytes - (int64_t)c->memory.counted[use];
 
     if (more == 0)
         return;
-    atomic_store_explicit(held, atomic_load_explicit(held, RELAXED) + more, RELAXED); /* one writer */
+    atomic_store_explicit(&n->memory.held[use], LOAD(n->memory.held[use]) + more, RELAXED); /* one writer */
+    n->memory.moved += (size_t)llabs(more);
     c->memory.counted[use] = bytes;
 }
 
 void conn_count(struct net *n, struct conn *c)
 {
-    const size_t *granted = c->memory.granted;
+    struct conn_memory *m = &c->memory;
+    size_t admitted = m->granted + m->in_flight, input = c->in.cap - MIN(c->in.cap, m->granted);
+    size_t alive = c->state != CONN_DEAD;
 
-    if (UNLIKELY(c->state == CONN_DEAD)) {
-        for (enum memory_use use = 0; use < MEMORY_USES; use++)
-            count_use(n, c, use, 0);
+    if (UNLIKELY(m->has_pass) && (admitted == 0 || !alive))
+        queue_return_pass(n, c);
+    count_use(n, c, USE_REQUESTS, alive * (m->has_pass ? 0 : admitted));
+    count_use(n, c, USE_PASS, m->has_pass ? admitted : 0);
+    count_use(n, c, USE_INPUT, alive * (m->reads_ahead ? 0 : input));
+    count_use(n, c, USE_OUTPUT, alive * (c->out.cap + (m->reads_ahead ? input : 0)));
+    count_use(n, c, USE_BATCHES, alive * (c->batch ? conn_batch_memory(n, c) : 0));
+    count_use(n, c, USE_SOCKETS, alive * (c->congested || c->batch ? SOCKET_UNSENT_MAX : 0));
+    if (!c->congested && !c->batch && c->in.cap == 0)
+        m->behind_ms = 0;
+    else if (m->behind_ms == 0)
+        m->behind_ms = n->now_us / 1000;
+    if (UNLIKELY(n->memory.moved >= LITTLE_BYTES))
+        memory_update(n);
+}
+
+void memory_forget(struct net *n, struct conn *c)
+{
+    queue_leave(n, c);
+    if (c->state != CONN_DEAD)
         return;
-    }
-    count_use(n, c, USE_REQUESTS, granted[USE_REQUESTS] + WRITE_COPIES * c->outstanding_bytes);
-    count_use(n, c, USE_RESPONSES, granted[USE_RESPONSES] + c->out.cap + (c->batch ? conn_batch_memory(c) : 0));
-    count_use(n, c, USE_WAITING, c->in.cap - MIN(c->in.cap, granted[USE_REQUESTS]));
-    count_use(n, c, USE_SOCKETS, c->congested || c->batch ? SOCKET_UNSENT_MAX : 0);
+    n->memory.unlimited_sockets -= c->memory.socket == SOCKET_UNLIMITED;
+    n->memory.leaving += (int64_t)c->memory.counted[USE_WATCHES];
+}
+
+size_t conn_held(const struct conn *c)
+{
+    const size_t *counted = c->memory.counted;
+
+    return counted[USE_INPUT] + counted[USE_OUTPUT] + counted[USE_BATCHES] + c->backlog.bytes;
+}
+
+struct memory_parts conn_memory_parts(const struct conn *c)
+{
+    const struct conn_memory *m = &c->memory;
+
+    return (struct memory_parts){ .responses = conn_unsent(c) + c->backlog.bytes + m->copies,
+                                  .requests = c->in.n - c->in_off + m->in_flight + m->counted[USE_BATCHES],
+                                  .watches = m->counted[USE_WATCHES] };
 }
 
 void memory_count_watches(struct net *n)
 {
-    int64_t more = (int64_t)watch_table_memory(n->watches) - n->memory.watches;
+    int64_t slack = (int64_t)watch_table_slack(n->watches);
 
-    if (more != 0)
-        atomic_fetch_add_explicit(&n->s->clients.watches, more, RELAXED);
-    n->memory.watches += more;
+    store_if_changed(&n->memory.held[USE_WATCHES], (int64_t)watch_table_memory(n->watches));
+    store_if_changed(&n->memory.leaving, MAX(LOAD(n->memory.leaving), slack));
+    n->has_retired |= slack > 0;
 }
 
-/* ---- shortage ---- */
-
-/* A thread may always use an eighth of its part, so the others cannot starve it. */
-static inline bool is_notable(const struct net *n, unsigned uses, int64_t max)
+void memory_survey(struct net *n)
 {
-    return held_by_thread(n, uses) * 8 * n->s->net_count > max;
+    treelock_read_lock(n->s->lock, n->index);
+    for (size_t i = 0; i < n->slots.len; i++) {
+        struct conn *c = n->slots.items[i];
+
+        if (!c)
+            continue;
+        c->memory.counted[USE_WATCHES] = c->watcher.memory;
+        c->memory.copies = conn_batch_copies(c);
+    }
+    treelock_read_unlock(n->s->lock, n->index);
 }
 
-static inline bool holds_more(const struct net *n, unsigned uses, int64_t max)
+int64_t memory_held(const struct net *n, enum memory_use use)
 {
-    return is_notable(n, uses, max) && held_by_all(n->s, uses) > max;
+    return LOAD(n->s->clients.held[use]) + LOAD(n->memory.held[use]) - n->memory.published[use];
 }
 
-static unsigned queue_uses(enum memory_use queue)
+/* Thousands of small writes may exceed their share. They end by themselves, so no other client is closed for them. */
+int64_t memory_buffers(const struct net *n)
 {
-    return queue == USE_REQUESTS ? OF_REQUESTS : OF_RESPONSES;
+    return MIN(memory_held(n, USE_REQUESTS), n->memory.shares.requests) + memory_held(n, USE_INPUT) +
+           memory_held(n, USE_OUTPUT) + memory_held(n, USE_BATCHES);
 }
 
-static int64_t queue_share(const struct net *n, enum memory_use queue)
+/* ---- allowances ---- */
+
+static void memory_publish(struct net *n)
 {
-    return queue == USE_REQUESTS ? n->memory.request_share : n->memory.room / 2;
+    for (int use = 0; use < MEMORY_USES; use++) {
+        int64_t more = LOAD(n->memory.held[use]) - n->memory.published[use];
+
+        if (llabs(more) < LITTLE_BYTES)
+            continue;
+        atomic_fetch_add_explicit(&n->s->clients.held[use], more, RELAXED);
+        n->memory.published[use] += more;
+    }
 }
 
-static inline bool share_is_used(const struct net *n, enum memory_use queue)
-{
-    return holds_more(n, queue_uses(queue), queue_share(n, queue));
-}
-
-void memory_look(struct net *n)
+void memory_update(struct net *n)
 {
     struct net_memory *m = &n->memory;
+    int64_t output = memory_held(n, USE_OUTPUT);
+    struct request_facts request = { .share = m->shares.requests,
+                                     .admitted = memory_held(n, USE_REQUESTS),
+                                     .input = memory_held(n, USE_INPUT),
+                                     .least_waiting = queue_least_waiting(n) };
 
-    if (LIKELY(!m->is_short && !is_notable(n, OF_PROCESS | OF_RESPONSES, m->request_share)))
-        return;
-    m->is_full[USE_REQUESTS] = !list_empty(&m->queues[USE_REQUESTS]) || share_is_used(n, USE_REQUESTS);
-    m->is_full[USE_RESPONSES] = !list_empty(&m->queues[USE_RESPONSES]) || share_is_used(n, USE_RESPONSES);
-    m->is_short = m->is_full[USE_REQUESTS] || m->is_full[USE_RESPONSES] || holds_more(n, OF_INPUT, m->room / 4);
+    memory_publish(n);
+    m->moved = 0;
+    for (request.arrival = 0; request.arrival < ARRIVALS; request.arrival++)
+        m->request_max[request.arrival] = request_allowance(&request);
+    m->response_max = memory_allowance(m->shares.responses, output);
+    m->input_max = memory_allowance(m->shares.input, request.input);
+    m->ahead_max = memory_allowance(m->shares.buffers, memory_buffers(n));
+    m->keeps_buffers = output < m->shares.responses / 4;
+    m->copies_are_short = LOAD(n->s->clients.copies) > LOAD(n->s->clients.copies_limit) / 2;
+    m->batches_are_short = m->copies_are_short || memory_held(n, USE_BATCHES) > m->shares.responses;
 }
 
-int64_t memory_excess(const struct net *n, enum memory_use queue)
+void memory_begin_turn(struct net *n)
 {
-    return held_by_all(n->s, queue_uses(queue)) - queue_share(n, queue);
+    n->memory.shares = clients_shares(n->s);
+    n->memory.turn_max =
+        (size_t)MIN(MAX(n->memory.shares.buffers / 8 / n->s->net_count, (int64_t)TURN_LEAST), (int64_t)TURN_MOST);
+    memory_update(n);
 }
 
-bool memory_is_exhausted(const struct net *n)
+void memory_init(struct net *n)
 {
-    return held_by_thread(n, OF_PROCESS) * n->s->net_count > n->memory.room &&
-           held_by_all(n->s, OF_PROCESS) > n->memory.room;
+    list_init(&n->memory.queue);
+    n->memory.least_wanted = SIZE_MAX;
 }
 
-bool memory_keeps_buffer(const struct net *n, size_t bytes)
-{
-    return !n->memory.is_short && (bytes <= SMALL_RESPONSE || !is_notable(n, OF_RESPONSES, n->memory.room));
-}
-
-/* A limited socket costs more system calls, so as many stay unlimited as fit into an eighth of the room. */
+/* A limited socket costs more system calls, so as many stay unlimited as fit into an eighth of the buffers. */
 void memory_bound_socket(struct net *n, struct conn *c)
 {
     if (c->memory.socket != SOCKET_UNDECIDED)
         return;
-    if (n->memory.unlimited_sockets < n->memory.room / 8 / SOCKET_BYTES / n->s->net_count) {
+    if (n->memory.unlimited_sockets < n->memory.shares.buffers / 8 / SOCKET_BYTES / n->s->net_count) {
         c->memory.socket = SOCKET_UNLIMITED;
         n->memory.unlimited_sockets++;
     } else {
         c->memory.socket = SOCKET_LIMITED;
         transport_limit_unsent(c);
     }
-}
-
-void memory_count_sliced(struct net *n, struct sliced_value value, int readers)
-{
-    struct net_memory *m = &n->memory;
-
-    if (value.bytes == 0)
-        return;
-    intptr_t before = (intptr_t)u64map_del(&m->sliced_values, value.id), after = before + readers;
-
-    if (after > 0)
-        (void)u64map_set(&m->sliced_values, value.id, (void *)after);
-    if (before == 0 || after == 0)
-        m->sliced_value_bytes += readers * (int64_t)value.bytes;
-    if (m->sliced_values.len == 0)
-        u64map_done(&m->sliced_values, NULL);
-}
-
-static bool copies_would_fit(const struct net *n, struct sliced_value value)
-{
-    const struct net_memory *m = &n->memory;
-
-    if (value.bytes == 0)
-        return m->sliced_lists < SLICED_LISTS_MAX;
-    return m->sliced_values.len == 0 || u64map_get(&m->sliced_values, value.id) ||
-           (m->sliced_value_bytes + (int64_t)value.bytes) * n->s->net_count <= n->s->clients.least / 2;
-}
-
-/* A sliced response is lost if too much changes under it. Where that may happen, a response stays whole if it fits, and
- * the next ones wait. */
-bool memory_prefers_slices(const struct net *n, const struct conn *c, struct sliced_value value)
-{
-    int64_t held = held_by_all(n->s, OF_RESPONSES) - (int64_t)c->memory.counted[USE_RESPONSES] + (int64_t)c->out.cap;
-    bool may_be_lost = !copies_would_fit(n, value) || (int64_t)tree_views_memory(n->s->tree) > n->s->clients.least / 2;
-
-    return held > n->memory.room / 8 * (may_be_lost ? 5 : 2);
-}
-
-/* ---- waiting ---- */
-
-static void queue_leave(struct net *n, struct conn *c)
-{
-    atomic_fetch_sub_explicit(&n->s->clients.wanted[c->memory.queue], (int64_t)c->memory.wanted, RELAXED);
-    list_remove(&c->memory.in_queue);
-    c->memory.wanted = 0;
-}
-
-static void grant(struct net *n, struct conn *c, enum memory_use queue, size_t bytes)
-{
-    c->memory.granted[queue] = bytes;
-    c->memory.received_ms = n->now_us / 1000;
-    conn_count(n, c);
-}
-
-/* The size does not decide on the admission, so even a request above the whole share gets its turn. */
-bool memory_ask(struct net *n, struct conn *c, enum memory_use queue, size_t bytes)
-{
-    ASSERT(bytes > 0 && c->memory.wanted == 0);
-    conn_count(n, c);
-    memory_look(n);
-    if (!n->memory.is_full[queue]) {
-        grant(n, c, queue, bytes);
-        return true;
-    }
-    c->memory.wanted = bytes;
-    c->memory.queue = queue;
-    list_push_back(&n->memory.queues[queue], &c->memory.in_queue);
-    atomic_fetch_add_explicit(&n->s->clients.wanted[queue], (int64_t)bytes, RELAXED);
-    return false;
-}
-
-void memory_forget(struct net *n, struct conn *c)
-{
-    if (c->memory.wanted > 0)
-        queue_leave(n, c);
-    c->memory.granted[USE_REQUESTS] = c->memory.granted[USE_RESPONSES] = 0;
-    n->memory.unlimited_sockets -= c->state == CONN_DEAD && c->memory.socket == SOCKET_UNLIMITED;
-    conn_count(n, c);
-}
-
-/* The oldest and the newest take turns. A client that comes after a crowd of stalled ones therefore does not wait until
- * each of them has been admitted and closed. */
-static void queue_serve(struct net *n, enum memory_use queue)
-{
-    const struct list *waiting = &n->memory.queues[queue];
-    bool *newest = &n->memory.newest_is_next[queue];
-
-    for (; !list_empty(waiting) && !share_is_used(n, queue); *newest = !*newest) {
-        struct conn *c = CONTAINER_OF(*newest ? waiting->prev : waiting->next, struct conn, memory.in_queue);
-
-        grant(n, c, queue, c->memory.wanted);
-        queue_leave(n, c);
-        net_want_ready(n, c);
-    }
-}
-
-void memory_begin_turn(struct net *n)
-{
-    const struct server_memory *all = &n->s->clients;
-    int64_t budget = atomic_load_explicit(&all->budget, RELAXED);
-    int64_t members = atomic_load_explicit(&all->members, RELAXED);
-
-    n->memory.room = MAX(budget - atomic_load_explicit(&all->watches, RELAXED), all->least / 2);
-    n->memory.request_share = n->memory.room / 4 * FULL_SHARE_MEMBERS / MAX(members, (int64_t)FULL_SHARE_MEMBERS);
-    if (LIKELY(!n->memory.is_short)) /* then no connection waits */
-        return;
-    queue_serve(n, USE_REQUESTS);
-    queue_serve(n, USE_RESPONSES);
-    memory_look(n);
-}
-
-bool memory_is_awaited(const struct net *n)
-{
-    return !list_empty(&n->memory.queues[USE_REQUESTS]) || !list_empty(&n->memory.queues[USE_RESPONSES]);
 }

@@ -1,110 +1,138 @@
-/* client_memory.h - the memory that clients make a server hold. When it is short, large requests wait.
+/* client_memory.h - counts the memory that clients make a server hold, and applies memory_rules.h to them.
  *
- * Budget     Clients get what the data leaves free. Watches take their part first, because waiting frees none. The rest
- *            is the *room* for buffers.
- * Queues     Requests may take a quarter of the room, and responses half. Each has its own queue, so unread responses
- *            delay no write, and writes that wait for a leader delay no read. Only memory that becomes free without
- *            further admissions counts for a queue. The last quarter is for watch events, which cannot wait.
- * Members    Each member holds the writes of all. So together they admit no more than three members would.
- * Small      A small request with a small response needs no admission. Pings pass a request that waits.
- * Slices     Before responses have to wait, the long ones are sent in slices (conn_batch.c). A client that does not read
- *            then holds little.
- * Closing    client_eviction.c closes the clients for which waiting does not help.
- * Threading  A net thread changes only its own counters and queues. It reads the counters of the others only when it
- *            holds much itself. */
+ * Threading  A net thread changes only its own counters and its own queue. It adds its counters to the server's when
+ *            they have moved by LITTLE_BYTES, so a small request touches no shared cache line. */
 #ifndef SERVER_CLIENT_MEMORY_H
 #define SERVER_CLIENT_MEMORY_H
 
 #include <stdatomic.h>
 
 #include "base/list.h"
-#include "base/map.h"
+#include "memory_rules.h"
 
 struct conn;
 struct net;
 struct server;
 
-enum {
-    SMALL_REQUEST = 4 << 10,
-    SMALL_RESPONSE = 16 << 10,
-    SOCKET_UNSENT_MAX = 64 << 10, /* see transport_limit_unsent */
-    WRITE_COPIES = 3,             /* a write in flight counts so many times */
-    SLICED_LISTS_MAX = 64,        /* on one thread. Each keeps its own record of the children that come and go */
-};
+enum { SOCKET_UNSENT_MAX = 64 << 10 }; /* see transport_limit_unsent */
+enum { SEARCH_EVERY_MS = 5 };          /* for a client to close, while a limit stays exceeded */
+enum { LARGE_READ = 256 << 10 };       /* a smaller response never waits for other clients */
 
 enum memory_use {
-    USE_REQUESTS,  /* admitted or in flight */
-    USE_RESPONSES, /* output buffers and batched reads */
-    USE_WAITING,   /* other input, and backlogs */
-    USE_SOCKETS,   /* an estimate of the unsent output in the kernel */
+    USE_REQUESTS, /* admitted or in flight */
+    USE_INPUT,    /* not admitted */
+    USE_OUTPUT,   /* buffers, backlogs, and the input that was read ahead because of them */
+    USE_BATCHES,  /* the requests of batched reads */
+    USE_PASS,     /* the request that has the pass (client_queue.c); outside the shares */
+    USE_WATCHES,
+    USE_SOCKETS, /* an estimate of the unsent output in the kernel */
     MEMORY_USES,
 };
-enum { MEMORY_QUEUES = USE_RESPONSES + 1 };
 
-/* One version of a znode's data. If it changes while it is sent in slices, its readers share one copy. */
-struct sliced_value {
-    uint64_t id;
-    size_t bytes; /* 0: the response is no value */
-};
+enum blame_kind { BLAME_BUFFERS, BLAME_WATCHES, BLAME_KINDS };
+
+enum memory_want { WANTS_WRITE, WANTS_READ, WANTS_BATCH };
 
 struct conn_memory {
-    size_t counted[MEMORY_USES];   /* see conn_count */
-    size_t granted[MEMORY_QUEUES]; /* for its next request */
-    size_t wanted;                 /* 0: it is in no queue */
-    enum memory_use queue;
+    size_t counted[MEMORY_USES]; /* see conn_count. Its watches are as of the last memory_survey */
+    size_t copies;               /* for its batched read; likewise */
+    size_t in_flight;            /* its unanswered writes and queued reads */
+    size_t granted, wanted;      /* for its next request. It is in the queue if it has either */
     struct list in_queue;
-    int64_t sent_ms, received_ms;                                       /* its last progress */
+    int64_t asked_us; /* when that request first had to wait, or 0 */
+    enum arrival arrival;
+    int64_t waiting_ms; /* when its present wait began */
+    enum memory_want want;
+    bool has_pass, reads_ahead;
+    size_t received;                        /* since received_ms */
+    int64_t received_ms, sent_ms;           /* its last progress */
+    int64_t behind_ms, stopped_ms, open_ms; /* see client_facts; when its window was last seen open */
     enum { SOCKET_UNDECIDED, SOCKET_UNLIMITED, SOCKET_LIMITED } socket; /* see memory_bound_socket */
 };
 
+/* What one client holds, as the operator sees it. */
+struct memory_parts {
+    size_t responses; /* unread, with events */
+    size_t requests, watches;
+};
+
+static inline size_t memory_parts_total(struct memory_parts p)
+{
+    return p.responses + p.requests + p.watches;
+}
+
 struct net_memory {
     _Atomic int64_t held[MEMORY_USES];
-    int64_t watches, room, request_share;
-    struct list queues[MEMORY_QUEUES];
-    bool newest_is_next[MEMORY_QUEUES];
+    int64_t published[MEMORY_USES]; /* in server_memory.held */
+    size_t moved;                   /* by conn_count, since the allowances were computed */
+    struct memory_shares shares;
+    /* The allowances of a client: */
+    size_t request_max[ARRIVALS];
+    size_t response_max, input_max, ahead_max;
+    bool keeps_buffers;                       /* empty ones, for the next response */
+    bool copies_are_short, batches_are_short; /* large reads wait; so do the requests of large batches */
+    size_t turn_max;                          /* output that a turn makes before it is sent */
     uint32_t sliced_lists, unlimited_sockets;
-    struct u64map sliced_values; /* the number of readers, by sliced_value.id */
-    int64_t sliced_value_bytes;  /* what their copies would take */
-    /* As of memory_look: */
-    bool is_full[MEMORY_QUEUES];
-    bool is_short; /* input is read in small parts, and a connection has one write in flight at most */
+    /* client_queue.c */
+    struct list queue;
+    int64_t served_ms, logged_ms;
+    _Atomic int64_t oldest_us, best_promise; /* of the writes that wait; 0: none does */
+    _Atomic size_t least_wanted;
+    /* client_eviction.c */
+    _Atomic int64_t leaving; /* the part of its watches that the sweep is about to return */
+    _Atomic size_t worst[BLAME_KINDS];
+    _Atomic int64_t searched_ms[BLAME_KINDS]; /* for `worst` */
+    bool is_over_limit;
 };
 
 struct server_memory {
-    int64_t least;                         /* of the budget; also the limit of the copies for batched reads */
-    _Atomic int64_t budget;                /* set by the core thread */
+    int64_t least;                         /* of the budget */
+    _Atomic int64_t budget, watches_limit; /* set by the core thread */
     _Atomic int64_t members;               /* with observers; set by the core thread */
-    _Atomic int64_t watches;               /* of all net threads */
-    _Atomic int64_t wanted[MEMORY_QUEUES]; /* by all connections that wait */
+    _Atomic int64_t overhead;              /* see memory_facts; set by the trim thread */
+    _Atomic int64_t data, copies;          /* of the tree; set by the core thread, in whole MiB */
+    _Atomic int64_t copies_limit;
+    _Atomic int64_t held[MEMORY_USES];
+    _Atomic int64_t waiting; /* connections */
+    _Atomic bool pass_is_taken;
+    _Atomic size_t best_bytes; /* that have had the pass since the oldest request had it */
 };
 
 /* ---- client_memory.c. All sizes are bytes ---- */
-int64_t clients_budget(int64_t memory, uint64_t data, uint64_t data_max);
-void clients_set_budget(struct server *s);    /* the thread that owns the tree */
-int64_t clients_held(const struct server *s); /* any thread */
+void clients_set_budget(struct server *s);     /* the thread that owns the tree */
+int64_t clients_held(const struct server *s);  /* any thread */
+int64_t clients_limit(const struct server *s); /* any thread */
 
 void memory_init(struct net *n);
-void conn_count(struct net *n, struct conn *c); /* after its buffers have changed */
-void memory_count_watches(struct net *n);       /* under the read slot */
-void memory_look(struct net *n);
-/* By how much all threads exceed the share of a queue; negative: they do not. */
-int64_t memory_excess(const struct net *n, enum memory_use queue);
-bool memory_is_exhausted(const struct net *n); /* the buffers exceed the room, and this thread has its part in that */
-bool memory_keeps_buffer(const struct net *n, size_t bytes); /* an empty one, for the next response */
-void memory_bound_socket(struct net *n, struct conn *c);     /* before it is given much output */
-
-/* Grants memory for the connection's next request. False: it waits, and becomes ready with the grant. */
-bool memory_ask(struct net *n, struct conn *c, enum memory_use queue, size_t bytes);
+void memory_begin_turn(struct net *n);
+void conn_count(struct net *n, struct conn *c);    /* after its buffers have changed */
+size_t conn_held(const struct conn *c);            /* in buffers, as last counted */
+void memory_count_watches(struct net *n);          /* under the read slot */
+void memory_survey(struct net *n);                 /* counts each client's watches and copies; takes the read slot */
+void memory_update(struct net *n);                 /* the allowances */
 void memory_forget(struct net *n, struct conn *c); /* it executes no more requests */
-void memory_begin_turn(struct net *n);             /* serves the queues */
-bool memory_is_awaited(const struct net *n);
-/* Under the read slot. The connection's buffer ends with a long response: is it to be sent in slices instead? */
-bool memory_prefers_slices(const struct net *n, const struct conn *c, struct sliced_value value);
-void memory_count_sliced(struct net *n, struct sliced_value value, int readers); /* 1 or -1 */
+struct memory_parts conn_memory_parts(const struct conn *c);
+/* What all threads hold, about. */
+int64_t memory_held(const struct net *n, enum memory_use use);
+int64_t memory_buffers(const struct net *n);
+void memory_bound_socket(struct net *n, struct conn *c); /* before it is given much output */
 
-/* ---- client_eviction.c. Not under the read slot ---- */
-void evict_if_stalled(struct net *n, struct conn *c);
-void evict_for_buffers(struct net *n);
-void evict_for_watches(struct net *n);
+/* ---- client_queue.c ---- */
+/* Asks for the memory of the connection's next request. False: it waits, and becomes ready when it may ask again. */
+bool queue_admit_request(struct net *n, struct conn *c, size_t bytes, enum arrival arrival);
+bool queue_admit_large_read(struct net *n, struct conn *c, enum memory_want want);
+void queue_grant(struct net *n, struct conn *c); /* to one that waits */
+void queue_leave(struct net *n, struct conn *c); /* its request is executed, or will never be */
+void queue_return_pass(struct net *n, struct conn *c);
+void queue_serve(struct net *n); /* in every turn */
+size_t queue_least_waiting(const struct net *n);
+int64_t queue_next_wake(const struct net *n, int64_t now_ms);
+
+/* ---- client_eviction.c ---- */
+/* Closes the connection, and logs what it holds. `because` continues "closing CLIENT, because ". */
+void evict_client(struct net *n, struct conn *c, const char *because);
+/* Not under the read slot: */
+void evict_if_stalled(struct net *n, struct conn *c); /* twice a second; carries out client_verdict */
+void evict_for_limits(struct net *n);
 
 #endif

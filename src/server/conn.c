@@ -21,8 +21,13 @@
 #include "admin/top.h"
 #include "conn_internal.h"
 #include "core/readbatch.h"
+#include "core/write_memory.h"
 
 enum { REQUEST_CHEAP_BYTES = 16 << 10 }; /* with its reply; after a larger one, a waiting writer is let in */
+/* Work in copied bytes: of any request beside its own bytes, and of one unit of conn.weight. */
+enum { REQUEST_WORK_BYTES = 1 << 10, WEIGHT_BYTES = 32 << 10 };
+enum { QUICK_WRITE_BYTES = 128 << 10 }; /* by core_write_memory */
+enum { READ_COPIES = 3 };               /* of the reply to a queued read: in the outbox, and in a buffer that doubles */
 
 uint64_t conn_id(uint32_t net, uint32_t generation, uint32_t slot)
 {
@@ -98,8 +103,10 @@ void conn_close(struct net *n, struct conn *c, const char *reason)
     if (c->state == CONN_DEAD)
         return;
     lease_forget(&n->leases, &c->lease);
+    if (c->state == CONN_CONNECT)
+        inbox_withdraw(&n->s->inbox, c->id);
     if (c->state == CONN_CONNECT || c->session_id != 0)
-        net_message(n, MSG_DISCONNECT, c)->session_id = c->session_id;
+        net_message(n, LANE_BULK, MSG_DISCONNECT, c, buf_of(NULL, 0))->session_id = c->session_id;
     if (reason)
         stats_add(&n->stats, CTR_CONNECTIONS_DROPPED, 1);
     atomic_fetch_sub(&n->s->outstanding, (int64_t)c->outstanding);
@@ -174,6 +181,7 @@ static struct unanswered conn_take_unanswered(struct conn *c)
     struct unanswered oldest = c->sent.items[c->sent_head++];
 
     c->outstanding_bytes -= oldest.len;
+    c->memory.in_flight -= oldest.memory;
     if (c->sent_head == c->sent.len)
         c->sent_head = c->sent.len = 0;
     else if (c->sent_head >= 256 && c->sent_head * 2 >= c->sent.len) {
@@ -187,7 +195,8 @@ static struct unanswered conn_take_unanswered(struct conn *c)
 static void conn_note_queued(struct net *n, struct conn *c, const struct client_request *q, uint32_t reserved)
 {
     top_note_request(n, c, q, TRAFFIC_READ, reserved);
-    VEC_PUSH(&c->sent, ((struct unanswered){ c->in_since_us, reserved, NULL }));
+    VEC_PUSH(&c->sent, ((struct unanswered){ c->in_since_us, reserved, READ_COPIES * reserved, NULL }));
+    c->memory.in_flight += (size_t)READ_COPIES * reserved;
     c->queued++;
     c->outstanding_bytes += reserved;
 }
@@ -202,24 +211,23 @@ static int64_t conn_note_dequeued(struct conn *c)
     return since_us;
 }
 
-static void conn_write(struct net *n, struct conn *c, const struct client_request *q)
+static void conn_write(struct net *n, struct conn *c, const struct client_request *q, uint32_t memory)
 {
-    struct core_msg *m = net_message(n, MSG_REQUEST, c);
-    struct unanswered sent = { c->in_since_us, (uint32_t)q->body.n, audit_keep(n, c, q) };
+    enum inbox_lane lane = c->outstanding == 0 && memory <= QUICK_WRITE_BYTES ? LANE_QUICK : LANE_BULK;
+    struct core_msg *m = net_message(n, lane, MSG_REQUEST, c, q->body);
+    struct unanswered sent = { c->in_since_us, (uint32_t)q->body.n, memory, audit_keep(n, c, q) };
 
     m->session_id = c->session_id;
     m->xid = q->xid;
     m->op = q->op;
     m->ids = auth_ids_ref(c->watcher.ids);
-    m->off = n->batch->bytes.n;
-    m->len = q->body.n;
-    wr_bytes(&n->batch->bytes, q->body.p, q->body.n);
     VEC_PUSH(&c->sent, sent);
     read_queue_submitted(&c->reads, q);
     top_note_request(n, c, q, TRAFFIC_WRITE, q->body.n);
     c->outstanding++;
     c->lease.writing = true;
     c->outstanding_bytes += q->body.n;
+    c->memory.in_flight += memory;
     atomic_store_explicit(&c->stats.outstanding, c->outstanding, RELAXED);
     atomic_fetch_add_explicit(&n->s->outstanding, 1, RELAXED);
     if (q->op == ZK_OP_CLOSE_SESSION)
@@ -236,7 +244,7 @@ static void conn_read(struct net *n, struct conn *c, const struct client_request
     int32_t err = client_read_answer(&c->out, q, &ctx, &n->arena);
     size_t bytes = c->out.n - at;
 
-    if (UNLIKELY(bytes > CONN_OUT_KEPT) && !queued && conn_batch_replace(n, c, q, at))
+    if (UNLIKELY(bytes > n->memory.response_max) && !queued && conn_batch_replace(n, c, q, at))
         return;
     if (UNLIKELY(conn_unsent(c) > SOCKET_UNSENT_MAX))
         memory_bound_socket(n, c);
@@ -251,6 +259,8 @@ static void conn_read(struct net *n, struct conn *c, const struct client_request
     c->largest_read = MAX(c->largest_read, bytes);
     conn_note_reply(n, c, bytes, zxid, waited_us);
     net_want_flush(n, c);
+    if (err != ZK_OK)
+        refusal_log(c, q->op, err > 0 ? ZK_UNIMPLEMENTED : err);
     if (err > 0)
         conn_close_after_flush(n, c);
     if (!queued)
@@ -292,15 +302,30 @@ static bool conn_read_queued(struct net *n, struct conn *c)
     return true;
 }
 
-/* May a read be executed although the memory for responses is used up? If not, it waits for its turn. */
-static bool conn_admit_read(struct net *n, struct conn *c, const struct client_request *q)
+static bool conn_read_is_large(const struct net *n, struct conn *c, const struct client_request *q, size_t len)
 {
-    if (c->memory.granted[USE_RESPONSES] > 0)
-        return true;
     struct read_context ctx = conn_read_context(n, c);
-    size_t bytes = read_reply_size(q, &ctx);
 
-    return bytes <= SMALL_RESPONSE || memory_ask(n, c, USE_RESPONSES, 2 * bytes); /* buffers grow by doubling */
+    if (read_is_batch(q->op))
+        return len > n->memory.response_max;
+    return n->memory.copies_are_short && read_reply_size(q, &ctx) > MAX(n->memory.response_max, (size_t)LARGE_READ);
+}
+
+/* len: of its frame. *ret_memory: what a write holds until its reply. False: the request has to wait. */
+static bool conn_admit_request(struct net *n, struct conn *c, const struct client_request *q, size_t len,
+                               uint32_t *ret_memory)
+{
+    if (q->class != CLIENT_SUBMITTED)
+        return LIKELY(!n->memory.batches_are_short) || !conn_read_is_large(n, c, q, len) ||
+               queue_admit_large_read(n, c, read_is_batch(q->op) ? WANTS_BATCH : WANTS_READ);
+    size_t memory = q->op == ZK_OP_CLOSE_SESSION ? core_close_memory(n->s->tree, c->session_id, n->s->cfg->max_buffer)
+                                                 : core_write_memory(q->op, q->body);
+    *ret_memory = (uint32_t)MIN(memory, (size_t)UINT32_MAX);
+    if (LIKELY(memory <= conn_allowance_left(n, c, ARRIVAL_COMPLETE)))
+        return true;
+    /* A client may exit without the response, and would then leave its locks behind. */
+    return (q->op == ZK_OP_CLOSE_SESSION && memory <= QUICK_WRITE_BYTES) ||
+           queue_admit_request(n, c, *ret_memory, ARRIVAL_COMPLETE);
 }
 
 static enum request_route conn_route(struct net *n, struct conn *c, const struct client_request *q, uint32_t *reserved)
@@ -308,15 +333,13 @@ static enum request_route conn_route(struct net *n, struct conn *c, const struct
     if (!conn_has_room(n, c))
         return ROUTE_WAIT;
     if (LIKELY(c->sent.len == 0)) /* no request of its own to wait for */
-        return LIKELY(!n->memory.is_full[USE_RESPONSES]) || q->class != CLIENT_READ || conn_admit_read(n, c, q)
-                   ? ROUTE_NOW
-                   : ROUTE_WAIT;
+        return ROUTE_NOW;
     struct read_context ctx = conn_read_context(n, c);
     /* A batch that is cut in two costs twice the system calls, and comes back in pieces. */
     int64_t limit = (int64_t)n->s->cfg->global_outstanding_limit * (c->began_idle ? 2 : 1);
     struct client_load load = { c->outstanding, c->outstanding_bytes,
                                 conn_unsent(c), atomic_load_explicit(&n->s->outstanding, RELAXED),
-                                limit,          n->memory.is_short };
+                                limit,          conn_allowance_left(n, c, ARRIVAL_COMPLETE) / READ_COPIES + 1 };
 
     return read_queue_offer(&c->reads, q, &load, &ctx, reserved);
 }
@@ -345,9 +368,8 @@ static size_t conn_request(struct net *n, struct conn *c, struct buf frame, size
     if (UNLIKELY(4 + frame.n < len) && c->sent.len > 0)
         return 0; /* only a complete request can be queued */
     enum request_route route = conn_route(n, c, &q, &reserved);
-    if (route == ROUTE_WAIT)
+    if (route == ROUTE_WAIT || (route == ROUTE_NOW && !conn_admit_request(n, c, &q, len, &reserved)))
         return 0;
-    c->memory.granted[USE_REQUESTS] = c->memory.granted[USE_RESPONSES] = 0;
     if (c->xid64)
         xid64_expect(&c->xids, frame);
     conn_note_request(n, c, q.xid, q.op);
@@ -357,23 +379,28 @@ static size_t conn_request(struct net *n, struct conn *c, struct buf frame, size
     else if (client_is_stranger(&q, c->watcher.ids, n->s->enforced))
         conn_refuse_stranger(n, c, &q);
     else if (q.class == CLIENT_SUBMITTED)
-        conn_write(n, c, &q);
+        conn_write(n, c, &q, reserved);
     else if (q.class == CLIENT_AUTH)
         conn_auth(n, c, &q);
     else if (UNLIKELY(conn_batch_suits(n, &q)))
         conn_batch_begin(n, c, &q, len - header_len);
     else if (LIKELY(!top_is_asked(&q)) || !conn_top(n, c, &q))
         conn_read(n, c, &q, c->in_since_us, false);
+    if (UNLIKELY(c->memory.granted + c->memory.wanted > 0 || c->memory.asked_us != 0))
+        queue_leave(n, c);
     return c->batch ? header_len : 4 + frame.n;
 }
 
-/* A large request gets all of its memory when its length is known, so that incomplete ones cannot wait for each other. */
-static bool conn_admit_frame(struct net *n, struct conn *c)
+/* c->view is the start of a frame. May the rest be read? A write asks again when it is complete. */
+static bool conn_admit_arrival(struct net *n, struct conn *c)
 {
-    size_t len = load_u32(c->view);
+    size_t len = MIN(load_u32(c->view), n->s->cfg->max_buffer), memory = len + len / 4; /* see conn_make_room */
 
-    return LIKELY(len <= SMALL_REQUEST) || c->memory.granted[USE_REQUESTS] > 0 ||
-           memory_ask(n, c, USE_REQUESTS, WRITE_COPIES * MIN(len, (size_t)n->s->cfg->max_buffer));
+    if (len <= NET_CHUNK_MIN || memory <= c->memory.granted || (!c->readable && c->view_len <= LITTLE_BYTES))
+        return true;
+    bool has_arrived = memory > conn_allowance_left(n, c, ARRIVAL_PARTIAL) && len <= LARGE_READ &&
+                       transport_has_received(c, 4 + len - MIN(c->view_len, 4 + len));
+    return queue_admit_request(n, c, memory, has_arrived ? ARRIVAL_IN_SOCKET : ARRIVAL_PARTIAL);
 }
 
 /* Executes the first frame in c->view. False: there is none, or it has to wait. */
@@ -386,9 +413,9 @@ static bool conn_execute_frame(struct net *n, struct conn *c)
     int64_t len = conn_next_frame(n, c, buf_of(c->view, c->view_len), &frame);
     if (len < 0)
         conn_refuse_length(n, c);
-    else
-        c->blocked = !conn_admit_frame(n, c);
-    if (len <= 0 || c->blocked)
+    else if (len == 0)
+        c->blocked = !conn_admit_arrival(n, c);
+    if (len <= 0)
         return false;
     size_t used = (size_t)len;
     if (c->state == CONN_NEW) {
@@ -406,8 +433,9 @@ static bool conn_execute_frame(struct net *n, struct conn *c)
 
 void conn_execute(struct net *n, struct conn *c)
 {
-    memory_look(n);
-    c->blocked = c->state == CONN_CONNECT || (c->queued > 0 && !conn_read_queued(n, c)) || c->memory.wanted > 0;
+    size_t work = 0; /* in bytes */
+
+    c->blocked = c->state == CONN_CONNECT || (c->queued > 0 && !conn_read_queued(n, c));
     c->rests = false;
     c->began_idle = c->outstanding == 0;
     while (!c->blocked && !c->rests && !c->batch && (c->state == CONN_NEW || c->state == CONN_OPEN)) {
@@ -415,8 +443,9 @@ void conn_execute(struct net *n, struct conn *c)
 
         if (!conn_execute_frame(n, c) || c->batch)
             break;
-        if ((++n->turn_requests & 31) == 0 || c->rests ||
-            input - c->view_len + n->unsent - output > REQUEST_CHEAP_BYTES) {
+        size_t bytes = input - c->view_len + n->unsent - MIN(output, n->unsent);
+        work += REQUEST_WORK_BYTES + bytes;
+        if ((++n->turn_requests & 31) == 0 || c->rests || bytes > REQUEST_CHEAP_BYTES) {
             net_give_way(n);
             c->rests |= clock_mono_us() - n->now_us > TURN_LONG_US;
         }
@@ -425,24 +454,10 @@ void conn_execute(struct net *n, struct conn *c)
         conn_batch_continue(n, c);
         net_give_way(n);
     }
+    c->weight = (uint32_t)(work / WEIGHT_BYTES);
     c->rests &= c->view_len > 0 || c->queued > 0; /* else nothing of it waits */
     if (c->rests)
         net_want_ready(n, c);
-}
-
-/* Client libraries know the response to a ping by its xid, so it may overtake others. */
-bool conn_answer_if_ping(struct net *n, struct conn *c, struct buf frame)
-{
-    struct client_request q;
-
-    if (conn_decode_request(n, c, frame, &q) < 0 || q.op != ZK_OP_PING || c->batch || !conn_has_room(n, c))
-        return false;
-    size_t at = c->out.n;
-    conn_note_request(n, c, q.xid, q.op);
-    reply_header_encode(&c->out, ZK_XID_PING, c->stats.last_zxid, ZK_OK);
-    conn_note_reply(n, c, c->out.n - at, c->stats.last_zxid, 0);
-    net_want_flush(n, c);
-    return true;
 }
 
 /* ---- what the core thread sends ---- */
@@ -457,6 +472,8 @@ static void conn_reply(struct net *n, struct conn *c, const struct outbox_item *
         audit_answer(n, c, sent.asked, buf_of(bytes, it->len));
         latency_us = n->now_us - sent.since_us;
         c->outstanding--;
+        if (UNLIKELY(c->memory.has_pass))
+            conn_count(n, c); /* returns it */
         c->lease.writing = c->outstanding > 0;
         atomic_fetch_sub_explicit(&n->s->outstanding, 1, RELAXED);
         atomic_store_explicit(&c->stats.outstanding, c->outstanding, RELAXED);
@@ -464,6 +481,7 @@ static void conn_reply(struct net *n, struct conn *c, const struct outbox_item *
     }
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
+    refusal_log_reply(c, it->op, buf_of(bytes, it->len));
     conn_put_reply(n, c, it, bytes);
     conn_count_reply(n, c, it->len, it->zxid, MAX(latency_us, 0));
     if (it->op == ZK_OP_CLOSE_SESSION) {
@@ -476,8 +494,7 @@ static void conn_reply(struct net *n, struct conn *c, const struct outbox_item *
 
 static void conn_overflow(struct net *n, struct conn *c)
 {
-    stats_add(&n->stats, CTR_SLOW_CLIENTS, 1);
-    conn_close(n, c, "the responses to its pipelined reads exceed the memory limit");
+    evict_client(n, c, "the responses to its pipelined reads exceed the memory limit");
 }
 
 /* The reply to a read that the core thread has executed. */
@@ -492,6 +509,7 @@ static void conn_read_reply(struct net *n, struct conn *c, const struct outbox_i
         conn_overflow(n, c);
         return;
     }
+    refusal_log_reply(c, it->op, buf_of(bytes, it->len));
     conn_put_reply(n, c, it, bytes);
     stats_record(&n->stats, SUM_READ_LATENCY, (uint64_t)latency_us);
     conn_count_reply(n, c, it->len, it->zxid, latency_us);

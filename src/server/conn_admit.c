@@ -42,7 +42,7 @@ static bool may_connect(struct server *s, int64_t now_us)
 
 /* The client has given up this attempt to continue its session, and may be served elsewhere by now. The attempt
  * must neither take the session back nor bring writes. */
-static bool conn_is_abandoned(const struct conn *c)
+bool conn_is_abandoned(const struct conn *c)
 {
     return c->resumed && c->hung_up;
 }
@@ -102,13 +102,11 @@ void conn_connect(struct net *n, struct conn *c, struct buf frame)
         conn_close(n, c, "connection rate limit reached (connection_throttle_tokens)");
         return;
     }
-    struct core_msg *m = net_message(n, MSG_CONNECT, c);
+    struct core_msg *m = net_message(n, c->resumed ? LANE_BULK : LANE_QUICK, MSG_CONNECT, c,
+                                     buf_of(req.passwd.p, req.passwd.n > 0 ? (size_t)req.passwd.n : 0));
     m->session_id = req.session_id;
     m->timeout_ms = req.timeout_ms;
     m->read_only = client_connect_takes_read_only(frame, &n->arena);
-    m->off = n->batch->bytes.n;
-    m->len = req.passwd.n > 0 ? (size_t)req.passwd.n : 0;
-    wr_bytes(&n->batch->bytes, req.passwd.p, m->len);
     c->requested_ms = clock_boot_ms();
     conn_enter(n, c, CONN_CONNECT);
     atomic_store_explicit(&c->stats.last_op, ZK_OP_CREATE_SESSION, RELAXED);
@@ -183,13 +181,16 @@ static int32_t conn_sasl(struct net *n, struct conn *c, const struct client_requ
 void conn_auth(struct net *n, struct conn *c, const struct client_request *q)
 {
     size_t at = c->out.n;
+    struct auth_options options = server_config_auth(n->s->cfg);
     int32_t err = q->op == ZK_OP_SASL && n->s->logins
                       ? conn_sasl(n, c, q)
-                      : client_auth_answer(&c->out, q, &n->arena, &c->watcher.ids, n->s->cfg->super_digest);
+                      : client_auth_answer(&c->out, q, &n->arena, &c->watcher.ids, &options);
 
-    conn_note_reply(n, c, c->out.n - at, 0, 0);
+    if (c->out.n > at)
+        conn_note_reply(n, c, c->out.n - at, 0, 0);
     net_want_flush(n, c);
     if (err != ZK_OK) {
+        refusal_log(c, q->op, err);
         stats_add(&n->stats, CTR_AUTH_FAILED, 1);
         conn_close_after_flush(n, c);
     }

@@ -9,14 +9,14 @@
 #include "core/readbatch.h"
 
 enum { SAMPLE_BYTES = 1024 };
-enum { LONG_LIST = 200000 }; /* children; in one step, they would hold up other clients for about 10 ms */
-enum { SHORT_SLICE = SMALL_RESPONSE - 256 }; /* a stat may follow in the same buffer */
+enum { LONG_LIST = 200000 };    /* children; in one step, they would hold up other clients for about 10 ms */
+enum { SLICED_LISTS_MAX = 64 }; /* on one thread. Each keeps its own record of the children that come and go */
+enum { SHORT_SLICE = LITTLE_BYTES - 256 }; /* a stat may follow in the same buffer */
 
 struct conn_batch {
     struct read_batch *read;
     int64_t since_us;
-    size_t request_len;
-    struct sliced_value value;
+    size_t request_len, sent;
     bool was_queued;              /* `quoll top` has counted it then */
     struct client_request sample; /* for `quoll top`: its body is only the start */
     uint8_t sample_body[];
@@ -41,11 +41,10 @@ void conn_batch_begin(struct net *n, struct conn *c, const struct client_request
                                                            .op = q->op,
                                                            .body_len = body_len,
                                                            .keeper_client = c->keeper_client,
-                                                           .path_max = n->s->cfg->max_buffer,
-                                                           .slice_bytes = conn_batch_suits(n, q) ? 0 : SHORT_SLICE });
+                                                           .path_max = n->s->cfg->max_buffer });
     b->since_us = c->in_since_us;
     b->request_len = body_len;
-    b->value = (struct sliced_value){ 0 };
+    b->sent = 0;
     b->was_queued = false;
     b->sample = *q;
     b->sample.body = buf_of(memcpy(b->sample_body, q->body.p, sample_len), sample_len);
@@ -61,26 +60,11 @@ void conn_batch_begin_queued(struct net *n, struct conn *c, const struct client_
     (void)read_batch_take(c->batch->read, q->body); /* it takes all */
 }
 
-static struct sliced_value value_read_by(const struct net *n, const struct client_request *q)
-{
-    struct rd body = rd_buf(q->body);
-    struct jstr path = jute_read_str(&body);
-    struct zk_stat stat;
-
-    if (q->op != ZK_OP_GET_DATA || tree_exists(n->s->tree, path, NULL, true, &stat) != ZK_OK)
-        return (struct sliced_value){ 0 };
-    return (struct sliced_value){ hash_bytes(path.p, (size_t)path.n) + (uint64_t)stat.mzxid, (size_t)stat.data_length };
-}
-
 /* The size of a list is known only once it is built. */
 bool conn_batch_replace(struct net *n, struct conn *c, const struct client_request *q, size_t at)
 {
-    struct sliced_value value = value_read_by(n, q);
-
-    if ((value.bytes == 0 && !is_plain_list(q->op)) || !memory_prefers_slices(n, c, value)) {
-        conn_count(n, c); /* at once, for the other net threads */
+    if (q->op != ZK_OP_GET_DATA && !is_plain_list(q->op))
         return false;
-    }
     struct wr unsent = wr_init(0);
 
     wr_bytes(&unsent, c->out.p + c->out_sent, at - c->out_sent);
@@ -88,8 +72,6 @@ bool conn_batch_replace(struct net *n, struct conn *c, const struct client_reque
     c->out = unsent;
     c->out_sent = 0;
     conn_batch_begin(n, c, q, q->body.n);
-    c->batch->value = value;
-    memory_count_sliced(n, value, 1);
     return true;
 }
 
@@ -98,15 +80,27 @@ void conn_batch_drop(struct net *n, struct conn *c)
     if (!c->batch)
         return;
     n->memory.sliced_lists -= is_plain_list(c->batch->sample.op);
-    memory_count_sliced(n, c->batch->value, -1);
     read_batch_free(c->batch->read);
     free(c->batch);
     c->batch = NULL;
 }
 
-size_t conn_batch_memory(const struct conn *c)
+/* One that is still arriving counts with its length, so that a crowd of them is noticed in time. */
+size_t conn_batch_memory(const struct net *n, const struct conn *c)
 {
-    return c->batch ? read_batch_memory(c->batch->read) : 0;
+    size_t expected = conn_batch_needs_input(c) ? MIN(c->batch->request_len, (size_t)n->s->cfg->max_buffer) : 0;
+
+    return MAX(read_batch_memory(c->batch->read), expected);
+}
+
+size_t conn_batch_copies(const struct conn *c)
+{
+    return c->batch ? read_batch_copies(c->batch->read) : 0;
+}
+
+bool conn_batch_is_long(const struct conn *c)
+{
+    return c->batch->sent >= LARGE_READ;
 }
 
 bool conn_batch_needs_input(const struct conn *c)
@@ -122,7 +116,7 @@ bool conn_batch_holds_output(const struct conn *c)
 /* ClickHouse reports only "Marshalling error". */
 static void conn_batch_note_refusal(struct conn *c)
 {
-    if (!c->keeper_client || c->refusal_logged)
+    if (c->refusal_logged)
         return;
     c->refusal_logged = true;
     log_warn("server",
@@ -145,7 +139,7 @@ static void conn_batch_queue_missed_events(struct net *n, struct conn *c)
         event_encode(&frame, e.type, e.path, e.zxid);
         event_feed_put(feed, backlog_event_order(e.trigger), buf_of(frame.p, frame.n));
     } while (read_batch_next_missed(c->batch->read, &e));
-    backlog_join(&c->backlog, feed, &n->memory.held[USE_WAITING]);
+    backlog_join(&c->backlog, feed, &n->memory.held[USE_OUTPUT]);
     event_feed_unref(feed);
     wr_done(&frame);
 }
@@ -162,8 +156,10 @@ static void conn_batch_finish(struct net *n, struct conn *c)
         top_note_request(n, c, &b->sample, TRAFFIC_READ, b->request_len + result.reply_len);
     conn_batch_queue_missed_events(n, c);
     net_want_flush(n, c); /* for the backlog, even if the last slice was empty */
-    if (result.err == ZK_MARSHALLINGERROR)
+    if (result.err == ZK_MARSHALLINGERROR && c->keeper_client)
         conn_batch_note_refusal(c);
+    else
+        refusal_log(c, b->sample.op, result.err);
     conn_batch_drop(n, c);
     c->rests = true; /* thousands of small ones fit into one packet */
 }
@@ -177,7 +173,7 @@ static void conn_batch_lose(struct net *n, struct conn *c)
     log_warn("server",
              "batched read abandoned: closing %s, because more than %lld MiB of the znodes that clients were reading "
              "changed meanwhile. Raise quoll.memoryInMb, or set quoll.disabledKeeperFlags=MULTI_READ",
-             c->peer, (long long)n->s->clients.least >> 20);
+             c->peer, (long long)n->s->clients.copies_limit >> 20);
     stats_add(&n->stats, CTR_SLOW_CLIENTS, 1);
     stats_add(&n->stats, CTR_CONNECTIONS_DROPPED, 1);
     conn_close(n, c, NULL);
@@ -190,7 +186,9 @@ static void conn_batch_run(struct net *n, struct conn *c)
     bool has_header = read_batch_phase(read) == BATCH_WRITING;
     size_t at = c->out.n;
 
+    read_batch_set_slice(read, n->memory.response_max >= LARGE_READ ? 0 : SHORT_SLICE);
     read_batch_run(read, &ctx, &c->out);
+    c->batch->sent += c->out.n - at;
     if (has_header)
         memory_bound_socket(n, c);
     else
@@ -214,7 +212,7 @@ static bool conn_batch_may_run(struct net *n, struct conn *c)
 
     if (phase == BATCH_PREPARING)
         return conn_has_room(n, c); /* the events of the state that it will show go first */
-    return phase == BATCH_MEASURING || conn_unsent(c) == 0;
+    return phase == BATCH_MEASURING || (conn_unsent(c) == 0 && !conn_awaits_socket(n, c));
 }
 
 void conn_batch_continue(struct net *n, struct conn *c)

@@ -7,8 +7,6 @@
 #include "base/log.h"
 #include "conn_internal.h"
 
-enum { PING_SEARCH_BYTES = 8 << 10 }; /* of the input of a connection that waits for memory */
-
 /* ---- frames ---- */
 
 /* ClickHouse's multiRead has no limit, and any long one is taken as it arrives (conn_batch.c). */
@@ -82,7 +80,11 @@ static void conn_got(struct net *n, struct conn *c, ssize_t r)
 {
     if (r > 0) {
         stats_add(&n->stats, CTR_BYTES_RECEIVED, (uint64_t)r);
-        c->memory.received_ms = n->now_us / 1000;
+        c->memory.received += (size_t)r;
+        if (c->memory.received >= LITTLE_BYTES || c->in.cap == 0) { /* a trickle is no progress */
+            c->memory.received = 0;
+            c->memory.received_ms = n->now_us / 1000;
+        }
     } else if (r == 0) {
         c->eof = true;
         c->readable = false;
@@ -102,39 +104,75 @@ static bool conn_needs_more(const struct net *n, const struct conn *c)
            conn_next_frame(n, c, buf_of(c->in.p + c->in_off, c->in.n - c->in_off), &frame) == 0;
 }
 
+static bool input_is_short(const struct net *n)
+{
+    return n->memory.input_max < (size_t)4 * NET_CHUNK;
+}
+
 /* What is read and has to wait takes memory. When that is short, it had better wait in the sockets. */
 static size_t conn_chunk(const struct net *n, size_t have)
 {
-    return n->memory.is_short ? MIN(MAX(have, (size_t)NET_CHUNK_MIN), (size_t)NET_CHUNK) : NET_CHUNK;
+    return input_is_short(n) ? MIN(MAX(have, (size_t)NET_CHUNK_MIN), (size_t)NET_CHUNK) : NET_CHUNK;
 }
 
-static bool conn_wants_input(const struct net *n, const struct conn *c)
+bool conn_may_read_ahead(const struct net *n, const struct conn *c)
+{
+    return c->in.n - c->in_off + NET_CHUNK <= n->memory.ahead_max;
+}
+
+bool conn_wants_input(const struct net *n, const struct conn *c)
+{
+    if (UNLIKELY(c->memory.reads_ahead) && c->blocked)
+        return c->congested && conn_may_read_ahead(n, c);
+    size_t have = c->in.n - c->in_off;
+    return !c->blocked && (have == 0 || (have < NET_CHUNK && !input_is_short(n)) || conn_needs_more(n, c));
+}
+
+/* A buffer that an earlier request has enlarged would count against its client. */
+static void conn_shrink_input(struct conn *c)
+{
+    struct wr large = c->in;
+
+    if (large.cap <= 4 * (large.n - c->in_off + NET_CHUNK_MIN))
+        return;
+    c->in = wr_init(0);
+    wr_bytes(&c->in, large.p + c->in_off, large.n - c->in_off);
+    c->in_off = 0;
+    wr_done(&large);
+}
+
+/* Drops the executed bytes, at no more than a few times their cost. A large buffer doubles only while its first frame
+ * needs that, and otherwise grows by a quarter. */
+static void conn_make_room(struct conn *c, size_t chunk)
 {
     size_t have = c->in.n - c->in_off;
 
-    if (UNLIKELY(c->memory.wanted > 0))
-        return have < PING_SEARCH_BYTES && !conn_needs_more(n, c);
-    return !c->blocked && ((have < NET_CHUNK && !n->memory.is_short) || conn_needs_more(n, c));
-}
-
-static void conn_receive_more(struct net *n, struct conn *c)
-{
-    size_t have = c->in.n - c->in_off, chunk = conn_chunk(n, have);
-
-    if (!c->readable || !conn_wants_input(n, c))
-        return;
-    if (c->in_off > 0) {
+    if (c->in_off > 0 && (have <= NET_CHUNK || c->in_off >= have / 4)) {
         memmove(c->in.p, c->in.p + c->in_off, have);
         c->in.n = have;
         c->in_off = 0;
     }
+    if (have > NET_CHUNK && c->in.cap - c->in.n < chunk) {
+        size_t frame = c->batch ? 0 : 4 + (size_t)load_u32(c->in.p + c->in_off);
+
+        c->in.cap = c->in.n + chunk + (frame > have ? MIN(frame - have, have) : have / 4);
+        c->in.p = x_realloc(c->in.p, c->in.cap);
+    }
     wr_grow(&c->in, chunk);
-    ssize_t r = transport_recv(n, c, c->in.p + have, chunk);
+}
+
+static void conn_receive_more(struct net *n, struct conn *c)
+{
+    size_t chunk = conn_chunk(n, c->in.n - c->in_off);
+
+    if (!c->readable || !conn_wants_input(n, c))
+        return;
+    conn_make_room(c, chunk);
+    ssize_t r = transport_recv(n, c, c->in.p + c->in.n, chunk);
     conn_got(n, c, r);
     if (r > 0)
         c->in.n += (size_t)r;
     conn_count(n, c); /* hundreds may do so in one turn */
-    memory_look(n);
 }
 
 void conn_receive(struct net *n, struct conn *c)
@@ -149,9 +187,9 @@ void conn_receive(struct net *n, struct conn *c)
             conn_discard(n, c);
         return;
     }
-    if (c->in.n > c->in_off) {
+    if (c->in.n > c->in_off || c->memory.reads_ahead) {
         conn_receive_more(n, c);
-        c->view = c->in.p + c->in_off;
+        c->view = c->in.p ? c->in.p + c->in_off : NULL;
         c->view_len = c->in.n - c->in_off;
         c->view_borrowed = false;
     } else if (c->readable && !c->blocked && transport_may_receive(n, c)) {
@@ -183,26 +221,11 @@ void conn_keep_rest(struct net *n, struct conn *c)
         wr_done(&c->in);
         c->in_off = 0;
     }
+    if (UNLIKELY(c->memory.wanted > 0 || input_is_short(n)) && c->in_off > 0)
+        conn_shrink_input(c);
+    c->memory.reads_ahead &= c->blocked || c->in.n - c->in_off > NET_CHUNK;
     c->view = NULL;
     c->view_len = 0;
     conn_count(n, c);
     atomic_store_explicit(&c->stats.paused, c->blocked || c->state == CONN_FOUR, RELAXED);
-}
-
-void conn_answer_pings(struct net *n, struct conn *c)
-{
-    size_t at = c->in_off, kept = at;
-    struct buf frame;
-
-    for (int64_t len; (len = frame_next(c->in.p + at, c->in.n - at, n->s->cfg->max_buffer, &frame)) > 0;
-         at += (size_t)len) {
-        if (at > c->in_off && conn_answer_if_ping(n, c, frame))
-            continue;
-        memmove(c->in.p + kept, c->in.p + at, (size_t)len);
-        kept += (size_t)len;
-    }
-    memmove(c->in.p + kept, c->in.p + at, c->in.n - at);
-    c->in.n -= at - kept;
-    if (c->readable && conn_wants_input(n, c))
-        net_want_ready(n, c);
 }

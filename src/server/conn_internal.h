@@ -17,8 +17,6 @@ void conn_enter(struct net *n, struct conn *c, enum conn_state to);
 void conn_count_reply(struct net *n, struct conn *c, size_t bytes, int64_t zxid, int64_t latency_us);
 /* The last `bytes` of the output are a new reply. */
 void conn_note_reply(struct net *n, struct conn *c, size_t bytes, int64_t zxid, int64_t latency_us);
-/* False: the frame is no ping, or there is no room for the response. */
-bool conn_answer_if_ping(struct net *n, struct conn *c, struct buf frame);
 
 /* ---- conn_input.c ---- */
 /* frame_next with the limits of this connection. Of a long multiRead, *ret may be only the start. */
@@ -38,14 +36,23 @@ static inline void conn_finish_frames(struct conn *c, size_t bytes)
     if (c->xid64 && c->session_id != 0)
         xid64_widen(&c->xids, &c->out, c->out.n - bytes);
 }
+static inline bool responses_are_short(const struct net *n)
+{
+    return n->memory.response_max <= LITTLE_BYTES;
+}
+/* When memory is short, a response is built only if the socket can take it. */
+static inline bool conn_awaits_socket(const struct net *n, const struct conn *c)
+{
+    return UNLIKELY(c->congested) && responses_are_short(n);
+}
 /* Moves a short backlog into the buffer. False: one remains. */
 bool conn_clear_backlog(struct net *n, struct conn *c);
 /* May a reply be appended to the buffer now? If not, the connection becomes ready when that may have changed. */
 static inline bool conn_has_room(struct net *n, struct conn *c)
 {
-    size_t max = UNLIKELY(n->memory.is_full[USE_RESPONSES]) ? SMALL_RESPONSE / 2 : CLIENT_OUT_SOFT;
-
-    return conn_unsent(c) <= max && (LIKELY(backlog_is_empty(&c->backlog)) || conn_clear_backlog(n, c));
+    if (conn_unsent(c) > MIN(n->memory.response_max / 2, (size_t)CLIENT_OUT_SOFT) || conn_awaits_socket(n, c))
+        return false;
+    return LIKELY(backlog_is_empty(&c->backlog)) || conn_clear_backlog(n, c);
 }
 /* Has the client left so much unread that it is to be closed? */
 bool conn_is_overfull(const struct conn *c);
@@ -68,11 +75,12 @@ static inline bool conn_batch_suits(const struct net *n, const struct client_req
 void conn_batch_begin(struct net *n, struct conn *c, const struct client_request *q, size_t body_len);
 /* q is complete, and comes from the read queue. */
 void conn_batch_begin_queued(struct net *n, struct conn *c, const struct client_request *q, int64_t since_us);
-/* The output from `at` on is a long response to q. If it is data or a list and memory is short, this discards it,
+/* The output from `at` on is a long response to q. If it is data or a list, this discards it,
  * begins a batch for q and returns true. Keep the read slot until conn_batch_continue: the watch is set already. */
 bool conn_batch_replace(struct net *n, struct conn *c, const struct client_request *q, size_t at);
 /* Under the read slot: takes its input from c->view, and runs a slice. */
 void conn_batch_continue(struct net *n, struct conn *c);
+bool conn_batch_is_long(const struct conn *c);
 bool conn_batch_holds_output(const struct conn *c); /* nothing else may go into the buffer */
 
 /* ---- conn_admit.c ---- */
@@ -84,5 +92,10 @@ void conn_session(struct net *n, struct conn *c, const struct outbox_item *it, c
 void conn_auth(struct net *n, struct conn *c, const struct client_request *q);
 bool conn_is_probe_request(const struct client_request *q); /* all that a provisional role answers */
 void conn_refuse_stranger(struct net *n, struct conn *c, const struct client_request *q);
+
+/* ---- refusals.c ---- */
+/* Logs nothing for the errors of ordinary operation, such as NoNode. */
+void refusal_log(const struct conn *c, int32_t op, int32_t err);
+void refusal_log_reply(const struct conn *c, int32_t op, struct buf frame); /* the reply with its length */
 
 #endif

@@ -47,7 +47,7 @@ static void conn_append(struct net *n, struct conn *c, uint64_t order, struct bu
 static void conn_put(struct net *n, struct conn *c, uint64_t order, struct buf frame)
 {
     if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c))))
-        backlog_put(&c->backlog, order, frame, &n->memory.held[USE_WAITING]);
+        backlog_put(&c->backlog, order, frame, &n->memory.held[USE_OUTPUT]);
     else
         conn_append(n, c, order, frame);
     n->unsent += frame.n;
@@ -95,12 +95,11 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
     if (conn_is_overfull(c)) {
-        stats_add(&n->stats, CTR_SLOW_CLIENTS, 1);
-        conn_close(n, c, "the client does not read its watch events");
+        evict_client(n, c, "it does not read its watch events");
         return;
     }
     if (it->kind == OUT_FEED)
-        backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_WAITING]);
+        backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_OUTPUT]);
     else
         conn_put(n, c, backlog_event_order(it->trigger), buf_of(bytes, it->len));
     n->fan_out_bytes += it->len;
@@ -112,7 +111,11 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
 /* All is sent. */
 static void conn_flushed(struct net *n, struct conn *c)
 {
-    if (c->out.cap > CONN_OUT_KEPT || (!c->batch && !memory_keeps_buffer(n, c->out.cap)))
+    if (UNLIKELY(responses_are_short(n)) && c->out_sent >= NET_CHUNK_MIN && c->state == CONN_OPEN) {
+        memory_bound_socket(n, c);
+        c->congested = !transport_is_writable(c);
+    }
+    if (c->out.cap > CONN_OUT_KEPT || !n->memory.keeps_buffers)
         wr_done(&c->out);
     wr_reset(&c->out);
     c->out_sent = c->largest_read = 0;
@@ -143,6 +146,7 @@ static void conn_send_buffer(struct net *n, struct conn *c)
         }
         c->out_sent += (size_t)r;
         c->memory.sent_ms = n->now_us / 1000;
+        c->memory.stopped_ms = 0;
     }
 }
 
@@ -188,6 +192,10 @@ void conn_flush(struct net *n, struct conn *c)
         c->out_sent = 0;
     }
     conn_count(n, c);
-    if (c->blocked && conn_unsent(c) <= CLIENT_OUT_SOFT && c->state == CONN_OPEN)
+    if (!c->blocked || conn_unsent(c) > CLIENT_OUT_SOFT || c->state != CONN_OPEN)
+        return;
+    if (UNLIKELY(c->batch) && conn_batch_is_long(c) && !c->congested)
+        net_want_herd(n, c);
+    else
         net_want_ready(n, c);
 }

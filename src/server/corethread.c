@@ -166,6 +166,8 @@ static void round_apply(struct round *r)
         count = core_effects(s->core, &fx);
         n += route_to_nets(r, fx + routed, count - routed);
         applied++;
+        if (clock_mono_us() - start >= APPLY_BATCH_US)
+            break; /* readers get the lock between large transactions */
     }
     for (uint32_t i = 0; i < s->net_count; i++) /* events went there directly */
         if (s->nets[i].outbox.items.len > 0)
@@ -252,9 +254,11 @@ static void handle(struct round *r, const struct core_msg *m, const uint8_t *byt
 
     switch (m->type) {
     case MSG_CONNECT:
-        (m->read_only ? core_connect_read_only : core_connect)(c, m->conn, m->session_id, payload, m->timeout_ms);
+        if (!inbox_is_withdrawn(&r->s->inbox, m->conn, false))
+            (m->read_only ? core_connect_read_only : core_connect)(c, m->conn, m->session_id, payload, m->timeout_ms);
         break;
     case MSG_DISCONNECT:
+        (void)inbox_is_withdrawn(&r->s->inbox, m->conn, true);
         core_disconnected(c, m->conn, m->session_id);
         break;
     case MSG_REQUEST:

@@ -1,14 +1,15 @@
 /* fullness.c - tells the operator when the tree comes near the memory that it may take, when writes are
  * refused for it, when the limit of a quota is exceeded, and when a recursive removal is too large. The core
- * refuses them (core/prep.c): it alone knows what is under way. */
+ * refuses them (core/reserve.c): it alone knows what is under way. */
 #include "base/log.h"
+#include "core/reserve.h"
 #include "server_internal.h"
 
 enum { REPEAT_MS = 60000, QUOTA_REPEAT_MS = 10000, NEAR_PERCENT = 80, FAR_PERCENT = 70 };
 
 static const char help[] =
     "Delete unused znodes, or give every server more memory (the container limit, or quoll.memoryInMb "
-    "if it is set)";
+    "if it is set) and restart it";
 
 /* As the reference writes it. */
 static void look_at_quotas(struct server *s, int64_t now_ms)
@@ -53,10 +54,14 @@ void fullness_look(struct server *s, int64_t now_ms)
     unsigned long long used_mb = used >> 20, max_mb = f->max >> 20, all_mb = (unsigned long long)s->cfg->memory_mb;
 
     if (refused != f->refused && now_ms >= f->repeat_ms) {
+        const struct refused_client *client = core_refused_client(s->core);
+
         log_warn("server",
                  "data size limit reached: %llu writes refused so far; server memory is %llu MiB, the data uses "
-                 "%llu of %llu MiB. Only writes that add data are refused. %s",
-                 (unsigned long long)refused, all_mb, used_mb, max_mb, help);
+                 "%llu of %llu MiB. Only writes that add data are refused. Most recent refusals are for session 0x%llx "
+                 "from %s, such as %s. %s",
+                 (unsigned long long)refused, all_mb, used_mb, max_mb, (unsigned long long)client->session_id,
+                 client->address, client->path, help);
         f->refused = refused;
         f->near = true;
         f->repeat_ms = now_ms + REPEAT_MS;

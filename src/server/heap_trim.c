@@ -1,12 +1,15 @@
 /* heap_trim.c - see heap_trim.h. */
 #include "heap_trim.h"
 
+#include "base/base.h"
+
 enum {
     TOLERATED_BYTES = 4 << 20,
     TOLERATED_SHARE = 16,
     TOLERATED_MAX = 32 << 20,
     QUIET_BYTES = 64 << 10, /* growth has ended when it stays below this for QUIET_MS */
     QUIET_MS = 1000,
+    REPEATS_MAX = 4,
     QUICK_BLOCKS = 16384, /* with a hole beside each, about 10 ms */
     QUICK_BYTES = 128 << 20,
     LIMIT_SHARE = 8,   /* of the data limit, by which freed memory may exceed it */
@@ -52,9 +55,39 @@ bool heap_trim_is_due(struct heap_trim *h, const struct heap_use *use, int64_t n
     return true;
 }
 
-uint64_t resident_trim_level(uint64_t lowest, uint64_t memory, uint64_t tree_max)
+int64_t resident_trim_level(const struct resident_trim *t, const struct resident_use *use)
 {
-    uint64_t tolerated = tree_max + tree_max / LIMIT_SHARE, grown = lowest + TOLERATED_BYTES + memory / GROWTH_SHARE;
+    int64_t tolerated = use->data_max + use->data_max / LIMIT_SHARE;
+    int64_t grown = t->lowest + TOLERATED_BYTES + use->memory / GROWTH_SHARE;
 
     return grown > tolerated ? grown : tolerated;
+}
+
+bool resident_trim_is_due(struct resident_trim *t, const struct resident_use *use, int64_t now_ms)
+{
+    int64_t overhead = use->resident - use->data - use->clients;
+
+    t->lowest = MIN(t->lowest, use->resident);
+    t->overhead = MIN(t->overhead, overhead);
+    t->most_data = MAX(t->most_data, use->data);
+    /* What the tree has freed is left to heap_trim_is_due. */
+    int64_t tolerated = 2 * (int64_t)TOLERATED_BYTES + use->data / LIMIT_SHARE + t->most_data - use->data;
+    if (overhead <= tolerated) {
+        t->due_ms = 0;
+    } else if (overhead > t->overhead + tolerated && (t->due_ms == 0 || t->repeats > 0)) {
+        t->due_ms = now_ms + QUIET_MS;
+        t->repeats = 0;
+    } else if (t->due_ms != 0 && now_ms >= t->due_ms) {
+        t->repeats++;
+        t->due_ms = t->repeats <= REPEATS_MAX ? now_ms + ((int64_t)QUIET_MS << (t->repeats - 1)) : 0;
+        return true;
+    }
+    return use->resident > resident_trim_level(t, use);
+}
+
+void resident_trim_note(struct resident_trim *t, const struct resident_use *after)
+{
+    t->lowest = after->resident;
+    t->most_data = after->data;
+    t->overhead = after->resident - after->data - after->clients;
 }

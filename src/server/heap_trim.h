@@ -28,7 +28,26 @@ struct heap_trim {
 /* True: the caller must trim now. *ret_wake_ms: when to ask again if nothing changes, or INT64_MAX. */
 bool heap_trim_is_due(struct heap_trim *h, const struct heap_use *use, int64_t now_ms, int64_t *ret_wake_ms);
 
-/* For trimthread.h: the resident size above which a trim is due. lowest: that size's minimum since the last trim. */
-uint64_t resident_trim_level(uint64_t lowest, uint64_t memory, uint64_t tree_max);
+/* ---- for trimthread.h; all sizes are bytes ---- */
+
+struct resident_use {
+    int64_t resident, data, clients;
+    int64_t memory, data_max;
+};
+
+/* Zeroed at first. The extremes are those since the last trim. */
+struct resident_trim {
+    int64_t lowest, most_data;
+    int64_t overhead; /* the least that was resident beside data and clients: freed memory is not part of it */
+    int64_t due_ms;   /* 0: no trim is planned */
+    int repeats;
+};
+
+/* The resident size above which a trim is due at once. */
+int64_t resident_trim_level(const struct resident_trim *t, const struct resident_use *use);
+/* Below that level, a trim is due a second after the overhead has grown. Some more follow while it stays, because the
+ * memory may have been in use. */
+bool resident_trim_is_due(struct resident_trim *t, const struct resident_use *use, int64_t now_ms);
+void resident_trim_note(struct resident_trim *t, const struct resident_use *after);
 
 #endif

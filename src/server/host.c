@@ -7,15 +7,26 @@
 #include "base/log.h"
 #include "base/process.h"
 #include "base/str.h"
+#include "config/java_net.h"
 #include "datadir/own_line.h"
 #include "secure/credential_watch.h"
+#include "server/commands.h"
 #include "server_internal.h"
 #include "zab/quorum.h"
 #include "zab/server_id.h"
 
 static bool is_any_address(const char *host)
 {
-    return !*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+    return host[strspn(host, "0.:[]")] == '\0'; /* such as 0.0.0.0, :: and [0:0:0:0:0:0:0:0] */
+}
+
+/* Java compares the addresses, not how they are written. At the start, this may wait for DNS. */
+static bool is_same_host(const char *a, const char *b)
+{
+    struct sockaddr_storage of_a, of_b;
+
+    return str_ieq(a, b) || (java_net_listen_address(a, 0, &of_a) == 0 && java_net_listen_address(b, 0, &of_b) == 0 &&
+                             addr_eq(&of_a, &of_b));
 }
 
 /* As in the reference: a clientPort without an address may be narrowed by the server line, not
@@ -24,7 +35,7 @@ static bool same_clients(const struct server_config *cfg, const struct quorum_me
 {
     const char *host = cfg->client_addr ? cfg->client_addr : "";
 
-    return cfg->client_port == me->client_port && (is_any_address(host) || str_ieq(host, me->client_host));
+    return cfg->client_port == me->client_port && (is_any_address(host) || is_same_host(host, me->client_host));
 }
 
 /* Only a reconfiguration overrides the ports that zoo.cfg or a flag sets beside the line. */
@@ -619,19 +630,43 @@ static const struct peer_net host_net = {
 /* Peers are checked every two minutes, or more often with a tickTime below the default. */
 enum { CHECK_TICKS = 60, CHECK_TICK_MAX_MS = 2000 };
 
+/* Apache ZooKeeper applies quorumCnxnTimeoutMs only to single reads on the election port, not to whole handshakes. */
+enum { HELLO_TIMEOUT_MIN_MS = 1000 };
+
+/* Whether no other machine needs the quorum ports, now or to join a single member. */
+static bool ensemble_is_on_this_host(const struct server *s)
+{
+    const struct quorum_config *c = s->cfg->members;
+    const struct quorum_member *me = quorum_config_member(c, s->my_sid);
+    bool is_local = me && (c->members_len > 1 || !s->cfg->reconfig_enabled);
+
+    for (size_t i = 0; i < c->members_len && is_local; i++) {
+        const char *host = c->members[i].addrs[0].host;
+
+        is_local = str_ieq(host, me->addrs[0].host) || str_ieq(host, "localhost") || ip_is_loopback(host);
+    }
+    return is_local;
+}
+
 static struct qnet_options net_options(const struct server *s)
 {
     const struct server_config *cfg = s->cfg;
+    bool like_java = cfg->path && !s->memory.known.old_addresses;
 
     return (struct qnet_options){
         .my_sid = s->my_sid,
         .multi_address = cfg->multi_address,
         .listen_on_all_ips = cfg->listen_on_all_ips,
+        .ipv4_only = java_net_ipv4_only(),
+        .on_one_host = like_java && ensemble_is_on_this_host(s),
+        .one_address_per_name = like_java,
+        .resolve = like_java ? java_net_resolve : NULL,
         .tcp_keepalive = cfg->quorum_keepalive,
         .bind_tries = cfg->election_bind_tries,
         .cnx_timeout_ms = (int32_t)cfg->cnx_timeout_ms,
-        .hello_timeout_ms =
-            cfg->quorum_cnxn_timeout_ms > 0 ? cfg->quorum_cnxn_timeout_ms : cfg->tick_ms * cfg->sync_limit,
+        .hello_timeout_ms = cfg->quorum_cnxn_timeout_ms > 0
+                                ? MAX(cfg->quorum_cnxn_timeout_ms, HELLO_TIMEOUT_MIN_MS)
+                                : (int32_t)MIN((int64_t)cfg->tick_ms * cfg->sync_limit, INT32_MAX),
         .follow_delay_ms = (int32_t)cfg->leader_connect_delay_ms,
         /* A last resort beyond the budget of zab/lag.h, which also hits a follower that the quorum needs. */
         .max_queue = MAX(((size_t)cfg->memory_mb << 20) / 4 * 3, QNET_MAX_QUEUE_DEFAULT),

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "base/resolver.h"
+#include "config/java_net.h"
 #include "secure/credential_watch.h"
 #include "server_internal.h"
 
@@ -32,10 +33,18 @@ static bool host_name_parse(const char *text, struct net_name *ret)
     const char *colon = strrchr(text, ':');
     int64_t port;
 
-    if (!colon || colon == text || text[0] == '[' || str_to_i64(colon + 1, 0, UINT16_MAX, &port) < 0)
+    if (!colon || colon == text || (text[0] == '[' && !strchr(text, '%')) ||
+        str_to_i64(colon + 1, 0, UINT16_MAX, &port) < 0)
         return false;
     *ret = (struct net_name){ x_strndup(text, (size_t)(colon - text)), (uint16_t)port };
     return true;
+}
+
+/* addr_parse reads localhost as 127.0.0.1, which is Java's choice only by default. */
+static bool literal_parse(const char *text, struct sockaddr_storage *ret)
+{
+    return (java_net_prefers_ipv4() || !str_has_prefix(text, "localhost:")) &&
+           addr_parse(text, ret, &(socklen_t){ 0 }) == 0;
 }
 
 static int not_an_address(struct failure *err, const char *text)
@@ -43,19 +52,19 @@ static int not_an_address(struct failure *err, const char *text)
     return failure_set(err, RC_INVAL, "invalid listen address '%s': expected HOST:PORT", text);
 }
 
-/* Is IPv4's part of any address at this port asked for by itself? Then "[::]:PORT" beside it is
- * IPv6's part. */
-static bool has_v4_beside(const struct server_config *cfg, int port)
+/* Does --client-listen name this address at this port? Java's rules do not apply to it then. */
+static bool flag_names(const struct server_config *cfg, const char *ip, int port)
 {
-    struct sockaddr_storage sa;
+    char *text = x_asprintf("%s:%d", ip, port);
+    struct sockaddr_storage wanted, sa;
     socklen_t len;
+    bool named = false;
 
-    for (size_t i = 0; i < cfg->listen_count && port != 0; i++)
-        if (addr_parse(cfg->listen[i], &sa, &len) == 0 && sa.ss_family == AF_INET &&
-            addr_port((struct sockaddr *)&sa) == port &&
-            ((struct sockaddr_in *)&sa)->sin_addr.s_addr == htonl(INADDR_ANY))
-            return true;
-    return false;
+    for (size_t i = 0; i < cfg->listen_count && cfg->listen_by_flag && !named; i++)
+        named =
+            addr_parse(text, &wanted, &len) == 0 && addr_parse(cfg->listen[i], &sa, &len) == 0 && addr_eq(&sa, &wanted);
+    free(text);
+    return named;
 }
 
 /* text: for messages. */
@@ -64,13 +73,16 @@ static int open_at(const struct server *s, const char *text, const struct sockad
 {
     struct listener l = { .fd = -1 };
     struct sockaddr_storage sa = *at;
-    socklen_t len = net_addr_len(&sa);
-    int on = 1, rc = 0;
+    int on = 1, rc = 0, port = addr_port((struct sockaddr *)&sa);
+    bool by_family = flag_names(s->cfg, "0.0.0.0", port); /* "[::]:PORT" beside it is only IPv6's part */
 
+    if (!by_family && !flag_names(s->cfg, "[::]", port))
+        addr_settle_like_java(&sa, java_net_ipv4_only());
+    socklen_t len = net_addr_len(&sa);
     l.fd = addr_socket(&sa, &len, SOCK_STREAM);
     if (l.fd < 0)
         return listen_fail(err, text);
-    if (addr_is_any6((struct sockaddr *)&sa) && has_v4_beside(s->cfg, addr_port((struct sockaddr *)&sa)))
+    if (addr_is_any6((struct sockaddr *)&sa) && by_family && port != 0)
         (void)setsockopt(l.fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)); /* bind tells if it mattered */
     if (bind(l.fd, (struct sockaddr *)&sa, len) < 0)
         rc = listen_fail(err, text);
@@ -91,21 +103,19 @@ static int open_at(const struct server *s, const char *text, const struct sockad
 /* "ADDR:PORT" as addr_parse reads it, or a host name that the system knows: for this it waits. */
 static int listener_open(const struct server *s, const char *text, struct listener *ret, struct failure *err)
 {
-    struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE }, *list = NULL;
     struct sockaddr_storage sa = { 0 };
     struct net_name name;
-    socklen_t len;
 
-    if (addr_parse(text, &sa, &len) == 0)
+    if (literal_parse(text, &sa))
         return open_at(s, text, &sa, ret, err);
     if (!host_name_parse(text, &name))
         return not_an_address(err, text);
-    int rc = getaddrinfo(name.host, strrchr(text, ':') + 1, &hints, &list);
+    bool as_before = s->memory.known.old_addresses && system_resolve(NULL, name.host, &sa, 1) == 1;
+    int rc = as_before ? 0 : java_net_listen_address(name.host, name.port, &sa);
+    net_addr_set_port(&sa, name.port);
     free(name.host);
     if (rc != 0) /* no mistake in the settings, as far as we know: name servers start late after a power cut */
         return failure_set(err, RC_IO, "cannot listen on %s: %s", text, gai_strerror(rc));
-    memcpy(&sa, list->ai_addr, list->ai_addrlen);
-    freeaddrinfo(list);
     return open_at(s, text, &sa, ret, err);
 }
 
@@ -268,7 +278,7 @@ static void ask_for(struct net *n, struct port_move *m, const struct net_name *n
     struct server *s = n->s;
 
     if (!s->move_names) {
-        s->move_names = resolver_new(NULL, NULL);
+        s->move_names = resolver_new(s->memory.known.old_addresses ? NULL : java_net_resolve, NULL);
         if (s->move_names && !net_watch_move(n, resolver_fd(s->move_names))) {
             resolver_free(s->move_names);
             s->move_names = NULL;
@@ -287,7 +297,6 @@ static void port_begin_move(struct net *n, enum client_port port, char *address)
     struct sockaddr_storage sa = { 0 };
     struct failure err = { "" };
     struct net_name name;
-    socklen_t len;
 
     free(m->taken);
     m->taken = address;
@@ -297,7 +306,7 @@ static void port_begin_move(struct net *n, enum client_port port, char *address)
     m->job = 0;
     if (n->quiescent || !*address)
         return;
-    if (addr_parse(address, &sa, &len) == 0) {
+    if (literal_parse(address, &sa)) {
         move_to(n, port, &sa);
     } else if (host_name_parse(address, &name)) {
         ask_for(n, m, &name);
@@ -348,7 +357,7 @@ void listen_move_resolved(struct net *n)
         if (a.job == s->ports[p].job && !n->quiescent) {
             s->ports[p].job = 0;
             if (a.n > 0)
-                move_to(n, p, &a.addrs[0]);
+                move_to(n, p, java_net_own_address(a.addrs, a.n));
             else
                 log_error("server", "cannot move the client port: cannot resolve %s", s->ports[p].taken);
         }

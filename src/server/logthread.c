@@ -11,7 +11,8 @@
 
 enum {
     BATCH_BYTES = 8 << 20,
-    KEPT_BYTES = 1 << 20, /* a larger buffer is freed when a batch has used little of it */
+    KEPT_BYTES = 1 << 20,     /* a larger buffer is freed when a batch has used little of it */
+    KEPT_BYTES_MAX = 4 << 20, /* a larger one always is, because no further batch may come */
 };
 
 static void batch_done(struct log_batch *b)
@@ -19,6 +20,14 @@ static void batch_done(struct log_batch *b)
     VEC_DONE(&b->entries);
     wr_done(&b->bytes);
     *b = (struct log_batch){ 0 };
+}
+
+static void logger_clear_batch(struct log_batch *b)
+{
+    if (b->bytes.cap > (b->bytes.n < KEPT_BYTES / 16 ? KEPT_BYTES : KEPT_BYTES_MAX))
+        batch_done(b);
+    b->entries.len = 0;
+    wr_reset(&b->bytes);
 }
 
 static bool logger_append_all(struct server *s, size_t from, size_t to, struct failure *err)
@@ -88,10 +97,7 @@ static void logger_work(struct server *s)
         from = i + 1;
     }
     logger_commit(s, from, b->entries.len);
-    if (b->bytes.cap > KEPT_BYTES && b->bytes.n < KEPT_BYTES / 16)
-        batch_done(b);
-    b->entries.len = 0;
-    wr_reset(&b->bytes);
+    logger_clear_batch(b);
 }
 
 /* Under the mutex. */
@@ -174,10 +180,9 @@ void logger_push(struct server *s, struct log_batch *b)
             e.off += base;
             VEC_PUSH(&l->pending.entries, e);
         }
+        logger_clear_batch(b);
     }
     logger_unlock(l);
-    b->entries.len = 0;
-    wr_reset(&b->bytes);
 }
 
 void logger_push_job(struct server *s, struct peer_job *job)

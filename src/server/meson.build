@@ -1,10 +1,10 @@
 # The shell: threads, client sockets, four-letter words, metrics.
 sources = files('auditlog.c', 'conn.c', 'corethread.c', 'fullness.c', 'reclaim.c', 'host.c', 'leases.c', 'listen.c', 'logthread.c',
-  'net.c', 'outbox.c', 'passed_reads.c', 'readerthread.c',
+  'net.c', 'outbox.c', 'passed_reads.c', 'readerthread.c', 'refusals.c',
   'server.c', 'snapthread.c', 'transport.c', 'treelock.c', 'admin/command_answers.c',
   'admin/commands.c', 'admin/fourletter.c', 'admin/inspect.c', 'admin/metrics.c', 'admin/peer_figures.c',
   'admin/window.c')
-sources += files('client_eviction.c', 'client_memory.c', 'conn_admit.c', 'conn_input.c', 'trimthread.c')
+sources += files('client_eviction.c', 'client_memory.c', 'client_queue.c', 'memory_rules.c', 'conn_admit.c', 'conn_input.c', 'trimthread.c')
 sources += files('backlog.c', 'conn_batch.c', 'conn_output.c', 'disk_space.c', 'heap_trim.c', 'snapshot_pace.c', 'space_plan.c')
 sources += files('admin/inspection.c', 'admin/listings.c', 'admin/reporter.c')
 sources += files('admin/privileges.c', 'admin/quota_metrics.c', 'admin/top.c', 'admin/traffic.c', 'admin/traffic_summary.c')

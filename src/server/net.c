@@ -14,6 +14,8 @@
  * Herd       Those watchers then all read the znode again. Their first requests after an event wait
  *            in a queue of their own, and a turn takes FAN_OUT_BATCH of them. Otherwise every other
  *            request would wait behind thousands of them in epoll's ready list.
+ *            The slices of long responses wait in the same queue, and so does a connection whose last
+ *            turn was heavy. It takes as many places as it weighs, so a turn serves few that flood.
  *            Both batches grow when turns are long, so that one client's slow requests cannot starve
  *            the watchers.
  * Events     Edge-triggered and registered once: back-pressure is just not reading, without a
@@ -27,6 +29,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "admin/top.h"
 #include "base/clock.h"
 #include "base/fds.h"
 #include "base/log.h"
@@ -37,7 +40,6 @@
 #define TAG_MOVE     (UINT64_MAX - 1) /* the place that clients move to has an address */
 #define TAG_LISTENER (UINT64_MAX - 2) /* and below: listener index */
 enum { EPOLL_EVENTS = 256, ACCEPT_BATCH = 64, SWEEP_MS = 500, ACCEPT_PAUSE_MS = 100 };
-enum { MEMORY_POLL_MS = 10 };   /* other threads free memory without a word */
 enum { WATCHER_PACE_US = 100 }; /* each such part of a turn adds one waiting watcher to the next turn's batch */
 
 /* ---- lists ---- */
@@ -66,6 +68,23 @@ void net_want_ready(struct net *n, struct conn *c)
     VEC_PUSH(&n->ready, c);
 }
 
+void net_want_herd(struct net *n, struct conn *c)
+{
+    if (c->in_herd || c->in_ready)
+        return;
+    c->in_herd = true;
+    VEC_PUSH(&n->herd, c->id);
+}
+
+/* It has more input. */
+static void net_want_input(struct net *n, struct conn *c)
+{
+    if (c->notified || c->weight > 1)
+        net_want_herd(n, c);
+    else
+        net_want_ready(n, c);
+}
+
 struct conn *net_find(struct net *n, uint64_t id)
 {
     uint32_t slot = conn_id_slot(id);
@@ -74,23 +93,22 @@ struct conn *net_find(struct net *n, uint64_t id)
     return c && c->id == id ? c : NULL;
 }
 
-struct core_msg *net_message(struct net *n, enum core_msg_type type, const struct conn *c)
+struct core_msg *net_message(struct net *n, enum inbox_lane lane, enum core_msg_type type, const struct conn *c,
+                             struct buf bytes)
 {
-    struct core_msg m = { .type = type, .conn = c->id };
-
     ASSERT(server_thread == n);
-    if (!n->batch)
-        n->batch = inbox_spare(&n->s->inbox);
-    VEC_PUSH(&n->batch->msgs, m);
-    return &n->batch->msgs.items[n->batch->msgs.len - 1];
+    struct msg_batch *b = inbox_open_batch(&n->s->inbox, &n->lanes[lane]);
+
+    VEC_PUSH(&b->msgs, ((struct core_msg){ .type = type, .conn = c->id, .off = b->bytes.n, .len = bytes.n }));
+    wr_bytes(&b->bytes, bytes.p, bytes.n);
+    return &b->msgs.items[b->msgs.len - 1];
 }
 
 static void net_push_batch(struct net *n)
 {
-    if (!n->batch || n->batch->msgs.len == 0)
+    if (!n->lanes[LANE_QUICK].first && !n->lanes[LANE_BULK].first)
         return;
-    inbox_push(&n->s->inbox, n->batch);
-    n->batch = NULL;
+    inbox_push(&n->s->inbox, n->lanes);
     waker_wake(&n->s->core_waker);
 }
 
@@ -307,15 +325,31 @@ static void net_free_conn(struct watcher *w)
     free(CONTAINER_OF(w, struct conn, watcher));
 }
 
-/* Removes a slice of the watches of closed connections. */
+/* Removes a slice of the watches of closed connections, or returns the memory of watches that are gone. */
 static void net_sweep_watches(struct net *n)
 {
     if (!n->has_retired)
         return;
     treelock_read_lock(n->s->lock, n->index);
+    int64_t before = (int64_t)watch_table_memory(n->watches);
     n->has_retired = watch_sweep(n->watches, net_free_conn);
+    int64_t freed = before - (int64_t)watch_table_memory(n->watches);
+    n->memory.leaving = n->has_retired ? MAX(n->memory.leaving - freed, 0) : 0;
     memory_count_watches(n);
     treelock_read_unlock(n->s->lock, n->index);
+}
+
+/* There may be dozens of threads, so none keeps what a burst has left. */
+static void net_release_scratch(struct net *n)
+{
+    arena_done(&n->arena);
+    for (int kind = 0; kind < TRAFFIC_KINDS; kind++)
+        traffic_release_if_idle(&n->traffic[kind], n->now_us);
+    if (n->rbuf_touched > NET_CHUNK_MIN && n->rbuf_used == 0) {
+        free(n->rbuf);
+        n->rbuf = x_malloc(NET_RBUF);
+        n->rbuf_touched = 0;
+    }
 }
 
 /* Closes connections that have waited too long: for a session, for the peer to read the last reply,
@@ -327,6 +361,9 @@ static void net_sweep(struct net *n)
     bool tls_only = removed_ms != 0 && now - removed_ms >= SWEEP_MS;
 
     n->next_sweep_ms = now + SWEEP_MS;
+    n->has_retired |= n->memory.held[USE_WATCHES] > 0; /* for the memory of watches that have fired */
+    memory_survey(n);
+    net_release_scratch(n);
     for (size_t i = 0; i < n->slots.len; i++) {
         struct conn *c = n->slots.items[i];
         int64_t age = c ? now - c->state_ms : 0;
@@ -354,10 +391,9 @@ static void net_sweep(struct net *n)
             c->readable = true;
             net_want_ready(n, c);
         }
-        if (c->memory.wanted > 0 && c->readable && !c->hung_up)
-            conn_touch(n, c, false); /* its pings may be stuck behind the input that waits */
         evict_if_stalled(n, c);
     }
+    top_publish_holders(n);
 }
 
 /* ---- a turn ---- */
@@ -412,7 +448,7 @@ static void net_flush(struct net *n, size_t fan_out_max)
 static size_t net_fan_out_share(const struct net *n)
 {
     /* Neither a stop nor an eviction may close a connection whose events were never sent. */
-    if (n->quiescent || memory_is_exhausted(n))
+    if (n->quiescent || memory_buffers(n) > n->memory.shares.buffers)
         return SIZE_MAX;
     return MAX(n->watcher_batch, n->flush.len);
 }
@@ -426,17 +462,17 @@ static bool net_deliver(struct net *n, bool locked)
 
     for (size_t i = 0; i < n->front.items.len; i++) {
         conn_deliver(n, &n->front.items.items[i], n->front.bytes.p + n->front.items.items[i].off);
-        if (LIKELY(n->unsent <= NET_OUT_MAX))
+        if (LIKELY(n->unsent <= n->memory.turn_max))
             continue;
         if (locked)
             treelock_read_unlock(n->s->lock, n->index);
         net_flush(n, SIZE_MAX);
-        evict_for_buffers(n);
+        evict_for_limits(n);
         if (locked)
             treelock_read_lock(n->s->lock, n->index);
         let_go = locked;
     }
-    outbox_clear(&n->front);
+    outbox_clear(&n->front, n->memory.turn_max / 4);
     return let_go;
 }
 
@@ -449,14 +485,14 @@ void net_catch_up(struct net *n)
 
 void net_give_way(struct net *n)
 {
-    bool much = n->unsent > NET_OUT_MAX;
+    bool much = n->unsent > n->memory.turn_max;
 
     if (LIKELY(!much && !treelock_contended(n->s->lock)))
         return;
     treelock_read_unlock(n->s->lock, n->index);
     if (much) {
         net_flush(n, SIZE_MAX);
-        evict_for_buffers(n);
+        evict_for_limits(n);
     }
     treelock_read_lock(n->s->lock, n->index);
     net_catch_up(n);
@@ -467,11 +503,14 @@ static void net_admit_herd(struct net *n)
 {
     size_t share = MAX(n->watcher_batch, n->ready.len);
 
-    for (; share > 0 && n->herd_head < n->herd.len; share--) {
+    for (size_t used = 0; used < share && n->herd_head < n->herd.len;) {
         struct conn *c = net_find(n, n->herd.items[n->herd_head++]);
 
-        if (c && !c->blocked)
-            net_want_ready(n, c);
+        if (!c)
+            continue;
+        used += MAX(c->weight, 1u);
+        c->in_herd = false;
+        net_want_ready(n, c);
     }
     if (n->herd_head > n->herd.len / 2) {
         n->herd.len -= n->herd_head;
@@ -493,7 +532,7 @@ static void net_receive(struct net *n)
     for (size_t i = 0; i < n->turn.len; i++)
         n->turn.items[i]->in_ready = false;
     for (size_t i = 0; i < n->turn.len; i++) {
-        if (n->rbuf_used + NET_CHUNK > NET_RBUF) {
+        if (n->rbuf_used + NET_CHUNK > MIN(n->memory.turn_max, (size_t)NET_RBUF)) {
             for (size_t k = i; k < n->turn.len; k++)
                 net_want_ready(n, n->turn.items[k]);
             n->turn.len = i;
@@ -501,6 +540,7 @@ static void net_receive(struct net *n)
         }
         conn_receive(n, n->turn.items[i]);
     }
+    n->rbuf_touched = MAX(n->rbuf_touched, n->rbuf_used);
 }
 
 /* Under the read slot: first what the core thread has for us, then the requests. The order is the
@@ -515,9 +555,7 @@ static void net_execute(struct net *n, bool mail)
         for (size_t i = 0; i < n->turn.len; i++) {
             conn_execute(n, n->turn.items[i]);
             conn_keep_rest(n, n->turn.items[i]); /* before somebody is blamed for what he makes us hold */
-            if (UNLIKELY(n->turn.items[i]->memory.wanted > 0))
-                conn_answer_pings(n, n->turn.items[i]);
-            if (UNLIKELY(n->unsent > NET_OUT_MAX))
+            if (UNLIKELY(n->unsent > n->memory.turn_max))
                 net_give_way(n);
         }
         memory_count_watches(n);
@@ -548,7 +586,7 @@ static void net_four_letters(struct net *n)
             wr_text(&w, NOT_SERVING_TEXT "\n"); /* the core thread may be stalled */
         else {
             if (!reporter_take(n, c, word))
-                net_message(n, MSG_FOUR_LETTER, c)->word = word;
+                net_message(n, LANE_QUICK, MSG_FOUR_LETTER, c, buf_of(NULL, 0))->word = word;
             continue;
         }
         conn_append_text(n, c, buf_of(w.p, w.n));
@@ -566,8 +604,8 @@ static void net_after_turn(struct net *n)
         if (c->eof && !c->blocked && !c->rests && c->outstanding == 0 && c->queued == 0 && c->state != CONN_FOUR &&
             c->state != CONN_ENDING)
             conn_close_after_flush(n, c);
-        else if (c->readable && !c->blocked)
-            net_want_ready(n, c);
+        else if (c->readable && (!c->blocked || conn_wants_input(n, c)))
+            net_want_input(n, c);
     }
     n->turn.len = 0;
     if (n->turn_reads > 0)
@@ -591,6 +629,7 @@ static void net_turn(struct net *n)
         net_admit_herd(n);
         net_receive(n);
     }
+    int64_t received_us = n->handshakes > 0 ? clock_mono_us() : 0;
     net_execute(n, mail || atomic_load(&n->mail)); /* mail that came before the news */
     net_four_letters(n);
     net_after_turn(n);
@@ -598,8 +637,10 @@ static void net_turn(struct net *n)
     leases_report(n);
     leases_renew(n, news);
     net_flush(n, net_fan_out_share(n));
-    evict_for_buffers(n);
-    evict_for_watches(n);
+    evict_for_limits(n);
+    if (received_us != 0)
+        n->serving_us = clock_mono_us() - received_us;
+    queue_serve(n);
     if (n->now_us / 1000 >= n->next_sweep_ms)
         net_sweep(n);
     net_reap(n);
@@ -616,20 +657,22 @@ static void net_conn_event(struct net *n, struct conn *c, uint32_t events)
 {
     if (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR))
         c->hung_up = true;
-    if ((events & EPOLLERR) || (events & EPOLLHUP && c->blocked)) {
+    bool gave_up = c->state == CONN_CONNECT && conn_is_abandoned(c);
+
+    if (gave_up)
+        leases_note_admission(n, c);
+    if ((events & EPOLLERR) || (events & EPOLLHUP && c->blocked) || gave_up) {
         conn_close(n, c, NULL); /* nobody is there to read a reply */
         return;
     }
     if (events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP)) {
         c->readable = true;
-        if (!c->blocked && c->notified)
-            VEC_PUSH(&n->herd, c->id);
-        else if (!c->blocked)
-            net_want_ready(n, c);
+        if (!c->blocked)
+            net_want_input(n, c);
         else if (!c->hung_up) /* its pings wait behind a write, but its session lives */
             conn_touch(n, c, false);
-        if (c->memory.wanted > 0)
-            net_want_ready(n, c); /* for conn_answer_pings */
+        if (c->memory.wanted > 0 || c->memory.reads_ahead)
+            net_want_ready(n, c); /* its request may be complete now, or there is more to read ahead */
         c->notified = false;
     }
     if (events & EPOLLOUT && !(events & EPOLLIN) &&
@@ -638,9 +681,9 @@ static void net_conn_event(struct net *n, struct conn *c, uint32_t events)
         if (!c->blocked)
             net_want_ready(n, c);
     }
-    c->congested &= !(events & EPOLLOUT);
-    if (events & EPOLLOUT && c->out.n > c->out_sent)
+    if (events & EPOLLOUT && (c->congested || c->out.n > c->out_sent))
         net_want_flush(n, c);
+    c->congested &= !(events & EPOLLOUT);
 }
 
 static int net_timeout(struct net *n)
@@ -650,8 +693,9 @@ static int net_timeout(struct net *n)
     if (((n->ready.len > 0 || n->herd.len > 0) && !n->quiescent) || n->fan_out.len > 0 || n->has_retired)
         return 0;
     due = MIN(due, leases_next_wake(n));
-    if (memory_is_awaited(n))
-        due = MIN(due, now + MEMORY_POLL_MS);
+    due = MIN(due, queue_next_wake(n, now));
+    if (n->memory.is_over_limit)
+        due = MIN(due, now + SEARCH_EVERY_MS);
     if (n->accept_again_ms > 0)
         due = MIN(due, n->accept_again_ms);
     return (int)MAX(due - now, 0);
@@ -796,10 +840,8 @@ void net_done(struct net *n)
     outbox_done(&n->outbox);
     outbox_done(&n->front);
     arena_done(&n->arena);
-    if (n->batch) {
-        inbox_recycle(&n->s->inbox, n->batch);
-        n->batch = NULL;
-    }
+    for (int lane = 0; lane < LANES; lane++)
+        inbox_recycle(&n->s->inbox, n->lanes[lane].first);
     free(n->rbuf);
     pthread_mutex_destroy(&n->fd_mutex);
     for (int kind = 0; kind < TRAFFIC_KINDS; kind++)

@@ -51,11 +51,11 @@ void waker_wait(struct waker *w, int wait_ms)
 
 /* Applies to all spare batches together, because each of them grows to the largest burst that it has ever held. */
 enum { SPARE_BYTES_MAX = 1 << 20 };
+enum { SLICE_MESSAGES = 512, SLICE_BYTES = 256 << 10 }; /* about a millisecond of the core thread */
 
 void inbox_init(struct inbox *in)
 {
-    *in = (struct inbox){ .tail = NULL };
-    in->tail = &in->head;
+    *in = (struct inbox){ .spare = NULL };
     pthread_mutex_init(&in->mutex, NULL);
     thread_cond_init(&in->call_done);
 }
@@ -81,9 +81,11 @@ static void batch_free_list(struct msg_batch *b)
 
 void inbox_done(struct inbox *in)
 {
-    batch_free_list(in->head);
+    batch_free_list(in->lanes[LANE_QUICK].first);
+    batch_free_list(in->lanes[LANE_BULK].first);
     batch_free_list(in->spare);
     VEC_DONE(&in->touches.sessions);
+    u64map_done(&in->withdrawn, NULL);
     pthread_mutex_destroy(&in->mutex);
     pthread_cond_destroy(&in->call_done);
 }
@@ -108,12 +110,30 @@ struct msg_batch *inbox_spare(struct inbox *in)
     return b;
 }
 
-void inbox_push(struct inbox *in, struct msg_batch *b)
+static void batches_move(struct batch_list *to, struct batch_list *from)
 {
-    b->next = NULL;
+    if (!from->first)
+        return;
+    *(to->first ? &to->last->next : &to->first) = from->first;
+    to->last = from->last;
+    from->first = NULL;
+}
+
+struct msg_batch *inbox_open_batch(struct inbox *in, struct batch_list *list)
+{
+    if (!list->first || list->last->msgs.len >= SLICE_MESSAGES || list->last->bytes.n >= SLICE_BYTES) {
+        struct msg_batch *b = inbox_spare(in);
+
+        batches_move(list, &(struct batch_list){ b, b });
+    }
+    return list->last;
+}
+
+void inbox_push(struct inbox *in, struct batch_list lanes[LANES])
+{
     pthread_mutex_lock(&in->mutex);
-    *in->tail = b;
-    in->tail = &b->next;
+    for (int lane = 0; lane < LANES; lane++)
+        batches_move(&in->lanes[lane], &lanes[lane]);
     pthread_mutex_unlock(&in->mutex);
 }
 
@@ -127,6 +147,38 @@ uint64_t inbox_touch(struct inbox *in, const int64_t *sessions, size_t count)
     return ticket;
 }
 
+void inbox_withdraw(struct inbox *in, uint64_t conn)
+{
+    pthread_mutex_lock(&in->mutex);
+    (void)u64map_set(&in->withdrawn, conn, in); /* a set */
+    pthread_mutex_unlock(&in->mutex);
+}
+
+bool inbox_is_withdrawn(struct inbox *in, uint64_t conn, bool forget)
+{
+    pthread_mutex_lock(&in->mutex);
+    bool found = (forget ? u64map_del(&in->withdrawn, conn) : u64map_get(&in->withdrawn, conn)) != NULL;
+    pthread_mutex_unlock(&in->mutex);
+    return found;
+}
+
+static struct msg_batch *inbox_take_slice(struct inbox *in)
+{
+    struct batch_list taken = { 0 }, *bulk = &in->lanes[LANE_BULK];
+
+    batches_move(&taken, &in->lanes[LANE_QUICK]);
+    for (size_t messages = 0, bytes = 0; bulk->first && messages < SLICE_MESSAGES && bytes < SLICE_BYTES;) {
+        struct msg_batch *b = bulk->first;
+
+        bulk->first = b->next;
+        b->next = NULL;
+        messages += b->msgs.len;
+        bytes += b->bytes.n;
+        batches_move(&taken, &(struct batch_list){ b, b });
+    }
+    return taken.first;
+}
+
 struct msg_batch *inbox_take(struct inbox *in, bool hold, struct touches *touches, struct core_call **ret_calls)
 {
     struct touches empty = *touches;
@@ -135,11 +187,7 @@ struct msg_batch *inbox_take(struct inbox *in, bool hold, struct touches *touche
     pthread_mutex_lock(&in->mutex);
     *touches = in->touches;
     in->touches.sessions = empty.sessions;
-    struct msg_batch *b = hold ? NULL : in->head;
-    if (!hold) {
-        in->head = NULL;
-        in->tail = &in->head;
-    }
+    struct msg_batch *b = hold ? NULL : inbox_take_slice(in);
     *ret_calls = in->calls;
     in->calls = NULL;
     pthread_mutex_unlock(&in->mutex);
@@ -170,7 +218,8 @@ void inbox_recycle(struct inbox *in, struct msg_batch *list)
 bool inbox_empty(struct inbox *in, bool hold)
 {
     pthread_mutex_lock(&in->mutex);
-    bool empty = (hold || !in->head) && !in->calls && in->touches.sessions.len == 0;
+    bool empty = (hold || (!in->lanes[LANE_QUICK].first && !in->lanes[LANE_BULK].first)) && !in->calls &&
+                 in->touches.sessions.len == 0;
     pthread_mutex_unlock(&in->mutex);
     return empty;
 }
@@ -332,11 +381,12 @@ static void outbox_put_in_feed(void *net, void *feed, enum zk_event_type type, s
 
 const struct watch_feeds outbox_feeds = { outbox_open_feed, outbox_put_in_feed };
 
-void outbox_clear(struct outbox *o)
+void outbox_clear(struct outbox *o, size_t kept_bytes)
 {
-    if (o->bytes.cap > SPARE_BYTES_MAX)
+    kept_bytes = MIN(kept_bytes, (size_t)SPARE_BYTES_MAX);
+    if (o->bytes.cap > kept_bytes)
         wr_done(&o->bytes);
-    if (o->items.cap * sizeof(*o->items.items) > SPARE_BYTES_MAX)
+    if (o->items.cap * sizeof(*o->items.items) > kept_bytes)
         VEC_DONE(&o->items);
     for (size_t i = 0; i < o->feeds.len; i++)
         event_feed_unref(o->feeds.items[i]);
@@ -348,8 +398,6 @@ void outbox_clear(struct outbox *o)
 
 void outbox_done(struct outbox *o)
 {
-    outbox_clear(o);
+    outbox_clear(o, 0);
     VEC_DONE(&o->feeds);
-    VEC_DONE(&o->items);
-    wr_done(&o->bytes);
 }

@@ -54,11 +54,11 @@ void server_on_fatal(struct server *s, void (*fn)(void *data, const char *text),
 static void config_settle(struct server_config *cfg)
 {
     server_config_settle(cfg);
-    if (cfg->net_threads <= 0)
-        cfg->net_threads = MAX(1, cpus_usable() - 1);
-    cfg->net_threads = MIN(cfg->net_threads, NET_THREADS_MAX);
     if (cfg->memory_mb == 0)
         cfg->memory_mb = (int32_t)MAX(1, MIN(memory_usable() >> 20, INT32_MAX));
+    if (cfg->net_threads <= 0)
+        cfg->net_threads = MAX(1, MIN(cpus_usable() - 1, cfg->memory_mb / NET_THREAD_MIB));
+    cfg->net_threads = MIN(cfg->net_threads, NET_THREADS_MAX);
 }
 
 /* One server alone: the reference has no answer either. */
@@ -341,6 +341,7 @@ int server_start(const struct server_config *cfg, struct server **ret, struct fa
     if (rc < 0)
         return rc;
     s = server_new(cfg);
+    trim_set_thresholds(s);
     rc = server_config_members(&s->own_cfg, err);
     if (rc == 0)
         rc = check_dirs(s->cfg, err);
@@ -370,10 +371,10 @@ int server_start(const struct server_config *cfg, struct server **ret, struct fa
         peer_core_config(s->peer, &core_cfg);
     atomic_store(&s->role, CORE_STANDALONE);
     atomic_store(&s->keeper_writes, !s->peer);
-    s->clients.least = (int64_t)s->cfg->memory_mb << 17; /* an eighth */
     s->fullness.max = core_cfg.memory_max;
+    s->clients.least = (int64_t)s->cfg->memory_mb << 17; /* an eighth */
     clients_set_budget(s);
-    s->trimmer = trim_thread_start((uint64_t)s->cfg->memory_mb << 20, s->fullness.max);
+    s->trimmer = trim_thread_start(s);
     s->core = core_new(&core_cfg, s->tree, clock_mono_ms(), clock_wall_ms());
     core_count_logged(s->core, s->replayed_txns, s->replayed_bytes);
     if (atomic_exchange(&s->logs_pile_up, false))

@@ -10,7 +10,9 @@
  *   reader thread   the peer's jobs that read the log.
  *   snapshot thread snapshots and purging.
  * Hand-over
- *   net -> core     a batch of messages per turn of the net loop: pushed under inbox.mutex.
+ *   net -> core     batches of messages, after each turn of the net loop: pushed under inbox.mutex. A round of
+ *                   the core thread takes all of the quick lane and only a slice of the other, so a client with
+ *                   one small write does not wait behind those that have many or large ones.
  *   core -> net     the net thread's outbox: filled under the write lock, swapped out under the
  *                   read slot. No other lock.
  *   core -> log     batches of appends under logger.mutex; log -> core: an atomic zxid.
@@ -55,7 +57,6 @@ enum {
     NET_RBUF = 1 << 20,       /* read from all sockets in one turn */
     TURN_LONG_US = 50000,     /* after that, a connection has only a few requests executed in this turn */
     CONN_OUT_HARD = 32 << 20, /* with more unsent, a client that still gets events is closed */
-    NET_OUT_MAX = 16 << 20,   /* made in one turn before it is sent */
     /* largest first packet: a client without a session must not make us hold jute.maxbuffer bytes */
     CONN_FIRST_MAX = 4096,
     /* a larger output buffer is freed once it is sent; a smaller one when the connection is idle */
@@ -64,6 +65,7 @@ enum {
     LINGER_MS = 1000,        /* how long a closed connection's peer has to close its side */
     LONE_ENOUGH = 4,         /* that many single writes in a row are a load of single writes */
     APPLY_BATCH = 256,       /* transactions applied per write lock */
+    APPLY_BATCH_US = 2000,   /* or as many as take this time */
     LEAVE_TIMEOUT_MS = 3000, /* a leader that stops waits this long for the next one */
     PEER_STOP_MS = 500,      /* in an ensemble, a stop waits only this long for writes: the other servers go on */
     STOP_TIMEOUT_MS = 10000, /* an orderly stop waits this long for what is under way */
@@ -97,6 +99,11 @@ struct msg_batch {
     struct wr bytes;
     struct msg_batch *next;
 };
+/* A message may take the quick lane only if no earlier one of its connection or session can be waiting. */
+enum inbox_lane { LANE_QUICK, LANE_BULK, LANES };
+struct batch_list {
+    struct msg_batch *first, *last;
+};
 /* What the calling thread runs: the struct server whose core it is, or its own struct net; NULL for
  * all others. Set once, when the thread begins. Functions that belong to one thread assert it. */
 extern _Thread_local const void *server_thread;
@@ -117,17 +124,25 @@ struct touches {
 struct inbox {
     pthread_mutex_t mutex;
     pthread_cond_t call_done;
-    struct msg_batch *head, **tail, *spare;
+    struct batch_list lanes[LANES];
+    struct msg_batch *spare;
     size_t spare_bytes;
     struct touches touches;
+    struct u64map withdrawn; /* see inbox_withdraw */
     struct core_call *calls;
     bool closed; /* no more calls */
 };
 void inbox_init(struct inbox *in);
 void inbox_done(struct inbox *in);
-struct msg_batch *inbox_spare(struct inbox *in);                               /* an empty batch */
-void inbox_push(struct inbox *in, struct msg_batch *b);                        /* takes b */
+struct msg_batch *inbox_spare(struct inbox *in); /* an empty batch */
+/* The batch of a net thread's list that takes the next message. */
+struct msg_batch *inbox_open_batch(struct inbox *in, struct batch_list *list);
+void inbox_push(struct inbox *in, struct batch_list lanes[LANES]);             /* empties them */
 uint64_t inbox_touch(struct inbox *in, const int64_t *sessions, size_t count); /* returns the report's ticket */
+/* The connection is closed without a session. Its MSG_CONNECT may still wait here, and must not take the session from
+ * the client's next server. Before its MSG_DISCONNECT is pushed, which calls inbox_is_withdrawn with `forget`. */
+void inbox_withdraw(struct inbox *in, uint64_t conn);
+bool inbox_is_withdrawn(struct inbox *in, uint64_t conn, bool forget);
 /* hold: clients' messages stay where they are. *touches is exchanged for the inbox's, and must be empty. */
 struct msg_batch *inbox_take(struct inbox *in, bool hold, struct touches *touches, struct core_call **ret_calls);
 void inbox_recycle(struct inbox *in, struct msg_batch *list);
@@ -180,7 +195,7 @@ void outbox_put(struct outbox *o, enum outbox_kind kind, uint64_t conn, struct b
 /* For the watch table of a net thread, whose data is the struct net. */
 void outbox_fire(void *net, struct watcher *w, enum zk_event_type type, struct jstr path, int64_t zxid);
 extern const struct watch_feeds outbox_feeds;
-void outbox_clear(struct outbox *o);
+void outbox_clear(struct outbox *o, size_t kept_bytes); /* larger buffers are freed */
 void outbox_done(struct outbox *o);
 
 /* ---- connections ---- */
@@ -207,6 +222,7 @@ struct conn_stats {
 struct unanswered {
     int64_t since_us;
     uint32_t len;               /* of a read: what is reserved for it */
+    uint32_t memory;            /* its part of conn_memory.in_flight */
     struct asked_change *asked; /* NULL: no audit log */
 };
 /* What a client may speak at the port that it came to; then, what it does speak. */
@@ -231,11 +247,12 @@ struct conn {
     bool keeper_client;  /* see keeper_probe */
     bool refusal_logged; /* see conn_batch_note_refusal */
     bool xid64;          /* see core/xid64.h */
-    bool in_ready, in_flush, in_fan_out;
+    bool in_ready, in_flush, in_fan_out, in_herd;
     bool notified;        /* it was sent watch events, and no input has come since */
     bool resumed;         /* its ConnectRequest named a session */
     bool owed;            /* the output holds a response */
     bool congested;       /* the socket took no more, and has not had room since */
+    uint32_t weight;      /* of its last turn; 1 stands for some tens of microseconds */
     int64_t requested_ms; /* when its ConnectRequest came, by the lease's clock */
     struct lease lease;
     int64_t state_ms; /* monotonic: when this state began */
@@ -303,7 +320,7 @@ struct net {
     struct VEC(uint32_t) free_slots;
     uint32_t generation;
     struct watch_table *watches;
-    bool has_retired;     /* the table holds watchers of closed connections */
+    bool has_retired;     /* watch_sweep may have work: memory is about to come back */
     struct outbox outbox; /* filled by the core thread under the write lock */
     struct outbox front;  /* swapped out, ours */
     pthread_mutex_t fd_mutex;
@@ -316,19 +333,20 @@ struct net {
     struct conns fan_out; /* from fan_out_head on: connections with watch events to send, oldest first */
     size_t fan_out_head;
     size_t fan_out_bytes; /* of events, since all of that list had their turn */
-    /* from herd_head on: ids of notified connections with input, oldest first */
+    /* from herd_head on: ids of the connections that wait for a later turn, oldest first */
     struct VEC(uint64_t) herd;
     size_t herd_head;
     size_t watcher_batch;   /* entries of `fan_out` and of `herd` that this turn serves at least */
     int64_t watcher_cpu_us; /* the thread's CPU time before this turn; 0: no watcher waited */
     struct VEC(struct four_request) four;
-    struct msg_batch *batch;
+    struct batch_list lanes[LANES]; /* of this turn */
     uint8_t *rbuf;
-    size_t rbuf_used;
+    size_t rbuf_used, rbuf_touched;
     struct arena arena;
     int64_t now_us, next_sweep_ms, accept_again_ms;
     uint64_t turn_requests, turn_reads;
     uint32_t handshakes; /* of TLS, worked on in this turn */
+    int64_t serving_us;  /* what the rest of the last turn with a handshake took */
     size_t unsent;       /* bytes of output made since the last flush */
     struct net_memory memory;
     struct wr audit; /* lines that are still to be written */
@@ -542,7 +560,15 @@ static inline struct read_context conn_read_context(const struct net *n, struct 
                                   s->cfg->extended_types,
                                   &c->keeper_client,
                                   s->cfg->keeper_disabled,
-                                  (size_t)s->clients.least };
+                                  (size_t)atomic_load_explicit(&s->clients.copies_limit, RELAXED) };
+}
+
+/* What a client's next request may take without waiting. The holder of the pass gets nothing more. */
+static inline size_t conn_allowance_left(const struct net *n, const struct conn *c, enum arrival arrival)
+{
+    size_t allowance = c->memory.has_pass ? 0 : n->memory.request_max[arrival];
+
+    return allowance - MIN(allowance, c->memory.in_flight);
 }
 
 /* Reader slots beside the net threads'. */
@@ -581,15 +607,19 @@ void conn_deliver(struct net *n, const struct outbox_item *it, const uint8_t *by
 void conn_flush(struct net *n, struct conn *c);
 void conn_close(struct net *n, struct conn *c, const char *reason); /* now; reason (static) NULL: in good order */
 void conn_close_after_flush(struct net *n, struct conn *c);
+bool conn_is_abandoned(const struct conn *c);
 void conn_append_text(struct net *n, struct conn *c, struct buf text); /* a four-letter word's answer; then close */
 struct conn *net_find(struct net *n, uint64_t id);
-struct core_msg *net_message(struct net *n, enum core_msg_type type, const struct conn *c); /* in this turn's batch */
+/* For the core thread, after this turn. It has a copy of `bytes`. */
+struct core_msg *net_message(struct net *n, enum inbox_lane lane, enum core_msg_type type, const struct conn *c,
+                             struct buf bytes);
 void conn_done(struct net *n, struct conn *c);       /* leaves the struct, to which watches may still point */
 void conn_batch_drop(struct net *n, struct conn *c); /* under the read slot */
-size_t conn_batch_memory(const struct conn *c);
+size_t conn_batch_memory(const struct net *n, const struct conn *c);
+size_t conn_batch_copies(const struct conn *c); /* under the read slot */
 bool conn_batch_needs_input(const struct conn *c);
-/* Under the read slot, after conn_keep_rest: answers the pings behind a request that waits for memory. */
-void conn_answer_pings(struct net *n, struct conn *c);
+bool conn_may_read_ahead(const struct net *n, const struct conn *c);
+bool conn_wants_input(const struct net *n, const struct conn *c);
 /* transport.c. Bytes, 0 at the end, RC_BUSY, RC_IO. transport_recv clears c->readable when the
  * socket is drained. */
 ssize_t transport_recv(struct net *n, struct conn *c, uint8_t *p, size_t len);
@@ -598,6 +628,13 @@ ssize_t transport_send(struct conn *c, const uint8_t *p, size_t n);
 /* From now on, the socket takes about SOCKET_UNSENT_MAX beyond the bytes in transit. By default it takes megabytes from
  * a server whose client does not read, and they count for the container's limit. */
 void transport_limit_unsent(const struct conn *c);
+void transport_lift_unsent_limit(const struct conn *c);
+void transport_discard_unsent(const struct conn *c); /* when the socket is closed */
+bool transport_is_writable(const struct conn *c);    /* if not, an edge comes when it is */
+/* The client takes no more. False if only the network is slow or loses packets. */
+bool transport_window_is_closed(const struct conn *c);
+int64_t transport_rto_ms(const struct conn *c);                  /* TCP's retransmission timeout */
+bool transport_has_received(const struct conn *c, size_t bytes); /* about so many wait to be read */
 bool transport_may_receive(struct net *n, const struct conn *c); /* false: in a later turn */
 /* ids (may be NULL) with the identities that a verified certificate gives. */
 struct auth_ids *transport_add_subject(const struct server *s, struct auth_ids *ids, const char *subject);
@@ -605,7 +642,8 @@ void transport_end(struct conn *c); /* says goodbye; what comes then is not decr
 void net_want_flush(struct net *n, struct conn *c);
 void net_want_fan_out(struct net *n, struct conn *c); /* a flush that may wait for a later turn */
 void net_want_ready(struct net *n, struct conn *c);
-void net_give_way(struct net *n); /* between two requests: lets a waiting writer in */
+void net_want_herd(struct net *n, struct conn *c); /* a turn that may come later */
+void net_give_way(struct net *n);                  /* between two requests: lets a waiting writer in */
 /* Under the read slot, once it was given back for a while: from here on, a read may show all that is
  * in the tree. */
 void net_catch_up(struct net *n);

@@ -4,8 +4,11 @@
  * millisecond of computing, with long keys several, so a turn does only a few of them: when a
  * thousand clients return at once, those that are connected already are served in between. */
 #include <errno.h>
+#include <linux/sockios.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -14,8 +17,9 @@
 
 enum {
     HANDSHAKES_PER_TURN = 4,
-    HANDSHAKES_US = 2000, /* none begins later in a turn, but for its first */
-    READS_PER_TURN = 256, /* of one connection: some milliseconds if each record holds a byte, or new keys */
+    HANDSHAKES_US = 2000,      /* none begins later in a turn, but for its first */
+    HANDSHAKE_SHARES_MAX = 16, /* beside busy clients, they get about as much time as those */
+    READS_PER_TURN = 256,      /* of one connection: some milliseconds if each record holds a byte, or new keys */
 };
 
 static ssize_t transport_result(ssize_t r)
@@ -60,7 +64,9 @@ bool transport_may_receive(struct net *n, const struct conn *c)
 {
     if (c->speaks == SPEAKS_PLAIN || (c->tls && tls_is_ready(c->tls)))
         return true;
-    if (n->handshakes > 0 && (n->handshakes >= HANDSHAKES_PER_TURN || clock_mono_us() - n->now_us >= HANDSHAKES_US))
+    int64_t shares = MIN(n->serving_us / HANDSHAKES_US + 1, (int64_t)HANDSHAKE_SHARES_MAX);
+    if (n->handshakes > 0 &&
+        (n->handshakes >= shares * HANDSHAKES_PER_TURN || clock_mono_us() - n->now_us >= shares * HANDSHAKES_US))
         return false;
     n->handshakes++;
     return true;
@@ -142,6 +148,48 @@ void transport_limit_unsent(const struct conn *c)
     (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)); /* it works without, too */
 }
 
+void transport_discard_unsent(const struct conn *c)
+{
+    struct linger reset = { .l_onoff = 1 };
+
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)); /* else the kernel gives up later */
+}
+
+bool transport_is_writable(const struct conn *c)
+{
+    return poll(&(struct pollfd){ .fd = c->fd, .events = POLLOUT }, 1, 0) != 0;
+}
+
+/* Linux reports the peer's window since 5.4. Before, it counts as too small for a segment. */
+static struct tcp_info transport_info(const struct conn *c)
+{
+    struct tcp_info info = { .tcpi_snd_wnd = 1 };
+    socklen_t len = sizeof(info);
+
+    (void)getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &len); /* the defaults show an open window */
+    return info;
+}
+
+bool transport_window_is_closed(const struct conn *c)
+{
+    struct tcp_info info = transport_info(c);
+
+    return info.tcpi_snd_wnd == 0 || (info.tcpi_snd_wnd < info.tcpi_snd_mss && info.tcpi_unacked == 0);
+}
+
+int64_t transport_rto_ms(const struct conn *c)
+{
+    return transport_info(c).tcpi_rto / 1000;
+}
+
+bool transport_has_received(const struct conn *c, size_t bytes)
+{
+    enum { TLS_RECORD = 16 << 10 }; /* may have left the socket already */
+    int unread = 0;
+
+    return ioctl(c->fd, SIOCINQ, &unread) == 0 && (size_t)unread + (c->tls ? TLS_RECORD : 0) >= bytes;
+}
+
 void transport_end(struct conn *c)
 {
     if (c->tls)
@@ -149,4 +197,9 @@ void transport_end(struct conn *c)
     tls_free(c->tls);
     c->tls = NULL;
     c->speaks = SPEAKS_PLAIN;
+}
+
+void transport_lift_unsent_limit(const struct conn *c)
+{
+    (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){ 0 }, sizeof(int)); /* 0: the system's default */
 }

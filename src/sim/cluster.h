@@ -267,6 +267,8 @@ struct cluster {
 
     /* leases.c */
     struct u64map trusted; /* by session */
+    /* answered.c */
+    struct u64map answered; /* by session */
 
     /* reach_sampler.c */
     struct reach reach;
@@ -375,6 +377,11 @@ void inv_done(struct cluster *cl);
 void leases_note(struct node *n, int64_t session_id, int32_t timeout_ms); /* the server sends to that client */
 void leases_check(struct cluster *cl);
 void leases_done(struct cluster *cl);
+
+/* ---- answered.c ---- */
+void answered_note(struct node *n, uint64_t conn, int64_t session_id, int32_t timeout_ms); /* a response is sent */
+void answered_check_expiry(struct cluster *cl, int64_t session_id, int64_t at_us);
+void answered_done(struct cluster *cl);
 
 /* ---- reach_sampler.c ---- */
 void reach_sampler_begin(struct cluster *cl);

@@ -37,4 +37,8 @@ void drill_unanswered_stay(struct fault *f, struct node *leader);
 void drill_unanswered_twice(struct fault *f, struct node *leader);
 void drill_unanswered_move(struct fault *f, struct node *leader);
 
+/* ---- drill_unrenewed.c ---- */
+void drill_unrenewed_slow_disk(struct fault *f, struct node *leader);
+void drill_unrenewed_cut_off(struct fault *f, struct node *leader);
+
 #endif

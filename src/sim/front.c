@@ -92,6 +92,8 @@ static void front_conn_flush(struct front *f, struct front_conn *c)
     f->io.send(f->io.data, c->id, c->out.p, c->out.n);
     if (f->io.sent && may_hold_lock(f, c))
         f->io.sent(f->io.data, c->session_id, c->lease.timeout_ms);
+    if (f->io.answered && c->owed && c->lease.timeout_ms != 0)
+        f->io.answered(f->io.data, c->id, c->session_id, c->lease.timeout_ms);
     wr_reset(&c->out);
     c->owed = false;
 }
@@ -424,7 +426,8 @@ static bool front_conn_request(struct front *f, struct front_conn *c, struct buf
     if (q.class == CLIENT_SUBMITTED) {
         front_conn_write(f, c, &q);
     } else if (q.class == CLIENT_AUTH) {
-        *ret_end = client_auth_answer(&f->out, &q, &f->arena, &c->watcher.ids, f->cfg.super_digest) != ZK_OK;
+        *ret_end = client_auth_answer(&f->out, &q, &f->arena, &c->watcher.ids,
+                                      &(struct auth_options){ .super_digest = f->cfg.super_digest }) != ZK_OK;
     } else {
         *ret_end = client_read_answer(&f->out, &q, &ctx, &f->arena) > 0;
     }

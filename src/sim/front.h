@@ -32,6 +32,8 @@ struct front_io {
     void (*sent)(void *data, int64_t session_id, int32_t timeout_ms);
     void *data;
     void (*held)(void *data); /* output waits for a lease. May be NULL */
+    /* A response was sent, and not in read-only mode. May be NULL. */
+    void (*answered)(void *data, uint64_t conn, int64_t session_id, int32_t timeout_ms);
 };
 struct front_config {
     enum core_role role; /* how requests are routed: CORE_STANDALONE, or CORE_LEARNER for every role of an ensemble */

@@ -736,4 +736,5 @@ void inv_done(struct cluster *cl)
         sid_set_done(&cl->ackers.items[i]);
     VEC_DONE(&cl->ackers);
     leases_done(cl);
+    answered_done(cl);
 }

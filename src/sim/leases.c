@@ -31,10 +31,11 @@ void leases_check(struct cluster *cl)
         struct txn_header h;
 
         txn_header_read(&r, NULL, &h);
-        /* A client's own closeSession has its cxid. */
-        const struct trusted *t = r.rc == 0 && h.type == ZK_OP_CLOSE_SESSION && h.cxid == 0
-                                      ? u64map_get(&cl->trusted, (uint64_t)h.client_id)
-                                      : NULL;
+        if (r.rc != 0 || h.type != ZK_OP_CLOSE_SESSION || h.cxid != 0) /* a client's own closeSession has its cxid */
+            continue;
+        const struct trusted *t = u64map_get(&cl->trusted, (uint64_t)h.client_id);
+
+        answered_check_expiry(cl, h.client_id, c->at_us);
         if (t && c->at_us < t->until_us)
             world_finding(cl->w, "session.lease", t->sid,
                           "session 0x%llx expired at %.6f, although its client was sent something at %.6f and "

@@ -50,9 +50,15 @@ static void on_front_held(void *data)
     situation_reached(((struct node *)data)->cl, SIM_SITUATION_HELD_LEASE);
 }
 
+static void on_front_answered(void *data, uint64_t conn, int64_t session_id, int32_t timeout_ms)
+{
+    answered_note(data, conn, session_id, timeout_ms);
+}
+
 void front_begin(struct node *n)
 {
-    struct front_io io = { on_front_send, on_front_close, on_front_now, on_front_sent, n, on_front_held };
+    struct front_io io = { on_front_send, on_front_close,   on_front_now, on_front_sent, n,
+                           on_front_held, on_front_answered };
     struct front_config cfg = { .role = CORE_LEARNER, .tick_ms = n->cfg.tick_ms, .super_digest = SIM_SUPER_DIGEST };
 
     n->front = front_new(n->core, n->tree, &cfg, &io);

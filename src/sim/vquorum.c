@@ -1,483 +1,5 @@
-/* vquorum.c - see vquorum.h. */
-#include "vquorum.h"
-
-#include "base/arena.h"
-#include "base/log.h"
-#include "zab/connrule.h"
-
-enum {
-    CALL_BACK_MS = 100, /* as in qnet_election.c */
-    TRIES = 5,
-    LINGER_MS = 1000,
-    CLOSE_MS = 5000,
-    STREAM_LOW = 8 << 10,
-    READ_PIECE = 16 << 10,
-    READ_SHARE = 64 << 10,
-};
-
-enum vq_role { VQ_HELLO, VQ_ELECTION, VQ_PEER, VQ_LEADER, VQ_CONTROL, VQ_LINGER };
-
-struct vqueue {
-    struct wr w;
-    size_t off;
-};
-struct vqconn {
-    struct vsock *s;
-    enum vq_role role;
-    bool dead, paused, eof, shut;
-    bool again; /* there may be more to read than the last turn took */
-    const char *broken;
-    struct vqueue in, out, behind;
-    struct qnet_stream stream;
-    bool streaming, stream_ended, stream_idle;
-    int64_t deadline_ms;
-    uint64_t number;
-    int64_t sid;
-    qnet_take_fn take;
-    void *take_data;
-    uint64_t sent, received;
-    int64_t received_ms;
-};
-struct vserver {
-    int64_t sid;
-    struct vqconn *conn;
-    struct vsock *dial;
-    int64_t dial_until_ms;
-    struct wr last;
-    bool queued;
-    int64_t called_ms;
-};
-struct vfollow {
-    bool active;
-    struct vsock *dial;
-    struct vqconn *conn;
-    struct vsock *control_dial;
-    struct vqconn *control;
-    int64_t control_until_ms;
-    int64_t sid;
-    bool lives; /* qnet_learner.c */
-    uint32_t host;
-    int64_t begun_ms, limit_ms, retry_ms;
-    int tries;
-};
-struct accepted_socket {
-    enum vnet_port port;
-    struct vsock *s;
-};
-
-struct qnet {
-    struct vquorum_options opt;
-    struct sim_rng rng;
-    bool running;
-    int64_t now_ms;
-    struct quorum_config *committed, *last_seen;
-    struct quorum_config *self; /* the last one that had us in it: our addresses */
-    struct VEC(struct vserver *) servers;
-    struct VEC(struct vqconn *) conns;
-    struct VEC(struct accepted_socket) accepted;
-    struct vfollow follow;
-    bool leading;
-    uint64_t last_number;
-    int64_t anonymous;
-    struct arena arena;
-};
-
-uint32_t vquorum_host(int64_t sid)
-{
-    return (uint32_t)(sid - 1);
-}
-
-static int64_t now_of(const struct qnet *q)
-{
-    return q->running ? q->now_ms : q->opt.now_ms(q->opt.data);
-}
-
-/* ---- queues of bytes ---- */
-
-static void queue_put(struct vqueue *b, const void *p, size_t n)
-{
-    if (b->off == b->w.n) {
-        wr_reset(&b->w);
-        b->off = 0;
-    }
-    wr_bytes(&b->w, p, n);
-}
-
-static size_t queue_len(const struct vqueue *b)
-{
-    return b->w.n - b->off;
-}
-
-static const uint8_t *queue_at(const struct vqueue *b)
-{
-    return b->w.p ? b->w.p + b->off : NULL;
-}
-
-/* ---- connections ---- */
-
-static struct vqconn *vqconn_new(struct qnet *q, enum vq_role role, struct vsock *s)
-{
-    struct vqconn *c = x_calloc(1, sizeof(*c));
-
-    c->s = s;
-    c->role = role;
-    c->deadline_ms = SIM_NEVER;
-    VEC_PUSH(&q->conns, c);
-    return c;
-}
-
-static void vq_follow_lost(struct qnet *q, int64_t sid)
-{
-    if (q->follow.sid == sid)
-        q->follow.lives = false;
-}
-
-static void server_detach(struct qnet *q, struct vqconn *c)
-{
-    for (size_t i = 0; i < q->servers.len; i++)
-        if (q->servers.items[i]->conn == c) {
-            q->servers.items[i]->conn = NULL;
-            vq_follow_lost(q, q->servers.items[i]->sid);
-        }
-}
-
-static void vqconn_stream_done(struct vqconn *c, int rc)
-{
-    struct qnet_stream s = c->stream;
-
-    c->streaming = c->stream_ended = c->stream_idle = false;
-    queue_put(&c->out, queue_at(&c->behind), queue_len(&c->behind));
-    c->behind.off = c->behind.w.n;
-    s.done(s.data, c->number, rc);
-}
-
-static void vqconn_close(struct qnet *q, struct vqconn *c, int stream_rc)
-{
-    if (c->dead)
-        return;
-    c->dead = true;
-    vsock_close(c->s, false);
-    c->s = NULL;
-    server_detach(q, c);
-    if (q->follow.conn == c)
-        q->follow.conn = NULL;
-    if (q->follow.control == c)
-        q->follow.control = NULL;
-    if (c->streaming)
-        vqconn_stream_done(c, stream_rc);
-}
-
-static void vqconn_free(struct vqconn *c)
-{
-    wr_done(&c->in.w);
-    wr_done(&c->out.w);
-    wr_done(&c->behind.w);
-    free(c);
-}
-
-static void vq_sweep(struct qnet *q)
-{
-    size_t kept = 0;
-
-    for (size_t i = 0; i < q->conns.len; i++) {
-        if (q->conns.items[i]->dead)
-            vqconn_free(q->conns.items[i]);
-        else
-            q->conns.items[kept++] = q->conns.items[i];
-    }
-    q->conns.len = kept;
-}
-
-static void vq_control_drop(struct qnet *q)
-{
-    if (q->follow.control_dial)
-        vsock_close(q->follow.control_dial, true);
-    q->follow.control_dial = NULL;
-    if (q->follow.control)
-        vqconn_close(q, q->follow.control, 0);
-}
-
-static void vq_follow_end(struct qnet *q)
-{
-    vq_control_drop(q);
-    if (q->follow.dial)
-        vsock_close(q->follow.dial, true);
-    q->follow = (struct vfollow){ .retry_ms = SIM_NEVER };
-}
-
-static void vqconn_fail(struct qnet *q, struct vqconn *c, const char *why)
-{
-    enum vq_role role = c->role;
-
-    if (c->dead)
-        return;
-    vqconn_close(q, c, RC_CLOSED);
-    if (role == VQ_PEER) {
-        q->opt.events.peer_closed(q->opt.events.data, c->number, why);
-    } else if (role == VQ_LEADER) {
-        vq_follow_end(q);
-        q->opt.events.leader_closed(q->opt.events.data, why);
-    } else if (role == VQ_CONTROL) {
-        q->opt.events.control_closed(q->opt.events.data, why);
-    }
-}
-
-static void vqconn_linger(struct qnet *q, struct vqconn *c, int64_t for_ms)
-{
-    if (c->dead)
-        return;
-    if (q->follow.conn == c)
-        q->follow.conn = NULL;
-    c->role = VQ_LINGER;
-    c->take = NULL;
-    c->paused = false;
-    c->deadline_ms = now_of(q) + for_ms;
-}
-
-static void vqconn_send(struct vqconn *c, const void *p, size_t n)
-{
-    if (c->dead || c->broken || n == 0)
-        return;
-    if (queue_len(&c->out) + queue_len(&c->behind) + n > QNET_MAX_QUEUE_DEFAULT)
-        c->broken = "the send buffer is full: the other server is not reading";
-    else
-        queue_put(c->streaming ? &c->behind : &c->out, p, n);
-}
-
-/* ---- election connections ---- */
-
-static struct vserver *server_of(struct qnet *q, int64_t sid)
-{
-    for (size_t i = 0; i < q->servers.len; i++)
-        if (q->servers.items[i]->sid == sid)
-            return q->servers.items[i];
-    struct vserver *s = x_calloc(1, sizeof(*s));
-    s->sid = sid;
-    s->last = wr_init(4 + ELECTION_FRAME_MAX);
-    s->called_ms = -CALL_BACK_MS;
-    VEC_PUSH(&q->servers, s);
-    return s;
-}
-
-static struct quorum_view vq_view(const struct qnet *q)
-{
-    return (struct quorum_view){ q->committed, q->last_seen };
-}
-
-struct quorum_view vquorum_view(const struct qnet *q)
-{
-    return vq_view(q);
-}
-
-static bool vq_is_member(const struct qnet *q, int64_t sid)
-{
-    const struct quorum_member *m[2];
-
-    return q->committed && conn_targets(vq_view(q), sid, m) > 0;
-}
-
-static void dial_end(struct vserver *s)
-{
-    if (s->dial)
-        vsock_close(s->dial, true);
-    s->dial = NULL;
-}
-
-static void vserver_send_queued(struct vserver *s)
-{
-    if (!s->queued || !s->conn || queue_len(&s->conn->out) > 0)
-        return;
-    s->queued = false;
-    vqconn_send(s->conn, s->last.p, s->last.n);
-}
-
-static void vserver_adopt(struct qnet *q, struct vserver *s, struct vqconn *c)
-{
-    struct vqconn *old = s->conn;
-
-    vq_follow_lost(q, s->sid);
-    s->conn = c;
-    c->sid = s->sid;
-    c->role = VQ_ELECTION;
-    c->deadline_ms = SIM_NEVER;
-    if (old)
-        vqconn_close(q, old, 0);
-    s->conn = c;
-    dial_end(s);
-    s->queued = s->last.n > 0;
-    vserver_send_queued(s);
-}
-
-/* named: it said itself where it is. */
-static void vserver_connect(struct qnet *q, struct vserver *s, bool named)
-{
-    if (s->dial || (!named && !vq_is_member(q, s->sid)))
-        return;
-    s->dial = vnet_connect(q->opt.net, q->opt.host, vquorum_host(s->sid), VPORT_ELECTION);
-    s->dial_until_ms = now_of(q) + q->opt.cnx_timeout_ms;
-}
-
-static void vserver_connect_if_needed(struct qnet *q, struct vserver *s)
-{
-    if (!s->conn && !s->dial && now_of(q) - s->called_ms >= CALL_BACK_MS)
-        vserver_connect(q, s, false);
-}
-
-static void put_hello(const struct qnet *q, struct wr *w)
-{
-    const struct quorum_member *me = q->self ? quorum_config_member(q->self, q->opt.my_sid) : NULL;
-    struct hello h = { .version = HELLO_V1, .sid = q->opt.my_sid };
-
-    if (!me)
-        return;
-    h.addrs[h.addrs_len++] = (struct hello_addr){ buf_str(me->addrs[0].host), me->addrs[0].election_port };
-    hello_encode(w, &h);
-}
-
-static void dialed(struct qnet *q, struct vserver *s)
-{
-    struct vsock *sock = s->dial;
-    struct wr w = wr_init(0);
-
-    s->dial = NULL;
-    put_hello(q, &w);
-    if (w.n > 0 && vsock_send(sock, w.p, w.n) == w.n && conn_decide(true, q->opt.my_sid, s->sid) == CONN_KEEP) {
-        vserver_adopt(q, s, vqconn_new(q, VQ_ELECTION, sock));
-    } else {
-        vsock_close(sock, false);
-        s->called_ms = now_of(q);
-    }
-    wr_done(&w);
-}
-
-static void run_dials(struct qnet *q)
-{
-    for (size_t i = 0; i < q->servers.len; i++) {
-        struct vserver *s = q->servers.items[i];
-        if (!s->dial)
-            continue;
-        if (vsock_state(s->dial) == VSOCK_OPEN)
-            dialed(q, s);
-        else if (vsock_state(s->dial) == VSOCK_BROKEN || q->now_ms >= s->dial_until_ms)
-            dial_end(s);
-    }
-}
-
-static void vq_greeted(struct qnet *q, struct vqconn *c, const struct hello *h)
-{
-    int64_t sid = conn_local_sid(h->sid, &q->anonymous);
-    enum conn_action action = conn_decide(false, q->opt.my_sid, sid);
-    struct vserver *s;
-
-    if (action == CONN_REFUSE) {
-        vqconn_close(q, c, 0);
-        return;
-    }
-    s = server_of(q, sid);
-    if (action == CONN_KEEP) {
-        vserver_adopt(q, s, c);
-        return;
-    }
-    vserver_connect(q, s, h->addrs_len > 0);
-    vqconn_close(q, c, 0);
-    if (s->dial && s->conn)
-        vqconn_close(q, s->conn, 0);
-}
-
-/* False: nothing was consumed. */
-static bool read_election(struct qnet *q, struct vqconn *c)
-{
-    struct buf payload;
-    struct notification n;
-    struct hello h;
-    size_t used = 0;
-    int rc;
-
-    if (c->role == VQ_HELLO) {
-        rc = hello_decode(queue_at(&c->in), queue_len(&c->in), &h, &used);
-        if (rc == RC_SHORT)
-            return false;
-        c->in.off += rc == 0 ? used : 0;
-        if (rc == 0)
-            vq_greeted(q, c, &h);
-        else
-            vqconn_close(q, c, 0);
-        return true;
-    }
-    rc = election_frame_decode(queue_at(&c->in), queue_len(&c->in), &payload, &used);
-    if (rc == RC_SHORT)
-        return false;
-    if (rc != 0) {
-        vqconn_fail(q, c, "invalid message length");
-        return true;
-    }
-    c->in.off += used;
-    rc = notification_decode(payload, &n);
-    if (rc == 0 && (n.heartbeat.kind <= HEARTBEAT_VOTE || n.heartbeat.suspects)) /* heartbeats would hide the rest */
-        world_line(q->opt.w, SIM_LINE_MESSAGE, c->sid, q->opt.my_sid, "%s, for server %lld at 0x%llx, round %lld",
-                   zab_state_str(n.state), (long long)n.leader, (unsigned long long)n.zxid, (long long)n.round);
-    if (rc == 0 && n.state == ZAB_LEADING && q->follow.active && q->follow.sid == c->sid &&
-        q->follow.retry_ms != SIM_NEVER)
-        q->follow.retry_ms = MIN(q->follow.retry_ms, q->now_ms + 1); /* as follow_leader_elected */
-    if (rc == 0)
-        q->opt.events.notification(q->opt.events.data, c->sid, &n);
-    return true;
-}
-
-static void q_election_send(struct qnet *q, int64_t sid, const struct notification *n)
-{
-    struct vserver *s = server_of(q, sid);
-
-    wr_reset(&s->last);
-    notification_frame(&s->last, n);
-    s->queued = s->last.rc == 0;
-    vserver_send_queued(s);
-    vserver_connect_if_needed(q, s);
-}
-
-static void q_election_connect_all(struct qnet *q)
-{
-    struct sid_set voters = { 0 };
-
-    quorum_view_voters(vq_view(q), &voters);
-    for (size_t i = 0; i < voters.len; i++)
-        if (voters.items[i] != q->opt.my_sid)
-            vserver_connect_if_needed(q, server_of(q, voters.items[i]));
-    sid_set_done(&voters);
-}
-
-static bool q_election_connected(const struct qnet *q, int64_t sid)
-{
-    for (size_t i = 0; i < q->servers.len; i++)
-        if (q->servers.items[i]->sid == sid)
-            return q->servers.items[i]->conn != NULL;
-    return false;
-}
-
-static bool q_election_queue_empty(const struct qnet *q)
-{
-    for (size_t i = 0; i < q->servers.len; i++)
-        if (q->servers.items[i]->last.n > 0 && !q->servers.items[i]->queued)
-            return true;
-    return false;
-}
-
-static void q_election_restart(struct qnet *q)
-{
-    for (size_t i = 0; i < q->servers.len; i++) {
-        struct vserver *s = q->servers.items[i];
-
-        wr_reset(&s->last);
-        s->queued = false;
-        s->called_ms = -CALL_BACK_MS;
-        dial_end(s);
-        if (s->conn)
-            vqconn_close(q, s->conn, 0);
-    }
-    for (size_t i = 0; i < q->conns.len; i++)
-        if (q->conns.items[i]->role == VQ_HELLO)
-            vqconn_close(q, q->conns.items[i], 0);
-}
+/* vquorum.c - see vquorum.h: the connections of leaders and learners, and the turn that moves all bytes. */
+#include "vquorum_internal.h"
 
 /* ---- leader ---- */
 
@@ -536,7 +58,7 @@ static bool q_peer_figures(const struct qnet *q, uint64_t conn, struct qnet_peer
     const struct vqconn *c = peer_of(q, conn);
 
     if (c)
-        *ret = (struct qnet_peer_figures){ .queued = queue_len(&c->out) + queue_len(&c->behind),
+        *ret = (struct qnet_peer_figures){ .queued = vq_queue_len(&c->out) + vq_queue_len(&c->behind),
                                            .sent = c->sent,
                                            .received = c->received,
                                            .streaming = c->streaming,
@@ -576,7 +98,7 @@ static void q_follow(struct qnet *q, const struct quorum_member *leader, int64_t
     q_unfollow(q);
     q->follow = (struct vfollow){ .active = true,
                                   .sid = leader->sid,
-                                  .lives = server_of(q, leader->sid)->conn != NULL,
+                                  .lives = vq_server_of(q, leader->sid)->conn != NULL,
                                   .host = vquorum_host(leader->sid),
                                   .begun_ms = now_ms,
                                   .limit_ms = now_ms + limit_ms,
@@ -675,7 +197,7 @@ static void q_control_dial(struct qnet *q)
     if (!q->follow.conn)
         return;
     q->follow.control_dial = vnet_connect(q->opt.net, q->opt.host, q->follow.host, VPORT_QUORUM);
-    q->follow.control_until_ms = now_of(q) + q->opt.cnx_timeout_ms;
+    q->follow.control_until_ms = vq_now_of(q) + q->opt.cnx_timeout_ms;
 }
 
 static void run_control_dial(struct qnet *q)
@@ -703,12 +225,12 @@ static void q_control_send(struct qnet *q, struct buf bytes)
 /* False: nothing was consumed. */
 static bool read_raw(struct qnet *q, struct vqconn *c)
 {
-    size_t n = queue_len(&c->in);
+    size_t n = vq_queue_len(&c->in);
     bool end = false;
 
     if (n == 0)
         return false;
-    int64_t used = c->take(c->take_data, queue_at(&c->in), n, &end);
+    int64_t used = c->take(c->take_data, vq_queue_at(&c->in), n, &end);
     if (c->dead || c->role != VQ_LEADER)
         return false;
     if (used < 0) {
@@ -738,7 +260,7 @@ static bool read_packet(struct qnet *q, struct vqconn *c)
     size_t used = 0;
 
     arena_reset(&q->arena);
-    int rc = qpacket_decode(queue_at(&c->in), queue_len(&c->in), q->opt.max_buffer, &q->arena, &p, &used);
+    int rc = qpacket_decode(vq_queue_at(&c->in), vq_queue_len(&c->in), q->opt.max_buffer, &q->arena, &p, &used);
     if (rc == RC_SHORT)
         return false;
     if (rc != 0) {
@@ -762,7 +284,7 @@ static bool read_one(struct qnet *q, struct vqconn *c)
     switch (c->role) {
     case VQ_HELLO:
     case VQ_ELECTION:
-        return read_election(q, c);
+        return vq_read_election(q, c);
     case VQ_PEER:
     case VQ_LEADER:
     case VQ_CONTROL:
@@ -782,7 +304,7 @@ static void run_input(struct qnet *q, struct vqconn *c)
 
     c->again = false;
     while (!c->paused && share > 0 && (n = vsock_recv(c->s, piece, MIN(share, sizeof(piece)))) > 0) {
-        queue_put(&c->in, piece, (size_t)n);
+        vq_queue_put(&c->in, piece, (size_t)n);
         c->received += (uint64_t)n;
         c->received_ms = q->now_ms;
         share -= (size_t)n;
@@ -790,7 +312,7 @@ static void run_input(struct qnet *q, struct vqconn *c)
     if (!c->paused && n == 0)
         c->eof = true;
     c->again = !c->paused && n > 0;
-    while (!c->dead && !c->paused && queue_len(&c->in) > 0 && read_one(q, c))
+    while (!c->dead && !c->paused && vq_queue_len(&c->in) > 0 && read_one(q, c))
         ;
     if (c->dead)
         return;
@@ -807,14 +329,14 @@ static void vqconn_pump(struct qnet *q, struct vqconn *c)
     uint8_t piece[STREAM_LOW];
     bool end = false;
 
-    if (!c->stream_ended && !c->stream_idle && queue_len(&c->out) < STREAM_LOW) {
+    if (!c->stream_ended && !c->stream_idle && vq_queue_len(&c->out) < STREAM_LOW) {
         size_t cap = (size_t)rng_range(&q->rng, 64, (int64_t)sizeof(piece));
         int64_t n = c->stream.produce(c->stream.data, piece, cap, &end);
 
         if (c->dead)
             return;
         if (n > 0)
-            queue_put(&c->out, piece, (size_t)n);
+            vq_queue_put(&c->out, piece, (size_t)n);
         if (n < 0) {
             vqconn_stream_done(c, (int)n);
             vqconn_fail(q, c, "cannot send the snapshot");
@@ -823,7 +345,7 @@ static void vqconn_pump(struct qnet *q, struct vqconn *c)
         c->stream_ended = end;
         c->stream_idle = n == 0 && !end;
     }
-    if (!c->stream_ended || queue_len(&c->out) > 0)
+    if (!c->stream_ended || vq_queue_len(&c->out) > 0)
         return;
     if (q->opt.cuts_stream && q->opt.cuts_stream(q->opt.data))
         vqconn_fail(q, c, "connection lost after the snapshot");
@@ -836,18 +358,18 @@ static void vqconn_flush(struct qnet *q, struct vqconn *c)
     if (c->dead || c->broken)
         return;
     for (;;) {
-        size_t n = queue_len(&c->out);
-        size_t sent = n > 0 ? vsock_send(c->s, queue_at(&c->out), n) : 0;
+        size_t n = vq_queue_len(&c->out);
+        size_t sent = n > 0 ? vsock_send(c->s, vq_queue_at(&c->out), n) : 0;
         c->out.off += sent;
         c->sent += sent;
-        if (queue_len(&c->out) > 0)
+        if (vq_queue_len(&c->out) > 0)
             return;
-        size_t before = queue_len(&c->out);
+        size_t before = vq_queue_len(&c->out);
         if (c->role == VQ_ELECTION)
             for (size_t i = 0; i < q->servers.len; i++)
                 if (q->servers.items[i]->conn == c)
                     vserver_send_queued(q->servers.items[i]);
-        if (queue_len(&c->out) == before)
+        if (vq_queue_len(&c->out) == before)
             break;
     }
     if (c->role == VQ_LINGER && !c->shut && !c->streaming) {
@@ -898,7 +420,7 @@ static void q_run(struct qnet *q, int64_t now_ms)
 {
     q->running = true;
     q->now_ms = now_ms;
-    run_dials(q);
+    vq_run_dials(q);
     run_follow(q);
     run_control_dial(q);
     take_accepted(q);
@@ -940,11 +462,11 @@ static int64_t q_next_wake(const struct qnet *q)
         const struct vqconn *c = q->conns.items[i];
         if (c->dead)
             continue;
-        if (c->broken || c->again || (c->streaming && !c->stream_idle && queue_len(&c->out) < STREAM_LOW))
+        if (c->broken || c->again || (c->streaming && !c->stream_idle && vq_queue_len(&c->out) < STREAM_LOW))
             return 0;
         wake = MIN(wake, c->deadline_ms);
         if (c->role == VQ_ELECTION && vsock_stuck_us(c->s) > 0)
-            wake = MIN(wake, now_of(q) + 1000);
+            wake = MIN(wake, vq_now_of(q) + 1000);
     }
     return wake;
 }
@@ -1017,12 +539,12 @@ const struct peer_net vquorum_net = {
     .flush = q_flush,
     .next_wake = q_next_wake,
     .set_configs = q_set_configs,
-    .election_send = q_election_send,
+    .election_send = vq_election_send,
     .election_flush = q_election_flush,
-    .election_connect_all = q_election_connect_all,
-    .election_connected = q_election_connected,
-    .election_queue_empty = q_election_queue_empty,
-    .election_restart = q_election_restart,
+    .election_connect_all = vq_election_connect_all,
+    .election_connected = vq_election_connected,
+    .election_queue_empty = vq_election_queue_empty,
+    .election_restart = vq_election_restart,
     .lead_start = q_lead_start,
     .lead_stop = q_lead_stop,
     .peer_send = q_peer_send,

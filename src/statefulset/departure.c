@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/str.h"
 
 enum {
     LEADERLESS_MS = 10000, /* longer than an election */
@@ -74,6 +75,40 @@ void departure_learn(struct departure *d, int status, struct ordinals pods, int6
         d->answered_ms = clock_mono_ms(); /* the pod may be wanted: the leader is asked */
     else if (status == 200 || status == 404 || !waits)
         settle_end(d, pods, ordinal);
+}
+
+static bool says_namespace_is_terminating(const json_t *status)
+{
+    const json_t *causes = json_object_get(json_object_get(status, "details"), "causes");
+    const char *reason = json_string_value(json_object_get(json_array_get(causes, 0), "reason"));
+
+    return reason && strcmp(reason, "NamespaceTerminating") == 0;
+}
+
+static void on_probe(void *data, const struct kube_answer *answer)
+{
+    struct departure *d = data;
+
+    d->probing = false;
+    if (d->held && answer->status == 403 && says_namespace_is_terminating(answer->object)) {
+        log_info("members", "shutting down without a replacement: the namespace is being deleted");
+        end_now(d);
+    }
+}
+
+void departure_probe(struct departure *d, struct kube_caller *caller, const struct stateful_pod *pod)
+{
+    if (!d->held || d->probing)
+        return;
+    char *path =
+        x_asprintf("/api/v1/namespaces/%s/configmaps/%s-probe?fieldManager=quoll&dryRun=All", pod->ns, pod->set);
+    json_t *map = json_pack("{s:s, s:s, s:{s:s+}}", "apiVersion", "v1", "kind", "ConfigMap", "metadata", "name",
+                            pod->set, "-probe");
+
+    d->probing = true;
+    kube_call(caller, "APPLY", path, map, on_probe, d);
+    json_decref(map);
+    free(path);
 }
 
 bool departure_look(struct departure *d)

@@ -514,6 +514,7 @@ static void membership_look(uv_timer_t *timer)
     m->asking = true;
     m->end_asked = m->departure.may_end;
     kube_call(m->caller, "GET", m->set_path, NULL, on_statefulset, m);
+    departure_probe(&m->departure, m->caller, &m->pod);
 }
 
 /* ---- life ---- */

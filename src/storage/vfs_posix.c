@@ -305,9 +305,14 @@ static char *posix_absolute(void *ctx, const char *path)
 static int64_t posix_room(void *ctx, const char *dir)
 {
     struct statvfs st;
+    int64_t bytes;
 
     (void)ctx;
-    return statvfs(dir, &st) < 0 ? vfs_rc_of_errno() : (int64_t)MIN(st.f_bavail * st.f_frsize, (uint64_t)INT64_MAX);
+    if (statvfs(dir, &st) < 0)
+        return vfs_rc_of_errno();
+    if (st.f_blocks == 0) /* undefined (statfs(2)): ramfs, tmpfs without a size, many FUSE file systems */
+        return RC_UNSUPPORTED;
+    return __builtin_mul_overflow(st.f_bavail, st.f_frsize, &bytes) ? INT64_MAX : bytes;
 }
 
 const struct vfs *vfs_posix(void)

@@ -18,7 +18,7 @@ static uint64_t cons_field(const char *line, const char *label, int base)
     return at ? strtoull(at + strlen(label), NULL, base) : 0;
 }
 
-/* NULL: the connection has no session, or the line is cut off. */
+/* NULL: the connection has no session, or the line is malformed. */
 static json_t *cons_session(const char *line)
 {
     const char *address = strchr(line, '/');
@@ -39,6 +39,8 @@ json_t *cons_sessions(const char *text)
 {
     if (str_has_prefix(text, "cons is not executed"))
         return json_null();
+    if (strcmp(text, "\n") != 0 && !str_has_suffix(text, "\n\n"))
+        return NULL;
     char **lines = str_split(text, "\n", NULL);
     json_t *sessions = json_array();
 

@@ -4,7 +4,8 @@
 
 #include <jansson.h>
 
-/* The sessions as survey_sessions lists them; JSON null if the server has refused the word. */
+/* The sessions as survey_sessions lists them; JSON null if the server does not allow the word.
+ * NULL: the response lacks the final empty line, so it is an error message or was cut off. */
 json_t *cons_sessions(const char *text);
 
 #endif

@@ -4,9 +4,10 @@
 
 enum { REPORT_FORMAT = 1 };
 
-#define ALL_MISSING "paths and clients are missing: "
+#define ALL_MISSING    "paths and clients are missing: "
+#define ONLY_BY_MEMORY "only_by_memory" /* what survey_sorted adds to the lists of a report for that order */
 
-const char *const survey_sort_keys[] = { "requests", "reads", "writes", "bytes", "watches", NULL };
+const char *const survey_sort_keys[] = { "requests", "reads", "writes", "bytes", "watches", "memory", NULL };
 
 static double load_rate(const json_t *row, const char *key)
 {
@@ -16,7 +17,9 @@ static double load_rate(const json_t *row, const char *key)
 /* Adds the rates of `from`, which is a server's row, to those of `to`. */
 static void load_add_rates(json_t *to, const json_t *from)
 {
-    for (const char *const *key = survey_sort_keys + 1; *key; key++)
+    static const char *const rates[] = { "reads", "writes", "bytes", "watches", NULL };
+
+    for (const char *const *key = rates; *key; key++)
         json_object_set_new(to, *key, json_real(load_rate(to, *key) + load_rate(from, *key)));
 }
 
@@ -52,8 +55,10 @@ static void load_append_clients(json_t *clients, const json_t *rows, json_t *ser
             json_pack("{s:s?, s:s?, s:s?, s:O, s:s?, s:b}", "address", load_text(row, "address"), "session",
                       load_text(row, "session"), "identity", load_text(row, "identity"), "server", server_id, "path",
                       load_text(row, "path"), "subtree", json_is_true(json_object_get(row, "subtree")));
+        json_t *memory = json_object_get(row, "memory");
 
         load_add_rates(client, row);
+        json_object_set(client, "memory", json_is_object(memory) ? memory : json_null());
         json_array_append_new(clients, client);
     }
 }
@@ -124,6 +129,7 @@ static void load_add_details(json_t *server, const struct status_row *row, const
 void load_add_to_report(json_t *report, const struct status_rows *rows, bool details)
 {
     json_t *by_path = json_object(), *gaps = json_object(), *paths = json_array(), *clients = json_array(), *value;
+    json_t *holders = json_array(), *notes = json_array();
     const char *key;
 
     for (size_t i = 0; i < rows->len; i++) {
@@ -143,6 +149,11 @@ void load_add_to_report(json_t *report, const struct status_rows *rows, bool det
             load_add_details(server, &rows->items[i], doc);
         load_merge_paths(by_path, json_object_get(doc, "paths"));
         load_append_clients(clients, json_object_get(doc, "clients"), json_object_get(server, "id"));
+        load_append_clients(holders, json_object_get(doc, "holders"), json_object_get(server, "id"));
+        if (json_object_get(doc, "clients") && !json_object_get(doc, "holders"))
+            json_array_append_new(
+                notes, json_sprintf("the memory of clients is missing: Quoll reports it since version 0.6.0 (%s)",
+                                    load_text(server, "address")));
         json_decref(doc);
     }
     json_object_foreach(by_path, key, value)
@@ -155,7 +166,7 @@ void load_add_to_report(json_t *report, const struct status_rows *rows, bool det
     }
     json_object_set_new(report, "paths", paths);
     json_object_set_new(report, "clients", clients);
-    survey_sort(report, survey_sort_keys[0]);
+    json_object_set_new(report, ONLY_BY_MEMORY, json_pack("{s:o, s:o}", "clients", holders, "notes", notes));
     json_decref(by_path);
     json_decref(gaps);
 }
@@ -176,17 +187,22 @@ static int ranked_compare(const void *a, const void *b)
     return (x->bytes < y->bytes) - (x->bytes > y->bytes);
 }
 
+static double load_rank(const json_t *row, const char *key)
+{
+    if (strcmp(key, "memory") == 0)
+        return load_rate(json_object_get(row, key), "total");
+    return strcmp(key, "requests") == 0 ? load_rate(row, "reads") + load_rate(row, "writes") : load_rate(row, key);
+}
+
 static void load_sort_rows(json_t *rows, const char *key)
 {
     size_t count = json_array_size(rows);
     struct ranked *order = x_calloc(count + 1, sizeof(*order));
-    bool requests = strcmp(key, survey_sort_keys[0]) == 0;
 
     for (size_t i = 0; i < count; i++) {
         json_t *row = json_incref(json_array_get(rows, i));
 
-        order[i] = (struct ranked){ requests ? load_rate(row, "reads") + load_rate(row, "writes") : load_rate(row, key),
-                                    load_rate(row, "bytes"), row };
+        order[i] = (struct ranked){ load_rank(row, key), load_rate(row, "bytes"), row };
     }
     qsort(order, count, sizeof(*order), ranked_compare);
     for (size_t i = 0; i < count; i++)
@@ -194,8 +210,20 @@ static void load_sort_rows(json_t *rows, const char *key)
     free(order);
 }
 
-void survey_sort(json_t *report, const char *key)
+json_t *survey_sorted(json_t *report, const char *key)
 {
-    load_sort_rows(json_object_get(report, "paths"), key);
-    load_sort_rows(json_object_get(report, "clients"), key);
+    static const char *const lists[] = { "paths", "clients", "notes", NULL };
+    json_t *sorted = json_copy(report);
+
+    for (const char *const *name = lists; *name; name++) {
+        json_t *list = json_copy(json_object_get(report, *name));
+
+        if (strcmp(key, "memory") == 0)
+            json_array_extend(list, json_object_get(json_object_get(report, ONLY_BY_MEMORY), *name));
+        json_object_set_new(sorted, *name, list);
+    }
+    json_object_del(sorted, ONLY_BY_MEMORY);
+    load_sort_rows(json_object_get(sorted, "paths"), key);
+    load_sort_rows(json_object_get(sorted, "clients"), key);
+    return sorted;
 }

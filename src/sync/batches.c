@@ -20,6 +20,11 @@ static struct plan_want world_want(void *data, const char *path)
     return desired_want(&s->desired, path);
 }
 
+static struct plan_want world_want_merged(void *data, const char *path)
+{
+    return registered_covers(data, path) ? registered_want(data, path, world_want(data, path)) : world_want(data, path);
+}
+
 /* Is this what we last wrote there, without fields of others? */
 static bool is_as_sent(const struct path_state *st, const struct quoll_cache_node *node)
 {
@@ -103,7 +108,7 @@ static void plan_next(struct sync *s)
 {
     ASSERT(s->plan.ops.len == 0);
     struct plan_world w = { s,
-                            world_want,
+                            world_want_merged,
                             world_actual,
                             world_children,
                             world_conflict,
@@ -402,13 +407,23 @@ static enum same_cluster same_api_server(struct sync *s, const char *owner)
     return scope_worst(scope, KUBE_ENDPOINT_SLICE) == KUBE_PENDING ? CLUSTER_UNSURE : CLUSTER_OTHER;
 }
 
+/* Registrations say nothing about the manifests. */
+static struct plan_want world_want_manifests(void *data, const char *path)
+{
+    struct plan_want want = world_want(data, path);
+
+    want.hold |= !want.wanted && registered_covers(data, path);
+    return want;
+}
+
 /* Manifests that say exactly what the registry holds are the ones that it was written from. They
  * were only moved, or are on another machine. For an API server only the uid decides, because two
  * new clusters may well hold the same. */
 enum same_cluster sync_same_cluster(void *data, const char *owner)
 {
     struct sync *s = data;
-    struct plan_world w = { s, world_want, world_actual, world_children, ignore_conflict, true, s->pods, s->mark };
+    struct plan_world w = { s,      world_want_manifests, world_actual, world_children, ignore_conflict, true, s->pods,
+                            s->mark };
     struct VEC(const char *) paths = { 0 };
     struct plan plan;
 
@@ -439,10 +454,12 @@ static bool record_progress(struct sync *s)
 {
     enum registry_progress progress = MAX(s->planned, writer_progress(s->writer));
     enum registry_pods pods = s->planned_pods ? REGISTRY_PODS_COMPLETE : writer_pods(s->writer);
+    bool catching_up = writer_is_catching_up(s->writer) && s->planned == REGISTRY_INCOMPLETE;
 
-    if (s->plan.ops.len > 0 || (progress == writer_progress(s->writer) && pods == writer_pods(s->writer)))
+    if (s->plan.ops.len > 0 || (progress == writer_progress(s->writer) && pods == writer_pods(s->writer) &&
+                                catching_up == writer_is_catching_up(s->writer)))
         return false;
-    writer_record(s->writer, progress, pods);
+    writer_record(s->writer, progress, pods, catching_up);
     return true;
 }
 
@@ -461,8 +478,10 @@ void sync_step(struct sync *s)
     dubbo_sync_wake(s->dubbo);
     if (s->manifests && writer_owner(s->writer))
         writer_look(s->writer); /* they may have become the same: see sync_same_cluster */
-    if (s->closing || s->confirming || s->in_flight || s->making_trees || !s->fresh || !writer_active(s->writer) ||
-        writer_is_recording(s->writer))
+    if (!s->closing)
+        sync_assume_cluster(s);
+    if (s->closing || (sync_kube_is_paused(s) && !s->registered.ns) || s->in_flight || s->making_trees || !s->fresh ||
+        !writer_active(s->writer) || writer_is_recording(s->writer))
         return;
     if (now < s->not_before_ms) {
         sync_wake_in(s, s->not_before_ms - now);
@@ -479,7 +498,7 @@ void sync_step(struct sync *s)
         recheck_sent(s, now);
         s->stats.skipped_objects -= desired_retry(&s->desired, now);
         plan_next(s);
-        more = !s->plan_has_all;
+        more = !s->plan_has_all && !sync_kube_is_paused(s);
         if (s->plan.ops.len == 0)
             plan_drop(s);
         if (record_progress(s))
@@ -509,6 +528,7 @@ void sync_on_writer(void *data, bool active)
     s->lag.caught_up = s->plan_has_all = false;
     s->planned = REGISTRY_INCOMPLETE;
     s->planned_pods = false;
+    registered_on_writer(s, active);
     if (active) {
         log_info("sync", "elected leader of quoll sync: this instance writes %s (sync election %llu)", s->base,
                  (unsigned long long)writer_epoch(s->writer));

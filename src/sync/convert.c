@@ -80,7 +80,8 @@ static void select_kvs(struct jread *r, const json_t *meta, const char *key, con
     const char *k;
     json_object_foreach(map, k, v)
     {
-        if ((key_selected(k, prefixes, count) || strcmp(k, SVC_GRPC_CONFIG_ANNOTATION) == 0) && json_is_string(v))
+        if ((key_selected(k, prefixes, count) || strcmp(k, SVC_GRPC_CONFIG_ANNOTATION) == 0) && json_is_string(v) &&
+            strcmp(k, CONVERT_DELETING_MARK) != 0)
             kvs_add(ret, k, json_string_value(v));
     }
 }
@@ -94,6 +95,14 @@ static enum svc_proto port_proto(struct jread *r, const json_t *o, const char *a
 }
 
 /* ---- Service ---- */
+
+/* select_kvs drops a user's key of this name, and quotes inside values are escaped. */
+bool convert_is_deleting(struct buf service)
+{
+    static const char mark[] = "\"" CONVERT_DELETING_MARK "\":\"true\"";
+
+    return service.n > 0 && memmem(service.p, service.n, mark, strlen(mark));
+}
 
 static void add_cluster_ip(struct jread *r, struct svc *s, const char *text, const char *field)
 {
@@ -259,6 +268,8 @@ int convert_service(const json_t *obj, const char *ns, const char *name, const s
     s->publish_not_ready = jread_bool(&r, spec, "spec.", "publishNotReadyAddresses", false);
     select_kvs(&r, meta, "labels", opt->label_prefixes, opt->label_prefix_count, &s->labels);
     select_kvs(&r, meta, "annotations", opt->annotation_prefixes, opt->annotation_prefix_count, &s->annotations);
+    if (json_is_string(json_object_get(meta, "deletionTimestamp")))
+        kvs_add(&s->annotations, CONVERT_DELETING_MARK, "true");
 
     int rc = r.rc;
     char *text = rc == 0 ? svc_encode(s) : NULL;
@@ -346,19 +357,40 @@ static void convert_slice_endpoints(struct jread *r, const json_t *obj, struct s
     }
 }
 
+/* A CNAME has one target, so only the first address is kept. As in CoreDNS, the default label is that with dashes. */
+static void convert_slice_fqdn(struct jread *r, const json_t *o, struct slice *s)
+{
+    const char *at = "endpoints[].", *hostname = jread_str(r, o, at, "hostname", "");
+    const char *address = json_string_value(json_array_get(jread_array(r, o, at, "addresses"), 0));
+
+    if (!address || !jread_bool(r, jread_object(r, o, at, "conditions"), at, "ready", true))
+        return;
+    char *name = x_strndup(address, strlen(address) - str_has_suffix(address, "."));
+    char *label = x_strdup(hostname[0] ? hostname : name);
+    for (char *dot = label; (dot = strchr(dot, '.'));)
+        *dot = '-';
+    kvs_add(&s->fqdns, label, name);
+    free(label);
+    free(name);
+}
+
 static void convert_slice_fields(struct jread *r, const json_t *obj, const json_t *meta, struct slice *s)
 {
     const char *type = jread_str(r, obj, "", "addressType", "");
     json_t *annotations = jread_object(r, meta, "metadata.", "annotations");
+    const json_t *fqdns = strcmp(type, "FQDN") == 0 ? jread_array(r, obj, "", "endpoints") : NULL;
 
     free(s->managed_by);
     s->managed_by = x_strdup(SYNC_MANAGED_BY);
     if (strcmp(type, "IPv6") == 0)
         s->family = 6;
-    else if (strcmp(type, "IPv4") != 0)
+    else if (strcmp(type, "IPv4") != 0 && strcmp(type, "FQDN") != 0)
         jread_fail(r, "addressType: must be IPv4, IPv6 or FQDN");
     convert_slice_ports(r, obj, s);
-    convert_slice_endpoints(r, obj, s);
+    if (!fqdns)
+        convert_slice_endpoints(r, obj, s);
+    for (size_t i = 0; i < json_array_size(fqdns); i++)
+        convert_slice_fqdn(r, jread_object_at(r, fqdns, i, "", "endpoints"), s);
     s->trigger_time_ms = convert_time(jread_str(r, annotations, "metadata.annotations.", TRIGGER_TIME_ANNOTATION, ""));
 }
 
@@ -368,7 +400,7 @@ int convert_slice(const json_t *obj, const char *name, char **ret, char **ret_se
     json_t *meta = jread_object(&r, obj, "", "metadata"), *labels = jread_object(&r, meta, "metadata.", "labels");
     const char *service = jread_str(&r, labels, "metadata.labels.", CONVERT_SERVICE_LABEL, "");
 
-    if (r.rc == 0 && (!service[0] || strcmp(jread_str(&r, obj, "", "addressType", ""), "FQDN") == 0))
+    if (r.rc == 0 && !service[0])
         return RC_UNSUPPORTED;
     if (!name_is_object(name, strlen(name)))
         jread_fail(&r, "metadata.name: must be a DNS name");

@@ -6,10 +6,12 @@
 
 #include <jansson.h>
 
+#include "base/bytes.h"
 #include "base/failure.h"
 
 #define SYNC_MANAGED_BY       "quoll-sync"
 #define CONVERT_SERVICE_LABEL "kubernetes.io/service-name" /* of a slice: whose it is */
+#define CONVERT_DELETING_MARK "quoll.dev/deleting" /* annotation of a stored Service that has a deletionTimestamp */
 
 /* Keys to keep, by prefix. NULL with count 0 keeps none; {"" } keeps all. */
 struct convert_options {
@@ -22,9 +24,9 @@ struct convert_options {
 /* Owned canonical JSON in *ret. RC_MALFORMED: err (may be NULL) names the field. */
 int convert_service(const json_t *obj, const char *ns, const char *name, const struct convert_options *opt, char **ret,
                     struct failure *err);
+bool convert_is_deleting(struct buf service); /* as convert_service has written it */
 /* As above; *ret_service is the owned name of the Service that the slice belongs to, set with
- * RC_MALFORMED too. RC_UNSUPPORTED (err is left alone): a slice that is not stored, being of type
- * FQDN or of no Service. */
+ * RC_MALFORMED too. RC_UNSUPPORTED (err is left alone): a slice of no Service, which is not stored. */
 int convert_slice(const json_t *obj, const char *name, char **ret, char **ret_service, struct failure *err);
 /* As convert_service. RC_UNSUPPORTED (err is left alone): a Pod that has no address (yet), or has
  * ended. */

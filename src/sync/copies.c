@@ -9,10 +9,10 @@ struct copier {
     struct desired *d;
     const char *parent; /* ".curator/web.shop" */
     int64_t now_ms;
-    struct strmap known; /* name of an instance -> its struct quoll_cache_node, &copy_pending or &copy_wanted */
+    struct strmap known; /* name of an instance -> its struct quoll_cache_node, or one of these marks */
 };
 static char copy_pending; /* it has a state, so a write may be in flight that the cache does not show */
-static char copy_wanted;
+static char copy_wanted, copy_touched;
 
 static void note_stored_copy(const struct quoll_cache_node *node, void *data)
 {
@@ -25,7 +25,8 @@ static void copy_instance(void *data, const char *name, char *json)
 {
     struct copier *c = data;
     const void *known = strmap_set_s(&c->known, name, &copy_wanted);
-    const struct quoll_cache_node *stored = known == &copy_pending || known == &copy_wanted ? NULL : known;
+    const struct quoll_cache_node *stored =
+        known == &copy_pending || known == &copy_wanted || known == &copy_touched ? NULL : known;
 
     if (stored && cached_data_is(buf_of(stored->data, stored->data_len), json)) {
         free(json);
@@ -88,27 +89,60 @@ void copies_close(struct path_state *service)
     service->table = NULL;
 }
 
-/* owner NULL: nothing is wanted at this path. */
-static void copy_owner(struct desired *d, const struct copy_rules *r, const char *path, struct path_state *owner,
-                       int64_t now_ms)
+static void note_sample(void *data, const char *name, char *json)
+{
+    *(uint64_t *)data = hash_bytes(json, strlen(json));
+    free(json);
+}
+
+static void note_touched_copy(void *data, const char *name, char *json)
+{
+    strmap_set_s(&((struct copier *)data)->known, name, &copy_touched);
+    free(json);
+}
+
+static const struct copy_name no_name;
+
+/* owner NULL: nothing is wanted at this path. A Service may have an instance for every node. If its sample equals that
+ * of `last`, only the addresses of changed Nodes are compared. Returns the sample, or 0. */
+static uint64_t copy_owner(struct desired *d, const struct copy_rules *r, const char *path, struct path_state *owner,
+                           const struct copy_name *last, int64_t now_ms)
 {
     struct copier c = { .d = d, .parent = path, .now_ms = now_ms };
+    const char *name = strchr(path, '/') + 1, *service = owner ? owner->path : "";
+    const struct svc_entry *e = owner ? copies_open(owner) : NULL;
+    struct format_options options = instance_options_get(&d->instance_options, service);
+    struct format_route route = outside_route(&d->outside, service);
+    uint64_t sample = 0;
 
+    route.nodes = NODES_SAMPLE;
+    if (e && route.address.kind == ADDRESS_NODE_PORT && !e->svc->external_local)
+        format_instances(r->format, r->mark, name, e, route, options, note_sample, &sample);
+    bool partial = sample && sample == last->sample && d->outside.touches - last->touches <= OUTSIDE_TOUCHED_MAX;
     desired_copy(d, path, owner ? x_strdup(r->mark) : NULL, now_ms);
-    r->each_stored(r->data, path, note_stored_copy, &c);
     const struct path_state *copy = desired_get(d, path);
-    if (copy) {
+    if (partial) {
+        LIST_EACH(it, &copy->slices) /* without data, it may be one that another client has changed */
+        partial &= CONTAINER_OF(it, struct path_state, sibling)->data != NULL;
+    }
+    route.nodes = NODES_TOUCHED;
+    route.since = partial ? last->touches : 0;
+    if (partial)
+        format_instances(r->format, r->mark, name, e, route, options, note_touched_copy, &c);
+    else
+        r->each_stored(r->data, path, note_stored_copy, &c);
+    if (copy && !partial) {
         LIST_EACH(it, &copy->slices)
         strmap_set_s(&c.known, strrchr(CONTAINER_OF(it, struct path_state, sibling)->path, '/') + 1, &copy_pending);
     }
+    route.nodes = partial ? NODES_CHANGED : NODES_ALL;
     if (owner) {
-        format_instances(r->format, r->mark, strchr(path, '/') + 1, copies_open(owner),
-                         outside_route(&d->outside, owner->path),
-                         instance_options_get(&d->instance_options, owner->path), copy_instance, &c);
+        format_instances(r->format, r->mark, name, e, route, options, copy_instance, &c);
         copies_close(owner);
     }
     drop_unwanted_copies(&c);
     strmap_done(&c.known, NULL);
+    return sample;
 }
 
 /* ---- whose a name is ---- */
@@ -182,7 +216,7 @@ void copies_update(struct desired *d, const struct copy_rules *r, const char *pa
 
     if (!name || name->claims.len == 0) {
         copy_name_free(strmap_del_s(&d->names, path));
-        copy_owner(d, r, path, NULL, now_ms);
+        (void)copy_owner(d, r, path, NULL, &no_name, now_ms);
         return;
     }
     /* Nothing is removed either while Services may be missing: the instances of two owners would be mixed. */
@@ -190,11 +224,16 @@ void copies_update(struct desired *d, const struct copy_rules *r, const char *pa
         choose_owner(d, r, path, name);
     struct path_state *owner =
         name->owner && strmap_get_s(&name->claims, name->owner) ? desired_get(d, name->owner) : NULL;
+    uint64_t sample = 0;
     if (strmap_get_s(&d->reserved, path))
-        copy_owner(d, r, path, NULL, now_ms);
+        (void)copy_owner(d, r, path, NULL, &no_name, now_ms);
     else if (owner && !owner->hold && !outside_is_unclear(&d->outside, owner->path) &&
              !instance_options_unclear(&d->instance_options, owner->path))
-        copy_owner(d, r, path, owner, now_ms);
+        sample = copy_owner(d, r, path, owner, name, now_ms);
+    /* A removal that the plan may hold back has to be found again. */
+    name->sample =
+        sample && all_known && !desired_service_unclear(d, owner->path) && !strmap_get_s(&d->frozen, path) ? sample : 0;
+    name->touches = d->outside.touches;
 }
 
 struct path_state *copies_claim(struct desired *d, const struct copy_rules *r, const char *service)

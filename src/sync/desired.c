@@ -144,7 +144,8 @@ void desired_mark_slices(struct desired *d, const struct path_state *st)
 
 void desired_mark_all(struct desired *d)
 {
-    while (!list_empty(&d->dirty)) { /* the newest goes to the front */
+    d->outside.touches += OUTSIDE_TOUCHED_MAX + 1; /* so that every instance is compared */
+    while (!list_empty(&d->dirty)) {               /* the newest goes to the front */
         struct list *change = d->dirty.next;
 
         list_remove(change);

@@ -50,8 +50,9 @@ struct path_state {
 
 /* A name in the tree of another format, and the Services that the template gives it to (copies.h). */
 struct copy_name {
-    struct strmap claims; /* by "shop/web" */
-    char *owner;          /* NULL: not decided yet */
+    struct strmap claims;     /* by "shop/web" */
+    char *owner;              /* NULL: not decided yet */
+    uint64_t sample, touches; /* at the last copies_update; see copy_owner. sample 0: compare every instance */
 };
 void copy_name_free(void *name); /* NULL is fine */
 

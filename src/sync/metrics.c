@@ -31,6 +31,12 @@ void sync_metrics(const struct sync *sync, const struct kube_source *source, str
     refused_metrics(sync, w);
     prom_gauge(w, "quoll_sync_name_collisions",
                "Services omitted from a --format because another Service has their name.", s.name_collisions);
+    prom_gauge(w, "quoll_sync_registered_services", "Services of --registrations that the registry should hold.",
+               s.registered_services);
+    prom_gauge(w, "quoll_sync_registration_conflicts", "Registered names that are ignored because a Service has them.",
+               s.registration_conflicts);
+    prom_gauge(w, "quoll_sync_registrations_lost", "1 while the znodes of --registrations cannot be read.",
+               s.registrations_lost);
     prom_gauge(w, "quoll_sync_last_lag_seconds",
                "Seconds from the arrival of the latest change to its commit in ZooKeeper.",
                (double)s.last_lag_ms / 1000);
@@ -42,6 +48,9 @@ void sync_metrics(const struct sync *sync, const struct kube_source *source, str
     prom_counter(w, "quoll_kube_errors_total", "Failed requests and malformed objects.", k.errors);
     prom_gauge(w, "quoll_kube_unreadable", "Manifest files, documents and objects that are currently unreadable.",
                k.unreadable);
+    prom_gauge(w, "quoll_kube_namespace_unreadable_seconds",
+               "Longest time for which a namespace of --namespace has been unreadable; 0 if all are readable.",
+               (double)k.unreadable_ms / 1000);
     prom_gauge(w, "quoll_kube_removals_deferred", "1 while removals wait because manifests keep being added.",
                k.filling);
     prom_counter(w, "quoll_kube_relists_gone_total", "List requests repeated after 410 Gone.", k.relists_gone);

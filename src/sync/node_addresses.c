@@ -89,10 +89,13 @@ static bool update_slices(struct desired *d, const char *path, const char *key, 
         return false;
     LIST_EACH(it, &service->slices)
     {
-        const struct path_state *slice = CONTAINER_OF(it, struct path_state, sibling);
+        struct path_state *slice = CONTAINER_OF(it, struct path_state, sibling);
 
-        if (slice->data && (!key || may_name(slice->data, key, names)))
-            changed |= update_slice(d, slice, now_ms);
+        if (!slice->data || (key && !may_name(slice->data, key, names)))
+            continue;
+        changed |= update_slice(d, slice, now_ms);
+        if (names == &d->outside.changed_nodes)
+            desired_mark(d, slice); /* its instances follow the node even if it is too large for addresses */
     }
     return changed;
 }
@@ -136,13 +139,15 @@ static void update_for_nodes(struct desired *d, int64_t now_ms)
     STRMAP_EACH(slot, &o->node_port_services)
     {
         (void)update_slices(d, slot->key, NODE_KEY, &o->changed_nodes, now_ms);
+        if (slot->value == &policy_cluster_mark && o->has_formats &&
+            outside_route(o, slot->key).address.kind == ADDRESS_NODE_PORT)
+            desired_mark(d, desired_need(d, slot->key)); /* it has an instance for every node */
     }
     STRMAP_EACH(slot, &o->host_port_services)
     {
         (void)update_slices(d, slot->key, NODE_KEY, &o->changed_nodes, now_ms);
     }
     strmap_done(&o->changed_nodes, NULL);
-    o->changed_nodes = (struct strmap){ 0 };
 }
 
 static void update_for_pods(struct desired *d, int64_t now_ms)

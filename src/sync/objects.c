@@ -33,24 +33,12 @@ static bool note_format_annotations(struct sync *s, const char *ns, const char *
     return valid;
 }
 
-static void mark_node_port_services(struct sync *s)
-{
-    const struct outside *o = &s->desired.outside;
-
-    STRMAP_EACH(slot, &o->services)
-    {
-        if (outside_route(o, slot->key).address.kind == ADDRESS_NODE_PORT)
-            desired_mark(&s->desired, desired_need(&s->desired, slot->key));
-    }
-    sync_touch(s);
-}
-
 static void note_kube_node(struct sync *s, const char *name, const json_t *object)
 {
     struct outside *o = &s->desired.outside;
 
     if (outside_put_node(o, name, object) && o->nodes_listed)
-        mark_node_port_services(s);
+        sync_touch(s);
     if (o->told_internal || !outside_node_lacks_external(o, name))
         return;
     o->told_internal = true;
@@ -83,7 +71,6 @@ static void note_nodes_listed(struct sync *s)
     outside_choose_nodes(o);
     if (s->fresh)
         sync_compare_all(s); /* stored addresses of Nodes that are gone can be removed now */
-    mark_node_port_services(s);
 }
 
 static enum kube_nodes wants_nodes(void *data)
@@ -105,6 +92,19 @@ static struct path_state *service_state(struct sync *s, const struct kube_object
     return st;
 }
 
+/* Remembers a deletion, in case this instance has to remove the stored Service without access to its namespace.
+ * Only the first report counts: by the time of another, the leader may have stored a successor. */
+static void note_deletion(struct sync *s, const char *ns, const char *name, bool deleted)
+{
+    char *path = x_asprintf("%s/%s/%s", s->base, ns, name);
+    const char *service = path + strlen(s->base) + 1;
+    const struct path_state *st = desired_get(&s->desired, service);
+
+    if (!deleted || !st || !st->data || !convert_is_deleting(buf_str(st->data)))
+        scope_note_deleted(&s->desired.scope, service, deleted && quoll_cache_get(s->trees[0].cache, path));
+    free(path);
+}
+
 static void on_upsert_service(struct sync *s, const struct kube_object *obj)
 {
     char *json = NULL;
@@ -115,6 +115,7 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
         rc = failure_set(&why, RC_TOOBIG, "%zu bytes exceed the size limit of a znode", strlen(json));
         free(json);
     }
+    note_deletion(s, obj->ns, obj->name, rc == 0 && convert_is_deleting(buf_str(json)));
     if (rc == 0) {
         const struct path_state *before = service_state(s, obj);
         bool known = before && before->data;
@@ -158,9 +159,8 @@ static void on_upsert_slice(struct sync *s, const struct kube_object *obj)
         if (node_addresses_put_slice(&s->desired, obj->ns, obj->name, service, json, clock_mono_ms()))
             sync_touch(s);
         note_slice_name(s, obj, service);
-    } else if (rc == RC_UNSUPPORTED) { /* FQDN, or of no Service any more */
-        log_info("sync", "EndpointSlice not stored: %s/%s has addressType FQDN or no label " CONVERT_SERVICE_LABEL,
-                 obj->ns, obj->name);
+    } else if (rc == RC_UNSUPPORTED) { /* of no Service any more */
+        log_info("sync", "EndpointSlice not stored: %s/%s has no label " CONVERT_SERVICE_LABEL, obj->ns, obj->name);
         s->stats.skipped_objects++;
         if (desired_slice(&s->desired, obj->ns, obj->name, NULL, NULL, clock_mono_ms()))
             sync_touch(s);
@@ -241,7 +241,18 @@ static void upsert_object(struct sync *s, const struct kube_object *obj)
         note_service_age(s, obj);
 }
 
-static void on_delete(void *data, enum kube_kind kind, const char *ns, const char *name);
+static void withdraw_object(struct sync *s, enum kube_kind kind, const char *ns, const char *name);
+
+static void identify_cluster(struct sync *s, const char *id)
+{
+    writer_identify(s->writer, id);
+    if (!s->assumed)
+        return;
+    s->assumed = false;
+    writer_suspend_adoption(s->writer, false);
+    sync_update_candidacy(s);
+    sync_touch(s);
+}
 
 static void on_upsert(void *data, const struct kube_object *obj)
 {
@@ -254,19 +265,21 @@ static void on_upsert(void *data, const struct kube_object *obj)
     }
     if (obj->kind == KUBE_NAMESPACE && !s->manifests && obj->uid[0] && strcmp(obj->name, "kube-system") == 0) {
         s->by_server_id = false;
-        writer_identify(s->writer, obj->uid);
+        identify_cluster(s, obj->uid);
     }
-    if (!scope_includes(&s->desired.scope, obj)) {
-        on_delete(s, obj->kind, obj->ns, obj->name); /* its labels may have changed */
+    bool included = scope_includes(&s->desired.scope, obj);
+    if (obj->kind == KUBE_SERVICE)
+        registered_note_kube(s, obj->ns, obj->name, obj->json ? obj->json : json_null(), included);
+    if (!included) {
+        withdraw_object(s, obj->kind, obj->ns, obj->name); /* its labels may have changed */
         return;
     }
     upsert_object(s, obj);
     skipped_note(&s->skipped, obj->kind, obj->ns, obj->name, s->stats.skipped_objects != skipped);
 }
 
-static void on_delete(void *data, enum kube_kind kind, const char *ns, const char *name)
+static void withdraw_object(struct sync *s, enum kube_kind kind, const char *ns, const char *name)
 {
-    struct sync *s = data;
     int64_t now = clock_mono_ms();
 
     if (kind == KUBE_NODE) {
@@ -288,6 +301,17 @@ static void on_delete(void *data, enum kube_kind kind, const char *ns, const cha
         changed |= node_addresses_put_service(&s->desired, ns, name, NULL, now);
     if (changed)
         sync_touch(s);
+}
+
+static void on_delete(void *data, enum kube_kind kind, const char *ns, const char *name)
+{
+    struct sync *s = data;
+
+    if (kind == KUBE_SERVICE && !scope_is_unlisted(&s->desired.scope, kind, buf_str(ns))) /* see on_forget */
+        note_deletion(s, ns, name, true);
+    if (kind == KUBE_SERVICE)
+        registered_note_kube(s, ns, name, NULL, false);
+    withdraw_object(s, kind, ns, name);
 }
 
 /* Services, slices and namespaces depend on each other. Pods are counted apart: without the right
@@ -340,7 +364,7 @@ static void on_kind_synced(void *data, enum kube_kind kind)
     struct sync *s = data;
     bool services = services_synced(s), pods = pods_synced(s);
 
-    if (kind == KUBE_NAMESPACE && !s->kind_synced[kind] && !writer_identified(s->writer))
+    if (kind == KUBE_NAMESPACE && !s->kind_synced[kind] && (s->assumed || !writer_identified(s->writer)))
         sync_problem(s, "cannot identify the cluster: the API server lists no Namespace kube-system");
     if (kind == KUBE_NODE)
         note_nodes_listed(s);
@@ -381,13 +405,13 @@ static void on_listing(void *data, enum kube_kind kind, const char *ns, enum kub
             "cluster identified by its API server's address and CA as %s: access to the Namespace kube-system is forbidden",
             s->server_id);
         s->by_server_id = true;
-        writer_identify(s->writer, s->server_id);
+        identify_cluster(s, s->server_id);
         return;
     }
     scope_note(&s->desired.scope, kind, ns, state);
     if (kind == KUBE_SERVICE && state == KUBE_LISTED && name_is_label(ns, strlen(ns)))
         (void)desired_namespace(&s->desired, ns, true, clock_mono_ms()); /* its object is not delivered */
-    if (state == KUBE_LISTED && s->fresh)
+    if ((state == KUBE_LISTED || (state == KUBE_FORBIDDEN && s->desired.scope.deleted.len > 0)) && s->fresh)
         sync_compare_all(s);
     if (state != KUBE_PENDING && !writer_active(s->writer))
         writer_look(s->writer); /* it may be known now whose registry this is */
@@ -400,6 +424,43 @@ static void on_server(void *data, const char *url, struct buf ca)
 
     free(s->server_id);
     s->server_id = identity_of_server(url, ca);
+    if (s->registered.ns)
+        writer_record_server(s->writer, s->server_id);
+}
+
+bool sync_kube_is_paused(const struct sync *s)
+{
+    return s->confirming || s->assumed;
+}
+
+/* An instance that starts while its API server is down cannot identify its cluster. If the last leader had the same
+ * server, it takes the registry's ID, which is enough to write registrations. */
+void sync_assume_cluster(struct sync *s)
+{
+    if (!s->registered.ns || !s->server_id || !s->stats.source_lost || !s->fresh || writer_identified(s->writer))
+        return;
+    char *path = tree_absolute(&s->trees[0], REGISTRY_LEADER);
+    const struct quoll_cache_node *base = quoll_cache_get(s->trees[0].cache, s->base);
+    const struct quoll_cache_node *leader = quoll_cache_get(s->trees[0].cache, path);
+    char *owner = base ? identity_cluster(base->data, base->data_len) : NULL;
+
+    s->assumed = owner && leader && writer_had_server(buf_of(leader->data, leader->data_len), s->server_id);
+    if (s->assumed) {
+        writer_suspend_adoption(s->writer, true);
+        writer_identify(s->writer, owner);
+    }
+    free(owner);
+    free(path);
+}
+
+/* An instance that can still write registrations leads if no other one can read Kubernetes. */
+void sync_update_candidacy(struct sync *s)
+{
+    bool lost = s->stats.source_lost, has_registrations = s->registered.ns && !s->registered.lost;
+
+    writer_set_source(s->writer, lost && !has_registrations              ? WRITER_SOURCE_LOST
+                                 : lost || s->no_manifests || s->assumed ? WRITER_SOURCE_PARTIAL
+                                                                         : WRITER_SOURCE_READABLE);
 }
 
 static void on_source_unreadable(void *data, bool unreadable)
@@ -418,19 +479,19 @@ static void on_source_lost(void *data, bool lost)
 
     if (s->source)
         kube_source_stats(s->source, &source);
-    if (lost && source.no_files) {
-        writer_set_source(s->writer, WRITER_SOURCE_EMPTY);
-        return;
-    }
-    if (lost)
-        sync_problem(s, "source lost: this instance does not update %s until it can read %s again", s->base,
+    s->no_manifests = lost && source.no_files;
+    s->stats.source_lost = lost && !source.no_files;
+    if (s->stats.source_lost)
+        sync_problem(s, "source lost: this instance %s %s until it can read %s again",
+                     s->registered.ns ? "writes only registrations to" : "does not update", s->base,
                      s->manifests       ? "its manifests"
                      : s->registrations ? "the znodes of --from"
                                         : "from the API server");
-    else
+    else if (!lost)
         log_info("sync", "source readable again");
-    s->stats.source_lost = lost;
-    writer_set_source(s->writer, lost ? WRITER_SOURCE_LOST : WRITER_SOURCE_READABLE);
+    sync_update_candidacy(s);
+    if (s->registered.ns)
+        sync_touch(s);
 }
 
 static void on_source_forget(void *data, enum kube_kind kind, const char *ns)

@@ -256,6 +256,9 @@ bool outside_put_node(struct outside *o, const char *name, const json_t *object)
         now = (struct outside_node){ .down = true };
     if (object ? before && memcmp(before, &now, sizeof(now)) == 0 : !before) /* it has only bytes, so no padding */
         return false;
+    const struct ip touched[] = { now.v4, now.v6, before ? before->v4 : now.v4, before ? before->v6 : now.v6 };
+    for (size_t i = 0; i < ARRAY_LEN(touched); i++)
+        o->touched[o->touches++ % OUTSIDE_TOUCHED_MAX] = touched[i];
     free(object ? strmap_set_s(&o->nodes, name, x_memdup(&now, sizeof(now))) : strmap_del_s(&o->nodes, name));
     (void)strmap_set_s(&o->changed_nodes, name, o);
     return true;
@@ -400,6 +403,16 @@ static void add_node_target(struct node_choice *c, const char *name, const struc
     VEC_PUSH(c->list, t);
 }
 
+/* Adds the entry nodes that have this address, or with entries NULL the address itself. */
+static void add_touched_targets(struct node_choice *c, const struct entry_nodes *entries, struct ip ip)
+{
+    if (!entries)
+        add_node_target(c, "", &(struct outside_node){ ip, ip });
+    for (size_t i = 0; entries && ip.family == c->family && i < entries->len; i++)
+        if (ip_eq(ip.family == 6 ? &entries->items[i].node.v6 : &entries->items[i].node.v4, &ip))
+            add_node_target(c, entries->items[i].name, &entries->items[i].node);
+}
+
 static void add_node_targets(struct outside_target_list *list, struct format_route route, const struct svc *s,
                              const struct selection *serving)
 {
@@ -417,8 +430,15 @@ static void add_node_targets(struct outside_target_list *list, struct format_rou
         return;
     }
     const struct entry_nodes *entries = family == 6 ? &o->entry_v6 : &o->entry_v4;
-    for (size_t i = 0; i < entries->len && (route.nodes_max == 0 || i < route.nodes_max); i++)
+    for (size_t i = 0; route.nodes == NODES_ALL && i < entries->len && (!route.nodes_max || i < route.nodes_max); i++)
         add_node_target(&choice, entries->items[i].name, &entries->items[i].node);
+    if (route.nodes == NODES_SAMPLE && entries->len > 0) {
+        add_node_target(&choice, "", &entries->items[0].node);
+        (void)snprintf(list->items[0].address, sizeof(list->items[0].address), "v%u-rank%u", family, choice.rank);
+    }
+    for (uint64_t at = route.since; route.nodes >= NODES_TOUCHED && at < o->touches; at++)
+        add_touched_targets(&choice, route.nodes == NODES_CHANGED ? entries : NULL,
+                            o->touched[at % OUTSIDE_TOUCHED_MAX]);
 }
 
 static void add_balancer_targets(struct outside_target_list *list, const struct address_choice *c, const struct svc *s)

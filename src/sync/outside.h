@@ -11,7 +11,11 @@
  * order depends on their names alone, so the first ones are a stable subset. */
 struct entry_nodes VEC(struct entry_node);
 
+#define OUTSIDE_TOUCHED_MAX 256
+
 struct outside {
+    struct ip touched[OUTSIDE_TOUCHED_MAX]; /* a ring with the old and new addresses of the last changed Nodes */
+    uint64_t touches;
     struct entry_nodes entry_v4, entry_v6;
     struct strmap services;           /* "shop/web" -> struct outside_service; only those that have the annotation */
     struct strmap nodes;              /* name -> struct outside_node */

@@ -6,6 +6,7 @@
 void scope_done(struct scope *sc)
 {
     strmap_done(&sc->namespaces, NULL);
+    strmap_done(&sc->deleted, NULL);
     label_selector_free(sc->selector);
     for (int k = 0; k < KUBE_KIND_COUNT; k++)
         strmap_done(&sc->listings[k], free);
@@ -27,6 +28,20 @@ void scope_note(struct scope *sc, enum kube_kind kind, const char *ns, enum kube
     free(strmap_set_s(&sc->listings[kind], ns, x_memdup(&state, sizeof(state))));
 }
 
+void scope_note_deleted(struct scope *sc, const char *service, bool deleted)
+{
+    (void)(deleted ? strmap_set_s(&sc->deleted, service, sc) : strmap_del_s(&sc->deleted, service));
+}
+
+bool scope_is_gone(const struct scope *sc, const char *path)
+{
+    size_t n = strcspn(path, "/");
+    const enum kube_listing *state = strmap_get(&sc->listings[KUBE_SERVICE], buf_of(path, n));
+
+    return state && *state == KUBE_FORBIDDEN && path[n] &&
+           strmap_get(&sc->deleted, buf_of(path, n + 1 + strcspn(path + n + 1, "/")));
+}
+
 bool scope_is_unlisted(const struct scope *sc, enum kube_kind kind, struct buf ns)
 {
     const enum kube_listing *state = strmap_get(&sc->listings[kind], ns);
@@ -43,6 +58,8 @@ bool scope_is_unknown(const struct scope *sc, const char *path)
 
     start += *start == '/';
     struct buf ns = buf_of(start, strcspn(start, "/"));
+    if (scope_is_gone(sc, path))
+        return false;
     if (pods)
         return scope_is_unlisted(sc, KUBE_POD, ns);
     return scope_is_unlisted(sc, KUBE_SERVICE, ns) || scope_is_unlisted(sc, KUBE_ENDPOINT_SLICE, ns);

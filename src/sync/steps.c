@@ -86,6 +86,8 @@ static void step_take_group(struct sync *s, struct step_choice *c, struct path_s
         st = st->parent->parent ? st->parent : st;
         if (t->names)
             generate_instances(t, st->path);
+        else if (registered_covers(s, st->path))
+            registered_mark_service(s, st);
         LIST_EACH(it, &st->slices)
         step_take_path(c, CONTAINER_OF(it, struct path_state, sibling));
     }
@@ -97,19 +99,38 @@ static void step_take_group(struct sync *s, struct step_choice *c, struct path_s
     }
 }
 
+static void step_take(struct sync *s, struct step_choice *c, struct path_state *st)
+{
+    if (list_empty(&st->sent))
+        step_take_group(s, c, st);
+    else
+        step_take_path(c, st);
+}
+
 static void step_take_from(struct sync *s, struct step_choice *c, struct list *queue, size_t paths)
 {
     size_t limit = c->paths->len + paths;
     int64_t until_ms = clock_mono_ms() + STEP_MS;
 
-    while (!list_empty(queue) && c->paths->len < limit && clock_mono_ms() < until_ms) {
-        struct path_state *st = CONTAINER_OF(queue->next, struct path_state, dirty);
+    while (!list_empty(queue) && c->paths->len < limit && clock_mono_ms() < until_ms)
+        step_take(s, c, CONTAINER_OF(queue->next, struct path_state, dirty));
+}
 
-        if (list_empty(&st->sent))
-            step_take_group(s, c, st);
-        else
-            step_take_path(c, st);
+/* The paths of other namespaces stay in the queue. */
+static void step_take_registered(struct sync *s, struct step_choice *c, struct list *queue)
+{
+    struct list own;
+
+    list_init(&own);
+    LIST_EACH_SAFE(it, queue)
+    {
+        if (registered_covers(s, CONTAINER_OF(it, struct path_state, dirty)->path)) {
+            list_remove(it);
+            list_push_back(&own, it);
+        }
     }
+    while (!list_empty(&own))
+        step_take(s, c, CONTAINER_OF(own.next, struct path_state, dirty));
 }
 
 bool step_choose(struct sync *s, struct strs *ret_paths)
@@ -120,7 +141,14 @@ bool step_choose(struct sync *s, struct strs *ret_paths)
     list_init(&choice.unconfirmed);
     if (s->tree_count > 1)
         trees_freeze_unknown(s);
+    registered_begin_step(s);
     claim_names(s);
+    if (s->registered.ns && sync_kube_is_paused(s)) {
+        step_take_registered(s, &choice, &d->backlog);
+        step_take_registered(s, &choice, &d->dirty);
+        list_move(&d->dirty, &choice.unconfirmed);
+        return false;
+    }
     step_take_from(s, &choice, &d->dirty, STEP_PATHS);
     /* The next changes wait for every multi of this plan. While they keep coming, the backlog adds about one. */
     step_take_from(s, &choice, &d->backlog,

@@ -88,6 +88,7 @@ static void init_prefixes(struct sync *s, const struct sync_options *opt)
 static void sync_free(struct sync *s)
 {
     desired_done(&s->desired);
+    registered_done(&s->registered);
     strmap_done(&s->skipped, free);
     plan_done(&s->plan);
     for (size_t i = 0; s->label_prefixes[i]; i++)
@@ -120,6 +121,7 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     s->limits = (struct plan_limits){ BATCH_OPS_MAX, BATCH_BYTES_MAX };
     init_prefixes(s, opt);
     desired_init(&s->desired);
+    registered_init(s, opt->registrations_namespace);
     s->desired.outside.external_nodes = opt->external_nodes;
     s->desired.outside.has_formats = opt->format_count > 0;
     s->pods = s->desired.listing_pods = opt->pods;
@@ -220,11 +222,12 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->wanted_namespaces = s->desired.namespaces;
     ret->wanted_pods = s->desired.pods;
     ret->name_collisions = s->desired.claims - s->desired.names.len;
+    registered_stats(s, ret);
     ret->login_refused = s->protect && quoll_client_state(s->client) == QUOLL_STATE_AUTH_FAILED;
     ret->unprotectable = writer_unprotectable(s->writer);
     ret->protected =
         writer_is_closed(s->writer) && (!s->protect || !ret->active || s->swept) && s->unprotected_znodes == 0;
-    bool writing = ret->active && !s->confirming && !ret->source_lost && (!s->protect || s->swept) &&
+    bool writing = ret->active && !sync_kube_is_paused(s) && !ret->source_lost && (!s->protect || s->swept) &&
                    ret->kinds_synced && s->fresh && !trees_any_hidden(s) &&
                    writer_progress(s->writer) >= source_progress(s) &&
                    (writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE || !pods_complete(s));

@@ -11,6 +11,7 @@
 #include "dubbo/dubbo_sync.h"
 #include "lag.h"
 #include "plan.h"
+#include "registered.h"
 #include "registry/model.h"
 #include "sync/formats.h"
 #include "sync/sync.h"
@@ -52,7 +53,7 @@ struct sync {
     struct writer *writer;
     struct kube_handler handler;
     struct kube_source *source; /* NULL: the caller feeds the handler itself */
-    bool confirming;            /* the registry may be newer than `desired`, so nothing is written */
+    bool confirming;            /* the registry may be newer than `desired`, so none of that is written */
     const char *base;           /* <root>/<cluster> */
     char **label_prefixes, **annotation_prefixes;
     struct convert_options convert;
@@ -64,11 +65,15 @@ struct sync {
 
     char *server_id;   /* identity_of_server; NULL for manifests */
     bool by_server_id; /* it identifies the cluster, because kube-system may not be read */
+    bool assumed;      /* the cluster is identified only by the registry; see sync_assume_cluster */
+
+    struct registered registered;
 
     struct desired desired;
     bool kind_synced[KUBE_KIND_COUNT];
     bool gap[KUBE_KIND_COUNT]; /* objects of the kind may exist of which the source cannot tell */
     bool unreadable;           /* the gap is caused by manifests that cannot be read */
+    bool no_manifests;         /* their directory is empty */
     bool lacks_nodes;          /* has been logged */
     bool fresh;                /* all trees are, except hidden ones */
 
@@ -127,6 +132,9 @@ bool endpoints_synced(const struct sync *s);
 bool may_remove_services(const struct sync *s);
 bool may_remove_pods(const struct sync *s);
 enum registry_progress source_progress(const struct sync *s);
+bool sync_kube_is_paused(const struct sync *s); /* only registrations may be written */
+void sync_update_candidacy(struct sync *s);
+void sync_assume_cluster(struct sync *s);
 void on_source_problem(void *data, const char *text);
 struct kube_handler sync_source_handler(struct sync *s);
 

@@ -66,6 +66,7 @@ void mark_node(const struct quoll_cache_node *node, void *data)
 void sync_compare_all(struct sync *s)
 {
     s->plan_outdated = true;
+    s->registered.conditions = 0;
     sync_touch(s);
     if (!writer_active(s->writer))
         return; /* its election compares everything */
@@ -92,9 +93,10 @@ void mark_unwanted(const struct quoll_cache_node *node, void *data)
 static void freeze_service(const struct quoll_cache_node *node, void *data)
 {
     struct sync *s = data;
+    const char *service = node->path + strlen(s->base) + 1;
 
-    for (size_t i = 1; i < s->tree_count; i++) {
-        char *name = format_name(s->trees[i].names, node->path + strlen(s->base) + 1);
+    for (size_t i = 1; i < s->tree_count && !scope_is_gone(&s->desired.scope, service); i++) {
+        char *name = format_name(s->trees[i].names, service);
         char *path = x_asprintf("%s/%s", s->trees[i].name, name);
         strmap_set_s(&s->desired.frozen, path, s);
         free(path);
@@ -219,8 +221,12 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
     struct sync_tree *t = data;
     struct sync *s = t->s;
     char *path = tree_relative(t, node->path);
+    bool present = change != QUOLL_CACHE_REMOVED && node->data_len > 0;
 
     note_dubbo_instance(t, node);
+    /* Another leader's write replaces what this instance knew. Dubbo's znodes may be removed after the Service's. */
+    if (path && path[0] != '.' && (present || !scope_is_gone(&s->desired.scope, path)))
+        scope_note_deleted(&s->desired.scope, path, present && convert_is_deleting(buf_of(node->data, node->data_len)));
     if (!path || str_has_prefix(path, REGISTRY_LEADER))
         writer_look(s->writer); /* the root says which cluster all of this belongs to */
     if (path && is_written_path(t, path) && s->fresh && writer_active(s->writer))
@@ -304,7 +310,7 @@ static int tree_open(struct sync *s, enum format f, const char *name, char *path
 static struct dubbo_source source_for_dubbo(void *data)
 {
     const struct sync *s = data;
-    return (struct dubbo_source){ s->writer, endpoints_synced(s) && !s->confirming, may_remove_services(s) };
+    return (struct dubbo_source){ s->writer, endpoints_synced(s) && !sync_kube_is_paused(s), may_remove_services(s) };
 }
 
 static void on_dubbo_read(void *data)

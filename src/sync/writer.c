@@ -40,6 +40,7 @@ static void maybe_free(struct writer *w)
     free(w->alias);
     free(w->owner);
     free(w->mark);
+    free(w->server);
     free(w->instance);
     free(w->process);
     free(w->own);
@@ -195,7 +196,8 @@ static uint64_t epoch_of(const void *data, size_t len)
 }
 
 /* The data of .leader; owned. */
-static char *leader_data(uint64_t epoch, enum registry_progress progress, enum registry_pods pods)
+static char *leader_data(const struct writer *own, uint64_t epoch, enum registry_progress progress,
+                         enum registry_pods pods, bool catching_up)
 {
     char host[65] = "";
     struct wr w = wr_init(0);
@@ -203,6 +205,10 @@ static char *leader_data(uint64_t epoch, enum registry_progress progress, enum r
     (void)gethostname(host, sizeof(host) - 1); /* only for people who look */
     char *writer = x_asprintf("%s/%ld", host, (long)getpid());
     wr_printf(&w, "{\"epoch\":%llu,", (unsigned long long)epoch);
+    if (own->server)
+        wr_printf(&w, "\"apiServer\":\"%s\",", own->server);
+    if (catching_up)
+        wr_text(&w, "\"catchingUp\":true,");
     if (pods != REGISTRY_PODS_UNTRACKED)
         wr_printf(&w, "\"pods\":\"%s\",",
                   registry_progress_name(pods == REGISTRY_PODS_COMPLETE ? REGISTRY_COMPLETE : REGISTRY_INCOMPLETE));
@@ -225,7 +231,8 @@ static void on_epoch(quoll_client *c, const struct quoll_result *res, void *data
     w->pods = w->stores_pods ? registry_pods_of(buf_of(res->data, res->data_len)) : REGISTRY_PODS_UNTRACKED;
     if (w->stores_pods && w->pods == REGISTRY_PODS_UNTRACKED)
         w->pods = REGISTRY_PODS_INCOMPLETE;
-    char *text = leader_data(w->claimed_epoch, w->progress, w->pods);
+    w->catching_up = w->progress != REGISTRY_INCOMPLETE;
+    char *text = leader_data(w, w->claimed_epoch, w->progress, w->pods, w->catching_up);
     w->version = res->stat->version;
     struct quoll_op ops[] = {
         { .type = QUOLL_OP_SET, .path = w->lock, .value = text, .len = strlen(text), .version = w->version },
@@ -248,19 +255,21 @@ static void on_progress_recorded(quoll_client *c, const struct quoll_result *res
         w->version++;
         w->progress = w->recorded;
         w->pods = w->recorded_pods;
+        w->catching_up = w->recorded_catching_up;
     } else {
         writer_deposed(w); /* the next claim reads what .leader has */
     }
     w->h.on_recorded(w->h.data);
 }
 
-void writer_record(struct writer *w, enum registry_progress progress, enum registry_pods pods)
+void writer_record(struct writer *w, enum registry_progress progress, enum registry_pods pods, bool catching_up)
 {
-    char *text = leader_data(w->epoch, progress, pods);
+    char *text = leader_data(w, w->epoch, progress, pods, catching_up);
 
     ASSERT(w->active && !w->recording);
     w->recorded = progress;
     w->recorded_pods = pods;
+    w->recorded_catching_up = catching_up;
     w->recording = quoll_set(w->client, w->lock, text, strlen(text), w->version, on_progress_recorded, w) == 0;
     free(text);
     if (w->recording)
@@ -277,6 +286,11 @@ bool writer_is_recording(const struct writer *w)
 enum registry_progress writer_progress(const struct writer *w)
 {
     return w->progress;
+}
+
+bool writer_is_catching_up(const struct writer *w)
+{
+    return w->catching_up;
 }
 
 enum registry_pods writer_pods(const struct writer *w)
@@ -431,10 +445,11 @@ static void writer_judge(struct writer *w, const struct candidates *all)
         withdraw(w, own);
         return;
     }
-    for (size_t i = 0; w->source == WRITER_SOURCE_EMPTY && i < all->count; i++) {
+    for (size_t i = 0; w->source == WRITER_SOURCE_PARTIAL && i < all->count; i++) {
         /* Of several such instances, the last one remains. */
         if (candidate_exists(all, i) && !is_ignored_candidate(w, all->names[i]) &&
             (!own || (i != own_at && candidate_is_before(all, own_at, i)))) {
+            look_at_rival(w, all->names[i]);
             withdraw(w, own);
             w->standing_by = true;
             return;
@@ -602,6 +617,22 @@ void writer_identify(struct writer *w, const char *cluster)
     w->alias = NULL;
     w->reported = false;
     writer_look(w);
+}
+
+void writer_record_server(struct writer *w, const char *server_id)
+{
+    free(w->server);
+    w->server = x_strdup(server_id);
+}
+
+bool writer_had_server(struct buf leader_data, const char *server_id)
+{
+    json_t *o = json_loadb(leader_data.n ? (const char *)leader_data.p : "", leader_data.n, 0, NULL);
+    const char *recorded = json_string_value(json_object_get(o, "apiServer"));
+    bool same = recorded && strcmp(recorded, server_id) == 0;
+
+    json_decref(o);
+    return same;
 }
 
 bool writer_identified(const struct writer *w)

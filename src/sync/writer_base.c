@@ -263,6 +263,15 @@ static void on_cluster(quoll_client *c, const struct quoll_result *res, void *da
         step_candidates(w);
 }
 
+void writer_suspend_adoption(struct writer *w, bool suspended)
+{
+    bool unused = w->adopt || w->adopt_later;
+
+    w->adopt = unused && !suspended;
+    w->adopt_later = unused && suspended;
+    writer_look(w);
+}
+
 void step_cluster(struct writer *w)
 {
     started(w, quoll_get(w->client, w->base, NULL, NULL, on_cluster, w), "reading the cluster ID from the parent of");

@@ -16,6 +16,7 @@ struct writer {
     char *cluster; /* ours; NULL: not known yet */
     char *alias;   /* what <base> called it last; NULL: it was never ours */
     char *owner;   /* the cluster that <base> names, if it is not ours */
+    char *server;  /* see writer_record_server; NULL: none */
     char *mark;    /* what to write into <base> so that it is ours; NULL: nothing */
     int32_t base_version;
     /* Of <base> when its parents and .leader were there, and it was known whether we may write it. Such a look takes
@@ -26,7 +27,7 @@ struct writer {
     struct quoll_acl *acls; /* of <base>; whatever is created below it gets them */
     size_t acl_count;
     struct arena acl_memory;
-    bool adopt, reported;
+    bool adopt, adopt_later, reported;
     bool unmarked;           /* <base> may not be written */
     bool open;               /* see why_open */
     const char *unsaid_open; /* the reason, until it is certain that anything may be created */
@@ -48,6 +49,7 @@ struct writer {
     enum registry_progress recorded; /* being stored there */
     enum registry_pods pods, recorded_pods;
     bool stores_pods;
+    bool catching_up, recorded_catching_up; /* see registry_is_catching_up */
     bool recording;
     enum writer_source source;
     bool follows_another;

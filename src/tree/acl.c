@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <openssl/evp.h>
+#include <stdio.h>
 
 #include "base/map.h"
 #include "base/str.h"
@@ -96,18 +97,40 @@ void auth_ids_unref(struct auth_ids *ids)
 }
 
 /* ---- digest ---- */
-char *digest_identity(const void *user_password, size_t len)
+static bool digest_hash(const char *algorithm, struct buf text, uint8_t ret[EVP_MAX_MD_SIZE], size_t *ret_len)
+{
+    const char *name = !algorithm || str_ieq(algorithm, "SHA") ? "SHA1" : algorithm;
+
+    return EVP_Q_digest(NULL, name, NULL, text.p, text.n, ret, ret_len) == 1;
+}
+
+/* OpenSSL has more, among them "NULL", with which every password would match. */
+bool digest_algorithm_exists(const char *name)
+{
+    uint8_t hash[EVP_MAX_MD_SIZE];
+    size_t n;
+    bool in_java = (strncasecmp(name, "SHA", 3) == 0 && strncasecmp(name, "SHAKE", 5) != 0) || str_ieq(name, "MD5");
+
+    return in_java && digest_hash(name, buf_str(""), hash, &n);
+}
+
+static char *digest_identity_by(const char *algorithm, const void *user_password, size_t len)
 {
     uint8_t sha[EVP_MAX_MD_SIZE];
-    unsigned n = 0;
-    int ok = EVP_Digest(user_password, len, sha, &n, EVP_sha1(), NULL);
-    ASSERT(ok == 1);
+    size_t n = 0;
+    bool ok = digest_hash(algorithm, buf_of(user_password, len), sha, &n);
+    ASSERT(ok);
     const char *colon = memchr(user_password, ':', len);
     char *hash = base64_encode(sha, n);
     char *id = x_asprintf("%.*s:%s", (int)(colon ? (size_t)(colon - (const char *)user_password) : len),
                           (const char *)user_password, hash);
     free(hash);
     return id;
+}
+
+char *digest_identity(const void *user_password, size_t len)
+{
+    return digest_identity_by(NULL, user_password, len);
 }
 
 static bool ids_have(const struct auth_ids *ids, const char *scheme)
@@ -126,6 +149,20 @@ bool auth_ids_have_one_of(const struct auth_ids *ids, char *const *schemes)
     return false;
 }
 
+void auth_ids_name(const struct auth_ids *ids, char *ret, size_t size)
+{
+    ret[0] = '\0';
+    for (int32_t i = 0; ids && i < ids->n; i++) {
+        const struct auth_id *id = &ids->v[i];
+
+        if (strcmp(id->scheme, "ip") == 0 || strcmp(id->scheme, "super") == 0)
+            continue;
+        size_t len = strcspn(id->id, strcmp(id->scheme, "digest") == 0 ? ":" : "");
+        (void)snprintf(ret, size, "%s:%.*s", id->scheme, (int)len, id->id); /* a long one is cut */
+        return;
+    }
+}
+
 static size_t ids_bytes(const struct auth_ids *ids)
 {
     size_t sum = 0;
@@ -134,20 +171,34 @@ static size_t ids_bytes(const struct auth_ids *ids)
     return sum;
 }
 
-int32_t auth_packet_apply(struct auth_ids **ids, struct jstr scheme, struct jbuf auth, const char *super_digest)
+static bool is_this_ensemble(struct jbuf wanted, const char *names)
 {
+    if (!names || wanted.n <= 0)
+        return true;
+    char **list = str_split(names, ",", NULL);
+    bool found = false;
+    for (char **name = list; *name; name++)
+        found |= buf_eq(buf_str(*name), buf_of(wanted.p, (size_t)wanted.n));
+    str_split_free(list);
+    return found;
+}
+
+int32_t auth_packet_apply(struct auth_ids **ids, struct jstr scheme, struct jbuf auth, const struct auth_options *o)
+{
+    if (o->ensemble && jstr_is(scheme, "ensemble"))
+        return is_this_ensemble(auth, o->ensemble_names) ? ZK_OK : ZK_BADARGUMENTS;
     if (jstr_is(scheme, "ip"))
         return ZK_OK; /* the address has been there since the connection was accepted */
     if (jstr_is(scheme, "x509"))
         return ids_have(*ids, "x509") ? ZK_OK : ZK_AUTHFAILED; /* there since the handshake, or never */
-    if (!jstr_is(scheme, "digest") || !auth.p)
+    if (!jstr_is(scheme, "digest") || o->no_digest || !auth.p)
         return ZK_AUTHFAILED;
     if (*ids && (*ids)->n >= AUTH_IDS_MAX)
         return ZK_AUTHFAILED;
     if (ids_bytes(*ids) + (size_t)auth.n > AUTH_IDS_BYTES_MAX)
         return ZK_AUTHFAILED;
-    char *id = digest_identity(auth.p, (size_t)auth.n);
-    if (super_digest && strcmp(id, super_digest) == 0)
+    char *id = digest_identity_by(o->digest_algorithm, auth.p, (size_t)auth.n);
+    if (o->super_digest && strcmp(id, o->super_digest) == 0)
         *ids = auth_ids_add(*ids, "super", "");
     *ids = auth_ids_add(*ids, "digest", id);
     free(id);
@@ -584,7 +635,8 @@ static int32_t fixup_entry(const struct jacl *e, const struct auth_ids *ids, uns
                 ret->v[ret->n++] = (struct jacl){ e->perms, jstr_of(ids->v[k].scheme), jstr_of(ids->v[k].id) };
         return ret->n > before ? ZK_OK : ZK_INVALIDACL;
     }
-    bool world = jstr_is(e->scheme, "world"), ip = jstr_is(e->scheme, "ip"), digest = jstr_is(e->scheme, "digest"),
+    bool world = jstr_is(e->scheme, "world"), ip = jstr_is(e->scheme, "ip"),
+         digest = !(schemes & ACL_NO_DIGEST) && jstr_is(e->scheme, "digest"),
          x509 = schemes & ACL_X509 && jstr_is(e->scheme, "x509"),
          sasl = schemes & ACL_SASL && jstr_is(e->scheme, "sasl");
     if (!e->id.p && (world || ip || digest || x509 || sasl))

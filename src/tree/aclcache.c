@@ -3,6 +3,8 @@
  * forgotten and never reused. */
 #include "internal.h"
 
+#include "tree/memory.h"
+
 enum { INDEX_FROM = 256 }; /* bytes of a list from which it is indexed */
 
 static struct jacl open_acl[] = { { ZK_PERM_ALL, { "world", 5 }, { "anyone", 6 } } };
@@ -16,9 +18,24 @@ void acl_cache_init(struct acl_cache *c)
 }
 
 /* The list stands in it three times: as bytes, as what points into them, and as the key of by_list. */
+static uint64_t acl_list_memory(size_t len, int32_t entries)
+{
+    return 2 * len + (uint64_t)entries * sizeof(struct jacl) + 200;
+}
+
 static uint64_t acl_entry_memory(const struct acl_entry *e)
 {
-    return e->bytes ? 2 * e->len + (uint64_t)e->acl.n * sizeof(*e->acl.v) + acl_index_memory(e->index) + 200 : 0;
+    return e->bytes ? acl_list_memory(e->len, e->acl.n) + acl_index_memory(e->index) : 0;
+}
+
+int64_t tree_new_acl_memory(const struct tree *t, struct buf acl)
+{
+    enum { INDEX_BYTES_PER_ENTRY = 64 };
+    int32_t entries = (int32_t)load_u32(acl.p);
+
+    if (entries < 0 || strmap_get(&t->acls.by_list, acl))
+        return 0;
+    return (int64_t)acl_list_memory(acl.n, entries) + (int64_t)entries * INDEX_BYTES_PER_ENTRY;
 }
 
 static void acl_entry_done(struct acl_cache *c, struct acl_entry *e)

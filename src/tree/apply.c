@@ -326,9 +326,10 @@ static void delete_each(struct tree *t, const struct jstr *paths, int32_t count,
     }
 }
 
-static void apply_close_session(struct tree *t, const struct txn_header *h, const struct txn_op *op, struct arena *a)
+static void apply_close_session(struct tree *t, const struct txn_header *h, const struct txn_op *op)
 {
-    enum { BATCH = 256 };
+    enum { BATCH = 32 };
+    struct arena paths = arena_init(); /* of one batch: all together can be far larger than the tree */
 
     if (op->has_paths)
         delete_each(t, op->paths.v, op->paths.n, h->zxid);
@@ -338,10 +339,12 @@ static void apply_close_session(struct tree *t, const struct txn_header *h, cons
         int32_t count = 0;
 
         for (; n && count < BATCH; n = tree_next_ephemeral(t, h->client_id, n))
-            unlisted[count++] = znode_path(n, a);
+            unlisted[count++] = znode_path(n, &paths);
         delete_each(t, unlisted, count, h->zxid);
         ASSERT(t->stats.ephemerals < before);
+        arena_reset(&paths);
     }
+    arena_done(&paths);
     session_remove(t, h->client_id);
 }
 
@@ -395,7 +398,7 @@ static void apply_op(struct tree *t, const struct txn_header *h, const struct tx
         session_add(t, h->client_id, op->number);
         break;
     case ZK_OP_CLOSE_SESSION:
-        apply_close_session(t, h, op, a);
+        apply_close_session(t, h, op);
         break;
     case ZK_OP_MULTI:
         apply_multi(t, h, op, a, ret);

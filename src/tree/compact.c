@@ -1,9 +1,9 @@
 /* compact.c - see tree/compact.h.
  *
  * These pointers outlive a transaction, and node_relink and node_relink_ext redirect them: the links between znodes, the
- * root, the index, the cursors of walks, the lists of ephemerals, containers and TTL nodes, and the reaper's position.
- * Everything else names a znode by its path, because any transaction may delete it: views, watches, quotas, the core's
- * overlay, queued and batched reads, and reports. */
+ * root, the index, the cursors of walks, the lists of ephemerals, containers and TTL nodes, the marks, and the reaper's
+ * position. Everything else names a znode by its path, because any transaction may delete it: views, watches, quotas,
+ * the core's overlay, and queued and batched reads. */
 #include "tree/compact.h"
 
 #include "internal.h"

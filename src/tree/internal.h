@@ -186,11 +186,20 @@ struct tree_session {
 };
 
 /* Readers change this through a constant tree. */
+enum { VIEW_KEY_SLOTS = 2048 };
 struct tree_views {
-    struct list held;     /* struct tree_view */
-    atomic_flag busy;     /* keeps readers apart that change the list */
-    _Atomic size_t bytes; /* that all of them have kept */
+    struct list held;              /* struct tree_view; those of a single path are last */
+    uint32_t keys[VIEW_KEY_SLOTS]; /* counts the keys of the latter */
+    atomic_flag busy;              /* keeps readers apart that change the list */
+    _Atomic size_t bytes;          /* that all of them have kept */
     size_t bytes_max;
+};
+
+/* A position of tree_next_marked. */
+struct tree_mark {
+    int64_t session;
+    const struct znode_ext *next; /* NULL: the end */
+    size_t left;
 };
 
 struct tree {
@@ -208,7 +217,9 @@ struct tree {
     struct u64map sessions; /* struct tree_session */
     size_t session_count;   /* those that are known */
     struct list containers, ttls;
-    struct list *reap_next;      /* in one of these: the position of tree_reap_step. NULL: no scan */
+    struct list *reap_next; /* in one of these: the position of tree_reap_step. NULL: no scan */
+    struct tree_mark marks[TREE_MARKS];
+    size_t marks_used;           /* the others were never set */
     struct strmap quotas;        /* paths under a quota */
     struct u64map quota_lengths; /* of those paths: see path_lengths_count */
     int64_t last_zxid;
@@ -338,6 +349,7 @@ bool path_split(struct jstr path, struct jstr *parent, struct jstr *name);
 /* ---- session index ---- */
 struct tree_session *session_of(struct tree *t, int64_t id); /* makes it */
 const struct tree_session *session_get(const struct tree *t, int64_t id);
+void mark_advance(const struct tree *t, struct tree_mark *m);
 void session_settle(struct tree *t, struct tree_session *s); /* frees it when neither known nor an owner */
 void session_add(struct tree *t, int64_t id, int32_t timeout_ms);
 void session_remove(struct tree *t, int64_t id);

@@ -4,6 +4,8 @@
 
 #include <libdeflate.h>
 
+#include "tree/memory.h"
+
 #define NODE_HEAD offsetof(struct znode, tail)
 
 /* ---- paths ---- */
@@ -195,6 +197,13 @@ static size_t node_size(size_t name_len, int32_t data_len)
     return NODE_HEAD + name_len + (size_t)MAX(data_len, (int32_t)sizeof(void *));
 }
 
+_Static_assert(sizeof(struct znode_ext) == TREE_EXTENSION_BYTES, "tree/memory.h is outdated");
+
+int64_t tree_znode_memory(const struct tree *t, int32_t name_len, int32_t data_len)
+{
+    return (int64_t)slabs_cost(&t->memory, node_size((size_t)name_len, data_len));
+}
+
 static size_t outside_size(int32_t data_len)
 {
     return sizeof(struct znode_outside) + (size_t)data_len;
@@ -229,6 +238,9 @@ void node_relink_ext(struct tree *t, const struct znode_ext *old, struct znode_e
         list_insert_between(&copy->owned, old->owned.prev, old->owned.next);
     if (t->reap_next == &old->owned)
         t->reap_next = &copy->owned;
+    for (size_t i = 0; i < t->marks_used; i++)
+        if (t->marks[i].next == old)
+            t->marks[i].next = copy;
 }
 
 void node_relink(struct tree *t, const struct znode *old, struct znode *n)
@@ -340,6 +352,9 @@ static void owner_unlink(struct tree *t, struct znode *n)
     struct znode_ext *e = n->ext;
     if (t->reap_next == &e->owned)
         t->reap_next = e->owned.prev;
+    for (size_t i = 0; i < t->marks_used; i++)
+        if (t->marks[i].next == e)
+            mark_advance(t, &t->marks[i]);
     list_remove(&e->owned);
     switch (e->kind) {
     case ZNODE_EPHEMERAL: {

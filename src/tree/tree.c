@@ -114,6 +114,11 @@ struct jstr znode_path(const struct znode *n, struct arena *a)
     return jstr_n(p, len);
 }
 
+const struct znode *znode_parent(const struct znode *n)
+{
+    return n->parent;
+}
+
 const struct znode *znode_first_child(const struct znode *n)
 {
     return n->ext ? n->ext->first_child : NULL;
@@ -323,6 +328,42 @@ const struct znode *tree_next_ephemeral(const struct tree *t, int64_t session, c
         return NULL;
     struct list *next = after ? after->ext->owned.next : s->ephemerals.next;
     return next == &s->ephemerals ? NULL : CONTAINER_OF(next, struct znode_ext, owned)->node;
+}
+
+size_t tree_ephemeral_list_bytes(const struct tree *t, int64_t session, size_t max)
+{
+    enum { SAMPLE_BYTES = 64 << 10 };
+    size_t bytes = 0, seen = 0;
+
+    for (const struct znode *n = NULL; bytes < SAMPLE_BYTES && (n = tree_next_ephemeral(t, session, n)); seen++)
+        bytes += 4 + node_path_len(n);
+    if (seen > 0)
+        bytes = bytes * session_get(t, session)->count / seen;
+    return max != 0 ? MIN(bytes, max) : bytes;
+}
+
+void mark_advance(const struct tree *t, struct tree_mark *m)
+{
+    const struct znode *n = tree_next_ephemeral(t, m->session, m->next->node);
+
+    m->next = n && --m->left > 0 ? n->ext : NULL;
+}
+
+const struct znode *tree_next_marked(struct tree *t, size_t mark, int64_t session, bool begin)
+{
+    ASSERT(mark < TREE_MARKS);
+    struct tree_mark *m = &t->marks[mark];
+
+    if (begin || m->session != session) {
+        const struct znode *first = tree_next_ephemeral(t, session, NULL);
+
+        *m = (struct tree_mark){ session, first ? first->ext : NULL, first ? session_get(t, session)->count : 0 };
+        t->marks_used = MAX(t->marks_used, mark + 1);
+    }
+    const struct znode *n = m->next ? m->next->node : NULL;
+    if (n)
+        mark_advance(t, m);
+    return n;
 }
 
 struct session_visitor {

@@ -1,7 +1,8 @@
 /* view.c - see tree/view.h.
  *
  * A view knows its paths as a Bloom filter over their hashes, so a change that concerns no view costs two bit tests
- * for each. A false positive only costs a copy.
+ * for each. A false positive only costs a copy. There may be thousands of views of a single path, for values that are
+ * sent in slices, so one more filter covers all of those.
  *
  * Siblings form a linked list. The writer saves a link before it first changes it, so a reader can follow the old list
  * without a copy of it. */
@@ -44,6 +45,7 @@ struct view_event {
 struct tree_view {
     const struct tree *tree; /* NULL: not begun, or lost */
     const struct auth_ids *ids;
+    int64_t zxid; /* at which it began */
     bool skip_acl, held;
     struct list link;      /* among the held views of the tree */
     struct strmap changes; /* path, "" for the root -> struct view_change */
@@ -55,6 +57,8 @@ struct tree_view {
     enum view_loss loss;
     size_t change_bytes; /* without the copies */
     size_t copy_bytes;   /* shared ones too */
+    bool is_single;
+    uint32_t keys[3], key_count; /* of a single path */
     size_t filter_mask;
     uint8_t filter[];
 };
@@ -78,6 +82,9 @@ static size_t filter_bit(const struct tree_view *v, uint32_t hash, int which)
 
 static void filter_add(struct tree_view *v, uint32_t hash)
 {
+    ASSERT(!v->is_single || v->key_count < ARRAY_LEN(v->keys));
+    if (v->is_single)
+        v->keys[v->key_count++] = hash;
     for (int i = 0; i < 2; i++)
         v->filter[filter_bit(v, hash, i) / 8] |= (uint8_t)(1u << filter_bit(v, hash, i) % 8);
 }
@@ -103,6 +110,7 @@ struct tree_view *tree_view_new(size_t paths)
         bits *= 2;
     struct tree_view *v = x_calloc(1, sizeof(*v) + bits / 8);
     v->filter_mask = bits - 1;
+    v->is_single = paths == 1;
     return v;
 }
 
@@ -120,6 +128,11 @@ void tree_view_include(struct tree_view *v, struct jstr path, enum view_scope sc
 size_t tree_view_memory(const struct tree_view *v)
 {
     return sizeof(*v) + v->filter_mask / 8;
+}
+
+size_t tree_view_copies(const struct tree_view *v)
+{
+    return v->held ? v->change_bytes + v->copy_bytes : 0;
 }
 
 size_t tree_views_memory(const struct tree *t)
@@ -202,6 +215,7 @@ static void views_unlock(struct tree_views *all)
 void tree_view_begin(struct tree_view *v, const struct tree *t, const struct auth_ids *ids, bool skip_acl)
 {
     v->tree = t;
+    v->zxid = tree_last_zxid(t);
     v->ids = ids;
     v->skip_acl = skip_acl;
 }
@@ -218,9 +232,18 @@ void tree_view_hold(struct tree_view *v, size_t copies_max, struct watch_table *
         watch_table_listen(watches, &v->listener);
     }
     views_lock(all);
-    list_push_back(&all->held, &v->link);
+    (v->is_single ? list_push_back : list_push_front)(&all->held, &v->link);
+    for (uint32_t i = 0; i < v->key_count; i++)
+        all->keys[v->keys[i] % VIEW_KEY_SLOTS]++;
     all->bytes_max = copies_max;
     views_unlock(all);
+}
+
+void tree_views_set_limit(struct tree *t, size_t copies_max)
+{
+    views_lock(t->views);
+    t->views->bytes_max = copies_max;
+    views_unlock(t->views);
 }
 
 static size_t copy_size(const struct view_copy *copy)
@@ -235,6 +258,8 @@ static void view_end(struct tree_view *v)
 
     views_lock(all);
     list_remove(&v->link);
+    for (uint32_t i = 0; i < v->key_count; i++)
+        all->keys[v->keys[i] % VIEW_KEY_SLOTS]--;
     views_unlock(all);
     STRMAP_EACH(slot, &v->changes)
     {
@@ -282,6 +307,27 @@ void tree_lose_views(struct tree *t)
 
 /* ---- the writer ---- */
 
+/* The next held view that a change of the znode with this hash may concern, or NULL. v: NULL at first. */
+static struct tree_view *views_next(const struct tree_views *all, const struct tree_view *v, uint32_t hash,
+                                    const struct znode *parent)
+{
+    struct list *link = v ? v->link.next : all->held.next;
+
+    if (link == &all->held)
+        return NULL;
+    struct tree_view *next = CONTAINER_OF(link, struct tree_view, link);
+    if (!next->is_single || (v && v->is_single) || all->keys[hash % VIEW_KEY_SLOTS] > 0)
+        return next;
+    /* A view with the children has their names too. */
+    return parent && all->keys[(view_node_hash(parent) ^ NAMES_OF) % VIEW_KEY_SLOTS] > 0 ? next : NULL;
+}
+
+/* Bytes times age: a reader that has just begun does not pay for smaller ones that have stalled. */
+static double view_blame(const struct tree_view *v)
+{
+    return (double)tree_view_copies(v) * (double)(MAX(tree_last_zxid(v->tree) - v->zxid, INT64_C(0)) + 1);
+}
+
 static void views_enforce_limit(struct tree_views *all)
 {
     while (atomic_load(&all->bytes) > all->bytes_max) {
@@ -291,7 +337,7 @@ static void views_enforce_limit(struct tree_views *all)
         {
             struct tree_view *v = CONTAINER_OF(it, struct tree_view, link);
 
-            if (!largest || v->change_bytes + v->copy_bytes > largest->change_bytes + largest->copy_bytes)
+            if (!largest || view_blame(v) > view_blame(largest))
                 largest = v;
         }
         ASSERT(largest);
@@ -331,10 +377,7 @@ void views_copy(struct tree *t, const struct znode *n)
     struct jstr path = { NULL, 0 };
     struct view_copy *copy = NULL;
 
-    LIST_EACH(it, &t->views->held)
-    {
-        struct tree_view *v = CONTAINER_OF(it, struct tree_view, link);
-
+    for (struct tree_view *v = NULL; (v = views_next(t->views, v, view_node_hash(n), n->parent)) != NULL;) {
         if (!view_includes(v, view_node_hash(n), n->parent))
             continue;
         if (!path.p)
@@ -380,10 +423,7 @@ static void view_save_link(struct tree_view *v, struct jstr sibling_path, const 
 void views_note_creation(struct tree *t, const struct znode *parent, struct jstr path, uint32_t hash)
 {
     views_copy(t, parent);
-    LIST_EACH(it, &t->views->held)
-    {
-        struct tree_view *v = CONTAINER_OF(it, struct tree_view, link);
-
+    for (struct tree_view *v = NULL; (v = views_next(t->views, v, hash, parent)) != NULL;) {
         if (view_includes(v, hash, parent))
             (void)view_add_change(v, path);
         view_save_link(v, path, znode_first_child(parent));
@@ -395,10 +435,7 @@ void views_note_removal(struct tree *t, const struct znode *n, struct jstr path)
 {
     views_copy(t, n);
     views_copy(t, n->parent);
-    LIST_EACH(it, &t->views->held)
-    {
-        struct tree_view *v = CONTAINER_OF(it, struct tree_view, link);
-
+    for (struct tree_view *v = NULL; (v = views_next(t->views, v, view_node_hash(n), n->parent)) != NULL;) {
         view_save_link(v, path, n);
         view_save_link(v, path, n->next);
     }

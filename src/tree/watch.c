@@ -15,9 +15,14 @@ enum watch_form {
     FORM_MEMBER, /* in a watch_member */
 };
 
-/* Bytes of a member, or of a watched path without its text, with the average of 16 for a slot in a set. */
-enum { WATCH_COST = 72 };
-enum { SWEEP_BYTES = 512 * WATCH_COST }; /* about 0.2 ms */
+/* Bytes of a member, or at most of a watched path without its text. A slot in a set adds 16 on average. */
+enum { ENTRY_BYTES = 56, WATCH_COST = ENTRY_BYTES + 16 };
+/* Work is measured in bytes of removed watches that take the same time. */
+enum {
+    SWEEP_BYTES = 512 * WATCH_COST, /* about 0.2 ms */
+    SLAB_WORK = 8 << 10,            /* to find the objects of a slab, and to release it */
+};
+enum { SLACK_BYTES = 1 << 20, SLACK_SHARE = 32 }; /* see watch_table_slack */
 enum {
     FEEDS_AFTER = 4096, /* watchers reached one by one */
     FEED_WATCHERS_MIN = 4,
@@ -59,13 +64,14 @@ struct watch_table {
     uint64_t data_watches, child_watches, data_paths, data_watchers;
     struct watch_set paths, members;
     struct watch_pool pool;
-    size_t path_bytes;
     struct VEC(struct watcher *) retired;
-    size_t added;                    /* bytes of new watches since the last sweep, or since `retired` was empty */
+    size_t added;                    /* bytes of new watches since the last slice of watch_sweep */
+    bool sweeping;                   /* that slice has left work */
     const struct watch_feeds *feeds; /* NULL: none are used */
     struct watch_audiences audiences;
     uint64_t reached; /* watchers, one by one, since watch_table_end_feeds */
     struct list listeners;
+    struct watch_entry *marks[TREE_MARKS]; /* what watch_next_marked visits next */
 };
 
 struct watch_table *watch_table_new(watch_fire_fn fire, void *data)
@@ -95,7 +101,15 @@ void watch_table_free(struct watch_table *t)
 
 size_t watch_table_memory(const struct watch_table *t)
 {
-    return (t->paths.len + t->members.len) * WATCH_COST + t->path_bytes;
+    return watch_pool_memory(&t->pool) + watch_set_memory(&t->paths) + watch_set_memory(&t->members) +
+           t->audiences.bytes + t->recursive_lengths.cap * sizeof(*t->recursive_lengths.slots);
+}
+
+size_t watch_table_slack(const struct watch_table *t)
+{
+    size_t slack = t->pool.slabs.spare * SLAB_BYTES + watch_set_slack(&t->paths) + watch_set_slack(&t->members);
+
+    return slack > SLACK_BYTES && slack > watch_table_memory(t) / SLACK_SHARE ? slack : 0;
 }
 
 void watch_table_use_feeds(struct watch_table *t, const struct watch_feeds *feeds)
@@ -143,9 +157,10 @@ struct watch_pair {
     const struct watcher *watcher;
 };
 
+/* Not of the path's address, which changes when the path moves. */
 static uint32_t pair_hash(const struct watched_path *p, const struct watcher *w)
 {
-    return (uint32_t)hash_u64((uintptr_t)p * 31 + (uintptr_t)w);
+    return (uint32_t)hash_u64(((uint64_t)p->entry.hash << 32) + (uintptr_t)w);
 }
 
 static bool member_matches(const void *object, const void *key)
@@ -175,6 +190,17 @@ static struct watched_path *watch_entry_path(const struct watch_entry *e)
 static uint32_t path_count(const struct watched_path *p, enum watch_kind kind)
 {
     return p->entry.form == FORM_SOLE ? p->entry.modes[kind] != 0 : p->entry.counts[kind];
+}
+
+static size_t path_size(size_t len)
+{
+    return MAX(offsetof(struct watched_path, path) + len, sizeof(struct watched_path));
+}
+
+/* What a watcher is charged for an entry. */
+static size_t watch_cost(size_t len)
+{
+    return watch_pool_cost(ENTRY_BYTES + len);
 }
 
 /* ---- changing ---- */
@@ -215,12 +241,26 @@ static void watch_entry_link(struct watch_entry *e)
         e->next->prev = e;
 }
 
+/* When an entry of w moves or goes. `to` is NULL or belongs to w, too. */
+static void marks_redirect(struct watch_table *t, struct watcher *w, const struct watch_entry *from,
+                           struct watch_entry *to)
+{
+    for (size_t i = 0; UNLIKELY(w->marks > 0) && i < TREE_MARKS; i++) {
+        if (t->marks[i] == from) {
+            t->marks[i] = to;
+            w->marks -= !to;
+        }
+    }
+}
+
 static void watch_entry_free(struct watch_table *t, struct watch_entry *e)
 {
     struct watched_path *p = watch_entry_path(e);
-    e->watcher->memory -= WATCH_COST + p->len;
-    watch_entry_set(t, e, WATCH_DATA, 0);
-    watch_entry_set(t, e, WATCH_CHILD, 0);
+    marks_redirect(t, e->watcher, e, e->next);
+    e->watcher->memory -= watch_cost(p->len);
+    for (enum watch_kind kind = WATCH_DATA; kind <= WATCH_CHILD; kind++)
+        if (e->modes[kind])
+            watch_entry_set(t, e, kind, 0);
     if (e->prev)
         e->prev->next = e->next;
     else
@@ -232,26 +272,23 @@ static void watch_entry_free(struct watch_table *t, struct watch_entry *e)
     if (e->form == FORM_MEMBER) {
         list_remove(&CONTAINER_OF(e, struct watch_member, entry)->in_path);
         watch_set_remove(&t->members, e);
-        watch_pool_put(&t->pool, e, e->origin);
+        watch_pool_put(&t->pool, e, sizeof(struct watch_member), e->origin);
         if (!list_empty(&p->entry.members))
             return;
     }
-    t->path_bytes -= p->len;
     watch_set_remove(&t->paths, p);
-    watch_pool_put(&t->pool, p, p->entry.origin);
+    watch_pool_put(&t->pool, p, path_size(p->len), p->entry.origin);
 }
 
 static struct watch_entry *path_new(struct watch_table *t, struct jstr path, uint32_t hash, struct watcher *w)
 {
-    size_t size = MAX(offsetof(struct watched_path, path) + (size_t)path.n, sizeof(struct watched_path));
     uint8_t origin;
-    struct watched_path *p = watch_pool_get(&t->pool, size, &origin);
+    struct watched_path *p = watch_pool_get(&t->pool, path_size((size_t)path.n), &origin);
 
     p->entry = (struct watch_entry){ .hash = hash, .form = FORM_SOLE, .origin = origin, .watcher = w };
     p->len = (uint32_t)path.n;
     if (path.n > 0)
         memcpy(p->path, path.p, (size_t)path.n);
-    t->path_bytes += p->len;
     watch_set_add(&t->paths, p);
     return &p->entry;
 }
@@ -284,6 +321,7 @@ static void path_share(struct watch_table *t, struct watched_path *p)
     e->next = sole.next;
     e->prev = sole.prev;
     watch_entry_link(e);
+    marks_redirect(t, e->watcher, &p->entry, e);
 }
 
 static struct watch_entry *watch_entry_make(struct watch_table *t, struct watcher *w, struct jstr path)
@@ -299,8 +337,8 @@ static struct watch_entry *watch_entry_make(struct watch_table *t, struct watche
     e->next = w->entries;
     watch_entry_link(e);
     w->entry_count++;
-    w->memory += WATCH_COST + (size_t)path.n;
-    t->added += WATCH_COST + (size_t)path.n;
+    w->memory += watch_cost((size_t)path.n);
+    t->added += watch_cost((size_t)path.n);
     return e;
 }
 
@@ -383,17 +421,68 @@ void watch_remove_all(struct watch_table *t, struct watcher *w)
 void watch_retire(struct watch_table *t, struct watcher *w)
 {
     ASSERT(!w->retired);
-    if (t->retired.len == 0)
-        t->added = 0;
     w->retired = true;
     VEC_PUSH(&t->retired, w);
 }
 
-bool watch_sweep(struct watch_table *t, void (*release)(struct watcher *w))
+/* ---- returning memory ---- */
+/* Makes the neighbours of a copied link point to it. */
+static void link_moved(struct list *link)
 {
-    size_t removed = 0, limit = SWEEP_BYTES + t->added;
+    list_insert_between(link, link->prev, link->next);
+}
 
-    t->added = 0;
+/* Redirects all pointers to the object that begins with `old`. Scans keep only hashes. Returns the work done. */
+static size_t watch_entry_move(struct watch_table *t, struct watch_entry *old)
+{
+    bool is_member = old->form == FORM_MEMBER;
+    size_t size = is_member ? sizeof(struct watch_member) : path_size(watch_entry_path(old)->len);
+    size_t work = MAX(size, (size_t)WATCH_COST);
+    uint8_t origin;
+    struct watch_entry *e = memcpy(watch_pool_get(&t->pool, size, &origin), old, size);
+
+    e->origin = origin;
+    watch_set_replace(is_member ? &t->members : &t->paths, old, e);
+    if (is_member)
+        link_moved(&CONTAINER_OF(e, struct watch_member, entry)->in_path);
+    if (e->form == FORM_SHARED) {
+        watch_audiences_forget(&t->audiences, old);
+        link_moved(&e->members);
+        LIST_EACH(it, &e->members)
+        {
+            CONTAINER_OF(it, struct watch_member, in_path)->path = watch_entry_path(e);
+            work += WATCH_COST / 4;
+        }
+    } else {
+        watch_entry_link(e);
+        marks_redirect(t, e->watcher, old, e);
+    }
+    watch_pool_put(&t->pool, old, size, old->origin);
+    return work;
+}
+
+/* False: nothing is left to do. */
+static bool compact_slice(struct watch_table *t, size_t limit)
+{
+    for (size_t work = 0, step; work < limit; work += step) {
+        step = t->pool.slabs.source.slab ? 0 : SLAB_WORK;
+        struct watch_entry *e = watch_pool_next_to_move(&t->pool);
+
+        if (e) {
+            step += watch_entry_move(t, e);
+        } else if (!(step = watch_set_shrink(&t->paths)) && !(step = watch_set_shrink(&t->members))) {
+            slabs_release_unused(&t->pool.slabs);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* False: no retired watcher remains. */
+static bool retired_slice(struct watch_table *t, size_t limit, void (*release)(struct watcher *w))
+{
+    size_t removed = 0;
+
     while (t->retired.len > 0) {
         struct watcher *w = t->retired.items[t->retired.len - 1];
         size_t before = w->memory;
@@ -407,6 +496,18 @@ bool watch_sweep(struct watch_table *t, void (*release)(struct watcher *w))
         release(w);
     }
     return false;
+}
+
+/* Compaction waits for the retired watches, so that it seldom moves them. But new watches may not fit into their holes,
+ * so it always keeps up with those: twice their bytes suffice to release as much. */
+bool watch_sweep(struct watch_table *t, void (*release)(struct watcher *w))
+{
+    size_t added = t->sweeping ? t->added : 0;
+    bool has_retired = retired_slice(t, SWEEP_BYTES + added, release);
+
+    t->sweeping = compact_slice(t, (has_retired ? 0 : SWEEP_BYTES) + 2 * added) || has_retired;
+    t->added = 0;
+    return t->sweeping;
 }
 
 /* ---- firing ---- */
@@ -472,7 +573,7 @@ static bool tell_feed(const struct firing *f, const struct watched_path *p, enum
             if (has_role(e, role) && may_be_told(f, e->watcher))
                 VEC_PUSH(readers, e->watcher);
         }
-        audience = watch_audience_of_watchers(source, readers, acl_id);
+        audience = watch_audience_of_scratch(&t->audiences, source, acl_id);
     }
     if (audience->watchers.len == 0)
         return true;
@@ -599,23 +700,60 @@ struct watch_visitor {
     void *data;
 };
 
-static void visitor_visit(void *data, const void *object)
+static void visit_entry(const struct watch_visitor *v, const struct watched_path *p, const struct watch_entry *e)
 {
-    const struct watch_visitor *v = data;
-    const struct watch_entry *e = object;
-    const struct watched_path *p = watch_entry_path(e);
-    if (e->modes[WATCH_DATA] && !e->watcher->retired) /* a shared path has no modes itself */
+    if (e->modes[WATCH_DATA] && !e->watcher->retired)
         v->fn(v->data, e->watcher, jstr_n(p->path, p->len));
 }
 
-/* Members come last, because an entry can move from a path to a member, but not back. */
-bool watch_scan(const struct watch_table *t, struct watch_cursor *cursor,
+static void visit_path(void *visitor, const void *object)
+{
+    const struct watched_path *p = object;
+
+    if (p->entry.form == FORM_SOLE) {
+        visit_entry(visitor, p, &p->entry);
+        return;
+    }
+    for (const struct list *it = p->entry.members.next; it != &p->entry.members; it = it->next)
+        visit_entry(visitor, p, &CONTAINER_OF(it, const struct watch_member, in_path)->entry);
+}
+
+/* A step covers the same hashes in all tables. A scan treats a smaller table as one that has shrunk. */
+bool watch_scan(struct watch_table *const *tables, size_t count, struct watch_cursor *cursor,
                 void (*fn)(void *data, const struct watcher *w, struct jstr path), void *data)
 {
-    const struct watch_set *set = cursor->part < WATCH_SET_PARTS ? &t->paths : &t->members;
     struct watch_visitor v = { fn, data };
 
-    if (!watch_set_scan(&set->parts[cursor->part % WATCH_SET_PARTS], &cursor->scan, visitor_visit, &v))
+    for (size_t i = 0; i < count && cursor->scan.next == 0; i++)
+        cursor->scan.cap = MAX(cursor->scan.cap, tables[i]->paths.parts[cursor->part].cap);
+    const struct scan from = cursor->scan;
+    bool more = false;
+    for (size_t i = 0; i < count; i++) {
+        struct scan scan = from;
+
+        if (watch_set_scan(&tables[i]->paths.parts[cursor->part], &scan, visit_path, &v)) {
+            cursor->scan = scan;
+            more = true;
+        }
+    }
+    if (!more)
         *cursor = (struct watch_cursor){ .part = cursor->part + 1 };
-    return cursor->part < 2 * (size_t)WATCH_SET_PARTS;
+    return cursor->part < WATCH_SET_PARTS;
+}
+
+/* New entries come before the mark. */
+int watch_next_marked(struct watch_table *t, size_t mark, struct watcher *w, bool begin, struct jstr *ret)
+{
+    ASSERT(mark < TREE_MARKS);
+    struct watch_entry *marked = t->marks[mark], *e = w->retired ? NULL : begin ? w->entries : marked;
+
+    if (marked)
+        marked->watcher->marks--;
+    t->marks[mark] = e ? e->next : NULL;
+    if (!e)
+        return RC_NOTFOUND;
+    ASSERT(e->watcher == w);
+    w->marks += e->next != NULL;
+    *ret = jstr_n(watch_entry_path(e)->path, watch_entry_path(e)->len);
+    return e->modes[WATCH_DATA] != 0;
 }

@@ -2,6 +2,7 @@
 #include "watch_audience.h"
 
 enum { AUDIENCES_MAX = 32 }; /* of a source. A further one replaces the oldest */
+enum { RECORD_BYTES = 128 }; /* of a source or an audience, with its slot and malloc's overhead */
 
 struct watch_source {
     struct VEC(struct watch_audience) audiences;
@@ -29,6 +30,7 @@ void watch_audiences_done(struct watch_audiences *all)
 {
     u64map_done(&all->sources, source_free);
     VEC_DONE(&all->scratch);
+    all->bytes = 0;
 }
 
 void watch_audiences_forget(struct watch_audiences *all, const void *path)
@@ -39,6 +41,7 @@ void watch_audiences_forget(struct watch_audiences *all, const void *path)
 
 void watch_source_add(struct watch_audiences *all, const void *path, enum audience_role role)
 {
+    all->bytes += RECORD_BYTES;
     source_free(u64map_set(&all->sources, source_key(path, role), x_calloc(1, sizeof(struct watch_source))));
 }
 
@@ -60,8 +63,9 @@ static struct buf watchers_bytes(const struct watchers *watchers)
     return buf_of(watchers->items, watchers->len * sizeof(struct watcher *));
 }
 
-static struct watch_audience *audience_new(struct watch_source *source, const struct watchers *watchers)
+static struct watch_audience *audience_new(struct watch_audiences *all, struct watch_source *source)
 {
+    const struct watchers *watchers = &all->scratch;
     size_t index = source->audiences.len;
 
     if (index < AUDIENCES_MAX)
@@ -71,21 +75,22 @@ static struct watch_audience *audience_new(struct watch_source *source, const st
     struct watch_audience *audience = &source->audiences.items[index];
     audience->feed = NULL;
     audience->watchers.len = 0;
+    all->bytes += RECORD_BYTES + 2 * watchers_bytes(watchers).n;
     for (size_t i = 0; i < watchers->len; i++)
         VEC_PUSH(&audience->watchers, watchers->items[i]);
     return audience;
 }
 
-struct watch_audience *watch_audience_of_watchers(struct watch_source *source, const struct watchers *watchers,
-                                                  int64_t acl_id)
+struct watch_audience *watch_audience_of_scratch(struct watch_audiences *all, struct watch_source *source,
+                                                 int64_t acl_id)
 {
     struct watch_audience *audience = NULL;
 
     for (size_t i = 0; i < source->audiences.len && !audience; i++)
-        if (buf_eq(watchers_bytes(&source->audiences.items[i].watchers), watchers_bytes(watchers)))
+        if (buf_eq(watchers_bytes(&source->audiences.items[i].watchers), watchers_bytes(&all->scratch)))
             audience = &source->audiences.items[i];
     if (!audience)
-        audience = audience_new(source, watchers);
+        audience = audience_new(all, source);
     audience->acl_id = acl_id;
     return audience;
 }

@@ -25,6 +25,7 @@ struct watch_source;
 struct watch_audiences {
     struct u64map sources;
     struct watchers scratch;
+    size_t bytes; /* an upper estimate; only watch_audiences_done lowers it */
 };
 void watch_audiences_done(struct watch_audiences *all);
 void watch_audiences_forget(struct watch_audiences *all, const void *path); /* its watches have changed */
@@ -34,7 +35,8 @@ struct watch_source *watch_source_find(const struct watch_audiences *all, const 
 
 /* The results are valid until the next call for the same source. */
 struct watch_audience *watch_audience_of_acl(struct watch_source *source, int64_t acl_id); /* NULL: unknown */
-struct watch_audience *watch_audience_of_watchers(struct watch_source *source, const struct watchers *watchers,
-                                                  int64_t acl_id);
+/* The audience with the watchers in all->scratch. */
+struct watch_audience *watch_audience_of_scratch(struct watch_audiences *all, struct watch_source *source,
+                                                 int64_t acl_id);
 
 #endif

@@ -2,8 +2,8 @@
 #include "watch_pool.h"
 
 enum {
-    FREQUENT_COUNT = 2048,
-    FROM_MALLOC = SLAB_LARGE + 1, /* a bit of an origin; the lower ones are the class */
+    RARE_BYTES = SLAB_BYTES / 2,
+    TOLERATED_SHARE = 64, /* of the slabs may be spare */
 };
 
 void watch_pool_init(struct watch_pool *pool)
@@ -18,30 +18,52 @@ void watch_pool_done(struct watch_pool *pool)
     slabs_done(&pool->slabs);
 }
 
-static bool watch_pool_uses_slab(const struct watch_pool *pool, uint8_t class)
+/* The size of the slots that the objects of this class get now. */
+static size_t slot_size(const struct watch_pool *pool, uint8_t class, size_t size)
 {
-    if (class == SLAB_LARGE)
-        return false;
-    if (!list_empty(&pool->slabs.with_room[class]))
-        return true;
-    return pool->counts[class] >= FREQUENT_COUNT && pool->slabs.holes <= pool->slabs.bytes / 4;
+    return pool->class_bytes[class] < RARE_BYTES ? (size_t)2 << (63 - __builtin_clzll((size - 1) | 1)) : size;
 }
 
 void *watch_pool_get(struct watch_pool *pool, size_t size, uint8_t *ret_origin)
 {
     uint8_t class = slabs_class(&pool->slabs, size);
-    bool in_slab = watch_pool_uses_slab(pool, class);
 
-    pool->counts[class]++;
-    *ret_origin = in_slab ? class : (uint8_t)(class | FROM_MALLOC);
-    return in_slab ? slabs_get(&pool->slabs, size) : x_malloc(size);
+    if (class == SLAB_LARGE || pool->slabs.bytes + pool->heap_bytes < RARE_BYTES) {
+        *ret_origin = SLAB_LARGE;
+        pool->heap_bytes += watch_pool_cost(size);
+        return x_malloc(size);
+    }
+    size_t slot = slot_size(pool, class, size);
+    pool->class_bytes[class] += size;
+    *ret_origin = slot == size ? class : slabs_class(&pool->slabs, slot);
+    return slabs_get(&pool->slabs, slot);
 }
 
-void watch_pool_put(struct watch_pool *pool, void *object, uint8_t origin)
+void watch_pool_put(struct watch_pool *pool, void *object, size_t size, uint8_t origin)
 {
-    pool->counts[origin & ~FROM_MALLOC]--;
-    if (origin & FROM_MALLOC)
+    if (origin == SLAB_LARGE) {
+        pool->heap_bytes -= watch_pool_cost(size);
         free(object);
-    else
+    } else {
+        pool->class_bytes[slabs_class(&pool->slabs, size)] -= size;
         slabs_put(&pool->slabs, object, origin);
+    }
+}
+
+size_t watch_pool_memory(const struct watch_pool *pool)
+{
+    return (pool->slabs.count + pool->slabs.unused.len) * SLAB_BYTES + pool->heap_bytes;
+}
+
+void *watch_pool_next_to_move(struct watch_pool *pool)
+{
+    struct slabs *s = &pool->slabs;
+    uint8_t class;
+
+    for (uint8_t i = 0; i < SLAB_CLASSES && !s->source.slab; i++)
+        if (!list_empty(&s->with_room[i]) && slot_size(pool, i, slab_class_size(i)) > slab_class_size(i))
+            slabs_choose_source(s, i);
+    if (!s->source.slab && s->spare <= s->count / TOLERATED_SHARE)
+        return NULL;
+    return slabs_next_to_move(s, false, &class);
 }

@@ -13,41 +13,19 @@ static int xds_backend_order(const void *left, const void *right)
     return order ? order : a->port - b->port;
 }
 
-/* A pod has an endpoint in each family. Other endpoints of a headless Service may be different hosts. */
-static bool xds_may_have_twin(const struct svc *svc, const struct selected *it)
-{
-    return svc->headless && (svc->merged_dual_stack || it->endpoint->pod[0]);
-}
-
-/* Returns a bit for each of the nearest 64 clusters whose pods serve in this family. The others keep their second. */
-static uint64_t xds_clusters_with_family(const struct svc_target *target, const struct selection *s, uint8_t family)
-{
-    uint64_t clusters = 0;
-
-    for (const struct selected *it = s->items; it < s->items + s->count; it++)
-        if (it->endpoint->addr.family == family && it->endpoint->distance < 64 && select_is_eligible(it) &&
-            xds_may_have_twin(target->entry->svc, it) &&
-            (!target->label || strcmp(it->endpoint->label, target->label) == 0))
-            clusters |= UINT64_C(1) << it->endpoint->distance;
-    return clusters;
-}
-
 bool xds_backends_select(const struct svc_target *target, const char *zone, struct xds_backends *ret)
 {
     struct selection s;
 
     select_endpoints(target->entry, &target->port, select_family(target->entry), SELECT_AT_MAP,
                      &(struct select_place){ .zone = zone }, &s);
-    uint8_t family = target->entry->svc->ipv6_first ? 6 : 4;
-    uint64_t clusters = xds_clusters_with_family(target, &s, family);
+    select_mark_twins(target->entry, target->label, &s);
     ret->len = 0;
     for (size_t i = 0; i < s.count; i++) {
         const struct selected *it = &s.items[i];
 
-        if (it->endpoint->addr.family != family && it->endpoint->distance < 64 &&
-            (clusters >> it->endpoint->distance & 1) && xds_may_have_twin(target->entry->svc, it))
-            continue;
-        if (select_is_eligible(it) && (!target->label || strcmp(it->endpoint->label, target->label) == 0))
+        if (select_is_eligible(it) && !it->is_twin &&
+            (!target->label || strcmp(it->endpoint->label, target->label) == 0))
             VEC_PUSH(ret, ((struct xds_backend){ it->endpoint->addr, it->port, select_tier(it) }));
     }
     selection_done(&s);

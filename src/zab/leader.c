@@ -227,7 +227,7 @@ static void share_config(struct zab_leader *l)
 
     if (!m)
         leader_set_seen(l, quorum_config_with_version(l->committed, newleader_zxid(l)));
-    else
+    else if (quorum_change_unreachable(l->committed, l->committed))
         effects_add(&l->fx, ZAB_NOTE)->text =
             arena_printf(&l->fx.arena,
                          "reconfiguration unavailable: server %lld has the address %s, which the other servers "
@@ -463,10 +463,11 @@ static void check_peer_times(struct zab_leader *l)
 }
 
 /* Of learners that are in step and have said something since then. */
-static bool quorum_heard(struct zab_leader *l, int64_t since_ms)
+static bool quorum_heard(struct zab_leader *l, int64_t since_ms, bool with_leader)
 {
     sid_set_clear(&l->scratch);
-    sid_set_add(&l->scratch, leader_start_of(l)->my_sid);
+    if (with_leader)
+        sid_set_add(&l->scratch, leader_start_of(l)->my_sid);
     for (size_t i = 0; i < l->peers.len; i++) {
         const struct leader_peer *p = l->peers.items[i];
         if (!p->observer && p->state != PEER_NEW && peer_in_step(l, p) && p->last_heard_ms >= since_ms)
@@ -523,12 +524,13 @@ static void leader_pass(struct zab_leader *l)
         leader_pass_before_serving(l);
         return;
     }
-    l->alone = !quorum_heard(l, l->pass_ms);
+    l->alone = !quorum_heard(l, l->pass_ms, true);
+    l->isolated = l->alone && (l->isolated || quorum_heard(l, INT64_MIN, false));
     l->pass_ms = l->now_ms;
     l->odd_pass = !l->odd_pass;
     if (!l->odd_pass) {
         l->tick++;
-        if (!quorum_heard(l, INT64_MIN)) {
+        if (!quorum_heard(l, INT64_MIN, true)) {
             leader_end(l, ZAB_STOP_LEADERSHIP, "quorum lost");
             return;
         }
@@ -554,6 +556,11 @@ void zab_leader_tick(struct zab_leader *l, int64_t now_ms)
 bool zab_leader_is_alone(const struct zab_leader *l)
 {
     return l->alone;
+}
+
+bool zab_leader_is_isolated(const struct zab_leader *l)
+{
+    return l->isolated;
 }
 
 int64_t zab_leader_next_wake(const struct zab_leader *l)

@@ -140,7 +140,8 @@ struct zab_leader {
     int64_t now_ms, next_pass_ms, phase_deadline_ms, tick;
     int64_t pass_ms; /* the last one */
     bool odd_pass;
-    bool alone; /* no quorum answered the pings of the pass before */
+    bool alone;    /* no quorum answered the pings of the pass before */
+    bool isolated; /* see zab_leader_is_isolated */
 };
 
 static inline int64_t init_ms(const struct zab_start *s)

@@ -106,6 +106,7 @@ static void send_op(struct zab_leader *l, struct leader_peer *p, int32_t type, i
         zxid = p->last_zxid;
     }
     p->op_sent = true;
+    p->read_deadline_ms = l->now_ms + init_ms(&l->opt.start); /* until sync_advanced */
     l->diff_count += type == QP_DIFF;
     effects_add(&l->fx, ZAB_NOTE)->text =
         arena_printf(&l->fx.arena, "synchronising server %lld by %s%s at zxid 0x%llx: its last zxid is 0x%llx",

@@ -80,8 +80,8 @@ struct liveness {
     bool suspects; /* the leader has been silent for its whole timeout */
     int64_t epoch; /* that this server leads */
     bool alone;
-    int64_t alone_ms;    /* since when */
-    int64_t isolated_ms; /* since when the leader is known to be isolated; -1: it is not */
+    int64_t alone_ms; /* since when */
+    bool isolated;    /* the leader is known to be */
     int64_t penalty_until_ms;
     int64_t bulk_ms, bulk_until_ms;   /* what large transactions add to the timeout, and until when */
     size_t turn_bytes;                /* of small transactions in this turn, not counted yet */
@@ -222,13 +222,7 @@ static bool detection_applies(const struct liveness *l)
 
 bool liveness_is_isolated(const struct liveness *l)
 {
-    return l->isolated_ms >= 0;
-}
-
-static void set_isolated(struct liveness *l, bool isolated)
-{
-    if (isolated != liveness_is_isolated(l))
-        l->isolated_ms = isolated ? l->now_ms : -1;
+    return l->isolated;
 }
 
 /* For a learner: when the leader will have been silent for that timeout. On its quorum port, the
@@ -498,7 +492,7 @@ static bool leader_is_silent(struct liveness *l, struct quorum_view view, bool b
     const struct remote *r = remote_of(l, l->leader_sid);
     bool suspected = l->suspects;
 
-    set_isolated(l, r->last.isolated && is_within_timeout(l, r));
+    l->isolated = r->last.isolated && is_within_timeout(l, r);
     if (!detection_applies(l) || !r->last.pings)
         liveness_expect_no_traffic(l);
     int64_t ask_ms = silent_from_ms(l, l->opt.timeout_ms), suspect_ms = silent_from_ms(l, remote_timeout(l, r));
@@ -653,7 +647,7 @@ static bool quorum_is_lost(struct liveness *l, struct quorum_view view)
     bool was_isolated = liveness_is_isolated(l);
 
     /* A follower that disconnects during the silence may be on its way to the election. */
-    set_isolated(l, l->alone && (was_isolated || voters_form_quorum(l, view, &voters, WITHOUT_SELF, is_connected)));
+    l->isolated = l->alone && (was_isolated || voters_form_quorum(l, view, &voters, WITHOUT_SELF, is_connected));
     if ((liveness_is_isolated(l) || was_isolated) && !lost)
         announce(l);
     sid_set_done(&voters);
@@ -663,13 +657,6 @@ static bool quorum_is_lost(struct liveness *l, struct quorum_view view)
 bool liveness_is_alone(const struct liveness *l)
 {
     return l->alone;
-}
-
-bool liveness_endangers(const struct liveness *l, int32_t session_timeout_ms)
-{
-    int64_t silence_ms = l->opt.timeout_ms + l->now_ms - l->isolated_ms;
-
-    return liveness_is_isolated(l) && silence_ms >= (int64_t)session_timeout_ms * 2 / 3;
 }
 
 void liveness_check_soon(struct liveness *l)
@@ -808,10 +795,10 @@ void liveness_begin(struct liveness *l, int64_t leader_sid)
 void liveness_end(struct liveness *l)
 {
     l->former = (struct former_leader){ .sid = l->leader_sid, .left_ms = l->now_ms, .lost = l->lost };
-    l->leader_sid = l->serving_ms = l->asking_ms = l->isolated_ms = -1;
+    l->leader_sid = l->serving_ms = l->asking_ms = -1;
     l->resign_ms = INT64_MAX;
     l->sync.delay_ms = 0;
-    l->suspects = l->lost = l->stalled = l->over = l->alone = l->polling = false;
+    l->suspects = l->lost = l->stalled = l->over = l->alone = l->isolated = l->polling = false;
 }
 
 struct liveness *liveness_new(const struct liveness_options *opt, int64_t now_ms)

@@ -262,6 +262,46 @@ const struct quorum_member *quorum_config_unreachable(const struct quorum_config
     return others ? loopback : NULL;
 }
 
+static bool is_host_local(const struct quorum_addr *a)
+{
+    return is_wildcard(a->host) || is_loopback(a->host);
+}
+
+/* A wildcard takes its port on every address. A member with the same port is therefore on another host. */
+static bool is_on_one_host(const struct quorum_config *c)
+{
+    const struct quorum_member *end = c->members + c->members_len;
+
+    for (const struct quorum_member *m = c->members; m < end; m++) {
+        for (size_t k = 0; k < m->addrs_len; k++)
+            if (!is_host_local(&m->addrs[k]))
+                return false;
+        for (const struct quorum_member *other = c->members; other < end && is_wildcard(m->addrs[0].host); other++)
+            if (other != m && other->addrs[0].election_port == m->addrs[0].election_port)
+                return false;
+    }
+    return true;
+}
+
+const struct quorum_member *quorum_change_unreachable(const struct quorum_config *from,
+                                                      const struct quorum_config *next)
+{
+    const struct quorum_member *found = quorum_config_unreachable(next);
+
+    if (!found || is_on_one_host(from))
+        return is_on_one_host(next) ? NULL : found;
+    for (const struct quorum_member *m = next->members; m < next->members + next->members_len; m++) {
+        const struct quorum_member *old = quorum_config_member(from, m->sid);
+        bool stays = old && quorum_version_agreed(from->version) && old->role == m->role;
+
+        for (size_t k = 0; k < m->addrs_len; k++)
+            if (is_host_local(&m->addrs[k]) &&
+                !(stays && k < old->addrs_len && strcmp(old->addrs[k].host, m->addrs[k].host) == 0))
+                return m;
+    }
+    return NULL;
+}
+
 /* A list that a leader made of its own files, and that is good for itself only. */
 bool quorum_config_private(const struct quorum_config *c)
 {

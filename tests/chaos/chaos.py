@@ -13,6 +13,7 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent)]
+from compat.frozen import LAST_RELEASE  # noqa: E402
 from harness import javaclient  # noqa: E402
 import linear  # noqa: E402
 from harness import rawzk  # noqa: E402
@@ -20,7 +21,7 @@ from harness import zkjute  # noqa: E402
 from harness.apache import ApacheServer  # noqa: E402
 from kazoo.client import KazooClient  # noqa: E402
 
-RELEASE = "af8f67a5"  # the commit of servers of kind r, unless a run names another
+RELEASE = LAST_RELEASE  # the commit of servers of kind r, unless a run names another
 TICK_MS = 500
 PROPS = {"tickTime": TICK_MS, "initLimit": 10, "syncLimit": 4, "maxSessionTimeout": 20000, "snapCount": 3000, "preAllocSize": 1024}
 

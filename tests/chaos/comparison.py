@@ -85,7 +85,7 @@ def examine(sides, name, args, log):
     Prints the largest differences, and writes all to the log.
     """
     mixed = {"quoll.leaderTimeoutMs": "0"} if "a" in args.kinds.lower() else {}
-    allowance = TROUBLES[name].allowance.under({**args.settings, **mixed})
+    allowance = TROUBLES[name].allowance.under({**args.settings, **mixed}).among(args.kinds)
     attempts, missed = [], 0
     while len(attempts) < args.attempts and missed < MISSED_ELECTIONS:
         began = time.monotonic()
@@ -134,7 +134,8 @@ def run(build_dir, args, folder):
 
 def arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("troubles", nargs="*", metavar="TROUBLE", help=f"default: all of {', '.join(TROUBLES)}")
+    parser.add_argument("troubles", nargs="*", metavar="TROUBLE",
+                        help=f"of {', '.join(TROUBLES)}. Default: all but those with one slow server")
     parser.add_argument("--kinds", default="qqq", help="the Quoll ensemble (default: %(default)s)")
     parser.add_argument("--release", default=chaos.RELEASE, help="commit of the kind r (default: %(default)s)")
     parser.add_argument("--attempts", type=int, default=2, help="most attempts at one trouble (default: %(default)s)")
@@ -154,7 +155,8 @@ def arguments():
     possible = [name for name, trouble in TROUBLES.items() if not (trouble.needs_observer and args.kinds.islower())]
     if unknown := set(args.troubles) - set(possible):
         parser.error(f"unknown trouble '{unknown.pop()}' for {args.kinds}: expected one of {', '.join(possible)}")
-    args.troubles, args.settings = args.troubles or possible, dict(line.split("=", 1) for line in args.set)
+    args.troubles = args.troubles or [name for name in possible if TROUBLES[name].by_default]
+    args.settings = dict(line.split("=", 1) for line in args.set)
     return args
 
 

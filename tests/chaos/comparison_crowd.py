@@ -159,6 +159,8 @@ class Crowd(contextlib.ExitStack):
             found = measure(self.reports[member], events, self.start, end)
             if member.library == "curator" and found["outage_s"] >= member.group.timeout_s:
                 found["abandoned"] = found["expired"]
+            if member.style == "rare":
+                found["overstayed"] = found["expired"]
             groups[member.group].append(found)
         return {group: combine(found) for group, found in groups.items()}
 

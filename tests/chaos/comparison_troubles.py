@@ -23,6 +23,7 @@ class Trouble:
     heavy: bool = False  # it needs the CPU, so the two ensembles take turns
     needs_observer: bool = False
     kerberos: bool = False
+    by_default: bool = True
 
 
 def calm(_side):
@@ -77,6 +78,16 @@ def slow_disks(side, **events):
             stack.enter_context(server.disk(("sync",), SLOW_SYNC_MS))
         endure(side, **events)
     assert side.last.control.hits > before, "no sync was delayed"
+
+
+def fail_beside_slow_disk(side, role, sync_ms, fate):
+    """The disk turns slow only now, or Quoll would have transferred leadership."""
+    with getattr(side, role).disk(("sync",), sync_ms):
+        if fate == "dies":
+            side.leader.kill9()
+        else:
+            pause(side, "leader", 2.3)
+        time.sleep(18 if fate == "dies" else 13)
 
 
 def overfill(side, slow, seconds):
@@ -147,10 +158,10 @@ def leader_dies(side, silence=None):
     time.sleep(5)
 
 
-def stall(kind, role, seconds):
+def stall(kind, role, seconds, **more):
     """Without the leader, no server gets a renewal confirmed."""
     return Trouble(functools.partial(kind, role=role, seconds=seconds),
-                   Allowance(unconfirmed=HOMES if role == "leader" else (role,), stall_s=seconds))
+                   Allowance(unconfirmed=HOMES if role == "leader" else (role,), stall_s=seconds, **more))
 
 
 def failover(seconds):
@@ -161,22 +172,33 @@ def failover(seconds):
 def slow(**options):
     """A write waits for one sync more or less, depending on when it arrives."""
     sync_s = SLOW_SYNC_MS / 1000
-    return Trouble(functools.partial(slow_disks, **options), Allowance(noise_s=sync_s, commit_s=2 * sync_s))
+    observer_s = 5 * sync_s if options.get("dies") == "leader" else 0.0  # two of the log, two epochs, and its own log
+    return Trouble(functools.partial(slow_disks, **options),
+                   Allowance(noise_s=sync_s, commit_s=2 * sync_s, observer_s=observer_s))
 
+
+# Only expired sessions count: Quoll replaces the paused leader, and may disconnect the slow server's clients.
+ONE_SLOW_DISK = {
+    f"slow-{role}-{sync_ms}ms-leader-{fate}": Trouble(
+        functools.partial(fail_beside_slow_disk, role=role, sync_ms=sync_ms, fate=fate),
+        Allowance(metrics=("expired",)), by_default=False)
+    for sync_ms in (250, 900, 2500)
+    for role, fate in (("leader", "paused"), ("follower", "paused"), ("follower", "dies"))}
 
 # Delays and large writes raise Quoll's heartbeat timeout for a while, so the short stalls come first.
 TROUBLES = {
     "calm": Trouble(calm),
     **{f"leader-paused-{seconds}s": failover(seconds) for seconds in (0.5, 1, 2, 5)},
     "follower-paused-5s": stall(pause, "follower", 5),
-    "follower-cut-off-5s": stall(cut_off, "follower", 5),
+    "follower-cut-off-5s": stall(cut_off, "follower", 5, unrenewed_s=7),  # until TCP's next retransmission
     "one-down-follower-paused-3s": Trouble(functools.partial(pause_while_one_is_down, seconds=3),
                                            Allowance(unconfirmed=HOMES, stall_s=3, commit_s=3)),
     "leader-paused-12s": stall(pause, "leader", 12),
     "narrow-uplinks": Trouble(narrow_uplinks),
     "distance-50ms": Trouble(functools.partial(distance, round_trip_s=0.05)),
     "distance-300ms": Trouble(functools.partial(distance, round_trip_s=0.3)),
-    "distance-300ms-follower-dies": Trouble(functools.partial(distance, round_trip_s=0.3, dies="follower")),
+    "distance-300ms-follower-dies": Trouble(functools.partial(distance, round_trip_s=0.3, dies="follower"),
+                                            Allowance(reconnection_s=0.6)),
     "distance-300ms-leader-dies": Trouble(functools.partial(distance, round_trip_s=0.3, dies="leader")),
     "slow-disks": slow(),
     "slow-disks-follower-dies": slow(dies="follower"),
@@ -190,4 +212,5 @@ TROUBLES = {
     "write-bursts": Trouble(write_bursts, heavy=True),
     "silent-dns-leader-dies": Trouble(functools.partial(leader_dies, silence="silent_dns")),
     "silent-kdc-leader-dies": Trouble(functools.partial(leader_dies, silence="silent_kdc"), kerberos=True),
+    **ONE_SLOW_DISK,
 }

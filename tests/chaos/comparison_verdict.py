@@ -54,9 +54,19 @@ class Allowance:
     noise_s: float = 0.0  # by which times differ by chance, beyond the usual
     unconfirmed: tuple = ()  # the HOMES that can get no renewal confirmed by a quorum
     stall_s: float = 0.0  # and for how long
+    unrenewed_s: float = 0.0  # for which the follower runs, but hears nothing from its leader
     failover_s: float = 0.0  # a pause of the leader that causes one election in Quoll, and none in Apache
     commit_s: float = 0.0  # for how long a client that reconnects may wait for its own write
     full_link: bool = False  # heartbeats and renewals take their bandwidth from the writes
+    reconnection_s: float = 0.0  # that the follower's clients need on another server, with the round trip to a quorum
+    observer_s: float = 0.0  # until an observer has synced what it lacks after a failover, and serves
+    metrics: tuple = tuple(METRICS)  # that are compared
+    servers: int = 3  # a Java or kazoo client gives each of them an equal part of its timeout
+
+    def among(self, kinds):
+        """For an ensemble of this shape, which has a capital letter for each observer."""
+        return dataclasses.replace(self, servers=len(kinds), observer_s=0.0 if kinds.islower() else self.observer_s,
+                                   reconnection_s=self.reconnection_s if sum(map(str.islower, kinds)) > 3 else 0.0)
 
     def under(self, settings):
         """Without the cases that these lines of zoo.cfg turn off."""
@@ -64,7 +74,9 @@ class Allowance:
         patient = not strict or settings.get("localSessionsEnabled") == "true"
         timeout_ms = int(settings.get("quoll.leaderTimeoutMs", PATIENT_TIMEOUT_MS if patient else LEADER_TIMEOUT_MS))
         return dataclasses.replace(self, unconfirmed=self.unconfirmed if strict else (),
+                                   unrenewed_s=self.unrenewed_s if strict else 0.0,
                                    commit_s=self.commit_s if strict else 0.0,
+                                   reconnection_s=self.reconnection_s if strict else 0.0,
                                    failover_s=self.failover_s if 0 < timeout_ms < self.failover_s * 1000 else 0.0)
 
 
@@ -74,10 +86,12 @@ class Difference(typing.NamedTuple):
     quoll: float
     apache: float
     listed: bool  # in the manual
+    case: str = ""  # see named_case
 
     def __str__(self):
         return (f"{'listed' if self.listed else 'worse'}: {METRICS[self.metric]}: "
-                f"{number(self.quoll)} against {number(self.apache)} for {self.group}")
+                f"{number(self.quoll)} against {number(self.apache)} for {self.group}"
+                + (f" ({self.case})" if self.case else ""))
 
 
 class Attempt(typing.NamedTuple):
@@ -145,14 +159,31 @@ def limit(metric, group, apache, allowance):
     return (math.floor if metric == "expired" else math.ceil)(apache[metric] * COUNT_FACTOR)
 
 
+def named_case(metric, group, quoll, apache, allowance):
+    """The cost of a guarantee in larger ensembles that explains this difference within its bound, or ""."""
+    excess, is_time = quoll[metric] - apache[metric], metric in ("outage_s", "delay_s")
+    if group.home == "follower" and allowance.reconnection_s * TIME_FACTOR > group.timeout_s / allowance.servers:
+        return "round trip to a quorum" if is_time and excess <= group.timeout_s else ""  # one round of attempts
+    if group.home == "last" and allowance.observer_s > group.timeout_s:
+        given_up = metric == "expired" and excess <= quoll["abandoned"]
+        return "sync of the observer" if given_up or is_time and excess <= allowance.observer_s else ""
+    return ""
+
+
 def is_listed(metric, group, quoll, apache, allowance):
     """Whether docs/reference/availability.md lists this cost. quoll, apache: the metrics of that group."""
     excess = quoll[metric] - apache[metric]
+    if named_case(metric, group, quoll, apache, allowance):
+        return True
+    if metric == "expired" and allowance.unconfirmed == (group.home,) and allowance.stall_s > group.timeout_s:
+        return excess <= quoll["overstayed"]  # a client with rare pings, which was silent for longer than its timeout
     if metric == "expired":  # only a session that Curator gave up
         return group.writes and allowance.commit_s > group.timeout_s and excess <= quoll["abandoned"]
     barely_answered = WRITER_PAUSE_S + apache["response_s"] * TIME_FACTOR >= group.timeout_s * 2 / 3
     lease_runs_out = group.lock and group.home in allowance.unconfirmed and allowance.stall_s > group.timeout_s / 3
+    sent_away = group.home == "follower" and allowance.unrenewed_s > group.timeout_s * 2 / 3
     return bool(lease_runs_out and metric in (*RECONNECTION, "delay_s")
+                or sent_away and metric in RECONNECTION
                 or allowance.full_link and barely_answered and metric in RECONNECTION
                 or allowance.failover_s and metric == "elections" and excess == 1
                 or allowance.commit_s and group.writes and metric == "outage_s")
@@ -161,11 +192,11 @@ def is_listed(metric, group, quoll, apache, allowance):
 def compare(quoll, apache, allowance):
     """The Differences in which Quoll is worse. quoll, apache: the metrics of each Group."""
     found = []
-    for metric, group in itertools.product(METRICS, quoll):
+    for metric, group in itertools.product(allowance.metrics, quoll):
         ours, theirs = quoll[group][metric], apache[group][metric]
         if ours > limit(metric, group, apache[group], allowance):
-            listed = is_listed(metric, group, quoll[group], apache[group], allowance)
-            found.append(Difference(metric, group, ours, theirs, listed))
+            facts = metric, group, quoll[group], apache[group], allowance
+            found.append(Difference(metric, group, ours, theirs, is_listed(*facts), named_case(*facts)))
     return found
 
 

@@ -90,6 +90,49 @@ def test_session_may_end_only_if_curator_gives_up_on_a_slower_commit(timeout_s, 
     assert differences({"expired": 1, "abandoned": abandoned}, {}, group, SLOW)[0].listed == listed
 
 
+@pytest.mark.parametrize("home, timeout_s, expired, listed", [
+    ("follower", 4, 1, True), ("follower", 4, 2, False), ("follower", 10, 1, False), ("leader", 4, 1, False)])
+def test_session_may_end_only_if_its_client_stays_on_a_stalled_follower_for_too_long(home, timeout_s, expired, listed):
+    allowance = Allowance(unconfirmed=("follower",), stall_s=5)
+    found = differences({"expired": expired, "overstayed": 1}, {}, Group(home, timeout_s), allowance)
+    assert found[0].listed == listed
+
+
+@pytest.mark.parametrize("metric, home, timeout_s, strict, listed", [
+    ("disconnections", "follower", 10, "true", True), ("disconnections", "follower", 11, "true", False),
+    ("disconnections", "last", 10, "true", False), ("expired", "follower", 10, "true", False),
+    ("disconnections", "follower", 10, "false", False)])
+def test_a_follower_may_disconnect_only_clients_that_it_cannot_renew(metric, home, timeout_s, strict, listed):
+    allowance = Allowance(unrenewed_s=7).under({"quoll.strictSessions": strict})
+    assert differences({metric: 1}, {}, Group(home, timeout_s), allowance)[0].listed == listed
+
+
+@pytest.mark.parametrize("kinds, metric, home, timeout_s, listed", [
+    ("qqqqqQ", "outage_s", "follower", 4, True), ("qqq", "outage_s", "follower", 4, False),
+    ("qqqqqQ", "expired", "follower", 4, False), ("qqqqqQ", "outage_s", "leader", 4, False),
+    ("qqqqqQ", "outage_s", "follower", 10, False), ("qqqQQQ", "outage_s", "follower", 4, False)])
+def test_reconnection_may_take_longer_only_if_one_attempt_is_too_short(kinds, metric, home, timeout_s, listed):
+    allowance = Allowance(reconnection_s=0.6).among(kinds)
+    assert differences({metric: 3, "abandoned": 3}, {}, Group(home, timeout_s), allowance)[0].listed == listed
+
+
+@pytest.mark.parametrize("kinds, home, timeout_s, abandoned, listed", [
+    ("qqqQ", "last", 10, 1, True), ("qqq", "last", 10, 1, False), ("qqqQ", "follower", 10, 1, False),
+    ("qqqQ", "last", 40, 1, False), ("qqqQ", "last", 10, 0, False)])
+def test_session_may_end_only_if_curator_gives_up_on_a_late_observer(kinds, home, timeout_s, abandoned, listed):
+    allowance = Allowance(observer_s=12.5).among(kinds)
+    found = differences({"expired": 1, "abandoned": abandoned}, {}, Group(home, timeout_s), allowance)
+    assert found[0].listed == listed
+
+
+@pytest.mark.parametrize("group, outage_s, listed", [
+    (Group("follower", 4), 4, True), (Group("follower", 4), 5, False),
+    (Group("last", 10), 12, True), (Group("last", 10), 13, False)])
+def test_a_slow_reconnection_or_a_late_observer_excuses_only_a_limited_outage(group, outage_s, listed):
+    allowance = Allowance(reconnection_s=0.6, observer_s=12.5).among("qqqqqQ")
+    assert differences({"outage_s": outage_s}, {}, group, allowance)[0].listed == listed
+
+
 def test_losses_that_move_between_groups_with_an_equal_sum_are_chance():
     one, other = {PLAIN: Counter(failed=3), HOLDER: Counter()}, {PLAIN: Counter(), HOLDER: Counter(failed=3)}
     assert persistent([Attempt(a, b, compare(a, b, Allowance())) for a, b in ((one, other), (other, one))]) == []

@@ -12,7 +12,9 @@ static void ignore_log(void *data, enum log_level level, const char *component, 
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static struct server_config cfg = { .admin_snapshot = true, .listen_count = 1, .x509_provider = true };
+    static struct server_config cfg = {
+        .admin_snapshot = true, .listen_count = 1, .x509_provider = true, .digest_auth = true
+    };
     static struct server s = { .cfg = &cfg };
     static struct backup_secret key;
     char *header = x_strndup((const char *)data, size);

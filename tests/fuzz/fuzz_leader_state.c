@@ -14,5 +14,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ASSERT(registry_progress_of(&found) == progress);
     enum registry_pods pods = registry_pods_of(found.leader);
     ASSERT(is_object || (progress == REGISTRY_INCOMPLETE && pods == REGISTRY_PODS_UNTRACKED));
+    ASSERT(is_object || !registry_is_catching_up(found.leader));
     return 0;
 }

@@ -13,6 +13,13 @@ def service(name, addresses=(), ports=None, **spec):
              "endpoints": [{"addresses": [a]} for a in addresses]}]
 
 
+def fqdn_slice(name: str, *endpoints: dict) -> list[dict]:
+    """An EndpointSlice of the Service with host names."""
+    return [{"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "FQDN",
+             "metadata": {"name": f"{name}-fqdn", "namespace": "shop", "labels": {"kubernetes.io/service-name": name}},
+             "ports": [{"name": "tcp", "port": 8080}], "endpoints": list(endpoints)}]
+
+
 def write(path, *services):
     """Replaces the file atomically."""
     path.parent.mkdir(exist_ok=True)

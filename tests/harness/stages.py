@@ -6,6 +6,7 @@ import re
 
 import pytest
 
+from compat.frozen import LAST_RELEASE, RELEASES
 from harness.paths import TOP
 
 ASSIGNMENTS = TOP / "tests/stages.txt"
@@ -13,8 +14,7 @@ DURATIONS = TOP / "tests/durations.txt"
 STAGES = ("test", "matrix", "slow", "sim", "sanitize", "shipped", "comparison", "long")
 CLUSTERS = {"control_plane", "two_clusters", "cluster", "swap_cluster"}  # fixtures of tests/kube
 UNKNOWN_S = 30.0
-LAST_RELEASE = "af8f67a5"
-OLDER_RELEASES = {path.name for path in (TOP / "tests/compat/releases").iterdir()} - {LAST_RELEASE}
+OLDER_RELEASES = set(RELEASES) - {LAST_RELEASE}
 WITH_APACHE = re.compile(r"apache|a|(?=.*[aA])[qa][qQaA]{2,}")  # a kind of server, or the shape of an ensemble
 
 

@@ -13,7 +13,8 @@
  *           A write of an old connection is refused once the session has moved (moves.pml).
  *           Clocks run at equal rates, and what a server sends reaches its client without delay.
  * Left out  Reconfiguration, local sessions, standalone servers, leaders of other releases, a broken control
- *           connection, and all that only serves availability, such as closing overdue connections.
+ *           connection, and all that only serves availability, such as closing overdue or endangered
+ *           connections.
  *
  * Rules     -DNO_NAME removes RULE(NAME).
  *   LIMIT            lease_allows: a holder gets output only while its lease lasts

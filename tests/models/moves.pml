@@ -16,7 +16,8 @@
  *            of the last leader's other proposals. A client sends no request before it is admitted.
  * Left out   Reconfiguration, local sessions, session expiry, servers of other releases, lost disks, rounds of PING
  *            (they admit only after the move's commit), and further reasons to close connections: deadlines, TRUNC,
- *            SNAP and skipped epoch numbers.
+ *            SNAP and skipped epoch numbers. A withdrawn reconnection (inbox_withdraw) is one that was never sent, and a
+ *            leader that a reconfiguration names is an elected one.
  *
  * Rules      -DNO_NAME removes RULE(NAME).
  *   OWNER             prep_check_session: the leader refuses a write unless it comes from the session's owner

@@ -2,11 +2,8 @@
 import concurrent.futures
 import contextlib
 import gc
-import http.server
 import json
-import os
 import pathlib
-import signal
 import subprocess
 import sys
 import threading
@@ -19,6 +16,7 @@ from harness.paths import TOP
 from harness.quollens import Ensemble
 from harness.quollproc import QuollProcess, quoll
 from harness.transcript import installed
+from harness.web_servers import backend, kill_session, publish
 from harness.zkserver import WAIT_S, eventually, free_port
 
 OUTAGE_S = 40
@@ -42,38 +40,6 @@ os.waitpid = waitpid
 """
 
 
-class Cart(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(self.server.server_address[0].encode())
-
-    def log_message(self, *_):
-        pass
-
-
-@contextlib.contextmanager
-def backend(host, port):
-    with http.server.ThreadingHTTPServer((host, port), Cart) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        try:
-            yield server
-        finally:
-            server.shutdown()
-
-
-def publish(folder, port, *hosts):
-    ports = [{"name": "http", "port": port}]
-    (folder.parent / "next").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": [
-        {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "cart", "namespace": "shop"},
-         "spec": {"clusterIP": "None", "ports": ports}},
-        {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4", "ports": ports,
-         "metadata": {"name": "a", "namespace": "shop", "labels": {"kubernetes.io/service-name": "cart"}},
-         "endpoints": [{"addresses": [host]} for host in hosts]}]}))
-    folder.mkdir(exist_ok=True)
-    (folder.parent / "next").rename(folder / "cart.json")
-
-
 @contextlib.contextmanager
 def running(command, log, **options):
     with open(log, "w") as file, subprocess.Popen(command, stdout=file, stderr=file, start_new_session=True,
@@ -81,8 +47,7 @@ def running(command, log, **options):
         try:
             yield process
         finally:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
+            kill_session(process.pid)
 
 
 class Application:
@@ -90,10 +55,10 @@ class Application:
         self.name, self.port, self.exits = name, free_port(), pathlib.Path(folder, f"{name}.exits")
         self.tasks = celery.Celery(broker=redis, backend=redis) if name == "celery" else None
         self.answers, self.failures = [], []
+        member = [] if self.tasks else ["quoll", "member", "/services/orders", "--port", str(self.port), "--"]
         self.process = stack.enter_context(running(
-            [sys.executable, "-B", "-m", *COMMANDS[name].format(port=self.port, redis=redis).split()],
-            folder / f"{name}.log", cwd=TOP / "examples/python",
-            env={**env, "PORT": str(self.port), "EXITS": self.exits}))
+            [*member, sys.executable, "-B", "-m", *COMMANDS[name].format(port=self.port, redis=redis).split()],
+            folder / f"{name}.log", cwd=TOP / "examples/python", env={**env, "EXITS": self.exits}))
 
     def call(self):
         """The greeting, the worker and the endpoint."""
@@ -182,7 +147,7 @@ def test_no_call_fails_and_every_worker_exits_normally(build_dir, tmp_path):
         ensemble.start()
         change("fourth", c)
         expect(apps, "fourth", c)
-        eventually(lambda: registered_ports() == {app.port for app in apps}, what="the registrations")
+        eventually(lambda: registered_ports() == {app.port for app in apps if not app.tasks}, what="the registrations")
 
         stop.set()
         callers.shutdown()

@@ -3,16 +3,17 @@ from __future__ import annotations
 
 import functools
 import os
+import re
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, Callable
 
 from ._addresses import Address, addresses_of
-from ._closing import Closable, Closer
-from ._convert import Data, all_bytes, c_string, data_of, owned_message, result_of, struct, text
-from ._errors import Error, NoNode, check
+from ._closing import Closable, Closer, exposes_closer
+from ._connection import Connection, share_connection
+from ._convert import Data, all_bytes, c_string, data_of, owned_message, result_of, text
+from ._errors import BadArguments, Error, NoNode, check, check_lookup, closing
 from ._library import ffi, lib
-from ._log import forwarder
-from ._settings import Settings
+from ._settings import Default, Settings
 from ._threads import process_lock
 from ._waiting import blocking, for_requests, slices
 
@@ -20,36 +21,37 @@ _ABOUT_THE_CONNECTION = (lib.QUOLL_OPERATION_TIMEOUT, lib.QUOLL_CONNECTION_LOSS,
                          lib.QUOLL_CLOSING)
 
 
-class _Connection:
-    """A quoll_client. It is freed with the last reference to `pointer`, which calls on other threads may hold."""
+class _Lease:
+    """A Client's use of its connection. Others may go on using that, so close() ends what came through this Client."""
 
-    def __init__(self, settings: Settings) -> None:
-        options = struct("quoll_options", servers=settings.servers, operation_timeout_ms=settings.timeout_ms,
-                         **{"on_log": lib.quoll_log_put, **settings.options})
-        client, why = ffi.new("quoll_client **"), ffi.new("char **")
-        if lib.quoll_open(options, client, why):
-            raise ValueError(owned_message(why[0]))
-
-        def free(pointer: Any, _callbacks: Any = options, close: Any = lib.quoll_close, null: Any = ffi.NULL) -> None:
-            close(pointer, null, null)  # may run after the module's globals are gone
-
-        self.pointer = ffi.gc(client[0], free)
-        self.pid = os.getpid()
+    def __init__(self, connection: Connection, member: object) -> None:
+        self.connection, self.member = connection, member
+        self.is_shared = connection.key is not None
+        self.closed = False
+        self.objects: dict[Any, Callable[[], None]] = {}  # what frees each object of libquoll, by its pointer
         self.replacement: Client | None = None  # in a forked child
-        forwarder().add_client()
+        self.for_requests: Client | None = None  # a session of its own, once the program creates an ephemeral znode
 
     def forget_replacement(self) -> None:
         self.replacement = None
 
     def close(self) -> None:
-        pointer, self.pointer = self.pointer, None
-        if self.pid == os.getpid():
-            lib.quoll_stop(pointer)
-            forwarder().remove_client()
+        with process_lock():
+            self.closed = True
+        if self.connection.pid == os.getpid():
+            for pointer in self.objects.copy():
+                if free := self.objects.pop(pointer, None):
+                    free()
+            if self.for_requests:
+                self.for_requests.close()
+            if self.connection.state == lib.QUOLL_STATE_CONNECTED:  # otherwise the member is still leaving
+                self.connection.members.discard(self.member)
+            self.connection.release()
         elif self.replacement:
             self.replacement.close()
 
 
+@exposes_closer
 class Client(Closable):
     """A session with ZooKeeper. It reconnects after an outage; close() or `with` ends it.
 
@@ -59,25 +61,27 @@ class Client(Closable):
     A forked child needs a client of its own for requests and new objects.
     """
 
-    def __init__(self, servers: str | None = None, auth: str | None = None, timeout: float = 10,
+    def __init__(self, servers: str | None = None, auth: str | None = None, timeout: float = Default(10),
                  **options: Any) -> None:
         self._start(Settings(servers, auth, timeout, options))
+        self._connect()
+
+    @staticmethod
+    def _shared(member: object = None) -> Client:
+        """For an object without a client. member: its path and ID, if it joins a group."""
+        client = Client.__new__(Client)
+        client._start(Settings(None, None, Default(10), {}), shared=True, member=member)
+        client._connect()
+        return client
+
+    def _start(self, settings: Settings, shared: bool = False, member: object = None) -> None:
+        self._settings, self._what = settings, settings.servers
+        self._lease = _Lease(share_connection(settings, member) if shared else Connection(settings, False), member)
+        self._closer = Closer(self, self._lease.close, self._lease.forget_replacement)
+
+    def _connect(self) -> None:
         try:
             blocking(self._wait_connected)
-        except BaseException:
-            self.close()
-            raise
-
-    def _start(self, settings: Settings) -> None:
-        self._settings, self._what = settings, settings.servers
-        self._connection = _Connection(settings)
-        self._closer = Closer(self, self._connection.close, self._connection.forget_replacement)
-        self._expose_closer()
-        try:
-            for identity in settings.identities:
-                scheme, _, credentials = identity.partition(":")
-                cert = credentials.encode(errors="surrogateescape")
-                check(lib.quoll_add_auth(self.c, c_string(scheme), cert, len(cert), ffi.NULL, ffi.NULL), "auth")
         except BaseException:
             self.close()
             raise
@@ -93,32 +97,41 @@ class Client(Closable):
 
     def _in_this_process(self) -> Client:
         """Itself, or in a forked child one replacement with the same settings, which may not be connected yet."""
-        connection = self._connection
-        if connection.pid == os.getpid() or not self._closer.alive:
+        lease = self._lease
+        if lease.connection.pid == os.getpid() or not self._closer.alive:
             return self
         with process_lock():
-            if not connection.replacement:
-                replacement = Client.__new__(Client)
-                replacement._start(self._settings)
-                connection.replacement = replacement
-            return connection.replacement._in_this_process()
+            if not lease.replacement:
+                lease.replacement = self._another(lease.is_shared)
+            return lease.replacement._in_this_process()
 
-    def _check(self, code: int, what: str, hint: str | None = None) -> None:
-        if code in _ABOUT_THE_CONNECTION and (pointer := self._connection.pointer):
+    def _another(self, shared: bool) -> Client:
+        client = Client.__new__(Client)
+        client._start(self._settings, shared)
+        return client
+
+    def _check(self, code: int, what: str, hint: str | None = None, is_path: bool = False) -> None:
+        if code in _ABOUT_THE_CONNECTION and (pointer := self._lease.connection.pointer):
             check(code, what, owned_message(lib.quoll_last_problem(pointer)) or hint)
+        if code == lib.QUOLL_BAD_ARGUMENTS and is_path and not re.fullmatch("/|(/[^/]+)+", what):
+            check(code, what, "expected an absolute path such as /config/orders, without a slash at the end")
         check(code, what)
 
     def _call(self, function: Any, first: Any, *args: Any) -> Any:
-        result = blocking(functools.partial(result_of, function, self.c, first, *args), for_requests)
-        self._check(result.err, first.decode() if isinstance(first, bytes) else "multi")
+        client = self._lease.for_requests or self
+        result = blocking(functools.partial(result_of, function, client.c, first, *args), for_requests)
+        if function is lib.quoll_resolve_sync:
+            check_lookup(result.err, first.decode())
+        is_path = isinstance(first, bytes)
+        client._check(result.err, first.decode() if is_path else "multi", is_path=is_path)
         return result
 
     @property
     def c(self) -> Any:
         """What functions of quoll.lib take."""
-        pointer = self._connection.pointer
-        if pointer is None:
-            raise Error(lib.QUOLL_CLOSING, "client")
+        pointer = self._lease.connection.pointer
+        if pointer is None or self._lease.closed:
+            raise closing("client")
         return pointer
 
     def get(self, path: str) -> tuple[bytes, SimpleNamespace]:
@@ -135,6 +148,10 @@ class Client(Closable):
         """Returns the path, which ends in a number if it is one of a sequence."""
         value = all_bytes(value)
         mode = (lib.QUOLL_EPHEMERAL if ephemeral else 0) + (lib.QUOLL_PERSISTENT_SEQUENTIAL if sequence else 0)
+        lease = self._lease
+        with process_lock():
+            if ephemeral and lease.is_shared and lease.connection.pid == os.getpid() and not lease.closed:
+                lease.for_requests = lease.for_requests or self._another(shared=False)
         result = self._call(lib.quoll_create_sync, c_string(path), value, len(value), mode)
         return text(result.path)  # which is freed with the result
 
@@ -162,12 +179,23 @@ class Client(Closable):
         return addresses_of(self._call(lib.quoll_resolve_sync, *self._settings.lookup(name, options)))
 
 
+def given_or_shared(client: Client | None, member: object = None) -> Client:
+    if client and not hasattr(client, "_lease"):
+        remedy = "use the class of quoll.aio" if hasattr(type(client), "_plain") else "pass quoll.Client(SERVERS)"
+        raise TypeError(f"invalid argument client: expected quoll.Client, not {type(client).__name__}; {remedy}")
+    return client or Client._shared(member)
+
+
 def _stat(result: Any) -> SimpleNamespace:
     return SimpleNamespace(**{name: getattr(result.stat, name) for name, _ in ffi.typeof("struct quoll_stat").fields})
 
 
-def op(kind: str, path: str, value: Data = b"", version: int = -1) -> dict[str, Any]:
-    """A step of Client.multi: "create", "set", "delete" or "check"."""
+def op(kind: str, path: str | None, value: Data = b"", version: int = -1) -> dict[str, Any]:
+    """A step of Client.multi: "create", "set", "delete" or "check". None, the node of a free Lock, is refused."""
+    if path is None:
+        raise TypeError("invalid path: expected str, not None; lock.node is None unless the lock is held")
+    if not hasattr(lib, f"QUOLL_OP_{kind.upper()}"):
+        raise BadArguments(lib.QUOLL_BAD_ARGUMENTS, f"kind {kind!r}", "expected create, set, delete or check")
     value = all_bytes(value)
     return {"type": getattr(lib, f"QUOLL_OP_{kind.upper()}"), "path": ffi.new("char[]", c_string(path)),
             "value": ffi.new("char[]", value), "len": len(value), "version": version}
@@ -182,7 +210,14 @@ def resolve(name: str, servers: str | None = None, **options: Any) -> list[Addre
     """The addresses and ports of a Service: those of its cluster IP, or of its ready endpoints if it has none.
 
     endpoints=True: the endpoints in any case. outside=True: addresses that work outside the cluster. registry: where
-    `quoll sync` has published it. Each call opens a session, so use a Picker for frequent lookups.
+    `quoll sync` has published it. Each call may open a session, so use a Picker for frequent lookups.
     """
+    if not servers:
+        with Client._shared() as client:
+            try:
+                return client.resolve(name, **options)
+            except Error as error:  # the shared connection may have been broken before this call
+                if error.code not in (lib.QUOLL_CONNECTION_LOSS, lib.QUOLL_SESSION_EXPIRED):
+                    raise
     with Client(servers) as client:
         return client.resolve(name, **options)

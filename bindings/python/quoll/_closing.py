@@ -1,9 +1,10 @@
-"""What closes an object: close(), `with`, the garbage collector or the program's exit."""
+"""What closes an object: close(), `with` or the garbage collector. At exit, the sessions end instead."""
 from __future__ import annotations
 
 import functools
+import types
 import weakref
-from typing import Callable, NoReturn, TypeVar
+from typing import Any, Callable, NoReturn, TypeVar
 
 from ._waiting import blocking
 
@@ -16,9 +17,10 @@ class Closer(weakref.finalize):
     def __init__(self, owner: object, close: Callable[[], None], on_collected: Callable[[], None] | None = None):
         super().__init__(owner, close)
         self._on_collected = on_collected
+        self.atexit = False
 
-    def __call__(self, dead_reference: object = None) -> None:
-        if dead_reference is not None:  # the collector runs anywhere, so no greenlet may switch here
+    def __call__(self, owner: object = None) -> None:
+        if isinstance(owner, weakref.ref):  # the collector runs anywhere, so no greenlet may switch here
             if self.alive and self._on_collected:
                 self._on_collected()
             super().__call__()
@@ -27,7 +29,19 @@ class Closer(weakref.finalize):
 
     def _close(self, _owner: object) -> None:
         """The argument keeps the object from being collected first, if the calling greenlet is killed."""
-        super().__call__()
+        if pending := self.detach():  # unlike a call, this also works in exit handlers
+            pending[1]()
+
+
+class _BoundCloser:
+    def __get__(self, owner: Any, _type: object = None) -> Any:
+        return Closable.close if owner is None else types.MethodType(owner._closer, owner)
+
+
+def exposes_closer(kind: type[Self]) -> type[Self]:
+    """For the classes whose `close` has always had the attributes of a weakref.finalize, such as `close.alive`."""
+    setattr(kind, "close", _BoundCloser())
+    return kind
 
 
 class Closable:
@@ -37,10 +51,6 @@ class Closable:
     def close(self) -> None:
         """Any thread may call it, also repeatedly."""
         self._closer()
-
-    def _expose_closer(self) -> None:
-        """For the classes whose `close` has always been a weakref.finalize, with `close.alive`."""
-        vars(self)["close"] = self._closer
 
     def __enter__(self: Self) -> Self:
         return self

@@ -5,6 +5,7 @@ import os
 from typing import Any, ItemsView, Iterator, KeysView, Mapping, ValuesView
 
 from ._client import Client, op, op_array
+from ._closing import exposes_closer
 from ._convert import c_string, field, result_of, values_of
 from ._followed import Followed
 from ._handle import Handle
@@ -30,6 +31,7 @@ def _change(key: str, value: str | bytes | None) -> dict[str, Any]:
     return op("set", key, value if isinstance(value, bytes) else value.encode("utf-8", "surrogateescape"))
 
 
+@exposes_closer
 class Config(Followed):
     """Values that change together, and only in wait(). LiveConfig needs no wait().
 
@@ -48,11 +50,10 @@ class Config(Followed):
         self.root = root
         self.values: dict[str, str] = {}
         super().__init__(_open(root, client))
-        self._expose_closer()
         self._wait_for_first()
 
     def _take(self, result: Any) -> bool:
-        self._object.check(result.err)
+        self._object.check_result(result)
         before, self.values = self.values, _texts(result)
         return self.values != before
 
@@ -98,12 +99,15 @@ class LiveConfig(Live, Mapping[str, str]):
         timeout = float(config.get("cart/timeout", "2"))
 
     Two reads may see different releases: take a snapshot() for values that belong together.
-    While ZooKeeper is unreachable, the last values stay. Reads raise an Error while the root is missing or unreadable.
+    While ZooKeeper is unreachable, the root is missing or a key is unreadable, the last values stay; see `stale`.
     """
 
     def __init__(self, root: str, client: Client | None = None) -> None:
         self.root = root
         super().__init__(_open(root, client))
+
+    def _check_first(self, code: int, hint: str | None) -> None:
+        self._object.check_result(result_of(lib.quoll_config_get, self._object.pointer, b""))
 
     def _wait_once(self, ms: int) -> int:
         with self._object.waiting:
@@ -119,10 +123,18 @@ class LiveConfig(Live, Mapping[str, str]):
         with handle.using:
             result = result_of(lib.quoll_config_get, handle.pointer, key)
         for inherited in handle.inherited:
-            if result.err == lib.QUOLL_OPERATION_TIMEOUT:
+            if result.err not in (0, lib.QUOLL_CLOSING):
                 result = result_of(lib.quoll_config_get, inherited, key)
-        handle.check(result.err)
+        handle.check_result(result)
         return _texts(result)
+
+    @property
+    def stale(self) -> bool:
+        """Whether the values may be out of date. The logger "quoll" reports why."""
+        if self._pid != os.getpid():
+            self._resume()
+        with self._object.using:
+            return bool(lib.quoll_config_stale(self._object.pointer))
 
     def snapshot(self) -> dict[str, str]:
         """All values of one moment."""

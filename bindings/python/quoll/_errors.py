@@ -4,6 +4,9 @@ from __future__ import annotations
 from typing import Any
 
 from ._library import ffi, lib
+from ._threads import native_ident, per_process
+
+_exiting: Any = per_process(set)  # the thread that runs the exit handlers
 
 
 class Error(Exception):
@@ -57,6 +60,29 @@ _ERRORS: dict[int, type[Error]] = {
     lib.QUOLL_SEVERAL_PORTS: BadArguments, lib.QUOLL_NO_ENDPOINT: NoEndpoint}
 
 
+def begin_exit() -> None:
+    _exiting().add(native_ident())
+
+
+def _error(code: int, what: str, cause: str | None) -> BaseException:
+    """A daemon thread whose session is closed at exit ends silently, as it would a moment later."""
+    if code == lib.QUOLL_CLOSING and _exiting() and native_ident() not in _exiting():
+        return SystemExit()
+    return _ERRORS.get(code, Error)(code, what, cause)
+
+
+def closing(what: str) -> BaseException:
+    return _error(lib.QUOLL_CLOSING, what, None)
+
+
 def check(code: int, what: str, cause: str | None = None) -> None:
     if code:
-        raise _ERRORS.get(code, Error)(code, what, cause)
+        raise _error(code, what, cause)
+
+
+def check_lookup(code: int, name: str) -> None:
+    """Explains the errors that are about the name of a Service."""
+    if code == lib.QUOLL_NO_NODE:
+        check(code, name, "no such Service or port; 'quoll services' lists them")
+    if code == lib.QUOLL_BAD_ARGUMENTS:
+        check(code, name, "expected a name such as cart.shop or cart.shop:http, and a valid registry path")

@@ -5,6 +5,7 @@ import os
 from typing import Any, Iterator
 
 from ._client import Client
+from ._closing import exposes_closer
 from ._convert import Data, all_bytes, struct, values_of
 from ._errors import Error
 from ._followed import Followed
@@ -12,6 +13,7 @@ from ._handle import Handle
 from ._library import ffi, lib
 
 
+@exposes_closer
 class Group(Followed):
     """The members of a group of `quoll member` or Curator's GroupMember. With an id, this process is one of them, until
     the object is closed or no longer referenced. An id that another session has is waited for.
@@ -39,18 +41,18 @@ class Group(Followed):
 
         def on_collected() -> None:
             handle.disown_client()
-            if id is not None and pid == os.getpid() and handle.client._closer.alive:
+            lease = handle.client._lease
+            if id is not None and pid == os.getpid() and not lease.closed and lease.connection.pointer:  # not at exit
                 line = f"leaving the group: {path}/{id}: its Group was garbage collected; keep a reference to stay"
                 lib.quoll_log_put(ffi.NULL, line.encode(), ffi.NULL)  # the collector may have interrupted a handler
 
         self.members: dict[str, bytes] = {}
-        handle = Handle(path, client, opener, lib.quoll_group_close)
+        handle = Handle(path, client, opener, lib.quoll_group_close, None if id is None else (path, id))
         super().__init__(handle, on_collected)
-        self._expose_closer()
         self._wait_for_first()
 
     def _take(self, result: Any) -> bool:
-        self._object.check(result.err)
+        self._object.check_result(result)
         before, self.members = self.members, values_of(result)
         return self.members != before
 

@@ -2,28 +2,38 @@
 from __future__ import annotations
 
 import collections
+import functools
 import os
+import weakref
 from typing import Any, Callable
 
-from ._client import Client
+from ._client import Client, given_or_shared
 from ._closing import Closable, Closer
-from ._convert import result_of
-from ._errors import Error
+from ._convert import result_of, text
+from ._errors import closing
 from ._library import ffi, lib
-from ._threads import NativeRLock, process_lock
+from ._log import forwarder
+from ._threads import NativeRLock, process_lock, start_thread
 
 # Gets the client, the parent's object or NULL, and where to store the new one. Returns a result code.
 Opener = Callable[[Client, Any, Any], int]
 
 
+def _free(reference: weakref.ref[Handle], closer: Any, pointer: Any) -> None:
+    if handle := reference():
+        handle.free()
+    else:  # of a Lock that was dropped while it was held
+        closer(pointer)
+
+
 class Handle:
     """Use `pointer` under one of the locks: `waiting` for calls that block, `using` for the others."""
 
-    def __init__(self, what: str, client: Client | None, opener: Opener, closer: Any) -> None:
+    def __init__(self, what: str, client: Client | None, opener: Opener, closer: Any, member: object = None) -> None:
         self.what, self._opener, self._closer = what, opener, closer
         self.owns_client = client is None
-        self.client = client or Client()
-        self.closed = False
+        self.client = given_or_shared(client, member)
+        self.closed = self._freed = False
         self._pointer = ffi.NULL
         self.inherited: list[Any] = []  # the objects of the parent, of its parent, ...
         try:
@@ -42,7 +52,14 @@ class Handle:
         self._pointer = ret[0]
         self.using, self.waiting = NativeRLock(), NativeRLock()
         self.news: collections.deque[Any] = collections.deque()
+        self._forwarder = forwarder()
         self.pid = os.getpid()
+        self._lease = self.client._lease
+        if self._lease.is_shared:
+            self._lease.objects[ret[0]] = functools.partial(_free, weakref.ref(self), self._closer, ret[0])
+            if self._lease.closed:  # by another thread or a signal handler, which may have missed this object
+                self.free()
+                raise closing(self.what)
 
     def reopen_after_fork(self) -> None:
         """Does not block. Call it before taking a lock, which a thread of the parent may have held."""
@@ -50,19 +67,25 @@ class Handle:
             return
         with process_lock():
             if self.closed:
-                raise Error(lib.QUOLL_CLOSING, self.what)
+                raise closing(self.what)
             if self.pid != os.getpid():
                 self.client = self.client._in_this_process()
                 self._open()
 
     @property
     def pointer(self) -> Any:
+        self._forwarder.start_if_wanted()
         if self.closed:
-            raise Error(lib.QUOLL_CLOSING, self.what)
+            raise closing(self.what)
         return self._pointer
 
     def check(self, code: int, hint: str | None = None) -> None:
-        self.client._check(code, self.what, hint)
+        self.client._check(code, self.what, hint, is_path=True)
+
+    def check_result(self, result: Any) -> None:
+        """Names the znode that the error is about."""
+        if result.err:
+            self.client._check(result.err, text(result.path) if result.path else self.what)
 
     def receive(self, wait: Any, ms: int) -> None:
         """Waits until `news` has a result. It stays there for the next caller if this one was cancelled."""
@@ -81,14 +104,24 @@ class Handle:
         """Leaves the client to the garbage collector, because the program may still refer to it."""
         self.owns_client = False
 
-    def close(self) -> None:
+    def free(self) -> None:
         with process_lock():
             self.closed = True
-        if self.pid == os.getpid():
-            with self.waiting, self.using:
-                pass  # calls in progress have returned, and later ones are refused
-            self._closer(self._pointer)
-        self._client_memory = None
+        if self.pid != os.getpid():
+            return
+        if self.using._is_owned():  # a signal handler has interrupted a call, which must return first
+            start_thread(self.free)
+            return
+        with self.waiting:
+            with self.using:  # calls in progress have returned, and later ones are refused
+                is_first, self._freed = not self._freed, True
+            if is_first:
+                self._lease.objects.pop(self._pointer, None)
+                self._closer(self._pointer)
+                self._client_memory = None
+
+    def close(self) -> None:
+        self.free()
         if self.owns_client:
             self.client.close()
 

@@ -8,7 +8,7 @@ from typing import Any, Callable, Iterator, TypeVar
 
 import quoll
 
-from ._client import Client
+from ._client import Client, given_or_shared
 from ._convert import struct, text
 from ._errors import Timeout
 from ._handle import Handle
@@ -51,7 +51,8 @@ class Attempt:
                 self.handle = Handle(self._path, self._client,
                                      lambda client, _, ret: int(lib.quoll_lock_open(client.c, options, ret)),
                                      lib.quoll_lock_close)
-            code = lib.quoll_lock_wait(self.handle.pointer, ms)
+            with self.handle.waiting:
+                code = lib.quoll_lock_wait(self.handle.pointer, ms)
             if code != lib.QUOLL_OPERATION_TIMEOUT:
                 self.handle.check(lib.QUOLL_OPERATION_TIMEOUT if code == lib.QUOLL_NODE_EXISTS else code)
             return not code
@@ -98,7 +99,7 @@ class Lock:
         self._pid = os.getpid()
         # Under eventlet the steps run in the green thread, which must let the holder run.
         self._turn: Callable[[], Any] = per_process(lambda: threading.Lock() if uses_eventlet() else NativeLock())
-        self.client = client or Client()
+        self.client = given_or_shared(client)
 
     def __enter__(self) -> Lock:
         attempt = Attempt(self)

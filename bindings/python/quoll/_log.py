@@ -1,8 +1,10 @@
 """Passes the library's log lines to `logging`.
 
-No Python code runs on a client's thread, where a slow handler or a busy interpreter would cost the session. One other
-thread forwards the lines while any client is open. Under gevent it hands them to a greenlet, because the patched locks
-of `logging` do not reliably wake a greenlet from another thread. Under eventlet, the next blocking call writes them.
+No Python code runs on a client's thread, where a slow handler or a busy interpreter would cost the session. Until the
+program configures logging, the library writes the lines to stderr, as `logging` would, and no Python thread exists.
+From its next call on, one thread forwards them, also the earlier ones, while any client is open. Under gevent it hands
+them to a greenlet, because the patched locks of `logging` do not reliably wake a greenlet from another thread. Under
+eventlet, the next blocking call writes them.
 """
 from __future__ import annotations
 
@@ -18,8 +20,8 @@ from typing import Any
 
 from ._convert import owned_message
 from ._library import ffi, lib
-from ._threads import (NativeQueue, NativeRLock, is_patched, per_process, process_lock, start_thread, thread_function,
-                       uses_eventlet)
+from ._threads import (NativeQueue, NativeRLock, is_patched, may_start_threads, per_process, process_lock, start_thread,
+                       thread_function, uses_eventlet)
 
 logger = logging.getLogger("quoll")
 _REPEAT_S = 60
@@ -37,6 +39,13 @@ def warn(line: str) -> None:
     _warn_once(line, time.monotonic() // _REPEAT_S)
 
 
+def _is_configured() -> bool:
+    """Whether `logging` would do anything else with a warning than to write it to file descriptor 2."""
+    return (logger.hasHandlers() or bool(logger.filters) or logger.disabled or not logging.lastResort
+            or (logger.level or logger.root.level) > logging.WARNING or logger.manager.disable >= logging.WARNING
+            or sys.stderr is not sys.__stderr__ or sys.stderr is None)
+
+
 class _Forwarder:
     def __init__(self) -> None:
         self._writing = NativeRLock()
@@ -49,7 +58,20 @@ class _Forwarder:
     def add_client(self) -> None:
         with process_lock():
             self._clients += 1
-            self._running = self._running or start_thread(self._forward)
+            if not self._running:
+                lib.quoll_log_to_stderr(True)
+        self.start_if_wanted()
+
+    def start_if_wanted(self) -> None:
+        if self._running or not _is_configured() or not may_start_threads():
+            return
+        if process_lock().acquire(blocking=False):  # its holder may wait for the caller's object; the next call retries
+            try:
+                if self._clients and not self._running:
+                    self._running = start_thread(self._forward)
+                    lib.quoll_log_to_stderr(not self._running)
+            finally:
+                process_lock().release()
 
     def remove_client(self) -> None:
         with process_lock():

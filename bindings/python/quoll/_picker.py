@@ -7,6 +7,7 @@ from typing import Any
 from ._addresses import Endpoint
 from ._client import Client
 from ._convert import c_string
+from ._errors import check
 from ._handle import Handle
 from ._library import ffi, lib
 from ._live import Live
@@ -17,15 +18,17 @@ _ENDPOINT = ffi.typeof("struct quoll_endpoint *")
 class Picker(Live):
     """Follows a Service, and hands out its ready endpoints in turn.
 
-        cart = quoll.Picker("_http._tcp.cart.shop")
+        cart = quoll.Picker("cart.shop:http")
         endpoint = cart.pick()
         try:
             urlopen(f"http://{endpoint}/items")
+        except HTTPError:
+            raise  # the endpoint has responded
         except OSError:
             cart.failed(endpoint)
 
-    The name and the options are those of quoll.resolve. The name needs a port if the Service has several.
-    While ZooKeeper is unreachable, the last endpoints stay in use.
+    The name and the options are those of quoll.resolve. If the Service has several ports, add :PORT, which is
+    a name or a number. While ZooKeeper is unreachable or denies access, the last endpoints stay in use.
     """
 
     def __init__(self, name: str, client: Client | None = None, *, outside: bool | None = None,
@@ -33,7 +36,12 @@ class Picker(Live):
         def opener(client: Client, inherited: Any, ret: Any) -> Any:
             settings = client._settings
             options = {"endpoints": not settings.switch("outside", outside), "outside": outside, "registry": registry}
-            return lib.quoll_picker_open(client.c, *settings.lookup(name, options), inherited, ret)
+            service, colon, port = name.partition(":") if isinstance(name, str) else (name, "", "")
+            c_name, c_options = settings.lookup(service, options)
+            code = lib.quoll_picker_open(client.c, c_name + c_string(colon + port), c_options, inherited, ret)
+            if code == lib.QUOLL_BAD_ARGUMENTS:
+                check(code, name, "expected a name such as cart.shop or cart.shop:http, and a valid registry path")
+            return code
 
         self.name = name
         super().__init__(Handle(name, client, opener, lib.quoll_picker_close),
@@ -51,12 +59,18 @@ class Picker(Live):
         handle, picked = self._object, ffi.new(_ENDPOINT)
         with handle.using:
             code = lib.quoll_pick(handle.pointer, picked)
+        if code == lib.QUOLL_NO_NODE:
+            check(code, self.name, "no such Service or port; 'quoll services' lists them")
         if code:
             handle.check(code)
         return Endpoint(ffi.string(picked.host).decode(), picked.port)
 
     def failed(self, endpoint: tuple[str, int]) -> None:
-        """Reports a failed call. The endpoint is avoided for about 10 s, and longer after each further failure."""
+        """Reports that the endpoint is unreachable or did not respond. A response such as HTTP 404 is not its failure.
+
+        It is avoided for about 10 s, and longer after each further failure. While more than half of the endpoints are
+        reported, all are used, and only the retry, which is this thread's next pick, avoids the reported ones.
+        """
         self._object.reopen_after_fork()
         with self._object.using:
             lib.quoll_picker_failed(self._object.pointer, c_string(endpoint[0]), endpoint[1])

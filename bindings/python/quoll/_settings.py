@@ -6,11 +6,15 @@ import re
 from typing import Any
 
 from ._convert import c_string, milliseconds, struct
+from ._library import ffi
 from ._log import warn
 
-DEFAULT_TIMEOUT_S = 10
 _SEPARATORS = ", \t\r\n"
 _UNITS_MS = {"": 1, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}
+
+
+class Default(int):
+    """A parameter's default value, which can be told from the same number as an argument."""
 
 
 def split_identities(variable: str) -> list[str]:
@@ -26,6 +30,9 @@ class Settings:
     """The variables are read once, so that a forked child connects as its parent did."""
 
     def __init__(self, servers: str | None, auth: str | None, timeout: float, options: dict[str, Any]) -> None:
+        if servers and not isinstance(servers, (str, os.PathLike, ffi.CData)):
+            raise TypeError(f"invalid argument servers: expected a str such as 'zk1:2181,zk2:2181', not "
+                            f"{type(servers).__name__}")
         self._variables = {} if servers else {name: value for name, value in os.environ.items()
                                               if name.startswith("QUOLL_") and value}
         self.servers: str = servers or self._variables.get("QUOLL_ZK") or "127.0.0.1:2181"
@@ -34,18 +41,26 @@ class Settings:
         else:
             self.identities = [auth] if auth else []
         self.timeout_ms = milliseconds(timeout)
-        if timeout == DEFAULT_TIMEOUT_S:
+        if isinstance(timeout, Default):
             self.timeout_ms = self._duration_ms("QUOLL_TIMEOUT") or self.timeout_ms
         files = ["tls_ca"] if "tls_cert" in options else ["tls_ca", "tls_cert", "tls_key"]
         self.options: dict[str, Any] = {name: self._variables.get(f"QUOLL_{name.upper()}") for name in files}
-        self.options["session_timeout_ms"] = self._duration_ms("QUOLL_SESSION_TIMEOUT")
+        if "session_timeout_ms" not in options:
+            self.options["session_timeout_ms"] = self._duration_ms("QUOLL_SESSION_TIMEOUT")
         self.options.update(options)
+
+    def session_key(self) -> object:
+        """Equal for settings that can share a session."""
+        return self.servers, self.identities, self.timeout_ms, self.options
 
     def lookup(self, name: str, options: dict[str, Any]) -> tuple[bytes, Any]:
         """The name and the struct quoll_resolve_options for a Service. An option that is None has its default."""
         c_name, options = c_string(name), dict(options)
-        if "QUOLL_NAMESPACE" in self._variables and re.fullmatch(r"(_[^.]+\._[^.]+\.)?[^.]+", name):
-            c_name = c_string(f"{name}.{self._variables['QUOLL_NAMESPACE']}")
+        service, colon, port = name.partition(":")
+        if "QUOLL_NAMESPACE" in self._variables and re.fullmatch(r"(_[^.]+\._[^.]+\.)?[^.]+", service):
+            c_name = c_string(f"{service}.{self._variables['QUOLL_NAMESPACE']}{colon}{port}")
+        if options.get("outside") and options.get("endpoints") is None:
+            options["endpoints"] = False  # the variable would override `outside`
         if options.get("registry") is None:
             options["registry"] = self._registry()
         for switch in "endpoints", "outside":

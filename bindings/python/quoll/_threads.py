@@ -32,9 +32,16 @@ NativeLock = _unpatched("_thread", "allocate_lock")
 NativeRLock = _unpatched("_thread", "RLock")
 NativeQueue = _unpatched("_queue", "SimpleQueue")
 native_sleep = _unpatched("time", "sleep")
+native_ident = _unpatched("_thread", "get_ident")
 _start_new_thread = _unpatched("_thread", "start_new_thread")
 _this_thread = _unpatched("_thread", "_local")()
 _SIGNALS = signal.valid_signals() - {signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGABRT}
+
+
+def may_start_threads() -> bool:
+    """uWSGI's master forks without telling Python. A worker hangs if a thread wanted the interpreter's lock then."""
+    worker_id = getattr(sys.modules.get("uwsgi"), "worker_id", None)
+    return not worker_id or worker_id() != 0
 
 
 def start_thread(function: Callable[[], object]) -> bool:
@@ -43,6 +50,8 @@ def start_thread(function: Callable[[], object]) -> bool:
         _this_thread.function = function
         function()
 
+    if not may_start_threads():
+        return False
     before = signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
     try:
         _start_new_thread(run, ())

@@ -69,6 +69,7 @@ for_waits = per_process(lambda: Helpers(math.inf))  # the release of a lock must
 
 def blocking(call: Callable[[], T], helpers: Callable[[], Helpers] = for_waits) -> T:
     """Makes the call. Under gevent, other greenlets run meanwhile."""
+    forwarder().start_if_wanted()
     gevent: Any = sys.modules.get("gevent")
     # Another thread may be in the middle of importing gevent.
     if not hasattr(gevent, "Greenlet") or thread_function() or not _may_switch(gevent):

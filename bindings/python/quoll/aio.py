@@ -23,6 +23,7 @@ from ._closing import Closable
 from ._convert import Data
 from ._followed import Followed
 from ._lock import Attempt
+from ._settings import Default
 from ._waiting import Helpers, for_requests, for_waits, slices
 
 __all__ = ["Client", "Config", "Group", "LiveConfig", "Lock", "Picker", "Registration", "Service", "follow", "register",
@@ -148,7 +149,7 @@ class _States(AsyncIterator[T]):
 class Client(_Opened[quoll.Client]):
     """As quoll.Client."""
 
-    def __init__(self, servers: str | None = None, auth: str | None = None, timeout: float = 10,
+    def __init__(self, servers: str | None = None, auth: str | None = None, timeout: float = Default(10),
                  **options: Any) -> None:
         super().__init__(partial(quoll.Client, servers, auth, timeout, **options))
 
@@ -274,6 +275,10 @@ class LiveConfig(_Opened[quoll.LiveConfig], Mapping[str, str]):
     def __len__(self) -> int:
         return len(self._plain)
 
+    @property
+    def stale(self) -> bool:
+        return self._plain.stale
+
     def snapshot(self) -> dict[str, str]:
         return self._plain.snapshot()
 
@@ -287,19 +292,23 @@ class LiveConfig(_Opened[quoll.LiveConfig], Mapping[str, str]):
 class Registration(_Opened[quoll.Registration]):
     """As quoll.Registration."""
 
-    def __init__(self, name: str, port: int, client: Client | quoll.Client | None = None, *,
+    def __init__(self, name: str, port: int | str, client: Client | quoll.Client | None = None, *,
                  address: str | None = None, root: str | None = None) -> None:
         super().__init__(lambda: quoll.Registration(name, port, _plain(client), address=address, root=root))
 
+    @property
+    def service(self) -> str:
+        return self._plain.service
+
 
 class Lock:
-    """As quoll.Lock, with `async with`. Without a client, it has a session only while tasks hold or await it."""
+    """As quoll.Lock, with `async with`. Without a client, it keeps a session open only while tasks hold or await it."""
 
     def __init__(self, path: str, client: Client | quoll.Client | None = None, wait: float | None = None,
                  shared: bool = False, holders: int = 1) -> None:
         self.path = path
         self._client, self._options = client, (wait, shared, holders)
-        self._own_client = Client()
+        self._own_client = _Opened(quoll.Client._shared)
         self._lock: quoll.Lock | None = None
         self._connecting: asyncio.Lock | None = None
         self._tasks = 0
@@ -310,7 +319,7 @@ class Lock:
         try:
             self._connecting = self._connecting or asyncio.Lock()
             async with self._connecting:
-                client = _plain(self._client or await self._own_client)
+                client = _plain(self._client) or (await self._own_client)._plain
             lock = self._lock = self._lock or quoll.Lock(self.path, client, *self._options)
             attempt = Attempt(lock)
             for step in attempt.steps():
@@ -335,7 +344,7 @@ class Lock:
         finally:
             self._tasks -= 1
             if self._tasks == 0:
-                unused, self._own_client = self._own_client, Client()
+                unused, self._own_client = self._own_client, _Opened(quoll.Client._shared)
                 self._lock = self._connecting = None
                 await unused.close()
 

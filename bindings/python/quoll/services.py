@@ -5,7 +5,7 @@ from typing import Any
 
 from ._addresses import Address, addresses_of
 from ._client import Client
-from ._errors import Error
+from ._errors import Error, check_lookup
 from ._followed import Followed
 from ._handle import Handle
 from ._library import ffi, lib
@@ -31,7 +31,9 @@ class Service(Followed):
                  outside: bool | None = None, registry: str | None = None) -> None:
         def opener(client: Client, _inherited: Any, ret: Any) -> Any:
             lookup = client._settings.lookup(name, {"endpoints": endpoints, "outside": outside, "registry": registry})
-            return lib.quoll_service_open(client.c, *lookup, ffi.NULL, ffi.NULL, ret)
+            code = lib.quoll_service_open(client.c, *lookup, ffi.NULL, ffi.NULL, ret)
+            check_lookup(code, name)
+            return code
 
         self.name = name
         self.addresses: list[Address] | None = None

@@ -342,18 +342,39 @@ static void warn_of_newer(const char *path, const struct backup_files *newer)
     wr_done(&names);
 }
 
+/* The image has no shell, so the operator may have no other way to see the names. */
+static void name_backups(const struct backup_files *files)
+{
+    enum { NAMED_MAX = 200 };
+
+    for (size_t i = 0; i < MIN(files->len, (size_t)NAMED_MAX); i++)
+        printf("%s%s", i ? ", " : "The newest backups in its directory: ", base_name_of(files->items[i].path));
+    if (files->len > 0)
+        printf(".\n");
+}
+
+int64_t backup_series_taken_ms(const char *path)
+{
+    struct backup_file file;
+
+    return parse_backup_name(base_name_of(path), &file) ? file.taken_ms : 0;
+}
+
 int backup_series_check_named(const char *path, const char *confirmed)
 {
     const char *name = base_name_of(path);
     struct backup_files newer = { 0 };
-    struct backup_file file;
     struct lineage *named;
     int code = EXIT_OK;
-
-    if (lineage_read(path, parse_backup_name(name, &file) ? file.taken_ms : 0, &named) < 0)
-        return EXIT_OK; /* the restore reports it */
     char *dir = name == path ? x_strdup(".") : x_strndup(path, (size_t)(name - path));
+
     (void)list_backups(dir, &newer); /* a volume may show only the one file */
+    free(dir);
+    if (lineage_read(path, backup_series_taken_ms(path), &named) < 0) {
+        name_backups(&newer);
+        backup_files_done(&newer);
+        return EXIT_OK; /* the restore reports it */
+    }
     while (newer.len > 0 && newer.items[newer.len - 1].taken_ms <= lineage_time_ms(named))
         free(newer.items[--newer.len].path);
     warn_of_newer(path, &newer);
@@ -370,7 +391,6 @@ int backup_series_check_named(const char *path, const char *confirmed)
                      path, successor, successor);
     lineage_free(named);
     backup_files_done(&newer);
-    free(dir);
     return code;
 }
 

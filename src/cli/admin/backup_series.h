@@ -18,8 +18,11 @@ void backup_series_list(const char *dir, struct strs *ret);
  * fails if the directory has backups of several ensembles, other than those from before a restore in place or a move
  * of a standalone server's data. */
 int backup_series_newest(const char *dir, char **ret);
-/* Before the restore of a named file: warns of newer backups in its directory. An exit code: it fails if the file was
- * restored before, unless `confirmed` is the name of the newest backup that has come of that. */
+/* The time in the file's name, in ms since 1970; 0 if that is not the name of a backup. */
+int64_t backup_series_taken_ms(const char *path);
+/* Before the restore of a named file: warns of newer backups in its directory, or lists them all if it is missing or
+ * corrupt. An exit code: it fails if the file was restored before, unless `confirmed` is the name of the newest backup
+ * that has come of that. */
 int backup_series_check_named(const char *path, const char *confirmed);
 /* As backup_save, under a new name in dir. Then only the newest `keep` backups of that series remain; 0: all. An exit
  * code. */

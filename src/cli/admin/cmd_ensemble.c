@@ -234,14 +234,25 @@ static int read_members(char **ret)
     return EXIT_OK;
 }
 
-static int ensemble_ask(struct zk *z, const char *members, int format)
+/* Until rejoined_ms, followers may still be on their way to a new leader, which refuses the change without them. */
+static int ensemble_ask(struct zk *z, const char *members, int format, int64_t rejoined_ms)
 {
+    enum { ASK_AGAIN_MS = 250 };
     char *joining = comma_joined(&add), *leaving = comma_joined(&drop);
     bool change = joining || leaving || members;
-    struct channel_reply *r = channel_reply_new(&z->channel);
-    int err =
-        channel_wait(r, change ? quoll_reconfig(z->client, joining, leaving, members, if_version, channel_on_reply, r)
-                               : quoll_get_config(z->client, NULL, NULL, channel_on_reply, r));
+    struct channel_reply *r;
+    int err;
+
+    for (;;) {
+        r = channel_reply_new(&z->channel);
+        err = channel_wait(
+            r, change ? quoll_reconfig(z->client, joining, leaving, members, if_version, channel_on_reply, r)
+                      : quoll_get_config(z->client, NULL, NULL, channel_on_reply, r));
+        if (err != QUOLL_NEW_CONFIG_NO_QUORUM || clock_mono_ms() >= rejoined_ms)
+            break;
+        channel_reply_free(r);
+        uv_sleep(ASK_AGAIN_MS);
+    }
     int code = err ? complain_change(z, err) : EXIT_OK;
 
     if (code == EXIT_OK && r->data.n == 0)
@@ -292,10 +303,10 @@ static int complain_lead(struct zk *z, int err)
 
 enum { LEAD_AGAIN_MS = 20 };
 
-/* The leader says that it has begun. Asked again, the next one says that it leads. */
-static int ensemble_lead(struct zk *z)
+/* The leader says that it has begun. Asked again, the next one says that it leads: QUOLL_NODE_EXISTS. */
+static int transfer_leadership(struct zk *z, int64_t to)
 {
-    char *wish = x_asprintf("leader=%" PRId64, lead);
+    char *wish = x_asprintf("leader=%" PRId64, to);
     int64_t end_ms = clock_mono_ms() + zk_timeout_ms;
     int err;
 
@@ -309,10 +320,53 @@ static int ensemble_lead(struct zk *z)
         uv_sleep(LEAD_AGAIN_MS);
     }
     free(wish);
+    return err;
+}
+
+static int ensemble_lead(struct zk *z)
+{
+    int err = transfer_leadership(z, lead);
+
     if (err != QUOLL_NODE_EXISTS)
         return complain_lead(z, err);
     printf("server %" PRId64 " leads\n", lead);
     return EXIT_OK;
+}
+
+/* One --remove may list several IDs. */
+static bool is_removed(int64_t id)
+{
+    char *list = comma_joined(&drop), **ids = str_split(list, ",", NULL);
+    bool found = false;
+
+    for (char **at = ids; *at; at++)
+        found |= strtoll(*at, NULL, 10) == id;
+    str_split_free(ids);
+    free(list);
+    return found;
+}
+
+/* Before the leader is removed, a voter that stays takes over. The removal works without that too, so errors are left to
+ * it. The version is 0 without reconfigEnabled. False: the leader stays, or is unknown. */
+static bool transfer_before_removal(struct zk *z)
+{
+    struct channel_reply *r = channel_reply_new(&z->channel);
+    int err = channel_wait(r, quoll_get_config(z->client, NULL, NULL, channel_on_reply, r));
+    char *text = x_asprintf("%.*s", err ? 0 : (int)r->data.n, r->data.p ? (const char *)r->data.p : "");
+    const char *line = strstr(text, "version=");
+    int64_t version = line ? strtoll(line + strlen("version="), NULL, 16) : 0;
+    int64_t leader = version != 0 && (if_version < 0 || if_version == version) ? find_leader() : -1;
+    char **lines = str_split(text, "\n", NULL);
+    struct row m;
+
+    for (char **at = lines; *at && leader >= 0 && is_removed(leader); at++)
+        if (row_of(*at, &m) && strcmp(m.role, "participant") == 0 && !is_removed(strtoll(m.id, NULL, 10)) &&
+            transfer_leadership(z, strtoll(m.id, NULL, 10)) != QUOLL_NEW_CONFIG_NO_QUORUM)
+            break;
+    str_split_free(lines);
+    free(text);
+    channel_reply_free(r);
+    return leader >= 0 && is_removed(leader);
 }
 
 /* ---- when most servers have lost their data ---- */
@@ -357,7 +411,9 @@ static int ensemble_run(int argc, char **argv)
                         "conflicting flags: --lead cannot be combined with --add, --remove, --replace or --if-version");
     int code = replace ? read_members(&members) : EXIT_OK;
     if (code == EXIT_OK && (code = zk_open(&z)) == EXIT_OK) {
-        code = lead >= 0 ? ensemble_lead(&z) : ensemble_ask(&z, members, format);
+        int64_t rejoined_ms = drop.len > 0 && transfer_before_removal(&z) ? clock_mono_ms() + zk_timeout_ms : 0;
+
+        code = lead >= 0 ? ensemble_lead(&z) : ensemble_ask(&z, members, format, rejoined_ms);
         zk_close(&z);
     }
     free(members);

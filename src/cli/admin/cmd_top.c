@@ -13,8 +13,9 @@ static char *output, *sort;
 static int64_t interval_ms = 1000, count = -1;
 
 static const struct flag flags[] = {
-    { "sort", 0, FLAG_TEXT, "RATE",
-      "sort paths and clients by requests, reads, writes, bytes or watches (default: requests)", &sort, 0, 0 },
+    { "sort", 0, FLAG_TEXT, "KEY",
+      "sort paths and clients by requests, reads, writes, bytes or watches, or clients by memory (default: requests)",
+      &sort, 0, 0 },
     { "interval", 0, FLAG_TIME, "TIME", "time between reports, such as 500ms or 5s (default: 1s)", &interval_ms, 100,
       3600000 },
     { "count", 'n', FLAG_INT, "N",
@@ -68,10 +69,9 @@ static void top_draw(struct top *t)
 
     if (!t->screen.active)
         return;
-    wr_printf(&text, "by %s; sort: (a)ll requests (r)eads (w)rites (b)ytes wa(t)ches; (q)uit\n", t->sort_key);
+    wr_printf(&text, "by %s; sort: (a)ll requests (r)eads (w)rites (b)ytes wa(t)ches (m)emory; (q)uit\n", t->sort_key);
     if (t->report) {
-        survey_sort(t->report, t->sort_key);
-        survey_text_top(t->report, screen_lines() - 1, &text);
+        survey_text_top(t->report, t->sort_key, screen_lines() - 1, &text);
     } else {
         wr_text(&text, "connecting\n");
     }
@@ -84,12 +84,11 @@ static void top_print(struct top *t)
 {
     struct wr text = wr_init(0);
 
-    survey_sort(t->report, t->sort_key);
     if (t->json) {
-        print_json_line(json_incref(t->report));
+        print_json_line(survey_sorted(t->report, t->sort_key));
     } else {
         wr_text(&text, t->printed > 0 ? "\n" : "");
-        survey_text_top(t->report, REPORT_LINES, &text);
+        survey_text_top(t->report, t->sort_key, REPORT_LINES, &text);
         print_stored_data(buf_of(text.p, text.n));
     }
     wr_done(&text);
@@ -149,7 +148,7 @@ static void top_on_timer(uv_timer_t *timer)
 
 static void top_on_key(uv_poll_t *poll, int status, int events)
 {
-    static const char sort_letters[] = "arwbt"; /* in the order of survey_sort_keys */
+    static const char sort_letters[] = "arwbtm"; /* in the order of survey_sort_keys */
     struct top *t = poll->loop->data;
     char key = 0;
 
@@ -221,7 +220,8 @@ static int top_run(int argc, char **argv)
         if (!sort || strcmp(sort, *key) == 0)
             t.sort_key = *key;
     if (!t.sort_key)
-        return complain(EXIT_USAGE, "invalid --sort '%s': expected requests, reads, writes, bytes or watches", sort);
+        return complain(EXIT_USAGE, "invalid --sort '%s': expected requests, reads, writes, bytes, watches or memory",
+                        sort);
     if (count < 0)
         count = 1;
     int64_t timeout_ms = t.live ? MIN(zk_timeout_ms, (int64_t)SERVER_WAIT_MS) : zk_timeout_ms;
@@ -240,6 +240,8 @@ const struct command cmd_top = {
     .text = "Shows the load on each server, the busiest paths and the busiest clients, as estimated rates over the "
             "last two seconds. PATH/* sums the rest of a subtree. Watches are those set plus the events "
             "delivered. The live view waits at most 2 s for a server.\n\n"
+            "--sort memory lists the clients that hold the most server memory, including idle ones, with the "
+            "bytes of their unread responses and events, requests and watches.\n\n"
             "Paths and clients need Quoll servers, and the superuser or an identity with all permissions on /. If that "
             "identity cannot read every znode and its ACL, clients are hidden, and the load of an unreadable path "
             "counts for its readable ancestor.\n\n"

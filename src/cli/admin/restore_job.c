@@ -77,29 +77,52 @@ static bool read_znode_times(const char *backup, struct znode_times *ret)
     return backup_scan(vfs_posix(), backup, note_znode_times, ret, &label, NULL) == 0;
 }
 
+/* Unlike a corrupt backup, it may be the only copy of a lost ensemble. One that was pruned meanwhile does not count. */
+static bool is_unreadable(const char *backup)
+{
+    struct backup_label label;
+    int rc = backup_read_label(vfs_posix(), backup, &label);
+
+    return rc < 0 && rc != RC_CORRUPT && rc != RC_NOTFOUND;
+}
+
+/* 0: the backup is corrupt, or has no data. For an unreadable one, this is the time in its name. */
+static int64_t last_change_ms(const char *backup)
+{
+    struct znode_times times;
+
+    if (is_unreadable(backup))
+        return backup_series_taken_ms(backup);
+    return read_znode_times(backup, &times) ? times.last_changed_ms : 0;
+}
+
 /* Was every znode of the newest intact backup in `own` created after the last change in the oldest one with data in
  * `foreign`? Then the ensemble started empty in place of a lost one. A trial's backup is no such case, because it is
  * younger than the ensemble that it was copied from. Both lists begin with the newest. */
 static bool started_empty_after(const struct strs *own, const struct strs *foreign)
 {
-    struct znode_times ours, theirs = { 0 };
-    bool found = false;
+    struct znode_times ours;
+    int64_t theirs_ms = 0;
 
-    for (size_t i = foreign->len; i > 0 && !found; i--)
-        found = read_znode_times(foreign->items[i - 1], &theirs) && theirs.last_changed_ms > 0;
-    for (size_t i = 0; i < own->len && found; i++)
+    for (size_t i = foreign->len; i > 0 && theirs_ms <= 0; i--)
+        theirs_ms = last_change_ms(foreign->items[i - 1]);
+    for (size_t i = 0; i < own->len && theirs_ms > 0; i++)
         if (read_znode_times(own->items[i], &ours))
-            return theirs.last_changed_ms < ours.first_created_ms;
-    return found; /* corrupt backups do not show that the ensemble continues that data */
+            return theirs_ms < ours.first_created_ms;
+    return theirs_ms > 0; /* corrupt backups do not show that the ensemble continues that data */
 }
 
-static enum restore_content content_for(const char *source, uint64_t ensemble)
+/* ret_unreadable: the path of such a backup in the source, owned; NULL on entry, and if there is none. */
+static enum restore_content content_for(const char *source, uint64_t ensemble, char **ret_unreadable)
 {
     struct strs backups = { 0 }, ours = { 0 }, foreign = { 0 };
 
     backup_series_list(source, &backups);
     for (size_t i = 0; i < backups.len; i++)
         strs_add(is_backup_of(backups.items[i], ensemble) ? &ours : &foreign, backups.items[i]);
+    for (size_t i = 0; i < foreign.len && !*ret_unreadable; i++)
+        if (is_unreadable(foreign.items[i]))
+            *ret_unreadable = x_strdup(foreign.items[i]);
     bool own = ours.len > 0 && !started_empty_after(&ours, &foreign);
     strs_done(&backups);
     strs_done(&ours);
@@ -126,15 +149,20 @@ static void name_foreign_backup(const char *dir, uint64_t ensemble)
 
 static int report_served(const struct restore_sender *sender, const char *statefulset, const char *path)
 {
-    struct restore_source source = { path, content_for(path, restore_sender_ensemble(sender)) };
+    char *unreadable = NULL;
+    struct restore_source source = { path, content_for(path, restore_sender_ensemble(sender), &unreadable) };
     struct failure origin;
     enum restore_result result = restore_sender_result(sender, source, &origin);
+    const char *relation = unreadable ? "may serve" : "serves";
 
+    if (unreadable)
+        print_warning("cannot read the backup %s: let the user %u read it", unreadable, (unsigned)geteuid());
+    free(unreadable);
     if (result == RESTORE_OTHER_DATA)
         return complain(EXIT_FAILED,
-                        "not restored: %s serves other data than %s. %s. To keep that data, remove the restore values. "
+                        "not restored: %s %s other data than %s. %s. To keep that data, remove the restore values. "
                         "To replace it, see \"Restore a backup\" in docs/kubernetes.md",
-                        statefulset, path, origin.text);
+                        statefulset, relation, path, origin.text);
     printf("%s.\n", origin.text);
     if (result == RESTORE_NOT_NEEDED && source.content == RESTORE_OWN_SERIES)
         name_foreign_backup(path, restore_sender_ensemble(sender));

@@ -146,24 +146,35 @@ static void text_top_paths(struct arena *a, const json_t *rows, size_t count, st
     textgrid_write(&grid, out);
 }
 
-static void text_top_clients(struct arena *a, const json_t *rows, size_t count, struct wr *out)
+static void text_top_clients(struct arena *a, const json_t *rows, size_t count, bool by_memory, struct wr *out)
 {
     struct textgrid grid = { 0 };
 
-    GRID_ROW(&grid, RATE_HEADINGS, "CLIENT", "MAIN PATH", "IDENTITY", "SESSION", "SERVER");
+    if (by_memory)
+        GRID_ROW(&grid, "MEMORY", "RESPONSES", "REQUESTS", "WATCHES", "CLIENT", "IDENTITY", "SESSION", "SERVER");
+    else
+        GRID_ROW(&grid, RATE_HEADINGS, "CLIENT", "MAIN PATH", "IDENTITY", "SESSION", "SERVER", "MEMORY");
     for (size_t i = 0; i < count; i++) {
-        const json_t *c = json_array_get(rows, i);
+        const json_t *c = json_array_get(rows, i), *m = json_object_get(c, "memory");
 
-        GRID_ROW(&grid, RATE_CELLS(a, c), cell_of(a, c, "address"), cell_path(a, c), cell_of(a, c, "identity"),
-                 cell_of(a, c, "session"), cell_of(a, c, "server"));
+        if (by_memory)
+            GRID_ROW(&grid, cell_rate(a, m, "total"), cell_rate(a, m, "responses"), cell_rate(a, m, "requests"),
+                     cell_rate(a, m, "watches"), cell_of(a, c, "address"), cell_of(a, c, "identity"),
+                     cell_of(a, c, "session"), cell_of(a, c, "server"));
+        else
+            GRID_ROW(&grid, RATE_CELLS(a, c), cell_of(a, c, "address"), cell_path(a, c), cell_of(a, c, "identity"),
+                     cell_of(a, c, "session"), cell_of(a, c, "server"), cell_rate(a, m, "total"));
     }
     wr_u8(out, '\n');
     textgrid_write(&grid, out);
 }
 
-void survey_text_top(const json_t *report, size_t lines, struct wr *out)
+void survey_text_top(json_t *unsorted, const char *sort_key, size_t lines, struct wr *out)
 {
-    const json_t *paths = json_object_get(report, "paths"), *clients = json_object_get(report, "clients");
+    bool by_memory = strcmp(sort_key, "memory") == 0;
+    json_t *report = survey_sorted(unsorted, sort_key);
+    const json_t *paths = by_memory ? NULL : json_object_get(report, "paths"),
+                 *clients = json_object_get(report, "clients");
     size_t used = 4, start = out->n; /* an empty line and a heading for each of the two tables */
     struct arena a = { 0 };
 
@@ -178,6 +189,7 @@ void survey_text_top(const json_t *report, size_t lines, struct wr *out)
     if (path_rows > 0)
         text_top_paths(&a, paths, path_rows, out);
     if (client_rows > 0)
-        text_top_clients(&a, clients, client_rows, out);
+        text_top_clients(&a, clients, client_rows, by_memory, out);
     arena_done(&a);
+    json_decref(report);
 }

@@ -6,7 +6,8 @@
 #include "survey/survey.h"
 
 void survey_text_status(const json_t *report, struct wr *out);
-/* Shortens the tables of paths and clients so that the text has at most so many lines, if it can. */
-void survey_text_top(const json_t *report, size_t lines, struct wr *out);
+/* Shortens the tables of paths and clients so that the text has at most so many lines, if it can.
+ * sort_key: one of survey_sort_keys. */
+void survey_text_top(json_t *unsorted, const char *sort_key, size_t lines, struct wr *out);
 
 #endif

@@ -2,10 +2,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "process/hook.h"
 #include "member_list.h"
+#include "publish/publish.h"
 #include "recipes/instance.h"
 #include "recipes/member.h"
+#include "registry/curator.h"
 #include "child.h"
 #include "zk.h"
 
@@ -63,8 +66,12 @@ struct member_command {
 
 static void member_finish(struct member_command *m, int code)
 {
-    if (m->code < 0)
-        m->code = code; /* the end of the session removes the znode */
+    if (m->code >= 0)
+        return;
+    m->code = code;
+    m->stopping = true;
+    if (check && !m->sick) /* the end of the session removes the znode too, but only after a running check */
+        member_stay_away(m->member, true);
 }
 
 /* ---- what becomes of the znode ---- */
@@ -144,6 +151,8 @@ static void member_check(struct member_command *m)
                       : "health check failed: %s leaves the group until it succeeds",
                  m->node);
         member_stay_away(m->member, m->sick);
+    } else if (m->failures == CHECK_FAILURES) {
+        complain(0, "health check has not passed yet: %s joins the group once --check exits with status 0", m->node);
     }
     m->check_due = false;
     uv_timer_start(&m->next_check, member_on_check_due, CHECK_EVERY_MS, 0);
@@ -182,6 +191,15 @@ static void member_no_patience(uv_timer_t *t)
     member_finish(t->data, EXIT_BUSY);
 }
 
+static void member_log_name(const struct own_instance *instance)
+{
+    char *service = registration_service(instance->name);
+
+    log_info("member", "registering: port %d of the Service %s; look up %s.%s, unless quoll sync has another namespace",
+             instance->port, service, service, PUBLISH_NAMESPACE_DEFAULT);
+    free(service);
+}
+
 static int member_join(struct member_command *m)
 {
     int code = zk_open(&m->z);
@@ -198,8 +216,10 @@ static int member_join(struct member_command *m)
         uv_timer_start(&m->patience, member_no_patience, (uint64_t)wait_ms, 0);
     subprocess_open(&m->sub, &m->z.loop);
     m->member = member_open(m->z.client, m->node, m->data, m->len, member_on_news, m);
-    if (port)
+    if (port) {
         member_generate_value(m->member, own_instance_value, &m->instance);
+        member_log_name(&m->instance);
+    }
     if (m->sick)
         member_stay_away(m->member, true);
     while (m->code < 0 || m->sub.runs) {
@@ -279,8 +299,8 @@ const struct command cmd_member = {
             "disappears when its session expires. A stop signal reaches COMMAND after the member has left.\n"
             "\n"
             "  quoll member /groups/workers --data 10.0.0.7:8080 -- ./worker\n"
-            "  quoll member /groups/web --check 'curl -fs localhost:8080/health' -- ./web\n"
-            "  quoll member /services/web --port 8080 -- ./web\n"
+            "  quoll member /groups/web --check 'curl -fso /dev/null localhost:8080/health' -- ./web\n"
+            "  quoll member /services/web --port 8000 --check 'curl -fso /dev/null localhost:8000/health' -- ./web\n"
             "  quoll member /groups/workers --list\n"
             "  quoll member /groups/workers --list --expect 3 --wait 5m && ./begin\n"
             "\n"

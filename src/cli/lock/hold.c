@@ -18,7 +18,8 @@
 #include "child.h"
 #include "zk.h"
 
-enum { LEAVE_MS = 5000 }; /* for giving the lock back; then the end of the session does it */
+enum { LEAVE_MS = 5000 };    /* for giving the lock back; then the end of the session does it */
+enum { REFUSED_MS = 10000 }; /* for which --nonblock retries at the server's data limit */
 
 struct holder {
     const struct hold_options *opt;
@@ -238,7 +239,7 @@ static void on_doubt(struct holder *h)
 
 static void not_waiting(struct holder *h)
 {
-    if (h->opt->busy_code == EXIT_BUSY)
+    if (h->opt->busy_code == EXIT_BUSY && !lock_is_refused(h->lock))
         complain(0, "lock is held: %s; 'quoll lock --list' shows the holder", h->opt->path);
     hold_finish(h, (int)h->opt->busy_code);
 }
@@ -246,6 +247,16 @@ static void not_waiting(struct holder *h)
 static void hold_no_patience(uv_timer_t *t)
 {
     not_waiting(t->data);
+}
+
+/* Nobody is known to hold the lock, so --conflict-exit-code does not apply. */
+static void hold_check_refusal(uv_timer_t *t)
+{
+    struct holder *h = t->data;
+
+    if (lock_is_refused(h->lock))
+        hold_finish(h,
+                    complain(EXIT_BROKEN, "cannot use the lock: %s: ZooKeeper still refuses new znodes", h->opt->path));
 }
 
 /* When hold_on_change has something to look at. */
@@ -325,6 +336,8 @@ static void hold_open(struct holder *h)
     h->wake.data = h->patience.data = h;
     if (h->opt->wait_ms > 0)
         uv_timer_start(&h->patience, hold_no_patience, (uint64_t)h->opt->wait_ms, 0);
+    else if (h->opt->nonblock)
+        uv_timer_start(&h->patience, hold_check_refusal, REFUSED_MS, REFUSED_MS);
     h->z.runs = &h->sub.runs;
     zk_tell_outages(&h->z);
     subprocess_open(&h->sub, &h->z.loop);

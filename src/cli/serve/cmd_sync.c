@@ -33,7 +33,8 @@ const struct command cmd_sync = {
         "its contents when sync stops or the API server is unreachable.\n\n"
         "  quoll sync --zk zk1:2181,zk2:2181\n"
         "  quoll sync --manifests examples/shop\n"
-        "  quoll sync --from curator                         # programs that register themselves\n"
+        "  quoll sync --registrations curator                # also programs that register themselves\n"
+        "  quoll sync --from curator                         # only those programs\n"
         "  quoll sync --namespace shop --namespace billing --selector expose=true\n"
         "  QUOLL_AUTH=digest:sync:PASSWORD quoll sync --protect\n"
         "  quoll sync --format 'curator=/services/{name}'    # also for Spring Cloud",

@@ -128,8 +128,8 @@ static const struct command cmd_xds_bootstrap = {
 
 static const struct flag zone_flags[] = {
     { "zone", 0, FLAG_LIST, "NAME",
-      "DNS zone that a target may end in; repeatable (default: cluster.local, clusterset.local)", &daemon_options.zones,
-      0, 0 },
+      "DNS zone that a target may end in; repeatable (default: cluster.local, clusterset.local, quoll.internal)",
+      &daemon_options.zones, 0, 0 },
     { 0 },
 };
 static const struct flag own_flags[] = { OUTSIDE_FLAG, { 0 } };

@@ -41,6 +41,12 @@ static int check_node_address(const char *value, struct failure *ret_failure)
     return good ? 0 : failure_set(ret_failure, RC_INVAL, "expected internal or external, not '%s'", value);
 }
 
+static int check_registrations_namespace(const char *value, struct failure *ret_failure)
+{
+    bool good = sync_check_namespace(value, NULL) == 0;
+    return good ? 0 : failure_set(ret_failure, RC_INVAL, "expected a lowercase DNS label, not '%.80s'", value);
+}
+
 const struct flag sync_flags[] = {
     { "manifests", 0, FLAG_TEXT, "PATH",
       "read Kubernetes objects from a file or directory of YAML or JSON manifests, and watch it for changes",
@@ -51,6 +57,14 @@ const struct flag sync_flags[] = {
       "Prometheus (/nerve/services); dubbo, for the Services whose annotations name Dubbo interfaces (/dubbo). Except in dubbo, a Service is named {name}.{namespace}, unless PATH ends in another "
       "template: curator=/services/{name}",
       &O.formats, 0, 0, .check = sync_check_format },
+    { "registrations", 0, FLAG_TEXT, "FORMAT[=PATH]",
+      "also store the programs that register in ZooKeeper, as Services: curator (also quoll member and libquoll), "
+      "serverset, nerve or dubbo. Any client that may write PATH then gets names in the DNS zone (default: off)",
+      &O.registrations, 0, 0, .check = sync_check_format },
+    { "registrations-namespace", 0, FLAG_TEXT, "NAME",
+      "namespace of the Services of --registrations; a Kubernetes Service of the same name takes precedence (default: "
+      "zookeeper)",
+      &O.registrations_namespace, 0, 0, .check = check_registrations_namespace },
     { "selector", 'l', FLAG_TEXT, "LABELS",
       "store only the Services that match this label selector, such as 'tier=web,env in (prod,qa)' (default: all)",
       &O.selector, 0, 0, .check = sync_check_selector },
@@ -109,6 +123,10 @@ const struct flag dns_flags[] = {
       "forward queries for other names to this DNS server, or to the servers in a file such as "
       "/etc/resolv.conf, which is read again when it changes; repeatable (default: other names are refused)",
       &O.forward, 0, 0 },
+    { "forward-targets", 0, FLAG_LIST, "ADDR[:PORT]|FILE",
+      "without --forward, use this DNS server or file only to resolve the targets of ExternalName Services and the "
+      "host names of load balancers; repeatable (default: clients get the CNAME alone)",
+      &O.forward_targets, 0, 0 },
     { "ignore-empty", 0, FLAG_BOOL, NULL,
       "respond with NXDOMAIN for a Service without ready endpoints, even if it has a cluster IP", &O.ignore_empty, 0,
       0 },

@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/cpus.h"
 #include "base/str.h"
 #include "cli.h"
 #include "sim/search/minimize.h"
@@ -573,7 +574,6 @@ static int sim_command(int argc, char **argv)
     struct search s = { .terminal = isatty(STDERR_FILENO) };
     struct skip_list skip = { 0 };
     struct swarm_stats stats;
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
 
     (void)argc;
     (void)argv;
@@ -586,7 +586,7 @@ static int sim_command(int argc, char **argv)
     if (rc < 0)
         return -rc;
     s.json = format == 1;
-    s.jobs = (int)MIN((uint64_t)(jobs ? jobs : MAX(cores, 1L)), s.count * (twice ? 2 : 1));
+    s.jobs = (int)MIN((uint64_t)(jobs ? jobs : cpus_usable()), s.count * (twice ? 2 : 1));
     struct swarm_options o = { .run = s.run,
                                .first = s.first,
                                .count = s.count,

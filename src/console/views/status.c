@@ -92,9 +92,9 @@ void route_top(struct api_request *r)
 
     if (!s)
         return;
-    json_t *top = status_common(s);
-    json_object_set_new(top, "paths", json_copy(json_object_get(s->report, "paths")));
-    json_object_set_new(top, "clients", json_copy(json_object_get(s->report, "clients")));
-    survey_sort(top, survey_sort_keys[key]);
+    json_t *top = status_common(s), *sorted = survey_sorted(s->report, survey_sort_keys[key]);
+    json_object_set(top, "paths", json_object_get(sorted, "paths"));
+    json_object_set(top, "clients", json_object_get(sorted, "clients"));
+    json_decref(sorted);
     api_reply_json(r, 200, top);
 }

@@ -77,22 +77,72 @@ static bool is_same_ca(X509 *ca, X509 *namesake)
     return ca == namesake || (a && b && ASN1_OCTET_STRING_cmp(a, b) == 0);
 }
 
+/* OpenSSL 3.6 and later consult no CRL for a certificate that looks self-signed. A copy without a subject does not. */
+static X509 *crl_subject_of(X509 *cert)
+{
+    if (!(X509_get_extension_flags(cert) & EXFLAG_SS))
+        return X509_up_ref(cert) ? cert : NULL;
+    X509 *copy = X509_dup(cert);
+    X509_NAME *nobody = X509_NAME_new();
+    bool ready = copy && nobody && X509_set_subject_name(copy, nobody);
+
+    ASSERT(ready);
+    X509_NAME_free(nobody);
+    (void)X509_get_extension_flags(copy); /* parses the distribution points */
+    return copy;
+}
+
+/* OpenSSL's verdict by the newest of the CRLs that covers the certificate and whose authorityKeyIdentifier fits issuer. */
+static int crl_verdict(X509 *cert, X509 *issuer, STACK_OF(X509_CRL) * crls)
+{
+    X509_STORE *store = X509_STORE_new();
+    X509_STORE_CTX *verifier = X509_STORE_CTX_new();
+    STACK_OF(X509) *pair = sk_X509_new_null();
+
+    ASSERT(store && verifier && pair);
+    X509_STORE_set_check_crl(store, revocation_accept_crl);
+    bool ready = X509_add_cert(pair, crl_subject_of(cert), 0) && X509_add_cert(pair, issuer, X509_ADD_FLAG_UP_REF) &&
+                 X509_STORE_CTX_init(verifier, store, cert, NULL);
+    ASSERT(ready);
+    X509_STORE_CTX_set0_verified_chain(verifier, pair);
+    X509_STORE_CTX_set0_crls(verifier, crls);
+    X509_STORE_CTX_set_flags(verifier, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_NO_CHECK_TIME);
+    bool valid = X509_STORE_CTX_get_check_revocation(verifier)(verifier) == 1 &&
+                 X509_STORE_CTX_get0_current_issuer(verifier); /* it has found a CRL, and not skipped the check */
+    int error = X509_STORE_CTX_get_error(verifier);
+    X509_STORE_CTX_free(verifier);
+    X509_STORE_free(store);
+    return valid ? X509_V_OK : error == X509_V_ERR_CERT_REVOKED ? error : X509_V_ERR_UNABLE_TO_GET_CRL;
+}
+
+/* A CRL may name another certificate of the signer's key, such as a renewed one. Returns a stand-in for that
+ * certificate, or NULL if the CRL names the signer. */
+static X509 *crl_named_issuer(const X509_CRL *crl, X509 *signer)
+{
+    AUTHORITY_KEYID *id = X509_CRL_get_ext_d2i(crl, NID_authority_key_identifier, NULL, NULL);
+    X509 *named = X509_check_akid(signer, id) == X509_V_OK ? NULL : X509_new();
+
+    if (named) {
+        (void)X509_set_subject_name(named, X509_get_subject_name(signer));
+        if (id->serial)
+            (void)X509_set_serialNumber(named, id->serial);
+        for (int i = 0; i < sk_GENERAL_NAME_num(id->issuer); i++)
+            if (sk_GENERAL_NAME_value(id->issuer, i)->type == GEN_DIRNAME)
+                (void)X509_set_issuer_name(named, sk_GENERAL_NAME_value(id->issuer, i)->d.directoryName);
+    }
+    AUTHORITY_KEYID_free(id);
+    return named;
+}
+
 /* The verdict of the signer's newest CRL that covers the certificate. A CRL that is not current, or that may be another
  * CA's, can revoke but is not fit to_admit. */
 static int crl_check_run(struct crl_check *c, X509 *signer, bool to_admit)
 {
-    bool is_random = ASN1_STRING_length(X509_get0_serialNumber(c->cert)) >= RANDOM_SERIAL_BYTES;
+    bool is_random = ASN1_STRING_length(X509_get0_serialNumber(c->cert)) >= RANDOM_SERIAL_BYTES, ready = true;
     size_t first_own = c->revocation->file && !is_same_ca(c->ca, signer) ? 1 : 0;
-    X509_STORE *store = X509_STORE_new();
-    X509_STORE_CTX *verifier = X509_STORE_CTX_new();
-    STACK_OF(X509) *pair = sk_X509_new_null();
     STACK_OF(X509_CRL) *crls = sk_X509_CRL_new(crl_newest_first);
 
-    ASSERT(store && verifier && pair && crls);
-    X509_STORE_set_check_crl(store, revocation_accept_crl);
-    bool ready = X509_add_cert(pair, c->cert, X509_ADD_FLAG_UP_REF) &&
-                 X509_add_cert(pair, signer, X509_ADD_FLAG_UP_REF) &&
-                 X509_STORE_CTX_init(verifier, store, c->cert, NULL);
+    ASSERT(crls);
     for (size_t i = is_random && !to_admit ? 0 : first_own; i < c->sets.len; i++)
         for (size_t k = 0; k < c->sets.items[i]->crls.len && ready; k++) {
             struct crl *crl = &c->sets.items[i]->crls.items[k];
@@ -106,15 +156,16 @@ static int crl_check_run(struct crl_check *c, X509 *signer, bool to_admit)
         }
     ASSERT(ready);
     sk_X509_CRL_sort(crls);
-    X509_STORE_CTX_set0_verified_chain(verifier, pair);
-    X509_STORE_CTX_set0_crls(verifier, crls);
-    X509_STORE_CTX_set_flags(verifier, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_NO_CHECK_TIME);
-    bool valid = X509_STORE_CTX_get_check_revocation(verifier)(verifier) == 1;
-    int error = X509_STORE_CTX_get_error(verifier);
-    X509_STORE_CTX_free(verifier);
-    X509_STORE_free(store);
+    int verdict = crl_verdict(c->cert, signer, crls);
+    for (int i = 0; i < sk_X509_CRL_num(crls) && verdict != X509_V_ERR_CERT_REVOKED; i++) {
+        X509 *named = crl_named_issuer(sk_X509_CRL_value(crls, i), signer);
+        int other = named ? crl_verdict(c->cert, named, crls) : verdict;
+
+        verdict = other == X509_V_ERR_UNABLE_TO_GET_CRL ? verdict : other;
+        X509_free(named);
+    }
     sk_X509_CRL_free(crls);
-    return valid ? X509_V_OK : error == X509_V_ERR_CERT_REVOKED ? error : X509_V_ERR_UNABLE_TO_GET_CRL;
+    return verdict;
 }
 
 static int crl_check_all_signers(struct crl_check *c)

@@ -6,7 +6,7 @@
 #include "listings.h"
 
 struct command_call {
-    struct inspection inspection;
+    struct inspection *inspection;
     const struct admin_command *command;
     struct server *s;
     struct auth_ids *ids;          /* who asks, for commands that not everybody may give */
@@ -14,7 +14,7 @@ struct command_call {
     bool has_backup_key;           /* the caller can read the data directory */
     bool saves;                    /* a snapshot may be written for who asks */
     int64_t data_bytes, log_bytes; /* sizes of the directories: the core thread does not look at disks */
-    struct wr page;
+    struct wr *page;
     struct jsonw j;
     int status;
     const char *error; /* NULL: none */
@@ -29,7 +29,7 @@ enum command_how {
     POSTED = 16,       /* by POST only, with a percentage */
     RESTRICTED = 32,   /* to those with all permissions on "/" */
     REVEALS = 64,      /* paths or session ids: on loopback only, unless its four-letter word is in the whitelist */
-    IN_SLICES = 128,   /* the caller's thread answers, through c->inspection */
+    IN_SLICES = 128,   /* a report's thread answers (reporter.h), through c->inspection */
     SHOWS_FILES = 256, /* the number of open files */
     BY_KEY = 512,      /* RESTRICTED, but also to those with the backup key (secure/backup_key.h) */
 };

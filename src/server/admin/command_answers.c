@@ -92,9 +92,15 @@ static void command_isro(struct command_call *c)
     jsonw_bool(&c->j, "read_only", inspect_is_read_only(c->s));
 }
 
+static bool mntr_step(struct server *s, void *j)
+{
+    inspect_monitor(s, &(struct monitor){ .json = j });
+    return false;
+}
+
 static void command_mntr(struct command_call *c)
 {
-    inspect_monitor(c->s, &(struct monitor){ .json = &c->j });
+    (void)inspection_slice(c->inspection, mntr_step, &c->j, false);
 }
 
 static void put_buffer_stats(struct jsonw *j, const char *key, int64_t last, int64_t min, int64_t max)
@@ -193,19 +199,27 @@ static void put_conn(struct jsonw *j, const struct conn_view *v)
     jsonw_object_end(j);
 }
 
+struct conns_json {
+    struct jsonw *j;
+    void (*put)(struct jsonw *j, const struct conn_view *v);
+    bool secure;
+};
+
+static void put_conn_of_port(void *data, const struct conn_view *v)
+{
+    const struct conns_json *list = data;
+
+    if (v->secure == list->secure)
+        list->put(list->j, v);
+}
+
 static void put_conns_json(struct command_call *c, void (*put)(struct jsonw *j, const struct conn_view *v))
 {
-    static const char *const keys[] = { "connections", "secure_connections" };
-    struct conn_views conns = list_conns(&c->inspection);
-
     for (int secure = 0; secure < 2; secure++) {
-        jsonw_array(&c->j, keys[secure]);
-        for (size_t i = 0; i < conns.len; i++)
-            if (conns.items[i].secure == secure)
-                put(&c->j, &conns.items[i]);
+        jsonw_array(&c->j, secure ? "secure_connections" : "connections");
+        each_conn(c->inspection, put_conn_of_port, &(struct conns_json){ &c->j, put, secure });
         jsonw_array_end(&c->j);
     }
-    VEC_DONE(&conns);
 }
 
 static void command_cons(struct command_call *c)
@@ -226,14 +240,14 @@ static bool srvr_step(struct server *s, void *data)
 
 static void command_stat(struct command_call *c)
 {
-    (void)inspection_slice(&c->inspection, srvr_step, c, false);
+    (void)inspection_slice(c->inspection, srvr_step, c, false);
     if (!c->error)
         put_conns_json(c, put_brief_conn);
 }
 
 static void command_crst(struct command_call *c)
 {
-    conn_stats_reset(&c->inspection);
+    conn_stats_reset(c->inspection);
 }
 
 static void command_shed(struct command_call *c)
@@ -256,57 +270,51 @@ static struct number_key number_key(int64_t n)
     return key;
 }
 
-/* Frees the paths. */
-static void put_session_paths(struct jsonw *j, const char *key, struct session_paths x, bool by_path)
+/* An array for each group. */
+static void put_listing(struct command_call *c, enum listing_kind kind)
 {
-    jsonw_object(j, key);
-    for (size_t i = 0; i < x.list.len; i++) {
-        const struct session_path *p = &x.list.items[i];
+    struct report_listing *l = listing_open(c->inspection, kind);
+    bool in_array = false;
 
-        if (session_paths_group_begins(&x, i, by_path)) {
-            if (i > 0)
-                jsonw_array_end(j);
-            jsonw_array(j, by_path ? p->path : number_key(p->session_id).text);
-        }
-        if (by_path)
-            jsonw_whole(j, NULL, p->session_id);
-        else
-            jsonw_text(j, NULL, p->path);
+    for (const struct listing_row *r; (r = listing_next(l)) != NULL; in_array = true) {
+        if (r->begins_group && in_array)
+            jsonw_array_end(&c->j);
+        if (r->begins_group)
+            jsonw_array(&c->j, kind == LIST_WATCHES_BY_PATH ? (const char *)r->text.p : number_key(r->major).text);
+        if (kind == LIST_WATCHES_BY_SESSION || (kind == LIST_EPHEMERALS && r->text.n > 0))
+            jsonw_bytes(&c->j, NULL, r->text);
+        else if (kind != LIST_EPHEMERALS)
+            jsonw_whole(&c->j, NULL, r->minor);
     }
-    if (x.list.len > 0)
-        jsonw_array_end(j);
-    jsonw_object_end(j);
-    session_paths_done(&x);
+    if (in_array)
+        jsonw_array_end(&c->j);
+    listing_close(l);
+}
+
+static void put_listing_object(struct command_call *c, const char *key, enum listing_kind kind)
+{
+    jsonw_object(&c->j, key);
+    put_listing(c, kind);
+    jsonw_object_end(&c->j);
 }
 
 static void command_dump(struct command_call *c)
 {
-    struct expiries x = { 0 };
-
-    if (inspect_expirer(&c->inspection).global)
-        x = list_expiries(&c->inspection, false);
     jsonw_object(&c->j, "expiry_time_to_session_ids");
-    for (size_t i = 0; i < x.len;) {
-        int64_t at_ms = x.items[i].at_ms;
-
-        jsonw_array(&c->j, number_key(at_ms).text);
-        for (; i < x.len && x.items[i].at_ms == at_ms; i++)
-            jsonw_whole(&c->j, NULL, x.items[i].session_id);
-        jsonw_array_end(&c->j);
-    }
+    if (inspect_expirer(c->inspection).global)
+        put_listing(c, LIST_GLOBAL_EXPIRIES);
     jsonw_object_end(&c->j);
-    VEC_DONE(&x);
-    put_session_paths(&c->j, "session_id_to_ephemeral_paths", list_ephemerals(&c->inspection), false);
+    put_listing_object(c, "session_id_to_ephemeral_paths", LIST_EPHEMERALS);
 }
 
 static void command_wchc(struct command_call *c)
 {
-    put_session_paths(&c->j, "session_id_to_watched_paths", list_watches(&c->inspection, false), false);
+    put_listing_object(c, "session_id_to_watched_paths", LIST_WATCHES_BY_SESSION);
 }
 
 static void command_wchp(struct command_call *c)
 {
-    put_session_paths(&c->j, "path_to_session_ids", list_watches(&c->inspection, true), true);
+    put_listing_object(c, "path_to_session_ids", LIST_WATCHES_BY_PATH);
 }
 
 static void command_wchs(struct command_call *c)
@@ -518,7 +526,7 @@ const struct admin_command admin_commands[COMMAND_COUNT] = {
     { { "is_read_only", "isro" }, command_isro, AT_ONCE },
     { { "last_snapshot", "lsnp" }, command_lsnp, BY_DISK },
     { { "leader", "lead" }, command_lead, 0 },
-    { { "monitor", "mntr" }, command_mntr, SHOWS_FILES | ALWAYS },
+    { { "monitor", "mntr" }, command_mntr, IN_SLICES | SHOWS_FILES | ALWAYS },
     { { "observers", "obsr" }, command_obsr, 0 },
     { { "ruok" }, command_ruok, AT_ONCE },
     { { "server_stats", "srvr" }, command_srvr, SHOWS_SIZES },

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
+#include <stdio.h>
 
 #include "base/log.h"
 #include "base/str.h"
@@ -27,7 +28,7 @@ bool server_command_waits(const char *name)
 {
     const struct admin_command *command = command_find(name);
 
-    return command && !(command->how & AT_ONCE);
+    return command && !(command->how & (AT_ONCE | IN_SLICES));
 }
 
 void server_command_links(const char *url, struct wr *page)
@@ -95,7 +96,8 @@ static struct auth_ids *identity_of(const struct server *s, const struct command
         return auth_ids_new(q->ip);
     if (jstr_is(scheme, "x509"))
         return identity_of_certificate(s, q);
-    if (auth_packet_apply(&ids, scheme, proof, s->cfg->super_digest) != ZK_OK) {
+    struct auth_options options = server_config_auth(s->cfg);
+    if (auth_packet_apply(&ids, scheme, proof, &options) != ZK_OK) {
         auth_ids_unref(ids);
         return NULL;
     }
@@ -109,24 +111,17 @@ static void command_answer(struct command_call *c)
     bool needs_data = c->command->how & RESTRICTED && atomic_load(&c->s->provisional);
 
     if (needs_data || (server_refuses_reports(c->s) && !(c->command->how & ALWAYS))) {
-        c->status = command_bare(&c->page, 200, name, NOT_SERVING_TEXT);
+        c->status = command_bare(c->page, 200, name, NOT_SERVING_TEXT);
         return;
     }
     if (c->command->how & RESTRICTED && !c->has_backup_key && !privilege_owns_root(c->s, c->ids)) {
-        c->status = command_bare(&c->page, 403, name, "Not authorized");
+        c->status = command_bare(c->page, 403, name, "Not authorized");
         return;
     }
-    c->j = jsonw_init(&c->page);
+    c->j = jsonw_init(c->page);
     jsonw_object(&c->j, NULL);
     c->command->answer(c);
-    put_end(&c->j, name, c->error);
-}
-
-static void command_free(struct command_call *c)
-{
-    auth_ids_unref(c->ids);
-    wr_done(&c->page);
-    free(c);
+    put_end(&c->j, name, c->inspection->rc < 0 ? inspection_error(c->inspection) : c->error);
 }
 
 static bool command_step(struct server *s, void *data)
@@ -177,12 +172,15 @@ static const char *read_identity(struct command_call *c, const struct command_re
     return c->ids ? NULL : "Not authenticated";
 }
 
+/* For a command that has a four-letter word. */
+static int command_word(const struct admin_command *command)
+{
+    return four_letter_find((const uint8_t *)command->names[command->names[1] ? 1 : 0]);
+}
+
 static bool may_reveal(const struct command_call *c, const char *ip)
 {
-    const char *word = c->command->names[c->command->names[1] ? 1 : 0];
-
-    return ip_is_loopback(ip) ||
-           four_letter_allowed(c->s->cfg->four_letter_whitelist, four_letter_find((const uint8_t *)word));
+    return ip_is_loopback(ip) || four_letter_allowed(c->s->cfg->four_letter_whitelist, command_word(c->command));
 }
 
 /* All that can be said without the core thread: whether the request is one of the command. */
@@ -247,8 +245,7 @@ static int offer_backup_key(const struct server *s, struct wr *page)
 }
 
 /* After the core thread has allowed it. */
-static int command_save(struct server *s, const struct command_request *q, struct wr *page,
-                        struct command_snapshot *ret)
+static int command_save(struct server *s, const struct command_request *q, struct wr *page, struct command_result *ret)
 {
     bool keep = q->streaming && strcasecmp(q->streaming, "true") != 0;
     struct saving saved;
@@ -262,7 +259,7 @@ static int command_save(struct server *s, const struct command_request *q, struc
     free(saved.path);
     if (!keep && fd < 0)
         return command_no_snapshot(page, RC_IO, saved.err.text);
-    *ret = (struct command_snapshot){ saved.zxid, saved.bytes, fd };
+    *ret = (struct command_result){ saved.zxid, saved.bytes, fd, NULL };
     return keep ? command_bare(page, 200, "snapshot", NULL) : 200;
 }
 
@@ -284,13 +281,39 @@ static void command_run(struct command_call *c)
     if (c->command->how & (AT_ONCE | BY_DISK | IN_SLICES))
         command_answer(c);
     else
-        (void)inspection_slice(&c->inspection, command_step, c, false);
-    if (c->inspection.rc == 0)
-        return;
-    bool late = c->inspection.rc == RC_TIMEOUT;
-    wr_reset(&c->page);
-    c->status = command_bare(&c->page, late ? 503 : 200, c->command->names[0],
-                             late ? "The server did not respond in time; its disk may be stalled" : NOT_SERVING_TEXT);
+        (void)inspection_slice(c->inspection, command_step, c, false);
+}
+
+/* A report that has begun keeps its status, and ends with the error. */
+static int command_finish(struct command_call *c)
+{
+    const struct inspection *in = c->inspection;
+
+    if (in->rc == 0 || in->has_sent)
+        return c->status;
+    wr_reset(c->page);
+    return command_bare(c->page, in->rc == RC_CANCELLED ? 200 : 503, c->command->names[0], inspection_error(in));
+}
+
+static int command_report(struct inspection *in, int word, struct wr *page)
+{
+    struct command_call c = {
+        .inspection = in, .command = command_find(four_letter_name(word)), .s = in->s, .page = page, .status = 200
+    };
+
+    if (in->rc == 0)
+        command_run(&c);
+    return command_finish(&c);
+}
+
+static struct report *command_open_report(const struct command_call *c, const struct command_request *q)
+{
+    struct report_request request = {
+        command_word(c->command), command_report, COMMAND_WAIT_MS, q->wake, q->wake_data, 0, ""
+    };
+
+    (void)snprintf(request.peer, sizeof(request.peer), "%s", q->peer_address); /* fits */
+    return report_open(c->s, &request);
 }
 
 static int answer_unknown(const char *name, struct wr *page)
@@ -302,11 +325,11 @@ static int answer_unknown(const char *name, struct wr *page)
     return status;
 }
 
-int server_command(struct server *s, const struct command_request *q, struct wr *page, struct command_snapshot *ret)
+int server_command(struct server *s, const struct command_request *q, struct wr *page, struct command_result *ret)
 {
     const struct admin_command *command = command_find(q->name);
 
-    *ret = (struct command_snapshot){ .zxid = -1, .file = -1 };
+    *ret = (struct command_result){ .zxid = -1, .file = -1 };
     if (!command)
         return answer_unknown(q->name, page);
     if (!s)
@@ -314,18 +337,18 @@ int server_command(struct server *s, const struct command_request *q, struct wr 
     const char *proof = backup_key_argument(s, command, q);
     if (proof && !*proof)
         return offer_backup_key(s, page);
-    struct command_call *c = x_calloc(1, sizeof(*c));
-    *c = (struct command_call){ .command = command, .s = s, .page = wr_init(0), .status = 200 };
-    c->inspection = (struct inspection){ .s = s, .wait_ms = COMMAND_WAIT_MS };
-    const char *error = command_read(c, q);
+    struct inspection in = { .s = s, .wait_ms = COMMAND_WAIT_MS };
+    struct command_call c = { .inspection = &in, .command = command, .s = s, .page = page, .status = 200 };
+    const char *error = command_read(&c, q);
     if (error)
-        (void)command_bare(&c->page, c->status, command->names[0], error);
+        (void)command_bare(page, c.status, command->names[0], error);
+    else if (command->how & IN_SLICES)
+        ret->report = command_open_report(&c, q);
     else
-        command_run(c);
-    int status = c->status;
-    bool saves = c->saves;
-    if (!saves)
-        wr_bytes(page, c->page.p, c->page.n);
-    command_free(c);
-    return saves ? command_save(s, q, page, ret) : status;
+        command_run(&c);
+    auth_ids_unref(c.ids);
+    if (!c.saves)
+        return command_finish(&c);
+    wr_reset(page);
+    return command_save(s, q, page, ret);
 }

@@ -2,7 +2,7 @@
  * exact shapes.
  *
  * Source: org.apache.zookeeper.server.command.* (3.9). The core thread answers only
- * words of constant cost. The others have a lane of the reporter (reporter.h). */
+ * words of constant cost. The others are reports (reporter.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -65,25 +65,15 @@ bool four_letter_local(int word)
     return word == FOUR_ruok || word == FOUR_isro;
 }
 
-enum report_lane four_letter_lane(int word)
+bool four_letter_is_listing(int word)
 {
-    switch (word) {
-    case FOUR_cons:
-    case FOUR_crst:
-    case FOUR_mntr:
-    case FOUR_stat:
-        return REPORT_MONITORING;
-    case FOUR_dump:
-    case FOUR_wchc:
-    case FOUR_wchp:
-        return REPORT_LISTINGS;
-    case FOUR_conf:
-    case FOUR_dirs:
-    case FOUR_envi:
-        return REPORT_FILES;
-    default:
-        return REPORT_NO_LANE;
-    }
+    return word == FOUR_cons || word == FOUR_stat || word == FOUR_dump || word == FOUR_wchc || word == FOUR_wchp;
+}
+
+bool four_letter_is_report(int word)
+{
+    return four_letter_is_listing(word) || word == FOUR_mntr || word == FOUR_crst || word == FOUR_conf ||
+           word == FOUR_dirs || word == FOUR_envi;
 }
 
 /* ---- connections ---- */
@@ -94,13 +84,13 @@ static void conn_brief(struct wr *w, const struct conn_view *v)
               v->outstanding, v->received, v->sent);
 }
 
-static void stat_line(struct wr *w, const struct conn_view *v)
+static void stat_line(void *w, const struct conn_view *v)
 {
     conn_brief(w, v);
     wr_text(w, ")\n");
 }
 
-static void cons_line(struct wr *w, const struct conn_view *v)
+static void cons_line(void *w, const struct conn_view *v)
 {
     conn_brief(w, v);
     if (v->session_id != 0) {
@@ -117,14 +107,10 @@ static void cons_line(struct wr *w, const struct conn_view *v)
     wr_text(w, ")\n");
 }
 
-static void put_conns(struct inspection *in, struct wr *w, void (*put_line)(struct wr *w, const struct conn_view *v))
+static void put_conns(struct inspection *in, struct wr *w, void (*put_line)(void *w, const struct conn_view *v))
 {
-    struct conn_views conns = list_conns(in);
-
-    for (size_t i = 0; i < conns.len; i++)
-        put_line(w, &conns.items[i]);
+    each_conn(in, put_line, w);
     wr_u8(w, '\n');
-    VEC_DONE(&conns);
 }
 
 /* ---- the server ---- */
@@ -233,7 +219,7 @@ static bool core_part_step(struct server *s, void *data)
 static void put_core_part(struct inspection *in, struct core_part part)
 {
     (void)inspection_slice(in, core_part_step, &part, false);
-    if (!part.written)
+    if (!part.written && in->rc == 0)
         in->rc = RC_CANCELLED;
 }
 
@@ -262,31 +248,24 @@ static void put_date(struct wr *w, int64_t mono_ms)
     wr_text(w, text);
 }
 
-/* Frees them. */
-static void dump_expiries(struct wr *w, struct expiries x, const char *title, bool conns)
+static void dump_expiries(struct inspection *in, struct wr *w, enum listing_kind kind, const char *title)
 {
-    size_t buckets = 0, n = x.len;
-    const struct expiry *e = x.items;
+    struct report_listing *l = listing_open(in, kind);
+    struct listing_size size = listing_count(l);
 
-    for (size_t i = 0; i < n; i++)
-        buckets += i == 0 || e[i].at_ms != e[i - 1].at_ms;
-    wr_printf(w, "%s Sets (%zu)/(%zu):\n", title, buckets, n);
-    for (size_t i = 0; i < n;) {
-        size_t end = i;
-
-        while (end < n && e[end].at_ms == e[i].at_ms)
-            end++;
-        wr_printf(w, "%zu expire at ", end - i);
-        put_date(w, e[i].at_ms);
-        wr_text(w, ":\n");
-        for (; i < end; i++) {
-            if (conns)
-                wr_printf(w, "\tip: /%s sessionId: 0x%" PRIx64 "\n", e[i].peer, (uint64_t)e[i].session_id);
-            else
-                wr_printf(w, "\t0x%" PRIx64 "\n", (uint64_t)e[i].session_id);
+    wr_printf(w, "%s Sets (%zu)/(%zu):\n", title, size.groups, size.rows);
+    for (const struct listing_row *r; (r = listing_next(l)) != NULL;) {
+        if (r->begins_group) {
+            wr_printf(w, "%zu expire at ", listing_group_rows(l));
+            put_date(w, r->major);
+            wr_text(w, ":\n");
         }
+        if (kind == LIST_CONN_EXPIRIES)
+            wr_printf(w, "\tip: /%s sessionId: 0x%" PRIx64 "\n", (const char *)r->text.p, (uint64_t)r->minor);
+        else
+            wr_printf(w, "\t0x%" PRIx64 "\n", (uint64_t)r->minor);
     }
-    VEC_DONE(&x);
+    listing_close(l);
 }
 
 /* A client can set a watch on any text, also on one that is no valid path. */
@@ -299,29 +278,27 @@ static void put_path_line(struct wr *w, const char *indent, struct buf path)
 
 static void dump_ephemerals(struct inspection *in, struct wr *w)
 {
-    struct session_paths x = list_ephemerals(in);
-    size_t owners = 0;
+    struct report_listing *l = listing_open(in, LIST_EPHEMERALS);
 
-    for (size_t i = 0; i < x.list.len; i++)
-        owners += session_paths_group_begins(&x, i, false);
-    wr_printf(w, "Sessions with Ephemerals (%zu):\n", owners);
-    for (size_t i = 0; i < x.list.len; i++) {
-        if (session_paths_group_begins(&x, i, false))
-            wr_printf(w, "0x%" PRIx64 ":\n", (uint64_t)x.list.items[i].session_id);
-        put_path_line(w, "\t", buf_str(x.list.items[i].path));
+    wr_printf(w, "Sessions with Ephemerals (%zu):\n", listing_count(l).groups);
+    for (const struct listing_row *r; (r = listing_next(l)) != NULL;) {
+        if (r->begins_group)
+            wr_printf(w, "0x%" PRIx64 ":\n", (uint64_t)r->major);
+        if (r->text.n > 0)
+            put_path_line(w, "\t", r->text);
     }
-    session_paths_done(&x);
+    listing_close(l);
 }
 
 /* A learner does not know when they expire. */
 static void dump_known(struct inspection *in, struct wr *w)
 {
-    struct known_sessions k = list_known_sessions(in);
+    struct report_listing *l = listing_open(in, LIST_GLOBAL_SESSIONS);
 
-    wr_printf(w, "Global Sessions(%zu):\n", k.len);
-    for (size_t i = 0; i < k.len; i++)
-        wr_printf(w, "0x%" PRIx64 "\t%dms\n", (uint64_t)k.items[i].id, k.items[i].timeout_ms);
-    VEC_DONE(&k);
+    wr_printf(w, "Global Sessions(%zu):\n", listing_count(l).rows);
+    for (const struct listing_row *r; (r = listing_next(l)) != NULL;)
+        wr_printf(w, "0x%" PRIx64 "\t%" PRId64 "ms\n", (uint64_t)r->major, r->minor);
+    listing_close(l);
 }
 
 /* In the shapes of the reference's four trackers. */
@@ -330,9 +307,9 @@ static void dump_sessions(struct inspection *in, struct wr *w)
     struct expirer expires = inspect_expirer(in);
 
     if (expires.local)
-        dump_expiries(w, list_expiries(in, true), "Local Session", false);
+        dump_expiries(in, w, LIST_LOCAL_EXPIRIES, "Local Session");
     if (expires.global)
-        dump_expiries(w, list_expiries(in, false), expires.local ? "Global Session" : "Session", false);
+        dump_expiries(in, w, LIST_GLOBAL_EXPIRIES, expires.local ? "Global Session" : "Session");
     else
         dump_known(in, w);
 }
@@ -344,7 +321,7 @@ static void word_dump(struct inspection *in, struct wr *w)
     wr_text(w, "ephemeral nodes dump:\n");
     dump_ephemerals(in, w);
     wr_text(w, "Connections dump:\n");
-    dump_expiries(w, list_conn_expiries(in), "Connections", true);
+    dump_expiries(in, w, LIST_CONN_EXPIRIES, "Connections");
 }
 
 /* ---- watches ---- */
@@ -358,24 +335,19 @@ static void word_wchs(struct server *s, struct wr *w)
               sum.paths, sum.total);
 }
 
-static void watch_line(struct wr *w, const char *indent, const struct session_path *p, bool path)
-{
-    if (path)
-        put_path_line(w, indent, buf_str(p->path));
-    else
-        wr_printf(w, "%s0x%" PRIx64 "\n", indent, (uint64_t)p->session_id);
-}
-
 static void word_watches(struct inspection *in, struct wr *w, bool by_path)
 {
-    struct session_paths x = list_watches(in, by_path);
+    struct report_listing *l = listing_open(in, by_path ? LIST_WATCHES_BY_PATH : LIST_WATCHES_BY_SESSION);
 
-    for (size_t i = 0; i < x.list.len; i++) {
-        if (session_paths_group_begins(&x, i, by_path))
-            watch_line(w, "", &x.list.items[i], by_path);
-        watch_line(w, "\t", &x.list.items[i], !by_path);
+    for (const struct listing_row *r; (r = listing_next(l)) != NULL;) {
+        if (!by_path && r->begins_group)
+            wr_printf(w, "0x%" PRIx64 "\n", (uint64_t)r->major);
+        if (!by_path || r->begins_group)
+            put_path_line(w, by_path ? "" : "\t", r->text);
+        if (by_path)
+            wr_printf(w, "\t0x%" PRIx64 "\n", (uint64_t)r->minor);
     }
-    session_paths_done(&x);
+    listing_close(l);
     wr_u8(w, '\n');
 }
 
@@ -394,7 +366,7 @@ static const char *isro(struct server *s)
 
 void four_letter_answer(struct server *s, int word, struct wr *w)
 {
-    ASSERT(four_letter_lane(word) == REPORT_NO_LANE);
+    ASSERT(!four_letter_is_report(word));
     ASSERT(four_letter_local(word) || server_thread == s);
     if (word == FOUR_ruok) {
         wr_text(w, "imok");
@@ -455,16 +427,15 @@ static void put_report(struct inspection *in, int word, struct wr *w)
     }
 }
 
-void four_letter_report(struct server *s, int word, struct wr *w)
+int four_letter_report(struct inspection *in, int word, struct wr *w)
 {
-    struct inspection in = { .s = s,
-                             .wait_ms = INT32_MAX,
-                             .rc = word != FOUR_envi && server_refuses_reports(s) ? RC_CANCELLED : 0 };
-
-    if (in.rc == 0)
-        put_report(&in, word, w);
-    if (in.rc < 0) {
+    if (word != FOUR_envi && server_refuses_reports(in->s))
+        in->rc = RC_CANCELLED;
+    if (in->rc == 0)
+        put_report(in, word, w);
+    if (in->rc < 0 && !in->has_sent)
         wr_reset(w);
-        wr_text(w, NOT_SERVING_TEXT "\n");
-    }
+    if (in->rc < 0)
+        wr_printf(w, "%s\n", inspection_error(in));
+    return 0;
 }

@@ -96,6 +96,7 @@ void figures_collect(struct server *s, struct figures *f)
     f->ttl_node_deleted_count = (int64_t)tree.ttls_deleted;
     f->approximate_data_size = (int64_t)tree.data_bytes;
     f->client_memory_bytes = clients_held(s);
+    f->client_memory_limit_bytes = clients_limit(s);
     f->tree_memory_bytes = (int64_t)tree_memory(s->tree);
     f->tree_memory_limit_bytes = (int64_t)s->fullness.max;
     f->memory_refused_count = (int64_t)core_refused_for_memory(s->core);

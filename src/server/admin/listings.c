@@ -1,16 +1,9 @@
-/* listings.c - see listings.h. Each list gets room before a slice, so that the core thread does not have to
- * move it. */
+/* listings.c - see listings.h. */
 #include "listings.h"
 
 #include "base/scan.h"
 
-enum { ROOM_FOR_CONNS = 4096, ROOM_FOR_ENTRIES = 16384 };
-
-#define SORT(v, compare)                                               \
-    do {                                                               \
-        if ((v)->len > 0)                                              \
-            qsort((v)->items, (v)->len, sizeof(*(v)->items), compare); \
-    } while (0)
+enum { CONNS_PER_SLICE = 1024, BATCH_BYTES = 128 << 10 };
 
 static int compare_i64(int64_t a, int64_t b)
 {
@@ -22,8 +15,8 @@ static int compare_i64(int64_t a, int64_t b)
 struct conn_walk {
     uint32_t net;
     size_t slot;
-    void (*visit)(struct conn_walk *walk, struct conn *c);
-    struct conn_views views;
+    bool (*visit)(void *data, struct conn *c); /* false: the slice ends */
+    void *data;
 };
 
 static bool conn_walk_step(struct server *s, void *data)
@@ -36,15 +29,19 @@ static bool conn_walk_step(struct server *s, void *data)
         return ++walk->net < s->net_count;
     }
     struct conn *c = slots->items[walk->slot++];
-    if (c)
-        walk->visit(walk, c);
-    return true;
+    return !c || walk->visit(walk->data, c);
 }
 
 #define STAT(field) atomic_load_explicit(&c->stats.field, RELAXED)
 
-static void add_conn(struct conn_walk *walk, struct conn *c)
+struct conn_views {
+    struct conn_view items[CONNS_PER_SLICE];
+    size_t len;
+};
+
+static bool add_conn(void *data, struct conn *c)
 {
+    struct conn_views *views = data;
     uint64_t count = STAT(latency_count);
     int32_t op = STAT(last_op);
     struct conn_view view = {
@@ -68,25 +65,31 @@ static void add_conn(struct conn_walk *walk, struct conn *c)
     };
 
     memcpy(view.peer, c->peer, sizeof(view.peer));
-    VEC_PUSH(&walk->views, view);
+    views->items[views->len++] = view;
+    return views->len < CONNS_PER_SLICE;
 }
 
-struct conn_views list_conns(struct inspection *in)
+void each_conn(struct inspection *in, void (*fn)(void *data, const struct conn_view *v), void *data)
 {
-    struct conn_walk walk = { .visit = add_conn };
+    struct conn_views *views = x_malloc(sizeof(*views));
+    struct conn_walk walk = { .visit = add_conn, .data = views };
 
-    do
-        VEC_RESERVE(&walk.views, walk.views.len + ROOM_FOR_CONNS);
-    while (inspection_slice(in, conn_walk_step, &walk, true));
-    return walk.views;
+    while (in->rc == 0 && walk.net < in->s->net_count) {
+        views->len = 0;
+        (void)inspection_slice(in, conn_walk_step, &walk, true);
+        for (size_t i = 0; i < views->len; i++) {
+            fn(data, &views->items[i]);
+            report_flush(in);
+        }
+    }
+    free(views);
 }
 
 /* Only its atomics: an increment in flight may be lost. */
-static void reset_conn(struct conn_walk *walk, struct conn *c)
+static bool reset_conn(void *data, struct conn *c)
 {
     struct conn_stats *st = &c->stats;
 
-    (void)walk;
     atomic_store_explicit(&st->received, 0, RELAXED);
     atomic_store_explicit(&st->sent, 0, RELAXED);
     atomic_store_explicit(&st->latency_sum_ms, 0, RELAXED);
@@ -98,6 +101,7 @@ static void reset_conn(struct conn_walk *walk, struct conn *c)
     atomic_store_explicit(&st->last_latency_ms, 0, RELAXED);
     atomic_store_explicit(&st->min_latency_ms, 0, RELAXED);
     atomic_store_explicit(&st->max_latency_ms, 0, RELAXED);
+    return true;
 }
 
 void conn_stats_reset(struct inspection *in)
@@ -127,247 +131,256 @@ struct expirer inspect_expirer(struct inspection *in)
     return expirer;
 }
 
-static int by_time(const void *a, const void *b)
-{
-    const struct expiry *x = a, *y = b;
+/* ---- rows ---- */
 
-    return x->at_ms != y->at_ms ? compare_i64(x->at_ms, y->at_ms) : compare_i64(x->session_id, y->session_id);
-}
-
-struct expiry_walk {
-    struct scan scan;
-    bool local;
-    struct expiries list;
+struct stored_row {
+    int64_t major, minor;
+    uint32_t at, len; /* in the texts */
+};
+struct stored_rows {
+    struct stored_row *items;
+    size_t len, cap;
 };
 
-static void add_expiry(void *data, int64_t at_ms, int64_t session_id)
-{
-    VEC_PUSH((struct expiries *)data, ((struct expiry){ .at_ms = at_ms, .session_id = session_id }));
-}
+struct report_listing {
+    struct inspection *in;
+    enum listing_kind kind;
+    struct stored_rows rows; /* the whole list, or a batch of paths */
+    struct wr texts;
+    size_t next;
+    bool copied; /* no batch follows */
+    struct listing_row current;
 
-static bool expiry_walk_step(struct server *s, void *data)
-{
-    struct expiry_walk *walk = data;
-
-    return core_scan_expiries(s->core, &walk->scan, walk->local, add_expiry, &walk->list);
-}
-
-struct expiries list_expiries(struct inspection *in, bool local)
-{
-    struct expiry_walk walk = { .local = local };
-
-    do
-        VEC_RESERVE(&walk.list, walk.list.len + ROOM_FOR_ENTRIES);
-    while (inspection_slice(in, expiry_walk_step, &walk, false));
-    SORT(&walk.list, by_time);
-    return walk.list;
-}
-
-/* Apache ZooKeeper keeps connections in buckets of idle time. Here they are computed on request. */
-struct expiries list_conn_expiries(struct inspection *in)
-{
-    struct conn_views conns = list_conns(in);
-    struct expiries list = { 0 };
-    int64_t interval_ms = in->s->cfg->sessionless_timeout_ms;
-
-    for (size_t i = 0; i < conns.len; i++) {
-        const struct conn_view *v = &conns.items[i];
-        int64_t idle_ms = v->timeout_ms ? v->timeout_ms : interval_ms;
-        struct expiry e = { .at_ms = ((v->last_active_ms + idle_ms) / interval_ms + 1) * interval_ms,
-                            .session_id = v->session_id };
-
-        memcpy(e.peer, v->peer, sizeof(e.peer));
-        VEC_PUSH(&list, e);
-    }
-    VEC_DONE(&conns);
-    SORT(&list, by_time);
-    return list;
-}
-
-struct session_walk {
-    struct scan scan;
-    bool owners; /* those that have ephemeral znodes, instead of the global ones */
-    struct known_sessions list;
-};
-
-static void add_session(void *data, const struct tree_session_view *v)
-{
-    struct session_walk *walk = data;
-
-    if (walk->owners ? v->ephemerals > 0 : v->known)
-        VEC_PUSH(&walk->list, ((struct known_session){ v->id, v->timeout_ms }));
-}
-
-static bool session_walk_step(struct server *s, void *data)
-{
-    struct session_walk *walk = data;
-
-    return tree_scan_sessions(s->tree, &walk->scan, add_session, walk);
-}
-
-static int by_id(const void *a, const void *b)
-{
-    return compare_i64(((const struct known_session *)a)->id, ((const struct known_session *)b)->id);
-}
-
-static struct known_sessions list_sessions(struct inspection *in, bool owners)
-{
-    struct session_walk walk = { .owners = owners };
-
-    do
-        VEC_RESERVE(&walk.list, walk.list.len + ROOM_FOR_ENTRIES);
-    while (inspection_slice(in, session_walk_step, &walk, false));
-    SORT(&walk.list, by_id);
-    return walk.list;
-}
-
-struct known_sessions list_known_sessions(struct inspection *in)
-{
-    return list_sessions(in, false);
-}
-
-/* ---- ephemeral znodes ---- */
-
-struct ephemeral_walk {
-    struct known_sessions owners;
+    struct stored_rows owners; /* of the paths: the session, and for watches its connection */
     size_t owner;
-    struct session_paths paths;
+    bool owner_begun;
+
+    struct scan scan;
+    struct conn_walk conns;
+    struct watch_cursor watches;
+    const char *last_text; /* where the last row's text came from in this step */
     struct arena scratch;
 };
 
-static int64_t czxid_of(const struct znode *n)
+static struct buf row_text(const struct report_listing *l, const struct stored_row *r)
 {
-    struct zk_stat_persisted stat;
-
-    znode_stat_persisted(n, &stat);
-    return stat.czxid;
+    return r->len > 0 ? buf_of(l->texts.p + r->at, r->len) : buf_str("");
 }
 
-/* NULL: it was deleted since. */
-static const struct znode *find_listed(const struct tree *tree, const struct session_path *listed)
+static int compare_texts(const struct report_listing *l, const struct stored_row *a, const struct stored_row *b)
 {
-    const struct znode *n = tree_find(tree, jstr_of(listed->path));
+    int order = a->at == b->at ? 0 : memcmp(row_text(l, a).p, row_text(l, b).p, MIN(a->len, b->len));
 
-    return n && czxid_of(n) == listed->czxid ? n : NULL;
+    return order ? order : compare_i64(a->len, b->len);
 }
 
-/* The position in a session's znodes is the last one listed that still exists. */
-static bool ephemeral_walk_step(struct server *s, void *data)
+static int compare_groups(const struct report_listing *l, const struct stored_row *a, const struct stored_row *b)
 {
-    struct ephemeral_walk *walk = data;
-    struct session_paths *paths = &walk->paths;
-    const struct znode *n = NULL;
+    return l->kind == LIST_WATCHES_BY_PATH ? compare_texts(l, a, b) : compare_i64(a->major, b->major);
+}
 
-    if (walk->owner == walk->owners.len)
-        return false;
-    int64_t owner = walk->owners.items[walk->owner].id;
-    if (paths->list.len > 0 && paths->list.items[paths->list.len - 1].session_id == owner) {
-        n = find_listed(s->tree, &paths->list.items[paths->list.len - 1]);
-        if (!n) {
-            paths->list.len--;
-            return true;
-        }
+static int compare_rows(const void *first, const void *second, void *l)
+{
+    const struct stored_row *a = first, *b = second;
+    int order = compare_groups(l, a, b);
+
+    if (order == 0)
+        order = compare_i64(a->minor, b->minor);
+    return order ? order : compare_texts(l, a, b);
+}
+
+/* ---- copying, on the core thread ---- */
+
+static void listing_add(struct report_listing *l, int64_t major, int64_t minor, const char *text, size_t len)
+{
+    if (len > 0 && text != l->last_text) { /* the watchers of a path share its copy */
+        wr_bytes(&l->texts, text, len);
+        wr_u8(&l->texts, '\0');
+        l->last_text = text;
     }
-    n = tree_next_ephemeral(s->tree, owner, n);
-    if (!n) {
-        walk->owner++;
-        return true;
-    }
-    struct jstr path = znode_path(n, &walk->scratch);
-    struct session_path listed = { owner, arena_strdup(&paths->arena, buf_of(path.p, (size_t)path.n)), czxid_of(n) };
-    VEC_PUSH(&paths->list, listed);
-    arena_reset(&walk->scratch);
+    VEC_PUSH(&l->rows, ((struct stored_row){ major, minor, (uint32_t)(l->texts.n - len - 1), (uint32_t)len }));
+}
+
+static void add_expiry(void *l, int64_t at_ms, int64_t session_id)
+{
+    listing_add(l, at_ms, session_id, "", 0);
+}
+
+/* Apache ZooKeeper keeps connections in buckets of idle time. Here they are computed on request. */
+static bool add_conn_expiry(void *data, struct conn *c)
+{
+    struct report_listing *l = data;
+    int64_t interval_ms = l->in->s->cfg->sessionless_timeout_ms, idle_ms = c->timeout_ms ? c->timeout_ms : interval_ms;
+    int64_t at_ms = ((STAT(last_active_ms) + idle_ms) / interval_ms + 1) * interval_ms;
+
+    listing_add(l, at_ms, c->session_id, c->peer, strlen(c->peer));
     return true;
 }
 
-struct session_paths list_ephemerals(struct inspection *in)
+static bool add_watcher(void *l, struct conn *c)
 {
-    struct ephemeral_walk walk = { .owners = list_sessions(in, true) };
-
-    do
-        VEC_RESERVE(&walk.paths.list, walk.paths.list.len + ROOM_FOR_ENTRIES);
-    while (inspection_slice(in, ephemeral_walk_step, &walk, false));
-    VEC_DONE(&walk.owners);
-    arena_done(&walk.scratch);
-    return walk.paths;
+    if (c->watcher.data_count > 0)
+        listing_add(l, c->session_id, (int64_t)c->id, "", 0);
+    return true;
 }
 
-/* ---- watches ---- */
-
-struct watch_walk {
-    uint32_t net;
-    struct watch_cursor cursor;
-    struct session_paths paths;
-};
-
-static void add_watch(void *data, const struct watcher *w, struct jstr path)
+static void add_session(void *data, const struct tree_session_view *v)
 {
-    struct session_paths *paths = data;
-    struct session_path listed = { .session_id = CONTAINER_OF(w, const struct conn, watcher)->session_id,
-                                   .path = arena_strdup(&paths->arena, buf_of(path.p, (size_t)path.n)) };
+    struct report_listing *l = data;
 
-    VEC_PUSH(&paths->list, listed);
+    if (l->kind == LIST_EPHEMERALS ? v->ephemerals > 0 : v->known)
+        listing_add(l, v->id, v->timeout_ms, "", 0);
 }
 
-static bool watch_walk_step(struct server *s, void *data)
+static bool list_step(struct server *s, void *data)
 {
-    struct watch_walk *walk = data;
+    struct report_listing *l = data;
 
-    if (watch_scan(s->nets[walk->net].watches, &walk->cursor, add_watch, &walk->paths))
-        return true;
-    walk->cursor = (struct watch_cursor){ 0 };
-    return ++walk->net < s->net_count;
+    l->last_text = NULL;
+    if (l->conns.visit)
+        return conn_walk_step(s, &l->conns);
+    if (l->kind == LIST_LOCAL_EXPIRIES || l->kind == LIST_GLOBAL_EXPIRIES)
+        return core_scan_expiries(s->core, &l->scan, l->kind == LIST_LOCAL_EXPIRIES, add_expiry, l);
+    return tree_scan_sessions(s->tree, &l->scan, add_session, l);
 }
 
-static int by_session_first(const void *a, const void *b)
+static void add_watch(void *l, const struct watcher *w, struct jstr path)
 {
-    const struct session_path *x = a, *y = b;
-
-    return x->session_id != y->session_id ? compare_i64(x->session_id, y->session_id) : strcmp(x->path, y->path);
+    listing_add(l, 0, CONTAINER_OF(w, const struct conn, watcher)->session_id, path.p, (size_t)path.n);
 }
 
-static int by_path_first(const void *a, const void *b)
+static bool add_watched_paths(struct server *s, struct report_listing *l)
 {
-    const struct session_path *x = a, *y = b;
-    int order = strcmp(x->path, y->path);
+    struct watch_table *tables[REPORT_NETS_MAX];
 
-    return order ? order : compare_i64(x->session_id, y->session_id);
+    for (size_t i = 0; i < s->net_count; i++)
+        tables[i] = s->nets[i].watches;
+    return watch_scan(tables, s->net_count, &l->watches, add_watch, l);
 }
 
-/* A watch can be seen twice if it fires and is set again, or moves, between two slices. */
-static void drop_duplicates(struct session_paths *paths)
+/* False: the owner has no more. */
+static bool add_next_watch(struct server *s, struct report_listing *l, const struct stored_row *owner)
 {
-    size_t kept = 0;
+    struct net *n = &s->nets[conn_id_net((uint64_t)owner->minor)];
+    struct conn *c = net_find(n, (uint64_t)owner->minor);
+    struct jstr path;
+    int found =
+        c ? watch_next_marked(n->watches, report_place(l->in), &c->watcher, !l->owner_begun, &path) : RC_NOTFOUND;
 
-    for (size_t i = 0; i < paths->list.len; i++)
-        if (kept == 0 || by_session_first(&paths->list.items[kept - 1], &paths->list.items[i]) != 0)
-            paths->list.items[kept++] = paths->list.items[i];
-    paths->list.len = kept;
+    if (found > 0)
+        listing_add(l, owner->major, 0, path.p, (size_t)path.n);
+    return found >= 0;
 }
 
-struct session_paths list_watches(struct inspection *in, bool by_path)
+static bool add_next_ephemeral(struct server *s, struct report_listing *l, const struct stored_row *owner)
 {
-    struct watch_walk walk = { 0 };
+    const struct znode *n = tree_next_marked(s->tree, report_place(l->in), owner->major, !l->owner_begun);
+    struct jstr path = n ? znode_path(n, &l->scratch) : jstr_n("", 0);
 
-    do
-        VEC_RESERVE(&walk.paths.list, walk.paths.list.len + ROOM_FOR_ENTRIES);
-    while (inspection_slice(in, watch_walk_step, &walk, true));
-    SORT(&walk.paths.list, by_path ? by_path_first : by_session_first);
-    drop_duplicates(&walk.paths);
-    return walk.paths;
+    if (n || !l->owner_begun)
+        listing_add(l, owner->major, 0, path.p, (size_t)path.n);
+    arena_reset(&l->scratch);
+    return n != NULL;
 }
 
-bool session_paths_group_begins(const struct session_paths *paths, size_t i, bool by_path)
+static bool batch_has_room(const struct report_listing *l)
 {
-    ASSERT(i < paths->list.len);
-    if (i == 0)
-        return true;
-    const struct session_path *p = &paths->list.items[i], *before = p - 1;
-    return by_path ? strcmp(p->path, before->path) != 0 : p->session_id != before->session_id;
+    return !l->copied && l->texts.n + l->rows.len * sizeof(*l->rows.items) < BATCH_BYTES;
 }
 
-void session_paths_done(struct session_paths *paths)
+static bool batch_step(struct server *s, void *data)
 {
-    VEC_DONE(&paths->list);
-    arena_done(&paths->arena);
+    struct report_listing *l = data;
+
+    l->last_text = NULL;
+    if (l->kind == LIST_WATCHES_BY_PATH) {
+        l->copied = !add_watched_paths(s, l);
+    } else {
+        const struct stored_row *owner = &l->owners.items[l->owner];
+
+        l->owner_begun = l->kind == LIST_EPHEMERALS ? add_next_ephemeral(s, l, owner) : add_next_watch(s, l, owner);
+        l->owner += !l->owner_begun;
+        l->copied = l->owner == l->owners.len;
+    }
+    return batch_has_room(l);
+}
+
+/* ---- lists ---- */
+
+static void listing_sort(struct report_listing *l)
+{
+    if (l->rows.len > 1)
+        qsort_r(l->rows.items, l->rows.len, sizeof(*l->rows.items), compare_rows, l);
+}
+
+static bool listing_group_begins(const struct report_listing *l, size_t i)
+{
+    if (i > 0)
+        return compare_groups(l, &l->rows.items[i - 1], &l->rows.items[i]) != 0;
+    return l->kind == LIST_WATCHES_BY_PATH || !l->current.text.p || l->current.major != l->rows.items[0].major;
+}
+
+struct report_listing *listing_open(struct inspection *in, enum listing_kind kind)
+{
+    struct report_listing *l = x_malloc(sizeof(*l));
+
+    *l = (struct report_listing){ .in = in, .kind = kind };
+    if (kind == LIST_WATCHES_BY_PATH)
+        return l;
+    if (kind == LIST_CONN_EXPIRIES || kind == LIST_WATCHES_BY_SESSION)
+        l->conns = (struct conn_walk){ .visit = kind == LIST_CONN_EXPIRIES ? add_conn_expiry : add_watcher, .data = l };
+    while (inspection_slice(in, list_step, l, l->conns.visit != NULL))
+        ;
+    listing_sort(l);
+    if (kind == LIST_EPHEMERALS || kind == LIST_WATCHES_BY_SESSION) {
+        l->owners = l->rows;
+        l->rows = (struct stored_rows){ 0 };
+    }
+    l->copied = l->owners.len == 0;
+    return l;
+}
+
+void listing_close(struct report_listing *l)
+{
+    VEC_DONE(&l->rows);
+    VEC_DONE(&l->owners);
+    wr_done(&l->texts);
+    arena_done(&l->scratch);
+    free(l);
+}
+
+struct listing_size listing_count(const struct report_listing *l)
+{
+    struct listing_size size = { l->rows.len, l->owners.len };
+
+    for (size_t i = 0; i < l->rows.len; i++)
+        size.groups += listing_group_begins(l, i);
+    return size;
+}
+
+const struct listing_row *listing_next(struct report_listing *l)
+{
+    report_flush(l->in);
+    if (l->next == l->rows.len && !l->copied) {
+        l->next = l->rows.len = l->texts.n = 0;
+        while (batch_has_room(l) && l->in->rc == 0)
+            (void)inspection_slice(l->in, batch_step, l, l->kind != LIST_EPHEMERALS);
+        if (l->kind != LIST_EPHEMERALS)
+            listing_sort(l);
+    }
+    if (l->next == l->rows.len || l->in->rc < 0)
+        return NULL;
+    const struct stored_row *r = &l->rows.items[l->next];
+    bool begins_group = listing_group_begins(l, l->next++);
+    l->current = (struct listing_row){ r->major, r->minor, row_text(l, r), begins_group };
+    return &l->current;
+}
+
+size_t listing_group_rows(const struct report_listing *l)
+{
+    size_t end = l->next;
+
+    while (end < l->rows.len && !listing_group_begins(l, end))
+        end++;
+    return end - l->next + 1;
 }

@@ -1,8 +1,10 @@
 /* listings.h - the lists of a running server that can be long: connections, sessions, ephemeral znodes and
- * watches. They are copied in slices (inspection.h), and sorted on the caller's thread.
+ * watches. They are copied in slices (inspection.h). For a report's thread, whose text these functions pass on.
  *
- * A list has everything that existed during the whole call. It may lack what came or went meanwhile, and is
- * incomplete if the inspection has an error. */
+ * Memory     Lists of sessions and connections are copied once, and sorted. Paths are copied in batches, each of which
+ *            is sorted by itself, so only a short list of watches is in order. Ephemeral znodes keep their order.
+ * Changes    A list has everything that existed during the whole report, once, and may lack what came or went meanwhile.
+ *            It is incomplete if the inspection has an error. */
 #ifndef SERVER_LISTINGS_H
 #define SERVER_LISTINGS_H
 
@@ -24,46 +26,42 @@ struct conn_view {
     uint32_t last_latency_ms, min_latency_ms, max_latency_ms;
     uint64_t avg_latency_ms;
 };
-struct conn_views VEC(struct conn_view);
-struct conn_views list_conns(struct inspection *in); /* VEC_DONE */
+/* fn runs on the caller's thread. */
+void each_conn(struct inspection *in, void (*fn)(void *data, const struct conn_view *v), void *data);
 void conn_stats_reset(struct inspection *in);
 
-/* ---- sessions; VEC_DONE frees each list ---- */
-struct expiry {
-    int64_t at_ms; /* monotonic */
-    int64_t session_id;
-    char peer[ADDR_TEXT_MAX]; /* of connections */
-};
-struct expiries VEC(struct expiry); /* by time */
+/* ---- sessions and paths ---- */
 struct expirer {
     bool local;  /* this server expires local sessions */
     bool global; /* and those that all servers know */
 };
 struct expirer inspect_expirer(struct inspection *in);
-struct expiries list_expiries(struct inspection *in, bool local);
-struct expiries list_conn_expiries(struct inspection *in);
 
-struct known_session {
-    int64_t id;
-    int32_t timeout_ms;
+/* Rows are grouped by major. Times are monotonic milliseconds. */
+enum listing_kind {
+    LIST_LOCAL_EXPIRIES,     /* major: time; minor: session */
+    LIST_GLOBAL_EXPIRIES,    /* the same */
+    LIST_CONN_EXPIRIES,      /* the same; text: ADDR:PORT */
+    LIST_GLOBAL_SESSIONS,    /* major: session; minor: timeout */
+    LIST_EPHEMERALS,         /* major: session; text: path, or empty if the session has lost all of them meanwhile */
+    LIST_WATCHES_BY_SESSION, /* major: session; text: path */
+    LIST_WATCHES_BY_PATH,    /* minor: session; text: path, by which these are grouped */
 };
-struct known_sessions VEC(struct known_session);
-struct known_sessions list_known_sessions(struct inspection *in); /* the global ones, by id */
+struct listing_row {
+    int64_t major, minor;
+    struct buf text; /* a NUL follows */
+    bool begins_group;
+};
+struct listing_size {
+    size_t rows, groups;
+};
 
-/* ---- paths of sessions ---- */
-struct session_path {
-    int64_t session_id;
-    const char *path;
-    int64_t czxid; /* of an ephemeral znode */
-};
-struct session_paths {
-    struct VEC(struct session_path) list;
-    struct arena arena;
-};
-struct session_paths list_ephemerals(struct inspection *in);            /* grouped by session */
-struct session_paths list_watches(struct inspection *in, bool by_path); /* sorted by path, or by session */
-/* Has entry i another path, or session, than the one before? */
-bool session_paths_group_begins(const struct session_paths *paths, size_t i, bool by_path);
-void session_paths_done(struct session_paths *paths);
+/* A report has one listing at a time. */
+struct report_listing *listing_open(struct inspection *in, enum listing_kind kind);
+void listing_close(struct report_listing *l);
+struct listing_size listing_count(const struct report_listing *l); /* before the first row; it does not count paths */
+/* Borrowed until the next call. NULL: the end. */
+const struct listing_row *listing_next(struct report_listing *l);
+size_t listing_group_rows(const struct report_listing *l); /* after the first row of a group of expiries */
 
 #endif

@@ -57,6 +57,7 @@
     X(SESSIONLESS_EXPIRED, "sessionless_connections_expired", "Connections closed for lack of a session")            \
     X(STALE_SESSIONS, "stale_sessions_expired", "Connections closed because their session ended")                    \
     X(SLOW_CLIENTS, "slow_clients_closed", "Connections closed at the client memory limit")                          \
+    X(MEMORY_WAITS, "client_memory_wait_count", "Large requests that had to wait for the memory of other clients")   \
     X(LARGE_REQUESTS, "large_requests_rejected", "Packets whose length is negative or exceeds jute.maxbuffer")       \
     X(AUTH_FAILED, "auth_failed_count", "Auth packets refused")                                                      \
     X(FAILED_HANDSHAKES, "unsuccessful_handshake", "TLS handshakes of clients that failed")                          \
@@ -144,6 +145,7 @@ void stats_catch_up(struct thread_stats *st, uint32_t generation);
     X(tree_memory_bytes, "Memory used by the tree, in bytes")                                     \
     X(tree_memory_limit_bytes, "Memory limit of the tree in bytes; writes beyond it are refused") \
     X(client_memory_bytes, "Bytes held for clients: unread responses, requests and watches")      \
+    X(client_memory_limit_bytes, "Bytes that all clients together may hold")                      \
     X(memory_refused_count, "Writes refused at the tree's memory limit")                          \
     X(global_sessions, "Live global sessions")                                                    \
     X(local_sessions, "Live local sessions")                                                      \

@@ -1,34 +1,58 @@
-/* reporter.h - threads that answer the four-letter words that read files or whose size has no bound.
+/* reporter.h - threads that write reports: the answers that read files or whose size has no bound.
  *
- * Each lane has a thread, started at its first request, so that a monitor's `mntr` waits neither for a long
- * listing nor for a stalled disk. The finished text goes to the connection's network thread without a copy. */
+ * A running report has a thread, which passes the text to the connection piece by piece, as fast as the client reads.
+ * Memory     The buffers of the running reports share 1/32 of the server's memory, which limits their number.
+ * Fairness   The reports of one word take at most half of the free places, and one of each word can always run. So a
+ *            monitor's `mntr` waits neither for listings nor for a stalled disk.
+ * Timeouts   With T = nio.sessionlessCnxnTimeout, the kernel may buffer all it can for a client that reads nothing for T.
+ *            If the rest does not fit, the connection is reset after another 3 T. While other reports wait for its
+ *            place, these times are 0.1 s and 1 s in total. A waiting report gives up only if the server is stalled. */
 #ifndef SERVER_REPORTER_H
 #define SERVER_REPORTER_H
 
+#include "base/addr.h"
 #include "base/bytes.h"
 
 struct conn;
+struct inspection;
 struct net;
+struct report;
 struct server;
 
-enum report_lane {
-    REPORT_NO_LANE = -1, /* a network thread or the core thread answers */
-    REPORT_MONITORING,
-    REPORT_LISTINGS,
-    REPORT_FILES,
-    REPORT_LANES,
+enum { REPORT_NETS_MAX = 64 };
+
+struct report_request {
+    int word;
+    /* Runs on the report's thread, and returns the HTTP status. If the inspection has an error from the start, it runs
+     * on any thread, and only writes a refusal. */
+    int (*write)(struct inspection *in, int word, struct wr *w);
+    int wait_ms;              /* for the core thread, until the first piece is passed on */
+    void (*wake)(void *data); /* any thread: report_read has news */
+    void *data;
+    uint64_t conn; /* 0: it came by HTTP */
+    char peer[ADDR_TEXT_MAX];
 };
 
 struct reporter *reporter_new(struct server *s);
-/* After the core thread and the network threads have ended. Waits for the reports in flight. */
+/* After the core thread and the network threads have ended. Waits for the reports' threads. */
 void reporter_free(struct reporter *r);
-/* Network thread. False: the word has no lane. */
+/* Any thread. Returns owned: see report_read and report_close in server/commands.h. */
+struct report *report_open(struct server *s, const struct report_request *request);
+/* Network thread. False: the word's answer is no report. */
 bool reporter_take(struct net *n, struct conn *c, int word);
-/* Network thread, in every turn: gives finished reports to their connections. */
+/* Network thread, in every turn: gives the next pieces to their connections. */
 void reporter_deliver(struct net *n);
 
+/* ---- on a report's thread; a failure sets the inspection's error ---- */
+bool report_begin_turn(struct inspection *in, int64_t until_us); /* to use the core thread */
+void report_end_turn(struct inspection *in);
+size_t report_place(const struct inspection *in); /* unique among the running reports, and below TREE_MARKS */
+/* Passes the text on if it fills a piece, and waits for the client if necessary. */
+void report_flush(struct inspection *in);
+
 /* fourletter.c */
-enum report_lane four_letter_lane(int word);
-void four_letter_report(struct server *s, int word, struct wr *w); /* on the lane's thread */
+bool four_letter_is_report(int word);
+bool four_letter_is_listing(int word); /* a report that is written piece by piece */
+int four_letter_report(struct inspection *in, int word, struct wr *w);
 
 #endif

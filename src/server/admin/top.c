@@ -1,34 +1,17 @@
 /* top.c - see top.h. */
 #include "top.h"
 
-#include <stdio.h>
-
 #include "privileges.h"
 #include "secure/credential_watch.h"
 
 /* ---- sampling ---- */
 
-/* The first identity other than the address. A digest identity is named without its hash. */
-static void top_set_identity(struct traffic_sample *s, const struct auth_ids *ids)
-{
-    for (int32_t i = 0; ids && i < ids->n; i++) {
-        const struct auth_id *id = &ids->v[i];
-
-        if (strcmp(id->scheme, "ip") == 0 || strcmp(id->scheme, "super") == 0)
-            continue;
-        size_t len = strcspn(id->id, strcmp(id->scheme, "digest") == 0 ? ":" : "");
-        (void)snprintf(s->identity, sizeof(s->identity), "%s:%.*s", id->scheme, (int)len, id->id);
-        return;
-    }
-}
-
-static void top_keep(struct net *n, const struct conn *c, struct traffic_sample *s)
+static void top_identify(const struct net *n, const struct conn *c, struct traffic_sample *s)
 {
     s->at_us = n->now_us;
     s->session = c->session_id;
     memcpy(s->address, c->peer, strnlen(c->peer, sizeof(s->address) - 1));
-    top_set_identity(s, c->watcher.ids);
-    traffic_keep(&n->traffic[s->kind], s);
+    auth_ids_name(c->watcher.ids, s->identity, sizeof(s->identity));
 }
 
 static void top_read_path(struct traffic_sample *s, struct rd *r)
@@ -82,7 +65,8 @@ void top_sample_request(struct net *n, const struct conn *c, const struct client
     if (s.weight == 0 || q->op == ZK_OP_PING || top_is_asked(q))
         return;
     top_describe(&s, c, q);
-    top_keep(n, c, &s);
+    top_identify(n, c, &s);
+    traffic_keep(&n->traffic[s.kind], &s);
 }
 
 void top_sample_event(struct net *n, const struct conn *c, struct buf frame)
@@ -96,7 +80,37 @@ void top_sample_event(struct net *n, const struct conn *c, struct buf frame)
         return;
     (void)rd_take(&r, BEFORE_PATH);
     top_read_path(&s, &r);
-    top_keep(n, c, &s);
+    top_identify(n, c, &s);
+    traffic_keep(&n->traffic[s.kind], &s);
+}
+
+void top_publish_holders(struct net *n)
+{
+    struct {
+        const struct conn *conn;
+        size_t bytes;
+    } largest[TRAFFIC_ROWS + 1] = { 0 }; /* in descending order; the last one takes what drops out */
+    struct traffic_sample samples[TRAFFIC_ROWS];
+    size_t count = 0;
+
+    for (size_t i = 0; i < n->slots.len; i++) {
+        const struct conn *c = n->slots.items[i];
+        size_t at = TRAFFIC_ROWS;
+
+        if (!c || c->state == CONN_DEAD || c->session_id == 0)
+            continue;
+        size_t bytes = memory_parts_total(conn_memory_parts(c));
+        for (; at > 0 && largest[at - 1].bytes < bytes; at--)
+            largest[at] = largest[at - 1];
+        largest[at].conn = c;
+        largest[at].bytes = bytes;
+    }
+    for (; count < TRAFFIC_ROWS && largest[count].conn; count++) {
+        samples[count] =
+            (struct traffic_sample){ .kind = TRAFFIC_HOLDER, .memory = conn_memory_parts(largest[count].conn) };
+        top_identify(n, largest[count].conn, &samples[count]);
+    }
+    traffic_replace(&n->traffic[TRAFFIC_HOLDER], samples, count);
 }
 
 /* ---- the report ---- */

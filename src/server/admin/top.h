@@ -10,6 +10,8 @@
 
 void top_sample_request(struct net *n, const struct conn *c, const struct client_request *q, size_t bytes);
 void top_sample_event(struct net *n, const struct conn *c, struct buf frame);
+/* Shows the thread's clients that hold the most memory, as of its last memory_survey. Not under the read slot. */
+void top_publish_holders(struct net *n);
 
 /* bytes: of the request and, for a read, its response. */
 static inline void top_note_request(struct net *n, const struct conn *c, const struct client_request *q,

@@ -91,6 +91,29 @@ void traffic_keep(struct traffic_sampler *t, const struct traffic_sample *s)
     pthread_mutex_unlock(&t->mutex);
 }
 
+void traffic_replace(struct traffic_sampler *t, const struct traffic_sample *samples, size_t count)
+{
+    if (pthread_mutex_trylock(&t->mutex) != 0)
+        return;
+    if (!t->ring)
+        t->ring = x_calloc(TRAFFIC_ROWS, sizeof(*t->ring));
+    memcpy(t->ring, samples, count * sizeof(*samples));
+    t->count = count;
+    pthread_mutex_unlock(&t->mutex);
+}
+
+void traffic_release_if_idle(struct traffic_sampler *t, int64_t now_us)
+{
+    if (t->count == 0 || pthread_mutex_trylock(&t->mutex) != 0)
+        return;
+    if (now_us - t->ring[(t->count - 1) % TRAFFIC_RING].at_us > TRAFFIC_WINDOW_US) {
+        free(t->ring);
+        t->ring = NULL;
+        t->count = 0;
+    }
+    pthread_mutex_unlock(&t->mutex);
+}
+
 void traffic_collect(struct traffic_sampler *t, int64_t now_us, struct traffic_samples *out)
 {
     size_t first = out->len;

@@ -9,7 +9,6 @@
 #include "traffic.h"
 
 #define PATH_SHARE 0.02
-enum { CLIENTS_PER_RATE = 25 };
 
 enum { RATE_READS, RATE_WRITES, RATE_BYTES, RATE_WATCHES, RATE_COUNT };
 struct rates {
@@ -32,7 +31,8 @@ struct client_row {
     sample_ref *samples;
     size_t count;
     struct rates rates;
-    bool chosen;
+    struct memory_parts memory; /* zero: it is not among the largest of its thread */
+    bool is_busy;
 };
 
 static void rates_add(struct rates *sum, const struct rates *more)
@@ -182,6 +182,14 @@ static int clients_by_rate(const void *a, const void *b, void *rate)
     return (x < y) - (x > y);
 }
 
+static int clients_by_memory(const void *a, const void *b)
+{
+    size_t x = memory_parts_total(((const struct client_row *)a)->memory);
+    size_t y = memory_parts_total(((const struct client_row *)b)->memory);
+
+    return (x < y) - (x > y);
+}
+
 /* The deepest path or subtree with more than half of what the client does most. */
 static void put_main_path(struct jsonw *j, const struct client_row *c)
 {
@@ -209,6 +217,14 @@ static void put_client_row(struct jsonw *j, const struct client_row *c)
     jsonw_text(j, "identity", newest->identity[0] ? newest->identity : NULL);
     put_main_path(j, c);
     rates_put(j, &c->rates);
+    if (memory_parts_total(c->memory) > 0) {
+        jsonw_object(j, "memory");
+        jsonw_whole(j, "responses", (int64_t)c->memory.responses);
+        jsonw_whole(j, "requests", (int64_t)c->memory.requests);
+        jsonw_whole(j, "watches", (int64_t)c->memory.watches);
+        jsonw_whole(j, "total", (int64_t)memory_parts_total(c->memory));
+        jsonw_object_end(j);
+    }
     jsonw_object_end(j);
 }
 
@@ -219,18 +235,27 @@ static void put_busiest_clients(struct jsonw *j, sample_ref *samples, size_t cou
 
     qsort(samples, count, sizeof(sample_ref), samples_by_session);
     for (size_t i = 0, end = 0; i < count; i = end) {
-        while (end < count && samples[end]->session == samples[i]->session)
-            end++;
-        rows[n++] = (struct client_row){ samples + i, end - i, rates_of_samples(samples + i, end - i), false };
+        struct memory_parts memory = { 0 };
+
+        for (; end < count && samples[end]->session == samples[i]->session; end++)
+            if (memory_parts_total(memory) == 0)
+                memory = samples[end]->memory;
+        rows[n++] = (struct client_row){ samples + i, end - i, rates_of_samples(samples + i, end - i), memory, false };
     }
     for (int rate = 0; rate < RATE_COUNT; rate++) {
         qsort_r(rows, n, sizeof(*rows), clients_by_rate, &rate);
-        for (size_t i = 0; i < MIN(n, (size_t)CLIENTS_PER_RATE); i++)
-            rows[i].chosen |= rows[i].rates.of[rate] > 0;
+        for (size_t i = 0; i < MIN(n, (size_t)TRAFFIC_ROWS); i++)
+            rows[i].is_busy |= rows[i].rates.of[rate] > 0;
     }
     jsonw_array(j, "clients");
     for (size_t i = 0; i < n; i++)
-        if (rows[i].chosen)
+        if (rows[i].is_busy)
+            put_client_row(j, &rows[i]);
+    jsonw_array_end(j);
+    qsort(rows, n, sizeof(*rows), clients_by_memory);
+    jsonw_array(j, "holders");
+    for (size_t i = 0; i < MIN(n, (size_t)TRAFFIC_ROWS); i++)
+        if (!rows[i].is_busy && memory_parts_total(rows[i].memory) > 0)
             put_client_row(j, &rows[i]);
     jsonw_array_end(j);
     free(rows);

@@ -58,6 +58,7 @@ struct dubbo_sync {
     struct strs names;        /* of the last plan */
     struct dubbo_plan plan;
     size_t next, batch_end; /* its first op that is not written; the end of the multi in flight */
+    int32_t fence;          /* the version of .leader that it checks */
     bool in_flight;
     bool plan_has_all;         /* it has emptied the queue */
     struct strmap unconfirmed; /* written, and not reported by the caches since: path -> struct dubbo_write */
@@ -462,9 +463,12 @@ static void dubbo_batch_failed(struct dubbo_sync *d, const struct quoll_result *
                      res->err == QUOLL_NOT_EMPTY;
     bool unreadable =
         op && (cache_is_refused(d->root_cache, op->path) || cache_is_refused(d->applications_cache, op->path));
+    struct writer *writer = d->opt.source(d->opt.data).writer;
+    /* This leader has recorded its progress while the batch waited for the ACLs of its parents. */
+    bool old_fence = !op && overtaken && writer_active(writer) && writer_fence(writer).version != d->fence;
     struct failure line;
 
-    d->opt.stats->write_errors++;
+    d->opt.stats->write_errors += !old_fence;
     if (op && (!overtaken || unreadable || backoff_at_maximum(&d->retry))) {
         dubbo_refuse(d, op, res->err);
         backoff_reset(&d->retry);
@@ -472,7 +476,8 @@ static void dubbo_batch_failed(struct dubbo_sync *d, const struct quoll_result *
         d->not_before_ms = clock_mono_ms() + backoff_fail(&d->retry);
     }
     if (!op && overtaken) {
-        writer_deposed(d->opt.source(d->opt.data).writer);
+        if (!old_fence)
+            writer_deposed(writer);
     } else if (!op && !client_is_outage(res->err)) {
         failure_set(&line, 0, "cannot write below %s: %s", d->root, quoll_strerror(res->err));
         d->opt.on_problem(d->opt.data, line.text);
@@ -549,6 +554,7 @@ static void dubbo_send_batch(struct dubbo_sync *d, const struct writer *writer)
         free(strmap_set_s(&d->unconfirmed, op->path, sent));
         count++;
     }
+    d->fence = ops[0].version;
     int rc = inherit_multi(d->client, ops, steps, count, dubbo_on_batch, d);
     d->in_flight = true;
     if (rc != 0)

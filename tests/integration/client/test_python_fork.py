@@ -55,7 +55,6 @@ def test_children_and_grandchildren_follow_again(python, first, fork):
             if n == 2:
                 in_child(lambda: follow(3))
 
-        sys.setswitchinterval(60)  # without its hooks, Python hangs in a child if another thread wanted to run
         in_child(lambda: follow(2), {fork})
         until(lambda: live["key"] == "3")
     """)
@@ -118,10 +117,12 @@ def test_a_child_forked_during_an_outage_starts_with_the_parents_state(python, s
     assert "keeps the parent's last state" in log
 
 
-def test_an_idle_child_follows_before_its_first_pick(python):
+def test_an_idle_child_has_no_thread_and_so_no_session(python):
     python(PRELUDE, """
-        picker = quoll.Picker("web.shop")
-        in_child(lambda: until(lambda: lib.quoll_picker_wait(picker._handle, 0) == 0))
+        import logging
+        logging.basicConfig()
+        objects = quoll.Picker("web.shop"), quoll.LiveConfig("/quoll/app"), quoll.register("web", 80, root="/quoll")
+        in_child(lambda: sys.exit(len(os.listdir("/proc/self/task")) - 1))
     """)
 
 

@@ -37,6 +37,53 @@ def test_an_invalid_variable_is_refused_unless_servers_are_named(quoll, server, 
     quoll.Client(server.address).close()
 
 
+@pytest.mark.parametrize("name, argument", [
+    ("AUTH", {"auth": ""}), ("TLS_CA", {"tls_ca": None}), ("TLS_CERT", {"tls_cert": None}),
+    ("TLS_KEY", {"tls_key": None}), ("TIMEOUT", {"timeout": 10}), ("SESSION_TIMEOUT", {"session_timeout_ms": 0})])
+def test_an_argument_takes_precedence_even_with_its_default_value(quoll, setenv, name, argument):
+    setenv(f"QUOLL_{name}", "nonsense")
+    quoll.Client(**argument).close()
+
+
+def test_arguments_of_a_lookup_take_precedence(quoll, registry, setenv):
+    registry.fill(1)
+    plain = quoll.resolve("web.shop")
+    for name in "ENDPOINTS", "OUTSIDE":
+        setenv(f"QUOLL_{name}", "true")
+    setenv("QUOLL_CLUSTER", "other")
+    assert quoll.resolve("web.shop", endpoints=False, outside=False, registry=registry.path) == plain
+    assert not quoll.Client()._settings.lookup("web.shop", {"outside": True})[1].endpoints
+
+
+def test_names_and_ports_may_be_written_as_for_the_commands(quoll, registry, setenv):
+    registry.fill(1)
+    registry.put("shop/web", {"schema": 1, "clusterIPs": ["10.96.0.1"], "ports": [
+        {"name": "dns", "port": 80, "protocol": "UDP"}, {"name": "http", "port": 80}, {"name": "admin", "port": 9}]})
+    setenv("QUOLL_NAMESPACE", "shop")
+    for name in "web.shop:http", "web.shop:80", "web:http", "web.shop.svc.cluster.local.:HTTP":
+        assert quoll.resolve(name) == next(quoll.follow(name)) == [("10.96.0.1", 80, "http", "TCP")]
+    assert quoll.resolve("web.shop:dns") == [("10.96.0.1", 80, "dns", "UDP")]
+    with quoll.register("web", "8000", root="/quoll") as registration:
+        assert registration.port == 8000
+
+
+@pytest.mark.parametrize("call, message", [
+    *((f"{kind}('/a', 'zk1:2181')", r"argument client.*quoll.Client\(SERVERS\)")
+      for kind in ("Config", "LiveConfig", "Lock", "Picker", "follow")),
+    ("register('a', 80, 'zk1:2181')", "argument client"), ("Client(['zk1:2181'])", "argument servers"),
+    ("register('a', 'http')", "port from 1 to 65535"), ("register('a', 2**40)", "port from 1 to 65535"),
+    ("register('a', None)", "argument port"), ("register('a', 80, address='a:80')", "address without a port"),
+    ("resolve('wbe.shop')", "no such Service or port"), ("resolve('web.shop:81')", "no such Service or port"),
+    ("resolve('web.shop:')", "such as cart.shop"), ("follow('http://web.shop')", "such as cart.shop"),
+    ("resolve('_http._tcp.web.shop:http')", "such as cart.shop"), ("LiveConfig('config')", "absolute path"),
+    ("Client().get('a')", "absolute path"), ("op('check', None)", "unless the lock is held"),
+    ("op('remove', '/a')", "expected create, set")])
+def test_an_error_names_the_argument_and_the_remedy(quoll, registry, call, message):
+    registry.fill(1)
+    with pytest.raises((TypeError, quoll.Error), match=message):
+        eval(call, vars(quoll))
+
+
 def test_variables_select_the_registry(quoll, server, zk, registry, setenv, caplog):
     registry.fill(1)
     Registry(zk, "/quoll/other/east").fill(2)

@@ -100,7 +100,9 @@ def test_top_names_the_busiest_client(console, zk):
     assert top["clients"][0]["session"] == hex(zk.client_id[0]) and top["needs"] == []
     by_bytes = [row["bytes"] for row in ask(console, "/v1/top?sort=bytes")["paths"]]
     assert by_bytes == sorted(by_bytes, reverse=True)
-    assert "expected requests, reads, writes, bytes or watches" in ask(console, "/v1/top?sort=x", status=400)["error"]
+    zk.exists("/hot", watch=lambda event: None)
+    eventually(lambda: ask(console, "/v1/top?sort=memory")["clients"][0]["memory"]["watches"] > 0)
+    assert "writes, bytes, watches or memory" in ask(console, "/v1/top?sort=x", status=400)["error"]
 
 
 def test_sessions_have_their_ephemerals_and_addresses(console, server, zk):

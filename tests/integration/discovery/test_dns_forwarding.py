@@ -1,6 +1,8 @@
 """quoll dns with large responses, and with upstream servers that change, fail or loop."""
 import contextlib
+import json
 import os
+import pathlib
 import shutil
 import signal
 import socket
@@ -41,15 +43,20 @@ class Forwarder(QuollProcess):
 
 
 @contextlib.contextmanager
-def udp_upstream(*addresses, port=0, status=0):
+def udp_upstream(*addresses, port=0, status=0, knows_root=True, loses=0):
     """A server without TCP that has these addresses for every name, and honors the EDNS size. Yields its address."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
         s.bind(("127.0.0.1", port))
 
         def serve():
+            for _ in range(loses):
+                if not s.recv(512):
+                    return
             while (received := s.recvfrom(512))[0]:
                 asked, client = received
                 question, opt = asked[12:-11], asked[-11:]
+                if question[0] == 0 and not knows_root:
+                    continue
                 room = (struct.unpack("!H", opt[3:5])[0] - len(asked)) // 16
                 records = [b"\xc0\x0c\0\1\0\1\0\0\1\0\0\4" + socket.inet_aton(a) for a in addresses][:room]
                 flags = 0x8180 | status | (0x200 if len(records) < len(addresses) else 0)
@@ -243,3 +250,70 @@ def test_an_upstream_that_recovers_is_noticed_without_queries(build_dir, up):
         with udp_upstream(port=port):
             forwarder.logs("upstream DNS server responds again")
         assert forwarder.metric(f'quoll_dns_upstream_up{{upstream="127.0.0.1:{port}"}}') == 1
+
+
+ALIAS = "db.shop.svc.cluster.local"
+
+
+def up_with_alias(build_dir: pathlib.Path, folder: pathlib.Path, upstream: str) -> QuollUp:
+    alias = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "db", "namespace": "shop"},
+             "spec": {"type": "ExternalName", "externalName": "db.example.com"}}
+    (folder / "m.json").write_text(json.dumps(alias))
+    return QuollUp(build_dir, "--manifests", folder / "m.json", f"--forward-targets={upstream}")
+
+
+@pytest.mark.parametrize("status, addresses", [(0, ["192.0.2.77"]), (3, [])], ids=["known", "unknown upstream"])
+def test_targets_of_external_names_resolve_without_forwarding(build_dir, tmp_path, status, addresses):
+    with udp_upstream(*addresses, status=status) as upstream, up_with_alias(build_dir, tmp_path, upstream) as up:
+        eventually(lambda: sorted(dig(up.dns_port, ALIAS)) == [*addresses, "db.example.com."], what=up.log_tail)
+        assert [rcode(up.dns_port, asked) for asked in (ALIAS, "db.example.com")] == ["NOERROR", "REFUSED"]
+
+
+def test_a_cname_does_not_wait_for_an_upstream_that_is_failing(build_dir, tmp_path):
+    """The upstream still gets the query, so it recovers even if it ignores the health checks."""
+    port = free_port()
+    with up_with_alias(build_dir, tmp_path, f"127.0.0.1:{port}") as up:
+        eventually(lambda: dig(up.dns_port, ALIAS) and up.metric("quoll_dns_forward_available") == 0, what=up.log_tail)
+        with udp_upstream("192.0.2.77", port=port, knows_root=False):
+            assert dig(up.dns_port, ALIAS) == ["db.example.com."]
+            eventually(lambda: dig(up.dns_port, ALIAS) == ["192.0.2.77", "db.example.com."], what=up.log_tail)
+
+
+@pytest.mark.parametrize("transport", ("+notcp", "+tcp"))
+def test_a_cname_does_not_wait_until_the_upstream_is_asked_again(build_dir, tmp_path, transport):
+    with udp_upstream("192.0.2.77", loses=1) as upstream, up_with_alias(build_dir, tmp_path, upstream) as up:
+        eventually(lambda: dig(up.dns_port, ALIAS, "CNAME"), what=up.log_tail)
+        assert dig(up.dns_port, ALIAS, "A", transport) == ["db.example.com."]
+        eventually(lambda: up.metric("quoll_dns_forwarded_total") >= 2, what="the second attempt, without a client")
+        eventually(lambda: dig(up.dns_port, ALIAS) == ["192.0.2.77", "db.example.com."], what=up.log_tail)
+
+
+def test_forwarding_waits_until_the_upstream_is_asked_again(build_dir, up):
+    with udp_upstream("192.0.2.1", loses=1) as upstream, Forwarder(build_dir, up, upstream) as forwarder:
+        assert dig(forwarder.port, "a.test") == ["192.0.2.1"]
+
+
+def test_messages_name_the_flag_of_the_upstream_servers(build_dir, tmp_path):
+    """The upstream server is the process itself, which refuses the target."""
+    path, port = tmp_path / "resolv.conf", free_port()
+    path.write_text(f"nameserver 127.0.0.1:{port}\n")
+    args = f"--dns-listen=127.0.0.1:{port}", f"--forward-targets={path}"
+    with up_with_alias(build_dir, tmp_path, path) as up, QuollProcess(build_dir, "dns", "--zk", up.zk, *args) as dns:
+        eventually(lambda: dig(port, ALIAS) and "check --forward-targets," in dns.log_tail(), what=dns.log_tail)
+        assert dns.http("/readyz") == (200, "dns      ready: no upstream server of --forward-targets works\n")
+        path.unlink()
+        dns.process.send_signal(signal.SIGHUP)
+        eventually(lambda: "reload of --forward-targets failed" in dns.log_tail(), what=dns.log_tail)
+        assert "reloading the files of --forward-targets" in dns.log_tail() and "SERVFAIL" not in dns.log_tail()
+
+
+def test_the_target_of_an_fqdn_endpoint_resolves_without_forwarding(build_dir, tmp_path):
+    host = {"addresses": ["db.example.com"]}
+    path = manifests.write(tmp_path / "m.json", manifests.service("db"), manifests.fqdn_slice("db", host))
+    with udp_upstream("192.0.2.77") as upstream, \
+            QuollUp(build_dir, "--manifests", path, f"--forward-targets={upstream}") as up:
+        eventually(lambda: sorted(dig(up.dns_port, ALIAS)) == ["192.0.2.77", "db.example.com."], what=up.log_tail)
+        assert rcode(up.dns_port, "db.example.com") == "REFUSED"
+        host["conditions"] = {"ready": False}
+        manifests.write(path, manifests.service("db"), manifests.fqdn_slice("db", host))
+        eventually(lambda: rcode(up.dns_port, ALIAS) == "NXDOMAIN", what=up.log_tail)

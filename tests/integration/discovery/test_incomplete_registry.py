@@ -6,6 +6,7 @@ import shutil
 import pytest
 
 from harness import clients, manifests
+from harness.gate import Gate
 from harness.kube_api import ApiServer, fixture, status, write_kubeconfig
 from harness.proxying import Backend, Proxy, ask
 from harness.quollproc import QuollProcess, QuollUp, dig, quoll, rcode
@@ -127,6 +128,100 @@ def test_readers_keep_their_state_when_zookeeper_comes_back_empty(build_dir, ser
         assert dns.metric("quoll_table_stale_seconds") == 0 and "registry is complete again" in dns.log_tail()
 
 
+def test_readers_keep_their_state_until_a_sync_has_confirmed_a_restore(build_dir, server, tmp_path):
+    def answers():
+        return [dig(dns.port, name) for name in (WEB, OLD, "young.shop.svc.cluster.local")]
+
+    source = manifests.write(tmp_path / "shop.yaml", manifests.service("web", ["127.0.0.2"]),
+                             manifests.service("old", ["127.0.0.3"]))
+    young, known = manifests.service("young", ["127.0.0.5"]), [["127.0.0.4"], [], ["127.0.0.5"]]
+    with sync(build_dir, server, source) as writer, Dns(build_dir, server) as dns:
+        quoll(build_dir, "snapshot", "restore", server.datadir / "data", tmp_path / "restored")
+        manifests.write(source, manifests.service("web", ["127.0.0.4"]), young)
+        eventually(lambda: answers() == known)
+        server.kill9()
+        writer.process.kill()
+        shutil.rmtree(server.datadir / "data")
+        shutil.move(tmp_path / "restored", server.datadir / "data")
+        server.start()
+        eventually(lambda: "registry is incomplete" in dns.log_tail(), what=dns.log_tail)
+        assert answers() == known and dns.ready()
+        with connected(server) as zk:  # a new leader that has only begun
+            zk.create(f"{BASE}/.leader/n-", ephemeral=True, sequence=True)
+            zk.set(f"{BASE}/.leader", b'{"epoch":9,"catchingUp":true,"state":"complete"}')
+            zk.create(f"{BASE}/legacy/erp", SERVICE, makepath=True)
+            eventually(lambda: dig(dns.port, "erp.legacy.svc.cluster.local"), what="the addition")
+            assert answers() == known
+
+        with sync(build_dir, server, manifests.write(source, manifests.service("web", ["127.0.0.2"]))):
+            eventually(lambda: answers() == [["127.0.0.2"], [], []], what="a state that sync need not write")
+            eventually(lambda: dns.metric("quoll_table_stale_seconds") == 0)
+
+
+def test_a_reader_that_lost_only_its_own_session_follows_the_running_sync(build_dir, server, tmp_path):
+    web = manifests.service("web", ["127.0.0.2"])
+    source = manifests.write(tmp_path / "shop.yaml", web, manifests.service("old", ["127.0.0.3"]))
+    with sync(build_dir, server, source), contextlib.closing(Gate(server.port)) as gate, Dns(build_dir, gate) as dns:
+        gate.shut()
+        gate.drop()
+        manifests.write(source, web)
+        eventually(lambda: exit_status(build_dir, server, "resolve", "old.shop") == EXIT_NOT_FOUND)
+        eventually(lambda: server.mntr()["zk_global_sessions"] == "1", what="the expiry of the reader's session")
+        gate.open()
+        eventually(lambda: rcode(dns.port, OLD) == "NXDOMAIN", what=dns.log_tail)
+
+
+def test_a_reader_that_lost_its_session_sees_removals_without_a_sync(build_dir, server, tmp_path):
+    web = manifests.service("web", ["127.0.0.2"])
+    source = manifests.write(tmp_path / "shop.yaml", web, manifests.service("old", ["127.0.0.3"]))
+    with sync(build_dir, server, source) as writer, contextlib.closing(Gate(server.port)) as gate, \
+            Dns(build_dir, gate) as dns:
+        gate.shut()
+        gate.drop()
+        manifests.write(source, web)
+        eventually(lambda: exit_status(build_dir, server, "resolve", "old.shop") == EXIT_NOT_FOUND)
+        writer.process.kill()
+        eventually(lambda: server.mntr()["zk_global_sessions"] == "0", what="the expiry of both sessions")
+        gate.open()
+        eventually(lambda: rcode(dns.port, OLD) == "NXDOMAIN", what=dns.log_tail)
+        eventually(lambda: dns.metric("quoll_table_stale_seconds") == 0)
+
+
+def test_a_restore_that_no_sync_confirms_holds_back_only_what_it_changed(build_dir, server, tmp_path):
+    web, old = manifests.service("web", ["127.0.0.2"]), manifests.service("old", ["127.0.0.3"])
+    source, young = manifests.write(tmp_path / "shop.yaml", web, old), "young.shop.svc.cluster.local"
+    with sync(build_dir, server, source) as writer, Dns(build_dir, server, "--namespace=shop") as dns:
+        with connected(server) as zk:
+            zk.create(f"{BASE}/legacy/erp", SERVICE, makepath=True)
+            zk.create(f"{BASE}/shop/deleted-before-the-backup")
+            zk.delete(f"{BASE}/shop/deleted-before-the-backup")
+        quoll(build_dir, "snapshot", "restore", server.datadir / "data", tmp_path / "restored")
+        manifests.write(source, web, old, manifests.service("young", ["127.0.0.5"]))
+        eventually(lambda: dig(dns.port, young))
+        server.kill9()
+        writer.process.kill()
+        shutil.rmtree(server.datadir / "data")
+        shutil.move(tmp_path / "restored", server.datadir / "data")
+        server.start()
+        eventually(lambda: "registry is incomplete" in dns.log_tail(), what=dns.log_tail)
+        eventually(lambda: dns.http("/v1/services/erp.legacy")[0] == 200, what="a Service that was not needed before")
+        with connected(server) as zk:
+            zk.delete(f"{BASE}/shop/old", recursive=True)
+        eventually(lambda: rcode(dns.port, OLD) == "NXDOMAIN", what="a removal after the restore")
+        assert dig(dns.port, young) == ["127.0.0.5"] and dns.metric("quoll_table_stale_seconds") > 0
+
+
+def test_a_partial_registry_still_removes_services(build_dir, server):
+    """One unreadable manifest or namespace must not keep the addresses of all others alive."""
+    with connected(server) as zk:
+        zk.create(f"{BASE}/.leader", b'{"epoch":1,"state":"partial"}', makepath=True)
+        zk.create(f"{BASE}/shop/old", SERVICE, makepath=True)
+        with Dns(build_dir, server) as dns:
+            assert dig(dns.port, OLD) == ["10.96.0.7"]
+            zk.delete(f"{BASE}/shop/old")
+            eventually(lambda: rcode(dns.port, OLD) == "SERVFAIL", what=dns.log_tail)
+
+
 def test_no_name_is_denied_while_a_large_registry_is_written(build_dir, server, tmp_path):
     source = manifests.write(tmp_path / "shop.json", *(manifests.service(f"s{i}", ["10.1.0.1"]) for i in range(1000)))
     with Dns(build_dir, server) as dns:
@@ -174,3 +269,18 @@ def test_a_template_waits_for_a_complete_registry(build_dir, server, tmp_path):
     assert exit_status(build_dir, server, *render) == EXIT_UNREACHABLE and not out.exists()
     with sync(build_dir, server, manifests.write(tmp_path / "shop.yaml", manifests.service("web", ["10.1.0.1"]))):
         assert exit_status(build_dir, server, *render[:-2]) == 0 and out.read_text() == "1"
+
+
+def test_a_new_leader_keeps_leading_when_it_catches_up_between_batches_for_dubbo(build_dir, server, tmp_path):
+    """Clearing catchingUp changes the version of .leader, which a batch in flight checks."""
+    services = [manifests.service(f"s{i}", ["10.1.0.1"]) for i in range(200)]
+    for i, objects in enumerate(services):
+        objects[0]["metadata"]["annotations"] = {"quoll.dev/dubbo": f"org.s{i}"}
+    source = manifests.write(tmp_path / "shop.json", *services)
+    with sync(build_dir, server, source):
+        pass
+    manifests.write(source, *services, manifests.service("web", ["10.1.0.2"]))
+    with sync(build_dir, server, source, "--format=dubbo") as writer, connected(server) as zk:
+        eventually(lambda: all(zk.get_children(f"/dubbo/org.s{i}/providers") for i in range(200)), what=writer.log_tail)
+        eventually(lambda: b"catchingUp" not in zk.get(f"{BASE}/.leader")[0])
+        assert "leadership lost" not in writer.err.read_text()

@@ -84,7 +84,20 @@ def test_commands_read_only_what_they_print(registry):
     assert b"unused" not in registry.tap.seen
 
 
+@pytest.mark.parametrize("name, port", [("web.shop:http", 8080), ("WEB.shop.svc.cluster.local.:HTTP", 8080),
+                                        ("web.shop:80", 8080), ("127-0-0-2.web.shop:80", 8080), ("web.shop:81", 8081)])
+def test_a_port_after_the_name_selects_only_that_port(registry, name, port):
+    """Merged clusters can give a Service an unnamed port beside others."""
+    registry.put("shop/web", ports=[{"name": "udp", "port": 80, "protocol": "UDP"}, {"name": "http", "port": 80},
+                                    {"port": 81}])
+    registry.put("shop/web/a", addressType="IPv4", endpoints=[{"address": "127.0.0.2"}],
+                 ports=[{"name": "udp", "port": 53, "protocol": "UDP"}, {"name": "http", "port": 8080}, {"port": 8081}])
+    assert registry.run("resolve", name, "-o", "plain").stdout == f"127.0.0.2:{port}\n"
+
+
 @pytest.mark.parametrize("args, status, message", [
+    ("resolve web.shop:81", 4, "web.shop has no port 81/tcp"),
+    ("resolve web.shop:", 2, "SERVICE.NAMESPACE[:PORT]"),
     ("resolve typo.data", 4, "no service typo in namespace data"),
     ("resolve web.typo", 4, "no such namespace: typo"),
     ("resolve web -n ..", 4, "no such namespace: .."),
@@ -135,6 +148,22 @@ def test_dns_reads_its_namespaces_and_pods_only_on_request(registry):
     registry.tap.seen.clear()
     with registry.dns() as dns:
         assert dns.ask("db.data.svc") == ["127.0.0.3"] and b"/.pods" not in registry.tap.seen
+
+
+def test_a_name_reads_its_second_meaning_only_if_the_first_fails(registry):
+    """`web.shop` could also be the endpoint `web` of the Service `shop` in `default`."""
+    registry.service("default/shop", {"address": "127.0.0.6", "hostname": "other"})
+    with registry.dns("--namespace=shop") as dns:
+        assert dns.http("/v1/services/web.shop")[0] == 200 and b"unused" not in registry.tap.seen
+        registry.tap.shut()
+        registry.tap.drop()
+        assert [dns.http(f"/v1/services/{name}.shop")[0] for name in ("web", "other")] == [200, 503]
+        registry.tap.open()
+        eventually(lambda: dns.http("/v1/services/other.shop?output=plain") == (200, "127.0.0.6:80\n"))
+
+
+def test_a_name_may_end_in_the_zone_of_the_chart(registry):
+    assert "127.0.0.2" in registry.run("resolve", "web.shop.svc.quoll.internal", "--endpoints").stdout.split()
 
 
 def test_a_proxy_follows_a_name_that_appears_and_moves(registry):

@@ -120,6 +120,28 @@ def test_one_forbidden_kind_deletes_nothing_in_its_namespace(s, kind):
         assert all(s.zk.get_children(path) for path in parents)
 
 
+def test_a_namespace_that_is_deleted_after_its_role_loses_only_its_deleted_services(s):
+    unreadable = "quoll_kube_namespace_unreadable_seconds"
+    s.api.put_service("mail", "imap", uid="1")
+    s.api.put_service("mail", "pop", uid="2")
+    with s.sync("-n", "shop", "-n", "mail") as sync:
+        s.wait_until_complete()
+        eventually(lambda: len(s.api.watches) == 7, what="the watches")
+        assert sync.metric(unreadable) == 0
+        s.api.answer = role_in("shop")
+        for watch in list(s.api.watches):
+            if "/mail/" in watch.path and int(watch.query["timeoutSeconds"]) < 60:
+                watch.cut()
+        eventually(lambda: sync.metric("quoll_kube_unreadable") == 2 and sync.metric(unreadable) > 0)
+        s.api.delete("services", "mail", "imap")
+        s.api.put_service("mail", "pop", uid="2", deletionTimestamp="2026-01-01T00:00:00Z")
+        s.wait_for("smtp.mail", "web.shop")
+        s.api.put_service("mail", "pop", uid="3")
+        s.api.answer = role_in("shop", "mail")
+        s.wait_for("pop.mail", "smtp.mail", "web.shop")
+        eventually(lambda: sync.metric(unreadable) == 0, what=sync.log_tail)
+
+
 @pytest.mark.parametrize("kind", ["services", "endpointslices"])
 def test_nothing_is_deleted_while_one_kind_is_not_listed(s, kind):
     s.sync().start().end()

@@ -1,6 +1,7 @@
 """quoll sync --from: programs that register in ZooKeeper are found without Kubernetes."""
 import contextlib
 import json
+import re
 import socket
 import urllib.parse
 
@@ -64,6 +65,15 @@ def test_dns_and_a_port_mapping_follow_a_member(site, build_dir):
         service.accept()[0].close()
     member.process.terminate()
     eventually(lambda: not dig(dns_port, name) and not site.stored("web"), what="its removal")
+
+
+@pytest.mark.parametrize("name", ("web", "order_service"))
+def test_a_member_logs_the_name_to_look_up(site, build_dir, name):
+    site.sync()
+    member = QuollLock(build_dir, site.address, f"/services/{name}", "--port", "80", "--", "cat", verb="member")
+    site.callback(member.close)
+    site.expect(re.search(r"look up (\S+)\.zookeeper,", member.process.stderr.readline())[1], "127.0.0.1:80")
+    assert member.end() == 0
 
 
 def test_each_ready_address_and_port_is_one_endpoint(site):

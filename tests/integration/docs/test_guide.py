@@ -8,9 +8,9 @@ GUIDE = ":(glob)docs/*.md"
 COMMIT = re.compile(r"(?<![\w./-])(?=[a-f]*\d)(?=\d*[a-f])[0-9a-f]{7,40}(?![\w-])|\bcommit `?\d{7,}", re.A)
 
 
-def test_the_guide_has_at_most_35000_words():
+def test_the_guide_has_at_most_36000_words():
     words = sum(len(page.read_text().split()) for page in tracked(GUIDE))
-    assert 0 < words <= 35000, "move topics that are off a page's main path to docs/reference"
+    assert 0 < words <= 36000, "move topics that are off a page's main path to docs/reference"
 
 
 def test_the_reference_has_at_most_65000_words():

@@ -8,8 +8,9 @@ import time
 
 import pytest
 from harness import javaclient, rawzk
+from harness.faulty import FaultyEnsemble
 from harness.paths import TOP
-from harness.quollens import Ensemble, logged
+from harness.quollens import Ensemble, identity, logged
 from harness.skipping import need_apache, need_curator
 from harness.zkserver import eventually
 
@@ -173,3 +174,23 @@ def test_apache_leader_disconnects_clients(build_dir):
         client = client_of(e.servers[0])
         e.servers[2].kill9()
         assert_closed(client)
+
+
+def test_the_command_that_removes_the_leader_transfers_leadership_first(build_dir):
+    with FaultyEnsemble(build_dir, "qqqq", PROPS) as e:
+        old, others = e.leader(), e.followers()
+        clients = [client_of(server) for server in others]
+        command = e.administer("--remove", old.myid)
+        assert command.wait(30) == 0, e.logs()
+        log = old.log_tail(1000)
+        assert log.index("transferring leadership") < log.rindex("a new configuration is proposed")
+        assert [client.call(rawzk.set_data(1, "/", b""))[2] for client in clients] == [0, 0, 0]
+
+
+def test_the_removal_of_the_leader_waits_for_a_follower_that_joins_the_successor_late(build_dir):
+    """The successor serves with the old leader alone, but the new membership needs the other follower."""
+    with FaultyEnsemble(build_dir, "qqq", PROPS) as e:
+        old, (_, slow) = e.leader(), sorted(e.followers(), key=lambda server: server.myid)
+        identity(e)
+        with slow.disk(["sync"], delay_ms=300):
+            assert e.administer("--timeout", "30s", "--remove", old.myid).wait(60) == 0, e.logs()

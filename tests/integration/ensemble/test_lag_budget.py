@@ -209,7 +209,7 @@ def test_followers_that_the_quorum_needs_are_not_dropped_for_writes_in_flight(bu
 def test_followers_are_not_lagging_while_the_writes_wait_for_them(build_dir, stallable):
     with Ensemble(build_dir, "qqq", {**SETTINGS, "quoll.memoryInMb": 48}) as e:
         leader, followers = e.leader(), e.followers()
-        writers, value = [connect(s) for s in e.servers for _ in range(2)], bytes(1_000_000)  # a third would wait
+        writers, value = [connect(s) for s in e.servers for _ in range(2)], bytes(950_000)  # a third would wait
         for s in followers:
             stallable(s).touch()
         for writer in writers:

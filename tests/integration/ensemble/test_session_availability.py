@@ -61,16 +61,22 @@ def test_a_backlog_of_writes_costs_no_holder_its_connection(build_dir, backlog):
                                          ({"quoll.strictSessions": "false"}, "/lock")],
                          ids=("without locks", "local", "lenient"))
 def test_a_server_that_is_cut_off_keeps_answering(build_dir, props, lock):
+    """A global session is answered for longer than a lease lasts, and then sent to another server in time."""
     with RelayedEnsemble(build_dir, "qqq", {**PATIENT, **props}) as e:
         follower = e.followers()[0]
-        client = connect(follower, lock)
+        client = connect(follower, lock, timeout_ms=(1 if props else 3) * TIMEOUT_S * 1000)
+        keep_pinging([client], 0.3)
         e.cut(follower, e.leader())
-        keep_pinging([client], TIMEOUT_S)
+        keep_pinging([client], TIMEOUT_S if props else TIMEOUT_S + 0.5)
         if "localSessionsEnabled" in props:
             eventually(lambda: client.call(PING) and follower.mode() is None, what="the end of the confirmation")
             client = resume(follower, client)
         assert client.children("/zookeeper")
         assert follower.mode() or "quoll.strictSessions" not in props
+        if not props:
+            with pytest.raises(ConnectionError):
+                keep_pinging([client], 3 * TIMEOUT_S)
+            resume(e.leader(), client)
 
 
 @pytest.mark.parametrize("kinds", ("qqqQ", "qqqqq"))

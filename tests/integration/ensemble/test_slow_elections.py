@@ -1,5 +1,6 @@
 """An election takes long, because the disks are slow or the servers are far apart."""
 import contextlib
+import socket
 import tempfile
 import time
 
@@ -42,7 +43,8 @@ def test_a_follower_stores_each_epoch_while_its_leader_stores_its_own(build_dir)
         epoch, said = epoch_of(follower, "currentEpoch"), Said(elected)
         with elected.disk(("sync",), HANG):
             old.kill9()
-            eventually(lambda: epoch_of(follower, "acceptedEpoch") == epoch + 1, what=e.logs)
+            for server in follower, elected:  # in either order; the leader's file is written, but not synced
+                eventually(lambda s=server: epoch_of(s, "acceptedEpoch") == epoch + 1, what=e.logs)
             assert "synchronising server" not in said.text()
             with elected.disk(("write",), HANG):  # the sync of acceptedEpoch ends, and currentEpoch hangs
                 eventually(lambda: epoch_of(follower, "currentEpoch") == epoch + 1, what=e.logs)
@@ -99,3 +101,37 @@ def test_a_new_client_waits_only_for_a_while_if_the_elected_leader_is_unreachabl
             with pytest.raises(Closed):
                 rawzk.RawClient(server.port, timeout_s=10)
             assert "not currently serving" in server.four_letter("srvr")
+
+
+@pytest.mark.parametrize("closed_by", ["server", "client"])
+def test_a_reconnection_that_was_closed_while_it_waited_does_not_take_the_session_back(build_dir, closed_by):
+    with RelayedEnsemble(build_dir, "qqqqq", PROPS) as e:
+        session = rawzk.Session(e.leader())
+        old, elected, *_, late = roles(e)
+        e.cut(late, elected, ["quorum"])
+        said = Said(late)
+        old.kill9()
+        eventually(lambda: f"server {elected.myid} leads" in said.text(), what=e.logs)
+        link = Link(late.port)
+        link.send(rawzk.connect_request(session=session.id, passwd=session.passwd))
+        if closed_by == "client":
+            time.sleep(0.1)  # if the server reads the request only after this, it ignores it at once
+            link.socket.shutdown(socket.SHUT_WR)
+        with pytest.raises(Closed):
+            link.frame()
+        session.attach(elected)
+        e.heal()
+        eventually(lambda: "serving as follower" in said.text(), what=e.logs)
+        eventually(lambda: rawzk.RawClient(late.port).call(rawzk.set_data(1, "/", b""))[2] == 0, what="a write")
+        assert session.link.call(rawzk.create(1, "/stayed"))[2] == 0
+
+
+def test_a_server_logs_why_it_disconnects_clients_at_a_change_of_leader(build_dir):
+    with RelayedEnsemble(build_dir, "qqq", {**PROPS, "leaderServes": "no"}) as e:
+        identity(e)
+        old = e.leader()
+        clients = {server: rawzk.RawClient(server.port) for server in e.followers()}
+        old.kill9()
+        with pytest.raises(Closed):
+            clients[e.leader()].reply()
+        eventually(lambda: "disconnecting clients: " in e.leader().log_tail(), what=e.logs)

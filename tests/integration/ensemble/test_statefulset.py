@@ -11,7 +11,9 @@ from harness.clients import close, connect
 from harness.ownhosts import OwnHosts
 from harness.pki import Pki
 from harness.pods import Cluster
+from harness.quollens import Said
 from harness.quollproc import quoll
+from harness.rawzk import RawClient, set_data
 from harness.skipping import skip_loudly
 from harness.adminhttp import fetch
 from harness.zkserver import eventually, free_port
@@ -397,6 +399,21 @@ def test_scaling_down_beside_a_failed_server_keeps_a_quorum(cluster):
     failed.start()
     assert_kept(failed)
     eventually(lambda: (remaining.datadir / "data/members").read_text().count(":participant") == 2, what="two voters")
+
+
+def test_scaling_down_the_leader_keeps_the_connections_of_the_other_servers(cluster):
+    cluster.start(3)
+    *remaining, surplus = cluster.pods
+    while (leader := eventually(lambda: next((p for p in cluster.pods if p.mode() == "leader"), None))) is not surplus:
+        leader.kill9()
+        leader.start()
+    clients = [RawClient(pod.port, host=pod.host, timeout_ms=30000) for pod in remaining]
+    said = Said(surplus)
+    cluster.api.replicas = 2
+    surplus.process.send_signal(signal.SIGTERM)
+    assert surplus.process.wait(timeout=90) == 0
+    assert said.text().index("transferring leadership") < said.text().index("a new configuration is proposed")
+    assert [client.call(set_data(1, "/", b""))[2] for client in clients] == [0, 0]
 
 
 def test_server_with_data_deletes_no_running_pod(cluster):

@@ -401,8 +401,11 @@ def test_backup_is_restored_only_after_all_volumes_are_lost(cluster, job):
     waiting.kill()
 
     lose_volume(last)
-    start_until(last, "joining the ensemble")
-    assert "missing" in refusal(job(cluster.dir / "missing")) and cluster.api.maps["map"]["data"]["state"] == "founded"
+    start_until(last, 'If all volumes are lost, see "Restore a backup"')
+    listed = cluster.dir / "quoll-20260101T000000Z.snapshot"
+    listed.touch()
+    output = refusal(job(cluster.dir / "missing"))
+    assert "missing" in output and listed.name in output and cluster.api.maps["map"]["data"]["state"] == "founded"
     restore = job()
     for pod in cluster.pods:
         await_exit(pod)

@@ -275,3 +275,22 @@ def test_46_check(member, server, zk, tmp_path):
     assert p.end() == 3
     assert "until it succeeds" in p.process.stderr.read()
     gate.close()
+
+
+def test_a_check_that_never_passes_is_reported(member, zk):
+    p = member("--id", "a", "--check", "false", "--", "cat")
+    assert "health check has not passed yet" in p.process.stderr.readline()
+    assert not zk.exists(f"{GROUP}/a") and p.end() == 0
+
+
+def test_member_leaves_with_its_command_while_a_check_hangs(member, zk, tmp_path):
+    """From its second run on, the check lasts until the test ends it. Only the limit of 5 s would end it earlier."""
+    first, second, release = tmp_path / "first", tmp_path / "second", tmp_path / "release"
+    check = f"mkdir {first} && exit; touch {second}; until test -e {release}; do sleep 0.05; done; rmdir {first}"
+    p = member("--id", "a", "--check", check, "--", "cat")
+    eventually(lambda: second.exists() and zk.exists(f"{GROUP}/a"), what="the second check")
+    p.process.stdin.close()
+    eventually(lambda: not zk.exists(f"{GROUP}/a"), what="its removal")
+    release.touch()
+    assert p.wait() == 0
+    assert not first.exists(), "the member was listed until the check was killed"

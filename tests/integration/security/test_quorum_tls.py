@@ -48,6 +48,14 @@ def test_ensemble(build_dir, pki, keys, kind):
                     assert t.version() == "TLSv1.3"
 
 
+@pytest.mark.parametrize("value", (-1, 0, 10))
+def test_timeouts_that_are_off_or_meant_as_seconds_keep_no_member_out(build_dir, pki, keys, value):
+    timeouts = dict.fromkeys(("cnxTimeout", "quorumCnxnTimeoutMs", "connectToLearnerMasterLimit", "leaderConnectDelayDuringRetryMs",
+                              "fastleader.maxNotificationInterval"), value)
+    with Ensemble(build_dir, "qqq", {**tls_props(pki, keys), **timeouts, "nio.sessionlessCnxnTimeout": min(value, 0)}) as ens:
+        write_through_leader_change(ens)
+
+
 @pytest.mark.parametrize("version", (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3), ids=("tls1.2", "tls1.3"))
 def test_nothing_is_resumed(build_dir, pki, keys, version):
     """Java's TLS 1.2 comes back with whatever ticket it was given, which must not cost it the connection."""

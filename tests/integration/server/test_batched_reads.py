@@ -113,14 +113,20 @@ def test_a_long_request_waits_for_the_write_before_it(server, writer):
     assert writer.answer(read, 901)[1][-1][2][0] == b"mine"
 
 
-def test_a_stalled_reader_is_closed_before_its_copies_exceed_the_limit(server, writer):
-    said = Said(server)
-    with k.KeeperClient(server.port) as reader:
-        xid = post_and_wait_for_the_start(reader, scan())
-        for path in rows():
-            writer.must(k.set_data(path, b""))
+def test_the_oldest_stalled_reader_is_closed_before_the_copies_exceed_the_limit(server, writer):
+    """Each reader needs 20 MB of copies, and two of them fit."""
+    said, posted = Said(server), []
+    with contextlib.ExitStack() as stack:
+        for version in range(3):
+            reader = stack.enter_context(k.KeeperClient(server.port))
+            posted.append((reader, post_and_wait_for_the_start(reader, scan())))
+            for path in rows():
+                writer.must(k.set_data(path, bytes([version + 1]) * ROW_BYTES))
+        (oldest, xid), *others = posted
         with pytest.raises(ConnectionError):
-            reader.answer(scan(), xid)
+            oldest.answer(scan(), xid)
+        for version, (reader, xid) in enumerate(others, 1):
+            assert reader.answer(scan(), xid)[1][-1][2][0] == bytes([version]) * ROW_BYTES
     eventually(lambda: "batched read abandoned" in said.text(), what=said.tail)
 
 
@@ -131,22 +137,27 @@ def share_of_the_memory(phrase):
 
 @pytest.mark.parametrize("beyond", [False, True])
 def test_size_of_the_copies(server, writer, beyond):
-    """A copy has less than 512 bytes of bookkeeping. The first reads fill the sockets, so the batch waits."""
-    count, rest = divmod(share_of_the_memory("batched-reads)"), ROW_BYTES)
-    writer.must(k.set_data(rows()[count], bytes(rest if beyond else rest - 512 * (count + 1))))
-    op = k.multi_read(*[k.get(rows()[-1])] * ROWS, *map(k.get, rows()[:count + 1]))
-    with k.KeeperClient(server.port) as reader:
-        xid = post_and_wait_for_the_start(reader, op)
-        for path in rows()[:count + 1]:
-            writer.must(k.set_data(path, b""))
+    """The limit is rounded down to MiB. The first reads fill the sockets, so the batches wait."""
+    limit = share_of_the_memory("batched-reads)") + int(server.mntr()["zk_client_memory_limit_bytes"]) // 2
+    count = (limit if beyond else limit - 2 * MIB) // ROW_BYTES + beyond
+    with contextlib.ExitStack() as stack:
+        posted = []
+        for first in range(0, count, ROWS):
+            changed = rows()[:count - first]
+            op = k.multi_read(*[k.get(rows()[-1])] * ROWS, *map(k.get, changed))
+            reader = stack.enter_context(k.KeeperClient(server.port))
+            posted.append((reader, op, post_and_wait_for_the_start(reader, op)))
+            for path in changed:
+                writer.must(k.set_data(path, bytes([first + ROWS >= count]) * ROW_BYTES))
         with pytest.raises(ConnectionError) if beyond else contextlib.nullcontext():
-            assert reader.answer(op, xid)[1][-2][2][0] == bytes(ROW_BYTES)
+            for reader, op, xid in posted:
+                assert reader.answer(op, xid)[1][-1][2][0] == bytes(ROW_BYTES)
 
 
 def test_memory_of_all_clients(server):
-    """Watches fill it, with 72 bytes and the path for each. The share of the free memory is rounded down to MiB."""
+    """Watches fill it, each with a long path and 8 KiB. The share of the free memory is rounded down to MiB."""
     def watch(n):
-        assert client.ask(k.exists(f"/{n:0{size - 72 - 1}}", True))[0] == -101
+        assert client.ask(k.exists(f"/{n:0{size - 8192 - 100}}", True))[0] == -101
 
     size = 65536
     percent, empty = stated("plus up to #% of (memory - #)")
@@ -157,7 +168,8 @@ def test_memory_of_all_clients(server):
             watch(n)
         client.must(k.sync())
         with pytest.raises(ConnectionError):
-            watch(count)
+            for n in range(count, count + 3):
+                watch(n)
             client.must(k.sync())
 
 

@@ -42,7 +42,7 @@ KNOWN = {
 NEVER_MADE = {
     "check outside of a multi": "3.8.0 executes it and does not answer; 3.9 answers -6 and closes",
     "createTTL with other flags and a negative ttl": "stops 3.8.0 for good",
-    "create with flag 4, outside of a multi": "3.8 makes a persistent node and spoils its digest; we refuse with -8",
+    "create with flag 4, outside of a multi": "both make a persistent node, but Apache spoils its digest (test_create_modes.py)",
     "deleteContainer": "3.8.0 takes the whole packet for the path; 3.9 deletes any empty node; we answer -6 and close",
     "null path in addWatch, sync, setWatches, steps of a multi": "accepted or half executed; we answer -5",
     "flags outside 0..6, or createContainer with 0..3, inside a multi": "3.8.0 refuses only that step; 3.9 all of it",

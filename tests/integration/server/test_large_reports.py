@@ -1,6 +1,7 @@
 """Long listings are complete while their subject changes, and hold up neither writes nor other reports."""
 import json
 import pathlib
+import re
 import struct
 from concurrent.futures import ThreadPoolExecutor
 
@@ -60,9 +61,9 @@ def test_watches_that_stay_are_listed_once(server):
             watch_creation(other, added[-1])
 
     text = while_repeating(add_and_remove_watches, lambda: server.four_letter("wchp", WAIT_S))
-    assert text[text.index("/watched/"):] == "".join(f"{p}\n\t{watcher.id:#x}\n" for p in WATCHED) + "\n"
+    assert sorted(re.findall(r"(/watched/.*)\n\t(.*)", text)) == [(p, hex(watcher.id)) for p in WATCHED]
     by_session = while_repeating(add_and_remove_watches, lambda: server.command_result("watches"))
-    assert by_session["session_id_to_watched_paths"][str(watcher.id)] == WATCHED
+    assert sorted(by_session["session_id_to_watched_paths"][str(watcher.id)]) == WATCHED
 
 
 def test_ephemerals_that_stay_are_listed_once(server):

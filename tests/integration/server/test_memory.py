@@ -4,6 +4,7 @@ The bound is the server's own promise: what the kernel has seen it use at most (
 """
 import resource
 import select
+import subprocess
 
 import pytest
 from harness.clients import assert_equal_trees, close, connect
@@ -82,6 +83,46 @@ def test_a_full_server_refuses_growth_and_nothing_else(build_dir):
         assert_below(server)
 
 
+def test_a_full_server_grants_locks(build_dir):
+    args = ["--http-listen", "off", "--set", "quoll.memoryInMb=64", "--set", "preAllocSize=1024"]
+    with QuollServer(build_dir, args=args) as server:
+        fill(server, "/junk")
+        leaker = connect(server.address)
+        with pytest.raises(SystemZookeeperError):
+            while True:
+                leaker.create("/leak-", b"x" * 1000, ephemeral=True, sequence=True)
+
+        def lock(path):
+            command = [server.program, "lock", "--zk", server.address, "--nonblock", path, "--", "true"]
+            return subprocess.run(command, capture_output=True, text=True, timeout=30)
+
+        assert lock("/locks/job").returncode == 0
+        kazoo = connect(server.address)
+        assert kazoo.Lock("/kazoo/job").acquire(timeout=10)
+        assert "from 127.0.0.1, such as /junk" in server.log_path.read_text()
+        close(kazoo)
+        close(leaker)
+
+
+@pytest.mark.parametrize("room", ["returns", "stays_full"])
+def test_a_refused_try_lock_says_why_and_does_not_count_as_held(build_dir, room):
+    args = ["--http-listen", "off", "--set", "quoll.memoryInMb=64", "--set", "preAllocSize=1024"]
+    with QuollServer(build_dir, args=args) as server:
+        junk = fill(server, "/junk")
+        path = "/" + "long" * 5000  # more than a session's share
+        command = [server.program, "lock", "--zk", server.address, "-n", "-E", "0", path, "--", "echo", "ran"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as lock:
+            assert "cannot take the lock yet" in lock.stderr.readline()
+            if room == "returns":
+                kazoo = connect(server.address)
+                for znode in junk[:50]:
+                    kazoo.delete(znode)
+                close(kazoo)
+            out, err = lock.communicate(timeout=30)
+        assert (lock.returncode, out) == ((0, "ran\n") if room == "returns" else (125, "")), err[-200:]
+        assert "cannot take the lock yet" not in err and "lock is held" not in err
+
+
 def test_a_full_ensemble_has_one_opinion(build_dir):
     """The leader decides, so all have the same; also the next leader, and whoever gets a snapshot beside its old tree."""
     props = {"quoll.memoryInMb": MEMORY_MB, "preAllocSize": 1024, "forceSnapshotSync": "true"}
@@ -142,16 +183,20 @@ def small(build_dir):
 
 
 @pytest.mark.parametrize("attack, count", ((leave_unread, 500), (read_a_little, 500), (send_half, 150), (watch_long_paths, 75)))
-def test_the_worst_clients_go(small, attack, count):
+def test_a_crowd_of_bad_clients_stays_within_the_memory(small, attack, count):
+    """Readers and senders wait for themselves. Watches cannot wait."""
     said, closed = Said(small), figure(small, "slow_clients_closed")
     good = GoodClient(small)
     crowd = [session(small) for _ in range(count)]
     try:
         for link in crowd:
             attack(small, link)
-        eventually(lambda: figure(small, "slow_clients_closed") >= closed + 5, what=said.tail)
+        if attack is watch_long_paths:
+            eventually(lambda: figure(small, "slow_clients_closed") >= closed + 5, what=said.tail)
+            assert "client memory limit reached" in said.text()
+        else:
+            eventually(lambda: figure(small, "client_memory_bytes") > CLIENTS_MB // 8 * MB)
         assert figure(small, "client_memory_bytes") < (CLIENTS_MB + 20) * MB
-        assert "client memory limit reached" in said.text()
         good.finish()
     finally:  # later tests use the same server
         good.done.set()

@@ -1,17 +1,18 @@
-"""Memory that resized and deleted znodes leave is reused, and returned to the system."""
+"""Memory that resized znodes, deleted znodes and watches leave is reused, and returned to the system."""
 import time
 
 import pytest
 
 from harness import fragmentation
 from harness import zkjute as j
-from harness.goodclient import session
+from harness.goodclient import reply, session
 from harness.link import OPEN
 from harness.quollens import Ensemble, assert_digests_agree
 from harness.quollsrv import QuollServer
 from harness.zkserver import eventually
 
 MEMORY_MB = 80
+ANY_WATCHER = 3
 ARGS = ["--http-listen", "off", "--set", "forceSync=no", "--set", "preAllocSize=1024"]
 
 
@@ -30,6 +31,42 @@ def test_an_idle_server_returns_the_memory_of_deleted_znodes(build_dir, size):
         assert int(server.mntr()["zk_tree_memory_bytes"]) < 4 << 20
         if not is_sanitized(server):
             eventually(lambda: server.rss_kb("RssAnon") < empty_kb + (32 << 10), what="the release of memory")
+
+
+@pytest.mark.parametrize("end", ("close", "remove"))
+def test_an_idle_server_returns_the_memory_of_leaked_watches(build_dir, end):
+    """Another client has a lasting watch in every slab."""
+    def watch(link, paths):
+        link.send(j.request(1, j.SET_WATCHES, j.set_watches(0, [], paths, [])))
+        assert reply(link)[2] == 0
+
+    paths = [f"/{n:01000}" for n in range(30000)]
+    with QuollServer(build_dir, args=[*ARGS, "--set", "quoll.netThreads=1"]) as server:
+        empty_kb, leaker, keeper = server.rss_kb("RssAnon"), session(server), session(server)
+        for first in range(0, len(paths), 50):
+            watch(keeper, [f"/{first:x>1000}"])
+            watch(leaker, paths[first:first + 50])
+        if end == "close":
+            leaker.hang_up()
+        else:
+            fragmentation.write_all(leaker, j.REMOVE_WATCHES, (j.path_version(path, ANY_WATCHER) for path in paths))
+        if not is_sanitized(server):
+            eventually(lambda: server.rss_kb("RssAnon") < empty_kb + (8 << 10), what="the release of memory")
+        eventually(lambda: int(server.mntr()["zk_watch_count"]) == len(paths) // 50)
+        leaker.close()
+        keeper.close()
+
+
+def test_more_threads_than_the_memory_suggests_share_their_arenas(build_dir, monkeypatch):
+    monkeypatch.setenv("MALLOC_ARENA_TEST", "512")  # as on 64 cores
+    many = ["--set", "quoll.netThreads=63", "--set", "quoll.memoryInMb=96", "--set", "maxClientCnxns=0"]
+    with QuollServer(build_dir, args=[*ARGS, *many]) as server:
+        links = [session(server) for _ in range(63)]
+        with open(f"/proc/{server.process.pid}/maps") as maps:  # glibc aligns an arena to 64 MiB
+            arenas = [line for line in maps if " rw-p " in line and int(line.split("-")[0], 16) % (64 << 20) == 0]
+        assert is_sanitized(server) or 2 <= len(arenas) <= 16
+        for link in links:
+            link.close()
 
 
 def test_growing_znodes_fit_on_every_member_and_in_a_replay(build_dir):

@@ -108,14 +108,79 @@ def test_writes_bytes_and_watch_events(build_dir):
         close(writer, reader, watcher)
 
 
+def leak_watches(client, count):
+    client.send(b"".join(rawzk.with_watch(1, rawzk.EXISTS, b"/leak/%060d" % n, True) for n in range(count)))
+    for _ in range(count):
+        client.reply()
+
+
+def test_silent_clients_are_listed_by_the_memory_that_they_hold(build_dir):
+    with QuollServer(build_dir, args=["--set", "quoll.netThreads=2"]) as server, contextlib.ExitStack() as stack:
+        *small, frozen, sender, leaker = (
+            stack.enter_context(contextlib.closing(rawzk.RawClient(server.port, timeout_ms=40000))) for _ in range(58))
+        for client in small:
+            leak_watches(client, 1)
+        leaker.call(rawzk.request(-4, AUTH, bytes(4) + rawzk.string(b"digest") + rawzk.string(b"billing:secret")))
+        leak_watches(leaker, 2000)
+        sender.call(rawzk.create(1, b"/large", bytes(500_000)))
+        sender.send(rawzk.set_data(2, b"/large", bytes(500_000))[:-1])
+        frozen.send(rawzk.with_watch(1, GET_DATA, b"/large") * 30)
+
+        def listed(client, *args):
+            return [row for row in top(build_dir, server, *args)["clients"] if row["session"] == hex(client.session)]
+
+        eventually(lambda: not listed(frozen), what="no silent client in the default order")
+        rows = [row for row in top(build_dir, server, "--sort", "memory")["clients"] if row["memory"]]
+        totals = [row["memory"]["total"] for row in rows]
+        assert len(rows) == 25 and totals == sorted(totals, reverse=True)
+        largest = {row["session"]: row for row in rows[:3]}
+        for client, part in (frozen, "responses"), (sender, "requests"), (leaker, "watches"):
+            row = largest[hex(client.session)]
+            parts = row["memory"]
+            assert parts.pop("total") == sum(parts.values()) and max(parts, key=parts.get) == part
+            assert parts[part] > 100_000 and row["reads"] == 0
+            assert row["address"] == f"127.0.0.1:{client.socket.getsockname()[1]}"
+        assert largest[hex(leaker.session)]["identity"] == "digest:billing"
+        text = quoll(build_dir, "top", "--zk", server.address, "--sort", "memory").stdout
+        assert re.search(rf"^(\d+k) +0 +0 +\1 +127.0.0.1:\d+ +digest:billing +{hex(leaker.session)}", text, re.M), text
+
+        with contextlib.closing(Terminal(build_dir / "quoll", "top", "--zk", server.address, "--interval", "1h")) as t:
+            for key, is_listed in (b"m", True), (b"a", False), (b"m", True):
+                t.shows(lambda lines: "PACKETS/S" in "".join(lines))
+                os.write(t.master, key)
+                t.shows(lambda lines: ("digest:billing" in "".join(lines)) == is_listed)
+
+        with repeating(lambda: read(leaker, ["/"])):
+            assert eventually(lambda: listed(leaker))[0]["memory"]["watches"] > 100_000
+            assert len(listed(leaker, "--sort", "memory")) == 1
+        frozen.close()
+        eventually(lambda: not listed(frozen, "--sort", "memory"))
+
+
+def test_a_server_that_reports_no_memory_is_named_only_in_that_order(build_dir):
+    rates = {"reads": 1, "writes": 0, "bytes": 9, "watches": 0}
+    old = {"format": 1, "total": rates, "paths": [], "clients": [{"address": "a:1", "session": "0x1", **rates}]}
+    with QuollServer(build_dir) as server:
+        zk = connect(server.address)
+        zk.create("/zookeeper/quoll-top", json.dumps(old).encode())
+        assert top(build_dir, server)["notes"] == []
+        report = top(build_dir, server, "--sort", "memory")
+        assert report["clients"][0]["memory"] is None and "the memory of clients is missing" in report["notes"][0]
+        close(zk)
+
+
 def test_clients_need_all_permissions_on_the_root_and_the_right_to_read_every_znode(build_dir):
     with QuollServer(build_dir) as server:
         zk = connect(server.address, auth_data=[("digest", "admin:secret")])
         zk.create("/private", acl=[make_digest_acl("admin", "secret", all=True)])
+        zk.exists("/private", watch=lambda event: None)
         with repeating(lambda: zk.get("/private")):
-            report = top(build_dir, server)
+            eventually(lambda: top(build_dir, server, "--auth", "digest:admin:secret", "--sort", "memory")
+                       ["clients"][0]["memory"])
+            report = top(build_dir, server, "--sort", "memory")
             assert report["clients"] == [] and "clients and unreadable paths are hidden" in report["notes"][0]
-            assert "/private" not in quoll(build_dir, "get", "/zookeeper/quoll-top", "--zk", server.address).stdout
+            raw = quoll(build_dir, "get", "/zookeeper/quoll-top", "--zk", server.address).stdout
+            assert not re.search("/private|admin|0x|memory", raw), raw
             report = top(build_dir, server, "--auth", "digest:admin:secret")
             assert report["clients"][0]["identity"] == "digest:admin" and not report["notes"]
             zk.set_acls("/", [make_digest_acl("root", "secret", all=True)])

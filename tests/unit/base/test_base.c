@@ -415,7 +415,7 @@ struct group_case {
     int64_t want;
     struct {
         const char *path, *text;
-    } files[4];
+    } files[5];
 };
 
 static void check_groups(const struct group_case *cases, size_t count, int64_t (*granted)(const char *root))
@@ -462,6 +462,14 @@ static void test_40_processors(void **state)
           { { "proc/self/cgroup", "4:cpu,cpuacct:/\n" },
             { "sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n" },
             { "sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000\n" } } },
+        { "version 1, mounted only under the names of two controllers",
+          2,
+          { { "proc/self/cgroup", "4:cpuacct,cpu:/\n" },
+            { "proc/self/mountinfo", "30 20 0:25 / /sys/fs/cgroup/cpuset rw - cgroup none rw,cpuset\n"
+                                     "31 20 0:26 / /sys/fs/cgroup/cpuacct,cpu rw - cgroup none rw,cpuacct,cpu\n" },
+            { "sys/fs/cgroup/cpuset/tasks", "" },
+            { "sys/fs/cgroup/cpuacct,cpu/cpu.cfs_quota_us", "200000\n" },
+            { "sys/fs/cgroup/cpuacct,cpu/cpu.cfs_period_us", "100000\n" } } },
     };
     check_groups(cases, ARRAY_LEN(cases), granted_cpus);
     assert_in_range(cpus_usable(), 1, sysconf(_SC_NPROCESSORS_ONLN));
@@ -496,6 +504,59 @@ static void test_memory(void **state)
           0,
           { { "proc/self/cgroup", "5:memory:/\n" },
             { "sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n" } } },
+        { "version 1, no limit as old kernels write it",
+          0,
+          { { "proc/self/cgroup", "5:memory:/\n" },
+            { "sys/fs/cgroup/memory/memory.limit_in_bytes", "18446744073709551615\n" },
+            { "sys/fs/cgroup/memory/memory.stat", "hierarchical_memory_limit -1\n" } } },
+        { "version 2, while another program reclaims all memory",
+          1073741824,
+          { { "proc/self/cgroup", "0::/\n" },
+            { "sys/fs/cgroup/memory.max", "1073741824\n" },
+            { "sys/fs/cgroup/memory.high", "0\n" } } },
+        { "version 1, a parent that the container cannot see",
+          536870912,
+          { { "proc/self/cgroup", "9:memory:/ecs/task/container\n" },
+            { "sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n" },
+            { "sys/fs/cgroup/memory/memory.stat",
+              "cache 0\nhierarchical_memory_limit 536870912\nhierarchical_memsw_limit 1073741824\n" } } },
+        { "version 1, a service in a container whose group is the root of the mount",
+          1000,
+          { { "proc/self/cgroup", "5:memory:/lxc/a\\x2db/service\n" },
+            { "proc/self/mountinfo",
+              "30 20 0:25 /lxc/a\\134x2db /sys/fs/cgroup/memory ro master:7 - cgroup cgroup rw,memory\n" },
+            { "sys/fs/cgroup/memory/service/memory.limit_in_bytes", "1000\n" } } },
+        { "version 1, a child with the name of the container's parent",
+          2000,
+          { { "proc/self/cgroup", "5:memory:/docker/1\n" },
+            { "proc/self/mountinfo", "30 20 0:25 /docker/1 /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n" },
+            { "sys/fs/cgroup/memory/docker/memory.limit_in_bytes", "1000\n" },
+            { "sys/fs/cgroup/memory/memory.limit_in_bytes", "2000\n" } } },
+        { "version 2, mounted elsewhere, after the mount of another group",
+          2000,
+          { { "proc/self/cgroup", "0::/ab/c\n" },
+            { "proc/self/mountinfo", "short line\n30 20 0:25 /a /other rw - cgroup2 none rw\n"
+                                     "31 20 0:25 / /my\\040groups rw shared:4 master:1 - cgroup2 none rw\n" },
+            { "otherb/c/memory.max", "1000\n" },
+            { "my groups/ab/memory.max", "2000\n" },
+            { "my groups/ab/c/memory.max", "max\n" } } },
+        { "version 2, a mount that a later one hides",
+          1000,
+          { { "proc/self/cgroup", "0::/\n" },
+            { "proc/self/mountinfo", "30 20 0:25 / /sys/fs/cgroup/unified rw - cgroup2 none rw\n" },
+            { "sys/fs/cgroup/memory.max", "1000\n" } } },
+        { "lxcfs",
+          268435456,
+          { { "proc/self/cgroup", "0::/\n" },
+            { "sys/fs/cgroup/memory.max", "max\n" },
+            { "proc/meminfo", "MemTotal:         262144 kB\nMemFree:           1024 kB\n" } } },
+        { "a limit below MemTotal",
+          1000,
+          { { "proc/self/cgroup", "0::/\n" },
+            { "sys/fs/cgroup/memory.max", "1000\n" },
+            { "proc/meminfo", "MemTotal: 262144 kB\n" } } },
+        { "MemTotal of 0", 0, { { "proc/meminfo", "MemTotal: 0 kB\n" } } },
+        { "MemTotal of an unlimited group", 0, { { "proc/meminfo", "MemTotal: 18014398509481983 kB\n" } } },
     };
     check_groups(cases, ARRAY_LEN(cases), memory_granted);
     assert_true(memory_usable() > 0);

@@ -1,2 +1,2 @@
-names = ['cache', 'connstr', 'session', 'silence', 'thread', 'watches']
+names = ['cache', 'connstr', 'outage', 'session', 'silence', 'thread', 'watches']
 unit += secure_dep

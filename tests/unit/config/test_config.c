@@ -108,10 +108,11 @@ static void test_errors(void **state)
         { "dataDir=/d\nsecureClientPortAddress=::1\n", RC_INVAL, 0, "secureClientPortAddress" },
         { "ssl.clientHostnameVerification=ture\n", RC_INVAL, 1, "ssl.clientHostnameVerification" },
         { "ssl.ocsp=true\n", RC_UNSUPPORTED, 1, "quoll.ssl.crlFile" },
-        { "ssl.x509.clientCertIdType=SAN\n", RC_UNSUPPORTED, 1, "ssl.x509.clientCertIdType" },
         { "zookeeper.authProvider.1=x.Y\n", RC_UNSUPPORTED, 1, "authProvider.1" },
         { "authProvider.1=IPAuthenticationProviderOfOurs\n", RC_UNSUPPORTED, 1, "authProvider.1" },
-        { "DigestAuthenticationProvider.digestAlg=SHA-256\n", RC_UNSUPPORTED, 1, "Remove this line" },
+        { "dataDir=/d\nDigestAuthenticationProvider.digestAlg=NULL\n", RC_INVAL, 0, "digestAlg" },
+        { "dataDir=/d\nenforce.auth.enabled=true\nenforce.auth.schemes=digest\nDigestAuthenticationProvider.enabled=false\n",
+          RC_INVAL, 0, "digest needs" },
         { "dataDir=/d\nenforce.auth.enabled=true\n", RC_INVAL, 0, "enforce.auth.enabled" },
         { "dataDir=/d\nenforce.auth.enabled=true\nenforce.auth.schemes=digest, sasl\n", RC_INVAL, 0, "authProvider" },
         { "dataDir=/d\nenforce.auth.enabled=true\nenforce.auth.schemes=world\n", RC_INVAL, 0, "enforce.auth.schemes" },
@@ -353,6 +354,38 @@ static void test_forgiven_values(void **state)
     }
 }
 
+static void test_timeouts_of_zero_are_not_the_shortest_ones(void **state)
+{
+    struct server_config cfg;
+    struct failure err;
+
+    assert_int_equal(read_text(&cfg,
+                               "dataDir=/d\ncnxTimeout=0\nnio.sessionlessCnxnTimeout=0\ninitLimit=0\nsyncLimit=0\n"
+                               "connectToLearnerMasterLimit=-1\n",
+                               &err),
+                     0);
+    server_config_settle(&cfg);
+    assert_int_equal(cfg.cnx_timeout_ms, 0); /* qnet's default */
+    assert_int_equal(cfg.sessionless_timeout_ms, 10000);
+    server_config_done(&cfg);
+}
+
+static void test_a_security_switch_is_off_only_if_its_value_says_so(void **state)
+{
+    static const char *const values[] = { "no", "OFF", "0", "on", "1", "n", "none", "" };
+
+    for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+        struct server_config cfg;
+        struct failure err;
+
+        server_config_init(&cfg);
+        cfg.ssl_quorum = true;
+        assert_int_equal(server_config_set(&cfg, "sslQuorum", values[i], &err), i < 3 ? 0 : RC_INVAL);
+        assert_int_equal(cfg.ssl_quorum, i >= 3);
+        server_config_done(&cfg);
+    }
+}
+
 static void test_ensemble_values(void **state)
 {
     struct server_config cfg;
@@ -531,6 +564,8 @@ int main(void)
         cmocka_unit_test(test_values),
         cmocka_unit_test(test_defaults),
         cmocka_unit_test(test_ensemble_values),
+        cmocka_unit_test(test_a_security_switch_is_off_only_if_its_value_says_so),
+        cmocka_unit_test(test_timeouts_of_zero_are_not_the_shortest_ones),
         cmocka_unit_test(test_forgiven_values),
         cmocka_unit_test(test_unused_containers_are_kept_unless_the_key_is_set),
     };

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "config/config.h"
+#include "tree/acl.h"
 
 static char path[] = "/tmp/quoll-java-options-XXXXXX";
 static struct server_config cfg;
@@ -122,7 +123,7 @@ static void test_lines_that_mean_something_else_to_apache_are_named(void **state
 {
     static const char *const lines[] = {
         "enableEagerACLCheck=true",
-        "ensembleAuthName=shop",
+        "ssl.x509.clientCertIdType=SAN",
         "closeSessionTxn.enabled=false",
         "fips-mode=true",
         "admin.restore.enabled=true",
@@ -177,12 +178,23 @@ static void test_every_security_property_of_the_jvm_is_named(void **state)
     wr_done(&options);
 }
 
+static void test_digest_authentication_is_disabled_in_every_spelling(void **state)
+{
+    static const char *const lines[] = { "DigestAuthenticationProvider.enabled=no",
+                                         "DigestAuthenticationProvider.enabled=0",
+                                         "DigestAuthenticationProvider.enabled=" };
+
+    assert_warns("", NULL, NULL);
+    assert_false(server_config_auth(&cfg).no_digest);
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+        assert_int_equal(load(lines[i], NULL), 0);
+        assert_true(server_config_auth(&cfg).no_digest);
+    }
+}
+
 static void test_a_restriction_that_cannot_be_applied_is_refused_in_every_spelling(void **state)
 {
     static const char *const lines[] = {
-        "DigestAuthenticationProvider.enabled=no",
-        "DigestAuthenticationProvider.enabled=0",
-        "DigestAuthenticationProvider.enabled=",
         "authProvider.1=com.example.X509AuthenticationProvider",
         "authProvider.1=org.apache.zookeeper.server.auth.own.SASLAuthenticationProvider",
     };
@@ -219,6 +231,7 @@ int main(void)
         cmocka_unit_test(test_lost_options_are_named_without_their_values),
         cmocka_unit_test(test_lines_that_mean_something_else_to_apache_are_named),
         cmocka_unit_test(test_every_security_property_of_the_jvm_is_named),
+        cmocka_unit_test(test_digest_authentication_is_disabled_in_every_spelling),
         cmocka_unit_test(test_a_restriction_that_cannot_be_applied_is_refused_in_every_spelling),
         cmocka_unit_test(test_a_switch_that_stays_off_by_its_spelling_is_named),
     };

@@ -168,6 +168,41 @@ static void test_writes_between_the_slices_do_not_show(void **state)
     }
 }
 
+/* The writer looks at such batches only if one of them has a key of the changed znode. */
+static void test_writes_do_not_show_in_a_batch_of_one_path(void **state)
+{
+    static const int32_t ops[] = { ZK_OP_GET_DATA, ZK_OP_GET_CHILDREN2, ZK_OP_LIST_WITH_DATA };
+    struct reader r;
+    uint64_t rng = 1;
+
+    reader_init(&r);
+    for (int round = 0; round < 300; round++) {
+        struct wr expected = wr_init(0);
+
+        wr_reset(&r.request);
+        wr_reset(&r.reply);
+        add_step(&r, ops[round % ARRAY_LEN(ops)], arena_printf(&r.w.arena, "/%d", round / 3 % 3), false, ZK_LIST_ALL);
+        jute_write_multi_end(&r.request);
+        struct buf request = buf_of(r.request.p, r.request.n);
+        struct read_batch *b = read_batch_new(&(struct read_batch_request){ .xid = 5,
+                                                                            .op = ZK_OP_MULTI_READ,
+                                                                            .body_len = request.n,
+                                                                            .keeper_client = true,
+                                                                            .path_max = 1000,
+                                                                            .slice_bytes = 8 });
+        (void)read_batch_take(b, request);
+        assert_int_equal(read_execute(&r.ctx, 5, ZK_OP_MULTI_READ, request, &r.w.arena, &expected), ZK_OK);
+        while (read_batch_phase(b) != BATCH_DONE) {
+            read_batch_run(b, &r.ctx, &r.reply);
+            write_at_random(&r.w, &rng, 5);
+        }
+        assert_true(buf_eq(buf_of(r.reply.p, r.reply.n), buf_of(expected.p, expected.n)));
+        read_batch_free(b);
+        wr_done(&expected);
+    }
+    reader_done(&r);
+}
+
 static void write_child(struct world *w, const char *verb, uint64_t child, const char *rest)
 {
     (void)call(w, arena_printf(&w->arena, "%s /list/%01000d %s", verb, (int)child, rest));
@@ -353,6 +388,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_writes_between_the_slices_do_not_show),
+        cmocka_unit_test(test_writes_do_not_show_in_a_batch_of_one_path),
         cmocka_unit_test(test_a_long_list_takes_little_memory_and_shows_one_state),
         cmocka_unit_test(test_missed_events_are_those_of_watches_set_at_the_start),
         cmocka_unit_test(test_a_watch_gets_the_change_that_came_before_it_was_set),

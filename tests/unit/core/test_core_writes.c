@@ -60,10 +60,10 @@ static void test_create_errors(void **state)
         /* flags */
         { "create /f x 7", ZK_BADARGUMENTS },
         { "create /f x -1", ZK_BADARGUMENTS },
-        { "create /f x 4", ZK_BADARGUMENTS },
+        { "create /f1 x 4", 0 },
         { "create /f x 5", ZK_UNIMPLEMENTED },
         { "create2 /f x 6", ZK_UNIMPLEMENTED },
-        { "create2 /f x 4", ZK_BADARGUMENTS },
+        { "create2 /f2 x 4", 0 },
         { "ttl /f x 5 1000", ZK_UNIMPLEMENTED },
         { "ttl /f x 0 1000", ZK_BADARGUMENTS },
         { "ttl /f x 0 -1", ZK_BADARGUMENTS }, /* stops the reference for good */
@@ -262,6 +262,7 @@ static void test_memory(void **state)
         world_init(&w);
         w.cfg.memory_max = max;
         world_start(&w);
+        assert_int_equal(call_err(&w, "create /first x 0"), 0); /* the others share its ACL */
         int made = fill(&w, "/n", "0", at_once);
         assert_in_range(made, 75, 95);
         assert_in_range(tree_memory(w.tree), max * 8 / 10,
@@ -274,7 +275,7 @@ static void test_memory(void **state)
         assert_int_equal(call_err(&w, "delete /n1 -1"), 0);
         assert_int_equal(call_err(&w, "setacl /n2 world:anyone:1 -1"), 0);
         assert_true(world_connect(&w, 2, 10000) != 0);
-        assert_in_range(fill(&w, "/e", "1", at_once), 5, 20);
+        assert_in_range(fill(&w, "/e", "1", at_once), 6, 12);
         assert_in_range(tree_memory(w.tree), max, max * 118 / 100);
         char multi[1200]; /* all or nothing, as with every error */
         (void)snprintf(multi, sizeof(multi), "multi delete /n3 -1 ; create /m %01000d 0", 0);

@@ -674,6 +674,127 @@ static void test_any_order(void **state)
     }
 }
 
+/* ---- how many are avoided ---- */
+
+enum { TIERS_MAX = 3, TIER_SIZE_MAX = 10, DRAWS = 2000 };
+
+struct fleet {
+    struct pool *pool;
+    uint32_t tiers, size[TIERS_MAX], ejected[TIERS_MAX];
+    bool is_ejected[TIERS_MAX * TIER_SIZE_MAX]; /* endpoint i is in tier i / TIER_SIZE_MAX */
+};
+
+static struct fleet fleet_draw(uint64_t seed)
+{
+    uint64_t rng = seed;
+    struct fleet f = { pool_new(&(struct pool_options){ .policy = (enum pool_policy)(seed % 4) }, seed),
+                       1 + (uint32_t)random_below(&rng, TIERS_MAX) };
+    struct pool_member m[ARRAY_LEN(f.is_ejected)];
+    size_t n = 0;
+
+    for (uint32_t t = 0; t < f.tiers; t++) {
+        f.size[t] = 1 + (uint32_t)random_below(&rng, TIER_SIZE_MAX);
+        for (uint32_t i = 0; i < f.size[t]; i++)
+            m[n++] = (struct pool_member){ .ip = ip_of(t * TIER_SIZE_MAX + i), .port = 80, .distance = t };
+    }
+    pool_set(f.pool, m, n, START);
+    for (size_t reports = random_below(&rng, 3 * n); reports > 0; reports--) {
+        const struct backend *b = pool_eject(f.pool, &m[random_below(&rng, n)].ip, 80, START);
+
+        f.ejected[b->distance] += b->out_until_ms && !f.is_ejected[number_of(b)];
+        f.is_ejected[number_of(b)] = b->out_until_ms != 0;
+    }
+    return f;
+}
+
+/* One attempt without a report, as a picker makes it. */
+static const struct backend *fleet_take(const struct fleet *f, uint32_t client, const struct backend *failed)
+{
+    struct ip ip = ip_of(client);
+    struct backend *b = pool_take(f->pool, &ip, failed ? &failed->id : NULL, failed != NULL, START);
+
+    pool_give_back(f->pool, b);
+    return b;
+}
+
+static void test_no_endpoint_gets_more_than_twice_its_share(void **state)
+{
+    for (uint64_t seed = 0; seed < 600; seed++) {
+        struct fleet f = fleet_draw(seed);
+        uint32_t got[ARRAY_LEN(f.is_ejected)] = { 0 }, first = 0;
+        bool has_sound_tier = false; /* one with at most half ejected */
+
+        while (first < f.tiers && f.ejected[first] == f.size[first])
+            first++;
+        for (uint32_t t = 0; t < f.tiers; t++)
+            has_sound_tier |= f.ejected[t] * 2 <= f.size[t];
+        for (uint32_t i = 0; i < DRAWS; i++) {
+            const struct backend *b = fleet_take(&f, i, NULL);
+
+            got[number_of(b)]++;
+            assert_false(has_sound_tier && f.is_ejected[number_of(b)]);
+            if (first < f.tiers && f.ejected[first] * 2 <= f.size[first])
+                assert_int_equal(b->distance, first);
+        }
+        for (uint32_t i = 0; i < ARRAY_LEN(got); i++) {
+            if (got[i])
+                assert_in_range(got[i], 0, 2 * DRAWS / f.size[i / TIER_SIZE_MAX] * 5 / 4); /* a quarter for luck */
+            else if (i / TIER_SIZE_MAX == first && first < f.tiers && i % TIER_SIZE_MAX < f.size[first])
+                assert_true(f.is_ejected[i]);
+        }
+        pool_free(f.pool);
+    }
+}
+
+/* So one retry is enough, however many endpoints are known to be down. Retries keep no endpoint from being tried. */
+static void test_a_retry_avoids_every_ejected_endpoint(void **state)
+{
+    for (uint64_t seed = 0; seed < 600; seed++) {
+        struct fleet f = fleet_draw(seed);
+        uint32_t tried = 0, left = 0;
+
+        for (uint32_t t = 0; t < f.tiers; t++)
+            left += f.size[t] - f.ejected[t];
+        for (uint32_t i = 0; i < 300; i++) {
+            const struct backend *b = fleet_take(&f, i, NULL);
+
+            tried |= 1u << number_of(b);
+            if (left > 0 && f.is_ejected[number_of(b)])
+                assert_false(f.is_ejected[number_of(fleet_take(&f, i, b))]);
+        }
+        if (f.tiers == 1 && pool_panics(f.pool))
+            assert_int_equal(tried, (1u << f.size[0]) - 1);
+        pool_free(f.pool);
+    }
+}
+
+/* While ejected endpoints get first attempts, the only retry must not be the one that probes a returned endpoint. */
+static void test_one_retry_is_enough_while_most_endpoints_stay_down(void **state)
+{
+    enum { ALL = 9, DOWN = 7 };
+    struct pool *p = pool_with(POOL_ROUND_ROBIN, ALL);
+    int lost = 0;
+
+    for (uint32_t i = 0; i < DOWN; i++) {
+        struct ip ip = ip_of(i);
+
+        pool_eject(p, &ip, 80, START);
+    }
+    for (int64_t now_ms = START; now_ms < START + 600000; now_ms += 5) {
+        uint64_t failed = 0;
+
+        for (size_t tried = 0; tried < 2 && (tried == 0 || failed); tried++) {
+            struct backend *b = pool_take(p, &nobody, &failed, tried, now_ms);
+
+            pool_give_back(p, b);
+            failed = number_of(b) < DOWN ? pool_eject(p, &b->ip, 80, now_ms)->id : 0;
+        }
+        lost += failed != 0;
+    }
+    assert_int_equal(lost, 0);
+    pool_free(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -700,6 +821,9 @@ int main(void)
         cmocka_unit_test(test_nearest_cluster_first),
         cmocka_unit_test(test_nearest_cluster_is_away),
         cmocka_unit_test(test_any_order),
+        cmocka_unit_test(test_no_endpoint_gets_more_than_twice_its_share),
+        cmocka_unit_test(test_a_retry_avoids_every_ejected_endpoint),
+        cmocka_unit_test(test_one_retry_is_enough_while_most_endpoints_stay_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -239,6 +239,32 @@ static void test_upstream(void **state)
     fixture_free(f);
 }
 
+static void test_an_upstream_for_targets_gets_no_other_name(void **state)
+{
+    static const char *const whole[] = { "cluster.local", "in-addr.arpa" };
+    struct fixture *f = fixture_new((struct dns_config){
+        .zones = whole, .zone_count = 2, .forward = upstream, .forward_count = 1, .targets_only = true });
+    struct dns_reply r;
+    struct decoded d;
+    uint8_t q[512];
+    char target[DNS_TEXT_MAX];
+    size_t n = query(q, "ext.shop.svc.cluster.local", 1, NULL);
+
+    assert_int_equal(ask(f, q, n, false, NULL, &r), DNS_CHAIN);
+    struct dns_upstream failed = { .name = r.ask.name, .type = 1 };
+    name_format(&r.ask.name, target);
+    assert_int_equal(ask(f, q, n, false, &failed, &r), DNS_REPLY);
+    decode(r.p, r.n, &d);
+    assert_int_equal(d.rcode, DNS_NOERROR);
+    assert_int_equal(d.records.len, 1); /* the CNAME */
+    decoded_free(&d);
+    assert_int_equal(ask(f, q, query(q, target, 1, NULL), false, NULL, &r), DNS_REPLY);
+    assert_int_equal(r.rcode, DNS_REFUSED);
+    assert_int_equal(ask(f, q, query(q, "9.9.9.9.in-addr.arpa", 12, NULL), false, NULL, &r), DNS_REPLY);
+    assert_int_equal(r.rcode, DNS_NXDOMAIN);
+    fixture_free(f);
+}
+
 /* The whole reverse trees are ours by default, but with an upstream the rest of the world's
  * addresses are its. */
 static void test_reverse_falls_through(void **state)
@@ -360,6 +386,91 @@ static void test_clusterset(void **state)
     table_free(all);
 }
 
+/* The first record of the answer section from its type on, or else the rcode. Owned. */
+static char *first_answer(struct fixture *f, const char *name, const char *type, uint8_t id)
+{
+    struct dns_reply r;
+    struct decoded d;
+    uint8_t q[512];
+    size_t n = query(q, name, type_of(type), NULL);
+
+    q[1] = id;
+    assert_int_equal(ask(f, q, n, false, NULL, &r), DNS_REPLY);
+    decode(r.p, r.n, &d);
+    assert_in_range(decoded_count(&d, 1), 0, 1);
+    char *text = x_strdup(decoded_count(&d, 1) ? strstr(decoded_text(&d, 1, 0), " 5 ") + 3 : rcode_name(d.rcode));
+    decoded_free(&d);
+    return text;
+}
+
+static void put_service_with_fqdns(struct svc_table *t, const char *name, const char *fields, const char *fqdns)
+{
+    char *path = x_asprintf("shop/%s", name), *slice_path = x_asprintf("shop/%s/names", name);
+    char *service = x_asprintf("{\"schema\":1%s}", fields);
+    char *slice = x_asprintf("{\"schema\":1,\"addressType\":\"IPv4\",\"fqdns\":{%s}}", fqdns);
+
+    assert_int_equal(table_try_put(t, path, buf_str(service), 1, NULL), 0);
+    assert_int_equal(table_try_put(t, slice_path, buf_str(slice), 1, NULL), 0);
+    free(path), free(slice_path), free(service), free(slice);
+}
+
+static void test_fqdn_endpoints_are_cnames_where_there_is_no_address(void **state)
+{
+    static const char one[] = "\"h0\":\"a.example\"";
+    static const char ips[] = "{\"schema\":1,\"addressType\":\"IPv4\",\"endpoints\":[{\"address\":\"10.1.1.1\"}]}";
+    static const char *const cases[][3] = {
+        { "one", "A", "CNAME a.example." },
+        { "one", "CNAME", "CNAME a.example." },
+        { "one", "SRV", "NOERROR" },
+        { "H0.one", "AAAA", "CNAME a.example." },
+        { "h1.one", "A", "NXDOMAIN" },
+        { "h0.h0.one", "A", "NXDOMAIN" },
+        { "mixed", "A", "A 10.1.1.1" },
+        { "mixed", "AAAA", "NOERROR" },
+        { "h0.mixed", "A", "CNAME a.example." },
+        { "h0.vip", "A", "CNAME a.example." },
+        { "vip", "A", "NXDOMAIN" }, /* with --ignore-empty: its cluster IP leads nowhere */
+        { "h0.alias", "A", "NXDOMAIN" },
+        { "literal", "A", "A 10.2.2.2" },
+    };
+    struct fixture *f = fixture_new((struct dns_config){ .ttl_s = 5, .ignore_empty = true });
+
+    put_service_with_fqdns(f->table, "one", "", one);
+    put_service_with_fqdns(f->table, "mixed", "", one);
+    table_put(f->table, "shop/mixed/ips", ips, strlen(ips), 1);
+    put_service_with_fqdns(f->table, "vip", ",\"clusterIPs\":[\"10.96.7.7\"]", one);
+    put_service_with_fqdns(f->table, "alias", ",\"type\":\"ExternalName\",\"externalName\":\"b.example\"", one);
+    put_service_with_fqdns(f->table, "literal", "", "\"h0\":\"10.2.2.2\"");
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char *name = x_asprintf("%s.shop.svc.cluster.local", cases[i][0]);
+        char *text = first_answer(f, name, cases[i][1], 0);
+
+        print_message("case: %s %s\n", name, cases[i][1]);
+        assert_string_equal(text, cases[i][2]);
+        free(text), free(name);
+    }
+    fixture_free(f);
+}
+
+/* A query is answered again after the upstream server's response, which must be for the same target. */
+static void test_the_query_id_chooses_one_of_several_fqdn_endpoints(void **state)
+{
+    struct fixture *f = fixture_new((struct dns_config){ .ttl_s = 5 });
+    size_t first = 0;
+
+    put_service_with_fqdns(f->table, "two", "", "\"h0\":\"a.example\",\"h1\":\"b.example\"");
+    for (uint8_t id = 0; id < 64; id++) {
+        char *text = first_answer(f, "two.shop.svc.cluster.local", "A", id);
+        char *again = first_answer(f, "two.shop.svc.cluster.local", "A", id);
+
+        assert_string_equal(text, again);
+        first += strcmp(text, "CNAME a.example.") == 0;
+        free(text), free(again);
+    }
+    assert_in_range(first, 1, 63);
+    fixture_free(f);
+}
+
 static void test_config(void **state)
 {
     static const char *const bad[] = { "a..b" }, *const twice[] = { "a.b", "A.B." },
@@ -396,8 +507,11 @@ int main(void)
         cmocka_unit_test(test_order),
         cmocka_unit_test(test_flags),
         cmocka_unit_test(test_upstream),
+        cmocka_unit_test(test_an_upstream_for_targets_gets_no_other_name),
         cmocka_unit_test(test_reverse_falls_through),
         cmocka_unit_test(test_clusterset),
+        cmocka_unit_test(test_fqdn_endpoints_are_cnames_where_there_is_no_address),
+        cmocka_unit_test(test_the_query_id_chooses_one_of_several_fqdn_endpoints),
         cmocka_unit_test(test_config),
     };
 

@@ -24,6 +24,7 @@ static struct scene {
     struct wr events;
     enum kube_listing shop[KUBE_KIND_COUNT];
     bool lost;
+    unsigned service_watches; /* started in "shop", with the standby */
 } scene;
 
 static const char *const named[] = { "shop", "shop2" };
@@ -47,6 +48,7 @@ FAKE(struct kube_request *, http_start, struct http *h, const struct http_option
     while (*r->target)
         assert_true(++r < scene.requests + ARRAY_LEN(scene.requests));
     r->handler = *handler;
+    scene.service_watches += strstr(opt->target, "/shop/services?watch=1") != NULL;
     (void)snprintf(r->target, sizeof(r->target), "%s", opt->target);
     curl_slist_free_all(opt->headers);
     return r;
@@ -60,7 +62,8 @@ FAKE(void, http_cancel, struct kube_request *r)
 
 static bool respond_to_a_list(void)
 {
-    static const char item[] = "{\"metadata\":{\"name\":\"web\",\"namespace\":\"shop\",\"resourceVersion\":\"1\"}}";
+    static const char item[] = "{\"metadata\":{\"name\":\"web\",\"namespace\":\"shop\",\"uid\":\"a\","
+                               "\"resourceVersion\":\"1\"}}";
 
     for (struct kube_request *r = scene.requests; r < scene.requests + ARRAY_LEN(scene.requests); r++) {
         int status = scene.failing && strstr(r->target, scene.failing) ? scene.status : 200;
@@ -212,6 +215,143 @@ static void test_after_a_fallback_only_its_own_list_deletes_in_a_namespace(void 
     end();
 }
 
+/* The short watch of this list, or its standby. */
+static struct kube_request *find_watch(const char *list, bool standby)
+{
+    for (struct kube_request *r = scene.requests; r < scene.requests + ARRAY_LEN(scene.requests); r++)
+        if (strstr(r->target, list) && strstr(r->target, "?watch=1") &&
+            standby == !!strstr(r->target, "&timeoutSeconds=3600"))
+            return r;
+    fail_msg("no such watch");
+    return NULL;
+}
+
+static void send_event(bool standby, const char *type, const char *metadata)
+{
+    const struct http_handler h = find_watch("/shop/services?", standby)->handler;
+    char *text = x_asprintf("{\"type\":\"%s\",\"object\":{\"metadata\":{\"name\":\"web\",\"namespace\":\"shop\",%s}}}",
+                            type, metadata);
+
+    h.on_headers(h.data, 200, 0);
+    h.on_body(h.data, (const uint8_t *)text, strlen(text));
+    free(text);
+}
+
+static void refuse_watch(const char *list, int status)
+{
+    struct kube_request *r = find_watch(list, false);
+    const struct http_handler h = r->handler;
+
+    h.on_headers(h.data, status, 0);
+    *r->target = 0;
+    h.on_end(h.data, NULL, false);
+}
+
+static void refuse_services(int status)
+{
+    scene.failing = "/shop/services?";
+    scene.status = status;
+    refuse_watch(scene.failing, status);
+}
+
+#define DELETING "\"deletionTimestamp\":\"2026-01-01T00:00:00Z\","
+
+static void test_a_forbidden_namespace_loses_only_the_services_whose_deletion_was_reported(void **state)
+{
+    static const struct {
+        bool standby;
+        const char *type, *metadata;
+        int status;
+        const char *events;
+    } cases[] = {
+        { false, "MODIFIED", DELETING "\"uid\":\"a\"", 403, "delete " },
+        { true, "MODIFIED", DELETING "\"uid\":\"a\"", 403, "delete " },
+        { true, "DELETED", "\"uid\":\"a\"", 403, "delete " },
+        { false, "MODIFIED", "\"uid\":\"a\"", 403, "" },
+        { true, "MODIFIED", "\"uid\":\"a\"", 403, "" },
+        { true, "DELETED", "\"uid\":\"predecessor\"", 403, "" },
+        { false, "MODIFIED", DELETING "\"uid\":\"a\"", 500, "" },
+        { true, "MODIFIED", DELETING "\"uid\":\"a\"", 500, "" },
+    };
+
+    for (size_t i = 0; i < 2 * ARRAY_LEN(cases); i++) {
+        bool late = i % 2 && cases[i / 2].standby;
+
+        print_message("case %zu\n", i);
+        scene = (struct scene){ 0 };
+        begin((struct kube_api_options){ .namespace_count = 1 });
+        if (!late)
+            send_event(cases[i / 2].standby, cases[i / 2].type, cases[i / 2].metadata);
+        expect_after(MARGIN_MS, "");
+        refuse_services(cases[i / 2].status);
+        fake_time_pass(RETRY_MS);
+        if (late)
+            send_event(true, cases[i / 2].type, cases[i / 2].metadata);
+        expect_after(0, cases[i / 2].events);
+        end();
+    }
+}
+
+static void test_a_service_that_was_created_again_is_no_longer_in_deletion(void **state)
+{
+    scene = (struct scene){ 0 };
+    begin((struct kube_api_options){ .namespace_count = 1 });
+    send_event(false, "MODIFIED", DELETING "\"uid\":\"a\"");
+    send_event(false, "ADDED", "\"uid\":\"b\"");
+    refuse_services(403);
+    expect_after(RETRY_MS, "");
+    end();
+}
+
+static void test_a_role_that_can_still_list_keeps_a_service_in_deletion(void **state)
+{
+    scene = (struct scene){ 0 };
+    begin((struct kube_api_options){ .namespace_count = 1 });
+    send_event(false, "MODIFIED", DELETING "\"uid\":\"a\"");
+    refuse_watch("/shop/services?", 403);
+    expect_after(RETRY_MS, "");
+    end();
+}
+
+static void test_a_late_event_does_not_undo_a_deletion(void **state)
+{
+    scene = (struct scene){ 0 };
+    begin((struct kube_api_options){ .namespace_count = 1 });
+    send_event(true, "DELETED", "\"uid\":\"a\"");
+    send_event(false, "MODIFIED", "\"uid\":\"a\"");
+    refuse_services(403);
+    expect_after(RETRY_MS, "delete ");
+    end();
+}
+
+static void test_a_service_that_an_etcd_restore_brings_back_is_no_longer_in_deletion(void **state)
+{
+    scene = (struct scene){ 0 };
+    begin((struct kube_api_options){ .namespace_count = 1 });
+    send_event(false, "MODIFIED", DELETING "\"uid\":\"a\"");
+    refuse_watch("/shop/services?", 410);
+    expect_after(MARGIN_MS, "");
+    refuse_services(403);
+    expect_after(RETRY_MS, "");
+    end();
+}
+
+/* The watch of Services could outlast the leadership, which ends soon after the slices are forbidden. */
+static void test_the_only_namespace_loses_its_deleted_services_before_the_source_is_lost(void **state)
+{
+    scene = (struct scene){ 0 };
+    begin((struct kube_api_options){ .namespace_count = 1 });
+    send_event(false, "MODIFIED", DELETING "\"uid\":\"a\"");
+    unsigned before = scene.service_watches;
+    refuse_watch("/shop/endpointslices?", 403);
+    assert_int_equal(scene.service_watches, before + 1);
+    refuse_services(403);
+    scene.failing = "/shop/";
+    expect_after(KUBE_LOST_MS / 2, "delete ");
+    assert_false(scene.lost);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +359,12 @@ int main(void)
         cmocka_unit_test(test_an_overdue_part_is_declared_unknown_before_its_objects_are_withdrawn),
         cmocka_unit_test(test_a_namespace_is_listed_only_after_a_successful_response),
         cmocka_unit_test(test_after_a_fallback_only_its_own_list_deletes_in_a_namespace),
+        cmocka_unit_test(test_a_forbidden_namespace_loses_only_the_services_whose_deletion_was_reported),
+        cmocka_unit_test(test_a_service_that_was_created_again_is_no_longer_in_deletion),
+        cmocka_unit_test(test_a_role_that_can_still_list_keeps_a_service_in_deletion),
+        cmocka_unit_test(test_a_late_event_does_not_undo_a_deletion),
+        cmocka_unit_test(test_a_service_that_an_etcd_restore_brings_back_is_no_longer_in_deletion),
+        cmocka_unit_test(test_the_only_namespace_loses_its_deleted_services_before_the_source_is_lost),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -332,6 +332,25 @@ static void test_a_learner_whose_disk_stands_still_is_dropped(void **state)
     assert_int_equal(rig_info(3).learners, 1);
 }
 
+static void test_a_learner_that_freezes_while_it_gets_the_log_is_dropped(void **state)
+{
+    struct rig_client *c = start(3, short_window);
+    uint64_t syncs = syncs_by(3);
+
+    stop_server(1);
+    for (int i = 0; i < 4; i++)
+        write_and_wait(c, 32, 64 * KIB);
+    SERVER(1)->bytes_per_step = KIB;
+    SERVER(1)->paused = false;
+    rig_await(syncs_by(3) > syncs);
+    rig_run(100);
+    SERVER(1)->paused = true;
+    rig_run(INIT_LIMIT_MS - RIG_TICK_MS);
+    assert_int_equal(rig_info(3).learners, 2);
+    rig_run(3 * RIG_TICK_MS);
+    assert_int_equal(rig_info(3).learners, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -350,6 +369,7 @@ int main(void)
         cmocka_unit_test_teardown(test_a_new_leader_gives_up_on_a_snapshot_that_stands_still, rig_teardown),
         cmocka_unit_test_teardown(test_storing_a_snapshot_outlasts_init_limit, rig_teardown),
         cmocka_unit_test_teardown(test_a_learner_whose_disk_stands_still_is_dropped, rig_teardown),
+        cmocka_unit_test_teardown(test_a_learner_that_freezes_while_it_gets_the_log_is_dropped, rig_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

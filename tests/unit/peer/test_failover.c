@@ -2,6 +2,7 @@
 #include "rig.h"
 
 #include "config/config.h"
+#include "peer_internal.h"
 
 enum { AT_ONCE_MS = 800 }; /* the heartbeat timeout and an election */
 
@@ -175,6 +176,32 @@ static void test_local_and_lenient_sessions_tolerate_a_pause_of_3_s_by_default(v
     }
 }
 
+/* The leader's disk stalls when it begins to store this epoch. Returns the one that server 1 accepts meanwhile. */
+static int64_t accepted_before_the_leader(int64_t leader, int64_t epoch)
+{
+    rig_await(SERVER(leader)->peer->epochs.accepted == epoch);
+    assert_non_null(SERVER(leader)->peer->leader);
+    SERVER(leader)->disk_stalled = true;
+    rig_run(200);
+    int64_t accepted = SERVER(1)->peer->epochs.accepted;
+
+    SERVER(leader)->disk_stalled = false;
+    rig_await(rig_serves(1, epoch));
+    return accepted;
+}
+
+static void test_only_a_leader_with_intact_data_proposes_an_epoch_before_it_has_stored_it(void **state)
+{
+    rig_start_absent(3, NULL);
+    for (int sid = 1; sid <= 3; sid++)
+        rig_set_absent(sid, false);
+    assert_int_equal(accepted_before_the_leader(3, 1), 0);
+    (void)rig_session(3, 10000);
+    rig_run(100);
+    rig_kill(3);
+    assert_int_equal(accepted_before_the_leader(2, 2), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -185,6 +212,8 @@ int main(void)
         cmocka_unit_test_teardown(test_a_replaced_leader_follows_its_successor_without_another_timeout, rig_teardown),
         cmocka_unit_test_teardown(test_a_pause_during_a_sync_does_not_count_as_a_stalled_disk, rig_teardown),
         cmocka_unit_test_teardown(test_local_and_lenient_sessions_tolerate_a_pause_of_3_s_by_default, rig_teardown),
+        cmocka_unit_test_teardown(test_only_a_leader_with_intact_data_proposes_an_epoch_before_it_has_stored_it,
+                                  rig_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -173,7 +173,7 @@ static void test_the_next_leader_restarts_the_timeout_of_a_kept_session(void **s
     rig_await(SERVER(1)->epoch == 0);
     rig_isolate(1, RIG_ALL);
     rig_await(rig_serves(2, 2));
-    rig_run(1200);
+    rig_run(900); /* with the rejoining, less than two thirds of the timeout */
     uint64_t ticket = rig_report(c);
 
     rig_isolate(1, 0);

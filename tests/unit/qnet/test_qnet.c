@@ -1610,6 +1610,40 @@ static void test_both_ports_require_tls(void **state)
     }
 }
 
+static int slow_name(void *data, const char *host, struct sockaddr_storage *ret, size_t cap)
+{
+    usleep(300000);
+    return system_resolve(NULL, data, ret, cap);
+}
+
+/* Only this server runs for a while. */
+static void run_alone(struct server *s)
+{
+    for (int i = 0; i < 3; i++) {
+        usleep(15000);
+        qnet_run(s->q, clock_mono_ms());
+    }
+}
+
+/* Both a lookup and each step of the handshake take longer than cnxTimeout. */
+static void test_a_short_cnx_timeout_limits_only_the_tcp_connect(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    struct world w;
+
+    world_init(&w, 2, "pod-2.example");
+    w.opt.cnx_timeout_ms = 10;
+    w.opt.resolve = slow_name;
+    w.opt.resolve_data = old_pod;
+    w.opt.tls = pki_context((struct tls_options){ "ssl.quorum.", .key.path = pki_key_store("zk", ISSUE("zk", ca)),
+                                                  .trust.path = TRUST(ca), .any_host = true });
+    w.opt.tls_outgoing = true;
+    start(&w, 1);
+    start(&w, 2);
+    UNTIL(&w, (run_alone(&w.s[2]), say(&w.s[1], 2, 1), w.s[2].last_zxid[1] == 1));
+    world_done(&w);
+}
+
 static void test_a_caller_needs_the_whole_host_of_a_member(void **state)
 {
     static const char *const callers[] = { "127.0.0.22", "127.0.0.2", "127.0.0.222", "127.0.0.1" };
@@ -1675,6 +1709,7 @@ int main(void)
         cmocka_unit_test(test_stream_cut),
         PKI_TEST(test_both_ports_require_sasl),
         PKI_TEST(test_both_ports_require_tls),
+        PKI_TEST(test_a_short_cnx_timeout_limits_only_the_tcp_connect),
         PKI_TEST(test_a_caller_needs_the_whole_host_of_a_member),
     };
 

@@ -401,6 +401,88 @@ static void test_an_unusable_store_or_crl_opens_no_port(void **state)
     }
 }
 
+static void test_the_hosts_tls_versions_apply_unless_the_settings_choose(void **state)
+{
+    enum { V10 = TLS1_VERSION, V12 = TLS1_2_VERSION, V13 = TLS1_3_VERSION };
+    static const struct {
+        int host_min, host_max, min, max;
+        const char *protocol, *protocols;
+    } cases[] = {
+        { V10, 0, V12, V13 },
+        { V13, 0, V13, V13 },
+        { 0, V12, V12, V12 },
+        { V13, 0, V13, V13, "TLS" },
+        { V13, 0, V12, V12, "TLSv1.2" },
+        { V13, 0, V12, V13, NULL, "TLSv1.2,TLSv1.3" },
+        { 0, V12, V13, V13, NULL, "TLSv1.3" },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct tls_options opt = { .port = TLS_PORT_CLIENT,
+                                   .protocol = (char *)cases[i].protocol,
+                                   .protocols = (char *)cases[i].protocols };
+        SSL_CTX *ssl = SSL_CTX_new(TLS_method());
+
+        SSL_CTX_set_min_proto_version(ssl, cases[i].host_min);
+        SSL_CTX_set_max_proto_version(ssl, cases[i].host_max);
+        assert_int_equal(suites_use(ssl, &opt, &(struct failure){ "" }), 0);
+        assert_int_equal(SSL_CTX_get_min_proto_version(ssl), cases[i].min);
+        assert_int_equal(SSL_CTX_get_max_proto_version(ssl), cases[i].max);
+        SSL_CTX_free(ssl);
+    }
+}
+
+/* Apache ZooKeeper 3.8 may offer only TLS 1.2. */
+static void test_a_client_offers_both_tls_versions_on_every_host(void **state)
+{
+    SSL_CTX *ssl = SSL_CTX_new(TLS_method());
+
+    SSL_CTX_set_min_proto_version(ssl, TLS1_3_VERSION);
+    assert_int_equal(suites_use(ssl, &(struct tls_options){ 0 }, &(struct failure){ "" }), 0);
+    assert_int_equal(SSL_CTX_get_min_proto_version(ssl), TLS1_2_VERSION);
+    SSL_CTX_free(ssl);
+}
+
+/* A CA with a new key signs it with the old one. That certificate looks self-signed, and its own key does not fit. */
+static void test_a_chain_with_a_rollover_certificate_may_arrive_in_pieces(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA, "subjectKeyIdentifier=01" });
+    const struct identity *rollover = ISSUE("ca", ca, { CA, "subjectKeyIdentifier=02" });
+    struct tls_options server = port_of(ca), client = { .any_host = true, .trust.path = server.trust.path };
+
+    client.key.path = pki_key_store("client", ISSUE("web", rollover, { "authorityKeyIdentifier=DER:3003800102" }));
+    struct pair p = shake(pki_context(server), pki_context(client), "zk", 7);
+    assert_true(tls_is_ready(p.server));
+    pair_free(&p);
+}
+
+static void test_a_server_named_like_its_intermediate_ca_passes_a_review(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA });
+    SSL_CTX *ssl = SSL_CTX_new(TLS_method()), *own = SSL_CTX_new(TLS_method());
+    struct tls_options opt = { .key.path = pki_key_store("zk", ISSUE("zk", ISSUE("zk", ca, { CA }))),
+                               .trust.path = TRUST(ca) };
+    BIO *a, *b;
+
+    assert_int_equal(tls_load_files(own, &opt, &(struct failure){ "" }), 0);
+    assert_int_equal(trust_use(ssl, &opt, &(struct failure){ "" }), 0);
+    SSL *client = SSL_new(ssl), *server = SSL_new(own);
+    BIO_new_bio_pair(&a, 0, &b, 0);
+    SSL_set_bio(client, a, a);
+    SSL_set_bio(server, b, b);
+    for (int round = 0; round < 4; round++) {
+        (void)SSL_connect(client);
+        (void)SSL_accept(server);
+    }
+    STACK_OF(X509) *presented = trust_presented(client);
+    assert_int_equal(trust_check_peer(ssl, presented, true, &(struct trust_rules){ .is_open = true }), X509_V_OK);
+    sk_X509_pop_free(presented, X509_free);
+    SSL_free(client);
+    SSL_free(server);
+    SSL_CTX_free(ssl);
+    SSL_CTX_free(own);
+}
+
 static void test_only_enabled_versions_and_suites_connect(void **state)
 {
     static const struct {
@@ -473,6 +555,10 @@ int main(void)
         PKI_TEST(test_a_ticket_ends_with_its_ca),
         PKI_TEST(test_a_ticket_does_not_skip_the_host_check),
         PKI_TEST(test_an_unusable_store_or_crl_opens_no_port),
+        PKI_TEST(test_the_hosts_tls_versions_apply_unless_the_settings_choose),
+        PKI_TEST(test_a_client_offers_both_tls_versions_on_every_host),
+        PKI_TEST(test_a_chain_with_a_rollover_certificate_may_arrive_in_pieces),
+        PKI_TEST(test_a_server_named_like_its_intermediate_ca_passes_a_review),
         PKI_TEST(test_only_enabled_versions_and_suites_connect),
         PKI_TEST(test_an_identity_from_another_port_must_be_a_valid_client),
     };

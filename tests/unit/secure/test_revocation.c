@@ -7,6 +7,8 @@ enum { REVOKED = X509_V_ERR_CERT_REVOKED, NO_CRL = X509_V_ERR_UNABLE_TO_GET_CRL,
 
 #define OF_ROOT       "authorityKeyIdentifier=DER:3003800101"
 #define OF_OTHER_ROOT "authorityKeyIdentifier=DER:3003800102"
+/* The issuer CN=ca and the serial number 0x7fff. */
+#define OF_RENEWED "authorityKeyIdentifier=DER:3017a111a40f300d310b300906035504030c02636182027fff"
 
 static struct revocation *revocation_of(const struct tls_options *opt)
 {
@@ -107,6 +109,32 @@ static void test_the_newest_crl_decides(void **state)
     assert_int_equal(VERDICT(store, web, { ca, NULL, -1 }, { ca, web }), REVOKED);
     assert_int_equal(VERDICT(store, web, { ca, .number = 1 }, { ca, web, .number = 2 }), REVOKED);
     assert_int_equal(VERDICT(store, web, { ca, web, .number = 2 }, { ca, .number = 1 }), REVOKED);
+}
+
+static void test_a_crl_may_name_another_certificate_of_its_key(void **state)
+{
+    const struct identity *ca = ISSUE("ca", NULL, { CA, "subjectKeyIdentifier=02" }), *web = ISSUE("web", ca);
+    const struct identity *twin = ISSUE("ca", NULL, { CA }, .serial = 0x7fff);
+    char *store = TRUST(ca);
+
+    assert_int_equal(VERDICT(store, web, { ca, .extension = OF_RENEWED }), X509_V_OK);
+    assert_int_equal(VERDICT(store, web, { ca, .extension = OF_ROOT }), X509_V_OK);
+    assert_int_equal(VERDICT(store, web, { ca, web, .extension = OF_RENEWED }), REVOKED);
+    assert_int_equal(VERDICT(store, web, { ca, NULL, -HOUR }, { ca, web, .extension = OF_RENEWED }), REVOKED);
+    assert_int_equal(
+        VERDICT(store, web, { ca, web, .extension = OF_ROOT }, { ca, NULL, -HOUR, .extension = OF_RENEWED }), REVOKED);
+    assert_int_equal(VERDICT(store, web, { ca, NULL, -2 * HOUR, -HOUR, .extension = OF_RENEWED }),
+                     X509_V_ERR_CRL_HAS_EXPIRED);
+    assert_int_equal(VERDICT(store, web, { twin, .extension = OF_RENEWED }), NO_CRL);
+}
+
+static void test_a_certificate_named_like_its_ca_can_be_revoked(void **state)
+{
+    const struct identity *ca = ISSUE("zk", NULL, { CA }), *zk = ISSUE("zk", ca);
+
+    assert_int_equal(VERDICT(TRUST(ca), zk, { ca }), X509_V_OK);
+    assert_int_equal(VERDICT(TRUST(ca), zk, { ca, zk }), REVOKED);
+    assert_int_equal(VERDICT(TRUST(ca), zk, { zk }), NO_CRL);
 }
 
 static void test_only_a_current_crl_admits(void **state)
@@ -260,6 +288,8 @@ int main(void)
         PKI_TEST(test_unrelated_cas_of_one_name_have_separate_crls),
         PKI_TEST(test_a_new_root_key_revokes_a_random_serial_but_admits_nobody),
         PKI_TEST(test_the_newest_crl_decides),
+        PKI_TEST(test_a_crl_may_name_another_certificate_of_its_key),
+        PKI_TEST(test_a_certificate_named_like_its_ca_can_be_revoked),
         PKI_TEST(test_only_a_current_crl_admits),
         PKI_TEST(test_a_crl_admits_only_within_its_scope),
         PKI_TEST(test_an_older_file_waits_for_the_first_download),

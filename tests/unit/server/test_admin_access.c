@@ -13,15 +13,23 @@
 static const char *const near_loopback[] = { REMOTE, "12.7.0.1", "10.127.0.1", "128.0.0.1", "127::1",
                                              "::11", "::1:1",    "1::1",       "::",        "" };
 
+static void ignore_news(void *data)
+{
+}
+
 static int status_of(struct command_request q)
 {
     struct wr page = wr_init(0);
-    struct command_snapshot snapshot;
+    struct command_result snapshot;
 
     q.ip = q.ip ? q.ip : LOCAL;
     q.local_address = q.local_address ? q.local_address : LOCAL ":8080";
     q.body = buf_str("{\"percentage\": 0}");
+    q.peer_address = q.ip;
+    q.wake = ignore_news;
     int status = server_command(guarded, &q, &page, &snapshot);
+    if (snapshot.report)
+        report_close(snapshot.report);
     assert_true(status == 200 || (snapshot.file < 0 && !strstr(wr_cstr(&page), "connections_shed")));
     if (snapshot.file >= 0)
         close(snapshot.file);
@@ -239,7 +247,7 @@ static void test_the_client_port_answers_only_srvr_by_default(void **state)
 static void test_the_empty_tree_of_a_provisional_server_is_no_backup(void **state)
 {
     const struct command_request q = { "snapshot", .authorization = AS_SUPERUSER, LOCAL };
-    struct command_snapshot snapshot;
+    struct command_result snapshot;
     struct wr page = wr_init(0);
 
     guarded_start("# defaults");

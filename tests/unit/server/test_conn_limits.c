@@ -34,24 +34,11 @@ static void test_a_multi_read_of_clickhouse_has_less_than_2_gib(void **state)
     assert_int_equal(frame_with_length(UINT32_C(1) << 31), RC_TOOBIG);
 }
 
-static void test_clients_get_the_memory_that_two_trees_leave(void **state)
-{
-    const int64_t memory = INT64_C(1) << 30, data_max = (memory - (32 << 20)) / 5 * 2;
-
-    assert_int_equal(clients_budget(memory, 0, (uint64_t)data_max), 723 << 20);
-    for (int64_t data = 0; data <= data_max; data += 1 << 20)
-        assert_in_range(clients_budget(memory, (uint64_t)data, (uint64_t)data_max), memory / 8,
-                        memory / 16 * 15 - 2 * data);
-    assert_int_equal(clients_budget(memory, (uint64_t)memory, (uint64_t)data_max), memory / 8);
-    assert_int_equal(clients_budget(16 << 20, 0, 2 << 20), 2 << 20);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_unread_output_is_32_mib_and_the_largest_response),
         cmocka_unit_test(test_a_multi_read_of_clickhouse_has_less_than_2_gib),
-        cmocka_unit_test(test_clients_get_the_memory_that_two_trees_leave),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -90,8 +90,49 @@ static void test_growth_does_not_hide_memory_that_was_freed(void **state)
 
 static void test_a_process_is_trimmed_only_when_it_grows_beyond_the_data_limit(void **state)
 {
-    assert_int_equal(resident_trim_level(GIB, 16 * GIB, 8 * GIB), 9 * GIB);
-    assert_in_range(resident_trim_level(12 * GIB, 16 * GIB, 8 * GIB), 12 * GIB + 256 * MIB, 13 * GIB);
+    struct resident_use use = { .memory = 16 * GIB, .data_max = 8 * GIB };
+
+    assert_int_equal(resident_trim_level(&(struct resident_trim){ .lowest = GIB }, &use), 9 * GIB);
+    assert_in_range(resident_trim_level(&(struct resident_trim){ .lowest = 12 * GIB }, &use), 12 * GIB + 256 * MIB,
+                    13 * GIB);
+}
+
+/* Returns the number of trims within a minute, none of which frees anything. */
+static int resident_trims(struct resident_trim *t, int64_t *now_ms, int64_t resident, int64_t data, int64_t clients)
+{
+    struct resident_use use = { resident * MIB, data * MIB, clients * MIB, 16 * GIB, 8 * GIB };
+    int trims = 0;
+
+    for (int64_t end_ms = *now_ms + 60000; *now_ms < end_ms; *now_ms += 500)
+        if (resident_trim_is_due(t, &use, *now_ms)) {
+            resident_trim_note(t, &use);
+            trims++;
+        }
+    return trims;
+}
+
+static void test_memory_that_clients_have_freed_is_trimmed_and_the_rest_is_overhead(void **state)
+{
+    struct resident_trim t = { 0 };
+    int64_t now_ms = 1;
+
+    assert_int_equal(resident_trims(&t, &now_ms, 305, 0, 300), 0);
+    assert_int_equal(t.overhead, 0);
+    assert_int_equal(resident_trims(&t, &now_ms, 305, 0, 0), 5);
+    assert_int_equal(t.overhead, 305 * MIB);
+    assert_int_equal(resident_trims(&t, &now_ms, 305, 0, 0), 0);
+    assert_int_equal(resident_trims(&t, &now_ms, 5, 0, 0), 0);
+    assert_int_equal(t.overhead, 5 * MIB);
+}
+
+static void test_deleted_data_is_neither_overhead_nor_a_reason_for_a_slow_trim(void **state)
+{
+    struct resident_trim t = { 0 };
+    int64_t now_ms = 1;
+
+    assert_int_equal(resident_trims(&t, &now_ms, 4100, 4000, 0), 0);
+    assert_int_equal(resident_trims(&t, &now_ms, 4100, 2000, 0), 0);
+    assert_int_equal(t.overhead, 0);
 }
 
 int main(void)
@@ -102,6 +143,8 @@ int main(void)
         cmocka_unit_test(test_a_slow_trim_comes_before_other_data_needs_the_room),
         cmocka_unit_test(test_growth_does_not_hide_memory_that_was_freed),
         cmocka_unit_test(test_a_process_is_trimmed_only_when_it_grows_beyond_the_data_limit),
+        cmocka_unit_test(test_memory_that_clients_have_freed_is_trimmed_and_the_rest_is_overhead),
+        cmocka_unit_test(test_deleted_data_is_neither_overhead_nor_a_reason_for_a_slow_trim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "jute/records.h"
 #include "server/server.h"
+#include "server_internal.h"
 #include "storage/vfs.h"
 
 static char dir[] = "/tmp/quoll-wire-XXXXXX";
@@ -288,6 +289,73 @@ static void test_half_closed_with_a_session(void **state)
         expect_reply(&r, xid, ZK_OK);
     assert_int_equal(rd_left(&r), 0);
     close(fd);
+    wr_done(&w);
+    wr_done(&got);
+}
+
+static void stall_core(struct server *s, void *data)
+{
+    atomic_bool *stalled = data;
+
+    atomic_store(stalled, true);
+    while (atomic_load(stalled))
+        usleep(1000);
+}
+
+static bool reconnection_waits(void)
+{
+    bool found = false;
+
+    pthread_mutex_lock(&server->inbox.mutex);
+    for (const struct msg_batch *b = server->inbox.lanes[LANE_BULK].first; b; b = b->next)
+        for (size_t i = 0; i < b->msgs.len; i++)
+            found |= b->msgs.items[i].type == MSG_CONNECT;
+    pthread_mutex_unlock(&server->inbox.mutex);
+    return found;
+}
+
+static void test_a_reconnection_that_was_closed_while_it_waited_leaves_the_session_alone(void **state)
+{
+    enum { SESSION_AT = 12, PASSWORD_AT = 24 };
+    static atomic_bool stalled;
+    static struct core_call stall = { .fn = stall_core, .data = &stalled };
+    uint8_t response[PASSWORD_AT + ZK_PASSWORD_LEN + 1];
+    struct wr w = wr_init(0), got = wr_init(0);
+    int fd = dial(), abandoned = dial();
+    int64_t end_ms = clock_mono_ms() + 20000;
+
+    put_connect(&w, 0, false);
+    send_all(fd, w.p, w.n);
+    assert_int_equal(recv(fd, response, sizeof(response), MSG_WAITALL), sizeof(response));
+    struct rd r = rd_init(response + SESSION_AT, sizeof(int64_t));
+
+    wr_reset(&w);
+    size_t at = jute_frame_begin(&w);
+
+    connect_request_write(
+        &w, &(struct connect_request){ 0, 0, 10000, rd_i64(&r), { response + PASSWORD_AT, ZK_PASSWORD_LEN } });
+    jute_frame_end(&w, at);
+    inbox_ask(server, &stall);
+    while (!atomic_load(&stalled))
+        usleep(1000);
+    send_all(abandoned, w.p, w.n);
+    while (!reconnection_waits() && clock_mono_ms() < end_ms)
+        usleep(1000);
+    bool closed = reconnection_waits() && shutdown(abandoned, SHUT_WR) == 0 && recv(abandoned, response, 1, 0) == 0;
+
+    atomic_store(&stalled, false);
+    assert_true(closed);
+    /* A write may pass the reconnection, but the same round takes both, before any response. */
+    wr_reset(&w);
+    put_set(&w, 1, "/", "x");
+    put_bare(&w, 2, ZK_OP_CLOSE_SESSION);
+    send_all(fd, w.p, w.n);
+    receive_all(fd, &got);
+    r = rd_init(got.p, got.n);
+    expect_reply(&r, 1, ZK_OK);
+    expect_reply(&r, 2, ZK_OK);
+    close(fd);
+    close(abandoned);
     wr_done(&w);
     wr_done(&got);
 }
@@ -639,6 +707,7 @@ int main(void)
         cmocka_unit_test(test_byte_by_byte),
         cmocka_unit_test(test_half_closed),
         cmocka_unit_test(test_half_closed_with_a_session),
+        cmocka_unit_test(test_a_reconnection_that_was_closed_while_it_waited_leaves_the_session_alone),
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_words),
         cmocka_unit_test(test_second_server),

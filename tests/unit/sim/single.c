@@ -168,7 +168,7 @@ static void server_start(struct single *w)
 
     w->core = core_new(&cfg, w->tree, w->now_us / 1000, 1700000000000 + w->now_us / 1000);
     w->front = front_new(w->core, w->tree, &(struct front_config){ .role = CORE_STANDALONE, .tick_ms = cfg.tick_ms },
-                         &(struct front_io){ server_send, server_close, server_now, NULL, w, NULL });
+                         &(struct front_io){ server_send, server_close, server_now, NULL, w, NULL, NULL });
 }
 
 void single_restart(struct single *w)

@@ -211,7 +211,16 @@ static void test_slices(void **state)
         int rc;
         const char *out; /* or the beginning of the problem */
     } cases[] = {
-        { "\"addressType\":\"FQDN\",\"endpoints\":[{\"addresses\":[\"a.example\"]}]", RC_UNSUPPORTED, NULL },
+        { "\"addressType\":\"FQDN\",\"endpoints\":[{\"addresses\":[\"b.example.\",\"c.example\"]},{\"addresses\":[]},"
+          "{\"addresses\":[\"d.example\"],\"hostname\":\"a\"},{\"addresses\":[\"e.example\"],\"conditions\":{\"ready\":false}}]",
+          0,
+          "{\"addressType\":\"IPv4\",\"fqdns\":{\"a\":\"d.example\",\"b-example\":\"b.example\"},\"managedBy\":\"quoll-sync\",\"schema\":1}" },
+        { "\"addressType\":\"FQDN\",\"endpoints\":null", 0,
+          "{\"addressType\":\"IPv4\",\"managedBy\":\"quoll-sync\",\"schema\":1}" },
+        { "\"addressType\":\"FQDN\",\"endpoints\":[{\"addresses\":[\"\"]}]", RC_MALFORMED, "fqdns: an address is not" },
+        { "\"addressType\":\"FQDN\",\"endpoints\":[{\"addresses\":[\"a..b\"]}]", RC_MALFORMED,
+          "fqdns: an address is not a DNS name with labels of up to 63 characters: a..b" },
+        { "\"addressType\":\"FQDN\",\"endpoints\":[7]", RC_MALFORMED, "endpoints[0]: must be an object" },
         { "\"addressType\":\"IPv4\",\"ports\":null,\"endpoints\":null", 0,
           "{\"addressType\":\"IPv4\",\"managedBy\":\"quoll-sync\",\"schema\":1}" },
         { "\"addressType\":\"IPv4\",\"ports\":[{\"name\":\"\",\"port\":null}],\"endpoints\":[{\"addresses\":[\"10.0.0.1\",\"10.0.0.2\"]}]",

@@ -50,6 +50,18 @@ static void delete_web(enum kube_kind kind)
     rig_source->on_delete(rig_sync, kind, "shop", "web");
 }
 
+static void test_a_new_leader_says_until_when_it_catches_up(void **state)
+{
+    restart_with(all_except(KUBE_SERVICE));
+    rig_listed(~(1 << KUBE_SERVICE));
+    expect_no_deletion();
+    assert_true(registry_is_catching_up(buf_str(fake_zk_data(LEADER))));
+    rig_listed(1 << KUBE_SERVICE);
+    expect_deletion_of_web(KUBE_SERVICE);
+    assert_false(registry_is_catching_up(buf_str(fake_zk_data(LEADER))));
+    rig_end();
+}
+
 static void test_removals_wait_for_the_list_of_each_kind(void **state)
 {
     for (enum kube_kind kind = 0; kind <= KUBE_POD; kind++) {
@@ -466,6 +478,82 @@ static void test_an_oversized_service_keeps_its_znodes(void **state)
     rig_end();
 }
 
+/* The sync stores "web" with this metadata and exits. The next one cannot list "shop". */
+static void restart_without_access(const char *metadata, enum kube_listing listing)
+{
+    restart_with(0);
+    rig_run_unchanged();
+    upsert_patched(KUBE_SERVICE, "web", json_pack("{s:o}", "metadata", json_loads(metadata, 0, NULL)));
+    expect_no_deletion();
+    rig_stop();
+    rig_start((struct sync_options){ 0 }, "uid");
+    for (enum kube_kind kind = KUBE_SERVICE; kind <= KUBE_POD; kind++)
+        rig_source->on_listing(rig_sync, kind, "shop", listing);
+    rig_listed(ALL_KINDS);
+}
+
+static void test_a_service_in_deletion_is_removed_once_its_namespace_is_forbidden(void **state)
+{
+    for (enum kube_listing listing = KUBE_PENDING; listing < KUBE_FORBIDDEN; listing++) {
+        restart_without_access("{\"deletionTimestamp\":\"2026-01-01T00:00:00Z\"}", listing);
+        expect_no_deletion();
+        rig_source->on_listing(rig_sync, KUBE_SERVICE, "shop", KUBE_FORBIDDEN);
+        expect_deletion_of_web(KUBE_SERVICE);
+        assert_null(fake_zk_data(WEB));
+        rig_end();
+    }
+}
+
+static void test_a_forbidden_namespace_keeps_services_that_only_resemble_deleted_ones(void **state)
+{
+    static const char *const cases[] = {
+        "{\"deletionTimestamp\":null,\"finalizers\":[\"a\"]}",
+        "{\"labels\":{\"quoll.dev/deleting\":\"true\"}}",
+        "{\"labels\":{\"a\":\"\\\"quoll.dev/deleting\\\":\\\"true\"}}",
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        restart_without_access(cases[i], KUBE_FORBIDDEN);
+        expect_no_deletion();
+        rig_end();
+    }
+}
+
+static void test_a_new_leader_without_access_removes_only_what_it_saw_deleted(void **state)
+{
+    enum { DELETED, NOT_DELETED, CREATED_AGAIN, STORED_AGAIN, REPORTED_AGAIN, CASES };
+
+    for (int c = 0; c < CASES; c++) {
+        restart_with(0);
+        fake_zk_plant(LEADER "/other-0000000000", OPEN_ACL, true);
+        rig_run_unchanged();
+        if (c == REPORTED_AGAIN)
+            upsert_patched(KUBE_SERVICE, "web",
+                           json_pack("{s:{s:s}}", "metadata", "deletionTimestamp", "2026-01-01T00:00:00Z"));
+        else if (c != NOT_DELETED)
+            delete_web(KUBE_SERVICE);
+        if (c == CREATED_AGAIN)
+            rig_deliver(SERVICES, "web");
+        if (c == STORED_AGAIN || c == REPORTED_AGAIN)
+            fake_zk_put(WEB, "{\"managedBy\":\"quoll-sync\",\"schema\":1}");
+        rig_run();
+        if (c == REPORTED_AGAIN) /* at a 403, by a source that has missed the successor */
+            delete_web(KUBE_SERVICE);
+        rig_source->on_forget(rig_sync, KUBE_SERVICE, "shop");
+        rig_source->on_delete(rig_sync, KUBE_SERVICE, "shop", "web2");
+        if (c == NOT_DELETED || c == CREATED_AGAIN)
+            delete_web(KUBE_SERVICE);
+        fake_zk_remove(LEADER "/other-0000000000");
+        expect_no_deletion();
+        rig_source->on_listing(rig_sync, KUBE_SERVICE, "shop", KUBE_FORBIDDEN);
+        if (c == DELETED)
+            expect_deletion_of_web(KUBE_SERVICE);
+        else
+            expect_no_deletion();
+        rig_end();
+    }
+}
+
 static void test_an_invalid_annotation_is_not_replaced_by_its_default(void **state)
 {
     static const char *const keys[] = { "quoll.dev/address", "quoll.dev/port" };
@@ -554,6 +642,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_removals_wait_for_the_list_of_each_kind),
+        cmocka_unit_test(test_a_new_leader_says_until_when_it_catches_up),
         cmocka_unit_test(test_removals_wait_for_a_gap_in_each_kind),
         cmocka_unit_test(test_removals_wait_for_the_list_of_their_namespace),
         cmocka_unit_test(test_an_unconfirmed_object_is_not_deleted),
@@ -575,6 +664,9 @@ int main(void)
         cmocka_unit_test(test_a_clone_with_its_own_uid_is_another_cluster),
         cmocka_unit_test(test_a_shared_mapping_keeps_the_application_of_an_unlisted_service),
         cmocka_unit_test(test_an_oversized_service_keeps_its_znodes),
+        cmocka_unit_test(test_a_service_in_deletion_is_removed_once_its_namespace_is_forbidden),
+        cmocka_unit_test(test_a_forbidden_namespace_keeps_services_that_only_resemble_deleted_ones),
+        cmocka_unit_test(test_a_new_leader_without_access_removes_only_what_it_saw_deleted),
         cmocka_unit_test(test_an_invalid_annotation_is_not_replaced_by_its_default),
         cmocka_unit_test(test_node_port_instances_wait_for_the_nodes),
         cmocka_unit_test(test_host_ports_remain_until_the_pods_of_their_namespace_are_listed),

@@ -231,13 +231,12 @@ static void test_asked_for(void **state)
     assert_string_equal(got, "1: relative key 'port' needs --root");
 }
 
-static bool runs_slowly(void)
+static clock_t given_cpu_time; /* 0: the real one */
+
+/* Replaces the C library's function. The kernel's limit would count the real time. */
+int setrlimit(__rlimit_resource_t resource, const struct rlimit *limit)
 {
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-    return true;
-#else
-    return getenv("MESON_EXE_WRAPPER") != NULL;
-#endif
+    return given_cpu_time && resource == RLIMIT_CPU ? 0 : prlimit(0, resource, limit, NULL);
 }
 
 static void test_69_bounds(void **state)
@@ -263,9 +262,10 @@ static void test_69_bounds(void **state)
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         print_message("%s\n", cases[i][0]);
+        /* On a slow machine, the time limit would come before a limit on size. */
+        given_cpu_time = strstr(cases[i][1], "time limit") ? 0 : 1;
         assert_int_equal(render(&w->data, cases[i][0], got, sizeof(got)), TEMPLATE_FAILED);
-        if (runs_slowly() && strstr(got, "time limit exceeded"))
-            continue; /* under an emulator or a sanitizer, the time limit can come before the limit on size */
+        given_cpu_time = 0;
         assert_string_equal(got, cases[i][1]);
     }
     char deep[400] = "{{ ";
@@ -320,8 +320,6 @@ static void test_no_process(void **state)
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
 }
-
-static clock_t given_cpu_time; /* 0: the real one */
 
 /* Replaces the C library's function. */
 clock_t clock(void)

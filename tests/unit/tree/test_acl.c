@@ -66,9 +66,9 @@ static void test_auth_packets(void **state)
         print_message("case: %s %s\n", cases[i].scheme ? cases[i].scheme : "null",
                       cases[i].data ? cases[i].data : "null");
         for (int twice = 0; twice < 2; twice++) {
-            assert_int_equal(
-                auth_packet_apply(&ids, jstr_of(cases[i].scheme), bytes(cases[i].data), cases[i].super_digest),
-                cases[i].err);
+            assert_int_equal(auth_packet_apply(&ids, jstr_of(cases[i].scheme), bytes(cases[i].data),
+                                               &(struct auth_options){ .super_digest = cases[i].super_digest }),
+                             cases[i].err);
             assert_int_equal(ids->n, cases[i].n);
             assert_int_equal(ids->super, cases[i].super);
         }
@@ -85,11 +85,55 @@ static void test_auth_packets(void **state)
     memset(name, 'n', sizeof(name));
     for (; err == ZK_OK && added < 100; added++) {
         (void)snprintf(text, sizeof(text), "%.*s:%d", (int)sizeof(name), name, added);
-        err = auth_packet_apply(&ids, jstr_of("digest"), bytes(text), NULL);
+        err = auth_packet_apply(&ids, jstr_of("digest"), bytes(text), &(struct auth_options){ 0 });
     }
     assert_int_equal(err, ZK_AUTHFAILED);
     assert_in_range(added, 30, 33);
     auth_ids_unref(ids);
+}
+
+static void test_options_select_the_schemes(void **state)
+{
+    static const struct {
+        struct auth_options options;
+        const char *scheme, *data;
+        int32_t err;
+    } cases[] = {
+        { { .no_digest = true }, "digest", "bob:secret", ZK_AUTHFAILED },
+        { { .no_digest = true, .super_digest = "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=" },
+          "digest",
+          "super:admin",
+          ZK_AUTHFAILED },
+        { { .ensemble_names = "shop" }, "ensemble", "shop", ZK_AUTHFAILED },
+        { { .ensemble = true }, "ensemble", "any", ZK_OK },
+        { { .ensemble = true, .ensemble_names = "shop, mail" }, "ensemble", "mail", ZK_OK },
+        { { .ensemble = true, .ensemble_names = "shop, mail" }, "ensemble", NULL, ZK_OK },
+        { { .ensemble = true, .ensemble_names = "shop, mail" }, "ensemble", "sho", ZK_BADARGUMENTS },
+        { { .ensemble = true, .ensemble_names = "shop, mail" }, "ensemble", "shops", ZK_BADARGUMENTS },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct auth_ids *ids = auth_ids_new("10.0.0.1");
+
+        print_message("case: %zu\n", i);
+        assert_int_equal(auth_packet_apply(&ids, jstr_of(cases[i].scheme), bytes(cases[i].data), &cases[i].options),
+                         cases[i].err);
+        assert_int_equal(ids->n, 1);
+        auth_ids_unref(ids);
+    }
+}
+
+static void test_only_the_hashes_of_java_exist(void **state)
+{
+    static const char *const good[] = { "SHA1",     "SHA-1",    "sha",         "SHA-224",     "SHA-256",
+                                        "sha-384",  "SHA-512",  "SHA-512/224", "SHA-512/256", "SHA3-224",
+                                        "SHA3-256", "SHA3-384", "SHA3-512",    "MD5" };
+    static const char *const bad[] = { "NULL", "", "SHAKE128", "SHA-255", "SHA3" };
+
+    for (size_t i = 0; i < ARRAY_LEN(good); i++)
+        assert_true(digest_algorithm_exists(good[i]));
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++)
+        assert_false(digest_algorithm_exists(bad[i]));
 }
 
 static void test_allows(void **state)
@@ -474,6 +518,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_digest),
         cmocka_unit_test(test_auth_packets),
+        cmocka_unit_test(test_options_select_the_schemes),
+        cmocka_unit_test(test_only_the_hashes_of_java_exist),
         cmocka_unit_test(test_allows),
         cmocka_unit_test(test_fixup_entries),
         cmocka_unit_test(test_fixup_lists),

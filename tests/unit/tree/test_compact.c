@@ -156,10 +156,20 @@ static void twin_list_ephemerals(struct twin *w)
     tree_each_ephemeral(w->tree, 1 + pick(w, SESSIONS), see_path, &w->seen);
 }
 
+static void twin_walk_marked(struct twin *w)
+{
+    size_t mark = pick(w, SESSIONS);
+    const struct znode *n = tree_next_marked(w->tree, mark, 1 + (int64_t)mark, pick(w, 8) == 0);
+
+    if (n)
+        see_path(&w->seen, n);
+}
+
 static void twin_step(struct twin *w)
 {
     static void (*const steps[])(struct twin *) = {
-        twin_write, twin_write, twin_write, twin_walk, twin_walk_exactly, twin_view, twin_reap, twin_list_ephemerals,
+        twin_write, twin_write, twin_write,           twin_walk,        twin_walk_exactly,
+        twin_view,  twin_reap,  twin_list_ephemerals, twin_walk_marked,
     };
 
     wr_reset(&w->seen);

@@ -335,7 +335,7 @@ static void test_many(void **state)
     assert_int_equal(s.total, WATCHERS * PATHS / 2);
     assert_int_equal(s.all, WATCHERS * PATHS);
     size_t pairs = 0;
-    for (struct watch_cursor cursor = { 0 }; watch_scan(wt, &cursor, count_pair, &pairs);)
+    for (struct watch_cursor cursor = { 0 }; watch_scan(&wt, 1, &cursor, count_pair, &pairs);)
         ;
     assert_int_equal(pairs, WATCHERS * PATHS / 2);
     for (int i = 0; i < WATCHERS; i += 2)

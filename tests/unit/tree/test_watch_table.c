@@ -76,7 +76,7 @@ static void model_write(struct watch_model *m, int path)
 static void model_scan(struct watch_model *m)
 {
     for (int i = 0; i < 20; i++) {
-        if (watch_scan(m->table, &m->cursor, on_scan, m))
+        if (watch_scan(&m->table, 1, &m->cursor, on_scan, m))
             continue;
         m->cursor = (struct watch_cursor){ 0 };
         for (struct registration *r = m->list.items; r < m->list.items + m->list.len; r++) {
@@ -216,7 +216,7 @@ static void test_retired_watches_are_silent_and_go_in_slices(void **state)
 
     assert_int_equal(util_create(tree, 1, "/00000", "", 0), ZK_OK);
     assert_string_equal(wr_cstr(&m->told), "1");
-    while (watch_scan(table, &m->cursor, on_scan_expect, stays))
+    while (watch_scan(&table, 1, &m->cursor, on_scan_expect, stays))
         continue;
 
     uint32_t before = leaves->entry_count;

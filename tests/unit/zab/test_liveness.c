@@ -242,7 +242,7 @@ static void a_leader_that_nobody_can_replace_keeps_its_role_and_its_clients(void
     pause_for(w, 2, 8000);
     run(w, 7999);
     assert_true(liveness_is_alone(leader));
-    assert_false(liveness_endangers(leader, 1000));
+    assert_false(liveness_is_isolated(leader));
     run(w, 1000);
     assert_false(liveness_is_alone(leader));
     assert_nobody_left(w);
@@ -300,7 +300,7 @@ static void a_leader_steps_down_when_its_quorum_cannot_return(void **state)
     }
 }
 
-static void an_isolated_leader_and_its_learners_let_clients_go_after_two_thirds_of_their_timeout(void **state)
+static void an_isolated_leader_and_its_learners_know_it_until_a_follower_returns(void **state)
 {
     struct world *w = world_new(0);
 
@@ -308,18 +308,15 @@ static void an_isolated_leader_and_its_learners_let_clients_go_after_two_thirds_
     cut_off(w, 2, true);
     cut_off(w, 3, true);
     run(w, 4000 - 2 * BEAT_MS);
-    assert_false(liveness_endangers(w->members[LEADER].l, 6000));
-    assert_false(liveness_endangers(w->members[OBSERVER].l, 6000));
     w->members[3].disconnected = true;
     run(w, 4 * BEAT_MS);
-    assert_true(liveness_endangers(w->members[LEADER].l, 6000));
-    assert_true(liveness_endangers(w->members[OBSERVER].l, 6000));
-    assert_false(liveness_endangers(w->members[LEADER].l, 7000));
+    assert_true(liveness_is_isolated(w->members[LEADER].l));
+    assert_true(liveness_is_isolated(w->members[OBSERVER].l));
     cut_off(w, 2, false);
     block_port(w, PORT_ELECTION, OBSERVER, 3); /* so it is not told that the isolation is over */
     run(w, TIMEOUT_MS + 2 * BEAT_MS);
-    assert_false(liveness_endangers(w->members[LEADER].l, 6000));
-    assert_false(liveness_endangers(w->members[OBSERVER].l, 6000));
+    assert_false(liveness_is_isolated(w->members[LEADER].l));
+    assert_false(liveness_is_isolated(w->members[OBSERVER].l));
     world_free(w);
 }
 
@@ -828,7 +825,7 @@ int main(void)
         cmocka_unit_test(a_leader_that_nobody_can_replace_keeps_its_role_and_its_clients),
         cmocka_unit_test(a_pause_of_all_followers_ends_no_role),
         cmocka_unit_test(a_leader_steps_down_when_its_quorum_cannot_return),
-        cmocka_unit_test(an_isolated_leader_and_its_learners_let_clients_go_after_two_thirds_of_their_timeout),
+        cmocka_unit_test(an_isolated_leader_and_its_learners_know_it_until_a_follower_returns),
         cmocka_unit_test(a_break_in_all_links_ends_no_role_if_the_leader_returns_last),
         cmocka_unit_test(a_break_in_all_links_ends_no_role_in_any_order_of_their_return),
         cmocka_unit_test(a_delayed_report_of_isolation_ends_no_role),

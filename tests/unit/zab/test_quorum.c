@@ -511,6 +511,46 @@ static void test_shared(void **state)
     assert_false(quorum_version_newer(0x100000009, 0x100000009));
 }
 
+#define AT(n, host, port, role) "server." n "=" host ":1" port ":" port ":" role ";3\n"
+#define VOTER(n, host, port)    AT(n, host, port, "participant")
+#define LOCAL                   VOTER("1", "localhost", "1") VOTER("2", "127.0.0.1", "2")
+#define NAMED                   VOTER("1", "a", "1") VOTER("2", "b", "2")
+#define AGREED                  "version=100000001"
+
+static void test_a_change_may_add_a_wildcard_only_on_one_host(void **state)
+{
+    static const struct {
+        const char *from, *next;
+        int64_t unreachable; /* -1: nobody */
+    } cases[] = {
+        { LOCAL, LOCAL VOTER("3", "0.0.0.0", "3"), -1 },
+        { LOCAL, LOCAL VOTER("3", "[::]", "3"), -1 },
+        { LOCAL VOTER("3", "0.0.0.0", "3"), LOCAL VOTER("3", "0.0.0.0", "3") VOTER("4", "0.0.0.0", "4"), -1 },
+        { LOCAL, LOCAL VOTER("3", "0.0.0.0", "2"), 3 },
+        { LOCAL AGREED, LOCAL VOTER("3", "c", "3"), 2 },
+        { LOCAL VOTER("3", "0.0.0.0", "3") AGREED, VOTER("3", "0.0.0.0", "3") VOTER("4", "d", "4"), 3 },
+        { NAMED, NAMED VOTER("3", "0.0.0.0", "3"), 3 },
+        { NAMED AGREED, NAMED VOTER("3", "127.0.0.1", "3"), 3 },
+        { NAMED AGREED, VOTER("1", "0.0.0.0", "1") VOTER("2", "0.0.0.0", "2"), 1 },
+        { NAMED AGREED, LOCAL, -1 },
+        /* one server's own file, and a list that Apache ZooKeeper has agreed on */
+        { NAMED VOTER("3", "0.0.0.0", "3"), NAMED VOTER("3", "0.0.0.0", "3") VOTER("4", "d", "4"), 3 },
+        { NAMED AT("3", "0.0.0.0", "3", "observer") AGREED,
+          NAMED AT("3", "0.0.0.0", "3", "observer") VOTER("4", "d", "4"), -1 },
+        { NAMED AT("3", "0.0.0.0", "3", "observer") AGREED, NAMED VOTER("3", "0.0.0.0", "3"), 3 },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct quorum_config *from = parse(cases[i].from, &plain), *next = parse(cases[i].next, &plain);
+        const struct quorum_member *m = quorum_change_unreachable(from, next);
+
+        print_message("case: %zu\n", i);
+        assert_int_equal(m ? m->sid : -1, cases[i].unreachable);
+        quorum_config_unref(from);
+        quorum_config_unref(next);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -525,6 +565,7 @@ int main(void)
         cmocka_unit_test(test_joint),
         cmocka_unit_test(test_change),
         cmocka_unit_test(test_shared),
+        cmocka_unit_test(test_a_change_may_add_a_wildcard_only_on_one_host),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -225,7 +225,7 @@ static int64_t tick_of_stepping_down(enum remaining remaining)
 
 static void test_a_follower_that_never_finishes_its_sync_counts_only_for_a_while(void **state)
 {
-    assert_int_equal(tick_of_stepping_down(STALLED_SYNC), INIT_LIMIT + SYNC_LIMIT + 1);
+    assert_int_equal(tick_of_stepping_down(STALLED_SYNC), INIT_LIMIT);
 }
 
 static void test_only_a_voter_counts_toward_the_leaders_quorum(void **state)

@@ -138,6 +138,7 @@ export interface BusyClient extends Load {
   server: number | null;
   path: string | null;
   subtree: boolean;
+  memory: { total: number; responses: number; requests: number; watches: number } | null;
 }
 
 export interface Top extends Survey {

@@ -25,6 +25,8 @@ bool addr_eq(const struct sockaddr_storage *a, const struct sockaddr_storage *b)
 bool addr_is_any6(const struct sockaddr *sa);
 /* Where the machine has no IPv6, any address of IPv6 becomes IPv4's. */
 void addr_settle_any(struct sockaddr_storage *sa, socklen_t *len);
+/* The address that Java binds for sa. Any address of either family means both, or only IPv4 with ipv4_only. */
+void addr_settle_like_java(struct sockaddr_storage *sa, bool ipv4_only);
 /* A non-blocking socket to be bound to sa (settled) and listened on, of SOCK_STREAM or SOCK_DGRAM;
  * -1 with errno. */
 int addr_socket(struct sockaddr_storage *sa, socklen_t *len, int type);

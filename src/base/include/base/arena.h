@@ -19,7 +19,7 @@ void *arena_calloc(struct arena *a, size_t count, size_t size);
 void *arena_memdup(struct arena *a, const void *p, size_t n);
 char *arena_strdup(struct arena *a, struct buf b); /* NUL-terminated */
 char *arena_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
-void arena_reset(struct arena *a); /* keeps one chunk for reuse */
+void arena_reset(struct arena *a); /* keeps up to 1 MiB for reuse */
 void arena_done(struct arena *a);
 
 /* An allocator with a limit, for a library that decodes outside bytes. */

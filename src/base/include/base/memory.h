@@ -6,8 +6,8 @@
 
 /* Bytes: the least of the machine's memory and what control groups grant. */
 int64_t memory_usable(void);
-/* What the control groups of a process grant, by files below `root` ("" for the real ones); 0: no
- * limit. */
+/* Bytes: the least of MemTotal and what the control groups of a process grant, by files below `root` ("" for the
+ * real ones); 0: no limit. */
 int64_t memory_granted(const char *root);
 
 #endif

@@ -20,6 +20,8 @@
  * no such name, or it has no address. */
 typedef int (*qnet_resolve_fn)(void *data, const char *host, struct sockaddr_storage *ret, size_t cap);
 
+int system_resolve(void *data, const char *host, struct sockaddr_storage *ret, size_t cap); /* by getaddrinfo */
+
 #define RESOLVER_THREADS   8
 #define RESOLVER_ADDRS_MAX 64 /* in one answer */
 
@@ -67,5 +69,6 @@ bool resolver_is_withdrawn(struct resolver *r, const char *host);
 /* When all names are literals: fills *ret as an answer (job 0) and returns true, at once. */
 bool resolve_literals(const struct net_name *names, size_t n, struct resolver_answer *ret);
 socklen_t net_addr_len(const struct sockaddr_storage *sa);
+void net_addr_set_port(struct sockaddr_storage *sa, uint16_t port);
 
 #endif

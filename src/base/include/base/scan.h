@@ -1,12 +1,14 @@
 /* scan.h - walks a hash table in short steps, between which the table may change.
  *
  * An entry that is there during the whole scan is visited exactly once. One that comes or goes meanwhile
- * may be missed. The table must use linear probing without tombstones, have a power of two as its capacity,
- * and shrink only when it is empty. */
+ * may be missed. The table must use linear probing without tombstones, and have a power of two as its capacity.
+ * It may grow and shrink. */
 #ifndef BASE_SCAN_H
 #define BASE_SCAN_H
 
 #include "base/map.h"
+
+enum { SCAN_STEP_SLOTS = 32 };
 
 /* Zeroed to begin. It holds no pointer, and may be abandoned. */
 struct scan {

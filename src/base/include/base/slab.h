@@ -63,7 +63,8 @@ void *slabs_get(struct slabs *s, size_t n);
 /* class: of its size. */
 void slabs_put(struct slabs *s, void *p, uint8_t class);
 uint8_t slabs_class(const struct slabs *s, size_t n);
-size_t slab_class_size(uint8_t class); /* not of SLAB_LARGE */
+size_t slabs_cost(const struct slabs *s, size_t n); /* what such an object adds to `bytes` */
+size_t slab_class_size(uint8_t class);              /* not of SLAB_LARGE */
 
 /* Returns an object of the slab that is being emptied, and chooses that slab first if there is none. The caller moves the
  * object with slabs_get and slabs_put, or calls slabs_cannot_move. Other objects may come and go between two calls.
@@ -71,6 +72,10 @@ size_t slab_class_size(uint8_t class); /* not of SLAB_LARGE */
 void *slabs_next_to_move(struct slabs *s, bool eager, uint8_t *ret_class);
 /* Gives up on that slab. It is filled first from now on, and chosen last. */
 void slabs_cannot_move(struct slabs *s);
+/* Chooses the slab to empty, even if it is not spare. The class must have a slab with room, and none may be chosen yet. */
+void slabs_choose_source(struct slabs *s, uint8_t class);
+/* A few slabs without objects keep their memory for reuse. This returns it to the system. */
+void slabs_release_unused(struct slabs *s);
 
 /* Between slabs_fill(true) and (false) very many objects will come: the kernel is asked for huge
  * pages, which are filled and found faster, and a thread gets some of them ahead. Later they could

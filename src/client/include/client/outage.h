@@ -8,9 +8,9 @@
 #include "quoll/quoll.h"
 
 struct outage {
-    uv_timer_t timer; /* runs while there is no connection */
-    char *servers;    /* the connect string; owned */
-    char reason[256]; /* the client's last line about it */
+    uv_timer_t *timer; /* runs while there is no connection. Separate, because it outlives outage_done */
+    char *servers;     /* the connect string; owned */
+    char reason[256];  /* the client's last line about it */
 };
 
 /* For a client that was just opened, on this loop. */

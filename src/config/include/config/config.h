@@ -19,6 +19,7 @@ struct server_config {
     char *data_dir, *log_dir; /* log_dir NULL: data_dir */
     char **listen;            /* "ADDR:PORT"; from clientPort/clientPortAddress or flags */
     size_t listen_count;
+    bool listen_by_flag;
     char *client_addr;             /* clientPortAddress; NULL: any. Setting it or client_port replaces `listen` */
     int32_t client_port;           /* clientPort; -1: none */
     char *secure_addr;             /* secureClientPortAddress; NULL: any */
@@ -41,6 +42,10 @@ struct server_config {
     bool four_letter_loopback;   /* cons and dump are answered on loopback too. Setting the whitelist ends that */
     uint16_t keeper_disabled;    /* ClickHouse Keeper's flags that are not offered: see keeper_flags_parse */
     char *super_digest;
+    char *digest_algorithm;            /* of passwords; NULL: SHA1 */
+    bool digest_auth, digest_provider; /* either enables the scheme: its own key, or authProvider.N */
+    bool ensemble_provider;            /* authProvider.N names EnsembleAuthenticationProvider */
+    char *ensemble_names;
     char *super_name;                    /* in the super user's certificate, "CN=admin,O=Shop" */
     char *jaas_file;                     /* java.security.auth.login.config: accounts for clients and servers */
     struct config_lines java_properties; /* for JAAS and Kerberos: see secure/java_property.h */
@@ -134,6 +139,7 @@ void server_config_without_file(struct server_config *cfg);
 /* Defaults for a member that needs no zoo.cfg: the times of Apache's zoo_sample.cfg, and old files are
  * purged. Before any key is set. */
 void server_config_for_ensemble(struct server_config *cfg);
+struct auth_options server_config_auth(const struct server_config *cfg); /* borrows from cfg */
 void server_config_copy(struct server_config *to,
                         const struct server_config *from); /* to is overwritten, and owns what it holds */
 void server_config_done(struct server_config *cfg);        /* wipes it: there are passwords */

@@ -53,7 +53,7 @@ struct client_load {
     size_t outstanding_bytes;
     size_t unsent;                      /* bytes of output that the client has not taken */
     int64_t all_outstanding, all_limit; /* over all connections; globalOutstandingLimit */
-    bool short_of_memory;               /* all clients together make the server hold much */
+    size_t read_max;                    /* the most that one more queued read may reserve; 0: any */
 };
 /* May the request go on now? If not, it and all behind it wait for replies to go out. The reference
  * stops reading a socket whose connection has requests under way while the server as a whole has
@@ -83,7 +83,7 @@ int32_t client_sasl_answer(struct wr *w, const struct client_request *q, const s
 /* Answers an auth packet into w, or a sasl packet where nobody can log in by SASL; *ids grows.
  * Returns the error: not ZK_OK means to close once it is sent. */
 int32_t client_auth_answer(struct wr *w, const struct client_request *q, struct arena *a, struct auth_ids **ids,
-                           const char *super_digest);
+                           const struct auth_options *options);
 /* Executes a CLIENT_READ, ping included, and appends its reply to w. As read_execute: > 0 means to
  * close once it is sent. */
 int32_t client_read_answer(struct wr *w, const struct client_request *q, const struct read_context *ctx,

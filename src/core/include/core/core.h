@@ -64,6 +64,7 @@ struct core_config {
     bool skip_acl, enforce_quota, extended_types, no_digest;
     bool sasl_acls;                      /* ACLs may name who logged in by SASL */
     bool x509_acls;                      /* ACLs may name the subject of a certificate */
+    bool no_digest_acls;                 /* ACLs may not name a digest identity */
     bool local_sessions;                 /* localSessionsEnabled; without effect when STANDALONE */
     bool local_upgrade;                  /* localSessionsUpgradingEnabled */
     bool refuse_leading;                 /* leaderServes=no: LEADER has no clients of its own */
@@ -76,7 +77,7 @@ struct core_config {
     int64_t container_max_never_used_ms; /* 0 off */
     uint32_t max_txn; /* a write whose transaction would be larger is refused, so that the log stays readable */
     /* LEADER, STANDALONE: bytes that the tree may take (tree_memory) with what is under way. A write
-     * that makes it grow beyond is refused with SYSTEMERROR (-1). 0: no limit */
+     * that makes it grow beyond is refused with SYSTEMERROR (-1), except as in core/reserve.h. 0: no limit */
     uint64_t memory_max;
     uint64_t seed;        /* of the randomness used for snapshot spacing and for the first session's id */
     uint32_t counter_max; /* LEADER: the last counter of an epoch; 0: 0xFFFFFFFE (tests) */
@@ -322,6 +323,7 @@ uint64_t core_outstanding(
         *c); /* proposed (LEARNER: received), not applied; and own clients' requests that wait for the leader */
 size_t core_live_sessions(const struct core *c); /* global ones */
 size_t core_local_sessions(const struct core *c);
+uint64_t core_closed_connections(const struct core *c); /* counts the effects CORE_CLOSE_CONN */
 bool core_has_clients(const struct core *c); /* is a session connected to this server? It may look at all sessions */
 /* How often the tree's digest after an apply was not the one written into the transaction. Not 0: a
  * bug of ours. */

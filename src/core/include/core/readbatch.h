@@ -34,6 +34,8 @@ struct read_batch;
 struct read_batch *read_batch_new(const struct read_batch_request *req);
 void read_batch_free(struct read_batch *b); /* NULL is fine */
 size_t read_batch_memory(const struct read_batch *b);
+size_t read_batch_copies(const struct read_batch *b);            /* tree_view_copies; needs the tree's lock */
+void read_batch_set_slice(struct read_batch *b, uint32_t bytes); /* as slice_bytes, from now on */
 
 /* Takes the complete steps at the start of the input, and returns their length. Offer the rest again with more. */
 size_t read_batch_take(struct read_batch *b, struct buf input);

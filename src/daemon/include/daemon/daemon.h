@@ -39,7 +39,7 @@ struct daemon_options {
     bool kubernetes;
     bool check; /* validate the server's configuration, and start nothing */
     /* sync */
-    char *manifests, *sync_from, *kubeconfig, *context;
+    char *manifests, *sync_from, *registrations, *registrations_namespace, *kubeconfig, *context;
     struct strs formats;
     struct strs sync_namespaces; /* --namespace of quoll sync */
     char *selector, *node_address;
@@ -48,7 +48,7 @@ struct daemon_options {
     char *root, *cluster;
     bool outside;
     /* dns */
-    struct strs dns_listen, zones, namespaces, forward, name_servers;
+    struct strs dns_listen, zones, namespaces, forward, forward_targets, name_servers;
     int64_t ttl_s;
     bool ignore_empty;
     /* sync and dns */

@@ -21,6 +21,9 @@ struct dynconf_known {
         int64_t sid, zxid;
     } reached[256];
     size_t reached_len;
+    /* This server's own: the file comes from 0.5.0 or earlier, which chose other addresses of a host name than Java.
+     * Members and clients may depend on those. */
+    bool old_addresses;
 };
 /* A committed zxid that this server had on its disk; 0: unknown. */
 int64_t dynconf_reached(const struct dynconf_known *known, int64_t sid);

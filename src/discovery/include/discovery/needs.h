@@ -33,6 +33,7 @@ enum { RESOLVE_NEEDS_MAX = 18 }; /* two meanings of a name, and eight ExternalNa
 /* Fills the empty `paths` with the Services that the query needs: those of resolve_paths, then the targets of the
  * ExternalNames that the table shows so far. t may be NULL. A query without a name needs all. */
 void resolve_needs(const struct svc_table *t, const struct resolve_query *q, struct strs *paths);
-bool table_can_resolve(const struct svc_table *t, const struct resolve_query *q); /* it has read all of those */
+/* Whether the table has read enough of those to give the result that it would give with all. */
+bool table_can_resolve(const struct svc_table *t, const struct resolve_query *q);
 
 #endif

@@ -2,9 +2,12 @@
  *
  * Purpose    Policies, affinity of clients, ejection of endpoints that cannot be reached, slow
  *            start. Pure: time comes in, randomness from the seed.
- * Clusters   A farther cluster gets connections only while no endpoint of a nearer one takes any,
- *            and a connection for which two endpoints were tried in vain. Endpoints that hints
- *            give to another zone or node count as a cluster that follows their own.
+ * Tiers      Endpoints of the same distance are a tier: a cluster, or the part of it that hints prefer.
+ *            Connections go to the nearest tier that is not ejected as a whole, and to the next
+ *            one after two failed attempts.
+ * Overload   Ejections never give an endpoint more than twice its share of its tier's first attempts.
+ *            If more than half of the tier is ejected, the excess goes to the next tier of which
+ *            at most half is; without one, see pool_panics. A retry always avoids ejected endpoints.
  * Life       An endpoint that leaves the set stays in memory until its last connection is given
  *            back, with gone_ms set, so that its holder can end it.
  * Threading  None; whoever owns the pool has a lock around it. Threads may read the clock before
@@ -27,7 +30,6 @@ struct pool_options {
     enum pool_policy policy;
     int64_t affinity_ms;   /* how long a client stays with its endpoint after its last connection; 0: no affinity */
     int64_t slow_start_ms; /* a new endpoint's share grows from a tenth to the whole in this time; 0: at once */
-    bool never_panics;     /* ejected endpoints are avoided while any other is left: see pool_panics */
 };
 
 /* An endpoint. Readers may look at all fields, while they hold the pool's lock. */
@@ -91,8 +93,9 @@ const struct backend *pool_eject(struct pool *p, const struct ip *ip, uint16_t p
 void pool_give_back(struct pool *p, struct backend *b);
 
 uint64_t pool_ejections(const struct pool *p); /* since the start */
-/* Is more than half of the set ejected? Then all get connections as if none were: it may be this
- * machine that cannot reach them. Of several clusters one may be away, so there all of them must be. */
+/* Is more than half of every tier ejected? Then first attempts ignore the ejections: it may be this
+ * machine that cannot reach them, and the rest could not take the load. Retries then also avoid
+ * endpoints whose ejection has just ended. */
 bool pool_panics(const struct pool *p);
 
 #endif

@@ -9,6 +9,7 @@
  * Names      "my-service.default", "my-service" (in query.ns), "db-0.db.shop" (one endpoint),
  *            "db-0.east.db.shop" (the same where the table has several clusters).
  *            "_port._proto." may stand in front, and ".svc" or ".svc.<zone>" behind the namespace.
+ *            Instead of that prefix, ":PORT" at the end selects a port of the Service by name or number.
  *            Any case; a trailing dot is allowed. Two labels are read as service.namespace. If
  *            there is no such service, they are read as endpoint.service in query.ns. */
 #ifndef DISCOVERY_RESOLVE_H
@@ -23,7 +24,7 @@
 struct resolve_query {
     const char *name;
     const char *ns;           /* for names without one; NULL: "default" */
-    const char *const *zones; /* what may stand behind ".svc."; count 0: "cluster.local", "clusterset.local" */
+    const char *const *zones; /* after ".svc."; count 0: cluster.local, clusterset.local, quoll.internal */
     size_t zone_count;
     bool endpoints; /* the endpoints and their ports also of a service that has a cluster IP */
     bool all;       /* endpoints that are not ready too */

@@ -1,6 +1,6 @@
 /* select.h - which endpoints a connection to a Service may reach.
  *
- * Purpose    The one place with these rules: port maps, the kernel's rules and `quoll resolve` all
+ * Purpose    The one place with these rules: port maps, the kernel's rules, xDS and pickers all
  *            ask here. Pure: the same table and place give the same answer.
  * Rules      Ready endpoints serve. Those that end but still serve are used only when nothing is
  *            ready. Hints for nodes and zones count only if every ready endpoint has one and one of
@@ -43,6 +43,7 @@ struct selected {
     uint16_t port; /* the endpoint's own, found by the Service port's name and protocol; 0: SELECT_NO_PORT */
     enum select_why why;
     bool fallback; /* ready, and left out only by a hint: better than none when the preferred ones cannot be reached */
+    bool is_twin;  /* see select_mark_twins */
 };
 
 /* A load balancer sends new work to the eligible endpoints of the lowest tier that it can reach: those that hints
@@ -76,6 +77,8 @@ void selection_done(struct selection *s);
  * Service's first. 0: both, since the Service has only one, or is headless and does not say, or only the second family
  * has endpoints. */
 uint8_t select_family(const struct svc_entry *e);
+/* Sets is_twin for each item whose Pod is also listed in its first family. label: as in svc_target. */
+void select_mark_twins(const struct svc_entry *e, const char *label, struct selection *s);
 /* Does the endpoint answer those who speak with it already? Also if it ends, and gets nobody new. */
 bool select_answers(const struct svc_endpoint *ep);
 

@@ -50,6 +50,9 @@ const struct svc_entry *table_service(const struct svc_table *t, struct buf ns, 
 /* All endpoints of e with that label: returns the first and their count, or NULL. */
 const struct svc_endpoint *table_endpoints_by_label(const struct svc_table *t, const struct svc_entry *e,
                                                     struct buf label, size_t *ret_count);
+/* The address of a ready endpoint in the FQDN slices of e, an entry of table_service, or NULL. label.p NULL: any
+ * endpoint of the nearest cluster that has one; equal seeds choose the same. */
+const char *table_fqdn(const struct svc_entry *e, struct buf label, uint64_t seed);
 /* Who has this address: cluster IPs first (endpoint NULL), then ready endpoints of headless
  * services, each label once. */
 struct table_owner {

@@ -40,6 +40,7 @@ struct dns_config {
      * again when it changes; count 0: REFUSED */
     const char *const *forward;
     size_t forward_count;
+    bool targets_only;   /* they resolve only the targets of the zones' CNAMEs */
     uint32_t forward_ms; /* how long an upstream may take before the next one is asked; 0: 1200 */
     struct loopback
         *loopback; /* answer with these addresses in place of the cluster's; NULL: the cluster's own. Borrowed */
@@ -58,7 +59,8 @@ int dns_server_new(uv_loop_t *loop, const struct dns_config *cfg, const struct s
 /* Binds UDP and TCP on one address; may be called several times. RC_INUSE, RC_DENIED, RC_IO. Port
  * 0: picks one (the same for both); *ret_port says which. */
 int dns_server_listen(struct dns_server *s, const struct sockaddr *addr, int *ret_port);
-void dns_server_reload(struct dns_server *s); /* reads the files of cfg->forward at once */
+void dns_server_reload(struct dns_server *s);                    /* reads the files of cfg->forward at once */
+const char *dns_server_forward_flag(const struct dns_server *s); /* for messages: "--forward" or "--forward-targets" */
 /* False if forwarding is configured, and every upstream server is failing or was skipped. */
 bool dns_server_can_forward(const struct dns_server *s);
 void dns_server_stats(const struct dns_server *s, struct dns_stats *ret);

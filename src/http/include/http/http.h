@@ -35,6 +35,15 @@ struct http_header {
     const char *name; /* NULL: none */
     char value[24];
 };
+/* A body that another thread produces. Both functions run on the loop. */
+struct http_stream {
+    /* Appends what is ready, unless `out` is NULL. Returns 1 at the end, 0 if more follows, or an error, which resets the
+     * connection. The status counts only if the body is complete with its first bytes; otherwise it is 200.
+     * 2 is like 0, and lets the socket buffer as much as it can. */
+    int (*read)(void *data, struct wr *out, int *ret_status);
+    void (*close)(void *data); /* once; http_stream_wake must not be called afterwards */
+    void *data;
+};
 struct http_response {
     int status;               /* preset to 200 */
     const char *content_type; /* preset to text/plain; charset=utf-8 */
@@ -50,7 +59,9 @@ struct http_response {
     http_handler later;
     /* Set instead of a response by a handler that waits for something on the loop: it is called again shortly. */
     bool again;
+    struct http_stream stream; /* set instead of a body, but not by `later` */
 };
+void http_stream_wake(void *response); /* any thread: the stream has news */
 #define HTTP_ANY_PATH "*"
 struct http_route {
     const char *path; /* exact match; with an asterisk at its end it stands for all that begin so */

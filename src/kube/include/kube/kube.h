@@ -10,7 +10,7 @@
  * Ownership  Options are copied. A kube_object and its json are borrowed for the call.
  * Errors     A source never ends by itself: it reports trouble through on_problem and goes on with
  *            back-off. The last good state stands until something better is known; nothing is ever
- *            deleted because of an error. */
+ *            deleted because of an error, except a Service whose deletion had already begun. */
 #ifndef KUBE_KUBE_H
 #define KUBE_KUBE_H
 
@@ -89,6 +89,7 @@ struct kube_stats { /* for metrics and readiness */
     bool by_namespace;            /* namespaces are listed one by one. A kind is forbidden if it is so in all of them */
     uint64_t unreadable;          /* files, documents and objects that cannot be used now; or lists of one namespace */
     const char *first_unreadable; /* "FILE:LINE: why", borrowed until the loop runs on; NULL when there is none */
+    int64_t unreadable_ms;        /* the longest time for which a named namespace has been failing */
     bool no_files;                /* no manifest was found, and none is kept from before */
     bool filling;                 /* removals wait, for longer than usual, because manifests keep being added */
 };

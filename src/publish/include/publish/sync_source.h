@@ -1,8 +1,8 @@
 /* sync_source.h - registrations in ZooKeeper as a source of quoll sync, beside an API server and manifests.
  *
- * Objects    Each registered name is a headless Service in the namespace PUBLISH_NAMESPACE_DEFAULT, with the name and
- *            ports that quoll publish would give it. Each endpoint has an EndpointSlice that is named after its address
- *            and ports, so all instances of sync agree on the slices.
+ * Objects    Each registered name is a headless Service, with the name and ports that quoll publish would give it. Each
+ *            endpoint has an EndpointSlice that is named after its address and ports, so all instances of sync agree on
+ *            the slices. The namespace is the sync's registrations_namespace, or without one PUBLISH_NAMESPACE_DEFAULT.
  * Removal    At once, and the Service goes with its last endpoint. While a registration cannot be read or resolved,
  *            its Service keeps all that the registry has.
  * Threading  The client's loop. */

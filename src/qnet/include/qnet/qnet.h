@@ -48,12 +48,15 @@ struct qsasl;
 
 struct qnet_options {
     int64_t my_sid;
-    bool multi_address;     /* multiAddress.enabled: initial messages of version 2 with all addresses */
-    bool listen_on_all_ips; /* quorumListenOnAllIPs */
-    bool tcp_keepalive;     /* zookeeper.tcpKeepAlive */
+    bool multi_address;        /* multiAddress.enabled: initial messages of version 2 with all addresses */
+    bool listen_on_all_ips;    /* quorumListenOnAllIPs */
+    bool ipv4_only;            /* java.net.preferIPv4Stack: all addresses are those of IPv4 */
+    bool on_one_host;          /* all members are: 127.0.1.1 is enough for them */
+    bool one_address_per_name; /* listen as Java does, on the first one that `resolve` gives */
+    bool tcp_keepalive;        /* zookeeper.tcpKeepAlive */
     /* zookeeper.electionPortBindRetry: tries, 1 s apart; 0: for ever. The reference's default is 3 */
     int32_t bind_tries;
-    int32_t cnx_timeout_ms;   /* zookeeper.cnxTimeout, of one election connection attempt; 0: 5000 */
+    int32_t cnx_timeout_ms;   /* zookeeper.cnxTimeout, of one TCP connect; 0: 5000 */
     int32_t hello_timeout_ms; /* for the initial message: quorumCnxnTimeoutMs, else tickTime * syncLimit; 0: 5000 */
     int32_t follow_delay_ms;  /* zookeeper.leaderConnectDelayDuringRetryMs; 0: 100 */
     uint32_t max_buffer;      /* of packets, as in qpacket_decode; 0: QP_MAX_BUFFER_DEFAULT */

@@ -54,6 +54,8 @@ void lock_again(struct lock *l);
 
 enum lock_state lock_state(const struct lock *l);
 bool lock_is_behind(const struct lock *l); /* it waits for others */
+/* It waits because the server refuses its znodes with QUOLL_SYSTEM_ERROR, and keeps trying. It logs that once. */
+bool lock_is_refused(const struct lock *l);
 /* It was held, and somebody else may hold it now. lock_release is called once the holder has stopped. */
 bool lock_lost(const struct lock *l);
 int lock_error(const struct lock *l); /* what ZooKeeper refuses, so that there is no lock: QUOLL_NO_AUTH; else 0 */

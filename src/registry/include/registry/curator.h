@@ -19,4 +19,10 @@ struct curator_instance {
 /* The data of the znode ROOT/NAME/ID, with sorted keys. Owned. */
 char *curator_instance_json(const struct curator_instance *instance);
 
+/* Lower case, and a dash for each run of what a DNS label cannot have. Owned. */
+char *registration_label(const char *text);
+/* The Service for what is registered below this path: "web" stays, "org.demo.Api" and "a/b" become
+ * names that Kubernetes takes, with a digest so that no two meet. Owned. */
+char *registration_service(const char *path);
+
 #endif

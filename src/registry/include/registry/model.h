@@ -136,7 +136,8 @@ struct slice_endpoint {
 };
 struct slice {
     char *name;
-    uint8_t family; /* addressType: 4 or 6. FQDN slices are not stored */
+    uint8_t family;   /* addressType: 4 or 6. An FQDN slice has 4 and no endpoints, which every release can read */
+    struct kvs fqdns; /* of an FQDN slice: the DNS label of each ready endpoint, and its address */
     struct slice_port *ports;
     size_t port_count;
     struct slice_endpoint *endpoints;

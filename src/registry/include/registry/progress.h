@@ -36,6 +36,8 @@ struct registry_evidence {
 /* A registry that has namespaces and no .leader is maintained by hand, and is complete. */
 enum registry_progress registry_progress_of(const struct registry_evidence *found);
 enum registry_pods registry_pods_of(struct buf leader);
+/* The leader has inherited the state, and has not compared the registry with its source yet. */
+bool registry_is_catching_up(struct buf leader);
 /* The value of the field "state". */
 const char *registry_progress_name(enum registry_progress progress);
 

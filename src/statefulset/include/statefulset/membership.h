@@ -30,7 +30,7 @@ void membership_serve(struct membership *m, struct server *s);
  *   - The StatefulSet wants this pod: when the leader says that the others can serve without it. Pods
  *     that are stopped together end one after the other. Without a leader it does not wait for long.
  *   - It does not want this pod any more: when the members have taken it off their list.
- *   - It is to have no pods, or nobody knows it: at once. */
+ *   - It is to have no pods, its namespace is being deleted, or nobody knows it: at once. */
 void membership_leave(struct membership *m, void (*may_end)(void *data), void *data);
 void membership_close(struct membership *m, void (*closed)(void *data), void *data);
 

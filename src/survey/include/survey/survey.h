@@ -21,7 +21,7 @@ void surveyor_close(struct surveyor *s);
 
 /* Both return a new report. Sessions stay open for the next call. */
 json_t *survey_status(struct surveyor *s);
-json_t *survey_top(struct surveyor *s); /* the status, and the busiest paths and clients, sorted by "requests" */
+json_t *survey_top(struct surveyor *s); /* the status, and the paths and clients; show it through survey_sorted */
 /* survey_top for a program. "membership" tells whether the members are known. Each server also has "roundTripMs", the
  * time of one read, and "details":
  *   member, voter  booleans
@@ -35,6 +35,7 @@ json_t *survey_sessions(struct surveyor *s);
 
 /* What the paths and clients of a report can be sorted by; ended by NULL. "requests" is reads plus writes. */
 extern const char *const survey_sort_keys[];
-void survey_sort(json_t *report, const char *key);
+/* Returns a shallow copy of the report in that order. "memory" adds the clients that are not busy but hold the most. */
+json_t *survey_sorted(json_t *report, const char *key);
 
 #endif

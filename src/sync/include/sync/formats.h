@@ -46,6 +46,10 @@ struct format_route {
     struct address_choice address; /* borrowed */
     const struct outside *outside; /* has the Nodes */
     size_t nodes_max; /* under the traffic policy Cluster, where every node leads to all endpoints; 0: no limit */
+    /* Also under that policy. SAMPLE: one placeholder, whose instance changes if that of an unchanged node does.
+     * TOUCHED: the addresses that Nodes have lost or gained after `since`. CHANGED: the nodes that have them now. */
+    enum { NODES_ALL, NODES_SAMPLE, NODES_TOUCHED, NODES_CHANGED } nodes;
+    uint64_t since; /* an earlier outside.touches */
 };
 
 /* What a Service's annotations say about its instances: see instance_options.h. { 0 }: nothing. */

@@ -40,6 +40,8 @@ struct sync_options {
      * another cluster is not written, unless `adopt` takes it over. */
     const char *manifests;
     const char *from; /* instead: FORMAT[=PATH] of the registrations that are the source, and identify the cluster */
+    /* The namespace for registrations that are a second source, beside Kubernetes or manifests. NULL: there are none. */
+    const char *registrations_namespace;
     bool adopt;
     /* Only the client's identity may write the registry, and everybody may read it. That is its password, if
      * it has one; with `certificate`, also its client certificate. */
@@ -71,6 +73,9 @@ struct sync_stats {
     uint64_t wanted_services, wanted_slices, wanted_namespaces, wanted_pods;
     uint64_t writes, batches, write_errors, skipped_objects;
     uint64_t name_collisions;        /* Services that are left out of a format because another one has their name */
+    uint64_t registered_services;    /* of the second source, in addition to wanted_services */
+    uint64_t registration_conflicts; /* registered names that another Service has; only the leader counts them */
+    bool registrations_lost;         /* as source_lost, for the second source */
     int64_t last_lag_ms, max_lag_ms; /* from a change's arrival to its commit */
 };
 
@@ -84,6 +89,13 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
 const struct kube_handler *sync_handler(struct sync *s);
 /* The source that has that handler, for a new leader to confirm its view. NULL: it is being closed. */
 void sync_set_source(struct sync *s, struct kube_source *source);
+/* The same two for the second source; the handler is NULL if there is none. It takes only Services and slices of
+ * *ret_namespace, and the name of a slice must begin with SYNC_REGISTERED_SLICE, its Service's name and "-". */
+const struct kube_handler *sync_registrations_handler(struct sync *s, const char **ret_namespace);
+void sync_set_registrations(struct sync *s, struct kube_source *source);
+#define SYNC_REGISTERED_SLICE "quoll-registered-"
+#define SYNC_REGISTERED_MARK  "quoll.dev/registered" /* an annotation that no Kubernetes Service is stored with */
+bool sync_is_registered(const struct quoll_cache_node *service); /* does this znode have that mark? */
 /* What the registry has below *ret_base, <root>/<cluster>. Both are borrowed until sync_close. */
 const quoll_cache *sync_registry(const struct sync *s, const char **ret_base);
 void sync_stats(const struct sync *s, struct sync_stats *ret);

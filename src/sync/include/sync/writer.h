@@ -54,6 +54,11 @@ struct writer *writer_open(uv_loop_t *loop, quoll_client *client, const struct w
                            const struct writer_handler *h);
 /* Which cluster this is has become known, or is another one now. */
 void writer_identify(struct writer *w, const char *cluster);
+/* A cluster ID that is only assumed must neither take a registry over nor use up `adopt`. */
+void writer_suspend_adoption(struct writer *w, bool suspended);
+/* From the next claim on, .leader names this API server (identity_of_server). */
+void writer_record_server(struct writer *w, const char *server_id);
+bool writer_had_server(struct buf leader_data, const char *server_id);
 bool writer_identified(const struct writer *w);
 /* The other cluster that the registry belongs to: as long as it does we are no candidate. NULL: it
  * is ours or nobody's, or that is not certain yet. */
@@ -62,8 +67,8 @@ bool writer_is_closed(const struct writer *w);     /* anonymous clients may writ
 bool writer_unprotectable(const struct writer *w); /* the server has refused the last attempt to close <base> */
 enum writer_source {
     WRITER_SOURCE_READABLE,
-    WRITER_SOURCE_EMPTY, /* it may not be mounted: the instance is a candidate only while no other one is */
-    WRITER_SOURCE_LOST,  /* the instance leaves the election */
+    WRITER_SOURCE_PARTIAL, /* empty, or one of two is lost: the instance is a candidate only while no other one is */
+    WRITER_SOURCE_LOST,    /* the instance leaves the election */
 };
 /* Has no effect with an `instance`, where there is nobody to give way to. */
 void writer_set_source(struct writer *w, enum writer_source source);
@@ -74,9 +79,10 @@ uint64_t writer_epoch(const struct writer *w);   /* of the last time that we wer
 /* What .leader says about the registry, while active. A claim keeps what its predecessor recorded. */
 enum registry_progress writer_progress(const struct writer *w);
 enum registry_pods writer_pods(const struct writer *w);
-/* Stores both in .leader, while active and with no multi in flight. It changes the fence, so nothing may be
+bool writer_is_catching_up(const struct writer *w);
+/* Stores these in .leader, while active and with no multi in flight. It changes the fence, so nothing may be
  * written while writer_is_recording. */
-void writer_record(struct writer *w, enum registry_progress progress, enum registry_pods pods);
+void writer_record(struct writer *w, enum registry_progress progress, enum registry_pods pods, bool catching_up);
 bool writer_is_recording(const struct writer *w);
 /* The first step of every multi while active. Borrows from w. */
 struct quoll_op writer_fence(const struct writer *w);

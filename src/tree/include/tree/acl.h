@@ -28,15 +28,29 @@ struct auth_ids *auth_ids_ref(struct auth_ids *ids);
 void auth_ids_unref(struct auth_ids *ids); /* NULL is fine */
 /* Is one of them of one of these schemes? NULL ends their list. */
 bool auth_ids_have_one_of(const struct auth_ids *ids, char *const *schemes);
+/* For operators: the first identity other than the address, such as "sasl:alice", or "". It has no digest's hash. */
+void auth_ids_name(const struct auth_ids *ids, char *ret, size_t size);
 
 /* The digest identity of "user:password": "user:base64(SHA1(user:password))", owned. */
 char *digest_identity(const void *user_password, size_t len);
 
+/* Is it Java's name of a hash that this host's OpenSSL offers? */
+bool digest_algorithm_exists(const char *name);
+
+/* Borrowed from the configuration. All zero: Apache ZooKeeper's defaults. */
+struct auth_options {
+    const char *super_digest;     /* "super:hash" or NULL */
+    const char *digest_algorithm; /* NULL: SHA1 */
+    bool no_digest;
+    bool ensemble;              /* the scheme "ensemble" is offered */
+    const char *ensemble_names; /* separated by commas; NULL: any name passes */
+};
+
 /* Handles an auth packet's (scheme, data) for a connection with *ids: ZK_OK and the grown set, or
  * ZK_AUTHFAILED (unknown scheme; more than 256 identities, or 32 KiB of them: a learner sends them
  * to its leader with every write). "x509" asks only whether the connection has shown a certificate.
- * super_digest: "super:hash" or NULL. */
-int32_t auth_packet_apply(struct auth_ids **ids, struct jstr scheme, struct jbuf auth, const char *super_digest);
+ * ZK_BADARGUMENTS: "ensemble" names another ensemble. */
+int32_t auth_packet_apply(struct auth_ids **ids, struct jstr scheme, struct jbuf auth, const struct auth_options *o);
 
 /* The same entries in the same order. */
 bool acl_same(struct jacls a, struct jacls b);
@@ -56,7 +70,7 @@ bool acl_index_allows(const struct acl_index *x, const struct auth_ids *ids, int
 uint64_t acl_work(struct jacls acl, const struct auth_ids *ids);
 
 /* The schemes that a server knows only if it is configured for them. */
-enum { ACL_SASL = 1, ACL_X509 = 2 };
+enum { ACL_SASL = 1, ACL_X509 = 2, ACL_NO_DIGEST = 4 };
 
 /* What create and setACL do to the list they are given: duplicates dropped, "auth" expanded, ids
  * checked. `schemes`: ACL_SASL, ACL_X509; entries of a missing one are invalid. ZK_OK,

@@ -50,6 +50,7 @@ bool tree_allows(const struct tree *t, const struct znode *n, const struct auth_
 /* Writes the path into the arena. */
 struct jstr znode_path(const struct znode *n, struct arena *a);
 /* Iterates children; order unspecified. NULL ends. */
+const struct znode *znode_parent(const struct znode *n); /* NULL for the root */
 const struct znode *znode_first_child(const struct znode *n);
 const struct znode *znode_next_sibling(const struct znode *n);
 
@@ -154,8 +155,15 @@ size_t tree_session_count(const struct tree *t);
 void tree_each_ephemeral(const struct tree *t, int64_t session, void (*fn)(void *data, const struct znode *n),
                          void *data);
 void tree_each_ephemeral_owner(const struct tree *t, void (*fn)(void *data, int64_t session, size_t count), void *data);
+/* The bytes of their paths in a closeSession, up to `max` (0: no limit). Above 64 KiB, it is extrapolated. */
+size_t tree_ephemeral_list_bytes(const struct tree *t, int64_t session, size_t max);
 /* The session's ephemeral after `after`, which is one of them; its first for NULL. NULL: there is none. */
 const struct znode *tree_next_ephemeral(const struct tree *t, int64_t session, const struct znode *after);
+/* The same walk, while the tree changes between the steps. The tree holds the position in one of its marks. The walk
+ * visits each ephemeral that exists throughout, and no more than there were at `begin`. A mark that belongs to another
+ * session, as in a new tree, begins again. Only the writer walks, and it needs no lock. NULL: the end. */
+enum { TREE_MARKS = 64 };
+const struct znode *tree_next_marked(struct tree *t, size_t mark, int64_t session, bool begin);
 struct tree_session_view {
     int64_t id;
     int32_t timeout_ms;

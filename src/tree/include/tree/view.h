@@ -2,7 +2,8 @@
  *
  * Use        Name the paths, begin, and read. Call tree_view_hold before the lock is given back. From then on the
  *            writer copies each of these znodes before it first changes it. Other znodes cost no copy.
- * Memory     Views share their copies. When all copies together exceed the limit, the view with the most is lost.
+ * Memory     Views share their copies. When all copies together exceed the limit, the view that has held the most
+ *            for the longest is lost.
  * Threading  One thread uses a view: from tree_view_begin on only under either side of the tree's lock. */
 #ifndef TREE_VIEW_H
 #define TREE_VIEW_H
@@ -18,12 +19,15 @@ void tree_view_free(struct tree_view *v); /* NULL is fine */
 enum view_scope { VIEW_ZNODE, VIEW_CHILD_NAMES, VIEW_CHILDREN };
 void tree_view_include(struct tree_view *v, struct jstr path, enum view_scope scope);
 size_t tree_view_memory(const struct tree_view *v); /* bytes, without the copies */
+size_t tree_view_copies(const struct tree_view *v); /* bytes, shared ones too */
 
 /* ids: whose READ permission counts; borrowed until the view is freed. */
 void tree_view_begin(struct tree_view *v, const struct tree *t, const struct auth_ids *ids, bool skip_acl);
 /* copies_max: bytes, for all views of the tree. watches: the calling thread's table, or NULL if the reader sets no
  * watch. Further calls have no effect. */
 void tree_view_hold(struct tree_view *v, size_t copies_max, struct watch_table *watches);
+/* The writer's thread: replaces copies_max from the next change on. */
+void tree_views_set_limit(struct tree *t, size_t copies_max);
 /* Ask after taking the lock again. A lost view can only be freed. */
 enum view_loss { VIEW_INTACT, VIEW_OVER_LIMIT, VIEW_TREE_REPLACED };
 enum view_loss tree_view_loss(const struct tree_view *v);

@@ -23,6 +23,7 @@ struct watcher {
     size_t memory;               /* bytes of them, as if it shared no path */
     uint64_t told;               /* the last trigger that reached it */
     bool retired;                /* see watch_retire */
+    uint8_t marks;               /* of watch_next_marked, at its entries */
 };
 
 enum watch_kind { WATCH_DATA, WATCH_CHILD };
@@ -36,7 +37,11 @@ typedef void (*watch_fire_fn)(void *data, struct watcher *w, enum zk_event_type 
 
 struct watch_table *watch_table_new(watch_fire_fn fire, void *data);
 void watch_table_free(struct watch_table *t);
-size_t watch_table_memory(const struct watch_table *t); /* bytes of its watches; a shared path counts once */
+/* An upper estimate of the bytes that its watches keep resident, with the holes of those that are gone. It omits the
+ * table's fixed 20 KiB, and free memory in malloc's heap: malloc_trim returns all but about 200 KiB of that. */
+size_t watch_table_memory(const struct watch_table *t);
+/* The holes in that memory that watch_sweep would return; 0 if they are few. Cheap enough for every batch of requests. */
+size_t watch_table_slack(const struct watch_table *t);
 
 /* Many changes with many persistent watchers would cost their product in calls of `fire`. Once a table has fired
  * thousands of events since watch_table_end_feeds, it opens a feed for the watchers that get the same events, and puts
@@ -63,8 +68,9 @@ void watch_remove_all(struct watch_table *t, struct watcher *w);
 /* watch_remove_all in slices, because a million watches take a third of a second. From now on, w gets no events, scans
  * omit it and its ids are not used. The summary counts its watches until watch_sweep has removed them. */
 void watch_retire(struct watch_table *t, struct watcher *w);
-/* Removes a slice of the retired watches, plus as many bytes as were added since the previous slice, so that the table
- * cannot grow meanwhile. Passes each watcher that has none left to `release`. False: no retired watcher remains. */
+/* One slice of the work that returns memory: it removes retired watches, compacts the others and shrinks the hash sets.
+ * A slice grows with the watches that were added since the previous one, so that the table cannot grow meanwhile. Passes
+ * each retired watcher that has no watch left to `release`. False: no work remains. */
 bool watch_sweep(struct watch_table *t, void (*release)(struct watcher *w));
 
 struct watch_summary {
@@ -78,9 +84,12 @@ struct watch_cursor {
     size_t part;
     struct scan scan;
 };
-/* For wchc/wchp: one step over the data watches (base/scan.h). A watch is visited twice if its path gets a second
- * watcher meanwhile. False: the scan is complete. */
-bool watch_scan(const struct watch_table *t, struct watch_cursor *cursor,
+/* For wchp: one step over the data watches of several tables (base/scan.h). It visits all watchers of a path, in all
+ * tables. watch_sweep may run between steps, so no pointer into a table outlives one. False: the scan is complete. */
+bool watch_scan(struct watch_table *const *tables, size_t count, struct watch_cursor *cursor,
                 void (*fn)(void *data, const struct watcher *w, struct jstr path), void *data);
+/* For wchc: the next path of w, the newest first. The table keeps the position under `mark` (below TREE_MARKS), so it may
+ * change between calls. Returns 1 if the path has a data watch, 0 if not, or RC_NOTFOUND at the end. */
+int watch_next_marked(struct watch_table *t, size_t mark, struct watcher *w, bool begin, struct jstr *ret);
 
 #endif

@@ -89,11 +89,8 @@ enum liveness_verdict {
 };
 enum liveness_verdict liveness_check(struct liveness *l, struct quorum_view view);
 
-bool liveness_is_alone(const struct liveness *l); /* as of the last liveness_check */
-/* Is it time to disconnect a client with this session timeout? An isolated leader and its learners would keep the
- * client content while another leader expires its session. True after two thirds of the timeout, as for a lease. */
-bool liveness_endangers(const struct liveness *l, int32_t session_timeout_ms);
-bool liveness_is_isolated(const struct liveness *l); /* this server or its leader. False: no session is endangered */
+bool liveness_is_alone(const struct liveness *l);    /* as of the last liveness_check */
+bool liveness_is_isolated(const struct liveness *l); /* this server or its leader */
 
 /* For a leader, after liveness_check. True: ping the learners on their quorum connections now. */
 bool liveness_take_ping(struct liveness *l);

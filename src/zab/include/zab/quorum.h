@@ -101,6 +101,10 @@ bool quorum_config_same_voters(const struct quorum_config *a, const struct quoru
  * files and images let a server name itself 0.0.0.0), or a loopback address when not all members
  * have one. Such a list is good for its own server only. NULL: there is none. */
 const struct quorum_member *quorum_config_unreachable(const struct quorum_config *c);
+/* The same for a reconfiguration. A wildcard is fine while all members are on one host, and an address that the
+ * members have agreed on, as under Apache ZooKeeper, blocks no other change. */
+const struct quorum_member *quorum_change_unreachable(const struct quorum_config *from,
+                                                      const struct quorum_config *next);
 /* Is this a list from a leader's files with such an address? Learners must not take it over. */
 bool quorum_config_private(const struct quorum_config *c);
 /* Is it the version of a list that members agreed on? That is the zxid of the transaction. A list

@@ -272,6 +272,8 @@ void zab_leader_moved(struct zab_leader *l, uint64_t conn, int64_t session_id);
 bool zab_leader_ask_to_leave(struct zab_leader *l);
 /* For half a tick or longer no quorum has said anything. If that lasts, the role ends. */
 bool zab_leader_is_alone(const struct zab_leader *l);
+/* It is alone, and the followers that it had then could elect another leader. */
+bool zab_leader_is_isolated(const struct zab_leader *l);
 /* Is a quorum of this configuration connected and in sync? For reconfig requests (error -13). */
 bool zab_leader_has_synced_quorum(const struct zab_leader *l, const struct quorum_config *config);
 

@@ -112,6 +112,7 @@ function clientColumns(): Column<BusyClient>[] {
     },
     { title: t.columns.session, className: "optional", cell: ({ session }) => <SessionLink id={session} /> },
     { title: t.columns.server, className: "optional", cell: ({ server }) => server ?? UNKNOWN },
+    { title: t.activity.memory, className: "number optional", cell: ({ memory }) => size(memory?.total) },
     { title: t.activity.mainPath, className: "grow optional", cell: busyPath },
   ];
 }

@@ -21,7 +21,9 @@ export function Configuration({ root }: { root: string }): JSX.Element {
   const tab = oneOf(TABS, useRoute().query.get("tab"));
   const log = useGet<ConfigLog>(apiUrl("config", `${root}/log`), POLL_MS);
   const readers = useGet<{ readers: ConfigReader[] }>(apiUrl("config", `${root}/readers`), POLL_MS);
-  const counts = { values: undefined, releases: log.data?.releases.length, readers: readers.data?.readers.length };
+  // Not every reader reports, so a count of 0 would be misleading.
+  const reporting = readers.data?.readers.length || undefined;
+  const counts = { values: undefined, releases: log.data?.releases.length, readers: reporting };
   return (
     <Page title={root} parent={{ label: t.screens.config, to: href("config") }}
       badges={!!log.data?.last && <Badge tone="accent">{t.config.release(log.data.last)}</Badge>}

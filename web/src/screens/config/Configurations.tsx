@@ -1,7 +1,7 @@
 import { apiUrl } from "../../api/http";
 import { useGet } from "../../api/remote";
 import { ConfigRoots } from "../../api/types";
-import { count } from "../../lib/format";
+import { count, UNKNOWN } from "../../lib/format";
 import { t } from "../../lib/preferences";
 import { href, Link, navigate } from "../../lib/router";
 import { Badge } from "../../ui/controls";
@@ -16,7 +16,7 @@ export function Configurations(): JSX.Element {
     { title: t.columns.root, className: "grow", cell: ({ root }) => <Link className="mono" to={href("config", root)}><Plain text={root} /></Link> },
     { title: t.config.lastRelease, cell: ({ release }) => <Badge tone="accent">#{release}</Badge> },
     { title: t.config.released, className: "optional", cell: ({ time }) => <Ago ms={time} /> },
-    { title: t.config.tabs.readers, className: "number optional", cell: ({ readers }) => count(readers) },
+    { title: t.config.tabs.readers, className: "number optional", cell: ({ readers }) => (readers ? count(readers) : UNKNOWN) },
   ];
   return (
     <Page title={t.screens.config} subtitle={t.config.subtitle}

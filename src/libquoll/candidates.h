@@ -1,0 +1,18 @@
+/* candidates.h - the addresses that a picker chooses from, by the rules of discovery/select.h. */
+#ifndef LIBQUOLL_CANDIDATES_H
+#define LIBQUOLL_CANDIDATES_H
+
+#include "discovery/resolve.h"
+#include "quoll/quoll.h"
+
+/* In place of an address's protocol, which a picker does not need: a Pod's address in its second IP family. */
+#define CANDIDATE_TWIN "twin"
+
+/* found: for q, which has `all` unless it has `outside`. port: what follows "NAME:", or "". Free the result. */
+struct quoll_result *candidates_of(const struct svc_table *t, const struct resolve_query *q, const char *port,
+                                   const struct resolve_result *found);
+/* As quoll_service_open, but delivers candidates, and takes NAME:PORT as well. */
+int service_open_candidates(quoll_client *c, const char *name, const struct quoll_resolve_options *opt,
+                            quoll_done_fn on_change, void *data, quoll_service **ret);
+
+#endif

@@ -1,0 +1,372 @@
+/* registered.c - see registered.h. */
+#include "registered.h"
+
+#include "base/log.h"
+#include "sync_internal.h"
+
+static char kube_own, kube_published; /* values in kube_names */
+
+/* ---- whose a name is ---- */
+
+enum stored_as { STORED_NOT, STORED_BY_HAND, STORED_FOR_KUBE, STORED_REGISTERED };
+
+static enum stored_as service_stored_as(const struct sync *s, const char *service)
+{
+    char *path = tree_absolute(&s->trees[0], service);
+    const struct quoll_cache_node *node = quoll_cache_get(s->trees[0].cache, path);
+
+    free(path);
+    if (!node || (node->data_len == 0 && node->stat.version > 0)) /* emptied; see plan.h */
+        return STORED_NOT;
+    if (sync_is_registered(node))
+        return STORED_REGISTERED;
+    char *by = node_managed_by(node->data ? node->data : "", node->data_len);
+    bool ours = by && strcmp(by, SYNC_MANAGED_BY) == 0;
+    free(by);
+    return ours ? STORED_FOR_KUBE : STORED_BY_HAND;
+}
+
+static bool registrations_are_known(const struct sync *s)
+{
+    return s->registered.synced && !s->registered.confirming && !s->registered.lost;
+}
+
+static bool kube_names_are_known(const struct sync *s)
+{
+    return !sync_kube_is_paused(s) && may_remove_services(s) && !scope_is_unknown(&s->desired.scope, s->registered.ns);
+}
+
+/* A name that is not stored may still be that of a Kubernetes Service. During an outage the registry replaces the list
+ * of Services, if it has them all. */
+static bool kube_names_were_read(const struct sync *s)
+{
+    const struct scope *scope = &s->desired.scope;
+    bool listed = s->kind_synced[KUBE_SERVICE] && !scope_is_unlisted(scope, KUBE_SERVICE, buf_str(s->registered.ns));
+    bool all_stored = !scope->selector && writer_progress(s->writer) == REGISTRY_COMPLETE;
+
+    return listed || s->no_manifests || (s->stats.source_lost && all_stored);
+}
+
+static bool is_registered(const struct sync *s, const char *service)
+{
+    const struct path_state *st = strmap_get_s(&s->registered.desired.states, service);
+
+    return st && st->data;
+}
+
+static bool follows_registrations(const struct sync *s, const char *service)
+{
+    enum stored_as stored = service_stored_as(s, service);
+    bool in_kube = strmap_get_s(&s->registered.kube_names, service) != NULL;
+
+    if (stored == STORED_REGISTERED) /* a paused view may have a Service that has been deleted since */
+        return !in_kube || sync_kube_is_paused(s);
+    if (in_kube || stored == STORED_BY_HAND || !is_registered(s, service) || !registrations_are_known(s))
+        return false;
+    return stored == STORED_FOR_KUBE ? kube_names_are_known(s) : kube_names_were_read(s);
+}
+
+bool registered_covers(const struct sync *s, const char *path)
+{
+    return s->registered.ns && path_is_within(path, s->registered.ns);
+}
+
+struct plan_want registered_want(const struct sync *s, const char *path, struct plan_want kube)
+{
+    const struct path_state *st = strmap_get_s(&s->desired.states, path);
+    struct plan_want own = desired_want(&s->registered.desired, path);
+    const char *name = strchr(path, '/'), *slice = name ? strchr(name + 1, '/') : NULL;
+    const struct plan_want hold = { .hold = true };
+
+    if (st && st->failures >= DESIRED_FAILURES_MAX)
+        return hold;
+    if (!name)
+        return own.wanted ? own : sync_kube_is_paused(s) ? hold : kube;
+    char *service = x_strndup(path, slice ? (size_t)(slice - path) : strlen(path));
+    bool follows = follows_registrations(s, service);
+    char *prefix = x_asprintf(SYNC_REGISTERED_SLICE "%s-", strchr(service, '/') + 1);
+    bool of_registration =
+        slice ? str_has_prefix(slice + 1, prefix) : service_stored_as(s, service) == STORED_REGISTERED;
+    free(prefix);
+    free(service);
+    own.evict = true; /* whatever is unknown about Kubernetes */
+    if (follows)
+        return registrations_are_known(s) ? own : hold;
+    if (sync_kube_is_paused(s))
+        return hold;
+    if (of_registration && !kube.wanted)
+        return (struct plan_want){ .evict = true };
+    return kube;
+}
+
+/* ---- what has to be compared ---- */
+
+static void mark_if_known(struct sync *s, const char *path)
+{
+    if (plan_is_known_path(path))
+        desired_mark(&s->desired, desired_need(&s->desired, path));
+}
+
+static void mark_stored(const struct quoll_cache_node *node, void *data)
+{
+    struct sync *s = data;
+
+    mark_if_known(s, node->path + strlen(s->base) + 1);
+}
+
+static void mark_stored_children(struct sync *s, const char *path)
+{
+    char *absolute = tree_absolute(&s->trees[0], path);
+
+    quoll_cache_children(s->trees[0].cache, absolute, mark_stored, s);
+    free(absolute);
+}
+
+/* The copy that quoll publish makes of a registration is no conflict. */
+static void report_conflict(struct sync *s, const char *service)
+{
+    struct registered *r = &s->registered;
+    bool in_kube = strmap_get_s(&r->kube_names, service) == &kube_own;
+
+    if (!is_registered(s, service) || follows_registrations(s, service) ||
+        !(in_kube || service_stored_as(s, service) == STORED_BY_HAND))
+        strmap_del_s(&r->conflicts, service);
+    else if (!strmap_set_s(&r->conflicts, service, r))
+        sync_problem(s,
+                     "name conflict: the registrations of %s.%s are ignored because %s has that name; register another "
+                     "name, or choose another --registrations-namespace",
+                     strchr(service, '/') + 1, r->ns, in_kube ? "a Kubernetes Service" : "a Service added by hand");
+}
+
+void registered_mark_service(struct sync *s, struct path_state *service)
+{
+    const struct path_state *own = desired_get(&s->registered.desired, service->path);
+
+    desired_mark(&s->desired, service->parent);
+    desired_mark(&s->desired, service);
+    desired_mark_slices(&s->desired, service);
+    mark_stored_children(s, service->path);
+    if (own) {
+        LIST_EACH(it, &own->slices)
+        mark_if_known(s, CONTAINER_OF(it, struct path_state, sibling)->path);
+    }
+    report_conflict(s, service->path);
+}
+
+static void report_waiting(struct sync *s)
+{
+    struct registered *r = &s->registered;
+    bool waiting = !kube_names_were_read(s) && (s->stats.source_lost || source_progress(s) != REGISTRY_INCOMPLETE);
+
+    if (waiting && !r->waiting)
+        sync_problem(s,
+                     "new registered names wait: Kubernetes may have them; let sync list the Services of namespace %s",
+                     r->ns);
+    r->waiting = waiting;
+}
+
+/* All names are compared again when one of the conditions of follows_registrations changes. */
+void registered_begin_step(struct sync *s)
+{
+    struct registered *r = &s->registered;
+
+    if (!r->ns)
+        return;
+    report_waiting(s);
+    unsigned conditions = 1U | (unsigned)registrations_are_known(s) << 1 | (unsigned)kube_names_are_known(s) << 2 |
+                          (unsigned)kube_names_were_read(s) << 3 | (unsigned)sync_kube_is_paused(s) << 4;
+    if (conditions == r->conditions)
+        return;
+    r->conditions = conditions;
+    mark_if_known(s, r->ns);
+    mark_stored_children(s, r->ns);
+    STRMAP_EACH(slot, &r->desired.states)
+    {
+        mark_if_known(s, slot->key);
+    }
+    STRMAP_EACH(slot, &r->kube_names)
+    {
+        mark_if_known(s, slot->key);
+    }
+}
+
+void registered_note_kube(struct sync *s, const char *ns, const char *name, const json_t *object, bool stored)
+{
+    struct registered *r = &s->registered;
+
+    if (!r->ns || strcmp(ns, r->ns) != 0 || !name_is_label(name, strlen(name)))
+        return;
+    const json_t *labels = json_object_get(json_object_get(object, "metadata"), "labels");
+    const char *by = json_string_value(json_object_get(labels, FORMAT_MANAGED_BY));
+    bool published = by && strcmp(by, PUBLISH_MANAGED_BY) == 0;
+    char *path = x_asprintf("%s/%s", ns, name);
+
+    if (object && (stored || !published)) /* a copy that is left out must not hide its original */
+        strmap_set_s(&r->kube_names, path, published ? &kube_published : &kube_own);
+    else
+        strmap_del_s(&r->kube_names, path);
+    mark_if_known(s, path);
+    sync_touch(s);
+    free(path);
+}
+
+void registered_on_writer(struct sync *s, bool active)
+{
+    struct registered *r = &s->registered;
+
+    strmap_done(&r->conflicts, NULL);
+    if (active && r->source && writer_follows_another(s->writer)) {
+        r->confirming = true;
+        kube_source_confirm(r->source);
+    }
+}
+
+/* ---- the source's callbacks ---- */
+
+static void queue_changes(struct sync *s)
+{
+    struct desired *own = &s->registered.desired;
+
+    while (!list_empty(&own->dirty)) {
+        struct path_state *st = CONTAINER_OF(own->dirty.next, struct path_state, dirty);
+        struct path_state *queued = desired_need(&s->desired, st->path);
+
+        queued->failures = 0;
+        desired_mark(&s->desired, queued);
+        desired_settle(own, st);
+        sync_touch(s);
+    }
+}
+
+static void registered_put_service(struct sync *s, const struct kube_object *obj)
+{
+    static const char *const marks[] = { SYNC_REGISTERED_MARK };
+    const struct convert_options options = { .annotation_prefixes = marks, .annotation_prefix_count = 1 };
+    json_t *marked = json_pack("{s:{s:{s:s}},s:O}", "metadata", "annotations", SYNC_REGISTERED_MARK, "true", "spec",
+                               json_object_get(obj->json, "spec"));
+    struct failure why = { "" };
+    char *json;
+
+    if (convert_service(marked, obj->ns, obj->name, &options, &json, &why) == 0)
+        (void)desired_service(&s->registered.desired, obj->ns, obj->name, json, clock_mono_ms());
+    else
+        sync_problem(s, "Service skipped: %s/%s: %s", obj->ns, obj->name, why.text);
+    json_decref(marked);
+}
+
+static void registered_put_slice(struct sync *s, const struct kube_object *obj)
+{
+    const json_t *labels = json_object_get(json_object_get(obj->json, "metadata"), "labels");
+    const char *service = json_string_value(json_object_get(labels, CONVERT_SERVICE_LABEL));
+    char *json, *converted_service = NULL;
+    struct failure why = { "" };
+
+    if (obj->unreadable)
+        desired_hold(&s->registered.desired, obj->ns, obj->name, service);
+    else if (convert_slice(obj->json, obj->name, &json, &converted_service, &why) == 0)
+        (void)desired_slice(&s->registered.desired, obj->ns, obj->name, service, json, clock_mono_ms());
+    else
+        sync_problem(s, "EndpointSlice skipped: %s/%s: %s", obj->ns, obj->name, why.text);
+    free(converted_service);
+}
+
+static void registered_on_upsert(void *data, const struct kube_object *obj)
+{
+    (obj->kind == KUBE_SERVICE ? registered_put_service : registered_put_slice)(data, obj);
+    queue_changes(data);
+}
+
+static void registered_on_delete(void *data, enum kube_kind kind, const char *ns, const char *name)
+{
+    struct desired *own = &((struct sync *)data)->registered.desired;
+
+    if (kind == KUBE_SERVICE)
+        (void)desired_service(own, ns, name, NULL, clock_mono_ms());
+    else
+        (void)desired_slice(own, ns, name, NULL, NULL, clock_mono_ms());
+    queue_changes(data);
+}
+
+static void registered_on_synced(void *data, enum kube_kind kind)
+{
+    struct sync *s = data;
+
+    s->registered.synced = true; /* all kinds come in one turn of the loop */
+    sync_touch(s);
+}
+
+static void registered_on_confirmed(void *data)
+{
+    struct sync *s = data;
+
+    s->registered.confirming = false;
+    sync_touch(s);
+}
+
+static void registered_on_lost(void *data, bool lost)
+{
+    struct sync *s = data;
+
+    if (lost)
+        sync_problem(s, "registrations unreadable: their Services stay as they are; check --auth, and the ACL of the "
+                        "znode of --registrations");
+    else
+        log_info("sync", "registrations readable again");
+    s->registered.lost = lost;
+    sync_update_candidacy(s);
+    sync_touch(s);
+}
+
+/* ---- interface ---- */
+
+void registered_init(struct sync *s, const char *ns)
+{
+    s->registered.ns = x_strdup(ns);
+    s->registered.handler = (struct kube_handler){ .data = s,
+                                                   .on_upsert = registered_on_upsert,
+                                                   .on_delete = registered_on_delete,
+                                                   .on_synced = registered_on_synced,
+                                                   .on_problem = on_source_problem,
+                                                   .on_lost = registered_on_lost,
+                                                   .on_confirmed = registered_on_confirmed };
+    desired_init(&s->registered.desired);
+}
+
+void registered_done(struct registered *r)
+{
+    desired_done(&r->desired);
+    strmap_done(&r->kube_names, NULL);
+    strmap_done(&r->conflicts, NULL);
+    free(r->ns);
+}
+
+void registered_stats(const struct sync *s, struct sync_stats *stats)
+{
+    stats->registrations_lost = s->registered.lost;
+    stats->registration_conflicts = s->registered.conflicts.len;
+    STRMAP_EACH(slot, &s->registered.desired.states)
+    {
+        const struct path_state *st = slot->value;
+        stats->registered_services += st->data && !st->parent->parent && follows_registrations(s, st->path);
+    }
+}
+
+/* The data is canonical JSON, and a string cannot contain these quotes. */
+bool sync_is_registered(const struct quoll_cache_node *service)
+{
+    static const char mark[] = "\"annotations\":{\"" SYNC_REGISTERED_MARK "\":";
+
+    return service->data_len > 0 && memmem(service->data, service->data_len, mark, strlen(mark));
+}
+
+const struct kube_handler *sync_registrations_handler(struct sync *s, const char **ret_namespace)
+{
+    *ret_namespace = s->registered.ns;
+    return s->registered.ns ? &s->registered.handler : NULL;
+}
+
+void sync_set_registrations(struct sync *s, struct kube_source *source)
+{
+    s->registered.source = source;
+    s->registered.confirming = !source;
+}

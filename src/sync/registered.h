@@ -1,0 +1,42 @@
+/* registered.h - a second source beside Kubernetes: registered programs, as Services of one namespace. Each name in that
+ * namespace follows one of the two sources. One leader writes for both, so they never overwrite each other in turn.
+ *
+ * Precedence    A name belongs to a Service that was added by hand, else to Kubernetes, else to its registrations. A
+ *               Kubernetes Service has its name even if it is unreadable or --selector leaves it out.
+ * Independence  While a source is unknown, its Services and their names stay as they are stored, and the other source
+ *               is still written. Only a new name waits, until it is certain that Kubernetes does not have it.
+ * Rollback      The znodes are managed by quoll-sync like all others. A sync without this source, of any release, finds
+ *               them unwanted and removes them.
+ * No loop       They are not in the sync's `desired`, so no --format copies them. */
+#ifndef SYNC_REGISTERED_H
+#define SYNC_REGISTERED_H
+
+#include "desired.h"
+#include "sync/sync.h"
+
+struct registered {
+    char *ns; /* NULL: there is no such source */
+    struct kube_handler handler;
+    struct kube_source *source;
+    struct desired desired;   /* only holds data: its changes are queued in the sync's own */
+    struct strmap kube_names; /* "ns/name" of each Kubernetes Service in the namespace */
+    struct strmap conflicts;  /* the same, for the conflicts that this leader has logged */
+    bool synced, confirming, lost, waiting;
+    unsigned conditions; /* under which the names were last compared; 0: they are due */
+};
+
+void registered_init(struct sync *s, const char *ns);
+void registered_done(struct registered *r);
+/* Every Kubernetes Service, before it is filtered. object NULL: it is deleted. stored: it passes the filter. */
+void registered_note_kube(struct sync *s, const char *ns, const char *name, const json_t *object, bool stored);
+void registered_on_writer(struct sync *s, bool active);
+
+bool registered_covers(const struct sync *s, const char *path); /* it is the namespace, or in it */
+/* What is wanted at a path that it covers. kube: what Kubernetes alone wants there. */
+struct plan_want registered_want(const struct sync *s, const char *path, struct plan_want kube);
+void registered_begin_step(struct sync *s);
+/* A name changes its source with all its slices. So this marks all that either source or the registry has of it. */
+void registered_mark_service(struct sync *s, struct path_state *service);
+void registered_stats(const struct sync *s, struct sync_stats *stats);
+
+#endif
