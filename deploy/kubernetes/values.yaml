@@ -3,7 +3,7 @@
 # A parent chart may set global.imageRegistry, global.imagePullSecrets, global.storageClass,
 # global.defaultStorageClass and global.compatibility.openshift.adaptSecurityContext.
 
-# Required, such as registry.example.org/quoll:0.5.0. A map with repository, and optionally
+# Required, such as registry.example.org/quoll:0.6.0. A map with repository, and optionally
 # registry, tag, digest and pullPolicy, works too.
 image:
 imagePullPolicy:
@@ -155,6 +155,10 @@ sync:
   selector: ""
   # Also register Services in these formats, such as [curator, dubbo].
   formats: []
+  # Also store the programs that register in ZooKeeper: curator, serverset, nerve or dubbo, with an
+  # optional =PATH. Any client that may write that path then gets names in DNS.
+  registrations: ""
+  registrationsNamespace: "" # of their Services. Empty: zookeeper.
   # Also store Pods, for verified pod names in DNS.
   pods: false
   # The nodes' address for `outside`: internal (the default) or external.
@@ -262,7 +266,7 @@ backup:
   resources:
     requests: {cpu: 50m, memory: 64Mi}
 
-# Initial data of a new installation: a backup, or a data directory of Quoll or Apache ZooKeeper.
+# Initial data for empty volumes: a backup, or a data directory of Quoll or Apache ZooKeeper.
 # It never replaces data, so these values may stay.
 restore:
   # Any volume source, such as {persistentVolumeClaim: {claimName: quoll-backup}}.

@@ -159,7 +159,8 @@ def cluster(request, build_dir, tmp_path_factory):
     if reason := node.missing(cp):
         skip_loudly(reason)
     images_from = build_dir if getattr(request.module, "NEEDS_IMAGES", True) else None
-    with contextlib.closing(node.Cluster(cp, request.param, images_from)) as running:
+    releases = getattr(request.module, "NEEDS_RELEASES", True)
+    with contextlib.closing(node.Cluster(cp, request.param, images_from, releases=releases)) as running:
         yield running
 
 

@@ -207,7 +207,8 @@ def test_names_and_immutable_fields_are_those_of_the_second_chart(tmp_path):
     ({"service": {"type": "NodePort"}}, False), ({"outside": True, "extraArgs": ["--forward=192.0.2.53"]}, True)])
 def test_dns_for_outside_clients_does_not_forward(dns, forwards):
     args = pods(render({"dns": {"enabled": True, **dns}}))["dns"]["containers"][0]["args"]
-    assert any(arg.startswith("--forward") for arg in args) == forwards
+    assert any(arg.startswith("--forward=") for arg in args) == forwards
+    assert {"--forward=/etc/resolv.conf", "--forward-targets=/etc/resolv.conf"} & set(args)
 
 
 @pytest.mark.parametrize("component", ("dns", "proxy", "xds"))
@@ -261,6 +262,38 @@ def test_restore_changes_no_server_pod_and_adds_no_claim_to_prune():
     objects = render({**EVERYTHING, "backup": {}}, flags=["--no-hooks"])
     assert server(objects) == server(render({**EVERYTHING, "backup": {}, "restore": {}}))
     assert {o["kind"] for o in objects} & {"Job", "PersistentVolumeClaim"} == {"Job"}
+
+
+@pytest.mark.parametrize("replicas", [1, 3, 5])
+@pytest.mark.parametrize("policy", ["Cluster", "Local"])
+def test_stopping_the_servers_for_a_restore_changes_no_reader(replicas, policy):
+    def workloads(**more):
+        objects = render({**EVERYTHING, "service": {"internalTrafficPolicy": policy}, **more}, flags=["--no-hooks"])
+        return {o["metadata"]["labels"]["app.kubernetes.io/component"]: pod_of(o) for o in objects if pod_of(o)}
+
+    running, stopped = workloads(replicas=replicas), workloads(replicas=0)
+    assert running.keys() == stopped.keys()
+    changed = {component for component, pod in stopped.items() if pod != running[component]}
+    assert changed <= ({"console"} if replicas < 3 else set())
+
+
+def test_stopped_release_replaces_the_restore_job_by_one_that_the_servers_accept():
+    """`kubectl scale` may start them. They accept a pod whose name begins with the StatefulSet's annotation."""
+    def jobs(objects):
+        return [o["metadata"]["name"] for o in objects if o["kind"] == "Job"]
+
+    values = {"restore": EVERYTHING["restore"], "fullnameOverride": "x" * 40}
+    running, stopped = (render({**values, "replicas": count}, flags=["--no-hooks"]) for count in (3, 0))
+    (accepted,) = [o["metadata"]["annotations"]["quoll.dev/restore-job"] for o in stopped if o["kind"] == "StatefulSet"]
+    (job,) = jobs(stopped)
+    assert job.startswith(accepted) and len(job) < 58 and [job] != jobs(running)
+
+
+@pytest.mark.parametrize("replicas, restore, tests", [
+    (0, True, {"restore"}), (0, False, {"ensemble", "registry"}), (3, True, {"ensemble", "registry"})])
+def test_helm_test_checks_the_backup_only_while_the_servers_are_stopped(replicas, restore, tests):
+    objects = render({"replicas": replicas, "restore": EVERYTHING["restore"] if restore else {}})
+    assert {o["metadata"]["name"].removeprefix("quoll-test-") for o in objects if o["kind"] == "Pod"} == tests
 
 
 def test_claim_template_is_as_the_api_server_returns_it():

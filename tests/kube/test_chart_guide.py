@@ -42,6 +42,24 @@ def test_install_scale_and_back_up(namespace):
     assert len(release.pods("server")) == 4
 
 
+def test_addresses_that_are_pinned_later_survive_a_reinstallation(namespace):
+    ns = namespace()
+    values = {"image": IMAGE, "replicas": 0, "sync": {"enabled": False}, "service": {"type": "NodePort"}}
+
+    def deploy():
+        ns.helm("upgrade", "--install", "quoll", DEPLOY, values=values)
+        dns, ensemble = (ns.get("service", name)["spec"] for name in ("quoll-dns", "quoll"))
+        return dns["clusterIP"], ensemble["ports"][0]["nodePort"]
+
+    values["dns"] = {"replicas": 3}
+    addresses = deploy()
+    values |= guide.values("Keep the addresses")
+    values["dns"]["service"]["clusterIP"], values["service"]["nodePort"] = addresses
+    assert deploy() == addresses
+    ns.helm("uninstall", "quoll")
+    assert deploy() == addresses
+
+
 def test_volumes_are_enlarged_without_a_restart(namespace):
     ns = namespace()
     storage_class = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "expandable"}}

@@ -45,7 +45,7 @@ def test_scheduled_backup_is_restored_into_an_empty_namespace(namespace):
     assert len(list(backups.glob("*.snapshot"))) == 2
 
     new = namespace()
-    restored = run_install(new, documented(new, "Restore a backup", **guide.values("Restore a backup"))[0])
+    restored = run_install(new, documented(new, "Restore a backup", **guide.values("Restore a backup"))[-1])
     restored.assert_has(acked)
     assert restored.connect(auth_data=[("digest", "app:secret")]).get("/private")[0] == b"only app reads this"
     assert restored.password("sync") != password
@@ -95,7 +95,7 @@ def test_all_lost_volumes_are_restored_by_one_upgrade(namespace):
         pod.broken = False
     ns.wait(lambda: all("joining the ensemble" in pod.readyz()[1] for pod in servers), "three empty servers")
     ns.wait(lambda: not ns.get("statefulset", "quoll")["status"].get("readyReplicas"), "no ready pod")
-    run_install(ns, documented(ns, "Restore a backup", **values, **restore)[0], "--wait-for-jobs").assert_has(acked)
+    run_install(ns, documented(ns, "Restore a backup", **values, **restore)[-1], "--wait-for-jobs").assert_has(acked)
 
 
 @pytest.mark.parametrize("commit", ["current", LAST_RELEASE])
@@ -122,6 +122,105 @@ def test_lost_volume_is_restored_by_one_kubectl_apply(namespace, tmp_path, commi
     ns.kubectl("wait", "job", "--all", "--for=condition=Complete", f"--timeout={ROLLOUT_S}s")
     ns.wait_ready(1)
     assert release.connect().exists("/saved")
+
+
+def test_interrupted_restore_starts_no_empty_ensemble_and_can_be_repeated(namespace):
+    ns, restore = namespace(), guide.values("Restore a backup")
+    values = {"backup": {"enabled": True, **restore["restore"]}, **SMALL}
+    release = ns.install(**values)
+    release.connect().create("/saved")
+    release.run_backup("last")
+    release.connect().create("/later")
+    stop, _, delete, start = documented(ns, "Restore a backup", **values, **restore)
+
+    def stop_servers():
+        ns.cp.call(*stop)
+        ns.wait(lambda: not release.pods("server"), "the end of all servers")
+
+    def await_joining(count):
+        ns.wait(lambda: sum("joining the ensemble" in pod.readyz()[1] for pod in release.pods("server")) == count,
+                f"{count} empty servers")
+
+    def answers():
+        annotations = ns.get("configmap", "quoll-ensemble")["metadata"]["annotations"]
+        return [annotations.get(f"quoll.dev/restore-answer-{n}", "").split(" ")[0] for n in range(3)]
+
+    stop_servers()
+    ns.kubectl("delete", "pvc", "data-quoll-0", "data-quoll-1")
+    ns.cp.call(*start)
+    ns.wait(lambda: answers() == ["empty", "empty", "data"], "the answers to the Job")
+    assert not any(pod.serves for pod in release.pods("server"))
+
+    stop_servers()
+    ns.cp.call(*delete)
+    ns.helm("rollback", "quoll", "1")
+    await_joining(3)
+
+    stop_servers()
+    ns.cp.call(*delete)
+    client = run_install(ns, start, "--wait-for-jobs").connect()
+    assert client.exists("/saved") and not client.exists("/later")
+
+
+def test_unusable_backup_is_noticed_before_the_claims_are_deleted(namespace):
+    ns, restore = namespace(), guide.values("Restore a backup")["restore"]
+    values = {"replicas": 1, "backup": {"enabled": True, **restore}, **SMALL}
+    release = ns.install(**values)
+    release.connect().create("/saved")
+    release.run_backup("last")
+    release.connect().create("/later")
+    (backup,) = (ns.shares / "quoll").glob("*.snapshot")
+    backup.with_name("corrupt").write_bytes(backup.read_bytes()[:-100])
+    for path in "mistyped", "corrupt":
+        with pytest.raises(Refused, match="quoll-test-restore"):
+            guide.follow(ns, "Restore a backup", **values, restore={**restore, "path": path})
+    release.upgrade(replicas=1)
+    assert release.connect().exists("/later")
+
+    guide.follow(ns, "Restore a backup", **values, restore={**restore, "path": backup.name})
+    ns.wait_ready(1)
+    assert release.connect().exists("/saved") and not release.connect().exists("/later")
+
+
+def test_installation_without_servers_is_restored_when_kubectl_scales_it(namespace):
+    old, new, restore = namespace(), namespace(), guide.values("Restore a backup")
+    release = old.install(replicas=1, backup={"enabled": True, **restore["restore"]}, **SMALL)
+    release.connect().create("/saved")
+    release.run_backup("last")
+    restored = new.install(replicas=0, **restore, **SMALL)
+    assert new.get("jobs")["items"]
+    new.kubectl("scale", "statefulset", "quoll", "--replicas=1")
+    new.wait_ready(1)
+    assert restored.connect().exists("/saved")
+
+
+def test_unchanged_values_restore_again_with_kubectl_apply_but_only_on_empty_volumes(namespace):
+    ns, restore = namespace(), guide.values("Restore a backup")
+    values = {"image": IMAGE, "replicas": 1, "backup": {"enabled": True, **restore["restore"]}, **SMALL}
+    secret = ns.helm("template", "quoll", DEPLOY, "-s", "templates/secret.yaml", values=values)
+    ns.kubectl("create", "-f", "-", stdin=secret)
+    values["auth"] = {"existingSecret": "quoll-auth"}
+
+    def deploy(**more):
+        manifests = ns.helm("template", "quoll", DEPLOY, "--no-hooks", values=values | more)
+        ns.kubectl("apply", "-f", "-", "--prune", "-l", "app.kubernetes.io/instance=quoll",
+                   "--prune-allowlist=batch/v1/Job", stdin=manifests)
+
+    deploy()
+    ns.wait_ready(1)
+    release, delete = Release(ns, "quoll", "quoll"), documented(ns, "Restore a backup")[-2]
+    for name, deleted in ("first", True), ("second", True), ("third", False):
+        release.connect().create(f"/{name}")
+        release.run_backup(name)
+        release.connect().create("/later")
+        deploy(replicas=0, **restore)
+        ns.wait(lambda: not release.pods("server"), "the end of the server")
+        if deleted:
+            ns.cp.call(*delete)
+        deploy(**restore)
+        ns.kubectl("wait", "job", "--all", "--for=condition=Complete", f"--timeout={ROLLOUT_S}s")
+        ns.wait_ready(1)
+        assert release.connect().exists(f"/{name}") and bool(release.connect().exists("/later")) != deleted
 
 
 def test_restore_that_has_not_served_is_dropped_only_on_purpose(namespace):

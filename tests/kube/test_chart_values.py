@@ -133,6 +133,18 @@ def test_a_crl_secret_reaches_the_servers_and_needs_tls_with_an_own_ca():
         assert reason in refused.value.stderr
 
 
+def test_registrations_get_no_namespace_whose_services_sync_cannot_see():
+    def with_sync(namespaces: list[str], chosen: str) -> list:
+        sync = {"registrations": "curator", "namespaces": namespaces, "registrationsNamespace": chosen}
+        return render({"sync": sync})
+
+    assert with_sync(["shop", "zookeeper"], "") and with_sync(["shop"], "vms")
+    for chosen in "", "values":  # the default, and the release's own
+        with pytest.raises(subprocess.CalledProcessError) as refused:
+            with_sync(["shop"], chosen)
+        assert "could take the names" in refused.value.stderr
+
+
 def test_null_removes_a_default():
     nulls = {
         "resources": {"limits": {"memory": None}},
@@ -338,3 +350,12 @@ def test_https_is_forced_only_when_no_backup_can_still_use_plain_http(mode):
     assert ("--set=admin.forceHttps=true" in text) == (mode == "require")
     assert ("--set=admin.portUnification=true" in text) == (mode != "require")
     assert ("--http=https://" in text) == (mode != "accept")
+
+
+@pytest.mark.parametrize("key, harmless, harmful", [("digestAlg", "SHA-1", "SHA-256"), ("enabled", True, False)])
+def test_no_digest_setting_locks_out_the_superuser(key, harmless, harmful):
+    key = f"DigestAuthenticationProvider.{key}"
+    render({"backup": {"enabled": True}, "config": {key: harmless}})
+    with pytest.raises(subprocess.CalledProcessError) as refused:
+        render({"backup": {"enabled": True}, "config": {key: harmful}})
+    assert f"remove {key}" in refused.value.stderr

@@ -106,6 +106,51 @@ def test_roles_take_over_from_a_cluster_role(cp, build_dir, server, tmp_path):
         )
 
 
+def test_a_deleted_namespace_loses_its_services_and_can_be_created_again(cp, build_dir, server, tmp_path):
+    token = cp.kubectl("create", "token", "sync", "-n", "roles-a").strip()
+    (tmp_path / "kubeconfig").write_text(cp.kubeconfig.read_text().replace("labtoken", token))
+    flags = "-n", "roles-a", "-n", "roles-c"
+
+    def create(*names):
+        cp.kubectl("create", "namespace", "roles-c")
+        for name in names:
+            cp.kubectl("create", "service", "clusterip", name, "--tcp=80", "-n", "roles-c")
+        grant(cp, "roles-c")
+
+    def wait_for(*names):
+        def stored():
+            return {name.split(".")[0] for name in services(build_dir, server) if name.endswith(".roles-c")}
+
+        eventually(lambda: stored() == set(names), timeout=60, what=stored)
+
+    def hold(name, finalizers):
+        cp.patch(f"/api/v1/namespaces/roles-c/services/{name}", {"metadata": {"finalizers": finalizers}})
+
+    create("early", "held", "plain")
+    for name in "early", "held":
+        hold(name, ["example.com/hold"])
+    cp.kubectl("delete", "service", "early", "-n", "roles-c", "--wait=false")
+    with sync(cp, build_dir, server, tmp_path / "kubeconfig", *flags):
+        wait_for("early", "held", "plain")
+    cp.kubectl("delete", "rolebinding", "sync", "-n", "roles-c")
+    with sync(cp, build_dir, server, tmp_path / "kubeconfig", *flags) as restarted:
+        wait_for("held", "plain")
+        cp.kubectl("create", "rolebinding", "sync", "-n", "roles-c", "--role=sync", ACCOUNT)
+        wait_for("early", "held", "plain")
+        eventually(lambda: restarted.metric("quoll_kube_unreadable") == 0, timeout=60)
+
+        cp.kubectl("delete", "rolebinding", "sync", "-n", "roles-c")  # as the namespace controller may do first
+        wait_for("held", "plain")
+        assert restarted.metric("quoll_kube_namespace_unreadable_seconds") > 0
+        cp.kubectl("delete", "namespace", "roles-c", "--wait=false")
+        wait_for()
+        for name in "early", "held":
+            hold(name, None)
+        cp.kubectl("wait", "--for=delete", "namespace/roles-c", "--timeout=60s")
+        create("held")
+        wait_for("held")
+
+
 @pytest.mark.parametrize(
     "selector",
     [

@@ -168,6 +168,16 @@ def test_20_21_pods_stopped_together(make):
     assert_one_at_a_time(nodes, 6)
 
 
+def test_servers_exit_when_their_namespace_is_deleted(make):
+    """Kubernetes deletes the pods before the StatefulSet, and creates no replacement."""
+    e = make(3)
+    e.wait_members(3)
+    pods = list(e.nodes.pods.values())
+    e.cp.kubectl("delete", "namespace", e.ns, "--wait=false")
+    e.nodes.wait(lambda: all(pod.process.poll() is not None for pod in pods), "the exit of all servers")
+    assert sum("the namespace is being deleted" in pod.log() for pod in pods) >= 1
+
+
 def test_9_orphaned_pods(make):
     """The StatefulSet is deleted without its pods, as when its volumes are to be enlarged, and made again. The members stay."""
     e = make(3)

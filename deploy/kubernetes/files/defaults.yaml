@@ -97,6 +97,8 @@ sync:
   namespaces: []
   selector: ''
   formats: []
+  registrations: ''
+  registrationsNamespace: ''
   pods: false
   nodeAddress: ''
   resources:

@@ -56,6 +56,11 @@ spec:
       for: 5m
       labels: {severity: warning}
       annotations: {summary: "{{ $labels.pod }} uses {{ $value | humanizePercentage }} of its data size limit. At 100%, writes that add data are refused."}
+    - alert: QuollClientMemoryLow
+      expr: increase(slow_clients_closed[15m]) > 0 or increase(client_memory_wait_count[2m]) > 0
+      for: 5m
+      labels: {severity: warning}
+      annotations: {summary: "{{ or $labels.pod $labels.instance }} has closed a client for its memory, or keeps delaying large requests. Its log and 'quoll top --sort memory' name the clients."}
     - alert: QuollCertificateExpires
       expr: (quoll_tls_certificate_expiration_timestamp_seconds or quoll_xds_certificate_expiration_timestamp_seconds) - time() < 7 * 86400
       for: 1h
@@ -84,6 +89,10 @@ spec:
       for: 5m
       labels: {severity: warning}
       annotations: {summary: "quoll sync is not updating the registry; lookups may return stale Services."}
+    - alert: QuollNamespaceUnreadable
+      expr: max by (namespace, job) (quoll_kube_namespace_unreadable_seconds) > 300
+      labels: {severity: warning}
+      annotations: {summary: "quoll sync has not read a namespace for {{ $value | humanizeDuration }}; lookups may return its deleted Services. The log names it."}
     - alert: QuollClusterSyncMissing
       expr: max by (namespace, job, registry_cluster) (quoll_table_sync_instances) == 0
       for: 5m

@@ -32,7 +32,8 @@ the pod's own parts as YAML:
   {{- $peers := $root.Quoll.peersName }}
   {{- $domain := ternary (include "quoll.fqdn" (list $root $peers)) $peers (not (empty $tls)) }}
   {{- $hosts := list }}
-  {{- range until (int (max 1 (min 3 $root.Values.replicas))) }}
+  {{- /* A restore sets replicas to 0 and back. That must not replace the readers, whose successors would know no Service. */}}
+  {{- range until (ternary 3 (int (min 3 (int $root.Values.replicas | default 3))) (eq $own.client "zk")) }}
     {{- $hosts = append $hosts (printf "%s-%d.%s:2181" $root.Quoll.name . $domain) }}
   {{- end }}
   {{- $args = concat (list (first $args) (print "--zk=" (join "," $hosts))) (rest $args) }}

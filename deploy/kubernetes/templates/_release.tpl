@@ -93,7 +93,7 @@ _volumes.tpl, _rollout.tpl and _restore.tpl describe the other keys.
 {{- define "quoll.check" }}
 {{- $tls := .Values.tls }}
 {{- if not (ternary (.Values.image | default dict) (dict "repository" .Values.image) (kindIs "map" .Values.image)).repository }}
-  {{- fail "image is required: set it to the image that you pushed, such as registry.example.org/quoll:0.5.0; see docs/kubernetes.md" }}
+  {{- fail "image is required: set it to the image that you pushed, such as registry.example.org/quoll:0.6.0; see docs/kubernetes.md" }}
 {{- end }}
 {{- if and (not .Quoll.tls) (or $tls.existingSecret $tls.clientAuth ($tls.certManager).issuerRef) (not .Quoll.peers) }}
   {{- fail "TLS is configured but off: set tls.enabled=true, or remove tls.existingSecret, tls.clientAuth and tls.certManager.issuerRef" }}
@@ -117,6 +117,13 @@ _volumes.tpl, _rollout.tpl and _restore.tpl describe the other keys.
 {{- range .Values.auth.users }}
   {{- if and .password $.Values.auth.existingSecret }}
     {{- fail (printf "auth.users cannot set a password with auth.existingSecret: put the password of %s into jaas.conf in that Secret" .name) }}
+  {{- end }}
+{{- end }}
+{{- range $key, $value := and .Quoll.passwords .Values.config | default dict }}
+  {{- $setting := print (trimPrefix "zookeeper." $key) "=" (toString $value | lower) }}
+  {{- $otherHash := and (hasPrefix "DigestAuthenticationProvider.digestAlg=" $setting) (not (regexMatch "=sha(-?1)?$" $setting)) }}
+  {{- if or (eq $setting "DigestAuthenticationProvider.enabled=false") (and $otherHash (not $.Values.auth.existingSecret)) }}
+    {{- fail (printf "config would lock out the chart's superuser, whose password is a SHA1 digest: remove %s" $key) }}
   {{- end }}
 {{- end }}
 {{- if and .Values.proxy.enabled (not .Values.proxy.maps) }}

@@ -18,9 +18,11 @@ container:
   - --pods=verified
   {{- end }}
   {{- $exposed := has (toString (.Values.dns.service).type) (list "NodePort" "LoadBalancer") }}
-  {{- if not (or $exposed .Values.dns.outside .Values.dns.nameServers) }}
-  # Forward other names to the cluster's DNS, because CoreDNS does not resolve the target of an ExternalName.
-  # A server for outside clients does not: they could look up every name in the cluster (RFC 5358).
+  # CoreDNS does not resolve the target of an ExternalName, so this server asks the cluster's DNS for it.
+  {{- if or $exposed .Values.dns.outside .Values.dns.nameServers }}
+  # It forwards no other name: outside clients could look up every name in the cluster (RFC 5358).
+  - --forward-targets=/etc/resolv.conf
+  {{- else }}
   - --forward=/etc/resolv.conf
   {{- end }}
   - --dns-listen=:1053

@@ -20,6 +20,7 @@ rules:
 {{- else }}
 - {apiGroups: [""], resources: [configmaps], verbs: [create]} # a POST cannot be limited to a name
 {{- end }}
+- {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-probe], verbs: [create, patch]} # see departure.h
 - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]} # no bootstrap beside old claims
 - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get, delete]} # to correct a first installation
 {{- if and .Values.restore.volume (not .Quoll.cluster) }}

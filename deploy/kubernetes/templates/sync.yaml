@@ -10,6 +10,10 @@ rules:
 
 {{- define "quoll.sync.pod" }}
 {{- $values := .Values.sync }}
+{{- $zone := $values.registrationsNamespace | default "zookeeper" }}
+{{- if and $values.registrations $values.namespaces (not (has $zone ($values.namespaces | default list))) (or (not $values.registrationsNamespace) (eq $zone .Release.Namespace)) }}
+  {{- fail (printf "sync.registrations could take the names of Services that sync.namespaces leaves out: add %s to it, or set sync.registrationsNamespace to a namespace that Kubernetes does not use" $zone) }}
+{{- end }}
 client: zk
 probes: true
 spec:
@@ -26,6 +30,12 @@ container:
   {{- end }}
   {{- range $values.formats }}
   - {{ print "--format=" . | quote }}
+  {{- end }}
+  {{- with $values.registrations }}
+  - {{ print "--registrations=" . | quote }}
+  {{- end }}
+  {{- with $values.registrationsNamespace }}
+  - {{ print "--registrations-namespace=" . | quote }}
   {{- end }}
   {{- with $values.nodeAddress }}
   - --node-address={{ . }}

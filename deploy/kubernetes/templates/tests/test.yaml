@@ -1,4 +1,19 @@
 {{- include "quoll.init" . }}
+{{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- if and .Values.restore.volume (eq (int .Values.replicas) 0) }}
+{{- /* Before the claims are deleted: the restore Job's pod, which here keeps the restored data in its scratch volume. */}}
+{{- $pod := include "quoll.restore.template" (list . false) | fromYaml }}
+{{- $container := first $pod.spec.containers }}
+{{- $_ := set $container "args" (without $container.args (printf "--statefulset=%s/%s" .Release.Namespace .Quoll.name)) }}
+{{- $_ := set $container "env" (prepend ($container.env | default list) (dict "name" "QUOLL_CONFIRM" "value" "none")) }}
+{{- $_ := set $pod.spec "restartPolicy" "Never" }}
+{{- $more := dict "labels" $pod.metadata.labels "annotations" (merge $hook ($pod.metadata.annotations | default dict)) }}
+---
+apiVersion: v1
+kind: Pod
+{{ include "quoll.metadata" (list . "test" (print .Quoll.name "-test-restore") $more) }}
+spec: {{- toYaml $pod.spec | nindent 2 }}
+{{- else }}
 {{- $tests := dict "ensemble" (list "status") }}
 {{- with .Values.sync }}
 {{- if and $.Quoll.sync (not .selector) (or (not .namespaces) (has $.Release.Namespace .namespaces)) }}
@@ -13,7 +28,7 @@
 ---
 apiVersion: v1
 kind: Pod
-{{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{ include "quoll.metadata" (list $ "test" (printf "%s-test-%s" $.Quoll.name $test) (dict "annotations" $hook)) }}
 spec: {{- toYaml $pod.spec | nindent 2 }}
+{{- end }}
 {{- end }}
