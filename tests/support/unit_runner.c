@@ -10,6 +10,8 @@
 
 #include <cmocka.h>
 
+#include "base/map.h"
+
 #undef main
 
 enum { FILES_MAX = 256 };
@@ -30,8 +32,11 @@ void unit_register(const char *path, int (*run)(void))
 
 int main(int argc, char **argv)
 {
+    const char *seed = getenv("HASH_SEED");
     char wanted[256];
 
+    /* The order of maps and the size of the tree's index depend on the seed, whose lowest bit is ignored. */
+    hash_fix_seed((seed ? strtoull(seed, NULL, 10) : 0) << 1);
     (void)snprintf(wanted, sizeof(wanted), "test_%s.c", argc == 2 || argc == 3 ? argv[1] : "");
     if (argc == 3)
         cmocka_set_test_filter(argv[2]);

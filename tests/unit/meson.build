@@ -2,7 +2,7 @@
 add_test_setup('patient', timeout_multiplier: 10, is_default: true)
 fixtures = meson.project_source_root() / 'tests/fixtures'
 fast_linker = host_machine.cpu_family() == 'x86_64' ? cc.get_supported_link_arguments('-fuse-ld=gold') : []
-runner_lib = static_library('unit_runner', '../support/unit_runner.c', dependencies: cmocka_dep)
+runner_lib = static_library('unit_runner', '../support/unit_runner.c', dependencies: [base_dep, cmocka_dep])
 unit_programs = []
 
 # Each module has one program, run_MODULE, that also sees the module's private headers. The module's meson.build sets:
