@@ -3,6 +3,8 @@ import signal
 
 import pytest
 
+from harness.zkserver import eventually
+
 PRELUDE = """
     import ctypes, logging, os, signal, sys, time, types, _thread, quoll
     from quoll import ffi, lib
@@ -30,6 +32,12 @@ PRELUDE = """
 
     def terminate():
         os.kill(os.getpid(), signal.SIGTERM)
+
+    def close_descriptors():
+        # libuv aborts at once if they are closed while the client's thread runs.
+        others = set(os.listdir("/proc/self/task")) - {str(os.getpid())}
+        until(lambda: all("(sleeping)" in open(f"/proc/self/task/{it}/status").read() for it in others))
+        os.closerange(3, 1000)
 
     def log(line):
         lib.quoll_log_put(ffi.NULL, line.encode(), ffi.NULL)
@@ -62,9 +70,10 @@ def test_a_program_may_close_all_descriptors_before_it_executes_another(python):
     """As uWSGI's master does at a reload. A ping is due in between."""
     python(PRELUDE, """
         client = quoll.Client(session_timeout_ms=9000)
-        time.sleep(0.2)
-        os.closerange(3, 1000)
-        time.sleep(2.5)
+        for end, descriptor in zip(os.pipe(), (0, 2)):
+            os.dup2(end, descriptor)
+        close_descriptors()
+        until(lambda: b"unless it calls exec" in os.read(0, 1000))
         os.execv("/bin/true", ["true"])
     """)
 
@@ -74,8 +83,7 @@ def test_a_program_that_closes_all_descriptors_aborts_before_its_session_expires
     stderr = python(PRELUDE, """
         def close_and_continue():
             client = quoll.Client(session_timeout_ms=6000)
-            time.sleep(0.2)
-            os.closerange(3, 1000)
+            close_descriptors()
             time.sleep(15)
             os._exit(0)
 
@@ -139,6 +147,7 @@ def test_sigterm_ends_a_registered_program_during_an_outage(python, server):
             def program():
                 register()
                 os.kill({server.process.pid}, signal.SIGSTOP)
+                until(lambda: "stopped" in open("/proc/{server.process.pid}/status").read())
                 terminate()
 
             assert status_of(program) == -signal.SIGTERM
@@ -197,7 +206,7 @@ def test_exit_removes_the_znodes_after_the_programs_exit_handlers(python, zk):
         atexit.register(lambda: (closed.close(), print(live["key"], len(instances()), file=sys.stderr)))
         live, closed, _ = quoll.LiveConfig("/quoll/app"), register(), register()
     """, QUOLL_SESSION_TIMEOUT="40s") == "1 1\n"
-    assert not zk.get_children("/quoll/web")
+    eventually(lambda: not zk.get_children("/quoll/web"), timeout=25)  # before the session can expire
 
 
 def test_exit_reports_no_problem_for_open_objects(python):

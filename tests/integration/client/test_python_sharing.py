@@ -68,12 +68,14 @@ def test_a_session_that_has_ended_for_good_is_not_shared(quoll, monkeypatch):
         quoll.lib.quoll_add_auth(first.client.c, b"unknown", b"x", 1, quoll.ffi.NULL, quoll.ffi.NULL)
         eventually(lambda: quoll.lib.quoll_client_state(first.client.c) == quoll.lib.QUOLL_STATE_AUTH_FAILED)
         with quoll.LiveConfig("/quoll/app") as second:
-            assert second == first == {"key": "1"} and first.stale and not second.stale
+            assert second == first == {"key": "1"} and not second.stale
+            eventually(lambda: first.stale)
 
 
 @pytest.mark.parametrize("close", [lambda it: it.close(), lambda it: it.client.close()], ids=("object", "client"))
 def test_closing_removes_only_its_own_znodes(quoll, zk, close):
     with quoll.register("kept", 1, root="/quoll"):
+        eventually(lambda: zk.get_children("/quoll/kept"))
         members = {"/quoll/web": quoll.register("web", 1, root="/quoll"), "/quoll/g": quoll.Group("/quoll/g", "a")}
         for path, it in members.items():
             eventually(lambda: zk.exists(path) and zk.get_children(path))
@@ -105,7 +107,7 @@ def test_closing_a_locks_client_ends_an_attempt_that_is_just_beginning(quoll, zk
     monkeypatch.setattr(quoll._handle.Handle, "check", lambda *_: lock.client.close())
     with pytest.raises(quoll.Error, match="closing"), lock:
         pass
-    assert not (zk.exists("/quoll/lock") and zk.get_children("/quoll/lock"))
+    eventually(lambda: not (zk.exists("/quoll/lock") and zk.get_children("/quoll/lock")))  # close() waits only 1 s
 
 
 def test_a_second_member_with_the_same_id_waits_for_the_first(quoll, server, zk, live, session, caplog):
