@@ -24,7 +24,7 @@ def _port_number(name: str, port: int | str) -> int:
 class Registration(Resource):
     """An instance in Curator's format. It lasts until close() or the program's exit, even without a reference, and
     returns after an outage. The logger "quoll" reports what prevents it. A forked child neither keeps nor removes it.
-    It is also removed before SIGTERM ends a program that has no handler for that signal.
+    A program that a signal kills stays listed until its session expires, so handle SIGTERM, such as with sys.exit().
 
     service: the name to look up, without the namespace. It differs from `name` if that is not a valid Service name.
     """
@@ -34,8 +34,7 @@ class Registration(Resource):
         port = _port_number(name, port)
 
         def opener(client: Client, _inherited: Any, ret: Any) -> Any:
-            options = struct("quoll_register_options", name=name, port=port, address=address, root=root,
-                             leave_at_sigterm=True)
+            options = struct("quoll_register_options", name=name, port=port, address=address, root=root)
             code = lib.quoll_register(client.c, options, ret)
             if code == lib.QUOLL_BAD_ARGUMENTS:
                 check(code, f"{name}:{port}", "expected a name without a slash, an address without a port, and an "

@@ -1,8 +1,10 @@
 """The Python package leaves its process alone, from import to exit. Each program runs in an interpreter of its own."""
+import re
 import signal
 
 import pytest
 
+from harness.paths import TOP
 from harness.zkserver import eventually
 
 PRELUDE = """
@@ -41,6 +43,10 @@ PRELUDE = """
 
     def log(line):
         lib.quoll_log_put(ffi.NULL, line.encode(), ffi.NULL)
+"""
+LEAVE_AT_SIGTERM = """
+    # The option of C programs.
+    quoll._registration.struct = lambda kind, **fields: quoll._convert.struct(kind, leave_at_sigterm=True, **fields)
 """
 UWSGI_MASTER = """
     from gevent import monkey; monkey.patch_all()
@@ -119,8 +125,29 @@ def test_logging_may_be_configured_after_the_objects_are_created(python, setup, 
     """) == output
 
 
-def test_sigterm_removes_the_registrations_and_still_ends_the_process(python):
+def test_registering_leaves_sigterm_its_default_action(python):
+    """ncurses replaces only that action, and some handlers end the process only if they have replaced it."""
     python(PRELUDE, """
+        register()
+        replace = ctypes.CDLL(None).signal
+        replace.restype = ctypes.c_size_t
+        assert replace(signal.SIGTERM, None) == signal.SIG_DFL
+    """)
+
+
+def test_the_guides_server_is_removed_at_sigterm(python, zk):
+    example, = re.findall(r"```python\n([^`]*serve_forever[^`]*)```", (TOP / "docs/library.md").read_text())
+    python(PRELUDE, """
+        import http.server
+        Handler, client = None, quoll.Client()
+        http.server.HTTPServer.service_actions = lambda _: (
+            client.exists("/services/orders") and client.children("/services/orders") and terminate())
+    """, example.replace('("", 8000)', '("127.0.0.1", 0)'), QUOLL_SESSION_TIMEOUT="40s")
+    eventually(lambda: not zk.get_children("/services/orders"), timeout=25)
+
+
+def test_sigterm_removes_the_registrations_and_still_ends_the_process(python):
+    python(PRELUDE, LEAVE_AT_SIGTERM, """
         def program():
             register(79).close()
             register(80), register(81)
@@ -133,7 +160,7 @@ def test_sigterm_removes_the_registrations_and_still_ends_the_process(python):
 
 
 def test_sigterm_of_a_child_leaves_the_parents_registration(python):
-    python(PRELUDE, """
+    python(PRELUDE, LEAVE_AT_SIGTERM, """
         register()
         assert status_of(terminate) == status_of(lambda: (register(81), terminate())) == -signal.SIGTERM
         until(lambda: len(instances()) < 2)
@@ -143,7 +170,7 @@ def test_sigterm_of_a_child_leaves_the_parents_registration(python):
 
 def test_sigterm_ends_a_registered_program_during_an_outage(python, server):
     try:
-        python(PRELUDE, f"""
+        python(PRELUDE, LEAVE_AT_SIGTERM, f"""
             def program():
                 register()
                 os.kill({server.process.pid}, signal.SIGSTOP)
@@ -159,7 +186,7 @@ def test_sigterm_ends_a_registered_program_during_an_outage(python, server):
 @pytest.mark.parametrize("steps", ["signal.signal(15, handler); register()", "register(); signal.signal(15, handler)",
                                    "signal.signal(15, signal.SIG_IGN); register()"], ids=("before", "after", "ignored"))
 def test_the_programs_own_handling_of_sigterm_takes_precedence(python, steps):
-    python(PRELUDE, f"""
+    python(PRELUDE, LEAVE_AT_SIGTERM, f"""
         handler = lambda *_: None
         {steps}
         terminate()
@@ -168,7 +195,7 @@ def test_the_programs_own_handling_of_sigterm_takes_precedence(python, steps):
 
 
 def test_a_handler_that_calls_its_predecessor_keeps_the_program_alive(python):
-    python(PRELUDE, f"""
+    python(PRELUDE, LEAVE_AT_SIGTERM, f"""
         register()
         replace = ctypes.CDLL(None).signal
         replace.restype = ctypes.CFUNCTYPE(None, ctypes.c_int)
