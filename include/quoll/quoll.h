@@ -537,9 +537,6 @@ struct quoll_register_options {
     const char
         *address; /* IP address or host name. NULL or a wildcard: the local address of the connection to ZooKeeper */
     const char *root; /* parent znode of all services; NULL: /services */
-    /* If SIGTERM has its default action, a handler removes the instance first. The signal still ends the process, after
-     * a second at most. A handler that the program sets, earlier or later, takes precedence. */
-    bool leave_at_sigterm;
 };
 /* Registers, and returns at once. The instance is a member of the group ROOT/NAME with a unique id, so it returns with
  * the next session, and the client's on_log reports what keeps it away. */

@@ -12,7 +12,6 @@
 #include "recipes/member.h"
 #include "registry/curator.h"
 #include "result.h"
-#include "sigterm.h"
 
 struct quoll_group {
     quoll_client *client;
@@ -23,7 +22,6 @@ struct quoll_group {
     char *node;                   /* the path of our member; NULL: we only see the others */
     struct own_instance instance; /* all zero, except in a registration */
     char *service;                /* of a registration */
-    struct sigterm_hook sigterm;  /* fn NULL: not added */
 
     /* Of the client's thread. */
     struct member *self;
@@ -60,8 +58,6 @@ static void group_on_news(enum member_news news, int err, void *data)
     int reason = news == MEMBER_TAKEN ? QUOLL_NODE_EXISTS : err;
 
     if (news == MEMBER_ENDED) {
-        if (g->sigterm.fn)
-            sigterm_remove(&g->sigterm);
         g->over = true;
         latch_open(&g->left);
         group_unref(g);
@@ -99,8 +95,6 @@ static void group_set(void *data)
             member_generate_value(g->self, own_instance_value, &g->instance);
         if (g->service && strcmp(g->service, g->instance.name) != 0)
             group_log_service(g);
-        if (g->sigterm.fn)
-            sigterm_add(&g->sigterm);
     } else if (!g->over) {
         member_set(g->self, v->p, v->len);
     }
@@ -119,23 +113,6 @@ static void group_leave(void *data)
 }
 
 /* ---- for the caller ---- */
-
-/* False: the member has ended with the client. Another reference must be held. */
-static bool group_start_leaving(quoll_group *g)
-{
-    atomic_fetch_add(&g->references, 1); /* group_leave's */
-    if (client_call(g->client, group_leave, g) == 0)
-        return true;
-    atomic_fetch_sub(&g->references, 1);
-    return false;
-}
-
-static bool group_on_sigterm(struct sigterm_hook *hook)
-{
-    quoll_group *g = CONTAINER_OF(hook, quoll_group, sigterm);
-
-    return quoll_client_state(g->client) == QUOLL_STATE_CONNECTED && group_start_leaving(g);
-}
 
 int quoll_group_set(quoll_group *g, const void *value, size_t len)
 {
@@ -216,7 +193,10 @@ void quoll_group_close(quoll_group *g)
     quoll_config_close(g->members);
     bool is_member = g->node && !g->over, may_wait = is_member && client_may_wait(g->client) == 0;
 
-    if (is_member && group_start_leaving(g) && may_wait)
+    atomic_fetch_add(&g->references, 1); /* group_leave's */
+    if (!is_member || client_call(g->client, group_leave, g) != 0)
+        atomic_fetch_sub(&g->references, 1); /* there is no member, or it has ended with the client */
+    else if (may_wait)
         (void)latch_wait(&g->left, LATCH_LEAVE_MS);
     group_unref(g);
 }
@@ -235,10 +215,6 @@ int quoll_register(quoll_client *c, const struct quoll_register_options *options
     char *path = group_child(opt.root ? opt.root : CURATOR_ROOT_DEFAULT, opt.name);
     own_instance_init(&r->group.instance, opt.name, NULL, opt.address, (uint16_t)opt.port);
     r->group.service = registration_service(opt.name);
-    if (opt.leave_at_sigterm) {
-        sigterm_catch();
-        r->group.sigterm.fn = group_on_sigterm;
-    }
     err = group_start(&r->group, c, &(struct quoll_group_options){ .path = path, .id = r->group.instance.id });
     if (err == 0)
         *ret = r;

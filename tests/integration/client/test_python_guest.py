@@ -1,6 +1,5 @@
 """The Python package leaves its process alone, from import to exit. Each program runs in an interpreter of its own."""
 import re
-import signal
 
 import pytest
 
@@ -43,10 +42,6 @@ PRELUDE = """
 
     def log(line):
         lib.quoll_log_put(ffi.NULL, line.encode(), ffi.NULL)
-"""
-LEAVE_AT_SIGTERM = """
-    # The option of C programs.
-    quoll._registration.struct = lambda kind, **fields: quoll._convert.struct(kind, leave_at_sigterm=True, **fields)
 """
 UWSGI_MASTER = """
     from gevent import monkey; monkey.patch_all()
@@ -144,64 +139,6 @@ def test_the_guides_server_is_removed_at_sigterm(python, zk):
             client.exists("/services/orders") and client.children("/services/orders") and terminate())
     """, example.replace('("", 8000)', '("127.0.0.1", 0)'), QUOLL_SESSION_TIMEOUT="40s")
     eventually(lambda: not zk.get_children("/services/orders"), timeout=25)
-
-
-def test_sigterm_removes_the_registrations_and_still_ends_the_process(python):
-    python(PRELUDE, LEAVE_AT_SIGTERM, """
-        def program():
-            register(79).close()
-            register(80), register(81)
-            terminate()
-
-        assert status_of(program) == -signal.SIGTERM
-        signal.alarm(25)
-        until(lambda: not instances())
-    """, QUOLL_SESSION_TIMEOUT="40s")
-
-
-def test_sigterm_of_a_child_leaves_the_parents_registration(python):
-    python(PRELUDE, LEAVE_AT_SIGTERM, """
-        register()
-        assert status_of(terminate) == status_of(lambda: (register(81), terminate())) == -signal.SIGTERM
-        until(lambda: len(instances()) < 2)
-        assert len(instances()) == 1
-    """)
-
-
-def test_sigterm_ends_a_registered_program_during_an_outage(python, server):
-    try:
-        python(PRELUDE, LEAVE_AT_SIGTERM, f"""
-            def program():
-                register()
-                os.kill({server.process.pid}, signal.SIGSTOP)
-                until(lambda: "stopped" in open("/proc/{server.process.pid}/status").read())
-                terminate()
-
-            assert status_of(program) == -signal.SIGTERM
-        """)
-    finally:
-        server.resume()
-
-
-@pytest.mark.parametrize("steps", ["signal.signal(15, handler); register()", "register(); signal.signal(15, handler)",
-                                   "signal.signal(15, signal.SIG_IGN); register()"], ids=("before", "after", "ignored"))
-def test_the_programs_own_handling_of_sigterm_takes_precedence(python, steps):
-    python(PRELUDE, LEAVE_AT_SIGTERM, f"""
-        handler = lambda *_: None
-        {steps}
-        terminate()
-        assert instances()
-    """)
-
-
-def test_a_handler_that_calls_its_predecessor_keeps_the_program_alive(python):
-    python(PRELUDE, LEAVE_AT_SIGTERM, f"""
-        register()
-        replace = ctypes.CDLL(None).signal
-        replace.restype = ctypes.CFUNCTYPE(None, ctypes.c_int)
-        replace({signal.SIGTERM:d}, ctypes.c_void_p(signal.SIG_IGN))({signal.SIGTERM:d})
-        assert instances()
-    """)
 
 
 @pytest.mark.parametrize("loop", ["while config.wait(): pass", "while live['key']: time.sleep(0.001)",
