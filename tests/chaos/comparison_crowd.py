@@ -157,10 +157,11 @@ class Crowd(contextlib.ExitStack):
         for member in self.members:
             events = self.announcer.due if member.style in WATCHING else {}
             found = measure(self.reports[member], events, self.start, end)
+            found["clients"] = 1
             if member.library == "curator" and found["outage_s"] >= member.group.timeout_s:
                 found["abandoned"] = found["expired"]
             if member.style == "rare":
-                found["overstayed"] = found["expired"]
+                found["overstayed"] = min(found["expired"], 1)
             groups[member.group].append(found)
         return {group: combine(found) for group, found in groups.items()}
 

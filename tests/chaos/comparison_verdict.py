@@ -182,8 +182,9 @@ def is_listed(metric, group, quoll, apache, allowance):
     barely_answered = WRITER_PAUSE_S + apache["response_s"] * TIME_FACTOR >= group.timeout_s * 2 / 3
     lease_runs_out = group.lock and group.home in allowance.unconfirmed and allowance.stall_s > group.timeout_s / 3
     sent_away = group.home == "follower" and allowance.unrenewed_s > group.timeout_s * 2 / 3
+    once_each = excess <= (allowance.unrenewed_s if metric in PEAKS else quoll["clients"])
     return bool(lease_runs_out and metric in (*RECONNECTION, "delay_s")
-                or sent_away and metric in RECONNECTION
+                or sent_away and once_each and metric in RECONNECTION
                 or allowance.full_link and barely_answered and metric in RECONNECTION
                 or allowance.failover_s and metric == "elections" and excess == 1
                 or allowance.commit_s and group.writes and metric == "outage_s")

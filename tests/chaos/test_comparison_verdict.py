@@ -104,7 +104,14 @@ def test_session_may_end_only_if_its_client_stays_on_a_stalled_follower_for_too_
     ("disconnections", "follower", 10, "false", False)])
 def test_a_follower_may_disconnect_only_clients_that_it_cannot_renew(metric, home, timeout_s, strict, listed):
     allowance = Allowance(unrenewed_s=7).under({"quoll.strictSessions": strict})
-    assert differences({metric: 1}, {}, Group(home, timeout_s), allowance)[0].listed == listed
+    assert differences({metric: 1, "clients": 1}, {}, Group(home, timeout_s), allowance)[0].listed == listed
+
+
+@pytest.mark.parametrize("metric, bound", [("disconnections", 3), ("failed", 3), ("outage_s", 7)])
+def test_a_follower_may_disconnect_each_client_only_once_and_briefly(metric, bound):
+    for value in bound, bound + 1:
+        found = differences({metric: value, "clients": 3}, {}, Group("follower", 10), Allowance(unrenewed_s=7))
+        assert found[0].listed == (value == bound)
 
 
 @pytest.mark.parametrize("kinds, metric, home, timeout_s, listed", [
