@@ -157,15 +157,16 @@ static void unblock_shrink(struct peer *p, const struct quorum_config *wanted, c
     wr_done(&leaving);
 }
 
-/* A leader that is not wanted transfers its role first, so that the change is an ordinary write. It tries that once. */
+/* A leader that is not wanted transfers its role first, so that the change is an ordinary write. It tries that once,
+ * because a transfer that times out costs an election, which this server may win. */
 static bool transfer_to_wanted(struct peer *p, const struct quorum_config *wanted)
 {
-    if (quorum_config_member(wanted, p->my_sid) || p->transfer_epoch == p->epochs.current)
+    if (quorum_config_member(wanted, p->my_sid) || p->tried_transfer)
         return false;
     for (size_t i = 0; i < wanted->voters.len; i++) {
         if (zab_leader_may_hand_over(p->leader, wanted->voters.items[i]) != 0)
             continue;
-        p->transfer_epoch = p->epochs.current;
+        p->tried_transfer = true;
         peer_hand_over(p, wanted->voters.items[i]);
         return true;
     }
@@ -176,6 +177,8 @@ void peer_want_members(struct peer *p, const struct quorum_config *wanted)
 {
     struct sid_set in_step = { 0 };
 
+    if (quorum_config_member(wanted, p->my_sid))
+        p->tried_transfer = false;
     if (!p->leader || p->life.service != SERVICE_OPEN || quorum_view_is_joint(peer_view(p)))
         return;
     servers_in_step(p, &in_step);

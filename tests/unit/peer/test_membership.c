@@ -154,6 +154,17 @@ static void test_a_surplus_leader_removes_itself_after_a_failed_transfer(void **
     assert_int_equal(rig_info(2).quorum_size, 3);
 }
 
+static void test_a_surplus_leader_that_is_elected_again_does_not_repeat_the_transfer(void **state)
+{
+    rig_start(5, allow_reconfig);
+    want_three_servers(5);
+    assert_int_equal(rig_leader(), 1);
+    rig_restart(1);
+    rig_await(rig_leader() == 5 && rig_serves(1, 3));
+    want_three_servers(5);
+    assert_int_equal(rig_info(2).quorum_size, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -168,6 +179,8 @@ int main(void)
         cmocka_unit_test_teardown(test_a_move_during_the_removal_of_the_leader_closes_the_old_connection, rig_teardown),
         cmocka_unit_test_teardown(test_a_surplus_leader_transfers_leadership_to_a_server_that_stays, rig_teardown),
         cmocka_unit_test_teardown(test_a_surplus_leader_removes_itself_after_a_failed_transfer, rig_teardown),
+        cmocka_unit_test_teardown(test_a_surplus_leader_that_is_elected_again_does_not_repeat_the_transfer,
+                                  rig_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
