@@ -24,6 +24,15 @@ def threads_of(pid):
     return threads
 
 
+def read_threads(pid, file):
+    """That file of each thread in /proc. Threads come and go: each report has its own."""
+    texts = []
+    for tid in os.listdir(f"/proc/{pid}/task"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            texts.append(pathlib.Path(f"/proc/{pid}/task/{tid}/{file}").read_text())
+    return texts
+
+
 def await_output(process):
     """Quoll's output thread writes a log line after the fact. Waits for up to 5 s until that thread sleeps."""
     if process is None or process.returncode is not None:

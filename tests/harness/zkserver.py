@@ -11,7 +11,7 @@ import tempfile
 import time
 import weakref
 
-from harness.threads import await_output
+from harness.threads import await_output, read_threads
 
 WAIT_S = 60  # for whatever has to happen: a bound for those that hang, far above what a slow and busy machine needs
 
@@ -164,8 +164,7 @@ class ZkServer(Measured):
         """Returns once every thread is stopped: the signal alone lets some go on for a moment."""
         self.process.send_signal(signal.SIGSTOP)
         end = time.monotonic() + WAIT_S
-        tasks = pathlib.Path(f"/proc/{self.process.pid}/task")
-        while any(t.read_text().rsplit(")", 1)[1].split()[0] not in "Tt" for t in tasks.glob("*/stat")):
+        while any(stat.rsplit(")", 1)[1].split()[0] not in "Tt" for stat in read_threads(self.process.pid, "stat")):
             assert time.monotonic() < end, "the server does not stop"
             time.sleep(0.001)
 
