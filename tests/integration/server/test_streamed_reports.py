@@ -15,11 +15,12 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import zkjute as j
-from harness.adminhttp import fetch
+from harness.adminhttp import fetch, serving
 from harness.link import OPEN
 from harness.pki import Pki
 from harness.quollsrv import QuollServer
 from harness.rawzk import Session, connect_request
+from harness.threads import read_threads, threads_of
 from harness.zkserver import WAIT_S, eventually, free_port
 
 SET_WATCHES = 101
@@ -29,12 +30,12 @@ PLACES = 5  # of one word
 
 
 class Server(QuollServer):
-    """timeout_ms: reports derive their timeouts from it."""
+    """timeout_ms: reports derive their timeouts from it. Sessions outlast the test, because they do not ping."""
 
     def __init__(self, build_dir, *settings, timeout_ms=60000):
         self.http_port = free_port()
         settings = ["forceSync=no", "maxClientCnxns=0", "quoll.memoryInMb=128", *settings,
-                    f"nio.sessionlessCnxnTimeout={timeout_ms}"]
+                    "minSessionTimeout=600000", "maxSessionTimeout=600000", f"nio.sessionlessCnxnTimeout={timeout_ms}"]
         args = [arg for setting in settings for arg in ("--set", setting)]
         super().__init__(build_dir, args=["--http-listen", f"127.0.0.1:{self.http_port}", *args])
 
@@ -47,22 +48,17 @@ class Server(QuollServer):
         sock.sendall(f"GET /commands/{word} HTTP/1.0\r\n\r\n".encode() if over_http else word.encode())
         return sock
 
-    def command_result(self, name):
-        return json.loads(fetch(self.http_port, f"/commands/{name}")[2])
+    def core_task(self):
+        return pathlib.Path(f"/proc/{self.process.pid}/task/{threads_of(self.process.pid)['quoll-core']}")
 
     def core_thread(self):
         """Its CPU time in seconds, and how often it has slept."""
-        tasks = pathlib.Path(f"/proc/{self.process.pid}/task").iterdir()
-        task = next(task for task in tasks if "core" in (task / "comm").read_text())
+        task = self.core_task()
         sleeps = re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text())[1]
         return int((task / "schedstat").read_text().split()[0]) / 1e9, int(sleeps)
 
     def reports(self):
-        count = 0
-        for task in pathlib.Path(f"/proc/{self.process.pid}/task").iterdir():
-            with contextlib.suppress(OSError):  # the thread has exited
-                count += (task / "comm").read_text() == "quoll-report\n"
-        return count
+        return read_threads(self.process.pid, "comm").count("quoll-report\n")
 
 
 def watch(client, paths):
@@ -130,7 +126,9 @@ def test_all_listings_at_once_stay_within_their_memory(build_dir):
         words = "wchc", "wchp", "dump"
         with ThreadPoolExecutor(16) as pool:
             texts = {word: pool.map(lambda w: rest_of(server.request(w)), [word] * 3) for word in words}
-            pages = {word: pool.submit(server.command_result, word) for word in words}
+            pages = {word: pool.submit(fetch, server.http_port, f"/commands/{word}") for word in words}
+        # Parsing holds the GIL, and a reader that pauses would lose its place to a waiting report.
+        pages = {word: json.loads(page.result()[2]) for word, page in pages.items()}
         assert server.rss_kb("VmHWM") - before_kb < 1.5 * BUDGET_KB
         eventually(lambda: server.reports() == 0 and server.rss_kb() - before_kb < BUDGET_KB * 0.75, what="release")
         for wchc, wchp in zip(texts["wchc"], texts["wchp"]):
@@ -138,9 +136,9 @@ def test_all_listings_at_once_stay_within_their_memory(build_dir):
             assert_same(groups_of(wchp), {p: [hex(i) for i in ids] for p in PATHS})
         for text in texts["dump"]:
             assert_same(re.findall(r"\t(/.*)", text.decode()), ephemerals)
-        assert_same(sorted_values(pages["wchc"].result()["session_id_to_watched_paths"]), {str(i): PATHS for i in ids})
-        assert_same(pages["wchp"].result()["path_to_session_ids"], {p: ids for p in PATHS})
-        assert_same(pages["dump"].result()["session_id_to_ephemeral_paths"], {str(ids[0]): ephemerals})
+        assert_same(sorted_values(pages["wchc"]["session_id_to_watched_paths"]), {str(i): PATHS for i in ids})
+        assert_same(pages["wchp"]["path_to_session_ids"], {p: ids for p in PATHS})
+        assert_same(pages["dump"]["session_id_to_ephemeral_paths"], {str(ids[0]): ephemerals})
 
 
 def test_paths_that_are_longer_than_a_batch(build_dir):
@@ -285,22 +283,34 @@ def test_frozen_readers_give_their_places_to_a_waiting_report(build_dir, watcher
         assert_same(groups_of(rest_of(server.request("wchc"))), wchc_of(clients))
 
 
+def stall_core_thread(server, flag):
+    """It syncs the log itself from the fourth lone write on, but a session renewal restarts that count."""
+    def attempt():
+        for _ in range(5):
+            assert client.call(write)[2] == 0
+        flag.touch()
+        client.send(write)
+        eventually(lambda: any("nanosleep" in wchan for wchan in read_threads(server.process.pid, "wchan")))
+        if "nanosleep" in (server.core_task() / "wchan").read_text():
+            return client
+        flag.unlink()
+        client.reply()
+        return None
+
+    client, write = Session(server).link, j.request(1, j.SET_DATA, j.set_data("/", b"", -1))
+    return eventually(attempt, what="a stalled core thread")
+
+
 def test_waiting_reports_during_a_stall(build_dir, tmp_path):
     flag = tmp_path / "stalled"
     server = Server(build_dir, "forceSync=yes", timeout_ms=1000)
     command = server.command()[0]
     server.command = lambda: (command, {**os.environ, "SLOW_DISK_WHILE": str(flag),
                                         "LD_PRELOAD": str(build_dir / "tests" / "drivers" / "slow_disk.so")})
-    with server:
-        client = Session(server)
-        for i in range(300):  # the core thread syncs a lone write itself once the disk has proved fast
-            assert client.call(j.CREATE, j.create(f"/{i}", b"", OPEN, 0))[0] == 0
-        flag.touch()
-        client.link.send(j.request(9, j.CREATE, j.create("/stalled", b"", OPEN, 0)))
-        wchan = f"/proc/{server.process.pid}/task"
-        eventually(lambda: any("nanosleep" in path.read_text() for path in pathlib.Path(wchan).glob("*/wchan")))
-        words, began = [server.request("mntr") for _ in range(4)], time.monotonic()
+    with server, contextlib.closing(stall_core_thread(serving(server, server.http_port), flag)):
+        words = [server.request("mntr") for _ in range(4)]
         eventually(lambda: server.reports() == 2)
+        began = time.monotonic()
         status, _, page = fetch(server.http_port, "/commands/mntr")
         flag.unlink()
         assert status == 503 and "its disk may be stalled" in page and time.monotonic() - began < 5
