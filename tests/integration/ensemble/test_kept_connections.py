@@ -1,6 +1,7 @@
 """Clients of the surviving servers stay connected through a short election."""
 import contextlib
 import os
+import re
 import struct
 import subprocess
 import tempfile
@@ -10,7 +11,7 @@ import pytest
 from harness import javaclient, rawzk
 from harness.faulty import FaultyEnsemble
 from harness.paths import TOP
-from harness.quollens import Ensemble, identity, logged
+from harness.quollens import Ensemble, Said, identity, logged
 from harness.skipping import need_apache, need_curator
 from harness.zkserver import eventually
 
@@ -177,13 +178,16 @@ def test_apache_leader_disconnects_clients(build_dir):
 
 
 def test_the_command_that_removes_the_leader_transfers_leadership_first(build_dir):
-    with FaultyEnsemble(build_dir, "qqqq", PROPS) as e:
+    with FaultyEnsemble(build_dir, "qqqq", {**PROPS, "quoll.leaderTimeoutMs": 5000}) as e:
+        identity(e)
         old, others = e.leader(), e.followers()
-        clients = [client_of(server) for server in others]
+        clients, logs = [client_of(server) for server in others], [Said(server) for server in others]
         command = e.administer("--remove", old.myid)
         assert command.wait(30) == 0, e.logs()
-        log = old.log_tail(1000)
-        assert log.index("transferring leadership") < log.rindex("a new configuration is proposed")
+        eventually(lambda: "transferring leadership" in old.log_tail(1000), what=e.logs)
+        # The others are a quorum, so the old leader may rejoin too late for the proposal.
+        order = "serving as leader[^\n]*after the leadership transfer.*a new configuration is proposed"
+        eventually(lambda: any(re.search(order, log.text(), re.S) for log in logs), what=e.logs)
         assert [client.call(rawzk.set_data(1, "/", b""))[2] for client in clients] == [0, 0, 0]
 
 

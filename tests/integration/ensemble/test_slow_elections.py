@@ -15,6 +15,8 @@ from harness.zkserver import eventually
 # With these limits, nothing times out during a test. A server without a leader stays ready for 40 s.
 PROPS = {"tickTime": 2000, "initLimit": 300, "syncLimit": 300, "preAllocSize": 1024,
          "minSessionTimeout": 60_000, "maxSessionTimeout": 60_000}
+# Heartbeats pass through relays in this process, whose pauses would otherwise cause elections.
+STABLE = {**PROPS, "quoll.leaderTimeoutMs": 5000}
 LONG_ELECTION_S = 1.8  # a second until the clients' wait is extended, and then a sweep of the connections
 
 
@@ -31,6 +33,17 @@ def roles(e):
     rawzk.RawClient(leader.port)  # an idle leader reports another zxid than its followers
     eventually(lambda: len({s.zxid() for s in e.servers}) == 1, what="the same data on all servers")
     return leader, *(s for s in reversed(e.servers) if s is not leader)
+
+
+def cut_from_candidates(e, late, candidates):
+    """Returns their logs. Among five servers, an election can end without the vote of the highest ID."""
+    for server in candidates:
+        e.cut(late, server, ["quorum"])
+    return [Said(server) for server in candidates]
+
+
+def await_leader(e, logs):
+    return eventually(lambda: next(log.server for log in logs if "serving as leader" in log.text()), what=e.logs)
 
 
 def epoch_of(server, file):
@@ -74,13 +87,12 @@ def test_a_reconnection_waits_for_the_elected_leader(build_dir):
 
 def test_a_server_that_lags_behind_a_serving_leader_refuses_new_clients(build_dir):
     with RelayedEnsemble(build_dir, "qqqqq", PROPS) as e:
-        old, elected, *_, late = roles(e)
+        old, *others, late = roles(e)
         kept = rawzk.RawClient(late.port)
         roles(e)
-        e.cut(late, elected, ["quorum"])
-        said = Said(elected)
+        logs = cut_from_candidates(e, late, others)
         old.kill9()
-        eventually(lambda: "serving as leader" in said.text(), what=e.logs)
+        await_leader(e, logs)
         with pytest.raises(Closed):
             rawzk.RawClient(late.port, timeout_s=10)
         e.heal()
@@ -105,13 +117,12 @@ def test_a_new_client_waits_only_for_a_while_if_the_elected_leader_is_unreachabl
 
 @pytest.mark.parametrize("closed_by", ["server", "client"])
 def test_a_reconnection_that_was_closed_while_it_waited_does_not_take_the_session_back(build_dir, closed_by):
-    with RelayedEnsemble(build_dir, "qqqqq", PROPS) as e:
+    with RelayedEnsemble(build_dir, "qqqqq", STABLE) as e:
         session = rawzk.Session(e.leader())
-        old, elected, *_, late = roles(e)
-        e.cut(late, elected, ["quorum"])
-        said = Said(late)
+        old, *others, late = roles(e)
+        said, logs = Said(late), cut_from_candidates(e, late, others)
         old.kill9()
-        eventually(lambda: f"server {elected.myid} leads" in said.text(), what=e.logs)
+        eventually(lambda: any(f"server {server.myid} leads" in said.text() for server in others), what=e.logs)
         link = Link(late.port)
         link.send(rawzk.connect_request(session=session.id, passwd=session.passwd))
         if closed_by == "client":
@@ -119,7 +130,7 @@ def test_a_reconnection_that_was_closed_while_it_waited_does_not_take_the_sessio
             link.socket.shutdown(socket.SHUT_WR)
         with pytest.raises(Closed):
             link.frame()
-        session.attach(elected)
+        session.attach(await_leader(e, logs))
         e.heal()
         eventually(lambda: "serving as follower" in said.text(), what=e.logs)
         eventually(lambda: rawzk.RawClient(late.port).call(rawzk.set_data(1, "/", b""))[2] == 0, what="a write")
@@ -127,7 +138,7 @@ def test_a_reconnection_that_was_closed_while_it_waited_does_not_take_the_sessio
 
 
 def test_a_server_logs_why_it_disconnects_clients_at_a_change_of_leader(build_dir):
-    with RelayedEnsemble(build_dir, "qqq", {**PROPS, "leaderServes": "no"}) as e:
+    with RelayedEnsemble(build_dir, "qqq", {**STABLE, "leaderServes": "no"}) as e:
         identity(e)
         old = e.leader()
         clients = {server: rawzk.RawClient(server.port) for server in e.followers()}
