@@ -303,8 +303,9 @@ def test_messages_name_the_flag_of_the_upstream_servers(build_dir, tmp_path):
         assert dns.http("/readyz") == (200, "dns      ready: no upstream server of --forward-targets works\n")
         path.unlink()
         dns.process.send_signal(signal.SIGHUP)
-        eventually(lambda: "reload of --forward-targets failed" in dns.log_tail(), what=dns.log_tail)
-        assert "reloading the files of --forward-targets" in dns.log_tail() and "SERVFAIL" not in dns.log_tail()
+        for line in "reloading the files of --forward-targets", "reload of --forward-targets failed":
+            eventually(lambda: line in dns.log_tail(), what=dns.log_tail)  # the periodic check may fail first
+        assert "SERVFAIL" not in dns.log_tail()
 
 
 def test_the_target_of_an_fqdn_endpoint_resolves_without_forwarding(build_dir, tmp_path):

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from harness import rawzk
-from harness.adminhttp import OPEN, fetch
+from harness.adminhttp import OPEN, fetch, serving
 from harness.quollens import QuollMember
 from harness.quollproc import quoll
 from harness.skipping import skip_loudly
@@ -54,6 +54,7 @@ def test_file_system_without_a_limit_is_not_full(build_dir, tmp_path, blocks, ha
     server.mount = f"-t tmpfs -o nr_blocks={blocks} none {server.datadir / 'data'}"
     port = server.props["admin.serverPort"]
     with server:
+        serving(server)
         quoll(build_dir, "snapshot", "save", tmp_path / "backup", "--http", f"127.0.0.1:{port}")
         eventually(lambda: ("\nquoll_disk_free_bytes{" in fetch(port, "/metrics")[2]) == has_metric)
         assert "\nquoll_disk_space_low 0" in fetch(port, "/metrics")[2]

@@ -189,17 +189,19 @@ def test_a_member_keeps_its_addresses_after_an_upgrade(build_dir, hosts, host: s
     with hosts["both"].inside(), contextlib.closing(Server(build_dir, settings)) as server:
         members = server.datadir / "members"
 
-        def run() -> list[set]:
+        def run(*expected: set) -> None:
             server.start(wait=False)
             eventually(lambda: "Mode: leader" in first_answer("both"), what=server.log_tail)
-            eventually(lambda: "history=whole" in members.read_text())
-            found = [accepting(server, "both", port) for port in (2181, 2888, 3888)]
+            eventually(lambda: "history=whole" in members.read_text() and "# Kept" in members.read_text())
+            for port, addresses in zip((2181, 2888, 3888), expected, strict=True):
+                eventually(lambda: len(accepting(server, "both", port)) >= len(addresses), what=server.log_tail)
+                assert accepting(server, "both", port) == addresses
             server.stop()
-            return found
 
-        assert run() == run() == [{NAMES[host][-1]}] * 3
+        for _ in range(2):
+            run(*[{NAMES[host][-1]}] * 3)
         members.write_text(members.read_text().replace("addresses=java\n", "").replace("# Kept", "# 0.5.0"))
-        assert run() == [client, quorum, quorum]
+        run(client, quorum, quorum)
         assert "# Kept" in members.read_text() and "addresses=" not in members.read_text()
 
 

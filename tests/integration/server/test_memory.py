@@ -99,7 +99,7 @@ def test_a_full_server_grants_locks(build_dir):
         assert lock("/locks/job").returncode == 0
         kazoo = connect(server.address)
         assert kazoo.Lock("/kazoo/job").acquire(timeout=10)
-        assert "from 127.0.0.1, such as /junk" in server.log_path.read_text()
+        eventually(lambda: "from 127.0.0.1, such as /junk" in server.log_path.read_text(), what=server.log_tail)
         close(kazoo)
         close(leaker)
 
@@ -115,8 +115,8 @@ def test_a_refused_try_lock_says_why_and_does_not_count_as_held(build_dir, room)
             assert "cannot take the lock yet" in lock.stderr.readline()
             if room == "returns":
                 kazoo = connect(server.address)
-                for znode in junk[:50]:
-                    kazoo.delete(znode)
+                for deletion in [kazoo.delete_async(znode) for znode in junk[:50]]:  # the lock retries for only 10 s
+                    deletion.get()
                 close(kazoo)
             out, err = lock.communicate(timeout=30)
         assert (lock.returncode, out) == ((0, "ran\n") if room == "returns" else (125, "")), err[-200:]
@@ -193,7 +193,7 @@ def test_a_crowd_of_bad_clients_stays_within_the_memory(small, attack, count):
             attack(small, link)
         if attack is watch_long_paths:
             eventually(lambda: figure(small, "slow_clients_closed") >= closed + 5, what=said.tail)
-            assert "client memory limit reached" in said.text()
+            eventually(lambda: "client memory limit reached" in said.text(), what=said.tail)
         else:
             eventually(lambda: figure(small, "client_memory_bytes") > CLIENTS_MB // 8 * MB)
         assert figure(small, "client_memory_bytes") < (CLIENTS_MB + 20) * MB

@@ -41,7 +41,8 @@ def test_an_idle_server_returns_the_memory_of_leaked_watches(build_dir, end):
         assert reply(link)[2] == 0
 
     paths = [f"/{n:01000}" for n in range(30000)]
-    with QuollServer(build_dir, args=[*ARGS, "--set", "quoll.netThreads=1"]) as server:
+    settings = "quoll.netThreads=1", "minSessionTimeout=600000", "maxSessionTimeout=600000"  # the clients do not ping
+    with QuollServer(build_dir, args=[*ARGS, *(f"--set={setting}" for setting in settings)]) as server:
         empty_kb, leaker, keeper = server.rss_kb("RssAnon"), session(server), session(server)
         for first in range(0, len(paths), 50):
             watch(keeper, [f"/{first:x>1000}"])
