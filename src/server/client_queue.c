@@ -146,7 +146,8 @@ static void queue_log_long_wait(struct net *n, const struct conn *c)
         return;
     n->memory.logged_ms = now_ms;
     long long admitted = memory_held(n, USE_REQUESTS) + memory_held(n, USE_PASS), input = memory_held(n, USE_INPUT);
-    const char *suspect = admitted > input ? "the disks and the quorum" : "for clients that stall while they send";
+    const char *suspect =
+        admitted > input ? "the disks, the quorum and slow senders" : "for clients that stall while they send";
     log_warn("server",
              "large requests wait for memory: %lld clients are waiting, such as %s (%lld ms). Requests may use %lld "
              "MiB: admitted ones hold %lld MiB, and the others %lld MiB. Run 'quoll top --sort memory', and check %s",
