@@ -129,7 +129,7 @@ struct msg_batch *inbox_open_batch(struct inbox *in, struct batch_list *list)
     return list->last;
 }
 
-void inbox_push(struct inbox *in, struct batch_list lanes[LANES])
+void inbox_push(struct inbox *in, struct batch_list *lanes)
 {
     pthread_mutex_lock(&in->mutex);
     for (int lane = 0; lane < LANES; lane++)

@@ -137,7 +137,7 @@ void inbox_done(struct inbox *in);
 struct msg_batch *inbox_spare(struct inbox *in); /* an empty batch */
 /* The batch of a net thread's list that takes the next message. */
 struct msg_batch *inbox_open_batch(struct inbox *in, struct batch_list *list);
-void inbox_push(struct inbox *in, struct batch_list lanes[LANES]);             /* empties them */
+void inbox_push(struct inbox *in, struct batch_list *lanes);                   /* empties all LANES */
 uint64_t inbox_touch(struct inbox *in, const int64_t *sessions, size_t count); /* returns the report's ticket */
 /* The connection is closed without a session. Its MSG_CONNECT may still wait here, and must not take the session from
  * the client's next server. Before its MSG_DISCONNECT is pushed, which calls inbox_is_withdrawn with `forget`. */
