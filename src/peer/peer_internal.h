@@ -220,7 +220,7 @@ struct peer {
     /* planned hand-overs: see peer_handover.c */
     int leave_answer;     /* of the leader, since peer_ask_to_leave was last called; as that returns it */
     int64_t hand_over_to; /* as a client asked; -1: nobody did */
-    bool tried_transfer;  /* of its leadership, since it was last among the wanted members */
+    bool tried_transfer;  /* of its leadership, since it last led as a wanted member */
     struct keep keep;
     struct log_batch later; /* kept: transactions that count once the new leader serves */
     uint64_t rng;           /* of such delays */

@@ -24,7 +24,7 @@ def _port_number(name: str, port: int | str) -> int:
 class Registration(Resource):
     """An instance in Curator's format. It lasts until close() or the program's exit, even without a reference, and
     returns after an outage. The logger "quoll" reports what prevents it. A forked child neither keeps nor removes it.
-    A program that a signal kills stays listed until its session expires, so handle SIGTERM, such as with sys.exit().
+    A program that a signal kills stays listed until its session expires, so call close() at SIGTERM.
 
     service: the name to look up, without the namespace. It differs from `name` if that is not a valid Service name.
     """

@@ -36,6 +36,7 @@ PRELUDE = """
 
     def close_descriptors():
         # libuv aborts at once if they are closed while the client's thread runs.
+        time.sleep(0.2)  # a thread that waits for a mutex also sleeps
         others = set(os.listdir("/proc/self/task")) - {str(os.getpid())}
         until(lambda: all("(sleeping)" in open(f"/proc/self/task/{it}/status").read() for it in others))
         os.closerange(3, 1000)
@@ -134,7 +135,7 @@ def test_the_guides_server_is_removed_at_sigterm(python, zk):
     example, = re.findall(r"```python\n([^`]*serve_forever[^`]*)```", (TOP / "docs/library.md").read_text())
     python(PRELUDE, """
         import http.server
-        Handler, client = None, quoll.Client()
+        client = quoll.Client()
         http.server.HTTPServer.service_actions = lambda _: (
             client.exists("/services/orders") and client.children("/services/orders") and terminate())
     """, example.replace('("", 8000)', '("127.0.0.1", 0)'), QUOLL_SESSION_TIMEOUT="40s")

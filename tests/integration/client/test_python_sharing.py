@@ -102,12 +102,13 @@ def test_two_locks_exclude_each_other_until_the_holder_is_closed_or_dropped(quol
 
 
 def test_closing_a_locks_client_ends_an_attempt_that_is_just_beginning(quoll, zk, monkeypatch):
-    """A signal that arrives during quoll_lock_open is handled at this point."""
+    """A signal that arrives during quoll_lock_open is handled at this point. close() waits only 1 s."""
+    monkeypatch.setenv("QUOLL_SESSION_TIMEOUT", "40s")
     lock = quoll.Lock("/quoll/lock")
     monkeypatch.setattr(quoll._handle.Handle, "check", lambda *_: lock.client.close())
     with pytest.raises(quoll.Error, match="closing"), lock:
         pass
-    eventually(lambda: not (zk.exists("/quoll/lock") and zk.get_children("/quoll/lock")))  # close() waits only 1 s
+    eventually(lambda: not (zk.exists("/quoll/lock") and zk.get_children("/quoll/lock")), timeout=25)
 
 
 def test_a_second_member_with_the_same_id_waits_for_the_first(quoll, server, zk, live, session, caplog):

@@ -132,7 +132,8 @@ def test_silent_clients_are_listed_by_the_memory_that_they_hold(build_dir):
         def settled_rows():
             """Each network thread publishes the memory of its clients only twice a second."""
             rows = [row for row in top(build_dir, server, "--sort", "memory")["clients"] if row["memory"]]
-            return sum(row["memory"]["total"] > 100_000 and row["reads"] == 0 for row in rows) >= 3 and rows
+            large = sum(row["memory"]["total"] > 100_000 and row["reads"] == 0 for row in rows)
+            return large >= 3 and len(rows) >= 25 and rows
 
         rows = eventually(settled_rows, what="three silent clients that hold much memory")
         eventually(lambda: not listed(frozen), what="no silent client in the default order")
