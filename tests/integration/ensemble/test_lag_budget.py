@@ -189,7 +189,10 @@ def test_a_leader_that_cannot_transfer_slows_the_writers_to_its_own_disk(build_d
 def test_followers_that_the_quorum_needs_are_not_dropped_for_writes_in_flight(build_dir):
     """The writers have left, so the limit for clients no longer counts their writes."""
     memory_mb = 32
-    with RelayedEnsemble(build_dir, "qqq", {**SETTINGS, "quoll.memoryInMb": memory_mb, "maxClientCnxns": 0}) as e:
+    # The leader refuses new clients if busy followers confirm no renewal for two thirds of minSessionTimeout.
+    settings = {**SETTINGS, "quoll.memoryInMb": memory_mb, "maxClientCnxns": 0,
+                "minSessionTimeout": 60000, "maxSessionTimeout": 60000}
+    with RelayedEnsemble(build_dir, "qqq", settings) as e:
         leader, followers = e.leader(), e.followers()
         writers = [connect(leader) for _ in range(3 * memory_mb)]
         with slow_links(e, followers, 20_000):
