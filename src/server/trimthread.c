@@ -94,7 +94,9 @@ static void *trim_main(void *arg)
         } else {
             pause_us = MIN((resident_trim_level(&state, &use) - use.resident) / GROWTH_PER_US, (int64_t)PAUSE_MAX_US);
         }
+#ifndef __SANITIZE_THREAD__ /* whose shadow memory would take the whole budget of the clients */
         t->s->clients.overhead = state.overhead;
+#endif
     }
     return NULL;
 }

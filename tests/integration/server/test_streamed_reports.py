@@ -129,8 +129,10 @@ def test_all_listings_at_once_stay_within_their_memory(build_dir):
             pages = {word: pool.submit(fetch, server.http_port, f"/commands/{word}") for word in words}
         # Parsing holds the GIL, and a reader that pauses would lose its place to a waiting report.
         pages = {word: json.loads(page.result()[2]) for word, page in pages.items()}
-        assert server.rss_kb("VmHWM") - before_kb < 1.5 * BUDGET_KB
-        eventually(lambda: server.reports() == 0 and server.rss_kb() - before_kb < BUDGET_KB * 0.75, what="release")
+        eventually(lambda: server.reports() == 0, what="the end of the reports")
+        if "tsan" not in str(server.program):  # whose own memory is much more
+            assert server.rss_kb("VmHWM") - before_kb < 1.5 * BUDGET_KB
+            eventually(lambda: server.rss_kb() - before_kb < BUDGET_KB * 0.75, what="release")
         for wchc, wchp in zip(texts["wchc"], texts["wchp"]):
             assert_same(groups_of(wchc), wchc_of(clients))
             assert_same(groups_of(wchp), {p: [hex(i) for i in ids] for p in PATHS})
