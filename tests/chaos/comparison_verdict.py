@@ -176,15 +176,15 @@ def is_listed(metric, group, quoll, apache, allowance):
     if named_case(metric, group, quoll, apache, allowance):
         return True
     if metric == "expired" and allowance.unconfirmed == (group.home,) and allowance.stall_s > group.timeout_s:
-        return excess <= quoll["overstayed"]  # a client with rare pings, which was silent for longer than its timeout
+        return excess <= quoll["overstayed"] - apache["overstayed"]  # clients that were silent for over their timeout
     if metric == "expired":  # only a session that Curator gave up
         return group.writes and allowance.commit_s > group.timeout_s and excess <= quoll["abandoned"]
     barely_answered = WRITER_PAUSE_S + apache["response_s"] * TIME_FACTOR >= group.timeout_s * 2 / 3
     lease_runs_out = group.lock and group.home in allowance.unconfirmed and allowance.stall_s > group.timeout_s / 3
     sent_away = group.home == "follower" and allowance.unrenewed_s > group.timeout_s * 2 / 3
-    once_each = excess <= (allowance.unrenewed_s if metric in PEAKS else quoll["clients"])
+    if sent_away and metric in RECONNECTION:  # each client once, until the follower hears its leader again
+        return quoll[metric] <= (allowance.unrenewed_s + TIME_SLACK_S if metric in PEAKS else quoll["clients"])
     return bool(lease_runs_out and metric in (*RECONNECTION, "delay_s")
-                or sent_away and once_each and metric in RECONNECTION
                 or allowance.full_link and barely_answered and metric in RECONNECTION
                 or allowance.failover_s and metric == "elections" and excess == 1
                 or allowance.commit_s and group.writes and metric == "outage_s")

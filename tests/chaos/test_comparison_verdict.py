@@ -98,6 +98,12 @@ def test_session_may_end_only_if_its_client_stays_on_a_stalled_follower_for_too_
     assert found[0].listed == listed
 
 
+def test_a_silent_client_that_also_expires_on_apache_excuses_no_other_expiry():
+    found = differences({"expired": 2, "overstayed": 1}, {"expired": 1, "overstayed": 1}, Group("follower", 4),
+                        Allowance(unconfirmed=("follower",), stall_s=5))
+    assert not found[0].listed
+
+
 @pytest.mark.parametrize("metric, home, timeout_s, strict, listed", [
     ("disconnections", "follower", 10, "true", True), ("disconnections", "follower", 11, "true", False),
     ("disconnections", "last", 10, "true", False), ("expired", "follower", 10, "true", False),
@@ -107,10 +113,12 @@ def test_a_follower_may_disconnect_only_clients_that_it_cannot_renew(metric, hom
     assert differences({metric: 1, "clients": 1}, {}, Group(home, timeout_s), allowance)[0].listed == listed
 
 
-@pytest.mark.parametrize("metric, bound", [("disconnections", 3), ("failed", 3), ("outage_s", 7)])
-def test_a_follower_may_disconnect_each_client_only_once_and_briefly(metric, bound):
+@pytest.mark.parametrize("lock", [False, True])
+@pytest.mark.parametrize("metric, bound", [("disconnections", 3), ("failed", 3), ("outage_s", 8)])
+def test_a_follower_may_disconnect_each_client_only_once_and_briefly(metric, bound, lock):
+    allowance = Allowance(unconfirmed=("follower",), stall_s=5, unrenewed_s=7)
     for value in bound, bound + 1:
-        found = differences({metric: value, "clients": 3}, {}, Group("follower", 10), Allowance(unrenewed_s=7))
+        found = differences({metric: value, "clients": 3}, {metric: 1}, Group("follower", 10, lock), allowance)
         assert found[0].listed == (value == bound)
 
 
