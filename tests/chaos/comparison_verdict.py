@@ -183,7 +183,7 @@ def is_listed(metric, group, quoll, apache, allowance):
     lease_runs_out = group.lock and group.home in allowance.unconfirmed and allowance.stall_s > group.timeout_s / 3
     sent_away = group.home == "follower" and allowance.unrenewed_s > group.timeout_s * 2 / 3
     if sent_away and metric in RECONNECTION:  # each client once, until the follower hears its leader again
-        return quoll[metric] <= (allowance.unrenewed_s + TIME_SLACK_S if metric in PEAKS else quoll["clients"])
+        return quoll[metric] <= (allowance.unrenewed_s if metric in PEAKS else quoll["clients"])
     return bool(lease_runs_out and metric in (*RECONNECTION, "delay_s")
                 or allowance.full_link and barely_answered and metric in RECONNECTION
                 or allowance.failover_s and metric == "elections" and excess == 1

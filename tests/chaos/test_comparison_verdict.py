@@ -114,7 +114,7 @@ def test_a_follower_may_disconnect_only_clients_that_it_cannot_renew(metric, hom
 
 
 @pytest.mark.parametrize("lock", [False, True])
-@pytest.mark.parametrize("metric, bound", [("disconnections", 3), ("failed", 3), ("outage_s", 8)])
+@pytest.mark.parametrize("metric, bound", [("disconnections", 3), ("failed", 3), ("outage_s", 7)])
 def test_a_follower_may_disconnect_each_client_only_once_and_briefly(metric, bound, lock):
     allowance = Allowance(unconfirmed=("follower",), stall_s=5, unrenewed_s=7)
     for value in bound, bound + 1:
