@@ -79,7 +79,8 @@ const struct command cmd_etcd = {
     .args = "",
     .summary = "serve the etcd API from ZooKeeper (experimental)",
     .text = "Serves the etcd v3 gRPC API and stores every key as a znode, so that kube-apiserver keeps a cluster's "
-            "state in ZooKeeper. The servers may be Quoll, or Apache ZooKeeper 3.6 or later.\n\n"
+            "state in ZooKeeper. The servers may be Quoll, or Apache ZooKeeper 3.6 or later. "
+            "This command is experimental.\n\n"
             "Several adapters may run: one is active, and the others relay their connections to it. All need the same "
             "ZooKeeper identity, which protects the keys. See docs/etcd.md.\n\n"
             "  QUOLL_AUTH=digest:kube:PASSWORD quoll etcd --zk zk1:2181 --max-buffer 2097152\n"
