@@ -10,6 +10,7 @@ from harness.paths import TOP
 
 import pytest
 
+pytestmark = pytest.mark.no_tsan("the simulator has one thread, and exceeds the time limit with the sanitizer")
 
 
 def sim(build_dir, *args, code=0):
@@ -87,12 +88,8 @@ def test_faults_reach_the_failure_detectors(build_dir, tmp_path, fault, expected
     assert excluded is None or excluded not in text
 
 
-FOUND_BY_UNIT_TEST = pytest.mark.no_tsan("the sanitizer exceeds the limit on the memory of a mutant's unit test")
-
-
 # A sample. `make test-long` searches for all of tests/relapses.
-@pytest.mark.parametrize("bug", [pytest.param("ZOOKEEPER-2845", marks=FOUND_BY_UNIT_TEST), "ZOOKEEPER-2872",
-                                 pytest.param("ZOOKEEPER-4646", marks=FOUND_BY_UNIT_TEST),
+@pytest.mark.parametrize("bug", ["ZOOKEEPER-2845", "ZOOKEEPER-2872", "ZOOKEEPER-4646",
                                  "event-waits-for-ping", "foreign-server-joins",
                                  "logged-timeout-shrinks", "read-one-write-late", "rolled-back-disk-votes"])
 def test_finds_historical_bug(build_dir, bug):
