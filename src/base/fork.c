@@ -12,6 +12,7 @@ static struct {
     int inside, closers;
     int64_t patient_until_us;
 } gate = { .lock = PTHREAD_MUTEX_INITIALIZER };
+static _Thread_local int64_t own_patience_ms; /* 0 outside the gate */
 
 /* Returns with the lock held. */
 static void gate_close(void)
@@ -64,6 +65,7 @@ void fork_gate_enter(int64_t patience_ms)
     while (gate.closers > 0)
         pthread_cond_wait(&gate.changed, &gate.lock);
     gate.inside++;
+    own_patience_ms = patience_ms;
     gate.patient_until_us = MAX(gate.patient_until_us, clock_mono_us() + patience_ms * 1000);
     pthread_mutex_unlock(&gate.lock);
 }
@@ -72,6 +74,17 @@ void fork_gate_leave(void)
 {
     pthread_mutex_lock(&gate.lock);
     gate.inside--;
+    own_patience_ms = 0;
     pthread_cond_broadcast(&gate.changed);
     pthread_mutex_unlock(&gate.lock);
+}
+
+void fork_gate_reenter(void)
+{
+    int64_t patience_ms = own_patience_ms;
+
+    if (patience_ms > 0) {
+        fork_gate_leave();
+        fork_gate_enter(patience_ms);
+    }
 }

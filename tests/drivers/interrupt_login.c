@@ -1,9 +1,11 @@
 /* interrupt_login.c - exits, forks or unloads libquoll while its ticket thread works in the Kerberos library.
- * Usage: interrupt_login exit|fork|dlclose LIBRARY SERVERS KERBEROS_OPTIONS. Status 0: that was safe. */
+ * Usage: interrupt_login exit|slow-exit|fork|dlclose LIBRARY SERVERS KERBEROS_OPTIONS. Status 0: that was safe.
+ * slow-exit prints a line after the destructors of all libraries, and then stays for a second. */
 #include <dlfcn.h>
 #include <quoll/quoll.h>
 #include <semaphore.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -15,6 +17,7 @@ enum { HOLD_US = 200000 };
 
 static sem_t entered;
 static atomic_bool holding;
+static bool exits_slowly;
 
 /* Replaces a function that MIT's library calls to read a keytab, to keep the thread there for a moment. */
 __attribute__((visibility("default"))) int krb5_lock_file(void *context, int fd, int mode);
@@ -25,7 +28,7 @@ int krb5_lock_file(void *context, int fd, int mode)
     if (!atomic_exchange(&called, true)) {
         holding = true;
         sem_post(&entered);
-        usleep(HOLD_US);
+        usleep(exits_slowly ? 0 : HOLD_US);
         holding = false;
     }
     return 0;
@@ -34,6 +37,8 @@ int krb5_lock_file(void *context, int fd, int mode)
 /* exit() flushes streams after the destructors of all libraries, which free the Kerberos library's mutexes. */
 static ssize_t after_destructors(void *cookie, const char *data, size_t size)
 {
+    if (exits_slowly && write(STDOUT_FILENO, "\n", 1) == 1)
+        sleep(1);
     _exit(holding);
 }
 
@@ -44,6 +49,7 @@ int main(int argc, char **argv)
     quoll_client *client;
     int status;
 
+    exits_slowly = strcmp(argv[1], "slow-exit") == 0;
     sem_init(&entered, 0, 0);
     if (!library || CALL(quoll_open)(&options, &client, NULL) != 0 ||
         CALL(quoll_add_auth)(client, "kerberos", argv[4], strlen(argv[4]), NULL, NULL) != 0)

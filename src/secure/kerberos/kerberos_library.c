@@ -3,14 +3,26 @@
 
 #include <errno.h>
 
+#include "base/fork.h"
+
+static krb5_error_code after_kdc_exchange(krb5_context context, void *data, krb5_error_code code,
+                                          const krb5_data *realm, const krb5_data *request, const krb5_data *response,
+                                          krb5_data **ret_response)
+{
+    fork_gate_reenter();
+    return code;
+}
+
 int kerberos_context_new(krb5_context *ret, struct failure *err)
 {
     krb5_error_code code = krb5_init_context(ret);
     const char *path = getenv("KRB5_CONFIG");
     struct failure why;
 
-    if (code == 0)
+    if (code == 0) {
+        krb5_set_kdc_recv_hook(*ret, after_kdc_exchange, NULL);
         return 0;
+    }
     kerberos_explain(NULL, code, &why);
     return failure_set(err, RC_INVAL, "invalid Kerberos configuration %s: %s", path ? path : "/etc/krb5.conf",
                        why.text);

@@ -5,6 +5,7 @@
 #include <netdb.h>
 #include <profile.h>
 
+#include "base/fork.h"
 #include "base/str.h"
 #include "kerberos_library.h"
 
@@ -64,6 +65,7 @@ char *kerberos_canonical_host(const char *host, bool *ret_unanswered)
     if (in_lookup)
         *in_lookup = true;
     int rc = reverse_name(host, name);
+    fork_gate_reenter();
     if (in_lookup)
         *in_lookup = false;
     if (ret_unanswered)

@@ -1,4 +1,5 @@
 """Kerberos inside other programs: the Python package, and programs that exit or fork during a login."""
+import signal
 import subprocess
 import types
 
@@ -20,7 +21,7 @@ def running_site(build_dir, tmp_path_factory):
             patch.setenv(key, value)
         (where / "jaas.conf").write_text(section("Server", kdc.keytab(HOST), HOST))
         with put_into_realm(server(build_dir, "q", None, {"sessionRequireClientSASLAuth": "true"}), kdc) as s:
-            yield types.SimpleNamespace(address=s.address, keytab=kdc.keytab("joe"))
+            yield types.SimpleNamespace(address=s.address, keytab=kdc.keytab("joe"), kdc=kdc)
 
 
 def test_python_logs_in(quoll, site):
@@ -34,10 +35,27 @@ def test_python_names_the_cause_of_a_failed_login(quoll, site):
     assert caught.value.code == quoll.lib.QUOLL_AUTH_FAILED
 
 
+def interrupted_login(build_dir, site, how):
+    return [build_dir / "tests/drivers/interrupt_login", how, build_dir / "src/libquoll/libquoll.so.0", site.address,
+            f"keytab={site.keytab}"]
+
+
 @pytest.mark.parametrize("how", (
     "exit", pytest.param("fork", marks=pytest.mark.no_tsan("a forked child cannot start threads")), "dlclose"))
 def test_a_program_may_interrupt_a_login(build_dir, site, how):
-    done = subprocess.run([build_dir / "tests/drivers/interrupt_login", how, build_dir / "src/libquoll/libquoll.so.0",
-                           site.address, f"keytab={site.keytab}"],
+    done = subprocess.run(interrupted_login(build_dir, site, how),
                           capture_output=True, text=True, timeout=WAIT_S, check=False)
     assert (done.returncode, done.stderr) == (0, "")
+
+
+@pytest.mark.no_tsan("only time orders the destructors after the work of a thread that waits for the KDC")
+def test_a_late_response_of_the_kdc_does_not_abort_an_exiting_program(build_dir, site):
+    site.kdc.process.send_signal(signal.SIGSTOP)
+    try:
+        program = subprocess.Popen(["timeout", str(WAIT_S), *interrupted_login(build_dir, site, "slow-exit")],
+                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        announcement = program.stdout.readline()
+    finally:
+        site.kdc.process.send_signal(signal.SIGCONT)
+    errors = program.communicate()[1]
+    assert (announcement, program.returncode, errors) == ("\n", 0, "")
