@@ -104,7 +104,7 @@ def test_the_readmes_main_job(system, build_dir):
     shutil.copytree(TOP / "examples/shop", system.home / "examples/shop")
     with contextlib.closing(Shell(system.home, {"PATH": f"{program.parent}:/usr/sbin:/usr/bin:/bin"})) as outside:
         outside.do(f"{build_dir}/examples/shop/backends 127.0.0.2:8080 127.0.0.3:8080 -- "
-                   "build/quoll up --data data --manifests examples/shop >run.log 2>&1 &")
+                   "build/quoll up --data data --manifests examples/shop --registrations curator >run.log 2>&1 &")
         outside.follow((TOP / "README.md").read_text())
         assert "<html" in outside.do("curl -sfL --compressed 127.0.0.1:8081")
     assert (system.home / "data/version-2").stat().st_uid == foreign.UID
