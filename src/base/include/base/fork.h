@@ -16,7 +16,7 @@ void fork_gate_enter(int64_t patience_ms);
 void fork_gate_leave(void);
 
 /* Call it when a wait for the network ends, because fork() and exit() may have stopped waiting for this thread.
- * Does nothing outside the gate. */
+ * It waits as entering does, so the caller must hold no mutex. Does nothing outside the gate. */
 void fork_gate_reenter(void);
 
 #endif
