@@ -47,7 +47,11 @@ class QuollProcess(Measured):
                                             pass_fds=self.pass_fds)
         running.add(self)
         if ready:
-            eventually(self.ready, what=lambda: f"readiness of {self.args[1]}: {self.err.read_text()[-2000:]}")
+            try:
+                eventually(self.ready, what=lambda: f"readiness of {self.args[1]}: {self.err.read_text()[-2000:]}")
+            except BaseException:
+                self.process.kill()  # a failed __enter__ has no __exit__
+                raise
         return self
 
     def log_tail(self, lines=40):
