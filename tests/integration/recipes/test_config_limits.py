@@ -105,6 +105,7 @@ TEMPLATES = {
 }
 
 
+@pytest.mark.no_tsan("the sanitizer exceeds the CPU time that a template may use")
 @pytest.mark.parametrize("name", TEMPLATES)
 def test_template(cli, tmp_path, name):
     limit, text, size, error = TEMPLATES[name]
@@ -120,6 +121,7 @@ def test_template(cli, tmp_path, name):
     assert output.stat().st_size == size
 
 
+@pytest.mark.no_tsan("the sanitizer exceeds the CPU time that a template may use")
 @pytest.mark.parametrize("size_mib, status", [(250, 0), (256, 1)])
 def test_memory_of_a_rendering(cli, tmp_path, size_mib, status):
     """The interpreter needs some of the 256 MiB."""
