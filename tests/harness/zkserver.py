@@ -195,7 +195,12 @@ class ZkServer(Measured):
             shutil.rmtree(self.datadir, ignore_errors=True)
 
     def __enter__(self):
-        return self.start() if self.process is None else self
+        try:
+            return self.start() if self.process is None else self
+        except BaseException:
+            if self.process:
+                self.process.kill()  # a failed __enter__ has no __exit__
+            raise
 
     def __exit__(self, *exc):
         self.close()
