@@ -185,7 +185,7 @@ static size_t leak_assert_counted(const struct leak *l)
     for (int i = 0; i < l->tables; i++)
         counted += watch_table_memory(l->of[i].table);
     (void)malloc_trim(0);
-    if (is_measurable())
+    if (is_measurable() && !getenv("MESON_EXE_WRAPPER")) /* the resident size includes qemu's own memory */
         assert_in_range(process_memory().resident, 0,
                         l->resident_before + counted + (size_t)(l->tables + 1) * UNCOUNTED_BYTES);
     return counted;
