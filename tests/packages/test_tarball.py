@@ -102,6 +102,10 @@ def test_the_readmes_main_job(system, build_dir):
     """The clients and the example's backends run outside the root."""
     program = system.wrapper(system.home / "build/quoll")
     shutil.copytree(TOP / "examples/shop", system.home / "examples/shop")
+    # These roots have no Python for the program that the README registers. BusyBox serves its port instead.
+    shutil.copy("/bin/busybox", system.home)
+    system.write("/usr/bin/python3", "#!/bin/sh\nexec ./busybox timeout 120 ./busybox httpd -f -p 127.0.0.1:8000\n")
+    system.inside("/usr/bin/python3").chmod(0o755)
     with contextlib.closing(Shell(system.home, {"PATH": f"{program.parent}:/usr/sbin:/usr/bin:/bin"})) as outside:
         outside.do(f"{build_dir}/examples/shop/backends 127.0.0.2:8080 127.0.0.3:8080 -- "
                    "build/quoll up --data data --manifests examples/shop --registrations curator >run.log 2>&1 &")
