@@ -62,7 +62,9 @@ def data_of(server):
 def test_an_ensemble_begins_with_a_backup(build_dir, tmp_path):
     """The backup is taken from a follower under all the load there can be. The same ensemble begins with it after all disks were lost, and a client that
     has seen what came later goes on by itself."""
-    ens = Ensemble(build_dir, "qqq", {"snapCount": 20000, "quoll.leaderTimeoutMs": 0})  # an election would interrupt the backups
+    # Under ThreadSanitizer, this load can silence the leader for long enough to cause an election.
+    failover = {"quoll.leaderTimeoutMs": 0} if "tsan" in build_dir.name else {}
+    ens = Ensemble(build_dir, "qqq", {"snapCount": 20000, **failover})
     for s in ens.servers:
         s.props.update(props())
     with ens:
