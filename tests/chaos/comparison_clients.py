@@ -27,6 +27,7 @@ import time
 import types
 
 from kazoo.client import KazooClient
+from kazoo.protocol import connection as kazoo_connection
 from kazoo.protocol.states import EventType, KazooState
 from kazoo.retry import KazooRetry
 
@@ -207,6 +208,8 @@ LIBRARIES = {"kazoo": Kazoo, "c": ApacheC, "raw": Rare}
 
 def main():
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
+    # kazoo shortens its read timeout by up to 0.8 s at random, so only one of two twins might outlast a pause.
+    kazoo_connection.random = types.SimpleNamespace(randint=min)
     clients = []
     for name, *words in map(str.split, sys.stdin):
         if name == "begin":
