@@ -545,6 +545,19 @@ static void show_certificates(const struct server *s, struct wr *w)
         prom_sample(w, name, PROM_LABELS({ "for", "servers" }), (double)quorum);
 }
 
+static void page_await(struct server *s, int wait_ms)
+{
+    struct figures_page *p = &s->page;
+
+    p->late = !inbox_await(s, &p->call, wait_ms);
+    if (!p->late && !p->call.refused) {
+        struct wr t = p->shown;
+
+        p->shown = p->next;
+        p->next = t;
+    }
+}
+
 /* After a call that took too long, the next calls do not wait. Otherwise a page that is asked for
  * every second would hang all the time. */
 void server_metrics_prometheus(struct server *s, struct wr *w)
@@ -552,19 +565,13 @@ void server_metrics_prometheus(struct server *s, struct wr *w)
     struct figures_page *p = &s->page;
 
     if (p->late)
-        p->late = !inbox_await(s, &p->call, 0);
+        page_await(s, 0);
     if (!p->late) {
         figures_count_files();
         wr_reset(&p->next);
         p->call = (struct core_call){ .fn = call_prometheus, .data = &p->next };
         inbox_ask(s, &p->call);
-        p->late = !inbox_await(s, &p->call, FIGURES_WAIT_MS);
-    }
-    if (!p->late && !p->call.refused) {
-        struct wr t = p->shown;
-
-        p->shown = p->next;
-        p->next = t;
+        page_await(s, FIGURES_WAIT_MS);
     }
     wr_bytes(w, p->shown.p, p->shown.n);
     show_certificates(s, w);

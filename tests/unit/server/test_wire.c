@@ -4,6 +4,7 @@
 
 #include <netinet/in.h>
 #include <sched.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/socket.h>
@@ -658,6 +659,42 @@ static void test_37_figures_while_the_disk_hangs(void **state)
     wr_done(&w);
 }
 
+static void hold_core_thread(struct server *s, void *data)
+{
+    (void)sem_post(&((sem_t *)data)[0]);
+    (void)sem_wait(&((sem_t *)data)[1]);
+}
+
+/* The core thread collects the metrics only after this page was written. */
+static void late_figures(struct wr *w)
+{
+    sem_t steps[2];
+    struct core_call hold = { .fn = hold_core_thread, .data = steps };
+
+    (void)sem_init(&steps[0], 0, 0);
+    (void)sem_init(&steps[1], 0, 0);
+    inbox_ask(server, &hold);
+    (void)sem_wait(&steps[0]);
+    (void)figures(w);
+    (void)sem_post(&steps[1]);
+    assert_true(inbox_await(server, &hold, 60000) && inbox_await(server, &server->page.call, 60000));
+    assert_non_null(strstr(wr_cstr(w), "quoll_stale_figures 1\n"));
+}
+
+static void test_metrics_that_are_always_late_appear_on_the_next_page(void **state)
+{
+    struct wr w = wr_init(0);
+
+    start_faulty("late", "2000", hanging_sync);
+    late_figures(&w);
+    assert_null(strstr(wr_cstr(&w), "\nznode_count "));
+    for (int i = 0; i < 2; i++) {
+        late_figures(&w);
+        assert_non_null(strstr(wr_cstr(&w), "\nznode_count "));
+    }
+    wr_done(&w);
+}
+
 /* Its pings wait for the answer to a write, as the order wants it. But it has been heard. */
 static void test_session_lives_while_its_write_waits(void **state)
 {
@@ -714,6 +751,7 @@ int main(void)
         cmocka_unit_test(test_config_is_copied),
         cmocka_unit_test_teardown(test_failed_sync, end_faulty),
         cmocka_unit_test_teardown(test_37_figures_while_the_disk_hangs, end_faulty),
+        cmocka_unit_test_teardown(test_metrics_that_are_always_late_appear_on_the_next_page, end_faulty),
         cmocka_unit_test_teardown(test_session_lives_while_its_write_waits, end_faulty),
     };
 
