@@ -57,6 +57,7 @@ def test_size_of_a_value(build_dir, tmp_path, source):
         assert "too large" in create("/b", "x" * (limit + 1), 1).stderr
 
 
+@pytest.mark.no_tsan("with the sanitizer, reading so large a file exceeds the time limit")
 def test_size_of_a_line_of_an_export_file(cli, zk, top):
     limit, line = stated("or diff | #; #,")[1], znode(data="last")
     cli("import", "-", f"{top}/a", stdin=export_file(line.rjust(limit - len("\n"))))

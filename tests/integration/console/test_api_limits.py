@@ -96,6 +96,7 @@ def test_page_of_children_and_matches_of_a_search(api, zk, top):
         assert api.get(url).error == (400, "bad_request")
 
 
+@pytest.mark.no_tsan("with the sanitizer, reading so large a file exceeds the time limit")
 def test_size_of_an_export_and_of_an_import(console, api, zk, top):
     fill(zk, top, ["last"], b"x")
     for n in range(33):

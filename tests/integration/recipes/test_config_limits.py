@@ -7,6 +7,11 @@ import pytest
 from harness.subtrees import fixture_cli, fixture_top  # noqa: F401
 
 MIB = 1 << 20
+TOO_SLOW = pytest.mark.no_tsan("with the sanitizer, the command exceeds its own time limit")
+
+
+def cases(names, too_slow):
+    return [pytest.param(name, marks=TOO_SLOW) if name in too_slow else name for name in names]
 
 
 def nested(levels):
@@ -36,7 +41,7 @@ FILES = {
 }
 
 
-@pytest.mark.parametrize("name", FILES)
+@pytest.mark.parametrize("name", cases(FILES, too_slow=("levels.json", "levels.yaml")))
 def test_imported_file(cli, top, tmp_path, name):
     limit, text, count, error = FILES[name]
     (tmp_path / name).write_text(text(limit + 1))
@@ -105,8 +110,7 @@ TEMPLATES = {
 }
 
 
-@pytest.mark.no_tsan("the sanitizer exceeds the CPU time that a template may use")
-@pytest.mark.parametrize("name", TEMPLATES)
+@pytest.mark.parametrize("name", cases(TEMPLATES, too_slow=("output", "values")))
 def test_template(cli, tmp_path, name):
     limit, text, size, error = TEMPLATES[name]
     template, source, output = tmp_path / "template", tmp_path / "input", tmp_path / "output"
@@ -121,7 +125,7 @@ def test_template(cli, tmp_path, name):
     assert output.stat().st_size == size
 
 
-@pytest.mark.no_tsan("the sanitizer exceeds the CPU time that a template may use")
+@TOO_SLOW
 @pytest.mark.parametrize("size_mib, status", [(250, 0), (256, 1)])
 def test_memory_of_a_rendering(cli, tmp_path, size_mib, status):
     """The interpreter needs some of the 256 MiB."""

@@ -53,6 +53,7 @@ def test_watches_that_stay_are_listed_once(server):
     added = []
 
     def add_and_remove_watches():
+        watcher.call(j.EXISTS, j.path_flag("/", 0))  # the listings can outlast its session timeout
         passing = Session(server)
         watch_creation(passing, [f"/passing/{i}" for i in range(1000)])
         passing.close()

@@ -182,7 +182,12 @@ def small(build_dir):
         yield server
 
 
-@pytest.mark.parametrize("attack, count", ((leave_unread, 500), (read_a_little, 500), (send_half, 150), (watch_long_paths, 75)))
+SLOW_COPIES = pytest.mark.no_tsan("with the sanitizer, 500 large responses delay the good client beyond its bound")
+
+
+@pytest.mark.parametrize("attack, count", (pytest.param(leave_unread, 500, marks=SLOW_COPIES),
+                                           pytest.param(read_a_little, 500, marks=SLOW_COPIES),
+                                           (send_half, 150), (watch_long_paths, 75)))
 def test_a_crowd_of_bad_clients_stays_within_the_memory(small, attack, count):
     """Readers and senders wait for themselves. Watches cannot wait."""
     said, closed = Said(small), figure(small, "slow_clients_closed")

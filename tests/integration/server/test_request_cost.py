@@ -73,8 +73,9 @@ def strangers(scheme, count, group=0, perms=READ):
     return [(perms, scheme, pattern.format(group, n)) for n in range(count)]
 
 
-@pytest.mark.parametrize("scheme, entries, identities",
-                         [("ip", 999, 1), ("digest", 999, 1), ("digest", 999, 50), ("digest", 3, 250)])
+@pytest.mark.parametrize("scheme, entries, identities", [
+    ("ip", 999, 1), ("digest", 999, 1), ("digest", 999, 50),
+    pytest.param("digest", 3, 250, marks=pytest.mark.no_tsan("25,000 logins outlast the first sessions"))])
 def test_withheld_events_do_not_cost_the_length_of_the_acl(server, connect, scheme, entries, identities):
     writer, watchers = connect(), [connect(identities) for _ in range(100)]
     for n in range(20):
@@ -104,6 +105,7 @@ def test_changes_of_data_do_not_cost_the_number_of_child_watches(server, connect
             multi(writer, [change("/a")] * 40000)
 
 
+@pytest.mark.no_tsan("the sanitizer's checks of each byte of a path exceed the bound")
 @pytest.mark.parametrize("elsewhere", ["recursive watch", "quota"])
 def test_deep_paths_do_not_cost_depth_times_length(server, connect, elsewhere):
     link, path = connect(), ""

@@ -62,9 +62,9 @@ def data_of(server):
 def test_an_ensemble_begins_with_a_backup(build_dir, tmp_path):
     """The backup is taken from a follower under all the load there can be. The same ensemble begins with it after all disks were lost, and a client that
     has seen what came later goes on by itself."""
-    # Under ThreadSanitizer, this load can silence the leader for long enough to cause an election.
-    failover = {"quoll.leaderTimeoutMs": 0} if "tsan" in build_dir.name else {}
-    ens = Ensemble(build_dir, "qqq", {"snapCount": 20000, **failover})
+    # Under ThreadSanitizer, this load delays heartbeats and session renewals until a follower stops serving.
+    patience = {"quoll.leaderTimeoutMs": 0, "quoll.strictSessions": "false"} if "tsan" in build_dir.name else {}
+    ens = Ensemble(build_dir, "qqq", {"snapCount": 20000, **patience})
     for s in ens.servers:
         s.props.update(props())
     with ens:
