@@ -558,7 +558,7 @@ static void page_await(struct server *s, int wait_ms)
     }
 }
 
-/* After a call that took too long, the next calls do not wait. Otherwise a page that is asked for
+/* While a late collection is pending, scrapes do not wait. Otherwise a page that is asked for
  * every second would hang all the time. */
 void server_metrics_prometheus(struct server *s, struct wr *w)
 {

@@ -666,7 +666,7 @@ static void hold_core_thread(struct server *s, void *data)
 }
 
 /* The core thread collects the metrics only after this page was written. */
-static void late_figures(struct wr *w)
+static void scrape_late(struct wr *w)
 {
     sem_t steps[2];
     struct core_call hold = { .fn = hold_core_thread, .data = steps };
@@ -686,12 +686,18 @@ static void test_metrics_that_are_always_late_appear_on_the_next_page(void **sta
     struct wr w = wr_init(0);
 
     start_faulty("late", "2000", hanging_sync);
-    late_figures(&w);
+    scrape_late(&w);
     assert_null(strstr(wr_cstr(&w), "\nznode_count "));
-    for (int i = 0; i < 2; i++) {
-        late_figures(&w);
-        assert_non_null(strstr(wr_cstr(&w), "\nznode_count "));
-    }
+    int fd = dial();
+    wr_reset(&w);
+    put_connect(&w, 0, false);
+    send_all(fd, w.p, w.n);
+    assert_true(recv(fd, (uint8_t[256]){ 0 }, 256, 0) > 0);
+    scrape_late(&w);
+    assert_non_null(strstr(wr_cstr(&w), "\nglobal_sessions 0\n"));
+    scrape_late(&w);
+    assert_non_null(strstr(wr_cstr(&w), "\nglobal_sessions 1\n"));
+    close(fd);
     wr_done(&w);
 }
 
