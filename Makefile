@@ -3,7 +3,7 @@
 #   make run-kubernetes   a real kube-apiserver that stores its state in Quoll, with sync and DNS
 #   make check  the quick tests, for every small step
 #   make test   unit tests, a short simulation and the integration tests of every area
-#   make lint, sanitize, test-sim, test-rules, test-matrix, test-slow, test-shipped, test-comparison   the later stages; .ci/run runs them all
+#   make lint, sanitize, test-sim, test-rules, test-models, test-matrix, test-slow, test-shipped, test-comparison   the later stages; .ci/run runs them all
 #   scripts/test-extended   all tests that CI leaves out
 #   make test-migration   an Apache ensemble replaced by Quoll, server by server, and back
 # All install the Debian packages that they need.
@@ -13,7 +13,7 @@ MANIFESTS ?= examples/shop
 DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
-.PHONY: run run-kubernetes check test test-sim test-rules test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball wheel release chaos bench sim fuzz lint format install clean deps
+.PHONY: run run-kubernetes check test test-sim test-rules test-models test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball wheel release chaos bench sim fuzz lint format install clean deps
 .PHONY: test-shipped test-long test-runbooks test-full-disks
 
 run:
@@ -32,21 +32,21 @@ run-kubernetes:
 check:
 	@scripts/deps test
 	@scripts/build $(BUILD) -Dtests=true quoll units
-	@meson test -C $(BUILD) --no-rebuild --no-suite fuzz --no-suite integration --quiet --print-errorlogs
+	@meson test -C $(BUILD) --no-rebuild --no-suite fuzz --no-suite integration --num-processes $$(scripts/cores) --quiet --print-errorlogs
 	@$(BUILD)/quoll sim --seeds 10 --servers 5
 
 # WORKERS: the number of pytest processes. SHUFFLE: a seed for the order of the test files.
 WORKERS =
 SHUFFLE =
 # scripts/test is a Python program, and a minimal system has no Python.
-STAGE = scripts/deps test && scripts/test $(WORKERS:%=--workers=%) $(SHUFFLE:%=--shuffle=%) --stage
+STAGE = scripts/deps test && exec scripts/test $(WORKERS:%=--workers=%) $(SHUFFLE:%=--shuffle=%) --stage
 test:
 	@$(STAGE) $@
 
 sanitize:
 	@$(STAGE) $@
 
-test-sim test-rules test-matrix test-slow test-shipped test-comparison test-long:
+test-sim test-rules test-models test-matrix test-slow test-shipped test-comparison test-long:
 	@$(STAGE) $(@:test-%=%)
 
 deps:
@@ -195,7 +195,7 @@ fuzz:
 	@scripts/fuzz $${FUZZ_SECONDS:-60}
 
 lint:
-	@scripts/deps test
+	@scripts/deps lint
 	@scripts/build $(BUILD) -Dtests=true quoll
 	@BUILD=$(BUILD) scripts/lint
 

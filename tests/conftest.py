@@ -9,7 +9,7 @@ import signal
 
 import pytest
 
-from harness import recording, stages
+from harness import machine, recording, stages
 from harness.javaclient import STARTS_SOON
 from harness.paths import TOP
 
@@ -25,6 +25,7 @@ def pytest_configure(config):
     config.pluginmanager.import_plugin("harness.deadline")
     config.pluginmanager.import_plugin("harness.scratch")
     config.pluginmanager.import_plugin("harness.apache_pool")
+    machine.add_sbin_to_path()
     os.environ.setdefault("CLIENT_JVMFLAGS", " ".join(STARTS_SOON))  # read by Apache's zkCli.sh
     # A background job or nohup ignores these signals, and programs under test would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -10,7 +10,7 @@ import re
 import signal
 import sys
 
-from . import BUILD, TOP, Failure
+from . import BUILD, TOP, Failure, Skipped
 from .programs import ORIGINAL, Programs, run
 
 UNIT_LIMITS = ["prlimit", "--cpu=60:65", f"--as={4 << 30}", "--core=0"]
@@ -103,6 +103,8 @@ class UnitTest(FileTest):
             raise Hang(f"test exceeds its CPU time: {self}")
         if done.status == 0 and "[       OK ]" in done.output:
             return None
+        if done.status == 0 and (reason := re.search(r"(.*)\n\[  SKIPPED \]", done.output)):
+            raise Skipped(reason[1])
         if done.status in CRASHES or (done.status > 0 and "[ RUN      ]" in done.output):
             return done.output
         raise Failure(f"test has no result: {self} exited with status {done.status}\n{done.output}")
@@ -129,12 +131,14 @@ class IntegrationTest(FileTest):
                 if not (folder / parent / entry.name).exists():
                     (folder / parent / entry.name).symlink_to(entry)
         done = run(["env", f"QUOLL_BUILD={folder}", sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-qx",
-                    "--tb=short", "--color=no", str(self)], TOP)
+                    "--tb=short", "-rfEs", "--color=no", str(self)], TOP)
         summary = pytest_summary(done.output)
         if done.status == 0 and "passed" in summary and "skipped" not in summary:
             return None
         if done.status == 1 and "failed" in summary and "still running after" not in done.output:
             return done.output
+        if "skipped" in summary and (reason := re.search(r"^SKIPPED \[\d+\] \S+ (.*)", done.output, re.M)):
+            raise Skipped(reason[1])
         raise Failure(f"test has no result: {self} exited with status {done.status}\n{done.output}")
 
 

@@ -15,7 +15,6 @@ import ctypes
 import logging
 import os
 import random
-import shutil
 import struct
 import subprocess
 import sys
@@ -24,6 +23,7 @@ import time
 
 import chaos
 from harness import javaclient
+from harness import machine
 from harness import rawzk
 from harness.clients import close, connect, create_at_last
 from kazoo.exceptions import NotReadOnlyCallError
@@ -56,11 +56,8 @@ def libc_call(name, *args):
 
 def enter_own_world():
     """A network namespace for this process and all that it starts."""
-    if os.geteuid() != 0:
-        raise Unable("network namespaces need root")
-    for tool, package in (("ip", "iproute2"), ("nft", "nftables"), ("nsenter", "util-linux")):
-        if not shutil.which(tool):
-            raise Unable(f"no {tool} (apt-get install {package})")
+    if reason := machine.NETWORKS.missing():
+        raise Unable(reason)
     libc_call("unshare", CLONE_NEWNET)
     sh("ip", "link", "set", "lo", "up")
 

@@ -12,6 +12,8 @@ import power_disk
 import power_states
 from harness import rawtree, rawzk, zkjute
 from harness.link import OPEN
+from harness.machine import obeying_permissions
+from harness.paths import preloadable
 from harness.quollsrv import QuollServer
 from harness.reconfens import Written, line_of
 from harness.zkserver import WAIT_S, free_port
@@ -21,7 +23,7 @@ SETTINGS = {"tickTime": 500, "initLimit": 40, "syncLimit": 20, "preAllocSize": 1
             "autopurge.purgeInterval": 1, "reconfigEnabled": "false", "quoll.netThreads": 1,
             "quoll.leaderTimeoutMs": 8000, "maxSessionTimeout": 60000}
 # Root would ignore that a file is read-only.
-UNPRIVILEGED = ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"] if os.geteuid() == 0 else []
+UNPRIVILEGED = obeying_permissions()
 
 
 class Finding(Exception):
@@ -84,7 +86,7 @@ class Lab:
         self.machines, self.ports, self.lines, self.number = {}, {}, {}, 0
         self.trace_path, self.trap_path = folder / "trace", folder / "trap"
         self.trace = open(self.trace_path, "ab", buffering=0)
-        self.environment = {**os.environ, "LD_PRELOAD": str(build_dir / "tests/drivers/file_recorder.so"),
+        self.environment = {**os.environ, "LD_PRELOAD": preloadable(build_dir / "tests/drivers/file_recorder.so"),
                             "FILE_RECORDER_TRACE": str(self.trace_path), "FILE_RECORDER_TRAP": str(self.trap_path)}
 
     def close(self):

@@ -4,6 +4,7 @@ import mmap
 import select
 import time
 
+from harness.paths import preloadable
 from harness.zkserver import eventually
 
 
@@ -28,7 +29,8 @@ class ManualClock:
             self.shared = Shared.from_buffer(mmap.mmap(opened.fileno(), 0))
         # A day ahead of the kernel, which would otherwise end each wait for an absolute time at once.
         self.shared.now_ms = int(time.monotonic() + 86400) * 1000
-        self.env = {"LD_PRELOAD": str(library), "MANUAL_CLOCK": str(file), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+        self.env = {"LD_PRELOAD": preloadable(library), "MANUAL_CLOCK": str(file),
+                    "ASAN_OPTIONS": "verify_asan_link_order=0"}
 
     def settle(self):
         """Waits until the main thread has handled its input and its due timers."""

@@ -6,9 +6,8 @@ holds the bridge that connects all of them. Nothing reaches the machine's own fi
 """
 import contextlib
 import os
-import subprocess
 
-from harness import netlab
+from harness import machine, netlab
 from harness.clients import close, connect
 from harness.paths import TOP
 from harness.transcript import Shell
@@ -22,26 +21,19 @@ for directory in /etc /usr/bin /var/lib /var/backups; do
 done
 mount -t tmpfs none /run
 """
-PACKAGE = f"""
+PACKAGE = """
 rm -rf /etc/quoll /var/lib/quoll /var/backups/quoll /etc/systemd/system /usr/bin/systemctl /usr/bin/quoll
-touch /usr/bin/quoll && mount --bind $BUILD/quoll /usr/bin/quoll
-cp {TOP}/tests/harness/systemctl.sh /usr/bin/systemctl
-mkdir -p /etc/systemd && cp -r {TOP}/debian/systemd /etc/systemd/system
-cp -r --no-preserve=mode {TOP}/debian/etc /etc/quoll
+touch /usr/bin/quoll && mount --bind "$BUILD/quoll" /usr/bin/quoll
+cp "$TOP/tests/harness/systemctl.sh" /usr/bin/systemctl
+mkdir -p /etc/systemd && cp -r "$TOP/debian/systemd" /etc/systemd/system
+cp -r --no-preserve=mode "$TOP/debian/etc" /etc/quoll
 getent passwd quoll || useradd --system --user-group --no-log-init quoll
 """
 
 
 def missing():
     """Why this machine cannot have such hosts; None if it can."""
-    if reason := netlab.missing():
-        return reason
-    with open("/proc/filesystems", encoding="ascii") as kinds:
-        if "overlay" not in kinds.read():
-            return "no overlay file system here"
-    if subprocess.run([*NAMESPACES, "true"], capture_output=True, check=False).returncode:
-        return "no mount and PID namespaces here"
-    return None
+    return netlab.missing() or machine.PID_NAMESPACES.missing() or machine.OVERLAYS.missing()
 
 
 class DebianHosts(contextlib.ExitStack):
@@ -77,7 +69,7 @@ class DebianHosts(contextlib.ExitStack):
     def boot(self, build_dir, network):
         home = self.folder / network.name
         home.mkdir()
-        env = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": str(home), "BUILD": str(build_dir)}
+        env = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": str(home), "BUILD": str(build_dir), "TOP": str(TOP)}
         shell = Shell(home, env, isolated=False, inside=network.command(*NAMESPACES))
         self.callback(shell.close)
         names = "".join(f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **self.addresses}.items())

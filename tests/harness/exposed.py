@@ -1,7 +1,7 @@
 """Manifests of Services with addresses outside the cluster, in the namespace "shop"."""
-import os
 
-from harness.skipping import skip_loudly
+from harness import machine
+from harness.skipping import need
 
 PORTS = [{"name": "http", "port": 80}, {"name": "echo", "port": 80, "protocol": "UDP"}]
 
@@ -41,8 +41,7 @@ def pod(name, host_port=None, **spec):
 
 def with_hosts(process, hosts):
     """Gives a QuollProcess its own /etc/hosts and no name server. hosts: by name, an address or a list of them."""
-    if os.geteuid() != 0:
-        skip_loudly("needs root, for host names of its own")
+    need(machine.MOUNTS)
     lines = [f"{address} {name}\n" for name, found in hosts.items()
              for address in ([found] if isinstance(found, str) else found)]
     files = {"hosts": "".join(lines), "host.conf": "multi on\n", "nsswitch.conf": "hosts: files\n"}

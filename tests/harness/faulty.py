@@ -7,7 +7,7 @@ import select
 import subprocess
 import threading
 
-from harness.paths import TOP
+from harness.paths import TOP, preloadable
 from harness.reconfens import SUPER, ApacheWritten, Changing, QuollWritten
 from harness.zkserver import free_port, running
 
@@ -67,7 +67,7 @@ class Faulty:
         with open(control, "r+b") as file:
             self.control = Control.from_buffer(mmap.mmap(file.fileno(), 0))
         self.prefix, self.stderr = prefix, LogPipe(self.log_path)
-        self.preload = {"LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0",
+        self.preload = {"LD_PRELOAD": preloadable(library), "ASAN_OPTIONS": "verify_asan_link_order=0",
                         "FAULTY_HOST_CONTROL": str(control), "FAULTY_HOST_DIR": str(self.datadir.resolve())}
 
     def start(self, wait=True):

@@ -15,20 +15,15 @@ import socket
 import subprocess
 import threading
 
+from harness import machine
+
 CLONE_NEWNET = 0x40000000
 libc = ctypes.CDLL(None, use_errno=True)
 
 
 def missing():
     """Why this machine cannot have such a network; None: it can."""
-    if os.geteuid() != 0:
-        return "network namespaces need root"
-    for program in ("ip", "nft"):
-        if subprocess.run(["sh", "-c", f"PATH=$PATH:/usr/sbin:/sbin command -v {program}"], capture_output=True, check=False).returncode:
-            return f"the program {program} is missing"
-    if subprocess.run(["unshare", "--net", "true"], capture_output=True, check=False).returncode:
-        return "no network namespaces here"
-    return None
+    return machine.NETWORKS.missing() or machine.IPV6.missing()
 
 
 def run(*command, **kwargs):

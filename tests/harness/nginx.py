@@ -13,7 +13,7 @@ class Nginx:
     """One process with these `server` blocks, one of which listens on `port`. Its files are in `directory`."""
 
     def __init__(self, directory: pathlib.Path, servers: str, port: int) -> None:
-        program = shutil.which("nginx") or shutil.which("/usr/sbin/nginx")
+        program = shutil.which("nginx")
         assert program, "nginx is not installed; run scripts/deps test"
         self.port = port
         self.log = directory / "error.log"

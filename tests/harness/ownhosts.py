@@ -1,5 +1,7 @@
-"""Programs with an /etc/hosts of their own, which a test can change while they run, and without a name server. Needs root."""
+"""Programs with an /etc/hosts of their own, which a test can change while they run, and without a name server."""
 import os
+
+from harness import machine
 
 SIZE = 1000
 
@@ -13,7 +15,7 @@ class OwnHosts:
     @staticmethod
     def missing():
         """Why there is no such thing here; None: there is."""
-        return None if os.geteuid() == 0 else "an /etc/hosts of its own for a program needs root"
+        return machine.MOUNTS.missing()
 
     def tell(self, names):
         """{name: address}. In place, since it is mounted, and by one call, since it is read all the time."""

@@ -10,6 +10,8 @@ import pytest
 from harness.paths import TOP
 from harness.stages import stage_of_item
 
+active = False
+
 
 def cpu_s(pid):
     """CPU time of a process and its descendants, running or reaped. Orphans are not counted."""
@@ -46,6 +48,7 @@ class Recorder:
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_node_collection_finished(self, ids):
         self.unreported.update(ids)
+        print(f"collected {len(ids)} tests", flush=True)  # scripts/test shows the progress
 
     def pytest_sessionfinish(self, exitstatus):
         """pytest-xdist stops when a worker crashes, and exits with status 0 if that worker had no test yet."""
@@ -70,7 +73,7 @@ class Recorder:
             detail = "\n".join(failures + [f"-- {title}\n{text}" for title, text in last.sections])
         elif skips := [report.longrepr for report in reports if report.skipped]:
             outcome = "skipped"
-            detail = skips[0][2] if isinstance(skips[0], tuple) else "expected failure"
+            detail = skips[0][2].removeprefix("Skipped: ") if isinstance(skips[0], tuple) else "expected failure"
         result = {"name": last.nodeid, "outcome": outcome, "detail": detail, "stage": getattr(last, "stage", ""),
                   "seconds": sum(getattr(report, "duration", 0) for report in reports),
                   "cpu_s": getattr(last, "cpu_s", 0)}
@@ -99,7 +102,9 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
+    global active
     if path := config.getoption("results"):
+        active = True
         config.pluginmanager.register(Meter())
         if not hasattr(config, "workerinput"):
             config.pluginmanager.register(Recorder(path))

@@ -3,13 +3,22 @@ from harness import apache
 from harness import deadline
 from harness import javaclient
 from harness import kdc
+from harness import recording
 import pytest
 
 
 def skip_loudly(reason):
-    """Skips a test and says so on stderr, since a silent skip looks like a pass."""
-    print(f"SKIPPED: {reason}", file=deadline.stderr)
+    """Skips a test and says so on stderr, since a silent skip looks like a pass. scripts/test has a summary instead."""
+    if not recording.active:
+        print(f"SKIPPED: {reason}", file=deadline.stderr)
     pytest.skip(reason)
+
+
+def need(*abilities):
+    """Skips the test unless the machine has these abilities of harness.machine."""
+    for ability in abilities:
+        if missing := ability.missing():
+            skip_loudly(missing)
 
 
 def need_apache():

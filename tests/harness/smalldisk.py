@@ -1,8 +1,8 @@
 """A server with one directory on a small disk."""
-import os
 import pathlib
 
-from harness.skipping import skip_loudly
+from harness import machine
+from harness.skipping import need
 
 
 class SmallDisk:
@@ -12,8 +12,7 @@ class SmallDisk:
 
     def use_small_disk(self, name):
         """name: "data" for dataDir, or any other for a separate dataLogDir."""
-        if os.geteuid() != 0:
-            skip_loudly("only root can mount a small disk")
+        need(machine.MOUNTS)
         self.small = self.datadir / name
         self.small.mkdir()
         if name != "data":

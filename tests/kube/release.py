@@ -9,8 +9,10 @@ import pytest
 from kazoo.exceptions import NoAuthError
 from kazoo.security import OPEN_ACL_UNSAFE
 
+from harness import machine
 from harness.clients import Load, close, connect
 from harness.paths import TOP
+from harness.skipping import need
 from kubelet import Nodes, ServiceGate
 from statefulset import DEPLOY
 
@@ -81,6 +83,7 @@ class Namespace:
 
 def released_chart(commit, directory):
     """The chart of an earlier release."""
+    need(machine.HISTORY)
     archive = subprocess.run(
         ["git", "-C", TOP, "archive", commit, "deploy/kubernetes"], capture_output=True, check=True
     )

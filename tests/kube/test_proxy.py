@@ -4,7 +4,6 @@ No kubelet runs here, so the tests do its work: they start and end what is in a 
 import collections
 import contextlib
 import json
-import os
 import re
 import socket
 import statistics
@@ -13,9 +12,9 @@ import time
 
 import pytest
 
-from harness import netlab
+from harness import machine, netlab
 from harness.quollproc import QuollProcess, QuollUp
-from harness.skipping import skip_loudly
+from harness.skipping import need, skip_loudly
 from harness.zkserver import WAIT_S, eventually, free_port
 
 ROUNDS = 20
@@ -91,8 +90,7 @@ spec:
 @pytest.fixture(scope="module")
 def pod_addresses():
     """They are this machine's."""
-    if os.geteuid() != 0:
-        skip_loudly("needs root, for the addresses of Pods")
+    need(machine.NETWORKS)
     subprocess.run(["ip", "route", "replace", "local", f"{PODS}.0/24", "dev", "lo"], check=True)
     yield
     subprocess.run(["ip", "route", "del", "local", f"{PODS}.0/24", "dev", "lo"], check=True)

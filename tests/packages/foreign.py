@@ -1,11 +1,11 @@
 """Root directories of other systems, in which an ordinary user runs the archive of `make tarball`."""
-import os
 import pathlib
 import re
 import shlex
 import shutil
 import subprocess
 
+from harness import machine
 from harness.paths import TOP
 from harness.transcript import Shell
 
@@ -123,4 +123,4 @@ class System:
 
 
 def missing():
-    return None if os.geteuid() == 0 else "entering another root needs root"
+    return machine.MOUNTS.missing() or machine.PID_NAMESPACES.missing()

@@ -35,8 +35,6 @@ NAMESPACES = ["--pid", "--fork", "--mount", "--net", "--ipc", "--uts"]
 
 def missing():
     """Why this machine cannot have one; None: it can."""
-    if os.geteuid() != 0:
-        return "a machine of its own needs root"
     if subprocess.run(["unshare", *NAMESPACES, "mount", "-t", "cgroup2", "none", "/mnt"], capture_output=True, check=False).returncode:
         return "no namespaces with control groups here"
     return None

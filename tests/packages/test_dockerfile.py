@@ -7,8 +7,9 @@ import subprocess
 
 import pytest
 
+from harness import machine
 from harness.paths import TOP
-from harness.skipping import skip_loudly
+from harness.skipping import need, skip_loudly
 from machine import DEBIAN
 
 BASE = "localhost/debian-base"
@@ -60,8 +61,9 @@ class Builder:
 
 @pytest.fixture(scope="module")
 def builder(tmp_path_factory):
-    if os.geteuid() != 0 or not shutil.which("buildah") or not shutil.which("mmdebstrap"):
-        skip_loudly("building the Dockerfile needs root, buildah and mmdebstrap")
+    need(machine.MOUNTS)
+    if not shutil.which("buildah") or not shutil.which("mmdebstrap"):
+        skip_loudly("building the Dockerfile needs buildah and mmdebstrap")
     made = Builder(tmp_path_factory.mktemp("buildah"))
     try:
         made.add_base()

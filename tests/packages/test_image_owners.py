@@ -5,8 +5,9 @@ import subprocess
 
 import pytest
 
+from harness import machine
 from harness.paths import TOP
-from harness.skipping import skip_loudly
+from harness.skipping import need
 
 # From the Dockerfile of each original: the owner, the least permissions, and the paths.
 ORIGINALS = {
@@ -41,8 +42,7 @@ def family(request):
 
 @pytest.fixture(scope="module")
 def root(family, build_dir, tmp_path_factory):
-    if os.geteuid() != 0:
-        skip_loudly("unpacking files with their owners needs root")
+    need(machine.OTHER_USERS)
     where = tmp_path_factory.mktemp(family)
     (where / "quoll").symlink_to(build_dir / "quoll")
     subprocess.run([TOP / "scripts/image", where, family], check=True)

@@ -4,6 +4,9 @@ fixtures = meson.project_source_root() / 'tests/fixtures'
 fast_linker = host_machine.cpu_family() == 'x86_64' ? cc.get_supported_link_arguments('-fuse-ld=gold') : []
 runner_lib = static_library('unit_runner', '../support/unit_runner.c', dependencies: [base_dep, cmocka_dep])
 unit_programs = []
+# Files that take seconds of CPU time. `make check` and `make test-slow` run them, and `make test` does not.
+slow_files = ['etcd/etcd_budgets', 'etcd/etcd_sim', 'kube/manifests', 'netfilter/rules', 'proxy/relay', 'sim/world',
+              'storage/power_failure', 'storage/recover', 'storage/truncate', 'template/template', 'tree/model']
 
 # Each module has one program, run_MODULE, that also sees the module's private headers. The module's meson.build sets:
 #   names      its files test_NAME.c
@@ -30,10 +33,10 @@ foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', '
     override_options: get_option('b_sanitize') == 'none' ? ['optimization=0'] : [])
   unit_programs += runner
   foreach name : names
-    test(name, runner, args: name, env: variables, suite: module, timeout: 60)
+    test(name, runner, args: name, env: variables, suite: [module] + (module / name in slow_files ? ['slow'] : []), timeout: 60)
   endforeach
   foreach name, program : programs
-    test(name, program, env: variables, suite: module, timeout: 60)
+    test(name, program, env: variables, suite: [module] + (module / name in slow_files ? ['slow'] : []), timeout: 60)
     unit_programs += program
   endforeach
 endforeach

@@ -253,7 +253,7 @@ def test_a_typed_deletion_asks_although_its_output_is_redirected(build_dir, cli,
     fill(zk, top, [str(i) for i in range(100)])
     ours, theirs = os.openpty()
     os.write(ours, b"n\n")
-    job = line.replace("TOP", top).replace("QUOLL", f"{build_dir}/quoll")
+    job = line.replace("TOP", top).replace("QUOLL", f"'{build_dir}/quoll'")
     subprocess.run(["setsid", "--ctty", "--wait", "sh", "-mc", f"{job}; exit 0"], env={**os.environ, **cli.env},
                    stdin=theirs, stdout=theirs, stderr=theirs, timeout=WAIT_S, check=True)
     os.close(theirs)
@@ -274,7 +274,7 @@ def test_a_typed_deletion_asks_if_an_exclusion_matches_nothing(build_dir, cli, z
     zk.ensure_path(f"{top}/b/keep")
     ours, theirs = os.openpty()
     os.write(ours, answer)
-    job = f"{build_dir}/quoll {command.replace('TOP', top)} --exclude kepe {flags}; exit $?"
+    job = f"'{build_dir}/quoll' {command.replace('TOP', top)} --exclude kepe {flags}; exit $?"
     done = subprocess.run(["setsid", "--ctty", "--wait", "sh", shell, job], env={**os.environ, **cli.env},
                           stdin=theirs, stdout=theirs, stderr=theirs, timeout=WAIT_S, check=False)
     os.close(theirs)
@@ -286,7 +286,7 @@ def test_a_script_in_a_terminal_is_not_asked(build_dir, server, zk, top):
     fill(zk, top, [str(i) for i in range(100)])
     ours, theirs = os.openpty()
     os.write(ours, b"n\n")
-    script = f"{build_dir}/quoll rm -r {top} --zk {server.address} || exit 1; exit 0"
+    script = f"'{build_dir}/quoll' rm -r {top} --zk {server.address} || exit 1; exit 0"
     done = subprocess.run(["setsid", "--ctty", "--wait", "sh", "-c", script],
                           stdin=theirs, stdout=theirs, stderr=theirs, timeout=WAIT_S, check=False)
     os.close(theirs)

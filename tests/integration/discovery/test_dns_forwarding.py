@@ -94,7 +94,7 @@ def haproxy_servers(path):
 
 def test_haproxy_gets_all_100_endpoints_by_srv_and_by_a(build_dir, up, tmp_path):
     """HAProxy does not repeat a truncated query over TCP. Without checks and clients, it connects to no endpoint."""
-    haproxy = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin") or pytest.skip("haproxy is not installed")
+    haproxy = shutil.which("haproxy") or pytest.skip("haproxy is not installed")
     with Forwarder(build_dir, up, f"127.0.0.1:{up.dns_port}") as forwarder:
         lines = ["global", "stats socket unix@stats", "maxconn 10", "defaults", "timeout connect 1s",
                  "timeout client 1s", "timeout server 1s", "frontend unused", "bind unix@unused"]

@@ -119,5 +119,6 @@ def test_the_default_namespace_must_be_one_that_sync_lists(site):
     "curator --from curator", "consul", "curator=/a//b --manifests .", "curator --registrations-namespace A.b"))
 def test_invalid_flags_are_refused(build_dir, server, flags):
     done = quoll(build_dir, "sync", "--zk", server.address, "--cluster", "refused", "--http-listen", "off",
-                 "--registrations", *flags.replace(" .", f" {TOP}/examples/shop").split(), check=False)
+                 "--registrations", *(TOP / "examples/shop" if word == "." else word for word in flags.split()),
+                 check=False)
     assert done.returncode == 2 and "--registrations" in done.stderr

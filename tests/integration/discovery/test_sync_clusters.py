@@ -2,7 +2,6 @@
 under two names, found by one reader."""
 import contextlib
 import json
-import os
 import shutil
 import signal
 
@@ -11,6 +10,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl, make_digest_acl
 
+from harness import machine
 from harness.kube_api import ApiServer, fixture, status, write_kubeconfig
 from harness.quollproc import QuollProcess, QuollUp, dig, quoll, rcode
 from harness.quollsrv import QuollServer
@@ -323,7 +323,7 @@ def test_a_killed_up_goes_on_at_once(build_dir, tmp_path):
         shutil.move(data, moved)
         up.args[up.args.index(str(data))] = str(moved)
         up.args[up.args.index(str(files))] = str(manifests(tmp_path / "n", "mail"))
-        if os.geteuid() == 0:
+        if not machine.PID_NAMESPACES.missing():
             up.args = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", *up.args]
         up.start()
         eventually(lambda: dig(up.dns_port, name) == [] and dig(up.dns_port, name.replace("news", "mail")) == ["10.96.0.9"],

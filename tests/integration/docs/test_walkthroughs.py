@@ -29,7 +29,7 @@ def test_a_page_after_make_run(shell, build_dir, tmp_path, page):
     (tmp_path / "build").symlink_to(build_dir)
     shutil.copytree(TOP / "examples", tmp_path / "examples")  # a page may change them
     # Other tests use this build, so the command that `make run` ends with is started without building again.
-    _, commands = shell.run(f"make -C {TOP} --dry-run --no-print-directory run BUILD={build_dir} DATA={tmp_path}/data")
+    _, commands = shell.run(f"make -C '{TOP}' --dry-run --no-print-directory run DATA={tmp_path}/data")
     up = commands[commands.rindex("exec "):].strip()
     shell.step(f"({up}) > {tmp_path}/run.log 2>&1 &", [])
     shell.follow((TOP / page).read_text())

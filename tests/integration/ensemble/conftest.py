@@ -3,6 +3,7 @@ import os
 
 import pytest
 
+from harness.paths import preloadable
 from harness.quollens import QuollMember
 
 
@@ -13,7 +14,7 @@ def stallable(build_dir, monkeypatch):
         return server.datadir / "stalled"
 
     def command(server, plain=QuollMember.command):
-        return plain(server)[0], {**os.environ, "LD_PRELOAD": str(build_dir / "tests/drivers/slow_disk.so"),
+        return plain(server)[0], {**os.environ, "LD_PRELOAD": preloadable(build_dir / "tests/drivers/slow_disk.so"),
                                   "ASAN_OPTIONS": "verify_asan_link_order=0", "SLOW_DISK_WHILE": str(flag(server))}
 
     monkeypatch.setattr(QuollMember, "command", command)

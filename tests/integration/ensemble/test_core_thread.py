@@ -9,6 +9,7 @@ import ssl
 import pytest
 
 from harness import kdc as realm
+from harness import machine
 from harness.adminhttp import fetch
 from harness.clients import close, connect, create_at_last
 from harness.disks import lose_disk
@@ -18,7 +19,7 @@ from harness.quollens import LEARNED, Ensemble, Said, last_way
 from harness.quorum_sasl import ON, jaas
 from harness.quorum_tls import logs_say, tls_props
 from harness.reconfens import SUPER, Changing
-from harness.skipping import need_kdc, skip_loudly
+from harness.skipping import need, need_kdc
 from harness.syscalls import blocking_calls, trace
 from harness.zkserver import WAIT_S, eventually, free_port
 
@@ -26,9 +27,8 @@ WORDS = "conf cons crst dirs dump envi isro mntr ruok srst srvr stat wchc wchp w
 
 
 @pytest.fixture(autouse=True)
-def need_strace():
-    if not shutil.which("strace"):
-        skip_loudly("strace is not installed")
+def need_ptrace():
+    need(machine.PTRACE)
 
 
 def assert_core_threads_never_blocked(ens):

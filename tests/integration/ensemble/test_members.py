@@ -5,10 +5,11 @@ import subprocess
 
 import pytest
 
+from harness import machine
 from harness.clients import Load, close, connect, create_at_last
 from harness.ownhosts import OwnHosts
 from harness.quollproc import QuollProcess, quoll
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.zkserver import WAIT_S, eventually, free_port
 
 
@@ -123,8 +124,7 @@ def test_the_only_disk_that_is_left(machines, build_dir, tmp_path):
 
 def test_a_server_finds_itself(build_dir, tmp_path):
     """192.0.2.0/24 is for documents. Each server has a network of its own, so that it may listen as it does by default."""
-    if OwnHosts.missing():
-        skip_loudly(OwnHosts.missing())
+    need(machine.MOUNTS, machine.NETWORKS)
     hosts = OwnHosts(tmp_path)
     network = ["unshare", "--net", "sh", "-ec", 'ip link set lo up; ip address add 192.0.2.77/32 dev lo; exec "$@"', "sh"]
 

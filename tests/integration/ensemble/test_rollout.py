@@ -5,6 +5,7 @@ import signal
 
 import pytest
 
+from harness import machine
 from harness.apache import ApacheServer
 from harness.clients import assert_equal_trees, close, connect
 from harness.ownhosts import OwnHosts
@@ -12,7 +13,7 @@ from harness.pki import Pki
 from harness.quollens import Ensemble, QuollMember
 from harness.quollproc import quoll
 from harness.quorum_tls import logs_say, tls_props
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.zkserver import eventually, free_port
 
 OLD_ADDRESS = "127.0.9.1"  # nothing listens there
@@ -106,8 +107,7 @@ def write(e, path):
 
 @pytest.fixture(name="pods")
 def pods_fixture(build_dir, tmp_path):
-    if reason := OwnHosts.missing():
-        skip_loudly(reason)
+    need(machine.MOUNTS, machine.PID_NAMESPACES)
     return lambda *args, **kwargs: Pods(build_dir, tmp_path, *args, **kwargs)
 
 

@@ -4,6 +4,7 @@ import signal
 import subprocess
 import time
 
+from harness import machine
 from harness import threads
 from harness import apache
 import pytest
@@ -14,7 +15,7 @@ from harness.pods import Cluster
 from harness.quollens import Said
 from harness.quollproc import quoll
 from harness.rawzk import RawClient, set_data
-from harness.skipping import skip_loudly
+from harness.skipping import need, skip_loudly
 from harness.adminhttp import fetch
 from harness.zkserver import eventually, free_port
 
@@ -107,6 +108,7 @@ def test_port_of_the_probes(cluster):
 ))
 def test_backup_jobs_of_an_older_chart_may_use_plain_http_only_in_accept_mode(cluster, tmp_path, settings, status):
     """Loopback is exempt anyway, so the pod gets a network namespace with another address."""
+    need(machine.NETWORKS)
     pki = Pki(tmp_path, "authority")
     pki.key("server")
     pod = cluster.pods[0]
@@ -196,6 +198,7 @@ def test_new_statefulset_on_new_volumes_bootstraps_despite_the_old_config_map(cl
 
 
 def test_lost_quorum_is_recovered_beside_the_running_server(cluster):
+    need(machine.PTRACE)
     cluster.start(3)
     *lost, survivor = cluster.pods
     recover = cluster.program.parent, "ensemble", "recover", survivor.datadir / "data"

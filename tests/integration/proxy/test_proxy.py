@@ -21,11 +21,13 @@ import time
 
 import pytest
 
+from harness import machine
 from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.zkserver import WAIT_S, eventually, free_port
 from harness.proxying import Backend, Proxy, Registry, ask, connect, read_all, say_who
+from harness.threads import threads_of
 
 MIB = 1 << 20
 
@@ -178,8 +180,7 @@ def test_row_27_a_service_becomes_a_name_outside(registry, backends, start):
 
 def test_row_27_the_name_outside_is_not_known_yet(registry, close_later, start, tmp_path):
     """It is asked for again and again while there is no answer."""
-    if os.geteuid() != 0:
-        skip_loudly("needs root, for name servers of its own")
+    need(machine.MOUNTS)
     erp = close_later(Backend("127.0.0.1", free_port()))
     registry.put("shop/erp", {"type": "ExternalName", "externalName": "erp.example"})
     hosts, resolv = tmp_path / "hosts", tmp_path / "resolv.conf"
@@ -591,7 +592,7 @@ def test_row_82_idle_connections_are_small(registry, start, close_later):
 
 def test_threads_share_the_connections(registry, backends, start):
     """Clients come one after the other, when all threads are idle: the kernel may well wake the same one each time."""
-    threads, clients = len(os.sched_getaffinity(0)), 100
+    clients = 100
     server, = backends(serve=echo)
     registry.service("web")
     registry.serve("web", server.port, server.address)
@@ -605,6 +606,8 @@ def test_threads_share_the_connections(registry, backends, start):
         for fd in pathlib.Path(f"/proc/{proxy.process.pid}/fd").iterdir():
             if os.readlink(fd) == "anon_inode:[eventpoll]":
                 watched.append((fd.parent.parent / "fdinfo" / fd.name).read_text().count("tfd:"))
+    threads = sum(name.startswith("quoll-relay") for name in threads_of(proxy.process.pid))
+    assert threads >= machine.cores()
     relaying = sorted(watched)[-threads:]  # each connection has two sockets
     assert sum(relaying) >= 2 * clients and min(relaying) >= 2 * clients / threads / 2, watched
 
@@ -892,8 +895,7 @@ def test_row_99_a_node_port_goes_and_comes(build_dir, registry, backends, start,
 
 
 def test_row_101_without_rights(build_dir, registry, backends, start, tmp_path):
-    if os.geteuid() != 0:
-        skip_loudly("needs root, to become somebody else")
+    need(machine.OTHER_USERS)
     server, = backends()
     registry.service("web")
     registry.serve("web", server.port, server.address)

@@ -14,8 +14,9 @@ import time
 
 import pytest
 
+from harness import machine
 from harness.quollproc import QuollProcess, QuollUp
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.processes import lives
 from harness.zkserver import WAIT_S, eventually, free_port
 
@@ -344,8 +345,7 @@ def test_an_end_without_haste(build_dir, up):
 def test_an_end_of_its_container(build_dir, up):
     """Whoever stops one sends SIGTERM to its first process. Connections go on, until the second signal."""
     new = ["unshare", "--pid", "--fork", "--kill-child"]
-    if subprocess.run([*new, "true"], capture_output=True, check=False).returncode:
-        skip_loudly("no process is the first one here: that needs root, and namespaces")
+    need(machine.PID_NAMESPACES)
     port = free_port()
     proxy = Proxy(build_dir, up, "--map", f"{port}=a.shop")
     proxy.args = [*new, *proxy.args]

@@ -43,7 +43,7 @@ def fixture_config(build_dir, server):
 def editor(tmp_path, build_dir, *lines):
     """An $EDITOR that runs these lines of a shell; $1 is the file."""
     script = tmp_path / "editor"
-    script.write_text("\n".join(("#!/bin/sh", "set -e", f"quoll() {{ {build_dir}/quoll \"$@\"; }}", *lines)))
+    script.write_text("\n".join(("#!/bin/sh", "set -e", f"quoll() {{ '{build_dir}/quoll' \"$@\"; }}", *lines)))
     script.chmod(0o700)
     return {"EDITOR": str(script)}
 

@@ -12,9 +12,9 @@ import subprocess
 import pytest
 import yaml
 
-from harness import javaclient
+from harness import javaclient, machine
 from harness.quollproc import quoll
-from harness.skipping import skip_loudly
+from harness.skipping import need, skip_loudly
 from harness.zkserver import WAIT_S
 
 DUMP = pathlib.Path(__file__).resolve().parents[2] / "drivers" / "java" / "PropertiesDump.java"
@@ -177,8 +177,7 @@ def test_a_huge_value_under_a_memory_limit_fails_with_its_cause(build_dir, serve
 
 
 def test_a_cache_that_another_user_has_planted_is_neither_read_nor_kept(config, tmp_path):
-    if os.geteuid() != 0:
-        skip_loudly("only root can give a file to another user")
+    need(machine.OTHER_USERS)
     root, cache = next(roots), tmp_path / "cache.yaml"
     tmp_path.chmod(0o1777)
     cache.write_text("a: planted\n")

@@ -13,8 +13,10 @@ import termios
 import time
 
 import pytest
+from harness import machine
 from harness.zkserver import WAIT_S, eventually
 from harness.processes import LISTENER, Terminal, children_of, group_lives, lives, state_of
+from harness.skipping import need
 
 RUNNING, ENDED, GONE = 1, 2, 3
 NEVER = -1
@@ -227,6 +229,7 @@ def test_all_are_gone(guarded, prefix):
 
 def test_no_zombies_in_a_container(guarded):
     """Where we are process 1, nobody else takes the dead."""
+    need(machine.PID_NAMESPACES)
     g = guarded(*shell("orphan=$( (sh -c 'echo $$' &) ); while kill -0 $orphan 2>&-; do :; done; echo clean"),
                 prefix=("unshare", "--pid", "--fork", "--kill-child", "--mount-proc")).start()
     assert g.line() == "clean"

@@ -10,10 +10,11 @@ import time
 import pytest
 from kazoo.security import make_acl
 
+from harness import machine
 from harness.either import server_of_each_kind
 from harness.locking import QuollLock
 from harness.quollproc import quoll
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.processes import LISTENER, Terminal
 from harness.zkserver import WAIT_S, eventually
 
@@ -302,8 +303,7 @@ def test_36_nohup(server, build_dir):
 def test_37_as_process_1(server, build_dir):
     """In a container: what the command leaves behind is no zombie for long."""
     space = ("unshare", "--pid", "--fork", "--mount-proc", "--kill-child")
-    if subprocess.run([*space, "true"], capture_output=True, check=False).returncode:
-        skip_loudly("no namespaces of processes here")
+    need(machine.PID_NAMESPACES)
     script = "orphan=$(sh -c 'sleep 0.01 >/dev/null & echo $!'); while [ -e /proc/$orphan ]; do sleep 0.01; done; echo gone"
     done = subprocess.run([*space, build_dir / "quoll", "lock", PATH, "--", "sh", "-c", script], capture_output=True, text=True,
                           env={**os.environ, "QUOLL_ZK": server.address}, timeout=WAIT_S, check=False)

@@ -11,6 +11,7 @@ import urllib.request
 import pytest
 from kazoo.security import make_acl
 
+from harness import machine
 from harness.clock import ManualClock
 from harness.paths import TOP
 from harness.either import either_server
@@ -18,7 +19,7 @@ from harness.processes import lives
 from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
 from harness.reference import stated
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.proxying import Registry
 from harness.zkserver import WAIT_S, eventually, free_port
 
@@ -198,8 +199,7 @@ def test_73_killed_before_the_reload(render, key, zk):
 
 def test_76_mounted_file(render):
     """It cannot be replaced. No program is told to read it together with another file, which is new."""
-    if os.geteuid() != 0:
-        skip_loudly("only root can mount a file")
+    need(machine.MOUNTS)
     render.template("new")
     render.template("new", "b")
     (render.dir / "a").write_text("old")

@@ -1,6 +1,7 @@
 """The health pages answer whatever the disk does, and a signal is heard."""
 import pytest
 
+from harness.paths import preloadable
 from harness.quollproc import QuollProcess
 from harness.zkserver import eventually, free_port
 
@@ -12,7 +13,7 @@ def test_38_while_the_data_is_read(build_dir, tmp_path, command):
     if command == "up":
         args += ["--dns-listen", f"127.0.0.1:{free_port()}"]
     (tmp_path / "stalled").touch()
-    p = QuollProcess(build_dir, *args, env={"LD_PRELOAD": str(build_dir / "tests" / "drivers" / "slow_disk.so"),
+    p = QuollProcess(build_dir, *args, env={"LD_PRELOAD": preloadable(build_dir / "tests" / "drivers" / "slow_disk.so"),
                                             "SLOW_DISK_WHILE": str(tmp_path / "stalled")})
     with p.start(ready=False):
         eventually(lambda: p.http("/healthz") == (200, "ok\n"), what="/healthz")

@@ -4,11 +4,11 @@ import os
 
 import pytest
 
-from harness import rawzk
+from harness import machine, rawzk
 from harness.adminhttp import OPEN, fetch, serving
 from harness.quollens import QuollMember
 from harness.quollproc import quoll
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.zkserver import eventually, free_port
 
 MIB = 1 << 20
@@ -18,8 +18,7 @@ class WithMount(QuollMember):
     """Runs `mount` with the arguments in self.mount first, in a private mount namespace."""
 
     def __init__(self, build_dir):
-        if os.geteuid() != 0:
-            skip_loudly("only root can give a server mounts of its own")
+        need(machine.MOUNTS)
         super().__init__(build_dir, 0, {**OPEN, "admin.serverPort": free_port(), "preAllocSize": 1024})
         self.mount = ""
 

@@ -9,12 +9,13 @@ import subprocess
 
 import pytest
 
+from harness import machine
 from harness.lost_output import LOSSES, run_with_lost_output
 from harness.paths import TOP
 from harness.pki import PASSWORD, Pki
 from harness.quollens import Ensemble
 from harness.reference import stated
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.zkserver import eventually
 
 # The copy is no container: as root, the switch to the server's user would lock it out of the test's directory.
@@ -476,8 +477,7 @@ def test_command_may_name_its_file(box):
     ("etc", "true", False, True),
 ])
 def test_server_may_rewrite_a_zoo_cfg_that_root_has_copied_to_its_volume(box, directory, reconfig, handed_over, warned):
-    if os.geteuid() != 0:
-        skip_loudly("only root can change the owner of a directory")
+    need(machine.OTHER_USERS)
     box.build_for("official")
     box.mount("volume", "other")
     box.write("volume/conf/java.env")

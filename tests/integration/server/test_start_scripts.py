@@ -10,12 +10,13 @@ import sys
 
 import pytest
 
+from harness import machine
 from harness.installation import SCRIPTS, Installation, every_script
 from harness.lost_output import LOSSES, run_with_lost_output
 from harness.pki import PASSWORD, Pki
 from harness.processes import lives
 from harness.reference import stated
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.zkserver import eventually, free_port
 
 STARTED, STOPPED = "Starting zookeeper ... STARTED\n", "Stopping zookeeper ... STOPPED\n"
@@ -253,8 +254,7 @@ def test_a_stale_pid_file_harms_no_server_whose_configuration_is_unknown(zk, bui
 def test_stop_leaves_a_container_with_the_same_paths_alone(zk, isolation):
     """A shell plays Apache's server. Through /proc, an absolute link in its root leads to the host's files."""
     private = [shutil.which("unshare"), "--mount"]
-    if subprocess.run([*private, "true"], capture_output=True, check=False).returncode:
-        skip_loudly("no mount namespaces here")
+    need(machine.MOUNTS)
     zk.data.mkdir()
     setup = {
         "root": """mount -t tmpfs none bin; mkdir -p bin/usr "bin${PWD%/*}"; mount --rbind /usr bin/usr
@@ -354,10 +354,8 @@ def test_stop_fails_while_the_server_runs(zk):
 @pytest.fixture
 def private():
     """A PID namespace, since Kafka's stop script finds every server that the start script has started."""
-    prefix = [shutil.which("unshare"), "--pid", "--fork", "--kill-child", "--mount-proc"]
-    if subprocess.run([*prefix, "true"], capture_output=True, check=False).returncode:
-        skip_loudly("no PID namespaces here")
-    return prefix
+    need(machine.PID_NAMESPACES)
+    return [shutil.which("unshare"), "--pid", "--fork", "--kill-child", "--mount-proc"]
 
 
 def test_kafkas_stop_script_fails_while_the_server_runs(zk, private):

@@ -17,6 +17,7 @@ import pytest
 from harness import zkjute as j
 from harness.adminhttp import fetch, serving
 from harness.link import OPEN
+from harness.paths import preloadable
 from harness.pki import Pki
 from harness.quollsrv import QuollServer
 from harness.rawzk import Session, connect_request
@@ -308,7 +309,7 @@ def test_waiting_reports_during_a_stall(build_dir, tmp_path):
     server = Server(build_dir, "forceSync=yes", timeout_ms=1000)
     command = server.command()[0]
     server.command = lambda: (command, {**os.environ, "SLOW_DISK_WHILE": str(flag),
-                                        "LD_PRELOAD": str(build_dir / "tests" / "drivers" / "slow_disk.so")})
+                                        "LD_PRELOAD": preloadable(build_dir / "tests" / "drivers" / "slow_disk.so")})
     with server, contextlib.closing(stall_core_thread(serving(server, server.http_port), flag)):
         words = [server.request("mntr") for _ in range(4)]
         eventually(lambda: server.reports() == 2)

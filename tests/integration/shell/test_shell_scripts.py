@@ -105,7 +105,7 @@ def test_edit(build_dir, server, run, zk, root, tmp_path):
     assert edit('test $(cat $1; stat -c %a $1) = 1600 && echo 2 >$1').returncode == 0 and zk.get(root)[0] == b"2"
     assert "Unchanged" in edit("").stderr and "editor failed" in edit("echo 3 >$1; exit 1").stderr
     assert zk.exists(root).version == 2 and not list(tmp_path.glob("quoll-edit-*"))
-    done = edit(f"echo mine >$1; {build_dir}/quoll set --zk {server.address} {root} theirs")
+    done = edit(f"echo mine >$1; '{build_dir}/quoll' set --zk {server.address} {root} theirs")
     assert done.returncode == 1 and "changed during the edit" in done.stderr and zk.get(root)[0] == b"theirs"
     assert [kept.read_text() for kept in tmp_path.glob("quoll-edit-*")] == ["mine\n"]
 

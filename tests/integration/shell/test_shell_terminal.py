@@ -128,7 +128,7 @@ def test_watch_event_appears_above_the_typed_line(screen, zk, value):
 
 def test_editing_continues_after_a_suspension_and_a_resize(build_dir, server, tmp_path):
     with Screen(tmp_path, ["PS1=ready>", "bash", "--norc"]) as screen:
-        screen.type(f"{build_dir}/quoll shell --zk {server.address}\n")
+        screen.type(f"'{build_dir}/quoll' shell --zk {server.address}\n")
         screen.ends_with(" 0]")
         screen.type("ls /zooke")
         screen.ends_with("] ls /zooke")

@@ -17,12 +17,13 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from kazoo.security import make_digest_acl
 
+from harness import machine
 from harness.apache import ApacheServer
 from harness.clients import close, connect, create_at_last
 from harness.quollens import Ensemble, QuollMember, dump
 from harness.quollproc import quoll
 from harness.reconfens import SUPER, SUPER_DIGEST
-from harness.skipping import need_apache, skip_loudly
+from harness.skipping import need, need_apache
 from harness.adminhttp import fetch, serving
 from harness.zkserver import WAIT_S, eventually, free_port
 
@@ -232,8 +233,7 @@ class SmallMember(QuollMember):
 
 def test_no_room(build_dir, tmp_path):
     """At either end. The server keeps what its log needs, and goes on."""
-    if os.geteuid() != 0:
-        skip_loudly("only root can mount a small disk")
+    need(machine.MOUNTS)
     with SmallMember(build_dir, 0, {**props(), "preAllocSize": 4096}) as server:
         client = connect(serving(server).address)
         put_much(client)

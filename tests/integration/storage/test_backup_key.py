@@ -2,15 +2,15 @@
 import concurrent.futures
 import hmac
 import json
-import os
 import subprocess
 
 import pytest
 
+from harness import machine
 from harness.adminhttp import fetch, serving
 from harness.quollens import QuollMember
 from harness.quollproc import quoll
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.zkserver import free_port
 
 NOBODY = 65534
@@ -53,8 +53,7 @@ def test_backup_has_private_znodes_and_their_acls(build_dir, server, tmp_path, p
 
 
 def test_other_user_of_the_host_is_refused(build_dir, server):
-    if os.geteuid() != 0:
-        skip_loudly("needs root, to run a command as another user")
+    need(machine.OTHER_USERS)
     with open(build_dir / "quoll", "rb") as program:  # that user may have no access to the build directory
         command = [f"/proc/self/fd/{program.fileno()}", "snapshot", "save", "-", "--http", admin_of(server)]
         done = subprocess.run(command, pass_fds=[program.fileno()], user=NOBODY, group=NOBODY, extra_groups=[], cwd="/",

@@ -1,6 +1,5 @@
 """`quoll txnlog` and `quoll snapshot` on the files of Quoll and of Apache's server: whole, in use, damaged, and beside Apache's own tools."""
 import json
-import os
 import pathlib
 import re
 import shutil
@@ -10,9 +9,9 @@ import pytest
 from kazoo.client import KazooClient
 
 from harness.paths import TOP
-from harness import apache
+from harness import apache, machine
 from harness.quollsrv import QuollServer
-from harness.skipping import skip_loudly
+from harness.skipping import need, skip_loudly
 from harness.apache_tools import java
 from harness.zkserver import eventually
 
@@ -146,8 +145,7 @@ def test_a_java_server_is_found_by_any_argument_or_setting(quoll, apaches, tmp_p
 
 def test_containers(quoll, apaches):
     """In a container the same name may be another directory, and this directory may have another name."""
-    if os.geteuid() != 0:
-        skip_loudly("only root can mount")
+    need(machine.MOUNTS)
     mounts = {"the same": 'mount --bind "$0" /mnt && cd /mnt', "another": 'mount -t tmpfs none "$0" && cd "$0" && mkdir version-2'}
     for directory, mount in mounts.items():
         command = ["unshare", "--mount", "--propagation", "private", "sh", "-ec", f"{mount}; exec 3>>version-2/log.99; echo ready; read x", apaches]

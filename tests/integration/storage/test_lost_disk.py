@@ -10,13 +10,14 @@ import urllib.error
 import urllib.request
 
 import pytest
+from harness import machine
 from harness.clients import Load, close, connect
 from harness.disks import lose_disk
 from harness.kept_writes import assert_kept, recover, write, write_everywhere
 from harness.quollens import Ensemble, QuollMember, Said, assert_quiet, identity, started
 from harness.quollproc import quoll
 from harness.quorum_tls import end_by_itself
-from harness.skipping import need_apache, skip_loudly
+from harness.skipping import need, need_apache
 from harness.zkserver import eventually, free_port
 
 
@@ -255,8 +256,7 @@ class OwnMounts(QuollMember):
 @pytest.mark.parametrize("where", ["data", "data/version-2"])
 def test_disk_is_mounted_late(build_dir, where):
     """The server began an empty history below it. What it writes from now on would be gone after a restart, so it ends."""
-    if os.geteuid() != 0:
-        skip_loudly("only root can mount")
+    need(machine.MOUNTS)
     with OwnMounts(build_dir, 0, {"tickTime": 100, "maxSessionTimeout": 60000}) as alone:
         write(alone.address, "early", 50)
         alone.stop()
@@ -270,8 +270,7 @@ def test_disk_is_mounted_late(build_dir, where):
 
 def test_log_disk_of_a_member_is_mounted_late(build_dir):
     """It got everything from the others, and had a vote. With its old logs, it knows that it has had more."""
-    if os.geteuid() != 0:
-        skip_loudly("only root can mount")
+    need(machine.MOUNTS)
     e = Ensemble(build_dir)
     for s in e.servers:
         s.props["dataLogDir"] = s.datadir / "log"
@@ -327,8 +326,7 @@ def test_member_starts_once_without_its_logs(build_dir):
 @pytest.mark.parametrize("back", ["late", "at a restart"])
 def test_member_starts_once_without_version_2(build_dir, back):
     """It got everything from the others, and acknowledged more. Only two servers have that. When one of them fails, the old history is no vote."""
-    if os.geteuid() != 0:
-        skip_loudly("only root can mount")
+    need(machine.MOUNTS)
     with Ensemble(build_dir) as e:
         old, other, behind = e.servers
         acked = write_everywhere(e, "early")

@@ -1,8 +1,7 @@
 """A server starts on logs that it can only read, such as those of a run as root."""
-import os
-
 import pytest
 
+from harness import machine
 from harness.clients import close, connect
 from harness.quollsrv import QuollServer
 
@@ -11,7 +10,7 @@ class Unprivileged(QuollServer):
 
     def command(self):
         words, env = super().command()
-        return ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-all"] * (os.geteuid() == 0) + words, env
+        return [*machine.obeying_permissions(), *words], env
 
 
 @pytest.mark.parametrize("end", ["stop", "kill9", "torn"])

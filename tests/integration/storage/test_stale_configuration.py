@@ -6,6 +6,7 @@ import shutil
 import time
 
 import pytest
+from harness import machine
 from harness.clients import Load, close, connect
 from harness.disks import lose_disk
 from harness.kept_writes import assert_kept, write, write_everywhere
@@ -20,10 +21,10 @@ import netns
 
 
 def read_only(folder, command):
-    """The command, for which nothing in the folder can be written, as in a ConfigMap. Permissions would not stop root."""
-    if os.geteuid() != 0:
+    """The command, for which nothing in the folder can be written, as in a ConfigMap."""
+    if machine.MOUNTS.missing():
         folder.chmod(0o555)
-        return command
+        return [*machine.obeying_permissions(), *command]
     mount = 'mount --bind "$0" "$0" && mount -o remount,bind,ro "$0" && exec "$@"'
     return ["unshare", "--mount", "--propagation", "private", "sh", "-c", mount, str(folder), *command]
 

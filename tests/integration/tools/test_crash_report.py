@@ -12,10 +12,12 @@ import time
 
 import pytest
 
-from harness import crashes
+from harness import crashes, machine
 from harness.console import Console
+from harness.paths import preloadable
 from harness.quollens import QuollMember
 from harness.quollproc import QuollProcess, quoll
+from harness.skipping import need
 from harness.threads import stopped, threads_of
 from harness.zkserver import WAIT_S, eventually, free_port
 
@@ -25,7 +27,7 @@ FATAL = ["SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGABRT", "SIGTRAP", "SIGSYS"
 @pytest.fixture
 def crash(build_dir, tmp_path):
     def run(fault, *flags, stderr=subprocess.PIPE):
-        env = {"LD_PRELOAD": build_dir / "tests/drivers/planted_fault.so", "PLANTED_FAULT": fault}
+        env = {"LD_PRELOAD": preloadable(build_dir / "tests/drivers/planted_fault.so"), "PLANTED_FAULT": fault}
         done = subprocess.run([build_dir / "quoll", "server", "--data", "data", "--client-listen", "127.0.0.1:0",
                                "--http-listen", "off", *flags],
                               cwd=tmp_path, env=env, stderr=stderr, text=True, timeout=WAIT_S, check=False)
@@ -103,6 +105,7 @@ def test_libquoll_has_no_handler(build_dir):
 
 
 def test_sigquit_logs_the_state_even_if_the_core_thread_hangs(build_dir):
+    need(machine.PTRACE)
     with QuollProcess(build_dir, "server", "--data", "data", "--client-listen", "127.0.0.1:0") as server:
         eventually(lambda: "\nznode_count " in server.http("/metrics")[1])
         with stopped(threads_of(server.process.pid)["quoll-core"]):

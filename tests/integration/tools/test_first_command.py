@@ -11,7 +11,7 @@ TARGETS = sorted(set(re.search(r"^\.PHONY:(.*)", (TOP / "Makefile").read_text(),
 # A package, and the commands that need it.
 NEEDED_BY = {"python3": r"scripts/", "meson": r"meson |scripts/build ", "python3-pytest": r"-m pytest",
              "python3-kazoo": r"\b(tests|bench)/", "clang-format": r"clang-format", "libclang-rt-dev": r"scripts/fuzz",
-             "dpkg-dev": r"scripts/install"}
+             "dpkg-dev": r"scripts/install", "clang-tidy": r"scripts/lint"}
 
 
 def output(*command):
@@ -27,3 +27,9 @@ def test_target_installs_packages_before_it_uses_them(target):
         else:
             needed = {package for package, pattern in NEEDED_BY.items() if re.search(pattern, command)}
             assert installed and needed <= installed, command
+
+
+def test_make_test_installs_no_tool_of_a_later_stage():
+    later = {"clang-format", "clang-tidy", "cppcheck", "eslint", "flake8", "mypy", "shellcheck", "spin"}
+    assert later <= set(output("scripts/deps", "--list", "lint", "models").split())
+    assert not later & set(output("scripts/deps", "--list", "test").split())

@@ -10,6 +10,7 @@ import yaml
 
 from harness import stages
 from harness.paths import TOP
+from runner import parts, results
 
 runner = types.SimpleNamespace(**runpy.run_path(str(TOP / "scripts/test")))
 
@@ -25,6 +26,14 @@ def test_passes(): pass
 def test_fails(): assert False
 def test_teardown(broken): pass
 def test_skips(): pytest.skip("no peer")
+"""
+
+WAITING = """
+import pathlib
+from harness.zkserver import eventually
+
+def test_fails(): assert False
+def test_waits(): eventually(pathlib.Path(__file__).with_name("seen").exists)
 """
 
 CRASH_AFTER_COLLECTION = """
@@ -67,6 +76,11 @@ def test_the_workflows_run_every_stage_and_every_extended_part():
     assert matrix("extended.yml")["part"] == parts.split()
 
 
+def test_one_job_of_the_workflow_runs_without_privileges():
+    job = yaml.safe_load((TOP / ".github/workflows/ci.yml").read_text())["jobs"]["newcomer"]
+    assert job["steps"][-1]["run"] == "make test" and not re.search("privileged|cap-add", job["container"]["options"])
+
+
 def test_a_failed_extended_part_fails_the_run_and_does_not_stop_the_next(tmp_path):
     (tmp_path / "scripts").mkdir()
     (tmp_path / "Makefile").write_text("fuzz:\n\tfalse\ntest-long:\n\ttrue\n")
@@ -103,8 +117,8 @@ def test_failures_and_unlisted_skips_fail_in_ci(tmp_path, monkeypatch):
     (tmp_path / "test_import.py").write_text("import no_such_module\n")
     monkeypatch.setenv("PYTHONPATH", str(TOP / "tests"))
     monkeypatch.setenv("CI", "true")
-    results = runner.Part("part", lambda part: part.pytest("-p", "harness.recording", "-n1", str(tmp_path))).run()
-    assert {re.split("::|/", result.name)[-1]: result.outcome for result in results} == {
+    found = runner.Part("part", lambda part: part.pytest("-p", "harness.recording", "-n1", str(tmp_path))).run()
+    assert {re.split("::|/", result.name)[-1]: result.outcome for result in found} == {
         "test_passes": "passed", "test_fails": "failed", "test_teardown": "failed", "test_skips": "failed",
         "test_import.py": "failed"}
 
@@ -124,16 +138,32 @@ def test_an_early_exit_or_a_failed_teardown_fails_a_unit_program_despite_status_
     outcomes = {finished: "passed", started: "failed", finished + "[  FAILED  ] GROUP TEARDOWN\n": "failed"}
     for output, outcome in outcomes.items():
         line = json.dumps({"name": "quoll:base / scan", "result": "OK", "stdout": output, "command": ["run_base"]})
-        assert runner.unit_results("build", line)[-1].outcome == outcome
+        assert results.unit_results("build", line)[-1].outcome == outcome
 
 
 def test_a_command_that_fails_outside_its_tests_counts():
-    assert runner.counts(runner.Part("part", lambda part: part.command("false")).run()).startswith("0 passed, 1 failed")
+    found = runner.Part("part", lambda part: part.command("false")).run()
+    assert results.counts(found).startswith("0 passed, 1 failed")
 
 
 def test_a_unit_case_may_skip_only_in_the_listed_build():
-    line = json.dumps({"name": "quoll:tree / watch_memory", "result": "OK", "stdout": "[  SKIPPED ] test_a\n",
+    line = json.dumps({"name": "quoll:tree / watch_memory", "result": "OK",
+                       "stdout": "[ RUN      ] test_a\nthe reason\n[  SKIPPED ] test_a\n",
                        "stderr": "[  SKIPPED ] 1 test(s), listed below:\n[  SKIPPED ] test_a\n"})
-    results = runner.unit_results("build", line) + runner.unit_results("build-asan", line)
-    runner.refuse_unlisted_skips(results)
-    assert [result.outcome for result in results] == ["failed", "skipped"]
+    found = results.unit_results("build", line) + results.unit_results("build-asan", line)
+    results.refuse_unlisted_skips(found)
+    assert [result.outcome for result in found] == ["failed", "skipped"] and found[1].detail == "the reason"
+
+
+def test_a_running_part_shows_how_far_it_is(tmp_path, monkeypatch):
+    """The second test waits until the progress has been printed."""
+    def show(text, flush):
+        if text.endswith("part: 1 of 2 done, 1 failed"):
+            (tmp_path / "seen").touch()
+
+    (tmp_path / "test_two.py").write_text(WAITING)
+    monkeypatch.setenv("PYTHONPATH", str(TOP / "tests"))
+    monkeypatch.setattr(parts, "PROGRESS_S", 0.1)
+    monkeypatch.setattr(parts, "print", show, raising=False)
+    part = parts.Part("part", lambda part: part.pytest("-p", "harness.recording", "-n1", str(tmp_path)))
+    assert results.counts(parts.run_side_by_side([part])) == "1 passed, 1 failed, 0 skipped"

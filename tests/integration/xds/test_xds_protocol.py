@@ -1,14 +1,13 @@
 """`quoll xds` as a process, with a client that sends exactly the requests of each test. See also tests/unit/xds."""
 import contextlib
 import json
-import os
 import socket
 import time
 
 import grpc
 import pytest
 
-from harness import manifests
+from harness import machine, manifests
 from harness.either import either_server
 from harness.gate import Gate
 from harness.grpc_peers import service_config
@@ -17,7 +16,7 @@ from harness.proxying import Registry
 from harness.quollproc import QuollProcess, QuollUp, quoll
 from harness.rawgrpc import RawCall
 from harness.rawxds import ADS, CLUSTER, EDS, ENDPOINTS, LISTENER, Response, XdsStream, request
-from harness.skipping import skip_loudly
+from harness.skipping import need
 from harness.zkserver import WAIT_S, eventually, free_port
 
 
@@ -313,8 +312,7 @@ def test_quoll_up_serves_its_manifests(build_dir, tmp_path):
 
 def test_quoll_up_continues_if_the_default_port_is_taken(build_dir, tmp_path):
     """In its own network namespace, where its admin HTTP port has taken 18000."""
-    if os.geteuid() != 0:
-        skip_loudly("a network namespace needs root")
+    need(machine.NETWORKS)
     manifests.write(tmp_path / "web.yaml", manifests.service("web", ["127.0.0.2"]))
     up = QuollUp(build_dir, "--manifests", tmp_path)
     up.env.pop("QUOLL_XDS_LISTEN", None)

@@ -16,6 +16,7 @@
 
 #include "base/atomic_file.h"
 #include "base/str.h"
+#include "machine.h"
 
 enum { TEXT_LEN = 20000, ROUNDS = 300 };
 
@@ -79,7 +80,7 @@ static void test_readers_see_whole_files(void **state)
     memset(texts[0], 'a', TEXT_LEN);
     memset(texts[1], 'a' ^ 1, TEXT_LEN);
     assert_int_equal(put("f", texts[0], ATOMIC_FILE_PUBLIC, NULL), 0);
-    owner = geteuid() == 0 ? 65533 : geteuid();
+    owner = machine_has_other_users() ? 65533 : geteuid();
     assert_int_equal(chown("f", owner, (gid_t)-1), 0);
     assert_int_equal(chmod("f", 0640), 0);
     pthread_create(&reader, NULL, read_on, (void *)"f");
@@ -121,10 +122,7 @@ static bool has_acl(const char *path)
 
 static void make_directory(const char *path, mode_t mode, uid_t user)
 {
-    if (geteuid() != 0) {
-        print_message("only root can give files to other users\n");
-        skip();
-    }
+    machine_need_other_users();
     assert_int_equal(mkdir(path, 0700) | chmod(path, mode) | chown(path, user, 0), 0);
 }
 
@@ -183,7 +181,7 @@ static void test_acl_is_kept(void **state)
     (void)state;
     assert_int_equal(put("f", "old", ATOMIC_FILE_SECRET, NULL), 0);
     if (setxattr("f", ACCESS_ACL, service_acl, sizeof(service_acl) - 1, 0) < 0)
-        skip(); /* a file system without ACLs */
+        machine_lacks_acls();
     assert_int_equal(put("f", "new", ATOMIC_FILE_SECRET, NULL), 0);
     assert_int_equal(getxattr("f", ACCESS_ACL, got, sizeof(got)), sizeof(service_acl) - 1);
     assert_memory_equal(got, service_acl, sizeof(service_acl) - 1);
@@ -198,7 +196,7 @@ static void test_default_acl_applies_to_new_public_files_only(void **state)
     assert_int_equal(put("d/old", "old", ATOMIC_FILE_PUBLIC, NULL), 0);
     assert_int_equal(chmod("d/old", 0640), 0);
     if (setxattr("d", "system.posix_acl_default", service_acl, sizeof(service_acl) - 1, 0) < 0)
-        skip(); /* a file system without ACLs */
+        machine_lacks_acls();
     assert_int_equal(put("d/old", "new", ATOMIC_FILE_PUBLIC, NULL), 0);
     assert_int_equal(put("d/secret", "new", ATOMIC_FILE_SECRET, NULL), 0);
     assert_int_equal(put("d/private", "new", ATOMIC_FILE_PRIVATE, NULL), 0);

@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "config/dynconf.h"
 #include "datadir/members_file.h"
+#include "machine.h"
 #include "remove_tree.h"
 
 #define SERVERS    "server.1=a:1:2:participant\nserver.12=b:1:2:participant\n"
@@ -249,14 +250,14 @@ static const uint8_t one_reader[] = { 2, 0,    0,    0,    1,    0,    6,    0, 
 static void test_rewritten_zoo_cfg_keeps_its_owner_and_acl(void **state)
 {
     static const char *const names[] = { "zoo.cfg.bak", "zoo.cfg" };
-    uid_t owner = geteuid() == 0 ? 4321 : geteuid();
+    uid_t owner = machine_has_other_users() ? 4321 : geteuid();
     uint8_t acl[sizeof(one_reader)];
     struct stat st;
 
     save_as("zoo.cfg", "ssl.keyStore.password=secret\n", PLAIN);
     assert_int_equal(chown("zoo.cfg", owner, (gid_t)-1), 0);
     if (setxattr("zoo.cfg", ACCESS_ACL, one_reader, sizeof(one_reader), 0) < 0)
-        skip(); /* the file system has no ACLs */
+        machine_lacks_acls();
     assert_int_equal(dynconf_backup(disk.vfs, "zoo.cfg", "ssl.keyStore.password=secret\n", &err), 0);
     assert_int_equal(dynconf_commit(disk.vfs, "zoo.cfg", members, 1, &err), 0);
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {

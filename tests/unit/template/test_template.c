@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "machine.h"
 #include "template/template.h"
 #include "translate.h"
 
@@ -304,10 +305,7 @@ static void test_no_process(void **state)
     const struct world *w = *state;
     char got[512];
 
-    if (geteuid() != 0) {
-        print_message("only root can do without processes for a while\n");
-        skip();
-    }
+    machine_need_other_users();
     pid_t pid = fork();
     if (pid == 0) {
         int before = dup(0);
