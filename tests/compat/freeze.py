@@ -12,8 +12,8 @@ import sys
 import tarfile
 import tempfile
 
-from compat import (avoided, backups, cmdline, data, files, frozen, large_ids, library, manual, markers, outside,
-                    registrations, restored, stores)
+from compat import (addresses, avoided, backups, catching_up, cmdline, data, deleting, files, frozen, large_ids,
+                    library, manual, markers, one_zone, outage, outside, registrations, restored, stores)
 from harness import clients
 from harness.locking import QuollLock
 from harness.paths import TOP
@@ -23,7 +23,8 @@ from harness.zkserver import eventually
 
 # Scenarios that only later releases have, by the first such release.
 LATER = {"46d74126": [stores], "f8c2b770": [files], "8592b16b": [backups, outside],
-         "af8f67a5": [avoided, large_ids, markers, restored], "4d1cf76e": [registrations]}
+         "af8f67a5": [avoided, large_ids, markers, restored], "4d1cf76e": [registrations],
+         "41407946": [addresses, catching_up, deleting, one_zone, outage]}
 
 
 def later_scenarios(release):

@@ -3,7 +3,8 @@ import shutil
 
 import pytest
 
-from compat import avoided, backups, data, files, frozen, large_ids, markers, outside, registrations, restored, stores
+from compat import (addresses, avoided, backups, catching_up, data, deleting, files, frozen, large_ids, markers,
+                    one_zone, outage, outside, registrations, restored, stores)
 from harness.ownhosts import OwnHosts
 from harness.skipping import skip_loudly
 
@@ -69,3 +70,33 @@ def test_old_volume_still_names_the_backup_that_it_was_restored_from(build_dir, 
 def test_old_registrations_and_their_cluster_are_read_and_continued(build_dir, tmp_path, release):
     shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
     frozen.assert_kept(frozen.load(release, "registrations"), registrations.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("addresses.json"))
+def test_old_member_still_chooses_its_addresses_as_java_does(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "addresses"), addresses.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("one_zone.json"))
+def test_old_registrations_and_fqdn_slices_of_quoll_up_are_read_and_continued(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "one_zone"), one_zone.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("outage.json"))
+def test_old_registry_takes_registrations_while_the_api_server_is_down(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "outage"), outage.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("deleting.json"))
+def test_old_service_in_deletion_is_removed_from_an_unreadable_namespace(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "deleting"), deleting.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("catching_up.json"))
+def test_old_leader_that_was_catching_up_confirms_no_restore(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "catching_up"), catching_up.observe(build_dir, tmp_path))

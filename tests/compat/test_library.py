@@ -21,6 +21,10 @@ OUTPUT = {
     "registered.py": "picked 127.0.0.1:8081 127.0.0.1 8081\nconfig 1 default 2 [('a', '1'), ('b', '2')]\n"
                      "znode b'2' 1 []\nlock True True\ngroup {'me': b'here'}\nconfig {'a': '1'}\n"
                      "picked [2001:db8::1]:9000 9000\n",
+    "stale": "service order-service-0c8b3d53\npicked by main: 127.0.0.1:8080\npicked by 8080: 127.0.0.1:8080\n"
+             "stale 0, value 1\nstale -101, value 1\ntaken: on, off\n",
+    "stale.py": "service cart order-service-0c8b3d53 8080\npicked 127.0.0.1:8080 127.0.0.1:8080 8080\n"
+                "config False 1\naio order-service-0c8b3d53 False\nconfig True 1\n",
 }
 
 
@@ -80,13 +84,22 @@ def test_old_program_registers_picks_and_reads_its_configuration(run, release):
 
 
 @pytest.mark.usefixtures("sync")
-def test_old_python_program_runs(shared, server, tmp_path):
+@pytest.mark.parametrize("release", [*frozen.having("one_zone.json"), None])
+def test_old_program_names_its_service_and_notices_stale_values(run, release):
+    done = run("stale", release)
+    assert (done.returncode, done.stdout) == (0, OUTPUT["stale"]), done.stderr
+    assert done.stderr == "ZooKeeper client: on\n"
+
+
+@pytest.mark.usefixtures("sync")
+@pytest.mark.parametrize("program", ["registered.py", "stale.py"])
+def test_old_python_program_runs(shared, server, tmp_path, program):
     shutil.copytree(TOP / "bindings/python/quoll", tmp_path / "quoll")
     shutil.copy(shared.with_name("quoll.cdef"), tmp_path / "quoll")
     env = cmdline.clean_env(QUOLL_ZK=server.address, PYTHONPATH=tmp_path, LD_LIBRARY_PATH=shared.parent)
-    done = subprocess.run([sys.executable, frozen.FOLDER.parent / "programs/registered.py"], env=env,
+    done = subprocess.run([sys.executable, frozen.FOLDER.parent / "programs" / program], env=env,
                           capture_output=True, text=True, timeout=WAIT_S, check=False)
-    assert (done.returncode, done.stdout) == (0, OUTPUT["registered.py"]), done.stderr
+    assert (done.returncode, done.stdout) == (0, OUTPUT[program]), done.stderr
 
 
 @pytest.mark.parametrize("values, timeout", [("", 10000), ("12000", 12000), ("12000,30000,NULL,false", 12000)])
