@@ -69,7 +69,7 @@ def cores():
 
 
 NETWORKS = Ability("network namespaces", PRIVILEGED, ("unshare", "--net", "--mount", *shell(
-    "mount -t sysfs none /sys; ip link set lo up; ip link add a type veth peer name b; "
+    "mount -t sysfs none /sys; ip link set lo up; ip link add name one type veth peer name two; "
     "sysctl -qw net.ipv4.ip_forward=1; nft add table inet probe")))
 MOUNTS = Ability("mount namespaces", PRIVILEGED, ("unshare", "--mount", "--uts", *shell(
     "mount --bind /etc/passwd /etc/passwd; mount -t tmpfs none /tmp; hostname probe")))
