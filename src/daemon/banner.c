@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "discovery/select.h"
@@ -162,8 +163,10 @@ static void banner_print_first_steps(struct wr *w, const struct parts *p, const 
 void banner_print(const struct parts *p, const char *program_path, char *const *lines, size_t count)
 {
     struct banner_maps maps = { 0 };
-    struct wr text = wr_init(0), *w = &text;
+    struct wr text = wr_init(0), *w = &text, program = wr_init(0);
 
+    escape_shell(&program, buf_str(program_path));
+    wr_u8(&program, 0);
     if (p->proxy)
         proxy_each_address(p->proxy, banner_add_map, &maps);
     if (maps.len)
@@ -171,12 +174,13 @@ void banner_print(const struct parts *p, const char *program_path, char *const *
     wr_printf(w, "quoll " QUOLL_VERSION " is running:\n");
     for (size_t i = 0; i < count; i++)
         wr_printf(w, "  %s\n", lines[i]);
-    banner_print_maps(w, program_path, &maps);
+    banner_print_maps(w, (const char *)program.p, &maps);
     if (p->server && p->dns)
-        banner_print_first_steps(w, p, program_path, &maps);
+        banner_print_first_steps(w, p, (const char *)program.p, &maps);
     wr_printf(w, "Ctrl-C stops it.\n");
     log_verbatim(STDOUT_FILENO, buf_of(text.p, text.n));
     wr_done(&text);
+    wr_done(&program);
     for (size_t i = 0; i < maps.len; i++)
         free(maps.items[i].to), free(maps.items[i].address);
     VEC_DONE(&maps);

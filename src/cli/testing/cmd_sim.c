@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/cpus.h"
+#include "base/escape.h"
 #include "base/str.h"
 #include "cli.h"
 #include "sim/search/minimize.h"
@@ -277,7 +278,8 @@ static char *replay_command(const struct search *s, const struct apart_options *
 {
     struct wr w = wr_init(0);
 
-    wr_printf(&w, "%s sim --seed %" PRIu64, program_path, o->sim.seed);
+    escape_shell(&w, buf_str(program_path));
+    wr_printf(&w, " sim --seed %" PRIu64, o->sim.seed);
     if (servers)
         wr_printf(&w, " --servers %lld", (long long)servers);
     if (observers >= 0)

@@ -88,7 +88,14 @@ def test_banner_names_what_listens_and_what_to_try(up):
     text = up.banner()
     for part in (up.zk, f"127.0.0.1:{up.dns_port}", f"127.0.0.1:{up.http_port}"):
         assert part in text
-    assert len(re.findall(r"\n  (?:dig|\S*quoll) ", text)) >= 3
+    assert len(re.findall(r"\n  (?:dig|\S*quoll|'.*quoll') ", text)) >= 3
+
+
+def test_banners_commands_work_if_the_path_of_the_program_has_a_space(build_dir, tmp_path):
+    (tmp_path / "my build").symlink_to(build_dir)
+    with QuollUp(tmp_path / "my build", "--manifests", SHOP, "--node-ports", "off") as up:
+        command = re.search(r"\n  (.* services .*)", up.banner())[1]
+        assert "cart" in subprocess.check_output(command, shell=True, text=True)
 
 
 def waited_for_a_processor(*pids):
