@@ -62,7 +62,8 @@ class Part:
             text = printed()
         self.cpu_s += usage.ru_utime + usage.ru_stime
         results = read()
-        if process.returncode != 0 and not any(result.outcome == "failed" for result in results):
+        is_explained = any(result.outcome == "failed" for result in results) and process.returncode == 1
+        if process.returncode != 0 and not is_explained:
             results.append(Result(self.name, "failed", f"{text}\nstatus {process.returncode}: {' '.join(args)}"))
         self.results += results
         return process.returncode == 0

@@ -8,6 +8,7 @@ from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
+from harness import machine
 from harness.zkserver import WAIT_S, eventually
 
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
@@ -46,7 +47,9 @@ class Browser:
     def __init__(self, downloads=None, flags=()):
         options = webdriver.ChromeOptions()
         options.binary_location = program("chromium")
-        for flag in [*FLAGS, *flags, *(["--no-sandbox"] if os.geteuid() == 0 else [])]:
+        # Chromium's sandbox refuses root, and needs user namespaces. The browser loads only the tests' own pages.
+        has_sandbox = os.geteuid() != 0 and not machine.USER_NAMESPACES.missing()
+        for flag in [*FLAGS, *flags, *([] if has_sandbox else ["--no-sandbox"])]:
             options.add_argument(flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         options.set_capability("unhandledPromptBehavior", "ignore")

@@ -85,8 +85,13 @@ PTRACE = Ability("ptrace", "run the tests as root; a container may also need --c
                  ("strace", "-qq", "-o", "/dev/null", "true"))
 IPV6 = Ability("the IPv6 address ::1", "set the sysctl net.ipv6.conf.all.disable_ipv6=0",
                (sys.executable, "-Sc", "import socket; socket.socket(socket.AF_INET6).bind(('::1', 0))"))
+USER_NAMESPACES = Ability("user namespaces", "in a container, add --privileged", ("unshare", "--user", "--pid", "true"))
 HISTORY = Ability("the git history", "run the tests in a complete clone",
                   ("git", f"--git-dir={TOP}/.git", "cat-file", "-e", "1c98e0b^{commit}"))
 KUBERNETES = Ability("Kubernetes' programs", "install micromamba (https://mamba.readthedocs.io), which fetches them",
                      shell('[ -x "${QUOLL_KUBE_CACHE:-$HOME/.cache/quoll-kube}/bin/helm" ] || command -v micromamba || '
                            "{ echo micromamba is not installed >&2; exit 1; }"))
+
+
+def loopback_addresses():
+    return ["127.0.0.1"] if IPV6.missing() else ["127.0.0.1", "::1"]

@@ -50,9 +50,9 @@ class Recorder:
         self.unreported.update(ids)
         print(f"collected {len(ids)} tests", flush=True)  # scripts/test shows the progress
 
-    def pytest_sessionfinish(self, exitstatus):
+    def pytest_sessionfinish(self):
         """pytest-xdist stops when a worker crashes, and exits with status 0 if that worker had no test yet."""
-        if self.unreported and exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED):
+        if self.unreported:
             files = sorted({name.partition("::")[0] for name in self.unreported})
             detail = f"tests not run: {len(self.unreported)}; a pytest worker probably crashed. Their files:"
             self.append({"name": "Incomplete run", "outcome": "failed", "detail": "\n".join([detail, *files])})

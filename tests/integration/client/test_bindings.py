@@ -361,7 +361,7 @@ def test_example_lock(build_dir, server, tmp_path, kind):
     program = build_dir / "examples/c/example_lock"
     if kind == "static":
         program = tmp_path / "lock"
-        libraries = subprocess.run(["pkg-config", "--static", "--libs-only-l", build_dir / "meson-private/quoll.pc"], capture_output=True, text=True, check=True)
+        libraries = subprocess.run(["pkg-config", "--static", "--libs-only-l", "./quoll.pc"], cwd=build_dir / "meson-private", capture_output=True, text=True, check=True)
         subprocess.run(["cc", "-I", TOP / "include", TOP / "examples/c/lock.c", build_dir / "src/libquoll/libquoll.a",
                         *libraries.stdout.replace("-lquoll", "").split(), "-o", program], check=True)
     assert re.fullmatch(STEPS, subprocess.run([program, server.address, PATH], capture_output=True, text=True, check=True).stdout)

@@ -9,8 +9,10 @@ import subprocess
 import pytest
 from kazoo.security import make_acl, make_digest_acl
 
+from harness import machine
 from harness.gate import Gate
 from harness.quollproc import quoll as command
+from harness.skipping import need
 from harness.zkserver import WAIT_S, eventually
 
 
@@ -126,6 +128,8 @@ def test_terminating_endpoints_serve_while_none_is_ready(quoll, registry):
     ({"ipv6First": True}, "fe80::1", "127.0.0.2", "127.0.0.2")],  # without a scope, no host has a route to it
     ids=("ipv4", "ipv6", "headless", "headless-ipv6", "no-route"))
 def test_a_dual_stack_pod_is_picked_in_one_family_until_that_fails(quoll, registry, service, ipv6, first, second):
+    if "::1" in (first, second):
+        need(machine.IPV6)
     registry.fill()
     registry.put("shop/web", {"schema": 1, "ports": [{"port": 80}], **service})
     for name, family, address in ("a", "IPv4", "127.0.0.2"), ("b", "IPv6", ipv6):

@@ -6,14 +6,14 @@ import subprocess
 
 import pytest
 
-from harness import javaclient
+from harness import javaclient, machine
 from harness.either import server_of_each_kind
 from harness.gate import Gate
 from harness.locking import QuollLock
 from harness.paths import TOP
 from harness.quollproc import quoll as command
 from harness.rawzk import end_session
-from harness.skipping import need_curator
+from harness.skipping import need, need_curator
 from harness.zkserver import eventually
 
 fixture_server = server_of_each_kind(tickTime=500, maxSessionTimeout=60000)
@@ -82,6 +82,7 @@ def test_invalid_flag_is_refused(build_dir, server, args):
 
 @pytest.mark.parametrize("flags, address", [((), "127.0.0.1"), (("--address", "::1"), "::1")])
 def test_loopback_address_does_not_depend_on_how_localhost_resolves(build_dir, server, zk, flags, address):
+    need(machine.IPV6)
     with contextlib.closing(Gate(server.port, socket.create_server(("::1", 0), family=socket.AF_INET6))) as gate:
         member = QuollLock(build_dir, f"[::1]:{gate.port}", "/services/local", "--port", "80", *flags, verb="member")
         with contextlib.closing(member):

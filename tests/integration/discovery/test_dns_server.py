@@ -7,8 +7,10 @@ import subprocess
 
 import pytest
 
+from harness import machine
 from harness.dnsfixture import BUILD, FIXTURES, FixtureServer, Upstream
 from harness.rawdns import query
+from harness.skipping import need
 
 
 WEB = "web.shop.svc.cluster.local"
@@ -247,6 +249,8 @@ def test_junk_changes_nothing_for_others(server):
 ])
 @pytest.mark.parametrize("forwarded", [False, True])
 def test_replies_come_from_the_address_that_was_asked(listen, family, address, forwarded, tmp_path):
+    if "::" in listen:
+        need(machine.IPV6)
     upstream = Upstream()
     server = FixtureServer(["--listen", listen, "--forward", f"127.0.0.1:{upstream.port}"], tmp_path)
     try:

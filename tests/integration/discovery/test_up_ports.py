@@ -10,6 +10,7 @@ import urllib.request
 
 import pytest
 
+from harness import machine
 from harness.paths import TOP
 from harness.quollproc import QuollUp, dig, quoll
 from harness.zkserver import eventually, free_port
@@ -74,7 +75,7 @@ def test_row_98_the_first_minute_ends_with_curl(shop):
     assert address == f"127.0.0.1:{shop.node_port}"
     first, process = ask(address)
     assert first in shop.backends
-    assert ask(f"[::1]:{shop.node_port}")[0] in shop.backends
+    assert machine.IPV6.missing() or ask(f"[::1]:{shop.node_port}")[0] in shop.backends
     assert not listens("127.0.0.9", shop.node_port), "only this machine may ask, at the addresses that mean it"
     end(shop, first, process)
     other = {ask(address)[0] for _ in range(10)}
@@ -86,7 +87,7 @@ def test_row_99_a_node_port_changes(shop):
     new = free_port()
     shop.edit(shop.node_port, new)
     eventually(lambda: ask(f"127.0.0.1:{new}"), what="the new port")
-    eventually(lambda: not any(listens(a, shop.node_port) for a in ("127.0.0.1", "::1")), what="the end of the old one")
+    eventually(lambda: not any(listens(a, shop.node_port) for a in machine.loopback_addresses()), what="the end of the old one")
 
 
 def test_backends_end_with_quoll_however_it_ends(shop):

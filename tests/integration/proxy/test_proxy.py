@@ -508,6 +508,8 @@ frontend who
 @pytest.mark.parametrize("version", ["v1", "v2"])
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
 def test_row_80_haproxy_knows_the_client(build_dir, registry, start, close_later, haproxy, version, host):
+    if host == "::1":
+        need(machine.IPV6)
     registry.service("web")
     registry.serve("web", haproxy, "127.0.0.2")
     listen = f"[{host}]" if ":" in host else host
@@ -805,6 +807,7 @@ def test_a_port_is_no_endpoint_of_itself(registry, start, build_dir, close_later
 
 def test_a_node_port_leaves_an_endpoint_its_address(build_dir, registry, start, close_later):
     """The Service's own program listens at the node port, whoever starts first."""
+    need(machine.IPV6)
     port = free_port()
     registry.service("web", type="NodePort", ports=[{"name": "tcp", "port": 80, "nodePort": port}])
     registry.serve("web", port, "127.0.0.1")
@@ -816,14 +819,18 @@ def test_a_node_port_leaves_an_endpoint_its_address(build_dir, registry, start, 
         server.close()
 
 
+def ask_each_family(port):
+    return {ask(port, address) for address in machine.loopback_addresses()}
+
+
 def test_row_97_a_free_port_is_taken_and_printed(build_dir, registry, backends, start, close_later):
     server, = backends()
     registry.service("web")
     registry.serve("web", server.port, server.address)
     proxy = close_later(Proxy(build_dir, registry.address, "0=web.shop")).start()
-    both = [f"127.0.0.1:{proxy.port}", f"[::1]:{proxy.port}"]
+    both = [f"127.0.0.1:{proxy.port}", f"[::1]:{proxy.port}"][:len(machine.loopback_addresses())]
     assert proxy.maps()[0]["listening"] == both
-    assert ask(proxy.port) == ask(proxy.port, "::1") == server.address
+    assert ask_each_family(proxy.port) == {server.address}
     eventually(lambda: both[0] in proxy.out.read_text(), what="the port in the output")
     for address in f"127.0.0.1:{proxy.http_port}", f"http://127.0.0.1:{proxy.http_port}/":
         assert both[0] in quoll(build_dir, "proxy", "status", "--http", address).stdout
@@ -863,9 +870,9 @@ def test_row_99_a_node_port_changes(build_dir, registry, backends, start, close_
     registry.service("web", type="NodePort", ports=[{"name": "tcp", "port": 80, "nodePort": old}])
     registry.serve("web", server.port, server.address)
     proxy = close_later(Proxy(build_dir, registry.address, args=["--node-ports"])).start()
-    eventually(lambda: ask(old) == ask(old, "::1") == server.address, what="an answer")
+    eventually(lambda: ask_each_family(old) == {server.address}, what="an answer")
     registry.service("web", type="NodePort", ports=[{"name": "tcp", "port": 80, "nodePort": new}])
-    eventually(lambda: ask(new) == ask(new, "::1") == server.address, what="an answer at the new port")
+    eventually(lambda: ask_each_family(new) == {server.address}, what="an answer at the new port")
 
     def refused():
         try:
@@ -887,7 +894,7 @@ def test_row_99_a_node_port_goes_and_comes(build_dir, registry, backends, start,
     for _ in range(10):
         registry.service("web", type="NodePort", ports=[{"name": "tcp", "port": 80, "nodePort": port}])
         began = time.monotonic()
-        eventually(lambda: ask(port) == ask(port, "::1") == server.address, what="an answer")
+        eventually(lambda: ask_each_family(port) == {server.address}, what="an answer")
         took.append(time.monotonic() - began)
         registry.service("web")
     print(f"a node port is open {sorted(took)[len(took) // 2] * 1000:.0f} ms after the Service has it (median)")

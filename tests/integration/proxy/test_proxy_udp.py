@@ -7,6 +7,7 @@ import threading
 
 import pytest
 
+from harness import machine
 from harness.quollproc import QuollUp
 from harness.zkserver import eventually, free_port
 
@@ -144,7 +145,7 @@ class Client(socket.socket):
 
 
 def test_row_25_both_protocols_of_a_service_at_one_port(up):
-    for address in ("127.0.0.1", "::1"):
+    for address in machine.loopback_addresses():
         with Client(NODE_PORTS["both"], address) as c:
             assert c.ask() == b"11"
         with socket.create_connection((address, NODE_PORTS["both"]), timeout=10) as c:
@@ -189,7 +190,7 @@ def test_row_52_no_endpoint_and_back(up):
 
 def test_row_89_answers_come_from_the_address_that_was_asked(up):
     asked = [("any4", "127.0.0.1"), ("any4", "127.0.0.2"), ("any6", "127.0.0.3"), ("any6", "::1")]
-    for name, address in asked:
+    for name, address in asked[:-1] if machine.IPV6.missing() else asked:
         clients = [Client(MAPS[name], address) for _ in range(250)]
         for i, c in enumerate(clients):
             c.send(b"%d" % i)
