@@ -1,13 +1,17 @@
 /* interrupt_login.c - exits, forks or unloads libquoll while its ticket thread works in the Kerberos library.
  * Usage: interrupt_login exit|slow-exit|fork|dlclose LIBRARY SERVERS KERBEROS_OPTIONS. Status 0: that was safe.
- * slow-exit prints a line after the destructors of all libraries, and then stays for a second. */
+ * slow-exit exits while the thread waits for the KDC. It prints a line after the destructors of all libraries, and
+ * then stays for a second. */
 #include <dlfcn.h>
 #include <quoll/quoll.h>
 #include <semaphore.h>
+#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -25,14 +29,40 @@ int krb5_lock_file(void *context, int fd, int mode)
 {
     static atomic_bool called;
 
-    if (!atomic_exchange(&called, true)) {
+    if (!exits_slowly && !atomic_exchange(&called, true)) {
         holding = true;
         sem_post(&entered);
-        usleep(exits_slowly ? 0 : HOLD_US);
+        usleep(HOLD_US);
         holding = false;
     }
     return 0;
 }
+
+/* MIT's library sends its request to the KDC with this function. exit() waits for the thread only until a timeout,
+ * which orders nothing for ThreadSanitizer. The semaphore orders the thread's earlier work before the destructors. */
+__attribute__((visibility("default"))) ssize_t send(int fd, const void *data, size_t size, int flags)
+{
+    if (exits_slowly)
+        sem_post(&entered);
+    return sendto(fd, data, size, flags, NULL, 0);
+}
+
+#ifdef __SANITIZE_THREAD__
+/* Shows the sanitizer that libuv closes a descriptor. Otherwise it finds a false race when the ticket thread reuses the
+ * number (tests/tsan.supp). To suppress that, it stops the thread and loads symbols for longer than exit() waits. */
+__attribute__((visibility("default"))) long syscall(long number, ...)
+{
+    long (*next)(long, ...) = dlsym(RTLD_NEXT, "syscall"), args[6];
+    va_list list;
+
+    va_start(list, number);
+    for (int i = 0; i < 6; i++)
+        args[i] = va_arg(list, long);
+    va_end(list);
+    return number == SYS_close ? close((int)args[0])
+                               : next(number, args[0], args[1], args[2], args[3], args[4], args[5]);
+}
+#endif
 
 /* exit() flushes streams after the destructors of all libraries, which free the Kerberos library's mutexes. */
 static ssize_t after_destructors(void *cookie, const char *data, size_t size)

@@ -48,7 +48,6 @@ def test_a_program_may_interrupt_a_login(build_dir, site, how):
     assert (done.returncode, done.stderr) == (0, "")
 
 
-@pytest.mark.no_tsan("only time orders the destructors after the work of a thread that waits for the KDC")
 def test_a_late_kdc_response_does_not_crash_an_exiting_program(build_dir, site):
     site.kdc.process.send_signal(signal.SIGSTOP)
     try:
