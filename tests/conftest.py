@@ -5,6 +5,7 @@ QUOLL_TEST_SECONDS  how long one test may take (harness/deadline.py)
 """
 import os
 import pathlib
+import resource
 import signal
 
 import pytest
@@ -26,6 +27,9 @@ def pytest_configure(config):
     config.pluginmanager.import_plugin("harness.scratch")
     config.pluginmanager.import_plugin("harness.apache_pool")
     machine.add_sbin_to_path()
+    # A user's shell allows 1,024 descriptors, and some tests open thousands of connections.
+    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 65536), hard))
     os.environ.setdefault("CLIENT_JVMFLAGS", " ".join(STARTS_SOON))  # read by Apache's zkCli.sh
     # A background job or nohup ignores these signals, and programs under test would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
