@@ -58,7 +58,7 @@ build: deps
 # The threaded parts under ThreadSanitizer.
 tsan:
 	@scripts/deps test
-	@scripts/build build-tsan -Db_sanitize=thread -Db_lundef=false -Dtests=true
+	@scripts/build build-tsan -Db_sanitize=thread -Db_lundef=false -Dtests=true -Doptimization=1 -Dwarning_level=0 -Dc_args=-g1
 	@meson test -C build-tsan --print-errorlogs
 
 integration:
