@@ -1,5 +1,6 @@
 """The Python package under test."""
 import ctypes
+import fcntl
 import importlib
 import os
 import pathlib
@@ -24,16 +25,26 @@ def pytest_collection_modifyitems(config, items):
         items[:] = [item for item in items if item not in loading]
 
 
-@pytest.fixture(scope="session", name="quoll")
-def fixture_quoll(build_dir, tmp_path_factory):
-    """The package as pip installs it from its source distribution, with the library of this build."""
-    tree, site = tmp_path_factory.mktemp("source"), tmp_path_factory.mktemp("site")
+def install_package(tree, site):
     for part in ("bindings/python", "include", "src/libquoll"):  # setuptools leaves files where it builds
         shutil.copytree(TOP / part, tree / part)
     subprocess.run([sys.executable, "-c", "from setuptools import build_meta; build_meta.build_sdist('dist')"],
                    cwd=tree / "bindings/python", stdout=subprocess.DEVNULL, check=True)
     subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-build-isolation",
                     "--no-deps", "--no-cache-dir", "--target", site, *tree.glob("bindings/python/dist/*")], check=True)
+
+
+@pytest.fixture(scope="session", name="quoll")
+def fixture_quoll(build_dir, tmp_path_factory, pytestconfig):
+    """The package as pip installs it from its source distribution, with the library of this build.
+
+    That takes seconds, so the workers of a run share one installation."""
+    own = tmp_path_factory.getbasetemp()
+    site = (own.parent if hasattr(pytestconfig, "workerinput") else own) / "python-site"
+    with open(site.with_suffix(".lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (site / "quoll").exists():
+            install_package(tmp_path_factory.mktemp("source"), site)
     ctypes.CDLL(build_dir / "src/libquoll/libquoll.so.0")  # found by this name from now on, as if it was installed
     sys.path.insert(0, str(site))
     return importlib.import_module("quoll")

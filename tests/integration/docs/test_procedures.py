@@ -417,7 +417,7 @@ for directory in /usr/share /opt; do
     layer=$PWD/.layers/${{directory##*/}} && mkdir -m 755 $layer $layer.work
     mount -t overlay none -o lowerdir=$directory,upperdir=$layer,workdir=$layer.work $directory || exit
 done
-install -D -t /usr/share/quoll/bin {TOP}/deploy/zookeeper/*.sh {TOP}/debian/zookeeperd.sh
+install -D -t /usr/share/quoll/bin '{TOP}'/deploy/zookeeper/*.sh '{TOP}'/debian/zookeeperd.sh
 """
 JAVA_OPTION = "-Dzookeeper.4lw.commands.whitelist=ruok"
 
@@ -429,7 +429,7 @@ def start_apache(hosts):
         command = [word.replace(str(apache.CLASS_ARCHIVE), "/run/classes.jsa") for word in command]
     command = " ".join([shutil.which("java"), *command[1:]])
     for i, server in enumerate(hosts.servers, 1):
-        server.run(f"cp {apache.CLASS_ARCHIVE} /run/classes.jsa")
+        server.run(f"cp '{apache.CLASS_ARCHIVE}' /run/classes.jsa")
         server.do(INSTALL_SCRIPTS)
         server.do(f"cd /etc/zookeeper/conf && echo {i} > myid && rm -rf zoo.cfg /var/lib/zookeeper/version-2 && cd")
         append(server, "/etc/zookeeper/conf/zoo.cfg", "tickTime=2000\ninitLimit=10\nsyncLimit=5\nclientPort=2181\n"

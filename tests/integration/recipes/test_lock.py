@@ -70,7 +70,7 @@ def test_04_arguments(lock):
 
 
 def test_22_environment(lock, build_dir):
-    out = lock(PATH, "--id", "me", "--", "sh", "-c", f'env; {build_dir}/quoll get "$QUOLL_LOCK_NODE"').stdout
+    out = lock(PATH, "--id", "me", "--", "sh", "-c", f'env; "{build_dir}/quoll" get "$QUOLL_LOCK_NODE"').stdout
     env = dict(line.split("=", 1) for line in out.splitlines() if line.startswith("QUOLL_LOCK_"))
     assert env["QUOLL_LOCK_PATH"] == PATH and env["QUOLL_LOCK_ID"] == "me" and env["QUOLL_LOCK_MODE"] == "exclusive"
     assert int(env["QUOLL_LOCK_FENCE"]) > 0 and out.endswith("me")
@@ -91,7 +91,7 @@ def test_21_fence_grows(lock, zk):
 def test_23_writes_of_the_holder(lock, zk, build_dir):
     """Who has lost the lock cannot write, whatever he believes."""
     zk.ensure_path("/data")
-    write = f'{build_dir}/quoll set /data "$0" --while "$QUOLL_LOCK_NODE"'
+    write = f'"{build_dir}/quoll" set /data "$0" --while "$QUOLL_LOCK_NODE"'
     assert lock(PATH, "--", "sh", "-c", write, "first").returncode == 0
     late = lock(PATH, "--", "sh", "-c", f'export QUOLL_LOCK_NODE="$QUOLL_LOCK_NODE-old"; {write}', "late")
     assert late.returncode == 1 and "-old of --while does not exist" in late.stderr

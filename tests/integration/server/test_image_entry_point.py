@@ -23,7 +23,7 @@ SETPRIV = '#!/bin/bash\nshift 7; exec "$@"\n'
 QUOLL = """#!/bin/bash
 printf '%%s\\n' "$2" "$QUOLL_JAVA_OPTIONS" "$QUOLL_LOG_LEVEL" >"${0%%/*}/started"
 [[ $1 != server ]] || set -- server --check "$2"
-exec %s "$@"
+exec '%s' "$@"
 """
 THREE = "server.1=127.0.0.1:2888:3888;2181 server.2=127.0.0.2:2888:3888;2181 server.3=127.0.0.3:2888:3888;2181"
 DATA = {"official": "data", "Bitnami": "bitnami/zookeeper/data", "Confluent": "var/lib/zookeeper/data"}
