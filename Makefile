@@ -46,7 +46,11 @@ test:
 sanitize:
 	@$(STAGE) $@
 
-test-sim test-rules test-models test-matrix test-slow test-shipped test-comparison test-long:
+test-models:
+	@scripts/deps models
+	@scripts/models
+
+test-sim test-rules test-matrix test-slow test-shipped test-comparison test-long:
 	@$(STAGE) $(@:test-%=%)
 
 deps:

@@ -5,6 +5,7 @@ QUOLL_TEST_SECONDS  how long one test may take (harness/deadline.py)
 """
 import os
 import pathlib
+import re
 import resource
 import signal
 
@@ -27,9 +28,14 @@ def pytest_configure(config):
     config.pluginmanager.import_plugin("harness.scratch")
     config.pluginmanager.import_plugin("harness.apache_pool")
     machine.add_sbin_to_path()
-    # A user's shell allows 1,024 descriptors, and some tests open thousands of connections.
-    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 65536), hard))
+    os.umask(0o022)
+    if not any(re.search(r"\b(kube|programs|packages)\b", os.path.relpath(arg, TOP)) for arg in config.args):
+        for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+            del os.environ[name]  # only those folders download anything, and a proxy cannot reach the tests' servers
+    # A user's shell allows 1,024 descriptors, and some tests open thousands of connections. Docker may allow a
+    # billion, and HAProxy sizes its tables by the hard limit.
+    descriptors = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 65536)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
     os.environ.setdefault("CLIENT_JVMFLAGS", " ".join(STARTS_SOON))  # read by Apache's zkCli.sh
     # A background job or nohup ignores these signals, and programs under test would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)

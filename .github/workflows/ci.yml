@@ -27,6 +27,8 @@ jobs:
       image: debian:${{ matrix.debian }}
       # The tests create network namespaces and nftables rules.
       options: --privileged
+    env:
+      QUOLL_ALL_TESTS: 1 # a missing privilege is a failure
     steps:
       - name: Install make, and git, which the checkout and the linters need
         run: apt-get update -qq && apt-get install -y -qq --no-install-recommends git make ca-certificates

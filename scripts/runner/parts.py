@@ -60,6 +60,8 @@ class Part:
             with progress_lock:
                 self.progress = str
             text = printed()
+        for line in re.findall(r"^killed a leftover process: .*", text, re.M):
+            print(line, flush=True)
         self.cpu_s += usage.ru_utime + usage.ru_stime
         results = read()
         is_explained = any(result.outcome == "failed" for result in results) and process.returncode == 1

@@ -41,9 +41,10 @@ def counts(results: list[Result]) -> str:
 
 def refuse_unlisted_skips(results: list[Result]) -> None:
     """A machine without privileges may also skip the tests that a probe of harness/machine.py has ruled out."""
+    is_excused = not machine.is_privileged() and not os.environ.get("QUOLL_ALL_TESTS")
     allowed = [line for line in SKIPS.read_text().splitlines() if line and not line.startswith("#")]
     for result in results:
-        if machine.LACKS in result.detail and not machine.is_privileged():
+        if machine.LACKS in result.detail and is_excused:
             continue
         if result.outcome == "skipped" and not any(fnmatch.fnmatchcase(result.name, name) for name in allowed):
             result.outcome = "failed"
@@ -57,7 +58,7 @@ def unit_results(build: str, line: str) -> list[Result]:
     output = test.get("stdout", "") + test.get("stderr", "")
     cases = [Result(f"{name}::{case}", "passed") for case in re.findall(r"\[ +OK \] (.*)", output)]
     # A case prints its reason just before it skips.
-    skips = re.findall(r"(?m)^(?:([^[\n].*)\n)?\[ +SKIPPED \] (\D.*)", output)
+    skips = re.findall(r"(?m)^(?:([^[\n].*)\n)?\[ +SKIPPED \] (?!.*listed below:)(.*)", output)
     reasons = {case: reason for reason, case in reversed(skips)}
     cases += [Result(f"{name}::{case}", "skipped", reason) for case, reason in reasons.items()]
     verdict = test["result"]

@@ -36,7 +36,7 @@ class Ability:
         add_sbin_to_path()
         try:
             done = subprocess.run(self.probe, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120,
-                                  cwd="/", check=False)
+                                  cwd="/", env={**os.environ, "LC_ALL": "C"}, check=False)
         except FileNotFoundError:
             return f"{LACKS} {self.name} ({self.probe[0]} is not installed): {self.remedy}"
         if done.returncode == 0:
@@ -85,6 +85,8 @@ PTRACE = Ability("ptrace", "run the tests as root; a container may also need --c
                  ("strace", "-qq", "-o", "/dev/null", "true"))
 IPV6 = Ability("the IPv6 address ::1", "set the sysctl net.ipv6.conf.all.disable_ipv6=0",
                (sys.executable, "-Sc", "import socket; socket.socket(socket.AF_INET6).bind(('::1', 0))"))
+IPV6_NETWORKS = Ability("IPv6 in network namespaces", "use a kernel with IPv6", ("unshare", "--net", *shell(
+    "ip link set lo up; ip address add fd66::1/64 dev lo")))
 USER_NAMESPACES = Ability("user namespaces", "in a container, add --privileged", ("unshare", "--user", "--pid", "true"))
 HISTORY = Ability("the git history", "run the tests in a complete clone",
                   ("git", f"--git-dir={TOP}/.git", "cat-file", "-e", "1c98e0b^{commit}"))

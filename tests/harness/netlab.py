@@ -23,7 +23,7 @@ libc = ctypes.CDLL(None, use_errno=True)
 
 def missing():
     """Why this machine cannot have such a network; None: it can."""
-    return machine.NETWORKS.missing() or machine.IPV6.missing()
+    return machine.NETWORKS.missing() or machine.IPV6_NETWORKS.missing()
 
 
 def run(*command, **kwargs):

@@ -121,6 +121,8 @@ def assert_rollout_keeps_data(e, seen_at=None):
     ("qqq", "127.0.0.1", None), ("qqq", "127.0.0.1", OLD_ADDRESS), ("qqq", "::1", None), ("Qqqq", "127.0.0.1", None),
     ("aaa", "127.0.0.1", None)])
 def test_each_new_pod_syncs_before_it_has_a_name(pods, kinds, address, seen_at):
+    if address == "::1":
+        need(machine.IPV6)
     with pods(kinds, address) as e:
         assert_rollout_keeps_data(e, seen_at)
 

@@ -34,8 +34,10 @@ def test_no_test_takes_the_user_id_for_a_privilege():
     assert [file for file in files if file.name not in REFUSE_TO_RUN_AS_ROOT] == [], "use harness/machine.py"
 
 
-@pytest.mark.parametrize("privileged, outcome", [(False, "skipped"), (True, "failed")])
-def test_ci_accepts_a_probes_skip_only_without_privileges(monkeypatch, privileged, outcome):
+@pytest.mark.parametrize("privileged, all_tests, outcome", [
+    (False, "", "skipped"), (True, "", "failed"), (False, "1", "failed")])
+def test_ci_accepts_a_probes_skip_only_without_privileges(monkeypatch, privileged, all_tests, outcome):
+    monkeypatch.setenv("QUOLL_ALL_TESTS", all_tests)
     monkeypatch.setattr(machine, "is_privileged", lambda: privileged)
     reason = machine.Ability("luck", "try again", ("false",)).missing()
     found = [results.Result("test_a", "skipped", reason), results.Result("test_b", "skipped", "no peer")]

@@ -149,7 +149,8 @@ def test_a_command_that_fails_outside_its_tests_counts():
 def test_a_unit_case_may_skip_only_in_the_listed_build():
     line = json.dumps({"name": "quoll:tree / watch_memory", "result": "OK",
                        "stdout": "[ RUN      ] test_a\nthe reason\n[  SKIPPED ] test_a\n[==========] 1 test(s) run.\n",
-                       "stderr": "[  SKIPPED ] 1 test(s), listed below:\n[  SKIPPED ] test_a\n"})
+                       "stderr": "[  SKIPPED ] 1 test(s), listed below:\n"
+                                 "[  SKIPPED ] tests: 1 test(s), listed below:\n[  SKIPPED ] test_a\n"})
     found = results.unit_results("build", line) + results.unit_results("build-asan", line)
     results.refuse_unlisted_skips(found)
     assert [result.outcome for result in found] == ["failed", "skipped"] and found[1].detail == "the reason"

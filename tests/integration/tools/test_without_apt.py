@@ -24,7 +24,7 @@ class System:
                     (links / name).symlink_to(file)
 
     def run(self, tree, *command):
-        env = {"PATH": str(self.programs), "PKG_CONFIG_LIBDIR": str(self.modules), "HOME": os.environ["HOME"]}
+        env = {"PATH": str(self.programs), "PKG_CONFIG_LIBDIR": str(self.modules), "HOME": os.environ.get("HOME", "/")}
         return subprocess.run(command, cwd=tree, env=env, capture_output=True, text=True, check=False)
 
     def missing(self, tree):
