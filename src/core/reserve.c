@@ -1,8 +1,9 @@
 /* reserve.c - the data limit, and who holds the reserve above it. See core/reserve.h.
  *
- * A session is charged for each znode that it creates or enlarges above the limit. It is refunded when anybody deletes
- * or shrinks that znode, as the reaper does with the container of a lock. Only the server that orders writes keeps these
- * charges, so a new leader starts without any. */
+ * A session is charged for each znode that it creates or enlarges while it has only its share. It is refunded when
+ * anybody deletes or shrinks that znode, as the reaper does with the container of a lock. A charge may be larger than
+ * the growth that it records, so there is none while the share does not apply. Only the server that orders writes keeps
+ * these charges, so a new leader starts without any. */
 #include "core_internal.h"
 
 #include <stdio.h>
@@ -26,15 +27,22 @@ struct reserve_charge {
     enum growth_kind kind;
 };
 
+static bool needs_share(enum growth_kind kind, int64_t limit, int64_t used)
+{
+    int64_t reserve = limit / RESERVE_DIVISOR;
+
+    return used > limit + (kind == GROWTH_URGENT ? reserve - reserve / 4 : 0);
+}
+
 bool reserve_admits(enum growth_kind kind, int64_t limit, int64_t used, int64_t held, int64_t of_kind)
 {
     int64_t reserve = limit / RESERVE_DIVISOR, left = limit + reserve - used;
 
-    if (used <= limit)
+    if (!needs_share(kind, limit, used))
         return true;
     if (kind == GROWTH_PARENT || kind == GROWTH_CONTAINER)
         return held <= left / SHARE_DIVISOR && held <= (reserve / PARENT_DIVISOR - of_kind) / PARENT_DIVISOR;
-    return kind == GROWTH_URGENT && (left >= reserve / 4 || held <= left / SHARE_DIVISOR);
+    return kind == GROWTH_URGENT && held <= left / SHARE_DIVISOR;
 }
 
 /* ---- charges ---- */
@@ -108,7 +116,7 @@ void reserve_settle(const struct prep *pr)
         if (ch->growth <= 0)
             continue;
         pr->p->growth += ch->growth;
-        if (pr->uses_reserve)
+        if (pr->uses_share)
             charge_add(r, ch->hash, pr->p->session_id, ch->created_as, ch->growth);
     }
 }
@@ -152,9 +160,9 @@ int32_t reserve_check(struct prep *pr, enum growth_kind kind, struct jstr path, 
         reserve_forget(&c->reserve);
     pr->growth += growth;
     used += c->reserve.bytes + pr->growth;
-    pr->uses_reserve = used > limit;
-    if (!pr->uses_reserve)
+    if (!needs_share(kind, limit, used))
         return ZK_OK;
+    pr->uses_share = true;
     const struct reserve_account *account = u64map_get(&c->reserve.accounts, (uint64_t)pr->p->session_id);
     int64_t charges = (int64_t)c->overlay.journal.len * CHARGE_BYTES; /* of a multi's earlier steps */
     int64_t held = (account ? account->bytes : 0) + pr->growth + charges;
