@@ -4,16 +4,15 @@
  * for each. A false positive only costs a copy. There may be thousands of views of a single path, for values that are
  * sent in slices, so one more filter covers all of those.
  *
- * Siblings form a linked list. The writer saves a link before it first changes it, so a reader can follow the old list
- * without a copy of it. */
+ * The views of a list share the links that have changed in it (list_history.h). */
 #include "tree/view.h"
 
 #include "internal.h"
+#include "list_history.h"
 
 enum {
     FILTER_BITS_PER_PATH = 16,
     CHANGE_COST = 192, /* bytes of a change and its place in the map, without the path */
-    LINK_COST = 96,    /* the same for a link */
 };
 #define CHILDREN_OF UINT32_C(0x9e3779b9) /* xor-ed into the hash of a parent whose children are included */
 #define NAMES_OF    UINT32_C(0x85ebca6b) /* the same for their names */
@@ -27,14 +26,10 @@ struct view_copy {
 
 /* A path whose znode has changed since the view began. */
 struct view_change {
-    struct view_copy *before; /* NULL: there was no znode */
+    struct view_copy *before;      /* NULL: there was no znode */
+    struct list_version *children; /* NULL: they are not included, or none has come or gone */
     bool readable;
     uint32_t events[2]; /* by enum watch_kind: 1 + the index of its first event; 0: none */
-};
-
-struct view_link {
-    size_t len;
-    char name[];
 };
 
 struct view_event {
@@ -49,7 +44,7 @@ struct tree_view {
     bool skip_acl, held;
     struct list link;      /* among the held views of the tree */
     struct strmap changes; /* path, "" for the root -> struct view_change */
-    struct strmap links;   /* a child's path, or "PARENT/" -> struct view_link to the next child, or the first */
+    bool has_changed_list;
     struct watch_listener listener;
     struct VEC(struct view_event) events;
     struct arena event_paths;
@@ -251,7 +246,7 @@ static size_t copy_size(const struct view_copy *copy)
     return sizeof(*copy) + (size_t)copy->stat.data_length;
 }
 
-static void view_end(struct tree_view *v)
+static void view_end(struct tree_view *v, bool is_writer)
 {
     struct tree_views *all = v->tree->views;
     size_t freed = v->change_bytes;
@@ -269,9 +264,10 @@ static void view_end(struct tree_view *v)
             freed += copy_size(change->before);
             free(change->before);
         }
+        if (change->children)
+            freed += list_version_unref(change->children, is_writer);
     }
     strmap_done(&v->changes, free);
-    strmap_done(&v->links, free);
     if (v->listener.notify)
         list_remove(&v->listener.link);
     VEC_DONE(&v->events);
@@ -284,13 +280,13 @@ static void view_end(struct tree_view *v)
 void tree_view_free(struct tree_view *v)
 {
     if (v && v->held)
-        view_end(v);
+        view_end(v, false);
     free(v);
 }
 
 static void view_lose(struct tree_view *v, enum view_loss loss)
 {
-    view_end(v);
+    view_end(v, true);
     v->loss = loss;
 }
 
@@ -396,38 +392,69 @@ void views_copy(struct tree *t, const struct znode *n)
     views_enforce_limit(t->views);
 }
 
-/* Saves the link to `to`, which may be NULL. sibling_path: of any child of the same parent. */
-static void view_save_link(struct tree_view *v, struct jstr sibling_path, const struct znode *to)
+/* The change of the parent of this child, if the view has the parent's list. */
+static struct view_change *view_list_change(const struct tree_view *v, const struct znode *parent, struct jstr child)
 {
-    if (!to || !filter_has(v, view_node_hash(to->parent) ^ NAMES_OF))
-        return;
-    const char *slash = memrchr(sibling_path.p, '/', (size_t)sibling_path.n);
+    if (!filter_has(v, view_node_hash(parent) ^ NAMES_OF))
+        return NULL;
+    const char *slash = memrchr(child.p, '/', (size_t)child.n);
+
+    return view_change_of(v, jstr_n(child.p, (size_t)(slash - child.p)));
+}
+
+static size_t list_save_link_to(struct list_version *list, const struct znode *to)
+{
+    if (!to)
+        return 0;
     const struct znode *from = node_prev(to);
-    struct wr key = wr_init(0);
 
-    wr_bytes(&key, sibling_path.p, (size_t)(slash - sibling_path.p) + 1);
-    if (from)
-        wr_bytes(&key, from->tail, from->name_len);
-    if (!strmap_get(&v->links, buf_of(key.p, key.n))) {
-        struct view_link *link = x_malloc(sizeof(*link) + to->name_len);
+    return list_history_save(list, from ? buf_of(from->tail, from->name_len) : buf_str(""),
+                             buf_of(to->tail, to->name_len));
+}
 
-        link->len = to->name_len;
-        memcpy(link->name, to->tail, link->len);
-        (void)strmap_set(&v->links, buf_of(key.p, key.n), link);
-        view_count(v, LINK_COST + key.n + link->len);
+/* The child at `path` comes or goes, which changes the links to `one` and `other`. Either may be NULL. */
+static void views_save_links(struct tree_views *all, const struct znode *parent, struct jstr path, uint32_t hash,
+                             const struct znode *one, const struct znode *other)
+{
+    struct list_version *list = NULL;
+    bool has_new_reader = false;
+
+    for (struct tree_view *v = NULL; (v = views_next(all, v, hash, parent)) != NULL;) {
+        const struct view_change *change = view_list_change(v, parent, path);
+
+        has_new_reader |= change && !change->children;
+        if (change && change->children)
+            list = change->children;
     }
-    wr_done(&key);
+    if (has_new_reader)
+        list = list_version_new(list);
+    if (!list)
+        return;
+    size_t added = list_save_link_to(list, one) + list_save_link_to(list, other);
+    for (struct tree_view *v = NULL; (v = views_next(all, v, hash, parent)) != NULL;) {
+        struct view_change *change = view_list_change(v, parent, path);
+
+        if (!change)
+            continue;
+        v->copy_bytes += added;
+        v->has_changed_list = true;
+        if (!change->children) {
+            change->children = list;
+            list_version_ref(list);
+        }
+    }
+    atomic_fetch_add(&all->bytes, added);
+    atomic_fetch_sub(&all->bytes, list_history_prune(list));
 }
 
 /* A new child becomes the first. */
 void views_note_creation(struct tree *t, const struct znode *parent, struct jstr path, uint32_t hash)
 {
     views_copy(t, parent);
-    for (struct tree_view *v = NULL; (v = views_next(t->views, v, hash, parent)) != NULL;) {
+    for (struct tree_view *v = NULL; (v = views_next(t->views, v, hash, parent)) != NULL;)
         if (view_includes(v, hash, parent))
             (void)view_add_change(v, path);
-        view_save_link(v, path, znode_first_child(parent));
-    }
+    views_save_links(t->views, parent, path, hash, znode_first_child(parent), NULL);
     views_enforce_limit(t->views);
 }
 
@@ -435,10 +462,7 @@ void views_note_removal(struct tree *t, const struct znode *n, struct jstr path)
 {
     views_copy(t, n);
     views_copy(t, n->parent);
-    for (struct tree_view *v = NULL; (v = views_next(t->views, v, view_node_hash(n), n->parent)) != NULL;) {
-        view_save_link(v, path, n);
-        view_save_link(v, path, n->next);
-    }
+    views_save_links(t->views, n->parent, path, view_node_hash(n), n, n->next);
     views_enforce_limit(t->views);
 }
 
@@ -499,12 +523,17 @@ static const struct znode *cursor_next_in_tree(const struct tree *t, const struc
 
 void tree_view_next_child(const struct tree_view *v, struct view_cursor *c)
 {
-    const struct view_link *link = v->links.len > 0 ? strmap_get(&v->links, buf_of(c->path.p, c->path.n)) : NULL;
+    const struct view_change *parent =
+        v->has_changed_list ? view_change_of(v, jstr_n((const char *)c->path.p, c->name_at - 1)) : NULL;
+    struct buf next;
+    bool has_changed =
+        parent && parent->children &&
+        list_version_next(parent->children, buf_of(c->path.p + c->name_at, c->path.n - c->name_at), &next);
 
-    c->node = link ? NULL : cursor_next_in_tree(v->tree, c);
+    c->node = has_changed ? NULL : cursor_next_in_tree(v->tree, c);
     c->path.n = c->name_at;
-    if (link) {
-        wr_bytes(&c->path, link->name, link->len);
+    if (has_changed) {
+        wr_bytes(&c->path, next.p, next.n);
         return;
     }
     ASSERT(c->node);
@@ -517,7 +546,7 @@ int32_t tree_view_write_names(const struct tree_view *v, struct view_cursor *c, 
     const struct znode *last = c->node;
     int32_t count = 0;
 
-    if (!last || v->links.len > 0)
+    if (!last || v->has_changed_list)
         return 0;
     for (const struct znode *n = last->next; n; n = n->next) {
         size_t len = sizeof(int32_t) + n->name_len;

@@ -2,7 +2,7 @@
  *
  * Use        Name the paths, begin, and read. Call tree_view_hold before the lock is given back. From then on the
  *            writer copies each of these znodes before it first changes it. Other znodes cost no copy.
- * Memory     Views share their copies. When all copies together exceed the limit, the view that has held the most
+ * Memory     Views share their copies, and the earlier links of a list. When all copies together exceed the limit, the view that has held the most
  *            for the longest is lost.
  * Threading  One thread uses a view: from tree_view_begin on only under either side of the tree's lock. */
 #ifndef TREE_VIEW_H
