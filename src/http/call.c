@@ -252,8 +252,10 @@ void http_call_stream(struct http_call *call)
     ASSERT(call->status == 0);
     call->status = 200;
     call->streams = true;
-    if (call->conn)
-        http_conn_wake(call->conn);
+    if (!call->conn)
+        return;
+    http_conn_reset_on_close(call->conn, true);
+    http_conn_wake(call->conn);
 }
 
 size_t http_call_backlog(const struct http_call *call)

@@ -43,7 +43,8 @@ struct http_conn {
     int queued;       /* bytes in the socket's send buffer at the last timeout; 0 after sending */
     uint64_t skip;    /* bytes of input to drop */
     bool input_ended; /* see conn_on_input_ended */
-    bool probed;      /* HTTP_STATUS_LINE_START of the next response has been sent */
+    bool resets_on_close;
+    bool probed; /* HTTP_STATUS_LINE_START of the next response has been sent */
 };
 
 static void conn_on_event(uv_poll_t *poll, int status, int events);
@@ -104,6 +105,15 @@ static ssize_t conn_send(struct http_conn *c)
 
 /* ---- closing ---- */
 
+/* In HTTP/1.0, only a reset shows that a stream was cut. The kernel then also sends one if the process is killed. */
+void http_conn_reset_on_close(struct http_conn *c, bool reset)
+{
+    if (c->server->policy->protects_calls || c->resets_on_close == reset)
+        return;
+    c->resets_on_close = reset;
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &(struct linger){ .l_onoff = reset }, sizeof(struct linger));
+}
+
 static void conn_detach_call(struct http_conn *c)
 {
     struct http_call *call = c->call;
@@ -133,8 +143,6 @@ static void http_conn_close(struct http_conn *c)
     uv_close((uv_handle_t *)&c->poll, conn_on_closed); /* first: it names the descriptor */
     uv_close((uv_handle_t *)&c->timeout, conn_on_closed);
     tls_free(c->tls);
-    if (c->call && c->call->streams && !c->server->policy->protects_calls) /* in HTTP/1.0, only a reset shows the cut */
-        (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &(struct linger){ .l_onoff = 1 }, sizeof(struct linger));
     close(c->fd);
     conn_detach_call(c);
 }
@@ -310,6 +318,7 @@ static int conn_step_read(struct http_conn *c)
 static void conn_finish_response(struct http_conn *c)
 {
     c->skip = c->call->request.body_left;
+    http_conn_reset_on_close(c, false);
     if (c->call->closes)
         c->phase = CONN_ENDING;
     conn_move(c, &c->server->conns);
@@ -462,7 +471,11 @@ void http_conn_limit_unsent(struct http_conn *c, bool limit)
 
 void http_conn_disconnect(struct http_conn *c)
 {
-    (void)shutdown(c->fd, SHUT_RDWR); /* fails if the client was faster */
+    /* Both fail if the client was faster. AF_UNSPEC resets the connection, and shutdown() would end it in good order. */
+    if (c->resets_on_close)
+        (void)connect(c->fd, &(struct sockaddr){ .sa_family = AF_UNSPEC }, sizeof(struct sockaddr));
+    else
+        (void)shutdown(c->fd, SHUT_RDWR);
     http_conn_wake(c);
 }
 

@@ -98,6 +98,7 @@ void http_conn_close_first(struct list *conns, const char *reason);
 void http_conn_wake(struct http_conn *c); /* its call has output */
 /* With the limit, a slow client's progress shows, and costs little memory. */
 void http_conn_limit_unsent(struct http_conn *c, bool limit);
+void http_conn_reset_on_close(struct http_conn *c, bool reset);
 void http_conn_disconnect(struct http_conn *c);                      /* it is closed from the loop */
 struct tls_chain *http_conn_certificates(const struct http_conn *c); /* owned; may be NULL */
 
