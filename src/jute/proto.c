@@ -74,6 +74,15 @@ static int utf8_next(const unsigned char *p, int32_t n, uint32_t *ret)
     return len;
 }
 
+/* Nearly every path is printable ASCII, and has no component that is empty or starts with a dot. */
+static bool path_is_plain(const unsigned char *p, const unsigned char *end)
+{
+    while (++p < end)
+        if ((*p <= '/' || *p >= 0x7f) && (*p < ' ' || *p >= 0x7f || (*p >= '.' && p[-1] == '/')))
+            return false;
+    return true;
+}
+
 const char *zk_path_problem(const char *path, int32_t len)
 {
     if (!path)
@@ -87,6 +96,8 @@ const char *zk_path_problem(const char *path, int32_t len)
     if (path[len - 1] == '/')
         return "path must not end with /";
     const unsigned char *p = (const unsigned char *)path;
+    if (path_is_plain(p, p + len))
+        return NULL;
     int32_t start = 1; /* of the current component */
     for (int32_t i = 1; i < len;) {
         while (i + 1 < len && p[i] > '/' && p[i] < 0x7f && p[i + 1] != '/')
