@@ -25,7 +25,7 @@ void evict_client(struct net *n, struct conn *c, const char *because)
     stats_add(&n->stats, CTR_SLOW_CLIENTS, 1);
     stats_add(&n->stats, CTR_CONNECTIONS_DROPPED, 1);
     if (c->congested)
-        transport_discard_unsent(c);
+        transport_reset_on_close(c, true);
     conn_close(n, c, NULL);
     wr_done(&c->out); /* now, because the rest of the turn may make as much again */
     c->out_sent = 0;
@@ -65,7 +65,6 @@ void evict_if_stalled(struct net *n, struct conn *c)
         m->open_ms = n->now_us / 1000;
     }
     struct client_facts f = client_facts_of(c);
-    f.may_read_ahead = conn_may_read_ahead(n, c);
     f.others_wait = n->s->clients.waiting > 0;
     f.memory_is_needed =
         memory_buffers(n) + memory_held(n, USE_SOCKETS) > n->memory.shares.buffers ||
@@ -88,9 +87,6 @@ void evict_if_stalled(struct net *n, struct conn *c)
         break;
     case CLIENT_STOPPED_SENDING:
         evict_client(n, c, "it has stopped in the middle of a request");
-        break;
-    case CLIENT_NEVER_READS:
-        evict_client(n, c, "it sends more requests than fit into memory before it reads a response");
         break;
     }
 }

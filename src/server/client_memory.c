@@ -190,7 +190,6 @@ void memory_update(struct net *n)
         m->request_max[request.arrival] = request_allowance(&request);
     m->response_max = memory_allowance(m->shares.responses, output);
     m->input_max = memory_allowance(m->shares.input, request.input);
-    m->ahead_max = memory_allowance(m->shares.buffers, memory_buffers(n));
     m->keeps_buffers = output < m->shares.responses / 4;
     m->copies_are_short = LOAD(n->s->clients.copies) > LOAD(n->s->clients.copies_limit) / 2;
     m->batches_are_short = m->copies_are_short || memory_held(n, USE_BATCHES) > m->shares.responses;

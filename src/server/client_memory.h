@@ -68,7 +68,7 @@ struct net_memory {
     struct memory_shares shares;
     /* The allowances of a client: */
     size_t request_max[ARRIVALS];
-    size_t response_max, input_max, ahead_max;
+    size_t response_max, input_max;
     bool keeps_buffers;                       /* empty ones, for the next response */
     bool copies_are_short, batches_are_short; /* large reads wait; so do the requests of large batches */
     size_t turn_max;                          /* output that a turn makes before it is sent */

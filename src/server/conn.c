@@ -10,8 +10,8 @@
  * Memory     An idle connection holds no buffers (the net thread's sweep takes its output buffer).
  * Limits     Writes under way are limited for each connection, by number and bytes, and for all
  *            together by globalOutstandingLimit. Unsent output is limited too: a client that does
- *            not read is not served, and is closed if it gets too many events. What all clients
- *            together make the server hold is limited too (client_memory.h).
+ *            not read is not served. What all clients together make the server hold is limited
+ *            too, which bounds their unread events (client_memory.h).
  * Lease      A session with ephemeral znodes gets output only while it cannot expire (leases.c).
  * Source     NIOServerCnxn, ZooKeeperServer.processPacket (3.9). */
 #include <unistd.h>
@@ -27,6 +27,7 @@ enum { REQUEST_CHEAP_BYTES = 16 << 10 }; /* with its reply; after a larger one, 
 /* Work in copied bytes: of any request beside its own bytes, and of one unit of conn.weight. */
 enum { REQUEST_WORK_BYTES = 1 << 10, WEIGHT_BYTES = 32 << 10 };
 enum { QUICK_WRITE_BYTES = 128 << 10 }; /* by core_write_memory */
+enum { QUICK_REST_BYTES = 256 };        /* of input after a quick write, such as the read that follows a sync */
 enum { READ_COPIES = 3 };               /* of the reply to a queued read: in the outbox, and in a buffer that doubles */
 
 uint64_t conn_id(uint32_t net, uint32_t generation, uint32_t slot)
@@ -102,6 +103,10 @@ void conn_close(struct net *n, struct conn *c, const char *reason)
 {
     if (c->state == CONN_DEAD)
         return;
+    if (c->state == CONN_FOUR) { /* TLS's goodbye would mark the response as complete */
+        tls_free(c->tls);
+        c->tls = NULL;
+    }
     lease_forget(&n->leases, &c->lease);
     if (c->state == CONN_CONNECT)
         inbox_withdraw(&n->s->inbox, c->id);
@@ -211,9 +216,11 @@ static int64_t conn_note_dequeued(struct conn *c)
     return since_us;
 }
 
+/* q is the first frame in c->view. A pipeline stays in one lane, or its first write would get a sync of its own. */
 static void conn_write(struct net *n, struct conn *c, const struct client_request *q, uint32_t memory)
 {
-    enum inbox_lane lane = c->outstanding == 0 && memory <= QUICK_WRITE_BYTES ? LANE_QUICK : LANE_BULK;
+    bool is_alone = c->outstanding == 0 && c->view_len <= q->body.n + QUICK_REST_BYTES;
+    enum inbox_lane lane = is_alone && memory <= QUICK_WRITE_BYTES ? LANE_QUICK : LANE_BULK;
     struct core_msg *m = net_message(n, lane, MSG_REQUEST, c, q->body);
     struct unanswered sent = { c->in_since_us, (uint32_t)q->body.n, memory, audit_keep(n, c, q) };
 
@@ -256,7 +263,6 @@ static void conn_read(struct net *n, struct conn *c, const struct client_request
         waited_us = clock_mono_us() - since_us;
         stats_record(&n->stats, SUM_READ_LATENCY, (uint64_t)waited_us);
     }
-    c->largest_read = MAX(c->largest_read, bytes);
     conn_note_reply(n, c, bytes, zxid, waited_us);
     net_want_flush(n, c);
     if (err != ZK_OK)
@@ -492,11 +498,6 @@ static void conn_reply(struct net *n, struct conn *c, const struct outbox_item *
     }
 }
 
-static void conn_overflow(struct net *n, struct conn *c)
-{
-    evict_client(n, c, "the responses to its pipelined reads exceed the memory limit");
-}
-
 /* The reply to a read that the core thread has executed. */
 static void conn_read_reply(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *bytes)
 {
@@ -505,10 +506,6 @@ static void conn_read_reply(struct net *n, struct conn *c, const struct outbox_i
     latency_us = MAX(latency_us, 0);
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
-    if (conn_is_overfull(c)) {
-        conn_overflow(n, c);
-        return;
-    }
     refusal_log_reply(c, it->op, buf_of(bytes, it->len));
     conn_put_reply(n, c, it, bytes);
     stats_record(&n->stats, SUM_READ_LATENCY, (uint64_t)latency_us);
@@ -535,7 +532,7 @@ void conn_deliver(struct net *n, const struct outbox_item *it, const uint8_t *by
         conn_read_reply(n, c, it, bytes);
         break;
     case OUT_OVERFLOW:
-        conn_overflow(n, c);
+        evict_client(n, c, "the responses to its pipelined reads exceed the memory limit");
         break;
     case OUT_EVENT:
     case OUT_FEED:

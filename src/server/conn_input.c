@@ -115,9 +115,11 @@ static size_t conn_chunk(const struct net *n, size_t have)
     return input_is_short(n) ? MIN(MAX(have, (size_t)NET_CHUNK_MIN), (size_t)NET_CHUNK) : NET_CHUNK;
 }
 
-bool conn_may_read_ahead(const struct net *n, const struct conn *c)
+/* Read-ahead counts as output, so all of it stays within the share of responses, and leaves room for watches that are
+ * set later. One client alone gets about four fifths of that share. */
+static bool conn_may_read_ahead(const struct net *n, const struct conn *c)
 {
-    return c->in.n - c->in_off + NET_CHUNK <= n->memory.ahead_max;
+    return c->in.n - c->in_off + NET_CHUNK <= 8 * (n->memory.response_max - LITTLE_BYTES);
 }
 
 bool conn_wants_input(const struct net *n, const struct conn *c)

@@ -54,8 +54,6 @@ static inline bool conn_has_room(struct net *n, struct conn *c)
         return false;
     return LIKELY(backlog_is_empty(&c->backlog)) || conn_clear_backlog(n, c);
 }
-/* Has the client left so much unread that it is to be closed? */
-bool conn_is_overfull(const struct conn *c);
 /* These take an item of the outbox that is being delivered. */
 void conn_put_reply(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *bytes);
 void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *bytes);

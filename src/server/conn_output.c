@@ -44,9 +44,11 @@ static void conn_append(struct net *n, struct conn *c, uint64_t order, struct bu
     conn_finish_frames(c, frames.n);
 }
 
+/* A buffer doubles, and is freed only as a whole. The backlog of a paused client costs what it holds. */
 static void conn_put(struct net *n, struct conn *c, uint64_t order, struct buf frame)
 {
-    if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c))))
+    if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c)) ||
+                 (c->congested && conn_unsent(c) > CLIENT_OUT_SOFT)))
         backlog_put(&c->backlog, order, frame, &n->memory.held[USE_OUTPUT]);
     else
         conn_append(n, c, order, frame);
@@ -79,11 +81,6 @@ bool conn_clear_backlog(struct net *n, struct conn *c)
     return true;
 }
 
-bool conn_is_overfull(const struct conn *c)
-{
-    return conn_unsent(c) + c->backlog.bytes > CONN_OUT_HARD + c->largest_read;
-}
-
 void conn_put_reply(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *bytes)
 {
     conn_put(n, c, backlog_reply_order(it->trigger), buf_of(bytes, it->len));
@@ -94,10 +91,6 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
 {
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
-    if (conn_is_overfull(c)) {
-        evict_client(n, c, "it does not read its watch events");
-        return;
-    }
     if (it->kind == OUT_FEED)
         backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_OUTPUT]);
     else
@@ -118,7 +111,7 @@ static void conn_flushed(struct net *n, struct conn *c)
     if (c->out.cap > CONN_OUT_KEPT || !n->memory.keeps_buffers)
         wr_done(&c->out);
     wr_reset(&c->out);
-    c->out_sent = c->largest_read = 0;
+    c->out_sent = 0;
     c->owed = false;
     if (c->state != CONN_CLOSING)
         return;

@@ -69,7 +69,6 @@ struct client_facts {
     int64_t silent_ms;     /* since when it has sent no more of an incomplete request; 0: it has none */
     bool waits_to_read;    /* that request is a read */
     bool input_is_stuck;   /* it has sent more than the server has taken */
-    bool may_read_ahead;   /* the server may take more of that */
     bool memory_is_needed; /* for its output: that kind is used up */
     bool others_wait;
 };
@@ -80,7 +79,6 @@ enum client_verdict {
     CLIENT_WAITED_TOO_LONG,
     CLIENT_STOPPED_READING,
     CLIENT_STOPPED_SENDING,
-    CLIENT_NEVER_READS,
 };
 enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms);
 /* The client with the most is closed first; at most f->held. 0: it is never closed for its buffers. */

@@ -9,6 +9,7 @@
 #include "server_internal.h"
 
 enum {
+    EXCESS_MAX = 32 << 20,   /* bytes in one outbox */
     EXCESS_SLACK = 1024,     /* bytes that any reply may have beyond twice its reservation */
     BATCH_SLICES_MAX = 1024, /* more than any batch within its reservation needs */
     BYTES_PER_READ = 1024,   /* a batch counts as one more read for so many reserved bytes */
@@ -18,7 +19,7 @@ static bool outbox_takes_reply(const struct server *s, struct outbox *o, size_t 
 {
     if (len <= 2 * reserved + EXCESS_SLACK)
         return true;
-    if (o->excess + len > (size_t)MIN((int64_t)CONN_OUT_HARD, s->clients.least / s->net_count))
+    if (o->excess + len > (size_t)MIN((int64_t)EXCESS_MAX, s->clients.least / s->net_count))
         return false;
     o->excess += len;
     return true;
@@ -34,7 +35,7 @@ static bool passed_batch_answer(struct wr *w, const struct client_request *q, co
     size_t at = w->n;
 
     (void)read_batch_take(b, q->body); /* it takes all */
-    for (int i = 0; read_batch_phase(b) != BATCH_DONE && i < BATCH_SLICES_MAX && w->n - at <= CONN_OUT_HARD; i++)
+    for (int i = 0; read_batch_phase(b) != BATCH_DONE && i < BATCH_SLICES_MAX && w->n - at <= EXCESS_MAX; i++)
         read_batch_run(b, ctx, w);
     bool complete = read_batch_phase(b) == BATCH_DONE;
     read_batch_free(b);

@@ -52,11 +52,10 @@
 #include "tree/view.h"
 
 enum {
-    NET_CHUNK = 64 << 10,     /* read from a socket at once */
-    NET_CHUNK_MIN = 4 << 10,  /* the same when memory is short */
-    NET_RBUF = 1 << 20,       /* read from all sockets in one turn */
-    TURN_LONG_US = 50000,     /* after that, a connection has only a few requests executed in this turn */
-    CONN_OUT_HARD = 32 << 20, /* with more unsent, a client that still gets events is closed */
+    NET_CHUNK = 64 << 10,    /* read from a socket at once */
+    NET_CHUNK_MIN = 4 << 10, /* the same when memory is short */
+    NET_RBUF = 1 << 20,      /* read from all sockets in one turn */
+    TURN_LONG_US = 50000,    /* after that, a connection has only a few requests executed in this turn */
     /* largest first packet: a client without a session must not make us hold jute.maxbuffer bytes */
     CONN_FIRST_MAX = 4096,
     /* a larger output buffer is freed once it is sent; a smaller one when the connection is idle */
@@ -268,7 +267,6 @@ struct conn {
     size_t out_sent;
     struct backlog backlog;   /* comes after `out` */
     struct conn_batch *batch; /* NULL: no batched read is in progress */
-    size_t largest_read;      /* bytes of the largest response since `out` was empty; not counted for CONN_OUT_HARD */
     struct conn_memory memory;
     uint32_t outstanding;               /* writes under way */
     uint32_t queued;                    /* reads in `reads`, or with their replies in the outbox */
@@ -618,7 +616,6 @@ void conn_batch_drop(struct net *n, struct conn *c); /* under the read slot */
 size_t conn_batch_memory(const struct net *n, const struct conn *c);
 size_t conn_batch_copies(const struct conn *c); /* under the read slot */
 bool conn_batch_needs_input(const struct conn *c);
-bool conn_may_read_ahead(const struct net *n, const struct conn *c);
 bool conn_wants_input(const struct net *n, const struct conn *c);
 /* transport.c. Bytes, 0 at the end, RC_BUSY, RC_IO. transport_recv clears c->readable when the
  * socket is drained. */
@@ -629,8 +626,8 @@ ssize_t transport_send(struct conn *c, const uint8_t *p, size_t n);
  * a server whose client does not read, and they count for the container's limit. */
 void transport_limit_unsent(const struct conn *c);
 void transport_lift_unsent_limit(const struct conn *c);
-void transport_discard_unsent(const struct conn *c); /* when the socket is closed */
-bool transport_is_writable(const struct conn *c);    /* if not, an edge comes when it is */
+void transport_reset_on_close(const struct conn *c, bool reset); /* which discards its unsent output */
+bool transport_is_writable(const struct conn *c);                /* if not, an edge comes when it is */
 /* The client takes no more. False if only the network is slow or loses packets. */
 bool transport_window_is_closed(const struct conn *c);
 int64_t transport_rto_ms(const struct conn *c);                  /* TCP's retransmission timeout */

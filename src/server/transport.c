@@ -148,11 +148,11 @@ void transport_limit_unsent(const struct conn *c)
     (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)); /* it works without, too */
 }
 
-void transport_discard_unsent(const struct conn *c)
+void transport_reset_on_close(const struct conn *c, bool reset)
 {
-    struct linger reset = { .l_onoff = 1 };
+    struct linger linger = { .l_onoff = reset };
 
-    (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)); /* else the kernel gives up later */
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &linger, sizeof(linger)); /* cannot fail on a TCP socket */
 }
 
 bool transport_is_writable(const struct conn *c)

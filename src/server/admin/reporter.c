@@ -391,6 +391,7 @@ bool reporter_take(struct net *n, struct conn *c, int word)
         return false;
     memcpy(request.peer, c->peer, sizeof(request.peer));
     transport_limit_unsent(c);
+    transport_reset_on_close(c, true); /* tells the client that the response is incomplete, also after a crash */
     (void)report_open(n->s, &request); /* reporter_deliver finds it once it has started */
     return true;
 }
@@ -416,8 +417,7 @@ static bool report_deliver(struct net *n, struct report *report)
         return true;
     int rc = report_read(report, flushed ? &c->out : NULL, &status);
     if (rc < 0) {
-        transport_discard_unsent(c); /* the reset tells the client that the response is incomplete */
-        conn_close(n, c, NULL);      /* the report's thread has logged the reason */
+        conn_close(n, c, NULL); /* the report's thread has logged the reason */
         return false;
     }
     if (rc > 0) {
@@ -425,10 +425,12 @@ static bool report_deliver(struct net *n, struct report *report)
         c->congested = false;
     }
     bool sent = report_conn_flush(n, c);
-    if (sent && rc == 1)
+    if (sent && rc == 1) {
+        transport_reset_on_close(c, false);
         conn_close_after_flush(n, c);
-    else if (sent && !flushed)
+    } else if (sent && !flushed) {
         net_wake(n); /* for the piece that it could not take */
+    }
     report->awaits_socket = !flushed || !sent;
     return c->state == CONN_FOUR;
 }

@@ -3,6 +3,7 @@
 After each attack: the client still has its session and has lost no event, its requests were answered in time, and the server's memory stays
 below a bound that has nothing to do with how long the attack went on.
 """
+import contextlib
 import resource
 import socket
 import struct
@@ -238,23 +239,26 @@ def test_deep_paths(server):
     link.socket.close()
 
 
-def test_events_never_received(server):
-    """Watchers of everything that do not read, while somebody writes a lot: they are cut off, and nobody else."""
-    blind = [session(server) for _ in range(4)]
-    for link in blind:
-        assert call(link, j.ADD_WATCH, j.path_version("/", 1))[2] == 0
-    writer = session(server)
-    path = "/" + "long" * 25000
-    assert call(writer, j.CREATE, j.create(path, b"", OPEN, 0))[2] == 0
-    for n in range(500):
-        assert call(writer, j.SET_DATA, j.set_data(path, b"", -1), n)[2] == 0
-    assert call(writer, j.DELETE, j.path_version(path, -1))[2] == 0
-    for link in blind:
-        with pytest.raises(Closed):
-            for _ in range(502):
-                link.frame()
-        link.socket.close()
-    writer.socket.close()
+@pytest.mark.parametrize("memory_mib, fit", [(1024, True), (128, False)])
+def test_events_never_received(build_dir, memory_mib, fit):
+    """Four watchers of everything do not read 50 MB of events each. They are cut off only if memory is short."""
+    settings = f"quoll.memoryInMb={memory_mib}", "preAllocSize=1024", "minSessionTimeout=600000", "maxSessionTimeout=600000"
+    with QuollServer(build_dir, args=["--http-listen", "off", *(f"--set={setting}" for setting in settings)]) as own:
+        blind, writer = [session(own) for _ in range(4)], session(own)
+        for link in blind:
+            assert call(link, j.ADD_WATCH, j.path_version("/", 1))[2] == 0
+        path = "/" + "long" * 25000
+        assert call(writer, j.CREATE, j.create(path, b"", OPEN, 0))[2] == 0
+        for n in range(500):
+            assert call(writer, j.SET_DATA, j.set_data(path, b"", -1), n)[2] == 0
+        assert call(writer, j.DELETE, j.path_version(path, -1))[2] == 0
+        complete = 0
+        for link in blind:
+            with contextlib.closing(link), contextlib.suppress(Closed):
+                complete += all(reply(link)[0] == -1 for _ in range(502))
+        writer.close()
+        assert complete == 4 if fit else complete <= 1
+        assert own.rss_kb("VmHWM") < memory_mib << 10 or "san" in build_dir.name
 
 
 def test_watches_in_great_lists(server):

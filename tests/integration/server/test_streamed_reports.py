@@ -346,3 +346,15 @@ def test_shutdown_during_reports(build_dir):
         process = server.process
         server.stop()
         assert process.returncode == 0 and clients and readers
+
+
+@pytest.mark.parametrize("end", ("stop", "kill9"))
+def test_a_report_that_the_end_of_the_server_cuts_off_ends_with_a_reset(build_dir, end):
+    with Server(build_dir) as server:
+        clients = watchers_of(server, 2)
+        readers = [begun(server.request("wchc", over_http)) for over_http in (False, True)]
+        getattr(server, end)()
+        for reader in readers:
+            with pytest.raises(ConnectionResetError):
+                rest_of(reader)
+        assert clients

@@ -3,17 +3,6 @@
 
 #include "conn_internal.h"
 
-static void test_unread_output_is_32_mib_and_the_largest_response(void **state)
-{
-    enum { SENT = 1000, LARGEST = 5 << 20, EVENTS = 2 << 20 };
-    struct conn c = { .out_sent = SENT, .largest_read = LARGEST, .backlog.bytes = EVENTS };
-
-    c.out.n = SENT + LARGEST + (32 << 20) - EVENTS;
-    assert_false(conn_is_overfull(&c));
-    c.backlog.bytes++;
-    assert_true(conn_is_overfull(&c));
-}
-
 static int64_t frame_with_length(uint32_t length)
 {
     static const struct server_config cfg = { .max_buffer = (1 << 20) - 1 };
@@ -37,7 +26,6 @@ static void test_a_multi_read_of_clickhouse_has_less_than_2_gib(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_unread_output_is_32_mib_and_the_largest_response),
         cmocka_unit_test(test_a_multi_read_of_clickhouse_has_less_than_2_gib),
     };
 
