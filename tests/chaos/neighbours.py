@@ -4,6 +4,8 @@
 A seed draws the servers, their data, and one to three applications. It repeats these, but not the scheduling. The
 options that replace a part of the draw leave the rest as it is. Needs root, for network namespaces.
 
+With --crowds, a seed draws one good crowd instead, which must be served completely.
+
 Exit status 1: there are findings, and the servers' logs are kept.
 Exit status 77: this machine cannot run the test.
 """
@@ -29,7 +31,8 @@ import neighbours_verdict
 from compat import freeze
 from harness import apache
 from neighbours_applications import APPLICATIONS, CongestedLink
-from neighbours_draw import MIB, ROLES, VALUES, draw_seed
+from neighbours_crowds import CROWDS
+from neighbours_draw import MIB, ROLES, VALUES, draw_crowd, draw_seed
 from neighbours_party import Failed, Process
 from neighbours_verdict import KINDS, Finding, Usage
 
@@ -86,9 +89,10 @@ def parties(site, draw, server):
     """The well-behaved clients, and then the applications."""
     found = [Process("good clients", neighbours_good.GoodClients(draw, site.route(draw, server, "127.0.1.1")))]
     for number, (name, sizes) in enumerate(draw.applications.items(), 2):
-        congested = APPLICATIONS[name] is CongestedLink
+        application = (APPLICATIONS | CROWDS)[name]
+        congested = application is CongestedLink
         route = site.route(draw, server, neighbours_site.FAR if congested else f"127.0.{number}.1")
-        found.append(Process(name, APPLICATIONS[name](draw, route, name)))
+        found.append(Process(name, application(draw, route, name)))
         if congested:
             site.congest(sizes["mbit"], sizes["queue"])
             found[-1].party.namespace = site.far
@@ -102,6 +106,7 @@ def examine(site, draw, servers, measures_memory):
     for process in applications:
         znodes |= process.party.znodes()
     neighbours_site.fill(servers, draw, znodes)
+    neighbours_site.check_room(server, draw)
     usages = [Usage(f"server {s.myid} ({s.mode()}{', under test' if s is server else ''})", s.rss_kb() << 10,
                     neighbours_site.data_bytes(s)[0]) for s in servers if measures_memory]
     with contextlib.ExitStack() as stack:
@@ -179,8 +184,11 @@ def arguments():
                          help="test DIR/quoll (default: $QUOLL_BUILD or build)")
     program.add_argument("--release", metavar="COMMIT", help="build and test this commit")
     program.add_argument("--apache", action="store_true", help="test Apache ZooKeeper, without checks of its memory")
-    parser.add_argument("--applications", type=lambda text: [] if text == "none" else text.split(","),
-                        metavar="NAME,...", help=f"replace the drawn ones: none, or some of {', '.join(APPLICATIONS)}")
+    load = parser.add_mutually_exclusive_group()
+    load.add_argument("--applications", type=lambda text: [] if text == "none" else text.split(","),
+                      metavar="NAME,...", help=f"replace the drawn ones: none, or some of {', '.join(APPLICATIONS)}")
+    load.add_argument("--crowds", action="store_true",
+                      help=f"draw good crowds instead; consecutive seeds have {', '.join(CROWDS)}")
     parser.add_argument("--memory", type=int, dest="memory_mib", metavar="MIB", help="replace the drawn memory")
     parser.add_argument("--threads", type=int, metavar="N", help="replace the drawn number of network threads")
     parser.add_argument("--role", choices=ROLES, help="replace the drawn role of the server under test")
@@ -214,9 +222,9 @@ def run(args, folder):
     in_memory = MEMORY_FILES.is_dir() and shutil.disk_usage(MEMORY_FILES).free > 6 << 30
     with tempfile.TemporaryDirectory(prefix="quoll-neighbours-", dir=MEMORY_FILES if in_memory else None) as scratch:
         tempfile.tempdir = scratch
-        site, count = neighbours_site.Site(scratch), 0
+        site, count, draw = neighbours_site.Site(scratch), 0, draw_crowd if args.crowds else draw_seed
         for count, seed in enumerate(args.seeds or fresh, 1):
-            for kind in run_seed(site, draw_seed(seed, **forced), build_dir, folder, args.keep):
+            for kind in run_seed(site, draw(seed, **forced), build_dir, folder, args.keep):
                 failed[kind].append(seed)
     print(f"seeds: {count}\nfailed: {len(set().union(*failed.values()))}\n"
           f"seconds per seed: {(time.monotonic() - began) / max(count, 1):.1f}")

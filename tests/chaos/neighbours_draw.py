@@ -40,8 +40,9 @@ class Draw:
     @property
     def may_fill_up(self):
         """Whether the data can reach its limit."""
-        return self.data >= 0.9 or any(name in ("data-leak", "ephemeral-leak") or sizes.get("subject") == "ephemerals"
-                                       for name, sizes in self.applications.items())
+        return self.data >= 0.9 or any(
+            name in ("data-leak", "ephemeral-leak", "mass-update") or sizes.get("subject") == "ephemerals"
+            for name, sizes in self.applications.items())
 
     def crowd(self, wanted, most):
         """A number of connections. The test's own TLS is slow, so it has fewer of those."""
@@ -154,4 +155,84 @@ def draw_seed(seed, applications=None, **forced):
     for name in names if applications is None else applications:
         own = random.Random(f"{seed} {name}")
         draw.applications[name] = {**APPLICATIONS[name](own, draw), "after_s": own.choice((0, 0, 0.3, 0.6))}
+    return draw
+
+
+# The good crowds. `needs` is the memory for clients that no server could avoid: at most NEEDS_SHARE of the limit.
+NEEDS_SHARE = 0.5
+CROWD_DATA = {"standalone": 300 * MIB, "member": 90 * MIB}  # logs and snapshots triple it, in the machine's memory
+
+
+def room(draw, own_data):
+    """The limit for clients, once the crowd's znodes and those of every seed exist."""
+    return dataclasses.replace(draw, data=min(1, max(draw.data, (own_data + 5 * MIB) / draw.data_limit))).client_limit
+
+
+def write_first_clients(rng, clients, request_bytes, limit):
+    """A server cannot leave their requests in the socket, because they would wait forever."""
+    return min(rng.choice((0, 1, 5)), clients, limit // 10 // request_bytes)
+
+
+def tree_loaders(rng, draw):
+    path, size = rng.choice((40, 100, 250, 250, 400)), rng.choice((0, 300, 300, 600, 5000))
+    request, response = path + 17, size + 92
+    znodes = min(rng.choice((10_000, 15_000, 25_000)), 3_000_000 // request, 8_000_000 // response)
+    limit = room(draw, znodes * (path + size + 200))
+    paths = znodes * (path + WATCH_BYTES) * draw.threads
+    clients = min((limit * rng.choice((0.2, 0.35, 0.35)) - paths) / WATCH_BYTES / znodes, 1_200_000 / znodes,
+                  (200 if draw.tls else 600) * MIB / (request + response) / znodes)
+    clients = max(2, int(clients))
+    first = write_first_clients(rng, clients, znodes * request, limit)
+    return {"clients": clients, "znodes": znodes, "path": path, "size": size, "write_first": first,
+            "rate": rng.choice((200_000, 300_000, 1_000_000)), "busy_s": rng.choice((3, 5)),
+            "needs": znodes * (clients * WATCH_BYTES + first * request) + paths}
+
+
+def listers(rng, draw):
+    path, list_bytes = rng.choice((100, 300, 800)), rng.choice((800_000, 1_000_000, 1_500_000))
+    children, changes = list_bytes // path, rng.choice((1, 3, 6))
+    leaving = int(children * rng.choice((0.02, 0.3, 0.5, 0.5)) / max(1, changes / 2, list_bytes / 1_000_000))
+    clients = draw.crowd(rng.choice((200, 500, 800)), min(650_000_000 // list_bytes, 3_000_000 // children))
+    return {"clients": clients, "children": children, "path": path, "changes": changes, "leaving": leaving,
+            "joining": rng.choice((0, 1, leaving // 2)), "rate": rng.choice((200_000, 200_000, 500_000)),
+            "spread_s": rng.choice((0.3, 1, 2)), "needs": 2 * list_bytes * (changes + 1)}  # one copy of each state
+
+
+def pausing_watchers(rng, draw):
+    clients, path = rng.choice((1, 1, 2, 4, 20)), rng.choice((60, 150, 400, 1000))
+    trees, event = rng.choice((1, clients)), path + 32
+    backlog = min(room(draw, trees * 100 * (path + 200)) * rng.choice((0.15, 0.3, 0.4)), 250 * MIB)
+    events = int(min(backlog / event / clients, 250_000 / trees, 80 * MIB / event / trees))
+    return {"clients": clients, "trees": trees, "path": path, "events": events, "pause_s": rng.choice((1, 3, 4)),
+            "rate": rng.choice((1_000_000, 20_000_000)), "needs": clients * events * event}
+
+
+def mass_update(rng, draw):
+    path, size, growth = rng.choice((24, 60, 150)), rng.choice((10, 70, 70, 500)), rng.choice((1, 16, 16, 200))
+    added = draw.data_limit / 8 * rng.choice((0.1, 0.3, 0.3))  # of the reserve, with 16 bytes each for rounding
+    znodes = int(min(added / (growth + 16), draw.data_limit * 0.6 / (path + size + 200), 120_000))
+    clients = rng.choice((1, 1, 4, 20))
+    request_bytes = (znodes // clients + 1) * (path + size + growth + 24)
+    first = write_first_clients(rng, clients, request_bytes, draw.memory // 8)
+    return {"clients": clients, "znodes": znodes, "path": path, "size": size, "growth": growth, "write_first": first,
+            "needs": first * request_bytes}
+
+
+CROWDS = {sizes.__name__.replace("_", "-"): sizes for sizes in (tree_loaders, listers, pausing_watchers, mass_update)}
+
+
+def draw_crowd(seed, **forced):
+    """Consecutive seeds walk through the crowds. Only a server with little memory gets near its data limit."""
+    rng, name = random.Random(f"{seed} crowd"), list(CROWDS)[seed % len(CROWDS)]
+    draw = draw_seed(seed, [], **{"memory_mib": rng.choice((256, 256, 256, 512, 512, 1024, 2048, 4096)),
+                                  "threads": rng.choice((1, 2, 3, 4)), "data": rng.choice((0, 0.6, 0.8, 0.8)),
+                                  "znode_bytes": rng.choice((3000, 50_000))} | forced)
+    most_data = CROWD_DATA["standalone" if draw.role == "standalone" else "member"]
+    if name == "mass-update":
+        draw.data = 0.95
+        if draw.data_limit > most_data:
+            draw.memory_mib = 256
+    draw.data = min(draw.data, most_data / draw.data_limit)
+    draw = dataclasses.replace(draw, **forced)
+    draw.applications[name] = {**CROWDS[name](rng, draw), "after_s": 0}
     return draw

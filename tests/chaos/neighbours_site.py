@@ -14,7 +14,7 @@ from harness.pki import Pki
 from harness.quollens import Ensemble, QuollMember
 from harness.rawzk import RawClient
 from harness.zkserver import eventually, free_port
-from neighbours_draw import HUGE_VALUE, MIB
+from neighbours_draw import HUGE_VALUE, MIB, NEEDS_SHARE
 from neighbours_good import TICK_MS
 
 NEAR, FAR = "10.78.0.1", "10.78.0.2"  # the ends of the congested link
@@ -97,9 +97,20 @@ def start(servers, role):
     return eventually(lambda: next(server for server in servers if server.mode() == role), what=f"a {role}")
 
 
+def metrics(server):
+    return {key.removeprefix("zk_").removeprefix("quoll_"): value for key, value in server.mntr().items()}
+
+
+def check_room(server, draw):
+    """A crowd's invariant holds only if the crowd fits. Apache ZooKeeper reports no limit."""
+    needs = sum(sizes.get("needs", 0) for sizes in draw.applications.values())
+    if needs and (limit := int(metrics(server).get("client_memory_limit_bytes", 0))):
+        assert needs <= NEEDS_SHARE * limit, f"the crowd needs {needs} bytes, and the limit for clients is {limit}"
+
+
 def data_bytes(server):
     """The size of its data, and the limit. Apache ZooKeeper has only an estimate, and no limit."""
-    figures = {key.removeprefix("zk_").removeprefix("quoll_"): value for key, value in server.mntr().items()}
+    figures = metrics(server)
     return (int(figures.get("tree_memory_bytes") or figures["approximate_data_size"]),
             int(figures.get("tree_memory_limit_bytes", 0)))
 
@@ -108,8 +119,12 @@ def fill(servers, draw, znodes):
     """Creates these znodes, and then others until the data has the drawn size."""
     server = servers[0]
     with contextlib.closing(RawClient(server.port, timeout_ms=wire.LONG_SESSION_MS)) as client:
+        steps = []
         for path, size in {**znodes, "/data": 0}.items():
-            assert client.call(wire.request(wire.create(path, size)))[2] == 0, f"cannot create {path}"
+            steps.append(wire.create(path, size))
+            if size > 5000 or len(steps) == 50 or path == "/data":  # a crowd has very many small ones
+                assert not wire.multi_failed(*client.call(wire.multi(steps))[2:]), f"cannot create {path}"
+                steps = []
         count = 250_000 // (draw.znode_bytes + 200)
         template = wire.multi([wire.create(f"/data/########-{n}", draw.znode_bytes) for n in range(count)])
         numbers = itertools.count()

@@ -18,7 +18,7 @@ KINDS = {
     "server-exit": "a server exited",
     "hangs": "a misbehaving client was neither answered nor closed",
     "closed-unlogged": "a misbehaving client was closed, and the log does not name it",
-    "reader-closed": "a client that kept reading and held little was closed",
+    "reader-closed": "a client that kept reading and held little, or belongs to a good crowd, was closed",
     "incomplete": "responses or watch events were missing or wrong",
     "report-cut-off": "a report ended in the middle",
     "late-expiry": "a silent client kept its session for too long",

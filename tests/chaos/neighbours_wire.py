@@ -234,6 +234,15 @@ class Connection:
         self.buffer = data[end:]
         return data[4:end]
 
+    async def exactly(self, size):
+        """The next bytes, whatever frames they belong to. It takes little more than these from the socket."""
+        data = bytearray(self.buffer)
+        while len(data) < size:
+            data += await self.receive(min(max(size - len(data), 2048), TURN_BYTES))
+        self.buffer = bytes(data[size:])
+        del data[size:]
+        return data
+
     @contextlib.contextmanager
     def keep_alive(self):
         """Pings while it waits, as client libraries do."""
@@ -304,15 +313,21 @@ class Connection:
         while self.responses < wanted or self.to_skip:
             await self.skim(TURN_BYTES)
 
+    @contextlib.asynccontextmanager
+    async def sending(self, packets):
+        """Sends while the body of the statement reads."""
+        task = asyncio.create_task(self.send(packets))
+        try:
+            yield
+        finally:
+            task.cancel()
+            await asyncio.gather(task, return_exceptions=True)
+
     async def exchange(self, packets, count):
         """Sends requests, and skips their responses meanwhile."""
         if len(packets) < 4096:
             await self.send(packets)
             await self.drain(count)
             return
-        sending = asyncio.create_task(self.send(packets))
-        try:
+        async with self.sending(packets):
             await self.drain(count)
-        finally:
-            sending.cancel()
-            await asyncio.gather(sending, return_exceptions=True)
