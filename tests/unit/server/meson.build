@@ -1,3 +1,13 @@
 names = ['admin_access', 'backlog', 'client_access', 'conn_limits', 'figures', 'heap_trim', 'inbox', 'jobs', 'memory_rules', 'privileges', 'snapshot_pace', 'space_plan', 'traffic', 'treelock', 'wire']
 unit += [jansson_dep, pki_dep]
 support = static_library('server_guarded', 'guarded.c', dependencies: unit)
+# They replace the rest of the server.
+faked = ['clock_mono_ms', 'conn_batch_copies', 'conn_batch_memory', 'conn_batch_needs_input', 'conn_close', 'net_wake',
+  'net_want_ready', 'transport_limit_unsent', 'transport_reset_on_close', 'transport_rto_ms', 'transport_window_is_closed',
+  'tree_memory', 'tree_views_memory', 'tree_views_set_limit', 'treelock_read_lock', 'treelock_read_unlock',
+  'watch_table_memory', 'watch_table_slack']
+memory_rig = static_library('memory_rig', 'memory_rig.c', dependencies: unit)
+foreach name : ['client_memory', 'client_memory_random']
+  programs += {name: executable('test_' + name, 'test_' + name + '.c', link_whole: memory_rig, dependencies: unit,
+    link_args: fast_linker + ['-Wl,--wrap=' + ',--wrap='.join(faked)])}
+endforeach
