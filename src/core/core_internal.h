@@ -262,7 +262,7 @@ struct prep {
     struct granted_acl granted; /* the last one */
     uint64_t acl_work;          /* of the steps so far */
     int64_t growth;             /* bytes that they add to the tree */
-    bool uses_share;            /* of the reserve above the data limit */
+    bool uses_reserve;          /* they exceed the data limit */
     int32_t no_ephemerals;      /* the error for those; 0: allowed */
     bool no_keeper_writes;      /* the client's server could not answer them */
     size_t logged_steps;        /* of a multi, so far */

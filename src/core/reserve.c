@@ -1,9 +1,11 @@
 /* reserve.c - the data limit, and who holds the reserve above it. See core/reserve.h.
  *
- * A session is charged for each znode that it creates or enlarges while it has only its share. It is refunded when
- * anybody deletes or shrinks that znode, as the reaper does with the container of a lock. A charge may be larger than
- * the growth that it records, so there is none while the share does not apply. Only the server that orders writes keeps
- * these charges, so a new leader starts without any. */
+ * A session is charged for each znode that it creates or enlarges above the limit. It is refunded when anybody deletes
+ * or shrinks that znode, as the reaper does with the container of a lock. Only the server that orders writes keeps these
+ * charges, so a new leader starts without any.
+ *
+ * A charge may be larger than the growth that it records. So a session gets no more of them once it holds more than any
+ * share, or 100,000 small updates would fill the reserve with their charges. */
 #include "core_internal.h"
 
 #include <stdio.h>
@@ -27,22 +29,15 @@ struct reserve_charge {
     enum growth_kind kind;
 };
 
-static bool needs_share(enum growth_kind kind, int64_t limit, int64_t used)
-{
-    int64_t reserve = limit / RESERVE_DIVISOR;
-
-    return used > limit + (kind == GROWTH_URGENT ? reserve - reserve / 4 : 0);
-}
-
 bool reserve_admits(enum growth_kind kind, int64_t limit, int64_t used, int64_t held, int64_t of_kind)
 {
     int64_t reserve = limit / RESERVE_DIVISOR, left = limit + reserve - used;
 
-    if (!needs_share(kind, limit, used))
+    if (used <= limit)
         return true;
     if (kind == GROWTH_PARENT || kind == GROWTH_CONTAINER)
         return held <= left / SHARE_DIVISOR && held <= (reserve / PARENT_DIVISOR - of_kind) / PARENT_DIVISOR;
-    return kind == GROWTH_URGENT && held <= left / SHARE_DIVISOR;
+    return kind == GROWTH_URGENT && (left >= reserve / 4 || held <= left / SHARE_DIVISOR);
 }
 
 /* ---- charges ---- */
@@ -105,9 +100,17 @@ void reserve_forget(struct reserve *r)
     memset(r->of_kind, 0, sizeof(r->of_kind));
 }
 
+static int64_t session_holds(const struct prep *pr)
+{
+    const struct reserve_account *account = u64map_get(&pr->c->reserve.accounts, (uint64_t)pr->p->session_id);
+
+    return account ? account->bytes : 0;
+}
+
 void reserve_settle(const struct prep *pr)
 {
     struct reserve *r = &pr->c->reserve;
+    int64_t largest_share = (int64_t)pr->c->cfg.memory_max / RESERVE_DIVISOR / 4 / SHARE_DIVISOR;
 
     for (size_t i = 0; i < pr->c->overlay.journal.len; i++) {
         const struct overlay_change *ch = pr->c->overlay.journal.items[i];
@@ -116,7 +119,7 @@ void reserve_settle(const struct prep *pr)
         if (ch->growth <= 0)
             continue;
         pr->p->growth += ch->growth;
-        if (pr->uses_share)
+        if (pr->uses_reserve && session_holds(pr) <= largest_share)
             charge_add(r, ch->hash, pr->p->session_id, ch->created_as, ch->growth);
     }
 }
@@ -160,12 +163,11 @@ int32_t reserve_check(struct prep *pr, enum growth_kind kind, struct jstr path, 
         reserve_forget(&c->reserve);
     pr->growth += growth;
     used += c->reserve.bytes + pr->growth;
-    if (!needs_share(kind, limit, used))
+    pr->uses_reserve = used > limit;
+    if (!pr->uses_reserve)
         return ZK_OK;
-    pr->uses_share = true;
-    const struct reserve_account *account = u64map_get(&c->reserve.accounts, (uint64_t)pr->p->session_id);
     int64_t charges = (int64_t)c->overlay.journal.len * CHARGE_BYTES; /* of a multi's earlier steps */
-    int64_t held = (account ? account->bytes : 0) + pr->growth + charges;
+    int64_t held = session_holds(pr) + pr->growth + charges;
     if (reserve_admits(kind, limit, used + charges, held, c->reserve.of_kind[kind]))
         return ZK_OK;
     refusal_note(pr, path);

@@ -6,6 +6,8 @@
 #include "base/log.h"
 #include "server_internal.h"
 
+enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
+
 void evict_client(struct net *n, struct conn *c, const char *because)
 {
     char identity[256];
@@ -64,7 +66,16 @@ void evict_if_stalled(struct net *n, struct conn *c)
         m->stopped_ms = 0;
         m->open_ms = n->now_us / 1000;
     }
+    if (!c->blocked || c->backlog.bytes < MAX(m->starved_bytes, (size_t)BACKLOG_STARVING)) {
+        m->starved_ms = 0;
+        m->starved_bytes = 0;
+    } else if (m->starved_ms == 0) {
+        m->starved_ms = n->now_us / 1000;
+        m->starved_bytes = c->backlog.bytes;
+    }
     struct client_facts f = client_facts_of(c);
+    f.starved_ms = m->starved_ms;
+    f.blocks_read_ahead = (int64_t)m->counted[USE_AHEAD] > n->memory.shares.input && !conn_may_read_ahead(n, c);
     f.others_wait = n->s->clients.waiting > 0;
     f.memory_is_needed =
         memory_buffers(n) + memory_held(n, USE_SOCKETS) > n->memory.shares.buffers ||
@@ -87,6 +98,12 @@ void evict_if_stalled(struct net *n, struct conn *c)
         break;
     case CLIENT_STOPPED_SENDING:
         evict_client(n, c, "it has stopped in the middle of a request");
+        break;
+    case CLIENT_NEVER_READS:
+        evict_client(n, c, "it sends more requests than fit into memory before it reads a response");
+        break;
+    case CLIENT_FALLS_BEHIND:
+        evict_client(n, c, "it does not read its watch events as fast as they come, and its requests wait behind them");
         break;
     }
 }

@@ -91,6 +91,7 @@ void conn_count(struct net *n, struct conn *c)
     count_use(n, c, USE_PASS, m->has_pass ? admitted : 0);
     count_use(n, c, USE_INPUT, alive * (m->reads_ahead ? 0 : input));
     count_use(n, c, USE_OUTPUT, alive * (c->out.cap + (m->reads_ahead ? input : 0)));
+    count_use(n, c, USE_AHEAD, alive * (m->reads_ahead ? input : 0));
     count_use(n, c, USE_BATCHES, alive * (c->batch ? conn_batch_memory(n, c) : 0));
     count_use(n, c, USE_SOCKETS, alive * (c->congested || c->batch ? SOCKET_UNSENT_MAX : 0));
     if (!c->congested && !c->batch && c->in.cap == 0)
@@ -190,6 +191,7 @@ void memory_update(struct net *n)
         m->request_max[request.arrival] = request_allowance(&request);
     m->response_max = memory_allowance(m->shares.responses, output);
     m->input_max = memory_allowance(m->shares.input, request.input);
+    m->ahead_max = read_ahead_allowance(m->shares.buffers, memory_buffers(n), memory_held(n, USE_AHEAD));
     m->keeps_buffers = output < m->shares.responses / 4;
     m->copies_are_short = LOAD(n->s->clients.copies) > LOAD(n->s->clients.copies_limit) / 2;
     m->batches_are_short = m->copies_are_short || memory_held(n, USE_BATCHES) > m->shares.responses;

@@ -26,6 +26,7 @@ enum memory_use {
     USE_PASS,     /* the request that has the pass (client_queue.c); outside the shares */
     USE_WATCHES,
     USE_SOCKETS, /* an estimate of the unsent output in the kernel */
+    USE_AHEAD,   /* the part of USE_OUTPUT that was read ahead */
     MEMORY_USES,
 };
 
@@ -47,6 +48,8 @@ struct conn_memory {
     size_t received;                        /* since received_ms */
     int64_t received_ms, sent_ms;           /* its last progress */
     int64_t behind_ms, stopped_ms, open_ms; /* see client_facts; when its window was last seen open */
+    int64_t starved_ms;                     /* see client_facts */
+    size_t starved_bytes;                   /* of its backlog at that time */
     enum { SOCKET_UNDECIDED, SOCKET_UNLIMITED, SOCKET_LIMITED } socket; /* see memory_bound_socket */
 };
 
@@ -68,7 +71,7 @@ struct net_memory {
     struct memory_shares shares;
     /* The allowances of a client: */
     size_t request_max[ARRIVALS];
-    size_t response_max, input_max;
+    size_t response_max, input_max, ahead_max;
     bool keeps_buffers;                       /* empty ones, for the next response */
     bool copies_are_short, batches_are_short; /* large reads wait; so do the requests of large batches */
     size_t turn_max;                          /* output that a turn makes before it is sent */

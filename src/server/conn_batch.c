@@ -9,8 +9,8 @@
 #include "core/readbatch.h"
 
 enum { SAMPLE_BYTES = 1024 };
-enum { LONG_LIST = 200000 };    /* children; in one step, they would hold up other clients for about 10 ms */
-enum { SLICED_LISTS_MAX = 64 }; /* on one thread. Each keeps its own record of the children that come and go */
+enum { LONG_LIST = 200000 };               /* children; in one step, they would hold up other clients for about 10 ms */
+enum { SLICED_LISTS_MAX = 64 };            /* on one thread. Each costs every change of its list some time */
 enum { SHORT_SLICE = LITTLE_BYTES - 256 }; /* a stat may follow in the same buffer */
 
 struct conn_batch {

@@ -115,11 +115,9 @@ static size_t conn_chunk(const struct net *n, size_t have)
     return input_is_short(n) ? MIN(MAX(have, (size_t)NET_CHUNK_MIN), (size_t)NET_CHUNK) : NET_CHUNK;
 }
 
-/* Read-ahead counts as output, so all of it stays within the share of responses, and leaves room for watches that are
- * set later. One client alone gets about four fifths of that share. */
-static bool conn_may_read_ahead(const struct net *n, const struct conn *c)
+bool conn_may_read_ahead(const struct net *n, const struct conn *c)
 {
-    return c->in.n - c->in_off + NET_CHUNK <= 8 * (n->memory.response_max - LITTLE_BYTES);
+    return c->in.n - c->in_off + NET_CHUNK <= n->memory.ahead_max;
 }
 
 bool conn_wants_input(const struct net *n, const struct conn *c)
@@ -134,11 +132,12 @@ bool conn_wants_input(const struct net *n, const struct conn *c)
 static void conn_shrink_input(struct conn *c)
 {
     struct wr large = c->in;
+    size_t have = large.n - c->in_off;
 
-    if (large.cap <= 4 * (large.n - c->in_off + NET_CHUNK_MIN))
+    if (large.cap <= (c->memory.reads_ahead ? 2 * (have + NET_CHUNK) : 4 * (have + NET_CHUNK_MIN)))
         return;
     c->in = wr_init(0);
-    wr_bytes(&c->in, large.p + c->in_off, large.n - c->in_off);
+    wr_bytes(&c->in, large.p + c->in_off, have);
     c->in_off = 0;
     wr_done(&large);
 }
@@ -223,7 +222,7 @@ void conn_keep_rest(struct net *n, struct conn *c)
         wr_done(&c->in);
         c->in_off = 0;
     }
-    if (UNLIKELY(c->memory.wanted > 0 || input_is_short(n)) && c->in_off > 0)
+    if (UNLIKELY(c->memory.wanted > 0 || c->memory.reads_ahead || input_is_short(n)) && c->in_off > 0)
         conn_shrink_input(c);
     c->memory.reads_ahead &= c->blocked || c->in.n - c->in_off > NET_CHUNK;
     c->view = NULL;

@@ -8,7 +8,8 @@
 enum {
     BACKLOG_SLICE = 16 << 10, /* bytes in the buffer at once, for each of thousands of watchers */
     BACKLOG_SLICES_OWED = 16,
-    BACKLOG_SHORT = 64 << 10, /* so that steady events cannot keep a connection's requests waiting */
+    BACKLOG_SLICES_MAX = 1024, /* in one turn, while other clients wait */
+    BACKLOG_SHORT = 64 << 10,  /* so that steady events cannot keep a connection's requests waiting */
     /* More is sent in one turn, which slows down writers that are faster than their watchers can be served. */
     BACKLOG_LONG = 4 << 20,
     EVENT_TYPE_AT = 4 + 16, /* after the frame's length and the reply header */
@@ -154,7 +155,7 @@ static void conn_send_backlog(struct net *n, struct conn *c)
 {
     bool delivering = n->front.items.len > 0;
 
-    for (int slices = 0; !delivering && conn_backlog_is_due(c); slices++) {
+    for (int slices = 0; !delivering && conn_backlog_is_due(c) && slices < BACKLOG_SLICES_MAX; slices++) {
         if (slices >= (c->owed ? BACKLOG_SLICES_OWED : 1) && !c->blocked && c->backlog.bytes <= BACKLOG_LONG)
             break;
         c->out.n = c->out_sent = 0;

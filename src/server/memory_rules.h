@@ -42,6 +42,13 @@ static inline size_t memory_allowance(int64_t share, int64_t held)
     return (size_t)MAX((share - held) / 2, (int64_t)LITTLE_BYTES);
 }
 
+/* For the requests of a client that may be unable to read before it has written them. Most such clients are only slow,
+ * and their requests may set watches. So all of them together leave half of the buffers free. */
+static inline size_t read_ahead_allowance(int64_t buffers, int64_t held, int64_t ahead)
+{
+    return MIN(memory_allowance(buffers, held), memory_allowance(4 * buffers, 8 * ahead));
+}
+
 enum arrival {
     ARRIVAL_PARTIAL,
     ARRIVAL_IN_SOCKET, /* the rest waits in the socket, so its client cannot stall in it */
@@ -61,15 +68,17 @@ size_t request_allowance(const struct request_facts *f);
 /* ---- closing ---- */
 
 struct client_facts {
-    size_t held;           /* in buffers */
-    int32_t timeout_ms;    /* of its session */
-    int64_t behind_ms;     /* since when it has held unread output or unexecuted input; 0: it holds none */
-    int64_t stopped_ms;    /* since when its receive window has been closed without progress; 0: it is open */
-    int64_t waiting_ms;    /* since when its request has been in the queue; 0: it is not */
-    int64_t silent_ms;     /* since when it has sent no more of an incomplete request; 0: it has none */
-    bool waits_to_read;    /* that request is a read */
-    bool input_is_stuck;   /* it has sent more than the server has taken */
-    bool memory_is_needed; /* for its output: that kind is used up */
+    size_t held;            /* in buffers */
+    int32_t timeout_ms;     /* of its session */
+    int64_t behind_ms;      /* since when it has held unread output or unexecuted input; 0: it holds none */
+    int64_t stopped_ms;     /* since when its receive window has been closed without progress; 0: it is open */
+    int64_t waiting_ms;     /* since when its request has been in the queue; 0: it is not */
+    int64_t silent_ms;      /* since when it has sent no more of an incomplete request; 0: it has none */
+    int64_t starved_ms;     /* since when its requests have waited behind a long backlog that grows; 0: they do not */
+    bool waits_to_read;     /* that request is a read */
+    bool input_is_stuck;    /* it has sent more than the server has taken */
+    bool blocks_read_ahead; /* the server takes no more of that, and has taken so much that others lack it */
+    bool memory_is_needed;  /* for its output: that kind is used up */
     bool others_wait;
 };
 enum client_verdict {
@@ -79,6 +88,8 @@ enum client_verdict {
     CLIENT_WAITED_TOO_LONG,
     CLIENT_STOPPED_READING,
     CLIENT_STOPPED_SENDING,
+    CLIENT_NEVER_READS,
+    CLIENT_FALLS_BEHIND,
 };
 enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms);
 /* The client with the most is closed first; at most f->held. 0: it is never closed for its buffers. */

@@ -616,6 +616,7 @@ void conn_batch_drop(struct net *n, struct conn *c); /* under the read slot */
 size_t conn_batch_memory(const struct net *n, const struct conn *c);
 size_t conn_batch_copies(const struct conn *c); /* under the read slot */
 bool conn_batch_needs_input(const struct conn *c);
+bool conn_may_read_ahead(const struct net *n, const struct conn *c);
 bool conn_wants_input(const struct net *n, const struct conn *c);
 /* transport.c. Bytes, 0 at the end, RC_BUSY, RC_IO. transport_recv clears c->readable when the
  * socket is drained. */

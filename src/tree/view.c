@@ -392,10 +392,18 @@ void views_copy(struct tree *t, const struct znode *n)
     views_enforce_limit(t->views);
 }
 
+/* views_next may skip the views of a single path. A false positive among them would begin a second history. */
+static bool view_has_names_of(const struct tree_view *v, const struct znode *parent)
+{
+    uint32_t key = view_node_hash(parent) ^ NAMES_OF;
+
+    return v->is_single ? v->key_count > 1 && v->keys[1] == key : filter_has(v, key);
+}
+
 /* The change of the parent of this child, if the view has the parent's list. */
 static struct view_change *view_list_change(const struct tree_view *v, const struct znode *parent, struct jstr child)
 {
-    if (!filter_has(v, view_node_hash(parent) ^ NAMES_OF))
+    if (!view_has_names_of(v, parent))
         return NULL;
     const char *slash = memrchr(child.p, '/', (size_t)child.n);
 

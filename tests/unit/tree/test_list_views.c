@@ -1,6 +1,7 @@
 /* The readers of a changing list each see the state in which they began, and share the cost of its changes. */
 #include "util.h"
 
+#include "base/map.h"
 #include "base/random.h"
 #include "base/str.h"
 #include "tree/view.h"
@@ -164,12 +165,76 @@ static void test_only_a_stalled_reader_keeps_old_changes_and_is_lost_for_them(vo
     }
 }
 
+/* A path whose view of the data passes the Bloom filter of view.c as a view of the children. */
+static const char *ambiguous_path(struct arena *a)
+{
+    for (int i = 0;; i++) {
+        arena_reset(a);
+        const char *path = arena_printf(a, "/p%d", i);
+        uint32_t hashes[2] = { (uint32_t)hash_bytes(path, strlen(path)) };
+        uint64_t bits[2][2];
+
+        hashes[1] = hashes[0] ^ UINT32_C(0x85ebca6b);
+        for (int h = 0; h < 2; h++) {
+            bits[h][0] = hashes[h] % 512;
+            bits[h][1] = (hashes[h] * UINT64_C(0x9e3779b97f4a7c15) >> 32) % 512;
+        }
+        if ((bits[1][0] == bits[0][0] || bits[1][0] == bits[0][1]) &&
+            (bits[1][1] == bits[0][0] || bits[1][1] == bits[0][1]))
+            return path;
+    }
+}
+
+static struct tree_view *held_view(const struct site *s, const char *path, size_t paths, enum view_scope scope)
+{
+    struct tree_view *v = tree_view_new(paths);
+
+    tree_view_include(v, jstr_of(path), scope);
+    tree_view_begin(v, s->tree, NULL, true);
+    tree_view_hold(v, SIZE_MAX, NULL);
+    return v;
+}
+
+static void add_child(struct site *s, const char *parent, const char *name)
+{
+    assert_int_equal(util_create(s->tree, ++s->zxid, arena_printf(&s->arena, "%s/%s", parent, name), "", 0), ZK_OK);
+}
+
+static void test_a_reader_of_the_data_is_never_taken_for_a_reader_of_the_list(void **state)
+{
+    struct site s = site_new(0);
+    const char *parent = ambiguous_path(&s.arena);
+    struct view_cursor cursor = { 0 };
+
+    assert_int_equal(util_create(s.tree, ++s.zxid, parent, "", 0), ZK_OK);
+    add_child(&s, parent, "a");
+    struct tree_view *of_data = held_view(&s, parent, 1, VIEW_ZNODE),
+                     *list = held_view(&s, parent, 1, VIEW_CHILD_NAMES);
+    add_child(&s, parent, "b");
+    tree_view_free(list);
+    struct tree_view *batch = held_view(&s, parent, 2, VIEW_CHILD_NAMES);
+    add_child(&s, parent, "c");
+    list = held_view(&s, parent, 1, VIEW_CHILD_NAMES);
+    assert_int_equal(util_delete(s.tree, ++s.zxid, arena_printf(&s.arena, "%s/a", parent)), ZK_OK);
+    view_cursor_rewind(&cursor, jstr_of(parent));
+    for (const char *name = "ba"; *name; name++) {
+        tree_view_next_child(batch, &cursor);
+        assert_int_equal(cursor.path.p[cursor.name_at], *name);
+    }
+    wr_done(&cursor.path);
+    tree_view_free(of_data);
+    tree_view_free(list);
+    tree_view_free(batch);
+    site_done(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_readers_that_begin_at_any_moment_see_their_own_state),
         cmocka_unit_test(test_a_crowd_of_readers_shares_the_cost_of_each_change),
         cmocka_unit_test(test_only_a_stalled_reader_keeps_old_changes_and_is_lost_for_them),
+        cmocka_unit_test(test_a_reader_of_the_data_is_never_taken_for_a_reader_of_the_list),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
