@@ -72,7 +72,7 @@ bool resident_trim_is_due(struct resident_trim *t, const struct resident_use *us
     t->most_data = MAX(t->most_data, use->data);
     /* What the tree has freed is left to heap_trim_is_due. */
     int64_t tolerated = 2 * (int64_t)TOLERATED_BYTES + use->data / LIMIT_SHARE + t->most_data - use->data;
-    if (overhead <= tolerated) {
+    if (overhead <= tolerated || use->blocks > QUICK_BLOCKS) {
         t->due_ms = 0;
     } else if (overhead > t->overhead + tolerated && (t->due_ms == 0 || t->repeats > 0)) {
         t->due_ms = now_ms + QUIET_MS;

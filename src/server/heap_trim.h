@@ -33,6 +33,7 @@ bool heap_trim_is_due(struct heap_trim *h, const struct heap_use *use, int64_t n
 struct resident_use {
     int64_t resident, data, clients;
     int64_t memory, data_max;
+    size_t blocks; /* as in heap_use */
 };
 
 /* Zeroed at first. The extremes are those since the last trim. */
@@ -45,8 +46,8 @@ struct resident_trim {
 
 /* The resident size above which a trim is due at once. */
 int64_t resident_trim_level(const struct resident_trim *t, const struct resident_use *use);
-/* Below that level, a trim is due a second after the overhead has grown. Some more follow while it stays, because the
- * memory may have been in use. */
+/* Below that level, a trim is due a second after the overhead has grown, unless it may be slow. Some more follow while
+ * the overhead stays, because the memory may have been in use. */
 bool resident_trim_is_due(struct resident_trim *t, const struct resident_use *use, int64_t now_ms);
 void resident_trim_note(struct resident_trim *t, const struct resident_use *after);
 

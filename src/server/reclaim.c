@@ -14,6 +14,7 @@ static int64_t trim_heap(struct server *s, int64_t now_ms)
                             .tree_max = s->fullness.max };
     int64_t wake_ms;
 
+    atomic_store_explicit(&s->reclaim.blocks, use.blocks, RELAXED);
     if (heap_trim_is_due(&s->reclaim.heap, &use, now_ms, &wake_ms))
         (void)malloc_trim(0); /* tells only whether there was any */
     return wake_ms;

@@ -460,6 +460,7 @@ struct fullness {
 struct reclaim {
     int64_t compact_ms; /* the earliest time for the next compaction step */
     struct heap_trim heap;
+    _Atomic size_t blocks; /* tree_heap_blocks, for the trim thread */
 };
 
 struct round;

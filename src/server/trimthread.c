@@ -73,7 +73,8 @@ static struct resident_use measure(const struct trim_thread *t)
                                   .data = t->s->clients.data,
                                   .clients = clients_held(t->s) + t->s->clients.copies,
                                   .memory = (int64_t)t->s->cfg->memory_mb << 20,
-                                  .data_max = (int64_t)t->s->fullness.max };
+                                  .data_max = (int64_t)t->s->fullness.max,
+                                  .blocks = t->s->reclaim.blocks };
 }
 
 static void *trim_main(void *arg)

@@ -135,6 +135,19 @@ static void test_deleted_data_is_neither_overhead_nor_a_reason_for_a_slow_trim(v
     assert_int_equal(t.overhead, 0);
 }
 
+static void test_a_heap_of_many_blocks_is_trimmed_only_beyond_the_data_limit(void **state)
+{
+    struct resident_use use = {
+        .resident = GIB, .data = GIB / 2, .memory = 16 * GIB, .data_max = 8 * GIB, .blocks = 100000
+    };
+    struct resident_trim t = { 0 };
+
+    for (int64_t now_ms = 1; now_ms < 60000; now_ms += 500)
+        assert_false(resident_trim_is_due(&t, &use, now_ms));
+    use.resident = 10 * GIB;
+    assert_true(resident_trim_is_due(&t, &use, 60000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +158,7 @@ int main(void)
         cmocka_unit_test(test_a_process_is_trimmed_only_when_it_grows_beyond_the_data_limit),
         cmocka_unit_test(test_memory_that_clients_have_freed_is_trimmed_and_the_rest_is_overhead),
         cmocka_unit_test(test_deleted_data_is_neither_overhead_nor_a_reason_for_a_slow_trim),
+        cmocka_unit_test(test_a_heap_of_many_blocks_is_trimmed_only_beyond_the_data_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
