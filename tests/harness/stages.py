@@ -64,6 +64,20 @@ def pytest_addoption(parser):
     parser.addoption("--shuffle", metavar="SEED", help="run the files in the random order of this seed")
 
 
+def possible_stages(file):
+    listed = assignments()
+    found = {listed.get(file, "test"), *(stage for name, stage in listed.items() if name.startswith(f"{file}::"))}
+    return found | {"matrix"} if found & {"test", "slow"} else found
+
+
+def pytest_ignore_collect(collection_path, config):
+    """Each worker would spend seconds on files whose tests it then deselects."""
+    wanted, file = config.getoption("stage"), collection_path.name
+    if wanted and re.fullmatch(r"test_(?!chart)\w+\.py", file) and not possible_stages(file) & set(wanted):
+        return True
+    return None
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     if wanted := config.getoption("stage"):

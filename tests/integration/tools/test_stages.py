@@ -67,6 +67,13 @@ def test_repetitions_belong_to_the_matrix():
         assert stages.stage_of("test_new.py", f"test_new[{parameter}]", [parameter]) == "test"
 
 
+def test_no_file_is_left_out_of_a_stage_to_which_one_of_its_tests_belongs():
+    for name in [*stages.assignments(), "test_new.py"]:
+        file, _, test = name.partition("::")
+        for parameters in [], ["apache"]:
+            assert stages.stage_of(file, test, parameters) in stages.possible_stages(file)
+
+
 def test_the_workflows_run_every_stage_and_every_extended_part():
     def matrix(name):
         return yaml.safe_load((TOP / ".github/workflows" / name).read_text())["jobs"]["test"]["strategy"]["matrix"]
