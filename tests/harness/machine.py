@@ -14,7 +14,7 @@ import sys
 from harness.paths import TOP
 
 LACKS = "the machine lacks"  # starts the reason of each skip; scripts/test recognizes it
-PRIVILEGED = "run the tests as root; a container also needs --privileged"
+PRIVILEGED = "run the tests as root, and start a container with --privileged"
 CAP_DAC_OVERRIDE, CAP_NET_ADMIN, CAP_SYS_ADMIN = 1, 12, 21
 
 

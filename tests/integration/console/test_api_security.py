@@ -255,7 +255,7 @@ def test_up_continues_if_the_default_port_is_taken(build_dir):
     try:
         holder = socket.create_server(("127.0.0.1", 8081))
     except OSError:
-        pytest.skip("another program has port 8081, and might release it during the test")
+        pytest.skip("port 8081 is in use: stop `make run`, or the other program that uses it")
     up = QuollUp(build_dir)
     del up.env["QUOLL_CONSOLE_LISTEN"]
     with holder, up:
