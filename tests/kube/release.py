@@ -85,7 +85,8 @@ def released_chart(commit, directory):
     """The chart of an earlier release."""
     need(machine.HISTORY)
     archive = subprocess.run(
-        ["git", f"--git-dir={TOP}/.git", "archive", commit, "deploy/kubernetes"], capture_output=True, check=True, cwd=TOP
+        ["git", f"--git-dir={TOP}/.git", "archive", commit, "deploy/kubernetes"],
+        capture_output=True, check=True, cwd=TOP
     )
     subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
     return directory / "deploy/kubernetes"

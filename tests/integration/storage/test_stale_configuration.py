@@ -14,7 +14,7 @@ from harness.quollens import Ensemble, QuollMember, Said, assert_quiet, identity
 from harness.quollproc import quoll
 from harness.rawquorum import FOLLOWERINFO, dial, learner_info, packet
 from harness.reconfens import Changing, QuollWritten
-from harness.skipping import need_apache, skip_loudly
+from harness.skipping import need, need_apache, skip_loudly
 from harness.zkserver import eventually, free_port
 
 import netns
@@ -206,6 +206,7 @@ def test_one_is_left_of_a_grown_ensemble(build_dir):
 @pytest.fixture
 def network():
     """Three hosts: on one alone, an address that means "here" finds every server."""
+    need(machine.NETWORKS)
     ours = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     try:
         netns.enter_own_world()
