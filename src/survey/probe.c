@@ -14,6 +14,7 @@ struct exchange {
     struct tls *tls;
     int64_t until_ms;
     struct failure *err;
+    bool connected;
 };
 
 static bool probe_await(int fd, short events, int64_t until_ms)
@@ -87,6 +88,7 @@ static int probe_exchange(const struct probe *p, const struct sockaddr_storage *
     const char *host = p->name.host;
     int rc = probe_connect(x, sa);
 
+    x->connected = rc == 0;
     if (rc == 0 && p->tls)
         x->tls = tls_connect(p->tls, x->fd, &host, 1, host);
     if (rc == 0)
@@ -110,7 +112,8 @@ char *probe_word(const struct probe *p, const char *word, size_t max)
     return NULL;
 }
 
-static void probe_address(const struct probe *p, const struct sockaddr_storage *sa, int64_t until_ms,
+/* Returns whether the port accepted the connection. */
+static bool probe_address(const struct probe *p, const struct sockaddr_storage *sa, int64_t until_ms,
                           struct probe_result *ret)
 {
     struct exchange x = { .until_ms = until_ms, .err = &ret->problem };
@@ -126,6 +129,7 @@ static void probe_address(const struct probe *p, const struct sockaddr_storage *
                     response[0] ? "unexpected response to srvr" : "connection closed without a response");
     else if (ret->srvr.role != ROLE_UNREACHABLE)
         ret->problem.text[0] = '\0';
+    return x.connected;
 }
 
 /* ret->addrs is the caller's; ret->n is 0 on failure. */
@@ -151,6 +155,7 @@ void probe_server(const struct probe *p, struct probe_result *ret)
 {
     int64_t until_ms = clock_mono_ms() + p->timeout_ms;
     struct resolver_answer found = { 0 };
+    bool has_connected = false;
 
     *ret = (struct probe_result){ srvr_without_response(ROLE_UNREACHABLE), "", { "cannot resolve the host name" } };
     probe_resolve(p, until_ms, &found);
@@ -158,9 +163,11 @@ void probe_server(const struct probe *p, struct probe_result *ret)
         struct probe_result one = { 0 };
         int64_t now_ms = clock_mono_ms();
 
-        probe_address(p, &found.addrs[i], now_ms + (until_ms - now_ms) / (int64_t)(found.n - i), &one);
-        if (i == 0 || one.srvr.role > ret->srvr.role)
+        bool connected = probe_address(p, &found.addrs[i], now_ms + (until_ms - now_ms) / (int64_t)(found.n - i), &one);
+        /* A refusal at ::1 must not hide why TLS failed at 127.0.0.1. */
+        if (i == 0 || one.srvr.role > ret->srvr.role || (connected && !has_connected))
             *ret = one;
+        has_connected |= connected;
     }
     free(found.addrs);
 }
