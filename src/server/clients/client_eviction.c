@@ -115,7 +115,9 @@ static int64_t thread_held(const struct net *n, enum blame_kind kind)
 {
     const _Atomic int64_t *held = n->memory.held;
 
-    return kind == BLAME_WATCHES ? held[USE_WATCHES] : held[USE_INPUT] + held[USE_OUTPUT] + held[USE_BATCHES];
+    if (kind == BLAME_WATCHES)
+        return held[USE_WATCHES];
+    return held[USE_INPUT] + held[USE_OUTPUT] + held[USE_BACKLOGS] + held[USE_BATCHES];
 }
 
 static bool limit_is_exceeded(const struct net *n, enum blame_kind kind)

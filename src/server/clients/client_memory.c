@@ -161,7 +161,7 @@ int64_t memory_held(const struct net *n, enum memory_use use)
 int64_t memory_buffers(const struct net *n)
 {
     return MIN(memory_held(n, USE_REQUESTS), n->memory.shares.requests) + memory_held(n, USE_INPUT) +
-           memory_held(n, USE_OUTPUT) + memory_held(n, USE_BATCHES);
+           memory_held(n, USE_OUTPUT) + memory_held(n, USE_BACKLOGS) + memory_held(n, USE_BATCHES);
 }
 
 /* ---- allowances ---- */
@@ -181,7 +181,8 @@ static void memory_publish(struct net *n)
 void memory_update(struct net *n)
 {
     struct net_memory *m = &n->memory;
-    int64_t output = memory_held(n, USE_OUTPUT);
+    /* Responses have a quarter of what the backlogs leave, so one frozen watcher does not slice everybody's responses. */
+    int64_t output = memory_held(n, USE_OUTPUT) + memory_held(n, USE_BACKLOGS) / 4;
     struct request_facts request = { .share = m->shares.requests,
                                      .admitted = memory_held(n, USE_REQUESTS),
                                      .input = memory_held(n, USE_INPUT),

@@ -139,7 +139,7 @@ static void conn_batch_queue_missed_events(struct net *n, struct conn *c)
         event_encode(&frame, e.type, e.path, e.zxid);
         event_feed_put(feed, backlog_event_order(e.trigger), buf_of(frame.p, frame.n));
     } while (read_batch_next_missed(c->batch->read, &e));
-    backlog_join(&c->backlog, feed, &n->memory.held[USE_OUTPUT]);
+    backlog_join(&c->backlog, feed, &n->memory.held[USE_BACKLOGS]);
     event_feed_unref(feed);
     wr_done(&frame);
 }

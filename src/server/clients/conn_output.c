@@ -50,7 +50,7 @@ static void conn_put(struct net *n, struct conn *c, uint64_t order, struct buf f
 {
     if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c)) ||
                  (c->congested && conn_unsent(c) > CLIENT_OUT_SOFT)))
-        backlog_put(&c->backlog, order, frame, &n->memory.held[USE_OUTPUT]);
+        backlog_put(&c->backlog, order, frame, &n->memory.held[USE_BACKLOGS]);
     else
         conn_append(n, c, order, frame);
     n->unsent += frame.n;
@@ -93,7 +93,7 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
     if (it->kind == OUT_FEED)
-        backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_OUTPUT]);
+        backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_BACKLOGS]);
     else
         conn_put(n, c, backlog_event_order(it->trigger), buf_of(bytes, it->len));
     n->fan_out_bytes += it->len;

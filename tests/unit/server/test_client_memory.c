@@ -160,7 +160,7 @@ static void test_a_small_change_stays_in_its_thread(void **state)
 static void test_allowances_shrink_with_what_other_threads_hold(void **state)
 {
     struct net *n = &rig.nets[2];
-    struct client *sender = client_connect(0), *watcher = frozen_watcher(1, SHARES.responses / 4 - 1);
+    struct client *sender = client_connect(0), *watcher = frozen_watcher(1, SHARES.responses - 4);
 
     sender->conn.in.cap = 4 * MIB;
     (void)counted(sender);
@@ -178,6 +178,17 @@ static void test_allowances_shrink_with_what_other_threads_hold(void **state)
     rig_turn(watcher->net);
     memory_begin_turn(n);
     assert_false(n->memory.keeps_buffers);
+}
+
+static void test_a_frozen_watcher_leaves_room_for_whole_responses(void **state)
+{
+    struct client *watcher = frozen_watcher(1, SHARES.buffers / 2);
+
+    rig_run(1);
+    rig_turn(watcher->net);
+    memory_begin_turn(&rig.nets[2]);
+    assert_int_equal(rig.nets[2].memory.response_max, SHARES.responses / 4);
+    assert_true(rig.nets[2].memory.response_max > LARGE_READ);
 }
 
 static void test_the_budget_follows_the_data_and_the_buffers(void **state)
@@ -793,6 +804,7 @@ int main(void)
         cmocka_unit_test_setup(test_each_byte_counts_under_one_use, start),
         cmocka_unit_test_setup(test_a_small_change_stays_in_its_thread, start),
         cmocka_unit_test_setup(test_allowances_shrink_with_what_other_threads_hold, start),
+        cmocka_unit_test_setup(test_a_frozen_watcher_leaves_room_for_whole_responses, start),
         cmocka_unit_test_setup(test_the_budget_follows_the_data_and_the_buffers, start),
         cmocka_unit_test_setup(test_only_some_sockets_are_unlimited, start),
         cmocka_unit_test_setup(test_a_large_write_waits_until_another_thread_frees_memory, start),
