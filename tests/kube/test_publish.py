@@ -47,7 +47,7 @@ def register(zk, service, name, host, port=8080, status="UP", ephemeral=False):
 
 
 def install(control_plane, ns, where):
-    """Applies deploy/kubernetes/publish as docs/reference/publish.md says. The kubeconfig of its pods."""
+    """Applies deploy/kubernetes/publish as docs/publish.md says. The kubeconfig of its pods."""
     (where / "publish.yaml").write_text((DEPLOY / "publish" / "publish.yaml").read_text().replace("zookeeper", ns))
     (where / "kustomization.yaml").write_text(json.dumps({"namespace": ns, "resources": ["publish.yaml"]}))
     control_plane.kubectl("apply", "-k", where)

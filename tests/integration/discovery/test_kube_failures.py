@@ -244,10 +244,10 @@ def test_a_dry_run_gives_up_on_a_failing_api_server(build_dir, server, tmp_path)
     assert done.returncode == 3 and "giving up" in done.stderr, done.stderr
 
 
-# ---- the times of docs/reference/kubernetes-api.md, on a manual clock ----
+# ---- the times of docs/kubernetes-api.md, on a manual clock ----
 
 def stated_ms(phrase):
-    return 1000 * stated(phrase, "kubernetes-api.md")
+    return 1000 * stated(phrase, "../kubernetes-api.md")
 
 
 @pytest.fixture
@@ -306,7 +306,7 @@ def test_time_for_a_write(build_dir, server, cluster, register, tree, clock, tmp
 
 def test_pauses_before_a_failed_list_is_repeated(cluster, clock, watcher):
     """The pauses are random, and their upper bound grows to the stated one. The test ends before a watch times out."""
-    tenths, most_s = stated("Retried after 0.# to # s", "kubernetes-api.md")
+    tenths, most_s = stated("Retried after 0.# to # s", "../kubernetes-api.md")
     cluster.before = lambda request: request.resource == "services" and not request.answer(status(500, "X"), 500)
     dump = watcher(cluster.url)
     eventually(lambda: dump.stats()["watches"] == 2)  # another list that is still in flight would time out
