@@ -127,7 +127,7 @@ static void test_each_byte_counts_under_one_use(void **state)
     assert_true(ask(cl, MIB, ARRIVAL_PARTIAL));
     rig_run(SWEEP_MS);
     const int64_t expected[MEMORY_USES] = {
-        [USE_REQUESTS] = 14 * MIB, [USE_INPUT] = MIB,        [USE_OUTPUT] = 7 * MIB + LARGE_READ,
+        [USE_REQUESTS] = 14 * MIB, [USE_INPUT] = MIB,        [USE_OUTPUT] = LARGE_READ,        [USE_BACKLOGS] = 7 * MIB,
         [USE_BATCHES] = 3 * MIB,   [USE_WATCHES] = 11 * MIB, [USE_SOCKETS] = SOCKET_UNSENT_MAX
     };
     for (enum memory_use use = 0; use < MEMORY_USES; use++)
