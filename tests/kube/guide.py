@@ -1,4 +1,4 @@
-"""The commands and values of docs/kubernetes.md and its reference, so that tests run what the pages say."""
+"""The commands and values of docs/kubernetes.md and its reference pages, so that tests run what the pages say."""
 
 import json
 import re
@@ -10,7 +10,8 @@ from harness.paths import TOP
 from release import IMAGE
 from statefulset import DEPLOY
 
-TEXT = (TOP / "docs/kubernetes.md").read_text() + (TOP / "docs/reference/kubernetes.md").read_text()
+PAGES = ("docs/kubernetes.md", "docs/reference/kubernetes.md", "docs/reference/upgrading.md")
+TEXT = "".join((TOP / page).read_text() for page in PAGES)
 
 
 def section(heading):
