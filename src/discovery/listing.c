@@ -156,7 +156,7 @@ static void env_of_items(const struct resolve_result *res, struct wr *out)
 
 static void result_table(const struct resolve_result *res, bool wide, struct wr *out)
 {
-    static const struct endpoint_registration none = { "", "", "", WEIGHT_DEFAULT };
+    static const struct endpoint_registration none = { "", "", "", "", WEIGHT_DEFAULT };
     struct textgrid g = { 0 };
     bool registered = false; /* if not, NULL ends each row after READY */
 
@@ -169,7 +169,7 @@ static void result_table(const struct resolve_result *res, bool wide, struct wr 
     for (size_t i = 0; i < res->count; i++) {
         const struct resolve_item *it = &res->items[i];
         const struct endpoint_registration *r = it->registration ? it->registration : &none;
-        const char *zone = it->registration && !wide ? "" : it->zone; /* a registered one may contain spaces */
+        const char *zone = wide && r->zone[0] ? r->zone : it->zone;
         char ip[IP_TEXT_MAX], port[8] = "", weight[8];
         (void)snprintf(weight, sizeof(weight), "%d", r->weight); /* fits: 16 bits */
         if (it->port)
@@ -190,10 +190,12 @@ static void object_set_text(json_t *o, const char *key, const char *value)
 
 void listing_add_registration(json_t *endpoint, const struct endpoint_registration *r)
 {
-    if (r)
-        json_object_set_new(endpoint, "registration",
-                            json_pack("{s:i, s:s, s:s, s:s}", "weight", r->weight, "host", r->host, "version",
-                                      r->version, "znode", r->znode));
+    if (!r)
+        return;
+    object_set_text(endpoint, "zone", r->zone);
+    json_object_set_new(endpoint, "registration",
+                        json_pack("{s:i, s:s, s:s, s:s}", "weight", r->weight, "host", r->host, "version", r->version,
+                                  "znode", r->znode));
 }
 
 char **listing_held(const struct svc *s)

@@ -8,7 +8,6 @@
 #include "discovery/outside.h"
 #include "discovery/select.h"
 #include "discovery/target.h"
-#include "registry/address.h"
 #include "registry/curator.h"
 
 #define LABELS_MAX 32
@@ -412,8 +411,7 @@ static int resolve_in(const struct svc_table *t, const struct resolve_query *q, 
     else
         port_found = (q->outside && add_aliased(t, p, q, &res)) || !p->port;
     if (!port_found) {
-        /* Such a Service is stored only to say why its instances are not listed. */
-        ret->entry = s->port_count == 0 && address_annotation(s, SVC_HELD_ANNOTATION) ? NULL : res.entry;
+        ret->entry = res.entry;
         resolve_done(&res);
         return failure_set(err, RC_NOTFOUND, "%s.%s has no port %s/%s", name, ns, p->suffix[0] ? p->suffix : p->port,
                            p->proto);

@@ -64,6 +64,7 @@ static void providers_on_change(quoll_cache *cache, enum quoll_cache_change chan
     char *start = x_asprintf("%s://%s:%u", r->ports[0].name, r->host, r->ports[0].port),
          *encoded = dubbo_url_encode(start);
     r->znode = x_asprintf("%.*s%s...", (int)(name - node->path), node->path, encoded);
+    r->czxid = node->stat.czxid;
     free(encoded);
     free(start);
     if (change == QUOLL_CACHE_REMOVED) {
@@ -110,9 +111,9 @@ void dubbo_providers_close(struct dubbo_providers *d)
     free(d);
 }
 
-bool dubbo_providers_fresh(const struct dubbo_providers *d)
+const quoll_cache *dubbo_providers_cache(const struct dubbo_providers *d)
 {
-    return quoll_cache_stale_ms(d->cache) == 0;
+    return d->cache;
 }
 
 /* ---- ACLs ---- */
@@ -250,6 +251,7 @@ void dubbo_providers_merge(const struct dubbo_providers *d, const char *applicat
         struct registration *r = registration_new(l->host, l->port->name, l->port->port, ready);
         r->exports = l->exports;
         r->pid = l->pid;
+        r->czxid = l->shown->czxid;
         r->weight = l->shown->weight;
         r->weight_source = l->shown->weight_source;
         r->znode = x_strdup(l->instance ? l->instance : l->shown->znode);

@@ -21,7 +21,7 @@ struct dubbo_providers_handler {
 struct dubbo_providers *dubbo_providers_open(quoll_client *client, const char *root,
                                              const struct dubbo_providers_handler *h);
 void dubbo_providers_close(struct dubbo_providers *d); /* accepts NULL */
-bool dubbo_providers_fresh(const struct dubbo_providers *d);
+const quoll_cache *dubbo_providers_cache(const struct dubbo_providers *d);
 /* May an ACL hide some URLs? Their application is unknown, so this concerns all applications. */
 bool dubbo_providers_refused(const struct dubbo_providers *d);
 bool dubbo_providers_hide(const struct dubbo_providers *d, const char *path); /* does an ACL hide this znode? */

@@ -111,7 +111,40 @@ void registration_reader_done(struct registration_reader *r)
 
 bool registration_reader_is_fresh(const struct registration_reader *r)
 {
-    return quoll_cache_stale_ms(r->cache) == 0 && (!r->dubbo || dubbo_providers_fresh(r->dubbo));
+    return quoll_cache_stale_ms(r->cache) == 0 &&
+           (!r->dubbo || quoll_cache_stale_ms(dubbo_providers_cache(r->dubbo)) == 0);
+}
+
+struct ephemeral_walk {
+    const quoll_cache *cache;
+    struct u64map *known;
+    bool adds;
+    int64_t newest;
+};
+
+static void walk_ephemerals(const struct quoll_cache_node *node, void *data)
+{
+    struct ephemeral_walk *w = data;
+    uint64_t identity = hash_u64((uint64_t)node->stat.ephemeral_owner) + (uint64_t)node->stat.czxid;
+
+    if (node->stat.ephemeral_owner == 0)
+        quoll_cache_children(w->cache, node->path, walk_ephemerals, w);
+    else if (w->adds)
+        u64map_set(w->known, identity, w->known);
+    else if (u64map_get(w->known, identity) && !cache_is_refused(w->cache, node->path))
+        w->newest = MAX(w->newest, node->stat.czxid);
+}
+
+int64_t registration_reader_ephemerals(const struct registration_reader *r, struct u64map *known, bool adds)
+{
+    struct ephemeral_walk w = { r->cache, known, adds };
+
+    quoll_cache_children(w.cache, r->tree, walk_ephemerals, &w);
+    if (r->dubbo) {
+        w.cache = dubbo_providers_cache(r->dubbo);
+        quoll_cache_children(w.cache, r->from, walk_ephemerals, &w);
+    }
+    return w.newest;
 }
 
 /* ---- one Service ---- */
@@ -193,7 +226,6 @@ static void gather_endpoints(struct gathering *g, struct registration *r)
         strmap_set_s(&g->input.doubts, host, failed ? g : ROSTER_PENDING);
         free(host);
     }
-    g->unresolved |= failed;
     if (rc == RC_UNAVAIL)
         gather_note(g, x_asprintf("skipping registration %s: no name server has answered for %s yet", path, r->host));
     else if (denied)
@@ -237,6 +269,7 @@ static void gather(const struct quoll_cache_node *node, void *data)
     for (size_t i = 0; i < r->notes.len; i++)
         gather_complain(g, "skipping a port of registration %s: %s", node->path, r->notes.items[i]);
     r->znode = x_strdup(node->path);
+    r->czxid = node->stat.czxid;
     VEC_PUSH(&g->registrations.list, r);
 }
 

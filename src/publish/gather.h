@@ -36,6 +36,8 @@ int registration_reader_start(struct registration_reader *r, uv_loop_t *loop, qu
 void registration_reader_stop(struct registration_reader *r);
 void registration_reader_done(struct registration_reader *r);
 bool registration_reader_is_fresh(const struct registration_reader *r);
+/* Adds the ephemeral znodes to `known`, or else returns the highest czxid of the known ones that still exist, or 0. */
+int64_t registration_reader_ephemerals(const struct registration_reader *r, struct u64map *known, bool adds);
 
 /* What is remembered about one Service between looks. Zero is a new one. */
 struct gathered {
@@ -59,7 +61,6 @@ struct gathering {
     struct roster_input input;
     const char *source; /* the znode whose registrations apply; NULL: none is known */
     struct strs notes;  /* what is held or cannot be listed, and why; without any data of a znode */
-    bool unresolved;    /* a lookup has failed */
     struct registrations registrations;
     struct strmap complaints;
 };

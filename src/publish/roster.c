@@ -1,6 +1,12 @@
 /* roster.c - see roster.h. */
 #include "roster.h"
 
+/* A copy of a data directory keeps its sessions, and lacks only newer znodes. Its zxids are lower, or of another epoch. */
+int64_t roster_intact_zxid(int64_t survivor, int64_t before, int64_t after)
+{
+    return survivor && after >= before && after >> 32 == before >> 32 ? INT64_MAX : survivor;
+}
+
 char *roster_host_key(const struct registration *r)
 {
     return x_asprintf("%s %u", r->host, r->ports[0].port);
@@ -155,7 +161,8 @@ void roster_update(struct roster *r, const struct roster_input *in, struct publi
         if (roster_has_usable(&usable, &e.endpoint, false))
             continue;
         const void *doubt = roster_doubt_of(in, e.endpoint.of);
-        e.seen_ms = doubt ? in->now_ms : e.seen_ms;
+        bool has_ended = e.seen_ms && !e.missing_ms && e.endpoint.of->czxid < in->intact_zxid;
+        e.seen_ms = doubt || has_ended ? in->now_ms : e.seen_ms;
         e.missing_ms = e.missing_ms ? e.missing_ms : in->now_ms;
         struct roster_hold hold = roster_hold_of(r, in, &e, doubt);
         if (hold.until_ms <= in->now_ms)

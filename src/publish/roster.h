@@ -6,7 +6,8 @@
  *            its host name and port. Ends with the doubt or the znode.
  * Unknown    It was listed before this process started, its znode is not known, and some registration is in doubt. Ends
  *            with that doubt, however long it lasts: the endpoint may be that of a running instance.
- * Returning  ZooKeeper may have lost all sessions since it was last seen. Ends after settle_ms.
+ * Returning  ZooKeeper may have lost all sessions since it was last seen, or been restored to an earlier state.
+ *            Ends after settle_ms. It does not begin if roster_intact_zxid rules out both.
  * Last       Only for Kubernetes: the Service has lost all registrations. Ends after last_ms, or settle_ms after the first
  *            one has returned.
  * Threading  Pure. Times are milliseconds on the caller's monotonic clock, and positive. */
@@ -42,10 +43,14 @@ struct roster_input {
     /* Kubernetes has no weights, so weight 0 is not ready. And `Returning` applies to all endpoints until it ends. */
     bool for_kubernetes;
     bool registered;      /* something is, even if it has no usable address */
+    int64_t intact_zxid;  /* of the loss at lost_ms */
     struct strmap doubts; /* by znode and by roster_host_key; ROSTER_PENDING, or any other pointer */
 };
 #define ROSTER_PENDING ((void *)1) /* a first lookup, which is too short to be reported */
 
+/* After the reader has lost its session: a missing registration with a lower czxid than this has ended by itself.
+ * survivor: the highest czxid of the ephemeral znodes that outlasted the loss, or 0. before, after: the reader's last zxid. */
+int64_t roster_intact_zxid(int64_t survivor, int64_t before, int64_t after);
 char *roster_host_key(const struct registration *r); /* owned */
 /* Takes over an endpoint that was listed before. Takes `stored`. */
 void roster_inherit(struct roster *r, const struct ip *ip, struct registration *stored, int64_t seen_ms);

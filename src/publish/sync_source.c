@@ -23,7 +23,7 @@ enum {
 struct registered_service {
     char *name;
     struct gathered gathered;
-    json_t *service, *slices; /* as delivered, the slices by name; service NULL: not delivered */
+    json_t *service, *slices; /* as delivered, or NULL; of the slices only a digest, by name */
     bool due, watched;        /* watched: a hold or a doubt may end without an event */
 };
 
@@ -41,8 +41,11 @@ struct registration_feed {
     int64_t collecting_ms; /* since when */
     uint64_t ticks;
     bool all_due;
-    int64_t unread_ms;        /* since when the tree is unreadable despite a connection; 0: it is not */
-    int64_t session, lost_ms; /* at the last update; when it was first another one */
+    int64_t unread_ms;         /* since when the tree is unreadable despite a connection; 0: it is not */
+    int64_t session, lost_ms;  /* at the last update; when it was first another one */
+    int64_t zxid, intact_zxid; /* the client's at the last update; that of the last loss */
+    struct u64map ephemerals;  /* as they were when the connection broke */
+    bool connected;            /* ever since the last update */
     struct kube_stats stats;
     int open_parts;
 };
@@ -140,7 +143,7 @@ static void registered_inherit(const struct quoll_cache_node *node, void *data)
             r = registration_with_port(r, about ? about->host : "", slice->ports[i].name, slice->ports[i].port);
         r->state = e->terminating ? REGISTRATION_ENDING : e->serving ? REGISTRATION_READY : REGISTRATION_NOT_READY;
         r->weight = endpoint_weight(e);
-        r->zone = x_strdup(e->zone);
+        r->zone = about ? x_strdup(about->zone) : NULL;
         r->version = about ? x_strdup(about->version) : NULL;
         r->znode = about && about->znode[0] ? x_strdup(about->znode) : NULL;
         roster_inherit(&heir->service->gathered.roster, &e->addr, r,
@@ -154,19 +157,29 @@ static json_t *registered_endpoint_json(const struct publish_endpoint *e)
     const struct registration *r = e->of;
     bool is_name = ip_parse(r->host, &(struct ip){ 0 }) < 0;
     struct endpoint_registration *about =
-        endpoint_registration_new(e->weight, is_name ? r->host : "", r->version, r->znode);
+        endpoint_registration_new(e->weight, is_name ? r->host : "", r->version, r->znode, r->zone);
     json_t *endpoint = publish_endpoint_json(&e->ip, e->state);
 
-    json_object_set_new(endpoint, "zone", json_string(r->zone ? r->zone : ""));
     json_object_set_new(endpoint, "registration",
-                        json_pack("{s:i,s:s,s:s,s:s}", "weight", about->weight, "host", about->host, "version",
-                                  about->version, "znode", about->znode));
+                        json_pack("{s:i,s:s,s:s,s:s,s:s}", "weight", about->weight, "host", about->host, "version",
+                                  about->version, "znode", about->znode, "zone", about->zone));
     free(about);
     return endpoint;
 }
 
+/* Covers the fields of a slice that its name does not depend on. */
+static json_int_t registered_digest(const struct publish_endpoint *e)
+{
+    const char *const texts[] = { e->of->host, e->of->version, e->of->znode, e->of->zone };
+    uint64_t digest = (uint64_t)e->state << 16 | e->weight;
+
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        digest = XXH64(texts[i], texts[i] ? strlen(texts[i]) : 0, digest);
+    return (json_int_t)(digest >> 1);
+}
+
 /* Of two registrations of one endpoint, the first one applies. */
-static void registered_add_slice(const struct registration_feed *f, json_t *slices, const char *service,
+static void registered_add_slice(const struct registration_feed *f, const struct registered_service *s, json_t *slices,
                                  const json_t *ports, const struct publish_endpoint *e)
 {
     json_t *own_ports = publish_slice_ports(ports, e->of);
@@ -174,12 +187,18 @@ static void registered_add_slice(const struct registration_feed *f, json_t *slic
 
     ip_format(&e->ip, address);
     char *key = format_text(json_pack("[s,O]", address, own_ports));
-    char *name = x_asprintf("%s%s-%016llx", f->shared ? SYNC_REGISTERED_SLICE : "", service,
+    char *name = x_asprintf("%s%s-%016llx", f->shared ? SYNC_REGISTERED_SLICE : "", s->name,
                             (unsigned long long)XXH64(key, strlen(key), 0));
-    if (!json_object_get(slices, name))
-        json_object_set_new(slices, name,
-                            json_pack("{s:s,s:O,s:[o]}", "addressType", e->ip.family == 4 ? "IPv4" : "IPv6", "ports",
-                                      own_ports, "endpoints", registered_endpoint_json(e)));
+    bool is_first = !json_object_get(slices, name);
+    if (is_first)
+        json_object_set_new(slices, name, json_integer(registered_digest(e)));
+    if (is_first && !json_equal(json_object_get(slices, name), json_object_get(s->slices, name))) {
+        json_t *slice = json_pack("{s:{s:{s:s}},s:s,s:O,s:[o]}", "metadata", "labels", PUBLISH_SERVICE_LABEL, s->name,
+                                  "addressType", e->ip.family == 4 ? "IPv4" : "IPv6", "ports", own_ports, "endpoints",
+                                  registered_endpoint_json(e));
+        registered_upsert(f, KUBE_ENDPOINT_SLICE, name, slice);
+        json_decref(slice);
+    }
     json_decref(own_ports);
     free(name);
     free(key);
@@ -204,56 +223,38 @@ static json_t *registered_notes_json(const struct strs *notes)
     return text;
 }
 
-/* Takes `service`, which is NULL if there is to be none, and `slices`, which maps names to objects without metadata. */
-static void registered_deliver(const struct registration_feed *f, struct registered_service *s, json_t *service,
-                               json_t *slices)
+/* A name without endpoints is no Service. */
+static void registered_deliver(const struct registration_feed *f, struct registered_service *s, const json_t *before,
+                               const struct gathering *g)
 {
     const struct kube_handler *h = &f->source.handler;
-    json_t *metadata = json_pack("{s:{s:s}}", "labels", PUBLISH_SERVICE_LABEL, s->name), *slice;
-    const char *name;
+    const json_t *annotations = json_object_get(json_object_get(before, "metadata"), "annotations");
+    const char *usual = json_string_value(json_object_get(annotations, ADDRESS_USUAL_PORT_ANNOTATION)), *name;
+    json_t *ports = publish_registry_ports(json_object_get(json_object_get(before, "spec"), "ports"), g->s, &usual);
+    json_t *slices = json_object(), *service = NULL, *digest;
 
-    if (service)
+    if (g->s->endpoints.len > 0) { /* the label keeps --format from registering the instances a second time */
+        service =
+            json_pack("{s:{s:{s:s},s:{s:o*,s:s*,s:s*}},s:{s:s,s:O}}", "metadata", "labels", FORMAT_MANAGED_BY,
+                      PUBLISH_MANAGED_BY, "annotations", SVC_HELD_ANNOTATION, registered_notes_json(&g->notes),
+                      ADDRESS_USUAL_PORT_ANNOTATION, json_array_size(ports) > 1 ? usual : NULL, SYNC_REGISTERED_ALIAS,
+                      s->gathered.is_alias ? "true" : NULL, "spec", "clusterIP", "None", "ports", ports);
         registered_upsert(f, KUBE_SERVICE, s->name, service);
-    json_object_foreach(slices, name, slice)
-    {
-        json_object_set(slice, "metadata", metadata);
-        if (!json_equal(slice, json_object_get(s->slices, name)))
-            registered_upsert(f, KUBE_ENDPOINT_SLICE, name, slice);
     }
-    json_object_foreach(s->slices, name, slice)
+    for (size_t i = 0; i < g->s->endpoints.len; i++)
+        registered_add_slice(f, s, slices, ports, &g->s->endpoints.items[i]);
+    json_object_foreach(s->slices, name, digest)
     {
         if (!json_object_get(slices, name))
             h->on_delete(h->data, KUBE_ENDPOINT_SLICE, f->ns, name);
     }
     if (!service && s->service)
         h->on_delete(h->data, KUBE_SERVICE, f->ns, s->name);
-    json_decref(metadata);
+    json_decref(ports);
     json_decref(s->service);
     json_decref(s->slices);
     s->service = service;
     s->slices = slices;
-}
-
-/* A Service whose only instance does not resolve is stored too, so that the console can say so. */
-static void registered_deliver_found(const struct registration_feed *f, struct registered_service *s,
-                                     const json_t *before, const struct gathering *g)
-{
-    const json_t *annotations = json_object_get(json_object_get(before, "metadata"), "annotations");
-    const char *usual = json_string_value(json_object_get(annotations, ADDRESS_USUAL_PORT_ANNOTATION));
-    json_t *ports = publish_registry_ports(json_object_get(json_object_get(before, "spec"), "ports"), g->s, &usual);
-    json_t *slices = json_object(), *service = NULL;
-
-    for (size_t i = 0; i < g->s->endpoints.len; i++)
-        registered_add_slice(f, slices, s->name, ports, &g->s->endpoints.items[i]);
-    /* The label keeps --format from registering the instances a second time. */
-    if (g->s->endpoints.len > 0 || g->unresolved)
-        service =
-            json_pack("{s:{s:{s:s},s:{s:o*,s:s*,s:s*}},s:{s:s,s:O}}", "metadata", "labels", FORMAT_MANAGED_BY,
-                      PUBLISH_MANAGED_BY, "annotations", SVC_HELD_ANNOTATION, registered_notes_json(&g->notes),
-                      ADDRESS_USUAL_PORT_ANNOTATION, json_array_size(ports) > 1 ? usual : NULL, SYNC_REGISTERED_ALIAS,
-                      s->gathered.is_alias ? "true" : NULL, "spec", "clusterIP", "None", "ports", ports);
-    registered_deliver(f, s, service, slices);
-    json_decref(ports);
 }
 
 /* Sync takes over a znode without managedBy, which a name that nobody has registered must not do. */
@@ -276,7 +277,8 @@ static bool registered_update(const struct registration_feed *f, struct register
     json_t *before = registered_before(f, s, path);
     struct publish_view view = { 0 };
     struct publish_service found = { .name = s->name };
-    struct gathering g = { &f->reader, &view, &found, &s->gathered, { clock_mono_ms(), f->lost_ms, ROSTER_SETTLE_MS } };
+    const struct roster_input in = { clock_mono_ms(), f->lost_ms, ROSTER_SETTLE_MS, .intact_zxid = f->intact_zxid };
+    struct gathering g = { &f->reader, &view, &found, &s->gathered, in };
 
     if (!s->gathered.inherited && registered_stored(f, path))
         quoll_cache_children(f->registry, path, registered_inherit, &(struct registered_heir){ f, s });
@@ -284,9 +286,8 @@ static bool registered_update(const struct registration_feed *f, struct register
     publish_view_put(&view.services, s->name, before);
     gather_service(&g, "");
     if (s->gathered.is_alias && registered_is_unmanaged(f, path))
-        registered_deliver(f, s, NULL, json_object());
-    else
-        registered_deliver_found(f, s, before, &g);
+        found.endpoints.len = 0;
+    registered_deliver(f, s, before, &g);
     s->due = false;
     s->watched = g.input.doubts.len > 0 || s->gathered.roster.wake_ms;
     bool needed = s->watched || g.registrations.list.len > 0 || g.complaints.len > 0;
@@ -311,8 +312,13 @@ static void registrations_update_due(struct registration_feed *f)
     if (f->session != quoll_session_id(f->client)) {
         f->session = quoll_session_id(f->client);
         f->lost_ms = clock_mono_ms();
+        f->intact_zxid = roster_intact_zxid(registration_reader_ephemerals(&f->reader, &f->ephemerals, false), f->zxid,
+                                            client_last_zxid(f->client));
         f->all_due = true;
     }
+    u64map_done(&f->ephemerals, NULL);
+    f->zxid = client_last_zxid(f->client);
+    f->connected = true;
     if (f->all_due)
         quoll_cache_children(f->registry, f->stored, registrations_note_stored, f);
     STRMAP_EACH(slot, &f->services)
@@ -369,6 +375,15 @@ static void registrations_on_service(void *data, const char *name, const char *s
     registrations_collect(f);
 }
 
+static void registrations_on_stale(void *data, const char *path)
+{
+    struct registration_feed *f = data;
+
+    if (f->connected)
+        (void)registration_reader_ephemerals(&f->reader, &f->ephemerals, true);
+    f->connected = false;
+}
+
 static void registrations_mark_all(void *data)
 {
     struct registration_feed *f = data;
@@ -422,6 +437,7 @@ static void registrations_part_closed(void *data)
         return;
     registration_reader_done(&f->reader);
     strmap_done(&f->services, registered_free);
+    u64map_done(&f->ephemerals, NULL);
     free(f->stored);
     kube_source_closed(&f->source);
 }
@@ -452,6 +468,7 @@ int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char 
                                           .adds_aliases = true,
                                           .on_service = registrations_on_service,
                                           .on_synced = registrations_mark_all,
+                                          .on_stale = registrations_on_stale,
                                           .on_hosts = registrations_mark_all };
     const char *base, *ns;
     const struct kube_handler *second = sync_registrations_handler(sync, &ns);

@@ -156,17 +156,19 @@ static size_t registration_text_len(const char *text)
 }
 
 struct endpoint_registration *endpoint_registration_new(uint16_t weight, const char *host, const char *version,
-                                                        const char *znode)
+                                                        const char *znode, const char *zone)
 {
-    size_t h = registration_text_len(host), v = registration_text_len(version), z = registration_text_len(znode);
-    struct endpoint_registration *r = x_calloc(1, sizeof(*r) + h + v + z + 3);
+    size_t h = registration_text_len(host), v = registration_text_len(version);
+    size_t n = registration_text_len(znode), z = registration_text_len(zone);
+    struct endpoint_registration *r = x_calloc(1, sizeof(*r) + h + v + n + z + 4);
     char *texts = (char *)(r + 1);
 
     ASSERT(weight <= WEIGHT_MAX);
     r->weight = weight;
     r->host = memcpy(texts, h ? host : "", h);
     r->version = memcpy(texts + h + 1, v ? version : "", v);
-    r->znode = memcpy(texts + h + v + 2, z ? znode : "", z);
+    r->znode = memcpy(texts + h + v + 2, n ? znode : "", n);
+    r->zone = memcpy(texts + h + v + n + 3, z ? zone : "", z);
     return r;
 }
 

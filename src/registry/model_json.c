@@ -192,6 +192,7 @@ static json_t *registration_json(const struct endpoint_registration *r)
     put_text(o, "host", r->host);
     put_text(o, "version", r->version);
     put_text(o, "znode", r->znode);
+    put_text(o, "zone", r->zone);
     if (r->weight != WEIGHT_DEFAULT)
         json_object_set_new(o, "weight", json_integer(r->weight));
     return o;
@@ -513,7 +514,7 @@ static uint16_t *get_host_ports(struct jread *r, const json_t *o, const char *at
 }
 
 /* Earlier releases ignore this field, so nothing in it makes a slice invalid. */
-static struct endpoint_registration *get_registration(const json_t *endpoint)
+struct endpoint_registration *endpoint_registration_decode(const json_t *endpoint)
 {
     const json_t *o = json_object_get(endpoint, "registration");
     struct jread r = { 0 };
@@ -522,7 +523,7 @@ static struct endpoint_registration *get_registration(const json_t *endpoint)
         return NULL;
     return endpoint_registration_new((uint16_t)jread_int(&r, o, "", "weight", 0, WEIGHT_MAX, WEIGHT_DEFAULT),
                                      jread_str(&r, o, "", "host", ""), jread_str(&r, o, "", "version", ""),
-                                     jread_str(&r, o, "", "znode", ""));
+                                     jread_str(&r, o, "", "znode", ""), jread_str(&r, o, "", "zone", ""));
 }
 
 static void endpoint_decode(struct jread *r, const json_t *list, size_t i, const struct slice *s,
@@ -550,7 +551,7 @@ static void endpoint_decode(struct jread *r, const json_t *list, size_t i, const
     ret->pod = get_text(r, o, at, "pod", TEXT_MAX);
     get_strings(r, o, at, "hintZones", &ret->hint_zones, &ret->hint_zone_count);
     get_strings(r, o, at, "hintNodes", &ret->hint_nodes, &ret->hint_node_count);
-    ret->registration = get_registration(o);
+    ret->registration = endpoint_registration_decode(o);
     ret->ready = jread_bool(r, o, at, "ready", true) && endpoint_weight(ret) > 0;
     ret->serving = jread_bool(r, o, at, "serving", true);
     ret->terminating = jread_bool(r, o, at, "terminating", false) && endpoint_weight(ret) > 0;

@@ -411,17 +411,15 @@ static int convert_any_slice(const json_t *obj, const char *name, bool registere
         jread_fail(&r, "metadata.labels." CONVERT_SERVICE_LABEL ": must be the name of a Service");
     struct slice *s = slice_new(name), *check = NULL;
     convert_slice_fields(&r, obj, meta, s);
-    for (size_t i = 0; registered && i < s->endpoint_count; i++) {
-        const json_t *o = json_object_get(json_array_get(json_object_get(obj, "endpoints"), i), "registration");
-        s->endpoints[i].registration = endpoint_registration_new(
-            (uint16_t)jread_int(&r, o, "", "weight", 0, WEIGHT_MAX, WEIGHT_DEFAULT), jread_str(&r, o, "", "host", ""),
-            jread_str(&r, o, "", "version", ""), jread_str(&r, o, "", "znode", ""));
-    }
+    for (size_t i = 0; registered && i < s->endpoint_count; i++)
+        s->endpoints[i].registration =
+            endpoint_registration_decode(json_array_get(json_object_get(obj, "endpoints"), i));
 
     int rc = r.rc;
     char *text = rc == 0 ? slice_encode(s) : NULL;
     *ret_service = x_strdup(service);
-    if (text && (rc = slice_decode(name, text, strlen(text), &check, err)) == 0) {
+    /* Sync builds a slice of registrations itself, from an address and the ports of a Service that was checked. */
+    if (text && (registered || (rc = slice_decode(name, text, strlen(text), &check, err)) == 0)) {
         *ret = text;
         text = NULL; /* the caller owns it now */
     }

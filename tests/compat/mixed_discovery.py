@@ -86,6 +86,27 @@ def test_readers_of_0_6_serve_weighted_instances_and_send_nothing_to_weight_0(bu
         assert established.recv(20) == b"still" and dns.metric("quoll_table_bad_nodes_total") == 0
 
 
+def test_a_new_sync_shows_0_6_neither_a_registered_zone_nor_a_name_without_an_address(build_dir, server):
+    old, zk, printed = freeze.built("41407946") / "build", ("--zk", server.address), []
+    client = clients.connect(server.address)
+    for name, address in ("web", "10.0.0.1"), ("lost", "empty..label"):  # no name server is asked for that
+        data = {"address": address, "port": 80, "metadata": {"zone": "us east"}}
+        client.create(f"/services/{name}/a", json.dumps(data).encode(), makepath=True)
+    clients.close(client)
+
+    def read(*command):
+        done = quoll(old, *command, *zk, "--cluster", "zookeeper", check=False)
+        return done.returncode, done.stdout
+
+    for writer in old, build_dir:
+        with QuollProcess(writer, "sync", *zk, "--from", "curator") as sync:
+            eventually(lambda: "skipping registration /services/lost/a" in sync.log_tail(), 60, sync.log_tail)
+            eventually(lambda: sync.metric("quoll_sync_in_step") == 1, what=sync.log_tail)
+            printed.append([read("services"), read("resolve", "web.zookeeper"), read("resolve", "lost.zookeeper")])
+            assert sync.end() == 0
+    assert printed[0] == printed[1] and [status for status, _ in printed[1]] == [0, 0, 4]
+
+
 def test_outside_readers_of_0_3_and_of_this_build_work_with_either_sync(build_dir, server, tmp_path):
     """This build also stores which nodes to avoid, and that an annotation is invalid."""
     old, zk = freeze.built("8592b16b") / "build", ("--zk", server.address)

@@ -4,7 +4,6 @@
 
 #include "base/str.h"
 #include "registry_flags.h"
-#include "registry/address.h"
 #include "discovery/resolve.h"
 #include "lookup.h"
 
@@ -77,11 +76,6 @@ static int resolve_run(int argc, char **argv)
     struct resolve_result res;
     struct failure why = { "" };
     int rc = resolve(l.table, &q, &res, &why);
-    if (rc == 0 && res.entry->endpoint_count == 0 && address_annotation(res.entry->svc, SVC_HELD_ANNOTATION)) {
-        explain_holds(res.entry->svc);
-        resolve_done(&res);
-        rc = failure_set(&why, RC_NOTFOUND, "%s: no registered instance has an address", q.name);
-    }
     if (rc < 0) {
         code = complain(rc == RC_NOTFOUND  ? EXIT_NOT_FOUND
                         : rc == RC_UNAVAIL ? EXIT_UNREACHABLE

@@ -149,8 +149,8 @@ def test_a_registered_service_shows_its_instances_and_what_is_held(page, zk):
     zk.create("/services/canary/old", b"registered here", makepath=True)
     create("", annotations={"quoll.dev/registered-held": "does not resolve: <b>lost.example"})
     create("/a", addressType="IPv4", endpoints=[
-        {"address": "10.0.0.1", "zone": "east",
-         "registration": {"host": "old.example", "version": "1.4", "znode": "/services/canary/old"}},
+        {"address": "10.0.0.1",
+         "registration": {"host": "old.example", "zone": "east", "version": "1.4", "znode": "/services/canary/old"}},
         {"address": "10.0.0.2", "registration": {"weight": 0, "version": "2.0"}}])
     page.visit("/ui/services/shop/canary")
     page.find(".notice", "does not resolve: <b>lost.example")

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import re
+import signal
 import socket
 import urllib.parse
 
@@ -89,12 +90,21 @@ def test_the_log_and_a_failed_lookup_name_the_service_of_a_changed_name(site, bu
     assert sync.log_tail().count("invalid weight") == 1
 
 
-def test_a_service_that_only_says_why_it_has_no_instance_is_not_found(site, build_dir):
-    stored = {"schema": 1, "annotations": {"quoll.dev/registered-held": "laptop-17 has no address"}}
-    site.zk.create(f"{site.root}/quoll/registry/default/zookeeper", b'{"schema": 1}', makepath=True)
-    site.zk.create(f"{site.root}/quoll/registry/default/zookeeper/web", json.dumps(stored).encode())
-    done = quoll(build_dir, "resolve", "--zk", site.address, "web.zookeeper", check=False)
-    assert (done.returncode, done.stdout) == (4, "") and "laptop-17 has no address" in done.stderr
+def test_a_dead_instance_is_unlisted_at_once_when_sync_has_lost_only_its_own_session(site):
+    for node, address in ("a", "10.0.0.1"), ("b", "10.0.0.2"):
+        data = json.dumps({"address": address, "port": 80}).encode()
+        site.zk.create(f"{site.root}/services/web/{node}", data, ephemeral=True, makepath=True)
+    sync = site.sync()
+    site.expect("web", "10.0.0.1:80", "10.0.0.2:80")
+    sync.process.send_signal(signal.SIGSTOP)
+    try:
+        eventually(lambda: not site.zk.get_children(f"{site.root}/quoll/registry/zookeeper/.leader"), 60,
+                   "the expiry of its session")
+        site.zk.delete(f"{site.root}/services/web/b")
+    finally:
+        sync.process.send_signal(signal.SIGCONT)
+    site.expect("web", "10.0.0.1:80")
+    assert "holding endpoint" not in sync.log_tail()
 
 
 def test_each_ready_address_and_port_is_one_endpoint(site):

@@ -95,7 +95,7 @@ def test_resolve_and_the_api_say_which_instance_is_which_and_what_is_held(build_
     new = {"weight": 0, "host": "", "version": "2.0", "znode": "/services/pay/2"}
     held = ["host name does not resolve: pay-3.example", "another \x1b[2J"]
     registry.service("pay", annotations={"quoll.dev/registered-held": "\n".join(held)})
-    registry.serve("pay", 8080, {"address": A, "zone": "east", "registration": old},
+    registry.serve("pay", 8080, {"address": A, "registration": {**old, "zone": "east"}},
                    {"address": B, "registration": new})
 
     table = resolve("pay.shop", "--all", "-o", "wide")
@@ -112,6 +112,7 @@ def test_resolve_and_the_api_say_which_instance_is_which_and_what_is_held(build_
                             (ask(console, "/v1/services/pay.shop?output=detail"), [old, new]),
                             (ask(console, "/v1/services/pay.shop"), [old])):
         assert ([e["registration"] for e in found["endpoints"]], found["held"]) == (expected, held)
+        assert found["endpoints"][0]["zone"] == "east"
 
 
 def on_terminal(build_dir, *args):
@@ -131,7 +132,7 @@ def test_a_script_gets_the_same_table_with_and_without_the_details_of_a_registra
     table = ("ADDRESS    PORT  NAME  PROTOCOL  HOSTNAME  NODE  ZONE  READY\n"
              "127.0.0.2  8080  tcp   TCP       -         -     -     yes\n")
     registry.service("parsed")
-    for details in {}, {"zone": "us east", "registration": {"weight": 5, "version": "2.0"}}:
+    for details in {}, {"registration": {"zone": "us east", "weight": 5, "version": "2.0"}}:
         registry.serve("parsed", 8080, {"address": A, **details})
         assert quoll(build_dir, *command, "-e").stdout == on_terminal(build_dir, *command, "-e", "-o", "table") == table
     wide = quoll(build_dir, *command, "-e", "-o", "wide").stdout

@@ -167,12 +167,17 @@ static void test_only_zone_version_and_znode_are_copied(void **state)
                 FOREIGN(1, SPRING_CLASS, "\"zone\":\"east\",\"version\":\"2.1\",\"key\":\"secret\""));
     fake_zk_put("/services/web/b", "{\"key\":secret}");
     const struct svc_endpoint *e = stored("web")->endpoints;
-    assert_string_equal(e->zone, "east");
+    assert_string_equal(e->zone, ""); /* templates, Prometheus labels and the tables of 0.6.0 would change */
+    assert_non_null(strstr(fake_zk_data(fake_zk_find(ZONE "/web/*")), "\"zone\":\"east\""));
     assert_string_equal(e->record->registration->version, "2.1");
     assert_string_equal(e->record->registration->znode, "/services/web/a");
     assert_string_equal(e->record->registration->host, "");
     assert_null(strstr(fake_zk_data(fake_zk_find(ZONE "/web/*")), "secret"));
     assert_false(service_says("secret"));
+    fake_zk_put("/services/web/a", FOREIGN(1, SPRING_CLASS, "\"zone\":\"west\",\"version\":\"2.1\""));
+    assert_string_equal(stored("web")->endpoints->record->registration->zone, "west");
+    fake_zk_put("/services/web/a", FOREIGN(1, SPRING_CLASS, "\"zone\":\"west\",\"version\":\"2.2\""));
+    assert_string_equal(stored("web")->endpoints->record->registration->version, "2.2");
     end_sync();
 
     begin_sync("dubbo");
@@ -261,15 +266,14 @@ static void test_a_standby_keeps_an_endpoint_that_only_the_last_leader_could_res
     end_sync();
 }
 
-static void test_a_service_says_why_its_only_instance_is_not_listed(void **state)
+static void test_a_name_without_any_usable_address_is_no_service(void **state)
 {
     begin_sync("curator");
     fake_zk_put("/services/web/a", UNRESOLVED);
+    assert_null(stored("web"));
+    fake_zk_put("/services/web/b", PLAIN(2, ""));
     assert_true(service_says("no name server has answered for silent.invalid"));
-    struct resolve_result found; /* with an entry, a template would wait for the port */
-    assert_true(resolve(table, &(struct resolve_query){ .name = "web.zookeeper:main" }, &found, NULL) < 0);
-    assert_null(found.entry);
-    fake_zk_remove("/services/web/a");
+    fake_zk_remove("/services/web/b");
     assert_null(stored("web"));
     end_sync();
 }
@@ -279,6 +283,7 @@ static void test_a_name_that_is_cut_inside_a_character_hides_no_reason(void **st
     struct wr path = wr_init(0);
 
     begin_sync("curator");
+    fake_zk_put("/services/web/b", PLAIN(2, ""));
     wr_text(&path, "/services/web/");
     for (int i = 0; i < 200; i++)
         wr_text(&path, "\xe6\x9c\x8d");
@@ -330,6 +335,60 @@ static void test_instances_get_time_to_return_only_after_a_loss_of_sessions(void
         }
         end_sync();
     }
+}
+
+static void put_ephemeral(const char *path, const char *data)
+{
+    fake_zk_put(path, data);
+    fake_zk_plant(path, OPEN_ACL, true);
+}
+
+static void lose_own_session(const char *removed, bool election)
+{
+    fake_zk.stale = "/";
+    fake_time_pass(MARGIN_MS);
+    fake_zk_remove(removed);
+    if (election)
+        fake_zk_next_epoch();
+    fake_zk.expiries++;
+    fake_zk.stale = NULL;
+}
+
+static void test_a_surviving_registration_shows_that_a_missing_instance_has_stopped(void **state)
+{
+    enum { OLDER, NEWER_AFTER_ELECTION, OLDER_AFTER_ELECTION, REPLACED, HIDDEN, CASES };
+
+    for (int i = 0; i < CASES; i++) {
+        begin_sync("curator");
+        if (i != NEWER_AFTER_ELECTION)
+            put_ephemeral("/services/other/a", PLAIN(9, ""));
+        put_ephemeral("/services/web/a", PLAIN(1, ""));
+        put_ephemeral("/services/other/a", PLAIN(9, ""));
+        assert_string_equal(listed("web"), "1");
+        lose_own_session("/services/web/a", i == NEWER_AFTER_ELECTION || i == OLDER_AFTER_ELECTION);
+        if (i == REPLACED) {
+            fake_zk_remove("/services/other/a");
+            put_ephemeral("/services/other/a", PLAIN(9, ""));
+        }
+        if (i == HIDDEN)
+            fake_zk_plant("/services/other/a", "sasl:other:cdrwa", true);
+        assert_string_equal(listed("web"), i < OLDER_AFTER_ELECTION ? "" : "1");
+        end_sync();
+    }
+}
+
+static void test_a_dubbo_url_counts_as_a_surviving_registration(void **state)
+{
+    begin_sync("dubbo");
+    put_url("a.A", "dubbo://10.0.0.1:20880/a.A?application=web");
+    put_url("b.B", "dubbo://10.0.0.2:20880/b.B?application=web");
+    put_url("c.C", "dubbo://10.0.0.3:20880/c.C?application=web");
+    fake_zk_plant(fake_zk_find("/dubbo/b.B/providers/*"), OPEN_ACL, true);
+    assert_string_equal(listed("web"), "1 2 3");
+    lose_own_session("/dubbo/a.A", true);
+    fake_zk_remove("/dubbo/c.C"); /* a backup with the second URL may lack the third */
+    assert_string_equal(listed("web"), "2 3");
+    end_sync();
 }
 
 /* ---- ports and names ---- */
@@ -465,9 +524,11 @@ int main(void)
         cmocka_unit_test(test_only_the_instance_in_doubt_keeps_its_endpoint),
         cmocka_unit_test(test_an_instance_with_a_new_znode_keeps_its_endpoint_during_a_dns_outage),
         cmocka_unit_test(test_a_standby_keeps_an_endpoint_that_only_the_last_leader_could_resolve),
-        cmocka_unit_test(test_a_service_says_why_its_only_instance_is_not_listed),
+        cmocka_unit_test(test_a_name_without_any_usable_address_is_no_service),
         cmocka_unit_test(test_a_name_that_is_cut_inside_a_character_hides_no_reason),
         cmocka_unit_test(test_instances_get_time_to_return_only_after_a_loss_of_sessions),
+        cmocka_unit_test(test_a_surviving_registration_shows_that_a_missing_instance_has_stopped),
+        cmocka_unit_test(test_a_dubbo_url_counts_as_a_surviving_registration),
         cmocka_unit_test(test_a_mapping_keeps_its_port_while_another_comes_and_goes),
         cmocka_unit_test(test_a_port_and_its_number_outlast_its_last_instance),
         cmocka_unit_test(test_a_mapping_uses_the_main_port_of_a_published_service_only),

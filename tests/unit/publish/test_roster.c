@@ -10,7 +10,7 @@ enum invariant { UNLISTED, STAYS_LISTED, MAPPING_WORKS, HOLD_ENDS, INVARIANTS };
 
 struct instance {
     bool running, unusable;
-    int znode;          /* 0: it is not registered */
+    int64_t znode;      /* its czxid; 0: it is not registered */
     uint16_t main, tls; /* 0: it has no such port */
     int64_t returns_ms; /* when it registers again; 0: it does not */
     int64_t absent_ms;  /* since when it has no znode */
@@ -23,7 +23,7 @@ struct history {
     uint64_t random;
     bool old_rules, for_kubernetes;
     int64_t now_ms, lost_ms, empty_ms;
-    int znodes;
+    int64_t zxid, intact_zxid;
     struct instance instances[INSTANCES];
     struct roster roster;
     json_t *ports;
@@ -74,18 +74,60 @@ static void draw_ports(struct history *h, struct instance *it)
     it->tls = kind <= 2 ? 8443 : 0;
 }
 
-/* An expiry or a restore. Each running instance returns before the reader's patience ends. */
-static void lose_sessions(struct history *h)
+static void next_epoch(struct history *h)
 {
+    h->zxid = ((h->zxid >> 32) + 1) << 32;
+}
+
+/* The reader has a new session. Returns the czxid of the newest znode that has survived. */
+static int64_t reconnect(struct history *h, int64_t zxid_before)
+{
+    int64_t survivor = 0;
+
     for (struct instance *it = h->instances; it < h->instances + INSTANCES; it++) {
+        survivor = MAX(survivor, it->znode);
+        it->absent_ms = h->now_ms; /* each loss gives the full time */
+    }
+    h->lost_ms = h->now_ms;
+    h->intact_zxid = h->for_kubernetes ? 0 : roster_intact_zxid(survivor, zxid_before, h->zxid);
+    return survivor;
+}
+
+/* Only the reader loses its session, and `it` stops meanwhile. It must be unlisted at once, unless the reader would see
+ * the same after a loss of all sessions or after a restore. */
+static void lose_own_session(struct history *h, struct instance *it)
+{
+    int64_t before = h->zxid, znode = it->znode;
+    bool election = draw(h, 2);
+
+    if (election)
+        next_epoch(h);
+    it->running = it->owed = false;
+    it->znode = it->returns_ms = 0;
+    int64_t survivor = reconnect(h, before);
+    it->witnessed &= znode && survivor > (election ? znode : 0);
+}
+
+/* An expiry, a restore, or a copy of the data directory that has the znodes up to `kept` with their sessions. Each
+ * running instance returns before the reader's patience ends. */
+static void lose_sessions(struct history *h, int64_t kept)
+{
+    int64_t before = h->zxid;
+
+    if (kept && draw(h, 2))
+        before++; /* the copy continues in its epoch, and lacks the last write that the reader saw */
+    else if (kept || draw(h, 2))
+        next_epoch(h);
+    for (struct instance *it = h->instances; it < h->instances + INSTANCES; it++) {
+        if (it->znode && it->znode <= kept)
+            continue;
         if (it->znode)
             it->returns_ms = h->now_ms + 1 + (int64_t)draw(h, SETTLE_MS - 1);
         it->owed &= !it->unusable; /* nothing connects its next znode with its endpoint */
         it->znode = 0;
         it->witnessed = false;
-        it->absent_ms = h->now_ms; /* each loss gives the full time */
     }
-    h->lost_ms = h->now_ms;
+    (void)reconnect(h, before);
 }
 
 /* Kubernetes and the registry of 0.6.0 do not store the znodes. */
@@ -109,6 +151,7 @@ static void restart_reader(struct history *h)
         it->witnessed = false;
         it->absent_ms = h->now_ms; /* a new process begins its holds again */
     }
+    h->intact_zxid = 0;
     h->lost_ms = h->now_ms;
 }
 
@@ -120,14 +163,14 @@ static bool pass_time(struct history *h, int64_t ms)
     for (struct instance *it = h->instances; it < h->instances + INSTANCES; it++)
         until = it->returns_ms ? MIN(until, it->returns_ms) : until;
     h->now_ms = until;
-    int znodes = h->znodes;
+    int64_t zxid = h->zxid;
     for (struct instance *it = h->instances; it < h->instances + INSTANCES; it++) {
         if (it->returns_ms == until) {
-            it->znode = ++h->znodes;
+            it->znode = ++h->zxid;
             it->returns_ms = 0;
         }
     }
-    return h->znodes > znodes;
+    return h->zxid > zxid;
 }
 
 static void draw_event(struct history *h)
@@ -138,7 +181,7 @@ static void draw_event(struct history *h)
     if (pass_time(h, kind < 12 ? 1000 : kind < 15 ? 30000 : ROSTER_BELIEVE_MS))
         return;
     if (kind < 6 && !it->running) {
-        *it = (struct instance){ .running = true, .unusable = kind == 0, .znode = ++h->znodes };
+        *it = (struct instance){ .running = true, .unusable = kind == 0, .znode = ++h->zxid };
         draw_ports(h, it);
     } else if (kind < 5) {
         it->witnessed &= it->znode != 0;
@@ -150,9 +193,11 @@ static void draw_event(struct history *h)
     } else if ((kind == 7 || kind == 8) && it->znode) { /* a bad edit or a failed lookup, or its end */
         it->unusable = !it->unusable;
     } else if (kind == 9) {
-        lose_sessions(h);
+        lose_sessions(h, draw(h, 2) ? it->znode : 0);
     } else if (kind == 10) {
         restart_reader(h);
+    } else if (kind == 11) {
+        lose_own_session(h, it);
     }
 }
 
@@ -239,20 +284,22 @@ static void check_instance(struct history *h, size_t i, const struct roster_inpu
 
 static void look(struct history *h)
 {
-    struct roster_input in = { h->now_ms, h->lost_ms, SETTLE_MS, SETTLE_MS, h->for_kubernetes };
+    struct roster_input in = { h->now_ms, h->lost_ms,        SETTLE_MS,
+                               SETTLE_MS, h->for_kubernetes, .intact_zxid = h->intact_zxid };
     struct publish_service s = { .name = "web" };
     struct registrations found = { 0 };
     struct strs holds = { 0 };
 
     for (size_t i = 0; i < INSTANCES; i++) {
         const struct instance *it = &h->instances[i];
-        char *znode = x_asprintf("/services/web/%d", it->znode);
+        char *znode = x_asprintf("/services/web/%lld", (long long)it->znode);
         if (it->znode && it->unusable)
             strmap_set_s(&in.doubts, znode, h);
         if (it->znode && !it->unusable) {
             struct registration *r = it->tls ? registration_new("", "https", it->tls, true) : NULL;
             r = it->main ? registration_with_port(r, "", "main", it->main) : r;
             r->znode = x_strdup(znode);
+            r->czxid = it->znode;
             VEC_PUSH(&found.list, r);
             VEC_PUSH(&s.endpoints, ((struct publish_endpoint){ { 4, { 10, 0, 0, (uint8_t)i } }, r->state, r }));
         }

@@ -404,10 +404,11 @@ static void test_weight_0_is_never_ready_and_a_bad_registration_spoils_no_slice(
 static void test_a_registration_cuts_its_texts_between_characters(void **state)
 {
     char *text = x_asprintf("%*s\xc3\xa9", REGISTRATION_TEXT_MAX - 1, "");
-    struct endpoint_registration *r = endpoint_registration_new(5, NULL, "v\xff", text);
+    struct endpoint_registration *r = endpoint_registration_new(5, NULL, "v\xff", text, "east");
 
     assert_string_equal(r->host, "");
     assert_string_equal(r->version, "v");
+    assert_string_equal(r->zone, "east");
     assert_int_equal(strlen(r->znode), REGISTRATION_TEXT_MAX - 1);
     free(r);
     free(text);

@@ -127,14 +127,18 @@ struct slice_port {
 
 enum { WEIGHT_DEFAULT = 100, WEIGHT_MAX = 10000, REGISTRATION_TEXT_MAX = 1024 /* bytes */ };
 
-/* What a program has registered about one endpoint, besides its address and zone. One allocation: use free(). */
+/* What a program has registered about one endpoint, besides its address. One allocation: use free().
+ * The zone is not the endpoint's `zone`, which readers of all releases put into tables, templates and labels. */
 struct endpoint_registration {
-    const char *host, *version, *znode; /* "": none */
-    uint16_t weight;                    /* 0 to WEIGHT_MAX */
+    const char *host, *version, *znode, *zone; /* "": none */
+    uint16_t weight;                           /* 0 to WEIGHT_MAX */
 };
 /* Copies the texts, and cuts them after REGISTRATION_TEXT_MAX bytes or at invalid UTF-8. NULL counts as "". */
 struct endpoint_registration *endpoint_registration_new(uint16_t weight, const char *host, const char *version,
-                                                        const char *znode);
+                                                        const char *znode, const char *zone);
+struct json_t;
+/* Reads the member "registration". NULL: there is none. */
+struct endpoint_registration *endpoint_registration_decode(const struct json_t *endpoint);
 
 struct slice_endpoint {
     struct ip addr;
