@@ -78,7 +78,8 @@ struct server_memory {
     _Atomic int64_t data, copies;          /* of the tree; set by the core thread, in whole MiB */
     _Atomic int64_t copies_limit;
     _Atomic int64_t held[MEMORY_USES];
-    _Atomic int64_t waiting; /* connections */
+    _Atomic int64_t waiting;          /* connections */
+    _Atomic int64_t ahead_refused_ms; /* when a client that does not read last got no memory for its input */
     _Atomic bool pass_is_taken;
     _Atomic size_t best_bytes; /* that have had the pass since the oldest request had it */
 };

@@ -7,6 +7,7 @@
 #include "private.h"
 
 enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
+enum { REFUSAL_VALID_MS = 1000 };     /* two calls of evict_if_stalled */
 enum { CROWD_CLIENTS = 64 };
 
 void evict_client(struct net *n, struct conn *c, const char *because)
@@ -77,6 +78,10 @@ void evict_if_stalled(struct net *n, struct conn *c)
     struct client_facts f = client_facts_of(c);
     f.starved_ms = m->starved_ms;
     f.may_read_ahead = conn_may_read_ahead(n, c);
+    if (f.input_is_stuck && f.stopped_ms != 0 && !f.may_read_ahead)
+        n->s->clients.ahead_refused_ms = n->now_us / 1000;
+    f.starves_others =
+        c->backlog.bytes >= BACKLOG_STARVING && n->now_us / 1000 - n->s->clients.ahead_refused_ms < REFUSAL_VALID_MS;
     f.others_wait = n->s->clients.waiting > 0;
     f.memory_is_needed =
         memory_buffers(n) + memory_held(n, USE_SOCKETS) > n->memory.shares.buffers ||
@@ -104,7 +109,7 @@ void evict_if_stalled(struct net *n, struct conn *c)
         evict_client(n, c, "it sends more requests than fit into memory before it reads a response");
         break;
     case CLIENT_FALLS_BEHIND:
-        evict_client(n, c, "it does not read its watch events as fast as they come, and its requests wait behind them");
+        evict_client(n, c, "it does not read its watch events as fast as they come, and requests wait because of them");
         break;
     }
 }

@@ -115,15 +115,19 @@ static size_t conn_chunk(const struct net *n, size_t have)
     return input_is_short(n) ? MIN(MAX(have, (size_t)NET_CHUNK_MIN), (size_t)NET_CHUNK) : NET_CHUNK;
 }
 
-/* A client that loads a tree sends small requests, which set watches. It does not depend on being read ahead. */
+/* It has many watches, and its next requests set more. The last byte of a read is its watch flag. */
 static bool conn_looks_like_loader(const struct conn *c)
 {
     enum { REQUESTS_MAX = 256 };
-    size_t at = c->in_off;
+    size_t at = c->in_off, op_at = 8 + (c->xid64 ? XID64_EXTRA : 0);
 
-    for (int i = 0; i < REQUESTS_MAX && at + 4 <= c->in.n; i++, at += 4 + (size_t)load_u32(c->in.p + at))
-        if (load_u32(c->in.p + at) > NET_CHUNK)
+    for (int i = 0; i < REQUESTS_MAX && at + op_at + 4 <= c->in.n; i++) {
+        int32_t op = (int32_t)load_u32(c->in.p + at + op_at);
+
+        at += 4 + (size_t)load_u32(c->in.p + at);
+        if (core_op_is_write(op) || (at <= c->in.n && c->in.p[at - 1] != 1))
             return false;
+    }
     return c->memory.counted[USE_WATCHES] > LITTLE_BYTES;
 }
 

@@ -86,6 +86,8 @@ enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms)
         return CLIENT_STOPPED_SENDING;
     if (has_lasted(f->starved_ms, (int64_t)f->timeout_ms * 2 / 3, now_ms))
         return CLIENT_FALLS_BEHIND;
+    if (f->starves_others && has_lasted(f->behind_ms, STOPPED_MS, now_ms))
+        return CLIENT_FALLS_BEHIND;
     if (f->input_is_stuck && !f->may_read_ahead && has_lasted(f->stopped_ms, SILENT_MS, now_ms))
         return CLIENT_NEVER_READS;
     if (f->input_is_stuck && has_lasted(f->stopped_ms, READ_AHEAD_MS, now_ms))

@@ -73,6 +73,7 @@ struct client_facts {
     bool input_is_stuck;   /* it has sent more than the server has taken */
     bool may_read_ahead;   /* there is memory for more of that */
     bool memory_is_needed; /* for its output: that kind is used up */
+    bool starves_others;   /* its backlog is long, and a client cannot be read ahead */
     bool others_wait;
 };
 enum client_verdict {

@@ -593,18 +593,25 @@ static void test_loaders_are_not_read_ahead_beyond_half_of_the_buffers(void **st
 {
     static const struct {
         const char *name;
-        size_t beyond, watches, second_request;
+        size_t beyond, watches;
         int64_t stopped_ms;
+        struct {
+            uint32_t len, op;
+            uint8_t last_byte;
+        } second;
         bool may;
     } cases[] = {
-        { "a loader within half", 0, LITTLE_BYTES + 1, NET_CHUNK, 1, true },
-        { "beyond half", 1, LITTLE_BYTES + 1, NET_CHUNK, SILENT_MS - 1, false },
-        { "and stuck", 1, LITTLE_BYTES + 1, NET_CHUNK, SILENT_MS, true },
-        { "few watches", 1, LITTLE_BYTES, NET_CHUNK, 1, true },
-        { "a large request", 1, LITTLE_BYTES + 1, NET_CHUNK + 1, 1, true },
+        { "a loader within half", 0, LITTLE_BYTES + 1, 1, { 12, ZK_OP_GET_DATA, 1 }, true },
+        { "beyond half", 1, LITTLE_BYTES + 1, SILENT_MS - 1, { 12, ZK_OP_GET_DATA, 1 }, false },
+        { "its last request is incomplete", 1, LITTLE_BYTES + 1, 1, { 13, ZK_OP_GET_DATA, 0 }, false },
+        { "and stuck", 1, LITTLE_BYTES + 1, SILENT_MS, { 12, ZK_OP_GET_DATA, 1 }, true },
+        { "few watches", 1, LITTLE_BYTES, 1, { 12, ZK_OP_GET_DATA, 1 }, true },
+        { "a read without a watch", 1, LITTLE_BYTES + 1, 1, { 12, ZK_OP_GET_DATA, 0 }, true },
+        { "a small write", 1, LITTLE_BYTES + 1, 1, { 12, ZK_OP_SET_DATA, 1 }, true },
+        { "the start of a large write", 1, LITTLE_BYTES + 1, 1, { MIB, ZK_OP_SET_DATA, 1 }, true },
     };
     struct client *others = client_connect(0), *cl = client_connect(0);
-    uint8_t input[16] = { 0, 0, 0, 8 };
+    uint8_t input[32] = { [3] = 12, [11] = ZK_OP_EXISTS, [15] = 1 };
 
     others->conn.memory.reads_ahead = true;
     cl->conn.in = (struct wr){ .p = input, .n = sizeof(input) };
@@ -612,7 +619,9 @@ static void test_loaders_are_not_read_ahead_beyond_half_of_the_buffers(void **st
         others->conn.in.cap = (size_t)SHARES.buffers / 2 + cases[i].beyond;
         (void)counted(others);
         memory_update(cl->net);
-        store_u32(input + 12, (uint32_t)cases[i].second_request);
+        store_u32(input + 16, cases[i].second.len);
+        store_u32(input + 24, cases[i].second.op);
+        input[31] = cases[i].second.last_byte;
         cl->conn.memory.counted[USE_WATCHES] = cases[i].watches;
         cl->conn.memory.stopped_ms = cl->net->now_us / 1000 - cases[i].stopped_ms;
         if (conn_may_read_ahead(cl->net, &cl->conn) != cases[i].may)
@@ -620,6 +629,36 @@ static void test_loaders_are_not_read_ahead_beyond_half_of_the_buffers(void **st
     }
     cl->conn.in.n = (size_t)SHARES.buffers / 4; /* half of what is free */
     assert_false(conn_may_read_ahead(cl->net, &cl->conn));
+}
+
+static void test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads(void **state)
+{
+    static const struct {
+        const char *name;
+        int64_t events, input;
+        bool watcher_reads, watcher_is_closed, writer_is_closed;
+    } cases[] = {
+        { "a frozen watcher", 100 * MIB, 30 * MIB, false, true, false },
+        { "a slow watcher", 100 * MIB, 30 * MIB, true, true, false },
+        { "both fit", 100 * MIB, 10 * MIB, false, false, false },
+        { "a short backlog", 32 * MIB - 1, 50 * MIB, false, false, true },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        rig_start(MEMORY_MB);
+        struct client *watcher = frozen_watcher(1, cases[i].events), *writer = frozen_watcher(0, 0);
+
+        watcher->read_rate = cases[i].watcher_reads;
+        writer->conn.in.n = writer->conn.in.cap = (size_t)cases[i].input;
+        writer->conn.blocked = writer->conn.readable = writer->conn.congested = true;
+        (void)counted(writer);
+        rig_run(1999);
+        assert_false(client_is_closed(watcher));
+        rig_run(SILENT_MS);
+        if (client_is_closed(watcher) != cases[i].watcher_is_closed ||
+            client_is_closed(writer) != cases[i].writer_is_closed)
+            fail_msg("%s", cases[i].name);
+    }
 }
 
 /* ---- limits ---- */
@@ -826,6 +865,7 @@ int main(void)
         cmocka_unit_test_setup(test_only_a_client_that_owes_input_has_stopped_sending, start),
         cmocka_unit_test_setup(test_input_is_read_ahead_if_the_client_is_stuck_in_sending, start),
         cmocka_unit_test_setup(test_loaders_are_not_read_ahead_beyond_half_of_the_buffers, start),
+        cmocka_unit_test_setup(test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads, start),
         cmocka_unit_test_setup(test_the_age_of_a_backlog_counts_until_it_is_read, start),
         cmocka_unit_test_setup(test_no_more_clients_are_closed_than_necessary, start),
         cmocka_unit_test_setup(test_clients_within_an_eighth_of_the_worst_count_as_equal, start),
