@@ -12,27 +12,22 @@ struct acl_edit_run {
 
 static void acl_edit_apply(const struct acl_edit *edit, const struct walk_node *node, struct acl_list *ret)
 {
+    struct acl_list entries = { 0 };
+
+    (void)caller_recognize(edit->caller, node->acls, node->acl_count); /* otherwise the last guess remains */
+    acl_list_append(&entries, edit->entries->items, edit->entries->len);
+    (void)caller_expand(edit->caller, &entries); /* the command has checked that there is an identity */
     if (edit->action != ACL_EDIT_SET)
         acl_list_append(ret, node->acls, node->acl_count);
-    for (size_t i = 0; i < edit->entries->len; i++)
-        (edit->action == ACL_EDIT_REMOVE ? acl_list_revoke : acl_list_grant)(ret, &edit->entries->items[i]);
+    for (size_t i = 0; i < entries.len; i++)
+        (edit->action == ACL_EDIT_REMOVE ? acl_list_revoke : acl_list_grant)(ret, &entries.items[i]);
+    acl_list_done(&entries);
 }
 
-/* Lets the server expand "auth" if the hash is only guessed. An addition that merely widens stored entries has none. */
-static const struct acl_list *acl_edit_unexpand(const struct acl_edit *edit, const struct walk_node *node,
-                                                struct acl_list *acl)
+static int acl_edit_write(struct acl_edit_run *run, const struct walk_node *node, struct acl_list *acl)
 {
-    bool has_new_entries = edit->action == ACL_EDIT_SET || acl->len > node->acl_count;
-
-    if (has_new_entries && edit->unexpanded && edit->unexpanded->len > 0) {
-        acl_list_done(acl);
-        acl_edit_apply(&(struct acl_edit){ edit->action, edit->unexpanded }, node, acl);
-    }
-    return acl;
-}
-
-static int acl_edit_write(struct acl_edit_run *run, const struct walk_node *node, const struct acl_list *acl)
-{
+    if (!run->batcher->job->dry_run)
+        caller_unexpand(run->edit->caller, acl, false);
     struct quoll_op op = {
         .path = node->path, .acls = acl->items, .acl_count = acl->len, .version = node->stat.aversion
     };
@@ -52,7 +47,6 @@ static int acl_edit_write(struct acl_edit_run *run, const struct walk_node *node
 static int acl_edit_visit(const struct walk_node *node, void *data)
 {
     struct acl_edit_run *run = data;
-    const struct caller *caller = run->edit->caller;
     struct subtree_job *job = run->batcher->job;
     struct acl_list acl = { 0 };
     int err = 0;
@@ -66,10 +60,10 @@ static int acl_edit_visit(const struct walk_node *node, void *data)
         job_report(job, JOB_UNCHANGED, node->path);
     else if (acl.len == 0)
         job_report(job, JOB_EMPTY_ACL, node->path);
-    else if (caller && !caller_may(caller, acl.items, acl.len, QUOLL_PERM_ADMIN))
+    else if (!run->edit->force && !caller_may(run->edit->caller, acl.items, acl.len, QUOLL_PERM_ADMIN))
         job_report(job, JOB_LOCKOUT, node->path);
     else
-        err = acl_edit_write(run, node, job->dry_run ? &acl : acl_edit_unexpand(run->edit, node, &acl));
+        err = acl_edit_write(run, node, &acl);
     acl_list_done(&acl);
     return err;
 }

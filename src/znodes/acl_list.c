@@ -100,7 +100,7 @@ void acl_list_format(struct wr *out, const struct quoll_acl *acls, size_t count)
     }
 }
 
-static bool acl_same_identity(const struct quoll_acl *a, const struct quoll_acl *b)
+bool acl_same_identity(const struct quoll_acl *a, const struct quoll_acl *b)
 {
     return strcmp(a->scheme, b->scheme) == 0 && strcmp(a->id, b->id) == 0;
 }

@@ -2,8 +2,8 @@
 #include "znodes/caller.h"
 
 #include "base/str.h"
-#include "preflight.h"
 #include "tree/acl.h"
+#include "znodes/walk.h"
 
 static void caller_add(struct caller *c, const char *scheme, const char *id)
 {
@@ -12,79 +12,100 @@ static void caller_add(struct caller *c, const char *scheme, const char *id)
         acl_list_grant(&c->entries, &(struct quoll_acl){ QUOLL_PERM_ALL, scheme, id });
 }
 
-static void caller_add_credentials(struct caller *c, const char *text, const char *algorithm, bool with_sasl)
+static void caller_add_hashes(struct caller *c, const struct strs *credentials, const char *algorithm)
 {
-    bool digest = str_has_prefix(text, "digest:");
-
-    if (!digest && !(with_sasl && str_has_prefix(text, "sasl:")))
-        return;
-    const char *secret = strchr(text, ':') + 1;
-    char *id = digest ? digest_identity_by(algorithm, secret, strlen(secret)) : x_strndup(secret, strcspn(secret, ":"));
-    caller_add(c, digest ? "digest" : "sasl", id);
-    free(id);
+    for (size_t i = 0; i < credentials->len; i++) {
+        if (!str_has_prefix(credentials->items[i], "digest:"))
+            continue;
+        const char *secret = strchr(credentials->items[i], ':') + 1;
+        char *id = digest_identity_by(algorithm, secret, strlen(secret));
+        acl_list_grant(&c->hashes, &(struct quoll_acl){ QUOLL_PERM_ALL, "digest", id });
+        free(id);
+    }
 }
 
-/* Sets *ret to the hash with which the server recognizes "USER:PASSWORD". It stays NULL if the caller may not create
- * a child in any of the places, or if ACLs do not apply to the caller. */
-static int caller_find_algorithm(struct channel *ch, const char *secret, const char *path, const char **ret)
+static void caller_add_credentials(struct caller *c, const struct strs *credentials, bool with_sasl)
 {
-    static const char *const algorithms[] = { "SHA1",     "SHA-256",     "SHA3-256",    "SHA-512",
-                                              "SHA3-512", "SHA-384",     "SHA3-384",    "SHA-224",
-                                              "SHA3-224", "SHA-512/256", "SHA-512/224", "MD5" };
-    char *parent = walk_parent(path);
-    const char *const places[] = { parent, path, "/zookeeper" };
-    int err = 0;
+    static const char *const others[] = { "SHA-256", "SHA3-256", "SHA-512",     "SHA3-512",    "SHA-384", "SHA3-384",
+                                          "SHA-224", "SHA3-224", "SHA-512/256", "SHA-512/224", "MD5" };
 
-    for (size_t i = 0, place = 0; !err && i < ARRAY_LEN(algorithms) && place < ARRAY_LEN(places);) {
-        enum identity_verdict verdict = IDENTITY_FOREIGN;
-
-        if (digest_algorithm_exists(algorithms[i])) {
-            char *id = digest_identity_by(algorithms[i], secret, strlen(secret));
-            err = preflight_test_digest(ch, places[place], id, &verdict);
-            free(id);
-        }
-        if (verdict == IDENTITY_OWN)
-            *ret = algorithms[i];
-        if (verdict == IDENTITY_OWN || verdict == IDENTITY_IGNORED)
-            break;
-        i += verdict == IDENTITY_FOREIGN;
-        place += verdict == IDENTITY_UNTESTED;
+    caller_add_hashes(c, credentials, NULL);
+    c->digests = c->hashes.len;
+    acl_list_append(&c->entries, c->hashes.items, c->digests);
+    for (size_t i = 0; i < ARRAY_LEN(others) && c->digests > 0; i++)
+        if (digest_algorithm_exists(others[i]))
+            caller_add_hashes(c, credentials, others[i]);
+    for (size_t i = 0; with_sasl && i < credentials->len; i++) {
+        if (!str_has_prefix(credentials->items[i], "sasl:"))
+            continue;
+        const char *secret = strchr(credentials->items[i], ':') + 1;
+        char *user = x_strndup(secret, strcspn(secret, ":"));
+        caller_add(c, "sasl", user);
+        free(user);
     }
-    free(parent);
-    return err;
+}
+
+static int32_t caller_perms_of(const struct quoll_acl *identity, const struct quoll_acl *acls, size_t count)
+{
+    int32_t perms = 0;
+
+    for (size_t i = 0; i < count; i++)
+        if (acl_same_identity(identity, &acls[i]))
+            perms |= acls[i].perms;
+    return perms;
+}
+
+bool caller_recognize(struct caller *c, const struct quoll_acl *acls, size_t count)
+{
+    for (size_t i = 0; i < c->hashes.len; i++) {
+        if (caller_perms_of(&c->hashes.items[i], acls, count)) {
+            memcpy(c->entries.items, &c->hashes.items[i - i % c->digests], c->digests * sizeof(*c->entries.items));
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool caller_recognize_at(struct caller *c, struct channel *ch, const char *path)
+{
+    struct channel_reply *r = channel_reply_new(ch);
+    bool found = channel_wait(r, quoll_get_acl(ch->client, path, channel_on_reply, r)) == 0 &&
+                 caller_recognize(c, r->acls, r->acl_count);
+
+    channel_reply_free(r);
+    return found;
 }
 
 int caller_load(struct caller *c, struct channel *ch, const struct strs *credentials, const char *path)
 {
-    const char *secret = NULL, *algorithm = NULL;
     struct channel_reply *r = channel_reply_new(ch);
     int err = channel_wait(r, quoll_who_am_i(ch->client, channel_on_reply, r));
+    size_t digests = 0;
 
-    for (size_t i = 0; credentials && i < credentials->len; i++)
-        if (str_has_prefix(credentials->items[i], "digest:"))
-            secret = strchr(credentials->items[i], ':') + 1;
-    bool is_super = false; /* the test would tell nothing, and leave the superuser's hash in the transaction log */
+    if (credentials)
+        caller_add_credentials(c, credentials, err != 0);
     for (size_t i = 0; i < r->acl_count; i++)
-        is_super |= strcmp(r->acls[i].scheme, "super") == 0;
-    if (!err && secret && path && !is_super)
-        err = caller_find_algorithm(ch, secret, path, &algorithm);
-    c->hash_is_guessed = !err && secret && !algorithm; /* a server without whoAmI has no digestAlg either */
-    for (size_t i = 0; credentials && i < credentials->len; i++)
-        caller_add_credentials(c, credentials->items[i], algorithm, err != 0);
-    for (size_t i = 0; i < r->acl_count; i++)
-        if (strcmp(r->acls[i].scheme, "digest") != 0 && strcmp(r->acls[i].scheme, "ip") != 0)
+        if (strcmp(r->acls[i].scheme, "digest") == 0)
+            digests++;
+        else if (strcmp(r->acls[i].scheme, "ip") != 0)
             caller_add(c, r->acls[i].scheme, r->acls[i].id);
     for (size_t i = 0; i < r->acl_count; i++)
         if (strcmp(r->acls[i].scheme, "ip") == 0)
             caller_add(c, "ip", r->acls[i].id);
     channel_reply_free(r);
+    c->is_auth = digests > 0 && digests == c->digests; /* a server without whoAmI has no digestAlg either */
+    if (c->is_auth && path && !caller_recognize_at(c, ch, path) && path[1]) {
+        char *parent = walk_parent(path);
+        (void)caller_recognize_at(c, ch, parent); /* otherwise SHA1 remains */
+        free(parent);
+    }
     return err == QUOLL_UNIMPLEMENTED ? 0 : err;
 }
 
 void caller_done(struct caller *c)
 {
     acl_list_done(&c->entries);
-    acl_list_done(&c->unexpanded);
+    acl_list_done(&c->hashes);
     auth_ids_unref(c->ids);
     c->ids = NULL;
 }
@@ -93,13 +114,14 @@ bool caller_may(const struct caller *c, const struct quoll_acl *acls, size_t cou
 {
     for (size_t i = 0; i < count && perms; i++) {
         struct jacl entry = { acls[i].perms, jstr_of(acls[i].scheme), jstr_of(acls[i].id) };
-        if (acl_allows((struct jacls){ &entry, 1 }, c->ids, perms))
+        if (acl_allows((struct jacls){ &entry, 1 }, c->ids, perms) ||
+            caller_perms_of(&acls[i], c->entries.items, c->digests))
             perms &= c->ids && c->ids->super ? 0 : ~entry.perms;
     }
     return perms == 0 || count == 0;
 }
 
-bool caller_expand(struct caller *c, struct acl_list *l)
+bool caller_expand(const struct caller *c, struct acl_list *l)
 {
     struct acl_list expanded = { 0 };
     bool complete = true;
@@ -110,8 +132,6 @@ bool caller_expand(struct caller *c, struct acl_list *l)
             acl_list_append(&expanded, &l->items[i], 1);
             continue;
         }
-        if (c->hash_is_guessed && c->unexpanded.len == 0)
-            acl_list_append(&c->unexpanded, l->items, l->len);
         for (size_t k = 0; k < c->entries.len; k++) {
             struct quoll_acl own = c->entries.items[k];
             if (strcmp(own.scheme, "ip") == 0)
@@ -125,4 +145,28 @@ bool caller_expand(struct caller *c, struct acl_list *l)
     acl_list_done(l);
     *l = expanded;
     return complete;
+}
+
+void caller_unexpand(const struct caller *c, struct acl_list *l, bool merge)
+{
+    int32_t perms = c->is_auth ? caller_perms_of(&c->entries.items[0], l->items, l->len) : 0;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < c->entries.len; i++)
+        if (strcmp(c->entries.items[i].scheme, "ip") != 0 &&
+            caller_perms_of(&c->entries.items[i], l->items, l->len) != perms)
+            return;
+    for (size_t i = 0; i < c->hashes.len && !merge; i++)
+        if (!caller_perms_of(&c->hashes.items[i], c->entries.items, c->digests) &&
+            (caller_perms_of(&c->hashes.items[i], l->items, l->len) & perms) == perms)
+            return;
+    for (size_t i = 0; i < l->len; i++) {
+        struct quoll_acl e = l->items[i];
+
+        if (!perms || strcmp(e.scheme, "ip") == 0 || !caller_perms_of(&e, c->entries.items, c->entries.len))
+            l->items[kept++] = e;
+        else if (acl_same_identity(&e, &c->entries.items[0]))
+            l->items[kept++] = (struct quoll_acl){ e.perms, "auth", "" };
+    }
+    l->len = kept;
 }

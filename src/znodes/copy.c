@@ -68,15 +68,14 @@ static void copy_level_done(struct copy_level *l)
     acl_list_done(&l->final);
 }
 
-/* For a write of the final ACL: lets the server expand "auth" if the hash is only guessed. */
-static struct quoll_op *copy_unexpand(const struct copy_run *run, struct quoll_op *op)
+/* Lets the server compute the caller's hashes. The ACLs of the source are copied as they are. */
+static struct quoll_op *copy_with_acl(const struct copy_run *run, struct quoll_op *op, struct acl_list *acl,
+                                      bool is_final)
 {
-    const struct acl_list *given = &run->opt->caller->unexpanded;
-
-    if (given->len > 0) {
-        op->acls = given->items;
-        op->acl_count = given->len;
-    }
+    if (!is_final || run->opt->acl)
+        caller_unexpand(run->opt->caller, acl, !is_final);
+    op->acls = acl->items;
+    op->acl_count = acl->len;
     return op;
 }
 
@@ -138,14 +137,14 @@ static int copy_leave(struct copy_run *run, const char *next)
 
     while (!err && run->levels.len > 0 && !(next && path_is_within(next, copy_top(run)->path))) {
         struct copy_level l = run->levels.items[--run->levels.len];
-        struct quoll_op op = { .path = l.path, .acls = l.final.items, .acl_count = l.final.len, .version = l.aversion };
+        struct quoll_op op = { .path = l.path, .version = l.aversion };
 
         if (l.extra)
             err = copy_delete_extra(run, &l);
         else if (l.wanted > l.next)
             err = copy_continue_counter(run, &l);
         if (!err && l.final.len > 0)
-            err = staging_set_acl(&run->staging, copy_unexpand(run, &op), l.final_event);
+            err = staging_set_acl(&run->staging, copy_with_acl(run, &op, &l.final, true), l.final_event);
         copy_level_done(&l);
     }
     return err;
@@ -185,8 +184,13 @@ static int copy_create(struct copy_run *run, struct copy_level *l, const struct 
     int err = copy_prepare_parent(run, op.path, QUOLL_PERM_CREATE);
     if (!err)
         err = preflight_check_write(&run->preflight, &op);
+    bool is_final = interim.len == 0;
+    if (is_final && run->opt->acl)
+        acl_list_append(&interim, op.acls, op.acl_count);
+    if (interim.len > 0)
+        copy_with_acl(run, &op, &interim, is_final);
     if (!err && (run->job->dry_run || job_obstacles(run->job) == 0))
-        err = batcher_add(run->batcher, interim.len > 0 ? &op : copy_unexpand(run, &op), JOB_CREATED);
+        err = batcher_add(run->batcher, &op, JOB_CREATED);
     acl_list_done(&interim);
     return err;
 }
@@ -207,11 +211,11 @@ static int copy_begin_acl_change(struct copy_run *run, struct copy_level *l, con
         return run->job->dry_run ? 0 : JOB_REFUSED;
     }
     if (!acl_list_equal(interim.items, interim.len, old->acls, old->acl_count)) {
-        struct quoll_op op = { .path = l->path, .acls = interim.items, .acl_count = interim.len };
+        struct quoll_op op = { .path = l->path };
         bool is_final = acl_list_equal(interim.items, interim.len, l->final.items, l->final.len);
 
         op.version = l->aversion++;
-        err = batcher_set_acl(run->batcher, is_final ? copy_unexpand(run, &op) : &op,
+        err = batcher_set_acl(run->batcher, copy_with_acl(run, &op, &interim, is_final),
                               is_final ? l->final_event : JOB_EVENT_COUNT);
         if (is_final)
             acl_list_done(&l->final);

@@ -79,11 +79,16 @@ bool interim_is_left_over(const struct interim *in, const struct acl_list *final
     acl_list_done(&l);
     if (caller_may(in->caller, final->items, final->len, QUOLL_PERM_READ | QUOLL_PERM_CREATE | QUOLL_PERM_DELETE))
         return found;
+    struct acl_list merged = { 0 }; /* the server stores the expansion of "auth" beside an entry with the same hash */
+    for (size_t i = 0; i < old->acl_count; i++)
+        acl_list_grant(&merged, &old->acls[i]);
     for (size_t i = 0; i < in->caller->entries.len && !found; i++) {
-        acl_list_append(&l, final->items, final->len);
+        for (size_t k = 0; k < final->len; k++)
+            acl_list_grant(&l, &final->items[k]);
         acl_list_grant(&l, &in->caller->entries.items[i]);
-        found = acl_list_equal(l.items, l.len, old->acls, old->acl_count);
+        found = acl_list_equal(l.items, l.len, merged.items, merged.len);
         acl_list_done(&l);
     }
+    acl_list_done(&merged);
     return found;
 }

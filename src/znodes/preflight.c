@@ -135,31 +135,6 @@ int preflight_require_of_parent(struct preflight *p, const char *path, int32_t p
     return err;
 }
 
-int preflight_test_digest(struct channel *ch, const char *parent, const char *id, enum identity_verdict *ret)
-{
-    const struct quoll_acl tested = { QUOLL_PERM_WRITE, "digest", id }, nobody = { QUOLL_PERM_WRITE, "digest", "-:-" };
-    char *first = walk_join(parent, PROBE_NAME), *second = walk_join(parent, PROBE_NAME "2");
-    const struct quoll_op steps[] = {
-        { .type = QUOLL_OP_CREATE, .path = first, .acls = &tested, .acl_count = 1 },
-        { .type = QUOLL_OP_SET, .path = first, .version = -1 },
-        { .type = QUOLL_OP_CREATE, .path = second, .acls = &nobody, .acl_count = 1 },
-        { .type = QUOLL_OP_SET, .path = second, .version = PROBE_VERSION }, /* the ACL is checked before the version */
-    };
-    int err;
-
-    do {
-        struct channel_reply *r = channel_reply_new(ch);
-        err = channel_wait(r, quoll_multi(ch->client, steps, ARRAY_LEN(steps), channel_on_reply, r));
-        *ret = err == QUOLL_BAD_VERSION ? IDENTITY_IGNORED : IDENTITY_UNTESTED;
-        if (err == QUOLL_NO_AUTH && (r->failed_step == 1 || r->failed_step == 3))
-            *ret = r->failed_step == 1 ? IDENTITY_FOREIGN : IDENTITY_OWN;
-        channel_reply_free(r);
-    } while (channel_may_retry(err));
-    free(first);
-    free(second);
-    return client_is_outage(err) ? err : 0;
-}
-
 /* ---- features ---- */
 
 int preflight_accepts_entry(struct preflight *p, const char *path, const struct quoll_acl *entry, bool *ret)

@@ -40,15 +40,6 @@ int preflight_accepts_entry(struct preflight *p, const char *path, const struct 
 /* Unless err is set, fails if the largest checked write exceeds the server's jute.maxbuffer. Frees everything. */
 int preflight_finish(struct preflight *p, int err);
 
-enum identity_verdict {
-    IDENTITY_OWN,
-    IDENTITY_FOREIGN,
-    IDENTITY_IGNORED,  /* ACLs do not apply to this client: it is a superuser, or the server has skipACL */
-    IDENTITY_UNTESTED, /* the client cannot create a child of that znode */
-};
-/* Whether the client has the digest identity `id`. Tested below `parent`, with a multi that cannot succeed. */
-int preflight_test_digest(struct channel *ch, const char *parent, const char *id, enum identity_verdict *ret);
-
 /* Whether the server accepts a request of this many bytes. If it does not, the connection is lost and restored. */
 int preflight_request_fits(struct channel *ch, size_t bytes, bool *ret);
 

@@ -53,6 +53,21 @@ static int acl_get_run(int argc, char **argv)
     return tool_end(&t, code);
 }
 
+/* The hash in an entry for only some of the caller's identities cannot be left to the server. */
+static int acl_confirm_access(const struct subtree *tree)
+{
+    struct channel_reply *r = channel_reply_new(tree->channel);
+    int err = channel_wait(r, quoll_get_acl(tree->channel->client, tree->root, channel_on_reply, r));
+    bool lost = err == QUOLL_NO_AUTH || acl_list_is_masked(r->acls, r->acl_count);
+
+    channel_reply_free(r);
+    return lost ? complain(EXIT_FAILED,
+                           "admin permission lost on %s: the server's digestAlg differs from the hash in the new ACL; "
+                           "ask a superuser to correct it, and use auth::PERMISSIONS for your own entry",
+                           tree->root)
+                : EXIT_OK;
+}
+
 static int acl_change(struct tool *t, const struct subtree *tree, const struct acl_edit *edit)
 {
     t->waivable = JOB_LOCKOUT;
@@ -65,6 +80,8 @@ static int acl_change(struct tool *t, const struct subtree *tree, const struct a
     if (code == EXIT_OK && !dry_run) {
         tool_arm(t);
         code = report_write_result(t, subtree_edit_acls(&t->job, tree, edit));
+        if (code == EXIT_OK && !force && edit->caller->digests > 0)
+            code = acl_confirm_access(tree);
     }
     if (code == EXIT_OK)
         report_summary(t, (const enum job_event[]){ JOB_UPDATED, JOB_UNCHANGED, JOB_EVENT_COUNT });
@@ -73,15 +90,15 @@ static int acl_change(struct tool *t, const struct subtree *tree, const struct a
 
 static int acl_edit_command(char **argv, struct acl_edit edit)
 {
-    struct acl_list entries = { 0 };
+    struct acl_list entries = { 0 }, expanded = { 0 };
     struct caller caller = { 0 };
     struct tool t;
     struct subtree tree = { 0 };
     int code = tool_begin(&t);
 
     edit.entries = &entries;
-    edit.unexpanded = &caller.unexpanded;
-    edit.caller = force ? NULL : &caller;
+    edit.caller = &caller;
+    edit.force = force;
     edit.recursive = recursive;
     if (code == EXIT_OK)
         code = acl_argument_parse(argv[1], edit.action != ACL_EDIT_REMOVE, &entries);
@@ -89,12 +106,14 @@ static int acl_edit_command(char **argv, struct acl_edit edit)
         code = tool_open(&t, argv[0], &tree);
     if (code == EXIT_OK && subtree_is_system(&tree, tree.root) && !force)
         code = complain(EXIT_USAGE, "refusing to change %s: it belongs to the server; add --force to do so", tree.root);
+    acl_list_append(&expanded, entries.items, entries.len);
     if (code == EXIT_OK)
-        code = acl_argument_resolve(&t, &tree, &entries, &caller);
+        code = acl_argument_resolve(&t, &tree, &expanded, &caller);
     if (code == EXIT_OK)
         code = acl_change(&t, &tree, &edit);
     caller_done(&caller);
     acl_list_done(&entries);
+    acl_list_done(&expanded);
     return tool_end(&t, code);
 }
 

@@ -11,6 +11,8 @@ from harness.subtrees import ALICE, ALICE_ID, contents, fill
 from harness.subtrees import fixture_cli, fixture_top  # noqa: F401
 
 READ, ADMIN, ALL = 1, 16, 31
+ANYONE = ACL(ALL, Id("world", "anyone"))
+BOB = "--auth", "digest:bob:secret"
 
 
 def identity(user):
@@ -43,12 +45,51 @@ def test_the_owner_sets_and_edits_its_entry(cli, zk, top, acls):
     assert acls(top) == [[entry("alice"), ACL(READ, Id("world", "anyone"))]] * 2
 
 
-def test_only_the_servers_hash_prevents_a_lockout(cli, top, acls):
-    assert "add --force" in cli("acl", "set", top, "digest:alice:cdrwa", *ALICE, stdin="secret\n", status=1).stderr
-    cli("acl", "add", top, f"digest:{ALICE_ID}:cdrwa", *ALICE)
-    assert "add --force" in cli("acl", "remove", top, "world:anyone:cdrwa", *ALICE, status=1).stderr
-    cli("acl", "set", top, f"digest:{identity('alice')}:cdrwa", *ALICE)
+def test_the_callers_entry_is_recognized_below_a_root_without_one(cli, zk, top, acls):
+    fill(zk, top, ["a"])
+    cli("acl", "add", f"{top}/a", "auth::rw", *ALICE)
+    assert "1 unchanged" in cli("acl", "add", f"{top}/a", "auth::rw", *ALICE).stdout
+    cli("acl", "remove", "-R", top, "auth::w", *ALICE)
+    assert acls(top) == [[ANYONE], [ANYONE, entry("alice", READ)]]
+
+
+def test_the_callers_password_gets_the_servers_hash_or_is_refused(cli, top, acls):
+    cli("acl", "set", top, "digest:alice:cdrwa", *ALICE, stdin="secret\n")
     assert acls(top) == [[entry("alice")]]
+    assert "add --force" in cli("acl", "set", top, "digest:alice:cdrwa", *ALICE, stdin="secret\n", status=1).stderr
+
+
+def test_a_sha1_entry_can_be_added_for_a_rollback_but_does_not_replace_the_servers(cli, top, acls):
+    cli("acl", "set", top, "auth::cdrwa", *ALICE)
+    cli("acl", "add", top, f"digest:{ALICE_ID}:cdrwa", *ALICE)
+    cli("acl", "add", top, "world:anyone:r", *ALICE)
+    assert acls(top)[0][:2] == [entry("alice"), ACL(ALL, Id("digest", ALICE_ID))]
+    cli("acl", "remove", top, f"digest:{identity('alice')}:cdrwa", *ALICE)
+    assert acls(top)[0][0] == entry("alice")
+
+
+def test_several_identities_share_auth(cli, top, acls):
+    cli("acl", "set", top, "auth::cdrwa", *ALICE, *BOB)
+    assert sorted(acls(top)[0]) == [entry("alice"), entry("bob")]
+    assert "1 unchanged" in cli("acl", "set", top, "auth::cdrwa", *ALICE, *BOB).stdout
+
+
+def test_an_entry_for_one_of_several_identities_is_not_widened_and_a_lockout_is_reported(cli, top, acls):
+    assert "admin permission lost" in cli("acl", "set", top, f"digest:{ALICE_ID}:cdrwa", *ALICE, *BOB, status=1).stderr
+    assert acls(top) == [[ACL(ALL, Id("digest", ALICE_ID))]]
+
+
+def test_a_copy_that_excludes_the_caller_is_completed(cli, zk, top, acls):
+    fill(zk, f"{top}/a", ["child"])
+    cli("cp", "-r", f"{top}/a", f"{top}/b", "--acl", f"digest:{identity('bob')}:cdrwa", *ALICE)
+    assert acls(f"{top}/b") == [[entry("bob")]] * 2
+
+
+def test_an_interrupted_copy_is_continued(cli, zk, top, acls):
+    fill(zk, f"{top}/a", ["child"])
+    zk.create(f"{top}/b", zk.get(f"{top}/a")[0], acl=[entry("alice", READ), entry("alice")])
+    cli("cp", "-r", f"{top}/a", f"{top}/b", "--acl", "auth::r", *ALICE)
+    assert acls(f"{top}/b") == [[entry("alice", READ)]] * 2
 
 
 @pytest.mark.parametrize("letters, perms", [("cdrwa", ALL), ("ra", READ | ADMIN)])
@@ -60,16 +101,19 @@ def test_a_copy_gets_the_callers_entry(cli, zk, top, acls, user, letters, perms)
 
 
 @pytest.mark.parametrize("action", ["set", "add"])
-def test_the_server_expands_auth_if_the_hash_cannot_be_tested(cli, top, acls, action):
-    """ACLs do not apply to a superuser, so every hash seems to work."""
+def test_the_server_expands_auth_for_a_superuser(cli, top, acls, action):
     cli("acl", action, top, "auth::cdrwa", "--auth", "digest:super:secret")
     assert acls(top)[0][-1] == entry("super")
 
 
-def test_a_superusers_hash_stays_out_of_the_transaction_log(cli, server, zk, top):
-    """Apache ZooKeeper logs the first steps of a multi that has failed."""
+@pytest.mark.parametrize("user", ["carol", "super"])
+def test_a_dry_run_and_a_plain_copy_leave_no_hash_in_the_transaction_log(cli, server, zk, top, user):
+    """A server logs the first steps of a multi that has failed."""
+    auth = "--auth", f"digest:{user}:secret"
     fill(zk, f"{top}/a", ["child"])
-    cli("cp", "-r", f"{top}/a", f"{top}/b", "--auth", "digest:super:secret")
+    cli("acl", "set", "-R", "--dry-run", top, "auth::cdrwa", *auth)
+    cli("cp", "-r", f"{top}/a", f"{top}/b", *auth)
     logs = b"".join(log.read_bytes() for log in server.datadir.rglob("log.*"))
     assert f"{top}/b/child".encode() in logs
-    assert base64.b64encode(hashlib.sha1(b"super:secret").digest()) not in logs
+    assert base64.b64encode(hashlib.sha1(f"{user}:secret".encode()).digest()) not in logs
+    assert b"carol:" not in logs

@@ -216,8 +216,7 @@ def test_no_secret_is_written_if_the_acl_cannot_be_narrowed(cli, server, zk, ali
     alice.create(f"{top}/a", b"the secret", acl=ALICE_ONLY)
     alice.create(f"{top}/a/secret-name")
     zk.create(f"{top}/b", b"placeholder")
-    entry = struct.pack(">ii6si", ALL, 6, b"digest", len(ALICE_ID)) + ALICE_ID.encode()
-    with held_before(cli, server, entry, "cp", "-r", "-f", f"{top}/a", f"{top}/b", *ALICE) as (run, gate):
+    with held_before(cli, server, ALICE_ID.encode(), "cp", "-r", "-f", f"{top}/a", f"{top}/b", *ALICE) as (run, gate):
         zk.set_acls(f"{top}/b", OPEN_ACL_UNSAFE)
         gate.open()
         assert run.wait(WAIT_S) == 1

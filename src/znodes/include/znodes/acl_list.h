@@ -47,5 +47,6 @@ int32_t acl_list_public_perms(const struct quoll_acl *acls, size_t count);
 bool acl_entry_is_storable(const struct quoll_acl *entry);
 /* The digest id "USER:HASH". The caller owns it. */
 char *acl_digest_id(const char *user, const char *password);
+bool acl_same_identity(const struct quoll_acl *a, const struct quoll_acl *b);
 
 #endif

@@ -10,20 +10,26 @@
 struct caller {
     struct acl_list entries; /* one with all permissions for each identity; the address is last */
     struct auth_ids *ids;
-    bool hash_is_guessed;       /* the digest identities use SHA1, but the server's digestAlg may be another */
-    struct acl_list unexpanded; /* unless it is empty, write it in place of the result of caller_expand */
+    size_t digests;         /* the first entries, whose hashes depend on the server's digestAlg */
+    struct acl_list hashes; /* those entries under each algorithm in turn */
+    bool is_auth;           /* the server expands "auth" to exactly these identities */
 };
 
 /* Asks the server, which does not reveal password hashes. They are computed from credentials, each of the form
- * SCHEME:CREDENTIALS. Before ZooKeeper 3.7, these are the only identities known. The server's digestAlg is found
- * with a write near `path` that cannot succeed. If path is NULL, it is guessed. */
+ * SCHEME:CREDENTIALS. Before ZooKeeper 3.7, these are the only identities known. Nor does the server reveal its
+ * digestAlg, which is guessed: SHA1, unless caller_recognize finds another in the ACL of `path` (may be NULL) or its parent. */
 int caller_load(struct caller *c, struct channel *ch, const struct strs *credentials, const char *path);
 void caller_done(struct caller *c);
+/* Takes the digestAlg from an ACL of the server, if it shows one of the caller's hashes. SHA1 takes precedence.
+ * A server shows hashes only to a client with the admin permission. */
+bool caller_recognize(struct caller *c, const struct quoll_acl *acls, size_t count);
 /* Whether the ACL grants every one of perms. */
 bool caller_may(const struct caller *c, const struct quoll_acl *acls, size_t count, int32_t perms);
 /* Replaces entries of the scheme "auth" with the authenticated identities, as a server does. Returns false if there is
- * such an entry and no such identity. If a hash in the result is guessed, the result is only for predictions: the
- * original list is then kept in c->unexpanded. */
-bool caller_expand(struct caller *c, struct acl_list *l);
+ * such an entry and no such identity. */
+bool caller_expand(const struct caller *c, struct acl_list *l);
+/* The reverse, before a write, so that the server computes the hashes. The list remains if "auth" would grant another
+ * identity of the caller more. It also remains if it names a password under two algorithms, unless `merge` is set. */
+void caller_unexpand(const struct caller *c, struct acl_list *l, bool merge);
 
 #endif

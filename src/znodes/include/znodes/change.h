@@ -38,9 +38,9 @@ int subtree_move(struct subtree_job *job, const struct subtree *from, const char
 
 struct acl_edit {
     enum { ACL_EDIT_SET, ACL_EDIT_ADD, ACL_EDIT_REMOVE } action;
-    const struct acl_list *entries;
-    const struct acl_list *unexpanded; /* see struct caller; may be NULL */
-    const struct caller *caller;       /* must keep the admin permission; NULL: need not */
+    const struct acl_list *entries; /* "auth" is not expanded */
+    struct caller *caller;
+    bool force; /* the caller need not keep the admin permission */
     bool recursive;
 };
 /* Changes ACLs, children first. Each write checks the version of the ACL that it replaces. */
