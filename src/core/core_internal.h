@@ -510,6 +510,10 @@ struct core {
     struct reserve reserve;
     struct pending_pool pool;
     struct core_digest_checks digest_checks;
+    struct {
+        uint64_t by;      /* the leader's digest less the tree's; 0: it has no known error */
+        int64_t until_ms; /* by the leader's clock: up to then, other differences are put down to that error too */
+    } wrong_digest;
     uint64_t refused_for_memory;
     struct strmap quotas; /* path under a quota -> struct quota_tally, if something is under way there */
     struct core_quota_news quota_news;

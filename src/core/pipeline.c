@@ -395,9 +395,34 @@ static void tell_ephemeral(void *data, const struct znode *n)
     c->cfg.ephemeral_gone(c->cfg.ephemeral_gone_data, st.ephemeral_owner, scratch_path(c, n));
 }
 
+enum { WRONG_DIGEST_MS = 5000 };
+
+/* For a plain create with the container flag, Apache ZooKeeper's leader stores a persistent znode but hashes a container.
+ * Its digests keep that error until it has no write in flight, and a write to that znode meanwhile changes the error. */
+static bool pipeline_leader_digest_is_wrong(struct core *c, const struct pending_txn *p, const struct tree_result *res)
+{
+    bool creates = res->err == ZK_OK && (p->txn_type == ZK_OP_CREATE || p->txn_type == ZK_OP_CREATE2);
+    const struct znode *n = creates ? tree_find(c->tree, res->path) : NULL;
+    uint64_t by = p->digest - tree_digest(c->tree);
+
+    if (n) {
+        struct zk_stat_persisted stat;
+
+        znode_stat_persisted(n, &stat);
+        uint64_t right = tree_node_digest(res->path, znode_data(n), &stat);
+        stat.ephemeral_owner = INT64_MIN; /* a container's */
+        uint64_t error = tree_node_digest(res->path, znode_data(n), &stat) - right;
+        if (by == error || by == error + c->wrong_digest.by) {
+            c->wrong_digest.by = by;
+            c->wrong_digest.until_ms = p->time_ms + WRONG_DIGEST_MS;
+        }
+    }
+    return c->wrong_digest.by != 0 && (by == c->wrong_digest.by || p->time_ms < c->wrong_digest.until_ms);
+}
+
 /* Apache ZooKeeper hashes a path in Java's default character set, which need not be UTF-8. A leader without Keeper's
  * writes may be such a server. */
-static void pipeline_check_digest(struct core *c, const struct pending_txn *p)
+static void pipeline_check_digest(struct core *c, const struct pending_txn *p, const struct tree_result *res)
 {
     struct core_digest_checks *checks = &c->digest_checks;
     struct tree_stats tree;
@@ -405,16 +430,17 @@ static void pipeline_check_digest(struct core *c, const struct pending_txn *p)
     if (p->digest == tree_digest(c->tree)) {
         checks->matches++;
         checks->diverged_zxid = 0;
+        c->wrong_digest.by = 0;
         return;
     }
+    if (!c->leader_has_keeper_writes && pipeline_leader_digest_is_wrong(c, p, res))
+        return;
     checks->mismatches++;
     tree_stats(c->tree, &tree);
     if (tree.had_non_ascii_path && !c->leader_has_keeper_writes)
         checks->incomparable = true;
     else if (checks->diverged_zxid == 0)
-        checks->diverged_zxid = p->zxid;
-    if (checks->first_diverged_zxid == 0)
-        checks->first_diverged_zxid = checks->diverged_zxid;
+        checks->last_diverged_zxid = checks->diverged_zxid = p->zxid;
 }
 
 static void pipeline_apply_one(struct core *c, struct pending_txn *p)
@@ -430,7 +456,7 @@ static void pipeline_apply_one(struct core *c, struct pending_txn *p)
     int rc = tree_apply(c->tree, &h, buf_of(p->txn.p + TXN_HEADER_LEN, p->body_len), &c->apply_arena, &res);
     ASSERT(rc == 0);
     if (p->has_digest)
-        pipeline_check_digest(c, p);
+        pipeline_check_digest(c, p, &res);
     overlay_drop(c, p);
     quota_settle(c, p);
 

@@ -211,6 +211,7 @@ struct peer {
     int64_t look_due_ms;   /* when to look for a leader after a wait; 0: there is none */
     int vain_leads;        /* how often in a row this server was elected and no quorum came */
     int vain_follows;      /* how often it has lost a leader since it last began to serve */
+    int outdated_leaders;  /* how many of the last ones in a row had an epoch before its acceptedEpoch */
     int64_t late_promise;  /* see zab_leader_options */
     int64_t follow_due_ms; /* an observer waits before it connects; 0: it does not */
     int64_t follow_sid;
@@ -219,7 +220,8 @@ struct peer {
     struct disk_probe probe;
     struct peer_lag lag;
     struct peer_trial trial;
-    bool divergence_logged, incomparable_logged; /* see trust_report_digests */
+    int64_t logged_divergence; /* see trust_report_digests */
+    bool incomparable_logged;
     struct peer_provisional provisional;
     /* planned hand-overs: see peer_handover.c */
     int leave_answer;     /* of the leader, since peer_ask_to_leave was last called; as that returns it */
@@ -334,6 +336,7 @@ void role_over(struct peer *p);  /* and nothing is being written. It may start j
 void role_read_only_end(struct peer *p);
 int64_t role_next_wake(const struct peer *p);
 void role_poll(struct peer *p);
+void role_hear(struct peer *p, const struct notification *n); /* may end the rest of a member that is kept out */
 
 /* peer_no_leader.c */
 void no_leader_explain(struct peer *p);                                               /* by peer_explain */
@@ -390,7 +393,7 @@ void keep_poll(struct peer *p); /* first in a turn, while polled_ms is the time 
 
 /* peer_liveness.c */
 void heartbeats_init(struct peer *p);
-int64_t peer_round_trip_ms(const struct peer *p); /* to the farthest server; 0: unknown */
+int64_t peer_round_trip_ms(const struct peer *p); /* to the farthest voter; 0: unknown */
 /* Any notification. True: it is only a heartbeat, and not for the election. */
 bool heartbeats_receive(struct peer *p, int64_t sid, const struct notification *n);
 void heartbeats_poll(struct peer *p);                             /* once a turn, after the sockets */
@@ -422,7 +425,7 @@ bool trust_lists_other_voters(const struct peer *p, int64_t sid);
 bool trust_is_foreign(const struct peer *p, int64_t sid);
 uint64_t trust_ensemble(const struct peer *p); /* 0: it has no identity yet */
 void trust_found(struct peer *p);          /* a leader gives the ensemble an identity, in two steps, if it has none */
-void trust_report_digests(struct peer *p); /* logs the first mismatch */
+void trust_report_digests(struct peer *p); /* logs each divergence once */
 bool trust_keeps_out(void *data, int64_t sid, bool is_quoll); /* see zab_leader_options */
 void trust_keep(struct peer *p);                              /* for the next start */
 

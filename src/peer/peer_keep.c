@@ -251,8 +251,10 @@ void keep_poll(struct peer *p)
     if (keep_advance(&p->keep, disk_state(p), p->now_ms))
         return;
     bool transfer = p->life.service == SERVICE_KEPT_FOR_TRANSFER;
-    bool expected =
-        keep_awaits_network(&p->keep, peer_round_trip_ms(p), p->now_ms) || (!transfer && next_epoch_is_near(p));
+    /* No distance explains a long silence before the role ended, and the other servers may have served all along. */
+    bool was_cut_off = p->unserved_ms - p->renewal.confirmed_ms > MAX(p->renewal.period_ms, peer_sync_limit_ms(p) / 2);
+    bool expected = (!was_cut_off && keep_awaits_network(&p->keep, peer_round_trip_ms(p), p->now_ms)) ||
+                    (!transfer && next_epoch_is_near(p));
 
     if (expected && keep_extend(&p->keep, disk_state(p), p->now_ms))
         return;

@@ -29,7 +29,8 @@ void heartbeats_init(struct peer *p)
 /* Without heartbeats, only the renewals measure anything: the distance to the leader, or to its quorum. */
 int64_t peer_round_trip_ms(const struct peer *p)
 {
-    return p->host.cfg->leader_timeout_ms > 0 ? liveness_round_trip_ms(p->liveness) : p->renewal.round_trip.ms;
+    return p->host.cfg->leader_timeout_ms > 0 ? liveness_round_trip_ms(p->liveness, p->committed)
+                                              : p->renewal.round_trip.ms;
 }
 
 bool heartbeats_receive(struct peer *p, int64_t sid, const struct notification *n)

@@ -261,18 +261,18 @@ void trust_report_digests(struct peer *p)
 {
     struct core_digest_checks checks = core_digest_checks(p->core);
 
-    if (checks.first_diverged_zxid != 0 && !p->divergence_logged)
+    if (checks.last_diverged_zxid != p->logged_divergence)
         log_error(
             "quorum",
             "digest mismatch: the tree differs from the leader's digest at zxid 0x%llx. Clients may get different "
             "data from different servers. Keep the data directory, and see \"Members have different data\" in "
             "docs/troubleshooting.md",
-            (unsigned long long)checks.first_diverged_zxid);
+            (unsigned long long)checks.last_diverged_zxid);
     if (checks.incomparable && !p->incomparable_logged)
         log_warn("quorum",
                  "digests not comparable: a path is not ASCII, and the leader may hash it in another character "
                  "set. To verify the data, start Apache ZooKeeper with -Dfile.encoding=UTF-8");
-    p->divergence_logged = checks.first_diverged_zxid != 0;
+    p->logged_divergence = checks.last_diverged_zxid;
     p->incomparable_logged = checks.incomparable;
 }
 

@@ -247,12 +247,13 @@ int64_t liveness_timeout_ms(const struct liveness *l)
     return is_leading(l) ? measured_timeout(l, NULL) : remote_timeout(l, remote_of(l, l->leader_sid));
 }
 
-int64_t liveness_round_trip_ms(const struct liveness *l)
+int64_t liveness_round_trip_ms(const struct liveness *l, const struct quorum_config *members)
 {
     int64_t longest_ms = 0;
 
     for (size_t i = 0; i < l->remotes.len; i++)
-        if (l->now_ms - l->remotes.items[i].last_ms < DELAY_MEMORY_MS)
+        if (l->now_ms - l->remotes.items[i].last_ms < DELAY_MEMORY_MS &&
+            quorum_config_is_voter(members, l->remotes.items[i].sid))
             longest_ms = MAX(longest_ms, l->remotes.items[i].distance.ms);
     return longest_ms;
 }

@@ -106,6 +106,7 @@ def test_create_modes_in_a_mixed_ensemble(build_dir, kinds):
         check_only_containers_are_removed(follower, containers, others)
         if kinds[1] == "q":
             assert_digests_agree(ensemble.servers)
+        assert "digest mismatch" not in observer.log_path.read_text()
         observer.stop()
         observer.start()
         assert Session(observer).call(j.EXISTS, j.path_flag(others[-1], False))[0] == 0

@@ -1,6 +1,8 @@
 /* A core that receives the transactions of another: replayed during a sync, or proposed to it as a learner. */
 #include "harness.h"
 
+#include <stdio.h>
+
 enum { WRITES = 20, DIGEST_BYTES = 4 + 8 }; /* a version and a hash end each transaction */
 
 static struct world source; /* its log has a createSession and WRITES writes; the zxid of entry i is i + 1 */
@@ -121,6 +123,81 @@ static void test_a_digest_that_differs_from_the_tree_is_counted(void **state)
     }
 }
 
+/* The replica gets the source's last transaction, with a digest that is off by `error`. Returns its zxid. */
+static int64_t commit_with_error(uint64_t error)
+{
+    struct buf last = source.log.items[source.log.len - 1];
+    struct wr txn = wr_init(0);
+    int64_t zxid = tree_last_zxid(source.tree);
+
+    wr_bytes(&txn, last.p, last.n - 8);
+    wr_u64(&txn, tree_digest(source.tree) + error);
+    assert_int_equal(core_learner_txn(replica, zxid, buf_of(txn.p, txn.n)), 0);
+    core_committed(replica, zxid);
+    core_apply(replica, 0);
+    wr_done(&txn);
+    return zxid;
+}
+
+static int64_t write_with_error(int64_t after_ms, uint64_t error)
+{
+    world_tick(&source, after_ms);
+    assert_int_equal(call_err(&source, "set / x -1"), ZK_OK);
+    return commit_with_error(error);
+}
+
+/* Creates a znode, and returns what Apache ZooKeeper's digest is off by if the request has the container flag. */
+static uint64_t create_like_a_container(const char *path)
+{
+    char request[64];
+    struct zk_stat_persisted stat;
+
+    snprintf(request, sizeof(request), "create %s x 0", path);
+    assert_int_equal(call_err(&source, request), ZK_OK);
+    const struct znode *n = tree_find(source.tree, jstr_of(path));
+    znode_stat_persisted(n, &stat);
+    uint64_t right = tree_node_digest(jstr_of(path), znode_data(n), &stat);
+    stat.ephemeral_owner = INT64_MIN;
+    return tree_node_digest(jstr_of(path), znode_data(n), &stat) - right;
+}
+
+static void follow_source(void)
+{
+    start_replica(&source.cfg);
+    commit_last_write(source.log.items[WRITES]);
+}
+
+static void test_apaches_digest_of_a_create_with_the_container_flag_is_no_mismatch(void **state)
+{
+    follow_source();
+    uint64_t error = create_like_a_container("/a");
+
+    commit_with_error(error);
+    error += create_like_a_container("/b");
+    commit_with_error(error);
+    write_with_error(0, error + 1);
+    write_with_error(3000, error);
+    write_with_error(3000, error);
+    assert_int_equal(core_digest_mismatches(replica), 0);
+    int64_t real = write_with_error(0, 1);
+    assert_int_equal(core_digest_checks(replica).diverged_zxid, real);
+}
+
+static void test_no_earlier_mismatch_hides_a_later_one(void **state)
+{
+    follow_source();
+    commit_with_error(create_like_a_container("/a"));
+    write_with_error(0, 0);
+    int64_t first = commit_with_error(create_like_a_container("/b") + 1);
+
+    write_with_error(0, 0);
+    assert_int_equal(core_digest_checks(replica).last_diverged_zxid, first);
+    int64_t second = write_with_error(0, 1);
+
+    write_with_error(0, 1);
+    assert_int_equal(core_digest_checks(replica).last_diverged_zxid, second);
+}
+
 #define CASE(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -129,6 +206,8 @@ int main(void)
         CASE(test_a_truncated_transaction_is_not_replayed),
         CASE(test_replayed_transactions_count_toward_a_proportional_snapshot),
         CASE(test_a_digest_that_differs_from_the_tree_is_counted),
+        CASE(test_apaches_digest_of_a_create_with_the_container_flag_is_no_mismatch),
+        CASE(test_no_earlier_mismatch_hides_a_later_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

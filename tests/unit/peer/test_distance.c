@@ -107,6 +107,34 @@ static void test_a_lost_vote_between_distant_followers_disconnects_nobody(void *
     assert_false(c->closed);
 }
 
+/* The other servers may have served all along, and the client could use them. */
+static void test_a_distant_server_that_was_cut_off_for_long_keeps_its_clients_no_longer(void **state)
+{
+    rig_start(3, NULL);
+    struct rig_client *c = rig_session(1, TIMEOUT_MS);
+
+    run_apart(1 << 2, 300, 5000);
+    rig_isolate(1, RIG_ALL);
+    rig_await(rig_is_kept(1));
+    assert_false(c->closed);
+    rig_run(KEEP_ELECTION_MS + KEEP_EXTENSION_MS);
+    assert_true(c->closed);
+}
+
+static void first_observes(struct server_config *cfg)
+{
+    ((struct quorum_member *)quorum_config_member(cfg->members, 1))->role = MEMBER_OBSERVER;
+    (void)sid_set_remove(&cfg->members->voters, 1);
+}
+
+static void test_a_distant_observer_lengthens_no_wait_of_the_voters(void **state)
+{
+    rig_start(4, first_observes);
+    run_apart(1 << 1, 200, 5000);
+    assert_in_range(peer_round_trip_ms(SERVER(1)->peer), 100, 300);
+    assert_in_range(peer_round_trip_ms(SERVER(2)->peer), 0, 20);
+}
+
 /* TCP restores the leader's election connections first. */
 static void test_a_short_break_is_not_taken_for_a_blocked_quorum_port(void **state)
 {
@@ -131,6 +159,9 @@ int main(void)
         cmocka_unit_test_teardown(test_a_transfer_between_distant_servers_is_awaited, rig_teardown),
         cmocka_unit_test_teardown(test_a_distant_transfer_is_awaited_without_heartbeats, rig_teardown),
         cmocka_unit_test_teardown(test_a_lost_vote_between_distant_followers_disconnects_nobody, rig_teardown),
+        cmocka_unit_test_teardown(test_a_distant_server_that_was_cut_off_for_long_keeps_its_clients_no_longer,
+                                  rig_teardown),
+        cmocka_unit_test_teardown(test_a_distant_observer_lengthens_no_wait_of_the_voters, rig_teardown),
         cmocka_unit_test_teardown(test_a_short_break_is_not_taken_for_a_blocked_quorum_port, rig_teardown),
     };
 

@@ -338,7 +338,7 @@ struct core_digest_checks {
     /* The first mismatch since the last match; 0: none. A mismatch that the leader's character set may explain does
      * not count here, but sets `incomparable`. */
     int64_t diverged_zxid;
-    int64_t first_diverged_zxid; /* the first value that diverged_zxid had */
+    int64_t last_diverged_zxid; /* the same, but it remains after a match */
     bool incomparable;
 };
 struct core_digest_checks core_digest_checks(const struct core *c);

@@ -107,8 +107,8 @@ bool liveness_is_silent(const struct liveness *l, int64_t sid, int64_t for_ms);
 bool liveness_next_message(struct liveness *l, int64_t *ret_sid, enum heartbeat_kind *ret_kind);
 struct heartbeat liveness_stamp(struct liveness *l, int64_t sid, enum heartbeat_kind kind);
 
-/* The longest round trip to a server that was heard in the last minute; 0: none is known. */
-int64_t liveness_round_trip_ms(const struct liveness *l);
+/* The longest round trip to a voter that was heard in the last minute; 0: none is known. */
+int64_t liveness_round_trip_ms(const struct liveness *l, const struct quorum_config *members);
 
 /* The silence that ends the current role; 0: this server does not serve, or syncLimit alone applies. */
 int64_t liveness_timeout_ms(const struct liveness *l);
