@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import manifests, netlab
+from harness.paths import TOP
 from harness.quollproc import QuollProcess, QuollUp, dig, rcode
 from harness.rawdns import query
 from harness.zkserver import WAIT_S, eventually, free_port
@@ -335,6 +336,29 @@ def test_a_resolver_follows_the_cname_itself_if_the_upstream_cannot(build_dir, t
         eventually(lambda: subprocess.run(["dig", "@127.0.0.1", "-p", str(port), "+tries=1", "+time=1", "localhost"],
                                           capture_output=True, check=False).returncode == 0, what="unbound")
         assert dig(port, ALIAS) == ["192.0.2.77", "db.example.com."]
+
+
+@pytest.mark.parametrize("route", ("direct", "resolver"))
+def test_haproxy_gets_all_endpoints_with_the_settings_of_the_manual(up, tmp_path, route):
+    """A resolver has a UDP limit of its own, which no setting of HAProxy raises."""
+    port = up.dns_port if route == "direct" else free_port()
+    settings = (TOP / "docs/reference/dns.md").read_text().split("## Large Services")[1].split("```")[1]
+    head = ["global", "stats socket unix@stats", "maxconn 10", "defaults", "timeout connect 1s", "timeout client 1s",
+            "timeout server 1s", "frontend unused", "bind unix@unused"]
+    settings = settings.replace(":1053", f":{port}").replace("cart.shop", "big.shop")
+    (tmp_path / "haproxy.cfg").write_text("\n".join(head) + settings)
+    with contextlib.chdir(tmp_path), contextlib.ExitStack() as stack:
+        def start(*command):
+            stack.callback(stack.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL)).kill)
+
+        if route == "resolver":
+            config = UNBOUND.format(port=port, folder=tmp_path, quoll=up.dns_port, others=f"127.0.0.1@{up.dns_port}")
+            (tmp_path / "unbound.conf").write_text(config + "server:\n    max-udp-size: 1232\n")
+            start("/usr/sbin/unbound", "-d", "-c", "unbound.conf")
+            eventually(lambda: len(dig(port, BIG)) == 100, what="unbound")
+        start("haproxy", "-db", "-f", "haproxy.cfg")
+        eventually(lambda: haproxy_servers("stats") == {"cart": ENDPOINTS},
+                   what=lambda: f"all endpoints: { {k: len(v) for k, v in haproxy_servers('stats').items()} }")
 
 
 @pytest.mark.parametrize("transport", ("+notcp", "+tcp"))
