@@ -159,7 +159,7 @@ def cluster(request, build_dir, tmp_path_factory):
     if reason := node.missing(cp):
         skip_loudly(reason)
     images_from = build_dir if getattr(request.module, "NEEDS_IMAGES", True) else None
-    releases = getattr(request.module, "NEEDS_RELEASES", True)
+    releases = getattr(request.module, "NEEDS_RELEASES", node.RELEASES)
     with contextlib.closing(node.Cluster(cp, request.param, images_from, releases=releases)) as running:
         yield running
 

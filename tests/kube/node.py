@@ -16,6 +16,7 @@ from harness.zkserver import eventually
 CHART = TOP / "deploy/kubernetes"
 IMAGE = "localhost/quoll:current"
 HOOK_RESTORE_RELEASE = "f8c2b770"  # 0.2.0: its chart restores in a hook, and its image cannot restore by itself
+RELEASES = (LAST_RELEASE, HOOK_RESTORE_RELEASE)
 QUOLL_DNS = {"ipv4": "10.96.0.53", "ipv6": "fd00:96::53"}  # CoreDNS forwards quoll.internal to this cluster IP
 ROLLOUT_S = 240
 
@@ -59,15 +60,15 @@ def host_port(address, port):
 
 
 class Cluster:
-    def __init__(self, cp, family, build_dir, other_images=(), releases=True):
-        """other_images: a NAME=OCI_DIRECTORY for each. releases: whether the test needs earlier releases."""
+    def __init__(self, cp, family, build_dir, other_images=(), releases=RELEASES):
+        """other_images: a NAME=OCI_DIRECTORY for each. releases: the earlier releases that the test needs."""
         from compat.freeze import built  # its imports are of no use to the other tests of this folder
 
         self.cp, self.family, self.numbers = cp, family, itertools.count()
         images, self.charts = list(other_images), {}
         if build_dir:  # None: the test runs no Quoll in pods
             images.append(f"{IMAGE}={image_of(TOP, build_dir)}")
-            for commit in (LAST_RELEASE, HOOK_RESTORE_RELEASE) if releases else ():
+            for commit in releases:
                 tree = built(commit)
                 self.charts[commit] = tree / "deploy/kubernetes"
                 images.append(f"{released_image(commit)}={image_of(tree, tree / 'build')}")

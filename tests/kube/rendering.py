@@ -26,18 +26,18 @@ EVERYTHING = {
 }
 
 
-def render(values, release="quoll", namespace="values", chart=DEPLOY, flags=()):
-    """Raises CalledProcessError if the chart refuses the values."""
-    helm = shutil.which("helm", path=f"{CACHE}/bin:{os.environ['PATH']}") or skip_loudly(
+def helm(*args, stdin=None):
+    """What it prints."""
+    program = shutil.which("helm", path=f"{CACHE}/bin:{os.environ['PATH']}") or skip_loudly(
         "helm is missing; run tests/kube/control-plane install"
     )
-    text = subprocess.run(
-        [helm, "template", release, chart, "-n", namespace, "--values", "-", *flags],
-        input=json.dumps({"image": IMAGE, **values}),
-        capture_output=True,
-        text=True,
-        check=True,
-    ).stdout
+    return subprocess.run([program, *args], input=stdin, capture_output=True, text=True, check=True).stdout
+
+
+def render(values, release="quoll", namespace="values", chart=DEPLOY, flags=()):
+    """Raises CalledProcessError if the chart refuses the values."""
+    text = helm("template", release, chart, "-n", namespace, "--values", "-", *flags,
+                stdin=json.dumps({"image": IMAGE, **values}))
     return [o for o in yaml.load_all(text, yaml.CSafeLoader) if o]
 
 

@@ -134,8 +134,23 @@ def test_components_follow_the_client_service():
     def address(**service):
         return pods(render({"service": service}))["sync"]["containers"][0]["args"][1]
 
-    assert address(port=12181) == "--zk=quoll:12181"
+    assert address(port=12181) == "--zk=quoll:12181,quoll-peers:2181"
     assert address(internalTrafficPolicy="Local").startswith("--zk=quoll-0.quoll-peers:2181,")
+
+
+@pytest.mark.parametrize("tls", (False, True))
+def test_components_reach_the_pods_directly_and_scaling_does_not_restart_them(tls):
+    """A cluster IP alone leads to a dead node's pod. With TLS, each name must be in the servers' certificate."""
+    values = {**EVERYTHING, "tls": {"enabled": tls}}
+    stopped, single, five = (render({**values, "replicas": replicas}) for replicas in (0, 1, 5))
+    names = [f"quoll-{n}.quoll-peers.values.svc.cluster.local" for n in range(3)]
+    hosts = ["quoll.values.svc.cluster.local", *names] if tls else ["quoll", "quoll-peers"]
+    for component in "sync", "dns", "xds", "publish", "proxy", "kernel-proxy":
+        assert pods(stopped)[component] == pods(single)[component] == pods(five)[component]
+        assert pods(five)[component]["containers"][0]["args"][1] == "--zk=" + ",".join(f"{h}:2181" for h in hosts)
+    if tls:
+        certified = named(five, "Certificate")["quoll-tls"]["spec"]["dnsNames"]
+        assert all({host, "*." + host.split(".", 1)[1]} & set(certified) for host in hosts)
 
 
 def test_every_container_has_what_a_resource_quota_requires():

@@ -1,17 +1,18 @@
-"""After a failed upgrade, the old values or a rollback leave the objects and pods that the release had before."""
+"""After a failed upgrade, Helm's own means restore the release, and the chart blocks no correction."""
 import contextlib
-import json
+import re
 import subprocess
-import time
 
 import pytest
 import yaml
 
 import guide
-from release import IMAGE, Refused
+from release import IMAGE, Refused, released_chart
 from rendering import EVERYTHING
 from statefulset import DEPLOY
 
+WITH_INVENTORY = "41407946"  # 0.6.0: its chart listed its objects in a ConfigMap, and deleted leftovers with hooks
+WARNING = "WARNING: old DNS pods may still serve"
 ON, OFF = {"enabled": True}, {"enabled": False}
 BARE = {"image": IMAGE, "replicas": 0, "sync": OFF, "dns": OFF, "networkPolicy": OFF}
 COMPONENTS = [name for name, values in yaml.safe_load((DEPLOY / "values.yaml").read_text()).items()
@@ -51,25 +52,15 @@ def prometheus_operator(control_plane):
     control_plane.kubectl("delete", "crd", *names)
 
 
-def deploy(ns, values, *flags):
+def deploy(ns, values, *flags, chart=DEPLOY):
+    """Returns what Helm prints, which ends with the notes."""
     values = {**BARE, "commonLabels": {"test": ns.name}, **values}
-    ns.helm("upgrade", "--install", "quoll", DEPLOY, *flags, values=values)
+    return ns.helm("upgrade", "--install", "quoll", chart, *flags, values=values)
 
 
-def fail(ns, values):
+def fail(ns, values, *flags, chart=DEPLOY):
     with pytest.raises(Refused, match="context deadline|not ready"):
-        deploy(ns, values, "--wait", "--timeout=1s")
-
-
-def next_second():
-    """Creation times have a resolution of one second."""
-    time.sleep(1)
-
-
-def hooks(ns, values, *flags):
-    """The pre-upgrade hooks that an upgrade would run."""
-    text = ns.helm("upgrade", "quoll", DEPLOY, "--dry-run=server", "-o", "json", *flags, values={**BARE, **values})
-    return {(hook["kind"], hook["name"]) for hook in json.loads(text)["hooks"] if "pre-upgrade" in hook["events"]}
+        deploy(ns, values, "--wait", "--timeout=1s", *flags, chart=chart)
 
 
 @contextlib.contextmanager
@@ -115,112 +106,119 @@ def make_pods_ready(ns):
     ns.wait(settled, "ready pods")
 
 
+def serving(found):
+    return {key: uid for key, uid in found.items() if key[0] != "PodDisruptionBudget"}
+
+
+def follow_the_warning(ns, notes):
+    ns.kubectl(*re.search(r"kubectl -n \S+ (delete .*)", notes.split(WARNING)[1])[1].split())
+
+
 @pytest.mark.parametrize("case", CHANGES)
-def test_old_values_and_rollback_undo_a_failed_upgrade(ns, case):
+def test_rollback_and_cleanup_on_fail_undo_a_failed_upgrade(ns, case):
     old, new = CHANGES[case]
     deploy(ns, old)
     if "dns" in old:  # DNS keeps both workloads until the wanted one has a ready pod
         make_pods_ready(ns)
     before = replaceable(ns)
-    for undo in lambda: ns.helm("rollback", "quoll", "1"), lambda: deploy(ns, old):
-        fail(ns, {**old, **new})
-        assert replaceable(ns).keys() > before.keys()
-        undo()
-        ns.wait(lambda: replaceable(ns) == before, "the earlier objects")
+    fail(ns, {**old, **new})
+    assert replaceable(ns).keys() > before.keys()
+    guide.follow(ns, "Undo a failed upgrade")
+    ns.wait(lambda: replaceable(ns) == before, "the earlier objects")
+
+    fail(ns, {**old, **new}, "--cleanup-on-fail")
+    ns.wait(lambda: replaceable(ns) == before, "the earlier objects")
+    assert WARNING not in deploy(ns, old)
 
     guide.follow(ns, "Uninstall")
     ns.wait(lambda: not replaceable(ns), "an empty namespace")
 
 
-def test_rollback_undoes_several_failed_upgrades(ns):
-    deploy(ns, {})
+@pytest.mark.parametrize("old, new", ((ON, {"replicas": 2}), ({"replicas": 2}, ON), (OFF, ON), (OFF, {"replicas": 2})),
+                         ids=("to-replicas", "to-each-node", "on", "on-with-replicas"))
+def test_every_upgrade_names_leftover_dns_pods_until_they_are_deleted(ns, old, new):
+    assert WARNING not in deploy(ns, {"dns": old})
+    make_pods_ready(ns)
     before = replaceable(ns)
-    fail(ns, {"xds": ON})
-    fail(ns, {"console": ON})
+    fail(ns, {"dns": new})
+    assert WARNING in deploy(ns, {"dns": old})
+    follow_the_warning(ns, deploy(ns, {"dns": old}))
+    ns.wait(lambda: serving(replaceable(ns)) == serving(before), "the earlier objects")
+    assert WARNING not in deploy(ns, {"dns": old})
+
+
+def test_leftover_dns_pods_are_named_after_a_rollback_of_two_failed_upgrades(ns):
+    """The rollback deletes only the objects of the second, and the annotation of the Service."""
+    values = {"dns": ON, "sync": {"enabled": True, "namespaces": [ns.name]}}
+    deploy(ns, values)
+    make_pods_ready(ns)
+    fail(ns, {**values, "dns": {"replicas": 2}})
+    fail(ns, {**values, "xds": ON})
     ns.helm("rollback", "quoll", "1")
-    ns.wait(lambda: replaceable(ns) == before, "the earlier objects")
+    assert "delete deployment quoll-dns" in deploy(ns, values)
 
 
-def test_only_abandoned_objects_of_the_release_are_deleted(ns):
-    deploy(ns, {})
-    fail(ns, {"xds": ON, "console": ON, "publish": ON, "backup": ON})
-    ns.kubectl("annotate", "--overwrite", "service/quoll-xds", "meta.helm.sh/release-name=other")
-    ns.kubectl("annotate", "--overwrite", "configmap/quoll-xds", "meta.helm.sh/release-namespace=other")
-    ns.kubectl("annotate", "deployment/quoll-xds", "helm.sh/resource-policy=keep")
-    ns.kubectl("label", "--overwrite", "pdb/quoll-xds", "app.kubernetes.io/managed-by=other")
-    before = objects(ns)
-    deploy(ns, {"console": ON})
-    after = objects(ns)
-    for key in (("Service", "quoll-xds"), ("ConfigMap", "quoll-xds"), ("Deployment", "quoll-xds"),
-                ("PodDisruptionBudget", "quoll-xds"), ("PersistentVolumeClaim", "quoll-backup"),
-                ("Deployment", "quoll-console")):
-        assert after[key] == before[key]
-    assert ("Deployment", "quoll-publish") not in after
+def test_the_notes_never_advise_to_delete_dns_of_another_owner(ns):
+    ns.kubectl("create", "service", "clusterip", "quoll-dns", "--tcp=53")
+    assert WARNING not in deploy(ns, {})
+    ns.kubectl("delete", "service", "quoll-dns")
+    ns.kubectl("create", "deployment", "quoll-dns", f"--image={IMAGE}", "--replicas=2")
+    values = {"dns": ON, "sync": {"enabled": True, "namespaces": [ns.name]}}
+    deploy(ns, values)
+    make_pods_ready(ns)
+    assert WARNING not in deploy(ns, values)
 
 
-def test_an_upgrade_after_a_successful_one_needs_no_hook(ns):
-    deploy(ns, {"xds": ON})
-    deploy(ns, {})
-    assert "pre-upgrade" not in ns.helm("get", "hooks", "quoll")
-
-
-def test_hooks_delete_only_what_the_failed_upgrades_created(ns):
-    """Helm itself deletes the objects of a successful revision, and only once the upgrade has been applied."""
-    deploy(ns, {"console": ON})
-    ns.kubectl("create", "configmap", "quoll-xds")
-    next_second()
-    with pytest.raises(Refused, match="context deadline|not ready"):
-        deploy(ns, {"console": ON, "xds": ON}, "--wait", "--timeout=1s", "--take-ownership")
-    next_second()
-    fail(ns, {"console": ON, "xds": ON})
-    listed = ns.get("configmap", "quoll-inventory")["data"]["objects"]
-    edited = f"{listed}\napps/v1 StatefulSet {ns.name} quoll\nv1 Service {ns.name} \nv1 Unknown - quoll\nnonsense"
-    ns.kubectl("patch", "configmap", "quoll-inventory", "-p", json.dumps({"data": {"objects": edited}}))
-    assert hooks(ns, {}) == {(kind, "quoll-xds") for kind in ("Deployment", "Service", "PodDisruptionBudget")}
-
-
-def test_helm_itself_cleans_up_after_a_failed_installation(ns):
-    fail(ns, {"xds": ON})
-    assert not hooks(ns, {})
-
-
-def test_hooks_need_helms_record_of_the_failure(ns, monkeypatch):
-    """Helm can keep its records in ConfigMaps. `helm template` has none."""
-    monkeypatch.setitem(ns.cp.env, "HELM_DRIVER", "configmap")
-    deploy(ns, {})
-    fail(ns, {"xds": ON})
-    assert ("Deployment", "quoll-xds") in hooks(ns, {})
-    assert "quoll-xds" not in ns.helm("template", "quoll", DEPLOY, "--dry-run=server", "--is-upgrade", values=BARE)
-
-
-def test_an_object_that_is_being_deleted_does_not_block_the_upgrade(ns):
-    deploy(ns, {})
-    fail(ns, {"xds": ON})
-    ns.kubectl("patch", "service/quoll-xds", "-p", json.dumps({"metadata": {"finalizers": ["example.org/balancer"]}}))
-    ns.kubectl("delete", "service/quoll-xds", "--wait=false")
-    assert hooks(ns, {}) == {(kind, "quoll-xds") for kind in ("Deployment", "ConfigMap", "PodDisruptionBudget")}
-
-
-def test_placeholders_pass_common_admission_policies(ns):
-    rule = "object.kind == 'Service' ? has(object.spec.ports) && has(object.spec.selector) : object.spec.replicas > 1"
-    with policy(ns, rule):
-        deploy(ns, {})
-        before = replaceable(ns)
-        fail(ns, {"xds": ON})
-        deploy(ns, {})
-    ns.wait(lambda: replaceable(ns) == before, "the earlier objects")
-
-
-def test_the_placeholder_of_a_failed_hook_is_never_adopted(ns):
-    """It would remain a suspended CronJob, and no backup would run."""
+def test_a_successful_upgrade_adopts_leftovers_and_the_next_deletes_them(ns):
     deploy(ns, {})
     before = replaceable(ns)
-    fail(ns, {"backup": ON, "xds": ON})
-    rule = "object.kind != 'Service' || object.metadata.name == 'quoll-admin'"
+    fail(ns, {"xds": ON})
+    for values in {}, {"xds": ON}, {}:
+        deploy(ns, values)
+    ns.wait(lambda: replaceable(ns) == before, "the earlier objects")
+
+
+def test_a_namespace_that_the_deployer_has_lost_can_be_removed_from_the_values(ns, namespace):
+    lost = namespace()
+    for each in ns, lost:
+        each.kubectl("create", "rolebinding", "deployer", "--clusterrole=cluster-admin", "--user=deployer")
+
+    def sync(*namespaces):
+        deploy(ns, {"sync": {"enabled": True, "namespaces": namespaces}}, "--kube-as-user=deployer")
+
+    sync(ns.name, lost.name)
+    lost.kubectl("delete", "roles,rolebindings", "--all")
+    with pytest.raises(Refused, match="forbidden"):
+        sync(ns.name, lost.name)
+    sync(ns.name)
+
+
+def test_a_release_with_an_inventory_and_placeholders_upgrades_and_rolls_back(ns, tmp_path):
+    chart, values = released_chart(WITH_INVENTORY, tmp_path), {"dns": ON}
+    deploy(ns, values, chart=chart)
+    make_pods_ready(ns)
+    fail(ns, {"dns": {"replicas": 2}, "backup": ON, "xds": ON}, chart=chart)
+    rule = "object.kind == 'Service' ? has(object.spec.ports) : object.metadata.name != 'quoll-xds'"
     with policy(ns, rule), pytest.raises(Refused, match="pre-upgrade hooks failed"):
-        deploy(ns, {})
-    assert ns.get("cronjob", "quoll-backup")["spec"]["suspend"]
-    with pytest.raises(Refused, match="exists and cannot be imported"):
-        deploy(ns, {"backup": ON})
-    deploy(ns, {})
+        deploy(ns, values, chart=chart)
+    placeholder = ns.get("deployment", "quoll-dns")
+    assert "quoll.dev/placeholder-of" in placeholder["metadata"]["annotations"]
+
+    for pod in ns.get("pods")["items"]:  # the chart would keep a real Deployment while the DaemonSet has no ready pod
+        ns.cp.status(ns.name, pod["metadata"]["name"], "192.0.2.1", False)
+    ns.wait(lambda: not ns.get("daemonset", "quoll-dns")["status"].get("numberAvailable"), "unready pods")
+    follow_the_warning(ns, deploy(ns, values))
+    assert not {("ConfigMap", "quoll-inventory"), ("Deployment", "quoll-dns")} & objects(ns).keys()
+    ns.helm("rollback", "quoll", "1")
+    assert ("ConfigMap", "quoll-inventory") in objects(ns)
+    deploy(ns, values, chart=chart)
+
+
+def test_a_refused_upgrade_of_a_release_with_an_inventory_rolls_back(ns, tmp_path):
+    """The ConfigMap is then in the cluster, but not in the failed revision."""
+    deploy(ns, {}, chart=released_chart(WITH_INVENTORY, tmp_path))
+    before = replaceable(ns)
+    with policy(ns, "false"), pytest.raises(Refused, match="ValidatingAdmissionPolicy"):
+        deploy(ns, {"xds": ON})
+    ns.helm("rollback", "quoll", "1")
     ns.wait(lambda: replaceable(ns) == before, "the earlier objects")

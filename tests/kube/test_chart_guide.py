@@ -11,6 +11,7 @@ from harness import javaclient
 from harness.clients import close, connect
 from harness.paths import TOP
 from release import IMAGE, SMALL, Refused, Release
+from rendering import helm
 from statefulset import DEPLOY
 
 
@@ -22,6 +23,16 @@ def test_every_section_with_a_command_has_a_test():
         for h in headings
         if re.search(r"^ +\$ ", guide.section(h), re.M) and f'(ns, "{h}"' not in tests and f'(new, "{h}"' not in tests
     ] == []
+
+
+def test_the_notes_and_the_guide_name_each_server():
+    def address(*flags):
+        notes = helm("install", "quoll", DEPLOY, "-n", "zookeeper", "--dry-run=client", f"--set=image={IMAGE}", *flags)
+        return notes.split("NOTES:")[1].split(" to:")[1].split()[0]
+
+    assert address() == guide.section("Connect clients").split("```")[1].strip()
+    assert [host.split(".")[0] for host in address("--set=replicas=5").split(",")] == [f"quoll-{n}" for n in range(5)]
+    assert address("--set=replicas=1") == "quoll.zookeeper.svc.cluster.local:2181"
 
 
 def test_install_scale_and_back_up(namespace):

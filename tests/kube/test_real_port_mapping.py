@@ -14,7 +14,7 @@ import yaml
 from harness.paths import TOP
 from harness.rawzk import RawClient
 
-NEEDS_RELEASES = False
+NEEDS_RELEASES = ()
 
 
 def section(page, heading):

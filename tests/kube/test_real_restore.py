@@ -17,10 +17,10 @@ import guide
 from harness import rawdns
 from harness.quollproc import QuollProcess
 from node import CHART, QUOLL_DNS, ROLLOUT_S, host_port
-from test_real_node import check_discovery
+from test_real_node import ENSEMBLE_ONLY, check_discovery
 from test_real_outside import ADDRESSES, client_fixture, deploy, pods  # noqa: F401
 
-NEEDS_RELEASES = False
+NEEDS_RELEASES = ()
 CALLER = pathlib.Path(__file__).with_name("restore_caller.py")
 MAPS = {7000: "nodes", 7001: "young"}  # the second Service is younger than the first backup
 BACKUPS = {"persistentVolumeClaim": {"claimName": "quoll-backup"}}
@@ -73,6 +73,51 @@ def call_until(stop, ways):
     while not stop.wait(0.1):
         calls += [(way, " ".join(request())) for way, request in ways.items()]
     return calls
+
+
+def move_to_a_dead_node(release, pod):
+    """Schedules a server on a node without a kubelet, with a local volume, and marks that node as unreachable."""
+    cp, host = release.cp, {"kubernetes.io/hostname": "node-2"}
+    term = {"matchExpressions": [{"key": key, "operator": "In", "values": [value]} for key, value in host.items()]}
+    room, ready = {"cpu": "4", "memory": "8Gi", "pods": "10"}, {"type": "Ready", "status": "True"}
+    cp.send("POST", "/api/v1/nodes", {"metadata": {"name": "node-2", "labels": {**host, "kubernetes.io/os": "linux"}},
+                                      "status": {"capacity": room, "conditions": [ready]}})
+    cp.send("POST", "/api/v1/persistentvolumes", {"metadata": {"name": "dead"}, "spec": {
+        "storageClassName": "local", "capacity": {"storage": "1Ti"}, "accessModes": ["ReadWriteOnce"],
+        "local": {"path": "/dead"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}})
+    cp.kubectl("cordon", "node")
+    release.kubectl("delete", "pvc", f"data-{pod}", "--wait=false")
+    release.kubectl("delete", "pod", pod)
+    release.wait(lambda: release.pods()[pod]["spec"].get("nodeName") == "node-2", "the pod on the other node")
+    cp.kubectl("uncordon", "node")
+    cp.patch("/api/v1/nodes/node-2/status", {"status": {"conditions": [{**ready, "status": "Unknown"}]}})
+
+
+def test_a_dead_node_stops_the_restore_before_any_deletion_and_the_runbook_replaces_its_server(release, tmp_path):
+    ns = types.SimpleNamespace(name=release.namespace, nodes=types.SimpleNamespace(dir=tmp_path))
+    release.install(**ENSEMBLE_ONLY, backup={"enabled": True, "schedule": "0 0 29 2 *"})
+    release.kubectl("wait", "job", "--all", "--for=condition=Complete", f"--timeout={ROLLOUT_S}s")
+    acknowledged = release.load().finish()
+    move_to_a_dead_node(release, "quoll-1")
+
+    with pytest.raises(subprocess.CalledProcessError) as stopped:
+        for command in guide.documented(ns, "Restore a backup", **release.values, restore={"volume": BACKUPS}):
+            release.cp.call(*("--timeout=20s" if word == "--timeout=2m" else word for word in command))
+    assert "timed out waiting for the condition on pods/quoll-1" in stopped.value.stderr
+    assert not any("deletionTimestamp" in claim["metadata"] for claim in release.get("persistentvolumeclaims")["items"])
+    release.upgrade(wait=False)
+    release.wait(lambda: len(release.ready()) == 2, "the two healthy servers")
+
+    *find, taint, delete_claim, delete_pod, untaint = guide.documented(ns, "A node is dead")
+    for command in *find, taint:
+        release.cp.call(*command)
+    release.wait(lambda: "Unschedulable" in json.dumps(release.pods()["quoll-1"]["status"]), "a pending replacement")
+    for command in delete_claim, delete_pod:
+        release.cp.call(*command)
+    release.wait_for_voters(3)
+    release.assert_stored(acknowledged)
+    release.cp.call(*untaint)
+    release.cp.kubectl("delete", "node", "node-2")
 
 
 def test_no_call_fails_during_repeated_restores(build_dir, release, client, tmp_path):  # noqa: F811

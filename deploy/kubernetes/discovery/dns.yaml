@@ -23,7 +23,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       containers:
-      - args: [dns, '--zk=quoll:2181', --zone=quoll.internal, --forward=/etc/resolv.conf, '--dns-listen=:1053', '--http-listen=:8080']
+      - args: [dns, '--zk=quoll:2181,quoll-peers:2181', --zone=quoll.internal, --forward=/etc/resolv.conf, '--dns-listen=:1053', '--http-listen=:8080']
         image: quoll
         lifecycle:
           preStop:

@@ -34,7 +34,7 @@ spec:
       labels: {app.kubernetes.io/component: sync, app.kubernetes.io/name: quoll}
     spec:
       containers:
-      - args: [sync, '--zk=quoll:2181', '--http-listen=:8080']
+      - args: [sync, '--zk=quoll:2181,quoll-peers:2181', '--http-listen=:8080']
         image: quoll
         livenessProbe:
           failureThreshold: 6

@@ -30,7 +30,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       containers:
-      - args: [proxy, '--zk=quoll:2181', --cluster=other, '--map=*:5432=db.shop:sql', '--http-listen=:8080']
+      - args: [proxy, '--zk=quoll:2181,quoll-peers:2181', --cluster=other, '--map=*:5432=db.shop:sql', '--http-listen=:8080']
         env:
         - name: QUOLL_NODE
           valueFrom:

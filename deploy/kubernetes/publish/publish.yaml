@@ -50,7 +50,7 @@ spec:
       labels: {app.kubernetes.io/component: publish, app.kubernetes.io/name: quoll}
     spec:
       containers:
-      - args: [publish, '--zk=quoll:2181', --from=curator, --to=zookeeper, '--http-listen=:8080']
+      - args: [publish, '--zk=quoll:2181,quoll-peers:2181', --from=curator, --to=zookeeper, '--http-listen=:8080']
         image: quoll
         livenessProbe:
           failureThreshold: 6

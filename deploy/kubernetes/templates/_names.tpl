@@ -5,7 +5,7 @@ The first chart named everything "quoll", whatever the release, and such a relea
 The Service identifies it, because the StatefulSet is absent while its volumes are enlarged.
 */}}
 {{- define "quoll.findRelease" }}
-{{- $first := lookup "v1" "Service" .Release.Namespace "quoll-peers" }}
+{{- $first := dig "quoll-peers" dict .Quoll.services }}
 {{- $ensembleOnly := and (include "quoll.owns" (list . $first))
                          (or (not (dig "metadata" "labels" "helm.sh/chart" "" $first))
                              (dig "metadata" "annotations" "quoll.dev/ensemble-only" "" $first)) }}
@@ -17,7 +17,7 @@ The Service identifies it, because the StatefulSet is absent while its volumes a
 {{- $_ := set .Quoll "name" $name }}
 {{- $_ := set .Quoll "ensembleOnly" (not (empty $ensembleOnly)) }}
 {{- $_ := set .Quoll "peersName" (print $name (ternary "-peers" "-headless" (empty .Values.bitnami.enabled))) }}
-{{- $_ := set .Quoll "peers" (lookup "v1" "Service" .Release.Namespace .Quoll.peersName) }}
+{{- $_ := set .Quoll "peers" (dig .Quoll.peersName dict .Quoll.services) }}
 {{- include "quoll.checkAliases" . }}
 {{- include "quoll.checkRename" . }}
 {{- end }}
@@ -62,8 +62,8 @@ The Service identifies it, because the StatefulSet is absent while its volumes a
 {{- $running := list }}
 {{- $path := include "quoll.chartPath" . }}
 {{- $isNew := not (include "quoll.owns" (list . .Quoll.peers)) }}
-{{- $earlier := lookup "v1" "ConfigMap" .Release.Namespace (include "quoll.prefixRecord" .) | dig "data" dict | keys }}
-{{- range (lookup "v1" "Service" .Release.Namespace "").items }}
+{{- $earlier := dig "data" dict .Quoll.prefixRecord | keys }}
+{{- range .Quoll.services }}
   {{- $prefix := regexReplaceAll "-(peers|headless)$" .metadata.name "" }}
   {{- $isPeers := and (ne $prefix .metadata.name) (contains `"tcp-election"` (toJson .spec.ports))
                       (eq (dig "spec" "selector" "app.kubernetes.io/component" "" .) "server") }}

@@ -6,7 +6,7 @@ the pod's own parts as YAML:
   spec         fields of the pod. Its volumes are extended.
   labels, annotations
   lameDuck     keeps a terminating pod running until all nodes have removed it from its Service
-  client       "zk" adds the flags that connect to the ensemble's Service. "members" connects to pods instead, for commands
+  client       "zk" adds the flags that connect to the ensemble. "members" connects only to pods, for commands
                that report on each server. "admin" adds only the TLS flags.
   probes       adds the usual HTTP port and probes
   job          adds the servers' limits where the component has none, so that a ResourceQuota that admits them admits it
@@ -24,17 +24,23 @@ the pod's own parts as YAML:
 {{- $volumes := $spec.volumes | default list }}
 
 {{- $tls := and $own.client (has $root.Quoll.tls (list "prefer" "require")) }}
-{{- /* With the policy Local, the Service does not work on a node without a server. */}}
-{{- if and (eq (toString $own.client) "zk") (ne (toString $root.Values.service.internalTrafficPolicy) "Local") }}
-  {{- $host := ternary (include "quoll.fqdn" (list $root $root.Quoll.name)) $root.Quoll.name (not (empty $tls)) }}
-  {{- $args = concat (list (first $args) (printf "--zk=%s:%d" $host ($root.Values.service.port | default 2181 | int))) (rest $args) }}
-{{- else if has $own.client (list "zk" "members") }}
+{{- if has $own.client (list "zk" "members") }}
   {{- $peers := $root.Quoll.peersName }}
   {{- $domain := ternary (include "quoll.fqdn" (list $root $peers)) $peers (not (empty $tls)) }}
   {{- $hosts := list }}
   {{- /* A restore sets replicas to 0 and back. That must not replace the readers, whose successors would know no Service. */}}
   {{- range until (ternary 3 (int (min 3 (int $root.Values.replicas | default 3))) (eq $own.client "zk")) }}
     {{- $hosts = append $hosts (printf "%s-%d.%s:2181" $root.Quoll.name . $domain) }}
+  {{- end }}
+  {{- /* With the policy Local, the Service does not work on a node without a server. */}}
+  {{- if and (eq $own.client "zk") (ne (toString $root.Values.service.internalTrafficPolicy) "Local") }}
+    {{- /*
+    The cluster IP leads to a dead node's pod for about 50 s, and DNS caches keep the addresses of replaced pods, so each
+    covers for the other. The headless name lists the pods at any scale, but the certificates have only the pods' names.
+    */}}
+    {{- $host := ternary (include "quoll.fqdn" (list $root $root.Quoll.name)) $root.Quoll.name (not (empty $tls)) }}
+    {{- $hosts = ternary $hosts (list (print $peers ":2181")) (not (empty $tls)) }}
+    {{- $hosts = prepend $hosts (printf "%s:%d" $host ($root.Values.service.port | default 2181 | int)) }}
   {{- end }}
   {{- $args = concat (list (first $args) (print "--zk=" (join "," $hosts))) (rest $args) }}
 {{- end }}

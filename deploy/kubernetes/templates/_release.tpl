@@ -2,7 +2,8 @@
 Every template includes quoll.init first. It completes .Values and sets .Quoll, once per rendering:
 
   cluster             whether `lookup` works. Even then kubectl may apply the result: `helm template --dry-run=server`
-  claims              all claims in the namespace
+  claims, services    all of them in the namespace, by name
+  prefixRecord        the ConfigMap of templates/prefix.yaml in the cluster
   name                prefix of all names
   peersName           of the headless Service
   peers               that Service in the cluster; empty before the installation and without `lookup`
@@ -13,6 +14,9 @@ Every template includes quoll.init first. It completes .Values and sets .Quoll, 
   tls, runningTls     "", or tls.mode: of the values, and of the servers in the cluster
 
 _volumes.tpl, _rollout.tpl and _restore.tpl describe the other keys.
+
+A `lookup` that the deployer may not make fails every upgrade. The chart therefore reads only the release's namespace, and
+only to protect data, a secret or a promise of an earlier release.
 */}}
 {{- define "quoll.init" }}
 {{- if not (hasKey . "Quoll") }}
@@ -21,7 +25,11 @@ _volumes.tpl, _rollout.tpl and _restore.tpl describe the other keys.
   {{- $_ := set . "Quoll" $q }}
   {{- $claims := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" }}
   {{- $_ := set $q "cluster" (not (empty $claims)) }}
-  {{- $_ := set $q "claims" ($claims.items | default list) }}
+  {{- range $key, $found := dict "claims" $claims "services" (lookup "v1" "Service" .Release.Namespace "") }}
+    {{- $_ := set $q $key dict }}
+    {{- range $found.items }}{{ $_ := set (get $q $key) .metadata.name . }}{{ end }}
+  {{- end }}
+  {{- $_ := set $q "prefixRecord" (lookup "v1" "ConfigMap" .Release.Namespace (include "quoll.prefixRecord" .)) }}
   {{- include "quoll.findRelease" . }}
   {{- include "quoll.findServers" . }}
   {{- include "quoll.findVolumes" . }}

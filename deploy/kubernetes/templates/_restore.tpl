@@ -75,7 +75,7 @@ container:
 {{- end }}
 {{- if and (not $values.volume) $q.neverServed (dig "metadata" "annotations" "quoll.dev/restore-job" "" $q.running) }}
   {{- $objects := print "statefulset/" $q.name }}
-  {{- with lookup "v1" "ConfigMap" .Release.Namespace (print $q.name "-ensemble") }}{{ $objects = print $objects " configmap/" .metadata.name }}{{ end }}
+  {{- with $q.record }}{{ $objects = print $objects " configmap/" .metadata.name }}{{ end }}
   {{- fail (printf "cannot drop a restore that has not served yet: the servers could start an empty ensemble. Put the restore values into your values file. To cancel the restore, run this command and repeat the upgrade:\n  kubectl -n %s annotate %s quoll.dev/restore-job-" .Release.Namespace $objects) }}
 {{- end }}
 {{- $serves := lt (len $q.down) (dig "spec" "replicas" 0 $q.running | int) }}

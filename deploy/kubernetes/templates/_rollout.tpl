@@ -1,7 +1,9 @@
 {{- /*
 Sets in .Quoll:
 
-  running       the StatefulSet in the cluster
+  statefulSet   the StatefulSet of that name in the cluster, which may be Bitnami's
+  running       the same, if it is this chart's
+  record        the servers' ConfigMap NAME-ensemble
   servers       its pods by name, and down the names of those that should be ready and are not
   neverServed   it exists, its servers have not formed an ensemble, and deleting it would keep the claims
   bootstrapped  it exists, and its servers have formed an ensemble
@@ -9,6 +11,8 @@ Sets in .Quoll:
 {{- define "quoll.findServers" }}
 {{- $q := .Quoll }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $q.name }}
+{{- $_ := set $q "statefulSet" $running }}
+{{- $_ := set $q "record" (lookup "v1" "ConfigMap" .Release.Namespace (print $q.name "-ensemble")) }}
 {{- $component := dig "spec" "selector" "matchLabels" "app.kubernetes.io/component" "" $running }}
 {{- if or (not (include "quoll.owns" (list . $running))) (ne $component "server") }}
   {{- $running = dict }}
@@ -31,7 +35,7 @@ Sets in .Quoll:
   {{- if not $ready }}{{ $down = append $down $name }}{{ end }}
 {{- end }}
 {{- /* The ConfigMap may have been deleted. Without it, a running server may be serving although its pod is not ready. */}}
-{{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print $q.name "-ensemble") | dig "data" "state" (ternary "unknown" "founding" $started) }}
+{{- $state := dig "data" "state" (ternary "unknown" "founding" $started) $q.record }}
 {{- $keepsClaims := ne (dig "spec" "persistentVolumeClaimRetentionPolicy" "whenDeleted" "" $running) "Delete" }}
 {{- $_ := set $q "running" $running }}
 {{- $_ := set $q "servers" $servers }}

@@ -55,7 +55,7 @@ storageClassName: {{ ternary "" . (eq . "-") | quote }}
 {{- define "quoll.findVolumes" }}
 {{- $q := .Quoll }}
 {{- $template := dig "spec" "volumeClaimTemplates" list $q.running | first | default dict }}
-{{- $backup := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print $q.name "-backup") }}
+{{- $backup := dig (print $q.name "-backup") dict $q.claims }}
 {{- $_ := set $q "storageClass" (include "quoll.storageClass" (list . .Values.persistence.storageClass (ternary dict $template.spec $q.neverServed))) }}
 {{- $_ := set $q "backupClass" (include "quoll.storageClass" (list . .Values.backup.storageClass (ternary $backup.spec dict (empty (include "quoll.unbound" $backup))))) }}
 {{- $changes := dict }}
@@ -109,8 +109,7 @@ storageClassName: {{ ternary "" . (eq . "-") | quote }}
   {{- end }}
 {{- end }}
 {{- /* A claim that named no class has the cluster's default, so its own class does not tell whether a value was removed. */}}
-{{- $record := lookup "v1" "ConfigMap" .Release.Namespace (include "quoll.prefixRecord" .) }}
-{{- $serversHadClass := or (get $q.claimChanges "persistence.storageClass") (dig "metadata" "annotations" "quoll.dev/storage-class" "" $record) }}
+{{- $serversHadClass := or (get $q.claimChanges "persistence.storageClass") (dig "metadata" "annotations" "quoll.dev/storage-class" "" $q.prefixRecord) }}
 {{- $pending := list }}
 {{- range $claim := $q.claims }}
   {{- with get $wanted $claim.metadata.name }}

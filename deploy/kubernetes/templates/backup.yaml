@@ -53,7 +53,7 @@ kind: PersistentVolumeClaim
 spec: {{- include "quoll.claimSpec" (list (required "backup.storage is required without backup.volume" .Values.backup.storage) .Quoll.backupClass) | nindent 2 }}
 {{- /* This Job would hold the claim on its node while it waits for the servers, which wait for the restore Job. */}}
 {{- $isSource := eq (dig "volume" "persistentVolumeClaim" "claimName" "" .Values.restore) $name }}
-{{- if and (not $isSource) (ne (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $name | dig "status" "phase" "") "Bound") }}
+{{- if and (not $isSource) (ne (dig $name "status" "phase" "" .Quoll.claims) "Bound") }}
 ---
 # Most storage classes bind a claim when a pod first uses it. Without this Job, `helm --wait` would wait for the schedule.
 apiVersion: batch/v1

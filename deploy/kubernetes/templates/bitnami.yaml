@@ -19,7 +19,7 @@ old StatefulSet to be deleted, so that all others appear while the old servers s
 
 {{- /* A parent chart may keep Bitnami's chart beside this one. */}}
 {{- $replaced := "" }}
-{{- range (lookup "v1" "Service" .Release.Namespace "").items }}
+{{- range .Quoll.services }}
   {{- if and (include "quoll.owns" (list $ .)) (eq (dig "spec" "selector" $component "" .) "zookeeper") (hasSuffix "-headless" .metadata.name) }}
     {{- $set := trimSuffix "-headless" .metadata.name }}
     {{- if or (eq $set $name) (and (ne $replaced $name) (or $.Chart.IsRoot $values.enabled)) }}
@@ -55,7 +55,7 @@ old StatefulSet to be deleted, so that all others appear while the old servers s
   {{- end }}
 {{- end }}
 
-{{- $old := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $old := .Quoll.statefulSet }}
 {{- if eq (dig "spec" "selector" "matchLabels" $component "" $old) "zookeeper" }}
   {{- $templates := list }}
   {{- range $old.spec.volumeClaimTemplates }}{{ $templates = append $templates .metadata.name }}{{ end }}

@@ -34,40 +34,63 @@ container:
 {{- end }}
 
 {{- /*
-After a switch between DaemonSet and Deployment, prints the old object as JSON until the new one has an available pod.
-Helm would otherwise delete it at once. The Service records whether there is a Deployment, so that a release without one
-needs no permission to read Deployments.
+Prints as JSON what the cluster has of DNS:
+
+  daemonSet  the DaemonSet
+  outgoing   after a switch between DaemonSet and Deployment, the old object, until the new one has an available pod.
+             Helm would otherwise delete it at once.
+  dropped    the kinds that have an object which this rendering omits. Helm deletes that object unless a failed upgrade
+             has created it, so NOTES.txt names it.
+
+The Service records whether there is a Deployment, so that a release without any needs no permission to read Deployments.
 */}}
-{{- define "quoll.dns.outgoing" }}
+{{- define "quoll.dns.found" }}
 {{- $name := print .Quoll.name "-dns" }}
-{{- $recorded := lookup "v1" "Service" .Release.Namespace $name | dig "metadata" "annotations" "quoll.dev/deployment" "" }}
-{{- $deployment := dict }}
-{{- if or .Values.dns.replicas $recorded }}{{ $deployment = lookup "apps/v1" "Deployment" .Release.Namespace $name }}{{ end }}
-{{- $daemonSet := lookup "apps/v1" "DaemonSet" .Release.Namespace $name }}
-{{- $old := ternary $deployment $daemonSet (empty .Values.dns.replicas) }}
-{{- $new := ternary $daemonSet $deployment (empty .Values.dns.replicas) }}
-{{- $serves := or (dig "status" "availableReplicas" 0 $new) (dig "status" "numberAvailable" 0 $new) }}
-{{- if and $old (include "quoll.owns" (list . $old)) (not $serves) }}{{ toJson $old }}{{ else }}{}{{ end }}
+{{- $service := dig $name dict .Quoll.services }}
+{{- $found := dict }}
+{{- if .Quoll.dns }}
+  {{- $deployment := dict }}
+  {{- if or .Values.dns.replicas .Quoll.sync (dig "metadata" "annotations" "quoll.dev/deployment" "" $service) }}
+    {{- $deployment = lookup "apps/v1" "Deployment" .Release.Namespace $name }}
+  {{- end }}
+  {{- $daemonSet := lookup "apps/v1" "DaemonSet" .Release.Namespace $name }}
+  {{- $_ := set $found "daemonSet" $daemonSet }}
+  {{- $old := ternary $deployment $daemonSet (empty .Values.dns.replicas) }}
+  {{- $new := ternary $daemonSet $deployment (empty .Values.dns.replicas) }}
+  {{- $serves := or (dig "status" "availableReplicas" 0 $new) (dig "status" "numberAvailable" 0 $new) }}
+  {{- /* A failed hook of the chart 0.6.0 leaves a placeholder, which has no pods and which Helm refuses to adopt. */}}
+  {{- $placeholder := dig "metadata" "annotations" "quoll.dev/placeholder-of" "" $old }}
+  {{- if not (include "quoll.owns" (list . $old)) }}
+  {{- else if or $serves $placeholder }}
+    {{- $_ := set $found "dropped" (lower $old.kind) }}
+  {{- else }}
+    {{- $_ := set $found "outgoing" $old }}
+  {{- end }}
+{{- else if and (include "quoll.owns" (list . $service)) (eq (dig "spec" "selector" "app.kubernetes.io/component" "" $service) "dns") }}
+  {{- $_ := set $found "dropped" "service,daemonset,deployment" }}
+{{- end }}
+{{- toJson $found }}
 {{- end }}
 
 {{- if .Quoll.dns }}
 {{- $name := print .Quoll.name "-dns" }}
 {{- $ports := list (dict "name" "dns" "protocol" "UDP" "port" 53 "targetPort" "dns") (dict "name" "dns-tcp" "protocol" "TCP" "port" 53 "targetPort" "dns-tcp") }}
 {{- $values := deepCopy .Values.dns }}
+{{- $found := include "quoll.dns.found" . | fromJson }}
 {{- /*
 The default tolerations give way to one for all taints where a node needs its own DNS pod, and where the release may
 already have that placement, which was the default of an earlier chart.
 */}}
 {{- if eq (toJson $values.tolerations) (toJson (.Files.Get "files/defaults.yaml" | fromYaml).dns.tolerations) }}
   {{- $all := dict "operator" "Exists" }}
-  {{- $running := lookup "apps/v1" "DaemonSet" .Release.Namespace $name | dig "spec" "template" "spec" "tolerations" list }}
+  {{- $running := dig "daemonSet" "spec" "template" "spec" "tolerations" list $found }}
   {{- if or (eq (toString ($values.service).internalTrafficPolicy) "Local") (not .Quoll.cluster) (has $all $running) }}
     {{- $_ := set $values "tolerations" (list $all) }}
   {{- end }}
 {{- end }}
-{{- $outgoing := include "quoll.dns.outgoing" . | fromJson }}
+{{- $outgoing := $found.outgoing }}
 {{- $service := $values.service | default dict }}
-{{- if or $outgoing .Values.dns.replicas }}
+{{- if or $outgoing $found.dropped .Values.dns.replicas }}
   {{- $_ := set $service "annotations" (merge (dict "quoll.dev/deployment" "true") ($service.annotations | default dict)) }}
 {{- end }}
 {{- include "quoll.service" (list . "dns" $name $service $ports) }}

@@ -9,7 +9,7 @@ The record is a hook only where Helm has to replace it: earlier charts created i
 an earlier installation may have had another prefix. A first record must not be a hook, which `--no-hooks` omits.
 */}}
 {{- $name := include "quoll.prefixRecord" . }}
-{{- $old := lookup "v1" "ConfigMap" .Release.Namespace $name }}
+{{- $old := .Quoll.prefixRecord }}
 {{- $annotations := dict "argocd.argoproj.io/sync-wave" "-1" "quoll.dev/storage-class" .Quoll.storageClass }}
 {{- if and $old (or (dig "metadata" "annotations" "helm.sh/hook" "" $old) (not (dig "data" .Quoll.name "" $old))) }}
   {{- $annotations = merge $annotations (dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation") }}

@@ -1,0 +1,52 @@
+"""The upgrade from the last release and its rollback under a real kubelet, while a pod calls Services."""
+import collections
+import json
+
+from node import IMAGE, LAST_RELEASE, QUOLL_DNS, ROLLOUT_S, Release, released_image
+from test_real_node import check_discovery, uids
+from test_real_outside import ADDRESSES, deploy, pods
+from test_real_restore import MAPS, calls_of_the_pod, start_caller
+
+NEEDS_RELEASES = (LAST_RELEASE,)
+KINDS = "statefulset,deployment,cronjob,service,pvc,pdb,serviceaccount"
+
+
+def test_upgrade_and_rollback_lose_no_call_and_no_write(release: Release) -> None:
+    def await_image(image: str) -> None:
+        def running() -> set[str]:
+            return {pod["spec"]["containers"][0]["image"]
+                    for component in ("server", "sync", "dns", "proxy") for pod in release.pods(component).values()}
+
+        release.wait(lambda: running() == {image}, f"the end of all pods without {image}")
+        check_discovery(release, f"after-{next(release.cluster.numbers)}")
+        load.progress()
+        release.assert_no_restarts()
+        assert uids(release, KINDS).items() >= before.items() and release.password("super") == password
+
+    cp, old = release.cp, released_image(LAST_RELEASE)
+    deploy(cp, ADDRESSES[release.cluster.family].balancer)
+    backends = set(pods(cp))
+    selected = {"selector": {"app": "web"}, "ports": [{"name": "text", "port": 5432, "targetPort": 8080}]}
+    cp.apply(json.dumps({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "young"}, "spec": selected}))
+    maps = [{"name": name, "port": port, "target": f"{name}.default:text"} for port, name in MAPS.items()]
+    release.install(release.cluster.charts[LAST_RELEASE], image=old, proxy={"enabled": True, "maps": maps},
+                    dns={"replicas": 2, "service": {"clusterIP": QUOLL_DNS[release.cluster.family]}},
+                    backup={"enabled": True, "schedule": "0 0 29 2 *"})
+    release.wait(lambda: "quoll-dns" in release.kubectl("exec", "quoll-0", "--", "quoll", "services"), "the registry")
+    targets = start_caller(release)
+    release.wait(lambda: {t for t, peer in calls_of_the_pod(release)[-4:] if peer in backends} == set(targets),
+                 "the pod's calls")
+    warmed_up, load = len(calls_of_the_pod(release)), release.load()
+    before, password = uids(release, KINDS), release.password("super")
+
+    release.upgrade(image=IMAGE)
+    await_image(IMAGE)
+    release.test()
+    release.helm("rollback", "quoll", "1", "--wait", f"--timeout={ROLLOUT_S}s")
+    await_image(old)
+    release.test()
+
+    release.assert_nothing_lost(load)
+    outcomes = collections.Counter(outcome for _, outcome in calls_of_the_pod(release)[warmed_up:])
+    print(f"calls: {dict(outcomes)}")
+    assert outcomes.keys() == backends
