@@ -64,7 +64,7 @@ static void providers_on_change(quoll_cache *cache, enum quoll_cache_change chan
     char *start = x_asprintf("%s://%s:%u", r->ports[0].name, r->host, r->ports[0].port),
          *encoded = dubbo_url_encode(start);
     r->znode = x_asprintf("%.*s%s...", (int)(name - node->path), node->path, encoded);
-    r->czxid = node->stat.czxid;
+    r->czxid = node->stat.ephemeral_owner ? node->stat.czxid : 0;
     free(encoded);
     free(start);
     if (change == QUOLL_CACHE_REMOVED) {

@@ -269,7 +269,7 @@ static void gather(const struct quoll_cache_node *node, void *data)
     for (size_t i = 0; i < r->notes.len; i++)
         gather_complain(g, "skipping a port of registration %s: %s", node->path, r->notes.items[i]);
     r->znode = x_strdup(node->path);
-    r->czxid = node->stat.czxid;
+    r->czxid = node->stat.ephemeral_owner ? node->stat.czxid : 0;
     VEC_PUSH(&g->registrations.list, r);
 }
 

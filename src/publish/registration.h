@@ -36,7 +36,7 @@ enum weight_source {
 struct registration {
     char *host;                   /* an address or a name */
     char *znode, *zone, *version; /* NULL: none, or unknown */
-    int64_t czxid;                /* of its znode; 0: unknown */
+    int64_t czxid;                /* of its znode; 0: unknown, or persistent and so not lost with a session */
     int64_t weight;               /* not negative; may exceed WEIGHT_MAX */
     enum weight_source weight_source;
     unsigned shares;                 /* further owners; registration_free releases one of them */

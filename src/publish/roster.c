@@ -4,7 +4,7 @@
 /* A copy of a data directory keeps its sessions, and lacks only newer znodes. Its zxids are lower, or of another epoch. */
 int64_t roster_intact_zxid(int64_t survivor, int64_t before, int64_t after)
 {
-    return survivor && after >= before && after >> 32 == before >> 32 ? INT64_MAX : survivor;
+    return after >= before && after >> 32 == before >> 32 ? (survivor ? INT64_MAX : 1) : survivor;
 }
 
 char *roster_host_key(const struct registration *r)

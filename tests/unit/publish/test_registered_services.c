@@ -377,6 +377,23 @@ static void test_a_surviving_registration_shows_that_a_missing_instance_has_stop
     }
 }
 
+static void test_a_loss_of_sessions_holds_no_persistent_registration(void **state)
+{
+    for (int dubbo = 0; dubbo <= 1; dubbo++) {
+        begin_sync(dubbo ? "dubbo" : "curator");
+        if (dubbo)
+            put_url("a.A", "dubbo://10.0.0.1:20880/a.A?application=web&dynamic=false");
+        else
+            fake_zk_put("/services/web/a", PLAIN(1, ""));
+        put_ephemeral("/services/web/b", DUBBO(2, "100"));
+        assert_string_equal(listed("web"), "1 2");
+        lose_own_session(dubbo ? "/dubbo/a.A" : "/services/web/a", false);
+        fake_zk_remove("/services/web/b");
+        assert_string_equal(listed("web"), "2");
+        end_sync();
+    }
+}
+
 static void test_a_dubbo_url_counts_as_a_surviving_registration(void **state)
 {
     begin_sync("dubbo");
@@ -384,6 +401,7 @@ static void test_a_dubbo_url_counts_as_a_surviving_registration(void **state)
     put_url("b.B", "dubbo://10.0.0.2:20880/b.B?application=web");
     put_url("c.C", "dubbo://10.0.0.3:20880/c.C?application=web");
     fake_zk_plant(fake_zk_find("/dubbo/b.B/providers/*"), OPEN_ACL, true);
+    fake_zk_plant(fake_zk_find("/dubbo/c.C/providers/*"), OPEN_ACL, true);
     assert_string_equal(listed("web"), "1 2 3");
     lose_own_session("/dubbo/a.A", true);
     fake_zk_remove("/dubbo/c.C"); /* a backup with the second URL may lack the third */
@@ -528,6 +546,7 @@ int main(void)
         cmocka_unit_test(test_a_name_that_is_cut_inside_a_character_hides_no_reason),
         cmocka_unit_test(test_instances_get_time_to_return_only_after_a_loss_of_sessions),
         cmocka_unit_test(test_a_surviving_registration_shows_that_a_missing_instance_has_stopped),
+        cmocka_unit_test(test_a_loss_of_sessions_holds_no_persistent_registration),
         cmocka_unit_test(test_a_dubbo_url_counts_as_a_surviving_registration),
         cmocka_unit_test(test_a_mapping_keeps_its_port_while_another_comes_and_goes),
         cmocka_unit_test(test_a_port_and_its_number_outlast_its_last_instance),
