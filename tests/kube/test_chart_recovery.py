@@ -131,7 +131,7 @@ def test_interrupted_restore_starts_no_empty_ensemble_and_can_be_repeated(namesp
     release.connect().create("/saved")
     release.run_backup("last")
     release.connect().create("/later")
-    stop, _, delete, start = documented(ns, "Restore a backup", **values, **restore)
+    stop, *_, delete, start = documented(ns, "Restore a backup", **values, **restore)
 
     def stop_servers():
         ns.cp.call(*stop)
