@@ -13,10 +13,11 @@ struct acl_edit_run {
 static void acl_edit_apply(const struct acl_edit *edit, const struct walk_node *node, struct acl_list *ret)
 {
     struct acl_list entries = { 0 };
+    bool in_doubt = caller_recognize(edit->caller, node->acls, node->acl_count);
 
-    (void)caller_recognize(edit->caller, node->acls, node->acl_count); /* otherwise the last guess remains */
     acl_list_append(&entries, edit->entries->items, edit->entries->len);
-    (void)caller_expand(edit->caller, &entries); /* the command has checked that there is an identity */
+    if (!in_doubt || edit->action == ACL_EDIT_REMOVE) /* otherwise the server expands "auth" */
+        (void)caller_expand(edit->caller, &entries);  /* the command has checked that there is an identity */
     if (edit->action != ACL_EDIT_SET)
         acl_list_append(ret, node->acls, node->acl_count);
     for (size_t i = 0; i < entries.len; i++)
@@ -26,7 +27,7 @@ static void acl_edit_apply(const struct acl_edit *edit, const struct walk_node *
 
 static int acl_edit_write(struct acl_edit_run *run, const struct walk_node *node, struct acl_list *acl)
 {
-    if (!run->batcher->job->dry_run)
+    if (!run->batcher->job->dry_run && !run->edit->caller->is_other_algorithm)
         caller_unexpand(run->edit->caller, acl, false);
     struct quoll_op op = {
         .path = node->path, .acls = acl->items, .acl_count = acl->len, .version = node->stat.aversion

@@ -3,7 +3,6 @@
 
 #include "base/str.h"
 #include "tree/acl.h"
-#include "znodes/walk.h"
 
 static void caller_add(struct caller *c, const char *scheme, const char *id)
 {
@@ -58,22 +57,15 @@ static int32_t caller_perms_of(const struct quoll_acl *identity, const struct qu
 bool caller_recognize(struct caller *c, const struct quoll_acl *acls, size_t count)
 {
     for (size_t i = 0; i < c->hashes.len; i++) {
-        if (caller_perms_of(&c->hashes.items[i], acls, count)) {
+        if (!caller_perms_of(&c->hashes.items[i], acls, count))
+            continue;
+        if (i < c->digests || !caller_may(c, acls, count, QUOLL_PERM_ADMIN)) {
             memcpy(c->entries.items, &c->hashes.items[i - i % c->digests], c->digests * sizeof(*c->entries.items));
-            return true;
+            c->is_other_algorithm = i >= c->digests;
         }
+        return i >= c->digests;
     }
-    return false;
-}
-
-static bool caller_recognize_at(struct caller *c, struct channel *ch, const char *path)
-{
-    struct channel_reply *r = channel_reply_new(ch);
-    bool found = channel_wait(r, quoll_get_acl(ch->client, path, channel_on_reply, r)) == 0 &&
-                 caller_recognize(c, r->acls, r->acl_count);
-
-    channel_reply_free(r);
-    return found;
+    return c->is_other_algorithm;
 }
 
 int caller_load(struct caller *c, struct channel *ch, const struct strs *credentials, const char *path)
@@ -94,10 +86,11 @@ int caller_load(struct caller *c, struct channel *ch, const struct strs *credent
             caller_add(c, "ip", r->acls[i].id);
     channel_reply_free(r);
     c->is_auth = digests > 0 && digests == c->digests; /* a server without whoAmI has no digestAlg either */
-    if (c->is_auth && path && !caller_recognize_at(c, ch, path) && path[1]) {
-        char *parent = walk_parent(path);
-        (void)caller_recognize_at(c, ch, parent); /* otherwise SHA1 remains */
-        free(parent);
+    if (c->is_auth && path) {
+        r = channel_reply_new(ch);
+        if (channel_wait(r, quoll_get_acl(ch->client, path, channel_on_reply, r)) == 0)
+            (void)caller_recognize(c, r->acls, r->acl_count); /* the guess is kept in c */
+        channel_reply_free(r);
     }
     return err == QUOLL_UNIMPLEMENTED ? 0 : err;
 }
@@ -114,7 +107,7 @@ bool caller_may(const struct caller *c, const struct quoll_acl *acls, size_t cou
 {
     for (size_t i = 0; i < count && perms; i++) {
         struct jacl entry = { acls[i].perms, jstr_of(acls[i].scheme), jstr_of(acls[i].id) };
-        if (acl_allows((struct jacls){ &entry, 1 }, c->ids, perms) ||
+        if (acl_allows((struct jacls){ &entry, 1 }, c->ids, perms) || strcmp(acls[i].scheme, "auth") == 0 ||
             caller_perms_of(&acls[i], c->entries.items, c->digests))
             perms &= c->ids && c->ids->super ? 0 : ~entry.perms;
     }

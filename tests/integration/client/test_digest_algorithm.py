@@ -6,8 +6,8 @@ import pytest
 from kazoo.security import ACL, Id
 
 from harness import clients
-from harness.either import server_of_each_kind
-from harness.subtrees import ALICE, ALICE_ID, contents, fill
+from harness.either import either_server, server_of_each_kind
+from harness.subtrees import ALICE, ALICE_ID, ALICE_ONLY, Cli, contents, fill
 from harness.subtrees import fixture_cli, fixture_top  # noqa: F401
 
 READ, ADMIN, ALL = 1, 16, 31
@@ -38,19 +38,24 @@ def test_the_owner_sets_and_edits_its_entry(cli, zk, top, acls):
     fill(zk, top, ["a"])
     cli("acl", "set", "-R", top, "auth::cdrwa", *ALICE)
     assert acls(top) == [[entry("alice")]] * 2
-    assert "2 unchanged" in cli("acl", "set", "-R", top, "auth::cdrwa", *ALICE).stdout
+    cli("acl", "set", "-R", top, "auth::cdrwa", *ALICE)
     cli("acl", "remove", "-R", top, "auth::w", *ALICE)
     assert acls(top) == [[entry("alice", ALL - 2)]] * 2
     cli("acl", "add", "-R", top, "auth::w,world:anyone:r", *ALICE)
-    assert acls(top) == [[entry("alice"), ACL(READ, Id("world", "anyone"))]] * 2
+    assert acls(top) == [[entry("alice", ALL - 2), entry("alice", 2), ACL(READ, Id("world", "anyone"))]] * 2
 
 
 def test_the_callers_entry_is_recognized_below_a_root_without_one(cli, zk, top, acls):
     fill(zk, top, ["a"])
-    cli("acl", "add", f"{top}/a", "auth::rw", *ALICE)
-    assert "1 unchanged" in cli("acl", "add", f"{top}/a", "auth::rw", *ALICE).stdout
+    cli("acl", "set", f"{top}/a", "auth::rwa", *ALICE)
     cli("acl", "remove", "-R", top, "auth::w", *ALICE)
-    assert acls(top) == [[ANYONE], [ANYONE, entry("alice", READ)]]
+    assert acls(top) == [[ANYONE], [entry("alice", READ | ADMIN)]]
+
+
+def test_an_entry_without_the_admin_permission_is_removed_by_its_user(cli, top, acls):
+    cli("acl", "add", top, "auth::rw", *ALICE)
+    cli("acl", "remove", top, "digest:alice:w", *ALICE)
+    assert acls(top) == [[ANYONE, entry("alice", READ)]]
 
 
 def test_the_callers_password_gets_the_servers_hash_or_is_refused(cli, top, acls):
@@ -71,7 +76,8 @@ def test_a_sha1_entry_can_be_added_for_a_rollback_but_does_not_replace_the_serve
 def test_several_identities_share_auth(cli, top, acls):
     cli("acl", "set", top, "auth::cdrwa", *ALICE, *BOB)
     assert sorted(acls(top)[0]) == [entry("alice"), entry("bob")]
-    assert "1 unchanged" in cli("acl", "set", top, "auth::cdrwa", *ALICE, *BOB).stdout
+    cli("acl", "set", top, f"digest:{identity('alice')}:cdrwa,digest:{identity('bob')}:r", *ALICE, *BOB)
+    assert acls(top) == [[entry("alice"), entry("bob", READ)]]
 
 
 def test_an_entry_for_one_of_several_identities_is_not_widened_and_a_lockout_is_reported(cli, top, acls):
@@ -117,3 +123,19 @@ def test_a_dry_run_and_a_plain_copy_leave_no_hash_in_the_transaction_log(cli, se
     assert f"{top}/b/child".encode() in logs
     assert base64.b64encode(hashlib.sha1(f"{user}:secret".encode()).digest()) not in logs
     assert b"carol:" not in logs
+
+
+@pytest.mark.parametrize("skip_acl", ["no", "yes"])
+def test_a_hash_from_another_server_is_neither_trusted_nor_replaced(build_dir, skip_acl):
+    """This server uses SHA1, and its data came from one with SHA3-256."""
+    stale = [entry("alice")] if skip_acl == "yes" else [entry("alice"), ANYONE]
+    with either_server(build_dir, "quoll", skipACL=skip_acl) as sha1:
+        run, alice = Cli(build_dir, sha1.address), clients.connect(sha1.address, auth_data=[("digest", "alice:secret")])
+        for action, given, expected in [("add", "auth::cdrwa", stale + ALICE_ONLY), ("set", "auth::cdrwa", ALICE_ONLY),
+                                        ("add", "ip:127.0.0.2:r", [*stale, ACL(READ, Id("ip", "127.0.0.2"))])]:
+            path = alice.create("/n", acl=stale, sequence=True)
+            run("acl", action, path, given, *ALICE)
+            assert alice.get_acls(path)[0] == expected
+        if skip_acl == "no":
+            assert "1 unchanged" in run("acl", "remove", path, "auth::cdrwa", *ALICE).stdout
+            assert "add --force" in run("acl", "remove", path, "world:anyone:cdrwa", *ALICE, status=1).stderr

@@ -10,18 +10,19 @@
 struct caller {
     struct acl_list entries; /* one with all permissions for each identity; the address is last */
     struct auth_ids *ids;
-    size_t digests;         /* the first entries, whose hashes depend on the server's digestAlg */
-    struct acl_list hashes; /* those entries under each algorithm in turn */
-    bool is_auth;           /* the server expands "auth" to exactly these identities */
+    size_t digests;          /* the first entries, whose hashes depend on the server's digestAlg */
+    struct acl_list hashes;  /* those entries under each algorithm in turn */
+    bool is_auth;            /* the server expands "auth" to exactly these identities */
+    bool is_other_algorithm; /* the entries do not use SHA1 */
 };
 
 /* Asks the server, which does not reveal password hashes. They are computed from credentials, each of the form
  * SCHEME:CREDENTIALS. Before ZooKeeper 3.7, these are the only identities known. Nor does the server reveal its
- * digestAlg, which is guessed: SHA1, unless caller_recognize finds another in the ACL of `path` (may be NULL) or its parent. */
+ * digestAlg, which is guessed: SHA1, unless caller_recognize finds another in the ACL of `path` (may be NULL). */
 int caller_load(struct caller *c, struct channel *ch, const struct strs *credentials, const char *path);
 void caller_done(struct caller *c);
-/* Takes the digestAlg from an ACL of the server, if it shows one of the caller's hashes. SHA1 takes precedence.
- * A server shows hashes only to a client with the admin permission. */
+/* A server shows hashes only to a client with the admin permission. So another hash than SHA1 sets the digestAlg if
+ * nothing else explains that permission, although skipACL may. Returns whether there is any sign of such a hash. */
 bool caller_recognize(struct caller *c, const struct quoll_acl *acls, size_t count);
 /* Whether the ACL grants every one of perms. */
 bool caller_may(const struct caller *c, const struct quoll_acl *acls, size_t count, int32_t perms);
