@@ -20,10 +20,7 @@ static void on_notification(void *data, int64_t sid, const struct notification *
     provisional_hear(p, sid, n);
     if (peer_is_draining(p))
         return; /* nothing to say before the disk has answered: neither the old vote nor a new one */
-    if (trial_has_members_id(p, n) || !trust_hear(p, sid, n))
-        return;
-    role_hear(p, n);
-    if (!heartbeats_receive(p, sid, n))
+    if (!trial_has_members_id(p, n) && trust_hear(p, sid, n) && !heartbeats_receive(p, sid, n))
         election_receive(p->election, sid, n, p->now_ms);
 }
 

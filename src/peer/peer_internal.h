@@ -211,7 +211,6 @@ struct peer {
     int64_t look_due_ms;   /* when to look for a leader after a wait; 0: there is none */
     int vain_leads;        /* how often in a row this server was elected and no quorum came */
     int vain_follows;      /* how often it has lost a leader since it last began to serve */
-    int outdated_leaders;  /* how many of the last ones in a row had an epoch before its acceptedEpoch */
     int64_t late_promise;  /* see zab_leader_options */
     int64_t follow_due_ms; /* an observer waits before it connects; 0: it does not */
     int64_t follow_sid;
@@ -336,7 +335,6 @@ void role_over(struct peer *p);  /* and nothing is being written. It may start j
 void role_read_only_end(struct peer *p);
 int64_t role_next_wake(const struct peer *p);
 void role_poll(struct peer *p);
-void role_hear(struct peer *p, const struct notification *n); /* may end the rest of a member that is kept out */
 
 /* peer_no_leader.c */
 void no_leader_explain(struct peer *p);                                               /* by peer_explain */

@@ -86,7 +86,7 @@ void peer_serve(struct peer *p, enum core_role role, const struct zab_effect *e)
     p->role_ms = p->now_ms;
     peer_note_service(p, role);
     p->host.serving(p->host.data, true);
-    p->vain_leads = p->vain_follows = p->outdated_leaders = 0;
+    p->vain_leads = p->vain_follows = 0;
     p->trial.loads = false;
     if (planned) /* servers that come later get our last message first: it has to name the new leader */
         role_call_voters(p, true);
@@ -157,13 +157,6 @@ static void tell_decision(struct peer *p, const struct notification *n)
     p->call_ms = p->now_ms + ELECTION_CALL_MS;
 }
 
-enum { QUICK_FOLLOWS = 8, FOLLOW_EVERY_MS = 250, KEPT_OUT_REST_MS = 30000 };
-
-static bool rests_kept_out(const struct peer *p)
-{
-    return p->look_due_ms != 0 && p->outdated_leaders == QUICK_FOLLOWS;
-}
-
 /* The reference's delay: an ordinary election is over before. */
 enum { READ_ONLY_DELAY_MS = 2000 };
 
@@ -171,7 +164,7 @@ static int64_t read_only_due_ms(const struct peer *p)
 {
     /* A newcomer has nothing to show: "no node" would be a wrong answer. */
     if (!p->host.cfg->read_only_mode || peer_is_newcomer(p) || p->life.service != SERVICE_NONE || peer_is_ending(p) ||
-        p->state != ZAB_LOOKING || rests_kept_out(p))
+        p->state != ZAB_LOOKING)
         return INT64_MAX;
     return p->looking_ms + MAX(READ_ONLY_DELAY_MS, p->host.cfg->tick_ms);
 }
@@ -246,25 +239,13 @@ static int64_t stand_back_ms(const struct peer *p)
     return p->vain_leads < 2 ? 0 : MIN(MAX(2 * (p->now_ms - p->begun_ms), STAND_BACK_MIN_MS), STAND_BACK_MAX_MS);
 }
 
+enum { QUICK_FOLLOWS = 8, FOLLOW_EVERY_MS = 250 };
+
 /* A leader that refuses this server will do so again. Without a pause both would write thousands of
- * lines a second to their logs. The pause is short, since an election may need this server. But only another
- * epoch helps a member that is kept out, and role_hear notices that. */
+ * lines a second to their logs. The pause is short, since an election may need this server. */
 static int64_t refused_pause_ms(const struct peer *p)
 {
-    if (p->outdated_leaders == QUICK_FOLLOWS)
-        return KEPT_OUT_REST_MS;
     return p->vain_follows < QUICK_FOLLOWS ? 0 : MAX(p->begun_ms + FOLLOW_EVERY_MS - p->now_ms, 0);
-}
-
-/* Two members that are kept out must not wake each other. */
-void role_hear(struct peer *p, const struct notification *n)
-{
-    if (!rests_kept_out(p))
-        return;
-    bool is_outdated = n->peer_epoch < p->epochs.accepted;
-
-    if (n->state == ZAB_LOOKING ? is_outdated || !p->host.net->election_connected(p->net, p->follow_sid) : !is_outdated)
-        p->look_due_ms = p->begun_ms + FOLLOW_EVERY_MS;
 }
 
 static void look_soon(struct peer *p)
@@ -439,15 +420,9 @@ void role_end(struct peer *p)
         zab_leader_stats(p->leader, &st);
         p->vain_leads = st.epoch == 0 ? p->vain_leads + 1 : 0;
         p->late_promise = stop.epoch;
-        p->outdated_leaders = 0;
         lead_end(p);
     } else {
-        struct zab_learner_stats st;
-
-        zab_learner_stats(p->learner, &st);
         p->vain_follows = MIN(p->vain_follows + 1, QUICK_FOLLOWS);
-        p->outdated_leaders =
-            st.epoch != 0 && st.epoch < p->epochs.accepted ? MIN(p->outdated_leaders + 1, QUICK_FOLLOWS) : 0;
         learn_end(p);
     }
     peer_push_log(p);

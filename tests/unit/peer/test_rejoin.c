@@ -298,7 +298,7 @@ static void read_only_mode(struct server_config *cfg)
     cfg->read_only_mode = true;
 }
 
-static void test_a_member_that_is_kept_out_rests_until_there_is_an_election(void **state)
+static void test_a_member_that_is_kept_out_helps_to_replace_a_silent_leader(void **state)
 {
     rig_start(3, read_only_mode);
     struct peer *out = SERVER(1)->peer;
@@ -309,21 +309,18 @@ static void test_a_member_that_is_kept_out_rests_until_there_is_an_election(void
     out->keep.logs_moves = false; /* it keeps no clients, as after a restart */
     rig_reset(1, 3, RIG_ALL);
     rig_run(5000);
-    uint64_t looks = out->counts.looks;
-
-    for (int i = 0; i < 60; i++, rig_run(1000))
+    for (int i = 0; i < 10; i++, rig_run(1000))
         assert_false(SERVER(1)->serving);
     assert_true(rig_serves(3, 1));
-    assert_in_range(out->counts.looks - looks, 1, 3);
-    rig_kill(3);
-    rig_run(1000);
+    rig_isolate(3, RIG_ALL);
+    rig_run(2000);
     assert_true(rig_serves(2, 51));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_a_member_that_is_kept_out_rests_until_there_is_an_election, rig_teardown),
+        cmocka_unit_test_teardown(test_a_member_that_is_kept_out_helps_to_replace_a_silent_leader, rig_teardown),
         cmocka_unit_test_teardown(test_clients_stay_through_several_rejoins, rig_teardown),
         cmocka_unit_test_teardown(test_a_committed_write_is_answered_and_a_lost_one_is_repeated, rig_teardown),
         cmocka_unit_test_teardown(test_a_write_that_is_committed_late_is_never_repeated, rig_teardown),
