@@ -68,8 +68,21 @@ void outage_state(struct outage *o, enum quoll_state state)
         uv_timer_stop(o->timer);
 }
 
+/* A list may name servers that do not exist yet. That must not hide why an existing server fails. */
+static bool outage_hides_cause(const char *reason, const char *text)
+{
+    const char *why = strstr(text, ": ");
+    if (!*reason || !why || strcmp(why + 2, uv_strerror(UV_EAI_NONAME)) != 0)
+        return false;
+    size_t n = strcspn(text, " ");
+    n -= text + n == why + 1; /* the colon after the server */
+    return strncmp(reason, text, n) != 0 || (reason[n] != ':' && reason[n] != ' ');
+}
+
 void outage_reason(struct outage *o, const char *text)
 {
+    if (outage_hides_cause(o->reason, text))
+        return;
     (void)snprintf(o->reason, sizeof(o->reason), "%s", text); /* for people: may be cut */
 }
 

@@ -1,4 +1,4 @@
-/* The owner of a struct outage may be freed before the loop has closed its timer. */
+/* The cause that an outage reports, and its end: the owner may be freed before the loop has closed the timer. */
 #include "unit.h"
 
 #include <string.h>
@@ -19,9 +19,27 @@ static void test_its_memory_may_be_reused_once_it_is_done(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
+static void test_an_unknown_name_does_not_hide_why_another_server_fails(void **state)
+{
+    static const char tls[] = "zk1:21810 (192.0.2.1:21810): TLS: certificate has expired";
+    static const char other[] = "zk1:2181: unknown node or service", same[] = "zk1:21810: unknown node or service";
+    static const char refused[] = "192.0.2.2:2181: connection refused";
+    static const char *const steps[][2] = { { other, other }, { tls, tls },         { other, tls },
+                                            { same, same },   { refused, refused }, { same, refused } };
+    struct outage outage = { 0 };
+
+    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++) {
+        outage_reason(&outage, steps[i][0]);
+        assert_string_equal(outage.reason, steps[i][1]);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(test_its_memory_may_be_reused_once_it_is_done) };
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_its_memory_may_be_reused_once_it_is_done),
+        cmocka_unit_test(test_an_unknown_name_does_not_hide_why_another_server_fails),
+    };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
