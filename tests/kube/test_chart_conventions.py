@@ -153,6 +153,16 @@ def test_components_reach_the_pods_directly_and_scaling_does_not_restart_them(tl
         assert all({host, "*." + host.split(".", 1)[1]} & set(certified) for host in hosts)
 
 
+@pytest.mark.parametrize("kerberos", (
+    {"extraEnvVars": [{"name": "QUOLL_AUTH", "value": "kerberos:dns"}]},
+    {"extraVolumeMounts": [{"name": "realm", "mountPath": "/etc/krb5.conf"}]},
+))
+def test_a_component_with_kerberos_connects_only_to_the_name_in_the_servers_principal(kerberos):
+    found = pods(render({"dns": kerberos}))
+    assert found["dns"]["containers"][0]["args"][1] == "--zk=quoll:2181"
+    assert found["sync"]["containers"][0]["args"][1] == "--zk=quoll:2181,quoll-peers:2181"
+
+
 def test_every_container_has_what_a_resource_quota_requires():
     limited = {"resources": {"limits": {"cpu": 1}}}
     values = {**EVERYTHING, **limited, "backup": {"enabled": True, "resources": {"requests": {"memory": "4Gi"}}}}

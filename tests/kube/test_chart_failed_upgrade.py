@@ -91,6 +91,11 @@ def objects(ns):
     return {(o["kind"], o["metadata"]["name"]): o["metadata"]["uid"] for o in found}
 
 
+def manifest(ns, revision):
+    found = yaml.safe_load_all(ns.helm("get", "manifest", "quoll", f"--revision={revision}"))
+    return {(o["kind"], o["metadata"]["name"]) for o in found if o}
+
+
 def replaceable(ns):
     return {key: uid for key, uid in objects(ns).items() if key[0] not in KEPT}
 
@@ -208,17 +213,29 @@ def test_a_release_with_an_inventory_and_placeholders_upgrades_and_rolls_back(ns
         ns.cp.status(ns.name, pod["metadata"]["name"], "192.0.2.1", False)
     ns.wait(lambda: not ns.get("daemonset", "quoll-dns")["status"].get("numberAvailable"), "unready pods")
     follow_the_warning(ns, deploy(ns, values))
-    assert not {("ConfigMap", "quoll-inventory"), ("Deployment", "quoll-dns")} & objects(ns).keys()
+    assert ("Deployment", "quoll-dns") not in objects(ns)
     ns.helm("rollback", "quoll", "1")
-    assert ("ConfigMap", "quoll-inventory") in objects(ns)
+    assert "quoll-dns" in ns.get("configmap", "quoll-inventory")["data"]["objects"]
     deploy(ns, values, chart=chart)
 
 
 def test_a_refused_upgrade_of_a_release_with_an_inventory_rolls_back(ns, tmp_path):
-    """The ConfigMap is then in the cluster, but not in the failed revision."""
+    """Helm 3.16 refuses a rollback to an object that is in the cluster, but not in the failed revision."""
     deploy(ns, {}, chart=released_chart(WITH_INVENTORY, tmp_path))
     before = replaceable(ns)
     with policy(ns, "false"), pytest.raises(Refused, match="ValidatingAdmissionPolicy"):
         deploy(ns, {"xds": ON})
+    assert manifest(ns, 1) <= manifest(ns, 2)
     ns.helm("rollback", "quoll", "1")
     ns.wait(lambda: replaceable(ns) == before, "the earlier objects")
+
+
+def test_the_old_inventory_is_emptied_and_never_created_or_adopted(ns, tmp_path):
+    deploy(ns, {"xds": ON}, chart=released_chart(WITH_INVENTORY, tmp_path))
+    deploy(ns, {})
+    assert not ns.get("configmap", "quoll-inventory").get("data")
+    ns.kubectl("delete", "configmap", "quoll-inventory")
+    deploy(ns, {})
+    ns.kubectl("create", "configmap", "quoll-inventory", "--from-literal=owner=another")
+    deploy(ns, {})
+    assert ("ConfigMap", "quoll-inventory") not in manifest(ns, 3) | manifest(ns, 4)
