@@ -52,6 +52,7 @@ struct link {
 };
 struct host {
     bool up, listening[VPORT_COUNT];
+    uint64_t discards;
     struct vnet_ops ops;
     void *data;
 };
@@ -229,8 +230,10 @@ static void receive(struct vnet_conn *c, int side, struct seg *s)
     }
     if (s->kind == SEG_RESET) {
         to->state = VSOCK_BROKEN;
-        if (rng_chance(&c->n->rng, 500))
+        if (rng_chance(&c->n->rng, 500)) {
+            c->n->host[c->host[1 - side]].discards += c->port == VPORT_QUORUM && p->rx_off < p->rx_len;
             p->rx_off = p->rx_len = 0;
+        }
     } else if (s->kind == SEG_END) {
         p->end = true;
     } else {
@@ -429,6 +432,11 @@ int64_t vsock_stuck_us(const struct vsock *s)
 }
 
 /* ---- hosts ---- */
+
+uint64_t vnet_discards(const struct vnet *n, uint32_t host)
+{
+    return n->host[host].discards;
+}
 
 void vnet_host_up(struct vnet *n, uint32_t host, const struct vnet_ops *ops, void *data)
 {

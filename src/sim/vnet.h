@@ -62,6 +62,8 @@ void vnet_set_rate(struct vnet *n, uint32_t from, uint32_t to, int64_t bytes_per
  * (until `loud`). False: there is none. */
 bool vnet_reset_some(struct vnet *n, struct sim_rng *r, uint32_t hosts);
 void vnet_reset_host(struct vnet *n, uint32_t host, uint32_t hosts); /* all of this host's to servers */
+/* How often a reset has discarded bytes that the host had not yet read from a quorum connection. */
+uint64_t vnet_discards(const struct vnet *n, uint32_t host);
 /* The host's connections to other servers break at the far ends only, as when something on the way
  * refuses what the others send. The host itself hears nothing of it. */
 void vnet_break_others(struct vnet *n, uint32_t host, uint32_t hosts);
