@@ -146,7 +146,7 @@ const struct command cmd_xds = {
     .name = "xds",
     .args = "",
     .summary = "balance gRPC calls over the endpoints of Services, by xDS",
-    .text = "Serves the registry to the xDS client in gRPC libraries, and endpoints to Envoy. A program that dials "
+    .text = "Serves the registry to the xDS client in gRPC libraries. A program that dials "
             "xds:///cart.shop:8080 spreads its calls over the ready endpoints, and follows their changes. While "
             "ZooKeeper is unavailable, the last known endpoints are served. See docs/xds.md.\n\n"
             "  quoll xds --zk zk1:2181\n"
