@@ -56,7 +56,7 @@ static int32_t caller_perms_of(const struct quoll_acl *identity, const struct qu
 
 bool caller_recognize(struct caller *c, const struct quoll_acl *acls, size_t count)
 {
-    for (size_t i = 0; i < c->hashes.len; i++) {
+    for (size_t i = 0; c->digests > 0 && i < c->hashes.len; i++) {
         if (!caller_perms_of(&c->hashes.items[i], acls, count))
             continue;
         if (i < c->digests || !caller_may(c, acls, count, QUOLL_PERM_ADMIN)) {
