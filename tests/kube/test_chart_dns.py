@@ -55,13 +55,17 @@ def test_the_old_workload_stays_until_the_new_one_has_a_ready_pod(namespace):
         assert workloads() == {"DaemonSet": None, "Deployment": 2}
 
 
-def test_a_daemon_set_needs_no_permission_for_deployments(namespace):
+@pytest.mark.parametrize("with_sync", (False, True))
+def test_a_daemon_set_needs_no_permission_for_a_dns_deployment(namespace, with_sync):
     ns = namespace()
     ns.stop_kubelet()
     kinds = "svc,pvc,pods,configmaps,secrets,sa,statefulsets,daemonsets,networkpolicies,pdb,roles,rolebindings"
     ns.kubectl("create", "role", "narrow", "--verb=*", f"--resource={kinds}")
     ns.kubectl("create", "rolebinding", "narrow", "--role=narrow", "--user=deployer")
-    values = {"image": IMAGE, "replicas": 0, "sync": {"enabled": False}}
-    for verb in ("install", "upgrade"):
-        ns.helm(verb, "quoll", DEPLOY, "--kube-as-user=deployer", values=values)
+    values = {"image": IMAGE, "replicas": 0, "sync": {"enabled": with_sync, "namespaces": [ns.name]}}
+    if with_sync:  # only an administrator may grant sync its permissions
+        ns.kubectl("create", "role", "sync", "--verb=*", "--resource=deployments", "--resource-name=quoll-sync")
+        ns.kubectl("create", "rolebinding", "sync", "--role=sync", "--user=deployer")
+    ns.helm("install", "quoll", DEPLOY, *[] if with_sync else ["--kube-as-user=deployer"], values=values)
+    ns.helm("upgrade", "quoll", DEPLOY, "--kube-as-user=deployer", values=values)
     assert ns.get("daemonset", "quoll-dns")

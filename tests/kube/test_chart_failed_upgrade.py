@@ -115,6 +115,11 @@ def serving(found):
     return {key: uid for key, uid in found.items() if key[0] != "PodDisruptionBudget"}
 
 
+def listed(ns, heading):
+    (_, *args), = guide.documented(ns, heading)
+    return ns.kubectl(*args).split()
+
+
 def follow_the_warning(ns, notes):
     ns.kubectl(*re.search(r"kubectl -n \S+ (delete .*)", notes.split(WARNING)[1])[1].split())
 
@@ -152,7 +157,7 @@ def test_every_upgrade_names_leftover_dns_pods_until_they_are_deleted(ns, old, n
     assert WARNING not in deploy(ns, {"dns": old})
 
 
-def test_leftover_dns_pods_are_named_after_a_rollback_of_two_failed_upgrades(ns):
+def test_the_manual_finds_leftover_dns_pods_after_a_rollback_of_two_failed_upgrades(ns):
     """The rollback deletes only the objects of the second, and the annotation of the Service."""
     values = {"dns": ON, "sync": {"enabled": True, "namespaces": [ns.name]}}
     deploy(ns, values)
@@ -160,7 +165,7 @@ def test_leftover_dns_pods_are_named_after_a_rollback_of_two_failed_upgrades(ns)
     fail(ns, {**values, "dns": {"replicas": 2}})
     fail(ns, {**values, "xds": ON})
     ns.helm("rollback", "quoll", "1")
-    assert "delete deployment quoll-dns" in deploy(ns, values)
+    assert listed(ns, "Leftovers of a failed upgrade") == ["deployment.apps/quoll-dns", "daemonset.apps/quoll-dns"]
 
 
 def test_the_notes_never_advise_to_delete_dns_of_another_owner(ns):
@@ -168,7 +173,7 @@ def test_the_notes_never_advise_to_delete_dns_of_another_owner(ns):
     assert WARNING not in deploy(ns, {})
     ns.kubectl("delete", "service", "quoll-dns")
     ns.kubectl("create", "deployment", "quoll-dns", f"--image={IMAGE}", "--replicas=2")
-    values = {"dns": ON, "sync": {"enabled": True, "namespaces": [ns.name]}}
+    values = {"dns": {"service": {"annotations": {"quoll.dev/deployment": "true"}}}}  # the chart reads the Deployment
     deploy(ns, values)
     make_pods_ready(ns)
     assert WARNING not in deploy(ns, values)
@@ -212,8 +217,13 @@ def test_a_release_with_an_inventory_and_placeholders_upgrades_and_rolls_back(ns
     for pod in ns.get("pods")["items"]:  # the chart would keep a real Deployment while the DaemonSet has no ready pod
         ns.cp.status(ns.name, pod["metadata"]["name"], "192.0.2.1", False)
     ns.wait(lambda: not ns.get("daemonset", "quoll-dns")["status"].get("numberAvailable"), "unready pods")
-    follow_the_warning(ns, deploy(ns, values))
+    notes = deploy(ns, values)
+    placeholders = listed(ns, "Placeholders of the chart 0.6.0")
+    assert "Deployment/quoll-dns" in placeholders and "DaemonSet/quoll-dns" not in placeholders
+    follow_the_warning(ns, notes)
     assert ("Deployment", "quoll-dns") not in objects(ns)
+    ns.kubectl("delete", "--ignore-not-found", *placeholders)
+    assert not listed(ns, "Placeholders of the chart 0.6.0")
     ns.helm("rollback", "quoll", "1")
     assert "quoll-dns" in ns.get("configmap", "quoll-inventory")["data"]["objects"]
     deploy(ns, values, chart=chart)

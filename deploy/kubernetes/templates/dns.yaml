@@ -50,7 +50,7 @@ The Service records whether there is a Deployment, so that a release without any
 {{- $found := dict }}
 {{- if .Quoll.dns }}
   {{- $deployment := dict }}
-  {{- if or .Values.dns.replicas .Quoll.sync (dig "metadata" "annotations" "quoll.dev/deployment" "" $service) }}
+  {{- if or .Values.dns.replicas (dig "metadata" "annotations" "quoll.dev/deployment" "" $service) }}
     {{- $deployment = lookup "apps/v1" "Deployment" .Release.Namespace $name }}
   {{- end }}
   {{- $daemonSet := lookup "apps/v1" "DaemonSet" .Release.Namespace $name }}
