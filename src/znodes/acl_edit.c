@@ -13,11 +13,8 @@ struct acl_edit_run {
 static void acl_edit_apply(const struct acl_edit *edit, const struct walk_node *node, struct acl_list *ret)
 {
     struct acl_list entries = { 0 };
-    bool in_doubt = caller_recognize(edit->caller, node->acls, node->acl_count);
 
-    acl_list_append(&entries, edit->entries->items, edit->entries->len);
-    if (!in_doubt || edit->action == ACL_EDIT_REMOVE) /* otherwise the server expands "auth" */
-        (void)caller_expand(edit->caller, &entries);  /* the command has checked that there is an identity */
+    caller_expand(edit->caller, edit->entries, &entries);
     if (edit->action != ACL_EDIT_SET)
         acl_list_append(ret, node->acls, node->acl_count);
     for (size_t i = 0; i < entries.len; i++)
@@ -27,8 +24,11 @@ static void acl_edit_apply(const struct acl_edit *edit, const struct walk_node *
 
 static int acl_edit_write(struct acl_edit_run *run, const struct walk_node *node, struct acl_list *acl)
 {
-    if (!run->batcher->job->dry_run && !run->edit->caller->is_other_algorithm)
-        caller_unexpand(run->edit->caller, acl, false);
+    const struct acl_edit *edit = run->edit;
+
+    if (!run->batcher->job->dry_run && !caller_is_named(edit->caller, edit->entries->items, edit->entries->len) &&
+        (edit->action == ACL_EDIT_SET || !caller_is_named(edit->caller, node->acls, node->acl_count)))
+        caller_unexpand(edit->caller, acl);
     struct quoll_op op = {
         .path = node->path, .acls = acl->items, .acl_count = acl->len, .version = node->stat.aversion
     };
@@ -54,6 +54,7 @@ static int acl_edit_visit(const struct walk_node *node, void *data)
 
     if (node->denied)
         return 0;
+    caller_recognize(run->edit->caller, run->tree->channel, node->acls, node->acl_count);
     acl_edit_apply(run->edit, node, &acl);
     if (acl_list_is_masked(node->acls, node->acl_count))
         job_report(job, JOB_MASKED, node->path);

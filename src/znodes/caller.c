@@ -54,18 +54,37 @@ static int32_t caller_perms_of(const struct quoll_acl *identity, const struct qu
     return perms;
 }
 
-bool caller_recognize(struct caller *c, const struct quoll_acl *acls, size_t count)
+/* False with skipACL, and after other errors. The multi always fails, and has no hash for the transaction log. */
+static bool caller_is_subject_to_acls(struct channel *ch)
 {
-    for (size_t i = 0; c->digests > 0 && i < c->hashes.len; i++) {
-        if (!caller_perms_of(&c->hashes.items[i], acls, count))
-            continue;
-        if (i < c->digests || !caller_may(c, acls, count, QUOLL_PERM_ADMIN)) {
-            memcpy(c->entries.items, &c->hashes.items[i - i % c->digests], c->digests * sizeof(*c->entries.items));
-            c->is_other_algorithm = i >= c->digests;
-        }
-        return i >= c->digests;
-    }
-    return c->is_other_algorithm;
+    static const struct quoll_acl read_only = { QUOLL_PERM_READ, "world", "anyone" };
+    static const struct quoll_op steps[] = {
+        { .type = QUOLL_OP_CREATE, .path = "/.quoll-probe", .acls = &read_only, .acl_count = 1 },
+        { .type = QUOLL_OP_SET, .path = "/.quoll-probe", .version = 1 }
+    };
+    int err;
+
+    do {
+        struct channel_reply *r = channel_reply_new(ch);
+        err = channel_wait(r, quoll_multi(ch->client, steps, ARRAY_LEN(steps), channel_on_reply, r));
+        channel_reply_free(r);
+    } while (channel_may_retry(err));
+    return err == QUOLL_NO_AUTH;
+}
+
+void caller_recognize(struct caller *c, struct channel *ch, const struct quoll_acl *acls, size_t count)
+{
+    unsigned found = 0; /* a bit for each algorithm */
+
+    if (!c->is_auth || c->has_probed || caller_may(c, acls, count, QUOLL_PERM_ADMIN))
+        return;
+    for (size_t i = 0; c->digests > 0 && i < c->hashes.len; i++)
+        if (caller_perms_of(&c->hashes.items[i], acls, count) & QUOLL_PERM_ADMIN)
+            found |= 1U << (i / c->digests);
+    c->has_probed = __builtin_popcount(found) == 1;
+    c->is_other_algorithm = c->has_probed && caller_is_subject_to_acls(ch);
+    for (size_t i = 0; c->is_other_algorithm && i < c->digests; i++)
+        c->entries.items[i] = c->hashes.items[(size_t)__builtin_ctz(found) * c->digests + i];
 }
 
 int caller_load(struct caller *c, struct channel *ch, const struct strs *credentials, const char *path)
@@ -89,7 +108,7 @@ int caller_load(struct caller *c, struct channel *ch, const struct strs *credent
     if (c->is_auth && path) {
         r = channel_reply_new(ch);
         if (channel_wait(r, quoll_get_acl(ch->client, path, channel_on_reply, r)) == 0)
-            (void)caller_recognize(c, r->acls, r->acl_count); /* the guess is kept in c */
+            caller_recognize(c, ch, r->acls, r->acl_count);
         channel_reply_free(r);
     }
     return err == QUOLL_UNIMPLEMENTED ? 0 : err;
@@ -107,40 +126,45 @@ bool caller_may(const struct caller *c, const struct quoll_acl *acls, size_t cou
 {
     for (size_t i = 0; i < count && perms; i++) {
         struct jacl entry = { acls[i].perms, jstr_of(acls[i].scheme), jstr_of(acls[i].id) };
-        if (acl_allows((struct jacls){ &entry, 1 }, c->ids, perms) || strcmp(acls[i].scheme, "auth") == 0 ||
+        if (acl_allows((struct jacls){ &entry, 1 }, c->ids, perms) ||
             caller_perms_of(&acls[i], c->entries.items, c->digests))
             perms &= c->ids && c->ids->super ? 0 : ~entry.perms;
     }
     return perms == 0 || count == 0;
 }
 
-bool caller_expand(const struct caller *c, struct acl_list *l)
+bool caller_is_named(const struct caller *c, const struct quoll_acl *acls, size_t count)
 {
-    struct acl_list expanded = { 0 };
-    bool complete = true;
-
-    for (size_t i = 0; i < l->len; i++) {
-        bool found = strcmp(l->items[i].scheme, "auth") != 0;
-        if (found) {
-            acl_list_append(&expanded, &l->items[i], 1);
-            continue;
-        }
-        for (size_t k = 0; k < c->entries.len; k++) {
-            struct quoll_acl own = c->entries.items[k];
-            if (strcmp(own.scheme, "ip") == 0)
-                continue;
-            own.perms = l->items[i].perms;
-            acl_list_grant(&expanded, &own);
-            found = true;
-        }
-        complete = complete && found;
-    }
-    acl_list_done(l);
-    *l = expanded;
-    return complete;
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(acls[i].scheme, "ip") != 0 && caller_perms_of(&acls[i], c->entries.items, c->entries.len))
+            return true;
+    return false;
 }
 
-void caller_unexpand(const struct caller *c, struct acl_list *l, bool merge)
+bool caller_can_expand(const struct caller *c, const struct acl_list *l)
+{
+    for (size_t i = 0; i < l->len; i++)
+        if (strcmp(l->items[i].scheme, "auth") == 0)
+            return caller_is_named(c, c->entries.items, c->entries.len);
+    return true;
+}
+
+void caller_expand(const struct caller *c, const struct acl_list *l, struct acl_list *ret)
+{
+    for (size_t i = 0; i < l->len; i++) {
+        bool is_auth = strcmp(l->items[i].scheme, "auth") == 0;
+
+        if (!is_auth)
+            acl_list_append(ret, &l->items[i], 1);
+        for (size_t k = 0; is_auth && k < c->entries.len; k++) {
+            const struct quoll_acl *own = &c->entries.items[k];
+            if (strcmp(own->scheme, "ip") != 0)
+                acl_list_grant(ret, &(struct quoll_acl){ l->items[i].perms, own->scheme, own->id });
+        }
+    }
+}
+
+void caller_unexpand(const struct caller *c, struct acl_list *l)
 {
     int32_t perms = c->is_auth ? caller_perms_of(&c->entries.items[0], l->items, l->len) : 0;
     size_t kept = 0;
@@ -149,14 +173,10 @@ void caller_unexpand(const struct caller *c, struct acl_list *l, bool merge)
         if (strcmp(c->entries.items[i].scheme, "ip") != 0 &&
             caller_perms_of(&c->entries.items[i], l->items, l->len) != perms)
             return;
-    for (size_t i = 0; i < c->hashes.len && !merge; i++)
-        if (!caller_perms_of(&c->hashes.items[i], c->entries.items, c->digests) &&
-            (caller_perms_of(&c->hashes.items[i], l->items, l->len) & perms) == perms)
-            return;
     for (size_t i = 0; i < l->len; i++) {
         struct quoll_acl e = l->items[i];
 
-        if (!perms || strcmp(e.scheme, "ip") == 0 || !caller_perms_of(&e, c->entries.items, c->entries.len))
+        if (!perms || !caller_is_named(c, &e, 1))
             l->items[kept++] = e;
         else if (acl_same_identity(&e, &c->entries.items[0]))
             l->items[kept++] = (struct quoll_acl){ e.perms, "auth", "" };

@@ -32,6 +32,7 @@ struct copy_run {
     struct subtree_job *job;
     struct preflight preflight;
     struct interim interim;
+    struct acl_list acl; /* opt->acl, with "auth" expanded */
     char *stepless;      /* the subtree in which the server has refused steps of counters; may be NULL */
     const char *refusal; /* why */
     /* Of one round: */
@@ -68,12 +69,14 @@ static void copy_level_done(struct copy_level *l)
     acl_list_done(&l->final);
 }
 
-/* Lets the server compute the caller's hashes. The ACLs of the source are copied as they are. */
+/* Lets the server compute the caller's hashes, except those that the user or the source gave in `final` (or NULL). */
 static struct quoll_op *copy_with_acl(const struct copy_run *run, struct quoll_op *op, struct acl_list *acl,
-                                      bool is_final)
+                                      const struct acl_list *final)
 {
-    if (!is_final || run->opt->acl)
-        caller_unexpand(run->opt->caller, acl, !is_final);
+    const struct acl_list *given = run->opt->acl ? run->opt->acl : final;
+
+    if (!final || !caller_is_named(run->opt->caller, given->items, given->len))
+        caller_unexpand(run->opt->caller, acl);
     op->acls = acl->items;
     op->acl_count = acl->len;
     return op;
@@ -144,7 +147,7 @@ static int copy_leave(struct copy_run *run, const char *next)
         else if (l.wanted > l.next)
             err = copy_continue_counter(run, &l);
         if (!err && l.final.len > 0)
-            err = staging_set_acl(&run->staging, copy_with_acl(run, &op, &l.final, true), l.final_event);
+            err = staging_set_acl(&run->staging, copy_with_acl(run, &op, &l.final, &l.final), l.final_event);
         copy_level_done(&l);
     }
     return err;
@@ -184,11 +187,11 @@ static int copy_create(struct copy_run *run, struct copy_level *l, const struct 
     int err = copy_prepare_parent(run, op.path, QUOLL_PERM_CREATE);
     if (!err)
         err = preflight_check_write(&run->preflight, &op);
-    bool is_final = interim.len == 0;
-    if (is_final && run->opt->acl)
+    const struct acl_list *given = interim.len == 0 ? run->opt->acl : NULL;
+    if (given)
         acl_list_append(&interim, op.acls, op.acl_count);
     if (interim.len > 0)
-        copy_with_acl(run, &op, &interim, is_final);
+        copy_with_acl(run, &op, &interim, given);
     if (!err && (run->job->dry_run || job_obstacles(run->job) == 0))
         err = batcher_add(run->batcher, &op, JOB_CREATED);
     acl_list_done(&interim);
@@ -215,7 +218,7 @@ static int copy_begin_acl_change(struct copy_run *run, struct copy_level *l, con
         bool is_final = acl_list_equal(interim.items, interim.len, l->final.items, l->final.len);
 
         op.version = l->aversion++;
-        err = batcher_set_acl(run->batcher, copy_with_acl(run, &op, &interim, is_final),
+        err = batcher_set_acl(run->batcher, copy_with_acl(run, &op, &interim, &l->final),
                               is_final ? l->final_event : JOB_EVENT_COUNT);
         if (is_final)
             acl_list_done(&l->final);
@@ -316,7 +319,7 @@ static int copy_update(struct copy_run *run, struct copy_level *l, const struct 
 static int copy_write(struct copy_run *run, struct copy_level *l, const struct walk_node *node,
                       const struct walk_node *old)
 {
-    const struct acl_list *acl = run->opt->acl;
+    const struct acl_list *acl = run->opt->acl ? &run->acl : NULL;
     struct quoll_op op = { .type = QUOLL_OP_CREATE,
                            .path = l->path,
                            .value = node->data.p,
@@ -431,9 +434,12 @@ int subtree_copy(struct subtree_job *job, const struct subtree *from, const stru
     struct copy_run run = { .from = from, .to = to, .opt = opt, .job = job };
 
     run.preflight = (struct preflight){ .job = job, .channel = to->channel, .caller = opt->caller };
+    if (opt->acl)
+        caller_expand(opt->caller, opt->acl, &run.acl);
     int err = interim_init(&run.interim, &run.preflight, from, to->root, opt->acl);
     for (bool again = !err; again; again = copy_gives_up_steps(&run, err))
         err = batcher_run(job, to, copy_round, &run);
     free(run.stepless);
+    acl_list_done(&run.acl);
     return preflight_finish(&run.preflight, err);
 }

@@ -5,11 +5,6 @@
 
 #define IMPORT_USER "quoll-import"
 
-static bool interim_is_anonymous(const struct caller *caller)
-{
-    return caller->entries.len == 0 || strcmp(caller->entries.items[0].scheme, "ip") == 0;
-}
-
 static int interim_authenticate(struct preflight *p, struct archive *file, const char *target)
 {
     char *password;
@@ -36,7 +31,7 @@ int interim_init(struct interim *in, struct preflight *p, const struct subtree *
     bool has_digest;
 
     *in = (struct interim){ p->caller, p->caller->entries.len > 0 ? &p->caller->entries.items[0] : NULL };
-    if (!from->archive || !interim_is_anonymous(p->caller))
+    if (!from->archive || caller_is_named(p->caller, p->caller->entries.items, p->caller->entries.len))
         return 0;
     if (acl ? acl_list_public_perms(acl->items, acl->len) == QUOLL_PERM_ALL : !archive_is_restricted(from->archive))
         return 0;
@@ -79,16 +74,14 @@ bool interim_is_left_over(const struct interim *in, const struct acl_list *final
     acl_list_done(&l);
     if (caller_may(in->caller, final->items, final->len, QUOLL_PERM_READ | QUOLL_PERM_CREATE | QUOLL_PERM_DELETE))
         return found;
-    struct acl_list merged = { 0 }; /* the server stores the expansion of "auth" beside an entry with the same hash */
-    for (size_t i = 0; i < old->acl_count; i++)
-        acl_list_grant(&merged, &old->acls[i]);
     for (size_t i = 0; i < in->caller->entries.len && !found; i++) {
-        for (size_t k = 0; k < final->len; k++)
-            acl_list_grant(&l, &final->items[k]);
+        acl_list_append(&l, final->items, final->len);
         acl_list_grant(&l, &in->caller->entries.items[i]);
-        found = acl_list_equal(l.items, l.len, merged.items, merged.len);
+        found = acl_list_equal(l.items, l.len, old->acls, old->acl_count);
         acl_list_done(&l);
     }
-    acl_list_done(&merged);
-    return found;
+    /* The server stores the expansion of "auth" beside an entry with the same hash. */
+    return found || (in->caller->is_other_algorithm && old->acl_count == final->len + 1 &&
+                     acl_list_equal(old->acls, final->len, final->items, final->len) &&
+                     acl_list_equal(old->acls + final->len, 1, in->entry, 1));
 }

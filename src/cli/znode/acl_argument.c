@@ -93,13 +93,13 @@ int acl_argument_parse(const char *text, bool granting, struct acl_list *ret)
     return code;
 }
 
-int acl_argument_resolve(struct tool *t, const struct subtree *tree, struct acl_list *acl, struct caller *ret)
+int acl_argument_resolve(struct tool *t, const struct subtree *tree, const struct acl_list *acl, struct caller *ret)
 {
     int err = caller_load(ret, tree->channel, zk_settings().auth, tree->root);
 
     if (err)
         return report_result(t, job_fail(&t->job, err, tree->channel, tree->root));
-    if (!caller_expand(ret, acl))
+    if (!caller_can_expand(ret, acl))
         return complain(EXIT_USAGE, "invalid ACL: auth:: stands for your identities, and you have none; add --auth");
     return EXIT_OK;
 }

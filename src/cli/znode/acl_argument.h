@@ -7,7 +7,7 @@
 
 /* With `granting`, checks the ids, and asks for the password of each entry of the form digest:USER:PERMISSIONS. */
 int acl_argument_parse(const char *text, bool granting, struct acl_list *ret);
-/* Loads the identities of the client of `tree`, and replaces auth:: in the list with them. */
-int acl_argument_resolve(struct tool *t, const struct subtree *tree, struct acl_list *acl, struct caller *ret);
+/* Loads the identities of the client of `tree`, and checks that there is one if the list has auth::. */
+int acl_argument_resolve(struct tool *t, const struct subtree *tree, const struct acl_list *acl, struct caller *ret);
 
 #endif

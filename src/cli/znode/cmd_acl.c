@@ -53,7 +53,7 @@ static int acl_get_run(int argc, char **argv)
     return tool_end(&t, code);
 }
 
-/* The hash in an entry for only some of the caller's identities cannot be left to the server. */
+/* The check for a lockout may have assumed the wrong digestAlg for an entry that was stored or given with a hash. */
 static int acl_confirm_access(const struct subtree *tree)
 {
     struct channel_reply *r = channel_reply_new(tree->channel);
@@ -90,7 +90,7 @@ static int acl_change(struct tool *t, const struct subtree *tree, const struct a
 
 static int acl_edit_command(char **argv, struct acl_edit edit)
 {
-    struct acl_list entries = { 0 }, expanded = { 0 };
+    struct acl_list entries = { 0 };
     struct caller caller = { 0 };
     struct tool t;
     struct subtree tree = { 0 };
@@ -106,14 +106,12 @@ static int acl_edit_command(char **argv, struct acl_edit edit)
         code = tool_open(&t, argv[0], &tree);
     if (code == EXIT_OK && subtree_is_system(&tree, tree.root) && !force)
         code = complain(EXIT_USAGE, "refusing to change %s: it belongs to the server; add --force to do so", tree.root);
-    acl_list_append(&expanded, entries.items, entries.len);
     if (code == EXIT_OK)
-        code = acl_argument_resolve(&t, &tree, &expanded, &caller);
+        code = acl_argument_resolve(&t, &tree, &entries, &caller);
     if (code == EXIT_OK)
         code = acl_change(&t, &tree, &edit);
     caller_done(&caller);
     acl_list_done(&entries);
-    acl_list_done(&expanded);
     return tool_end(&t, code);
 }
 

@@ -165,7 +165,7 @@ static bool import_check_target(struct import_job *im)
     if (err)
         view_job_fail_zk(job, err, parent);
     free(parent);
-    if (err || caller_expand(&im->caller, &im->acl))
+    if (err || caller_can_expand(&im->caller, &im->acl))
         return err == 0;
     view_job_fail(job, 400, "bad_request", "invalid ACL: auth:: stands for the console's identities, and it has none");
     return false;

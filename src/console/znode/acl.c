@@ -66,11 +66,9 @@ static int acl_write_check_lockout(struct acl_write *write, struct channel *ch)
     struct acl_list expanded = { 0 };
     int err = caller_load(&caller, ch, write->credentials, write->path);
 
-    acl_list_append(&expanded, write->acl.items, write->acl.len);
-    if (err == 0 && caller_expand(&caller, &expanded)) /* otherwise the server refuses the ACL */
+    caller_expand(&caller, &write->acl, &expanded);
+    if (err == 0 && caller_can_expand(&caller, &write->acl)) /* otherwise the server refuses the ACL */
         write->locks_out = !caller_may(&caller, expanded.items, expanded.len, QUOLL_PERM_ADMIN);
-    if (!caller.is_other_algorithm)
-        caller_unexpand(&caller, &write->acl, false);
     acl_list_done(&expanded);
     caller_done(&caller);
     return err;

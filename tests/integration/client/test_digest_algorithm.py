@@ -7,11 +7,13 @@ from kazoo.security import ACL, Id
 
 from harness import clients
 from harness.either import either_server, server_of_each_kind
-from harness.subtrees import ALICE, ALICE_ID, ALICE_ONLY, Cli, contents, fill
+from harness.subtrees import ALICE, ALICE_ID, ALICE_ONLY, Cli, contents, fill, held_before
 from harness.subtrees import fixture_cli, fixture_top  # noqa: F401
 
 READ, ADMIN, ALL = 1, 16, 31
 ANYONE = ACL(ALL, Id("world", "anyone"))
+READER = ACL(READ, Id("world", "anyone"))
+SHA1_ALICE = ACL(ALL, Id("digest", ALICE_ID))
 BOB = "--auth", "digest:bob:secret"
 
 
@@ -42,7 +44,7 @@ def test_the_owner_sets_and_edits_its_entry(cli, zk, top, acls):
     cli("acl", "remove", "-R", top, "auth::w", *ALICE)
     assert acls(top) == [[entry("alice", ALL - 2)]] * 2
     cli("acl", "add", "-R", top, "auth::w,world:anyone:r", *ALICE)
-    assert acls(top) == [[entry("alice", ALL - 2), entry("alice", 2), ACL(READ, Id("world", "anyone"))]] * 2
+    assert acls(top) == [[entry("alice"), READER]] * 2
 
 
 def test_the_callers_entry_is_recognized_below_a_root_without_one(cli, zk, top, acls):
@@ -58,19 +60,36 @@ def test_an_entry_without_the_admin_permission_is_removed_by_its_user(cli, top, 
     assert acls(top) == [[ANYONE, entry("alice", READ)]]
 
 
-def test_the_callers_password_gets_the_servers_hash_or_is_refused(cli, top, acls):
-    cli("acl", "set", top, "digest:alice:cdrwa", *ALICE, stdin="secret\n")
-    assert acls(top) == [[entry("alice")]]
-    assert "add --force" in cli("acl", "set", top, "digest:alice:cdrwa", *ALICE, stdin="secret\n", status=1).stderr
-
-
 def test_a_sha1_entry_can_be_added_for_a_rollback_but_does_not_replace_the_servers(cli, top, acls):
     cli("acl", "set", top, "auth::cdrwa", *ALICE)
+    assert "add --force" in cli("acl", "set", top, "digest:alice:cdrwa", *ALICE, stdin="secret\n", status=1).stderr
     cli("acl", "add", top, f"digest:{ALICE_ID}:cdrwa", *ALICE)
     cli("acl", "add", top, "world:anyone:r", *ALICE)
-    assert acls(top)[0][:2] == [entry("alice"), ACL(ALL, Id("digest", ALICE_ID))]
-    cli("acl", "remove", top, f"digest:{identity('alice')}:cdrwa", *ALICE)
-    assert acls(top)[0][0] == entry("alice")
+    assert acls(top) == [[entry("alice"), SHA1_ALICE, READER]]
+
+
+@pytest.mark.parametrize("action, given", [("add", "ip:127.0.0.2:r"), ("remove", "world:anyone:w"), ("add", "auth::r")])
+def test_an_edit_does_not_revive_a_stored_sha1_entry(cli, zk, top, acls, action, given):
+    zk.set_acls(top, [SHA1_ALICE, ACL(READ | ADMIN | 2, ANYONE.id)])
+    cli("acl", action, top, f"{given},ip:127.0.0.3:r", *ALICE)
+    assert [e for e in acls(top)[0] if e.id.scheme == "digest"] == [SHA1_ALICE]
+
+
+def test_a_given_or_copied_sha1_entry_is_stored_as_it_is(cli, zk, top, acls):
+    given = f"digest:{ALICE_ID}:cdrwa,world:anyone:cdrwa"
+    fill(zk, f"{top}/a", ["child"])
+    cli("cp", "-r", f"{top}/a", f"{top}/b", "--acl", given, *ALICE)
+    cli("cp", "-r", f"{top}/b", f"{top}/c", *ALICE)
+    cli("acl", "set", "-R", f"{top}/a", given, *ALICE)
+    assert [acls(f"{top}/{name}") for name in "abc"] == [[[SHA1_ALICE, ANYONE]] * 2] * 3
+
+
+def test_one_of_two_hashes_is_not_taken_for_the_servers(cli, zk, top, acls):
+    sha256 = ACL(ALL, Id("digest", "alice:" + base64.b64encode(hashlib.sha256(b"alice:secret").digest()).decode()))
+    for acl in [sha256, entry("alice")], [entry("alice"), sha256]:
+        path = zk.create(f"{top}/n", acl=acl, sequence=True)
+        for each in acl:
+            assert "add --force" in cli("acl", "remove", path, f"digest:{each.id.id}:a", *ALICE, status=1).stderr
 
 
 def test_several_identities_share_auth(cli, top, acls):
@@ -91,9 +110,18 @@ def test_a_copy_that_excludes_the_caller_is_completed(cli, zk, top, acls):
     assert acls(f"{top}/b") == [[entry("bob")]] * 2
 
 
-def test_an_interrupted_copy_is_continued(cli, zk, top, acls):
+def test_an_interim_acl_grants_nothing_to_a_second_identity(cli, server, zk, top, acls):
+    fill(zk, f"{top}/a", ["child"], b"payload")
+    zk.create(f"{top}/b", acl=[entry("alice"), entry("dave")])
+    copy = "cp", "-r", "--force", f"{top}/a", f"{top}/b", "--acl", "auth::r", *ALICE, *BOB
+    with held_before(cli, server, b"payload", *copy):
+        assert acls(f"{top}/b") == [[entry("alice")]]
+
+
+@pytest.mark.parametrize("interim", [[ALL], [READ, ALL]])
+def test_an_interrupted_copy_is_continued(cli, zk, top, acls, interim):
     fill(zk, f"{top}/a", ["child"])
-    zk.create(f"{top}/b", zk.get(f"{top}/a")[0], acl=[entry("alice", READ), entry("alice")])
+    zk.create(f"{top}/b", zk.get(f"{top}/a")[0], acl=[entry("alice", perms) for perms in interim])
     cli("cp", "-r", f"{top}/a", f"{top}/b", "--acl", "auth::r", *ALICE)
     assert acls(f"{top}/b") == [[entry("alice", READ)]] * 2
 
@@ -134,8 +162,10 @@ def test_a_hash_from_another_server_is_neither_trusted_nor_replaced(build_dir, s
         for action, given, expected in [("add", "auth::cdrwa", stale + ALICE_ONLY), ("set", "auth::cdrwa", ALICE_ONLY),
                                         ("add", "ip:127.0.0.2:r", [*stale, ACL(READ, Id("ip", "127.0.0.2"))])]:
             path = alice.create("/n", acl=stale, sequence=True)
-            run("acl", action, path, given, *ALICE)
+            run("acl", action, path, given, "--force", *ALICE)
             assert alice.get_acls(path)[0] == expected
-        if skip_acl == "no":
-            assert "1 unchanged" in run("acl", "remove", path, "auth::cdrwa", *ALICE).stdout
-            assert "add --force" in run("acl", "remove", path, "world:anyone:cdrwa", *ALICE, status=1).stderr
+        assert "1 unchanged" in run("acl", "remove", path, "auth::cdrwa", *ALICE).stdout
+        assert "add --force" in run("acl", "remove", path, "world:anyone:cdrwa,ip:127.0.0.2:r", *ALICE, status=1).stderr
+        source, target = (alice.create("/n", acl=stale, sequence=True) for _ in range(2))
+        run("cp", source, target, "--acl", "auth::cdrwa", "--force", *ALICE)
+        assert alice.get_acls(target)[0] == ALICE_ONLY

@@ -18,7 +18,7 @@ enum { COUNTER_STEPS_DEFAULT = 1000000 };
 
 struct copy_options {
     const struct caller *caller; /* at the target */
-    const struct acl_list *acl;  /* replaces the ACLs of the source; may be NULL */
+    const struct acl_list *acl;  /* replaces the ACLs of the source; "auth" is not expanded; may be NULL */
     bool overwrite;              /* update znodes that differ, instead of reporting JOB_CONFLICT */
     bool prune;                  /* delete what the source lacks, except ephemeral znodes and their ancestors */
     /* By how much all sequence counters together may be advanced; each step costs a create and a delete.
