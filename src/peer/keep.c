@@ -83,7 +83,8 @@ bool keep_extend(struct keep *k, struct keep_disk disk, int64_t now_ms)
     return true;
 }
 
+/* The clients of a server that is cut off must reconnect in time. The shortest default session, 4 s, has none to spare. */
 int64_t keep_patience_ends_ms(const struct keep *k, int32_t timeout_ms, int64_t since_ms)
 {
-    return k->is_late ? since_ms + timeout_ms / 3 : INT64_MAX;
+    return k->is_late ? since_ms + (timeout_ms - (k->is_unsure ? KEEP_ELECTION_MS : 0)) / 3 : INT64_MAX;
 }

@@ -38,6 +38,7 @@ struct keep {
     int64_t lan_ms;   /* until_ms as it began */
     int64_t limit_ms; /* until_ms is extended only up to this time */
     bool is_late;     /* a leader is expected, and has not served here within KEEP_ELECTION_MS */
+    bool is_unsure;   /* only the distance explains that, so this server may be cut off */
 };
 
 /* The service after a role has ended in this way. reconfiguring: a new membership is proposed. */

@@ -253,9 +253,10 @@ void keep_poll(struct peer *p)
     bool transfer = p->life.service == SERVICE_KEPT_FOR_TRANSFER;
     /* No distance explains a long silence before the role ended, and the other servers may have served all along. */
     bool was_cut_off = p->unserved_ms - p->renewal.confirmed_ms > MAX(p->renewal.period_ms, peer_sync_limit_ms(p) / 2);
-    bool expected = (!was_cut_off && keep_awaits_network(&p->keep, peer_round_trip_ms(p), p->now_ms)) ||
-                    (!transfer && next_epoch_is_near(p));
+    bool is_near = !transfer && next_epoch_is_near(p);
+    bool expected = is_near || (!was_cut_off && keep_awaits_network(&p->keep, peer_round_trip_ms(p), p->now_ms));
 
+    p->keep.is_unsure = !is_near;
     if (expected && keep_extend(&p->keep, disk_state(p), p->now_ms))
         return;
     if (transfer) {

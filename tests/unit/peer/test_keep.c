@@ -105,6 +105,16 @@ static void test_only_a_distance_extends_the_wait_for_a_leader(void **state)
     assert_false(keep_awaits_network(&k, 300, 6000));
 }
 
+static void test_a_server_that_may_be_cut_off_keeps_the_shortest_session_no_longer_than_on_a_lan(void **state)
+{
+    struct keep k = { .is_late = true, .is_unsure = true };
+
+    assert_int_equal(keep_patience_ends_ms(&k, 4000, 0), KEEP_ELECTION_MS);
+    assert_int_equal(keep_patience_ends_ms(&k, 10000, 0), 3000);
+    k.is_unsure = false;
+    assert_int_equal(keep_patience_ends_ms(&k, 4000, 0), 1333);
+}
+
 static void test_a_reconfiguration_or_a_long_backlog_is_not_deferred(void **state)
 {
     assert_true(keep_may_defer(ZK_OP_CREATE, 100, 8 << 20));
@@ -154,6 +164,7 @@ int main(void)
         cmocka_unit_test(test_kept_clients_continue_only_if_no_move_can_be_missed),
         cmocka_unit_test(test_kept_clients_continue_under_the_same_leader_only_if_it_knows_of_that),
         cmocka_unit_test(test_only_a_distance_extends_the_wait_for_a_leader),
+        cmocka_unit_test(test_a_server_that_may_be_cut_off_keeps_the_shortest_session_no_longer_than_on_a_lan),
         cmocka_unit_test(test_a_reconfiguration_or_a_long_backlog_is_not_deferred),
         cmocka_unit_test(test_an_elected_leader_is_awaited_until_sync_limit_unless_the_disk_stalls),
         cmocka_unit_test(test_the_wait_for_the_own_disk_extends_the_time_within_limits),
