@@ -66,7 +66,8 @@ enum memory_use {
     USE_PASS,     /* the request that has the pass (client_queue.c); outside the shares */
     USE_WATCHES,
     USE_SOCKETS, /* an estimate of the unsent output in the kernel */
-    USE_AHEAD,   /* the part of USE_OUTPUT that was read ahead */
+    USE_LOADERS, /* the part of USE_OUTPUT that was read ahead from clients with many watches */
+    USE_LAGGING, /* the backlogs that yield to reading ahead; a shared one counts for each of its readers */
     MEMORY_USES,
 };
 
@@ -78,8 +79,7 @@ struct server_memory {
     _Atomic int64_t data, copies;          /* of the tree; set by the core thread, in whole MiB */
     _Atomic int64_t copies_limit;
     _Atomic int64_t held[MEMORY_USES];
-    _Atomic int64_t waiting;          /* connections */
-    _Atomic int64_t ahead_refused_ms; /* when a client that does not read last got no memory for its input */
+    _Atomic int64_t waiting; /* connections */
     _Atomic bool pass_is_taken;
     _Atomic size_t best_bytes; /* that have had the pass since the oldest request had it */
 };

@@ -493,6 +493,7 @@ static bool retired_slice(struct watch_table *t, size_t limit, void (*release)(s
             return true;
         removed += before;
         t->retired.len--;
+        w->retired = false;
         release(w);
     }
     return false;

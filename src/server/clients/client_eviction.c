@@ -6,8 +6,6 @@
 #include "base/log.h"
 #include "private.h"
 
-enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
-enum { REFUSAL_VALID_MS = 1000 };     /* two calls of evict_if_stalled */
 enum { CROWD_CLIENTS = 64 };
 
 void evict_client(struct net *n, struct conn *c, const char *because)
@@ -78,10 +76,6 @@ void evict_if_stalled(struct net *n, struct conn *c)
     struct client_facts f = client_facts_of(c);
     f.starved_ms = m->starved_ms;
     f.may_read_ahead = conn_may_read_ahead(n, c);
-    if (f.input_is_stuck && f.stopped_ms != 0 && !f.may_read_ahead)
-        n->s->clients.ahead_refused_ms = n->now_us / 1000;
-    f.starves_others =
-        c->backlog.bytes >= BACKLOG_STARVING && n->now_us / 1000 - n->s->clients.ahead_refused_ms < REFUSAL_VALID_MS;
     f.others_wait = n->s->clients.waiting > 0;
     f.memory_is_needed =
         memory_buffers(n) + memory_held(n, USE_SOCKETS) > n->memory.shares.buffers ||
@@ -135,11 +129,14 @@ static bool limit_is_exceeded(const struct net *n, enum blame_kind kind)
     return excess > 0;
 }
 
-static size_t conn_blame(const struct conn *c, enum blame_kind kind, int64_t now_ms)
+/* Input that was read into lent memory is not blamed, so that the lenders are closed first. */
+static size_t conn_blame(const struct net *n, const struct conn *c, enum blame_kind kind, int64_t now_ms)
 {
     if (!c || c->state == CONN_DEAD || c->session_id == 0)
         return 0;
     struct client_facts f = client_facts_of(c);
+    if (c->memory.reads_ahead)
+        f.held -= MIN(MIN(f.held, c->in.cap), (size_t)memory_lent(n));
     return kind == BLAME_WATCHES ? c->memory.counted[USE_WATCHES] : client_blame(&f, now_ms);
 }
 
@@ -154,7 +151,7 @@ static size_t search_worst(struct net *n, enum blame_kind kind, int64_t now_ms)
             wr_done(&c->out); /* kept for the next response */
             conn_count(n, c);
         }
-        worst = MAX(worst, conn_blame(c, kind, now_ms));
+        worst = MAX(worst, conn_blame(n, c, kind, now_ms));
     }
     n->memory.worst[kind] = worst;
     n->memory.searched_ms[kind] = now_ms;
@@ -216,7 +213,7 @@ static void evict_worst(struct net *n, enum blame_kind kind)
             return;
         /* One pass takes all that are about as bad, because there may be thousands. */
         for (size_t i = 0; i < n->slots.len && limit_is_exceeded(n, kind); i++)
-            if (conn_blame(n->slots.items[i], kind, now_ms) >= worst - worst / 8)
+            if (conn_blame(n, n->slots.items[i], kind, now_ms) >= worst - worst / 8)
                 evict_client(n, n->slots.items[i], limit_reason(n, kind));
     }
 }

@@ -93,15 +93,23 @@ void conn_count(struct net *n, struct conn *c)
     count_use(n, c, USE_PASS, m->has_pass ? admitted : 0);
     count_use(n, c, USE_INPUT, alive * (m->reads_ahead ? 0 : input));
     count_use(n, c, USE_OUTPUT, alive * (c->out.cap + (m->reads_ahead ? input : 0)));
-    count_use(n, c, USE_AHEAD, alive * (m->reads_ahead ? input : 0));
+    count_use(n, c, USE_LOADERS, alive * (m->reads_ahead && m->counted[USE_WATCHES] > LITTLE_BYTES ? input : 0));
     count_use(n, c, USE_BATCHES, alive * (c->batch ? conn_batch_memory(n, c) : 0));
     count_use(n, c, USE_SOCKETS, alive * (c->congested || c->batch ? SOCKET_UNSENT_MAX : 0));
     if (!c->congested && !c->batch && c->in.cap == 0)
         m->behind_ms = 0;
     else if (m->behind_ms == 0)
         m->behind_ms = n->now_us / 1000;
+    if (UNLIKELY(c->backlog.bytes >= BACKLOG_STARVING || m->counted[USE_LAGGING] > 0))
+        count_use(n, c, USE_LAGGING, alive * backlog_lent(c->backlog.bytes, m->behind_ms, n->now_us / 1000));
     if (UNLIKELY(n->memory.moved >= LITTLE_BYTES))
         memory_update(n);
+}
+
+void memory_forget_watches(struct net *n, struct conn *c)
+{
+    n->memory.leaving += (int64_t)c->memory.counted[USE_WATCHES];
+    c->memory.counted[USE_WATCHES] = 0;
 }
 
 void memory_forget(struct net *n, struct conn *c)
@@ -110,7 +118,7 @@ void memory_forget(struct net *n, struct conn *c)
     if (c->state != CONN_DEAD)
         return;
     n->memory.unlimited_sockets -= c->memory.socket == SOCKET_UNLIMITED;
-    n->memory.leaving += (int64_t)c->memory.counted[USE_WATCHES];
+    memory_forget_watches(n, c);
 }
 
 size_t conn_held(const struct conn *c)
@@ -146,7 +154,7 @@ void memory_survey(struct net *n)
 
         if (!c)
             continue;
-        c->memory.counted[USE_WATCHES] = c->watcher.memory;
+        c->memory.counted[USE_WATCHES] = c->watcher.retired ? 0 : c->watcher.memory;
         c->memory.copies = conn_batch_copies(c);
     }
     treelock_read_unlock(n->s->lock, n->index);
@@ -162,6 +170,11 @@ int64_t memory_buffers(const struct net *n)
 {
     return MIN(memory_held(n, USE_REQUESTS), n->memory.shares.requests) + memory_held(n, USE_INPUT) +
            memory_held(n, USE_OUTPUT) + memory_held(n, USE_BACKLOGS) + memory_held(n, USE_BATCHES);
+}
+
+int64_t memory_lent(const struct net *n)
+{
+    return MAX(MIN(memory_held(n, USE_LAGGING), memory_held(n, USE_BACKLOGS)), 0);
 }
 
 /* ---- allowances ---- */
@@ -194,8 +207,8 @@ void memory_update(struct net *n)
         m->request_max[request.arrival] = request_allowance(&request);
     m->response_max = memory_allowance(m->shares.responses, output);
     m->input_max = memory_allowance(m->shares.input, request.input);
-    m->ahead_max = memory_allowance(m->shares.buffers, memory_buffers(n));
-    m->ahead_is_short = memory_held(n, USE_AHEAD) > m->shares.buffers / 2;
+    m->ahead_max = memory_allowance(m->shares.buffers, memory_buffers(n) - memory_lent(n));
+    m->ahead_is_short = memory_held(n, USE_LOADERS) > m->shares.buffers / 2;
     m->keeps_buffers = output < m->shares.responses / 4;
     m->copies_are_short = LOAD(n->s->clients.copies) > LOAD(n->s->clients.copies_limit) / 2;
     m->batches_are_short = m->copies_are_short || memory_held(n, USE_BATCHES) > m->shares.responses;

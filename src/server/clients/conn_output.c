@@ -102,12 +102,6 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
 
 /* ---- sending ---- */
 
-/* Watches above the budget take the room of a member's second tree, which it loads once it has closed its clients. */
-static bool conn_may_linger(const struct net *n, const struct conn *c)
-{
-    return c->memory.counted[USE_WATCHES] == 0 || memory_held(n, USE_WATCHES) <= n->s->clients.budget;
-}
-
 /* All is sent. */
 static void conn_flushed(struct net *n, struct conn *c)
 {
@@ -123,11 +117,13 @@ static void conn_flushed(struct net *n, struct conn *c)
     if (c->state != CONN_CLOSING)
         return;
     transport_end(c);
-    if (c->eof || !conn_may_linger(n, c) || shutdown(c->fd, SHUT_WR) < 0) {
+    if (c->eof || shutdown(c->fd, SHUT_WR) < 0) {
         conn_close(n, c, NULL);
         return;
     }
     conn_enter(n, c, CONN_LINGER);
+    if (c->memory.counted[USE_WATCHES] > 0)
+        VEC_PUSH(&n->lingering, c);
     c->readable = true;
     net_want_ready(n, c);
 }

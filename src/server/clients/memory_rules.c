@@ -72,6 +72,11 @@ static bool has_lasted(int64_t since_ms, int64_t duration_ms, int64_t now_ms)
     return since_ms != 0 && now_ms - since_ms >= duration_ms;
 }
 
+size_t backlog_lent(size_t bytes, int64_t behind_ms, int64_t now_ms)
+{
+    return bytes >= BACKLOG_STARVING && has_lasted(behind_ms, STOPPED_MS, now_ms) ? bytes : 0;
+}
+
 /* A client library reconnects after two thirds of its timeout without a response, and may have had none for one third
  * when it sends a request. */
 enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms)
@@ -85,8 +90,6 @@ enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms)
     if (f->others_wait && f->held > LITTLE_BYTES && has_lasted(f->silent_ms, SILENT_MS, now_ms))
         return CLIENT_STOPPED_SENDING;
     if (has_lasted(f->starved_ms, (int64_t)f->timeout_ms * 2 / 3, now_ms))
-        return CLIENT_FALLS_BEHIND;
-    if (f->starves_others && has_lasted(f->behind_ms, STOPPED_MS, now_ms))
         return CLIENT_FALLS_BEHIND;
     if (f->input_is_stuck && !f->may_read_ahead && has_lasted(f->stopped_ms, SILENT_MS, now_ms))
         return CLIENT_NEVER_READS;

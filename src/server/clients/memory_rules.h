@@ -61,6 +61,11 @@ size_t request_allowance(const struct request_facts *f);
 
 /* ---- closing ---- */
 
+enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
+/* The bytes of a backlog that reading ahead may take as free. If it does, the limit is exceeded, and the backlog's
+ * client is closed. behind_ms: see client_facts. */
+size_t backlog_lent(size_t bytes, int64_t behind_ms, int64_t now_ms);
+
 struct client_facts {
     size_t held;           /* in buffers */
     int32_t timeout_ms;    /* of its session */
@@ -73,7 +78,6 @@ struct client_facts {
     bool input_is_stuck;   /* it has sent more than the server has taken */
     bool may_read_ahead;   /* there is memory for more of that */
     bool memory_is_needed; /* for its output: that kind is used up */
-    bool starves_others;   /* its backlog is long, and a client cannot be read ahead */
     bool others_wait;
 };
 enum client_verdict {

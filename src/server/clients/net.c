@@ -294,8 +294,23 @@ static void net_fan_out_drop_dead(struct net *n)
         }
 }
 
+/* Watches do not wait for the peer's end: a member that has closed its clients needs the memory for a second tree. */
+static void net_retire_lingering(struct net *n)
+{
+    treelock_read_lock(n->s->lock, n->index);
+    for (size_t i = 0; i < n->lingering.len; i++) {
+        watch_retire(n->watches, &n->lingering.items[i]->watcher);
+        memory_forget_watches(n, n->lingering.items[i]);
+    }
+    treelock_read_unlock(n->s->lock, n->index);
+    n->lingering.len = 0;
+    n->has_retired = true;
+}
+
 static void net_reap(struct net *n)
 {
+    if (n->lingering.len > 0)
+        net_retire_lingering(n);
     if (n->dying.len == 0)
         return;
     conns_drop_dead(&n->ready);
@@ -305,7 +320,9 @@ static void net_reap(struct net *n)
         struct conn *c = n->dying.items[i];
 
         ASSERT(n->slots.items[conn_id_slot(c->id)] == c);
-        watch_retire(n->watches, &c->watcher);
+        if (!c->watcher.retired)
+            watch_retire(n->watches, &c->watcher);
+        c->is_reaped = true;
         conn_batch_drop(n, c);
         n->slots.items[conn_id_slot(c->id)] = NULL;
         VEC_PUSH(&n->free_slots, conn_id_slot(c->id));
@@ -322,7 +339,10 @@ static void net_reap(struct net *n)
 
 static void net_free_conn(struct watcher *w)
 {
-    free(CONTAINER_OF(w, struct conn, watcher));
+    struct conn *c = CONTAINER_OF(w, struct conn, watcher);
+
+    if (c->is_reaped)
+        free(c);
 }
 
 /* Removes a slice of the watches of closed connections, or returns the memory of watches that are gone. */
@@ -835,6 +855,7 @@ void net_done(struct net *n)
     VEC_DONE(&n->fan_out);
     VEC_DONE(&n->herd);
     VEC_DONE(&n->dying);
+    VEC_DONE(&n->lingering);
     lease_table_done(&n->leases);
     VEC_DONE(&n->four);
     outbox_done(&n->outbox);

@@ -80,6 +80,7 @@ struct conn {
     bool old_client;     /* its ConnectRequest had no readOnly byte, so the answer has none */
     bool keeper_client;  /* see keeper_probe */
     bool refusal_logged; /* see conn_batch_note_refusal */
+    bool is_reaped;      /* only its watches remain */
     bool xid64;          /* see core/xid64.h */
     bool in_ready, in_flush, in_fan_out, in_herd;
     bool notified;        /* it was sent watch events, and no input has come since */
@@ -155,6 +156,7 @@ struct net {
     pthread_mutex_t fd_mutex;
     struct VEC(struct accepted) fds; /* accepted for us, under fd_mutex */
     struct conns ready, turn, flush, dying;
+    struct conns lingering; /* since this turn, with watches */
     /* leases.c */
     struct lease_table leases;
     int64_t lease_log_ms[LEASE_LINES]; /* when each line may be logged again */

@@ -614,6 +614,7 @@ static void test_loaders_are_not_read_ahead_beyond_half_of_the_buffers(void **st
     uint8_t input[32] = { [3] = 12, [11] = ZK_OP_EXISTS, [15] = 1 };
 
     others->conn.memory.reads_ahead = true;
+    others->conn.memory.counted[USE_WATCHES] = LITTLE_BYTES + 1;
     cl->conn.in = (struct wr){ .p = input, .n = sizeof(input) };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         others->conn.in.cap = (size_t)SHARES.buffers / 2 + cases[i].beyond;
@@ -627,37 +628,64 @@ static void test_loaders_are_not_read_ahead_beyond_half_of_the_buffers(void **st
         if (conn_may_read_ahead(cl->net, &cl->conn) != cases[i].may)
             fail_msg("%s", cases[i].name);
     }
+    memcpy(input + 16, input, 16);
+    assert_false(conn_may_read_ahead(cl->net, &cl->conn));
+    others->conn.memory.counted[USE_WATCHES] = LITTLE_BYTES; /* the others are no loaders */
+    (void)counted(others);
+    memory_update(cl->net);
+    assert_true(conn_may_read_ahead(cl->net, &cl->conn));
     cl->conn.in.n = (size_t)SHARES.buffers / 4; /* half of what is free */
     assert_false(conn_may_read_ahead(cl->net, &cl->conn));
+}
+
+/* Reads ahead as conn_input.c does, with a turn after each MiB. Returns whether all was read. */
+static bool is_read_ahead(struct client *cl, size_t bytes)
+{
+    struct conn *c = &cl->conn;
+
+    c->blocked = c->congested = c->memory.reads_ahead = true;
+    while (c->in.n < bytes && !client_is_closed(cl) && conn_may_read_ahead(cl->net, c)) {
+        c->in.n = c->in.cap += MIB;
+        (void)counted(cl);
+        for (int turns = 0; turns < 2; turns++) {
+            rig.now_ms += SEARCH_EVERY_MS;
+            for (uint32_t i = 0; i < cl->net->s->net_count; i++)
+                rig_turn(&cl->net->s->nets[i]);
+        }
+    }
+    return c->in.n >= bytes && !client_is_closed(cl);
 }
 
 static void test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads(void **state)
 {
     static const struct {
         const char *name;
-        int64_t events, input;
-        bool watcher_reads, watcher_is_closed, writer_is_closed;
+        int64_t watchers, events, lag_ms, input;
+        bool watchers_read, is_read;
+        int64_t closed;
     } cases[] = {
-        { "a frozen watcher", 100 * MIB, 30 * MIB, false, true, false },
-        { "a slow watcher", 100 * MIB, 30 * MIB, true, true, false },
-        { "both fit", 100 * MIB, 10 * MIB, false, false, false },
-        { "a short backlog", 32 * MIB - 1, 50 * MIB, false, false, true },
+        { "a frozen watcher", 1, 130 * MIB, 2500, 45 * MIB, false, true, 1 },
+        { "a slow watcher", 1, 130 * MIB, 2500, 45 * MIB, true, true, 1 },
+        { "watchers that hold less than the writer", 4, 32 * MIB + 4096, 2500, 45 * MIB, true, true, 1 },
+        { "both fit", 1, 100 * MIB, 2500, 45 * MIB, false, true, 0 },
+        { "a burst", 1, 130 * MIB, 1000, 45 * MIB, false, false, 0 },
+        { "short backlogs", 4, 32 * MIB - 1, 2500, 45 * MIB, false, false, 0 },
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        rig_start(MEMORY_MB);
-        struct client *watcher = frozen_watcher(1, cases[i].events), *writer = frozen_watcher(0, 0);
+        int64_t closed = 0;
 
-        watcher->read_rate = cases[i].watcher_reads;
-        writer->conn.in.n = writer->conn.in.cap = (size_t)cases[i].input;
-        writer->conn.blocked = writer->conn.readable = writer->conn.congested = true;
-        (void)counted(writer);
-        rig_run(1999);
-        assert_false(client_is_closed(watcher));
-        rig_run(SILENT_MS);
-        if (client_is_closed(watcher) != cases[i].watcher_is_closed ||
-            client_is_closed(writer) != cases[i].writer_is_closed)
-            fail_msg("%s", cases[i].name);
+        rig_start(MEMORY_MB);
+        for (int64_t k = 0; k < cases[i].watchers; k++)
+            frozen_watcher(1, cases[i].events)->read_rate = cases[i].watchers_read;
+        rig_run(cases[i].lag_ms);
+        struct client *writer = frozen_watcher(0, 0);
+        bool is_read = is_read_ahead(writer, (size_t)cases[i].input);
+
+        for (int64_t k = 0; k < cases[i].watchers; k++)
+            closed += client_is_closed(&rig.clients[k]);
+        if (is_read != cases[i].is_read || closed != cases[i].closed || client_is_closed(writer))
+            fail_msg("%s: %zu MiB read, %d watchers closed", cases[i].name, writer->conn.in.n >> 20, (int)closed);
     }
 }
 

@@ -70,7 +70,7 @@ void watch_remove_all(struct watch_table *t, struct watcher *w);
 void watch_retire(struct watch_table *t, struct watcher *w);
 /* One slice of the work that returns memory: it removes retired watches, compacts the others and shrinks the hash sets.
  * A slice grows with the watches that were added since the previous one, so that the table cannot grow meanwhile. Passes
- * each retired watcher that has no watch left to `release`. False: no work remains. */
+ * each retired watcher that has no watch left to `release`, which ends its retirement. False: no work remains. */
 bool watch_sweep(struct watch_table *t, void (*release)(struct watcher *w));
 
 struct watch_summary {
