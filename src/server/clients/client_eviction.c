@@ -48,6 +48,7 @@ static struct client_facts client_facts_of(const struct conn *c)
                                   .stopped_ms = m->stopped_ms,
                                   .waiting_ms = m->waiting_ms,
                                   .silent_ms = conn_awaits_rest(c) ? m->received_ms : 0,
+                                  .is_lagging = m->counted[USE_LAGGING] > 0,
                                   .waits_to_read = m->want != WANTS_WRITE,
                                   .input_is_stuck = c->blocked && c->readable };
 }
@@ -116,7 +117,8 @@ static int64_t thread_held(const struct net *n, enum blame_kind kind)
 
     if (kind == BLAME_WATCHES)
         return held[USE_WATCHES];
-    return held[USE_INPUT] + held[USE_OUTPUT] + held[USE_BACKLOGS] + held[USE_BATCHES];
+    return (held[USE_INPUT] + held[USE_OUTPUT] + held[USE_BACKLOGS] + held[USE_BATCHES]) *
+           (held[USE_LAGGING] > 0 ? LAGGING_BLAME : 1);
 }
 
 static bool limit_is_exceeded(const struct net *n, enum blame_kind kind)
@@ -129,14 +131,11 @@ static bool limit_is_exceeded(const struct net *n, enum blame_kind kind)
     return excess > 0;
 }
 
-/* Input that was read into lent memory is not blamed, so that the lenders are closed first. */
-static size_t conn_blame(const struct net *n, const struct conn *c, enum blame_kind kind, int64_t now_ms)
+static size_t conn_blame(const struct conn *c, enum blame_kind kind, int64_t now_ms)
 {
     if (!c || c->state == CONN_DEAD || c->session_id == 0)
         return 0;
     struct client_facts f = client_facts_of(c);
-    if (c->memory.reads_ahead)
-        f.held -= MIN(MIN(f.held, c->in.cap), (size_t)memory_lent(n));
     return kind == BLAME_WATCHES ? c->memory.counted[USE_WATCHES] : client_blame(&f, now_ms);
 }
 
@@ -151,7 +150,7 @@ static size_t search_worst(struct net *n, enum blame_kind kind, int64_t now_ms)
             wr_done(&c->out); /* kept for the next response */
             conn_count(n, c);
         }
-        worst = MAX(worst, conn_blame(n, c, kind, now_ms));
+        worst = MAX(worst, conn_blame(c, kind, now_ms));
     }
     n->memory.worst[kind] = worst;
     n->memory.searched_ms[kind] = now_ms;
@@ -213,7 +212,7 @@ static void evict_worst(struct net *n, enum blame_kind kind)
             return;
         /* One pass takes all that are about as bad, because there may be thousands. */
         for (size_t i = 0; i < n->slots.len && limit_is_exceeded(n, kind); i++)
-            if (conn_blame(n, n->slots.items[i], kind, now_ms) >= worst - worst / 8)
+            if (conn_blame(n->slots.items[i], kind, now_ms) >= worst - worst / 8)
                 evict_client(n, n->slots.items[i], limit_reason(n, kind));
     }
 }

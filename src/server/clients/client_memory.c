@@ -172,11 +172,6 @@ int64_t memory_buffers(const struct net *n)
            memory_held(n, USE_OUTPUT) + memory_held(n, USE_BACKLOGS) + memory_held(n, USE_BATCHES);
 }
 
-int64_t memory_lent(const struct net *n)
-{
-    return MAX(MIN(memory_held(n, USE_LAGGING), memory_held(n, USE_BACKLOGS)), 0);
-}
-
 /* ---- allowances ---- */
 
 static void memory_publish(struct net *n)
@@ -207,7 +202,8 @@ void memory_update(struct net *n)
         m->request_max[request.arrival] = request_allowance(&request);
     m->response_max = memory_allowance(m->shares.responses, output);
     m->input_max = memory_allowance(m->shares.input, request.input);
-    m->ahead_max = memory_allowance(m->shares.buffers, memory_buffers(n) - memory_lent(n));
+    int64_t lent = MIN(memory_held(n, USE_LAGGING), memory_held(n, USE_BACKLOGS));
+    m->ahead_max = memory_allowance(m->shares.buffers, memory_buffers(n) - lent);
     m->ahead_is_short = memory_held(n, USE_LOADERS) > m->shares.buffers / 2;
     m->keeps_buffers = output < m->shares.responses / 4;
     m->copies_are_short = LOAD(n->s->clients.copies) > LOAD(n->s->clients.copies_limit) / 2;

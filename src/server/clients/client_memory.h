@@ -74,7 +74,6 @@ void memory_survey(struct net *n);                 /* counts each client's watch
 void memory_update(struct net *n);                 /* the allowances */
 void memory_forget(struct net *n, struct conn *c); /* it executes no more requests */
 void memory_forget_watches(struct net *n, struct conn *c); /* the sweep is about to remove them */
-int64_t memory_lent(const struct net *n);                  /* the part of the backlogs that yields to reading ahead */
 struct memory_parts conn_memory_parts(const struct conn *c);
 /* What all threads hold, about. */
 int64_t memory_held(const struct net *n, enum memory_use use);

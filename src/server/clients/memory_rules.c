@@ -106,7 +106,8 @@ size_t client_blame(const struct client_facts *f, int64_t now_ms)
 
     if (f->held <= 2 * (size_t)LITTLE_BYTES && !has_stopped)
         return 0;
-    return f->held * (size_t)MAX(age_ms, (int64_t)BLAME_LEAST_MS) / STOPPED_MS / (has_stopped ? 1 : 4);
+    size_t blame = f->held * (size_t)MAX(age_ms, (int64_t)BLAME_LEAST_MS) / STOPPED_MS / (has_stopped ? 1 : 4);
+    return f->is_lagging ? blame * LAGGING_BLAME : blame;
 }
 
 /* A thread that has not searched lately may have one client that holds all of its memory. */

@@ -74,6 +74,7 @@ struct client_facts {
     int64_t waiting_ms;    /* since when its request has been in the queue; 0: it is not */
     int64_t silent_ms;     /* since when it has sent no more of an incomplete request; 0: it has none */
     int64_t starved_ms;    /* since when its requests have waited behind a long backlog that grows; 0: they do not */
+    bool is_lagging;       /* see backlog_lent */
     bool waits_to_read;    /* that request is a read */
     bool input_is_stuck;   /* it has sent more than the server has taken */
     bool may_read_ahead;   /* there is memory for more of that */
@@ -91,7 +92,8 @@ enum client_verdict {
     CLIENT_FALLS_BEHIND,
 };
 enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms);
-/* The client with the most is closed first; at most f->held. 0: it is never closed for its buffers. */
+enum { LAGGING_BLAME = 1024 }; /* a factor that puts lagging clients before all others */
+/* The client with the most is closed first; at most f->held, times that factor. 0: it is never closed for its buffers. */
 size_t client_blame(const struct client_facts *f, int64_t now_ms);
 
 struct thread_facts {

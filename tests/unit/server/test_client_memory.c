@@ -689,6 +689,22 @@ static void test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads(v
     }
 }
 
+static void test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client(void **state)
+{
+    for (uint32_t thread = 0; thread < 2; thread++) {
+        rig_start(MEMORY_MB);
+        struct client *slow = frozen_watcher(thread, 33 * MIB), *paused = frozen_watcher(0, 31 * MIB);
+
+        slow->read_rate = 1;
+        rig_run(2500);
+        struct client *burst = frozen_watcher(0, 0);
+        burst->new_events = (size_t)(SHARES.buffers - 60 * MIB);
+        rig_run(20);
+        assert_true(client_is_closed(slow));
+        assert_false(client_is_closed(paused) || client_is_closed(burst));
+    }
+}
+
 /* ---- limits ---- */
 
 static void test_the_age_of_a_backlog_counts_until_it_is_read(void **state)
@@ -894,6 +910,7 @@ int main(void)
         cmocka_unit_test_setup(test_input_is_read_ahead_if_the_client_is_stuck_in_sending, start),
         cmocka_unit_test_setup(test_loaders_are_not_read_ahead_beyond_half_of_the_buffers, start),
         cmocka_unit_test_setup(test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads, start),
+        cmocka_unit_test(test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client),
         cmocka_unit_test_setup(test_the_age_of_a_backlog_counts_until_it_is_read, start),
         cmocka_unit_test_setup(test_no_more_clients_are_closed_than_necessary, start),
         cmocka_unit_test_setup(test_clients_within_an_eighth_of_the_worst_count_as_equal, start),

@@ -70,7 +70,8 @@ static size_t blame_of(const struct client *cl, enum blame_kind kind)
     const struct conn *c = &cl->conn;
     struct client_facts f = { .held = (size_t)buffers_of(cl),
                               .behind_ms = c->memory.behind_ms,
-                              .stopped_ms = c->memory.stopped_ms };
+                              .stopped_ms = c->memory.stopped_ms,
+                              .is_lagging = c->memory.counted[USE_LAGGING] > 0 };
 
     if (client_is_closed(cl))
         return 0;
