@@ -18,7 +18,7 @@ const struct command cmd_dns = {
     .summary = "serve DNS records for the Services in the registry",
     .text = "Serves the records of the Kubernetes DNS specification from the registry in ZooKeeper, over UDP "
             "and TCP. While ZooKeeper is unavailable, it serves the last known records.\n\n"
-            "  quoll dns --zk zk1:2181 --dns-listen 0.0.0.0:53 --forward 9.9.9.9\n"
+            "  quoll dns --zk zk1,zk2,zk3 --dns-listen 0.0.0.0:53 --forward 9.9.9.9\n"
             "  dig @127.0.0.1 -p 1053 my-service.default.svc.cluster.local",
     .flags = own_flags,
     .groups = groups,

@@ -83,7 +83,7 @@ const struct command cmd_etcd = {
             "This command is experimental.\n\n"
             "Several adapters may run: one is active, and the others relay their connections to it. All need the same "
             "ZooKeeper identity, which protects the keys. See docs/etcd.md.\n\n"
-            "  QUOLL_AUTH=digest:kube:PASSWORD quoll etcd --zk zk1:2181 --max-buffer 2097152\n"
+            "  QUOLL_AUTH=digest:kube:PASSWORD quoll etcd --zk zk1,zk2,zk3 --max-buffer 2097152\n"
             "  kube-apiserver --etcd-servers=http://127.0.0.1:2379 ...",
     .flags = etcd_own_flags,
     .groups = groups,

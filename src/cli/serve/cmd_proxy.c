@@ -81,12 +81,12 @@ const struct command cmd_proxy = {
     .text = "Listens on local ports and forwards each connection to a ready endpoint of a Service. If an "
             "endpoint is unreachable, the proxy tries another one. While ZooKeeper is unavailable, it uses the "
             "last known endpoints.\n\n"
-            "  quoll proxy --zk zk1:2181 --map 15432=db.shop:sql --map 8080=web.shop\n"
+            "  quoll proxy --zk zk1,zk2,zk3 --map 15432=db.shop:sql --map 8080=web.shop\n"
             "  psql -h 127.0.0.1 -p 15432\n\n"
             "With --kernel, nftables rules forward connections from cluster IPs to endpoints. The rules remain "
             "after the proxy exits, so a restart does not interrupt traffic.\n\n"
-            "  quoll proxy --kernel --zk zk1:2181 --inside 10.244.0.0/16\n"
-            "  quoll proxy --kernel --relay --zk zk1:2181    # on a host outside the cluster\n"
+            "  quoll proxy --kernel --zk zk1,zk2,zk3 --inside 10.244.0.0/16\n"
+            "  quoll proxy --kernel --relay --zk zk1,zk2,zk3    # on a host outside the cluster\n"
             "  quoll proxy --cleanup",
     .flags = proxy_once_flags,
     .groups = groups,

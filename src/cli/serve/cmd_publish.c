@@ -150,8 +150,8 @@ const struct command cmd_publish = {
             "cluster.\n\n"
             "Several publishers may run, and the elected leader writes. Nothing is removed while ZooKeeper or "
             "the API server is unreachable, and objects created by others are never changed.\n\n"
-            "  quoll publish --zk zk1:2181 --dry-run\n"
-            "  quoll publish --zk zk1:2181 --from curator=/discovery --to legacy",
+            "  quoll publish --zk zk1,zk2,zk3 --dry-run\n"
+            "  quoll publish --zk zk1,zk2,zk3 --from curator=/discovery --to legacy",
     .flags = flags,
     .groups = groups,
     .run = publish_run,

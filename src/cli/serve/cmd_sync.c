@@ -31,7 +31,7 @@ const struct command cmd_sync = {
         "ZooKeeper. The objects come from --manifests, from the registrations of --from, or otherwise from the Kubernetes API server.\n\n"
         "Several instances may run: the elected leader writes, and the others stand by. The registry keeps "
         "its contents when sync stops or the API server is unreachable.\n\n"
-        "  quoll sync --zk zk1:2181,zk2:2181\n"
+        "  quoll sync --zk zk1,zk2,zk3\n"
         "  quoll sync --manifests examples/shop\n"
         "  quoll sync --registrations curator                # also programs that register themselves\n"
         "  quoll sync --from curator                         # only those programs\n"

@@ -149,7 +149,7 @@ const struct command cmd_xds = {
     .text = "Serves the registry to the xDS client in gRPC libraries. A program that dials "
             "xds:///cart.shop:8080 spreads its calls over the ready endpoints, and follows their changes. While "
             "ZooKeeper is unavailable, the last known endpoints are served. See docs/xds.md.\n\n"
-            "  quoll xds --zk zk1:2181\n"
+            "  quoll xds --zk zk1,zk2,zk3\n"
             "  export GRPC_XDS_BOOTSTRAP_CONFIG=\"$(quoll xds bootstrap)\"",
     .flags = own_flags,
     .groups = groups,
