@@ -175,15 +175,19 @@ static void etcd_relay_retry_later(struct etcd_relay *r, const char *why)
     relays->on_failure(relays->data, why);
 }
 
+/* bind reserves the source port, by which etcd_relays_originate knows the connection. connect alone would share it with
+ * connections to other destinations. */
 static void etcd_relay_dial(struct etcd_relay *r, const struct sockaddr_storage *to)
 {
     const int on = 1, syn_retries = 1; /* about 3 s, and then the next address is tried */
     int fd = socket(to->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    const struct sockaddr_storage any = { .ss_family = to->ss_family };
     socklen_t len = sizeof(r->source);
 
     r->active = fd < 0 ? NULL : relay_side_new(r, fd);
     if (!r->active || setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0 ||
         setsockopt(fd, IPPROTO_TCP, TCP_SYNCNT, &syn_retries, sizeof(syn_retries)) != 0 ||
+        bind(fd, (const struct sockaddr *)&any, net_addr_len(&any)) != 0 ||
         (connect(fd, (const struct sockaddr *)to, net_addr_len(to)) != 0 && errno != EINPROGRESS) ||
         getsockname(fd, (struct sockaddr *)&r->source, &len) != 0)
         etcd_relay_retry_later(r, strerror(errno));

@@ -1,7 +1,10 @@
 """`quoll etcd` when adapters, connections and ZooKeeper fail."""
 import contextlib
+import pathlib
 import shutil
 import signal
+import socket
+import struct
 
 import grpc
 import pytest
@@ -204,6 +207,28 @@ def test_restarted_adapter_does_not_relay_to_itself(store):
     assert call.result().header.revision > 0
     standby = store.adapter()  # it resolves the host name
     assert store.client(standby).get(b"/k")
+
+
+def source_ports(port):
+    """Of the IPv4 connections to that port."""
+    rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]]
+    return {int(row[1][-4:], 16) for row in rows if int(row[2][-4:], 16) == port}
+
+
+def test_client_with_the_source_port_of_a_relay_is_not_taken_for_the_adapter_itself(store):
+    """Linux gives one source port to several connections, if their destinations differ."""
+    ip_local_port_range = 51
+    active, standby = store.adapter(), store.adapter()
+    earlier = source_ports(active.port)
+    with contextlib.ExitStack() as stack:
+        first, second = (stack.enter_context(socket.socket()) for _ in range(2))
+        first.connect(("127.0.0.1", standby.port))  # it sends nothing, so its relay gets no answer
+        port, = eventually(lambda: source_ports(active.port) - earlier)
+        with contextlib.suppress(OSError):  # the port is reserved, or the kernel is older than 6.3
+            second.setsockopt(socket.IPPROTO_IP, ip_local_port_range, struct.pack("I", port << 16 | port))
+            second.connect(("127.0.0.1", standby.port))
+        assert store.client(standby).put(b"/k", b"v")
+        assert standby.ready()
 
 
 def test_address_of_an_ended_term_gets_no_connection(build_dir, gate, store):
