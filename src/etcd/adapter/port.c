@@ -171,12 +171,10 @@ static void etcd_port_admit(void *data, int fd, const struct sockaddr_storage *f
         close(fd);
     } else if (p->serving || (p->leaderless && !etcd_port_target(p))) {
         grpc_server_adopt(p->server, fd, buf_of(NULL, 0));
-    } else if (etcd_relays_originate(&p->relays, fd)) {
+    } else if (!etcd_relays_add(&p->relays, fd, etcd_port_target(p))) {
         p->is_own = true;
         etcd_relays_hold(&p->relays);
         close(fd);
-    } else {
-        etcd_relays_add(&p->relays, fd, etcd_port_target(p));
     }
 }
 

@@ -31,6 +31,7 @@ struct etcd_relay {
     struct relay_side *client, *active; /* active is NULL while the connection is held */
     struct sockaddr_storage source;     /* our end of `active` */
     bool connected, answered;
+    bool reserves;   /* no other connection gets the port of `source` */
     struct wr start; /* what the client has sent before the answer */
     unsigned rejections;
 };
@@ -175,8 +176,6 @@ static void etcd_relay_retry_later(struct etcd_relay *r, const char *why)
     relays->on_failure(relays->data, why);
 }
 
-/* bind reserves the source port, by which etcd_relays_originate knows the connection. connect alone would share it with
- * connections to other destinations. */
 static void etcd_relay_dial(struct etcd_relay *r, const struct sockaddr_storage *to)
 {
     const int on = 1, syn_retries = 1; /* about 3 s, and then the next address is tried */
@@ -187,7 +186,7 @@ static void etcd_relay_dial(struct etcd_relay *r, const struct sockaddr_storage 
     r->active = fd < 0 ? NULL : relay_side_new(r, fd);
     if (!r->active || setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0 ||
         setsockopt(fd, IPPROTO_TCP, TCP_SYNCNT, &syn_retries, sizeof(syn_retries)) != 0 ||
-        bind(fd, (const struct sockaddr *)&any, net_addr_len(&any)) != 0 ||
+        (r->reserves && bind(fd, (const struct sockaddr *)&any, net_addr_len(&any)) != 0) ||
         (connect(fd, (const struct sockaddr *)to, net_addr_len(to)) != 0 && errno != EINPROGRESS) ||
         getsockname(fd, (struct sockaddr *)&r->source, &len) != 0)
         etcd_relay_retry_later(r, strerror(errno));
@@ -255,15 +254,46 @@ static void etcd_relay_on_poll(uv_poll_t *poll, int status, int events)
         etcd_relay_update_polls(r);
 }
 
-void etcd_relays_add(struct etcd_relays *relays, int fd, const struct sockaddr_storage *to)
+/* The unanswered relay that has the address of this socket's peer as its source, or NULL. */
+static const struct etcd_relay *etcd_relays_origin(const struct etcd_relays *relays, int fd)
 {
-    struct etcd_relay *r = x_calloc(1, sizeof(*r));
+    struct sockaddr_storage peer;
+    socklen_t len = sizeof(peer);
+    char peer_ip[ADDR_TEXT_MAX], source_ip[ADDR_TEXT_MAX]; /* as text, an IPv4-mapped address equals the plain one */
 
+    if (getpeername(fd, (struct sockaddr *)&peer, &len) != 0)
+        return NULL;
+    addr_format_ip((struct sockaddr *)&peer, peer_ip);
+    LIST_EACH(it, &relays->all)
+    {
+        const struct etcd_relay *r = CONTAINER_OF(it, struct etcd_relay, link);
+        const struct sockaddr *source = (const struct sockaddr *)&r->source;
+
+        if (!r->active || r->answered || addr_port(source) != addr_port((struct sockaddr *)&peer))
+            continue;
+        addr_format_ip(source, source_ip);
+        if (strcmp(source_ip, peer_ip) == 0)
+            return r;
+    }
+    return NULL;
+}
+
+/* Linux shares a source port among connections to different destinations, so a client on this host can have the source
+ * of a relay. Such a connection is relayed from a reserved port, which nothing else can have. Only these reserve one,
+ * because it stays unusable for a minute after the close. */
+bool etcd_relays_add(struct etcd_relays *relays, int fd, const struct sockaddr_storage *to)
+{
+    const struct etcd_relay *origin = etcd_relays_origin(relays, fd);
+
+    if (origin && origin->reserves)
+        return false;
+    struct etcd_relay *r = x_calloc(1, sizeof(*r));
     r->relays = relays;
+    r->reserves = origin != NULL;
     r->client = relay_side_new(r, fd);
     if (!r->client) {
         free(r);
-        return;
+        return true;
     }
     list_push_back(&relays->all, &r->link);
     relays->count++;
@@ -271,6 +301,7 @@ void etcd_relays_add(struct etcd_relays *relays, int fd, const struct sockaddr_s
         etcd_relay_dial(r, to);
     else
         etcd_relay_update_polls(r);
+    return true;
 }
 
 void etcd_relays_dial(struct etcd_relays *relays, const struct sockaddr_storage *to)
@@ -319,27 +350,4 @@ void etcd_relays_close(struct etcd_relays *relays)
     {
         etcd_relay_close(CONTAINER_OF(it, struct etcd_relay, link));
     }
-}
-
-bool etcd_relays_originate(const struct etcd_relays *relays, int fd)
-{
-    struct sockaddr_storage peer;
-    socklen_t len = sizeof(peer);
-    char peer_ip[ADDR_TEXT_MAX], source_ip[ADDR_TEXT_MAX]; /* as text, an IPv4-mapped address equals the plain one */
-
-    if (getpeername(fd, (struct sockaddr *)&peer, &len) != 0)
-        return false;
-    addr_format_ip((struct sockaddr *)&peer, peer_ip);
-    LIST_EACH(it, &relays->all)
-    {
-        const struct etcd_relay *r = CONTAINER_OF(it, struct etcd_relay, link);
-        const struct sockaddr *source = (const struct sockaddr *)&r->source;
-
-        if (!r->active || r->answered || addr_port(source) != addr_port((struct sockaddr *)&peer))
-            continue;
-        addr_format_ip(source, source_ip);
-        if (strcmp(source_ip, peer_ip) == 0)
-            return true;
-    }
-    return false;
 }

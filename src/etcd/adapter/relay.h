@@ -21,14 +21,13 @@ struct etcd_relays {
     uint8_t buffer[64 << 10];
 };
 
-/* Takes a client's socket. With an address, relays it there; with NULL, holds it. */
-void etcd_relays_add(struct etcd_relays *relays, int fd, const struct sockaddr_storage *to);
+/* Takes a client's socket. With an address, relays it there; with NULL, holds it.
+ * false: the socket comes from one of these relays, so the adapter relays to itself. The caller keeps the socket. */
+bool etcd_relays_add(struct etcd_relays *relays, int fd, const struct sockaddr_storage *to);
 void etcd_relays_dial(struct etcd_relays *relays, const struct sockaddr_storage *to); /* relays the held connections */
 void etcd_relays_hold(struct etcd_relays *relays); /* closes the answered connections, and holds the others */
 void etcd_relays_hand_over(struct etcd_relays *relays,
                            struct grpc_server *server); /* the server adopts the held ones */
 void etcd_relays_close(struct etcd_relays *relays);
-/* Does this accepted socket come from one of these relays? Then the adapter relays to itself. */
-bool etcd_relays_originate(const struct etcd_relays *relays, int fd);
 
 #endif

@@ -224,9 +224,9 @@ def test_client_with_the_source_port_of_a_relay_is_not_taken_for_the_adapter_its
         first, second = (stack.enter_context(socket.socket()) for _ in range(2))
         first.connect(("127.0.0.1", standby.port))  # it sends nothing, so its relay gets no answer
         port, = eventually(lambda: source_ports(active.port) - earlier)
-        with contextlib.suppress(OSError):  # the port is reserved, or the kernel is older than 6.3
+        with contextlib.suppress(OSError):  # the kernel is older than 6.3
             second.setsockopt(socket.IPPROTO_IP, ip_local_port_range, struct.pack("I", port << 16 | port))
-            second.connect(("127.0.0.1", standby.port))
+        second.connect(("127.0.0.1", standby.port))  # fails if an ordinary relay reserves its port
         assert store.client(standby).put(b"/k", b"v")
         assert standby.ready()
 
