@@ -67,7 +67,7 @@ enum memory_use {
     USE_WATCHES,
     USE_SOCKETS, /* an estimate of the unsent output in the kernel */
     USE_LOADERS, /* the part of USE_OUTPUT that was read ahead from clients with many watches */
-    USE_LAGGING, /* the backlogs that yield to reading ahead; a shared one counts for each of its readers */
+    USE_LAGGING, /* the backlogs that yield to other clients; a shared one counts for each of its readers */
     MEMORY_USES,
 };
 

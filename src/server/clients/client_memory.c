@@ -189,8 +189,9 @@ static void memory_publish(struct net *n)
 void memory_update(struct net *n)
 {
     struct net_memory *m = &n->memory;
+    int64_t backlogs = memory_held(n, USE_BACKLOGS), lent = MIN(memory_held(n, USE_LAGGING), backlogs);
     /* Responses have a quarter of what the backlogs leave, so one frozen watcher does not slice everybody's responses. */
-    int64_t output = memory_held(n, USE_OUTPUT) + memory_held(n, USE_BACKLOGS) / 4;
+    int64_t output = memory_held(n, USE_OUTPUT) + (backlogs - lent) / 4;
     struct request_facts request = { .share = m->shares.requests,
                                      .admitted = memory_held(n, USE_REQUESTS),
                                      .input = memory_held(n, USE_INPUT),
@@ -202,7 +203,6 @@ void memory_update(struct net *n)
         m->request_max[request.arrival] = request_allowance(&request);
     m->response_max = memory_allowance(m->shares.responses, output);
     m->input_max = memory_allowance(m->shares.input, request.input);
-    int64_t lent = MIN(memory_held(n, USE_LAGGING), memory_held(n, USE_BACKLOGS));
     m->ahead_max = memory_allowance(m->shares.buffers, memory_buffers(n) - lent);
     m->ahead_is_short = memory_held(n, USE_LOADERS) > m->shares.buffers / 2;
     m->keeps_buffers = output < m->shares.responses / 4;

@@ -689,6 +689,18 @@ static void test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads(v
     }
 }
 
+static void test_a_long_backlog_slices_no_responses_once_its_client_lags(void **state)
+{
+    struct client *watcher = frozen_watcher(1, SHARES.buffers - MIB);
+
+    rig_run(1000);
+    assert_true(rig.nets[0].memory.response_max < LARGE_READ);
+    rig_run(1500);
+    rig_turn(&rig.nets[0]);
+    assert_int_equal(rig.nets[0].memory.response_max, SHARES.responses / 2);
+    assert_false(client_is_closed(watcher));
+}
+
 static void test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client(void **state)
 {
     for (uint32_t thread = 0; thread < 2; thread++) {
@@ -910,6 +922,7 @@ int main(void)
         cmocka_unit_test_setup(test_input_is_read_ahead_if_the_client_is_stuck_in_sending, start),
         cmocka_unit_test_setup(test_loaders_are_not_read_ahead_beyond_half_of_the_buffers, start),
         cmocka_unit_test_setup(test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads, start),
+        cmocka_unit_test_setup(test_a_long_backlog_slices_no_responses_once_its_client_lags, start),
         cmocka_unit_test(test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client),
         cmocka_unit_test_setup(test_the_age_of_a_backlog_counts_until_it_is_read, start),
         cmocka_unit_test_setup(test_no_more_clients_are_closed_than_necessary, start),
