@@ -25,6 +25,7 @@ enum {
 enum { SLACK_BYTES = 1 << 20, SLACK_SHARE = 32 }; /* see watch_table_slack */
 enum {
     FEEDS_AFTER = 4096, /* watchers reached one by one */
+    REACH_BYTES = 256,  /* of an event's path count as one more, because each of them gets a copy */
     FEED_WATCHERS_MIN = 4,
 };
 
@@ -527,7 +528,7 @@ static bool may_be_told(const struct firing *f, const struct watcher *w)
 
 static void tell_watcher(const struct firing *f, struct watcher *w)
 {
-    f->t->reached++;
+    f->t->reached += 1 + (uint32_t)MAX(f->path.n, 0) / REACH_BYTES;
     if (w->told == f->t->trigger)
         return;
     w->told = f->t->trigger;

@@ -58,10 +58,42 @@ static void test_a_burst_with_many_acls_reaches_only_the_reader_of_each(void **s
     watch_table_free(t);
 }
 
+/* How many events of that path four recursive watchers each get a copy of, before they share a feed. */
+static int events_before_a_feed(size_t path_bytes)
+{
+    static const struct watch_feeds handler = { open_feed, put_into_feed };
+    static char text[32 << 10];
+    struct watch_table *t = watch_table_new(tell_user, NULL);
+    int events = 0;
+
+    memset(text, 'a', sizeof(text));
+    text[0] = '/';
+    text[path_bytes] = 0;
+    struct jstr path = jstr_of(text);
+    memset(users, 0, sizeof(users));
+    feed_count = 0;
+    watch_table_use_feeds(t, &handler);
+    for (int i = 0; i < 4; i++)
+        watch_add(t, &users[i], jstr_of("/"), WATCH_DATA, WATCH_RECURSIVE);
+    for (; feed_count == 0 && events < 10000; events++)
+        watch_trigger(t, WATCH_DATA, ZK_EVENT_DELETED, path, path_hash(path), NULL, events);
+    for (int i = 0; i < 4; i++)
+        watch_remove_all(t, &users[i]);
+    watch_table_free(t);
+    return events - 1;
+}
+
+static void test_events_with_long_paths_are_shared_after_a_megabyte_of_copies(void **state)
+{
+    assert_int_equal(events_before_a_feed(200), 1024);
+    assert_in_range(4 * 25000 * events_before_a_feed(25000), 1 << 20, 2 << 20);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_burst_with_many_acls_reaches_only_the_reader_of_each),
+        cmocka_unit_test(test_events_with_long_paths_are_shared_after_a_megabyte_of_copies),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
