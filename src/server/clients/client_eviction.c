@@ -79,7 +79,8 @@ void evict_if_stalled(struct net *n, struct conn *c)
     f.may_read_ahead = conn_may_read_ahead(n, c);
     f.others_wait = n->s->clients.waiting > 0;
     f.memory_is_needed =
-        memory_buffers(n) + memory_held(n, USE_SOCKETS) > n->memory.shares.buffers ||
+        memory_buffers(n) + memory_held(n, USE_SOCKETS) - (f.is_lagging ? 0 : memory_lent(n)) >
+            n->memory.shares.buffers ||
         (m->copies + m->counted[USE_BATCHES] > LITTLE_BYTES && n->memory.batches_are_short && f.others_wait);
     switch (client_verdict(&f, n->now_us / 1000)) {
     case CLIENT_STAYS:
@@ -105,6 +106,9 @@ void evict_if_stalled(struct net *n, struct conn *c)
         break;
     case CLIENT_FALLS_BEHIND:
         evict_client(n, c, "it does not read its watch events as fast as they come, and requests wait because of them");
+        break;
+    case CLIENT_LAGS:
+        evict_client(n, c, "it does not read its watch events as fast as they come, and their memory is needed");
         break;
     }
 }

@@ -172,6 +172,11 @@ int64_t memory_buffers(const struct net *n)
            memory_held(n, USE_OUTPUT) + memory_held(n, USE_BACKLOGS) + memory_held(n, USE_BATCHES);
 }
 
+int64_t memory_lent(const struct net *n)
+{
+    return MIN(memory_held(n, USE_LAGGING), memory_held(n, USE_BACKLOGS));
+}
+
 /* ---- allowances ---- */
 
 static void memory_publish(struct net *n)
@@ -189,9 +194,9 @@ static void memory_publish(struct net *n)
 void memory_update(struct net *n)
 {
     struct net_memory *m = &n->memory;
-    int64_t backlogs = memory_held(n, USE_BACKLOGS), lent = MIN(memory_held(n, USE_LAGGING), backlogs);
+    int64_t lent = memory_lent(n);
     /* Responses have a quarter of what the backlogs leave, so one frozen watcher does not slice everybody's responses. */
-    int64_t output = memory_held(n, USE_OUTPUT) + (backlogs - lent) / 4;
+    int64_t output = memory_held(n, USE_OUTPUT) + (memory_held(n, USE_BACKLOGS) - lent) / 4;
     struct request_facts request = { .share = m->shares.requests,
                                      .admitted = memory_held(n, USE_REQUESTS),
                                      .input = memory_held(n, USE_INPUT),

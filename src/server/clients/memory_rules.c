@@ -87,6 +87,8 @@ enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms)
         return CLIENT_WAITED_TOO_LONG;
     if (f->memory_is_needed && has_lasted(f->stopped_ms, STOPPED_MS, now_ms))
         return CLIENT_STOPPED_READING;
+    if (f->memory_is_needed && f->is_lagging)
+        return CLIENT_LAGS;
     if (f->others_wait && f->held > LITTLE_BYTES && has_lasted(f->silent_ms, SILENT_MS, now_ms))
         return CLIENT_STOPPED_SENDING;
     if (has_lasted(f->starved_ms, (int64_t)f->timeout_ms * 2 / 3, now_ms))

@@ -62,7 +62,7 @@ size_t request_allowance(const struct request_facts *f);
 /* ---- closing ---- */
 
 enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
-/* The bytes of a backlog that responses and reading ahead may take as free. If the limit is then exceeded, the
+/* The bytes of a backlog that other clients take as free. If the limit is then exceeded, the
  * backlog's client is closed. behind_ms: see client_facts. */
 size_t backlog_lent(size_t bytes, int64_t behind_ms, int64_t now_ms);
 
@@ -90,6 +90,7 @@ enum client_verdict {
     CLIENT_STOPPED_SENDING,
     CLIENT_NEVER_READS,
     CLIENT_FALLS_BEHIND,
+    CLIENT_LAGS,
 };
 enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms);
 enum { LAGGING_BLAME = 1024 }; /* a factor that puts lagging clients before all others */
