@@ -27,6 +27,7 @@ enum {
     FEEDS_AFTER = 4096, /* watchers reached one by one */
     REACH_BYTES = 256,  /* of an event's path count as one more, because each of them gets a copy */
     FEED_WATCHERS_MIN = 4,
+    FEED_RECURSIVE_MIN = 2, /* a single transaction can give them more events than fit into the memory */
 };
 
 struct watch_entry {
@@ -545,7 +546,9 @@ static bool has_role(const struct watch_entry *e, enum audience_role role)
 /* After the members of p were told one by one, which has used up their one-shot watches. */
 static void allow_feed(struct watch_table *t, const struct watched_path *p, enum audience_role role)
 {
-    if (p && path_count(p, role == AUDIENCE_CHILD ? WATCH_CHILD : WATCH_DATA) >= FEED_WATCHERS_MIN)
+    uint32_t least = role == AUDIENCE_BELOW ? FEED_RECURSIVE_MIN : FEED_WATCHERS_MIN;
+
+    if (p && path_count(p, role == AUDIENCE_CHILD ? WATCH_CHILD : WATCH_DATA) >= least)
         watch_source_add(&t->audiences, p, role);
 }
 

@@ -58,7 +58,7 @@ static void test_a_burst_with_many_acls_reaches_only_the_reader_of_each(void **s
     watch_table_free(t);
 }
 
-/* How many events of that path four recursive watchers each get a copy of, before they share a feed. */
+/* How many events of that path two recursive watchers each get a copy of, before they share a feed. */
 static int events_before_a_feed(size_t path_bytes)
 {
     static const struct watch_feeds handler = { open_feed, put_into_feed };
@@ -73,11 +73,11 @@ static int events_before_a_feed(size_t path_bytes)
     memset(users, 0, sizeof(users));
     feed_count = 0;
     watch_table_use_feeds(t, &handler);
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < 2; i++)
         watch_add(t, &users[i], jstr_of("/"), WATCH_DATA, WATCH_RECURSIVE);
     for (; feed_count == 0 && events < 10000; events++)
         watch_trigger(t, WATCH_DATA, ZK_EVENT_DELETED, path, path_hash(path), NULL, events);
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < 2; i++)
         watch_remove_all(t, &users[i]);
     watch_table_free(t);
     return events - 1;
@@ -85,8 +85,8 @@ static int events_before_a_feed(size_t path_bytes)
 
 static void test_events_with_long_paths_are_shared_after_a_megabyte_of_copies(void **state)
 {
-    assert_int_equal(events_before_a_feed(200), 1024);
-    assert_in_range(4 * 25000 * events_before_a_feed(25000), 1 << 20, 2 << 20);
+    assert_int_equal(events_before_a_feed(200), 2048);
+    assert_in_range(2 * 25000 * events_before_a_feed(25000), 1 << 20, 2 << 20);
 }
 
 int main(void)
