@@ -105,7 +105,7 @@ void backlog_done(struct backlog *b)
         event_feed_unref(b->positions.items[i].feed);
     VEC_DONE(&b->positions);
     b->own = NULL;
-    b->bytes = 0;
+    b->bytes = b->overrun = 0;
 }
 
 void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held)
@@ -113,6 +113,8 @@ void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held
     ASSERT(f->records.n > 0);
     f->refs++;
     feed_count(f, held, f->records.cap);
+    if (backlog_is_event(feed_record_at(f, 0).order))
+        b->overrun = b->bytes;
     b->bytes += f->records.n;
     heap_push(b, (struct feed_position){ f, 0, feed_record_at(f, 0).order, b->joined++ });
 }
@@ -122,6 +124,8 @@ void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic i
     if (b->own && b->own->records.n + sizeof(struct feed_record) + frames.n <= OWN_FEED_MAX) {
         event_feed_put(b->own, order, frames);
         feed_count(b->own, held, b->own->records.cap);
+        if (backlog_is_event(order))
+            b->overrun = b->bytes;
         b->bytes += sizeof(struct feed_record) + frames.n;
         return;
     }

@@ -101,7 +101,8 @@ void conn_count(struct net *n, struct conn *c)
     else if (m->behind_ms == 0)
         m->behind_ms = n->now_us / 1000;
     if (UNLIKELY(c->backlog.bytes >= BACKLOG_STARVING || m->counted[USE_LAGGING] > 0))
-        count_use(n, c, USE_LAGGING, alive * backlog_lent(c->backlog.bytes, m->behind_ms, n->now_us / 1000));
+        count_use(n, c, USE_LAGGING,
+                  alive * backlog_lent(MIN(c->backlog.bytes, c->backlog.overrun), m->behind_ms, n->now_us / 1000));
     if (UNLIKELY(n->memory.moved >= LITTLE_BYTES))
         memory_update(n);
 }

@@ -62,8 +62,8 @@ size_t request_allowance(const struct request_facts *f);
 /* ---- closing ---- */
 
 enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
-/* The bytes of a backlog that other clients take as free. If the limit is then exceeded, the
- * backlog's client is closed. behind_ms: see client_facts. */
+/* The bytes of a backlog that other clients take as free. If the limit is then exceeded, its client is closed.
+ * bytes: only those that later events have found unread, so a single burst lends nothing. behind_ms: see client_facts. */
 size_t backlog_lent(size_t bytes, int64_t behind_ms, int64_t now_ms);
 
 struct client_facts {

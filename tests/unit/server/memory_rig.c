@@ -210,6 +210,7 @@ static void deliver(struct client *cl)
     }
     if (cl->new_events > 0) {
         add_backlog(cl, (int64_t)cl->new_events);
+        c->backlog.overrun = c->backlog.bytes - (cl->gets_feeds ? cl->new_events : 0);
         c->in_flush = true;
     }
     c->watcher.memory += cl->new_watches;

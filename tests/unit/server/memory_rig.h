@@ -23,6 +23,7 @@ struct client {
     size_t batch_bytes, batch_copies; /* of its batched read */
     bool batch_needs_input;
     size_t new_events, new_watches; /* bytes for its thread's next turn */
+    bool gets_feeds;                /* its new events arrive as one feed, not one by one */
     /* Its next request: */
     enum memory_want want;
     size_t request, sent; /* bytes; 0: it has none */

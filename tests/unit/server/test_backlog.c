@@ -57,11 +57,35 @@ static void test_a_shared_feed_counts_once_until_its_last_reader_is_gone(void **
     assert_int_equal(held, 0);
 }
 
+static void test_only_a_later_event_overruns_what_waits(void **state)
+{
+    struct event_feed *burst = event_feed_new();
+    struct backlog b = { 0 };
+    _Atomic int64_t held = 0;
+
+    event_feed_put(burst, backlog_event_order(1), buf_str("event"));
+    event_feed_put(burst, backlog_event_order(2), buf_str("event"));
+    backlog_join(&b, burst, &held);
+    for (int i = 0; i < 2; i++)
+        backlog_put(&b, backlog_reply_order(2), buf_str("reply"), &held);
+    assert_int_equal(b.overrun, 0);
+    size_t waiting = b.bytes;
+    backlog_put(&b, backlog_event_order(3), buf_str("event"), &held);
+    assert_int_equal(b.overrun, waiting);
+    waiting = b.bytes;
+    backlog_join(&b, burst, &held);
+    assert_int_equal(b.overrun, waiting);
+    event_feed_unref(burst);
+    backlog_done(&b);
+    assert_int_equal(b.overrun, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_frames_leave_in_the_order_in_which_they_were_put),
         cmocka_unit_test(test_a_shared_feed_counts_once_until_its_last_reader_is_gone),
+        cmocka_unit_test(test_only_a_later_event_overruns_what_waits),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

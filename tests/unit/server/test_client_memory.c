@@ -701,6 +701,34 @@ static void test_a_long_backlog_slices_no_responses_once_its_client_lags(void **
     assert_false(client_is_closed(watcher));
 }
 
+static void test_a_lagging_watcher_is_closed_before_paused_clients_whose_sockets_exceed_the_limit(void **state)
+{
+    for (size_t read_rate = 0; read_rate < 2; read_rate++) {
+        rig_start(MEMORY_MB);
+        struct client *paused = frozen_watcher(0, MIB), *watcher = frozen_watcher(1, SHARES.buffers - 2 * MIB);
+
+        watcher->read_rate = read_rate;
+        rig_run(3000);
+        assert_int_equal(rig.lines, 0);
+        watcher->new_events = MIB - SOCKET_UNSENT_MAX; /* the buffers still fit, but not with both sockets */
+        rig_run(2 * SWEEP_MS);
+        assert_contains(watcher->last_line, read_rate ? "does not read its watch events" : "has stopped reading");
+        assert_false(client_is_closed(paused));
+    }
+}
+
+static void test_the_reader_of_a_single_burst_does_not_lag(void **state)
+{
+    struct client *paused = frozen_watcher(0, MIB),
+                  *reader = frozen_watcher(1, SHARES.buffers - MIB - SOCKET_UNSENT_MAX);
+
+    reader->gets_feeds = true;
+    reader->read_rate = 1;
+    rig_run(3000);
+    assert_true(client_is_closed(paused));
+    assert_false(client_is_closed(reader));
+}
+
 static void test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client(void **state)
 {
     for (uint32_t thread = 0; thread < 2; thread++) {
@@ -718,22 +746,6 @@ static void test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_clien
 }
 
 /* ---- limits ---- */
-
-static void test_a_lagging_watcher_is_closed_before_paused_clients_whose_sockets_exceed_the_limit(void **state)
-{
-    for (size_t read_rate = 0; read_rate < 2; read_rate++) {
-        rig_start(MEMORY_MB);
-        struct client *paused = frozen_watcher(0, MIB), *watcher = frozen_watcher(1, SHARES.buffers - 2 * MIB);
-
-        watcher->read_rate = read_rate;
-        rig_run(3000);
-        assert_int_equal(rig.lines, 0);
-        watcher->new_events = MIB - SOCKET_UNSENT_MAX; /* the buffers still fit, but not with both sockets */
-        rig_run(2 * SWEEP_MS);
-        assert_contains(watcher->last_line, read_rate ? "does not read its watch events" : "has stopped reading");
-        assert_false(client_is_closed(paused));
-    }
-}
 
 static void test_the_age_of_a_backlog_counts_until_it_is_read(void **state)
 {
@@ -941,6 +953,7 @@ int main(void)
         cmocka_unit_test_setup(test_a_long_backlog_slices_no_responses_once_its_client_lags, start),
         cmocka_unit_test(test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client),
         cmocka_unit_test(test_a_lagging_watcher_is_closed_before_paused_clients_whose_sockets_exceed_the_limit),
+        cmocka_unit_test_setup(test_the_reader_of_a_single_burst_does_not_lag, start),
         cmocka_unit_test_setup(test_the_age_of_a_backlog_counts_until_it_is_read, start),
         cmocka_unit_test_setup(test_no_more_clients_are_closed_than_necessary, start),
         cmocka_unit_test_setup(test_clients_within_an_eighth_of_the_worst_count_as_equal, start),
