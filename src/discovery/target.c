@@ -28,11 +28,12 @@ static char *service_ports_text(const struct svc *s)
 
 const struct svc_port *target_registered_port(const struct svc_entry *e, int64_t number)
 {
-    for (const struct svc_port *port = e->svc->ports; port < e->svc->ports + e->svc->port_count; port++)
+    for (size_t p = 0; p < e->svc->port_count; p++)
         for (size_t i = 0; i < e->endpoint_count && e->endpoints[i].record->registration; i++)
             for (size_t k = 0; k < e->endpoints[i].port_count; k++)
-                if (e->endpoints[i].ports[k].port == number && strcmp(e->endpoints[i].ports[k].name, port->name) == 0)
-                    return port;
+                if (e->endpoints[i].ports[k].port == number &&
+                    strcmp(e->endpoints[i].ports[k].name, e->svc->ports[p].name) == 0)
+                    return &e->svc->ports[p];
     return NULL;
 }
 

@@ -400,7 +400,8 @@ static enum look put_srv_endpoints(struct answer *a, const struct choice *s)
     uint32_t heaviest = 0;
     bool weighted = false; /* also by a weight of 0, whose record HAProxy may keep for a while beside the new ones */
 
-    for (const struct svc_endpoint *ep = s->eps; ep < s->eps + s->ep_count; ep++) {
+    for (size_t i = 0; i < s->ep_count; i++) {
+        const struct svc_endpoint *ep = &s->eps[i];
         size_t own = endpoint_ports(s, ep);
 
         ports += own;
