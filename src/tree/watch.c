@@ -557,6 +557,18 @@ static bool wants_feeds(const struct watch_table *t)
     return t->feeds && t->reached >= FEEDS_AFTER;
 }
 
+/* Marks them as told. Returns whether one of them was not yet, as by a nested watch. */
+static bool mark_told(const struct watch_table *t, const struct watchers *watchers)
+{
+    bool is_news = false;
+
+    for (size_t i = 0; i < watchers->len; i++) {
+        is_news |= watchers->items[i]->told != t->trigger;
+        watchers->items[i]->told = t->trigger;
+    }
+    return is_news;
+}
+
 /* False: the members of p have to be told one by one. */
 static bool tell_feed(const struct firing *f, const struct watched_path *p, enum audience_role role)
 {
@@ -580,7 +592,7 @@ static bool tell_feed(const struct firing *f, const struct watched_path *p, enum
         }
         audience = watch_audience_of_scratch(&t->audiences, source, acl_id);
     }
-    if (audience->watchers.len == 0)
+    if (audience->watchers.len < FEED_WATCHERS_MIN && !mark_told(t, &audience->watchers))
         return true;
     if (!audience->feed)
         audience->feed = t->feeds->open(t->data, audience->watchers.items, audience->watchers.len);

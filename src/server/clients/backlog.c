@@ -162,5 +162,5 @@ void backlog_pop(struct backlog *b)
     if (--b->positions.len > 0)
         heap_replace_first(b, b->positions.items[b->positions.len]);
     else
-        VEC_DONE(&b->positions);
+        backlog_done(b);
 }

@@ -76,7 +76,8 @@ static void test_only_a_later_event_overruns_what_waits(void **state)
     backlog_join(&b, burst, &held);
     assert_int_equal(b.overrun, waiting);
     event_feed_unref(burst);
-    backlog_done(&b);
+    while (!backlog_is_empty(&b))
+        backlog_pop(&b);
     assert_int_equal(b.overrun, 0);
 }
 
