@@ -25,9 +25,7 @@ enum {
 enum { SLACK_BYTES = 1 << 20, SLACK_SHARE = 32 }; /* see watch_table_slack */
 enum {
     FEEDS_AFTER = 4096, /* watchers reached one by one */
-    REACH_BYTES = 256,  /* of an event's path count as one more, because each of them gets a copy */
     FEED_WATCHERS_MIN = 4,
-    FEED_RECURSIVE_MIN = 2, /* a single transaction can give them more events than fit into the memory */
 };
 
 struct watch_entry {
@@ -529,7 +527,7 @@ static bool may_be_told(const struct firing *f, const struct watcher *w)
 
 static void tell_watcher(const struct firing *f, struct watcher *w)
 {
-    f->t->reached += 1 + (uint32_t)MAX(f->path.n, 0) / REACH_BYTES;
+    f->t->reached++;
     if (w->told == f->t->trigger)
         return;
     w->told = f->t->trigger;
@@ -546,27 +544,13 @@ static bool has_role(const struct watch_entry *e, enum audience_role role)
 /* After the members of p were told one by one, which has used up their one-shot watches. */
 static void allow_feed(struct watch_table *t, const struct watched_path *p, enum audience_role role)
 {
-    uint32_t least = role == AUDIENCE_BELOW ? FEED_RECURSIVE_MIN : FEED_WATCHERS_MIN;
-
-    if (p && path_count(p, role == AUDIENCE_CHILD ? WATCH_CHILD : WATCH_DATA) >= least)
+    if (p && path_count(p, role == AUDIENCE_CHILD ? WATCH_CHILD : WATCH_DATA) >= FEED_WATCHERS_MIN)
         watch_source_add(&t->audiences, p, role);
 }
 
 static bool wants_feeds(const struct watch_table *t)
 {
     return t->feeds && t->reached >= FEEDS_AFTER;
-}
-
-/* Marks them as told. Returns whether one of them was not yet, as by a nested watch. */
-static bool mark_told(const struct watch_table *t, const struct watchers *watchers)
-{
-    bool is_news = false;
-
-    for (size_t i = 0; i < watchers->len; i++) {
-        is_news |= watchers->items[i]->told != t->trigger;
-        watchers->items[i]->told = t->trigger;
-    }
-    return is_news;
 }
 
 /* False: the members of p have to be told one by one. */
@@ -592,7 +576,7 @@ static bool tell_feed(const struct firing *f, const struct watched_path *p, enum
         }
         audience = watch_audience_of_scratch(&t->audiences, source, acl_id);
     }
-    if (audience->watchers.len < FEED_WATCHERS_MIN && !mark_told(t, &audience->watchers))
+    if (audience->watchers.len == 0)
         return true;
     if (!audience->feed)
         audience->feed = t->feeds->open(t->data, audience->watchers.items, audience->watchers.len);

@@ -45,11 +45,12 @@ static void conn_append(struct net *n, struct conn *c, uint64_t order, struct bu
     conn_finish_frames(c, frames.n);
 }
 
-/* A buffer doubles, and is freed only as a whole. The backlog of a paused client costs what it holds. */
+/* A buffer doubles, and is freed only as a whole. The backlog of a paused client costs what it holds. But only the
+ * buffer is sent during the delivery of a long outbox. */
 static void conn_put(struct net *n, struct conn *c, uint64_t order, struct buf frame)
 {
     if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c)) ||
-                 (c->congested && conn_unsent(c) > CLIENT_OUT_SOFT)))
+                 (c->congested && conn_unsent(c) > CLIENT_OUT_SOFT && n->front.bytes.n <= n->memory.turn_max)))
         backlog_put(&c->backlog, order, frame, &n->memory.held[USE_BACKLOGS]);
     else
         conn_append(n, c, order, frame);
@@ -88,10 +89,27 @@ void conn_put_reply(struct net *n, struct conn *c, const struct outbox_item *it,
     net_want_flush(n, c);
 }
 
+/* An outbox is not counted, and every thread with watches may be delivering the same burst. */
+static bool burst_exceeds_buffers(const struct net *n)
+{
+    int64_t bytes = memory_buffers(n);
+
+    if (n->front.bytes.n < BACKLOG_STARVING)
+        return false;
+    for (uint32_t i = 0; i < n->s->net_count; i++)
+        if (n->s->nets[i].memory.held[USE_WATCHES] > 0)
+            bytes += (int64_t)n->front.bytes.n;
+    return bytes > n->memory.shares.buffers;
+}
+
 void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *bytes)
 {
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
+    if (UNLIKELY(conn_unsent(c) + c->backlog.bytes > BACKLOG_STARVING) && burst_exceeds_buffers(n)) {
+        evict_client(n, c, "it does not read its watch events as fast as they come, and their memory is needed");
+        return;
+    }
     if (it->kind == OUT_FEED)
         backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_BACKLOGS]);
     else

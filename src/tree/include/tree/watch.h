@@ -44,9 +44,8 @@ size_t watch_table_memory(const struct watch_table *t);
 size_t watch_table_slack(const struct watch_table *t);
 
 /* Many changes with many persistent watchers would cost their product in calls of `fire`. Once a table has fired
- * thousands of events or a megabyte of paths since watch_table_end_feeds, it opens a feed for the watchers that get the
- * same events, and puts each event into that feed once. A watcher may then get the event of one trigger by several
- * feeds, and by `fire` too.
+ * thousands of events since watch_table_end_feeds, it opens a feed for the watchers that get the same events, and puts
+ * each event into that feed once. A watcher may then get the event of one trigger by several feeds, and by `fire` too.
  * The functions get the table's data, under the conditions of `fire`. */
 struct watch_feeds {
     void *(*open)(void *data, struct watcher *const *watchers, size_t count); /* returns the feed */
