@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -318,6 +319,16 @@ void outbox_put(struct outbox *o, enum outbox_kind kind, uint64_t conn, struct b
 
     wr_bytes(&o->bytes, bytes.p, bytes.n);
     VEC_PUSH(&o->items, it);
+}
+
+/* A later item may share the bytes of an event, but never uses bytes before them. A short outbox is used again. */
+void outbox_release(struct outbox *o, const struct outbox_item *delivered)
+{
+    if (delivered->kind != OUT_EVENT || delivered->off <= SPARE_BYTES_MAX)
+        return;
+    size_t page = (size_t)sysconf(_SC_PAGESIZE), skipped = -(uintptr_t)o->bytes.p % page;
+
+    (void)madvise(o->bytes.p + skipped, (delivered->off - skipped) / page * page, MADV_DONTNEED);
 }
 
 void outbox_clear(struct outbox *o, size_t kept_bytes)

@@ -141,6 +141,8 @@ struct outbox {
     size_t excess;                         /* bytes of OUT_READ replies that are much larger than expected */
 };
 void outbox_put(struct outbox *o, enum outbox_kind kind, uint64_t conn, struct buf bytes, int64_t zxid, int32_t op);
+/* All items before `delivered` are delivered too. Returns the pages that only they used to the system. */
+void outbox_release(struct outbox *o, const struct outbox_item *delivered);
 void outbox_clear(struct outbox *o, size_t kept_bytes); /* larger buffers are freed */
 void outbox_done(struct outbox *o);
 

@@ -14,6 +14,7 @@ struct event_feed {
     struct wr records;
     _Atomic int64_t *held; /* NULL: its memory is not counted yet */
     size_t counted;
+    bool is_own; /* of one backlog */
 };
 
 struct feed_position {
@@ -130,9 +131,15 @@ void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic i
         return;
     }
     b->own = event_feed_new();
+    b->own->is_own = true;
     event_feed_put(b->own, order, frames);
     backlog_join(b, b->own, held);
     b->own->refs--; /* its position has the only one */
+}
+
+bool backlog_next_is_own(const struct backlog *b)
+{
+    return b->positions.items[0].feed->is_own;
 }
 
 struct buf backlog_peek(const struct backlog *b, uint64_t *ret_order)

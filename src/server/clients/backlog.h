@@ -48,7 +48,9 @@ void backlog_done(struct backlog *b);
 /* The memory of a feed is added to *held once, for as long as the feed exists. A joined feed must not grow. */
 void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held);
 void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic int64_t *held);
-/* The backlog is not empty. The bytes are borrowed until it changes. */
+/* For these, the backlog is not empty. */
+bool backlog_next_is_own(const struct backlog *b); /* its next frame came from backlog_put */
+/* The bytes are borrowed until the backlog changes. */
 struct buf backlog_peek(const struct backlog *b, uint64_t *ret_order);
 void backlog_pop(struct backlog *b);
 

@@ -287,6 +287,7 @@ static void conn_read(struct net *n, struct conn *c, const struct client_request
         waited_us = clock_mono_us() - since_us;
         stats_record(&n->stats, SUM_READ_LATENCY, (uint64_t)waited_us);
     }
+    c->largest_read = MAX(c->largest_read, bytes);
     conn_note_reply(n, c, bytes, zxid, waited_us);
     net_want_flush(n, c);
     if (err != ZK_OK)

@@ -1,7 +1,7 @@
 /* conn_output.c - the output of a client connection: what goes into its buffer or waits in its backlog, and sending.
  *
- * Order      Nothing goes into the buffer while there is a backlog (backlog.h). A backlog is merged only after the whole
- *            outbox is delivered, because a feed reaches beyond the items that follow it there. */
+ * Order      Nothing goes into the buffer while there is a backlog (backlog.h). A shared feed is sent only after the whole
+ *            outbox is delivered, because it reaches beyond the items that follow it there. */
 #include "top.h"
 #include "conn_internal.h"
 
@@ -45,22 +45,33 @@ static void conn_append(struct net *n, struct conn *c, uint64_t order, struct bu
     conn_finish_frames(c, frames.n);
 }
 
-/* A buffer doubles, and is freed only as a whole. The backlog of a paused client costs what it holds. But only the
- * buffer is sent during the delivery of a long outbox. */
+/* A buffer doubles, and is freed only as a whole. The backlog of a paused client costs what it holds. */
 static void conn_put(struct net *n, struct conn *c, uint64_t order, struct buf frame)
 {
     if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c)) ||
-                 (c->congested && conn_unsent(c) > CLIENT_OUT_SOFT && n->front.bytes.n <= n->memory.turn_max)))
+                 (c->congested && conn_unsent(c) > CLIENT_OUT_SOFT))) {
         backlog_put(&c->backlog, order, frame, &n->memory.held[USE_BACKLOGS]);
-    else
+        n->memory.moved += frame.n;
+    } else {
         conn_append(n, c, order, frame);
+    }
     n->unsent += frame.n;
+}
+
+static bool net_is_delivering(const struct net *n)
+{
+    return n->front.items.len > 0;
+}
+
+static bool conn_backlog_may_advance(const struct net *n, const struct conn *c)
+{
+    return !backlog_is_empty(&c->backlog) && (!net_is_delivering(n) || backlog_next_is_own(&c->backlog));
 }
 
 /* Appends at least one frame, and further ones while the buffer stays within `max` bytes. */
 static void conn_append_backlog(struct net *n, struct conn *c, size_t max)
 {
-    for (bool first = true; !backlog_is_empty(&c->backlog); first = false) {
+    for (bool first = true; conn_backlog_may_advance(n, c); first = false) {
         uint64_t order;
         struct buf frames = backlog_peek(&c->backlog, &order);
 
@@ -106,8 +117,8 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
 {
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
-    if (UNLIKELY(conn_unsent(c) + c->backlog.bytes > BACKLOG_STARVING) && burst_exceeds_buffers(n)) {
-        evict_client(n, c, "it does not read its watch events as fast as they come, and their memory is needed");
+    if (UNLIKELY(conn_unsent(c) + c->backlog.bytes > BACKLOG_STARVING + c->largest_read) && burst_exceeds_buffers(n)) {
+        evict_client(n, c, "it has over 32 MiB of unread output, and a burst of watch events does not fit into memory");
         return;
     }
     if (it->kind == OUT_FEED)
@@ -130,7 +141,7 @@ static void conn_flushed(struct net *n, struct conn *c)
     if (c->out.cap > CONN_OUT_KEPT || !n->memory.keeps_buffers)
         wr_done(&c->out);
     wr_reset(&c->out);
-    c->out_sent = 0;
+    c->out_sent = c->largest_read = 0;
     c->owed = false;
     if (c->state != CONN_CLOSING)
         return;
@@ -170,13 +181,14 @@ static bool conn_backlog_is_due(const struct conn *c)
     return !backlog_is_empty(&c->backlog) && conn_unsent(c) == 0 && !conn_batch_holds_output(c);
 }
 
-/* One slice; more if a response or a request of the client waits for it. */
+/* One slice; more if a response or a request of the client waits for it, or if a long delivery needs the memory. */
 static void conn_send_backlog(struct net *n, struct conn *c)
 {
-    bool delivering = n->front.items.len > 0;
+    bool is_urgent = c->blocked || net_is_delivering(n);
 
-    for (int slices = 0; !delivering && conn_backlog_is_due(c) && slices < BACKLOG_SLICES_MAX; slices++) {
-        if (slices >= (c->owed ? BACKLOG_SLICES_OWED : 1) && !c->blocked && c->backlog.bytes <= BACKLOG_LONG)
+    for (int slices = 0; slices < BACKLOG_SLICES_MAX && conn_backlog_is_due(c) && conn_backlog_may_advance(n, c);
+         slices++) {
+        if (slices >= (c->owed ? BACKLOG_SLICES_OWED : 1) && !is_urgent && c->backlog.bytes <= BACKLOG_LONG)
             break;
         c->out.n = c->out_sent = 0;
         conn_append_backlog(n, c, BACKLOG_SLICE);

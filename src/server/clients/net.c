@@ -486,6 +486,7 @@ static bool net_deliver(struct net *n, bool locked)
             continue;
         if (locked)
             treelock_read_unlock(n->s->lock, n->index);
+        outbox_release(&n->front, &n->front.items.items[i]);
         net_flush(n, SIZE_MAX);
         evict_for_limits(n);
         if (locked)

@@ -101,6 +101,7 @@ struct conn {
     int64_t in_since_us; /* when the oldest of them came */
     struct wr out;
     size_t out_sent;
+    size_t largest_read;      /* bytes of the largest response since `out` was empty */
     struct backlog backlog;   /* comes after `out` */
     struct conn_batch *batch; /* NULL: no batched read is in progress */
     struct conn_memory memory;

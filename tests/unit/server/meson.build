@@ -11,3 +11,7 @@ foreach name : ['client_memory', 'client_memory_random']
   programs += {name: executable('test_' + name, 'test_' + name + '.c', link_whole: memory_rig, dependencies: unit,
     link_args: fast_linker + ['-Wl,--wrap=' + ',--wrap='.join(faked)])}
 endforeach
+faked = ['conn_count', 'evict_client', 'lease_lets_send', 'net_want_fan_out', 'net_want_flush', 'top_sample_event',
+  'transport_send']
+programs += {'conn_output': executable('test_conn_output', 'test_conn_output.c', dependencies: unit,
+  link_args: fast_linker + ['-Wl,--wrap=' + ',--wrap='.join(faked)])}
