@@ -324,11 +324,13 @@ void outbox_put(struct outbox *o, enum outbox_kind kind, uint64_t conn, struct b
 /* A later item may share the bytes of an event, but never uses bytes before them. A short outbox is used again. */
 void outbox_release(struct outbox *o, const struct outbox_item *delivered)
 {
-    if (delivered->kind != OUT_EVENT || delivered->off <= SPARE_BYTES_MAX)
+    if (delivered->kind != OUT_EVENT || delivered->off <= o->released + SPARE_BYTES_MAX)
         return;
-    size_t page = (size_t)sysconf(_SC_PAGESIZE), skipped = -(uintptr_t)o->bytes.p % page;
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    size_t from = o->released + -(uintptr_t)(o->bytes.p + o->released) % page;
 
-    (void)madvise(o->bytes.p + skipped, (delivered->off - skipped) / page * page, MADV_DONTNEED);
+    o->released = from + (delivered->off - from) / page * page;
+    (void)madvise(o->bytes.p + from, o->released - from, MADV_DONTNEED);
 }
 
 void outbox_clear(struct outbox *o, size_t kept_bytes)
@@ -343,7 +345,7 @@ void outbox_clear(struct outbox *o, size_t kept_bytes)
     wr_reset(&o->bytes);
     o->items.len = o->feeds.len = 0;
     o->event_len = 0;
-    o->excess = 0;
+    o->excess = o->released = 0;
 }
 
 void outbox_done(struct outbox *o)

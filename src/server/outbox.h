@@ -139,6 +139,7 @@ struct outbox {
     struct VEC(struct event_feed *) feeds; /* a reference to each */
     uint64_t trigger;                      /* of the last event, also in an earlier outbox: see watch_table_trigger */
     size_t excess;                         /* bytes of OUT_READ replies that are much larger than expected */
+    size_t released;                       /* bytes: see outbox_release */
 };
 void outbox_put(struct outbox *o, enum outbox_kind kind, uint64_t conn, struct buf bytes, int64_t zxid, int32_t op);
 /* All items before `delivered` are delivered too. Returns the pages that only they used to the system. */

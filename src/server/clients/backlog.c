@@ -60,6 +60,13 @@ void event_feed_put(struct event_feed *f, uint64_t order, struct buf frames)
     wr_bytes(&f->records, frames.p, frames.n);
 }
 
+static void feed_trim(struct event_feed *f)
+{
+    f->records.p = x_realloc(f->records.p, f->records.n);
+    f->records.cap = f->records.n;
+    feed_count(f, f->held, f->records.cap);
+}
+
 static struct feed_record feed_record_at(const struct event_feed *f, size_t at)
 {
     struct feed_record record;
@@ -130,6 +137,8 @@ void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic i
         b->bytes += sizeof(struct feed_record) + frames.n;
         return;
     }
+    if (b->own)
+        feed_trim(b->own);
     b->own = event_feed_new();
     b->own->is_own = true;
     event_feed_put(b->own, order, frames);

@@ -100,9 +100,12 @@ void conn_count(struct net *n, struct conn *c)
         m->behind_ms = 0;
     else if (m->behind_ms == 0)
         m->behind_ms = n->now_us / 1000;
-    if (UNLIKELY(c->backlog.bytes >= BACKLOG_STARVING || m->counted[USE_LAGGING] > 0))
-        count_use(n, c, USE_LAGGING,
-                  alive * backlog_lent(MIN(c->backlog.bytes, c->backlog.overrun), m->behind_ms, n->now_us / 1000));
+    if (UNLIKELY(c->backlog.overrun > 0 || m->counted[USE_LAGGING] > 0)) {
+        /* The first events are in the buffer. More than that is a large response. */
+        size_t unread = MIN(conn_unsent(c), (size_t)CLIENT_OUT_SOFT) + MIN(c->backlog.bytes, c->backlog.overrun);
+
+        count_use(n, c, USE_LAGGING, alive * backlog_lent(unread, m->behind_ms, n->now_us / 1000));
+    }
     if (UNLIKELY(n->memory.moved >= LITTLE_BYTES))
         memory_update(n);
 }

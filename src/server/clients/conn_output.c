@@ -121,10 +121,14 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
         evict_client(n, c, "it has over 32 MiB of unread output, and a burst of watch events does not fit into memory");
         return;
     }
+    size_t before = conn_unsent(c);
     if (it->kind == OUT_FEED)
         backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_BACKLOGS]);
     else
         conn_put(n, c, backlog_event_order(it->trigger), buf_of(bytes, it->len));
+    /* Only a flush shows that a client has paused, so one follows before its buffer grows further. */
+    if (UNLIKELY(conn_unsent(c) / CLIENT_OUT_SOFT > before / CLIENT_OUT_SOFT) && !c->congested)
+        n->unsent += n->memory.turn_max;
     n->fan_out_bytes += it->len;
     net_want_fan_out(n, c);
 }

@@ -81,11 +81,28 @@ static void test_only_a_later_event_overruns_what_waits(void **state)
     assert_int_equal(b.overrun, 0);
 }
 
+static void test_own_frames_of_any_size_cost_about_what_they_hold(void **state)
+{
+    static const uint8_t frame[70000];
+
+    for (size_t bytes = 100; bytes <= sizeof(frame); bytes += bytes / 8) {
+        struct backlog b = { 0 };
+        _Atomic int64_t held = 0;
+
+        for (uint64_t trigger = 1; b.bytes < 1000000; trigger++)
+            backlog_put(&b, backlog_event_order(trigger), buf_of(frame, bytes), &held);
+        assert_in_range(held, b.bytes, b.bytes + sizeof(frame));
+        backlog_done(&b);
+        assert_int_equal(held, 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_frames_leave_in_the_order_in_which_they_were_put),
         cmocka_unit_test(test_a_shared_feed_counts_once_until_its_last_reader_is_gone),
+        cmocka_unit_test(test_own_frames_of_any_size_cost_about_what_they_hold),
         cmocka_unit_test(test_only_a_later_event_overruns_what_waits),
     };
 

@@ -144,6 +144,7 @@ static void test_a_client_that_resumes_reading_catches_up_during_a_long_delivery
 /* Only a backlog can be lent to other clients, and other threads have to see it grow. */
 static void test_a_long_delivery_to_a_paused_client_waits_in_its_backlog(void **state)
 {
+    net->memory.turn_max = (size_t)16 * MIB;
     begin_delivery((size_t)10 * MIB);
     deliver_events((size_t)10 * MIB, 0);
     assert_in_range(conn.out.cap, 1, 2 * MIB);
