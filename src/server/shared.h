@@ -61,7 +61,7 @@ enum memory_use {
     USE_REQUESTS, /* admitted or in flight */
     USE_INPUT,    /* not admitted */
     USE_OUTPUT,   /* buffers, and the input that was read ahead because of them */
-    USE_BACKLOGS, /* mostly events */
+    USE_BACKLOGS, /* mostly events, and the buffers of lagging clients */
     USE_BATCHES,  /* the requests of batched reads */
     USE_PASS,     /* the request that has the pass (client_queue.c); outside the shares */
     USE_WATCHES,

@@ -1,7 +1,10 @@
 /* backlog.c - see backlog.h. */
 #include "backlog.h"
 
-enum { OWN_FEED_MAX = 32 << 10 }; /* bytes; a feed is freed only as a whole */
+enum {
+    OWN_FEED_MAX = 32 << 10, /* bytes; a feed is freed only as a whole */
+    SHORT_MAX = 2 << 10,     /* longer frames would leave much of that unused, so they get a feed of their size */
+};
 
 /* Followed by the frames. Not aligned. */
 struct feed_record {
@@ -58,13 +61,6 @@ void event_feed_put(struct event_feed *f, uint64_t order, struct buf frames)
 
     wr_bytes(&f->records, &record, sizeof(record));
     wr_bytes(&f->records, frames.p, frames.n);
-}
-
-static void feed_trim(struct event_feed *f)
-{
-    f->records.p = x_realloc(f->records.p, f->records.n);
-    f->records.cap = f->records.n;
-    feed_count(f, f->held, f->records.cap);
 }
 
 static struct feed_record feed_record_at(const struct event_feed *f, size_t at)
@@ -129,21 +125,25 @@ void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held
 
 void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic int64_t *held)
 {
-    if (b->own && b->own->records.n + sizeof(struct feed_record) + frames.n <= OWN_FEED_MAX) {
+    size_t bytes = sizeof(struct feed_record) + frames.n;
+    bool is_short = frames.n <= SHORT_MAX;
+
+    if (is_short && b->own && b->own->records.n + bytes <= OWN_FEED_MAX) {
         event_feed_put(b->own, order, frames);
         feed_count(b->own, held, b->own->records.cap);
         if (backlog_is_event(order))
             b->overrun = b->bytes;
-        b->bytes += sizeof(struct feed_record) + frames.n;
+        b->bytes += bytes;
         return;
     }
-    if (b->own)
-        feed_trim(b->own);
-    b->own = event_feed_new();
-    b->own->is_own = true;
-    event_feed_put(b->own, order, frames);
-    backlog_join(b, b->own, held);
-    b->own->refs--; /* its position has the only one */
+    struct event_feed *f = event_feed_new();
+    f->is_own = true;
+    if (!is_short)
+        f->records = (struct wr){ .p = x_malloc(bytes), .cap = bytes };
+    event_feed_put(f, order, frames);
+    backlog_join(b, f, held);
+    f->refs--; /* its position has the only one */
+    b->own = is_short ? f : NULL;
 }
 
 bool backlog_next_is_own(const struct backlog *b)

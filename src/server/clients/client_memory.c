@@ -81,6 +81,16 @@ static inline void count_use(struct net *n, struct conn *c, enum memory_use use,
     c->memory.counted[use] = bytes;
 }
 
+/* The buffer of a lagging client holds the start of its events, so it counts as part of its backlog. */
+static void count_lag(struct net *n, struct conn *c)
+{
+    size_t events = conn_unsent(c) - MIN(conn_unsent(c), c->largest_read) + MIN(c->backlog.bytes, c->backlog.overrun);
+    bool lags = c->state != CONN_DEAD && client_lags(events, c->memory.behind_ms, n->now_us / 1000);
+
+    count_use(n, c, USE_BACKLOGS, lags ? c->out.cap : 0);
+    count_use(n, c, USE_LAGGING, lags ? c->out.cap + MIN(c->backlog.bytes, c->backlog.overrun) : 0);
+}
+
 void conn_count(struct net *n, struct conn *c)
 {
     struct conn_memory *m = &c->memory;
@@ -92,7 +102,6 @@ void conn_count(struct net *n, struct conn *c)
     count_use(n, c, USE_REQUESTS, alive * (m->has_pass ? 0 : admitted));
     count_use(n, c, USE_PASS, m->has_pass ? admitted : 0);
     count_use(n, c, USE_INPUT, alive * (m->reads_ahead ? 0 : input));
-    count_use(n, c, USE_OUTPUT, alive * (c->out.cap + (m->reads_ahead ? input : 0)));
     count_use(n, c, USE_LOADERS, alive * (m->reads_ahead && m->counted[USE_WATCHES] > LITTLE_BYTES ? input : 0));
     count_use(n, c, USE_BATCHES, alive * (c->batch ? conn_batch_memory(n, c) : 0));
     count_use(n, c, USE_SOCKETS, alive * (c->congested || c->batch ? SOCKET_UNSENT_MAX : 0));
@@ -100,12 +109,9 @@ void conn_count(struct net *n, struct conn *c)
         m->behind_ms = 0;
     else if (m->behind_ms == 0)
         m->behind_ms = n->now_us / 1000;
-    if (UNLIKELY(c->backlog.overrun > 0 || m->counted[USE_LAGGING] > 0)) {
-        /* The first events are in the buffer. More than that is a large response. */
-        size_t unread = MIN(conn_unsent(c), (size_t)CLIENT_OUT_SOFT) + MIN(c->backlog.bytes, c->backlog.overrun);
-
-        count_use(n, c, USE_LAGGING, alive * backlog_lent(unread, m->behind_ms, n->now_us / 1000));
-    }
+    if (UNLIKELY(c->backlog.overrun > 0 || m->counted[USE_LAGGING] > 0))
+        count_lag(n, c);
+    count_use(n, c, USE_OUTPUT, alive * (c->out.cap - m->counted[USE_BACKLOGS] + (m->reads_ahead ? input : 0)));
     if (UNLIKELY(n->memory.moved >= LITTLE_BYTES))
         memory_update(n);
 }
@@ -129,7 +135,7 @@ size_t conn_held(const struct conn *c)
 {
     const size_t *counted = c->memory.counted;
 
-    return counted[USE_INPUT] + counted[USE_OUTPUT] + counted[USE_BATCHES] + c->backlog.bytes;
+    return counted[USE_INPUT] + counted[USE_OUTPUT] + counted[USE_BACKLOGS] + counted[USE_BATCHES] + c->backlog.bytes;
 }
 
 struct memory_parts conn_memory_parts(const struct conn *c)

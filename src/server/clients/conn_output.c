@@ -6,10 +6,11 @@
 #include "conn_internal.h"
 
 enum {
-    BACKLOG_SLICE = 16 << 10, /* bytes in the buffer at once, for each of thousands of watchers */
-    BACKLOG_SLICES_OWED = 16,
-    BACKLOG_SLICES_MAX = 1024, /* in one turn, while other clients wait */
-    BACKLOG_SHORT = 64 << 10,  /* so that steady events cannot keep a connection's requests waiting */
+    BACKLOG_SLICE = 16 << 10,      /* bytes in the buffer at once, for each of thousands of watchers */
+    BACKLOG_OWN_SLICE = 256 << 10, /* these leave the backlog, so they take no further memory */
+    BACKLOG_OWED = 256 << 10,
+    BACKLOG_TURN_MAX = 16 << 20, /* in one turn, while other clients wait */
+    BACKLOG_SHORT = 64 << 10,    /* so that steady events cannot keep a connection's requests waiting */
     /* More is sent in one turn, which slows down writers that are faster than their watchers can be served. */
     BACKLOG_LONG = 4 << 20,
     EVENT_TYPE_AT = 4 + 16, /* after the frame's length and the reply header */
@@ -68,12 +69,13 @@ static bool conn_backlog_may_advance(const struct net *n, const struct conn *c)
     return !backlog_is_empty(&c->backlog) && (!net_is_delivering(n) || backlog_next_is_own(&c->backlog));
 }
 
-/* Appends at least one frame, and further ones while the buffer stays within `max` bytes. */
-static void conn_append_backlog(struct net *n, struct conn *c, size_t max)
+/* Appends at least one frame, and further ones while the buffer stays within a slice. */
+static void conn_append_slice(struct net *n, struct conn *c)
 {
     for (bool first = true; conn_backlog_may_advance(n, c); first = false) {
         uint64_t order;
         struct buf frames = backlog_peek(&c->backlog, &order);
+        size_t max = backlog_next_is_own(&c->backlog) ? BACKLOG_OWN_SLICE : BACKLOG_SLICE;
 
         if (!first && c->out.n + frames.n + XID64_EXTRA > max)
             return;
@@ -89,7 +91,8 @@ bool conn_clear_backlog(struct net *n, struct conn *c)
     if (bytes > BACKLOG_SHORT)
         return false;
     net_want_flush(n, c);
-    conn_append_backlog(n, c, SIZE_MAX);
+    while (conn_backlog_may_advance(n, c))
+        conn_append_slice(n, c);
     n->unsent += bytes;
     return true;
 }
@@ -126,8 +129,9 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
         backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_BACKLOGS]);
     else
         conn_put(n, c, backlog_event_order(it->trigger), buf_of(bytes, it->len));
-    /* Only a flush shows that a client has paused, so one follows before its buffer grows further. */
-    if (UNLIKELY(conn_unsent(c) / CLIENT_OUT_SOFT > before / CLIENT_OUT_SOFT) && !c->congested)
+    /* Only a flush shows that a client has paused. A long outbox needs flushes anyway, so one follows at once. */
+    if (UNLIKELY(n->front.bytes.n > n->memory.turn_max) && !c->congested &&
+        conn_unsent(c) / CLIENT_OUT_SOFT > before / CLIENT_OUT_SOFT)
         n->unsent += n->memory.turn_max;
     n->fan_out_bytes += it->len;
     net_want_fan_out(n, c);
@@ -190,12 +194,12 @@ static void conn_send_backlog(struct net *n, struct conn *c)
 {
     bool is_urgent = c->blocked || net_is_delivering(n);
 
-    for (int slices = 0; slices < BACKLOG_SLICES_MAX && conn_backlog_is_due(c) && conn_backlog_may_advance(n, c);
-         slices++) {
-        if (slices >= (c->owed ? BACKLOG_SLICES_OWED : 1) && !is_urgent && c->backlog.bytes <= BACKLOG_LONG)
+    for (size_t sent = 0; sent < BACKLOG_TURN_MAX && conn_backlog_is_due(c) && conn_backlog_may_advance(n, c);) {
+        if (sent >= (c->owed ? BACKLOG_OWED : BACKLOG_SLICE) && !is_urgent && c->backlog.bytes <= BACKLOG_LONG)
             break;
         c->out.n = c->out_sent = 0;
-        conn_append_backlog(n, c, BACKLOG_SLICE);
+        conn_append_slice(n, c);
+        sent += MAX(c->out.n, (size_t)BACKLOG_SLICE);
         conn_send_buffer(n, c);
     }
     if (!conn_backlog_is_due(c))

@@ -62,9 +62,9 @@ size_t request_allowance(const struct request_facts *f);
 /* ---- closing ---- */
 
 enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
-/* The bytes of a backlog that other clients take as free. If the limit is then exceeded, its client is closed.
- * bytes: only those that later events have found unread, so a single burst lends nothing. behind_ms: see client_facts. */
-size_t backlog_lent(size_t bytes, int64_t behind_ms, int64_t now_ms);
+/* Other clients take the output of a lagging client as free memory. If the limit is then exceeded, it is closed.
+ * bytes: only those that later events have found unread, so a single feed lends nothing. behind_ms: see client_facts. */
+bool client_lags(size_t bytes, int64_t behind_ms, int64_t now_ms);
 
 struct client_facts {
     size_t held;           /* in buffers */
@@ -74,7 +74,7 @@ struct client_facts {
     int64_t waiting_ms;    /* since when its request has been in the queue; 0: it is not */
     int64_t silent_ms;     /* since when it has sent no more of an incomplete request; 0: it has none */
     int64_t starved_ms;    /* since when its requests have waited behind a long backlog that grows; 0: they do not */
-    bool is_lagging;       /* see backlog_lent */
+    bool is_lagging;       /* see client_lags */
     bool waits_to_read;    /* that request is a read */
     bool input_is_stuck;   /* it has sent more than the server has taken */
     bool may_read_ahead;   /* there is memory for more of that */

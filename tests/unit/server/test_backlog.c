@@ -91,7 +91,7 @@ static void test_own_frames_of_any_size_cost_about_what_they_hold(void **state)
 
         for (uint64_t trigger = 1; b.bytes < 1000000; trigger++)
             backlog_put(&b, backlog_event_order(trigger), buf_of(frame, bytes), &held);
-        assert_in_range(held, b.bytes, b.bytes + sizeof(frame));
+        assert_in_range(held, b.bytes, b.bytes + b.bytes / 10);
         backlog_done(&b);
         assert_int_equal(held, 0);
     }

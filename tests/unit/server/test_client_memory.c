@@ -701,15 +701,19 @@ static void test_a_long_backlog_slices_no_responses_once_its_client_lags(void **
     assert_false(client_is_closed(watcher));
 }
 
-static void test_the_start_of_the_buffer_counts_towards_lagging(void **state)
+static void test_the_events_in_the_buffer_count_towards_lagging_and_are_lent(void **state)
 {
-    for (size_t missing = 0; missing < 2; missing++) {
+    for (size_t response = 0; response < 2; response++) {
         rig_start(MEMORY_MB);
-        struct client *watcher = frozen_watcher(0, BACKLOG_STARVING - CLIENT_OUT_SOFT - (int64_t)missing);
+        struct client *watcher = frozen_watcher(0, BACKLOG_STARVING - 9 * MIB);
 
         rig_run(2500);
-        watcher->conn.out.n = watcher->conn.out.cap = 8 * MIB;
-        assert_int_equal(counted(watcher)->conn.memory.counted[USE_LAGGING], missing ? 0 : BACKLOG_STARVING);
+        watcher->conn.out.n = 9 * MIB;
+        watcher->conn.out.cap = 16 * MIB;
+        watcher->conn.largest_read = response;
+        assert_int_equal(memory_lent(counted(watcher)->net), response ? 0 : BACKLOG_STARVING + 7 * MIB);
+        assert_int_equal(memory_buffers(watcher->net), BACKLOG_STARVING + 7 * MIB);
+        assert_int_equal(conn_held(&watcher->conn), BACKLOG_STARVING + 7 * MIB);
     }
 }
 
@@ -964,7 +968,7 @@ int main(void)
         cmocka_unit_test_setup(test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads, start),
         cmocka_unit_test_setup(test_a_long_backlog_slices_no_responses_once_its_client_lags, start),
         cmocka_unit_test(test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client),
-        cmocka_unit_test(test_the_start_of_the_buffer_counts_towards_lagging),
+        cmocka_unit_test(test_the_events_in_the_buffer_count_towards_lagging_and_are_lent),
         cmocka_unit_test(test_a_lagging_watcher_is_closed_before_paused_clients_whose_sockets_exceed_the_limit),
         cmocka_unit_test_setup(test_the_reader_of_a_single_burst_does_not_lag, start),
         cmocka_unit_test_setup(test_the_age_of_a_backlog_counts_until_it_is_read, start),

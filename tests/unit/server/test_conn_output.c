@@ -145,7 +145,7 @@ static void test_a_client_that_resumes_reading_catches_up_during_a_long_delivery
 static void test_a_long_delivery_to_a_paused_client_waits_in_its_backlog(void **state)
 {
     net->memory.turn_max = (size_t)16 * MIB;
-    begin_delivery((size_t)10 * MIB);
+    begin_delivery((size_t)20 * MIB);
     deliver_events((size_t)10 * MIB, 0);
     assert_in_range(conn.out.cap, 1, 2 * MIB);
     assert_in_range(net->memory.moved, 8 * MIB, 10 * MIB);
