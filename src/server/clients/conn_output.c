@@ -46,11 +46,18 @@ static void conn_append(struct net *n, struct conn *c, uint64_t order, struct bu
     conn_finish_frames(c, frames.n);
 }
 
-/* A buffer doubles, and is freed only as a whole. The backlog of a paused client costs what it holds. */
+/* A buffer doubles, and is freed only as a whole. So a paused client gets a backlog, which costs what it holds. */
+static bool conn_buffer_is_full(const struct conn *c, size_t frame)
+{
+    size_t more = frame + XID64_EXTRA;
+
+    return c->congested && conn_unsent(c) + more > CLIENT_OUT_SOFT && c->out.n + more > c->out.cap;
+}
+
 static void conn_put(struct net *n, struct conn *c, uint64_t order, struct buf frame)
 {
     if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c)) ||
-                 (c->congested && conn_unsent(c) > CLIENT_OUT_SOFT))) {
+                 conn_buffer_is_full(c, frame.n))) {
         backlog_put(&c->backlog, order, frame, &n->memory.held[USE_BACKLOGS]);
         n->memory.moved += frame.n;
     } else {

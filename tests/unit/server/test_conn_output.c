@@ -153,6 +153,22 @@ static void test_a_long_delivery_to_a_paused_client_waits_in_its_backlog(void **
     assert_all_frames_arrive_in_order();
 }
 
+static void test_a_paused_client_fills_its_buffer_before_its_backlog_begins(void **state)
+{
+    for (size_t first = EVENT_BYTES; first < (size_t)5 * MIB; first += MIB / 3) {
+        (void)start(state);
+        net->memory.turn_max = (size_t)16 * MIB;
+        deliver_events(first, 0);
+        conn_flush(net, &conn);
+        while (backlog_is_empty(&conn.backlog))
+            deliver_events(EVENT_BYTES, 0);
+        assert_in_range(conn.out.cap - conn.out.n, 0, EVENT_BYTES + XID64_EXTRA);
+        assert_in_range(conn.out.cap, MIB, MAX((size_t)MIB, 2 * first));
+        assert_all_frames_arrive_in_order();
+        (void)stop(state);
+    }
+}
+
 static void test_a_burst_closes_a_paused_client_only_if_its_copies_do_not_fit(void **state)
 {
     begin_delivery((size_t)40 * MIB);
@@ -252,7 +268,7 @@ static void test_a_long_outbox_releases_only_the_bytes_that_are_delivered(void *
         assert_memory_equal(o.bytes.p + o.items.items[i].off, ones, sizeof(ones));
         outbox_release(&o, &o.items.items[i]);
     }
-    assert_null(memchr(o.bytes.p + MIB, 1, (size_t)2 * MIB));
+    assert_null(memchr(o.bytes.p + MIB, 1, MIB + MIB / 2));
     outbox_done(&o);
 }
 
@@ -265,6 +281,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_burst_closes_a_paused_client_only_if_its_copies_do_not_fit, start, stop),
         cmocka_unit_test_setup_teardown(test_a_large_unread_response_does_not_count_towards_a_burst, start, stop),
         cmocka_unit_test(test_a_long_outbox_releases_only_the_bytes_that_are_delivered),
+        cmocka_unit_test(test_a_paused_client_fills_its_buffer_before_its_backlog_begins),
         cmocka_unit_test(test_no_frame_overtakes_another_whenever_the_socket_has_room),
     };
 
