@@ -146,6 +146,14 @@ void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic i
     b->own = is_short ? f : NULL;
 }
 
+bool backlog_is_own(const struct backlog *b)
+{
+    for (size_t i = 0; i < b->positions.len; i++)
+        if (!b->positions.items[i].feed->is_own)
+            return false;
+    return true;
+}
+
 bool backlog_next_is_own(const struct backlog *b)
 {
     return b->positions.items[0].feed->is_own;

@@ -48,6 +48,7 @@ void backlog_done(struct backlog *b);
 /* The memory of a feed is added to *held once, for as long as the feed exists. A joined feed must not grow. */
 void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held);
 void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic int64_t *held);
+bool backlog_is_own(const struct backlog *b); /* it has no shared feed */
 /* For these, the backlog is not empty. */
 bool backlog_next_is_own(const struct backlog *b); /* its next frame came from backlog_put */
 /* The bytes are borrowed until the backlog changes. */

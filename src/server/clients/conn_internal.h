@@ -45,12 +45,17 @@ static inline bool conn_awaits_socket(const struct net *n, const struct conn *c)
 {
     return UNLIKELY(c->congested) && responses_are_short(n);
 }
+/* With more unsent bytes, a connection's requests wait. */
+static inline size_t conn_unsent_max(const struct net *n)
+{
+    return MIN(n->memory.response_max / 2, (size_t)CLIENT_OUT_SOFT);
+}
 /* Moves a short backlog into the buffer. False: one remains. */
 bool conn_clear_backlog(struct net *n, struct conn *c);
 /* May a reply be appended to the buffer now? If not, the connection becomes ready when that may have changed. */
 static inline bool conn_has_room(struct net *n, struct conn *c)
 {
-    if (conn_unsent(c) > MIN(n->memory.response_max / 2, (size_t)CLIENT_OUT_SOFT) || conn_awaits_socket(n, c))
+    if (conn_unsent(c) > conn_unsent_max(n) || conn_awaits_socket(n, c))
         return false;
     return LIKELY(backlog_is_empty(&c->backlog)) || conn_clear_backlog(n, c);
 }

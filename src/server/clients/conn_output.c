@@ -95,7 +95,7 @@ bool conn_clear_backlog(struct net *n, struct conn *c)
 {
     size_t bytes = c->backlog.bytes;
 
-    if (bytes > BACKLOG_SHORT)
+    if (bytes > BACKLOG_SHORT && (conn_unsent(c) + bytes > conn_unsent_max(n) || !backlog_is_own(&c->backlog)))
         return false;
     net_want_flush(n, c);
     while (conn_backlog_may_advance(n, c))

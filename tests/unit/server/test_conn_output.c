@@ -169,6 +169,31 @@ static void test_a_paused_client_fills_its_buffer_before_its_backlog_begins(void
     }
 }
 
+/* A shared feed stays, because thousands of clients would each copy it. */
+static void test_requests_proceed_once_a_clients_own_output_is_short_again(void **state)
+{
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        (void)start(state);
+        net->memory.response_max = (size_t)8 * MIB;
+        deliver_events((size_t)5 * MIB, 0);
+        if (is_shared) {
+            struct event_feed *feed = event_feed_new();
+
+            event_feed_put(feed, backlog_event_order(++trigger), next_frame(EVENT_BYTES));
+            backlog_join(&conn.backlog, feed, &net->memory.held[USE_BACKLOGS]);
+            event_feed_unref(feed);
+        }
+        while (conn_unsent(&conn) + conn.backlog.bytes > CLIENT_OUT_SOFT) {
+            assert_false(conn_has_room(net, &conn));
+            peer.room = (size_t)10 * EVENT_BYTES;
+            conn_flush(net, &conn);
+        }
+        assert_int_equal(conn_has_room(net, &conn), !is_shared);
+        assert_all_frames_arrive_in_order();
+        (void)stop(state);
+    }
+}
+
 static void test_a_burst_closes_a_paused_client_only_if_its_copies_do_not_fit(void **state)
 {
     begin_delivery((size_t)40 * MIB);
@@ -282,6 +307,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_large_unread_response_does_not_count_towards_a_burst, start, stop),
         cmocka_unit_test(test_a_long_outbox_releases_only_the_bytes_that_are_delivered),
         cmocka_unit_test(test_a_paused_client_fills_its_buffer_before_its_backlog_begins),
+        cmocka_unit_test(test_requests_proceed_once_a_clients_own_output_is_short_again),
         cmocka_unit_test(test_no_frame_overtakes_another_whenever_the_socket_has_room),
     };
 
