@@ -36,6 +36,8 @@ struct backlog {
     struct VEC(struct feed_position) positions; /* a heap: the next frame's is first */
     struct event_feed *own;                     /* takes further frames; NULL: a new one does */
     size_t bytes;                               /* that wait, about */
+    size_t shared_bytes;                        /* the part of them in shared feeds */
+    size_t own_bytes;                           /* of the frames from backlog_put, exactly */
     size_t overrun;                             /* that were waiting when the last event or feed was added */
     uint64_t joined;                            /* feeds so far */
     uint64_t last_event;                        /* order of the last one that went into the buffer */
@@ -48,7 +50,6 @@ void backlog_done(struct backlog *b);
 /* The memory of a feed is added to *held once, for as long as the feed exists. A joined feed must not grow. */
 void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held);
 void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic int64_t *held);
-bool backlog_is_own(const struct backlog *b); /* it has no shared feed */
 /* For these, the backlog is not empty. */
 bool backlog_next_is_own(const struct backlog *b); /* its next frame came from backlog_put */
 /* The bytes are borrowed until the backlog changes. */

@@ -95,7 +95,8 @@ bool conn_clear_backlog(struct net *n, struct conn *c)
 {
     size_t bytes = c->backlog.bytes;
 
-    if (bytes > BACKLOG_SHORT && (conn_unsent(c) + bytes > conn_unsent_max(n) || !backlog_is_own(&c->backlog)))
+    if (bytes > BACKLOG_SHORT &&
+        (c->backlog.shared_bytes > BACKLOG_SHORT || conn_unsent(c) + c->backlog.own_bytes > conn_unsent_max(n)))
         return false;
     net_want_flush(n, c);
     while (conn_backlog_may_advance(n, c))

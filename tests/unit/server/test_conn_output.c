@@ -169,26 +169,29 @@ static void test_a_paused_client_fills_its_buffer_before_its_backlog_begins(void
     }
 }
 
-/* A shared feed stays, because thousands of clients would each copy it. */
+/* A long shared feed stays, because thousands of clients would each copy it. */
 static void test_requests_proceed_once_a_clients_own_output_is_short_again(void **state)
 {
-    for (int is_shared = 0; is_shared < 2; is_shared++) {
+    static const size_t shared_events[] = { 0, 64, 65 };
+
+    for (size_t i = 0; i < ARRAY_LEN(shared_events); i++) {
+        struct event_feed *feed = event_feed_new();
+
         (void)start(state);
         net->memory.response_max = (size_t)8 * MIB;
         deliver_events((size_t)5 * MIB, 0);
-        if (is_shared) {
-            struct event_feed *feed = event_feed_new();
-
+        size_t own = (size_t)frames * EVENT_BYTES;
+        for (size_t k = 0; k < shared_events[i]; k++)
             event_feed_put(feed, backlog_event_order(++trigger), next_frame(EVENT_BYTES));
+        if (shared_events[i] > 0)
             backlog_join(&conn.backlog, feed, &net->memory.held[USE_BACKLOGS]);
-            event_feed_unref(feed);
-        }
-        while (conn_unsent(&conn) + conn.backlog.bytes > CLIENT_OUT_SOFT) {
+        event_feed_unref(feed);
+        while (own - peer.received.n > CLIENT_OUT_SOFT) {
             assert_false(conn_has_room(net, &conn));
-            peer.room = (size_t)10 * EVENT_BYTES;
+            peer.room = (size_t)2 * EVENT_BYTES;
             conn_flush(net, &conn);
         }
-        assert_int_equal(conn_has_room(net, &conn), !is_shared);
+        assert_int_equal(conn_has_room(net, &conn), shared_events[i] < 65);
         assert_all_frames_arrive_in_order();
         (void)stop(state);
     }
