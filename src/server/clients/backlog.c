@@ -109,7 +109,7 @@ void backlog_done(struct backlog *b)
         event_feed_unref(b->positions.items[i].feed);
     VEC_DONE(&b->positions);
     b->own = NULL;
-    b->bytes = b->shared_bytes = b->own_bytes = b->overrun = 0;
+    b->bytes = b->overrun = 0;
 }
 
 void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held)
@@ -120,7 +120,6 @@ void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held
     if (backlog_is_event(feed_record_at(f, 0).order))
         b->overrun = b->bytes;
     b->bytes += f->records.n;
-    b->shared_bytes += f->is_own ? 0 : f->records.n;
     heap_push(b, (struct feed_position){ f, 0, feed_record_at(f, 0).order, b->joined++ });
 }
 
@@ -129,7 +128,6 @@ void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic i
     size_t bytes = sizeof(struct feed_record) + frames.n;
     bool is_short = frames.n <= SHORT_MAX;
 
-    b->own_bytes += frames.n;
     if (is_short && b->own && b->own->records.n + bytes <= OWN_FEED_MAX) {
         event_feed_put(b->own, order, frames);
         feed_count(b->own, held, b->own->records.cap);
@@ -168,10 +166,6 @@ void backlog_pop(struct backlog *b)
     size_t len = sizeof(struct feed_record) + feed_record_at(first.feed, first.at).len;
 
     b->bytes -= len;
-    if (first.feed->is_own)
-        b->own_bytes -= len - sizeof(struct feed_record);
-    else
-        b->shared_bytes -= len;
     first.at += len;
     if (first.at < first.feed->records.n) {
         first.order = feed_record_at(first.feed, first.at).order;

@@ -36,8 +36,6 @@ struct backlog {
     struct VEC(struct feed_position) positions; /* a heap: the next frame's is first */
     struct event_feed *own;                     /* takes further frames; NULL: a new one does */
     size_t bytes;                               /* that wait, about */
-    size_t shared_bytes;                        /* the part of them in shared feeds */
-    size_t own_bytes;                           /* of the frames from backlog_put, exactly */
     size_t overrun;                             /* that were waiting when the last event or feed was added */
     uint64_t joined;                            /* feeds so far */
     uint64_t last_event;                        /* order of the last one that went into the buffer */

@@ -85,7 +85,7 @@ static inline void count_use(struct net *n, struct conn *c, enum memory_use use,
 static void count_lag(struct net *n, struct conn *c)
 {
     size_t events = conn_unsent(c) - MIN(conn_unsent(c), c->largest_read) + MIN(c->backlog.bytes, c->backlog.overrun);
-    bool lags = c->state != CONN_DEAD && client_lags(events, c->memory.behind_ms, n->now_us / 1000);
+    bool lags = c->state != CONN_DEAD && client_lags(events);
 
     count_use(n, c, USE_BACKLOGS, lags ? c->out.cap : 0);
     count_use(n, c, USE_LAGGING, lags ? c->out.cap + MIN(c->backlog.bytes, c->backlog.overrun) : 0);
@@ -109,7 +109,7 @@ void conn_count(struct net *n, struct conn *c)
         m->behind_ms = 0;
     else if (m->behind_ms == 0)
         m->behind_ms = n->now_us / 1000;
-    if (UNLIKELY(c->backlog.overrun > 0 || m->counted[USE_LAGGING] > 0))
+    if (UNLIKELY(c->backlog.bytes > 0 || m->counted[USE_LAGGING] > 0))
         count_lag(n, c);
     count_use(n, c, USE_OUTPUT, alive * (c->out.cap - m->counted[USE_BACKLOGS] + (m->reads_ahead ? input : 0)));
     if (UNLIKELY(n->memory.moved >= LITTLE_BYTES))

@@ -7,7 +7,7 @@
 
 enum {
     BACKLOG_SLICE = 16 << 10,      /* bytes in the buffer at once, for each of thousands of watchers */
-    BACKLOG_OWN_SLICE = 256 << 10, /* these leave the backlog, so they take no further memory */
+    BACKLOG_OWN_SLICE = 256 << 10, /* of a long backlog; these frames leave it, so they take no further memory */
     BACKLOG_OWED = 256 << 10,
     BACKLOG_TURN_MAX = 16 << 20, /* in one turn, while other clients wait */
     BACKLOG_SHORT = 64 << 10,    /* so that steady events cannot keep a connection's requests waiting */
@@ -46,18 +46,15 @@ static void conn_append(struct net *n, struct conn *c, uint64_t order, struct bu
     conn_finish_frames(c, frames.n);
 }
 
-/* A buffer doubles, and is freed only as a whole. So a paused client gets a backlog, which costs what it holds. */
-static bool conn_buffer_is_full(const struct conn *c, size_t frame)
+static bool conn_is_overfull(const struct conn *c)
 {
-    size_t more = frame + XID64_EXTRA;
-
-    return c->congested && conn_unsent(c) + more > CLIENT_OUT_SOFT && c->out.n + more > c->out.cap;
+    return conn_unsent(c) + c->backlog.bytes > BACKLOG_STARVING + c->largest_read;
 }
 
+/* A buffer doubles, and is freed only as a whole. So an overfull client gets a backlog, which costs what it holds. */
 static void conn_put(struct net *n, struct conn *c, uint64_t order, struct buf frame)
 {
-    if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c)) ||
-                 conn_buffer_is_full(c, frame.n))) {
+    if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c)) || conn_is_overfull(c))) {
         backlog_put(&c->backlog, order, frame, &n->memory.held[USE_BACKLOGS]);
         n->memory.moved += frame.n;
     } else {
@@ -82,7 +79,8 @@ static void conn_append_slice(struct net *n, struct conn *c)
     for (bool first = true; conn_backlog_may_advance(n, c); first = false) {
         uint64_t order;
         struct buf frames = backlog_peek(&c->backlog, &order);
-        size_t max = backlog_next_is_own(&c->backlog) ? BACKLOG_OWN_SLICE : BACKLOG_SLICE;
+        size_t max =
+            c->backlog.bytes > BACKLOG_LONG && backlog_next_is_own(&c->backlog) ? BACKLOG_OWN_SLICE : BACKLOG_SLICE;
 
         if (!first && c->out.n + frames.n + XID64_EXTRA > max)
             return;
@@ -95,8 +93,7 @@ bool conn_clear_backlog(struct net *n, struct conn *c)
 {
     size_t bytes = c->backlog.bytes;
 
-    if (bytes > BACKLOG_SHORT &&
-        (c->backlog.shared_bytes > BACKLOG_SHORT || conn_unsent(c) + c->backlog.own_bytes > conn_unsent_max(n)))
+    if (bytes > BACKLOG_SHORT)
         return false;
     net_want_flush(n, c);
     while (conn_backlog_may_advance(n, c))
@@ -128,19 +125,14 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
 {
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
-    if (UNLIKELY(conn_unsent(c) + c->backlog.bytes > BACKLOG_STARVING + c->largest_read) && burst_exceeds_buffers(n)) {
+    if (UNLIKELY(conn_is_overfull(c)) && burst_exceeds_buffers(n)) {
         evict_client(n, c, "it has over 32 MiB of unread output, and a burst of watch events does not fit into memory");
         return;
     }
-    size_t before = conn_unsent(c);
     if (it->kind == OUT_FEED)
         backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_BACKLOGS]);
     else
         conn_put(n, c, backlog_event_order(it->trigger), buf_of(bytes, it->len));
-    /* Only a flush shows that a client has paused. A long outbox needs flushes anyway, so one follows at once. */
-    if (UNLIKELY(n->front.bytes.n > n->memory.turn_max) && !c->congested &&
-        conn_unsent(c) / CLIENT_OUT_SOFT > before / CLIENT_OUT_SOFT)
-        n->unsent += n->memory.turn_max;
     n->fan_out_bytes += it->len;
     net_want_fan_out(n, c);
 }

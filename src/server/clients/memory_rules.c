@@ -72,9 +72,9 @@ static bool has_lasted(int64_t since_ms, int64_t duration_ms, int64_t now_ms)
     return since_ms != 0 && now_ms - since_ms >= duration_ms;
 }
 
-bool client_lags(size_t bytes, int64_t behind_ms, int64_t now_ms)
+bool client_lags(size_t bytes)
 {
-    return bytes >= BACKLOG_STARVING && has_lasted(behind_ms, STOPPED_MS, now_ms);
+    return bytes >= BACKLOG_STARVING;
 }
 
 /* A client library reconnects after two thirds of its timeout without a response, and may have had none for one third

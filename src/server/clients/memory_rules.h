@@ -63,8 +63,8 @@ size_t request_allowance(const struct request_facts *f);
 
 enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
 /* Other clients take the output of a lagging client as free memory. If the limit is then exceeded, it is closed.
- * bytes: only those that later events have found unread, so a single feed lends nothing. behind_ms: see client_facts. */
-bool client_lags(size_t bytes, int64_t behind_ms, int64_t now_ms);
+ * bytes: only those that later events have found unread, so a single feed lends nothing. */
+bool client_lags(size_t bytes);
 
 struct client_facts {
     size_t held;           /* in buffers */

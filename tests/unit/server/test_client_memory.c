@@ -162,6 +162,7 @@ static void test_allowances_shrink_with_what_other_threads_hold(void **state)
     struct net *n = &rig.nets[2];
     struct client *sender = client_connect(0), *watcher = frozen_watcher(1, SHARES.responses - 4);
 
+    watcher->gets_feeds = true; /* so it does not lag */
     sender->conn.in.cap = 4 * MIB;
     (void)counted(sender);
     rig_run(1);
@@ -173,7 +174,7 @@ static void test_allowances_shrink_with_what_other_threads_hold(void **state)
     assert_int_equal(n->memory.request_max[ARRIVAL_COMPLETE], SHARES.requests / 2);
     assert_int_equal(n->memory.turn_max, SHARES.buffers / 8 / THREADS);
     assert_true(n->memory.keeps_buffers);
-    watcher->new_events = MIB;
+    watcher = frozen_watcher(1, MIB);
     rig_run(1);
     rig_turn(watcher->net);
     memory_begin_turn(n);
@@ -184,6 +185,7 @@ static void test_a_frozen_watcher_leaves_room_for_whole_responses(void **state)
 {
     struct client *watcher = frozen_watcher(1, SHARES.buffers / 2);
 
+    watcher->gets_feeds = true; /* so it does not lag */
     rig_run(1);
     rig_turn(watcher->net);
     memory_begin_turn(&rig.nets[2]);
@@ -668,7 +670,7 @@ static void test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads(v
         { "a slow watcher", 1, 130 * MIB, 2500, 45 * MIB, true, true, 1 },
         { "watchers that hold less than the writer", 4, 32 * MIB + 4096, 2500, 45 * MIB, true, true, 1 },
         { "both fit", 1, 100 * MIB, 2500, 45 * MIB, false, true, 0 },
-        { "a burst", 1, 130 * MIB, 1000, 45 * MIB, false, false, 0 },
+        { "a burst just before", 1, 130 * MIB, 20, 45 * MIB, false, true, 1 },
         { "short backlogs", 4, 32 * MIB - 1, 2500, 45 * MIB, false, false, 0 },
     };
 
@@ -693,9 +695,7 @@ static void test_a_long_backlog_slices_no_responses_once_its_client_lags(void **
 {
     struct client *watcher = frozen_watcher(1, SHARES.buffers - MIB);
 
-    rig_run(1000);
-    assert_true(rig.nets[0].memory.response_max < LARGE_READ);
-    rig_run(1500);
+    rig_run(20);
     rig_turn(&rig.nets[0]);
     assert_int_equal(rig.nets[0].memory.response_max, SHARES.responses / 2);
     assert_false(client_is_closed(watcher));
@@ -707,7 +707,7 @@ static void test_the_events_in_the_buffer_count_towards_lagging_and_are_lent(voi
         rig_start(MEMORY_MB);
         struct client *watcher = frozen_watcher(0, BACKLOG_STARVING - 9 * MIB);
 
-        rig_run(2500);
+        rig_run(20);
         watcher->conn.out.n = 9 * MIB;
         watcher->conn.out.cap = 16 * MIB;
         watcher->conn.largest_read = response;

@@ -38,6 +38,7 @@ FAKE(bool, lease_lets_send, struct net *n, struct conn *c)
 
 FAKE(void, conn_count, struct net *n, struct conn *c)
 {
+    n->memory.held[USE_OUTPUT] = (int64_t)conn_unsent(c);
 }
 
 FAKE(void, net_want_flush, struct net *n, struct conn *c)
@@ -128,12 +129,9 @@ static void assert_all_frames_arrive_in_order(void)
 
 static void test_a_client_that_resumes_reading_catches_up_during_a_long_delivery(void **state)
 {
-    for (int i = 0; i < 3; i++) {
-        begin_delivery(MIB);
-        deliver_events(MIB, 0);
-        end_delivery();
-    }
+    deliver_events(BACKLOG_STARVING + MIB, 0);
     assert_false(backlog_is_empty(&conn.backlog));
+    net->memory.shares.buffers *= 2;
     begin_delivery((size_t)100 * MIB);
     deliver_events((size_t)4 * MIB, SIZE_MAX);
     assert_true(backlog_is_empty(&conn.backlog));
@@ -141,57 +139,35 @@ static void test_a_client_that_resumes_reading_catches_up_during_a_long_delivery
     assert_all_frames_arrive_in_order();
 }
 
-/* Only a backlog can be lent to other clients, and other threads have to see it grow. */
-static void test_a_long_delivery_to_a_paused_client_waits_in_its_backlog(void **state)
+/* Other threads have to see the backlog grow. */
+static void test_the_buffer_of_a_paused_client_stops_growing_at_32_mib(void **state)
 {
-    net->memory.turn_max = (size_t)16 * MIB;
-    begin_delivery((size_t)20 * MIB);
-    deliver_events((size_t)10 * MIB, 0);
-    assert_in_range(conn.out.cap, 1, 2 * MIB);
-    assert_in_range(net->memory.moved, 8 * MIB, 10 * MIB);
+    net->memory.shares.buffers *= 2;
+    begin_delivery((size_t)80 * MIB);
+    deliver_events((size_t)80 * MIB, 0);
+    assert_in_range(conn.out.n, BACKLOG_STARVING + 1, BACKLOG_STARVING + EVENT_BYTES);
+    assert_in_range(net->memory.moved, 47 * MIB, 49 * MIB);
     end_delivery();
     assert_all_frames_arrive_in_order();
 }
 
-static void test_a_paused_client_fills_its_buffer_before_its_backlog_begins(void **state)
+/* A backlog costs more for each event, and holds up requests for longer. */
+static void test_a_client_with_at_most_32_mib_unread_gets_no_backlog_of_its_own(void **state)
 {
-    for (size_t first = EVENT_BYTES; first < (size_t)5 * MIB; first += MIB / 3) {
-        (void)start(state);
-        net->memory.turn_max = (size_t)16 * MIB;
-        deliver_events(first, 0);
-        conn_flush(net, &conn);
-        while (backlog_is_empty(&conn.backlog))
-            deliver_events(EVENT_BYTES, 0);
-        assert_in_range(conn.out.cap - conn.out.n, 0, EVENT_BYTES + XID64_EXTRA);
-        assert_in_range(conn.out.cap, MIB, MAX((size_t)MIB, 2 * first));
-        assert_all_frames_arrive_in_order();
-        (void)stop(state);
-    }
-}
-
-/* A long shared feed stays, because thousands of clients would each copy it. */
-static void test_requests_proceed_once_a_clients_own_output_is_short_again(void **state)
-{
-    static const size_t shared_events[] = { 0, 64, 65 };
-
-    for (size_t i = 0; i < ARRAY_LEN(shared_events); i++) {
-        struct event_feed *feed = event_feed_new();
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        uint64_t rng = seed;
 
         (void)start(state);
         net->memory.response_max = (size_t)8 * MIB;
-        deliver_events((size_t)5 * MIB, 0);
-        size_t own = (size_t)frames * EVENT_BYTES;
-        for (size_t k = 0; k < shared_events[i]; k++)
-            event_feed_put(feed, backlog_event_order(++trigger), next_frame(EVENT_BYTES));
-        if (shared_events[i] > 0)
-            backlog_join(&conn.backlog, feed, &net->memory.held[USE_BACKLOGS]);
-        event_feed_unref(feed);
-        while (own - peer.received.n > CLIENT_OUT_SOFT) {
-            assert_false(conn_has_room(net, &conn));
-            peer.room = (size_t)2 * EVENT_BYTES;
+        for (int i = 0; i < 4; i++) {
+            size_t unsent_at_end = random_below(&rng, (size_t)2 * CLIENT_OUT_SOFT);
+
+            deliver_events(BACKLOG_STARVING - conn_unsent(&conn), random_below(&rng, 2) * MIB / 8);
+            assert_true(backlog_is_empty(&conn.backlog));
+            peer.room = conn_unsent(&conn) - unsent_at_end;
             conn_flush(net, &conn);
+            assert_int_equal(conn_has_room(net, &conn), unsent_at_end <= CLIENT_OUT_SOFT);
         }
-        assert_int_equal(conn_has_room(net, &conn), shared_events[i] < 65);
         assert_all_frames_arrive_in_order();
         (void)stop(state);
     }
@@ -215,7 +191,7 @@ static void test_a_large_unread_response_does_not_count_towards_a_burst(void **s
     begin_delivery((size_t)100 * MIB);
     deliver_events((size_t)31 * MIB, 0);
     assert_int_equal(conn.state, CONN_OPEN);
-    deliver_events(MIB, 0);
+    deliver_events((size_t)2 * MIB, 0);
     assert_int_equal(conn.state, CONN_DEAD);
 }
 
@@ -266,7 +242,9 @@ static void test_no_frame_overtakes_another_whenever_the_socket_has_room(void **
         uint64_t rng = seed;
 
         (void)start(state);
-        deliver_events(MIB + 100 * EVENT_BYTES, 0);
+        deliver_events((size_t)100 * EVENT_BYTES, 0);
+        backlog_put(&conn.backlog, backlog_event_order(++trigger), next_frame(EVENT_BYTES),
+                    &net->memory.held[USE_BACKLOGS]);
         for (int i = 0; i < 5; i++) {
             deliver_random_outbox(&rng);
             for (size_t flushes = random_below(&rng, 20); flushes > 0; flushes--) {
@@ -305,12 +283,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_client_that_resumes_reading_catches_up_during_a_long_delivery, start,
                                         stop),
-        cmocka_unit_test_setup_teardown(test_a_long_delivery_to_a_paused_client_waits_in_its_backlog, start, stop),
+        cmocka_unit_test_setup_teardown(test_the_buffer_of_a_paused_client_stops_growing_at_32_mib, start, stop),
         cmocka_unit_test_setup_teardown(test_a_burst_closes_a_paused_client_only_if_its_copies_do_not_fit, start, stop),
         cmocka_unit_test_setup_teardown(test_a_large_unread_response_does_not_count_towards_a_burst, start, stop),
         cmocka_unit_test(test_a_long_outbox_releases_only_the_bytes_that_are_delivered),
-        cmocka_unit_test(test_a_paused_client_fills_its_buffer_before_its_backlog_begins),
-        cmocka_unit_test(test_requests_proceed_once_a_clients_own_output_is_short_again),
+        cmocka_unit_test(test_a_client_with_at_most_32_mib_unread_gets_no_backlog_of_its_own),
         cmocka_unit_test(test_no_frame_overtakes_another_whenever_the_socket_has_room),
     };
 
