@@ -3,7 +3,8 @@
  * Feeds      A burst of events for many watchers is stored once, in a feed (tree/watch.h). Each connection has only a
  *            position in it, and copies a little at a time, as its socket takes it.
  * Order      Every frame has an order: see backlog_event_order. Whatever else comes for a connection with a backlog
- *            waits in a feed of its own, and the feeds are merged. So do the events that come during a batched read.
+ *            waits in a feed of its own, and the feeds are merged. So do the events that come during a batched read,
+ *            and those for a client with over 32 MiB unread.
  * Threading  The core thread fills a shared feed while it is in the outbox. All else is the net thread's. */
 #ifndef SERVER_BACKLOG_H
 #define SERVER_BACKLOG_H

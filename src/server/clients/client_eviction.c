@@ -67,12 +67,13 @@ void evict_if_stalled(struct net *n, struct conn *c)
         m->stopped_ms = 0;
         m->open_ms = n->now_us / 1000;
     }
-    if (!c->blocked || c->backlog.bytes < MAX(m->starved_bytes, (size_t)BACKLOG_STARVING)) {
+    size_t unread = c->out.n - c->out_sent + c->backlog.bytes;
+    if (!c->blocked || m->counted[USE_LAGGING] == 0 || unread < MAX(m->starved_bytes, (size_t)BACKLOG_STARVING)) {
         m->starved_ms = 0;
         m->starved_bytes = 0;
     } else if (m->starved_ms == 0) {
         m->starved_ms = n->now_us / 1000;
-        m->starved_bytes = c->backlog.bytes;
+        m->starved_bytes = unread;
     }
     struct client_facts f = client_facts_of(c);
     f.starved_ms = m->starved_ms;

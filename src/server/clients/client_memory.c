@@ -85,7 +85,8 @@ static inline void count_use(struct net *n, struct conn *c, enum memory_use use,
 static void count_lag(struct net *n, struct conn *c)
 {
     size_t events = conn_unsent(c) - MIN(conn_unsent(c), c->largest_read) + MIN(c->backlog.bytes, c->backlog.overrun);
-    bool lags = c->state != CONN_DEAD && client_lags(events);
+    bool still_lags = c->memory.counted[USE_LAGGING] > 0 && conn_unsent(c) + c->backlog.bytes > 0;
+    bool lags = c->state != CONN_DEAD && (still_lags || client_lags(events));
 
     count_use(n, c, USE_BACKLOGS, lags ? c->out.cap : 0);
     count_use(n, c, USE_LAGGING, lags ? c->out.cap + MIN(c->backlog.bytes, c->backlog.overrun) : 0);

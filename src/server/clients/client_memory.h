@@ -33,7 +33,7 @@ struct conn_memory {
     int64_t received_ms, sent_ms;           /* its last progress */
     int64_t behind_ms, stopped_ms, open_ms; /* see client_facts; when its window was last seen open */
     int64_t starved_ms;                     /* see client_facts */
-    size_t starved_bytes;                   /* of its backlog at that time */
+    size_t starved_bytes;                   /* of its unread output at that time */
     enum { SOCKET_UNDECIDED, SOCKET_UNLIMITED, SOCKET_LIMITED } socket; /* see memory_bound_socket */
 };
 

@@ -54,7 +54,8 @@ static bool conn_is_overfull(const struct conn *c)
 /* A buffer doubles, and is freed only as a whole. So an overfull client gets a backlog, which costs what it holds. */
 static void conn_put(struct net *n, struct conn *c, uint64_t order, struct buf frame)
 {
-    if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c)) || conn_is_overfull(c))) {
+    if (UNLIKELY(!backlog_is_empty(&c->backlog) || (c->batch && conn_batch_holds_output(c)) ||
+                 (backlog_is_event(order) && conn_is_overfull(c)))) {
         backlog_put(&c->backlog, order, frame, &n->memory.held[USE_BACKLOGS]);
         n->memory.moved += frame.n;
     } else {

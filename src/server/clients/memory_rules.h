@@ -63,6 +63,7 @@ size_t request_allowance(const struct request_facts *f);
 
 enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
 /* Other clients take the output of a lagging client as free memory. If the limit is then exceeded, it is closed.
+ * It lags until it has caught up, because its buffer does not shrink before that.
  * bytes: only those that later events have found unread, so a single feed lends nothing. */
 bool client_lags(size_t bytes);
 
@@ -73,7 +74,7 @@ struct client_facts {
     int64_t stopped_ms;    /* since when its receive window has been closed without progress; 0: it is open */
     int64_t waiting_ms;    /* since when its request has been in the queue; 0: it is not */
     int64_t silent_ms;     /* since when it has sent no more of an incomplete request; 0: it has none */
-    int64_t starved_ms;    /* since when its requests have waited behind a long backlog that grows; 0: they do not */
+    int64_t starved_ms;    /* since when its requests have waited behind 32 MiB that do not shrink; 0: they do not */
     bool is_lagging;       /* see client_lags */
     bool waits_to_read;    /* that request is a read */
     bool input_is_stuck;   /* it has sent more than the server has taken */

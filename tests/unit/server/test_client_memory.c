@@ -662,7 +662,7 @@ static void test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads(v
 {
     static const struct {
         const char *name;
-        int64_t watchers, events, lag_ms, input;
+        int64_t watchers, events, unread_ms, input;
         bool watchers_read, is_read;
         int64_t closed;
     } cases[] = {
@@ -680,7 +680,7 @@ static void test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads(v
         rig_start(MEMORY_MB);
         for (int64_t k = 0; k < cases[i].watchers; k++)
             frozen_watcher(1, cases[i].events)->read_rate = cases[i].watchers_read;
-        rig_run(cases[i].lag_ms);
+        rig_run(cases[i].unread_ms);
         struct client *writer = frozen_watcher(0, 0);
         bool is_read = is_read_ahead(writer, (size_t)cases[i].input);
 
@@ -714,6 +714,61 @@ static void test_the_events_in_the_buffer_count_towards_lagging_and_are_lent(voi
         assert_int_equal(memory_lent(counted(watcher)->net), response ? 0 : BACKLOG_STARVING + 7 * MIB);
         assert_int_equal(memory_buffers(watcher->net), BACKLOG_STARVING + 7 * MIB);
         assert_int_equal(conn_held(&watcher->conn), BACKLOG_STARVING + 7 * MIB);
+    }
+}
+
+/* Its first 32 MiB are in a buffer that has doubled. */
+static struct client *overfull_watcher(int64_t backlog)
+{
+    struct client *cl = frozen_watcher(0, backlog);
+
+    cl->conn.out.n = BACKLOG_STARVING;
+    cl->conn.out.cap = (size_t)2 * BACKLOG_STARVING;
+    return cl;
+}
+
+static void test_a_watcher_lags_until_it_has_caught_up(void **state)
+{
+    struct client *watcher = overfull_watcher(4 * MIB);
+
+    rig_run(20);
+    watcher->conn.out.n = MIB;
+    assert_int_equal(memory_lent(counted(watcher)->net), 68 * MIB);
+    watcher->read_rate = MIB;
+    rig_run(100);
+    watcher->read_rate = 0;
+    watcher->new_events = 31 * MIB;
+    rig_run(20);
+    assert_int_equal(memory_lent(watcher->net), 0);
+}
+
+static void test_a_request_behind_events_closes_its_client_only_if_they_do_not_shrink(void **state)
+{
+    static const struct {
+        const char *name;
+        int64_t backlog;
+        size_t read_rate, event_rate; /* for each ms */
+        bool gets_feeds, is_closed;
+    } cases[] = {
+        { "it catches up, but is still reading its buffer", 40 * MIB, 200, 100, false, false },
+        { "it falls behind, and has a short backlog", 4 * MIB, 100, 200, false, true },
+        { "it pauses, and gets only one feed", 40 * MIB, 0, 0, true, false },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        rig_start(MEMORY_MB);
+        struct client *cl = overfull_watcher(cases[i].backlog);
+
+        cl->conn.out.n -= cases[i].gets_feeds * MIB;
+        cl->gets_feeds = cases[i].gets_feeds;
+        cl->read_rate = cases[i].read_rate;
+        cl->conn.blocked = true;
+        for (int ms = 0; ms < TIMEOUT_MS && !client_is_closed(cl); ms += 100) {
+            rig_run(100);
+            cl->new_events = 100 * cases[i].event_rate;
+        }
+        if (client_is_closed(cl) != cases[i].is_closed)
+            fail_msg("%s: %s", cases[i].name, client_is_closed(cl) ? "closed" : "open");
     }
 }
 
@@ -970,6 +1025,8 @@ int main(void)
         cmocka_unit_test(test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client),
         cmocka_unit_test(test_the_events_in_the_buffer_count_towards_lagging_and_are_lent),
         cmocka_unit_test(test_a_lagging_watcher_is_closed_before_paused_clients_whose_sockets_exceed_the_limit),
+        cmocka_unit_test_setup(test_a_watcher_lags_until_it_has_caught_up, start),
+        cmocka_unit_test(test_a_request_behind_events_closes_its_client_only_if_they_do_not_shrink),
         cmocka_unit_test_setup(test_the_reader_of_a_single_burst_does_not_lag, start),
         cmocka_unit_test_setup(test_the_age_of_a_backlog_counts_until_it_is_read, start),
         cmocka_unit_test_setup(test_no_more_clients_are_closed_than_necessary, start),

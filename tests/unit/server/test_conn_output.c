@@ -173,6 +173,17 @@ static void test_a_client_with_at_most_32_mib_unread_gets_no_backlog_of_its_own(
     }
 }
 
+/* A backlog would make its client lag. */
+static void test_responses_alone_begin_no_backlog(void **state)
+{
+    while (conn_unsent(&conn) + conn.backlog.bytes < BACKLOG_STARVING + MIB)
+        conn_put_reply(net, &conn, &(struct outbox_item){ .len = EVENT_BYTES }, next_frame(EVENT_BYTES).p);
+    assert_true(backlog_is_empty(&conn.backlog));
+    deliver_events(EVENT_BYTES, 0);
+    assert_false(backlog_is_empty(&conn.backlog));
+    assert_all_frames_arrive_in_order();
+}
+
 static void test_a_burst_closes_a_paused_client_only_if_its_copies_do_not_fit(void **state)
 {
     begin_delivery((size_t)40 * MIB);
@@ -286,6 +297,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_buffer_of_a_paused_client_stops_growing_at_32_mib, start, stop),
         cmocka_unit_test_setup_teardown(test_a_burst_closes_a_paused_client_only_if_its_copies_do_not_fit, start, stop),
         cmocka_unit_test_setup_teardown(test_a_large_unread_response_does_not_count_towards_a_burst, start, stop),
+        cmocka_unit_test_setup_teardown(test_responses_alone_begin_no_backlog, start, stop),
         cmocka_unit_test(test_a_long_outbox_releases_only_the_bytes_that_are_delivered),
         cmocka_unit_test(test_a_client_with_at_most_32_mib_unread_gets_no_backlog_of_its_own),
         cmocka_unit_test(test_no_frame_overtakes_another_whenever_the_socket_has_room),
