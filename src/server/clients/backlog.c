@@ -109,7 +109,7 @@ void backlog_done(struct backlog *b)
         event_feed_unref(b->positions.items[i].feed);
     VEC_DONE(&b->positions);
     b->own = NULL;
-    b->bytes = b->overrun = 0;
+    b->bytes = b->held = b->overrun = 0;
 }
 
 void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held)
@@ -120,6 +120,7 @@ void backlog_join(struct backlog *b, struct event_feed *f, _Atomic int64_t *held
     if (backlog_is_event(feed_record_at(f, 0).order))
         b->overrun = b->bytes;
     b->bytes += f->records.n;
+    b->held += f->counted;
     heap_push(b, (struct feed_position){ f, 0, feed_record_at(f, 0).order, b->joined++ });
 }
 
@@ -130,6 +131,7 @@ void backlog_put(struct backlog *b, uint64_t order, struct buf frames, _Atomic i
 
     if (is_short && b->own && b->own->records.n + bytes <= OWN_FEED_MAX) {
         event_feed_put(b->own, order, frames);
+        b->held += b->own->records.cap - b->own->counted;
         feed_count(b->own, held, b->own->records.cap);
         if (backlog_is_event(order))
             b->overrun = b->bytes;
@@ -174,6 +176,7 @@ void backlog_pop(struct backlog *b)
     }
     if (first.feed == b->own)
         b->own = NULL;
+    b->held -= first.feed->counted;
     event_feed_unref(first.feed);
     if (--b->positions.len > 0)
         heap_replace_first(b, b->positions.items[b->positions.len]);

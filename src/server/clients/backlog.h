@@ -37,6 +37,7 @@ struct backlog {
     struct VEC(struct feed_position) positions; /* a heap: the next frame's is first */
     struct event_feed *own;                     /* takes further frames; NULL: a new one does */
     size_t bytes;                               /* that wait, about */
+    size_t held;                                /* by its feeds, which are freed only as a whole */
     size_t overrun;                             /* that were waiting when the last event or feed was added */
     uint64_t joined;                            /* feeds so far */
     uint64_t last_event;                        /* order of the last one that went into the buffer */

@@ -48,7 +48,6 @@ static struct client_facts client_facts_of(const struct conn *c)
                                   .stopped_ms = m->stopped_ms,
                                   .waiting_ms = m->waiting_ms,
                                   .silent_ms = conn_awaits_rest(c) ? m->received_ms : 0,
-                                  .is_lagging = m->counted[USE_LAGGING] > 0,
                                   .waits_to_read = m->want != WANTS_WRITE,
                                   .input_is_stuck = c->blocked && c->readable };
 }
@@ -80,8 +79,7 @@ void evict_if_stalled(struct net *n, struct conn *c)
     f.may_read_ahead = conn_may_read_ahead(n, c);
     f.others_wait = n->s->clients.waiting > 0;
     f.memory_is_needed =
-        memory_buffers(n) + memory_held(n, USE_SOCKETS) - (f.is_lagging ? 0 : memory_lent(n)) >
-            n->memory.shares.buffers ||
+        memory_buffers(n) + memory_held(n, USE_SOCKETS) - memory_lent(n) > n->memory.shares.buffers ||
         (m->copies + m->counted[USE_BATCHES] > LITTLE_BYTES && n->memory.batches_are_short && f.others_wait);
     switch (client_verdict(&f, n->now_us / 1000)) {
     case CLIENT_STAYS:
@@ -108,9 +106,6 @@ void evict_if_stalled(struct net *n, struct conn *c)
     case CLIENT_FALLS_BEHIND:
         evict_client(n, c, "it does not read its watch events as fast as they come, and requests wait because of them");
         break;
-    case CLIENT_LAGS:
-        evict_client(n, c, "it does not read its watch events as fast as they come, and their memory is needed");
-        break;
     }
 }
 
@@ -122,14 +117,26 @@ static int64_t thread_held(const struct net *n, enum blame_kind kind)
 
     if (kind == BLAME_WATCHES)
         return held[USE_WATCHES];
-    return (held[USE_INPUT] + held[USE_OUTPUT] + held[USE_BACKLOGS] + held[USE_BATCHES]) *
-           (held[USE_LAGGING] > 0 ? LAGGING_BLAME : 1);
+    if (kind == BLAME_LAG && held[USE_LAGGING] == 0)
+        return 0;
+    return held[USE_INPUT] + held[USE_OUTPUT] + held[USE_BACKLOGS] + held[USE_BATCHES];
+}
+
+/* The free half is for outboxes. They are not counted, and a burst fills them before any client can be closed. Less than
+ * a MiB may be what a thread has not published yet. */
+static bool lag_is_too_large(const struct net *n)
+{
+    int64_t lent = memory_lent(n);
+
+    return lent >= CLIENT_OUT_SOFT && lent > n->memory.shares.buffers - memory_buffers(n) - memory_held(n, USE_SOCKETS);
 }
 
 static bool limit_is_exceeded(const struct net *n, enum blame_kind kind)
 {
+    if (kind == BLAME_LAG)
+        return lag_is_too_large(n);
     if (kind == BLAME_BUFFERS)
-        return memory_buffers(n) > n->memory.shares.buffers;
+        return memory_buffers(n) - memory_lent(n) > n->memory.shares.buffers;
     int64_t excess = memory_held(n, USE_WATCHES) - n->memory.shares.watches;
     for (uint32_t i = 0; excess > 0 && i < n->s->net_count; i++)
         excess -= n->s->nets[i].memory.leaving;
@@ -141,6 +148,8 @@ static size_t conn_blame(const struct conn *c, enum blame_kind kind, int64_t now
     if (!c || c->state == CONN_DEAD || c->session_id == 0)
         return 0;
     struct client_facts f = client_facts_of(c);
+    if (kind == BLAME_LAG)
+        return c->memory.counted[USE_LAGGING] > 0 ? MAX(client_blame(&f, now_ms), (size_t)1) : 0;
     return kind == BLAME_WATCHES ? c->memory.counted[USE_WATCHES] : client_blame(&f, now_ms);
 }
 
@@ -182,6 +191,8 @@ static bool leaves_it_to_another(struct net *n, enum blame_kind kind, int64_t no
 
 static const char *limit_reason(const struct net *n, enum blame_kind kind)
 {
+    if (kind == BLAME_LAG)
+        return "it does not read its watch events as fast as they come, and their memory is needed";
     if (kind == BLAME_BUFFERS)
         return "it has held the most in buffers for the longest";
     if (n->memory.shares.is_measured)

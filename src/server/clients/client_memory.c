@@ -89,7 +89,7 @@ static void count_lag(struct net *n, struct conn *c)
     bool lags = c->state != CONN_DEAD && (still_lags || client_lags(events));
 
     count_use(n, c, USE_BACKLOGS, lags ? c->out.cap : 0);
-    count_use(n, c, USE_LAGGING, lags ? c->out.cap + MIN(c->backlog.bytes, c->backlog.overrun) : 0);
+    count_use(n, c, USE_LAGGING, lags ? c->out.cap + c->backlog.held : 0);
 }
 
 void conn_count(struct net *n, struct conn *c)

@@ -14,7 +14,7 @@ enum { SOCKET_UNSENT_MAX = 64 << 10 }; /* see transport_limit_unsent */
 enum { SEARCH_EVERY_MS = 5 };          /* for a client to close, while a limit stays exceeded */
 enum { LARGE_READ = 256 << 10 };       /* a smaller response never waits for other clients */
 
-enum blame_kind { BLAME_BUFFERS, BLAME_WATCHES, BLAME_KINDS };
+enum blame_kind { BLAME_LAG, BLAME_BUFFERS, BLAME_WATCHES, BLAME_KINDS };
 
 enum memory_want { WANTS_WRITE, WANTS_READ, WANTS_BATCH };
 

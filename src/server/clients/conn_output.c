@@ -126,9 +126,16 @@ void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it
 {
     if (c->state != CONN_OPEN && c->state != CONN_ENDING)
         return;
-    if (UNLIKELY(conn_is_overfull(c)) && burst_exceeds_buffers(n)) {
-        evict_client(n, c, "it has over 32 MiB of unread output, and a burst of watch events does not fit into memory");
-        return;
+    if (UNLIKELY(conn_is_overfull(c))) {
+        if (burst_exceeds_buffers(n)) {
+            evict_client(n, c,
+                         "it has over 32 MiB of unread output, and a burst of watch events does not fit into memory");
+            return;
+        }
+        if (backlog_is_empty(&c->backlog)) { /* one begins, so the buffer takes no more */
+            c->out.cap = c->out.n;
+            c->out.p = x_realloc(c->out.p, c->out.cap);
+        }
     }
     if (it->kind == OUT_FEED)
         backlog_join(&c->backlog, n->front.feeds.items[it->zxid], &n->memory.held[USE_BACKLOGS]);

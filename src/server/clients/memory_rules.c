@@ -87,8 +87,6 @@ enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms)
         return CLIENT_WAITED_TOO_LONG;
     if (f->memory_is_needed && has_lasted(f->stopped_ms, STOPPED_MS, now_ms))
         return CLIENT_STOPPED_READING;
-    if (f->memory_is_needed && f->is_lagging)
-        return CLIENT_LAGS;
     if (f->others_wait && f->held > LITTLE_BYTES && has_lasted(f->silent_ms, SILENT_MS, now_ms))
         return CLIENT_STOPPED_SENDING;
     if (has_lasted(f->starved_ms, (int64_t)f->timeout_ms * 2 / 3, now_ms))
@@ -108,8 +106,7 @@ size_t client_blame(const struct client_facts *f, int64_t now_ms)
 
     if (f->held <= 2 * (size_t)LITTLE_BYTES && !has_stopped)
         return 0;
-    size_t blame = f->held * (size_t)MAX(age_ms, (int64_t)BLAME_LEAST_MS) / STOPPED_MS / (has_stopped ? 1 : 4);
-    return f->is_lagging ? blame * LAGGING_BLAME : blame;
+    return f->held * (size_t)MAX(age_ms, (int64_t)BLAME_LEAST_MS) / STOPPED_MS / (has_stopped ? 1 : 4);
 }
 
 /* A thread that has not searched lately may have one client that holds all of its memory. */

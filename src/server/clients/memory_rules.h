@@ -62,8 +62,8 @@ size_t request_allowance(const struct request_facts *f);
 /* ---- closing ---- */
 
 enum { BACKLOG_STARVING = 32 << 20 }; /* bytes; a client with less may still recover from a burst */
-/* Other clients take the output of a lagging client as free memory. If the limit is then exceeded, it is closed.
- * It lags until it has caught up, because its buffer does not shrink before that.
+/* Other clients take the output of a lagging client as free memory. Lagging clients may hold half of what the others
+ * leave. A client lags until it has caught up, because its buffer does not shrink before that.
  * bytes: only those that later events have found unread, so a single feed lends nothing. */
 bool client_lags(size_t bytes);
 
@@ -75,7 +75,6 @@ struct client_facts {
     int64_t waiting_ms;    /* since when its request has been in the queue; 0: it is not */
     int64_t silent_ms;     /* since when it has sent no more of an incomplete request; 0: it has none */
     int64_t starved_ms;    /* since when its requests have waited behind 32 MiB that do not shrink; 0: they do not */
-    bool is_lagging;       /* see client_lags */
     bool waits_to_read;    /* that request is a read */
     bool input_is_stuck;   /* it has sent more than the server has taken */
     bool may_read_ahead;   /* there is memory for more of that */
@@ -91,11 +90,9 @@ enum client_verdict {
     CLIENT_STOPPED_SENDING,
     CLIENT_NEVER_READS,
     CLIENT_FALLS_BEHIND,
-    CLIENT_LAGS,
 };
 enum client_verdict client_verdict(const struct client_facts *f, int64_t now_ms);
-enum { LAGGING_BLAME = 1024 }; /* a factor that puts lagging clients before all others */
-/* The client with the most is closed first; at most f->held, times that factor. 0: it is never closed for its buffers. */
+/* The client with the most is closed first; at most f->held. 0: it is never closed for its buffers. */
 size_t client_blame(const struct client_facts *f, int64_t now_ms);
 
 struct thread_facts {

@@ -18,7 +18,7 @@ static struct client *client_of(const struct conn *c)
 
 static void add_backlog(struct client *cl, int64_t bytes)
 {
-    cl->conn.backlog.bytes += (size_t)bytes;
+    cl->conn.backlog.held = cl->conn.backlog.bytes += (size_t)bytes;
     cl->net->memory.held[USE_BACKLOGS] += bytes;
 }
 

@@ -81,6 +81,24 @@ static void test_only_a_later_event_overruns_what_waits(void **state)
     assert_int_equal(b.overrun, 0);
 }
 
+static void test_a_backlog_knows_what_its_feeds_cost_until_each_is_freed(void **state)
+{
+    static const uint8_t frame[5000];
+    struct event_feed *shared = event_feed_new();
+    struct backlog b = { 0 };
+    _Atomic int64_t held = 0;
+
+    for (uint64_t i = 0; i < 100; i++) {
+        event_feed_put(shared, backlog_event_order(2 * i + 1), buf_of(frame, 700));
+        backlog_put(&b, backlog_event_order(2 * i + 2), buf_of(frame, i % 40 ? 1000 : sizeof(frame)), &held);
+    }
+    backlog_join(&b, shared, &held);
+    event_feed_unref(shared);
+    for (; !backlog_is_empty(&b); backlog_pop(&b))
+        assert_int_equal(b.held, held);
+    assert_int_equal(b.held, 0);
+}
+
 static void test_own_frames_of_any_size_cost_about_what_they_hold(void **state)
 {
     static const uint8_t frame[70000];
@@ -103,6 +121,7 @@ int main(void)
         cmocka_unit_test(test_frames_leave_in_the_order_in_which_they_were_put),
         cmocka_unit_test(test_a_shared_feed_counts_once_until_its_last_reader_is_gone),
         cmocka_unit_test(test_own_frames_of_any_size_cost_about_what_they_hold),
+        cmocka_unit_test(test_a_backlog_knows_what_its_feeds_cost_until_each_is_freed),
         cmocka_unit_test(test_only_a_later_event_overruns_what_waits),
     };
 

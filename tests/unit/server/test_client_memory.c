@@ -85,6 +85,15 @@ static struct client *frozen_watcher(uint32_t thread, int64_t events)
     return cl;
 }
 
+/* Its events come as one feed, so it does not lag. */
+static struct client *feed_holder(uint32_t thread, int64_t events)
+{
+    struct client *cl = frozen_watcher(thread, events);
+
+    cl->gets_feeds = true;
+    return cl;
+}
+
 static struct client *watch_holder(uint32_t thread, int64_t watches)
 {
     struct client *cl = client_connect(thread);
@@ -160,9 +169,8 @@ static void test_a_small_change_stays_in_its_thread(void **state)
 static void test_allowances_shrink_with_what_other_threads_hold(void **state)
 {
     struct net *n = &rig.nets[2];
-    struct client *sender = client_connect(0), *watcher = frozen_watcher(1, SHARES.responses - 4);
+    struct client *sender = client_connect(0), *watcher = feed_holder(1, SHARES.responses - 4);
 
-    watcher->gets_feeds = true; /* so it does not lag */
     sender->conn.in.cap = 4 * MIB;
     (void)counted(sender);
     rig_run(1);
@@ -183,9 +191,8 @@ static void test_allowances_shrink_with_what_other_threads_hold(void **state)
 
 static void test_a_frozen_watcher_leaves_room_for_whole_responses(void **state)
 {
-    struct client *watcher = frozen_watcher(1, SHARES.buffers / 2);
+    struct client *watcher = feed_holder(1, SHARES.buffers / 2);
 
-    watcher->gets_feeds = true; /* so it does not lag */
     rig_run(1);
     rig_turn(watcher->net);
     memory_begin_turn(&rig.nets[2]);
@@ -666,11 +673,11 @@ static void test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads(v
         bool watchers_read, is_read;
         int64_t closed;
     } cases[] = {
-        { "a frozen watcher", 1, 130 * MIB, 2500, 45 * MIB, false, true, 1 },
-        { "a slow watcher", 1, 130 * MIB, 2500, 45 * MIB, true, true, 1 },
-        { "watchers that hold less than the writer", 4, 32 * MIB + 4096, 2500, 45 * MIB, true, true, 1 },
-        { "both fit", 1, 100 * MIB, 2500, 45 * MIB, false, true, 0 },
-        { "a burst just before", 1, 130 * MIB, 20, 45 * MIB, false, true, 1 },
+        { "a frozen watcher", 1, 80 * MIB, 2500, 45 * MIB, false, true, 1 },
+        { "a slow watcher", 1, 80 * MIB, 2500, 45 * MIB, true, true, 1 },
+        { "watchers that hold less than the writer", 2, 32 * MIB + 4096, 2500, 45 * MIB, true, true, 1 },
+        { "both fit", 1, 60 * MIB, 2500, 45 * MIB, false, true, 0 },
+        { "a burst just before", 1, 80 * MIB, 20, 45 * MIB, false, true, 1 },
         { "short backlogs", 4, 32 * MIB - 1, 2500, 45 * MIB, false, false, 0 },
     };
 
@@ -693,7 +700,7 @@ static void test_a_long_backlog_yields_to_a_client_that_writes_before_it_reads(v
 
 static void test_a_long_backlog_slices_no_responses_once_its_client_lags(void **state)
 {
-    struct client *watcher = frozen_watcher(1, SHARES.buffers - MIB);
+    struct client *watcher = frozen_watcher(1, SHARES.buffers / 2 - MIB);
 
     rig_run(20);
     rig_turn(&rig.nets[0]);
@@ -717,13 +724,12 @@ static void test_the_events_in_the_buffer_count_towards_lagging_and_are_lent(voi
     }
 }
 
-/* Its first 32 MiB are in a buffer that has doubled. */
+/* Its first 32 MiB are in its buffer. */
 static struct client *overfull_watcher(int64_t backlog)
 {
     struct client *cl = frozen_watcher(0, backlog);
 
-    cl->conn.out.n = BACKLOG_STARVING;
-    cl->conn.out.cap = (size_t)2 * BACKLOG_STARVING;
+    cl->conn.out.n = cl->conn.out.cap = BACKLOG_STARVING;
     return cl;
 }
 
@@ -733,7 +739,7 @@ static void test_a_watcher_lags_until_it_has_caught_up(void **state)
 
     rig_run(20);
     watcher->conn.out.n = MIB;
-    assert_int_equal(memory_lent(counted(watcher)->net), 68 * MIB);
+    assert_int_equal(memory_lent(counted(watcher)->net), 36 * MIB);
     watcher->read_rate = MIB;
     rig_run(100);
     watcher->read_rate = 0;
@@ -772,20 +778,47 @@ static void test_a_request_behind_events_closes_its_client_only_if_they_do_not_s
     }
 }
 
-static void test_a_lagging_watcher_is_closed_before_paused_clients_whose_sockets_exceed_the_limit(void **state)
+static void test_a_lagging_watcher_may_hold_half_of_what_the_others_leave(void **state)
 {
-    for (size_t read_rate = 0; read_rate < 2; read_rate++) {
+    for (uint32_t thread = 0; thread < 2; thread++) {
         rig_start(MEMORY_MB);
-        struct client *paused = frozen_watcher(0, MIB), *watcher = frozen_watcher(1, SHARES.buffers - 2 * MIB);
+        int64_t half = (SHARES.buffers - 20 * MIB) / 2 - SOCKET_UNSENT_MAX;
+        struct client *paused = frozen_watcher(0, 20 * MIB), *watcher = frozen_watcher(thread, half);
 
-        watcher->read_rate = read_rate;
         rig_run(3000);
         assert_int_equal(rig.lines, 0);
-        watcher->new_events = MIB - SOCKET_UNSENT_MAX; /* the buffers still fit, but not with both sockets */
-        rig_run(2 * SWEEP_MS);
-        assert_contains(watcher->last_line, read_rate ? "does not read its watch events" : "has stopped reading");
+        watcher->new_events = 1;
+        rig_run(1);
+        assert_contains(watcher->last_line, "does not read its watch events");
         assert_false(client_is_closed(paused));
     }
+}
+
+/* The thread of the lagging watcher is busy, and takes no turn. */
+static void test_a_paused_client_is_not_closed_for_the_memory_of_a_lagging_watcher(void **state)
+{
+    struct client *paused = frozen_watcher(0, MIB), *watcher = frozen_watcher(1, 80 * MIB);
+
+    rig_run(3000);
+    (void)feed_holder(0, SHARES.buffers - 2 * MIB);
+    for (int ms = 0; ms < 2 * SWEEP_MS; ms++, rig.now_ms++)
+        rig_turn(paused->net);
+    assert_int_equal(rig.lines, 0);
+    rig_run(1);
+    assert_true(client_is_closed(watcher));
+    assert_int_equal(rig.lines, 1);
+}
+
+static void test_a_frozen_watcher_is_closed_before_one_that_lags_as_much_but_reads(void **state)
+{
+    struct client *slow = frozen_watcher(0, 40 * MIB), *frozen = frozen_watcher(0, 40 * MIB);
+
+    slow->read_rate = 1;
+    rig_run(1500);
+    slow->new_events = 4 * MIB;
+    rig_run(20);
+    assert_true(client_is_closed(frozen));
+    assert_false(client_is_closed(slow));
 }
 
 static void test_the_reader_of_a_single_burst_does_not_lag(void **state)
@@ -808,7 +841,7 @@ static void test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_clien
 
         slow->read_rate = 1;
         rig_run(2500);
-        struct client *burst = frozen_watcher(0, 0);
+        struct client *burst = feed_holder(0, 0);
         burst->new_events = (size_t)(SHARES.buffers - 60 * MIB);
         rig_run(20);
         assert_true(client_is_closed(slow));
@@ -820,7 +853,7 @@ static void test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_clien
 
 static void test_the_age_of_a_backlog_counts_until_it_is_read(void **state)
 {
-    struct client *caught_up = frozen_watcher(0, MIB), *lagging = frozen_watcher(0, SHARES.buffers / 4);
+    struct client *caught_up = feed_holder(0, MIB), *lagging = feed_holder(0, SHARES.buffers / 4);
 
     caught_up->loses_packets = lagging->loses_packets = true;
     rig_run(2000);
@@ -871,7 +904,7 @@ static void test_the_log_says_what_a_closed_client_holds(void **state)
 
 static void test_empty_buffers_are_freed_before_a_client_is_closed(void **state)
 {
-    struct client *idle = client_connect(0), *busy = frozen_watcher(0, SHARES.buffers - MIB);
+    struct client *idle = client_connect(0), *busy = feed_holder(0, SHARES.buffers - MIB);
 
     busy->conn.out.n = busy->conn.out.cap = MIB;
     idle->conn.out.cap = MIB;
@@ -880,7 +913,8 @@ static void test_empty_buffers_are_freed_before_a_client_is_closed(void **state)
     assert_int_equal(rig.lines, 0);
     assert_int_equal(memory_buffers(idle->net), SHARES.buffers);
     busy->conn.out_sent = 1;
-    busy->new_events = 1;
+    busy->conn.out.cap++;
+    (void)counted(busy);
     rig_run(1);
     assert_true(client_is_closed(busy));
     assert_int_equal(busy->conn.out.cap + busy->conn.out_sent, 0);
@@ -888,7 +922,7 @@ static void test_empty_buffers_are_freed_before_a_client_is_closed(void **state)
 
 static void test_a_limit_that_no_client_is_blamed_for_is_checked_at_intervals(void **state)
 {
-    struct client *small = client_connect(0), *stranger = frozen_watcher(0, SHARES.buffers + MIB);
+    struct client *small = client_connect(0), *stranger = feed_holder(0, SHARES.buffers + MIB);
 
     stranger->conn.session_id = 0;
     rig_run(1);
@@ -905,11 +939,15 @@ static void test_a_limit_that_no_client_is_blamed_for_is_checked_at_intervals(vo
 
 static void test_a_thread_wakes_the_one_with_a_much_worse_client(void **state)
 {
+    static struct client *(*const holders[])(uint32_t, int64_t) = {
+        [BLAME_LAG] = frozen_watcher, [BLAME_BUFFERS] = feed_holder, [BLAME_WATCHES] = watch_holder
+    };
+
     for (enum blame_kind kind = 0; kind < BLAME_KINDS; kind++) {
-        struct client *(*holder)(uint32_t, int64_t) = kind == BLAME_BUFFERS ? frozen_watcher : watch_holder;
+        struct client *(*holder)(uint32_t, int64_t) = holders[kind];
 
         rig_start(MEMORY_MB);
-        int64_t limit = SHARES.buffers;
+        int64_t limit = kind == BLAME_LAG ? SHARES.buffers / 2 + MIB / 2 : SHARES.buffers;
         struct client *worst = holder(0, limit - MIB);
         rig_run(SWEEP_MS + 1);
         struct client *next = holder(1, 2 * MIB);
@@ -1024,7 +1062,9 @@ int main(void)
         cmocka_unit_test_setup(test_a_long_backlog_slices_no_responses_once_its_client_lags, start),
         cmocka_unit_test(test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client),
         cmocka_unit_test(test_the_events_in_the_buffer_count_towards_lagging_and_are_lent),
-        cmocka_unit_test(test_a_lagging_watcher_is_closed_before_paused_clients_whose_sockets_exceed_the_limit),
+        cmocka_unit_test(test_a_lagging_watcher_may_hold_half_of_what_the_others_leave),
+        cmocka_unit_test_setup(test_a_paused_client_is_not_closed_for_the_memory_of_a_lagging_watcher, start),
+        cmocka_unit_test_setup(test_a_frozen_watcher_is_closed_before_one_that_lags_as_much_but_reads, start),
         cmocka_unit_test_setup(test_a_watcher_lags_until_it_has_caught_up, start),
         cmocka_unit_test(test_a_request_behind_events_closes_its_client_only_if_they_do_not_shrink),
         cmocka_unit_test_setup(test_the_reader_of_a_single_burst_does_not_lag, start),

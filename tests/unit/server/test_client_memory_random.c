@@ -70,16 +70,15 @@ static size_t blame_of(const struct client *cl, enum blame_kind kind)
     const struct conn *c = &cl->conn;
     struct client_facts f = { .held = (size_t)buffers_of(cl),
                               .behind_ms = c->memory.behind_ms,
-                              .stopped_ms = c->memory.stopped_ms,
-                              .is_lagging = c->memory.counted[USE_LAGGING] > 0 };
+                              .stopped_ms = c->memory.stopped_ms };
 
-    if (client_is_closed(cl))
+    if (client_is_closed(cl) || (kind == BLAME_LAG && c->memory.counted[USE_LAGGING] == 0))
         return 0;
     return kind == BLAME_WATCHES ? c->watcher.memory : client_blame(&f, rig.now_ms);
 }
 
 struct totals {
-    int64_t buffers, watches, requests, with_pass, waiting, passes;
+    int64_t buffers, lagging, watches, requests, with_pass, waiting, passes;
 };
 
 static struct totals totals_now(void)
@@ -92,6 +91,7 @@ static struct totals totals_now(void)
         if (client_is_closed(cl))
             continue;
         t.buffers += buffers_of(cl);
+        t.lagging += m->counted[USE_LAGGING] > 0 ? (int64_t)(cl->conn.out.cap + cl->conn.backlog.bytes) : 0;
         t.watches += (int64_t)cl->conn.watcher.memory;
         *(m->has_pass ? &t.with_pass : &t.requests) += (int64_t)(m->granted + m->in_flight);
         t.waiting += m->wanted > 0;
@@ -103,19 +103,23 @@ static struct totals totals_now(void)
 static int64_t excess_of(const struct totals *t, const struct net *n, enum blame_kind kind)
 {
     const struct memory_shares *shares = &n->memory.shares;
+    int64_t excess = t->buffers + MIN(t->requests, shares->requests) - shares->buffers;
 
-    return kind == BLAME_WATCHES ? t->watches - shares->watches
-                                 : t->buffers + MIN(t->requests, shares->requests) - shares->buffers;
+    if (kind == BLAME_LAG)
+        return t->lagging >= 2 * MIB ? excess + t->lagging : 0;
+    return kind == BLAME_WATCHES ? t->watches - shares->watches : excess;
 }
 
 /* ---- invariants ---- */
 
 static void check_eviction(const struct client *victim)
 {
-    enum blame_kind kind = strstr(rig.line, "the most watches") ? BLAME_WATCHES : BLAME_BUFFERS;
+    enum blame_kind kind = strstr(rig.line, "the most watches")         ? BLAME_WATCHES
+                           : strstr(rig.line, "their memory is needed") ? BLAME_LAG
+                                                                        : BLAME_BUFFERS;
 
     CHECK(run.actors[victim->conn.id].role >= ORDINARY_ROLES);
-    if (!strstr(rig.line, "the most")) {
+    if (kind != BLAME_LAG && !strstr(rig.line, "the most")) {
         seen.stalled++;
         return;
     }
@@ -315,7 +319,7 @@ static void test_random_crowds_keep_the_invariants(void **state)
                   (unsigned long long)seen.waits, (unsigned long long)seen.passes, (unsigned long long)seen.stalled,
                   (unsigned long long)seen.blamed[BLAME_BUFFERS], (unsigned long long)seen.blamed[BLAME_WATCHES]);
     if (seed_count >= SEEDS)
-        assert_true(seen.waits && seen.passes && seen.stalled && seen.blamed[BLAME_BUFFERS] &&
+        assert_true(seen.waits && seen.passes && seen.stalled && seen.blamed[BLAME_LAG] && seen.blamed[BLAME_BUFFERS] &&
                     seen.blamed[BLAME_WATCHES]);
 }
 

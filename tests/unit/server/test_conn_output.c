@@ -145,7 +145,7 @@ static void test_the_buffer_of_a_paused_client_stops_growing_at_32_mib(void **st
     net->memory.shares.buffers *= 2;
     begin_delivery((size_t)80 * MIB);
     deliver_events((size_t)80 * MIB, 0);
-    assert_in_range(conn.out.n, BACKLOG_STARVING + 1, BACKLOG_STARVING + EVENT_BYTES);
+    assert_in_range(conn.out.cap, BACKLOG_STARVING + 1, BACKLOG_STARVING + EVENT_BYTES);
     assert_in_range(net->memory.moved, 47 * MIB, 49 * MIB);
     end_delivery();
     assert_all_frames_arrive_in_order();

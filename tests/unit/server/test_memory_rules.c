@@ -149,8 +149,6 @@ static void test_verdict_on_a_client(void **state)
         { "for too long", { .stopped_ms = NOW - 5000, .input_is_stuck = true }, CLIENT_NEVER_READS },
         { "behind its events", { .starved_ms = NOW - 19999 }, CLIENT_STAYS },
         { "which keep growing", { .starved_ms = NOW - 20000 }, CLIENT_FALLS_BEHIND },
-        { "lagging, and harming nobody", { .is_lagging = true }, CLIENT_STAYS },
-        { "lagging in needed memory", { .is_lagging = true, .memory_is_needed = true }, CLIENT_LAGS },
         { "a write waits", { .waiting_ms = NOW - 19999, .memory_is_needed = true }, CLIENT_STAYS },
         { "until its library gives up", { .waiting_ms = NOW - 20000 }, CLIENT_WAITED_TOO_LONG },
         { "a read waits", { .waiting_ms = NOW - 4999, .waits_to_read = true }, CLIENT_STAYS },
