@@ -70,8 +70,9 @@ bool resident_trim_is_due(struct resident_trim *t, const struct resident_use *us
     t->lowest = MIN(t->lowest, use->resident);
     t->overhead = MIN(t->overhead, overhead);
     t->most_data = MAX(t->most_data, use->data);
-    /* What the tree has freed is left to heap_trim_is_due. */
-    int64_t tolerated = 2 * (int64_t)TOLERATED_BYTES + use->data / LIMIT_SHARE + t->most_data - use->data;
+    /* If the tree has freed much, a trim may be slow, and is left to heap_trim_is_due. */
+    int64_t freed = t->most_data - use->data;
+    int64_t tolerated = 2 * (int64_t)TOLERATED_BYTES + use->data / LIMIT_SHARE + (freed > QUICK_BYTES ? freed : 0);
     if (overhead <= tolerated || use->blocks > QUICK_BLOCKS) {
         t->due_ms = 0;
     } else if (overhead > t->overhead + tolerated && (t->due_ms == 0 || t->repeats > 0)) {

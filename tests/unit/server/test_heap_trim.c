@@ -135,6 +135,18 @@ static void test_deleted_data_is_neither_overhead_nor_a_reason_for_a_slow_trim(v
     assert_int_equal(t.overhead, 0);
 }
 
+/* The data was in slabs, which return their memory themselves. */
+static void test_deleted_data_hides_what_clients_have_freed_only_if_a_trim_may_be_slow(void **state)
+{
+    for (int64_t data = 128; data <= 129; data++) {
+        struct resident_trim t = { 0 };
+        int64_t now_ms = 1;
+
+        assert_int_equal(resident_trims(&t, &now_ms, data + 60, data, 60), 0);
+        assert_int_equal(resident_trims(&t, &now_ms, 60, 0, 0) > 0, data == 128);
+    }
+}
+
 static void test_a_heap_of_many_blocks_is_trimmed_only_beyond_the_data_limit(void **state)
 {
     struct resident_use use = {
@@ -158,6 +170,7 @@ int main(void)
         cmocka_unit_test(test_a_process_is_trimmed_only_when_it_grows_beyond_the_data_limit),
         cmocka_unit_test(test_memory_that_clients_have_freed_is_trimmed_and_the_rest_is_overhead),
         cmocka_unit_test(test_deleted_data_is_neither_overhead_nor_a_reason_for_a_slow_trim),
+        cmocka_unit_test(test_deleted_data_hides_what_clients_have_freed_only_if_a_trim_may_be_slow),
         cmocka_unit_test(test_a_heap_of_many_blocks_is_trimmed_only_beyond_the_data_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
