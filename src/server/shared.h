@@ -77,6 +77,7 @@ struct server_memory {
     _Atomic int64_t members;               /* with observers; set by the core thread */
     _Atomic int64_t overhead;              /* see memory_facts; set by the trim thread */
     _Atomic int64_t data, copies;          /* of the tree; set by the core thread, in whole MiB */
+    _Atomic int64_t burst;                 /* likewise: an outbox with the events of all ephemeral znodes */
     _Atomic int64_t copies_limit;
     _Atomic int64_t held[MEMORY_USES];
     _Atomic int64_t waiting; /* connections */

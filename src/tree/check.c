@@ -3,7 +3,7 @@
 
 struct tally {
     size_t nodes, wide_nodes, owned[4];
-    uint64_t digest, data_bytes;
+    uint64_t digest, data_bytes, ephemeral_path_bytes;
     uint64_t *acl_refs;
 };
 
@@ -34,6 +34,7 @@ static void check_node(const struct tree *t, const struct znode *n, struct jstr 
         ASSERT((e->kind != ZNODE_PERSISTENT) == !list_empty(&e->owned));
         ASSERT(e->owned.next->prev == &e->owned && e->owned.prev->next == &e->owned);
         sum->owned[e->kind]++;
+        sum->ephemeral_path_bytes += e->kind == ZNODE_EPHEMERAL ? (uint64_t)path.n : 0;
     }
     if (!t->opt.no_digest && tree_digest_covers(path)) {
         sum->digest += digest;
@@ -99,6 +100,7 @@ void tree_check(const struct tree *t)
     ASSERT(sum.wide_nodes == t->wide_nodes);
     ASSERT(t->digest == sum.digest);
     ASSERT(sum.owned[ZNODE_EPHEMERAL] == t->stats.ephemerals);
+    ASSERT(sum.ephemeral_path_bytes == t->stats.ephemeral_path_bytes);
     ASSERT(sum.owned[ZNODE_CONTAINER] == t->stats.containers);
     ASSERT(sum.owned[ZNODE_TTL] == t->stats.ttls);
     check_session_counts(t, &sum);

@@ -344,6 +344,7 @@ static void owner_link(struct tree *t, struct znode *n)
         list_push_back(&s->ephemerals, &e->owned);
         s->count++;
         t->stats.ephemerals++;
+        t->stats.ephemeral_path_bytes += node_path_len(n);
         break;
     }
     case ZNODE_CONTAINER:
@@ -372,6 +373,7 @@ static void owner_unlink(struct tree *t, struct znode *n)
         ASSERT(s->count > 0);
         s->count--;
         t->stats.ephemerals--;
+        t->stats.ephemeral_path_bytes -= node_path_len(n);
         session_settle(t, s);
         break;
     }

@@ -122,13 +122,16 @@ static int64_t thread_held(const struct net *n, enum blame_kind kind)
     return held[USE_INPUT] + held[USE_OUTPUT] + held[USE_BACKLOGS] + held[USE_BATCHES];
 }
 
-/* The free half is for outboxes. They are not counted, and a burst fills them before any client can be closed. Less than
- * a MiB may be what a thread has not published yet. */
+/* Outboxes are not counted, and a burst fills them before any client can be closed. The end of sessions makes the largest
+ * bursts, so their room is kept. The free half is for all other bursts. */
 static bool lag_is_too_large(const struct net *n)
 {
     int64_t lent = memory_lent(n);
 
-    return lent >= CLIENT_OUT_SOFT && lent > n->memory.shares.buffers - memory_buffers(n) - memory_held(n, USE_SOCKETS);
+    if (LIKELY(lent < CLIENT_OUT_SOFT))
+        return false; /* a thread may not have published that it is gone */
+    int64_t outboxes = memory_burst_copies(n) * n->s->clients.burst;
+    return lent > n->memory.shares.buffers - memory_buffers(n) - memory_held(n, USE_SOCKETS) - outboxes;
 }
 
 static bool limit_is_exceeded(const struct net *n, enum blame_kind kind)

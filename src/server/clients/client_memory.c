@@ -1,7 +1,8 @@
 /* client_memory.c - counts the memory of clients, and derives their allowances. See client_memory.h. */
 #include "conn_internal.h"
 
-enum { SOCKET_BYTES = 4 << 20 }; /* the default maximum of net.ipv4.tcp_wmem */
+enum { SOCKET_BYTES = 4 << 20 };  /* the default maximum of net.ipv4.tcp_wmem */
+enum { OUTBOX_EVENT_BYTES = 80 }; /* without its path */
 enum { TURN_LEAST = 128 << 10, TURN_MOST = 16 << 20 };
 
 #define LOAD(atomic) atomic_load_explicit(&(atomic), RELAXED)
@@ -61,6 +62,10 @@ void clients_set_budget(struct server *s)
         (void)atomic_compare_exchange_strong(&all->watches_limit, &before, limit);
     store_if_changed(&all->data, (int64_t)(data >> 20 << 20));
     store_if_changed(&all->copies, (int64_t)(tree_views_memory(s->tree) >> 20 << 20));
+    struct tree_stats tree;
+    tree_stats(s->tree, &tree);
+    store_if_changed(&all->burst,
+                     (int64_t)((tree.ephemeral_path_bytes + tree.ephemerals * OUTBOX_EVENT_BYTES) >> 20 << 20));
     int64_t buffers = 0;
     for (int use = 0; use <= USE_BATCHES; use++)
         buffers += LOAD(all->held[use]);
@@ -186,6 +191,15 @@ int64_t memory_buffers(const struct net *n)
 int64_t memory_lent(const struct net *n)
 {
     return MIN(memory_held(n, USE_LAGGING), memory_held(n, USE_BACKLOGS));
+}
+
+int64_t memory_burst_copies(const struct net *n)
+{
+    int64_t threads = 0;
+
+    for (uint32_t i = 0; i < n->s->net_count; i++)
+        threads += LOAD(n->s->nets[i].memory.held[USE_WATCHES]) > 0;
+    return threads;
 }
 
 /* ---- allowances ---- */

@@ -79,6 +79,7 @@ struct memory_parts conn_memory_parts(const struct conn *c);
 int64_t memory_held(const struct net *n, enum memory_use use);
 int64_t memory_buffers(const struct net *n);
 int64_t memory_lent(const struct net *n); /* the part of that which other clients take as free; see client_lags */
+int64_t memory_burst_copies(const struct net *n); /* each thread that has had watches may get one in its outbox */
 void memory_bound_socket(struct net *n, struct conn *c); /* before it is given much output */
 
 /* ---- client_queue.c ---- */

@@ -112,14 +112,9 @@ void conn_put_reply(struct net *n, struct conn *c, const struct outbox_item *it,
 /* An outbox is not counted, and every thread with watches may be delivering the same burst. */
 static bool burst_exceeds_buffers(const struct net *n)
 {
-    int64_t bytes = memory_buffers(n);
+    int64_t burst = (int64_t)n->front.bytes.n;
 
-    if (n->front.bytes.n < BACKLOG_STARVING)
-        return false;
-    for (uint32_t i = 0; i < n->s->net_count; i++)
-        if (n->s->nets[i].memory.held[USE_WATCHES] > 0)
-            bytes += (int64_t)n->front.bytes.n;
-    return bytes > n->memory.shares.buffers;
+    return burst >= BACKLOG_STARVING && memory_buffers(n) + memory_burst_copies(n) * burst > n->memory.shares.buffers;
 }
 
 void conn_put_events(struct net *n, struct conn *c, const struct outbox_item *it, const uint8_t *bytes)

@@ -91,6 +91,11 @@ FAKE(uint64_t, tree_memory, const struct tree *t)
     return rig.data;
 }
 
+FAKE(void, tree_stats, const struct tree *t, struct tree_stats *ret)
+{
+    *ret = rig.tree;
+}
+
 FAKE(size_t, tree_views_memory, const struct tree *t)
 {
     return rig.copies;

@@ -53,6 +53,7 @@ struct rig {
     int64_t now_ms;
     int64_t write_ms;    /* how long a write is in flight */
     size_t data, copies; /* bytes of the tree */
+    struct tree_stats tree;
     size_t copies_limit; /* as the tree was told */
     int lines;           /* of the log */
     char line[LINE_BYTES];

@@ -4,7 +4,7 @@ support = static_library('server_guarded', 'guarded.c', dependencies: unit)
 # They replace the rest of the server.
 faked = ['clock_mono_ms', 'conn_batch_copies', 'conn_batch_memory', 'conn_batch_needs_input', 'conn_close', 'net_wake',
   'net_want_ready', 'transport_limit_unsent', 'transport_reset_on_close', 'transport_rto_ms', 'transport_window_is_closed',
-  'tree_memory', 'tree_views_memory', 'tree_views_set_limit', 'treelock_read_lock', 'treelock_read_unlock',
+  'tree_memory', 'tree_stats', 'tree_views_memory', 'tree_views_set_limit', 'treelock_read_lock', 'treelock_read_unlock',
   'watch_table_memory', 'watch_table_slack']
 memory_rig = static_library('memory_rig', 'memory_rig.c', dependencies: unit)
 foreach name : ['client_memory', 'client_memory_random']

@@ -794,6 +794,20 @@ static void test_a_lagging_watcher_may_hold_half_of_what_the_others_leave(void *
     }
 }
 
+static void test_a_lagging_watcher_leaves_room_for_the_events_of_all_ephemeral_znodes(void **state)
+{
+    struct client *watcher = frozen_watcher(0, SHARES.buffers / 2 - 21 * MIB);
+
+    watcher->new_watches = 1;
+    rig.tree = (struct tree_stats){ .ephemerals = MIB / 8, .ephemeral_path_bytes = 12 * MIB }; /* events of 22 MiB */
+    rig_run(2 * SWEEP_MS);
+    assert_int_equal(rig.lines, 0);
+    struct client *other = watch_holder(1, 1);
+    rig_run(2 * SWEEP_MS);
+    assert_contains(watcher->last_line, "does not read its watch events");
+    assert_false(client_is_closed(other));
+}
+
 /* The thread of the lagging watcher is busy, and takes no turn. */
 static void test_a_paused_client_is_not_closed_for_the_memory_of_a_lagging_watcher(void **state)
 {
@@ -1063,6 +1077,7 @@ int main(void)
         cmocka_unit_test(test_a_long_backlog_is_closed_before_a_shorter_one_of_a_paused_client),
         cmocka_unit_test(test_the_events_in_the_buffer_count_towards_lagging_and_are_lent),
         cmocka_unit_test(test_a_lagging_watcher_may_hold_half_of_what_the_others_leave),
+        cmocka_unit_test_setup(test_a_lagging_watcher_leaves_room_for_the_events_of_all_ephemeral_znodes, start),
         cmocka_unit_test_setup(test_a_paused_client_is_not_closed_for_the_memory_of_a_lagging_watcher, start),
         cmocka_unit_test_setup(test_a_frozen_watcher_is_closed_before_one_that_lags_as_much_but_reads, start),
         cmocka_unit_test_setup(test_a_watcher_lags_until_it_has_caught_up, start),

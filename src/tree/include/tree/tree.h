@@ -207,6 +207,7 @@ bool tree_quota_exceeded(const struct tree *t, struct jstr quota, struct quota_u
 struct tree_stats {
     uint64_t nodes, ephemerals, data_bytes /* sum of paths and data, as approximate_data_size */, acls, containers,
         ttls;
+    uint64_t ephemeral_path_bytes;
     uint64_t ttls_created, ttls_deleted; /* by transactions, since the tree was made or loaded */
     bool had_non_ascii_path;             /* since then */
 };
