@@ -49,6 +49,15 @@ int64_t clients_limit(const struct server *s)
     return clients_shares(s).watches;
 }
 
+/* The deletion of a znode makes two events: its own, and that of its parent. */
+static int64_t ephemeral_burst(const struct tree *tree)
+{
+    struct tree_stats stats;
+
+    tree_stats(tree, &stats);
+    return (int64_t)((2 * (stats.ephemeral_path_bytes + stats.ephemerals * OUTBOX_EVENT_BYTES)) >> 20 << 20);
+}
+
 void clients_set_budget(struct server *s)
 {
     struct server_memory *all = &s->clients;
@@ -62,10 +71,7 @@ void clients_set_budget(struct server *s)
         (void)atomic_compare_exchange_strong(&all->watches_limit, &before, limit);
     store_if_changed(&all->data, (int64_t)(data >> 20 << 20));
     store_if_changed(&all->copies, (int64_t)(tree_views_memory(s->tree) >> 20 << 20));
-    struct tree_stats tree;
-    tree_stats(s->tree, &tree);
-    store_if_changed(&all->burst,
-                     (int64_t)((tree.ephemeral_path_bytes + tree.ephemerals * OUTBOX_EVENT_BYTES) >> 20 << 20));
+    store_if_changed(&all->burst, ephemeral_burst(s->tree));
     int64_t buffers = 0;
     for (int use = 0; use <= USE_BATCHES; use++)
         buffers += LOAD(all->held[use]);

@@ -799,7 +799,7 @@ static void test_a_lagging_watcher_leaves_room_for_the_events_of_all_ephemeral_z
     struct client *watcher = frozen_watcher(0, SHARES.buffers / 2 - 21 * MIB);
 
     watcher->new_watches = 1;
-    rig.tree = (struct tree_stats){ .ephemerals = MIB / 8, .ephemeral_path_bytes = 12 * MIB }; /* events of 22 MiB */
+    rig.tree = (struct tree_stats){ .ephemerals = MIB / 16, .ephemeral_path_bytes = 6 * MIB }; /* events of 22 MiB */
     rig_run(2 * SWEEP_MS);
     assert_int_equal(rig.lines, 0);
     struct client *other = watch_holder(1, 1);
