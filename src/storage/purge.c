@@ -16,8 +16,8 @@ static int64_t oldest_kept(const struct vfs *vfs, const struct zxid_files *snaps
     return found == retain ? zxid : -1;
 }
 
-static int remove_files(const struct vfs *vfs, const struct zxid_files *l, size_t count, const char *dir,
-                        struct failure *err)
+int storage_remove_files(const struct vfs *vfs, const struct zxid_files *l, size_t count, const char *dir,
+                         struct failure *err)
 {
     int removed = 0;
     for (size_t i = 0; i < count; i++) {
@@ -57,10 +57,10 @@ int storage_purge(const struct storage_config *cfg, int retain, struct failure *
         while (old < snaps.len && snaps.items[old].zxid < keep)
             old++;
         /* Snapshots go first, durably: one must never be left without the log behind it. */
-        rc = remove_files(cfg->vfs, &snaps, old, snap_dir, err);
+        rc = storage_remove_files(cfg->vfs, &snaps, old, snap_dir, err);
         if (rc >= 0) {
             removed = rc;
-            rc = remove_files(cfg->vfs, &logs, storage_first_log(&logs, keep), log_dir, err);
+            rc = storage_remove_files(cfg->vfs, &logs, storage_first_log(&logs, keep), log_dir, err);
         }
         if (rc >= 0)
             removed += rc;

@@ -135,6 +135,17 @@ int storage_recover_at(const struct storage_config *cfg, int64_t zxid, struct st
 /* Copies a log from pos on, durably, to a new directory cut.ZXID beside its version-2. zxid: the last one that stays. */
 int storage_keep_log_end(const struct storage_config *cfg, const char *path, int64_t pos, int64_t zxid,
                          struct failure *err);
+/* Copies the records after zxid, durably, to a log of their own in the directory `keep`. */
+int storage_keep_log_after(const struct storage_config *cfg, const char *path, int64_t zxid, const char *keep,
+                           struct failure *err);
+/* Unless *rc is an error, makes <top>/<name>/version-2, and gives it to whom <top>/version-2 belongs. Returns owned. */
+char *storage_make_keep_dir(const struct storage_config *cfg, const char *top, const char *name, int *rc,
+                            struct failure *err);
+/* Copies a log or a snapshot, and syncs the content. A failure may leave a part of it. */
+int storage_copy_file(const struct vfs *vfs, const char *path, const char *copy);
+/* Removes the first `count` files of the list from dir, durably. Returns how many were there. */
+int storage_remove_files(const struct vfs *vfs, const struct zxid_files *l, size_t count, const char *dir,
+                         struct failure *err);
 /* Is the file `initialize` there, and can it be deleted? */
 bool storage_marker_find(const struct storage_config *cfg);
 /* Removes ephemerals without a session, durably. */

@@ -115,31 +115,38 @@ static int copy_bytes(const struct vfs *vfs, struct vfs_file *from, int64_t pos,
     return rc;
 }
 
-/* The copy has the name of an interrupted snapshot until it is complete. */
-static int replace_log_with_copy(const struct vfs *vfs, const char *path)
+int storage_copy_file(const struct vfs *vfs, const char *path, const char *copy)
 {
-    char *dir = x_strndup(path, (size_t)(strrchr(path, '/') - path)), *tmp = x_asprintf("%s/.snapshot.log.tmp", dir);
     struct vfs_file *from = NULL, *to = NULL;
     int rc = vfs->open(vfs->ctx, path, VFS_READ, &from);
 
     if (rc == 0)
-        rc = vfs->open(vfs->ctx, tmp, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &to);
+        rc = vfs->open(vfs->ctx, copy, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &to);
     if (rc == 0) {
         int64_t size = vfs->size(from);
         rc = size < 0 ? (int)size : copy_bytes(vfs, from, FILE_HEADER_LEN, size, to);
     }
     if (rc == 0)
         rc = vfs->sync(to);
-    if (rc == 0)
-        rc = vfs->rename(vfs->ctx, tmp, path);
-    if (rc == 0)
-        rc = vfs->sync_dir(vfs->ctx, dir);
-    else if (to)
-        (void)vfs->remove(vfs->ctx, tmp); /* the next attempt replaces it */
     if (from)
         vfs->close(from);
     if (to)
         vfs->close(to);
+    return rc;
+}
+
+/* The copy has the name of an interrupted snapshot until it is complete. */
+static int replace_log_with_copy(const struct vfs *vfs, const char *path)
+{
+    char *dir = x_strndup(path, (size_t)(strrchr(path, '/') - path)), *tmp = x_asprintf("%s/.snapshot.log.tmp", dir);
+    int rc = storage_copy_file(vfs, path, tmp);
+
+    if (rc == 0)
+        rc = vfs->rename(vfs->ctx, tmp, path);
+    if (rc == 0)
+        rc = vfs->sync_dir(vfs->ctx, dir);
+    else
+        (void)vfs->remove(vfs->ctx, tmp); /* the next attempt replaces it */
     free(tmp);
     free(dir);
     return rc;
@@ -197,6 +204,15 @@ static int keep_rest(const struct storage_config *cfg, const char *path, int64_t
     free(to);
     log_file_close(&l);
     return rc;
+}
+
+int storage_keep_log_after(const struct storage_config *cfg, const char *path, int64_t zxid, const char *keep,
+                           struct failure *err)
+{
+    int64_t pos = 0, size = 0;
+    int rc = find_cut(cfg, path, 0, zxid, &pos, &size, err);
+
+    return rc == 0 && pos > 0 && pos < size ? keep_rest(cfg, path, pos, zxid, keep, err) : rc;
 }
 
 /* Cuts the last log; one without a record to stay is dropped. */
@@ -323,9 +339,8 @@ int storage_replace(const struct storage_config *cfg, struct tree *t, struct fai
 
 /* ---- by hand ---- */
 
-/* Makes <top>/<name>/version-2, and gives it to whom <top>/version-2 belongs. */
-static char *make_keep_dir(const struct storage_config *cfg, const char *top, const char *name, int *rc,
-                           struct failure *err)
+char *storage_make_keep_dir(const struct storage_config *cfg, const char *top, const char *name, int *rc,
+                            struct failure *err)
 {
     const struct vfs *vfs = cfg->vfs;
     char *outer = x_asprintf("%s/%s", top, name), *dir = x_asprintf("%s/version-2", outer);
@@ -373,7 +388,7 @@ int storage_keep_log_end(const struct storage_config *cfg, const char *path, int
 {
     int rc = 0;
     char *name = free_keep_name(cfg, zxid);
-    char *dir = make_keep_dir(cfg, cfg->log_dir ? cfg->log_dir : cfg->data_dir, name, &rc, err);
+    char *dir = storage_make_keep_dir(cfg, cfg->log_dir ? cfg->log_dir : cfg->data_dir, name, &rc, err);
 
     if (rc == 0)
         rc = keep_rest(cfg, path, MAX(pos, FILE_HEADER_LEN), zxid, dir, err);
@@ -406,8 +421,8 @@ int storage_cut(const struct storage_config *cfg, int64_t zxid, struct storage_t
         return rc;
     char *name = free_keep_name(cfg, zxid);
     struct cut_keep keep = { 0 };
-    keep.snaps = make_keep_dir(cfg, cfg->data_dir, name, &rc, err);
-    keep.logs = make_keep_dir(cfg, cfg->log_dir ? cfg->log_dir : cfg->data_dir, name, &rc, err);
+    keep.snaps = storage_make_keep_dir(cfg, cfg->data_dir, name, &rc, err);
+    keep.logs = storage_make_keep_dir(cfg, cfg->log_dir ? cfg->log_dir : cfg->data_dir, name, &rc, err);
     if (rc == 0)
         rc = keep_memory(cfg, name, err);
     if (rc == 0 && out.created)

@@ -182,6 +182,16 @@ static int posix_remove(void *ctx, const char *path)
     return unlink(path) < 0 ? vfs_rc_of_errno() : 0;
 }
 
+static int posix_link(void *ctx, const char *from, const char *to)
+{
+    return linkat(AT_FDCWD, from, AT_FDCWD, to, AT_SYMLINK_FOLLOW) < 0 ? vfs_rc_of_errno() : 0;
+}
+
+static int posix_rmdir(void *ctx, const char *path)
+{
+    return rmdir(path) < 0 ? vfs_rc_of_errno() : 0;
+}
+
 static int posix_sync_dir(void *ctx, const char *path)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -336,6 +346,8 @@ const struct vfs *vfs_posix(void)
         .take_owner = posix_take_owner,
         .absolute = posix_absolute,
         .room = posix_room,
+        .link = posix_link,
+        .rmdir = posix_rmdir,
     };
     return &v;
 }

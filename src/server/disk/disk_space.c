@@ -9,6 +9,7 @@
 #include "base/prometheus.h"
 #include "snapshot_pace.h"
 #include "space_plan.h"
+#include "storage/replaced.h"
 
 enum {
     SPACE_MARK_MS = 20 * 1000,
@@ -201,11 +202,17 @@ void disk_space_purge_if_full(struct disk_space *d)
 {
     int removed = d->purging && space_is_full(d) ? space_purge(d) : 0;
 
+    (void)disk_space_expire_copy(d);
     if (removed > 0)
         log_warn("server", "disk full: purged %d old snapshot and log files", removed);
 }
 
 /* ---- with and without purging ---- */
+
+bool disk_space_expire_copy(const struct disk_space *d)
+{
+    return replaced_expire(d->storage, clock_wall_ms(), d->snapshot_bytes);
+}
 
 void disk_space_note_snapshot(struct disk_space *d, int64_t file_bytes, int64_t tree_bytes)
 {
@@ -246,6 +253,8 @@ void disk_space_check(struct disk_space *d, int64_t tree_bytes)
     for (int i = 0; i < SPACE_DIRS && d->purging; i++)
         if (d->purged_at != d->meter.snapshot_bytes && space_is_short(d, &d->disks[i]))
             space_purge_early(d, &d->disks[i], now_ms);
+    if (disk_space_expire_copy(d))
+        space_measure(d, true);
     space_limit_log(d);
     for (int i = 0; i < SPACE_DIRS; i++) {
         if (d->disks[i].free >= 0 && d->purging)

@@ -3,7 +3,8 @@
  * It limits the log between two snapshots by the free space (space_plan.h).
  * With purging on, it purges early when space runs short, but never a retained snapshot: a purge cannot tell which ones
  * are intact. If a snapshot takes too long, the log waits for it.
- * With purging off, it deletes nothing, and warns.
+ * With purging off, it deletes nothing in version-2, and warns.
+ * In both cases, the copy of replaced data gives way (storage/replaced.h).
  *
  * Threading  The snapshot thread calls the functions unless they say otherwise, or the main thread before it starts.
  *            Other threads read the atomic fields. */
@@ -62,6 +63,8 @@ void disk_space_purge_if_full(struct disk_space *d);
 /* As storage_check_room. RC_NOSPACE: err has a remedy that suits the settings. */
 int disk_space_check_room(const struct disk_space *d, struct failure *err);
 void disk_space_purge(struct disk_space *d);
+/* As replaced_expire. disk_space_check calls it, or the log thread while the snapshot thread is held. */
+bool disk_space_expire_copy(const struct disk_space *d);
 /* tree_bytes: of tree_snapshot_bytes. */
 void disk_space_check(struct disk_space *d, int64_t tree_bytes);
 void disk_space_note_snapshot(struct disk_space *d, int64_t file_bytes, int64_t tree_bytes);

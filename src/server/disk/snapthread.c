@@ -326,6 +326,8 @@ void snapper_log_grew(struct server *s, int64_t bytes)
         pthread_cond_signal(&s->snapper->cond);
         pthread_mutex_unlock(&s->snapper->mutex);
     }
+    if (server_thread != s && atomic_load(&s->snapper->held)) /* a long DIFF */
+        (void)disk_space_expire_copy(&s->space);
     /* The core thread must not sleep. While the snapshot thread is held, no check would end a delay. */
     if (server_thread != s)
         disk_space_delay(&s->space, bytes, s->cfg->tick_ms / 4, &s->snapper->held);

@@ -281,6 +281,20 @@ static int ffs_rename(void *ctx, const char *from, const char *to)
     return 0;
 }
 
+static int ffs_link(void *ctx, const char *from, const char *to)
+{
+    struct faultfs *fs = ctx;
+    if (!alive(fs))
+        return RC_IO;
+    struct name *n = names_find(&fs->seen, from);
+    if (!n)
+        return RC_NOTFOUND;
+    if (names_find(&fs->seen, to))
+        return RC_EXISTS;
+    name_change(fs, to, n->inode);
+    return 0;
+}
+
 static int ffs_remove(void *ctx, const char *path)
 {
     struct faultfs *fs = ctx;
@@ -362,6 +376,7 @@ struct faultfs *faultfs_new(uint64_t seed)
         .mkdir = ffs_mkdir,
         .sync_dir = ffs_sync_dir,
         .list = ffs_list,
+        .link = ffs_link,
     };
     fs->rng = seed;
     fs->crash_at = fs->no_space_at = fs->sync_error_at = -1;

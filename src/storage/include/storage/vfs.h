@@ -44,6 +44,10 @@ struct vfs {
     char *(*absolute)(void *ctx, const char *path);
     /* Bytes that the disk of a directory has left. NULL: not known. */
     int64_t (*room)(void *ctx, const char *dir);
+    /* Gives a file a second name. NULL: not supported. */
+    int (*link)(void *ctx, const char *from, const char *to);
+    /* Removes an empty directory. NULL: it stays. */
+    int (*rmdir)(void *ctx, const char *path);
 };
 enum {
     VFS_READ = 1,
