@@ -117,6 +117,8 @@ int dynconf_remember(const struct storage_config *disk, int64_t my_sid, enum mem
             "# Kept by the server. What it knows of its ensemble; newer than zoo.cfg after members have changed.\n");
     wr_printf(&w, "%sme=%lld\nhistory=%s\n", known->old_addresses ? "" : "addresses=java\n", (long long)my_sid,
               memory_names[state]);
+    if (known->recovered && state == MEMORY_ACCEPTED)
+        wr_text(&w, "recovered=1\n");
     known_text(&w, known);
     dynconf_text(&w, members, true);
     wr_text(&w, "\n");
@@ -195,6 +197,7 @@ static int memory_parse(struct buf text, struct dynconf_memory *ret, struct fail
         const char *key = wr_cstr(&in.key), *value = wr_cstr(&in.value);
 
         ret->known.old_addresses &= strcmp(key, "addresses") != 0;
+        ret->known.recovered |= strcmp(key, "recovered") == 0 && strcmp(value, "1") == 0;
         complete |= strcmp(key, "version") == 0;
         rc = memory_set(ret, &sid, key, value);
         if (rc == RC_NOTFOUND)

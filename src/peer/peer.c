@@ -20,7 +20,8 @@ static void on_notification(void *data, int64_t sid, const struct notification *
     provisional_hear(p, sid, n);
     if (peer_is_draining(p))
         return; /* nothing to say before the disk has answered: neither the old vote nor a new one */
-    if (!trial_has_members_id(p, n) && trust_hear(p, sid, n) && !heartbeats_receive(p, sid, n))
+    if (!trial_has_members_id(p, n) && trust_hear(p, sid, n) && !heartbeats_receive(p, sid, n) &&
+        histories_hear(p, sid, n))
         election_receive(p->election, sid, n, p->now_ms);
 }
 
@@ -112,6 +113,7 @@ void peer_free(struct peer *p)
     quorum_config_unref(p->asked);
     quorum_config_unref(p->vouchers);
     sid_set_done(&p->seen_looking);
+    sid_set_done(&p->histories.witnesses);
     free(p->why);
     log_reader_done(p);
     jobs_discard(p);
@@ -201,6 +203,7 @@ bool peer_common_effect(struct peer *p, const struct zab_effect *e)
         peer_write_epoch(p, STORAGE_EPOCH_ACCEPTED, e->epoch);
         return true;
     case ZAB_PERSIST_CURRENT_EPOCH:
+        histories_reset(p);
         if (p->learner)
             config_caught_up(p);
         else
@@ -341,7 +344,7 @@ static int64_t machines_next_wake(const struct peer *p)
         wake = MIN(wake, zab_learner_next_wake(p->learner));
     if (p->follow_due_ms != 0)
         wake = MIN(wake, p->follow_due_ms);
-    return MIN(wake, renew_next_wake(p));
+    return MIN(wake, MIN(renew_next_wake(p), histories_next_wake(p)));
 }
 
 int64_t peer_next_wake(const struct peer *p)
@@ -356,6 +359,7 @@ int64_t peer_next_wake(const struct peer *p)
 
 static void machines_poll(struct peer *p)
 {
+    histories_poll(p);
     role_poll(p);
     if (p->follow_due_ms != 0 && p->now_ms >= p->follow_due_ms)
         learn_connect(p);

@@ -6,8 +6,10 @@
 
 enum election_standing peer_standing(const struct peer *p)
 {
+    if (p->histories.admission == ADMISSION_KEPT_OUT)
+        return ELECTION_KEPT_OUT;
     if (!peer_is_newcomer(p))
-        return ELECTION_MEMBER;
+        return p->histories.admission == ADMISSION_YIELDS ? ELECTION_YIELDING : ELECTION_MEMBER;
     return peer_is_imported(p) ? ELECTION_IMPORTED : p->host.cfg->db_autocreate ? ELECTION_NEWCOMER : ELECTION_GUEST;
 }
 
@@ -41,6 +43,9 @@ int peer_datadir_start(struct peer *p, struct failure *err)
     datadir_explain(&p->datadir, disk->data_dir);
     p->known = m->known;
     forget_lost_history(p, &facts);
+    p->known.recovered &= p->datadir.reason == DATADIR_FORCED;
+    for (size_t i = 0; i < p->known.reached_len; i++)
+        histories_note_committed(p, p->known.reached[i].zxid);
     p->stored_ensemble = p->known.ensemble;
     p->overrules = m->overrules;
     if (p->datadir.confirm)
@@ -70,6 +75,7 @@ static void change_verdict(struct peer *p, enum datadir_event event, struct quor
     p->datadir = datadir_after(p->datadir, event);
     if (!p->datadir.rewrite)
         return;
+    p->known.recovered &= p->datadir.state == MEMORY_ACCEPTED;
     peer_write_members(p, served, awaited);
     p->vouchers = p->datadir.confirm ? quorum_config_ref(peer_is_newcomer(p) ? before : served) : NULL;
     quorum_config_unref(before);

@@ -127,6 +127,8 @@ struct history_job {
     int rc;
     struct storage_recovered recovered; /* its tree is the job's until the peer takes it */
     struct storage_epochs epochs;
+    struct replaced replaced;
+    int64_t snapshot_bytes;
 };
 
 static struct history_job *history_job_of(struct disk_job *job)
@@ -160,8 +162,8 @@ static void history_prepare(struct peer *p)
     peer_push_log(p);
 }
 
-static void history_start(struct peer *p, int64_t zxid, void (*change)(struct history_job *h),
-                          void (*finish)(struct peer *p, struct disk_job *job))
+static struct history_job *history_job_new(struct peer *p, int64_t zxid, void (*change)(struct history_job *h),
+                                           void (*finish)(struct peer *p, struct disk_job *job))
 {
     struct history_job *h = x_calloc(1, sizeof(*h));
 
@@ -174,6 +176,28 @@ static void history_start(struct peer *p, int64_t zxid, void (*change)(struct hi
     h->tree = p->tree;
     h->window = p->window;
     h->rc = RC_IO; /* the job may never run */
+    return h;
+}
+
+static void history_start(struct peer *p, int64_t zxid, void (*change)(struct history_job *h),
+                          void (*finish)(struct peer *p, struct disk_job *job))
+{
+    jobs_write(p, &history_job_new(p, zxid, change, finish)->job, true);
+}
+
+static void copy_history(struct history_job *h)
+{
+    replaced_keep(h->job.host->storage, h->replaced, h->zxid, h->snapshot_bytes);
+}
+
+static void history_keep(struct peer *p, struct replaced data, int64_t cut_zxid)
+{
+    struct history_job *h = history_job_new(p, cut_zxid, copy_history, NULL);
+
+    h->replaced = data;
+    h->replaced.wall_ms = p->host.wall_ms(p->host.data);
+    h->snapshot_bytes = tree_snapshot_bytes(p->tree);
+    p->histories.committed_zxid = 0;
     jobs_write(p, &h->job, true);
 }
 
@@ -277,6 +301,7 @@ void peer_truncate(struct peer *p, int64_t zxid)
     }
     history_prepare(p);
     history_changes(p);
+    history_keep(p, histories_at_risk(p, zxid, NULL), zxid);
     history_start(p, zxid, truncate_log, truncated);
 }
 
@@ -304,6 +329,7 @@ void peer_rewind(struct peer *p, int64_t zxid)
         return;
     }
     history_prepare(p);
+    history_keep(p, histories_at_risk(p, zxid, NULL), INT64_MAX);
     history_start(p, zxid, rewind_tree, rewound);
 }
 
@@ -372,6 +398,8 @@ void peer_store_snapshot(struct peer *p, int64_t zxid)
         history_start(p, zxid, keep_imported, NULL);
         peer_datadir_event(p, DATADIR_ON_MOVED_ASIDE, p->committed);
     }
+    history_keep(p, p->histories.replaced, zxid);
+    p->histories.replaced = (struct replaced){ 0 };
     peer_announce(p, zxid);
     p->host.tree_lock(p->host.data);
     tree_load_settle(p->tree);

@@ -89,6 +89,17 @@ int32_t handover_request(void *peer, int64_t sid)
 
 /* ---- effects ---- */
 
+static enum zab_readiness readiness(const struct peer *p)
+{
+    if (peer_is_leaving(p) || p->state == ZAB_OBSERVING)
+        return ZAB_NOT_READY;
+    if (core_digest_checks(p->core).diverged_zxid == 0)
+        return ZAB_READY;
+    log_warn("quorum", "declining the leadership: this server has a digest mismatch, so it takes over only if a quorum "
+                       "of followers has one. See \"Members have different data\" in docs/troubleshooting.md");
+    return ZAB_READY_BUT_DIVERGED;
+}
+
 void handover_done(struct peer *p, const struct done *d)
 {
     if (d->what == DONE_MOVED) {
@@ -96,7 +107,7 @@ void handover_done(struct peer *p, const struct done *d)
     } else if (d->what == DONE_HELD && p->leader) {
         zab_leader_held(p->leader, d->conn);
     } else if (d->what == DONE_HELD) {
-        zab_learner_held(p->learner, !peer_is_leaving(p));
+        zab_learner_held(p->learner, readiness(p));
     } else if (peer_serves(p)) {
         keep_claim(p);
     }

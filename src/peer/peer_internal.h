@@ -21,6 +21,7 @@
  * peer_slow_disk.c  a leader with a slow disk transfers leadership
  * peer_lag.c     the lag budget of this server and of its learners
  * peer_trust.c   other ensembles, and disks that are older than they were
+ * peer_histories.c  a member meets another history than its own
  * peer_info.c    figures
  *
  * The files without the prefix are pure, and hold the decisions: life.h, keep.h, renewal.h, control_link.h and
@@ -35,6 +36,7 @@
 #include "peer/peer.h"
 #include "questions.h"
 #include "renewal.h"
+#include "storage/replaced.h"
 #include "zab/control.h"
 #include "zab/election.h"
 #include "zab/liveness.h"
@@ -48,6 +50,7 @@
 #pragma GCC poison storage_reached_set storage_purge storage_check_room storage_dir_size snapshot_write snapshot_load
 #pragma GCC poison txnlog_append txnlog_sync txnlog_roll txnlog_moved txnlog_reader_open txnlog_reader_next
 #pragma GCC poison log_cursor_open log_cursor_next log_cursor_close storage_newest_snapshot_bytes
+#pragma GCC poison replaced_keep replaced_expire
 #pragma GCC poison dynconf_recall dynconf_remember dynconf_seen dynconf_active remember log_close log_reopen vfs
 #endif
 
@@ -98,17 +101,18 @@ struct control {
 
 /* What another server of Quoll's said last. */
 struct said {
-    bool tells;            /* what peer_trust.c is about: it is no server of Apache's */
-    bool foreign;          /* it belongs to another ensemble */
-    bool unsynced;         /* it had no data to vote with, and has not served since */
-    bool other_mode;       /* its quoll.strictSessions differs from ours */
-    bool other_voters;     /* so do the voters in its zoo.cfg */
-    int64_t epoch;         /* in which it served with us, and ... */
-    uint64_t ensemble;     /* ... had this number of the ensemble */
-    bool voted;            /* one of its votes has arrived, or was waited for */
-    int64_t own_epoch;     /* in its last vote for itself: the epoch that it last served in; 0: it is a newcomer */
-    uint64_t own_ensemble; /* in that vote */
-    bool kept_out;         /* this leader has refused it for having another history */
+    bool tells;             /* what peer_trust.c is about: it is no server of Apache's */
+    bool foreign;           /* it belongs to another ensemble */
+    bool unsynced;          /* it had no data to vote with, and has not served since */
+    bool other_mode;        /* its quoll.strictSessions differs from ours */
+    bool other_voters;      /* so do the voters in its zoo.cfg */
+    int64_t epoch;          /* in which it served with us, and ... */
+    uint64_t ensemble;      /* ... had this number of the ensemble */
+    bool voted;             /* one of its votes has arrived, or was waited for */
+    int64_t own_epoch;      /* in its last vote for itself: the epoch that it last served in; 0: it is a newcomer */
+    uint64_t own_ensemble;  /* in that vote */
+    uint64_t last_ensemble; /* in its last message of any kind */
+    bool kept_out;          /* this leader has refused it for having another history */
 };
 
 /* A leader's proposal whose way to the disk is being timed. */
@@ -148,6 +152,24 @@ struct peer_provisional {
     bool shown;
     int64_t from_ms;
     struct VEC(struct empty_voter) voters; /* the other voters that were heard */
+};
+
+enum admission {
+    ADMISSION_NORMAL,
+    ADMISSION_KEPT_OUT, /* it neither votes nor follows */
+    ADMISSION_YIELDS,   /* it votes for the others' data, and asks their leader for a snapshot */
+};
+
+struct peer_histories {
+    struct vote awaited; /* of a member with a later epoch than this server has accepted */
+    int64_t awaited_until_ms;
+    enum admission admission;
+    int refusals;             /* by a leader of an earlier epoch than currentEpoch */
+    int64_t out_ms;           /* when this server was first kept out */
+    struct sid_set witnesses; /* voters that have served in an earlier epoch since then */
+    int64_t needed_ms;        /* kept out: when the others have been without a leader for too long; 0: they have one */
+    int64_t committed_zxid;   /* a transaction of this server that is known to be committed; 0: none */
+    struct replaced replaced; /* the data on the disk, while the tree is the leader's snapshot */
 };
 
 struct peer {
@@ -222,6 +244,7 @@ struct peer {
     int64_t logged_divergence; /* see trust_report_digests */
     bool incomparable_logged;
     struct peer_provisional provisional;
+    struct peer_histories histories;
     /* planned hand-overs: see peer_handover.c */
     int leave_answer;     /* of the leader, since peer_ask_to_leave was last called; as that returns it */
     int64_t hand_over_to; /* as a client asked; -1: nobody did */
@@ -424,8 +447,22 @@ bool trust_is_foreign(const struct peer *p, int64_t sid);
 uint64_t trust_ensemble(const struct peer *p); /* 0: it has no identity yet */
 void trust_found(struct peer *p);          /* a leader gives the ensemble an identity, in two steps, if it has none */
 void trust_report_digests(struct peer *p); /* logs each divergence once */
-bool trust_keeps_out(void *data, int64_t sid, bool is_quoll); /* see zab_leader_options */
-void trust_keep(struct peer *p);                              /* for the next start */
+bool trust_keeps_out(void *data, int64_t sid, bool is_quoll);    /* see zab_leader_options */
+void trust_keep(struct peer *p);                                 /* for the next start */
+bool trust_has_other_history(const struct peer *p, int64_t sid); /* which must not replace this server's */
+bool trust_shares_ensemble(const struct peer *p, int64_t sid);   /* do both have the same ID, final or not? */
+bool trust_is_written(const struct peer *p);                     /* has a client ever changed the tree? */
+
+/* peer_histories.c */
+bool histories_hear(struct peer *p, int64_t sid, const struct notification *n); /* false: not for the election */
+const struct vote *histories_awaited(struct peer *p);                           /* for election_prefer */
+void histories_note_leader(struct peer *p, int64_t epoch); /* a learner's role ends; epoch 0: it was not told */
+void histories_reset(struct peer *p);                      /* this server's history is the ensemble's */
+int64_t histories_next_wake(const struct peer *p);
+void histories_poll(struct peer *p);
+void histories_note_committed(struct peer *p, int64_t zxid); /* as another member has reported */
+/* What to keep of a learner's data, before the leader cuts it at zxid, or replaces it with a tree of that zxid. */
+struct replaced histories_at_risk(struct peer *p, int64_t zxid, const struct tree *leaders);
 
 /* peer_info.c */
 void peer_note_proposal(struct peer *p, int64_t zxid, size_t bytes);

@@ -26,13 +26,15 @@ static bool needs_snapshot(const struct peer *p)
 void learn_begin(struct peer *p, bool observer, int64_t leader_sid)
 {
     const struct server_config *cfg = p->host.cfg;
+    bool yields = p->histories.admission == ADMISSION_YIELDS && election_vote(p->election).peer_epoch > 0;
     struct zab_learner_options opt = {
         .start = peer_start(p),
         .leader_sid = leader_sid,
         .observer = observer,
         .no_observer_log = observer && !cfg->observer_log && !peer_votes_in_proposed(p),
         .trial = cfg->trial,
-        .resync = p->resync || needs_snapshot(p),
+        .resync = p->resync || needs_snapshot(p) || yields,
+        .yields = yields,
         .lost_zxid = p->datadir.lost_zxid,
         .leader_zxid = election_vote(p->election).zxid,
         .max_held_bytes = MIN(lag_sync_bytes(lag_budget_now(p)), HELD_BYTES_MAX),
@@ -40,6 +42,7 @@ void learn_begin(struct peer *p, bool observer, int64_t leader_sid)
     int64_t delay = observer ? peer_random_delay(p, cfg->observer_reconnect_delay_ms) : 0;
 
     opt.start.uncounted |= p->resync && !vote_covers_us(p);
+    opt.start.settled &= !yields;
     p->resync = false;
     p->unlogged |= opt.no_observer_log;
     p->paused = p->receiving = false;
@@ -68,6 +71,11 @@ void learn_connect(struct peer *p)
 
 void learn_end(struct peer *p)
 {
+    struct zab_learner_stats st;
+
+    zab_learner_stats(p->learner, &st);
+    histories_note_leader(p, st.epoch);
+    p->histories.replaced = (struct replaced){ 0 };
     p->lost_leader = p->stop.stop == ZAB_STOP_LOST && p->role_ms >= p->begun_ms;
     p->follow_due_ms = 0;
     p->proposed.len = p->proposed_head = 0;
@@ -132,10 +140,12 @@ static void loaded(struct peer *p, int rc)
 
     if (rc == 0)
         rc = snap_decoder_take(p->decoder, p->snap_zxid, &t, &err);
-    if (rc < 0)
+    if (rc < 0) {
         log_warn("quorum", "cannot load the leader's snapshot: %s", err.text);
-    else
+    } else {
+        p->histories.replaced = histories_at_risk(p, p->snap_zxid, t);
         peer_set_tree(p, t);
+    }
     snap_decoder_free(p->decoder);
     p->decoder = NULL;
     p->receiving = false;

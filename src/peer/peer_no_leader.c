@@ -133,6 +133,8 @@ static void say_whom_we_wait_for(struct peer *p)
 
 void no_leader_explain(struct peer *p)
 {
+    if (p->histories.admission == ADMISSION_KEPT_OUT) /* it has said why */
+        return;
     if (election_may_vote(p->election))
         say_who_is_missing(p);
     else

@@ -118,6 +118,7 @@ static void redial(struct peer *p)
     p->redial_ms = p->now_ms + REDIAL_MS;
     p->explain_ms = p->now_ms + PATIENCE_MS; /* the others' votes have to come again */
     p->host.net->election_restart(p->net);
+    election_prefer(p->election, histories_awaited(p));
     election_ask_again(p->election, p->now_ms);
 }
 
@@ -164,7 +165,7 @@ static int64_t read_only_due_ms(const struct peer *p)
 {
     /* A newcomer has nothing to show: "no node" would be a wrong answer. */
     if (!p->host.cfg->read_only_mode || peer_is_newcomer(p) || p->life.service != SERVICE_NONE || peer_is_ending(p) ||
-        p->state != ZAB_LOOKING)
+        p->state != ZAB_LOOKING || p->histories.admission != ADMISSION_NORMAL)
         return INT64_MAX;
     return p->looking_ms + MAX(READ_ONLY_DELAY_MS, p->host.cfg->tick_ms);
 }
@@ -222,6 +223,7 @@ void role_look(struct peer *p)
     p->counts.looks++;
     log_info("quorum", "looking for a leader: last zxid 0x%llx, epoch %lld", (unsigned long long)peer_last_zxid(p),
              (long long)p->epochs.current);
+    election_prefer(p->election, histories_awaited(p));
     election_start(p->election, peer_last_zxid(p), p->epochs.current, p->now_ms);
     if (p->lost_leader)
         expect_absent(p);

@@ -16,6 +16,7 @@
 #include "base/random.h"
 #include "peer_internal.h"
 
+enum { RECOVERED_WAIT_MS = 5000 };          /* a voter that starts at the same time may have newer data after all */
 enum { SAID_MAX = 2 * QUORUM_MEMBERS_MAX }; /* any caller of the election port can claim a new ID */
 
 static const struct said *said_by(const struct peer *p, int64_t sid)
@@ -87,6 +88,7 @@ void trust_send(struct peer *p, int64_t sid, const struct notification *n)
     full.reached = peer_serves(p) && !p->unlogged ? with_epoch(p, MIN(tree_last_zxid(p->tree), p->persisted)) : 0;
     full.yours = dynconf_reached(&p->known, sid);
     full.sessions = own_session_mode(p);
+    full.recovered = p->known.recovered && p->now_ms - p->unserved_ms >= RECOVERED_WAIT_MS;
     full.heartbeat =
         liveness_stamp(p->liveness, sid, n->heartbeat.kind == HEARTBEAT_ABSENT ? HEARTBEAT_VOTE : n->heartbeat.kind);
     p->host.net->election_send(p->net, sid, &full);
@@ -123,19 +125,34 @@ static void set_ensemble(struct peer *p, uint64_t ensemble)
     trust_keep(p);
 }
 
+bool trust_shares_ensemble(const struct peer *p, int64_t sid)
+{
+    return p->known.ensemble != 0 && (said_by(p, sid)->last_ensemble | FOUNDED) == (p->known.ensemble | FOUNDED);
+}
+
+bool trust_is_written(const struct peer *p)
+{
+    struct zk_stat_persisted root;
+
+    znode_stat_persisted(tree_find(p->tree, jstr_of("/")), &root);
+    return root.pzxid > 0 || root.mzxid > 0 || root.aversion > 0;
+}
+
 /* A server serves in an epoch only after a quorum has promised not to follow earlier ones. If a quorum serves an earlier
  * epoch all the same, its disks were reset or rolled back, and there are two histories. The other one may replace ours
  * only if ours is empty, or may be just an earlier state of it. */
 static bool has_other_history(const struct peer *p, const struct said *s)
 {
-    struct zk_stat_persisted root;
-
     if (s->own_epoch <= p->epochs.current)
         return false;
     if (trust_ensemble(p) != 0 && s->own_ensemble == trust_ensemble(p))
         return peer_last_zxid(p) > zxid_of(p->epochs.current, 0);
-    znode_stat_persisted(tree_find(p->tree, jstr_of("/")), &root);
-    return root.pzxid > 0 || root.mzxid > 0 || root.aversion > 0; /* else no client has ever written */
+    return trust_is_written(p);
+}
+
+bool trust_has_other_history(const struct peer *p, int64_t sid)
+{
+    return has_other_history(p, said_by(p, sid));
 }
 
 bool trust_keeps_out(void *data, int64_t sid, bool is_quoll)
@@ -227,6 +244,7 @@ static void note_progress(struct peer *p, int64_t sid, int64_t reached)
     bool outdated = reached < dynconf_reached(&p->known, sid);
 
     dynconf_set_reached(&p->known, sid, reached);
+    histories_note_committed(p, reached);
     if (outdated && !peer_is_newcomer(p))
         trust_keep(p);
 }
@@ -319,9 +337,10 @@ bool trust_hear(struct peer *p, int64_t sid, const struct notification *n)
         warn_of_foreigner(p, sid, n->ensemble);
     s->voted |= n->state == ZAB_LOOKING;
     if (n->state == ZAB_LOOKING && n->leader == sid) {
-        s->own_epoch = n->zxid == ELECTION_NO_ZXID ? 0 : n->peer_epoch;
+        s->own_epoch = n->zxid == ELECTION_NO_ZXID && !s->kept_out ? 0 : n->peer_epoch;
         s->own_ensemble = n->ensemble;
     }
+    s->last_ensemble = n->ensemble;
     s->tells = n->told;
     s->foreign = foreign;
     if (foreign) {

@@ -68,9 +68,13 @@ static void srvr_version(const char *text, struct srvr *ret)
 
 struct srvr srvr_parse(const char *text)
 {
-    if (str_has_prefix(text, "This ZooKeeper instance is not currently serving"))
-        return srvr_without_response(ROLE_NOT_SERVING);
     struct srvr ret = srvr_without_response(ROLE_UNKNOWN);
+
+    if (str_has_prefix(text, "This ZooKeeper instance is not currently serving")) {
+        ret.role = ROLE_NOT_SERVING;
+        ret.kept_out = strstr(text, "\nKept out: ") != NULL;
+        return ret;
+    }
     char **lines = str_split(text, "\n", NULL);
     const char *awaited = srvr_field(lines, "Provisional role, waiting for: ");
 

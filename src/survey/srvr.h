@@ -33,6 +33,7 @@ struct srvr {
     bool is_trial;         /* an observer with quoll.trial */
     struct srvr_trial trial;
     char awaited[96]; /* printable ASCII: what a server with a provisional role waits for. It is ROLE_NOT_SERVING */
+    bool kept_out;    /* ROLE_NOT_SERVING, because its history is not the ensemble's */
 };
 struct srvr srvr_without_response(enum server_role role);
 struct srvr srvr_parse(const char *text); /* ROLE_UNKNOWN: the text is no response to srvr */

@@ -146,6 +146,11 @@ static char *row_problem(const struct surveyor *s, const struct status_row *row)
     if (t->last.srvr.awaited[0])
         return x_asprintf("not serving clients: it is empty, and waits for %s before it bootstraps; see its log",
                           t->last.srvr.awaited);
+    if (t->last.srvr.kept_out)
+        return x_strdup("not serving clients: it has another history, and has probably missed a reset or a rollback. "
+                        "Stop it. To keep the ensemble's data, move 'members' and 'version-2' out of its dataDir and "
+                        "dataLogDir, and start it. To keep its own data, see \"A member has another history\" in "
+                        "docs/troubleshooting.md");
     if (row_role(row) == ROLE_NOT_SERVING)
         return x_strdup("not serving clients: it is starting, syncing or without a quorum; see its log");
     if (row_role(row) == ROLE_READ_ONLY)

@@ -26,6 +26,7 @@ struct ballot {
     struct vote vote;
     enum zab_state state;
     int32_t version;
+    bool recovered; /* as in struct notification */
 };
 struct ballots {
     struct ballot *items;
@@ -42,6 +43,7 @@ struct election {
     int64_t round;    /* logical clock */
     enum phase phase;
     int64_t last_zxid, current_epoch; /* as of election_start */
+    struct vote preferred;            /* see election_prefer; zxid 0: none */
     int64_t interval_ms, wake_ms;
     bool may_vote; /* in this election; see enum election_standing */
     /* until then a newcomer waits for members that its list does not name. 0: it has not begun to look;
@@ -213,7 +215,9 @@ static struct vote own_vote(const struct election *e)
         return (struct vote){ INT64_MIN, INT64_MIN, e->round, INT64_MIN };
     int64_t epoch = e->current_epoch;
 
-    if (e->opt.standing != ELECTION_MEMBER)
+    if (e->opt.standing == ELECTION_YIELDING)
+        epoch = 0;
+    else if (e->opt.standing != ELECTION_MEMBER && e->opt.standing != ELECTION_KEPT_OUT)
         epoch = election_newcomer_epoch(e->opt.standing == ELECTION_IMPORTED, epoch, e->last_zxid);
     return (struct vote){ e->opt.my_sid, e->may_vote ? e->last_zxid : ELECTION_NO_ZXID, e->round, epoch };
 }
@@ -225,6 +229,8 @@ static struct vote first_vote(const struct election *e)
 {
     struct vote best = own_vote(e);
 
+    if (e->may_vote && e->preferred.zxid > 0 && beats(e, e->preferred, best))
+        best = e->preferred;
     for (size_t i = 0; i < e->heard.len && e->may_vote && is_newcomer(e); i++) {
         const struct ballot *b = &e->heard.items[i];
 
@@ -332,16 +338,21 @@ static bool anybody_votes(const struct election *e)
     return false;
 }
 
+static void begin_voting(struct election *e)
+{
+    e->may_vote = true;
+    election_propose(e, first_vote(e));
+    for (size_t i = 0; i < e->heard.len; i++)
+        ballot_push(e, e->heard.items[i]);
+}
+
 /* Once all other voters look for a leader, the best history that exists will win. From then on a
  * newcomer may vote, and the votes that it has heard count. */
 static void try_to_vote(struct election *e)
 {
     if (e->may_vote || !is_newcomer(e) || !has_heard_all(e) || (e->grown_ms != ELECTION_NEVER && !anybody_votes(e)))
         return;
-    e->may_vote = true;
-    election_propose(e, first_vote(e));
-    for (size_t i = 0; i < e->heard.len; i++)
-        ballot_push(e, e->heard.items[i]);
+    begin_voting(e);
 }
 
 static void note_heard(struct election *e, struct ballot b)
@@ -351,7 +362,11 @@ static void note_heard(struct election *e, struct ballot b)
     ballots_put(&e->heard, b);
     if (first)
         send_vote(e, b.sid, e->vote); /* it may be waiting for a word from us */
-    try_to_vote(e);
+    /* The operator has given up whatever the missing voters had. */
+    if (b.recovered && b.vote.leader == b.sid)
+        begin_voting(e);
+    else
+        try_to_vote(e);
 }
 
 /* A vote for this server with more history than it has: others still vote for what it was before it
@@ -580,12 +595,17 @@ void election_start(struct election *e, int64_t last_zxid, int64_t current_epoch
     sid_set_clear(&e->blank);
     sid_set_clear(&e->absent);
     e->may_vote = e->opt.standing == ELECTION_MEMBER || (e->opt.standing == ELECTION_IMPORTED && e->opt.may_begin) ||
-                  !sid_set_has(&e->voters, e->opt.my_sid);
+                  e->opt.standing == ELECTION_YIELDING || !sid_set_has(&e->voters, e->opt.my_sid);
     if (e->grown_ms == 0)
         e->grown_ms = is_newcomer(e) && may_have_grown(e) ? now_ms + GROWN_MS : ELECTION_NEVER;
     wait_for_more(e, now_ms);
-    election_propose(e, own_vote(e));
+    election_propose(e, first_vote(e));
     loop(e, now_ms);
+}
+
+void election_prefer(struct election *e, const struct vote *candidate)
+{
+    e->preferred = candidate ? *candidate : (struct vote){ 0 };
 }
 
 void election_set_absent(struct election *e, int64_t sid)
@@ -665,7 +685,9 @@ void election_receive(struct election *e, int64_t sid, const struct notification
     if (e->state == ZAB_LOOKING) {
         if (n->state == ZAB_LOOKING)
             (void)sid_set_remove(&e->absent, sid); /* usually it is not in */
-        ballot_push(e, (struct ballot){ .sid = sid, .vote = v, .state = n->state, .version = n->version });
+        ballot_push(e,
+                    (struct ballot){
+                        .sid = sid, .vote = v, .state = n->state, .version = n->version, .recovered = n->recovered });
         if (n->state == ZAB_LOOKING && n->round < e->round && e->phase != PHASE_IDLE)
             send_vote(e, sid, e->vote);
         loop(e, now_ms);

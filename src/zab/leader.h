@@ -37,6 +37,7 @@ struct leader_peer {
     int32_t knows; /* QP_KNOWS_* */
     /* in the hand-over under way: it could lead; nothing more of its clients comes */
     bool ready, held;
+    bool diverged;            /* with `ready`: it reports a digest mismatch */
     int64_t refused_until_ms; /* as the successor, after a failed transfer */
     bool leaving;             /* it may stop, and is about to */
     int64_t last_zxid;        /* as it said in ACKEPOCH */

@@ -87,11 +87,23 @@ static void handover_abandon(struct zab_leader *l, const char *why)
     effects_add(&l->fx, ZAB_GO_ON)->text = why;
 }
 
+/* If a quorum differs from this leader, the wrong tree is probably its own. */
+static bool quorum_diverged(struct zab_leader *l)
+{
+    sid_set_clear(&l->scratch);
+    for (size_t i = 0; i < l->peers.len; i++)
+        if (l->peers.items[i]->ready && l->peers.items[i]->diverged)
+            (void)sid_set_add(&l->scratch, l->peers.items[i]->sid); /* a server has one connection */
+    return quorum_config_has_quorum(l->committed, &l->scratch);
+}
+
 /* NULL: nobody yet. synced: its log is durable to the end, so that it need not wait for its disk. */
-static const struct leader_peer *next_leader(const struct zab_leader *l, bool synced)
+static const struct leader_peer *next_leader(struct zab_leader *l, bool synced)
 {
     for (size_t i = 0; i < l->peers.len; i++) {
         const struct leader_peer *p = l->peers.items[i];
+        if (p->diverged && !quorum_diverged(l))
+            continue;
         if (p->held && p->ready && may_succeed(l, p, l->successor) && (!synced || p->live_sent <= p->acked))
             return p;
     }
@@ -168,7 +180,8 @@ void handover_on_held(struct zab_leader *l, struct leader_peer *p, const struct 
         leader_drop(l, p, "malformed response to a leadership transfer");
         return;
     }
-    p->ready = ready != 0;
+    p->ready = ready != ZAB_NOT_READY;
+    p->diverged = ready == ZAB_READY_BUT_DIVERGED;
     effects_add(&l->fx, ZAB_HELD)->conn = p->conn;
 }
 

@@ -319,6 +319,8 @@ static void send_ackepoch(struct zab_learner *l, int32_t epoch)
         epoch = -1;
     else if (s->newcomer && epoch != -1)
         epoch = 0;
+    else if (l->opt.yields && epoch != -1)
+        epoch = 1;     /* the lowest that confirms the leader's data */
     if (l->opt.resync) /* -1 and 0 both get a snapshot. Only 0 is counted, and the quorum may need us */
         last = epoch == -1 ? -1 : 0;
     qp_i32_packet(effects_packet(&l->fx), QP_ACKEPOCH, last, epoch);
@@ -436,11 +438,11 @@ void zab_learner_revalidate(struct zab_learner *l, int64_t session_id, int32_t t
 
 /* ---- a planned hand-over ---- */
 
-void zab_learner_held(struct zab_learner *l, bool ready)
+void zab_learner_held(struct zab_learner *l, enum zab_readiness ready)
 {
     if (l->state != LEARNER_SERVING)
         return;
-    qp_i32_packet(effects_packet(&l->fx), QP_HOLD, l->attempt, ready && !l->opt.observer);
+    qp_i32_packet(effects_packet(&l->fx), QP_HOLD, l->attempt, l->opt.observer ? ZAB_NOT_READY : (int32_t)ready);
     effects_send_scratch(&l->fx, 0);
 }
 

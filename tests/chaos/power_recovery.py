@@ -19,6 +19,7 @@ class Promises:
     given_up: set = dataclasses.field(default_factory=set)  # by the operator, although they were acknowledged
     withdrawn: set = dataclasses.field(default_factory=set)  # these must never return
     preserved: set = dataclasses.field(default_factory=set)  # these remain in some transaction log on the disk
+    replaced: set = dataclasses.field(default_factory=set)  # the first server serves these, or has them in its copy
     servers: list = ()  # together they serve without an operator
     majority: bool = False  # so does any majority of them
     late: list = ()  # these start only when the others have had time for an election
@@ -107,6 +108,15 @@ def check_servers(lab, promises):
         promises.acknowledged |= seen | {lab.number}
 
 
+def check_replaced(lab, promises):
+    myid = min(lab.machines)
+    if missing := promises.replaced and promises.replaced - writes_in(lab.read(myid)):
+        data, logs = (lab.machines[myid].datadir / disk / "quoll.replaced" for disk in ("data", "log"))
+        copy = lab.quoll("export", "/", "-", "--snapshot", data, "--log-dir", logs).stdout
+        if gone := [number for number in missing if f'/w/{number}"' not in copy]:
+            raise Finding(f"replaced writes are not in the copy: {sorted(gone)[:8]}")
+
+
 def check_recovery(lab, promises):
     check_files(lab, promises)
     if promises.unfinished and promises.optional and lab.rng.random() < 0.5:
@@ -115,6 +125,7 @@ def check_recovery(lab, promises):
         repeat_command(lab, promises)
     try:
         check_servers(lab, promises if promises.force_sync else Promises(servers=promises.servers))
+        check_replaced(lab, promises)
     except ServerExits:
         if promises.force_sync or any((lab.machines[myid].process.poll() or 0) < 0 for myid in lab.running()):
             raise

@@ -9,7 +9,7 @@ from harness import adminhttp, quollens, rawzk, zkjute
 from harness.disks import lose_disk
 from harness.reconfens import line_of
 from harness.zkserver import free_port
-from power_lab import Finding, value_of
+from power_lab import Finding, read_image, value_of
 from power_recovery import Promises, check_tree, config_version, writes_in
 
 THREE = [1, 2, 3]
@@ -393,6 +393,27 @@ def repeated_snap(lab):
         lab.start(follower)
         lab.until(lab.machines[follower].mode, f"server {follower}")
         expect_sync(lab, follower, "SNAP")
+
+
+@scenario
+def replaced_history(lab):
+    """Server 1 returns after the others were rolled back, and have begun a later epoch."""
+    ensemble(lab, two_disks=True)
+    lab.stop(*THREE)
+    images, last_common = {myid: read_image(lab.machines[myid].datadir) for myid in others(1)}, lab.number
+    lab.start(*THREE)
+    lab.write(1, 30)
+    lost = [number for number in writes_in(lab.read(1)) if number > last_common]
+    lab.stop(*THREE)
+    for myid, image in images.items():
+        image["data"]["version-2"]["acceptedEpoch"] = b"50"
+        lab.mount(myid, image)
+    lab.promise(given_up=lost, replaced=lost, majority=False)
+    lab.start(*others(1))
+    lab.write(2, 3)
+    lab.phase("replacement")
+    lab.start(1)
+    lab.write(1, 3)
 
 
 @scenario

@@ -588,6 +588,13 @@ static void net_execute(struct net *n, bool mail)
     (void)net_deliver(n, false); /* no read follows, so it need not hold up the writer */
 }
 
+static void say_not_serving(struct server *s, int word, struct wr *w)
+{
+    wr_text(w, NOT_SERVING_TEXT "\n");
+    if (word == FOUR_srvr && atomic_load(&s->kept_out))
+        wr_text(w, "Kept out: this member has another history\n");
+}
+
 static void net_four_letters(struct net *n)
 {
     struct wr w = wr_init(0);
@@ -604,7 +611,7 @@ static void net_four_letters(struct net *n)
         else if (four_letter_local(word))
             four_letter_answer(n->s, word, &w);
         else if (word != FOUR_envi && !server_is_confirmed(n->s) && !atomic_load(&n->s->provisional))
-            wr_text(&w, NOT_SERVING_TEXT "\n"); /* the core thread may be stalled */
+            say_not_serving(n->s, word, &w); /* the core thread may be stalled */
         else {
             if (!reporter_take(n, c, word))
                 net_message(n, LANE_QUICK, MSG_FOUR_LETTER, c, buf_of(NULL, 0))->word = word;

@@ -1,6 +1,7 @@
 """Members whose data differs are reported, and a member from before a reset replaces nothing."""
 import contextlib
 import json
+import re
 import shutil
 
 import pytest
@@ -107,6 +108,47 @@ def test_a_member_with_data_replaces_a_reset_ensemble_that_is_still_empty(build_
         assert_kept(e, paths)
 
 
+def roll_back_two(e, tmp_path):
+    """Leaves the third server stopped. Returns the paths that only it has."""
+    others = e.servers[:2]
+    identity(e)
+    write_everywhere(e, "early")
+    stop(*e.servers)
+    for s in others:
+        shutil.copytree(s.datadir / "data", tmp_path / str(s.myid))
+    paths = serve_a_late_epoch(e)
+    for s in others:
+        shutil.rmtree(s.datadir / "data")
+        shutil.move(tmp_path / str(s.myid), s.datadir / "data")
+    start(*others)
+    return paths
+
+
+def test_a_member_that_is_kept_out_says_so_once_and_keeps_a_copy_when_it_is_needed(build_dir, tmp_path):
+    with Ensemble(build_dir) as e:
+        old_paths, old = roll_back_two(e, tmp_path), e.servers[2]
+        new_paths, said = write(e.servers[0].address, "new"), Said(old)
+        old.start(wait=False)
+        eventually(lambda: "this member has another history" in said.text(), what=e.logs)
+        status = quoll(build_dir, "status", "--zk", e.hosts, check=False)
+        assert status.returncode == 1 and "it has another history" in status.stdout and "version-2" in status.stdout
+        assert_quiet(old)
+        assert said.text().count("this member has another") == 1 and said.text().count("older than this server") == 2
+        e.leader().kill9()
+        assert_kept(e, new_paths)
+        command = re.search(r"probably lacks committed writes.* 'quoll (.*) FILE --snapshot (.*)'", said.text())
+        copy = quoll(build_dir, *command[1].split(), "-", "--snapshot", command[2]).stdout
+        assert all(path in copy for path in old_paths)
+        quoll(build_dir, "snapshot", "restore", command[2], tmp_path / "restored")
+        old.stop()
+        record = old.datadir / "data" / "quoll.replaced" / "record"
+        version, time_ms, rest = record.read_text().split(" ", 2)
+        record.write_text(f"{version} {int(time_ms) - 7 * 86400_000} {rest}")
+        start(old)
+        assert "deleted the copy of replaced data" in said.text() and not record.parent.exists()
+        assert_kept(e, new_paths)
+
+
 def test_a_member_that_only_promised_a_later_epoch_gets_in(build_dir):
     with Ensemble(build_dir) as e:
         late = eventually(e.followers, what="a follower")[0]
@@ -124,16 +166,7 @@ def test_a_member_that_only_promised_a_later_epoch_gets_in(build_dir):
 def test_a_rolled_back_majority_yields_to_a_newer_member_only_before_its_first_write(build_dir, tmp_path, has_written):
     with Ensemble(build_dir) as e:
         *others, newer = e.servers
-        identity(e)
-        write_everywhere(e, "early")
-        stop(*e.servers)
-        for s in others:
-            shutil.copytree(s.datadir / "data", tmp_path / str(s.myid))
-        paths = serve_a_late_epoch(e)
-        for s in others:
-            shutil.rmtree(s.datadir / "data")
-            shutil.move(tmp_path / str(s.myid), s.datadir / "data")
-        start(*others)
+        paths = roll_back_two(e, tmp_path)
         leader = Said(e.leader())
         if has_written:
             paths = write(others[0].address, "new")

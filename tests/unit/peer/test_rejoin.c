@@ -315,6 +315,7 @@ static void test_a_member_that_is_kept_out_helps_to_replace_a_silent_leader(void
     rig_isolate(3, RIG_ALL);
     rig_run(2000);
     assert_true(rig_serves(2, 51));
+    assert_int_equal(rig_leader(), 2);
 }
 
 int main(void)

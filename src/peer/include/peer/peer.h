@@ -56,6 +56,8 @@ void peer_want_members(struct peer *p, const struct quorum_config *wanted);
 int peer_ask_to_leave(struct peer *p);
 /* This server is about to stop: a leader hands over, and nobody hands over to this server. */
 void peer_leave(struct peer *p);
+/* Does this server stay out because its history is not that of the ensemble? */
+bool peer_is_kept_out(const struct peer *p);
 /* Does this server give its role away, or keep its clients until the successor serves? */
 bool peer_hands_over(const struct peer *p);
 /* While another server takes over, nothing of the clients may be given to the core: neither

@@ -43,7 +43,9 @@ enum election_standing {
     /* as a newcomer. It has data that no ensemble has served, as a restored backup. Any data of
      * another voter counts more, whatever the zxids say */
     ELECTION_IMPORTED,
-    ELECTION_GUEST, /* it never votes, only joins (db.autocreate=false) */
+    ELECTION_GUEST,    /* it only joins, except after a forced recovery (db.autocreate=false) */
+    ELECTION_KEPT_OUT, /* it has another history than the ensemble, and does not vote */
+    ELECTION_YIELDING, /* the same, but it votes, and any data of another voter counts more */
 };
 
 /* The epoch that counts for a server that is no ELECTION_MEMBER, in its vote and when it leads. It
@@ -107,6 +109,8 @@ void election_free(struct election *e);
 /* Begins an election in a new round: state LOOKING, own vote proposed to every voter.
  * last_zxid: the last logged one; current_epoch: from the file currentEpoch. */
 void election_start(struct election *e, int64_t last_zxid, int64_t current_epoch, int64_t now_ms);
+/* Before election_start: each round begins with a vote for this candidate, if it is better. NULL: there is none. */
+void election_prefer(struct election *e, const struct vote *candidate);
 /* After election_start: a quorum does not wait for a better vote of sid, unless sid turns out to look for a
  * leader too. The wait only saves time: any quorum's best history has everything that was committed. */
 void election_set_absent(struct election *e, int64_t sid);

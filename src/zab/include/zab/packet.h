@@ -167,7 +167,7 @@ void commit_and_activate_packet(struct wr *w, int64_t zxid, int64_t leader);
 void inform_and_activate_packet(struct wr *w, int64_t zxid, int64_t leader, struct jbuf proposal);
 
 /* HOLD, to the learner: a hand-over begins, accept no requests for now. zxid numbers the attempt.
- * Back: behind the last request; the data (qp_i32_read) is 1 from a follower that is ready to lead.
+ * Back: behind the last request; the data (qp_i32_read) is an enum zab_readiness.
  * HANDOVER: everything is committed up to zxid, and `leader` leads from now on. Named itself: the
  * attempt is over, and it goes on leading. Read with activate_read.
  * SESSIONS, to the leader: clients that stayed connected to this learner over a hand-over. To the
@@ -264,6 +264,7 @@ struct notification {
     int64_t yours;              /* the last such zxid that the receiver told the sender; 0: none */
     struct heartbeat heartbeat; /* only if `told` */
     enum session_mode sessions; /* only if `told` */
+    bool recovered;             /* an operator has declared the sender's data complete; only with `sessions` */
 };
 /* The frame at the start of the input: RC_SHORT as above; RC_MALFORMED: length <= 0; RC_TOOBIG:
  * over ELECTION_FRAME_MAX: drop the connection. */

@@ -330,6 +330,9 @@ void zab_leader_check(const struct zab_leader *l); /* asserts the whole invarian
 
 /* ---- learner: follower and observer ---- */
 
+/* May a follower take over? These values are sent. A leader of 0.7.0 or earlier takes any but 0 for ZAB_READY. */
+enum zab_readiness { ZAB_NOT_READY = 0, ZAB_READY = 1, ZAB_READY_BUT_DIVERGED = 2 };
+
 struct zab_learner_options {
     struct zab_start start;
     int64_t leader_sid; /* who the election chose */
@@ -341,6 +344,7 @@ struct zab_learner_options {
     /* Ask for a snapshot, whatever is on disk (after ZAB_STOP_RESYNC). ACKEPOCH does not tell how far our
      * history goes: a member is `uncounted` unless the leader's is known to go as far. */
     bool resync;
+    bool yields;       /* with resync: our history is another one, and must not count as newer than the leader's */
     int64_t lost_zxid; /* a transaction that our disk has had and lacks; 0: none is known */
     /* The end of the leader's history when it was elected, as its vote says. 0: not known */
     int64_t leader_zxid;
@@ -395,8 +399,8 @@ void zab_learner_keep_alive(struct zab_learner *l, bool quoll_leader);
  * present one so far. */
 int64_t zab_learner_delay_ms(const struct zab_learner *l);
 
-/* ZAB_HOLD: nothing more will be asked of this leader. ready: this server could lead. */
-void zab_learner_held(struct zab_learner *l, bool ready);
+/* ZAB_HOLD: nothing more will be asked of this leader. */
+void zab_learner_held(struct zab_learner *l, enum zab_readiness ready);
 /* After a hand-over, before anything else: the clients that stayed connected. */
 void zab_learner_claim(struct zab_learner *l, const struct ping_session *sessions, size_t count);
 /* Asks the leader whether this server may stop: ZAB_MAY_LEAVE. Apache's leader does not answer. */
