@@ -13,7 +13,7 @@ import tarfile
 import tempfile
 
 from compat import (addresses, avoided, backups, catching_up, cmdline, data, deleting, files, frozen, large_ids,
-                    library, manual, markers, one_zone, outage, outside, registrations, restored, stores)
+                    library, manual, markers, one_zone, outage, outside, registrations, restored, stores, weights)
 from harness import clients
 from harness.locking import QuollLock
 from harness.paths import TOP
@@ -24,7 +24,7 @@ from harness.zkserver import eventually
 # Scenarios that only later releases have, by the first such release.
 LATER = {"46d74126": [stores], "f8c2b770": [files], "8592b16b": [backups, outside],
          "af8f67a5": [avoided, large_ids, markers, restored], "4d1cf76e": [registrations],
-         "41407946": [addresses, catching_up, deleting, one_zone, outage]}
+         "41407946": [addresses, catching_up, deleting, one_zone, outage], "1c93ab61": [weights]}
 
 
 def later_scenarios(release):

@@ -48,6 +48,7 @@ def write(build, folder):
         assert done.returncode == 0, done.stderr
         quoll(build, "create", "/after-the-restore", "--zk", pod.address)
         served_record(cluster)
+        eventually(lambda: "\nensemble=" in (folder / VOLUME / "members").read_text(), what="a stored ensemble ID")
         pod.stop()
 
 

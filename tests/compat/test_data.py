@@ -4,7 +4,7 @@ import shutil
 import pytest
 
 from compat import (addresses, avoided, backups, catching_up, data, deleting, files, frozen, large_ids, markers,
-                    one_zone, outage, outside, registrations, restored, stores)
+                    one_zone, outage, outside, registrations, restored, stores, weights)
 from harness.ownhosts import OwnHosts
 from harness.skipping import skip_loudly
 
@@ -100,3 +100,9 @@ def test_old_service_in_deletion_is_removed_from_an_unreadable_namespace(build_d
 def test_old_leader_that_was_catching_up_confirms_no_restore(build_dir, tmp_path, release):
     shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
     frozen.assert_kept(frozen.load(release, "catching_up"), catching_up.observe(build_dir, tmp_path))
+
+
+@pytest.mark.parametrize("release", frozen.having("weights.json"))
+def test_old_weights_holds_default_ports_and_aliases_are_read_and_continued(build_dir, tmp_path, release):
+    shutil.unpack_archive(frozen.FOLDER / release / "data.tar.gz", tmp_path)
+    frozen.assert_kept(frozen.load(release, "weights"), weights.observe(build_dir, tmp_path))

@@ -25,6 +25,8 @@ OUTPUT = {
              "stale 0, value 1\nstale -101, value 1\ntaken: on, off\n",
     "stale.py": "service cart order-service-0c8b3d53 8080\npicked 127.0.0.1:8080 127.0.0.1:8080 8080\n"
                 "config False 1\naio order-service-0c8b3d53 False\nconfig True 1\n",
+    "weighted": "3 of 4 picks\n",
+    "weighted.py": "3 of 4 picks\n",
 }
 
 
@@ -92,7 +94,14 @@ def test_old_program_names_its_service_and_notices_stale_values(run, release):
 
 
 @pytest.mark.usefixtures("sync")
-@pytest.mark.parametrize("program", ["registered.py", "stale.py"])
+@pytest.mark.parametrize("release", [*frozen.having("weights.json"), None])
+def test_old_program_registers_with_a_weight(run, release):
+    done = run("weighted", release)
+    assert (done.returncode, done.stdout) == (0, OUTPUT["weighted"]), done.stderr
+
+
+@pytest.mark.usefixtures("sync")
+@pytest.mark.parametrize("program", ["registered.py", "stale.py", "weighted.py"])
 def test_old_python_program_runs(shared, server, tmp_path, program):
     shutil.copytree(TOP / "bindings/python/quoll", tmp_path / "quoll")
     shutil.copy(shared.with_name("quoll.cdef"), tmp_path / "quoll")
