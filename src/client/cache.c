@@ -6,6 +6,9 @@
  *         between. A node is removed only when a reply or an event shows that it is gone. Large
  *         data are read again only when their mzxid moved, children are listed again only when
  *         pzxid moved.
+ * Restore A restore takes zxids back, and a restored data directory uses them again for other writes. A write is
+ *         therefore identified by its time too. A list stands only if the server has as many children as the
+ *         cache, and the walk finds each of them.
  * Events  Each event makes the node of its path be read again; events for a node that waits to be
  *         read are one read. An event that arrives while a read is in flight causes one more read
  *         after it.
@@ -159,6 +162,7 @@ static void cache_node_written(struct cache_node *n)
 /* During a walk, what replaces n may be unknown still. The parent's list then brings that first, and removes n. */
 static void cache_node_deleted(struct cache_node *n)
 {
+    n->assumed = false; /* it existed until now */
     if (n->present && want_siblings(n))
         n->listed = false;
     else
@@ -171,6 +175,8 @@ static void cache_node_event(quoll_cache *k, const struct quoll_event *ev)
     switch (ev->type) {
     case QUOLL_EVENT_CREATED:
     case QUOLL_EVENT_DATA_CHANGED:
+        if (n && ev->type == QUOLL_EVENT_CREATED)
+            (void)cache_node_refute_list(n);
         cache_node_written(cache_node_make(k, ev->path));
         break;
     case QUOLL_EVENT_DELETED:
@@ -349,6 +355,7 @@ void quoll_cache_close(quoll_cache *k)
 
 static void cache_node_rescope(struct cache_node *n)
 {
+    n->assumed = false;
     n->listed = false; /* its list was filtered by the old scope */
     if (cache_scope_has(&n->cache->scope, n->path))
         return;

@@ -56,6 +56,7 @@ struct cache_node {
     bool walk_retried; /* the walk has had a stale reply for it */
     bool listed;       /* the children are those of listed_pzxid, but for events since */
     int64_t listed_pzxid;
+    bool assumed;     /* a walk has skipped the parent's list, and has not found this child yet */
     bool child_watch; /* per-node mode: the watch of the last listing stands */
 };
 
@@ -96,6 +97,7 @@ bool cache_watches_absent(const quoll_cache *k, const char *path);
 void cache_node_enqueue(struct cache_node *n);
 void cache_node_want(struct cache_node *n, unsigned what, struct read_cause cause);
 void cache_node_settle(struct cache_node *n);
+bool cache_node_refute_list(struct cache_node *n);
 void cache_node_give_up(struct cache_node *n);
 void cache_node_report(struct cache_node *n, enum quoll_cache_change change);
 void cache_node_remove(struct cache_node *top);

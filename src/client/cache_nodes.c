@@ -108,6 +108,16 @@ void cache_node_settle(struct cache_node *n)
         list_push_back(&n->cache->dead, &n->dead);
 }
 
+/* The server has lacked n. True: a walk had counted on n, so another child may be unknown, and the parent is listed. */
+bool cache_node_refute_list(struct cache_node *n)
+{
+    if (!n->assumed)
+        return false;
+    n->assumed = n->parent->listed = false;
+    cache_node_want(n->parent, WANT_CHILDREN, FOR_WALK);
+    return true;
+}
+
 /* Drops what was still to be read. A node that has never been seen comes back only through its parent's
  * list, so that list counts as unread again. */
 void cache_node_give_up(struct cache_node *n)
@@ -134,7 +144,7 @@ static void remove_one(struct cache_node *n)
     list_remove(&n->sibling);
     list_remove(&n->refused);
     n->parent = NULL;
-    n->present = n->listed = n->child_watch = false;
+    n->present = n->listed = n->assumed = n->child_watch = false;
     cache_node_report(n, QUOLL_CACHE_REMOVED);
     free(n->data);
     n->data = NULL;

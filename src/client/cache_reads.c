@@ -101,6 +101,17 @@ static bool data_same(const struct cache_node *n, const struct quoll_result *res
            (!n->data || !res->data || memcmp(n->data, res->data, res->data_len) == 0);
 }
 
+static bool is_same_write(const struct quoll_stat *a, const struct quoll_stat *b)
+{
+    return a->mzxid == b->mzxid && a->mtime == b->mtime;
+}
+
+static bool list_seems_current(const struct cache_node *n)
+{
+    return n->listed_pzxid == n->pub.stat.pzxid &&
+           quoll_cache_children(n->cache, n->path, NULL, NULL) == (size_t)n->pub.stat.num_children;
+}
+
 static void follow_child(struct cache_node *child, struct read_cause cause)
 {
     if (!child->present)
@@ -130,10 +141,15 @@ static void follow_children(struct cache_node *n)
     if (none) {
         n->listed = true;
         n->listed_pzxid = st->pzxid;
-    } else if (!n->listed || (n->cause.walk && n->listed_pzxid != st->pzxid)) {
+    } else if (!n->listed || (n->cause.walk && !list_seems_current(n))) {
         cache_node_want(n, WANT_CHILDREN, next_cause(n));
     } else if (n->cause.walk) {
-        LIST_EACH(it, &n->children) cache_node_want(CONTAINER_OF(it, struct cache_node, sibling), WANT_DATA, FOR_WALK);
+        LIST_EACH(it, &n->children)
+        {
+            struct cache_node *child = CONTAINER_OF(it, struct cache_node, sibling);
+            child->assumed = true;
+            cache_node_want(child, WANT_DATA, FOR_WALK);
+        }
     }
 }
 
@@ -142,7 +158,7 @@ static void data_read(struct cache_node *n, const struct quoll_result *res)
     struct cache_node *parent = cache_node_is_root(n) ? NULL : cache_node_parent(n);
     if (!parent && !cache_node_is_root(n))
         return;
-    bool changed = n->present && (n->pub.stat.mzxid != res->stat->mzxid || !data_same(n, res));
+    bool changed = n->present && (!is_same_write(&n->pub.stat, res->stat) || !data_same(n, res));
     n->pub.stat = *res->stat;
     n->confirmed = n->cache->connections;
     if (!n->present || changed)
@@ -161,7 +177,7 @@ static void data_read(struct cache_node *n, const struct quoll_result *res)
 
 static void stat_read(struct cache_node *n, const struct quoll_result *res)
 {
-    if (!n->present || res->stat->mzxid != n->pub.stat.mzxid) {
+    if (!n->present || !is_same_write(&n->pub.stat, res->stat)) {
         n->must_read = true;
         cache_node_want(n, WANT_DATA, n->cause);
         return;
@@ -183,7 +199,7 @@ static void children_read(struct cache_node *n, const struct quoll_result *res)
     struct read_cause cause = next_cause(n);
     if (!n->present)
         return;
-    if (st.mzxid == n->pub.stat.mzxid) {
+    if (is_same_write(&n->pub.stat, &st)) {
         n->pub.stat = st;
     } else { /* the data changed after they were read: an event says so, and the Stat shown stays that of the data */
         n->pub.stat.cversion = st.cversion;
@@ -206,6 +222,7 @@ static void children_read(struct cache_node *n, const struct quoll_result *res)
     LIST_EACH_SAFE(it, &n->children)
     {
         struct cache_node *child = CONTAINER_OF(it, struct cache_node, sibling);
+        child->assumed = false;
         if (!strmap_get_s(&listed, child->path))
             cache_node_gone(child, cause);
     }
@@ -293,10 +310,12 @@ static void read_done(struct cache_node *n, const struct quoll_result *res)
         n->walk_retried |= n->cause.walk;
         cache_node_want(n, WANT_DATA, n->cause);
     } else if (res->err == 0) {
+        n->assumed = false;
         read_good(n, was, res);
     } else if (res->err == QUOLL_NO_NODE) {
         list_remove(&n->refused);
-        cache_node_remove(n);
+        if (!cache_node_refute_list(n)) /* otherwise the list first brings what replaces n */
+            cache_node_remove(n);
         if (cache_watches_absent(n->cache, n->path) && was != BUSY_WATCH)
             cache_node_want(n, WANT_WATCH, n->cause);
     } else if (res->err == QUOLL_THROTTLED) {
