@@ -13,7 +13,7 @@ enum {
 
 /* The zxids are 0 if the znode could not be read. */
 struct tracked_znode {
-    int64_t czxid, mzxid, pzxid;
+    int64_t czxid, mzxid, pzxid, mtime;
     uint64_t scan; /* the last one that saw it */
 };
 
@@ -72,8 +72,10 @@ static void tracker_apply(struct tracker *t, struct tracker_change change)
         }
         z->scan = t->scans;
         z->czxid = stat.czxid;
-        if (change.type != QUOLL_EVENT_CHILDREN_CHANGED)
+        if (change.type != QUOLL_EVENT_CHILDREN_CHANGED) {
             z->mzxid = stat.mzxid;
+            z->mtime = stat.mtime;
+        }
         if (change.type != QUOLL_EVENT_DATA_CHANGED)
             z->pzxid = stat.pzxid;
     }
@@ -101,9 +103,10 @@ static void tracker_compare(struct tracker *t, struct tracker_change now)
         return;
     }
     z->scan = t->scans;
-    if (z->mzxid < now.stat->mzxid)
+    /* The read for an event may be older than a scan. A scan finds an older state only after a restore. */
+    if (t->scanning ? z->mzxid != now.stat->mzxid || z->mtime != now.stat->mtime : z->mzxid < now.stat->mzxid)
         tracker_apply_as(t, now, QUOLL_EVENT_DATA_CHANGED);
-    if (z->pzxid < now.stat->pzxid && !t->opt->recursive)
+    if ((t->scanning ? z->pzxid != now.stat->pzxid : z->pzxid < now.stat->pzxid) && !t->opt->recursive)
         tracker_apply_as(t, now, QUOLL_EVENT_CHILDREN_CHANGED);
 }
 

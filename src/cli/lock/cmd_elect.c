@@ -32,6 +32,7 @@ struct observer {
     const struct quoll_cache_node *leader; /* NULL: there is none */
     struct lock_name name;                 /* of its first node */
     int64_t shown;                         /* fence; -1: nothing yet */
+    int64_t shown_ms;                      /* its ctime: a restored data directory uses zxids again */
     bool stop;
 };
 
@@ -54,9 +55,11 @@ static void show_leader(struct observer *o)
     o->leader = NULL;
     (void)quoll_cache_children(o->cache, o->path, look_at, o);
     int64_t fence = o->leader ? o->leader->stat.czxid : 0;
-    if (fence == o->shown) /* several nodes may be of one contender, made by one transaction */
+    int64_t since_ms = o->leader ? o->leader->stat.ctime : 0;
+    if (fence == o->shown && since_ms == o->shown_ms) /* one transaction may create several nodes of a contender */
         return;
     o->shown = fence;
+    o->shown_ms = since_ms;
     clock_rfc3339(clock_wall_ms(), now);
     if (o->leader) {
         print_stored_row("%s %lld %s %.*s", now, (long long)fence, o->leader->path, (int)o->leader->data_len,
