@@ -152,7 +152,8 @@ const struct command cmd_diff = {
         "Compares paths, data and ACLs. LEFT and RIGHT are each a PATH, zk://HOST:PORT/PATH for another ensemble, or "
         "@FILE for an export file. A line starts with - for a znode that only LEFT has, + for one that only RIGHT "
         "has, and ~ for one that differs. Ephemeral znodes and /zookeeper are left out. Exits with status 0 only "
-        "if the two are equal. Sequence counters that differ are a warning.\n\n"
+        "if the two are equal. Sequence counters that differ are a warning. The two sides are not read at the same "
+        "moment, so a znode that changes meanwhile may be listed.\n\n"
         "  quoll diff @app.jsonl /app\n"
         "  quoll diff zk://old:2181/ zk://new:2181/",
     .flags = flags,

@@ -26,7 +26,7 @@ static const struct warning_kind
     member_read_only = { "member-read-only", "warning", "check the network between this server and the other voters" },
     member_problem = { "member-problem", "warning", "check --zk, the TLS flags and the server's log" },
     digest_mismatch = { "digest-mismatch", "critical",
-                        "compare the servers with 'quoll diff', and replace the data of the wrong one" },
+                        "compare the servers as in docs/troubleshooting.md, and replace the data of the wrong one" },
     peer_authentication = { "peer-authentication", "critical",
                             "do not restart a server now; renew the certificates or keytabs of both servers" },
     certificate_expiry = { "certificate-expiry", "warning", "replace the file; the server needs no restart" },

@@ -3,6 +3,7 @@ import contextlib
 import json
 import re
 import shutil
+import subprocess
 
 import pytest
 
@@ -10,6 +11,7 @@ from harness.clients import close, connect
 from harness.console import Console
 from harness.disks import lose_disk
 from harness.kept_writes import assert_kept, recover, write, write_everywhere
+from harness.paths import TOP
 from harness.quollens import Ensemble, Said, assert_digests_agree, assert_quiet, expect_empty, identity
 from harness.quollproc import quoll
 from harness.skipping import need_apache
@@ -177,6 +179,18 @@ def test_a_rolled_back_majority_yields_to_a_newer_member_only_before_its_first_w
         assert_kept(e, paths)
 
 
+def paths_that_the_runbook_finds(build_dir, *servers):
+    """Clients write between its steps."""
+    command, = re.findall(r"sudo (quoll snapshot export .*) > zk1.jsonl", (TOP / "docs/troubleshooting.md").read_text())
+    command = re.sub(r"/var/lib/quoll --at \w+", f'"$0" --at {min(s.zxid() for s in servers):#x}', command)
+    lines = set()
+    for server in servers:
+        write(server.address, f"before-export-{server.myid}")
+        lines ^= set(subprocess.check_output(["sh", "-c", f"./{command}", server.datadir / "data"],
+                                             cwd=build_dir).splitlines())
+    return {json.loads(line)["path"] for line in lines}
+
+
 def test_a_member_whose_tree_differs_is_reported_until_its_data_is_replaced(build_dir):
     with Ensemble(build_dir) as e:
         write_everywhere(e, "value-bbb")
@@ -198,6 +212,7 @@ def test_a_member_whose_tree_differs_is_reported_until_its_data_is_replaced(buil
             assert (warning["code"], warning["params"]["id"]) == ("digest-mismatch", wrong.myid)
         difference = quoll(build_dir, "diff", f"zk://{e.leader().address}/", f"zk://{wrong.address}/", check=False)
         assert "+ /value-c`c-0" in difference.stdout
+        assert paths_that_the_runbook_finds(build_dir, e.leader(), wrong) == {"/value-bbb-0", "/value-c`c-0"}
         assert said.text().count("the leader's digest") == 1
         wrong.stop()
         lose_disk(wrong)

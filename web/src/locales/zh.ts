@@ -16,7 +16,7 @@ function warning({ code, message, params: { id, address, count = 0 } }: Warning)
     "member-not-serving": [`${server}未对外提供服务`, "它可能正在选举或同步。如果持续出现，请查看它的日志。"],
     "member-read-only": [`${server}处于只读模式`, "它与多数成员失去了联系。请检查它与其他成员之间的网络。"],
     "member-problem": [`无法确认${server}的状态`, "请检查 --zk、TLS 参数和该服务器的日志。"],
-    "digest-mismatch": [`${server}的数据与 Leader 不一致`, "请用 quoll diff 比较各服务器，然后替换出错服务器的数据。"],
+    "digest-mismatch": [`${server}的数据与 Leader 不一致`, "请按 docs/troubleshooting.md 比较各服务器，然后替换出错服务器的数据。"],
     "tls-failed": [
       address ? `与${server}的 TLS 连接失败` : "TLS 连接失败，集群可能仍在为其他客户端服务",
       "请检查证书是否过期，以及 --tls-ca 和 --tls-cert。未设置 --console-password-file 时，控制台不会使用 --tls-cert。",
