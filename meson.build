@@ -73,7 +73,7 @@ endif
 all_headers = [include_directories('include')]
 pure = ['-include', meson.current_source_dir() / 'src/pure.h'] # no threads, sockets, files or clock
 foreach module : ['base', 'libcurl', 'yamltree', 'acceptor', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server',
-                  'client', 'znodes', 'shell', 'registry', 'recipes', 'discovery', 'libquoll', 'survey', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'http', 'proxy',
+                  'client', 'znodes', 'shell', 'registry', 'recipes', 'discovery', 'libquoll', 'survey', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'registrations', 'publish', 'dns', 'http', 'proxy',
                   'grpc', 'etcd', 'xds', 'console', 'daemon', 'bench', 'sim', 'cli']
   folder = 'src' / module
   headers = include_directories(fs.is_dir(folder / 'include') ? folder / 'include' : folder)

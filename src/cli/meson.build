@@ -106,5 +106,5 @@ sources += files(
   'znode/stored_source.c',
   'znode/tool.c',
 )
-uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, shell_dep, recipes_dep, survey_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, statefulset_dep, sync_dep, publish_dep, proxy_dep, etcd_dep, console_dep, daemon_dep, bench_dep, sim_dep, ssl_dep, yamltree_dep, yaml_dep, jansson_dep, libcurl_dep, curl_headers]
+uses = [base_dep, process_dep, jute_dep, zab_dep, tree_dep, storage_dep, config_dep, datadir_dep, secure_dep, public_dep, server_dep, client_dep, znodes_dep, shell_dep, recipes_dep, survey_dep, registry_dep, discovery_dep, template_dep, netfilter_dep, kube_dep, statefulset_dep, sync_dep, registrations_dep, publish_dep, proxy_dep, etcd_dep, console_dep, daemon_dep, bench_dep, sim_dep, ssl_dep, yamltree_dep, yaml_dep, jansson_dep, libcurl_dep, curl_headers]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

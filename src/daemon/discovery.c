@@ -9,7 +9,7 @@
 #include "dns/dns.h"
 #include "kube/kube.h"
 #include "publish/publish.h"
-#include "publish/sync_source.h"
+#include "registrations/sync_source.h"
 #include "sync/sync.h"
 
 enum { SYNC_CHECK_MS = 2000 };
@@ -99,7 +99,7 @@ static const char *registrations_namespace(const struct daemon *d)
 {
     const char *chosen = d->opt->registrations_namespace;
 
-    return !d->opt->registrations ? NULL : chosen ? chosen : PUBLISH_NAMESPACE_DEFAULT;
+    return !d->opt->registrations ? NULL : chosen ? chosen : REGISTRATIONS_NAMESPACE_DEFAULT;
 }
 
 static int start_registrations(struct daemon *d)
@@ -122,7 +122,7 @@ static bool registrations_are_blind(const struct daemon *d)
     bool blind = d->opt->registrations && !d->opt->registrations_namespace && !d->opt->manifests && listed->len > 0;
 
     for (size_t i = 0; i < listed->len; i++)
-        blind &= strcmp(listed->items[i], PUBLISH_NAMESPACE_DEFAULT) != 0;
+        blind &= strcmp(listed->items[i], REGISTRATIONS_NAMESPACE_DEFAULT) != 0;
     return blind;
 }
 
@@ -131,7 +131,8 @@ int daemon_start_sync(struct daemon *d, bool required)
     if (registrations_are_blind(d))
         return failure_set(&d->err, RC_INVAL,
                            "--registrations could take the names of Services that --namespace leaves out: add "
-                           "--namespace " PUBLISH_NAMESPACE_DEFAULT ", or set --registrations-namespace to a namespace "
+                           "--namespace " REGISTRATIONS_NAMESPACE_DEFAULT
+                           ", or set --registrations-namespace to a namespace "
                            "that Kubernetes does not use");
     if (d->opt->registrations && (d->opt->sync_from || (!required && !d->opt->manifests && !have_api(d))))
         return failure_set(&d->err, RC_INVAL,

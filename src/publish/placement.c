@@ -5,7 +5,8 @@
 #include <stdio.h>
 
 #include "base/str.h"
-#include "roster.h"
+#include "registrations/roster.h"
+#include "requests.h"
 
 #define MANAGER_LABEL "endpointslice.kubernetes.io/managed-by"
 
@@ -31,7 +32,7 @@ struct placement {
     char **groups;           /* of each of s->endpoints; NULL: it serves none of the ports */
     struct strmap addresses; /* " ADDRESS" of each of s->endpoints */
     struct VEC(struct slice_plan) slices;
-    struct strmap missing; /* "GROUP ADDRESS" -> struct publish_endpoint that is in no slice yet */
+    struct strmap missing; /* "GROUP ADDRESS" -> struct listed_endpoint that is in no slice yet */
 };
 
 /* ---- reading and writing slices ---- */
@@ -52,9 +53,9 @@ static char *group_text(const char *family, const json_t *ports)
     return wr_take(&w);
 }
 
-static char *group_of_endpoint(const struct placement *p, const struct publish_endpoint *e)
+static char *group_of_endpoint(const struct placement *p, const struct listed_endpoint *e)
 {
-    json_t *ports = publish_slice_ports(p->ports, e->of);
+    json_t *ports = listed_slice_ports(p->ports, e->of);
     char *group = json_array_size(ports) > 0 ? group_text(e->ip.family == 4 ? "IPv4" : "IPv6", ports) : NULL;
 
     json_decref(ports);
@@ -81,21 +82,11 @@ static bool read_endpoint(const json_t *endpoint, struct placed *ret)
     return address && ip_parse(address, &ret->ip) == 0;
 }
 
-json_t *publish_endpoint_json(const struct ip *ip, enum registration_state state)
-{
-    char address[IP_TEXT_MAX];
-
-    ip_format(ip, address);
-    return json_pack("{s:[s],s:{s:b,s:b,s:b}}", "addresses", address, "conditions", "ready",
-                     state == REGISTRATION_READY, "serving", state != REGISTRATION_NOT_READY, "terminating",
-                     state == REGISTRATION_ENDING);
-}
-
 static json_t *endpoints_json(const struct slice_plan *p)
 {
     json_t *all = json_array();
     for (size_t i = 0; i < p->endpoints.len; i++)
-        json_array_append_new(all, publish_endpoint_json(&p->endpoints.items[i].ip, p->endpoints.items[i].state));
+        json_array_append_new(all, listed_endpoint_json(&p->endpoints.items[i].ip, p->endpoints.items[i].state));
     return all;
 }
 
@@ -131,7 +122,7 @@ static void keep_endpoints(struct placement *p, struct slice_plan *plan)
             continue;
         }
         char *key = missing_key(plan->group, &e.ip);
-        const struct publish_endpoint *wanted = strmap_del_s(&p->missing, key);
+        const struct listed_endpoint *wanted = strmap_del_s(&p->missing, key);
         free(key);
         if (wanted) {
             plan->changed |= wanted->state != e.state;
@@ -158,7 +149,7 @@ static int slice_order(const void *a, const void *b)
 static bool is_our_slice(const struct placement *p, const json_t *service, const json_t *slice)
 {
     return strcmp(publish_label(slice, MANAGER_LABEL), PUBLISH_MANAGED_BY) == 0 &&
-           strcmp(publish_label(slice, PUBLISH_SERVICE_LABEL), p->s->name) == 0 &&
+           strcmp(publish_label(slice, LISTED_SERVICE_LABEL), p->s->name) == 0 &&
            (!is_left_over(service, slice) || publish_is_ours(p->v, slice));
 }
 
@@ -239,12 +230,12 @@ static struct slice_plan *home_for(struct placement *p, const json_t *service, c
 static void place_missing(struct placement *p, const json_t *service)
 {
     for (size_t i = 0; i < p->s->endpoints.len && p->missing.len > 0; i++) {
-        const struct publish_endpoint *it = &p->s->endpoints.items[i];
+        const struct listed_endpoint *it = &p->s->endpoints.items[i];
         const char *group = p->groups[i];
         if (!group)
             continue;
         char *key = missing_key(group, &it->ip);
-        const struct publish_endpoint *e = strmap_del_s(&p->missing, key);
+        const struct listed_endpoint *e = strmap_del_s(&p->missing, key);
         if (e) {
             struct slice_plan *home = home_for(p, service, group);
             if (!home) {
@@ -271,14 +262,14 @@ static struct publish_request create_slice(const struct placement *p, const stru
         name = x_asprintf("%s-%u", p->s->name, ++number);
     } while (strmap_get_s(&p->v->slices, name));
     json_t *labels = publish_labels(p->v);
-    json_object_set_new(labels, PUBLISH_SERVICE_LABEL, json_string(p->s->name));
+    json_object_set_new(labels, LISTED_SERVICE_LABEL, json_string(p->s->name));
     json_object_set_new(labels, MANAGER_LABEL, json_string(PUBLISH_MANAGED_BY));
     json_t *owner = json_pack("{s:s,s:s,s:s,s:s}", "apiVersion", "v1", "kind", "Service", "name", p->s->name, "uid",
                               publish_meta(service, "uid"));
     json_t *body =
         json_pack("{s:s,s:s,s:{s:s,s:o,s:[o]},s:s#,s:o,s:o}", "apiVersion", "discovery.k8s.io/v1", "kind",
                   "EndpointSlice", "metadata", "name", name, "labels", labels, "ownerReferences", owner, "addressType",
-                  plan->group, 4, "ports", publish_slice_ports(p->ports, plan->of), "endpoints", endpoints_json(plan));
+                  plan->group, 4, "ports", listed_slice_ports(p->ports, plan->of), "endpoints", endpoints_json(plan));
     struct publish_request r = publish_request_of(p->v, "POST", PUBLISH_SLICE, name, body);
     free(name);
     return r;
@@ -324,12 +315,12 @@ static void take_endpoints(struct placement *p)
 {
     p->groups = x_calloc(p->s->endpoints.len + 1, sizeof(*p->groups));
     for (size_t i = 0; i < p->s->endpoints.len; i++) {
-        struct publish_endpoint *e = &p->s->endpoints.items[i];
+        struct listed_endpoint *e = &p->s->endpoints.items[i];
         p->groups[i] = group_of_endpoint(p, e);
         if (!p->groups[i])
             continue;
         char *key = missing_key(p->groups[i], &e->ip);
-        struct publish_endpoint *other = strmap_get_s(&p->missing, key);
+        struct listed_endpoint *other = strmap_get_s(&p->missing, key);
         if (!other || e->state < other->state) /* of two at one place the one that is ready counts */
             strmap_set_s(&p->missing, key, e);
         strmap_set_s(&p->addresses, key + strlen(p->groups[i]), e);

@@ -158,9 +158,10 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
 {
     int64_t now = clock_mono_ms(), settle_ms = p->on_request ? 0 : p->settle_ms;
     struct publish_service s = { .name = t->name, .is_held = target_is_held, .data = t };
+    struct listed_service listed = { .name = t->name };
     struct gathering g = { &p->reader,
-                           &p->view,
-                           &s,
+                           { strmap_get_s(&p->view.services, t->name), &p->view.slices },
+                           &listed,
                            &t->gathered,
                            { now, p->synced_ms, settle_ms, p->mostly_empty ? BELIEVE_MS : settle_ms,
                              .for_kubernetes = true } };
@@ -175,6 +176,7 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
     }
     const char *former = target_former_source(p, t);
     gather_service(&g, former);
+    s.endpoints = listed.endpoints;
     const char *source = g.source ? g.source : former;
     int64_t gone_ms = target_gone_ms(p, t);
     s.source = now < gone_ms ? source : NULL;
@@ -445,7 +447,7 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
     *p = (struct publish){ .loop = loop,
                            .client = client,
                            .reader = reader,
-                           .ns = x_strdup(opt->ns ? opt->ns : PUBLISH_NAMESPACE_DEFAULT),
+                           .ns = x_strdup(opt->ns ? opt->ns : REGISTRATIONS_NAMESPACE_DEFAULT),
                            .settle_ms = opt->settle_ms,
                            .fresh_ms = clock_mono_ms(),
                            .pause = { RETRY_MIN_MS, RETRY_MAX_MS },

@@ -4,11 +4,11 @@
 
 #include "base/backoff.h"
 #include "base/list.h"
-#include "gather.h"
 #include "kube/call.h"
 #include "kube/kube.h"
 #include "publish/publish.h"
 #include "refusals.h"
+#include "registrations/gather.h"
 #include "requests.h"
 #include "sync/writer.h"
 

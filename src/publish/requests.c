@@ -139,7 +139,7 @@ json_t *publish_labels(const struct publish_view *v)
 /* The server would take both families without being asked only from a headless Service. */
 static bool create_service(const struct publish_view *v, const struct publish_service *s, struct publish_request *ret)
 {
-    json_t *ports = publish_service_ports(NULL, s);
+    json_t *ports = listed_service_ports(NULL, &s->endpoints);
 
     if (!ports)
         return false; /* a Service without ports is not possible */
@@ -154,7 +154,7 @@ static bool create_service(const struct publish_view *v, const struct publish_se
 static bool change_service(const struct publish_view *v, const struct publish_service *s, const json_t *service,
                            struct publish_request *ret)
 {
-    json_t *ports = publish_service_ports(json_object_get(json_object_get(service, "spec"), "ports"), s);
+    json_t *ports = listed_service_ports(json_object_get(json_object_get(service, "spec"), "ports"), &s->endpoints);
 
     if (!ports && is_from(service, v->registry) &&
         strcmp(text_in(service, "annotations", PUBLISH_SOURCE), s->source) == 0)
@@ -192,7 +192,7 @@ bool publish_next(const struct publish_view *v, const struct publish_service *s,
         return false;
     }
     const json_t *ports = json_object_get(json_object_get(service, "spec"), "ports");
-    if (json_array_size(ports) >= SERVICE_PORTS_MAX && publish_lacks_ports(ports, s))
+    if (json_array_size(ports) >= SERVICE_PORTS_MAX && listed_lacks_ports(ports, &s->endpoints))
         failure_set(err, RC_TOOBIG, "not adding ports to Service %s/%s: the limit is %d; remove unused ports", v->ns,
                     s->name, SERVICE_PORTS_MAX);
     return change_service(v, s, service, ret) || publish_next_slice(v, s, service, ret);

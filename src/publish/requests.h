@@ -16,29 +16,20 @@
 #include <jansson.h>
 
 #include "base/map.h"
-#include "registration.h"
-#include "registry/model.h"
+#include "registrations/ports.h"
 
 #define PUBLISH_REGISTRY_LABEL "quoll.dev/registry"
-#define PUBLISH_SERVICE_LABEL  "kubernetes.io/service-name"
 #define PUBLISH_SOURCE         "quoll.dev/source" /* annotation: the znode */
 #define ENDPOINTS_MAX          100
-#define SERVICE_PORTS_MAX      100
 
 struct publish_request;
 struct roster;
 
 /* What is registered under one name. */
-struct publish_endpoint {
-    struct ip ip;
-    enum registration_state state;
-    struct registration *of; /* its ports */
-    uint16_t weight;         /* up to WEIGHT_MAX */
-};
 struct publish_service {
     const char *name;   /* in Kubernetes */
     const char *source; /* the znode; NULL: it is not there any more */
-    struct VEC(struct publish_endpoint) endpoints;
+    struct listed_endpoints endpoints;
     /* True: the request has to wait after a failure, and the next one is considered instead. NULL: none waits. */
     bool (*is_held)(void *data, const struct publish_request *r);
     void *data;
@@ -81,23 +72,6 @@ bool publish_next_slice(const struct publish_view *v, const struct publish_servi
                         struct publish_request *ret);
 /* Gives the roster the endpoints that our slices of this Service have now. False: the Service is not ours. */
 bool publish_inherit(const struct publish_view *v, const char *name, struct roster *roster);
-json_t *publish_endpoint_json(const struct ip *ip, enum registration_state state); /* a new object */
-
-/* ---- ports.c; `ports` is spec.ports of the Service, or NULL ---- */
-
-const char *service_port_name(const json_t *port);                 /* "" when absent */
-bool service_port_has_number(const json_t *port, uint16_t number); /* as its target */
-bool port_has_protocol(const char *name, const char *protocol);    /* "dubbo" and "dubbo-20881" have "dubbo" */
-/* These ports, and one for each registered port that none of them forwards to: a new array, or NULL if none is
- * added. Ports are never changed or removed. */
-json_t *publish_service_ports(const json_t *ports, const struct publish_service *s);
-/* The same for the registry: always a new reference, and empty if there are no endpoints. *usual is the name of a port
- * with endpoints for a mapping that names none, or NULL. It is updated, and borrows from the result. */
-json_t *publish_registry_ports(json_t *ports, const struct publish_service *s, const char **usual);
-/* Is there a registered port that none of these ports forwards to? */
-bool publish_lacks_ports(const json_t *ports, const struct publish_service *s);
-/* The ports of the EndpointSlice for this registration: a new array, sorted by name. */
-json_t *publish_slice_ports(const json_t *ports, const struct registration *r);
 
 /* For both parts. */
 /* True: *r may be sent. False: it is held, and was released. */

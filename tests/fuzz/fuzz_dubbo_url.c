@@ -1,5 +1,5 @@
 /* fuzz_dubbo_url.c - any name below Dubbo's `providers` is refused with a reason, or can be published. */
-#include "registration.h"
+#include "registrations/registration.h"
 #include "sync/dubbo_url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

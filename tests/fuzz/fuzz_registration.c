@@ -1,6 +1,6 @@
 /* fuzz_registration.c - whatever a program registers: it is refused with a reason, or can be
  * published. The first byte chooses the format: 'c' Curator, 'n' Nerve, 'd' Dubbo, anything else a ServerSet. */
-#include "registration.h"
+#include "registrations/registration.h"
 #include "registry/model.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

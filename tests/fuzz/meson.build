@@ -21,7 +21,7 @@ fuzz_targets = {
   'election_frames': ['zab', []],
   'zab_roles': ['zab', []],
   'zab_control': ['zab', []],
-  'registration': ['publish', []],
+  'registration': ['registrations', []],
   'release': ['recipes', []],
   'restore_record': ['statefulset', [jansson_dep]],
   'registry': ['discovery', []],
@@ -58,7 +58,7 @@ fuzz_targets = {
   'xds_probe': ['xds', []],
   'service_config': ['xds', []],
   'console_request': ['console', []],
-  'dubbo_url': ['publish', []],
+  'dubbo_url': ['registrations', []],
   'dubbo_annotation': ['sync', []],
   'selector': ['kube', []],
 }

@@ -13,7 +13,7 @@ slow_files = ['etcd/etcd_budgets', 'etcd/etcd_sim', 'kube/manifests', 'netfilter
 #   programs   by name, the tests that need a program of their own
 #   unit, support, defines, variables   dependencies, a library of helpers, compiler flags and the environment
 foreach module : ['base', 'process', 'jute', 'zab', 'tree', 'storage', 'core', 'secure', 'config', 'datadir', 'qnet', 'peer', 'server', 'client', 'znodes', 'recipes', 'registry',
-                  'discovery', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'publish', 'dns', 'proxy', 'http', 'bench', 'sim', 'cli',
+                  'discovery', 'template', 'netfilter', 'kube', 'statefulset', 'sync', 'registrations', 'publish', 'dns', 'proxy', 'http', 'bench', 'sim', 'cli',
                   'grpc', 'etcd', 'xds', 'console', 'daemon']
   unit = [get_variable(module + '_dep'), any_dep, cmocka_dep,
           declare_dependency(include_directories: ['../../src' / module, '../support'])]

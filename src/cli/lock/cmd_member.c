@@ -3,14 +3,14 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "process/hook.h"
+#include "child.h"
 #include "member_list.h"
-#include "publish/publish.h"
+#include "process/hook.h"
 #include "recipes/instance.h"
 #include "recipes/member.h"
+#include "registrations/registration.h"
 #include "registry/curator.h"
 #include "registry/model.h"
-#include "child.h"
 #include "zk.h"
 
 enum {
@@ -234,7 +234,7 @@ static void member_log_name(const struct own_instance *instance)
     char *service = registration_service(instance->name);
 
     log_info("member", "registering: port %d of the Service %s; look up %s.%s, unless quoll sync has another namespace",
-             instance->port, service, service, PUBLISH_NAMESPACE_DEFAULT);
+             instance->port, service, service, REGISTRATIONS_NAMESPACE_DEFAULT);
     free(service);
 }
 

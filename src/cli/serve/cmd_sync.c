@@ -1,5 +1,5 @@
 /* cmd_sync.c - quoll sync: Kubernetes into the registry. */
-#include "publish/sync_source.h"
+#include "registrations/sync_source.h"
 #include "serve.h"
 #include "zk.h"
 

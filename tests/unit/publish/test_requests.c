@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "refusals.h"
-#include "roster.h"
+#include "registrations/roster.h"
 
 struct world {
     struct publish_view v;
@@ -41,7 +41,7 @@ static void world_done(struct world *w)
 static void add(struct world *w, const char *address, uint16_t port, enum registration_state state)
 {
     struct registration *r = x_calloc(1, sizeof(*r));
-    struct publish_endpoint e = { .state = state, .of = r };
+    struct listed_endpoint e = { .state = state, .of = r };
 
     r->ports = x_calloc(1, sizeof(*r->ports));
     r->ports[0] = (struct registration_port){ x_strdup("main"), port };
@@ -137,7 +137,9 @@ static const char *run_as_heir(struct world *w, struct roster_input in)
 
     in.for_kubernetes = true;
     publish_inherit(&w->v, "web", &roster);
-    roster_update(&roster, &in, &w->s, &holds);
+    struct listed_service listed = { w->s.name, w->s.endpoints };
+    roster_update(&roster, &in, &listed, &holds);
+    w->s.endpoints = listed.endpoints;
     const char *requests = run(w);
     w->s.endpoints.len = 0;
     roster_forget(&roster);
@@ -380,7 +382,7 @@ static void test_56_many_endpoints(void **state)
 static void add_member(struct world *w, const char *address, int port, const char *first, const char *second)
 {
     json_t *where = json_pack("{s:s,s:i}", "host", address, "port", port), *names = json_object();
-    struct publish_endpoint e = { 0 };
+    struct listed_endpoint e = { 0 };
     struct registration *r;
 
     for (const char *const *name = (const char *const[]){ first, second, NULL }; *name; name++)

@@ -2,17 +2,15 @@
 #include "unit.h"
 
 #include "base/str.h"
-#include "discovery/hosts.h"
+#include "fake_hosts.h"
 #include "fake_zk.h"
 #include "kube/call.h"
 #include "kube/source.h"
 #include "publish/publish.h"
-#include "publish/sync_source.h"
+#include "registrations/sync_source.h"
 #include "requests.h"
 
 #define INSTANCE(address) "{\"name\":\"a\",\"id\":\"1\",\"address\":\"" address "\",\"port\":80}"
-#define UNRESOLVED        "silent.invalid"
-#define PENDING           "slow.invalid"
 
 enum { SETTLE_MS = 40000, BELIEVE_MS = 600000, MARGIN_MS = 3000 };
 
@@ -27,17 +25,7 @@ static struct api_server {
     int writes;
 } api;
 
-/* ---- the API server and the name server ---- */
-
-__typeof__(hosts_lookup) real_hosts_lookup __asm__("__real_hosts_lookup");
-
-FAKE(int, hosts_lookup, struct host_table *hosts, const char *name, const struct ip **ret, size_t *ret_count)
-{
-    *ret_count = 0;
-    if (strcmp(name, PENDING) == 0)
-        return RC_BUSY;
-    return strcmp(name, UNRESOLVED) == 0 ? RC_UNAVAIL : real_hosts_lookup(hosts, name, ret, ret_count);
-}
+/* ---- the API server ---- */
 
 FAKE(int, kube_caller_open, uv_loop_t *loop, const struct kube_api_options *where, struct kube_caller **ret,
      struct failure *err)
@@ -149,7 +137,7 @@ static void register_instances(void)
 static void begin(void)
 {
     fake_zk_begin();
-    api = (struct api_server){ .objects = { json_pack("{s:{}}", PUBLISH_NAMESPACE_DEFAULT), json_object(),
+    api = (struct api_server){ .objects = { json_pack("{s:{}}", REGISTRATIONS_NAMESPACE_DEFAULT), json_object(),
                                             json_object() } };
     uv_timer_init(fake_zk.loop, &api.timer);
     register_instances();
@@ -329,8 +317,8 @@ static void test_a_relabelled_service_is_written_at_its_version(void **state)
 static const struct damage {
     const char *path, *data; /* data NULL: an ACL hides the znode */
 } damages[] = { { "/services/a/1", "{\"name\":\"a\",\"id\":\"1\",\"address\":\"10.0.0.1\",\"port\":-1}" },
-                { "/services/a/1", INSTANCE(UNRESOLVED) },
-                { "/services/a/1", INSTANCE(PENDING) },
+                { "/services/a/1", INSTANCE(SILENT_HOST) },
+                { "/services/a/1", INSTANCE(PENDING_HOST) },
                 { "/services/a/1" },
                 { "/services/a" } };
 
@@ -383,7 +371,7 @@ static void test_a_publisher_that_starts_during_a_dns_outage_keeps_the_endpoints
 {
     begin();
     stop();
-    fake_zk_put("/services/a/2", INSTANCE(UNRESOLVED));
+    fake_zk_put("/services/a/2", INSTANCE(SILENT_HOST));
     start((struct publish_options){ 0 });
     expect_no_withdrawal();
     fake_zk_remove("/services/a/2");

@@ -13,8 +13,6 @@
 #include "base/failure.h"
 #include "quoll/quoll.h"
 
-#define PUBLISH_NAMESPACE_DEFAULT "zookeeper"
-
 struct publish;
 
 struct publish_options {

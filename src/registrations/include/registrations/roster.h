@@ -11,11 +11,12 @@
  * Last       Only for Kubernetes: the Service has lost all registrations. Ends after last_ms, or settle_ms after the first
  *            one has returned.
  * Threading  Pure. Times are milliseconds on the caller's monotonic clock, and positive. */
-#ifndef PUBLISH_ROSTER_H
-#define PUBLISH_ROSTER_H
+#ifndef REGISTRATIONS_ROSTER_H
+#define REGISTRATIONS_ROSTER_H
 
+#include "base/map.h"
 #include "base/strs.h"
-#include "requests.h"
+#include "registrations/listed.h"
 
 enum {
     ROSTER_SETTLE_MS = 40 * 1000, /* the longest session that ZooKeeper's defaults allow */
@@ -23,9 +24,9 @@ enum {
 };
 
 struct roster_entry {
-    struct publish_endpoint endpoint; /* shares its registration */
-    int64_t seen_ms;                  /* when its znode last existed; 0: before any loss of sessions */
-    int64_t missing_ms;               /* since when it is held; 0: it is not */
+    struct listed_endpoint endpoint; /* shares its registration */
+    int64_t seen_ms;                 /* when its znode last existed; 0: before any loss of sessions */
+    int64_t missing_ms;              /* since when it is held; 0: it is not */
 };
 
 /* What one Service lists. Zero is an empty one. */
@@ -57,7 +58,7 @@ void roster_inherit(struct roster *r, const struct ip *ip, struct registration *
 /* s->endpoints has the usable registrations, and gets all that is to be listed, with weights. It is sorted by address, and
  * of equal addresses the preferred one comes first. Its registrations are valid until the next call for r.
  * `holds` gets a line for each held endpoint. */
-void roster_update(struct roster *r, const struct roster_input *in, struct publish_service *s, struct strs *holds);
+void roster_update(struct roster *r, const struct roster_input *in, struct listed_service *s, struct strs *holds);
 void roster_forget(struct roster *r); /* releases the entries */
 
 #endif

@@ -2,11 +2,11 @@
  * merged with the instances of that application. Layout: sync/dubbo_url.h.
  *
  * Threading  The client's loop. */
-#ifndef PUBLISH_DUBBO_PROVIDERS_H
-#define PUBLISH_DUBBO_PROVIDERS_H
+#ifndef REGISTRATIONS_DUBBO_PROVIDERS_H
+#define REGISTRATIONS_DUBBO_PROVIDERS_H
 
 #include "quoll/quoll.h"
-#include "registration.h"
+#include "registrations/registration.h"
 
 struct dubbo_providers;
 

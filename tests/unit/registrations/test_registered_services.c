@@ -1,11 +1,11 @@
 /* What sync stores for registrations: weights, labels, holds, ports and names. A whole sync on fake_zk.h. */
 #include "unit.h"
 
-#include "discovery/hosts.h"
 #include "discovery/target.h"
+#include "fake_hosts.h"
 #include "fake_zk.h"
-#include "publish/sync_source.h"
-#include "roster.h"
+#include "registrations/roster.h"
+#include "registrations/sync_source.h"
 #include "sync/dubbo_url.h"
 
 #define BASE "/quoll/registry/default"
@@ -19,7 +19,7 @@
 #define SPRING(last, weight) FOREIGN(last, SPRING_CLASS, "\"weight\":\"" weight "\"")
 #define DUBBO(last, weight) \
     FOREIGN(last, "org.apache.dubbo.registry.zookeeper.ZookeeperInstance", "\"weight\":\"" weight "\"")
-#define UNRESOLVED "{\"address\":\"silent.invalid\",\"port\":80}" /* see hosts_lookup in test_withdrawals.c */
+#define UNRESOLVED "{\"address\":\"" SILENT_HOST "\",\"port\":80}"
 
 enum { MARGIN_MS = 2000 };
 

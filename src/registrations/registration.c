@@ -1,5 +1,5 @@
 /* registration.c - see registration.h. */
-#include "registration.h"
+#include "registrations/registration.h"
 
 #include <jansson.h>
 

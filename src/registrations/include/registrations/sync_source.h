@@ -2,12 +2,13 @@
  *
  * Objects    Each registered name is a headless Service, with the name and ports that quoll publish would give it. Each
  *            endpoint has an EndpointSlice that is named after its address and ports, so all instances of sync agree on
- *            the slices. The namespace is the sync's registrations_namespace, or without one PUBLISH_NAMESPACE_DEFAULT.
+ *            the slices. The namespace is the sync's registrations_namespace, or without one REGISTRATIONS_NAMESPACE_DEFAULT.
  * Removal    As roster.h says. The Service and its ports go with its last endpoint.
  * Threading  The client's loop. */
-#ifndef PUBLISH_SYNC_SOURCE_H
-#define PUBLISH_SYNC_SOURCE_H
+#ifndef REGISTRATIONS_SYNC_SOURCE_H
+#define REGISTRATIONS_SYNC_SOURCE_H
 
+#include "registrations/registration.h"
 #include "sync/sync.h"
 
 #define REGISTRATIONS_CLUSTER_DEFAULT "zookeeper"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "registration.h"
+#include "registrations/registration.h"
 
 /* "10.0.0.1 ready main=80", or the reason of a refusal. */
 static const char *show(enum format f, const char *name, const char *data)

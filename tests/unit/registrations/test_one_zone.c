@@ -5,7 +5,7 @@
 #include "base/random.h"
 #include "fake_zk.h"
 #include "kube/source.h"
-#include "publish/sync_source.h"
+#include "registrations/sync_source.h"
 
 #define BASE  "/quoll/registry/default"
 #define ZONE  BASE "/zookeeper"

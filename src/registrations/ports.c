@@ -3,7 +3,7 @@
  * Kubernetes joins a Service's port and an EndpointSlice's port by name. Instances need not agree on names: a new
  * release may name a port, or rename it. So a slice carries the names that the Service has, and an instance serves a
  * Service port if it has a port of that name, or else of that number. */
-#include "requests.h"
+#include "registrations/ports.h"
 
 const char *service_port_name(const json_t *port)
 {
@@ -74,13 +74,13 @@ static bool number_is_taken(const json_t *ports, uint16_t number)
 }
 
 /* The number that most endpoints have for the port of this name. */
-static uint16_t usual_number(const struct publish_service *s, const char *name)
+static uint16_t usual_number(const struct listed_endpoints *endpoints, const char *name)
 {
     size_t best = 0, *counts = x_calloc(UINT16_MAX + 1, sizeof(*counts));
     uint16_t number = 0;
 
-    for (size_t i = 0; i < s->endpoints.len; i++) {
-        const struct registration *r = s->endpoints.items[i].of;
+    for (size_t i = 0; i < endpoints->len; i++) {
+        const struct registration *r = endpoints->items[i].of;
         for (size_t k = 0; k < r->port_count; k++) {
             if (strcmp(r->ports[k].name, name) == 0 && ++counts[r->ports[k].port] > best) {
                 best = counts[r->ports[k].port];
@@ -97,10 +97,10 @@ static json_t *tcp_port(const char *name, uint16_t number)
     return json_pack("{s:s,s:i,s:s}", "name", name, "port", number, "protocol", "TCP");
 }
 
-bool publish_lacks_ports(const json_t *ports, const struct publish_service *s)
+bool listed_lacks_ports(const json_t *ports, const struct listed_endpoints *endpoints)
 {
-    for (size_t i = 0; i < s->endpoints.len; i++) {
-        const struct registration *r = s->endpoints.items[i].of;
+    for (size_t i = 0; i < endpoints->len; i++) {
+        const struct registration *r = endpoints->items[i].of;
         for (size_t k = 0; k < r->port_count; k++) {
             if (!r->ports[k].alias && !is_reachable(ports, r, r->ports[k].port))
                 return true;
@@ -114,10 +114,10 @@ static bool is_main_port(const struct registration_port *port)
     return strcmp(port->name, REGISTRATION_MAIN_PORT) == 0;
 }
 
-static bool lacks_main_port(const json_t *ports, const struct publish_service *s)
+static bool lacks_main_port(const json_t *ports, const struct listed_endpoints *endpoints)
 {
-    for (size_t i = 0; i < s->endpoints.len; i++) {
-        const struct registration *r = s->endpoints.items[i].of;
+    for (size_t i = 0; i < endpoints->len; i++) {
+        const struct registration *r = endpoints->items[i].of;
         for (size_t k = 0; k < r->port_count; k++) {
             if (is_main_port(&r->ports[k]) && !r->ports[k].alias && !is_reachable(ports, r, r->ports[k].port))
                 return true;
@@ -126,21 +126,21 @@ static bool lacks_main_port(const json_t *ports, const struct publish_service *s
     return false;
 }
 
-json_t *publish_service_ports(const json_t *ports, const struct publish_service *s)
+json_t *listed_service_ports(const json_t *ports, const struct listed_endpoints *endpoints)
 {
     json_t *all = ports ? json_deep_copy(ports) : json_array();
     size_t before = json_array_size(all);
-    bool main_is_due = lacks_main_port(all, s); /* the last place is reserved for it */
+    bool main_is_due = lacks_main_port(all, endpoints); /* the last place is reserved for it */
 
-    for (size_t i = 0; i < s->endpoints.len; i++) {
-        const struct registration *r = s->endpoints.items[i].of;
+    for (size_t i = 0; i < endpoints->len; i++) {
+        const struct registration *r = endpoints->items[i].of;
         for (size_t k = 0; k < r->port_count && json_array_size(all) < SERVICE_PORTS_MAX; k++) {
             if (r->ports[k].alias || is_reachable(all, r, r->ports[k].port))
                 continue;
             main_is_due &= !is_main_port(&r->ports[k]);
             if (main_is_due && json_array_size(all) == SERVICE_PORTS_MAX - 1)
                 continue;
-            uint16_t number = usual_number(s, r->ports[k].name);
+            uint16_t number = usual_number(endpoints, r->ports[k].name);
             while (number_is_taken(all, number)) /* a Service has each number once */
                 number = number == UINT16_MAX ? 1 : (uint16_t)(number + 1);
             json_array_append_new(all, tcp_port(r->ports[k].name, number));
@@ -166,16 +166,16 @@ static const char *only_port_name(const json_t *ports, const char *otherwise)
     return json_array_size(ports) == 1 ? service_port_name(json_array_get(ports, 0)) : otherwise;
 }
 
-json_t *publish_registry_ports(json_t *ports, const struct publish_service *s, const char **usual)
+json_t *listed_registry_ports(json_t *ports, const struct listed_endpoints *endpoints, const char **usual)
 {
-    json_t *more = publish_service_ports(ports, s), *served = json_array();
-    json_t *all = more ? more : s->endpoints.len > 0 ? json_incref(ports) : json_array();
+    json_t *more = listed_service_ports(ports, endpoints), *served = json_array();
+    json_t *all = more ? more : endpoints->len > 0 ? json_incref(ports) : json_array();
 
     for (size_t i = 0; i < json_array_size(all); i++) {
         size_t k = 0;
-        while (k < s->endpoints.len && !port_behind(json_array_get(all, i), s->endpoints.items[k].of))
+        while (k < endpoints->len && !port_behind(json_array_get(all, i), endpoints->items[k].of))
             k++;
-        if (k < s->endpoints.len)
+        if (k < endpoints->len)
             json_array_append(served, json_array_get(all, i));
     }
     /* A mapping must stay with its port, and so with its protocol, when the Service gains another. */
@@ -186,7 +186,7 @@ json_t *publish_registry_ports(json_t *ports, const struct publish_service *s, c
     return all;
 }
 
-json_t *publish_slice_ports(const json_t *ports, const struct registration *r)
+json_t *listed_slice_ports(const json_t *ports, const struct registration *r)
 {
     json_t *sorted = json_array();
 

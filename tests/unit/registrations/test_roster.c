@@ -3,7 +3,8 @@
 #include "unit.h"
 
 #include "base/random.h"
-#include "roster.h"
+#include "registrations/ports.h"
+#include "registrations/roster.h"
 
 enum { INSTANCES = 5, STEPS = 60, SETTLE_MS = ROSTER_SETTLE_MS };
 enum invariant { UNLISTED, STAYS_LISTED, MAPPING_WORKS, HOLD_ENDS, INVARIANTS };
@@ -43,7 +44,7 @@ static void expect(struct history *h, enum invariant which, bool holds)
 
 /* ---- the rules of 0.6.0: any doubt holds all endpoints, and only quoll publish waits after a loss ---- */
 
-static void old_update(struct history *h, const struct roster_input *in, struct publish_service *s)
+static void old_update(struct history *h, const struct roster_input *in, struct listed_service *s)
 {
     struct roster before = h->roster;
     bool keeps = in->doubts.len > 0 || (in->for_kubernetes && in->now_ms < in->lost_ms + SETTLE_MS);
@@ -138,7 +139,7 @@ static void restart_reader(struct history *h)
 
     h->roster = (struct roster){ 0 };
     for (size_t i = 0; i < before.entries.len; i++) {
-        const struct publish_endpoint *e = &before.entries.items[i].endpoint;
+        const struct listed_endpoint *e = &before.entries.items[i].endpoint;
         struct registration *r = NULL;
         for (size_t k = 0; k < e->of->port_count; k++)
             r = registration_with_port(r, "", e->of->ports[k].name, e->of->ports[k].port);
@@ -211,7 +212,7 @@ static const json_t *port_named(const json_t *ports, const char *name)
     return NULL;
 }
 
-static bool some_endpoint_has(const struct publish_service *s, const char *port)
+static bool some_endpoint_has(const struct listed_service *s, const char *port)
 {
     for (size_t i = 0; port && i < s->endpoints.len; i++)
         for (size_t k = 0; k < s->endpoints.items[i].of->port_count; k++)
@@ -220,12 +221,13 @@ static bool some_endpoint_has(const struct publish_service *s, const char *port)
     return false;
 }
 
-static void check_ports(struct history *h, const struct publish_service *s)
+static void check_ports(struct history *h, const struct listed_service *s)
 {
     static const char *const names[] = { "main", "https" };
     const char *usual = h->old_rules ? NULL : h->usual;
     bool keeps_all = h->old_rules || h->for_kubernetes;
-    json_t *ports = keeps_all ? publish_service_ports(h->ports, s) : publish_registry_ports(h->ports, s, &usual);
+    json_t *ports = keeps_all ? listed_service_ports(h->ports, &s->endpoints)
+                              : listed_registry_ports(h->ports, &s->endpoints, &usual);
 
     ports = ports ? ports : json_incref(h->ports);
     if (json_array_size(ports) == 1)
@@ -246,7 +248,7 @@ static void check_ports(struct history *h, const struct publish_service *s)
     h->ports = ports;
 }
 
-static void check_instance(struct history *h, size_t i, const struct roster_input *in, const struct publish_service *s,
+static void check_instance(struct history *h, size_t i, const struct roster_input *in, const struct listed_service *s,
                            const struct strs *holds)
 {
     struct instance *it = &h->instances[i];
@@ -255,7 +257,7 @@ static void check_instance(struct history *h, size_t i, const struct roster_inpu
 
     it->listed = false;
     for (size_t k = 0; k < s->endpoints.len; k++) {
-        const struct publish_endpoint *e = &s->endpoints.items[k];
+        const struct listed_endpoint *e = &s->endpoints.items[k];
         it->listed |= e->ip.b[3] == i;
         unknown |= e->ip.b[3] == i && !e->of->znode;
         port_listed |= e->ip.b[3] == i && e->of->ports[0].port == it->last_port; /* not an earlier program's there */
@@ -286,7 +288,7 @@ static void look(struct history *h)
 {
     struct roster_input in = { h->now_ms, h->lost_ms,        SETTLE_MS,
                                SETTLE_MS, h->for_kubernetes, .intact_zxid = h->intact_zxid };
-    struct publish_service s = { .name = "web" };
+    struct listed_service s = { .name = "web" };
     struct registrations found = { 0 };
     struct strs holds = { 0 };
 
@@ -301,7 +303,7 @@ static void look(struct history *h)
             r->znode = x_strdup(znode);
             r->czxid = it->znode;
             VEC_PUSH(&found.list, r);
-            VEC_PUSH(&s.endpoints, ((struct publish_endpoint){ { 4, { 10, 0, 0, (uint8_t)i } }, r->state, r }));
+            VEC_PUSH(&s.endpoints, ((struct listed_endpoint){ { 4, { 10, 0, 0, (uint8_t)i } }, r->state, r }));
         }
         free(znode);
     }

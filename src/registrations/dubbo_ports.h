@@ -3,13 +3,13 @@
  * A process may export different interfaces on two ports with one protocol, and a call fails at the wrong one. So the
  * listeners of a protocol are divided into groups that can replace each other, and each group gets a port of its own:
  * "dubbo", "dubbo-20881". A group keeps the port that the Service already has for it. */
-#ifndef PUBLISH_DUBBO_PORTS_H
-#define PUBLISH_DUBBO_PORTS_H
+#ifndef REGISTRATIONS_DUBBO_PORTS_H
+#define REGISTRATIONS_DUBBO_PORTS_H
 
-#include "requests.h"
+#include "registrations/ports.h"
 
 /* Renames the ports of the registrations, which are the result of dubbo_providers_merge. service: its name.
  * Returns a port number on which hosts have no export in common, and still share a port of the Service; 0: none. */
-uint16_t dubbo_ports_assign(struct registrations *all, const struct publish_view *view, const char *service);
+uint16_t dubbo_ports_assign(struct registrations *all, const struct present_service *present, const char *service);
 
 #endif

@@ -45,20 +45,19 @@ static void test_only_equal_listeners_share_a_port(void **state)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         char **listeners = str_split(cases[i].listeners, ",", NULL);
         char *service = x_asprintf("{\"spec\":{\"ports\":[%s]}}", cases[i].ports);
-        struct publish_view view = { 0 };
+        json_t *object = json_loads(service, 0, NULL);
         struct registrations all = { 0 };
         struct wr names = wr_init(0);
-        strmap_set_s(&view.services, "order", json_loads(service, 0, NULL));
         for (char **text = listeners; *text; text++)
             VEC_PUSH(&all.list, parse_listener(*text));
-        (void)dubbo_ports_assign(&all, &view, "order");
+        (void)dubbo_ports_assign(&all, &(struct present_service){ object }, "order");
         for (size_t k = 0; k < all.list.len; k++)
             wr_printf(&names, "%s ", all.list.items[k]->ports[0].name);
         if (strcmp(wr_cstr(&names), cases[i].names) != 0)
             fail_msg("%s: %s", cases[i].what, wr_cstr(&names));
         wr_done(&names);
         registrations_done(&all);
-        publish_view_done(&view);
+        json_decref(object);
         free(service);
         str_split_free(listeners);
     }

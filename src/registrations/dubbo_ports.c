@@ -13,7 +13,7 @@ struct listener_group {
 
 /* The listeners of one protocol. */
 struct port_assignment {
-    const struct publish_view *view;
+    const struct strmap *slices;
     const char *service;
     char *protocol;
     const json_t *ports; /* of the Service */
@@ -134,13 +134,22 @@ static bool slice_has_listener(const json_t *slice, const char *port_name, const
     return false;
 }
 
+static bool slice_is_of_service(const json_t *slice, const char *service)
+{
+    const json_t *labels = json_object_get(json_object_get(slice, "metadata"), "labels");
+    const char *owner = json_string_value(json_object_get(labels, LISTED_SERVICE_LABEL));
+
+    return owner && strcmp(owner, service) == 0;
+}
+
 /* Does this port of the Service lead to a member of the group now? */
 static bool group_is_behind(const struct port_assignment *a, const struct listener_group *g, const char *port_name)
 {
-    STRMAP_EACH(slot, &a->view->slices)
+    if (!a->slices)
+        return false;
+    STRMAP_EACH(slot, a->slices)
     {
-        if (!str_has_prefix(slot->key, a->service) ||
-            strcmp(publish_label(slot->value, "kubernetes.io/service-name"), a->service) != 0)
+        if (!str_has_prefix(slot->key, a->service) || !slice_is_of_service(slot->value, a->service))
             continue;
         for (size_t i = 0; i < g->members.len; i++) {
             if (slice_has_listener(slot->value, port_name, g->members.items[i]))
@@ -247,13 +256,13 @@ static void assign_protocol(struct port_assignment *a, struct registration **lis
     VEC_DONE(&a->groups);
 }
 
-uint16_t dubbo_ports_assign(struct registrations *all, const struct publish_view *view, const char *service)
+uint16_t dubbo_ports_assign(struct registrations *all, const struct present_service *present, const char *service)
 {
-    const json_t *spec = json_object_get(strmap_get_s(&view->services, service), "spec");
+    const json_t *spec = json_object_get(present->object, "spec");
     uint16_t mixed = 0;
 
     for (size_t first = 0, end = 0; first < all->list.len; first = end) {
-        struct port_assignment a = { view, service, x_strdup(all->list.items[first]->ports[0].name),
+        struct port_assignment a = { present->slices, service, x_strdup(all->list.items[first]->ports[0].name),
                                      json_object_get(spec, "ports") };
         while (end < all->list.len && strcmp(all->list.items[end]->ports[0].name, a.protocol) == 0)
             end++;

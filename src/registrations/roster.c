@@ -1,5 +1,5 @@
 /* roster.c - see roster.h. */
-#include "roster.h"
+#include "registrations/roster.h"
 
 /* A copy of a data directory keeps its sessions, and lacks only newer znodes. Its zxids are lower, or of another epoch. */
 int64_t roster_intact_zxid(int64_t survivor, int64_t before, int64_t after)
@@ -29,7 +29,7 @@ void roster_forget(struct roster *r)
 
 /* Is the znode, or one of the address's ports, in `usable`? With `add`, they are afterwards. A program that registers
  * again often has a new znode. */
-static bool roster_has_usable(struct strmap *usable, const struct publish_endpoint *e, bool add)
+static bool roster_has_usable(struct strmap *usable, const struct listed_endpoint *e, bool add)
 {
     char address[IP_TEXT_MAX];
     bool found = false;
@@ -92,7 +92,7 @@ static struct roster_hold roster_hold_of(const struct roster *r, const struct ro
     return hold;
 }
 
-static void roster_report(const struct publish_service *s, const struct publish_endpoint *e, const char *why,
+static void roster_report(const struct listed_service *s, const struct listed_endpoint *e, const char *why,
                           struct strs *holds)
 {
     char address[IP_TEXT_MAX];
@@ -106,7 +106,7 @@ static void roster_report(const struct publish_service *s, const struct publish_
 
 static int roster_order(const void *x, const void *y)
 {
-    const struct publish_endpoint *a = x, *b = y;
+    const struct listed_endpoint *a = x, *b = y;
     int order = ip_cmp(&a->ip, &b->ip);
 
     if (order == 0)
@@ -119,7 +119,7 @@ static int roster_order(const void *x, const void *y)
 }
 
 /* Keeps the ratios. A Service with Spring's weights shows Spring's numbers, unless that would need fractions. */
-static void roster_scale_weights(struct publish_service *s, bool for_kubernetes)
+static void roster_scale_weights(struct listed_service *s, bool for_kubernetes)
 {
     bool has_spring = false, divisible = true;
     int64_t highest = 0;
@@ -132,7 +132,7 @@ static void roster_scale_weights(struct publish_service *s, bool for_kubernetes)
     }
     int64_t range = MAX(highest, (int64_t)WEIGHT_MAX * (has_spring && divisible ? WEIGHT_DEFAULT : 1));
     for (size_t i = 0; i < s->endpoints.len; i++) {
-        struct publish_endpoint *e = &s->endpoints.items[i];
+        struct listed_endpoint *e = &s->endpoints.items[i];
         int64_t weight = e->of->weight;
         if (weight > 0 && e->of->weight_source != WEIGHT_STORED)
             weight = MAX(weight * WEIGHT_MAX / range, (int64_t)1);
@@ -142,7 +142,7 @@ static void roster_scale_weights(struct publish_service *s, bool for_kubernetes)
     }
 }
 
-void roster_update(struct roster *r, const struct roster_input *in, struct publish_service *s, struct strs *holds)
+void roster_update(struct roster *r, const struct roster_input *in, struct listed_service *s, struct strs *holds)
 {
     struct roster before = *r;
     struct strmap usable = { 0 };

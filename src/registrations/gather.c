@@ -1,9 +1,10 @@
 /* gather.c - see gather.h. */
-#include "gather.h"
+#include "registrations/gather.h"
 
 #include "base/log.h"
 #include "client/inside.h"
 #include "dubbo_ports.h"
+#include "dubbo_providers.h"
 #include "sync/dubbo_url.h"
 
 /* ---- following the tree ---- */
@@ -237,7 +238,7 @@ static void gather_endpoints(struct gathering *g, struct registration *r)
             path, WEIGHT_MAX);
     for (size_t i = 0; i < n; i++) {
         if (is_usable(&ips[i], g->reader->allows_loopback))
-            VEC_PUSH(&g->s->endpoints, ((struct publish_endpoint){ ips[i], r->state, r }));
+            VEC_PUSH(&g->s->endpoints, ((struct listed_endpoint){ ips[i], r->state, r }));
         else
             gather_complain(g, "skipping an address of registration %s: %s is loopback, link-local or unspecified",
                             path, r->host);
@@ -299,7 +300,7 @@ static void gather_dubbo(struct gathering *g, const char *source)
     if (!path_is_within(source, p->tree) || strcmp(source, p->tree) == 0)
         return;
     dubbo_providers_merge(p->dubbo, source + strlen(p->tree) + 1, &g->registrations);
-    uint16_t mixed = dubbo_ports_assign(&g->registrations, g->view, g->s->name);
+    uint16_t mixed = dubbo_ports_assign(&g->registrations, &g->present, g->s->name);
     if (mixed)
         gather_complain(
             g,

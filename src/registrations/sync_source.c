@@ -1,5 +1,5 @@
 /* sync_source.c - see sync_source.h. */
-#include "publish/sync_source.h"
+#include "registrations/sync_source.h"
 
 #include <limits.h>
 #include <xxhash.h>
@@ -7,9 +7,8 @@
 #include "base/clock.h"
 #include "client/inside.h"
 #include "client/last_zxid.h"
-#include "gather.h"
 #include "kube/source.h"
-#include "publish/publish.h"
+#include "registrations/gather.h"
 #include "registry/address.h"
 
 enum {
@@ -152,13 +151,13 @@ static void registered_inherit(const struct quoll_cache_node *node, void *data)
     slice_free(slice);
 }
 
-static json_t *registered_endpoint_json(const struct publish_endpoint *e)
+static json_t *registered_endpoint_json(const struct listed_endpoint *e)
 {
     const struct registration *r = e->of;
     bool is_name = ip_parse(r->host, &(struct ip){ 0 }) < 0;
     struct endpoint_registration *about =
         endpoint_registration_new(e->weight, is_name ? r->host : "", r->version, r->znode, r->zone);
-    json_t *endpoint = publish_endpoint_json(&e->ip, e->state);
+    json_t *endpoint = listed_endpoint_json(&e->ip, e->state);
 
     json_object_set_new(endpoint, "registration",
                         json_pack("{s:i,s:s,s:s,s:s,s:s}", "weight", about->weight, "host", about->host, "version",
@@ -168,7 +167,7 @@ static json_t *registered_endpoint_json(const struct publish_endpoint *e)
 }
 
 /* Covers the fields of a slice that its name does not depend on. */
-static json_int_t registered_digest(const struct publish_endpoint *e)
+static json_int_t registered_digest(const struct listed_endpoint *e)
 {
     const char *const texts[] = { e->of->host, e->of->version, e->of->znode, e->of->zone };
     uint64_t digest = (uint64_t)e->state << 16 | e->weight;
@@ -180,9 +179,9 @@ static json_int_t registered_digest(const struct publish_endpoint *e)
 
 /* Of two registrations of one endpoint, the first one applies. */
 static void registered_add_slice(const struct registration_feed *f, const struct registered_service *s, json_t *slices,
-                                 const json_t *ports, const struct publish_endpoint *e)
+                                 const json_t *ports, const struct listed_endpoint *e)
 {
-    json_t *own_ports = publish_slice_ports(ports, e->of);
+    json_t *own_ports = listed_slice_ports(ports, e->of);
     char address[IP_TEXT_MAX];
 
     ip_format(&e->ip, address);
@@ -193,7 +192,7 @@ static void registered_add_slice(const struct registration_feed *f, const struct
     if (is_first)
         json_object_set_new(slices, name, json_integer(registered_digest(e)));
     if (is_first && !json_equal(json_object_get(slices, name), json_object_get(s->slices, name))) {
-        json_t *slice = json_pack("{s:{s:{s:s}},s:s,s:O,s:[o]}", "metadata", "labels", PUBLISH_SERVICE_LABEL, s->name,
+        json_t *slice = json_pack("{s:{s:{s:s}},s:s,s:O,s:[o]}", "metadata", "labels", LISTED_SERVICE_LABEL, s->name,
                                   "addressType", e->ip.family == 4 ? "IPv4" : "IPv6", "ports", own_ports, "endpoints",
                                   registered_endpoint_json(e));
         registered_upsert(f, KUBE_ENDPOINT_SLICE, name, slice);
@@ -230,7 +229,8 @@ static void registered_deliver(const struct registration_feed *f, struct registe
     const struct kube_handler *h = &f->source.handler;
     const json_t *annotations = json_object_get(json_object_get(before, "metadata"), "annotations");
     const char *usual = json_string_value(json_object_get(annotations, ADDRESS_USUAL_PORT_ANNOTATION)), *name;
-    json_t *ports = publish_registry_ports(json_object_get(json_object_get(before, "spec"), "ports"), g->s, &usual);
+    json_t *ports =
+        listed_registry_ports(json_object_get(json_object_get(before, "spec"), "ports"), &g->s->endpoints, &usual);
     json_t *slices = json_object(), *service = NULL, *digest;
 
     if (g->s->endpoints.len > 0) { /* the label keeps --format from registering the instances a second time */
@@ -275,15 +275,13 @@ static bool registered_update(const struct registration_feed *f, struct register
 {
     char *path = x_asprintf("%s/%s", f->stored, s->name);
     json_t *before = registered_before(f, s, path);
-    struct publish_view view = { 0 };
-    struct publish_service found = { .name = s->name };
+    struct listed_service found = { .name = s->name };
     const struct roster_input in = { clock_mono_ms(), f->lost_ms, ROSTER_SETTLE_MS, .intact_zxid = f->intact_zxid };
-    struct gathering g = { &f->reader, &view, &found, &s->gathered, in };
+    struct gathering g = { &f->reader, { before }, &found, &s->gathered, in };
 
     if (!s->gathered.inherited && registered_stored(f, path))
         quoll_cache_children(f->registry, path, registered_inherit, &(struct registered_heir){ f, s });
     s->gathered.inherited = true;
-    publish_view_put(&view.services, s->name, before);
     gather_service(&g, "");
     if (s->gathered.is_alias && registered_is_unmanaged(f, path))
         found.endpoints.len = 0;
@@ -292,7 +290,6 @@ static bool registered_update(const struct registration_feed *f, struct register
     s->watched = g.input.doubts.len > 0 || s->gathered.roster.wake_ms;
     bool needed = s->watched || g.registrations.list.len > 0 || g.complaints.len > 0;
     gathering_done(&g);
-    publish_view_done(&view);
     json_decref(before);
     free(path);
     return needed;
@@ -481,7 +478,7 @@ int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char 
                                                  x_asprintf("registrations in %s", reader.from) },
                                      .reader = reader,
                                      .client = client,
-                                     .ns = second ? ns : PUBLISH_NAMESPACE_DEFAULT,
+                                     .ns = second ? ns : REGISTRATIONS_NAMESPACE_DEFAULT,
                                      .shared = second != NULL,
                                      .registry = sync_registry(sync, &base) };
     f->stored = x_asprintf("%s/%s", base, f->ns);

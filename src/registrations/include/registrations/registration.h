@@ -3,11 +3,13 @@
  *
  * Ownership  A registration owns what is in it.
  * Threading  Pure. */
-#ifndef PUBLISH_REGISTRATION_H
-#define PUBLISH_REGISTRATION_H
+#ifndef REGISTRATIONS_REGISTRATION_H
+#define REGISTRATIONS_REGISTRATION_H
 
 #include "registry/curator.h"
 #include "sync/formats.h"
+
+#define REGISTRATIONS_NAMESPACE_DEFAULT "zookeeper"
 
 enum registration_state {
     REGISTRATION_READY,

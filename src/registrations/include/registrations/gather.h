@@ -1,12 +1,13 @@
 /* gather.h - the reader behind --from: which Services a change in the tree concerns, and what is registered for one.
  *
  * Threading  The client's loop. */
-#ifndef PUBLISH_GATHER_H
-#define PUBLISH_GATHER_H
+#ifndef REGISTRATIONS_GATHER_H
+#define REGISTRATIONS_GATHER_H
 
 #include "discovery/hosts.h"
-#include "dubbo_providers.h"
-#include "roster.h"
+#include "quoll/quoll.h"
+#include "registrations/ports.h"
+#include "registrations/roster.h"
 
 struct registration_reader {
     /* Set by the owner. */
@@ -55,8 +56,8 @@ void gathered_done(struct gathered *m);
 /* One look at a Service. The caller sets the first four fields, and the times and for_kubernetes in `input`. */
 struct gathering {
     const struct registration_reader *reader;
-    const struct publish_view *view; /* has the Service's present ports */
-    struct publish_service *s;       /* gets the endpoints to list */
+    struct present_service present;
+    struct listed_service *s; /* gets the endpoints to list */
     struct gathered *memory;
     struct roster_input input;
     const char *source; /* the znode whose registrations apply; NULL: none is known */

@@ -1,0 +1,28 @@
+/* listed.h - the endpoints that sync and publish list for a registered name. Pure. */
+#ifndef REGISTRATIONS_LISTED_H
+#define REGISTRATIONS_LISTED_H
+
+#include <jansson.h>
+
+#include "registrations/registration.h"
+#include "registry/model.h"
+
+#define LISTED_SERVICE_LABEL "kubernetes.io/service-name" /* of an EndpointSlice */
+
+struct listed_endpoint {
+    struct ip ip;
+    enum registration_state state;
+    struct registration *of; /* its ports */
+    uint16_t weight;         /* up to WEIGHT_MAX */
+};
+struct listed_endpoints VEC(struct listed_endpoint);
+
+struct listed_service {
+    const char *name; /* a DNS label */
+    struct listed_endpoints endpoints;
+};
+
+/* An endpoint of an EndpointSlice, as a new object. */
+json_t *listed_endpoint_json(const struct ip *ip, enum registration_state state);
+
+#endif

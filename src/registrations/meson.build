@@ -1,0 +1,4 @@
+# What programs have registered in ZooKeeper, as the endpoints of Services.
+sources = files('dubbo_ports.c', 'dubbo_providers.c', 'gather.c', 'listed.c', 'ports.c', 'registration.c', 'roster.c', 'sync_source.c')
+uses = [base_dep, public_dep, client_dep, registry_dep, discovery_dep, kube_dep, sync_dep, jansson_dep, xxhash_dep]
+lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)
