@@ -171,7 +171,7 @@ static void take_slices(struct placement *p, const json_t *service)
     }
 }
 
-static void inherit_endpoint(const json_t *slice, const json_t *endpoint, struct roster *roster)
+static void inherit_endpoint(const json_t *slice, const json_t *endpoint, struct roster *roster, int64_t now_ms)
 {
     struct registration *r = NULL;
     struct placed e;
@@ -189,10 +189,10 @@ static void inherit_endpoint(const json_t *slice, const json_t *endpoint, struct
     if (!r)
         return;
     r->state = e.state;
-    roster_inherit(roster, &e.ip, r, 0);
+    roster_inherit(roster, &e.ip, r, ROSTER_RETURNING, now_ms);
 }
 
-bool publish_inherit(const struct publish_view *v, const char *name, struct roster *roster)
+bool publish_inherit(const struct publish_view *v, const char *name, struct roster *roster, int64_t now_ms)
 {
     const struct placement p = { .v = v, .s = &(struct publish_service){ .name = name } };
     const json_t *service = strmap_get_s(&v->services, name);
@@ -205,7 +205,7 @@ bool publish_inherit(const struct publish_view *v, const char *name, struct rost
             continue;
         const json_t *endpoints = json_object_get(slot->value, "endpoints");
         for (size_t i = 0; i < json_array_size(endpoints); i++)
-            inherit_endpoint(slot->value, json_array_get(endpoints, i), roster);
+            inherit_endpoint(slot->value, json_array_get(endpoints, i), roster, now_ms);
     }
     return true;
 }

@@ -172,7 +172,7 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
         return publish_next(&p->view, &s, ret, &err);
     if (!t->gathered.inherited) {
         roster_forget(&t->gathered.roster);
-        t->gathered.inherited = publish_inherit(&p->view, t->name, &t->gathered.roster);
+        t->gathered.inherited = publish_inherit(&p->view, t->name, &t->gathered.roster, now);
     }
     const char *former = target_former_source(p, t);
     gather_service(&g, former);

@@ -71,7 +71,7 @@ void publish_view_done(struct publish_view *v);
 bool publish_next_slice(const struct publish_view *v, const struct publish_service *s, const json_t *service,
                         struct publish_request *ret);
 /* Gives the roster the endpoints that our slices of this Service have now. False: the Service is not ours. */
-bool publish_inherit(const struct publish_view *v, const char *name, struct roster *roster);
+bool publish_inherit(const struct publish_view *v, const char *name, struct roster *roster, int64_t now_ms);
 
 /* For both parts. */
 /* True: *r may be sent. False: it is held, and was released. */

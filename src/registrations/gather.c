@@ -223,8 +223,8 @@ static void gather_endpoints(struct gathering *g, struct registration *r)
 
     if (rc < 0) {
         char *host = roster_host_key(r);
-        strmap_set_s(&g->input.doubts, path, failed ? g : ROSTER_PENDING);
-        strmap_set_s(&g->input.doubts, host, failed ? g : ROSTER_PENDING);
+        roster_add_doubt(&g->input, path, failed ? DOUBT_UNUSABLE : DOUBT_PENDING);
+        roster_add_doubt(&g->input, host, failed ? DOUBT_UNUSABLE : DOUBT_PENDING);
         free(host);
     }
     if (rc == RC_UNAVAIL)
@@ -260,7 +260,7 @@ static void gather(const struct quoll_cache_node *node, void *data)
     if (rc == RC_UNSUPPORTED)
         return;
     if (rc < 0) {
-        strmap_set_s(&g->input.doubts, node->path, g);
+        roster_add_doubt(&g->input, node->path, DOUBT_UNUSABLE);
         gather_complain(g, "skipping registration %s: %s", node->path, err.text);
         /* The cause may quote private data. */
         failure_set(&err, 0, "skipping registration %s: it is malformed; see the log of sync", node->path);
@@ -313,7 +313,7 @@ static void gather_source(struct gathering *g, const char *source)
     const struct registration_reader *r = g->reader;
 
     if (source[0] && cache_is_refused(r->cache, source)) {
-        strmap_set_s(&g->input.doubts, source, g);
+        roster_add_doubt(&g->input, source, DOUBT_UNUSABLE);
         gather_note(g, x_asprintf("cannot read all registrations of %s: an ACL denies access", source));
     }
     quoll_cache_children(r->cache, source, gather, g);
@@ -357,16 +357,16 @@ static void gather_hidden(struct gathering *g, bool has_source)
     const struct roster *roster = &g->memory->roster;
 
     if (!has_source && cache_is_refused(r->cache, r->tree))
-        strmap_set_s(&g->input.doubts, r->tree, g);
+        roster_add_doubt(&g->input, r->tree, DOUBT_UNUSABLE);
     if (r->dubbo && dubbo_providers_refused(r->dubbo)) {
-        strmap_set_s(&g->input.doubts, r->from, g);
+        roster_add_doubt(&g->input, r->from, DOUBT_UNUSABLE);
         gather_note(
             g, x_asprintf("cannot read all registrations of %s: an ACL below %s denies access", g->s->name, r->from));
     }
     for (size_t i = 0; i < roster->entries.len; i++) {
         const char *znode = roster->entries.items[i].endpoint.of->znode;
         if (znode && (cache_is_refused(r->cache, znode) || (r->dubbo && dubbo_providers_hide(r->dubbo, znode))))
-            strmap_set_s(&g->input.doubts, znode, g);
+            roster_add_doubt(&g->input, znode, DOUBT_UNUSABLE);
     }
 }
 

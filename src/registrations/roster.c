@@ -12,10 +12,13 @@ char *roster_host_key(const struct registration *r)
     return x_asprintf("%s %u", r->host, r->ports[0].port);
 }
 
-void roster_inherit(struct roster *r, const struct ip *ip, struct registration *stored, int64_t seen_ms)
+void roster_inherit(struct roster *r, const struct ip *ip, struct registration *stored, enum roster_state state,
+                    int64_t now_ms)
 {
+    int64_t seen_ms = state == ROSTER_LISTED ? now_ms : 0;
+
     stored->weight_source = WEIGHT_STORED;
-    VEC_PUSH(&r->entries, ((struct roster_entry){ { *ip, stored->state, stored }, seen_ms }));
+    VEC_PUSH(&r->entries, ((struct roster_entry){ { *ip, stored->state, stored }, state, seen_ms, now_ms }));
 }
 
 void roster_forget(struct roster *r)
@@ -43,44 +46,59 @@ static bool roster_has_usable(struct strmap *usable, const struct listed_endpoin
     return found;
 }
 
-struct roster_hold {
-    int64_t until_ms;
-    const char *why; /* NULL: not reported */
-};
+void roster_add_doubt(struct roster_input *in, const char *key, enum roster_doubt doubt)
+{
+    static enum roster_doubt values[] = { DOUBT_NONE, DOUBT_PENDING, DOUBT_UNUSABLE };
+
+    strmap_set_s(&in->doubts, key, &values[doubt]);
+}
 
 static bool roster_only_awaits_lookups(const struct roster_input *in)
 {
     STRMAP_EACH(slot, &in->doubts)
     {
-        if (slot->value != ROSTER_PENDING)
+        if (*(const enum roster_doubt *)slot->value != DOUBT_PENDING)
             return false;
     }
     return true;
 }
 
-/* NULL: no registration that is in doubt is known to be this one. */
-static const void *roster_doubt_of(const struct roster_input *in, const struct registration *of)
+/* DOUBT_NONE: no registration that is in doubt is known to be this one. */
+static enum roster_doubt roster_doubt_of(const struct roster_input *in, const struct registration *of)
 {
-    const void *doubt = of->znode ? strmap_get_s(&in->doubts, of->znode) : NULL;
+    const enum roster_doubt *doubt = of->znode ? strmap_get_s(&in->doubts, of->znode) : NULL;
     char *host = roster_host_key(of);
 
     doubt = doubt ? doubt : strmap_get_s(&in->doubts, host);
     free(host);
-    return doubt;
+    return doubt ? *doubt : DOUBT_NONE;
 }
+
+static bool roster_has_znode(enum roster_state state)
+{
+    return state == ROSTER_LISTED || state == ROSTER_IN_DOUBT;
+}
+
+static bool roster_is_timed(enum roster_state state)
+{
+    return state == ROSTER_RETURNING || state == ROSTER_LAST;
+}
+
+struct roster_hold {
+    enum roster_state state;
+    int64_t until_ms; /* of a timed state; it may have passed */
+};
 
 /* The longest hold of an endpoint without a usable registration. */
 static struct roster_hold roster_hold_of(const struct roster *r, const struct roster_input *in,
-                                         const struct roster_entry *e, const void *doubt)
+                                         const struct roster_entry *e, enum roster_doubt doubt)
 {
-    struct roster_hold hold = { 0, "it may register again after the ZooKeeper outage or restart" };
+    struct roster_hold hold = { ROSTER_RETURNING, in->now_ms };
 
-    if (doubt)
-        return (struct roster_hold){ INT64_MAX, doubt == ROSTER_PENDING ? NULL : "its registration is unusable" };
+    if (doubt != DOUBT_NONE)
+        return (struct roster_hold){ ROSTER_IN_DOUBT };
     if (!e->endpoint.of->znode && in->doubts.len > 0)
-        return (struct roster_hold){ INT64_MAX, roster_only_awaits_lookups(in)
-                                                    ? NULL
-                                                    : "it may belong to a registration that is unusable" };
+        return (struct roster_hold){ ROSTER_UNKNOWN };
     if (in->lost_ms && (in->for_kubernetes || e->seen_ms < in->lost_ms))
         hold.until_ms = in->lost_ms + in->settle_ms;
     int64_t last_ms = r->empty_ms                       ? r->empty_ms + in->last_ms
@@ -88,8 +106,46 @@ static struct roster_hold roster_hold_of(const struct roster *r, const struct ro
                                                         : 0;
     last_ms = MIN(last_ms, e->missing_ms + ROSTER_BELIEVE_MS + in->settle_ms);
     if (in->for_kubernetes && last_ms > hold.until_ms)
-        hold = (struct roster_hold){ last_ms, "all instances of the Service unregistered, and may register again" };
+        hold = (struct roster_hold){ ROSTER_LAST, last_ms };
     return hold;
+}
+
+/* Moves an endpoint without a usable registration to its next state. False: no hold applies, so it is unlisted. */
+static bool roster_advance(struct roster *r, const struct roster_input *in, struct roster_entry *e,
+                           enum roster_doubt doubt)
+{
+    bool has_ended = roster_has_znode(e->state) && e->endpoint.of->czxid < in->intact_zxid;
+
+    if (doubt != DOUBT_NONE || has_ended)
+        e->seen_ms = in->now_ms;
+    if (roster_has_znode(e->state))
+        e->missing_ms = in->now_ms;
+    struct roster_hold hold = roster_hold_of(r, in, e, doubt);
+    e->state = hold.state;
+    if (!roster_is_timed(hold.state))
+        return true;
+    if (hold.until_ms <= in->now_ms)
+        return false;
+    r->wake_ms = r->wake_ms ? MIN(r->wake_ms, hold.until_ms) : hold.until_ms;
+    return true;
+}
+
+/* NULL: it is not reported. */
+static const char *roster_reason(const struct roster_input *in, enum roster_state state, enum roster_doubt doubt)
+{
+    switch (state) {
+    case ROSTER_LISTED:
+        break;
+    case ROSTER_IN_DOUBT:
+        return doubt == DOUBT_PENDING ? NULL : "its registration is unusable";
+    case ROSTER_UNKNOWN:
+        return roster_only_awaits_lookups(in) ? NULL : "it may belong to a registration that is unusable";
+    case ROSTER_RETURNING:
+        return "it may register again after the ZooKeeper outage or restart";
+    case ROSTER_LAST:
+        return "all instances of the Service unregistered, and may register again";
+    }
+    return NULL;
 }
 
 static void roster_report(const struct listed_service *s, const struct listed_endpoint *e, const char *why,
@@ -153,25 +209,19 @@ void roster_update(struct roster *r, const struct roster_input *in, struct liste
         r->empty_ms = before.empty_ms ? before.empty_ms : in->now_ms;
     for (size_t i = 0; i < s->endpoints.len; i++) {
         s->endpoints.items[i].of->shares++;
-        VEC_PUSH(&r->entries, ((struct roster_entry){ s->endpoints.items[i], in->now_ms }));
+        VEC_PUSH(&r->entries, ((struct roster_entry){ s->endpoints.items[i], ROSTER_LISTED, in->now_ms }));
         (void)roster_has_usable(&usable, &s->endpoints.items[i], true);
     }
     for (size_t i = 0; i < before.entries.len; i++) {
         struct roster_entry e = before.entries.items[i];
         if (roster_has_usable(&usable, &e.endpoint, false))
             continue;
-        const void *doubt = roster_doubt_of(in, e.endpoint.of);
-        bool has_ended = e.seen_ms && !e.missing_ms && e.endpoint.of->czxid < in->intact_zxid;
-        e.seen_ms = doubt || has_ended ? in->now_ms : e.seen_ms;
-        e.missing_ms = e.missing_ms ? e.missing_ms : in->now_ms;
-        struct roster_hold hold = roster_hold_of(r, in, &e, doubt);
-        if (hold.until_ms <= in->now_ms)
+        enum roster_doubt doubt = roster_doubt_of(in, e.endpoint.of);
+        if (!roster_advance(r, in, &e, doubt))
             continue;
-        if (hold.until_ms != INT64_MAX)
-            r->wake_ms = r->wake_ms ? MIN(r->wake_ms, hold.until_ms) : hold.until_ms;
-        if (hold.why)
-            roster_report(s, &e.endpoint, hold.why, holds);
-        e.missing_ms = doubt ? 0 : e.missing_ms;
+        const char *why = roster_reason(in, e.state, doubt);
+        if (why)
+            roster_report(s, &e.endpoint, why, holds);
         e.endpoint.of->shares++;
         VEC_PUSH(&r->entries, e);
         VEC_PUSH(&s->endpoints, e.endpoint);

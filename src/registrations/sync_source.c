@@ -146,7 +146,8 @@ static void registered_inherit(const struct quoll_cache_node *node, void *data)
         r->version = about ? x_strdup(about->version) : NULL;
         r->znode = about && about->znode[0] ? x_strdup(about->znode) : NULL;
         roster_inherit(&heir->service->gathered.roster, &e->addr, r,
-                       registered_may_be_restored(heir->feed, node) ? 0 : clock_mono_ms());
+                       registered_may_be_restored(heir->feed, node) ? ROSTER_RETURNING : ROSTER_LISTED,
+                       clock_mono_ms());
     }
     slice_free(slice);
 }

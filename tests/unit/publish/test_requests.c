@@ -136,7 +136,7 @@ static const char *run_as_heir(struct world *w, struct roster_input in)
     struct strs holds = { 0 };
 
     in.for_kubernetes = true;
-    publish_inherit(&w->v, "web", &roster);
+    publish_inherit(&w->v, "web", &roster, in.now_ms);
     struct listed_service listed = { w->s.name, w->s.endpoints };
     roster_update(&roster, &in, &listed, &holds);
     w->s.endpoints = listed.endpoints;
@@ -158,7 +158,7 @@ static void test_nothing_goes_while_not_all_is_known(void **state)
     add(&w, "10.0.0.2", 80, REGISTRATION_READY);
     assert_string_equal(run_as_heir(&w, (struct roster_input){ 1, .lost_ms = 1, .settle_ms = 1 }),
                         "~ EndpointSlice zk/web-1 +10.0.0.2; ");
-    strmap_set_s(&doubt.doubts, "/services/web/unreadable", &w);
+    roster_add_doubt(&doubt, "/services/web/unreadable", DOUBT_UNUSABLE);
     assert_string_equal(run_as_heir(&w, doubt), "");
     strmap_done(&doubt.doubts, NULL);
     assert_string_equal(run_as_heir(&w, doubt), "- EndpointSlice zk/web-1 -10.0.0.1 -10.0.0.2; ");

@@ -144,7 +144,7 @@ static void restart_reader(struct history *h)
         for (size_t k = 0; k < e->of->port_count; k++)
             r = registration_with_port(r, "", e->of->ports[k].name, e->of->ports[k].port);
         r->znode = knows_znodes && e->of->znode ? x_strdup(e->of->znode) : NULL;
-        roster_inherit(&h->roster, &e->ip, r, restored ? 0 : h->now_ms);
+        roster_inherit(&h->roster, &e->ip, r, restored ? ROSTER_RETURNING : ROSTER_LISTED, h->now_ms);
     }
     roster_forget(&before);
     for (struct instance *it = h->instances; it < h->instances + INSTANCES; it++) {
@@ -296,7 +296,7 @@ static void look(struct history *h)
         const struct instance *it = &h->instances[i];
         char *znode = x_asprintf("/services/web/%lld", (long long)it->znode);
         if (it->znode && it->unusable)
-            strmap_set_s(&in.doubts, znode, h);
+            roster_add_doubt(&in, znode, DOUBT_UNUSABLE);
         if (it->znode && !it->unusable) {
             struct registration *r = it->tls ? registration_new("", "https", it->tls, true) : NULL;
             r = it->main ? registration_with_port(r, "", "main", it->main) : r;

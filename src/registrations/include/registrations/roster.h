@@ -1,15 +1,7 @@
 /* roster.h - the one rule by which quoll sync and quoll publish turn registrations into the endpoints of a Service.
  *
- * Listed     Each address of each usable registration. An endpoint whose registration is gone is unlisted at once,
- *            whatever is wrong with other registrations, unless one of these holds applies to that endpoint.
- * In doubt   Its znode exists, but is malformed, hidden by an ACL or not resolved, or a new znode that is not resolved has
- *            its host name and port. Ends with the doubt or the znode.
- * Unknown    It was listed before this process started, its znode is not known, and some registration is in doubt. Ends
- *            with that doubt, however long it lasts: the endpoint may be that of a running instance.
- * Returning  ZooKeeper may have lost all sessions since it was last seen, or been restored to an earlier state.
- *            Ends after settle_ms. It does not begin if roster_intact_zxid rules out both.
- * Last       Only for Kubernetes: the Service has lost all registrations. Ends after last_ms, or settle_ms after the first
- *            one has returned.
+ * Rule       Each address of each usable registration is listed. An endpoint whose registration is gone is unlisted at once,
+ *            whatever is wrong with other registrations, unless one of the holds in roster_state applies to that endpoint.
  * Threading  Pure. Times are milliseconds on the caller's monotonic clock, and positive. */
 #ifndef REGISTRATIONS_ROSTER_H
 #define REGISTRATIONS_ROSTER_H
@@ -23,10 +15,34 @@ enum {
     ROSTER_BELIEVE_MS = 10 * 60 * 1000,
 };
 
+/* Why an endpoint is listed. All states but the first are holds. */
+enum roster_state {
+    ROSTER_LISTED,
+    /* Its znode exists, but is malformed, hidden by an ACL or not resolved, or a new znode that is not resolved has its
+     * host name and port. Ends with the doubt or the znode. */
+    ROSTER_IN_DOUBT,
+    /* It was listed before this process started, its znode is not known, and some registration is in doubt. Ends with
+     * that doubt, however long it lasts: the endpoint may be that of a running instance. */
+    ROSTER_UNKNOWN,
+    /* ZooKeeper may have lost all sessions since it was last seen, or been restored to an earlier state. Ends after
+     * settle_ms. It does not begin if roster_intact_zxid rules out both. */
+    ROSTER_RETURNING,
+    /* Only for Kubernetes: the Service has lost all registrations. Ends after last_ms, or settle_ms after the first one
+     * has returned. */
+    ROSTER_LAST,
+};
+
+enum roster_doubt {
+    DOUBT_NONE,
+    DOUBT_PENDING, /* a first lookup, which is too short to be reported */
+    DOUBT_UNUSABLE,
+};
+
 struct roster_entry {
     struct listed_endpoint endpoint; /* shares its registration */
-    int64_t seen_ms;                 /* when its znode last existed; 0: before any loss of sessions */
-    int64_t missing_ms;              /* since when it is held; 0: it is not */
+    enum roster_state state;
+    int64_t seen_ms;    /* no loss of sessions up to this time has taken its znode */
+    int64_t missing_ms; /* since when it has no znode; only in the last three states */
 };
 
 /* What one Service lists. Zero is an empty one. */
@@ -45,16 +61,19 @@ struct roster_input {
     bool for_kubernetes;
     bool registered;      /* something is, even if it has no usable address */
     int64_t intact_zxid;  /* of the loss at lost_ms */
-    struct strmap doubts; /* by znode and by roster_host_key; ROSTER_PENDING, or any other pointer */
+    struct strmap doubts; /* see roster_add_doubt; the caller releases it */
 };
-#define ROSTER_PENDING ((void *)1) /* a first lookup, which is too short to be reported */
 
 /* After the reader has lost its session: a missing registration with a lower czxid than this has ended by itself.
  * survivor: the highest czxid of the ephemeral znodes that outlasted the loss, or 0. before, after: the reader's last zxid. */
 int64_t roster_intact_zxid(int64_t survivor, int64_t before, int64_t after);
 char *roster_host_key(const struct registration *r); /* owned */
-/* Takes over an endpoint that was listed before. Takes `stored`. */
-void roster_inherit(struct roster *r, const struct ip *ip, struct registration *stored, int64_t seen_ms);
+/* key: a znode, or a roster_host_key. */
+void roster_add_doubt(struct roster_input *in, const char *key, enum roster_doubt doubt);
+/* Takes over an endpoint that was listed before. Takes `stored`.
+ * state: ROSTER_RETURNING if the last loss of sessions may have taken its znode, and otherwise ROSTER_LISTED. */
+void roster_inherit(struct roster *r, const struct ip *ip, struct registration *stored, enum roster_state state,
+                    int64_t now_ms);
 /* s->endpoints has the usable registrations, and gets all that is to be listed, with weights. It is sorted by address, and
  * of equal addresses the preferred one comes first. Its registrations are valid until the next call for r.
  * `holds` gets a line for each held endpoint. */
