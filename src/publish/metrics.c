@@ -13,7 +13,8 @@ void publish_metrics(const struct publish *publish, struct wr *w)
     prom_gauge(w, "quoll_publish_source_lost", "1 while the API server or the registrations cannot be read.",
                s.source_lost);
     prom_gauge(w, "quoll_publish_holding",
-               "1 while nothing is removed: after a reconnect, or after most registrations were lost.", s.holding);
+               "1 while missing instances may be held: in a new session, or after most registrations were lost.",
+               s.holding);
     prom_counter(w, "quoll_publish_writes_total", "Objects written to Kubernetes or removed there.", s.writes);
     prom_counter(w, "quoll_publish_errors_total", "Writes and deletions in Kubernetes that failed.", s.errors);
     publish_failing_metrics(publish, w);

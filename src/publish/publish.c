@@ -100,11 +100,18 @@ static void tree_on_service(void *data, const char *name, const char *source)
     target_mark(data, t);
 }
 
+static void publish_note_session(struct publish *p)
+{
+    if (p->fresh && registration_reader_is_fresh(&p->reader))
+        (void)registration_reader_note_session(&p->reader, p->client);
+}
+
 static void tree_on_synced(void *data)
 {
     struct publish *p = data;
     p->fresh = registration_reader_is_fresh(&p->reader);
     p->synced_ms = clock_mono_ms();
+    publish_note_session(p);
     mark_all(p);
 }
 
@@ -163,7 +170,7 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
                            { strmap_get_s(&p->view.services, t->name), &p->view.slices },
                            &listed,
                            &t->gathered,
-                           { now, p->synced_ms, settle_ms, p->mostly_empty ? BELIEVE_MS : settle_ms,
+                           { now, .settle_ms = settle_ms, .last_ms = p->mostly_empty ? BELIEVE_MS : settle_ms,
                              .for_kubernetes = true } };
     struct failure err = { "" };
 
@@ -297,6 +304,7 @@ static void publish_step(struct publish *p)
 {
     struct published *t;
 
+    publish_note_session(p);
     while (clock_mono_ms() >= next_slot_ms(p) && may_publish(p) && (t = first_due(p))) {
         if (target_next(p, t, &t->request))
             carry_out(p, t);
@@ -369,11 +377,13 @@ static void publish_free(struct publish *p)
 
 void publish_stats(const struct publish *p, struct publish_stats *ret)
 {
+    int64_t lost_ms = p->reader.loss.lost_ms;
+
     *ret = p->stats;
     ret->active = p->writer && writer_active(p->writer);
     ret->standing_by = p->writer && writer_standing_by(p->writer);
     ret->known = both_sides_known(p);
-    ret->holding = ret->active && (p->mostly_empty || (p->synced_ms && clock_mono_ms() < p->synced_ms + p->settle_ms));
+    ret->holding = ret->active && (p->mostly_empty || (lost_ms && clock_mono_ms() < lost_ms + p->settle_ms));
     ret->in_step = ret->active && ret->known && !p->confirming && !ret->source_lost && list_empty(&p->due);
 }
 

@@ -38,7 +38,7 @@ struct publish {
     struct registration_reader reader;
     bool fresh;
     int64_t fresh_ms;  /* when it last was, or the start */
-    int64_t synced_ms; /* when it last became so; programs then get settle_ms to register */
+    int64_t synced_ms; /* when it last became so; no Service is deleted for settle_ms */
     bool mostly_empty; /* more than half of the Services have lost all of their programs */
 
     struct kube_source *source;

@@ -1,11 +1,65 @@
 /* gather.c - see gather.h. */
 #include "registrations/gather.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "client/inside.h"
+#include "client/last_zxid.h"
 #include "dubbo_ports.h"
 #include "dubbo_providers.h"
 #include "sync/dubbo_url.h"
+
+/* ---- losses of sessions ---- */
+
+struct ephemeral_walk {
+    const quoll_cache *cache;
+    struct u64map *known;
+    bool adds;
+    int64_t newest;
+};
+
+static void walk_ephemerals(const struct quoll_cache_node *node, void *data)
+{
+    struct ephemeral_walk *w = data;
+    uint64_t identity = hash_u64((uint64_t)node->stat.ephemeral_owner) + (uint64_t)node->stat.czxid;
+
+    if (node->stat.ephemeral_owner == 0)
+        quoll_cache_children(w->cache, node->path, walk_ephemerals, w);
+    else if (w->adds)
+        u64map_set(w->known, identity, w->known);
+    else if (u64map_get(w->known, identity) && !cache_is_refused(w->cache, node->path))
+        w->newest = MAX(w->newest, node->stat.czxid);
+}
+
+/* Adds the ephemeral znodes to `known`, or else returns the highest czxid of the known ones that still exist, or 0. */
+static int64_t registration_reader_ephemerals(const struct registration_reader *r, struct u64map *known, bool adds)
+{
+    struct ephemeral_walk w = { r->cache, known, adds };
+
+    quoll_cache_children(w.cache, r->tree, walk_ephemerals, &w);
+    if (r->dubbo) {
+        w.cache = dubbo_providers_cache(r->dubbo);
+        quoll_cache_children(w.cache, r->from, walk_ephemerals, &w);
+    }
+    return w.newest;
+}
+
+bool registration_reader_note_session(struct registration_reader *r, quoll_client *client)
+{
+    struct session_loss *loss = &r->loss;
+    bool is_new = loss->session != quoll_session_id(client);
+
+    if (is_new) {
+        int64_t survivor = registration_reader_ephemerals(r, &loss->ephemerals, false);
+        loss->session = quoll_session_id(client);
+        loss->lost_ms = clock_mono_ms();
+        loss->intact_zxid = roster_intact_zxid(survivor, loss->zxid, client_last_zxid(client));
+    }
+    u64map_done(&loss->ephemerals, NULL);
+    loss->zxid = client_last_zxid(client);
+    loss->connected = true;
+    return is_new;
+}
 
 /* ---- following the tree ---- */
 
@@ -64,8 +118,11 @@ static void gather_on_synced(quoll_cache *cache, void *data)
 
 static void gather_on_stale(quoll_cache *cache, void *data)
 {
-    const struct registration_reader *r = data;
+    struct registration_reader *r = data;
 
+    if (r->loss.connected)
+        (void)registration_reader_ephemerals(r, &r->loss.ephemerals, true);
+    r->loss.connected = false;
     if (r->on_stale)
         r->on_stale(r->data, cache == r->cache ? r->tree : r->from);
 }
@@ -106,6 +163,7 @@ void registration_reader_stop(struct registration_reader *r)
 
 void registration_reader_done(struct registration_reader *r)
 {
+    u64map_done(&r->loss.ephemerals, NULL);
     free(r->from);
     free(r->tree);
 }
@@ -114,38 +172,6 @@ bool registration_reader_is_fresh(const struct registration_reader *r)
 {
     return quoll_cache_stale_ms(r->cache) == 0 &&
            (!r->dubbo || quoll_cache_stale_ms(dubbo_providers_cache(r->dubbo)) == 0);
-}
-
-struct ephemeral_walk {
-    const quoll_cache *cache;
-    struct u64map *known;
-    bool adds;
-    int64_t newest;
-};
-
-static void walk_ephemerals(const struct quoll_cache_node *node, void *data)
-{
-    struct ephemeral_walk *w = data;
-    uint64_t identity = hash_u64((uint64_t)node->stat.ephemeral_owner) + (uint64_t)node->stat.czxid;
-
-    if (node->stat.ephemeral_owner == 0)
-        quoll_cache_children(w->cache, node->path, walk_ephemerals, w);
-    else if (w->adds)
-        u64map_set(w->known, identity, w->known);
-    else if (u64map_get(w->known, identity) && !cache_is_refused(w->cache, node->path))
-        w->newest = MAX(w->newest, node->stat.czxid);
-}
-
-int64_t registration_reader_ephemerals(const struct registration_reader *r, struct u64map *known, bool adds)
-{
-    struct ephemeral_walk w = { r->cache, known, adds };
-
-    quoll_cache_children(w.cache, r->tree, walk_ephemerals, &w);
-    if (r->dubbo) {
-        w.cache = dubbo_providers_cache(r->dubbo);
-        quoll_cache_children(w.cache, r->from, walk_ephemerals, &w);
-    }
-    return w.newest;
 }
 
 /* ---- one Service ---- */
@@ -378,6 +404,8 @@ void gather_service(struct gathering *g, const char *former)
     if (!g->source)
         gather_source(g, former);
     gather_hidden(g, g->source || former[0]);
+    g->input.lost_ms = g->reader->loss.lost_ms;
+    g->input.intact_zxid = g->reader->loss.intact_zxid;
     g->input.registered = g->registrations.list.len > 0;
     roster_update(&g->memory->roster, &g->input, g->s, &holds);
     for (size_t i = 0; i < holds.len; i++)

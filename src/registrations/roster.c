@@ -99,7 +99,7 @@ static struct roster_hold roster_hold_of(const struct roster *r, const struct ro
         return (struct roster_hold){ ROSTER_IN_DOUBT };
     if (!e->endpoint.of->znode && in->doubts.len > 0)
         return (struct roster_hold){ ROSTER_UNKNOWN };
-    if (in->lost_ms && (in->for_kubernetes || e->seen_ms < in->lost_ms))
+    if (e->seen_ms < in->lost_ms)
         hold.until_ms = in->lost_ms + in->settle_ms;
     int64_t last_ms = r->empty_ms                       ? r->empty_ms + in->last_ms
                       : e->missing_ms <= r->returned_ms ? r->returned_ms + in->settle_ms

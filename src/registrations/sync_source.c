@@ -40,11 +40,7 @@ struct registration_feed {
     int64_t collecting_ms; /* since when */
     uint64_t ticks;
     bool all_due;
-    int64_t unread_ms;         /* since when the tree is unreadable despite a connection; 0: it is not */
-    int64_t session, lost_ms;  /* at the last update; when it was first another one */
-    int64_t zxid, intact_zxid; /* the client's at the last update; that of the last loss */
-    struct u64map ephemerals;  /* as they were when the connection broke */
-    bool connected;            /* ever since the last update */
+    int64_t unread_ms; /* since when the tree is unreadable despite a connection; 0: it is not */
     struct kube_stats stats;
     int open_parts;
 };
@@ -277,7 +273,7 @@ static bool registered_update(const struct registration_feed *f, struct register
     char *path = x_asprintf("%s/%s", f->stored, s->name);
     json_t *before = registered_before(f, s, path);
     struct listed_service found = { .name = s->name };
-    const struct roster_input in = { clock_mono_ms(), f->lost_ms, ROSTER_SETTLE_MS, .intact_zxid = f->intact_zxid };
+    const struct roster_input in = { clock_mono_ms(), .settle_ms = ROSTER_SETTLE_MS };
     struct gathering g = { &f->reader, { before }, &found, &s->gathered, in };
 
     if (!s->gathered.inherited && registered_stored(f, path))
@@ -307,16 +303,7 @@ static void registrations_update_due(struct registration_feed *f)
 {
     struct VEC(const char *) gone = { 0 };
 
-    if (f->session != quoll_session_id(f->client)) {
-        f->session = quoll_session_id(f->client);
-        f->lost_ms = clock_mono_ms();
-        f->intact_zxid = roster_intact_zxid(registration_reader_ephemerals(&f->reader, &f->ephemerals, false), f->zxid,
-                                            client_last_zxid(f->client));
-        f->all_due = true;
-    }
-    u64map_done(&f->ephemerals, NULL);
-    f->zxid = client_last_zxid(f->client);
-    f->connected = true;
+    f->all_due |= registration_reader_note_session(&f->reader, f->client);
     if (f->all_due)
         quoll_cache_children(f->registry, f->stored, registrations_note_stored, f);
     STRMAP_EACH(slot, &f->services)
@@ -373,15 +360,6 @@ static void registrations_on_service(void *data, const char *name, const char *s
     registrations_collect(f);
 }
 
-static void registrations_on_stale(void *data, const char *path)
-{
-    struct registration_feed *f = data;
-
-    if (f->connected)
-        (void)registration_reader_ephemerals(&f->reader, &f->ephemerals, true);
-    f->connected = false;
-}
-
 static void registrations_mark_all(void *data)
 {
     struct registration_feed *f = data;
@@ -435,7 +413,6 @@ static void registrations_part_closed(void *data)
         return;
     registration_reader_done(&f->reader);
     strmap_done(&f->services, registered_free);
-    u64map_done(&f->ephemerals, NULL);
     free(f->stored);
     kube_source_closed(&f->source);
 }
@@ -466,7 +443,6 @@ int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char 
                                           .adds_aliases = true,
                                           .on_service = registrations_on_service,
                                           .on_synced = registrations_mark_all,
-                                          .on_stale = registrations_on_stale,
                                           .on_hosts = registrations_mark_all };
     const char *base, *ns;
     const struct kube_handler *second = sync_registrations_handler(sync, &ns);

@@ -170,13 +170,28 @@ static void expect_no_withdrawal(void)
     assert_int_equal(service_count(), 3);
 }
 
-static void test_instances_get_time_to_register_after_each_connection(void **state)
+static void register_ephemeral(void)
 {
-    begin();
+    fake_zk_remove("/services/a/2");
+    fake_zk_plant("/services/a/2", OPEN_ACL, true);
+    fake_zk_put("/services/a/2", INSTANCE("10.0.0.2"));
+    fake_time_pass(MARGIN_MS);
+}
+
+static void lose_session_and_instance(void)
+{
     fake_zk.stale = "/";
     fake_time_pass(MARGIN_MS);
     fake_zk_remove("/services/a/2");
+    fake_zk.expiries++;
     fake_zk.stale = NULL;
+}
+
+static void test_instances_get_time_to_register_after_a_loss_of_sessions(void **state)
+{
+    begin();
+    register_ephemeral();
+    lose_session_and_instance();
     expect_withdrawal_after(SETTLE_MS, 1);
     end();
 }
@@ -188,6 +203,7 @@ static void test_a_long_outage_during_a_hold_leaves_the_full_time_to_register(vo
     fake_time_pass(MARGIN_MS);
     fake_zk.stale = "/";
     fake_time_pass(BELIEVE_MS + SETTLE_MS);
+    fake_zk.expiries++;
     fake_zk.stale = NULL;
     expect_withdrawal_after(SETTLE_MS, 0);
     end();
@@ -454,10 +470,45 @@ static void test_a_publisher_that_leads_again_confirms_again(void **state)
     end();
 }
 
+static void test_a_mere_reconnection_holds_nothing(void **state)
+{
+    begin();
+    fake_zk.stale = "/";
+    fake_time_pass(MARGIN_MS);
+    fake_zk_remove("/services/a/2");
+    fake_zk.stale = NULL;
+    fake_time_pass(MARGIN_MS);
+    assert_int_equal(endpoints_in("a-1"), 1);
+    end();
+}
+
+static void test_an_instance_that_stops_just_after_the_publisher_started_is_not_held(void **state)
+{
+    begin();
+    stop();
+    start((struct publish_options){ 0 });
+    fake_time_pass(MARGIN_MS);
+    fake_zk_remove("/services/a/2");
+    fake_time_pass(MARGIN_MS);
+    assert_int_equal(endpoints_in("a-1"), 1);
+    end();
+}
+
+static void test_a_publisher_that_lost_only_its_own_session_holds_nothing(void **state)
+{
+    begin();
+    fake_zk_plant("/services/b/survivor", OPEN_ACL, true);
+    register_ephemeral();
+    lose_session_and_instance();
+    fake_time_pass(MARGIN_MS);
+    assert_int_equal(endpoints_in("a-1"), 1);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_instances_get_time_to_register_after_each_connection),
+        cmocka_unit_test(test_instances_get_time_to_register_after_a_loss_of_sessions),
         cmocka_unit_test(test_a_long_outage_during_a_hold_leaves_the_full_time_to_register),
         cmocka_unit_test(test_the_last_endpoints_and_then_the_service_wait),
         cmocka_unit_test(test_the_first_instance_that_returns_gives_the_others_time),
@@ -475,6 +526,9 @@ int main(void)
         cmocka_unit_test(test_a_name_with_capitals_takes_no_second_name_in_kubernetes),
         cmocka_unit_test(test_sync_keeps_what_it_cannot_read_or_has_from_another_tree),
         cmocka_unit_test(test_a_publisher_that_leads_again_confirms_again),
+        cmocka_unit_test(test_a_mere_reconnection_holds_nothing),
+        cmocka_unit_test(test_an_instance_that_stops_just_after_the_publisher_started_is_not_held),
+        cmocka_unit_test(test_a_publisher_that_lost_only_its_own_session_holds_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

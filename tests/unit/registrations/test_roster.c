@@ -90,7 +90,7 @@ static int64_t reconnect(struct history *h, int64_t zxid_before)
         it->absent_ms = h->now_ms; /* each loss gives the full time */
     }
     h->lost_ms = h->now_ms;
-    h->intact_zxid = h->for_kubernetes ? 0 : roster_intact_zxid(survivor, zxid_before, h->zxid);
+    h->intact_zxid = roster_intact_zxid(survivor, zxid_before, h->zxid);
     return survivor;
 }
 
@@ -266,8 +266,8 @@ static void check_instance(struct history *h, size_t i, const struct roster_inpu
         reported |= strstr(holds->items[k], address) != NULL;
     free(address);
     it->absent_ms = it->znode || !it->absent_ms ? h->now_ms : it->absent_ms;
-    /* Kubernetes keeps all endpoints for a while after a connection, and when the last instance has left. */
-    bool patient = h->for_kubernetes && h->now_ms < MAX(h->lost_ms, h->empty_ms) + SETTLE_MS;
+    /* Kubernetes keeps all endpoints for a while when the last instance has left. */
+    bool patient = h->for_kubernetes && h->now_ms < h->empty_ms + SETTLE_MS;
     if (!it->running && it->witnessed && !patient)
         expect(h, UNLISTED, !port_listed);
     if (usable || it->owed)

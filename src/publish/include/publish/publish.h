@@ -20,7 +20,7 @@ struct publish_options {
     const char *ns;         /* NULL: zookeeper */
     const char *kubeconfig; /* NULL: as kube_api_options has it */
     const char *context;
-    int64_t settle_ms; /* after a connection to ZooKeeper programs have this long to register again */
+    int64_t settle_ms; /* after a loss of sessions programs have this long to register again */
     bool adopt;        /* take over what another registry has published there */
     bool purge;        /* nothing is wanted: what was published goes */
     bool dry_run;      /* nothing is written */
@@ -35,7 +35,7 @@ struct publish_stats {
     bool known;               /* both sides have been read */
     bool source_lost;         /* one of them cannot be read now, so this instance is no candidate */
     bool in_step;             /* active, and nothing waits to be written */
-    bool holding;             /* active, but nothing is removed yet */
+    bool holding;             /* active, but missing instances may be held */
     uint64_t writes, errors;  /* requests that were carried out, and that failed */
     uint64_t problems;        /* failed lists and watches, and other warnings about either side */
 };

@@ -9,6 +9,14 @@
 #include "registrations/ports.h"
 #include "registrations/roster.h"
 
+/* When the reader last got a new session: at its start, or when ZooKeeper may have lost the programs' sessions too. */
+struct session_loss {
+    int64_t lost_ms, intact_zxid; /* for roster_input */
+    int64_t session, zxid;        /* the client's, at the last registration_reader_note_session */
+    bool connected;               /* ever since then */
+    struct u64map ephemerals;     /* as they were when the connection broke */
+};
+
 struct registration_reader {
     /* Set by the owner. */
     const char *log_name;
@@ -27,6 +35,7 @@ struct registration_reader {
     struct dubbo_providers *dubbo; /* NULL in other formats */
     struct host_table *hosts;      /* the owner closes it, unless it is NULL */
     int64_t oldest_zxid;           /* the czxid of the oldest ephemeral znode that the tree has had; 0: none */
+    struct session_loss loss;
 };
 
 /* from: FORMAT[=PATH]. RC_INVAL leaves nothing to release. */
@@ -37,8 +46,8 @@ int registration_reader_start(struct registration_reader *r, uv_loop_t *loop, qu
 void registration_reader_stop(struct registration_reader *r);
 void registration_reader_done(struct registration_reader *r);
 bool registration_reader_is_fresh(const struct registration_reader *r);
-/* Adds the ephemeral znodes to `known`, or else returns the highest czxid of the known ones that still exist, or 0. */
-int64_t registration_reader_ephemerals(const struct registration_reader *r, struct u64map *known, bool adds);
+/* Updates r->loss. Call it while the reader is fresh, before looking at Services. True: the session is a new one. */
+bool registration_reader_note_session(struct registration_reader *r, quoll_client *client);
 
 /* What is remembered about one Service between looks. Zero is a new one. */
 struct gathered {
@@ -53,7 +62,7 @@ struct gathered {
 void gathered_add_source(struct gathered *m, const struct registration_reader *r, const char *name, const char *source);
 void gathered_done(struct gathered *m);
 
-/* One look at a Service. The caller sets the first four fields, and the times and for_kubernetes in `input`. */
+/* One look at a Service. The caller sets the first four fields, and now_ms, the durations and for_kubernetes in `input`. */
 struct gathering {
     const struct registration_reader *reader;
     struct present_service present;

@@ -57,7 +57,7 @@ struct roster_input {
     int64_t now_ms;
     int64_t lost_ms; /* when the reader last caught up after a possible loss of all sessions; 0: never */
     int64_t settle_ms, last_ms;
-    /* Kubernetes has no weights, so weight 0 is not ready. And `Returning` applies to all endpoints until it ends. */
+    /* Kubernetes has no weights, so weight 0 is not ready. And ROSTER_LAST applies. */
     bool for_kubernetes;
     bool registered;      /* something is, even if it has no usable address */
     int64_t intact_zxid;  /* of the loss at lost_ms */
