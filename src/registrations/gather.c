@@ -300,8 +300,9 @@ static void gather(const struct quoll_cache_node *node, void *data)
     VEC_PUSH(&g->registrations.list, r);
 }
 
-/* Dubbo's RandomLoadBalance picks evenly if all weights are 0. */
-static void gather_dubbo_weights(struct registrations *all)
+/* Dubbo's RandomLoadBalance picks evenly if all weights are 0. Synapse ignores Nerve's weights by default, so a service
+ * whose weights are all 0 may well be in use. */
+static void gather_zero_weights(struct registrations *all)
 {
     struct strmap weighted = { 0 }; /* by port name */
 
@@ -312,7 +313,8 @@ static void gather_dubbo_weights(struct registrations *all)
     }
     for (size_t i = 0; i < all->list.len; i++) {
         struct registration *r = all->list.items[i];
-        if (r->weight == 0 && r->weight_source == WEIGHT_DUBBO && !strmap_get_s(&weighted, r->ports[0].name))
+        bool is_relative = r->weight_source == WEIGHT_DUBBO || r->weight_source == WEIGHT_NERVE;
+        if (r->weight == 0 && is_relative && !strmap_get_s(&weighted, r->ports[0].name))
             r->weight = WEIGHT_DEFAULT;
     }
     strmap_done(&weighted, NULL);
@@ -345,7 +347,7 @@ static void gather_source(struct gathering *g, const char *source)
     quoll_cache_children(r->cache, source, gather, g);
     if (r->dubbo)
         gather_dubbo(g, source);
-    gather_dubbo_weights(&g->registrations);
+    gather_zero_weights(&g->registrations);
     for (size_t i = 0; i < g->registrations.list.len; i++)
         gather_endpoints(g, g->registrations.list.items[i]);
 }

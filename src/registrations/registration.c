@@ -81,7 +81,8 @@ static char *read_host(struct jread *in, const json_t *o, const char *at, const 
 /* ---- weights and labels ---- */
 
 /* Source: Spring Cloud's WeightedServiceInstanceListSupplier takes a positive int, and 1 for anything else, even for 0.
- * Dubbo's AbstractLoadBalance takes any int, a negative one as 0, and has the default 100. */
+ * Dubbo's AbstractLoadBalance takes any int, a negative one as 0, and has the default 100.
+ * Synapse passes Nerve's weight to HAProxy, whose default is 1. */
 static void read_weight(struct registration *r, const char *text, enum weight_source source)
 {
     int64_t lowest = source == WEIGHT_DUBBO ? INT32_MIN : source == WEIGHT_SPRING ? 1 : 0, weight;
@@ -91,7 +92,7 @@ static void read_weight(struct registration *r, const char *text, enum weight_so
     r->weight_source = WEIGHT_INVALID;
     if (str_to_i64(text + (text[0] == '+'), lowest, source == WEIGHT_GIVEN ? WEIGHT_MAX : INT32_MAX, &weight) < 0)
         return;
-    r->weight = source == WEIGHT_SPRING ? weight * WEIGHT_DEFAULT : MAX(weight, (int64_t)0);
+    r->weight = weight_is_multiplied(source) ? weight * WEIGHT_DEFAULT : MAX(weight, (int64_t)0);
     r->weight_source = source;
 }
 
@@ -200,6 +201,10 @@ static void read_serverset(struct jread *in, const json_t *o, struct registratio
 /* Nerve removes an instance that is not well. */
 static void read_nerve(struct jread *in, const json_t *o, struct registration *r)
 {
+    char *weight = metadata_text(o, "weight");
+
+    read_weight(r, weight, WEIGHT_NERVE);
+    free(weight);
     r->host = read_host(in, o, "", "host");
     r->state = REGISTRATION_READY;
     add_port(r, MAIN_PORT, json_object_get(o, "port"));

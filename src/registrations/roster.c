@@ -174,19 +174,19 @@ static int roster_order(const void *x, const void *y)
     return order;
 }
 
-/* Keeps the ratios. A Service with Spring's weights shows Spring's numbers, unless that would need fractions. */
+/* Keeps the ratios. A Service with Spring's or Nerve's weights shows their numbers, unless that would need fractions. */
 static void roster_scale_weights(struct listed_service *s, bool for_kubernetes)
 {
-    bool has_spring = false, divisible = true;
+    bool multiplied = false, divisible = true;
     int64_t highest = 0;
 
     for (size_t i = 0; i < s->endpoints.len; i++) {
         const struct registration *r = s->endpoints.items[i].of;
-        has_spring |= r->weight_source == WEIGHT_SPRING;
+        multiplied |= weight_is_multiplied(r->weight_source);
         divisible &= r->weight_source == WEIGHT_STORED || r->weight % WEIGHT_DEFAULT == 0;
         highest = MAX(highest, r->weight);
     }
-    int64_t range = MAX(highest, (int64_t)WEIGHT_MAX * (has_spring && divisible ? WEIGHT_DEFAULT : 1));
+    int64_t range = MAX(highest, (int64_t)WEIGHT_MAX * (multiplied && divisible ? WEIGHT_DEFAULT : 1));
     for (size_t i = 0; i < s->endpoints.len; i++) {
         struct listed_endpoint *e = &s->endpoints.items[i];
         int64_t weight = e->of->weight;

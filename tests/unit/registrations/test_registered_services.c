@@ -19,7 +19,8 @@
 #define SPRING(last, weight) FOREIGN(last, SPRING_CLASS, "\"weight\":\"" weight "\"")
 #define DUBBO(last, weight) \
     FOREIGN(last, "org.apache.dubbo.registry.zookeeper.ZookeeperInstance", "\"weight\":\"" weight "\"")
-#define UNRESOLVED "{\"address\":\"" SILENT_HOST "\",\"port\":80}"
+#define NERVE(last, weight) "{\"host\":\"10.0.0." #last "\",\"port\":80,\"weight\":" #weight "}"
+#define UNRESOLVED          "{\"address\":\"" SILENT_HOST "\",\"port\":80}"
 
 enum { MARGIN_MS = 2000 };
 
@@ -533,6 +534,24 @@ static void test_a_service_added_by_hand_gets_no_endpoints_of_a_name_with_capita
     end_sync();
 }
 
+static void test_nerve_weights_count_as_in_haproxy(void **state)
+{
+    static const char *const cases[][3] = {
+        { NERVE(1, null), NERVE(2, null), "1 2" },   { NERVE(1, 95), NERVE(2, 5), "1*95 2*5" },
+        { NERVE(1, null), NERVE(2, 3), "1*1 2*3" },  { NERVE(1, null), NERVE(2, 0), "1*1 2*0" },
+        { NERVE(1, 0), NERVE(2, 0), "1*1 2*1" },     { NERVE(1, -1), NERVE(2, 2), "1*1 2*2" },
+        { NERVE(1, "heavy"), NERVE(2, 0.5), "1 2" }, { NERVE(1, 2147483647), NERVE(2, 1), "1*10000 2*1" },
+    };
+
+    begin_sync("nerve=/services");
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        fake_zk_put("/services/web/a", cases[i][0]);
+        fake_zk_put("/services/web/b", cases[i][1]);
+        assert_string_equal(listed("web"), cases[i][2]);
+    }
+    end_sync();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -555,6 +574,7 @@ int main(void)
         cmocka_unit_test(test_a_name_with_capitals_also_gets_the_free_name_in_lower_case),
         cmocka_unit_test(test_a_name_in_lower_case_leads_to_no_other_program_while_its_own_restarts),
         cmocka_unit_test(test_a_service_added_by_hand_gets_no_endpoints_of_a_name_with_capitals),
+        cmocka_unit_test(test_nerve_weights_count_as_in_haproxy),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

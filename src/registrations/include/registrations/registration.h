@@ -32,8 +32,14 @@ enum weight_source {
     WEIGHT_GIVEN,
     WEIGHT_DUBBO,  /* 0 counts only beside a higher one */
     WEIGHT_SPRING, /* multiplied by WEIGHT_DEFAULT, because Spring's default is 1 */
+    WEIGHT_NERVE,  /* multiplied like Spring's, and 0 counts like Dubbo's */
     WEIGHT_STORED, /* from the registry, and so already scaled */
 };
+
+static inline bool weight_is_multiplied(enum weight_source source)
+{
+    return source == WEIGHT_SPRING || source == WEIGHT_NERVE;
+}
 
 struct registration {
     char *host;                   /* an address or a name */
