@@ -22,9 +22,10 @@
 #define DESIRED_RETRY_MS     (10 * 60 * 1000)
 
 struct path_state {
-    char *path;                 /* relative to <root>/<cluster> */
-    char *data;                 /* wanted; NULL: not */
-    bool hold;                  /* its object cannot be read: what the registry has stands */
+    char *path;     /* relative to <root>/<cluster> */
+    char *data;     /* wanted; NULL: not */
+    char *weighted; /* of a slice: stored in place of data (published.h), as of its last comparison; or NULL */
+    bool hold;      /* its object cannot be read: what the registry has stands */
     struct path_state *parent;  /* of a service its namespace, of a slice its service */
     struct svc_table *table;    /* of a service: it and its slices, decoded; see copies_open. May be NULL */
     size_t users;               /* states that have this one as their parent */

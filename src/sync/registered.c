@@ -2,6 +2,7 @@
 #include "registered.h"
 
 #include "base/log.h"
+#include "published.h"
 #include "sync_internal.h"
 
 static char kube_own, kube_published; /* values in kube_names */
@@ -96,7 +97,48 @@ struct plan_want registered_want(const struct sync *s, const char *path, struct 
         return hold;
     if (of_registration && !kube.wanted)
         return (struct plan_want){ .evict = true };
+    if (kube.wanted && st && st->weighted)
+        kube.data = st->weighted;
     return kube;
+}
+
+/* ---- the copies of quoll publish ---- */
+
+static void learn_stored_weights(const struct quoll_cache_node *slice, void *instances)
+{
+    published_learn(instances, buf_of(slice->data, slice->data_len));
+}
+
+/* Without its stored weight, a canary would get a full share while the registrations are unknown, and between its stop
+ * and its removal from Kubernetes. */
+static void learn_weights(struct sync *s, const char *service, struct published_instances *instances)
+{
+    const struct path_state *own = desired_get(&s->registered.desired, service);
+    char *absolute = tree_absolute(&s->trees[0], service);
+
+    if (!registrations_are_known(s) || is_registered(s, service))
+        quoll_cache_children(s->trees[0].cache, absolute, learn_stored_weights, instances);
+    free(absolute);
+    if (own && registrations_are_known(s)) {
+        LIST_EACH(it, &own->slices)
+        published_learn(instances, buf_str(CONTAINER_OF(it, struct path_state, sibling)->data));
+    }
+}
+
+static void restore_weights(struct sync *s, struct path_state *service)
+{
+    struct published_instances instances = { 0 };
+
+    if (strmap_get_s(&s->registered.kube_names, service->path) == &kube_published)
+        learn_weights(s, service->path, &instances);
+    LIST_EACH(it, &service->slices)
+    {
+        struct path_state *slice = CONTAINER_OF(it, struct path_state, sibling);
+
+        free(slice->weighted);
+        slice->weighted = published_with_weights(&instances, buf_str(slice->data), NODE_BYTES_MAX);
+    }
+    published_done(&instances);
 }
 
 /* ---- what has to be compared ---- */
@@ -151,6 +193,7 @@ void registered_mark_service(struct sync *s, struct path_state *service)
         LIST_EACH(it, &own->slices)
         mark_if_known(s, CONTAINER_OF(it, struct path_state, sibling)->path);
     }
+    restore_weights(s, service);
     report_conflict(s, service->path);
 }
 

@@ -2,7 +2,8 @@
  * namespace follows one of the two sources. One leader writes for both, so they never overwrite each other in turn.
  *
  * Precedence    A name belongs to a Service that was added by hand, else to Kubernetes, else to its registrations. A
- *               Kubernetes Service has its name even if it is unreadable or --selector leaves it out.
+ *               Kubernetes Service has its name even if it is unreadable or --selector leaves it out. The copy that quoll
+ *               publish makes is such a Service, but gets the weights of the registrations (published.h).
  * Independence  While a source is unknown, its Services and their names stay as they are stored, and the other source
  *               is still written. Only a new name waits, until it is certain that Kubernetes does not have it.
  * Rollback      The znodes are managed by quoll-sync like all others. A sync without this source, of any release, finds

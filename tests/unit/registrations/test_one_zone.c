@@ -520,6 +520,68 @@ static void test_an_assumed_cluster_does_not_use_up_adopt(void **state)
     }
 }
 
+/* At the address of the endpoint that the API server has, whose port is 81. */
+#define CANARY(port, weight) "{\"address\":\"10.244.0.1\",\"port\":" #port ",\"metadata\":{\"weight\":" #weight "}}"
+
+static bool web_slice_says(const char *text)
+{
+    zone_run();
+    return strstr(fake_zk_data(WEB "/web"), text);
+}
+
+static void begin_with_canary(const char *managed_by)
+{
+    zone_begin();
+    api.managed_by = managed_by;
+    api.has[0] = api.without_format = true;
+    set_registration(0, 0, true);
+    fake_zk_put("/services/web/canary", CANARY(81, 5));
+    zone_start();
+    zone_run();
+}
+
+static void test_a_published_copy_follows_the_weights_and_keeps_its_cluster_ip(void **state)
+{
+    begin_with_canary("quoll-publish");
+    assert_true(web_slice_says("\"weight\":5"));
+    assert_non_null(strstr(fake_zk_data(WEB), "10.96.0.1"));
+    fake_zk_put("/services/web/canary", CANARY(81, 0));
+    assert_true(web_slice_says("\"ready\":false"));
+    fake_zk_put("/services/web/canary", CANARY(81, 100));
+    assert_false(web_slice_says("\"ready\":false") || web_slice_says("weight"));
+    zone_end();
+}
+
+static void test_a_published_endpoint_keeps_its_weight_while_its_registration_is_unknown(void **state)
+{
+    begin_with_canary("quoll-publish");
+    zone_stop();
+    fake_zk.stale = "/services";
+    zone_start();
+    for (int i = 0; i < 15; i++)
+        assert_true(web_slice_says("\"weight\":5"));
+    fake_zk_remove("/services/web/canary");
+    fake_zk.stale = NULL;
+    assert_true(web_slice_says("\"weight\":5"));
+    zone_end();
+}
+
+static void test_a_registration_drains_no_other_service_of_kubernetes(void **state)
+{
+    begin_with_canary("Helm");
+    fake_zk_put("/services/web/canary", CANARY(81, 0));
+    assert_false(web_slice_says("registration"));
+    zone_end();
+}
+
+static void test_a_registration_drains_no_other_port_of_its_host(void **state)
+{
+    begin_with_canary("quoll-publish");
+    fake_zk_put("/services/web/canary", CANARY(82, 0));
+    assert_false(web_slice_says("\"ready\":false"));
+    zone_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -539,6 +601,10 @@ int main(void)
         cmocka_unit_test(test_a_published_copy_outside_the_selector_does_not_hide_its_registration),
         cmocka_unit_test(test_a_slice_of_kubernetes_is_not_evicted_for_its_name),
         cmocka_unit_test(test_an_assumed_cluster_does_not_use_up_adopt),
+        cmocka_unit_test(test_a_published_copy_follows_the_weights_and_keeps_its_cluster_ip),
+        cmocka_unit_test(test_a_published_endpoint_keeps_its_weight_while_its_registration_is_unknown),
+        cmocka_unit_test(test_a_registration_drains_no_other_service_of_kubernetes),
+        cmocka_unit_test(test_a_registration_drains_no_other_port_of_its_host),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
