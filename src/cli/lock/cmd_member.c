@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/str.h"
 #include "child.h"
 #include "member_list.h"
 #include "process/hook.h"
@@ -229,13 +230,18 @@ static void member_no_patience(uv_timer_t *t)
     member_finish(t->data, EXIT_BUSY);
 }
 
-static void member_log_name(const struct own_instance *instance)
+/* Sync names a Service after the whole path below its root. Outside the default root, the parent is the best guess. */
+static void member_log_name(const char *node, const struct own_instance *instance)
 {
-    char *service = registration_service(instance->name);
+    static const char root[] = CURATOR_ROOT_DEFAULT "/";
+    char *group = x_strndup(node, (size_t)(strrchr(node, '/') - node));
+    char *service = registration_service(str_has_prefix(group, root) ? group + strlen(root) : instance->name);
 
-    log_info("member", "registering: port %d of the Service %s; look up %s.%s, unless quoll sync has another namespace",
+    log_info("member",
+             "registering: port %d of the Service %s; look up %s.%s, unless quoll sync has another namespace or path",
              instance->port, service, service, REGISTRATIONS_NAMESPACE_DEFAULT);
     free(service);
+    free(group);
 }
 
 static int member_join(struct member_command *m)
@@ -256,7 +262,7 @@ static int member_join(struct member_command *m)
     m->member = member_open(m->z.client, m->node, m->data, m->len, member_on_news, m);
     if (port) {
         member_generate_value(m->member, own_instance_value, &m->instance);
-        member_log_name(&m->instance);
+        member_log_name(m->node, &m->instance);
     }
     if (m->sick)
         member_stay_away(m->member, true);

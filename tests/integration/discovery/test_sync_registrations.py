@@ -68,7 +68,7 @@ def test_dns_and_a_port_mapping_follow_a_member(site, build_dir):
     eventually(lambda: not dig(dns_port, name) and not site.stored("web"), what="its removal")
 
 
-@pytest.mark.parametrize("name", ("web", "order_service"))
+@pytest.mark.parametrize("name", ("web", "order_service", "team/orders"))
 def test_a_member_logs_the_name_to_look_up(site, build_dir, name):
     site.sync()
     member = QuollLock(build_dir, site.address, f"/services/{name}", "--port", "80", "--", "cat", verb="member")
