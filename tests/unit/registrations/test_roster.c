@@ -101,6 +101,9 @@ static void lose_own_session(struct history *h, struct instance *it)
     int64_t before = h->zxid, znode = it->znode;
     bool election = draw(h, 2);
 
+    /* An endpoint that is held as one of the last gets the full time again. */
+    for (struct instance *held = h->instances; held < h->instances + INSTANCES; held++)
+        held->witnessed &= !(h->for_kubernetes && held->listed && !held->running);
     if (election)
         next_epoch(h);
     it->running = it->owed = false;
