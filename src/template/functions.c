@@ -119,7 +119,7 @@ static void push_endpoint(lua_State *L, const struct resolve_item *item)
 
     ip_format(&item->ip, address);
     ip_label(&item->ip, label);
-    lua_createtable(L, 0, 5);
+    lua_createtable(L, 0, 6);
     lua_pushstring(L, item->hostname[0] ? item->hostname : label);
     lua_setfield(L, -2, "name");
     lua_pushstring(L, address);
@@ -130,6 +130,8 @@ static void push_endpoint(lua_State *L, const struct resolve_item *item)
     lua_setfield(L, -2, "node");
     lua_pushstring(L, item->zone);
     lua_setfield(L, -2, "zone");
+    lua_pushinteger(L, item->registration ? item->registration->weight : WEIGHT_DEFAULT);
+    lua_setfield(L, -2, "weight");
 }
 
 static bool note_unread_services(struct rendering *r, const struct resolve_query *q)

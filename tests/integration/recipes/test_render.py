@@ -382,4 +382,4 @@ def test_nginx(render, registry):
     """examples/config: as nginx wants it."""
     serve_example(registry, "fd00::1", 8080, "IPv6")
     text = render.once("-t", EXAMPLES / "nginx.conf.tmpl").stdout
-    assert "upstream my-service {\n    server [fd00::1]:8080;\n}\n" in text
+    assert "upstream my-service {\n    server [fd00::1]:8080 weight=100;\n}\n" in text
