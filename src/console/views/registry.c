@@ -5,6 +5,7 @@
 
 enum {
     REGISTRY_PATIENCE_MS = 5000,
+    REGISTRY_SYNC_CHECK_MS = 1000,
     REMOVED_KEPT = 1024, /* a client that has missed more removals gets the whole list */
     RESPONSES_KEPT = 16,
 };
@@ -92,8 +93,12 @@ static void registry_refresh(struct registry_view *v)
 {
     const char *state = registry_state_name(v->table);
     bool stale = table_synced(v->table) && table_stale_ms(v->table) != 0;
-    bool new_state = strcmp(state, v->state) != 0 || stale != v->stale;
+    char *without_sync = table_clusters_without_sync(v->table);
+    bool new_state =
+        strcmp(state, v->state) != 0 || stale != v->stale || !buf_eq(buf_str(without_sync), buf_str(v->without_sync));
 
+    free(v->without_sync);
+    v->without_sync = without_sync;
     if (!new_state && v->generation == table_generation(v->table))
         return;
     v->index++;
@@ -140,6 +145,14 @@ static void registry_on_overdue(uv_timer_t *timer)
     view_queue_run(&v->wants_table);
 }
 
+/* The table does not call its listeners when a sync starts or stops. */
+static void registry_on_sync_check(uv_timer_t *timer)
+{
+    struct registry_view *v = timer->data;
+
+    registry_on_table(v->table, v);
+}
+
 /* NULL: --root or --cluster is invalid. */
 static struct registry_view *registry_view_open(const struct api_context *ctx)
 {
@@ -163,7 +176,10 @@ static struct registry_view *registry_view_open(const struct api_context *ctx)
     registry_refresh(v);
     v->woken_index = v->index;
     uv_timer_init(ctx->loop, &v->patience);
-    v->patience.data = v;
+    uv_timer_init(ctx->loop, &v->sync_check);
+    v->patience.data = v->sync_check.data = v;
+    v->open_timers = 2;
+    uv_timer_start(&v->sync_check, registry_on_sync_check, REGISTRY_SYNC_CHECK_MS, REGISTRY_SYNC_CHECK_MS);
     uv_timer_start(&v->patience, registry_on_overdue, REGISTRY_PATIENCE_MS, 0);
     return v;
 }
@@ -188,7 +204,10 @@ struct registry_view *registry_view_get(struct api_request *r, bool whole, api_h
 
 static void registry_on_closed(uv_handle_t *timer)
 {
-    free(timer->data);
+    struct registry_view *v = timer->data;
+
+    if (--v->open_timers == 0)
+        free(v);
 }
 
 void registry_view_close(struct registry_view *v)
@@ -203,6 +222,8 @@ void registry_view_close(struct registry_view *v)
     }
     strmap_done(&v->by_name, free);
     strmap_done(&v->responses, registry_drop_response);
+    free(v->without_sync);
+    uv_close((uv_handle_t *)&v->sync_check, registry_on_closed);
     uv_close((uv_handle_t *)&v->patience, registry_on_closed);
 }
 
@@ -217,8 +238,10 @@ static const char *registry_why_incomplete(const struct registry_view *v)
 
 json_t *registry_view_state(const struct registry_view *v)
 {
-    return json_pack("{s:s, s:b, s:o, s:o, s:s}", "state", v->state, "stale", v->stale, "path", view_json_text(v->root),
-                     "clusters", view_json_text(v->clusters), "message", registry_why_incomplete(v));
+    return json_pack("{s:s, s:b, s:o, s:o, s:s, s:o*}", "state", v->state, "stale", v->stale, "path",
+                     view_json_text(v->root), "clusters", view_json_text(v->clusters), "message",
+                     registry_why_incomplete(v), "withoutSync",
+                     v->without_sync ? view_json_text(v->without_sync) : NULL);
 }
 
 void registry_view_fail(const struct registry_view *v, struct api_request *r, int status, const char *why)

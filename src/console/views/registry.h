@@ -35,10 +35,12 @@ struct registry_view {
     uint64_t generation;
     int64_t woken_index;
     const char *state;
+    char *without_sync; /* the result of table_clusters_without_sync */
     bool stale, overdue, owns_table;
     struct table_listener listener;
     struct view_queue wants_table;
-    uv_timer_t patience;
+    uv_timer_t patience, sync_check;
+    int open_timers;
 };
 
 /* NULL: the request is finished, or `again` will be called. A request waits a few seconds at most for the first reading

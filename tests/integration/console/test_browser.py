@@ -176,6 +176,28 @@ def test_weight_0_degrades_no_service_while_another_instance_serves(page, zk):
     zk.delete(service, recursive=True)
 
 
+def test_long_service_names_are_shown_whole_and_in_natural_order(page, zk):
+    names = [f"payments-settlement-reconciliation-worker-europe-west-shard-{n}" for n in (1, 2, 10, 100)]
+    for name in names:
+        zk.create(f"/quoll/registry/default/shop/{name}", b'{"schema":1}')
+    page.visit("/ui/services?filter=shard")
+    eventually(lambda: page.texts(".services a") == names, what=lambda: str(page.texts(".services a")))
+    assert page.run("return [...document.querySelectorAll('.services :is(a, a bdi)')]"
+                    ".every((e) => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight + 2)")
+    for name in names:
+        zk.delete(f"/quoll/registry/default/shop/{name}")
+
+
+def test_services_warn_when_no_sync_runs(browser, other_console, build_dir, ensemble, manifest):
+    with QuollProcess(build_dir, "sync", "--zk", ensemble.hosts, "--cluster", "east", "--manifests", manifest) as sync:
+        other_console(ensemble.hosts, "--cluster", "east")
+        browser.visit("/ui/services")
+        browser.find(".services .row", "2/2")
+        browser.gone(".notice")
+        sync.end()
+        browser.find(".notice", "No quoll sync is running for cluster east")
+
+
 def test_an_edit_is_saved_and_a_concurrent_change_is_refused_with_a_diff(page, zk):
     zk.create("/edited", b"pool=10\r\nlevel=info\r\n")
     page.visit("/ui/tree/edited")

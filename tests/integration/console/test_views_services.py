@@ -198,6 +198,24 @@ def test_services_remain_while_the_ensemble_is_down(build_dir):
         assert not ask(console, f"{CHANGES}&after={stale['index']}")["registry"]["stale"]
 
 
+def test_a_waiting_client_learns_that_sync_has_stopped_and_returned(build_dir, server, tmp_path):
+    def next_state(last):
+        return ask(console, f"{CHANGES}&after={last['index']}")
+
+    source = manifests.write(tmp_path / "cart.json", manifests.service("cart", ["10.0.0.1"]))
+    command = (build_dir, "sync", "--zk", server.address, "--cluster", "east", "--manifests", source)
+    with QuollProcess(*command) as sync, Console(build_dir, server.address, "--cluster", "east") as console:
+        eventually(lambda: ask(console, CHANGES)["registry"]["state"] == "complete")
+        running = ask(console, CHANGES)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            waiter = pool.submit(next_state, running)
+            eventually(lambda: console.metric("quoll_console_waiters") == 1)
+            sync.end()
+        assert "withoutSync" not in running["registry"] and waiter.result()["registry"]["withoutSync"] == "east"
+        with QuollProcess(*command):
+            assert "withoutSync" not in next_state(waiter.result())["registry"]
+
+
 def test_prometheus_scrapes_an_endpoint_that_it_found(console, registry, tmp_path):
     registry.service("metrics")
     registry.serve("metrics", console.http_port, "127.0.0.1")

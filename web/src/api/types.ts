@@ -210,6 +210,7 @@ export interface Service {
 export interface Registry {
   state: "unread" | "forbidden" | "unwritten" | "incomplete" | "partial" | "complete";
   stale: boolean;
+  withoutSync?: string;
   path: string;
 }
 

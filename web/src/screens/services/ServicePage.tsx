@@ -10,14 +10,15 @@ import { Badge, oneOf, Tabs } from "../../ui/controls";
 import { Card, Column, Facts, Page, Table } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/states";
 import { PathLink, Plain, Snippet } from "../../ui/text";
-import { HEALTH_LOOKS, healthOf, portText, RegistryNotice } from "./parts";
+import { healthOf } from "./model";
+import { HEALTH_LOOKS, portText, RegistryNotice } from "./parts";
 
 const REGISTERED = "quoll.dev/registered";
 
 export function ServicePage({ namespace, name }: { namespace: string; name: string }): JSX.Element {
   const route = `services/${encodeURIComponent(`${name}.${namespace}`)}`;
   const remote = useRemote<ServiceDetail>(route, (signal, previous) => getNewer(route, { output: "detail" }, previous, signal), 200);
-  const health = remote.data && healthOf(remote.data);
+  const health = remote.data && healthOf(remote.data, remote.data.registry.state);
   return (
     <Page title={`${name}.${namespace}`} parent={{ label: t.screens.services, to: href("services") }}
       badges={health && <Badge {...HEALTH_LOOKS[health]}>{t.services.health[health]}</Badge>}>

@@ -12,21 +12,22 @@ import { Page } from "../../ui/layout";
 import { Empty, Loaded, Loading } from "../../ui/states";
 import { Plain, Snippet } from "../../ui/text";
 import { VirtualList } from "../../ui/VirtualList";
-import { HEALTH_LOOKS, healthOf, portText, RegistryNotice } from "./parts";
+import { Health, healthOf, serviceOrder } from "./model";
+import { HEALTH_LOOKS, portText, RegistryNotice } from "./parts";
 
 const HEALTH_FILTERS = ["all", "ready", "degraded", "down"] as const;
 
-/** The space sorts before every character of a name, so keys sort by namespace and then by name. */
 function keyOf({ namespace, name }: { namespace: string; name: string }): string {
   return `${namespace} ${name}`;
 }
 
 async function loadServices(signal: AbortSignal, previous?: ServiceChanges): Promise<ServiceChanges | null> {
   const next = await getNewer<ServiceChanges>("services", { output: "changes" }, previous, signal);
-  if (!next || next.full || !previous) return next;
+  if (!next) return null;
+  if (next.full || !previous) return { ...next, services: next.services.sort(serviceOrder) };
   const outdated = new Set([...next.services, ...next.removed].map(keyOf));
   const services = previous.services.filter((service) => !outdated.has(keyOf(service))).concat(next.services);
-  return { ...next, services: services.sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)) };
+  return { ...next, services: services.sort(serviceOrder) };
 }
 
 export function Services(): JSX.Element {
@@ -44,7 +45,7 @@ export function Services(): JSX.Element {
           <>
             <RegistryNotice registry={data.registry} />
             {data.services.length > 0
-              ? <ServiceList services={data.services} namespaces={namespaces} />
+              ? <ServiceList services={data.services} namespaces={namespaces} state={data.registry.state} />
               : <div className="card grow"><NoServices registry={data.registry} /></div>}
           </>
         )}
@@ -69,7 +70,13 @@ function serviceUrl({ namespace, name }: Service): string {
   return href("services", `/${namespace}/${name}`);
 }
 
-function ServiceList({ services, namespaces }: { services: Service[]; namespaces: Map<string, number> }): JSX.Element {
+interface ListProps {
+  services: Service[];
+  namespaces: Map<string, number>;
+  state: Registry["state"];
+}
+
+function ServiceList({ services, namespaces, state }: ListProps): JSX.Element {
   const { query } = useRoute();
   const filter = query.get("filter") ?? "";
   const namespace = query.get("namespace") ?? "";
@@ -86,9 +93,9 @@ function ServiceList({ services, namespaces }: { services: Service[]; namespaces
       (!namespace || service.namespace === namespace) && words.every((word) => texts[at]?.includes(word)));
   }, [services, texts, filter, namespace]);
   const groups = useMemo(() => {
-    const having = (wanted: string): Service[] => matching.filter((service) => healthOf(service) === wanted);
+    const having = (wanted: string): Service[] => matching.filter((service) => healthOf(service, state) === wanted);
     return { all: matching, ready: having("ready"), degraded: having("degraded"), down: having("down") };
-  }, [matching]);
+  }, [matching, state]);
   const rows = groups[health];
   const current = Math.min(cursor, rows.length - 1);
 
@@ -115,7 +122,7 @@ function ServiceList({ services, namespaces }: { services: Service[]; namespaces
           header={<div role="row" aria-rowindex={1}>{titles.map((title) => <span key={title} role="columnheader">{title}</span>)}</div>}
           row={(index, attributes) => (
             <div key={index} role="row" aria-rowindex={index + 2} {...attributes}>
-              <Cells service={rows[index] as Service} messages={t} />
+              <Cells service={rows[index] as Service} health={healthOf(rows[index] as Service, state)} messages={t} />
             </div>
           )} />
       )}
@@ -124,15 +131,14 @@ function ServiceList({ services, namespaces }: { services: Service[]; namespaces
 }
 
 /** Memoised, so that scrolling renders only the rows that come into view. */
-const Cells = memo(function Cells({ service, messages }: { service: Service; messages: Messages }): JSX.Element {
-  const health = healthOf(service);
+const Cells = memo(function Cells({ service, health, messages }: { service: Service; health: Health; messages: Messages }): JSX.Element {
   const { tone, icon } = HEALTH_LOOKS[health];
   const { ready, total } = service.pods ?? service;
   return (
     <>
       <span role="gridcell">
         <span className={`status-icon ${tone}`} role="img" aria-label={messages.services.health[health]}><Icon name={icon} /></span>
-        <Link to={serviceUrl(service)} tabIndex={-1}><Plain text={service.name} /></Link>
+        <Link to={serviceUrl(service)} tabIndex={-1} title={`${service.name}.${service.namespace}`}><Plain text={service.name} /></Link>
       </span>
       <span role="gridcell"><Plain text={service.namespace} /></span>
       <span role="gridcell" className="muted">{service.headless ? messages.services.headless : service.type}</span>
@@ -142,7 +148,7 @@ const Cells = memo(function Cells({ service, messages }: { service: Service; mes
         {service.ports.length > 3 && <span className="muted">+{service.ports.length - 3}</span>}
       </span>
       <span role="gridcell">
-        {health === "external" ? UNKNOWN : <><Bar share={ready / total} tone={tone} />{ready}/{total}</>}
+        {health === "external" || health === "unknown" ? UNKNOWN : <><Bar share={ready / total} tone={tone} />{ready}/{total}</>}
       </span>
     </>
   );

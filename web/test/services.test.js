@@ -1,0 +1,18 @@
+import "./browser";
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { healthOf, serviceOrder } from "../src/screens/services/model";
+
+test("a Service whose endpoints may be unread is not down", () => {
+  const service = { type: "ClusterIP", ready: 0, total: 0 };
+  assert.equal(healthOf(service, "unread"), "unknown");
+  assert.equal(healthOf(service, "incomplete"), "unknown");
+  assert.equal(healthOf({ ...service, total: 1 }, "incomplete"), "down");
+  assert.equal(healthOf(service, "complete"), "down");
+});
+
+test("Services are sorted by namespace and name, with numbers by value", () => {
+  const names = ["web-1.a2", "web-02.a2", "web-2.a2", "web-10.a2", "db.a10"];
+  const services = names.map((text) => text.split(".")).map(([name, namespace]) => ({ name, namespace }));
+  assert.deepEqual([...services].reverse().sort(serviceOrder), services);
+});
