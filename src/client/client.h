@@ -26,7 +26,8 @@ struct turns {
     bool probed_writes; /* .probed is the one to dial next */
     quoll_client *client;
     struct name_lookup *lookup; /* in flight; it outlives the attempt that began it */
-    struct addrinfo *found;     /* by the last lookup; NULL: nothing */
+    int64_t asked_ms;           /* when it began */
+    struct addrinfo *found;     /* by the last lookup that DNS answered; NULL: nothing */
     int64_t unused_since_ms;    /* when that answer came; 0: an attempt has used it */
 };
 
@@ -67,6 +68,7 @@ struct quoll_client {
     struct shell_conn *probe;
     struct turns *turns; /* of each server of the connection string */
     uint64_t turns_seed;
+    bool prefetched; /* the names of all servers have been looked up */
     char local_address[ADDR_TEXT_MAX];
     unsigned handles; /* open libuv handles of this client, conns included */
     bool in_core, tearing_down;
@@ -111,6 +113,7 @@ const struct sockaddr *turns_next(const struct addrinfo *list, const struct sock
                                   size_t *ret_count);
 /* True when both are the same address and port. */
 bool turns_same(const struct sockaddr *a, const struct sockaddr *b);
+bool turns_contain(const struct addrinfo *list, const struct sockaddr_storage *address);
 
 /* shell.c */
 void shell_start(quoll_client *c, uv_loop_t *loop);

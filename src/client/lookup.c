@@ -19,6 +19,7 @@ struct name_lookup {
     bool closing;
     struct addrinfo *found;
     const char *why;
+    bool denied;
 };
 
 static void name_lookup_unref(struct name_lookup *l)
@@ -35,11 +36,12 @@ static void name_lookup_unref(struct name_lookup *l)
     free(l);
 }
 
-static void name_lookup_finish(struct name_lookup *l, struct addrinfo *found, const char *why)
+static void name_lookup_finish(struct name_lookup *l, struct addrinfo *found, const char *why, bool denied)
 {
     pthread_mutex_lock(&l->lock);
     l->found = found;
     l->why = why;
+    l->denied = denied;
     if (!l->closing)
         (void)uv_async_send(&l->answered);
     pthread_mutex_unlock(&l->lock);
@@ -68,7 +70,7 @@ static void *name_lookup_main(void *data)
     fork_gate_enter(LOOKUP_BLOCKED_AFTER_MS);
     int rc = name_lookup_query(l, 0, &found);
     fork_gate_leave();
-    name_lookup_finish(l, found, rc == 0 ? NULL : name_lookup_error(rc));
+    name_lookup_finish(l, found, rc == 0 ? NULL : name_lookup_error(rc), rc == EAI_NONAME || rc == EAI_NODATA);
     name_lookup_unref(l);
     return NULL;
 }
@@ -81,7 +83,7 @@ static void name_lookup_on_answered(uv_async_t *handle)
     struct addrinfo *found = l->found;
     l->found = NULL;
     pthread_mutex_unlock(&l->lock);
-    l->handler.on_answer(l->handler.data, found, l->why);
+    l->handler.on_answer(l->handler.data, found, l->why, l->denied);
 }
 
 struct name_lookup *name_lookup_start(uv_loop_t *loop, const char *host, int port, const struct name_lookup_handler *h)
@@ -97,7 +99,7 @@ struct name_lookup *name_lookup_start(uv_loop_t *loop, const char *host, int por
     l->answered.data = l;
     if (name_lookup_query(l, AI_NUMERICHOST, &found) == 0 || thread_spawn(name_lookup_main, l, NULL) < 0) {
         l->references = 1;
-        name_lookup_finish(l, found, found ? NULL : "cannot start a thread to look up its name");
+        name_lookup_finish(l, found, found ? NULL : "cannot start a thread to look up its name", false);
     }
     return l;
 }

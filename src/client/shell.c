@@ -14,6 +14,8 @@
 
 enum {
     TLS_BLOCKED_AFTER_MS = 1000,
+    LOOKUP_GRACE_MS = 100,    /* enough for healthy DNS. An old address may belong to another server by now */
+    PREFETCH_AFTER_MS = 1000, /* a short command has exited by then */
     READ_CHUNK = 65536,
     PLAIN_ROOM = READ_CHUNK + (32 << 10), /* and the longest record of TLS, the rest of which has come */
 };
@@ -403,17 +405,24 @@ static bool shell_conn_on_lookup(struct shell_conn *k, const struct turns *t, co
     return true;
 }
 
-static void on_lookup(void *data, struct addrinfo *found, const char *why)
+static void on_lookup(void *data, struct addrinfo *found, const char *why, bool denied)
 {
     struct turns *t = data;
     quoll_client *c = t->client;
+    bool is_news = found && (!t->found || !turns_contain(found, &t->dialed));
 
-    shell_forget_lookup(t);
-    t->found = found;
-    t->unused_since_ms = clock_mono_ms();
+    name_lookup_close(t->lookup);
+    t->lookup = NULL;
+    if (found || denied) {
+        shell_forget_lookup(t);
+        t->found = found;
+        t->unused_since_ms = clock_mono_ms();
+    }
+    if (is_news && c->conn && c->conn->turns == t && c->conn->tcp_open && !c->conn->up)
+        shell_conn_failed(c->conn, "its name has a new address");
     bool awaited = shell_conn_on_lookup(c->conn, t, why);
     awaited |= shell_conn_on_lookup(c->probe, t, why);
-    if (found && !awaited)
+    if (is_news && !awaited)
         session_resolved_late(&c->session, (size_t)(t - c->turns), clock_mono_ms());
     shell_run(c);
 }
@@ -421,6 +430,40 @@ static void on_lookup(void *data, struct addrinfo *found, const char *why)
 static void on_lookup_closed(void *data)
 {
     handle_gone(((struct turns *)data)->client);
+}
+
+static void shell_look_up(quoll_client *c, struct turns *t, const struct server_addr *server)
+{
+    const struct name_lookup_handler handler = { t, on_lookup, on_lookup_closed };
+
+    if (t->lookup)
+        return;
+    c->handles++;
+    t->client = c;
+    t->asked_ms = clock_mono_ms();
+    t->lookup = name_lookup_start(c->loop, server->host, server->port, &handler);
+}
+
+/* When an attempt stops waiting for its lookup, and uses the known addresses. INT64_MAX: never. */
+static int64_t shell_conn_recall_ms(const struct shell_conn *k)
+{
+    return k && !k->tcp_open && k->turns->found ? k->turns->asked_ms + LOOKUP_GRACE_MS : INT64_MAX;
+}
+
+static int64_t shell_prefetch_ms(const quoll_client *c)
+{
+    bool wanted = !c->prefetched && c->servers.servers.len > 1 && c->session.phase == PHASE_UP;
+
+    return wanted ? c->session.dialed_ms + PREFETCH_AFTER_MS : INT64_MAX;
+}
+
+/* The failure that takes the session's server may take DNS too, so the other names are resolved beforehand. */
+static void shell_prefetch(quoll_client *c)
+{
+    c->prefetched = true;
+    for (size_t i = 0; i < c->servers.servers.len; i++)
+        if (!c->turns[i].found)
+            shell_look_up(c, &c->turns[i], &c->servers.servers.items[i]);
 }
 
 static struct shell_conn *shell_conn_new(quoll_client *c, size_t server, bool probe)
@@ -443,14 +486,10 @@ static void shell_conn_start(struct shell_conn *k)
     quoll_client *c = k->c;
     struct turns *t = k->turns;
 
-    if (t->found && !k->probe && (c->session.tried > 0 || t->unused_since_ms > c->session.lost_ms)) {
+    if (t->found && !k->probe && (c->session.tried > 0 || t->unused_since_ms > c->session.lost_ms))
         shell_conn_dial_next(k);
-    } else if (!t->lookup) {
-        const struct name_lookup_handler handler = { t, on_lookup, on_lookup_closed };
-        c->handles++;
-        t->client = c;
-        t->lookup = name_lookup_start(c->loop, k->server->host, k->server->port, &handler);
-    }
+    else
+        shell_look_up(c, t, k->server);
 }
 
 static void shell_probe(quoll_client *c, size_t server, bool own)
@@ -487,7 +526,15 @@ static void tear_down(quoll_client *c)
 static void shell_on_timer(uv_timer_t *t)
 {
     quoll_client *c = t->data;
+    int64_t now_ms = clock_mono_ms();
+
     c->in_core = true;
+    if (now_ms >= shell_prefetch_ms(c))
+        shell_prefetch(c);
+    if (now_ms >= shell_conn_recall_ms(c->conn))
+        shell_conn_dial_next(c->conn);
+    if (now_ms >= shell_conn_recall_ms(c->probe))
+        shell_conn_dial_next(c->probe);
     client_tick(c, clock_mono_ms());
     c->in_core = false;
     shell_run(c);
@@ -495,7 +542,10 @@ static void shell_on_timer(uv_timer_t *t)
 
 static void arm(quoll_client *c)
 {
-    int64_t at = client_wake_ms(c);
+    int64_t at = MIN(client_wake_ms(c), shell_prefetch_ms(c));
+
+    at = MIN(at, shell_conn_recall_ms(c->conn));
+    at = MIN(at, shell_conn_recall_ms(c->probe));
     if (at == INT64_MAX) {
         uv_timer_stop(&c->timer);
         return;

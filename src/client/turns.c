@@ -20,6 +20,13 @@ bool turns_same(const struct sockaddr *a, const struct sockaddr *b)
     return a->sa_family == b->sa_family && rank(a, 0) == rank(b, 0);
 }
 
+bool turns_contain(const struct addrinfo *list, const struct sockaddr_storage *address)
+{
+    while (list && !turns_same(list->ai_addr, (const struct sockaddr *)address))
+        list = list->ai_next;
+    return list != NULL;
+}
+
 const struct sockaddr *turns_next(const struct addrinfo *list, const struct sockaddr_storage *last, uint64_t seed,
                                   size_t *ret_count)
 {

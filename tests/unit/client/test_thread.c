@@ -8,6 +8,7 @@
 #include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -25,6 +26,7 @@
 struct server {
     pthread_t thread;
     int listener;
+    atomic_int connection, accepted;
     char address[32];
 };
 
@@ -51,14 +53,14 @@ static bool read_frame(int fd, uint8_t *buf, size_t cap, uint32_t *n)
 static bool write_frame(int fd, struct wr *w)
 {
     jute_frame_end(w, 0);
-    bool ok = write(fd, w->p, w->n) == (ssize_t)w->n;
+    bool ok = send(fd, w->p, w->n, MSG_NOSIGNAL) == (ssize_t)w->n;
     wr_done(w);
     return ok;
 }
 
 static void serve(int fd)
 {
-    static uint8_t buf[4096];
+    uint8_t buf[4096];
     static const uint8_t passwd[16];
     uint32_t n;
     if (!read_frame(fd, buf, sizeof(buf), &n))
@@ -81,8 +83,11 @@ static void serve(int fd)
 static void *server_main(void *arg)
 {
     struct server *s = arg;
-    for (int fd; (fd = accept(s->listener, NULL, NULL)) >= 0; close(fd))
+    for (int fd; (fd = accept(s->listener, NULL, NULL)) >= 0; close(fd)) {
+        s->connection = fd;
+        s->accepted++;
         serve(fd);
+    }
     return NULL;
 }
 
@@ -90,6 +95,7 @@ static void server_start(struct server *s)
 {
     struct sockaddr_in sa = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
     socklen_t len = sizeof(sa);
+    s->accepted = 0;
     s->listener = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(bind(s->listener, (struct sockaddr *)&sa, len), 0);
     assert_int_equal(listen(s->listener, 8), 0);
@@ -225,6 +231,11 @@ static void test_close_from_a_callback(void **state)
 /* A lookup of "slow" ends when the test says so, and one of "silent" never. */
 static sem_t slow_answers;
 
+/* What DNS does with the name "pod". */
+enum pod_dns { POD_FOUND, POD_SILENT, POD_FAILS, POD_DENIED, POD_AT_OLD_ADDRESS, POD_FOUND_LATE };
+static _Atomic enum pod_dns pod_dns;
+static atomic_int pod_lookups;
+
 /* Resolves "ensemble" to these addresses of loopback. */
 static const char *const ensemble[] = { "127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.3" };
 
@@ -239,6 +250,18 @@ QUOLL_API int getaddrinfo(const char *name, const char *service, const struct ad
     if (strcmp(name, "slow") == 0) {
         sem_wait(&slow_answers);
         return real("127.0.0.1", service, hints, ret);
+    }
+    if (strcmp(name, "pod") == 0) {
+        enum pod_dns does = pod_dns;
+
+        pod_lookups++;
+        while (does == POD_SILENT)
+            pause();
+        if (does == POD_FAILS || does == POD_DENIED)
+            return does == POD_FAILS ? EAI_AGAIN : EAI_NONAME;
+        if (does == POD_FOUND_LATE)
+            usleep(300 * 1000);
+        return real(does == POD_AT_OLD_ADDRESS ? "127.0.0.2" : "127.0.0.1", service, hints, ret);
     }
     while (strcmp(name, "silent") == 0)
         pause();
@@ -320,6 +343,105 @@ static void test_lookup_that_outlasts_its_attempt_is_used(void **state)
     server_stop(&s);
 }
 
+static void await_count(const atomic_int *count, int wanted)
+{
+    for (int ms = 0; ms < 20000 && *count < wanted; ms += 5)
+        usleep(5000);
+    assert_true(*count >= wanted);
+}
+
+static atomic_int denials;
+
+static void count_denials(quoll_client *c, const char *text, void *data)
+{
+    denials += strstr(text, "unknown node") != NULL;
+}
+
+/* A client of the servers in `before`, and then of s under the name "pod". No attempt times out during a test. */
+static quoll_client *open_pod(const char *before, const struct server *s, enum pod_dns does)
+{
+    char servers[96];
+    quoll_client *c;
+
+    pod_dns = does;
+    pod_lookups = denials = 0;
+    snprintf(servers, sizeof(servers), "%s%spod%s", before, *before ? "," : "", strchr(s->address, ':'));
+    struct quoll_options opt = {
+        .servers = servers, .session_timeout_ms = 600000, .no_shuffle = true, .on_log = count_denials
+    };
+    assert_int_equal(open_client(opt, &c, NULL), 0);
+    return c;
+}
+
+static void test_known_address_is_used_while_dns_is_down(void **state)
+{
+    static struct server s;
+
+    server_start(&s);
+    quoll_client *c = open_pod("", &s, POD_FOUND);
+    for (int i = 1; i <= 2; i++) {
+        await_count(&s.accepted, i);
+        pod_dns = i == 1 ? POD_FAILS : POD_SILENT;
+        shutdown(s.connection, SHUT_RDWR);
+    }
+    await_count(&s.accepted, 3);
+    quoll_close(c, NULL, NULL);
+    server_stop(&s);
+}
+
+static void test_other_names_are_resolved_before_they_are_needed(void **state)
+{
+    static struct server first, second;
+
+    server_start(&first);
+    server_start(&second);
+    quoll_client *c = open_pod(first.address, &second, POD_FOUND);
+    await_count(&pod_lookups, 1);
+    pod_dns = POD_SILENT;
+    shutdown(first.listener, SHUT_RDWR);
+    shutdown(first.connection, SHUT_RDWR);
+    server_stop(&first);
+    await_count(&second.accepted, 1);
+    quoll_close(c, NULL, NULL);
+    server_stop(&second);
+}
+
+static void test_address_of_a_deleted_name_is_forgotten(void **state)
+{
+    static struct server s;
+
+    server_start(&s);
+    quoll_client *c = open_pod("", &s, POD_AT_OLD_ADDRESS);
+    await_count(&pod_lookups, 1);
+    pod_dns = POD_DENIED;
+    await_count(&denials, 1);
+    quoll_close(c, NULL, NULL);
+    server_stop(&s);
+}
+
+static void test_late_answer_ends_the_attempt_at_an_old_address(void **state)
+{
+    static struct server s;
+
+    server_start(&s);
+    struct sockaddr_in sa = { .sin_family = AF_INET,
+                              .sin_port = htons((uint16_t)atoi(strchr(s.address, ':') + 1)),
+                              .sin_addr.s_addr = inet_addr("127.0.0.2") };
+    int old = socket(AF_INET, SOCK_STREAM, 0), filler = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(bind(old, (struct sockaddr *)&sa, sizeof(sa)), 0);
+    assert_int_equal(listen(old, 0), 0);
+    quoll_client *c = open_pod("", &s, POD_AT_OLD_ADDRESS);
+    int connection = accept(old, NULL, NULL);
+    assert_int_equal(connect(filler, (struct sockaddr *)&sa, sizeof(sa)), 0); /* a full backlog drops SYNs */
+    pod_dns = POD_FOUND_LATE;
+    close(connection);
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    quoll_close(c, NULL, NULL);
+    close(filler);
+    close(old);
+    server_stop(&s);
+}
+
 static void test_bad_options(void **state)
 {
     quoll_client *c;
@@ -334,9 +456,16 @@ static void test_bad_options(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_many_threads),          cmocka_unit_test(test_close_without_server),
-        cmocka_unit_test(test_close_from_a_callback), cmocka_unit_test(test_lookup_that_outlasts_its_attempt_is_used),
-        cmocka_unit_test(test_bad_options),           cmocka_unit_test(test_name_with_several_addresses),
+        cmocka_unit_test(test_many_threads),
+        cmocka_unit_test(test_close_without_server),
+        cmocka_unit_test(test_close_from_a_callback),
+        cmocka_unit_test(test_lookup_that_outlasts_its_attempt_is_used),
+        cmocka_unit_test(test_bad_options),
+        cmocka_unit_test(test_name_with_several_addresses),
+        cmocka_unit_test(test_known_address_is_used_while_dns_is_down),
+        cmocka_unit_test(test_other_names_are_resolved_before_they_are_needed),
+        cmocka_unit_test(test_address_of_a_deleted_name_is_forgotten),
+        cmocka_unit_test(test_late_answer_ends_the_attempt_at_an_old_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
