@@ -20,9 +20,11 @@ struct member {
     struct state_listener listener;
     bool asks, again; /* a request is under way; something has happened since */
     bool away, leaves;
-    bool refused;    /* at the server's data limit; logged once */
-    bool written;    /* the node has the value, if no answer says otherwise */
-    int64_t session; /* in which it was there last; 0: it never was */
+    bool logs_losses;
+    bool listed, lost; /* the znode was ours at the last look; its loss has been logged */
+    bool refused;      /* at the server's data limit; logged once */
+    bool written;      /* the node has the value, if no answer says otherwise */
+    int64_t session;   /* in which it was there last; 0: it never was */
 };
 
 static void member_look(struct member *m);
@@ -35,6 +37,23 @@ static void member_failed(struct member *m, int err)
         m->listener.wake_ms = clock_mono_ms() + PAUSE_MS;
     if (!m->leaves)
         m->on_news(MEMBER_FAILED, err, m->data);
+}
+
+static void member_note_unlisted(struct member *m, const char *why)
+{
+    if (m->logs_losses && m->listed) {
+        log_warn("member", "registration lost: %s: %s; registering again", m->node, why);
+        m->lost = true;
+    }
+    m->listed = false;
+}
+
+static void member_note_listed(struct member *m)
+{
+    if (m->lost)
+        log_info("member", "registration restored: %s", m->node);
+    m->lost = false;
+    m->listed = true;
 }
 
 /* ---- changes ---- */
@@ -137,6 +156,8 @@ static void member_on_seen(quoll_client *c, const struct quoll_result *res, void
     m->asks = false;
     if (ours)
         m->session = owner;
+    else if (there || res->err == QUOLL_NO_NODE)
+        member_note_unlisted(m, "its znode was deleted");
     if (m->generate && (there || res->err == QUOLL_NO_NODE))
         member_refresh_value(m);
     if (m->again) {
@@ -150,6 +171,7 @@ static void member_on_seen(quoll_client *c, const struct quoll_result *res, void
     } else if (m->away && !there) {
         m->on_news(MEMBER_AWAY, 0, m->data);
     } else if (ours && !m->away && m->written) {
+        member_note_listed(m);
         m->on_news(MEMBER_THERE, 0, m->data);
     } else {
         int err = member_change(m, there, left_over);
@@ -177,6 +199,8 @@ static void member_on_state(struct state_listener *l, enum quoll_state state)
 {
     if (state == QUOLL_STATE_CONNECTED)
         member_look(CONTAINER_OF(l, struct member, listener));
+    else if (state == QUOLL_STATE_EXPIRED)
+        member_note_unlisted(CONTAINER_OF(l, struct member, listener), "the session expired");
 }
 
 static void member_on_wake(struct state_listener *l)
@@ -225,5 +249,11 @@ void member_generate_value(struct member *m, member_value_fn generate, const voi
 void member_stay_away(struct member *m, bool away)
 {
     m->away = away;
+    m->listed &= !away; /* leaving is no loss */
     member_look(m);
+}
+
+void member_log_losses(struct member *m)
+{
+    m->logs_losses = true;
 }

@@ -260,6 +260,7 @@ static int member_join(struct member_command *m)
         uv_timer_start(&m->patience, member_no_patience, (uint64_t)wait_ms, 0);
     subprocess_open(&m->sub, &m->z.loop);
     m->member = member_open(m->z.client, m->node, m->data, m->len, member_on_news, m);
+    member_log_losses(m->member);
     if (port) {
         member_generate_value(m->member, own_instance_value, &m->instance);
         member_log_name(m->node, &m->instance);

@@ -229,6 +229,27 @@ def test_43_the_session_ends(member, server, zk):
     assert not zk.exists(f"{GROUP}/a")
 
 
+def test_member_logs_the_loss_and_return_of_its_registration(build_dir, server, zk, tmp_path):
+    node, log = f"{GROUP}/logs", tmp_path / "log"
+
+    def logged():
+        return [line.partition("[member] ")[2] for line in log.read_text().splitlines() if "registration" in line]
+
+    def episode(why):
+        return [f"registration lost: {node}: {why}; registering again", f"registration restored: {node}"]
+
+    with log.open("w") as stderr, contextlib.closing(QuollLock(
+            build_dir, server.address, GROUP, "--id", "logs", "--", "sh", "-c", "echo started; exec cat", verb="member", stderr=stderr)) as p:
+        assert p.line() == "started"
+        zk.delete(node)
+        eventually(lambda: logged() == episode("its znode was deleted"), what=log.read_text)
+        end_session(server, zk.get(node)[1].ephemeralOwner)
+        eventually(lambda: logged()[2:] == episode("the session expired"), what=log.read_text)
+        p.process.terminate()
+        p.wait()
+    assert len(logged()) == 4  # leaving is no loss
+
+
 def test_44_a_stranger_has_the_id(member, zk):
     zk.create(f"{GROUP}/a", b"mine", ephemeral=True, makepath=True)
     assert member("--id", "a", "--wait", "300ms", "--", "echo", "ran").wait() == 122
