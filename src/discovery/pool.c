@@ -47,6 +47,7 @@ struct pool {
 
 /* What a search accepts besides healthy backends. */
 struct pool_wish {
+    enum pool_policy policy;
     const uint64_t *tried;
     size_t tried_count;
     size_t distance; /* of the cluster, or POOL_ANYWHERE */
@@ -507,11 +508,11 @@ static struct backend *pool_draw_hash(struct pool *p, const struct pool_wish *w,
 
 static struct backend *pool_pick_weighted(struct pool *p, const struct pool_wish *w, const struct ip *client)
 {
-    if (p->options.policy == POOL_LEAST)
+    if (w->policy == POOL_LEAST)
         return pool_draw_least(p, w);
-    if (p->options.policy == POOL_HASH && client->family)
+    if (w->policy == POOL_HASH && client->family)
         return pool_draw_hash(p, w, client);
-    return pool_draw(p, w, p->options.policy == POOL_ROUND_ROBIN && !w->out_of_turn);
+    return pool_draw(p, w, w->policy == POOL_ROUND_ROBIN && !w->out_of_turn);
 }
 
 /* ---- the choice of a tier ---- */
@@ -520,7 +521,7 @@ static struct backend *pool_pick(struct pool *p, const struct pool_wish *w, cons
 {
     if (p->weighted)
         return pool_pick_weighted(p, w, client);
-    switch (p->options.policy) {
+    switch (w->policy) {
     case POOL_ROUND_ROBIN:
         return w->out_of_turn ? pool_pick_random(p, w) : pool_pick_next(p, w);
     case POOL_RANDOM:
@@ -567,7 +568,7 @@ static struct backend *pool_pick_within_share(struct pool *p, struct pool_wish w
     w.distance = near;
     if (sound != near && sound < p->tiers.len) {
         const struct pool_tier *t = &p->tiers.items[near];
-        uint64_t dice = p->options.policy == POOL_HASH && client->family ? pool_hash(client, 0) : random_u64(&p->rng);
+        uint64_t dice = w.policy == POOL_HASH && client->family ? pool_hash(client, 0) : random_u64(&p->rng);
 
         w.out_of_turn = dice % t->size >= 2 * (t->size - t->ejected);
         w.distance = w.out_of_turn ? sound : near;
@@ -594,6 +595,7 @@ struct backend *pool_take(struct pool *p, const struct ip *client, const uint64_
     pool_tick(p, now_ms);
     if (p->places.len == 0)
         return NULL;
+    wish.policy = sticky ? POOL_HASH : p->options.policy; /* the client may come through several proxies */
     wish.proven_only = p->now_ms < p->calm_ms;
     if (pool_panics(p)) {
         wish.ejected_too = tried_count == 0;

@@ -370,11 +370,38 @@ static void test_affinity(void **state)
     }
     assert_int_not_equal(touch(p, &nobody, now), touch(p, &nobody, now));
 
-    /* After the time-out it is chosen anew: the turn is at another one. */
-    while (touch(p, &nobody, now) != first)
-        ;
+    /* New endpoints get the client only after the timeout. */
+    set_range(p, 0, 500, now);
+    assert_int_equal(touch(p, &a, now += 10000), first);
     assert_int_not_equal(touch(p, &a, now + 10001), first);
     pool_free(p);
+}
+
+static void test_all_proxies_choose_alike_for_a_client_with_affinity(void **state)
+{
+    for (int variant = 0; variant < 8; variant++) {
+        const struct pool_options o = { (enum pool_policy)(variant / 2), .affinity_ms = 10000 };
+        const struct pool_member members[] = { { ip_of(0), 80 },
+                                               { ip_of(1), 80 },
+                                               { ip_of(2), 80, .weight = variant % 2 ? 150 : 0 } };
+        struct pool *one = pool_new(&o, 1), *other = pool_new(&o, 2);
+        int clients[ARRAY_LEN(members)] = { 0 };
+
+        pool_set(one, members, ARRAY_LEN(members), START);
+        pool_set(other, members, ARRAY_LEN(members), START);
+        for (uint32_t i = 0; i < 300; i++) {
+            struct ip client = ip_of(100 + i);
+            uint32_t chosen = touch(one, &client, START);
+
+            assert_int_equal(touch(other, &client, START), chosen);
+            (void)touch(other, &nobody, START);
+            clients[chosen]++;
+        }
+        for (size_t i = 0; i < ARRAY_LEN(clients); i++)
+            assert_in_range(clients[i], 60, 160);
+        pool_free(one);
+        pool_free(other);
+    }
 }
 
 static void test_affinity_to_endpoint_that_left(void **state)
@@ -428,7 +455,7 @@ static void test_affinity_can_be_switched(void **state)
     assert_int_equal(touch(p, &client, START), first);
     o.affinity_ms = 0;
     pool_set_options(p, &o);
-    assert_int_not_equal(touch(p, &client, START), first);
+    assert_int_not_equal(touch(p, &client, START), touch(p, &client, START));
     pool_free(p);
 }
 
@@ -1012,6 +1039,7 @@ int main(void)
         cmocka_unit_test(test_row_104_slow_start),
         cmocka_unit_test(test_row_105_clock),
         cmocka_unit_test(test_affinity),
+        cmocka_unit_test(test_all_proxies_choose_alike_for_a_client_with_affinity),
         cmocka_unit_test(test_affinity_to_endpoint_that_left),
         cmocka_unit_test(test_affinity_to_endpoint_that_fails),
         cmocka_unit_test(test_affinity_can_be_switched),
