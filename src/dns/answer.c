@@ -13,6 +13,15 @@ static size_t reply_limit(const struct dns_request *req, const struct dns_query 
     return MIN(cap, client);
 }
 
+/* Resolvers that follow a CNAME set DO, and stub resolvers do not. The cache of CoreDNS 1.8 sets it on every query,
+ * although it follows nothing. It also sets the UDP size to 2048, where resolvers have 1232, 4096 or similar. */
+static bool client_follows_cname(const struct dns_query *q)
+{
+    enum { COREDNS_CACHE_UDP_SIZE = 2048 };
+
+    return q->dnssec_ok && q->edns_size != COREDNS_CACHE_UDP_SIZE;
+}
+
 /* Header room, question; keeps back what the OPT record will need. */
 static void reply_start(struct answer *a, struct dns_reply *reply)
 {
@@ -76,6 +85,7 @@ static enum dns_verdict answer_ask(struct answer *a, struct dns_reply *reply, en
     reply->ask.name = a->lower;
     reply->ask.type = a->q.q.type;
     reply->ask.dnssec_ok = a->q.dnssec_ok;
+    reply->ask.follows_cname = client_follows_cname(&a->q);
     reply->ask.cd = a->q.flags & DNS_F_CD;
     reply->ask.udp_size = a->req->tcp ? DNS_UDP_MAX : (uint16_t)reply_limit(a->req, &a->q, reply->cap);
     return verdict;
@@ -126,9 +136,9 @@ static enum dns_verdict answer_foreign(struct answer *a, struct dns_reply *reply
             const struct dns_msg *m = a->req->upstream->msg;
 
             /* The client's own resolver may know the target. But a stub resolver takes a CNAME alone for "no such
-             * host", so it is told of a temporary failure. Resolvers that follow a CNAME set DO; stubs do not. */
+             * host", so it is told of a temporary failure. */
             int rcode = m ? m->rcode : DNS_SERVFAIL;
-            if (!a->c->forwarding && rcode != DNS_NOERROR && (rcode != DNS_SERVFAIL || a->q.dnssec_ok))
+            if (!a->c->forwarding && rcode != DNS_NOERROR && (rcode != DNS_SERVFAIL || client_follows_cname(&a->q)))
                 return reply_end(a, reply);
             if (!a->chained)
                 reply_start(a, reply);

@@ -54,7 +54,8 @@ struct dns_ask {
     struct dname name; /* lower case */
     uint16_t type;
     bool dnssec_ok, cd;
-    uint16_t udp_size; /* of the largest response that the client can use; no part of the question */
+    uint16_t udp_size;  /* of the largest response that the client can use; no part of the question */
+    bool follows_cname; /* the client can resolve a CNAME's target itself; no part of the question either */
 };
 
 struct dns_reply {

@@ -101,7 +101,7 @@ int job_start(struct dns_server *s, struct job *j, const struct dns_request *req
     if (forward_ask(s->forward, ask, &j->waiter) < 0)
         return RC_BUSY;
     /* A resolver (see answer_foreign) can follow the CNAME, but would time out first. The query continues for the cache. */
-    if (s->targets_only && ask->dnssec_ok) {
+    if (s->targets_only && ask->follows_cname) {
         if (list_empty(&s->timed_jobs))
             (void)uv_timer_start(&s->target_wait, on_target_wait, TARGET_WAIT_MS, 0);
         j->until_ms = uv_now(s->loop) + TARGET_WAIT_MS;

@@ -305,6 +305,19 @@ def test_a_server_failure_for_a_target_is_passed_on(build_dir, tmp_path):
         assert rcode(up.dns_port, ALIAS) == "SERVFAIL"
 
 
+def test_the_cache_of_coredns_is_not_taken_for_a_resolver(build_dir, tmp_path):
+    """It sets DO, but would pass on the CNAME alone."""
+    port, coredns = free_port(), ("+dnssec", "+bufsize=2048")
+    with up_with_alias(build_dir, tmp_path, f"127.0.0.1:{port}") as up:
+        eventually(lambda: dig(up.dns_port, ALIAS, "CNAME"), what=up.log_tail)
+        failed = subprocess.check_output(["dig", "@127.0.0.1", "-p", str(up.dns_port), ALIAS, *coredns], text=True)
+        assert "status: SERVFAIL" in failed
+        assert dig(up.dns_port, ALIAS, "A", "+dnssec", "+bufsize=4096") == ["db.example.com."]
+    with udp_upstream("192.0.2.77", loses=1) as upstream, up_with_alias(build_dir, tmp_path, upstream) as up:
+        eventually(lambda: dig(up.dns_port, ALIAS, "CNAME"), what=up.log_tail)
+        assert dig(up.dns_port, ALIAS, "A", *coredns) == ["192.0.2.77", "db.example.com."]
+
+
 UNBOUND = """server:
     interface: 127.0.0.1@{port}
     directory: "{folder}"
