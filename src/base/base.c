@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/journal.h"
 #include "base/log.h"
 
 const char *rc_str(int rc)
@@ -22,8 +23,8 @@ void base_assert_failed(const char *expr, const char *file, int line)
 {
     char text[1024];
 
-    (void)snprintf(text, sizeof(text), "quoll: assertion failed: %.700s (%.200s:%d); this is a bug\n", expr, file,
-                   line);
+    (void)snprintf(text, sizeof(text), "%squoll: assertion failed: %.700s (%.200s:%d); this is a bug\n",
+                   journal_prefix(LOG_ERROR), expr, file, line);
     log_abort(text);
 }
 
@@ -35,7 +36,8 @@ void x_out_of_memory(size_t size)
 
     if (x_on_out_of_memory)
         x_on_out_of_memory(size);
-    (void)snprintf(text, sizeof(text), "quoll: out of memory allocating %zu bytes\n", size);
+    (void)snprintf(text, sizeof(text), "%squoll: out of memory allocating %zu bytes\n", journal_prefix(LOG_ERROR),
+                   size);
     log_abort(text);
 }
 

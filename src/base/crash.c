@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include <unwind.h>
 
+#include "base/journal.h"
 #include "base/thread.h"
 #include "log_queue.h"
 
@@ -102,6 +103,7 @@ static void put_time(void)
 static void line_begin(const char *text)
 {
     report.length = 0;
+    put_string(journal_prefix(LOG_ERROR));
     put_string(log_as_json ? "{\"time\":\"" : "");
     put_time();
     put_string(log_as_json ? "\",\"level\":\"error\",\"component\":\"crash\",\"message\":\"" : " ERROR [crash] ");

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/escape.h"
+#include "base/journal.h"
 #include "base/json_writer.h"
 #include "log_queue.h"
 
@@ -134,6 +135,7 @@ static void format_line(struct wr *w, enum log_level level, const char *componen
 {
     char at[32], *line = escape_line_dup(text); /* outside text must not forge lines or drive the terminal */
 
+    wr_text(w, journal_prefix(level));
     log_now(at);
     if (log_as_json) {
         format_json(w, at, level, component, buf_str(line), false);
@@ -164,8 +166,9 @@ static void format_gap(struct wr *w, enum log_stream stream, uint64_t count)
 
 void log_start_writer(void)
 {
-    /* Both access files on first use, which may otherwise fall to a thread that must not. */
+    /* These access files on first use, which may otherwise fall to a thread that must not. */
     tzset();
+    journal_pin();
     (void)has_colour();
     log_queue_open(format_gap);
 }

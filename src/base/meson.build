@@ -3,6 +3,6 @@ sources = files('addr.c', 'arena.c', 'atomic_file.c', 'base.c', 'bytes.c', 'cgro
   'datagram.c', 'environment.c', 'failure.c', 'fds.c', 'fork.c', 'log.c', 'log_queue.c', 'map.c', 'memory.c', 'output_path.c',
   'process.c', 'question.c', 'resolver.c', 'scan.c', 'slab.c', 'spare.c', 'thread.c', 'text/escape.c', 'text/json_writer.c', 'text/prometheus.c',
   'text/properties.c', 'text/str.c', 'text/strs.c', 'text/textfile.c', 'text/textgrid.c', 'text/utf8.c')
-sources += files('crash.c')
+sources += files('crash.c', 'journal.c')
 uses = [threads_dep, xxhash_dep]
 lib = static_library(module, sources, include_directories: headers, dependencies: uses, c_args: arguments, pic: true)

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/escape.h"
+#include "base/journal.h"
 #include "base/str.h"
 #include "cli.h"
 #include "quoll/quoll.h"
@@ -72,7 +73,7 @@ void progress_end(void)
     progress_shown = false;
 }
 
-static PRINTF_LIKE(2, 0) void print_problem(enum log_level level, const char *fmt, va_list ap)
+static PRINTF_LIKE(3, 0) void print_problem(enum log_level level, bool fatal, const char *fmt, va_list ap)
 {
     char *text = format_escaped(fmt, ap);
 
@@ -80,8 +81,9 @@ static PRINTF_LIKE(2, 0) void print_problem(enum log_level level, const char *fm
     if (log_as_json) { /* a reader of JSON logs parses every line */
         log_line(level, "main", "%s", text);
     } else {
-        char *line = x_asprintf("quoll%s%s: %s%s\n", *program_command ? " " : "", program_command,
-                                level == LOG_WARN ? "warning: " : "", text);
+        char *line =
+            x_asprintf("%squoll%s%s: %s%s\n", journal_prefix(fatal ? LOG_ERROR : LOG_WARN), *program_command ? " " : "",
+                       program_command, level == LOG_WARN ? "warning: " : "", text);
         log_verbatim(STDERR_FILENO, buf_str(line));
         free(line);
     }
@@ -93,7 +95,7 @@ int complain(int code, const char *fmt, ...)
     va_list ap;
 
     va_start(ap, fmt);
-    print_problem(LOG_ERROR, fmt, ap);
+    print_problem(LOG_ERROR, code != 0, fmt, ap);
     va_end(ap);
     return code;
 }
@@ -103,7 +105,7 @@ void print_warning(const char *fmt, ...)
     va_list ap;
 
     va_start(ap, fmt);
-    print_problem(LOG_WARN, fmt, ap);
+    print_problem(LOG_WARN, false, fmt, ap);
     va_end(ap);
 }
 

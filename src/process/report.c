@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/failure.h"
+#include "base/journal.h"
 #include "base/log.h"
 
 int process_report_not_run(int status, const char *program, const char *cause)
@@ -14,6 +15,6 @@ int process_report_not_run(int status, const char *program, const char *cause)
     if (log_as_json)
         log_error("main", "%s", why.text);
     else
-        (void)fprintf(stderr, "quoll: %s\n", why.text); /* there is nowhere to report a failure */
+        (void)fprintf(stderr, "%squoll: %s\n", journal_prefix(LOG_ERROR), why.text); /* nowhere to report a failure */
     return status;
 }
