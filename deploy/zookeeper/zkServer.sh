@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Controls a Quoll server with the commands, output, exit statuses and files of Apache ZooKeeper's zkServer.sh.
 # It may be linked or copied into an Apache installation, so it includes no other file of Quoll.
-# Requires Linux's /proc, bash 4.2, mkdir, readlink, rm, sleep, tail and wc; flock is optional.
+# Requires Linux's /proc, bash 4.2, mkdir, readlink, rm, sleep, tail and wc; flock and systemctl are optional.
 # See docs/reference/migration.md.
 
 PATH=${PATH:+$PATH:}/usr/local/bin:/usr/bin:/bin
@@ -372,14 +372,38 @@ report_no_server() {
     echo STOPPED
 }
 
+# Prints some settings of the systemd service that runs this script, or nothing if they cannot be read.
+unit_settings() {
+    local unit=$'(^|\n)(0:|[0-9]+:name=systemd):[^\n]*/([^/\n]+\\.service)' cgroups scope=--system
+    cgroups=$(</proc/self/cgroup)
+    [[ $cgroups != */user@* ]] || scope=--user
+    [[ $cgroups =~ $unit ]] && systemctl "$scope" show -p PIDFile -p RemainAfterExit -p Restart -- "${BASH_REMATCH[3]}"
+} 2>/dev/null
+
+# Sets `signal` for "ExecReload=zkServer.sh restart". Without a pid file, systemd does not learn of the new server, and
+# stops the unit. Restart=on-failure then revives it only after an unclean exit, which Apache's always is.
+choose_reload_signal() {
+    case ${PIDFILE:+PIDFile=/}$(unit_settings) in
+    *PIDFile=/* | *RemainAfterExit=yes* | *Restart=always* | *Restart=on-success*) ;;
+    *Restart=no* | *Restart=on-watchdog*)
+        fail "FAILED TO STOP" "a reload would leave the unit stopped: use systemctl restart, or add PIDFile=$pid_file to the unit"
+        ;;
+    *)
+        echo "killing the server, so that systemd restarts it: for a graceful reload, add PIDFile=$pid_file to the unit" >&2
+        signal=KILL
+        ;;
+    esac
+}
+
 stop() {
-    local pid polls
+    local pid polls signal=TERM
     printf 'Stopping zookeeper ... '
     if ! pid=$(find_server); then
         report_no_server
         return
     fi
-    if ! kill "$pid" 2>/dev/null && is_running "$pid"; then
+    [[ $zk_command != restart || $pid != "$MAINPID" ]] || choose_reload_signal
+    if ! kill -s "$signal" "$pid" 2>/dev/null && is_running "$pid"; then
         fail "FAILED TO STOP" "cannot signal process $pid: run this as the server's user"
     fi
     kill -CONT "$pid" 2>/dev/null
@@ -388,7 +412,7 @@ stop() {
         sleep 0.05
     done
     is_running "$pid" &&
-        fail "FAILED TO STOP" "process $pid still runs $STOP_WAIT_SECONDS s after SIGTERM: check its disk, or use kill -9"
+        fail "FAILED TO STOP" "process $pid still runs $STOP_WAIT_SECONDS s after SIG$signal: check its disk, or use kill -9"
     rm -f -- "$pid_file"
     echo STOPPED
 }

@@ -1,5 +1,6 @@
 """zkServer.sh and Kafka's start and stop scripts. tests/programs compares the former with Apache's own."""
 import concurrent.futures
+import contextlib
 import os
 import pathlib
 import shutil
@@ -283,6 +284,39 @@ def test_one_of_several_simultaneous_starts_succeeds(zk):
     assert outcomes == [(0, STARTED)] + [(1, f"Starting zookeeper ... already running as process {zk.pid()}.\n")] * 2
     assert list(zk.processes()) == [zk.pid()]
     subprocess.run(["flock", "--nonblock", zk.config, "true"], check=True)  # the server has not inherited the lock
+
+
+@contextlib.contextmanager
+def main_process(zk):
+    with subprocess.Popen([zk.script, "start-foreground"], env=zk.env, stdout=subprocess.DEVNULL) as server:
+        try:
+            eventually(lambda: zk.do("status"))
+            yield server
+        finally:
+            server.kill()
+
+
+@pytest.mark.parametrize("command, other_process, pid_file, status", (
+    ("restart", 0, "", -signal.SIGKILL), ("restart", 0, "/run/zk.pid", 0), ("restart", 1, "", 0), ("stop", 0, "", 0)))
+def test_only_a_reload_that_systemd_cannot_follow_is_unclean(zk, command, other_process, pid_file, status):
+    """After a clean exit, Restart=on-failure would leave the unit stopped."""
+    (zk.home / "path/systemctl").symlink_to(shutil.which("false"))
+    with main_process(zk) as server:
+        zk.do(command, MAINPID=server.pid + other_process, PIDFILE=pid_file)
+        assert server.poll() == status
+
+
+@pytest.mark.parametrize("settings, expected", (
+    ("Restart=no PIDFile= RemainAfterExit=no", (1, "FAILED TO STOP\n")),
+    ("Restart=no PIDFile=/run/zk.pid RemainAfterExit=no", (0, "TERM\n")),
+    ("Restart=no PIDFile= RemainAfterExit=yes", (0, "TERM\n")),
+    ("Restart=always PIDFile= RemainAfterExit=no", (0, "TERM\n")),
+    ("Restart=on-failure PIDFile= RemainAfterExit=no", (0, "KILL\n"))))
+def test_a_reload_is_refused_if_nothing_would_start_the_unit_again(zk, settings, expected):
+    script = f"""zk_sourced=1; . "$0"; unit_settings() {{ printf '%s\\n' {settings}; }}
+                 signal=TERM; choose_reload_signal; echo $signal"""
+    done = subprocess.run(["bash", "-c", script, zk.script], env=zk.env, capture_output=True, text=True, check=False)
+    assert outcome(done) == expected
 
 
 def test_stop_finds_a_server_in_the_foreground(zk):
