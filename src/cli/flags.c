@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/escape.h"
 #include "base/str.h"
 #include "flag_file.h"
 #include "suggest.h"
@@ -313,14 +314,24 @@ static const char *config_from_argv(int argc, char **argv)
     return found;
 }
 
-struct flags_given VEC(const struct flag *);
+struct flag_use {
+    const struct flag *flag;
+    const char *value;   /* the last one */
+    const char *dropped; /* an earlier, different value of a flag that takes only one; NULL: none */
+};
+struct flags_given VEC(struct flag_use);
+
+static struct flag_use *flag_use_of(const struct flags_given *given, const struct flag *f)
+{
+    for (size_t i = 0; i < given->len; i++)
+        if (given->items[i].flag == f)
+            return &given->items[i];
+    return NULL;
+}
 
 static bool flag_is_given(const struct flags_given *given, const struct flag *f)
 {
-    for (size_t i = 0; i < given->len; i++)
-        if (given->items[i] == f)
-            return true;
-    return false;
+    return flag_use_of(given, f) != NULL;
 }
 
 static bool flag_is_in(const struct flag *table, const struct flag *f)
@@ -406,17 +417,32 @@ bool flags_ask_for_help(int argc, char **argv)
 static int flag_from_argv(const struct flag *f, const char *value, struct flags_given *given)
 {
     char name[VARIABLE_NAME_MAX];
-    bool first = !flag_is_given(given, f);
+    struct flag_use *earlier = flag_use_of(given, f);
+    struct flag_use use = { f, value ? value : "true" };
 
     if (!value && f->type != FLAG_BOOL)
         return complain(-EXIT_USAGE, "missing value: --%s needs %s", f->name, f->arg);
-    if (first)
-        VEC_PUSH(given, f);
+    if (!earlier)
+        VEC_PUSH(given, use);
+    else if (!flag_is_list(f) && strcmp(earlier->value, use.value) != 0)
+        *earlier = (struct flag_use){ f, use.value, earlier->value };
     snprintf(name, sizeof(name), "--%s", f->name);
-    /* A flag with a check has no secret. */
-    if (!first && !reloading && f->type == FLAG_TEXT && f->check && strcmp(*(char **)f->dest, value) != 0)
-        print_warning("repeated flag %s: '%s' replaces '%s'; it takes only one value", name, value, *(char **)f->dest);
-    return flag_set(f, value, first, (struct flag_origin){ name, false });
+    return flag_set(f, value, !earlier, (struct flag_origin){ name, false });
+}
+
+static void flags_warn_repeated(const struct flags_given *given)
+{
+    for (size_t i = 0; i < given->len && !reloading; i++) {
+        const struct flag_use *use = &given->items[i];
+
+        if (!use->dropped)
+            continue;
+        if (use->flag->type == FLAG_TEXT && !use->flag->check) /* the value may be a secret */
+            print_warning("repeated flag --%s: the last value applies; it takes only one value", use->flag->name);
+        else
+            print_warning("repeated flag --%s: '%s' replaces '%s'; it takes only one value", use->flag->name,
+                          use->value, use->dropped);
+    }
 }
 
 /* The flag without a value that has this letter. As in rm(1) and cp(1), -R also stands for a -r that is --recursive. */
@@ -479,6 +505,66 @@ static int flags_from_argv(const struct command *cmd, int argc, char **argv, str
     return n;
 }
 
+/* ---- flags after the name of a COMMAND ---- */
+
+/* Appends both ways to write the flag at argv[at], or only the first if quoll has no such flag. Other arguments are left
+ * out, because they may be passwords. */
+static void describe_spellings(struct wr *out, const struct command *cmd, char **argv, const char *path, int program,
+                               int at)
+{
+    const struct flag *f = arg_flag(cmd, argv[at], accepted_flag);
+    const int len = (int)strcspn(argv[at], "=");
+    struct wr words = wr_init(0);
+
+    escape_shell(&words, buf_str(path));
+    wr_text(&words, program > 1 && cmd->min_args > 0 ? " ... -- " : " -- ");
+    escape_shell(&words, buf_str(argv[program]));
+    wr_printf(out, "to pass it to %s, write 'quoll %s %s%s %.*s ...'", argv[program], cmd->name, wr_cstr(&words),
+              at > program + 1 ? " ..." : "", len, argv[at]);
+    if (f || arg_is_help(argv[at]) || arg_is_switches(cmd, argv[at]))
+        wr_printf(out, "; to pass it to quoll, write 'quoll %s %.*s%s%s %s ...'", cmd->name, len, argv[at],
+                  f && f->arg ? " " : "", f && f->arg ? f->arg : "", wr_cstr(&words));
+    wr_done(&words);
+}
+
+/* See enum wrapping. It runs before the flags are read, since -h and --config may be COMMAND's too. */
+static int flags_check_wrapped(const struct command *cmd, int argc, char **argv, struct strs *ret_warnings)
+{
+    const char *path = "...";
+    int positionals = 0;
+    int program = -1;
+    int rc = 0;
+    bool ended = cmd->wraps == WRAPS_NOTHING;
+
+    for (int i = 0; i < argc && !ended && rc == 0; i++) {
+        if (!arg_is_flag(argv[i])) {
+            path = positionals < cmd->min_args ? argv[i] : path;
+            program = positionals++ == cmd->min_args ? i : program;
+            continue;
+        }
+        const struct flag *f = arg_flag(cmd, argv[i], accepted_flag);
+        ended = strcmp(argv[i], "--") == 0;
+        bool known = f || ended || arg_is_help(argv[i]) || arg_is_switches(cmd, argv[i]);
+        if (program >= 0) {
+            bool refused = !known || (argv[i][1] != '-' && cmd->wraps == WRAPS_STRICTLY);
+            struct wr text = wr_init(0);
+
+            wr_printf(&text, "%s flag %.*s after COMMAND%s: ", known ? "ambiguous" : "unknown",
+                      (int)strcspn(argv[i], "="), argv[i], refused ? "" : " is taken by quoll");
+            describe_spellings(&text, cmd, argv, path, program, i);
+            if (refused)
+                rc = complain(-EXIT_USAGE, "%s", wr_cstr(&text));
+            else
+                strs_add(ret_warnings, wr_cstr(&text));
+            wr_done(&text);
+        }
+        ended |= !known; /* what follows may be its value */
+        if (f)
+            (void)arg_value(f, argc, argv, &i);
+    }
+    return rc;
+}
+
 /* ---- all three ---- */
 
 /* The setting that has the same effect as a flag of the command line; NULL: none. */
@@ -497,7 +583,7 @@ static void flags_warn_ignored(const struct command *cmd, const struct flags_giv
                                const char *path)
 {
     for (size_t i = 0; cmd->run && i < given->len; i++) {
-        const char *name = given->items[i]->name;
+        const char *name = given->items[i].flag->name;
 
         if (!command_flag(cmd, name, strlen(name), 0)) /* see shares_flags */
             print_warning("flag of another subcommand: --%s does not apply to 'quoll %s'; remove it", name, cmd->name);
@@ -523,20 +609,11 @@ static void flags_warn_ignored(const struct command *cmd, const struct flags_giv
     }
 }
 
-int flags_parse(const struct command *cmd, int argc, char **argv, bool *ret_help)
+static int flags_read(const struct command *cmd, int argc, char **argv)
 {
     struct flag_file file = { 0 };
     struct flags_given given = { 0 };
 
-    output_set_command(cmd->name);
-    if (!called.cmd) {
-        called.cmd = cmd;
-        called.argc = argc;
-        called.argv = x_memdup(argv, (size_t)(argc + 1) * sizeof(*argv)); /* what follows moves them */
-    }
-    *ret_help = flags_ask_for_help(argc, argv); /* help works whatever else is wrong */
-    if (*ret_help)
-        return 0;
     const char *path = config_from_argv(argc, argv);
     int n = path && *path ? flags_from_file(cmd, &file, path) : 0;
     if (n == 0)
@@ -544,6 +621,7 @@ int flags_parse(const struct command *cmd, int argc, char **argv, bool *ret_help
     if (n == 0)
         n = flags_from_argv(cmd, argc, argv, &given);
     if (n >= 0) {
+        flags_warn_repeated(&given);
         flags_warn_unknown_keys(cmd, &file, path);
         flags_warn_ignored(cmd, &given, &file, path);
     }
@@ -556,6 +634,26 @@ int flags_parse(const struct command *cmd, int argc, char **argv, bool *ret_help
     if (cmd->max_args >= 0 && n > cmd->max_args)
         return complain(-EXIT_USAGE, "unexpected argument '%s'; usage: quoll %s %s", argv[cmd->max_args], cmd->name,
                         *cmd->args ? cmd->args : "[flags]");
+    return n;
+}
+
+int flags_parse(const struct command *cmd, int argc, char **argv, bool *ret_help)
+{
+    struct strs warnings = { 0 };
+
+    output_set_command(cmd->name);
+    if (!called.cmd) {
+        called.cmd = cmd;
+        called.argc = argc;
+        called.argv = x_memdup(argv, (size_t)(argc + 1) * sizeof(*argv)); /* what follows moves them */
+    }
+    int n = flags_check_wrapped(cmd, argc, argv, &warnings);
+    *ret_help = n == 0 && flags_ask_for_help(argc, argv); /* help works whatever else is wrong */
+    if (n == 0 && !*ret_help)
+        n = flags_read(cmd, argc, argv);
+    for (size_t i = 0; i < warnings.len; i++) /* only now is --log-json known */
+        print_warning("%s", warnings.items[i]);
+    strs_done(&warnings);
     return n;
 }
 

@@ -401,5 +401,6 @@ const struct command cmd_config_render = {
     .groups = groups,
     .min_args = 0,
     .max_args = -1,
+    .wraps = WRAPS_LENIENTLY,
     .run = config_render_run,
 };

@@ -366,5 +366,6 @@ const struct command cmd_member = {
     .groups = groups,
     .min_args = 1,
     .max_args = -1,
+    .wraps = WRAPS_STRICTLY,
     .run = member_run,
 };
