@@ -1,4 +1,5 @@
 # A short way to the common jobs; the build itself is Meson's (meson.build).
+#   make        builds the product
 #   make run    everything on this machine: server, sync of examples/shop, DNS, port mapping, HTTP
 #   make run-kubernetes   a real kube-apiserver that stores its state in Quoll, with sync and DNS
 #   make check  the quick tests, for every small step
@@ -13,8 +14,11 @@ MANIFESTS ?= examples/shop
 DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
-.PHONY: run run-kubernetes check test test-sim test-rules test-models test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball wheel release chaos bench sim fuzz lint format install clean deps
+.PHONY: all run run-kubernetes check test test-sim test-rules test-models test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball wheel release chaos bench sim fuzz lint format install clean deps
 .PHONY: test-shipped test-long test-runbooks test-full-disks
+
+all: build
+	@echo "Built $(BUILD)/quoll. 'make run' starts it with example Services; 'sudo make install' installs it."
 
 run:
 	@scripts/deps run

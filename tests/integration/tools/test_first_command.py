@@ -33,3 +33,9 @@ def test_make_test_installs_no_tool_of_a_later_stage():
     later = {"clang-format", "clang-tidy", "cppcheck", "eslint", "flake8", "mypy", "shellcheck", "spin"}
     assert later <= set(output("scripts/deps", "--list", "lint", "models").split())
     assert not later & set(output("scripts/deps", "--list", "test").split())
+
+
+def test_make_without_a_target_only_builds_and_names_the_demo():
+    *commands, last = output("make", "--dry-run").splitlines()
+    assert commands == output("make", "--dry-run", "build").splitlines()
+    assert last.startswith("echo ") and "make run" in last
