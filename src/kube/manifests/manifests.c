@@ -20,6 +20,7 @@
 #include "base/textfile.h"
 #include "manifest_file.h"
 #include "kube/source.h"
+#include "unrendered.h"
 
 #define SETTLE_MS      50  /* quiet time after the last event before files are read */
 #define SETTLE_MAX_MS  400 /* no longer than this, however busy the directory is */
@@ -62,7 +63,7 @@ struct manifests {
     int64_t peak_ms;          /* when it reached that size */
     struct manifest_gap gap;  /* as told */
     int64_t failing_since_ms; /* no file could be read since; 0: one can */
-    bool gap_reported;
+    bool gap_reported, unrendered_reported;
     char *first_unreadable;
     int64_t first_event_ms;  /* of the burst that waits; 0: none */
     struct strmap files;     /* path -> struct file */
@@ -522,6 +523,16 @@ static bool judge_source(struct manifests *m)
     return m->delivered.len == 0 || (!m->failing_since_ms && !vanishing);
 }
 
+static void report_unrendered(struct manifests *m)
+{
+    char *warning = unrendered_warning(m->path, m->dir);
+
+    if (warning && !m->unrendered_reported)
+        kube_source_problem(&m->source, "%s", warning);
+    m->unrendered_reported = warning != NULL;
+    free(warning);
+}
+
 static void manifests_scan(struct manifests *m)
 {
     int64_t began_ms = clock_mono_ms();
@@ -530,6 +541,7 @@ static void manifests_scan(struct manifests *m)
     m->first_event_ms = 0;
     m->bytes = 0;
     watch_directory(m); /* before the look: what happens in between is seen twice, not never */
+    report_unrendered(m);
     note_trouble(m, &m->why, look_at_all(m, &changed));
     if (m->why) {
         STRMAP_EACH(slot, &m->files)
