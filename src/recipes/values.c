@@ -155,6 +155,27 @@ void values_overlay(struct values *l, const struct values *later)
     *l = merged;
 }
 
+void values_drop_overridden(struct values *l, const struct values *later)
+{
+    struct strmap names = { 0 };
+    size_t kept = 0;
+
+    for (size_t i = 0; i < later->len; i++) {
+        char *name = value_property_name(later->items[i].key);
+        if (!later->items[i].inner)
+            note_replaced_names(&names, name);
+        free(name);
+    }
+    for (size_t i = 0; i < l->len; i++) {
+        char *name = value_property_name(l->items[i].key);
+        if (l->items[i].inner || !is_replaced(&names, &(struct value){ .key = name }))
+            l->items[kept++] = l->items[i];
+        free(name);
+    }
+    l->len = kept;
+    strmap_done(&names, NULL);
+}
+
 char *value_property_name(const char *key)
 {
     char *name = x_strdup(key);

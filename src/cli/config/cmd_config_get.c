@@ -5,6 +5,8 @@
 #include "base/clock.h"
 #include "base/str.h"
 #include "base/textgrid.h"
+#include "config_file.h"
+#include "config_names.h"
 #include "config_zk.h"
 #include "config_parts.h"
 
@@ -65,7 +67,7 @@ static int load_profiles(struct zk *z, const char *root, struct values *ret)
 static int choose_keys(const struct values *all, char **keys, size_t count, struct values *ret)
 {
     for (size_t i = 0; i < count; i++) {
-        const struct value *v = values_find(all, keys[i]);
+        const struct value *v = config_find_property(all, keys[i]);
         if (!v)
             return complain(EXIT_NOT_FOUND, "no such key: %s", keys[i]);
         values_put(ret, v);
@@ -136,7 +138,8 @@ const struct command cmd_config_get = {
 static int load_side(struct zk *z, const char *name, const struct values *other, struct values *ret)
 {
     int format = config_format_of(name);
-    int code = format < 0 ? config_load(z, name, ret) : config_read_file(name, ret);
+    bool is_file = format >= 0 || (name[0] != '/' && strchr(name, '.') && access(name, F_OK) == 0);
+    int code = is_file ? config_read_file(name, ret) : config_load(z, name, ret);
 
     if (format == CONFIG_PROPERTIES)
         config_match_properties(ret, other);

@@ -1,4 +1,4 @@
-/* cmd_config_put.c - quoll config put, import, rollback and edit: releases of a configuration. */
+/* cmd_config_put.c - quoll config put, rollback and edit: releases of a configuration. */
 #include <errno.h>
 #include <ftw.h>
 #include <libgen.h>
@@ -7,22 +7,16 @@
 
 #include "base/atomic_file.h"
 #include "base/escape.h"
+#include "config_file.h"
+#include "config_names.h"
 #include "config_parts.h"
 #include "config_release.h"
 #include "config_zk.h"
 
 static struct strs deleted;
-static bool prune;
 
 static const struct flag put_flags[] = {
     { "delete", 'd', FLAG_LIST1, "KEY", "delete this key (repeatable)", &deleted, 0, 0 },
-    CONFIG_FLAG_MESSAGE,
-    CONFIG_FLAG_IF_RELEASE,
-    CONFIG_FLAG_DRY_RUN,
-    { 0 },
-};
-static const struct flag import_flags[] = {
-    { "prune", 0, FLAG_BOOL, NULL, "delete the keys that are not in FILE", &prune, 0, 0 },
     CONFIG_FLAG_MESSAGE,
     CONFIG_FLAG_IF_RELEASE,
     CONFIG_FLAG_DRY_RUN,
@@ -61,7 +55,13 @@ static int change_values(int argc, char **argv, const char *op, change_fn change
 
 /* ---- put ---- */
 
-static int put_one(struct values *wanted, const char *arg)
+/* A name with a slash is a path, and means exactly that znode. */
+static const struct value *find_named(const struct values *l, const char *name)
+{
+    return strchr(name, '/') ? values_find(l, name) : config_find_property(l, name);
+}
+
+static int put_one(const struct values *now, struct values *wanted, const char *arg)
 {
     const char *equals = strchr(arg, '=');
     uint8_t *data;
@@ -73,7 +73,9 @@ static int put_one(struct values *wanted, const char *arg)
     if (code != EXIT_OK)
         return code;
     char *key = x_strndup(arg, (size_t)(equals - arg));
-    values_put_text(wanted, key, data, len);
+    const struct value *stored = find_named(now, key);
+    bool remains = stored && values_find(wanted, stored->key); /* with --delete, the key is being renamed */
+    values_put_text(wanted, remains ? stored->key : key, data, len);
     free(key);
     free(data);
     return EXIT_OK;
@@ -86,12 +88,13 @@ static int config_put_change(struct zk *z, char **args, size_t count, const stru
     (void)z;
     values_add(wanted, now);
     for (size_t i = 0; i < deleted.len; i++) {
-        if (!values_find(now, deleted.items[i]))
+        const struct value *stored = find_named(now, deleted.items[i]);
+        if (!stored)
             return complain(EXIT_NOT_FOUND, "no such key: %s", deleted.items[i]);
-        values_remove(wanted, deleted.items[i]);
+        values_remove(wanted, stored->key);
     }
     for (size_t i = 0; i < count && code == EXIT_OK; i++)
-        code = put_one(wanted, args[i]);
+        code = put_one(now, wanted, args[i]);
     return code;
 }
 
@@ -116,51 +119,6 @@ const struct command cmd_config_put = {
     .min_args = 1,
     .max_args = -1,
     .run = config_put_run,
-};
-
-/* ---- import ---- */
-
-static struct values imported;
-
-static int config_import_change(struct zk *z, char **args, size_t count, const struct values *now,
-                                struct values *wanted)
-{
-    (void)z;
-    (void)count;
-    if (config_format_of(args[0]) == CONFIG_PROPERTIES)
-        config_match_properties(&imported, now);
-    if (!prune)
-        values_add(wanted, now);
-    values_overlay(wanted, &imported);
-    return EXIT_OK;
-}
-
-static int config_import_run(int argc, char **argv)
-{
-    int code = config_check_root(argv[0]);
-
-    if (code == EXIT_OK)
-        code = config_read_file(argv[1], &imported);
-    if (code == EXIT_OK)
-        code = change_values(argc, argv, "import", config_import_change);
-    values_done(&imported);
-    return code;
-}
-
-const struct command cmd_config_import = {
-    .name = "config import",
-    .args = "ROOT FILE",
-    .summary = "set values from a YAML, JSON or properties file",
-    .text = "Sets the values from FILE in one release. FILE is read as Java properties if it ends in .properties,"
-            " and as YAML or JSON otherwise; - is standard input. Nested maps become paths. A list becomes "
-            "key[0], key[1] and so on, and replaces the whole stored list.\n\n"
-            "  quoll config import /config/orders orders.yaml --prune --dry-run\n"
-            "  quoll config get /config/orders | ssh other quoll config import /config/orders -",
-    .flags = import_flags,
-    .groups = groups,
-    .min_args = 2,
-    .max_args = 2,
-    .run = config_import_run,
 };
 
 /* ---- rollback ---- */

@@ -6,6 +6,7 @@
 #include "base/atomic_file.h"
 #include "base/clock.h"
 #include "base/str.h"
+#include "config_file.h"
 #include "config_parts.h"
 #include "config_zk.h"
 #include "program.h"

@@ -91,14 +91,13 @@ static int quote_json_scalars(struct buf text, struct wr *out, struct failure *w
     return rc;
 }
 
-int config_document_json(struct buf text, json_t **ret, struct failure *why)
+int config_document_json(struct buf text, struct config_documents *ret, struct failure *why)
 {
     struct wr quoted = wr_init(0);
     json_error_t error;
     int rc = quote_json_scalars(text, &quoted, why);
     const char *all = wr_cstr(&quoted);
 
-    *ret = NULL;
     if (rc == 0 && strspn(all, " \t\r\n") < quoted.n) {
         json_t *document = json_loadb(all, quoted.n, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
         if (!document)
@@ -106,7 +105,7 @@ int config_document_json(struct buf text, json_t **ret, struct failure *why)
         else if (!json_is_object(document))
             rc = failure_set(why, RC_MALFORMED, "expected a map of names and values");
         else
-            *ret = json_incref(document);
+            VEC_PUSH(&ret->maps, json_incref(document));
         json_decref(document);
     }
     wr_done(&quoted);
@@ -117,7 +116,7 @@ int config_document_json(struct buf text, json_t **ret, struct failure *why)
 
 struct document {
     struct yaml_builder builder;
-    json_t *root;
+    struct config_documents *found;
     size_t nodes;
     int rc; /* of an exceeded limit */
     struct failure *why;
@@ -137,14 +136,27 @@ static bool document_accepts_tag(const struct yaml_item *item)
            yaml_has_tag(item, "map") || yaml_has_tag(item, "seq");
 }
 
+static void document_note_line(struct config_documents *d, const json_t *node, uint32_t line)
+{
+    const uintptr_t address = (uintptr_t)node;
+
+    free(strmap_set(&d->lines, buf_of(&address, sizeof(address)), x_memdup(&line, sizeof(line))));
+}
+
+uint32_t config_documents_line(const struct config_documents *d, const json_t *node)
+{
+    const uintptr_t address = (uintptr_t)node;
+    const uint32_t *line = strmap_get(&d->lines, buf_of(&address, sizeof(address)));
+
+    return line ? *line : 0;
+}
+
 static bool document_begin(struct yaml_builder *b, struct yaml_item *item)
 {
     struct document *d = CONTAINER_OF(b, struct document, builder);
 
     if (!item->parent && yaml_is_null(item))
         return true;
-    if (!item->parent && d->root)
-        return yaml_fail(b, item->line, "a second document begins; import each document from a file of its own");
     if (!item->parent && item->kind != YAML_ITEM_MAP)
         return yaml_fail(b, item->line, "expected a map of names and values");
     if (!document_grow(d, !item->is_key, item->depth))
@@ -162,6 +174,8 @@ static bool document_begin(struct yaml_builder *b, struct yaml_item *item)
     } else {
         item->json = item->kind == YAML_ITEM_LIST ? json_array() : json_object();
     }
+    if (!item->is_key && item->kind != YAML_ITEM_ALIAS)
+        document_note_line(d->found, item->json, item->key ? item->key->line : item->line);
     return true;
 }
 
@@ -206,25 +220,40 @@ static bool document_end(struct yaml_builder *b, struct yaml_item *item)
     else if (item->parent)
         (void)json_array_append(item->parent->json, item->json);
     else if (item->json)
-        d->root = json_incref(item->json);
+        VEC_PUSH(&d->found->maps, json_incref(item->json));
     return true;
 }
 
-static int read_yaml_stream(struct buf text, json_t **ret, struct failure *why)
+/* Whether a word on that line begins like @project.version@. */
+static bool has_maven_placeholder(struct buf text, uint32_t line)
 {
-    struct document d = { .builder = { .begin = document_begin, .end = document_end }, .why = why };
+    for (size_t i = 0; i + 1 < text.n && line > 0; i++) {
+        if (line == 1 && text.p[i] == ' ' && text.p[i + 1] == '@')
+            return true;
+        line -= text.p[i] == '\n';
+    }
+    return false;
+}
+
+static int read_yaml_stream(struct buf text, struct config_documents *ret, struct failure *why)
+{
+    struct document d = { .builder = { .begin = document_begin, .end = document_end }, .found = ret, .why = why };
 
     yaml_build(&d.builder, text);
-    if (d.builder.error)
+    if (d.builder.error && strstr(d.builder.error, "cannot start any token") &&
+        has_maven_placeholder(text, d.builder.error_line))
+        d.rc = failure_set(why, RC_MALFORMED,
+                           "line %u: unquoted @ in YAML; if it begins a Maven placeholder, import the built file from "
+                           "target/classes",
+                           d.builder.error_line);
+    else if (d.builder.error)
         d.rc = failure_set(why, RC_MALFORMED, "line %u: %s", d.builder.error_line, d.builder.error);
-    *ret = d.rc == 0 ? json_incref(d.root) : NULL;
-    json_decref(d.root);
     free(d.builder.error);
     return d.rc;
 }
 
 /* JSON is nearly YAML, but libyaml refuses its surrogate pairs and tabs. */
-int config_document_yaml(struct buf text, json_t **ret, struct failure *why)
+int config_document_yaml(struct buf text, struct config_documents *ret, struct failure *why)
 {
     size_t first = 0;
 
@@ -233,4 +262,12 @@ int config_document_yaml(struct buf text, json_t **ret, struct failure *why)
     if (first < text.n && text.p[first] == '{' && config_document_json(text, ret, NULL) == 0)
         return 0;
     return read_yaml_stream(text, ret, why);
+}
+
+void config_documents_done(struct config_documents *d)
+{
+    for (size_t i = 0; i < d->maps.len; i++)
+        json_decref(d->maps.items[i]);
+    VEC_DONE(&d->maps);
+    strmap_done(&d->lines, free);
 }

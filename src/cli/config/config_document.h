@@ -1,4 +1,4 @@
-/* config_document.h - the one YAML or JSON document of a configuration, as maps and lists of strings.
+/* config_document.h - the YAML or JSON documents of a configuration, as maps and lists of strings.
  *
  * Manifests have rules of their own (kube/yaml_doc.h), because kubectl types its scalars and departs from the
  * specification of merge keys. Here a scalar is its text as written, null is empty text, and a map's own keys take
@@ -11,9 +11,18 @@
 
 #include "base/bytes.h"
 #include "base/failure.h"
+#include "base/map.h"
 
-/* *ret is an owned map, or NULL if there is no document. RC_MALFORMED; RC_TOOBIG: a limit of config_format.h. */
-int config_document_yaml(struct buf text, json_t **ret, struct failure *why);
-int config_document_json(struct buf text, json_t **ret, struct failure *why);
+struct config_documents {
+    struct VEC(json_t *) maps; /* without empty documents */
+    struct strmap lines;       /* by the address of a node */
+};
+
+/* Fill the zeroed *ret, which is to be freed in any case. RC_MALFORMED; RC_TOOBIG: a limit of config_format.h. */
+int config_document_yaml(struct buf text, struct config_documents *ret, struct failure *why);
+int config_document_json(struct buf text, struct config_documents *ret, struct failure *why);
+/* The line of a node, or of its key if it has one. 0: unknown, as in JSON. */
+uint32_t config_documents_line(const struct config_documents *d, const json_t *node);
+void config_documents_done(struct config_documents *d);
 
 #endif

@@ -11,6 +11,7 @@
 #define CLI_CONFIG_FORMAT_H
 
 #include "base/failure.h"
+#include "config_profiles.h"
 #include "recipes/values.h"
 
 enum config_format {
@@ -30,9 +31,14 @@ int config_write(const struct values *l, enum config_format format, struct wr *o
 #define CONFIG_DEPTH_MAX 256                /* nested maps and lists */
 #define CONFIG_NODES_MAX 100000             /* scalars, maps and lists, with aliases expanded */
 
-/* Fills the empty list from UTF-8 text. RC_MALFORMED; RC_TOOBIG. */
+/* Fills the zeroed *ret, which is to be freed in any case, from UTF-8 text. A lone document is common, with all its keys,
+ * so that whatever config_write wrote is read back. RC_MALFORMED; RC_TOOBIG. */
+int config_parse_profiles(struct buf text, enum config_format format, struct config_profiles *ret, struct failure *why);
+/* The same for a single configuration, into an empty list: a document for a profile is refused. */
 int config_parse(const char *text, size_t n, enum config_format format, struct values *ret, struct failure *why);
 /* For values from properties: a name that means one of `known` gets that key, since "a.b" may be one znode. */
 void config_match_properties(struct values *l, const struct values *known);
+/* The same for values from YAML or JSON, where a key that is known as written stays. */
+void config_match_keys(struct values *l, const struct values *known);
 
 #endif

@@ -13,6 +13,10 @@
 struct collector {
     struct strmap found; /* json_t strings by key */
     size_t key_bytes, value_bytes, nodes;
+    struct config_profiles *profiles;
+    const struct config_documents *documents; /* NULL: properties */
+    bool several;                             /* documents, which makes it a file of Spring Boot */
+    uint32_t line;                            /* of what is being read */
     struct failure *why;
 };
 
@@ -34,6 +38,8 @@ static int collector_add(struct collector *c, const char *key, json_t *value)
         return failure_set(c->why, RC_TOOBIG, "the values expand to more than %zu MiB", CONFIG_FILE_MAX >> 20);
     if (memchr(text.p, 0, text.n) || !utf8_valid(text))
         return failure_set(c->why, RC_MALFORMED, "the value of %s has a NUL or an unpaired surrogate", key);
+    if (c->several && text.n > 0 && config_is_condition(key))
+        return config_profiles_select(c->profiles, key, json_string_value(value), c->line, c->why);
     json_t *earlier = strmap_set_s(&c->found, key, json_incref(value));
     c->key_bytes += earlier ? 0 : strlen(key);
     json_decref(earlier);
@@ -66,6 +72,18 @@ static void collector_finish(struct collector *c, struct values *ret)
     strmap_done(&c->found, collector_free_value);
 }
 
+static int collector_end_document(struct collector *c, uint32_t first_line)
+{
+    struct values document = { 0 };
+
+    c->line = first_line;
+    collector_finish(c, c->several ? &document : &c->profiles->common);
+    c->found = (struct strmap){ 0 };
+    int rc = c->several ? config_profiles_add(c->profiles, &document, c->why) : 0;
+    values_done(&document);
+    return rc;
+}
+
 static int refuse_slash(const struct collector *c, const char *name)
 {
     return failure_set(c->why, RC_MALFORMED,
@@ -75,7 +93,7 @@ static int refuse_slash(const struct collector *c, const char *name)
 
 /* ---- YAML and JSON ---- */
 
-/* Outside of brackets, a slash is a short form of nested maps. */
+/* Outside of brackets, a slash is a short form of nested maps, which Spring Boot does not have. */
 static bool has_slash_in_brackets(const char *name)
 {
     bool inside = false;
@@ -98,8 +116,9 @@ static int flatten_map(struct collector *c, struct wr *key, json_t *map, size_t 
         if (len > 0 && *name)
             wr_u8(key, '/');
         wr_text(key, name);
-        rc = has_slash_in_brackets(name) ? refuse_slash(c, name)
-                                         : flatten(c, key, json_object_iter_value(at), depth + 1);
+        c->line = config_documents_line(c->documents, json_object_iter_value(at));
+        bool bad_slash = c->several ? strchr(name, '/') != NULL : has_slash_in_brackets(name);
+        rc = bad_slash ? refuse_slash(c, name) : flatten(c, key, json_object_iter_value(at), depth + 1);
         key->n = len;
     }
     return rc;
@@ -140,12 +159,20 @@ static int flatten(struct collector *c, struct wr *key, json_t *node, size_t dep
 static int parse_document(struct collector *c, struct buf text, bool json)
 {
     struct wr key = wr_init(0);
-    json_t *map = NULL;
-    int rc = json ? config_document_json(text, &map, c->why) : config_document_yaml(text, &map, c->why);
+    struct config_documents all = { 0 };
+    int rc = json ? config_document_json(text, &all, c->why) : config_document_yaml(text, &all, c->why);
 
-    if (rc == 0 && map)
-        rc = flatten(c, &key, map, 0);
-    json_decref(map);
+    c->documents = &all;
+    c->several = all.maps.len > 1;
+    for (size_t i = 0; i < all.maps.len && rc == 0; i++) {
+        rc = flatten(c, &key, all.maps.items[i], 0);
+        if (rc == 0)
+            rc = collector_end_document(c, config_documents_line(&all, all.maps.items[i]));
+        if (rc < 0 && c->several && c->why)
+            failure_set(c->why, rc, "line %u: %s", c->line, c->why->text);
+    }
+    c->documents = NULL;
+    config_documents_done(&all);
     wr_done(&key);
     return rc;
 }
@@ -192,32 +219,48 @@ static int take_property(struct collector *c, struct properties *in)
     return rc;
 }
 
+static bool has_several_documents(struct buf text)
+{
+    struct properties in = properties_init((const char *)text.p, text.n);
+    bool several = false;
+
+    for (const char *comments = NULL; !several && properties_next(&in) > 0; comments = in.p)
+        several = comments && has_document_separator(comments, in.raw);
+    properties_done(&in);
+    return several;
+}
+
 static int parse_properties(struct collector *c, struct buf text)
 {
     struct properties in = properties_init((const char *)text.p, text.n);
+    uint32_t first_line = 0; /* of the document; 0: it has no property yet */
     int rc = 0;
 
     in.keep_blanks = true;
+    c->several = has_several_documents(text);
     while (rc == 0) {
         const char *comments = in.p;
         int more = properties_next(&in);
-        if (more == 0)
+        if (first_line && (more == 0 || (more > 0 && has_document_separator(comments, in.raw)))) {
+            rc = collector_end_document(c, first_line);
+            first_line = 0;
+        }
+        if (more == 0 || rc < 0)
             break;
+        c->line = (uint32_t)in.key_line;
+        first_line = first_line ? first_line : c->line;
         if (more < 0)
             rc = failure_set(c->why, RC_MALFORMED, "\\u needs four hexadecimal digits; write a backslash as \\\\");
-        else if (c->found.len > 0 && has_document_separator(comments, in.raw))
-            rc = failure_set(c->why, RC_MALFORMED,
-                             "a second document begins after #---; import each profile into its own ROOT,PROFILE");
         else
             rc = take_property(c, &in);
     }
     if (rc < 0 && c->why)
-        failure_set(c->why, rc, "line %d: %s", in.key_line, c->why->text);
+        failure_set(c->why, rc, "line %u: %s", c->line, c->why->text);
     properties_done(&in);
     return rc;
 }
 
-void config_match_properties(struct values *l, const struct values *known)
+static void match_keys(struct values *l, const struct values *known, bool keep_exact)
 {
     struct strmap keys = { 0 }; /* known values by their property name */
     struct collector matched = { 0 };
@@ -232,6 +275,9 @@ void config_match_properties(struct values *l, const struct values *known)
         const struct value *v = &l->items[i];
         char *name = value_property_name(v->key);
         const struct value *same = strmap_get_s(&keys, name);
+        if (same && keep_exact &&
+            (values_find(known, v->key) || values_find(l, same->key) || strmap_get_s(&matched.found, same->key)))
+            same = NULL; /* two spellings in one file stay two keys, for release_plan to refuse */
         strmap_set_s(&matched.found, same ? same->key : v->key, json_stringn_nocheck((const char *)v->data, v->len));
         free(name);
     }
@@ -240,13 +286,40 @@ void config_match_properties(struct values *l, const struct values *known)
     collector_finish(&matched, l);
 }
 
-int config_parse(const char *text, size_t n, enum config_format format, struct values *ret, struct failure *why)
+void config_match_properties(struct values *l, const struct values *known)
 {
-    struct collector c = { .why = why };
+    match_keys(l, known, false);
+}
+
+void config_match_keys(struct values *l, const struct values *known)
+{
+    match_keys(l, known, true);
+}
+
+int config_parse_profiles(struct buf text, enum config_format format, struct config_profiles *ret, struct failure *why)
+{
+    struct collector c = { .profiles = ret, .why = why };
 
     ASSERT(format <= CONFIG_PROPERTIES);
-    int rc = format == CONFIG_PROPERTIES ? parse_properties(&c, buf_of(text, n))
-                                         : parse_document(&c, buf_of(text, n), format == CONFIG_JSON);
-    collector_finish(&c, rc == 0 ? ret : NULL);
+    int rc = format == CONFIG_PROPERTIES ? parse_properties(&c, text) : parse_document(&c, text, format == CONFIG_JSON);
+    collector_finish(&c, NULL);
+    return rc;
+}
+
+int config_parse(const char *text, size_t n, enum config_format format, struct values *ret, struct failure *why)
+{
+    struct config_profiles all = { 0 };
+    int rc = config_parse_profiles(buf_of(text, n), format, &all, why);
+
+    if (rc == 0 && all.named.len > 0)
+        rc = failure_set(why, RC_MALFORMED,
+                         "line %u: only 'quoll config import' reads a document for a profile; its --dry-run shows the "
+                         "differences",
+                         all.named.items[0].line);
+    if (rc == 0) {
+        *ret = all.common;
+        all.common = (struct values){ 0 };
+    }
+    config_profiles_done(&all);
     return rc;
 }

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "config_names.h"
 #include "config_zk.h"
 
 struct config_release_options config_release_options = { .only_after = -1 };
@@ -91,6 +92,21 @@ static void print_release(const struct release_run *r)
     }
 }
 
+/* A new key secrets.db is a sibling of the znode secrets. */
+static void warn_of_unprotected_keys(const struct values *stored, const struct values *wanted)
+{
+    for (size_t i = 0; i < wanted->len; i++) {
+        const struct value *v = &wanted->items[i];
+        if (v->secret || values_znode(stored, v->key) || config_is_protected(stored, v->key))
+            continue;
+        const struct value *protector = config_protector_of(stored, v->key);
+        const char *rest = protector ? v->key + strlen(protector->key) : "";
+        if (*rest == '.' && *protector->key)
+            print_warning("world-readable key %s: it does not get the ACL of %s; name it %s/%s instead", v->key,
+                          protector->key, protector->key, rest + 1);
+    }
+}
+
 int config_release(struct zk *z, const char *root, const struct release_state *base, const struct values *wanted,
                    const char *op)
 {
@@ -109,6 +125,8 @@ int config_release(struct zk *z, const char *root, const struct release_state *b
         code = complain(EXIT_FAILED, "%s", t.refusal.text);
     else if (code == EXIT_OK)
         print_release(&run);
+    if (code == EXIT_OK)
+        warn_of_unprotected_keys(&base->values, wanted);
     release_run_done(&run);
     free(by);
     return code;

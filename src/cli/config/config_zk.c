@@ -7,7 +7,6 @@
 #include "base/escape.h"
 #include "base/json_writer.h"
 #include "base/str.h"
-#include "base/textfile.h"
 #include "recipes/subtrees.h"
 
 int config_check_root(const char *root)
@@ -17,39 +16,6 @@ int config_check_root(const char *root)
                ? complain(EXIT_USAGE,
                           "invalid ROOT '/': expected the znode of one configuration, such as /config/orders")
                : code;
-}
-
-/* /dev/stdin cannot be opened when it is a socket. */
-static int read_config_bytes(const char *file, uint8_t **ret, size_t *ret_len, struct failure *why)
-{
-    if (strcmp(file, "-") != 0 && strcmp(file, "/dev/stdin") != 0)
-        return textfile_read_raw("configuration", file, CONFIG_FILE_MAX, ret, ret_len, why);
-    int rc = fd_read_all(STDIN_FILENO, CONFIG_FILE_MAX, ret, ret_len);
-    return rc < 0 ? textfile_failed(rc, "configuration", "from standard input", CONFIG_FILE_MAX, why) : 0;
-}
-
-int config_read_file(const char *file, struct values *ret)
-{
-    enum config_format format = (enum config_format)MAX(config_format_of(file), CONFIG_YAML);
-    struct failure why = { "" };
-    struct textfile text = { 0 };
-    uint8_t *raw = NULL;
-    size_t len = 0;
-    int rc = read_config_bytes(file, &raw, &len, &why);
-
-    if (rc < 0)
-        return complain(rc == RC_TOOBIG ? EXIT_FAILED : EXIT_ACCESS, "%s", why.text);
-    rc = textfile_decode(buf_of(raw, len), format == CONFIG_PROPERTIES ? TEXTFILE_LATIN1 : 0, &text, &why);
-    free(raw);
-    if (rc == 0)
-        rc = config_parse(text.text, text.len, format, ret, &why);
-    if (rc == 0 && ret->len == 0) /* as when the program that should have written it has failed */
-        rc = failure_set(&why, RC_MALFORMED, "it has no values");
-    free(text.text);
-    if (rc == 0)
-        return EXIT_OK;
-    return complain(rc == RC_TOOBIG ? EXIT_FAILED : EXIT_USAGE, "invalid configuration %s: %s",
-                    strcmp(file, "-") == 0 ? "on standard input" : file, why.text);
 }
 
 /* ---- reading ---- */
@@ -179,6 +145,7 @@ void config_overlay_root(struct values *l, const struct values *all, const char 
     struct values layer = { 0 };
 
     values_add_below(&layer, all, root);
+    values_drop_overridden(l, &layer);
     values_overlay(l, &layer);
     values_done(&layer);
 }

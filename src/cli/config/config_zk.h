@@ -21,9 +21,6 @@ int config_read_notes(struct zk *z, const char *root, int64_t from, int64_t to, 
 /* Lays the configuration at root, which `all` holds with whole paths, over l: see values_overlay. */
 void config_overlay_root(struct values *l, const struct values *all, const char *root);
 int config_check_root(const char *root);
-/* Fills the empty list from a file, or from standard input for "-": YAML, unless the suffix names another format. A
- * file without any values is refused. */
-int config_read_file(const char *file, struct values *ret);
 
 /* Runs r, of which the caller has set root and prepare, to its end. Meanwhile r->data is a config_waiter. */
 struct config_waiter {

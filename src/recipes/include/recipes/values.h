@@ -36,6 +36,8 @@ void values_add(struct values *l, const struct values *more); /* puts each of th
 /* As values_add, but a list is one value, as in Spring Boot: "k[0]" or "k" in `later` replaces "k" and every "k[N]" of
  * l, with all below them. Other elements without "k[0]" change only themselves. */
 void values_overlay(struct values *l, const struct values *later);
+/* Removes the values that `later` overrides by the rule of values_overlay, with keys compared as property names. */
+void values_drop_overridden(struct values *l, const struct values *later);
 void values_remove(struct values *l, const char *key);
 /* NULL: there is none. values_find leaves inner ones out. */
 const struct value *values_find(const struct values *l, const char *key);

@@ -1,0 +1,180 @@
+/* cmd_config_import.c - quoll config import: a file becomes a release of ROOT, and one of each ROOT,PROFILE. */
+#include "config_file.h"
+#include "config_names.h"
+#include "config_parts.h"
+#include "config_release.h"
+#include "config_zk.h"
+
+static bool prune;
+
+static const struct flag import_flags[] = {
+    { "prune", 0, FLAG_BOOL, NULL, "delete the keys that are not in FILE", &prune, 0, 0 },
+    CONFIG_FLAG_MESSAGE,
+    CONFIG_FLAG_IF_RELEASE,
+    CONFIG_FLAG_DRY_RUN,
+    { 0 },
+};
+static const struct flag *const groups[] = { zk_flags, tls_flags, wait_flags, log_flags, NULL };
+
+struct import_target {
+    char *root;
+    struct release_state base;
+    struct values wanted;
+};
+
+static int import_prepare(struct zk *z, struct import_target *t, const char *file, struct values *imported)
+{
+    int code = config_check_root(t->root);
+
+    if (code == EXIT_OK)
+        code = config_read(z, t->root, &t->base);
+    if (code != EXIT_OK)
+        return code;
+    if (config_format_of(file) == CONFIG_PROPERTIES)
+        config_match_properties(imported, &t->base.values);
+    else if (!prune) /* with it, the file decides the layout too */
+        config_match_keys(imported, &t->base.values);
+    if (!prune)
+        values_add(&t->wanted, &t->base.values);
+    values_overlay(&t->wanted, imported);
+    return EXIT_OK;
+}
+
+static int import_check_plan(const struct import_target *t)
+{
+    const struct release_note note = { .by = "", .op = "import" };
+    struct release_plan plan;
+    struct failure why = { "" };
+    int rc = release_plan(&t->base, &t->wanted, t->root, &note, &plan, &why);
+
+    release_plan_done(&plan);
+    return rc < 0 ? complain(EXIT_FAILED, "cannot import into %s: %s; nothing was written", t->root, why.text)
+                  : EXIT_OK;
+}
+
+/* ROOT,PROFILE is a sibling of ROOT, so it inherits none of its ACLs. */
+static int import_check_secrets(const struct import_target *profile, const struct import_target *common)
+{
+    for (size_t i = 0; i < profile->wanted.len; i++) {
+        const char *key = profile->wanted.items[i].key;
+        if (values_znode(&profile->base.values, key) || config_is_protected(&profile->base.values, key))
+            continue;
+        const struct value *protector = config_protector_of(&common->base.values, key);
+        if (!protector)
+            continue;
+        const size_t len = strlen(protector->key);
+        const char *slash = len > 0 ? "/" : "";
+        return complain(EXIT_FAILED,
+                        "unprotected profile: %s would be world-readable in %s; first create %s%s%.*s with the ACL of "
+                        "%s%s%s; nothing was written",
+                        key, profile->root, profile->root, slash, len > 0 ? (int)(len + strcspn(key + len, "/")) : 0,
+                        key, common->root, slash, protector->key);
+    }
+    return EXIT_OK;
+}
+
+static int import_release_each(struct zk *z, const struct import_target *targets, size_t count)
+{
+    int code = EXIT_OK;
+
+    for (size_t i = 0; i < count && code == EXIT_OK; i++)
+        code = import_check_plan(&targets[i]);
+    for (size_t i = 0; i < count && code == EXIT_OK; i++) {
+        print_stored_row("%s:", targets[i].root);
+        code = config_release(z, targets[i].root, &targets[i].base, &targets[i].wanted, "import");
+        if (code != EXIT_OK && i > 0 && !config_release_options.dry_run)
+            complain(0,
+                     "incomplete import: stopped at %s, after %zu of %zu configurations; fix the cause and repeat it",
+                     targets[i].root, i, count);
+    }
+    return code;
+}
+
+/* ROOT is written last, so that a program with a profile never sees a new default without its override. It is left alone
+ * if the file has no common values, even with --prune. */
+static int import_profiles(struct zk *z, const char *root, const char *file, struct config_profiles *all)
+{
+    const size_t named = all->named.len;
+    struct import_target *targets = x_calloc(named + 1, sizeof(*targets));
+    struct import_target *common = &targets[named];
+
+    common->root = x_strdup(root);
+    int code = import_prepare(z, common, file, &all->common);
+    for (size_t i = 0; i < named && code == EXIT_OK; i++) {
+        targets[i].root = x_asprintf("%s,%s", root, all->named.items[i].name);
+        code = import_prepare(z, &targets[i], file, &all->named.items[i].values);
+        if (code == EXIT_OK)
+            code = import_check_secrets(&targets[i], common);
+    }
+    if (code == EXIT_OK && named == 0)
+        code = config_release(z, root, &common->base, &common->wanted, "import");
+    else if (code == EXIT_OK)
+        code = import_release_each(z, targets, named + (all->common.len > 0));
+    for (size_t i = 0; i <= named; i++) {
+        free(targets[i].root);
+        release_state_done(&targets[i].base);
+        values_done(&targets[i].wanted);
+    }
+    free(targets);
+    return code;
+}
+
+static int import_check_arguments(const char *root, const struct config_profiles *all)
+{
+    const bool names_profile = strchr(strrchr(root, '/'), ',') != NULL;
+
+    for (size_t i = 0; i < all->common.len && !names_profile; i++)
+        if (all->common.items[i].len > 0 && config_is_condition(all->common.items[i].key))
+            print_warning("condition stored as a value: %s; a file with one document goes to the ROOT that you name, "
+                          "such as %s,PROFILE",
+                          all->common.items[i].key, root);
+    if (all->named.len > 0 && names_profile)
+        return complain(EXIT_USAGE,
+                        "invalid ROOT '%s': line %u names a profile too; import into the ROOT without a comma", root,
+                        all->named.items[0].line);
+    if (all->named.len > 0 && config_release_options.only_after >= 0)
+        return complain(EXIT_USAGE,
+                        "--if-release needs a single configuration: line %u names a profile, which has its own "
+                        "releases; remove the flag or split the file",
+                        all->named.items[0].line);
+    return EXIT_OK;
+}
+
+static int config_import_run(int argc, char **argv)
+{
+    struct config_profiles all = { 0 };
+    struct zk z;
+    int code = config_check_root(argv[0]);
+
+    (void)argc;
+    if (code == EXIT_OK)
+        code = config_read_profiles(argv[1], &all);
+    if (code == EXIT_OK)
+        code = import_check_arguments(argv[0], &all);
+    if (code == EXIT_OK)
+        code = zk_open(&z);
+    if (code == EXIT_OK) {
+        code = import_profiles(&z, argv[0], argv[1], &all);
+        zk_close(&z);
+    }
+    config_profiles_done(&all);
+    return code;
+}
+
+const struct command cmd_config_import = {
+    .name = "config import",
+    .args = "ROOT FILE",
+    .summary = "set values from a YAML, JSON or properties file",
+    .text = "Sets the values from FILE in one release. FILE is read as Java properties if it ends in .properties,"
+            " and as YAML or JSON otherwise; - is standard input. Nested maps become paths. A list becomes "
+            "key[0], key[1] and so on, and replaces the whole stored list.\n\n"
+            "Several documents are merged as in Spring Boot. Those for a profile go to ROOT,PROFILE, which gets its "
+            "own release.\n\n"
+            "  quoll config import /config/orders orders.yaml --prune --dry-run\n"
+            "  quoll config get /config/orders | ssh other quoll config import /config/orders -",
+    .flags = import_flags,
+    .groups = groups,
+    .min_args = 2,
+    .max_args = 2,
+    .run = config_import_run,
+};

@@ -1,0 +1,138 @@
+"""`quoll config` with the files and property names of Spring Boot."""
+import pytest
+
+from harness.subtrees import fixture_cli, fixture_top  # noqa: F401
+
+ON = "spring.config.activate.on-profile"
+
+
+@pytest.fixture(name="root")
+def fixture_root(top):
+    return f"{top}/app"
+
+
+@pytest.fixture(name="load")
+def fixture_load(cli, root):
+    """Imports the documents as one YAML file."""
+    def load(*documents, flags=(), status=0):
+        return cli("config", "import", root, "-", *flags, stdin="\n---\n".join(documents), status=status)
+
+    return load
+
+
+@pytest.fixture(name="seen")
+def fixture_seen(cli, root):
+    """The properties of an application with this profile."""
+    return lambda profile="none": sorted(cli.lines("config", "get", root, "-o", "properties", "--profile", profile))
+
+
+@pytest.mark.parametrize("condition", [
+    f"{ON}: dev, test", f"{ON}: [dev, test, dev]", f"{ON}: dev | test", "spring: {profiles: 'dev,test'}",
+    "spring: {config: {activate.onProfile: [dev, test]}}"])
+def test_a_document_goes_to_each_of_its_profiles(load, seen, zk, top, condition):
+    load("port: 1\nname: a", f"{condition}\nport: 2")
+    assert sorted(zk.get_children(top)) == ["app", "app,dev", "app,test"]
+    assert seen() == ["name=a", "port=1"]
+    assert seen("dev") == seen("test") == ["name=a", "port=2"]
+
+
+def test_later_documents_override_earlier_ones_in_any_spelling(load, seen):
+    load("a.list: [1, 2]\nb: {c: 1}", f"{ON}: dev\na: {{list: [3]}}\nb: {{c: 2}}", "b.c: 3\nspring.profiles.active: x")
+    assert seen() == ["a.list[0]=1", "a.list[1]=2", "b.c=3", "spring.profiles.active=x"]
+    assert seen("dev") == ["a.list[0]=3", "b.c=3", "spring.profiles.active=x"]
+
+
+def test_properties_have_documents_too(cli, root, seen, tmp_path):
+    (tmp_path / "a.properties").write_text(f"a=1\n#---\na=2\n{ON}=dev\n#---\nb=3\n")
+    cli("config", "import", root, tmp_path / "a.properties")
+    assert (seen(), seen("dev")) == (["a=1", "b=3"], ["a=2", "b=3"])
+
+
+def test_a_lone_document_goes_to_the_named_root_with_a_warning(load, seen):
+    assert "condition stored as a value" in load(f"{ON}: dev\na: 1").stderr
+    assert seen() == ["a=1", f"{ON}=dev"]
+
+
+@pytest.mark.parametrize("last, status, cause", [
+    (f"{ON}: '!prod'", 2, "line 5: unsupported profile expression '!prod'"),
+    (f"{ON}: a & b", 2, "line 5: unsupported profile expression"),
+    (f"{ON}: a/b", 2, "line 5: unsupported profile expression"),
+    (f"{ON}: ','", 2, "line 5: unsupported profile expression"),
+    ("spring.config.activate.on-cloud-platform: kubernetes", 2, "line 5: unsupported condition"),
+    ("example.com/name: 1", 2, "line 5: the name example.com/name has a slash"),
+    ("version: @project.version@", 2, "line 5: unquoted @"),
+    ("a: 2", 2, "line 4: ambiguous order"),
+    ("..: 1", 1, "invalid key '..'"),
+    pytest.param("---\nc: 1\n" * 99, 1, "more than 100 documents", id="documents"),
+    pytest.param(f"{ON}: {list(range(100))}", 1, "more than 100 profiles", id="profiles"),
+    pytest.param(f"{ON}: {list(range(99))}\nc: {'x' * 200000}", 1, "the documents expand", id="bytes")])
+def test_a_refused_file_writes_nothing(load, zk, top, last, status, cause):
+    assert cause in load("spring.profiles: dev\na: 1", f"b: 1\n{last}", status=status).stderr
+    assert zk.get_children(top) == []
+
+
+def test_a_dry_run_or_arguments_for_one_configuration_write_no_profile(cli, load, zk, top, root):
+    text = f"a: 1\n---\n{ON}: dev\na: 2"
+    assert load(text, flags=["--dry-run"]).stdout == f'{root},dev:\n+ a: "2"\n{root}:\n+ a: "1"\n'
+    assert "line 3" in load(text, flags=["--if-release=0"], status=2).stderr
+    assert "line 3" in cli("config", "import", f"{root},prod", "-", stdin=text, status=2).stderr
+    assert zk.get_children(top) == []
+
+
+def test_prune_spares_the_configurations_that_the_file_lacks(load, seen):
+    load("a: 1", f"{ON}: dev\nb: 1", f"{ON}: prod\nb: 2")
+    assert "no values" in load(f"{ON}: dev", f"{ON}: prod", flags=["--prune"], status=2).stderr
+    load(f"{ON}: dev\nc: 1", f"{ON}: dev\nd: 1", flags=["--prune"])
+    assert (seen("dev"), seen("prod")) == (["a=1", "c=1", "d=1"], ["a=1", "b=2"])
+
+
+def test_a_failed_write_says_how_far_the_import_got(cli, load, root):
+    cli("create", root, "--acl", "world:anyone:r")
+    assert f"incomplete import: stopped at {root}, after 1 of 2" in load("a: 1", f"{ON}: dev\na: 2", status=1).stderr
+
+
+@pytest.mark.parametrize("protected", ["", "/secrets"])
+def test_a_profile_does_not_expose_a_protected_key(cli, load, seen, root, protected):
+    cli.env["QUOLL_AUTH"] = "digest:app:password"
+    if protected:
+        load("a: 1", f"{ON}: dev\na: 2")
+    cli("create", root + protected, "--acl", "auth::cdrwa")
+    documents = "a: 1", f"{ON}: dev\nsecrets: {{db: x}}\nsecretsauce: y"
+    assert f"first create {root},dev{protected} with" in load(*documents, status=1).stderr
+    assert "secrets.db=x" not in seen("dev")
+    cli("create", f"{root},dev{protected}", "--acl", "auth::cdrwa")
+    assert "+ secrets/db: (secret)" in load(*documents).stdout
+    assert ("name it secrets/new" in cli("config", "put", root, "secrets.new=1").stderr) == bool(protected)
+
+
+def test_a_property_is_found_set_and_deleted_by_its_name(cli, load, seen, zk, root):
+    load("db: {pool: 1, pools: 9}")
+    assert cli("config", "get", root, "db.pool").stdout == "1"
+    cli("config", "put", root, "db.pool=2")
+    assert zk.get(f"{root}/db/pool")[0] == b"2"
+    load("db.pool: 3")
+    assert zk.get(f"{root}/db/pool")[0] == b"3"
+    assert "conflicting keys" in load("db.pool: 4\ndb: {pool: 5}", status=1).stderr
+    cli("config", "put", root, "--delete", "db.pool")
+    cli("config", "put", root, "--delete", "db.pool", status=4)
+    assert seen() == ["db.pools=9"]
+
+
+def test_a_key_as_written_takes_precedence_over_a_property_name(cli, load, zk, root):
+    load("a: {b: 1}")
+    cli("config", "put", root, "--delete", "a/b", "a.b=2")
+    zk.create(f"{root}/a/b", b"3", makepath=True)
+    load("a: {b: 4}")
+    assert [cli("config", "get", root, key).stdout for key in ("a.b", "a/b")] == ["2", "4"]
+
+
+@pytest.mark.parametrize("name, text, named", [
+    (".env", "A=1\n", "dotenv"), ("a.toml", "[db]\npool = 1\n", "TOML"), ("a.cfg", "; c\n[db]\na=1\n", "TOML or INI"),
+    ("web.config", "<a/>", "XML"), ("-", "# c\ndb.url=jdbc:h2\n", "KEY=VALUE")])
+def test_an_unsupported_format_is_named(cli, root, tmp_path, name, text, named):
+    file = tmp_path / name
+    file.write_text(text)
+    error = cli("config", "import", root, name if name == "-" else file, stdin=text, status=2).stderr
+    assert f"unsupported format: {named}" in error and "YAML, JSON, or Java properties" in error
+    file.write_text("valid: yaml")
+    cli("config", "import", root, file)
