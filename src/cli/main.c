@@ -7,6 +7,7 @@
 
 #include "base/crash.h"
 #include "commit.h"
+#include "habits.h"
 #include "help.h"
 #include "shell/arguments.h"
 #include "shell/entry.h"
@@ -44,7 +45,7 @@ static int show_help(FILE *out, const struct command *cmd, int code)
 
 static int unknown_command(const char *name)
 {
-    if (name[0] == '-')
+    if (name[0] == '-' && !habit_hint(NULL, name))
         return complain(EXIT_USAGE,
                         "missing command before %.*s: flags follow the command, as in 'quoll ls --zk zk1:2181'",
                         (int)strcspn(name, "="), name);
@@ -59,7 +60,9 @@ static int unknown_subcommand(const struct command *cmd, const char *name)
     for (const struct command *const *part = cmd->parts; *part; part++)
         wr_printf(&names, "%s%s", names.n ? ", " : "", (*part)->name + strlen(cmd->name) + 1);
     output_set_command(cmd->name);
-    if (name)
+    if (name && (cmd->run || habit_hint(cmd, name))) /* a list with only 'recover' would read as advice */
+        complain(0, "unknown subcommand '%s'%s; see 'quoll %s --help'", name, suggest_subcommand(cmd, name), cmd->name);
+    else if (name)
         complain(0, "unknown subcommand '%s'%s: expected %s; see 'quoll %s --help'", name,
                  suggest_subcommand(cmd, name), wr_cstr(&names), cmd->name);
     else
@@ -78,6 +81,16 @@ static int run(const struct command *cmd, int argc, char **argv)
     if (help)
         return show_help(stdout, cmd, EXIT_OK);
     return cmd->run ? cmd->run(n, argv) : unknown_subcommand(cmd, NULL);
+}
+
+/* For a command without subcommands. Its first argument may be a subcommand of another tool, as in 'get svc'. */
+static int run_single(const struct command *cmd, int argc, char **argv)
+{
+    int at = flags_first_argument(cmd, argc, argv);
+    const char *hint = at < argc ? habit_hint(cmd, argv[at]) : NULL;
+    int code = run(cmd, argc, argv);
+
+    return code == EXIT_USAGE && hint ? complain(code, "hint: %s", hint) : code;
 }
 
 /* The subcommand is the first argument that is no flag, so flags may precede it. */
@@ -129,7 +142,7 @@ static int dispatch(int argc, char **argv)
         crash_report_install(version_line);
     if (command_is_client(cmd) || cmd == &cmd_shell)
         x_on_out_of_memory = output_exit_without_memory;
-    return (cmd->parts ? run_family : run)(cmd, argc - 2, argv + 2);
+    return (cmd->parts ? run_family : run_single)(cmd, argc - 2, argv + 2);
 }
 
 int main(int argc, char **argv)

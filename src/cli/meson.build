@@ -7,6 +7,7 @@ sources = files(
   'compressed_name.c',
   'flag_file.c',
   'flags.c',
+  'habits.c',
   'help.c',
   'output.c',
   'registry_flags.c',

@@ -4,10 +4,13 @@
 #include <ctype.h>
 #include <stdio.h>
 
-enum { SUGGEST_NAME_MAX = 40 };
+#include "habits.h"
+
+enum { SUGGEST_NAME_MAX = 40, SUGGEST_TEXT_MAX = 160 };
 
 struct suggestion {
     struct buf typed;
+    const char *habit; /* its hint, which takes precedence over a similar name */
     const char *best;
     size_t distance;
 };
@@ -32,9 +35,27 @@ static size_t suggest_distance(struct buf a, struct buf b)
     return d[a.n][b.n];
 }
 
+/* Similar spelling is too little reason to suggest a name that destroys data, or the opposite of what was typed. */
+static bool suggest_is_harmful(struct buf typed, const char *name)
+{
+    static const char *const destructive[] = { "rm",    "delete",   "deleteall", "remove",
+                                               "prune", "truncate", "recover",   "accept-loss" };
+    static const char *const opposites[] = { "get", "set", "import", "export" }; /* in pairs */
+
+    for (size_t i = 0; i < ARRAY_LEN(destructive); i++)
+        if (strcmp(name, destructive[i]) == 0)
+            return suggest_distance(typed, buf_str(name)) > 0;
+    for (size_t i = 0; i < ARRAY_LEN(opposites); i++)
+        if (strcmp(name, opposites[i]) == 0)
+            return suggest_distance(typed, buf_str(opposites[i ^ 1])) < suggest_distance(typed, buf_str(name));
+    return false;
+}
+
 static void suggest_consider(struct suggestion *s, const char *name)
 {
     if (s->typed.n < 2 || s->typed.n > SUGGEST_NAME_MAX || strlen(name) > SUGGEST_NAME_MAX)
+        return;
+    if (suggest_is_harmful(s->typed, name))
         return;
     bool abbreviated = s->typed.n > 2 && strncmp(name, (const char *)s->typed.p, s->typed.n) == 0;
     size_t distance = abbreviated ? 1 : suggest_distance(s->typed, buf_str(name));
@@ -46,28 +67,24 @@ static void suggest_consider(struct suggestion *s, const char *name)
 
 static const char *suggest_text(const struct suggestion *s, const char *prefix)
 {
-    static char text[2 * SUGGEST_NAME_MAX];
+    static char text[SUGGEST_TEXT_MAX];
 
-    if (!s->best)
+    if (s->habit)
+        snprintf(text, sizeof(text), " (%s)", s->habit);
+    else if (s->best)
+        snprintf(text, sizeof(text), " (did you mean '%s%s'?)", prefix, s->best);
+    else
         return "";
-    snprintf(text, sizeof(text), " (did you mean '%s%s'?)", prefix, s->best);
     return text;
 }
 
 const char *suggest_command(const char *typed)
 {
-    static const char *const synonyms[][2] = {
-        { "cat", "get" },      { "delete", "rm" },      { "deleteall", "rm -r" },
-        { "mkdir", "create" }, { "getAcl", "acl get" }, { "setAcl", "acl set" },
-    };
-    struct suggestion s = { buf_str(typed) };
+    struct suggestion s = { buf_str(typed), habit_hint(NULL, typed) };
 
     for (const struct command_group *g = command_groups; g->title; g++)
         for (const struct command *const *cmd = g->commands; *cmd; cmd++)
             suggest_consider(&s, (*cmd)->name);
-    for (size_t i = 0; i < ARRAY_LEN(synonyms); i++)
-        if (strcmp(typed, synonyms[i][0]) == 0)
-            s.best = synonyms[i][1];
     return suggest_text(&s, "");
 }
 
@@ -82,7 +99,7 @@ const char *suggest_among(const char *typed, const struct strs *names)
 
 const char *suggest_subcommand(const struct command *cmd, const char *typed)
 {
-    struct suggestion s = { buf_str(typed) };
+    struct suggestion s = { buf_str(typed), habit_hint(cmd, typed) };
 
     for (const struct command *const *part = cmd->parts; *part; part++)
         suggest_consider(&s, (*part)->name + strlen(cmd->name) + 1);
@@ -91,8 +108,8 @@ const char *suggest_subcommand(const struct command *cmd, const char *typed)
 
 const char *suggest_flag(const struct command *cmd, const char *typed)
 {
-    typed += strspn(typed, "-");
-    struct suggestion s = { buf_of(typed, strcspn(typed, "=")) };
+    const char *name = typed + strspn(typed, "-");
+    struct suggestion s = { buf_of(name, strcspn(name, "=")), habit_hint(cmd, typed) };
     const struct flag *f;
 
     for (size_t t = 0; (f = command_table(cmd, t)) != NULL; t++) {

@@ -4,7 +4,8 @@
 
 #include "cli.h"
 
-/* Each returns " (did you mean 'NAME'?)", or "" if no name is close. The text is valid until the next call. */
+/* Each returns " (did you mean 'NAME'?)", a hint of habits.h in parentheses, or "" if no name is close.
+ * The text is valid until the next call. */
 const char *suggest_command(const char *typed);
 const char *suggest_among(const char *typed, const struct strs *names);
 const char *suggest_subcommand(const struct command *cmd, const char *typed);

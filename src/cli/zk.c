@@ -17,16 +17,29 @@
 #define SESSION_MS    10000  /* libquoll's default */
 #define WRITE_SUSPECT 100000 /* bytes: from here on a lost connection may be the server's answer to the size */
 
+enum { TIMEOUT_SUSPECT_MS = 60 };
+
 struct strs zk_servers_flag;
 int64_t zk_timeout_ms = 10000;
 int32_t zk_session_ms;
 struct strs zk_auth_flag;
 struct zk_tls zk_tls;
+static bool timeout_lacks_unit;
+
+/* Most tools count a bare number in seconds. */
+static int zk_check_timeout(const char *text, struct failure *why)
+{
+    int64_t ms;
+
+    (void)why;
+    timeout_lacks_unit = str_to_i64(text, 1, TIMEOUT_SUSPECT_MS, &ms) == 0;
+    return 0;
+}
 
 const struct flag wait_flags[] = {
     { "timeout", 0, FLAG_TIME, "TIME",
       "fail when ZooKeeper has not responded for this long: milliseconds, or a duration such as 10s (default: 10000)",
-      &zk_timeout_ms, 1, 3600000, .unit_ms = 1 },
+      &zk_timeout_ms, 1, 3600000, .check = zk_check_timeout, .unit_ms = 1 },
     { 0 },
 };
 
@@ -195,6 +208,10 @@ char *zk_auth_header(void)
 
 static int zk_begin(struct zk *z)
 {
+    if (timeout_lacks_unit)
+        print_warning("short timeout: --timeout %lld is in milliseconds; for seconds, write --timeout %llds",
+                      (long long)zk_timeout_ms, (long long)zk_timeout_ms);
+    timeout_lacks_unit = false;
     *z = (struct zk){ 0 };
     uv_loop_init(&z->loop);
     channel_init(&z->channel, &z->loop, zk_timeout_ms);
@@ -210,7 +227,9 @@ static int zk_begin(struct zk *z)
     const struct client_settings settings = zk_settings();
     struct failure err;
     if (client_settings_open(&settings, &opt, &z->client, &err) < 0)
-        return complain(EXIT_USAGE, "%s", err.text);
+        return complain(EXIT_USAGE, "%s%s", err.text,
+                        strstr(settings.servers, "://") ? "; write --zk HOST:PORT, without a scheme such as zk://"
+                                                        : "");
     z->channel.client = z->client;
     return EXIT_OK;
 }

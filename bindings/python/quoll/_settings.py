@@ -43,6 +43,8 @@ class Settings:
         self.timeout_ms = milliseconds(timeout)
         if isinstance(timeout, Default):
             self.timeout_ms = self._duration_ms("QUOLL_TIMEOUT") or self.timeout_ms
+        if "hosts" in options:  # kazoo's name; a KeyError, as for any unknown option
+            raise KeyError("unknown option hosts: write servers='HOST:PORT'")
         files = ["tls_ca"] if "tls_cert" in options else ["tls_ca", "tls_cert", "tls_key"]
         self.options: dict[str, Any] = {name: self._variables.get(f"QUOLL_{name.upper()}") for name in files}
         if "session_timeout_ms" not in options:

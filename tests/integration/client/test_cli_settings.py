@@ -155,7 +155,7 @@ def test_subcommand_has_its_own_help(cli, command, own, foreign):
 
 @pytest.mark.parametrize("args, told", [(["snapshot"], "missing subcommand"),
                                         (["txnlog", "show", "x"], "unknown subcommand 'show'"),
-                                        (["ensemble", "/path"], "expected recover"),
+                                        (["ensemble", "/path"], "unknown subcommand '/path'; see"),
                                         (["txnlog", "--auth=digest:a:secret"], "unknown flag --auth;")])
 def test_usage_errors(cli, args, told):
     done = cli(*args)

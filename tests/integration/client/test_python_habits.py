@@ -199,3 +199,8 @@ def test_a_greenlet_killed_during_a_close_is_not_taken_for_garbage_collection(py
         while client.children("/killed"):
             pass
     """)
+
+
+def test_kazoos_hosts_argument_gets_a_hint(quoll, server):
+    with pytest.raises(KeyError, match="write servers="):
+        quoll.Client(hosts=server.address)
