@@ -198,6 +198,7 @@ static void history_keep(struct peer *p, struct replaced data, int64_t cut_zxid)
     h->replaced.wall_ms = p->host.wall_ms(p->host.data);
     h->snapshot_bytes = tree_snapshot_bytes(p->tree);
     p->histories.committed_zxid = 0;
+    p->histories.copied = true;
     jobs_write(p, &h->job, true);
 }
 

@@ -13,6 +13,7 @@
 enum {
     REFUSALS_TO_STAY_OUT = 2, /* a leader refuses a member once while it waits for that member's vote */
     NEEDED_AFTER_MS = 1000,   /* an election that does not need this member is over by then */
+    ORDINARY_EPOCHS = 1000, /* that a member may miss. A restore or a forced recovery takes its epoch from the clock */
 };
 
 /* ---- a member that is awaited ---- */
@@ -75,6 +76,7 @@ void histories_note_leader(struct peer *p, int64_t epoch)
         return;
     if (h->admission == ADMISSION_NORMAL) {
         h->out_ms = p->now_ms;
+        h->copied = false;
         sid_set_clear(&h->witnesses);
     }
     stay_out(p);
@@ -82,6 +84,7 @@ void histories_note_leader(struct peer *p, int64_t epoch)
 
 void histories_reset(struct peer *p)
 {
+    p->histories.awaited_until_ms = 0;
     set_admission(p, ADMISSION_NORMAL);
 }
 
@@ -192,6 +195,20 @@ static bool is_unrelated(const struct tree *ours, const struct tree *theirs)
     return any && !shared;
 }
 
+/* None of these signs appears after an ordinary crash or partition. */
+static bool may_lose_commits(const struct peer *p, int64_t epoch, int64_t zxid, const struct tree *leaders)
+{
+    const struct peer_histories *h = &p->histories;
+
+    if ((h->admission == ADMISSION_YIELDS && !h->copied) || epoch - p->epochs.current > ORDINARY_EPOCHS)
+        return true;
+    if (h->awaited_until_ms != 0 && h->awaited.leader == p->follow_sid && h->awaited.peer_epoch > p->epochs.current)
+        return true;
+    if (epoch != p->epochs.current && zxid < h->committed_zxid) /* within an epoch, the leader sends them again */
+        return true;
+    return leaders && !trust_shares_ensemble(p, p->follow_sid) && is_unrelated(p->tree, leaders);
+}
+
 struct replaced histories_at_risk(struct peer *p, int64_t zxid, const struct tree *leaders)
 {
     struct replaced data = { .epoch = p->epochs.current };
@@ -200,11 +217,8 @@ struct replaced histories_at_risk(struct peer *p, int64_t zxid, const struct tre
     zab_learner_stats(p->learner, &st);
     if (!trust_is_written(p) || p->unlogged || peer_is_imported(p))
         return data;
-    /* Within an epoch, the leader may cut committed transactions and send them again. */
-    data.suspect = p->histories.admission == ADMISSION_YIELDS ||
-                   (st.epoch != data.epoch && zxid < p->histories.committed_zxid) ||
-                   (leaders && !trust_shares_ensemble(p, p->follow_sid) && is_unrelated(p->tree, leaders));
-    if (data.suspect || st.epoch != p->keep.epoch) /* else it has served with this very leader */
+    data.suspect = may_lose_commits(p, st.epoch, zxid, leaders);
+    if (leaders || st.epoch != p->keep.epoch) /* else it only reconnects with proposals that are still open */
         data.zxid = peer_last_zxid(p);
     return data;
 }

@@ -267,8 +267,10 @@ static void compare_disk(struct peer *p, int64_t sid, int64_t had)
 static void note_unsynced(struct peer *p, int64_t sid, const struct notification *n)
 {
     struct said *s = said_to_change(p, sid);
+    bool kept_out = peer_serves(p) && n->peer_epoch > p->epochs.current;
+    bool blank = n->state == ZAB_LOOKING && n->zxid == ELECTION_NO_ZXID && !kept_out;
 
-    s->unsynced = n->reached == 0 && (s->unsynced || (n->state == ZAB_LOOKING && n->zxid == ELECTION_NO_ZXID));
+    s->unsynced = n->reached == 0 && (s->unsynced || blank);
     if (s->unsynced && p->host.unsynced_voter && !peer_is_newcomer(p) && quorum_config_is_voter(p->committed, sid))
         p->host.unsynced_voter(p->host.data);
 }

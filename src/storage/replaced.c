@@ -8,6 +8,7 @@
 
 #define LIFETIME_MS (REPLACED_DAYS * INT64_C(86400000))
 #define LOG_RESERVE (INT64_C(16) << 20) /* twice what the log grows between two checks of the free space */
+#define NEGLIGIBLE  (64 << 10)          /* bytes: deleting so few would not save a server */
 
 struct copy {
     const struct storage_config *live;
@@ -106,7 +107,7 @@ static int copy_delete(const struct copy *c, struct failure *err)
     return rc < 0 ? rc : copy_delete_files(c, true, err);
 }
 
-/* Beside a reserve for the log and two snapshots, must a disk do with less free space than `size`? */
+/* Has a disk less free space than `size`, two snapshots and a reserve for the log? */
 static bool lacks_room(const struct storage_config *cfg, struct storage_usage size, int64_t snapshot_bytes)
 {
     int64_t needs[2] = { size.snapshots + 2 * snapshot_bytes, size.logs + LOG_RESERVE };
@@ -120,14 +121,15 @@ static bool lacks_room(const struct storage_config *cfg, struct storage_usage si
     return false;
 }
 
-/* NULL: the copy stays. */
+/* NULL: the copy stays. A suspect one stays for as long as possible. */
 static const char *copy_end_cause(const struct copy *c, struct replaced data, int64_t wall_ms, int64_t snapshot_bytes)
 {
     struct storage_usage size = storage_measure(&c->files);
 
     if (data.zxid > 0 && wall_ms - data.wall_ms >= LIFETIME_MS)
         return "it has expired";
-    if (size.snapshots + size.logs > 0 && lacks_room(c->live, size, snapshot_bytes))
+    if (size.snapshots + size.logs > (data.suspect ? NEGLIGIBLE : 0) &&
+        lacks_room(c->live, data.suspect ? (struct storage_usage){ 0 } : size, snapshot_bytes))
         return "the server needs the disk space";
     return NULL;
 }
@@ -198,7 +200,7 @@ static int copy_fill(const struct copy *c, struct replaced data, int64_t cut_zxi
     if (rc == 0 && cut_zxid < data.zxid && cut >= first && cut < logs->len && logs->items[cut].zxid <= cut_zxid)
         rc = storage_keep_log_after(cfg, logs->items[cut].path, cut_zxid, to[1], err);
     for (int i = 0; i < 2; i++) {
-        if (rc == 0 && (rc = cfg->vfs->sync_dir(cfg->vfs->ctx, to[i])) < 0)
+        if (rc == 0 && (i == 0 || storage_dirs_differ(cfg)) && (rc = cfg->vfs->sync_dir(cfg->vfs->ctx, to[i])) < 0)
             storage_fail_io(err, rc, "sync", to[i]);
         zxid_files_done(&files[i]);
         free(to[i]);
@@ -215,7 +217,7 @@ static void copy_report(const struct copy *c, struct replaced data)
     log_line(data.suspect ? LOG_WARN : LOG_INFO, "storage",
              "keeping a copy of replaced data: %s. The data up to zxid 0x%llx stays in %s for at most %d days. Read it "
              "with 'quoll export / FILE --snapshot %s%s%s'",
-             data.suspect ? "the leader probably lacks committed writes of this server" : "this is a precaution",
+             data.suspect ? "the leader may lack committed writes of this server" : "this is a precaution",
              (unsigned long long)data.zxid, c->top[0], REPLACED_DAYS, only ? only : c->top[0],
              split ? " --log-dir " : "", split ? c->top[1] : "");
     free(only);
@@ -250,7 +252,9 @@ void replaced_keep(const struct storage_config *cfg, struct replaced data, int64
 {
     struct copy c = copy_of(cfg);
 
-    if (data.zxid > 0 && (cfg->vfs->link || data.suspect) && !outranks(record_read(&c), data))
+    if (data.zxid > 0 && outranks(record_read(&c), data))
+        log_info("storage", "making no new copy of replaced data: the earlier one in %s stays", c.top[0]);
+    else if (data.zxid > 0 && (cfg->vfs->link || data.suspect))
         copy_make(&c, data, cut_zxid);
     copy_done(&c);
     (void)replaced_expire(cfg, data.wall_ms, snapshot_bytes);

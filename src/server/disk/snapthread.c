@@ -326,7 +326,8 @@ void snapper_log_grew(struct server *s, int64_t bytes)
         pthread_cond_signal(&s->snapper->cond);
         pthread_mutex_unlock(&s->snapper->mutex);
     }
-    if (server_thread != s && atomic_load(&s->snapper->held)) /* a long DIFF */
+    /* During a long DIFF, the snapshot thread checks nothing. */
+    if (server_thread != s && atomic_load(&s->snapper->held) && s->space.meter.log_bytes % (1 << 20) < bytes)
         (void)disk_space_expire_copy(&s->space);
     /* The core thread must not sleep. While the snapshot thread is held, no check would end a delay. */
     if (server_thread != s)

@@ -138,7 +138,7 @@ def test_a_member_that_is_kept_out_says_so_once_and_keeps_a_copy_when_it_is_need
         assert said.text().count("this member has another") == 1 and said.text().count("older than this server") == 2
         e.leader().kill9()
         assert_kept(e, new_paths)
-        command = re.search(r"probably lacks committed writes.* 'quoll (.*) FILE --snapshot (.*)'", said.text())
+        command = re.search(r"may lack committed writes.* 'quoll (.*) FILE --snapshot (.*)'", said.text())
         copy = quoll(build_dir, *command[1].split(), "-", "--snapshot", command[2]).stdout
         assert all(path in copy for path in old_paths)
         quoll(build_dir, "snapshot", "restore", command[2], tmp_path / "restored")

@@ -256,18 +256,69 @@ static void start_empty_majority(void)
     }
 }
 
+static void recover_the_first(void)
+{
+    struct force_recovery how = { &SERVER(1)->cfg, &SERVER(1)->storage, 1, 0, true };
+    struct wr report = wr_init(0);
+    struct failure err;
+
+    assert_int_equal(datadir_force_recover(&how, &report, &err), 0);
+    wr_done(&report);
+}
+
+static void test_a_newer_member_that_returns_after_a_recovery_keeps_its_copy_through_catch_ups(void **state)
+{
+    rig_start(3, always_by_snapshot);
+    write_znode("/kept");
+    crash(1);
+    write_znode("/lost");
+    crash(2);
+    crash(3);
+    recover_the_first();
+    start_empty_majority();
+    rig_await(all_serve(1));
+    for (int start = 0; start < 2; start++) {
+        rig_restart(3);
+        rig_set_absent(3, false);
+        rig_await(all_serve(1));
+        assert_true(copy_has(3, "/lost") && !rig_has_znode(3, "/lost"));
+    }
+}
+
+static void test_a_repeated_sync_of_a_yielding_member_leaves_its_copy(void **state)
+{
+    keep_out(3, 2, NULL);
+    SERVER(OLD)->paused = true;
+    rig_restart(2);
+    rig_restart(3);
+    rig_await(rig_serves(3, 2));
+    for (int writes = 0; writes < 3; writes++)
+        write_znode("/later");
+    SERVER(OLD)->paused = false;
+    rig_await(SERVER(OLD)->peer->learner && zab_learner_stores_snapshot(SERVER(OLD)->peer->learner));
+    zab_learner_stop(SERVER(OLD)->peer->learner);
+    rig_await(all_serve(1));
+    assert_int_equal(SERVER(OLD)->peer->counts.snap_count, 2);
+    assert_true(copy_has(OLD, "/old"));
+}
+
+/* After a rollback of the others, the same epoch can belong to another history. */
+static void test_a_snapshot_within_an_epoch_leaves_a_copy(void **state)
+{
+    rig_start(3, always_by_snapshot);
+    write_znode("/written");
+    rig_reset(1, 3, RIG_ALL);
+    rig_await(copy_has(1, "/written"));
+    assert_false(copy_is_suspect(1));
+}
+
 static void test_a_recovered_server_serves_with_a_majority_of_empty_ones(void **state)
 {
     for (int variant = 0; variant < 4; variant++) {
-        struct force_recovery how = { &SERVER(1)->cfg, &SERVER(1)->storage, 1, 0, true };
-        struct wr report = wr_init(0);
-        struct failure err;
-
         lose_all_but_the_first(variant & 1 ? 5 : 3);
         if (variant & 2)
             without_autocreate();
-        assert_int_equal(datadir_force_recover(&how, &report, &err), 0);
-        wr_done(&report);
+        recover_the_first();
         start_empty_majority();
         rig_await(all_serve(1));
         assert_all_have("/kept");
@@ -322,6 +373,10 @@ static void test_leadership_moves_to_a_sound_server_whichever_one_differs(void *
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_a_newer_member_that_returns_after_a_recovery_keeps_its_copy_through_catch_ups,
+                                  rig_teardown),
+        cmocka_unit_test_teardown(test_a_repeated_sync_of_a_yielding_member_leaves_its_copy, rig_teardown),
+        cmocka_unit_test_teardown(test_a_snapshot_within_an_epoch_leaves_a_copy, rig_teardown),
         cmocka_unit_test_teardown(test_empty_servers_take_the_data_however_slow_its_member_is, rig_teardown),
         cmocka_unit_test_teardown(test_the_wait_for_a_frozen_member_ends_and_it_keeps_a_copy, rig_teardown),
         cmocka_unit_test_teardown(test_a_member_that_is_kept_out_never_replaces_the_ensembles_data, rig_teardown),

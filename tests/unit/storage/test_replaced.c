@@ -144,7 +144,7 @@ static void test_the_copy_ends_after_its_lifetime_and_takes_no_other_file(void *
 static void test_the_copy_gives_way_only_when_the_disk_is_nearly_full(void **state)
 {
     fill_disk(NULL);
-    keep(1, true, LAST);
+    keep(1, false, LAST);
     free_bytes = RC_UNSUPPORTED;
     assert_false(replaced_expire(&cfg, NOW_MS, MIB));
     free_bytes = INT64_C(19) * MIB;
@@ -152,6 +152,21 @@ static void test_the_copy_gives_way_only_when_the_disk_is_nearly_full(void **sta
     free_bytes -= MIB;
     assert_true(replaced_expire(&cfg, NOW_MS, MIB));
     assert_int_equal(last_zxid_in(fs, true), -1);
+}
+
+static void test_a_suspect_copy_stays_until_its_space_is_needed_and_would_help(void **state)
+{
+    static const char large[MIB];
+
+    fill_disk(NULL);
+    keep(1, true, LAST);
+    free_bytes = 0;
+    assert_false(replaced_expire(&cfg, NOW_MS, MIB));
+    faultfs_put(fs, "/data/" REPLACED_DIR "/version-2/log.1f", large, sizeof(large));
+    free_bytes = INT64_C(18) * MIB;
+    assert_false(replaced_expire(&cfg, NOW_MS, MIB));
+    free_bytes--;
+    assert_true(replaced_expire(&cfg, NOW_MS, MIB));
 }
 
 static void test_a_copy_that_does_not_fit_leaves_nothing_and_the_sync_continues(void **state)
@@ -169,6 +184,7 @@ static void test_a_copy_that_does_not_fit_leaves_nothing_and_the_sync_continues(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_a_suspect_copy_stays_until_its_space_is_needed_and_would_help, tear_down),
         cmocka_unit_test_teardown(test_no_power_failure_during_a_sync_loses_the_old_data, tear_down),
         cmocka_unit_test_teardown(test_a_new_copy_replaces_the_old_one_unless_only_that_is_suspect, tear_down),
         cmocka_unit_test_teardown(test_the_copy_ends_after_its_lifetime_and_takes_no_other_file, tear_down),

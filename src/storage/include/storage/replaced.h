@@ -18,7 +18,7 @@ enum { REPLACED_DAYS = 7 };
 struct replaced {
     int64_t wall_ms;
     int64_t epoch, zxid; /* currentEpoch and the last zxid of the data; zxid 0: there is nothing to keep */
-    bool suspect;        /* the leader probably lacks committed transactions of it */
+    bool suspect;        /* there are signs that the leader lacks committed transactions of it */
 };
 
 /* Before the log is cut after cut_zxid. The copy is durable on return. A failure is logged, and leaves no copy.
