@@ -55,7 +55,7 @@ static void config_settle(struct server_config *cfg)
     if (cfg->memory_mb == 0)
         cfg->memory_mb = (int32_t)MAX(1, MIN(memory_usable() >> 20, INT32_MAX));
     if (cfg->net_threads <= 0)
-        cfg->net_threads = MAX(1, MIN(cpus_usable() - 1, cfg->memory_mb / NET_THREAD_MIB));
+        cfg->net_threads = nets_default_count(cpus_usable(), cfg->memory_mb);
     cfg->net_threads = MIN(cfg->net_threads, NET_THREADS_MAX);
 }
 

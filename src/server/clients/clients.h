@@ -16,6 +16,7 @@ static inline uint32_t conn_id_net(uint64_t id)
     return (uint32_t)(id >> 56);
 }
 /* nets.c. For the thread that starts and stops the server. */
+int32_t nets_default_count(int cpus, int32_t memory_mib); /* at least 1 */
 int make_threads_ready(struct server *s, struct failure *err);
 void nets_start(struct server *s);
 void nets_join(struct server *s);

@@ -3,8 +3,20 @@
 
 #include "base/clock.h"
 #include "private.h"
+#include "trim/trim.h"
 
 enum { NET_STALL_MS = 2000 };
+
+/* Each thread's outbox has its own copy of a burst of events, and no limit counts it. Many threads therefore need much
+ * more memory than they keep for themselves. */
+int32_t nets_default_count(int cpus, int32_t memory_mib)
+{
+    enum { FEW_THREADS = 8, BURST_MIB = 128 };
+    int32_t few = MIN(memory_mib / NET_THREAD_MIB, FEW_THREADS);
+    int32_t affordable = MAX(few, memory_mib / BURST_MIB);
+
+    return MAX(1, MIN(cpus - 1, affordable));
+}
 
 int make_threads_ready(struct server *s, struct failure *err)
 {

@@ -26,7 +26,7 @@ struct trim_thread {
 };
 
 /* The tops of all arenas together take at most an eighth of the memory. The upper bounds are glibc's. Each arena also
- * has its own holes, so more net threads than the default allows share the arenas of that many. */
+ * has its own holes, so the net threads get at most one for each NET_THREAD_MIB. */
 void trim_set_thresholds(const struct server *s)
 {
     enum { OTHER_THREADS = 5, TOP_LEAST = 256 << 10, TOP_MOST = 64 << 20 };

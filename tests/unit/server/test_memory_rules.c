@@ -2,6 +2,7 @@
 #include "unit.h"
 
 #include "base/random.h"
+#include "clients/clients.h"
 #include "clients/memory_rules.h"
 
 #define KIB INT64_C(1024)
@@ -213,6 +214,20 @@ static void test_the_thread_with_a_much_worse_client_closes_first(void **state)
             fail_msg("%s", cases[i].name);
 }
 
+static void test_more_than_eight_threads_need_128_mib_each(void **state)
+{
+    static const struct {
+        int cpus, memory_mib, threads;
+    } cases[] = {
+        { 1, 1024, 1 },  { 5, 1024, 4 },  { 64, 15, 1 },    { 64, 127, 7 },   { 64, 128, 8 },   { 64, 1024, 8 },
+        { 64, 1151, 8 }, { 64, 1152, 9 }, { 64, 4096, 32 }, { 64, 8192, 63 }, { 16, 8192, 15 },
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        if (nets_default_count(cases[i].cpus, cases[i].memory_mib) != cases[i].threads)
+            fail_msg("%d CPUs and %d MiB", cases[i].cpus, cases[i].memory_mib);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +241,7 @@ int main(void)
         cmocka_unit_test(test_order_of_blame),
         cmocka_unit_test(test_a_reading_client_that_holds_little_has_no_blame),
         cmocka_unit_test(test_the_thread_with_a_much_worse_client_closes_first),
+        cmocka_unit_test(test_more_than_eight_threads_need_128_mib_each),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
