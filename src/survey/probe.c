@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 
-enum { SRVR_BYTES_MAX = 4096 };
+enum { SRVR_BYTES_MAX = 4096, READ_BYTES = 16 << 10 };
 
 struct exchange {
     int fd;
@@ -63,27 +63,28 @@ static ssize_t probe_transfer(const struct exchange *x, bool sending, uint8_t *p
 }
 
 /* Reads until the server closes the connection. A failure after some text leaves that text to be parsed. */
-static int probe_converse(const struct exchange *x, const char *letters, char *response, size_t size)
+static int probe_converse(const struct exchange *x, const char *letters, struct wr *response)
 {
     uint8_t word[] = { (uint8_t)letters[0], (uint8_t)letters[1], (uint8_t)letters[2], (uint8_t)letters[3] };
-    size_t got = 0;
+    uint8_t part[READ_BYTES];
     ssize_t r;
 
     while ((r = probe_transfer(x, true, word, sizeof(word))) == RC_BUSY)
         if (probe_wait(x, x->tls && tls_send_waits_for_input(x->tls) ? POLLIN : POLLOUT) < 0)
             return RC_IO;
-    while (r > 0 && got < size - 1) {
-        while ((r = probe_transfer(x, false, (uint8_t *)response + got, size - 1 - got)) == RC_BUSY)
+    while (r > 0 && response->n < response->max) {
+        while ((r = probe_transfer(x, false, part, MIN(sizeof(part), response->max - response->n))) == RC_BUSY)
             if (probe_wait(x, POLLIN) < 0)
                 break;
-        got += r > 0 ? (size_t)r : 0;
+        if (r > 0)
+            wr_bytes(response, part, (size_t)r);
     }
-    return got > 0 || r == 0 ? 0 : RC_IO;
+    return response->n > 0 || r == 0 ? 0 : RC_IO;
 }
 
-/* response: `size` zeroed bytes. */
+/* response: empty, and with a limit. It grows on demand, because malloc keeps a freed buffer for each thread. */
 static int probe_exchange(const struct probe *p, const struct sockaddr_storage *sa, struct exchange *x,
-                          const char *word, char *response, size_t size)
+                          const char *word, struct wr *response)
 {
     const char *host = p->name.host;
     int rc = probe_connect(x, sa);
@@ -92,7 +93,7 @@ static int probe_exchange(const struct probe *p, const struct sockaddr_storage *
     if (rc == 0 && p->tls)
         x->tls = tls_connect(p->tls, x->fd, &host, 1, host);
     if (rc == 0)
-        rc = probe_converse(x, word, response, size);
+        rc = probe_converse(x, word, response);
     tls_free(x->tls);
     if (x->fd >= 0)
         close(x->fd);
@@ -104,11 +105,11 @@ char *probe_word(const struct probe *p, const char *word, size_t max)
     struct exchange x = { .until_ms = clock_mono_ms() + p->timeout_ms };
     struct sockaddr_storage sa;
     socklen_t len;
-    char *response = x_calloc(1, max + 1);
+    struct wr response = wr_init(max);
 
-    if (addr_parse(p->address, &sa, &len) == 0 && probe_exchange(p, &sa, &x, word, response, max + 1) == 0)
-        return response;
-    free(response);
+    if (addr_parse(p->address, &sa, &len) == 0 && probe_exchange(p, &sa, &x, word, &response) == 0)
+        return wr_take(&response);
+    wr_done(&response);
     return NULL;
 }
 
@@ -117,10 +118,11 @@ static bool probe_address(const struct probe *p, const struct sockaddr_storage *
                           struct probe_result *ret)
 {
     struct exchange x = { .until_ms = until_ms, .err = &ret->problem };
-    char response[SRVR_BYTES_MAX] = "";
+    struct wr text = wr_init(SRVR_BYTES_MAX);
 
     addr_format((const struct sockaddr *)sa, ret->address);
-    int rc = probe_exchange(p, sa, &x, "srvr", response, sizeof(response));
+    int rc = probe_exchange(p, sa, &x, "srvr", &text);
+    const char *response = wr_cstr(&text);
     ret->srvr = rc < 0 ? srvr_without_response(ROLE_UNREACHABLE) : srvr_parse(response);
     if (ret->srvr.role == ROLE_UNKNOWN && response[0] == 0x15 && response[1] == 3) /* a TLS alert */
         failure_set(&ret->problem, 0, "the port requires TLS; set --tls-ca");
@@ -129,6 +131,7 @@ static bool probe_address(const struct probe *p, const struct sockaddr_storage *
                     response[0] ? "unexpected response to srvr" : "connection closed without a response");
     else if (ret->srvr.role != ROLE_UNREACHABLE)
         ret->problem.text[0] = '\0';
+    wr_done(&text);
     return x.connected;
 }
 

@@ -6,6 +6,7 @@ import pytest
 
 from harness.clients import close, connect
 from harness.console import Console
+from harness.goodclient import session
 from harness.locking import QuollLock
 from harness.quollens import Ensemble
 from harness.quollsrv import QuollServer
@@ -122,6 +123,25 @@ def test_sessions_have_their_ephemerals_and_addresses(console, server, zk):
     assert ask(console, "/v1/sessions?path=/missing", status=404)["path"] == "/missing"
     ask(console, "/v1/sessions?path=owned", status=400)
     close(idle)
+
+
+def test_listing_few_sessions_takes_little_memory(build_dir, server):
+    with Console(build_dir, server.address) as console:
+        ask(console, "/v1/sessions?path=/zookeeper")
+        before_kb = console.rss_kb("RssAnon")
+        for _ in range(10):
+            assert ask(console, "/v1/sessions?path=/zookeeper")["needs"] == []
+        is_sanitized = "asan" in str(build_dir) or "tsan" in str(build_dir)
+        assert is_sanitized or console.rss_kb("RssAnon") - before_kb < 3 << 10
+
+
+def test_sessions_are_complete_if_their_list_takes_several_reads(build_dir):
+    args = ["--http-listen", "off", "--set", "maxClientCnxns=0", "--set", "forceSync=no"]
+    with QuollServer(build_dir, args=args) as server, \
+            Console(build_dir, server.address) as console, contextlib.ExitStack() as stack:
+        for _ in range(250):
+            stack.callback(session(server).close)
+        assert len(ask(console, "/v1/sessions")["sessions"]) >= 250
 
 
 def test_a_lock_shows_its_holder_and_its_queue(build_dir, console, server, zk):
