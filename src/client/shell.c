@@ -14,7 +14,8 @@
 
 enum {
     TLS_BLOCKED_AFTER_MS = 1000,
-    LOOKUP_GRACE_MS = 100,    /* enough for healthy DNS. An old address may belong to another server by now */
+    LOOKUP_GRACE_MAX_MS = 1000,
+    PROBE_LOOKUP_GRACE_MS = 100,
     PREFETCH_AFTER_MS = 1000, /* a short command has exited by then */
     READ_CHUNK = 65536,
     PLAIN_ROOM = READ_CHUNK + (32 << 10), /* and the longest record of TLS, the rest of which has come */
@@ -31,8 +32,9 @@ struct shell_conn {
     struct turns *turns;
     uv_tcp_t tcp;
     bool tcp_open, up;
-    struct tls *tls; /* NULL: plain */
-    uint8_t *plain;  /* what was decrypted of one read */
+    bool unconfirmed; /* its address was chosen during a lookup that is still in flight */
+    struct tls *tls;  /* NULL: plain */
+    uint8_t *plain;   /* what was decrypted of one read */
     uv_connect_t connecting;
     uv_write_t writing;
     struct wr out; /* being written */
@@ -376,6 +378,7 @@ static void shell_conn_dial_next(struct shell_conn *k)
     struct sockaddr_storage sa;
 
     k->turns->unused_since_ms = 0;
+    k->unconfirmed = k->turns->lookup != NULL;
     shell_conn_choose(k, k->turns->found, &sa);
     shell_conn_dial(k, (const struct sockaddr *)&sa);
 }
@@ -418,8 +421,13 @@ static void on_lookup(void *data, struct addrinfo *found, const char *why, bool 
         t->found = found;
         t->unused_since_ms = clock_mono_ms();
     }
-    if (is_news && c->conn && c->conn->turns == t && c->conn->tcp_open && !c->conn->up)
-        shell_conn_failed(c->conn, "its name has a new address");
+    if (c->conn && c->conn->turns == t && c->conn->unconfirmed) {
+        c->conn->unconfirmed = false;
+        if (is_news) {
+            shell_conn_failed(c->conn, "its name has a new address");
+            t->unused_since_ms = c->session.lost_ms + 1; /* the answer belongs to the outage that this may begin */
+        }
+    }
     bool awaited = shell_conn_on_lookup(c->conn, t, why);
     awaited |= shell_conn_on_lookup(c->probe, t, why);
     if (is_news && !awaited)
@@ -444,10 +452,14 @@ static void shell_look_up(quoll_client *c, struct turns *t, const struct server_
     t->lookup = name_lookup_start(c->loop, server->host, server->port, &handler);
 }
 
-/* When an attempt stops waiting for its lookup, and uses the known addresses. INT64_MAX: never. */
+/* When an attempt stops waiting for its lookup, and uses the known addresses. INT64_MAX: never.
+ * An old address may belong to another ensemble by now, which would declare the session expired. A probe risks nothing. */
 static int64_t shell_conn_recall_ms(const struct shell_conn *k)
 {
-    return k && !k->tcp_open && k->turns->found ? k->turns->asked_ms + LOOKUP_GRACE_MS : INT64_MAX;
+    if (!k || k->tcp_open || !k->turns->found)
+        return INT64_MAX;
+    int64_t attempt_ms = k->c->session.connect_deadline_ms - k->c->session.dialed_ms;
+    return k->turns->asked_ms + (k->probe ? PROBE_LOOKUP_GRACE_MS : MIN(attempt_ms / 4, (int64_t)LOOKUP_GRACE_MAX_MS));
 }
 
 static int64_t shell_prefetch_ms(const quoll_client *c)

@@ -91,17 +91,22 @@ static void *server_main(void *arg)
     return NULL;
 }
 
-static void server_start(struct server *s)
+static void server_start_at(struct server *s, const char *ip, uint16_t port)
 {
-    struct sockaddr_in sa = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = inet_addr(ip) };
     socklen_t len = sizeof(sa);
     s->accepted = 0;
     s->listener = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(bind(s->listener, (struct sockaddr *)&sa, len), 0);
     assert_int_equal(listen(s->listener, 8), 0);
     assert_int_equal(getsockname(s->listener, (struct sockaddr *)&sa, &len), 0);
-    snprintf(s->address, sizeof(s->address), "127.0.0.1:%d", ntohs(sa.sin_port));
+    snprintf(s->address, sizeof(s->address), "%s:%d", ip, ntohs(sa.sin_port));
     assert_int_equal(pthread_create(&s->thread, NULL, server_main, s), 0);
+}
+
+static void server_start(struct server *s)
+{
+    server_start_at(s, "127.0.0.1", 0);
 }
 
 static void server_stop(struct server *s)
@@ -232,7 +237,7 @@ static void test_close_from_a_callback(void **state)
 static sem_t slow_answers;
 
 /* What DNS does with the name "pod". */
-enum pod_dns { POD_FOUND, POD_SILENT, POD_FAILS, POD_DENIED, POD_AT_OLD_ADDRESS, POD_FOUND_LATE };
+enum pod_dns { POD_FOUND, POD_SILENT, POD_FAILS, POD_DENIED, POD_AT_OLD_ADDRESS, POD_FOUND_SLOWLY, POD_FOUND_LATE };
 static _Atomic enum pod_dns pod_dns;
 static atomic_int pod_lookups;
 
@@ -259,8 +264,8 @@ QUOLL_API int getaddrinfo(const char *name, const char *service, const struct ad
             pause();
         if (does == POD_FAILS || does == POD_DENIED)
             return does == POD_FAILS ? EAI_AGAIN : EAI_NONAME;
-        if (does == POD_FOUND_LATE)
-            usleep(300 * 1000);
+        if (does == POD_FOUND_SLOWLY || does == POD_FOUND_LATE)
+            usleep((does == POD_FOUND_LATE ? 1200 : 150) * 1000);
         return real(does == POD_AT_OLD_ADDRESS ? "127.0.0.2" : "127.0.0.1", service, hints, ret);
     }
     while (strcmp(name, "silent") == 0)
@@ -442,6 +447,36 @@ static void test_late_answer_ends_the_attempt_at_an_old_address(void **state)
     server_stop(&s);
 }
 
+/* Moves the name to a new server while the old address still serves. Returns how often the client went back there. */
+static int follow_moved_name(enum pod_dns does)
+{
+    static struct server old, moved;
+
+    server_start(&moved);
+    server_start_at(&old, "127.0.0.2", (uint16_t)atoi(strchr(moved.address, ':') + 1));
+    quoll_client *c = open_pod("", &old, POD_AT_OLD_ADDRESS);
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    pod_dns = does;
+    shutdown(old.connection, SHUT_RDWR);
+    await_count(&moved.accepted, 1);
+    assert_int_equal(pod_lookups, 2);
+    quoll_close(c, NULL, NULL);
+    server_stop(&old);
+    server_stop(&moved);
+    return old.accepted - 1;
+}
+
+/* A server of another ensemble would declare the session expired. */
+static void test_old_address_is_not_used_while_dns_is_merely_slow(void **state)
+{
+    assert_int_equal(follow_moved_name(POD_FOUND_SLOWLY), 0);
+}
+
+static void test_late_answer_ends_the_connection_to_an_old_address(void **state)
+{
+    assert_in_range(follow_moved_name(POD_FOUND_LATE), 0, 1);
+}
+
 static void test_bad_options(void **state)
 {
     quoll_client *c;
@@ -466,6 +501,8 @@ int main(void)
         cmocka_unit_test(test_other_names_are_resolved_before_they_are_needed),
         cmocka_unit_test(test_address_of_a_deleted_name_is_forgotten),
         cmocka_unit_test(test_late_answer_ends_the_attempt_at_an_old_address),
+        cmocka_unit_test(test_old_address_is_not_used_while_dns_is_merely_slow),
+        cmocka_unit_test(test_late_answer_ends_the_connection_to_an_old_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
