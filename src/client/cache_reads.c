@@ -101,9 +101,10 @@ static bool data_same(const struct cache_node *n, const struct quoll_result *res
            (!n->data || !res->data || memcmp(n->data, res->data, res->data_len) == 0);
 }
 
+/* /zookeeper/config has version -1, and another mtime on each server. */
 static bool is_same_write(const struct quoll_stat *a, const struct quoll_stat *b)
 {
-    return a->mzxid == b->mzxid && a->mtime == b->mtime;
+    return a->mzxid == b->mzxid && (a->mtime == b->mtime || b->version == -1);
 }
 
 static bool list_seems_current(const struct cache_node *n)

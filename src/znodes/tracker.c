@@ -103,8 +103,10 @@ static void tracker_compare(struct tracker *t, struct tracker_change now)
         return;
     }
     z->scan = t->scans;
+    /* /zookeeper/config has version -1, and another mtime on each server. */
+    bool other_time = z->mtime != now.stat->mtime && now.stat->version != -1;
     /* The read for an event may be older than a scan. A scan finds an older state only after a restore. */
-    if (t->scanning ? z->mzxid != now.stat->mzxid || z->mtime != now.stat->mtime : z->mzxid < now.stat->mzxid)
+    if (t->scanning ? z->mzxid != now.stat->mzxid || other_time : z->mzxid < now.stat->mzxid)
         tracker_apply_as(t, now, QUOLL_EVENT_DATA_CHANGED);
     if ((t->scanning ? z->pzxid != now.stat->pzxid : z->pzxid < now.stat->pzxid) && !t->opt->recursive)
         tracker_apply_as(t, now, QUOLL_EVENT_CHILDREN_CHANGED);

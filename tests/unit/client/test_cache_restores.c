@@ -153,6 +153,15 @@ static void assert_cache_catches_up(void)
     }
 }
 
+static void open_cache(void)
+{
+    fake_open((struct quoll_options){ .servers = "a" });
+    assert_int_equal(quoll_cache_open(F.c, "/t", &(struct quoll_cache_handler){ .on_change = on_change }, &world.cache),
+                     0);
+    fake_up();
+    world.session = quoll_session_id(F.c);
+}
+
 static void run_history(uint64_t seed)
 {
     memset(&world, 0, sizeof(world));
@@ -160,11 +169,7 @@ static void run_history(uint64_t seed)
     for (size_t n = 0; n < 4 * ZNODES; n++)
         write_something();
     world.backup = world.tree;
-    fake_open((struct quoll_options){ .servers = "a" });
-    assert_int_equal(quoll_cache_open(F.c, "/t", &(struct quoll_cache_handler){ .on_change = on_change }, &world.cache),
-                     0);
-    fake_up();
-    world.session = quoll_session_id(F.c);
+    open_cache();
     for (int round = 0; round < ROUNDS; round++) {
         for (size_t n = draw(12); n > 0; n--)
             if (draw(4) == 0 || !serve())
@@ -187,8 +192,29 @@ static void test_the_cache_equals_the_tree_after_any_restore(void **state)
         run_history(seed);
 }
 
+/* The Stat is that of /zookeeper/config. */
+static void test_a_servers_own_mtime_is_no_change(void **state)
+{
+    memset(&world, 0, sizeof(world));
+    world.tree.stats[0] = (struct zk_stat){ .czxid = 1, .version = -1, .mtime = 10 };
+    open_cache();
+    assert_cache_catches_up();
+    cut();
+    world.tree.stats[0].mtime = 20;
+    expect_dial(0);
+    answer_connect(world.session, world.session, TIMEOUT_MS, false);
+    while (quoll_cache_stale_ms(world.cache) > 0)
+        assert_true(serve());
+    assert_int_equal(world.reported[0], 10);
+    quoll_cache_close(world.cache);
+    fake_close();
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(test_the_cache_equals_the_tree_after_any_restore) };
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_cache_equals_the_tree_after_any_restore),
+        cmocka_unit_test(test_a_servers_own_mtime_is_no_change),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
