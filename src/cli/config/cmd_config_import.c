@@ -22,6 +22,21 @@ struct import_target {
     struct values wanted;
 };
 
+/* An imported list replaces all stored elements, even if some are spelled db.hosts[N] and others db/hosts[N]. */
+static void import_keep_stored(struct import_target *t, const struct values *imported)
+{
+    struct values kept = { 0 };
+
+    values_add(&kept, &t->base.values);
+    values_drop_overridden(&kept, imported);
+    for (size_t i = 0; i < t->base.values.len; i++) {
+        const struct value *v = &t->base.values.items[i];
+        if (!strchr(v->key, '[') || values_znode(&kept, v->key))
+            values_put(&t->wanted, v);
+    }
+    values_done(&kept);
+}
+
 static int import_prepare(struct zk *z, struct import_target *t, const char *file, struct values *imported)
 {
     int code = config_check_root(t->root);
@@ -35,7 +50,7 @@ static int import_prepare(struct zk *z, struct import_target *t, const char *fil
     else if (!prune) /* with it, the file decides the layout too */
         config_match_keys(imported, &t->base.values);
     if (!prune)
-        values_add(&t->wanted, &t->base.values);
+        import_keep_stored(t, imported);
     values_overlay(&t->wanted, imported);
     return EXIT_OK;
 }

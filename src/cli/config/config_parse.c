@@ -5,6 +5,7 @@
 #include "base/properties.h"
 #include "base/utf8.h"
 #include "config_document.h"
+#include "config_names.h"
 #include "config_format.h"
 #include "recipes/release.h"
 #include "recipes/subtrees.h"
@@ -278,6 +279,8 @@ static void match_keys(struct values *l, const struct values *known, bool keep_e
         if (same && keep_exact &&
             (values_find(known, v->key) || values_find(l, same->key) || strmap_get_s(&matched.found, same->key)))
             same = NULL; /* two spellings in one file stay two keys, for release_plan to refuse */
+        if (same && keep_exact && !same->secret && config_is_protected(known, v->key))
+            same = NULL; /* also refused: the stored key would expose the value */
         strmap_set_s(&matched.found, same ? same->key : v->key, json_stringn_nocheck((const char *)v->data, v->len));
         free(name);
     }

@@ -118,6 +118,23 @@ def test_a_property_is_found_set_and_deleted_by_its_name(cli, load, seen, zk, ro
     assert seen() == ["db.pools=9"]
 
 
+def test_an_import_replaces_a_list_in_any_spelling(load, seen):
+    load("db.hosts: [a, b]\ndb.hostsets: [x]")
+    load("db: {hosts: [a, b, c]}")
+    load("db: {hosts: [z]}")
+    assert seen() == ["db.hosts[0]=z", "db.hostsets[0]=x"]
+
+
+def test_an_import_does_not_divert_a_secret_to_a_readable_key(cli, load, zk, root):
+    cli.env["QUOLL_AUTH"] = "digest:app:password"
+    load("secrets.db: none")
+    cli("create", f"{root}/secrets", "--acl", "auth::cdrwa")
+    assert "conflicting keys" in load("secrets: {db: password}", status=1).stderr
+    assert zk.get(f"{root}/secrets.db")[0] == b"none"
+    cli("acl", "set", f"{root}/secrets.db", "auth::cdrwa")
+    assert "secrets.db: (secret)" in load("secrets: {db: password}").stdout
+
+
 def test_a_key_as_written_takes_precedence_over_a_property_name(cli, load, zk, root):
     load("a: {b: 1}")
     cli("config", "put", root, "--delete", "a/b", "a.b=2")
