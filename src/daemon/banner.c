@@ -177,7 +177,7 @@ void banner_print(const struct parts *p, const char *program_path, char *const *
     banner_print_maps(w, (const char *)program.p, &maps);
     if (p->server && p->dns)
         banner_print_first_steps(w, p, (const char *)program.p, &maps);
-    wr_printf(w, "%s stops it.\n", isatty(STDOUT_FILENO) ? "Ctrl-C" : "SIGTERM");
+    wr_printf(w, "%sCtrl-C stops it.\n", isatty(STDOUT_FILENO) ? "" : "SIGTERM or "); /* scripts wait for it */
     log_verbatim(STDOUT_FILENO, buf_of(text.p, text.n));
     wr_done(&text);
     wr_done(&program);

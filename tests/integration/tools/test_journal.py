@@ -51,6 +51,7 @@ def test_a_failed_start_has_a_priority_only_in_the_journal(build_dir, stream, pr
         assert line_with("no-such-flag").startswith(prefix + "quoll dns: ")
 
 
-def test_the_banner_mentions_no_keys_without_a_terminal(build_dir):
+def test_the_banner_names_the_signal_without_a_terminal(build_dir):
+    """Scripts wait for "Ctrl-C stops it", so that text stays."""
     with service(build_dir, *dns()) as (_, line_with):
-        assert line_with("stops it") == "SIGTERM stops it.\n"
+        assert line_with("stops it") == "SIGTERM or Ctrl-C stops it.\n"
