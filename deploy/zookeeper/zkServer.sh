@@ -377,14 +377,14 @@ unit_settings() {
     local unit=$'(^|\n)(0:|[0-9]+:name=systemd):[^\n]*/([^/\n]+\\.service)' cgroups scope=--system
     cgroups=$(</proc/self/cgroup)
     [[ $cgroups != */user@* ]] || scope=--user
-    [[ $cgroups =~ $unit ]] && systemctl "$scope" show -p PIDFile -p RemainAfterExit -p Restart -- "${BASH_REMATCH[3]}"
+    [[ $cgroups =~ $unit ]] && systemctl "$scope" show -p PIDFile -p RemainAfterExit -p ExitType -p Restart -- "${BASH_REMATCH[3]}"
 } 2>/dev/null
 
 # Sets `signal` for "ExecReload=zkServer.sh restart". Without a pid file, systemd does not learn of the new server, and
 # stops the unit. Restart=on-failure then revives it only after an unclean exit, which Apache's always is.
 choose_reload_signal() {
     case ${PIDFILE:+PIDFile=/}$(unit_settings) in
-    *PIDFile=/* | *RemainAfterExit=yes* | *Restart=always* | *Restart=on-success*) ;;
+    *PIDFile=/* | *RemainAfterExit=yes* | *ExitType=cgroup* | *Restart=always* | *Restart=on-success*) ;;
     *Restart=no* | *Restart=on-watchdog*)
         fail "FAILED TO STOP" "a reload would leave the unit stopped: use systemctl restart, or add PIDFile=$pid_file to the unit"
         ;;

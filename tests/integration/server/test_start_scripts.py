@@ -310,6 +310,7 @@ def test_only_a_reload_that_systemd_cannot_follow_is_unclean(zk, command, other_
     ("Restart=no PIDFile= RemainAfterExit=no", (1, "FAILED TO STOP\n")),
     ("Restart=no PIDFile=/run/zk.pid RemainAfterExit=no", (0, "TERM\n")),
     ("Restart=no PIDFile= RemainAfterExit=yes", (0, "TERM\n")),
+    ("Restart=no PIDFile= RemainAfterExit=no ExitType=cgroup", (0, "TERM\n")),
     ("Restart=always PIDFile= RemainAfterExit=no", (0, "TERM\n")),
     ("Restart=on-failure PIDFile= RemainAfterExit=no", (0, "KILL\n"))))
 def test_a_reload_is_refused_if_nothing_would_start_the_unit_again(zk, settings, expected):
