@@ -70,9 +70,9 @@ class Part:
         self.results += results
         return process.returncode == 0
 
-    def check(self, *args: str) -> None:
-        """Runs a command in the background, and counts it as one test."""
-        if self.command(*BACKGROUND, *args):
+    def check(self, *args: str, background: bool = True) -> None:
+        """Runs a command, and counts it as one test. On a busy machine, one in the background hardly advances."""
+        if self.command(*(BACKGROUND if background else []), *args):
             self.results.append(Result(self.name, "passed"))
 
     def can(self, missing: str | None) -> bool:
