@@ -147,7 +147,8 @@ void page_readyz(void *data, const struct http_request *req, struct http_respons
             useful = p->server || p->dns;
         bool ready = !waiting && useful && p->zk_connected;
         const char *state =
-            st.owner           ? "not writing: the registry belongs to another cluster; use a different --cluster, or "
+            st.owner && !p->source ? "not writing: the registry belongs to a cluster; use a different --cluster"
+            : st.owner         ? "not writing: the registry belongs to another cluster; use a different --cluster, or "
                                  "start once with --adopt"
             : st.unprotectable ? "not writing: the registry cannot be protected with this identity; see the log"
             : waiting          ? waiting

@@ -1,6 +1,9 @@
 /* discovery.c - starts sync, publish, the table of Services and DNS. */
 #include "daemon_internal.h"
 
+#include <errno.h>
+#include <sys/stat.h>
+
 #include "base/addr.h"
 #include "base/map.h"
 #include "base/str.h"
@@ -126,6 +129,41 @@ static bool registrations_are_blind(const struct daemon *d)
     return blind;
 }
 
+/* A file that is unreadable, or a link without a target, is a broken kubeconfig and not a missing one. */
+static bool lacks_default_kubeconfig(void)
+{
+    const char *home = getenv("HOME");
+    struct stat st;
+
+    if (!home || !home[0])
+        return true;
+    char *path = x_asprintf("%s/.kube/config", home);
+    bool missing = lstat(path, &st) < 0 && (errno == ENOENT || errno == ENOTDIR);
+    free(path);
+    return missing;
+}
+
+static const char *flag_that_needs_cluster(const struct daemon *d)
+{
+    return d->opt->context                   ? "--context"
+           : d->opt->sync_namespaces.len > 0 ? "--namespace"
+           : d->opt->selector                ? "--selector"
+           : d->opt->formats.len > 0         ? "--format"
+           : d->opt->adopt                   ? "--adopt"
+                                             : NULL;
+}
+
+static int open_source(struct daemon *d, bool pods)
+{
+    struct parts *p = &d->parts;
+
+    if (d->opt->manifests)
+        return kube_manifests_open(&d->loop, d->opt->manifests, sync_handler(p->sync), &p->source, &d->err);
+    if (d->opt->sync_from)
+        return registrations_source_open(&d->loop, p->client, d->opt->sync_from, p->sync, &p->source, &d->err);
+    return open_api(d, pods);
+}
+
 int daemon_start_sync(struct daemon *d, bool required)
 {
     if (registrations_are_blind(d))
@@ -134,12 +172,19 @@ int daemon_start_sync(struct daemon *d, bool required)
                            "--namespace " REGISTRATIONS_NAMESPACE_DEFAULT
                            ", or set --registrations-namespace to a namespace "
                            "that Kubernetes does not use");
-    if (d->opt->registrations && (d->opt->sync_from || (!required && !d->opt->manifests && !have_api(d))))
-        return failure_set(&d->err, RC_INVAL,
-                           "--registrations adds to the Services of --manifests or --kubeconfig: give one of these, or "
-                           "use only quoll sync --from");
-    if (!required && !d->opt->manifests && !have_api(d)) {
-        log_warn("sync", "sync disabled: give --manifests or --kubeconfig to publish Services");
+    if (d->opt->registrations && d->opt->sync_from)
+        return failure_set(&d->err, RC_INVAL, "conflicting flags: use either --registrations or --from");
+    bool unnamed = !d->opt->manifests && !d->opt->sync_from && !have_api(d);
+    bool no_cluster = d->opt->registrations && unnamed && (!required || lacks_default_kubeconfig());
+    if (no_cluster && flag_that_needs_cluster(d))
+        return failure_set(
+            &d->err, RC_INVAL,
+            "no cluster to read: %s needs --kubeconfig or --manifests; omit it to store only --registrations",
+            flag_that_needs_cluster(d));
+    if (!required && unnamed && !no_cluster) {
+        log_warn(
+            "sync",
+            "sync disabled: give --manifests or --kubeconfig to publish Services, or --registrations curator for programs that register themselves");
         return 0;
     }
     if (d->opt->manifests && d->opt->kubeconfig)
@@ -151,7 +196,7 @@ int daemon_start_sync(struct daemon *d, bool required)
         return failure_set(
             &d->err, RC_INVAL,
             "--protect needs an identity: set QUOLL_AUTH or --auth to digest:USER:PASSWORD, sasl:USER:PASSWORD or kerberos, or give a client certificate with --tls-cert");
-    bool pods = pods_mode(d) == DNS_PODS_VERIFIED;
+    bool pods = pods_mode(d) == DNS_PODS_VERIFIED && !no_cluster;
     /* A standalone server is the registry's only server. So this process decides what the registry
      * holds, and no other process can be the writer. */
     struct sync_options opt = { .root = d->opt->root,
@@ -166,6 +211,7 @@ int daemon_start_sync(struct daemon *d, bool required)
                                 .manifests = d->opt->manifests,
                                 .from = d->opt->sync_from,
                                 .registrations_namespace = registrations_namespace(d),
+                                .no_cluster = no_cluster,
                                 .adopt = d->opt->adopt || d->standalone,
                                 .protect = d->opt->protect,
                                 .certificate = has_auth(d, "x509:"),
@@ -174,20 +220,18 @@ int daemon_start_sync(struct daemon *d, bool required)
     int rc = sync_open(&d->loop, d->parts.client, &opt, &d->parts.sync);
     if (rc < 0)
         return failure_set(&d->err, RC_UNAVAIL, "cannot start sync: %s", rc_str(rc));
-    if (d->opt->manifests) {
-        rc = kube_manifests_open(&d->loop, d->opt->manifests, sync_handler(d->parts.sync), &d->parts.source, &d->err);
-    } else if (d->opt->sync_from) {
-        rc = registrations_source_open(&d->loop, d->parts.client, d->opt->sync_from, d->parts.sync, &d->parts.source,
-                                       &d->err);
-    } else {
-        rc = open_api(d, pods);
+    if (no_cluster) {
+        log_info("sync",
+                 "no Kubernetes cluster: storing only registrations; --kubeconfig or --manifests adds Services");
+        return start_registrations(d);
     }
+    rc = open_source(d, pods);
     sync_set_source(d->parts.sync, d->parts.source);
-    if (rc < 0) {
-        bool asked = d->opt->manifests || d->opt->sync_from || d->opt->kubeconfig || have_api(d);
-        return failure_set(&d->err, rc, "%s%s", d->err.text,
-                           asked ? "" : "; use --kubeconfig to read a cluster, or --manifests to read files");
-    }
+    if (rc < 0)
+        return failure_set(&d->err, rc, "%s%s%s", d->err.text,
+                           unnamed ? "; use --kubeconfig to read a cluster, or --manifests to read files" : "",
+                           unnamed && lacks_default_kubeconfig() ? ". Without Kubernetes, use --registrations curator"
+                                                                 : "");
     VEC_PUSH(&d->listening, x_asprintf("Services from       %s", kube_source_text(d->parts.source)));
     return d->opt->registrations ? start_registrations(d) : 0;
 }

@@ -355,6 +355,8 @@ enum registry_progress source_progress(const struct sync *s)
     enum kube_listing services = scope_worst(&s->desired.scope, KUBE_SERVICE);
     enum kube_listing slices = scope_worst(&s->desired.scope, KUBE_ENDPOINT_SLICE);
 
+    if (s->no_cluster) /* only its own sync knows when a cluster is complete */
+        return s->registered.synced && !writer_is_guest(s->writer) ? REGISTRY_COMPLETE : REGISTRY_INCOMPLETE;
     if (!endpoints_synced(s) || services == KUBE_PENDING || slices == KUBE_PENDING)
         return REGISTRY_INCOMPLETE;
     return s->unreadable || services != KUBE_LISTED || slices != KUBE_LISTED ? REGISTRY_PARTIAL : REGISTRY_COMPLETE;
@@ -457,7 +459,7 @@ void sync_assume_cluster(struct sync *s)
 /* An instance that can still write registrations leads if no other one can read Kubernetes. */
 void sync_update_candidacy(struct sync *s)
 {
-    bool lost = s->stats.source_lost, has_registrations = s->registered.ns && !s->registered.lost;
+    bool lost = s->stats.source_lost || s->no_cluster, has_registrations = s->registered.ns && !s->registered.lost;
 
     writer_set_source(s->writer, lost && !has_registrations              ? WRITER_SOURCE_LOST
                                  : lost || s->no_manifests || s->assumed ? WRITER_SOURCE_PARTIAL

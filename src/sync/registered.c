@@ -45,6 +45,8 @@ static bool kube_names_were_read(const struct sync *s)
     bool listed = s->kind_synced[KUBE_SERVICE] && !scope_is_unlisted(scope, KUBE_SERVICE, buf_str(s->registered.ns));
     bool all_stored = !scope->selector && writer_progress(s->writer) == REGISTRY_COMPLETE;
 
+    if (s->no_cluster)
+        return all_stored || !writer_is_guest(s->writer);
     return listed || s->no_manifests || (s->stats.source_lost && all_stored);
 }
 
@@ -200,7 +202,8 @@ void registered_mark_service(struct sync *s, struct path_state *service)
 static void report_waiting(struct sync *s)
 {
     struct registered *r = &s->registered;
-    bool waiting = !kube_names_were_read(s) && (s->stats.source_lost || source_progress(s) != REGISTRY_INCOMPLETE);
+    bool waiting = !kube_names_were_read(s) &&
+                   (s->stats.source_lost || s->no_cluster || source_progress(s) != REGISTRY_INCOMPLETE);
 
     if (waiting && !r->waiting)
         sync_problem(s,
@@ -336,6 +339,7 @@ static void registered_on_synced(void *data, enum kube_kind kind)
     struct sync *s = data;
 
     s->registered.synced = true; /* all kinds come in one turn of the loop */
+    s->stats.kinds_synced |= s->no_cluster;
     sync_touch(s);
 }
 
@@ -387,6 +391,7 @@ void registered_done(struct registered *r)
 void registered_stats(const struct sync *s, struct sync_stats *stats)
 {
     stats->registrations_lost = s->registered.lost;
+    stats->source_lost |= s->no_cluster && s->registered.lost;
     stats->registration_conflicts = s->registered.conflicts.len;
     STRMAP_EACH(slot, &s->registered.desired.states)
     {

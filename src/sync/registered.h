@@ -6,6 +6,7 @@
  *               publish makes is such a Service, but gets the weights of the registrations (published.h).
  * Independence  While a source is unknown, its Services and their names stay as they are stored, and the other source
  *               is still written. Only a new name waits, until it is certain that Kubernetes does not have it.
+ *               With no_cluster, Kubernetes stays unknown forever.
  * Rollback      The znodes are managed by quoll-sync like all others. A sync without this source, of any release, finds
  *               them unwanted and removes them.
  * No loop       They are not in the sync's `desired`, so no --format copies them. */

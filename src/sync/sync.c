@@ -128,6 +128,7 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     s->desired.outside.has_formats = opt->format_count > 0;
     s->pods = s->desired.listing_pods = opt->pods;
     s->protect = opt->protect;
+    s->no_cluster = opt->no_cluster;
     if (s->pods)
         desired_pods_begin(&s->desired, clock_mono_ms());
 
@@ -154,7 +155,8 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
                                  opt->pods,
                                  .protect = opt->protect,
                                  .certificate = opt->certificate,
-                                 .warn_open = opt->warn_open };
+                                 .warn_open = opt->warn_open,
+                                 .no_cluster = opt->no_cluster };
     s->writer = writer_open(loop, client, &wo,
                             &(struct writer_handler){ s, sync_on_writer, on_source_problem, sync_same_cluster,
                                                       sync_on_recorded, sync_on_protected });

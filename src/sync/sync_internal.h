@@ -63,6 +63,7 @@ struct sync {
     bool pods;          /* are stored */
     bool manifests;     /* are the source: no object of theirs says which cluster this is */
     bool registrations; /* in ZooKeeper are the source */
+    bool no_cluster;    /* see sync_options */
 
     char *server_id;   /* identity_of_server; NULL for manifests */
     bool by_server_id; /* it identifies the cluster, because kube-system may not be read */

@@ -50,6 +50,11 @@ static void maybe_free(struct writer *w)
     free(w);
 }
 
+static bool writer_is_alone(const struct writer *w)
+{
+    return w->instance && !w->no_cluster;
+}
+
 static void set_active(struct writer *w, bool active)
 {
     w->standing_by = false; /* whoever knows better says so afterwards */
@@ -65,7 +70,7 @@ static void writer_begin(struct writer *w)
     uv_timer_stop(&w->timer);
     /* Before our cluster is known we cannot mark the registry as ours. The next writer could then
      * take it for its own and remove our Services. With an `instance` there is no other writer. */
-    w->busy = w->cluster || w->instance;
+    w->busy = w->cluster || w->instance || w->no_cluster;
     if (!w->busy)
         return; /* writer_identify goes on */
     if (w->base_czxid != 0)
@@ -181,7 +186,7 @@ static void on_claimed(quoll_client *c, const struct quoll_result *res, void *da
         return;
     }
     w->version++; /* the one that was read, and has been set */
-    w->follows_another = !w->instance && w->claimed_epoch != w->epoch + 1;
+    w->follows_another = !writer_is_alone(w) && w->claimed_epoch != w->epoch + 1;
     w->epoch = w->claimed_epoch;
     settled(w);
     set_active(w, true);
@@ -228,7 +233,8 @@ static void on_epoch(quoll_client *c, const struct quoll_result *res, void *data
     w->claimed_epoch = epoch_of(res->data, res->data_len) + 1;
     w->progress = registry_progress_of(
         &(struct registry_evidence){ .has_leader = true, .leader = buf_of(res->data, res->data_len) });
-    w->pods = w->stores_pods ? registry_pods_of(buf_of(res->data, res->data_len)) : REGISTRY_PODS_UNTRACKED;
+    w->pods =
+        w->stores_pods || w->no_cluster ? registry_pods_of(buf_of(res->data, res->data_len)) : REGISTRY_PODS_UNTRACKED;
     if (w->stores_pods && w->pods == REGISTRY_PODS_UNTRACKED)
         w->pods = REGISTRY_PODS_INCOMPLETE;
     w->catching_up = w->progress != REGISTRY_INCOMPLETE;
@@ -593,6 +599,8 @@ struct writer *writer_open(uv_loop_t *loop, quoll_client *client, const struct w
     w->instance = opt->instance ? x_strdup(opt->instance) : NULL;
     w->process = identity_process(opt->instance);
     w->adopt = opt->adopt;
+    w->no_cluster = opt->no_cluster;
+    w->source = opt->no_cluster ? WRITER_SOURCE_PARTIAL : WRITER_SOURCE_READABLE;
     w->protect = opt->protect;
     w->certificate = opt->certificate;
     w->warn_open = opt->warn_open;
@@ -637,7 +645,12 @@ bool writer_had_server(struct buf leader_data, const char *server_id)
 
 bool writer_identified(const struct writer *w)
 {
-    return w->cluster != NULL;
+    return w->cluster != NULL || w->no_cluster;
+}
+
+bool writer_is_guest(const struct writer *w)
+{
+    return w->guest;
 }
 
 const char *writer_owner(const struct writer *w)
@@ -657,7 +670,7 @@ bool writer_unprotectable(const struct writer *w)
 
 void writer_set_source(struct writer *w, enum writer_source source)
 {
-    if (w->instance || w->source == source)
+    if (writer_is_alone(w) || w->source == source)
         return;
     w->source = source;
     writer_look(w);

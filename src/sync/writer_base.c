@@ -203,6 +203,8 @@ static void report_owner(struct writer *w)
     if (w->reported)
         return;
     w->reported = true;
+    if (w->no_cluster)
+        return; /* see judge_as_guest */
     char *text = x_asprintf(
         "nothing is written: %s belongs to another cluster (%s; this one is %s). Choose another name with --cluster, "
         "or run once with --adopt to replace that cluster",
@@ -211,11 +213,27 @@ static void report_owner(struct writer *w)
     free(text);
 }
 
+/* With `protect`, it would close the registry to the cluster's own sync. */
+static enum same_cluster judge_as_guest(struct writer *w, const char *owner)
+{
+    if (!w->guest)
+        log_warn("sync",
+                 "registry belongs to a cluster: %s has the Services of %s, which this instance cannot update. %s. "
+                 "Add --registrations to that cluster's sync, or choose another name with --cluster",
+                 w->base, owner,
+                 w->protect ? "With --protect, it writes nothing"
+                            : "It writes registrations only while no other sync runs");
+    w->guest = true;
+    return w->protect ? CLUSTER_OTHER : CLUSTER_SAME;
+}
+
 /* Whose registry is this, that says so by `data`? */
 static enum same_cluster judge_cluster(struct writer *w, const char *owner, const void *data, size_t len)
 {
     if (!owner)
         return CLUSTER_SAME;
+    if (w->no_cluster)
+        return judge_as_guest(w, owner);
     if (!w->cluster)
         return CLUSTER_UNSURE;
     if (identity_names(data, len, w->cluster) || (w->alias && identity_names(data, len, w->alias)))

@@ -28,6 +28,7 @@ struct writer {
     size_t acl_count;
     struct arena acl_memory;
     bool adopt, adopt_later, reported;
+    bool no_cluster, guest;
     bool unmarked;           /* <base> may not be written */
     bool open;               /* see why_open */
     const char *unsaid_open; /* the reason, until it is certain that anything may be created */

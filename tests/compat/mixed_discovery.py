@@ -43,6 +43,27 @@ def test_readers_work_through_an_upgrade_and_a_downgrade_of_sync(build_dir, serv
                 assert sync.end() == 0
 
 
+def test_sync_of_0_7_takes_over_from_one_without_a_cluster(build_dir, server, tmp_path, monkeypatch):
+    old, zk = freeze.built("1c93ab61") / "build", ("--zk", server.address)
+    sync = "sync", *zk, "--registrations", "curator"
+    path = manifests.write(tmp_path / "m.json", service("cart", "a"))
+    for name in "HOME", "KUBECONFIG", "KUBERNETES_SERVICE_HOST":
+        monkeypatch.delenv(name, raising=False)
+
+    def register(name):
+        quoll(old, "create", *zk, "-p", f"/services/{name}/a", '{"address":"10.1.0.1","port":80}')
+        eventually(lambda: quoll(old, "resolve", f"{name}.zookeeper", *zk, check=False).returncode == 0)
+
+    with QuollProcess(build_dir, *sync):
+        register("first")
+        for name in "second", "third":
+            with QuollProcess(old, *sync, "--manifests", path) as own:
+                eventually(lambda: "writing" in own.http("/readyz")[1])
+                assert own.end() == 0
+            register(name)
+            quoll(old, "resolve", "cart.shop", *zk)
+
+
 def test_readers_of_0_6_serve_weighted_instances_and_send_nothing_to_weight_0(build_dir, server):
     """Not even if it is the last instance. Its open connections remain."""
     old, zk = freeze.built("41407946") / "build", ("--zk", server.address, "--cluster", "zookeeper")

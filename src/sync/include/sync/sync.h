@@ -42,6 +42,9 @@ struct sync_options {
     const char *from; /* instead: FORMAT[=PATH] of the registrations that are the source, and identify the cluster */
     /* The namespace for registrations that are a second source, beside Kubernetes or manifests. NULL: there are none. */
     const char *registrations_namespace;
+    /* They are the only source, and the cluster is unknown, not empty: all other znodes stay as they are. Excludes pods,
+     * formats, namespaces and selector. */
+    bool no_cluster;
     bool adopt;
     /* Only the client's identity may write the registry, and everybody may read it. That is its password, if
      * it has one; with `certificate`, also its client certificate. */

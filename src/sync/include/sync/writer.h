@@ -9,6 +9,8 @@
  * Cluster    <base> says which cluster it belongs to (identity.h). Only syncs of that cluster are
  *            candidates, since a writer removes what it does not know. Where <base> says nothing,
  *            the first writer puts its own cluster there.
+ *            An instance without a cluster stores no ID, so that a sync of any release can follow it without
+ *            `adopt`. It is a candidate only while no other one is.
  * Source     An instance that has lost its source is no candidate. One that follows another writer
  *            confirms its view after the claim, when its predecessor can write no more.
  * The dead   A candidate whose process has certainly ended is removed by the others: nobody waits
@@ -47,6 +49,7 @@ struct writer_options {
     bool adopt;           /* the registry of another cluster is taken over, once */
     bool pods;            /* Pods are stored, so .leader says whether they are complete */
     bool protect, certificate, warn_open; /* as in struct sync_options */
+    bool no_cluster; /* `cluster` stays NULL, and the caller removes nothing that a cluster has stored */
 };
 
 /* Starts at once. */
@@ -60,6 +63,8 @@ void writer_suspend_adoption(struct writer *w, bool suspended);
 void writer_record_server(struct writer *w, const char *server_id);
 bool writer_had_server(struct buf leader_data, const char *server_id);
 bool writer_identified(const struct writer *w);
+/* With no_cluster: <base> has named a cluster at some time, even if the znode has been lost since. */
+bool writer_is_guest(const struct writer *w);
 /* The other cluster that the registry belongs to: as long as it does we are no candidate. NULL: it
  * is ours or nobody's, or that is not certain yet. */
 const char *writer_owner(const struct writer *w);
@@ -70,7 +75,7 @@ enum writer_source {
     WRITER_SOURCE_PARTIAL, /* empty, or one of two is lost: the instance is a candidate only while no other one is */
     WRITER_SOURCE_LOST,    /* the instance leaves the election */
 };
-/* Has no effect with an `instance`, where there is nobody to give way to. */
+/* Has no effect with an `instance` that has a cluster: there is nobody to give way to. */
 void writer_set_source(struct writer *w, enum writer_source source);
 bool writer_follows_another(const struct writer *w); /* another instance may have written before this term */
 bool writer_active(const struct writer *w);
