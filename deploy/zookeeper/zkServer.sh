@@ -475,6 +475,7 @@ plaintext_mode() {
     exec 4< <(connect && printf srvr >&3 && IFS= read -r -d '' -n 4096 -t 5 -u 3 response
         printf %s "$response")
     IFS= read -r -d '' -t 6 -u 4 response || (($? < 128)) || kill $!
+    [[ $response != *"not currently serving"* ]] || echo waiting
     [[ $response =~ $pattern ]] && echo "${BASH_REMATCH[1]}"
 } 2>/dev/null
 
@@ -489,7 +490,7 @@ tls_mode() {
 }
 
 status() {
-    local address port secure mode
+    local address port secure mode cause=''
     require_data_directories
     [[ -r $ZOOCFG ]] || echo "cannot read $ZOOCFG: name the file after the command, or its directory with --config" >&2
     find_client_port
@@ -500,7 +501,11 @@ status() {
         echo "Note: We used secureClientPort ($port) to establish connection, but we failed."
         echo "  Set -Dzookeeper.ssl.trustStore.location and .password in CLIENT_JVMFLAGS, and the same for keyStore."
     fi
-    [[ $mode ]] || fail "Error contacting service. It is probably not running."
+    if [[ $mode == waiting ]]; then
+        mode='' cause="The server runs, but is not serving: it has not joined a quorum. Its log has the reason."
+        cause+=" A new ensemble waits until all of its voters have started."
+    fi
+    [[ $mode ]] || fail "Error contacting service. It is probably not running." "$cause"
     echo "Mode: $mode"
 }
 

@@ -413,6 +413,10 @@ int zk_complain(struct zk *z, int err, const char *path)
 int zk_check_path(const char *path)
 {
     const char *problem = zk_path_problem(path, (int32_t)strnlen(path, 1u << 20));
+    size_t len = strnlen(path, 1u << 20);
+
+    if (problem && len > 2 && path[len - 1] == '/' && !zk_path_problem(path, (int32_t)len - 1))
+        return complain(EXIT_USAGE, "invalid path '%s': %s; omit the last slash, or add a child's name", path, problem);
     return problem ? complain(EXIT_USAGE, "invalid path '%s': %s", path, problem) : EXIT_OK;
 }
 

@@ -292,11 +292,14 @@ int server_check(const struct server_config *cfg, bool with_id, struct failure *
     if (rc < 0)
         return rc;
     struct server *s = server_new(cfg);
+    s->my_sid = -1;
     rc = server_config_members(&s->own_cfg, err);
     if (rc == 0 && s->cfg->members && with_id)
         rc = host_check_id(s, err);
     if (rc == 0)
         rc = listen_check(s->cfg, err);
+    if (rc == 0 && s->cfg->members)
+        rc = listen_check_overlap(s->cfg, s->my_sid, err);
     if (rc == 0)
         rc = load_client_credentials(s, err);
     if (rc == 0 && s->cfg->members)

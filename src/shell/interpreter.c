@@ -124,6 +124,23 @@ static int refuse_relative_path(struct shell *sh)
     return shell_stop_input(sh, "a relative path follows an unknown command, which may be a mistyped cd");
 }
 
+/* Where the output imitates zkCli.sh, a program may be parsing it. */
+static bool shell_gives_hints(const struct shell *sh)
+{
+    return !sh->print_states || isatty(sh->err_fd);
+}
+
+static int refuse_options(struct shell *sh, const struct shell_command *cmd, const char *why)
+{
+    int status = shell_error(sh, "%s", why);
+
+    if (shell_gives_hints(sh) && cmd->run == zkcli_create &&
+        (str_has_suffix(why, " -p") || str_has_suffix(why, " --parents")))
+        shell_error(sh,
+                    "this create has the options of zkCli.sh; to create parents, type 'quoll create -p PATH VALUE'");
+    return status;
+}
+
 static int execute_own(struct shell *sh, const struct shell_command *cmd, const struct strs *words)
 {
     struct failure err = { "" };
@@ -135,7 +152,7 @@ static int execute_own(struct shell *sh, const struct shell_command *cmd, const 
         return sh->closed_on_request && !sh->transaction.open ? STATUS_OK : STATUS_FAILED;
     }
     if (call_parse(cmd->options, words, &call, &err) < 0)
-        return shell_error(sh, "%s", err.text);
+        return refuse_options(sh, cmd, err.text);
     if (call.count < cmd->min_args)
         return shell_usage_error(sh, cmd->name);
     if ((cmd->traits & WRITES) && sh->opt->read_only)
@@ -143,8 +160,7 @@ static int execute_own(struct shell *sh, const struct shell_command *cmd, const 
     if ((cmd->traits & (WRITES | JOINS_MULTI)) == WRITES && sh->transaction.open)
         return shell_error(sh, "not allowed in a transaction: %s; only create, set and delete can be queued",
                            cmd->name);
-    /* Where the output imitates zkCli.sh, a program may be parsing it. */
-    if ((cmd->traits & WRITES) && call.count > cmd->max_args && (!sh->print_states || isatty(sh->err_fd)))
+    if ((cmd->traits & WRITES) && call.count > cmd->max_args && shell_gives_hints(sh))
         shell_error(sh, "warning: ignoring surplus arguments of %s, as zkCli.sh does; quote a value with spaces",
                     cmd->name);
     if ((cmd->traits & TAKES_PATH) && call.count > 0) {

@@ -201,9 +201,11 @@ static int backup_request(struct backup *b, const char *address, const char *aut
                             ? "check the server's certificate, --tls-ca and the host name in --http"
                             : "set --tls-cert to a valid certificate from a CA that the server trusts");
     if (rc != CURLE_OK)
-        return complain(EXIT_UNREACHABLE,
-                        "cannot reach %s: %s; set --http to the address of a server's AdminServer or --http-listen",
-                        address, curl_easy_strerror(rc));
+        return complain(
+            EXIT_UNREACHABLE,
+            "cannot reach %s: %s; set --http to the address of a server's AdminServer or --http-listen. "
+            "A server with a zoo.cfg needs admin.enableServer=true, and admin.serverAddress=127.0.0.1 unless other hosts may take backups",
+            address, curl_easy_strerror(rc));
     return EXIT_OK;
 }
 

@@ -32,6 +32,7 @@ struct holder {
     bool held, told_loss; /* once, or since the last loss */
     bool frozen;          /* --on-doubt freeze: COMMAND has been stopped */
     bool leaving;         /* nothing is left to do but to give the lock back */
+    bool told_waiting;
     bool done;
     int code; /* -1: not known yet */
 };
@@ -240,8 +241,16 @@ static void on_doubt(struct holder *h)
 static void not_waiting(struct holder *h)
 {
     if (h->opt->busy_code == EXIT_BUSY && !lock_is_refused(h->lock))
-        complain(0, "lock is held: %s; 'quoll lock --list' shows the holder", h->opt->path);
+        complain(0, "lock is held: %s; 'quoll lock --list %s' shows the holder", h->opt->path, h->opt->path);
     hold_finish(h, (int)h->opt->busy_code);
+}
+
+/* Only on a terminal, because cron mails every line. */
+static void tell_waiting(struct holder *h)
+{
+    if (!h->told_waiting && isatty(STDERR_FILENO))
+        complain(0, "waiting for the lock: 'quoll lock --list %s' shows the holder", h->opt->path);
+    h->told_waiting = true;
 }
 
 static void hold_no_patience(uv_timer_t *t)
@@ -297,6 +306,8 @@ static void hold_on_change(void *data)
         on_doubt(h);
     if (lock_is_behind(h->lock) && h->opt->nonblock)
         not_waiting(h);
+    else if (lock_is_behind(h->lock))
+        tell_waiting(h);
     if (lock_lost(h->lock) && !h->told_loss && !h->done)
         on_lost(h);
     if (lock_error(h->lock) && h->code < 0)

@@ -54,6 +54,17 @@ static void explain_holds(const struct svc *s)
     str_split_free(lines);
 }
 
+static void explain_no_endpoints(const struct resolve_result *res, const char *name)
+{
+    if (res->count > 0 || !res->from_endpoints)
+        return;
+    if (res->entry->endpoint_count == 0)
+        complain(0, "no endpoints: %s has no instances; check the Service's selector and pods, or its EndpointSlices",
+                 name);
+    else if (!all)
+        complain(0, "no ready endpoints: %s; --all also shows those that are not ready or have weight 0", name);
+}
+
 static int resolve_run(int argc, char **argv)
 {
     (void)argc;
@@ -81,11 +92,13 @@ static int resolve_run(int argc, char **argv)
                         : rc == RC_UNAVAIL ? EXIT_UNREACHABLE
                                            : EXIT_USAGE,
                         "%s", why.text);
-        if (rc == RC_NOTFOUND || rc == RC_UNAVAIL)
+        if ((rc == RC_NOTFOUND || rc == RC_UNAVAIL) && !res.entry &&
+            !lookup_suggest_namespace(&l, registry_root_flag, registry_cluster_flag))
             lookup_explain_empty(&l, registry_root_flag, registry_cluster_flag);
     } else {
         struct wr w = wr_init(0);
         if (format == LIST_TABLE || format == LIST_WIDE) {
+            explain_no_endpoints(&res, q.name);
             explain_node_names(&res);
             explain_holds(res.entry->svc);
             if (res.unexposed)

@@ -3,7 +3,7 @@
 
 #include "base/str.h"
 
-enum { PROBED_NAMESPACES = 8 };
+enum { PROBED_NAMESPACES = 8, SEARCHED_NAMESPACES = 100, SUGGESTIONS_MAX = 3 };
 
 static void lookup_needs(const struct svc_table *t, struct strs *paths, void *data)
 {
@@ -48,11 +48,48 @@ int lookup_open(struct lookup *l, const struct resolve_query *q, const char *roo
     return code;
 }
 
+static char *nearest_cluster_path(const char *root, const char *clusters)
+{
+    return x_asprintf("%s%s%.*s", root, str_has_suffix(root, "/") ? "" : "/", (int)strcspn(clusters, ","), clusters);
+}
+
+bool lookup_suggest_namespace(struct lookup *l, const char *root, const char *clusters)
+{
+    const char *name = l->query.name;
+    const int len = (int)strcspn(name, ":");
+    struct strs namespaces = { 0 };
+    size_t found = 0;
+
+    if (!name_is_label(name, (size_t)len))
+        return false;
+    char *base =
+        nearest_cluster_path(root ? root : REGISTRY_ROOT_DEFAULT, clusters ? clusters : REGISTRY_CLUSTER_DEFAULT);
+    int err = channel_list(&l->zk.channel, base, &namespaces);
+    const size_t count = MIN(namespaces.len, (size_t)SEARCHED_NAMESPACES);
+
+    for (size_t i = 0; i < count && found < SUGGESTIONS_MAX && (err == 0 || err == QUOLL_NO_NODE); i++) {
+        const char *ns = strrchr(namespaces.items[i], '/') + 1;
+        struct quoll_stat stat;
+
+        if (ns[0] == '.' || strcmp(ns, l->query.ns ? l->query.ns : "default") == 0)
+            continue;
+        char *path = x_asprintf("%s/%.*s", namespaces.items[i], len, name);
+        err = channel_stat(&l->zk.channel, path, &stat);
+        free(path);
+        if (err == 0 && stat.data_length > 0) {
+            complain(0, "did you mean '%.*s.%s%s'?", len, name, ns, name + len);
+            found++;
+        }
+    }
+    strs_done(&namespaces);
+    free(base);
+    return found > 0;
+}
+
 /* Does one of the first namespaces of the nearest cluster have a child? */
 static bool lookup_probe(struct lookup *l, const char *root, const char *clusters)
 {
-    char *base =
-        x_asprintf("%s%s%.*s", root, str_has_suffix(root, "/") ? "" : "/", (int)strcspn(clusters, ","), clusters);
+    char *base = nearest_cluster_path(root, clusters);
     struct strs paths = { 0 };
     struct quoll_stat stat;
     bool found = false;
@@ -89,10 +126,11 @@ void lookup_explain_empty(struct lookup *l, const char *root, const char *cluste
     if ((chroot = zk_missing_chroot(&l->zk)) != NULL)
         complain(0, "the chroot of --zk does not exist: %s", chroot);
     else
-        complain(0,
-                 "no Services are stored below %s/%s; check that 'quoll sync' runs with the same --cluster and "
-                 "--registry-root",
-                 root, cluster);
+        complain(
+            0,
+            "no Services are stored below %s/%s; check that 'quoll sync' runs with the same --cluster and "
+            "--registry-root. A registered program appears while it runs, if sync or 'quoll up' has --registrations curator",
+            root, cluster);
 }
 
 void lookup_close(struct lookup *l)

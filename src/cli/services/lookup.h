@@ -15,6 +15,8 @@ struct lookup {
 int lookup_open(struct lookup *l, const struct resolve_query *q, const char *root, const char *cluster);
 /* A line for whom nothing is found because nothing is published there at all. */
 void lookup_explain_empty(struct lookup *l, const char *root, const char *cluster);
+/* For a name without a namespace that was not found: prints its namesakes in the nearest cluster. False if there are none. */
+bool lookup_suggest_namespace(struct lookup *l, const char *root, const char *clusters);
 void lookup_close(struct lookup *l);
 
 #endif

@@ -52,6 +52,8 @@ static int set_run(int argc, char **argv)
             report_json(json_pack("{s:s, s:o}", "path", argv[0], "stat", zk_stat_json(stat)));
         else
             printf("version %d\n", stat->version);
+        if (code == EXIT_NOT_FOUND)
+            complain(0, "to add a znode, use 'quoll create -p PATH VALUE'");
         channel_reply_free(r);
         zk_close(&z);
     }

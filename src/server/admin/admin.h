@@ -32,6 +32,8 @@ const char *four_letter_name(int word);
 bool four_letter_allowed(const char *whitelist, int word);
 /* ip: the client's, as addr_format_ip writes it. */
 bool four_letter_permitted(const struct server_config *cfg, int word, const char *ip);
+/* The response to a word that is not permitted. Logs each word once, because probes repeat it. Any thread. */
+void four_letter_refuse(int word, const char *ip, struct wr *w);
 bool four_letter_local(int word);                                  /* answered by any thread, without the core thread */
 void four_letter_answer(struct server *s, int word, struct wr *w); /* others without a lane: core thread, no lock */
 

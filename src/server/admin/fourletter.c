@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/escape.h"
+#include "base/log.h"
 #include "base/str.h"
 #include "inspect.h"
 #include "listings.h"
@@ -58,6 +59,18 @@ bool four_letter_permitted(const struct server_config *cfg, int word, const char
     if ((word == FOUR_cons || word == FOUR_dump) && cfg->four_letter_loopback && ip_is_loopback(ip))
         return true;
     return four_letter_allowed(cfg->four_letter_whitelist, word);
+}
+
+void four_letter_refuse(int word, const char *ip, struct wr *w)
+{
+    static atomic_bool logged[FOUR_COUNT];
+
+    wr_printf(w, "%s is not executed because it is not in the whitelist.\n", names[word]);
+    if (!atomic_exchange(&logged[word], true))
+        log_info(
+            "server",
+            "four-letter word refused: %s from %s; to allow it, add it to 4lw.commands.whitelist in zoo.cfg or --set",
+            names[word], ip);
 }
 
 bool four_letter_local(int word)

@@ -29,7 +29,9 @@ struct watch_table *net_watches(struct server *s, uint32_t net); /* use it under
 
 /* listen.c */
 int listen_check(const struct server_config *cfg, struct failure *err); /* the syntax of the addresses */
-int listen_all(struct server *s, struct failure *err);                  /* RC_INUSE, RC_DENIED, RC_IO, RC_INVAL */
+/* RC_INVAL if a client port is also a quorum or election port of that member. sid -1: unknown, so of every member. */
+int listen_check_overlap(const struct server_config *cfg, int64_t sid, struct failure *err);
+int listen_all(struct server *s, struct failure *err); /* RC_INUSE, RC_DENIED, RC_IO, RC_INVAL */
 /* "ADDR:PORT"; ":PORT" for every address. host may be NULL. Owned. */
 char *listen_text(const char *host, int port);
 /* Core thread. Moves the client ports to these addresses (see struct port_move), which it takes over. A port with a

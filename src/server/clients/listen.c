@@ -155,6 +155,68 @@ int listen_check(const struct server_config *cfg, struct failure *err)
     return 0;
 }
 
+static bool listen_is_wildcard(const char *text)
+{
+    return text[0] == ':' || text[0] == '*' || str_has_prefix(text, "0.0.0.0:") || str_has_prefix(text, "[::]:");
+}
+
+/* Host names are not resolved, so in doubt the addresses differ. */
+static bool listen_overlaps(const char *text, const char *host, int port)
+{
+    char *other = listen_text(host, port);
+    bool overlaps = str_has_suffix(text, strrchr(other, ':')) &&
+                    (listen_is_wildcard(text) || listen_is_wildcard(other) || str_ieq(text, other));
+
+    free(other);
+    return overlaps;
+}
+
+static bool is_client_port(const struct server_config *cfg, const struct quorum_member *m, const char *host, int port)
+{
+    char *secure = listen_text(cfg->secure_addr, cfg->secure_port), *own = listen_text(m->client_host, m->client_port);
+    bool found = listen_overlaps(secure, host, port) || (cfg->listen_count == 0 && listen_overlaps(own, host, port));
+
+    for (size_t i = 0; i < cfg->listen_count; i++)
+        found |= listen_overlaps(cfg->listen[i], host, port);
+    free(secure);
+    free(own);
+    return found;
+}
+
+/* 0: there is none. */
+static int port_used_twice(const struct server_config *cfg, const struct quorum_member *m)
+{
+    for (size_t i = 0; i < m->addrs_len; i++) {
+        const struct quorum_addr *a = &m->addrs[i];
+        const char *host = cfg->listen_on_all_ips ? NULL : a->host;
+
+        if (m->role != MEMBER_OBSERVER && is_client_port(cfg, m, host, a->quorum_port))
+            return a->quorum_port;
+        if (is_client_port(cfg, m, host, a->election_port))
+            return a->election_port;
+    }
+    return 0;
+}
+
+int listen_check_overlap(const struct server_config *cfg, int64_t sid, struct failure *err)
+{
+    int port = 0;
+
+    for (size_t i = 0; i < cfg->members->members_len; i++) {
+        if (sid >= 0 && cfg->members->members[i].sid != sid)
+            continue;
+        port = port_used_twice(cfg, &cfg->members->members[i]);
+        if (port == 0)
+            break;
+    }
+    if (port == 0)
+        return 0;
+    return failure_set(err, RC_INVAL,
+                       "port used twice: %d is a client port, and also this server's quorum or election port; "
+                       "use separate ports, as in server.N=HOST:2888:3888;2181",
+                       port);
+}
+
 int listen_all(struct server *s, struct failure *err)
 {
     const char *plain = s->ports[PORT_PLAIN].wanted, *tls = s->ports[PORT_TLS].wanted;

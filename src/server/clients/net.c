@@ -607,7 +607,7 @@ static void net_four_letters(struct net *n)
             continue;
         wr_reset(&w);
         if (!four_letter_permitted(n->s->cfg, word, c->peer_ip))
-            wr_printf(&w, "%s is not executed because it is not in the whitelist.\n", four_letter_name(word));
+            four_letter_refuse(word, c->peer_ip, &w);
         else if (four_letter_local(word))
             four_letter_answer(n->s, word, &w);
         else if (word != FOUR_envi && !server_is_confirmed(n->s) && !atomic_load(&n->s->provisional))
