@@ -9,12 +9,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/addr.h"
 #include "base/escape.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "discovery/select.h"
 #include "proxy/proxy.h"
-#include "server/server.h"
+#include "sync/formats.h"
+#include "sync/sync.h"
 
 enum {
     BANNER_WIDTH = 19,          /* of what the other lines begin with */
@@ -22,6 +24,14 @@ enum {
     BANNER_ATTEMPTS_MAX = 3,    /* to find an endpoint that can be reached */
     BANNER_CONNECT_MS_MAX = 200 /* each */
 };
+
+static void banner_add_flag(struct wr *w, const char *flag, const char *value, const char *by_default)
+{
+    if (!value || strcmp(value, by_default) == 0)
+        return;
+    wr_printf(w, " %s ", flag);
+    escape_shell(w, buf_str(value));
+}
 
 /* ---- port maps ---- */
 
@@ -48,7 +58,7 @@ static int banner_compare(const void *a, const void *b)
     return order ? order : strcmp(x->address, y->address);
 }
 
-static void banner_print_maps(struct wr *w, const char *program_path, const struct banner_maps *maps)
+static void banner_print_maps(struct wr *w, const char *http, const char *program_path, const struct banner_maps *maps)
 {
     size_t n = MIN(maps->len, (size_t)BANNER_MAPS_MAX), width = BANNER_WIDTH;
 
@@ -56,8 +66,16 @@ static void banner_print_maps(struct wr *w, const char *program_path, const stru
         width = MAX(width, strlen(maps->items[i].to));
     for (size_t i = 0; i < n; i++)
         wr_printf(w, "  %-*s %s\n", (int)width, maps->items[i].to, maps->items[i].address);
-    if (maps->len > n)
-        wr_printf(w, "  %-*s %s proxy status\n", (int)width, "and more:", program_path);
+    if (maps->len > n && http) {
+        char *at = http[0] == ':' || http[0] == '*' ? x_asprintf("127.0.0.1%s", strrchr(http, ':')) : x_strdup(http);
+
+        wr_printf(w, "  %-*s %s proxy status", (int)width, "and more:", program_path);
+        banner_add_flag(w, "--http", at, HTTP_LISTEN_DEFAULT);
+        wr_u8(w, '\n');
+        free(at);
+    } else if (maps->len > n) {
+        wr_printf(w, "  and %zu more\n", maps->len - n);
+    }
 }
 
 /* ---- a Service to try things with ---- */
@@ -138,45 +156,90 @@ static void banner_try_service(const struct svc_entry *e, void *data)
 
 /* ---- all of it ---- */
 
-static void banner_print_first_steps(struct wr *w, const struct parts *p, const char *program_path,
+/* Where a program on this host reaches a listener. */
+static void banner_local_ip(const char *listen, char ip[ADDR_TEXT_MAX])
+{
+    struct sockaddr_storage sa;
+    socklen_t len;
+
+    ip[0] = '\0';
+    if (addr_parse(listen, &sa, &len) == 0)
+        addr_format_ip((struct sockaddr *)&sa, ip);
+    if (!ip[0] || strcmp(ip, "::") == 0 || strcmp(ip, "0.0.0.0") == 0)
+        (void)snprintf(ip, ADDR_TEXT_MAX, "127.0.0.1");
+}
+
+static void banner_print_member(struct wr *w, const char *program, const char *group, const char *zk)
+{
+    char *path = x_asprintf("%s/web", group);
+
+    wr_printf(w, "  %s member ", program);
+    escape_shell(w, buf_str(path));
+    wr_printf(w, " --port 8000%s -- sleep 600 &\n", zk);
+    free(path);
+}
+
+/* Only what gets an answer is worth a try. */
+static void banner_print_first_steps(struct wr *w, const struct daemon *d, const char *program,
                                      const struct banner_maps *maps)
 {
-    const char *zone = p->zones->len ? p->zones->items[0] : "cluster.local";
-    int zk_port = server_port(p->server, 0);
-    char *zk = zk_port == 2181 ? x_strdup("") : x_asprintf(" --zk 127.0.0.1:%d", zk_port);
+    const struct parts *p = &d->parts;
+    const char *zone = p->zones->len ? p->zones->items[0] : "cluster.local", *group = NULL;
     struct banner_example ex = { .maps = maps };
+    struct wr flags = wr_init(0);
+    enum format format;
 
-    /* Only what gets an answer is worth a try. */
     table_each_service(p->table, (struct buf){ 0 }, banner_try_service, &ex);
-    const char *name = ex.name ? ex.name : "kubernetes.default"; /* every cluster has this one */
-
+    banner_add_flag(&flags, "--zk", d->own_server, CLIENT_LISTEN_DEFAULT);
     wr_printf(w, "Try:\n");
     if (ex.address)
         wr_printf(w, "  curl %s\n", ex.address);
-    wr_printf(w, "  dig @127.0.0.1 -p %d %s.svc.%s +short\n", p->dns_port, name, zone);
-    wr_printf(w, "  %s resolve %s%s\n  %s services%s\n", program_path, name, zk, program_path, zk);
+    if (!p->source && p->registrations && format_parse(d->opt->registrations, &format, &group, NULL) == 0 &&
+        format == FORMAT_CURATOR && !ex.name) {
+        const char *ns;
+
+        (void)sync_registrations_handler(p->sync, &ns);
+        banner_print_member(w, program, group, wr_cstr(&flags));
+        ex.name = x_asprintf("web.%s", ns);
+    } else if (!ex.name && p->source && !d->opt->manifests) {
+        ex.name = x_strdup("kubernetes.default"); /* every cluster has this one */
+    } else if (!ex.name) {
+        wr_printf(w, "  %s ls /%s\n", program, wr_cstr(&flags));
+    }
+    banner_add_flag(&flags, "--cluster", d->opt->cluster, REGISTRY_CLUSTER_DEFAULT);
+    banner_add_flag(&flags, "--registry-root", d->opt->root, REGISTRY_ROOT_DEFAULT);
+    if (ex.name) {
+        char ip[ADDR_TEXT_MAX];
+
+        banner_local_ip(d->opt->dns_listen.items[d->opt->dns_listen.len - 1], ip);
+        wr_printf(w, "  dig @%s -p %d %s.svc.%s +short\n", ip, p->dns_port, ex.name, zone);
+        wr_printf(w, "  %s resolve %s%s\n", program, ex.name, wr_cstr(&flags));
+    }
+    if (p->sync || ex.name)
+        wr_printf(w, "  %s services%s\n", program, wr_cstr(&flags));
     free(ex.name);
     free(ex.address);
-    free(zk);
+    wr_done(&flags);
 }
 
-void banner_print(const struct parts *p, const char *program_path, char *const *lines, size_t count)
+void banner_print(const struct daemon *d)
 {
+    const struct parts *p = &d->parts;
     struct banner_maps maps = { 0 };
     struct wr text = wr_init(0), *w = &text, program = wr_init(0);
 
-    escape_shell(&program, buf_str(program_path));
+    escape_shell(&program, buf_str(d->opt->command_line[0]));
     wr_u8(&program, 0);
     if (p->proxy)
         proxy_each_address(p->proxy, banner_add_map, &maps);
     if (maps.len)
         qsort(maps.items, maps.len, sizeof(*maps.items), banner_compare);
     wr_printf(w, "quoll " QUOLL_VERSION " is running:\n");
-    for (size_t i = 0; i < count; i++)
-        wr_printf(w, "  %s\n", lines[i]);
-    banner_print_maps(w, (const char *)program.p, &maps);
+    for (size_t i = 0; i < d->listening.len; i++)
+        wr_printf(w, "  %s\n", d->listening.items[i]);
+    banner_print_maps(w, d->http_at, (const char *)program.p, &maps);
     if (p->server && p->dns)
-        banner_print_first_steps(w, p, (const char *)program.p, &maps);
+        banner_print_first_steps(w, d, (const char *)program.p, &maps);
     wr_printf(w, "%sCtrl-C stops it.\n", isatty(STDOUT_FILENO) ? "" : "SIGTERM or "); /* scripts wait for it */
     log_verbatim(STDOUT_FILENO, buf_of(text.p, text.n));
     wr_done(&text);

@@ -3,11 +3,8 @@
 #ifndef DAEMON_BANNER_H
 #define DAEMON_BANNER_H
 
-#include <stddef.h>
+#include "daemon_internal.h"
 
-#include "parts.h"
-
-/* lines: what listens, but for the port maps of p->proxy, which are added. */
-void banner_print(const struct parts *p, const char *program_path, char *const *lines, size_t count);
+void banner_print(const struct daemon *d);
 
 #endif

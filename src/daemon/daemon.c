@@ -164,9 +164,9 @@ static void wait_for_services(struct daemon *d)
 static void daemon_greet(struct daemon *d)
 {
     supervisor_tell("READY=1");
-    if (d->parts.proxy)
+    if (d->parts.proxy || (d->parts.dns && d->parts.sync && d->opt->manifests))
         wait_for_services(d);
-    banner_print(&d->parts, d->opt->command_line[0], d->listening.items, d->listening.len);
+    banner_print(d);
 }
 
 void daemon_stop(struct daemon *d)

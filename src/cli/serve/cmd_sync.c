@@ -28,13 +28,14 @@ const struct command cmd_sync = {
     .summary = "copy Kubernetes Services into the registry in ZooKeeper",
     .text =
         "Watches Services, EndpointSlices and Namespaces, and with --pods also Pods, and stores them in "
-        "ZooKeeper. The objects come from --manifests, from the registrations of --from, or otherwise from the Kubernetes API server.\n\n"
+        "ZooKeeper. The objects come from --manifests, from the registrations of --from, or otherwise from the Kubernetes API server. "
+        "--registrations also works without a cluster, and then removes no Service of Kubernetes.\n\n"
         "Several instances may run: the elected leader writes, and the others stand by. The registry keeps "
         "its contents when sync stops or the API server is unreachable.\n\n"
         "  quoll sync --zk zk1,zk2,zk3\n"
-        "  quoll sync --manifests examples/shop\n"
+        "  quoll sync --manifests DIR\n"
         "  quoll sync --registrations curator                # also programs that register themselves\n"
-        "  quoll sync --from curator                         # only those programs\n"
+        "  quoll sync --from curator                         # those programs as a separate --cluster\n"
         "  quoll sync --namespace shop --namespace billing --selector expose=true\n"
         "  QUOLL_AUTH=digest:sync:PASSWORD quoll sync --protect\n"
         "  quoll sync --format 'curator=/services/{name}'    # also for Spring Cloud",

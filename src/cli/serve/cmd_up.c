@@ -26,13 +26,15 @@ const struct command cmd_up = {
     .name = "up",
     .args = "",
     .summary = "run the server, sync, DNS and port mapping in one process",
-    .text = "Runs a standalone server, syncs the registry from Kubernetes or from manifest files, serves DNS and xDS, "
-            "and opens the node ports of Services on 127.0.0.1. It also serves the web console and the HTTP API.\n\n"
-            "  quoll up --manifests examples/shop\n"
-            "  quoll up --kubeconfig ~/.kube/config --data /var/lib/quoll\n\n"
-            "With --loopback-addresses, and with the host configured to use this DNS server, Service names "
-            "work as they do in the cluster:\n\n"
-            "  psql -h db.shop.svc.cluster.local",
+    .text =
+        "Runs a standalone server, syncs the registry from Kubernetes, manifest files or registrations, serves DNS and xDS, "
+        "and opens the node ports of Services on 127.0.0.1. It also serves the web console and the HTTP API.\n\n"
+        "  quoll up --registrations curator    # without Kubernetes; see 'quoll member'\n"
+        "  quoll up --manifests DIR\n"
+        "  quoll up --kubeconfig ~/.kube/config --data /var/lib/quoll\n\n"
+        "With --loopback-addresses, and with the host configured to use this DNS server, Service names "
+        "work as they do in the cluster:\n\n"
+        "  psql -h db.shop.svc.cluster.local",
     .flags = own_flags,
     .groups = groups,
     .run = up_run,

@@ -96,6 +96,7 @@ def test_banners_commands_work_if_the_path_of_the_program_has_a_space(build_dir,
     with QuollUp(tmp_path / "my build", "--manifests", SHOP, "--node-ports", "off") as up:
         command = re.search(r"\n  (.* services .*)", up.banner())[1]
         assert "cart" in subprocess.check_output(command, shell=True, text=True)
+        subprocess.run(re.search(r"\n  (.* resolve .*)", up.banner())[1], shell=True, check=True)
 
 
 def waited_for_a_processor(*pids):
