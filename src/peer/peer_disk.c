@@ -198,7 +198,7 @@ static void history_keep(struct peer *p, struct replaced data, int64_t cut_zxid)
     h->replaced.wall_ms = p->host.wall_ms(p->host.data);
     h->snapshot_bytes = tree_snapshot_bytes(p->tree);
     p->histories.committed_zxid = 0;
-    p->histories.copied = true;
+    p->histories.differs = false;
     jobs_write(p, &h->job, true);
 }
 
@@ -330,7 +330,15 @@ void peer_rewind(struct peer *p, int64_t zxid)
         return;
     }
     history_prepare(p);
-    history_keep(p, histories_at_risk(p, zxid, NULL), INT64_MAX);
+    struct replaced data = histories_at_risk(p, zxid, NULL);
+
+    /* After a rollback, another leader can have the same epoch. This log is then of no use: request a snapshot. */
+    if (data.suspect) {
+        p->histories.differs = true;
+        peer_done(p, (struct done){ .what = DONE_TRUNCATED, .rc = RC_NOTFOUND });
+        return;
+    }
+    history_keep(p, data, INT64_MAX);
     history_start(p, zxid, rewind_tree, rewound);
 }
 

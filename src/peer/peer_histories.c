@@ -76,7 +76,7 @@ void histories_note_leader(struct peer *p, int64_t epoch)
         return;
     if (h->admission == ADMISSION_NORMAL) {
         h->out_ms = p->now_ms;
-        h->copied = false;
+        h->differs = true;
         sid_set_clear(&h->witnesses);
     }
     stay_out(p);
@@ -85,6 +85,7 @@ void histories_note_leader(struct peer *p, int64_t epoch)
 void histories_reset(struct peer *p)
 {
     p->histories.awaited_until_ms = 0;
+    p->histories.differs = false;
     set_admission(p, ADMISSION_NORMAL);
 }
 
@@ -98,6 +99,7 @@ static void rejoin(struct peer *p, const char *cause)
     log_warn("quorum", "no longer staying out: %s. %s", cause,
              proven ? "This server takes the ensemble's data, and keeps a copy of its own"
                     : "This server takes part in the election with its own data");
+    p->histories.differs &= proven;
     set_admission(p, proven ? ADMISSION_YIELDS : ADMISSION_NORMAL);
     peer_explain(p, "");
     role_look(p);
@@ -200,11 +202,12 @@ static bool may_lose_commits(const struct peer *p, int64_t epoch, int64_t zxid, 
 {
     const struct peer_histories *h = &p->histories;
 
-    if ((h->admission == ADMISSION_YIELDS && !h->copied) || epoch - p->epochs.current > ORDINARY_EPOCHS)
+    if (h->differs || epoch - p->epochs.current > ORDINARY_EPOCHS)
         return true;
     if (h->awaited_until_ms != 0 && h->awaited.leader == p->follow_sid && h->awaited.peer_epoch > p->epochs.current)
         return true;
-    if (epoch != p->epochs.current && zxid < h->committed_zxid) /* within an epoch, the leader sends them again */
+    /* Within an epoch, commits can follow a snapshot, or the TRUNC of an Apache leader. */
+    if (zxid < h->committed_zxid && (epoch != p->epochs.current || (!leaders && trust_is_told(p, p->follow_sid))))
         return true;
     return leaders && !trust_shares_ensemble(p, p->follow_sid) && is_unrelated(p->tree, leaders);
 }
@@ -218,7 +221,7 @@ struct replaced histories_at_risk(struct peer *p, int64_t zxid, const struct tre
     if (!trust_is_written(p) || p->unlogged || peer_is_imported(p))
         return data;
     data.suspect = may_lose_commits(p, st.epoch, zxid, leaders);
-    if (leaders || st.epoch != p->keep.epoch) /* else it only reconnects with proposals that are still open */
+    if (data.suspect || leaders || st.epoch != p->keep.epoch) /* else it only reconnects with open proposals */
         data.zxid = peer_last_zxid(p);
     return data;
 }

@@ -168,7 +168,7 @@ struct peer_histories {
     int64_t out_ms;           /* when this server was first kept out */
     struct sid_set witnesses; /* voters that have served in an earlier epoch since then */
     int64_t needed_ms;        /* kept out: when the others have been without a leader for too long; 0: they have one */
-    bool copied;              /* since out_ms, a sync has replaced the data */
+    bool differs;             /* the disk has another history than the leader's, and no sync has replaced it yet */
     int64_t committed_zxid;   /* a transaction of this server that is known to be committed; 0: none */
     struct replaced replaced; /* the data on the disk, while the tree is the leader's snapshot */
 };

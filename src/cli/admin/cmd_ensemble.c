@@ -285,7 +285,8 @@ static int complain_lead(struct zk *z, int err)
         return complain(
             EXIT_FAILED,
             "leadership transfer refused: server %" PRId64
-            " is not connected to the leader, or not in sync, or did not respond in time; see the leader's log",
+            " is not connected to the leader, or not in sync, or did not respond in time; see the leader's log. "
+            "A follower with a digest mismatch is refused too, which 'quoll status' shows",
             lead);
     case QUOLL_BAD_ARGUMENTS:
         return complain(

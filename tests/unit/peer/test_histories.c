@@ -65,6 +65,16 @@ static void crash(int64_t sid)
     SERVER(sid)->role = CORE_NONE;
 }
 
+static void bootstrap_others(void)
+{
+    for (int sid = 2; sid <= rig.count; sid++) {
+        rig_wipe(sid);
+        faultfs_put(SERVER(sid)->fs, "/data/initialize", "", 0);
+        rig_restart(sid);
+    }
+    rig_await(all_serve(2));
+}
+
 /* The old ensemble serves too briefly to get an ID, which would keep the two sides apart. */
 static void reset_others(int count, int64_t old_epoch, void (*configure)(struct server_config *cfg))
 {
@@ -76,12 +86,7 @@ static void reset_others(int count, int64_t old_epoch, void (*configure)(struct 
     rig_await(all_serve(1));
     write_znode("/old");
     crash(OLD);
-    for (int sid = 2; sid <= count; sid++) {
-        rig_wipe(sid);
-        faultfs_put(SERVER(sid)->fs, "/data/initialize", "", 0);
-        rig_restart(sid);
-    }
-    rig_await(all_serve(2));
+    bootstrap_others();
 }
 
 static void keep_out(int count, int64_t old_epoch, void (*configure)(struct server_config *cfg))
@@ -312,6 +317,20 @@ static void test_a_snapshot_within_an_epoch_leaves_a_copy(void **state)
     assert_false(copy_is_suspect(1));
 }
 
+static void test_a_member_whose_commits_are_cut_within_an_epoch_takes_a_snapshot(void **state)
+{
+    rig_start(3, NULL);
+    write_znode("/old");
+    write_znode("/old/child");
+    rig_run(1000);
+    rig_set_absent(OLD, true);
+    bootstrap_others();
+    write_znode("/new");
+    rig_set_absent(OLD, false);
+    rig_await(rig_has_znode(OLD, "/new") && all_serve(1));
+    assert_true(copy_has(OLD, "/old/child") && copy_is_suspect(OLD));
+}
+
 static void test_a_recovered_server_serves_with_a_majority_of_empty_ones(void **state)
 {
     for (int variant = 0; variant < 4; variant++) {
@@ -373,6 +392,7 @@ static void test_leadership_moves_to_a_sound_server_whichever_one_differs(void *
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_a_member_whose_commits_are_cut_within_an_epoch_takes_a_snapshot, rig_teardown),
         cmocka_unit_test_teardown(test_a_newer_member_that_returns_after_a_recovery_keeps_its_copy_through_catch_ups,
                                   rig_teardown),
         cmocka_unit_test_teardown(test_a_repeated_sync_of_a_yielding_member_leaves_its_copy, rig_teardown),
