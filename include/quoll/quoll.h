@@ -539,6 +539,9 @@ struct quoll_register_options {
     const char *root; /* parent znode of all services; NULL: /services */
     /* Its share of the traffic, relative to the other instances: 0 (no new traffic) to 10000. NULL: 100. Since 0.7.0 */
     const int32_t *weight;
+    /* Texts such as "version=2.4", and then NULL. A key has up to 63 letters, digits or -_./ and a value up to 253, which may
+     * also be +:@~. The limit for all, joined by commas, is 1024 bytes. NULL: none. Since 0.8.0 */
+    const char *const *labels;
 };
 /* Registers, and returns at once. The instance is a member of the group ROOT/NAME with a unique id, so it returns with
  * the next session, and the client's on_log reports what keeps it away. */

@@ -10,6 +10,8 @@
 #include "discovery/select.h"
 #include "base/textgrid.h"
 #include "base/utf8.h"
+#include "registry/failed_check.h"
+#include "registry/labels.h"
 #include "table_internal.h"
 
 int list_format_parse(const char *text, enum list_format *ret)
@@ -154,30 +156,57 @@ static void env_of_items(const struct resolve_result *res, struct wr *out)
 
 /* ---- one result ---- */
 
+enum { RESULT_COLUMNS_PLAIN = 8, RESULT_LABELS = 10, RESULT_RULE, RESULT_CHECK, RESULT_COLUMNS = 15 };
+
+/* A bit for each column to show. Three of the wide ones appear only if they have a value. */
+static unsigned result_columns(const struct resolve_result *res, bool wide)
+{
+    unsigned shown = (1U << RESULT_COLUMNS_PLAIN) - 1;
+
+    for (size_t i = 0; wide && i < res->count; i++) {
+        const struct endpoint_registration *r = res->items[i].registration;
+        if (r)
+            shown |= ~((unsigned)!r->labels[0] << RESULT_LABELS | (unsigned)!r->rule[0] << RESULT_RULE |
+                       (unsigned)!r->check.since_ms << RESULT_CHECK);
+    }
+    return shown;
+}
+
+static void result_row(struct textgrid *g, unsigned shown, const char *const cells[RESULT_COLUMNS])
+{
+    const char *row[RESULT_COLUMNS + 1] = { 0 };
+
+    for (size_t i = 0, n = 0; i < RESULT_COLUMNS; i++)
+        if (shown >> i & 1)
+            row[n++] = cells[i];
+    textgrid_row(g, row);
+}
+
 static void result_table(const struct resolve_result *res, bool wide, struct wr *out)
 {
-    static const struct endpoint_registration none = { "", "", "", "", WEIGHT_DEFAULT };
+    static const struct endpoint_registration none = { "", "", "", "", WEIGHT_DEFAULT, .labels = "", .rule = "" };
     struct textgrid g = { 0 };
-    bool registered = false; /* if not, NULL ends each row after READY */
+    unsigned shown = result_columns(res, wide);
 
-    for (size_t i = 0; i < res->count; i++)
-        registered |= wide && res->items[i].registration;
-    textgrid_row(&g, (const char *const[]){ "ADDRESS", "PORT", "NAME", "PROTOCOL", "HOSTNAME", "NODE", "ZONE", "READY",
-                                            registered ? "WEIGHT" : NULL, "VERSION", "HOST", "ZNODE", NULL });
+    result_row(&g, shown,
+               (const char *const[]){ "ADDRESS", "PORT", "NAME", "PROTOCOL", "HOSTNAME", "NODE", "ZONE", "READY",
+                                      "WEIGHT", "VERSION", "LABELS", "RULE", "CHECK", "HOST", "ZNODE" });
     if (res->entry->svc->type == SVC_EXTERNAL_NAME && !res->chosen)
         textgrid_row(&g, (const char *const[]){ res->entry->svc->external_name, "", "", "", "", "", "", "", NULL });
     for (size_t i = 0; i < res->count; i++) {
         const struct resolve_item *it = &res->items[i];
         const struct endpoint_registration *r = it->registration ? it->registration : &none;
         const char *zone = wide && r->zone[0] ? r->zone : it->zone;
-        char ip[IP_TEXT_MAX], port[8] = "", weight[8];
+        char ip[IP_TEXT_MAX], port[8] = "", weight[8], *check = failed_check_text(r->check);
         (void)snprintf(weight, sizeof(weight), "%d", r->weight); /* fits: 16 bits */
         if (it->port)
             (void)snprintf(port, sizeof(port), "%d", it->port); /* fits: 16 bits */
-        textgrid_row(&g, (const char *const[]){ item_host(it, ip), port, it->port_name,
-                                                it->port ? svc_proto_name(it->proto) : "", it->hostname, it->node, zone,
-                                                it->ready ? "yes" : "no", registered ? weight : NULL, r->version,
-                                                r->host, r->znode, NULL });
+        result_row(&g, shown,
+                   (const char *const[]){ item_host(it, ip), port, it->port_name,
+                                          it->port ? svc_proto_name(it->proto) : "", it->hostname, it->node, zone,
+                                          it->ready ? "yes" : "no", weight, r->version, r->labels, r->rule, check,
+                                          r->host, r->znode });
+        free(check);
     }
     textgrid_write(&g, out);
 }
@@ -193,9 +222,13 @@ void listing_add_registration(json_t *endpoint, const struct endpoint_registrati
     if (!r)
         return;
     object_set_text(endpoint, "zone", r->zone);
-    json_object_set_new(endpoint, "registration",
-                        json_pack("{s:i, s:s, s:s, s:s}", "weight", r->weight, "host", r->host, "version", r->version,
-                                  "znode", r->znode));
+    json_t *o = json_pack("{s:i, s:s, s:s, s:s}", "weight", r->weight, "host", r->host, "version", r->version, "znode",
+                          r->znode);
+    json_object_update_new(o, endpoint_registration_json(r));
+    json_object_del(o, "zone");
+    if (r->labels[0]) /* version and zone have their own fields */
+        json_object_set_new(o, "labels", labels_of(&(struct endpoint_registration){ .labels = r->labels }));
+    json_object_set_new(endpoint, "registration", o);
 }
 
 char **listing_held(const struct svc *s)

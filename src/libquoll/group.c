@@ -11,7 +11,7 @@
 #include "recipes/instance.h"
 #include "recipes/member.h"
 #include "registry/curator.h"
-#include "registry/model.h"
+#include "registry/labels.h"
 #include "result.h"
 
 struct quoll_group {
@@ -209,14 +209,18 @@ int quoll_register(quoll_client *c, const struct quoll_register_options *options
 
     if (err != 0)
         return err;
+    size_t label_count = 0;
+    while (opt.labels && opt.labels[label_count])
+        label_count++;
     if (!opt.name || !opt.name[0] || strchr(opt.name, '/') || opt.port < 1 || opt.port > UINT16_MAX ||
         (opt.root && !opt.root[0]) || (opt.address && !own_instance_address_is_valid(opt.address)) ||
-        (opt.weight && (*opt.weight < 0 || *opt.weight > WEIGHT_MAX)))
+        (opt.weight && (*opt.weight < 0 || *opt.weight > WEIGHT_MAX)) ||
+        labels_check(opt.labels, label_count, NULL) < 0)
         return QUOLL_BAD_ARGUMENTS;
     quoll_registration *r = x_calloc(1, sizeof(*r));
     char *path = group_child(opt.root ? opt.root : CURATOR_ROOT_DEFAULT, opt.name);
     own_instance_init(&r->group.instance, opt.name, NULL, opt.address, (uint16_t)opt.port,
-                      opt.weight ? *opt.weight : -1);
+                      opt.weight ? *opt.weight : -1, opt.labels, label_count);
     r->group.service = registration_service(opt.name);
     err = group_start(&r->group, c, &(struct quoll_group_options){ .path = path, .id = r->group.instance.id });
     if (err == 0)

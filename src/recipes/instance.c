@@ -7,7 +7,7 @@
 #include "base/process.h"
 #include "client/inside.h"
 #include "registry/curator.h"
-#include "registry/model.h"
+#include "registry/labels.h"
 
 enum { HOST_NAME_BYTES_MAX = 253 };
 
@@ -23,8 +23,28 @@ bool own_instance_address_is_valid(const char *address)
     return !address[n] && n <= HOST_NAME_BYTES_MAX && n > strspn(address, "0123456789.");
 }
 
+static char *own_instance_metadata(int32_t weight, const char *const *labels, size_t count)
+{
+    json_t *metadata = json_pack("{s:o*}", "weight", weight >= 0 ? json_sprintf("%d", weight) : NULL);
+    struct wr others = wr_init(0);
+
+    for (size_t i = 0; i < count; i++) {
+        size_t key = strcspn(labels[i], "=");
+        if (str_has_prefix(labels[i], "version=") || str_has_prefix(labels[i], "zone="))
+            json_object_setn_new(metadata, labels[i], key, json_string(labels[i] + key + 1));
+        else
+            wr_printf(&others, "%s%s", others.n ? "," : "", labels[i]);
+    }
+    if (others.n > 0)
+        json_object_set_new(metadata, LABELS_METADATA_KEY, json_string(wr_cstr(&others)));
+    char *text = json_object_size(metadata) > 0 ? json_dumps(metadata, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    json_decref(metadata);
+    wr_done(&others);
+    return text;
+}
+
 void own_instance_init(struct own_instance *self, const char *name, const char *id, const char *address, uint16_t port,
-                       int32_t weight)
+                       int32_t weight, const char *const *labels, size_t label_count)
 {
     bool given = address && strcmp(address, "0.0.0.0") != 0 && strcmp(address, "::") != 0;
     char *process = process_name();
@@ -32,7 +52,7 @@ void own_instance_init(struct own_instance *self, const char *name, const char *
     *self = (struct own_instance){ .name = x_strdup(name),
                                    .id = id ? x_strdup(id) : x_asprintf("%s:%08x", process, (unsigned)process_seed()),
                                    .address = given ? x_strdup(address) : NULL,
-                                   .weight = weight >= 0 ? x_asprintf("%d", weight) : NULL,
+                                   .metadata = own_instance_metadata(weight, labels, label_count),
                                    .port = port,
                                    .registered_ms = clock_wall_ms() };
     free(process);
@@ -43,7 +63,7 @@ void own_instance_done(struct own_instance *self)
     free(self->name);
     free(self->id);
     free(self->address);
-    free(self->weight);
+    free(self->metadata);
 }
 
 /* A client picks among the addresses of "localhost" at random, and a server on 0.0.0.0 does not answer at ::1. */
@@ -63,7 +83,7 @@ char *own_instance_value(quoll_client *c, const void *instance)
                                             .port = self->port,
                                             .ephemeral = true,
                                             .registered_ms = self->registered_ms,
-                                            .weight = self->weight };
+                                            .metadata = self->metadata };
 
     return curator_instance_json(&value);
 }

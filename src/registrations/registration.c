@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "kube/lenient_json.h"
 #include "registry/jread.h"
+#include "registry/labels.h"
 #include "sync/dubbo_url.h"
 
 #define PORTS_MAX 100
@@ -137,6 +138,8 @@ static void read_metadata(const json_t *o, struct registration *r)
     read_weight(r, weight, metadata == own ? WEIGHT_GIVEN : payload_weight_source(payload));
     r->zone = label_text(json_string_value(json_object_get(metadata, "zone")));
     r->version = label_text(json_string_value(json_object_get(metadata, "version")));
+    const char *labels = json_string_value(json_object_get(metadata, LABELS_METADATA_KEY));
+    r->labels = labels && labels_text_is_valid(labels) ? x_strdup(labels) : NULL;
     free(weight);
 }
 
@@ -387,6 +390,7 @@ void registration_free(struct registration *r)
     free(r->host);
     free(r->znode);
     free(r->zone);
+    free(r->labels);
     free(r->version);
     free(r);
 }

@@ -130,11 +130,25 @@ static bool roster_advance(struct roster *r, const struct roster_input *in, stru
     return true;
 }
 
+static bool roster_note_failing(const struct roster_input *in, struct roster_entry *e)
+{
+    const char *znode = e->endpoint.of->znode;
+
+    e->endpoint.check = znode && in->find_check ? in->find_check(in->checks, znode) : (struct failed_check){ 0 };
+    if (!e->endpoint.check.since_ms)
+        return false;
+    e->state = ROSTER_FAILING;
+    e->endpoint.state = REGISTRATION_NOT_READY;
+    e->seen_ms = in->now_ms;
+    return true;
+}
+
 /* NULL: it is not reported. */
 static const char *roster_reason(const struct roster_input *in, enum roster_state state, enum roster_doubt doubt)
 {
     switch (state) {
     case ROSTER_LISTED:
+    case ROSTER_FAILING:
         break;
     case ROSTER_IN_DOUBT:
         return doubt == DOUBT_PENDING ? NULL : "its registration is unusable";
@@ -217,7 +231,10 @@ void roster_update(struct roster *r, const struct roster_input *in, struct liste
         if (roster_has_usable(&usable, &e.endpoint, false))
             continue;
         enum roster_doubt doubt = roster_doubt_of(in, e.endpoint.of);
-        if (!roster_advance(r, in, &e, doubt))
+        bool stays = roster_advance(r, in, &e, doubt);
+        if (!stays || e.endpoint.state == REGISTRATION_NOT_READY)
+            stays |= roster_note_failing(in, &e);
+        if (!stays)
             continue;
         const char *why = roster_reason(in, e.state, doubt);
         if (why)

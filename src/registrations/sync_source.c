@@ -10,6 +10,7 @@
 #include "kube/source.h"
 #include "registrations/gather.h"
 #include "registry/address.h"
+#include "registry/failed_check.h"
 
 enum {
     FEED_COLLECT_MS = 50,      /* after the last change */
@@ -31,6 +32,7 @@ struct registration_feed {
     struct registration_reader reader;
     quoll_client *client;
     const quoll_cache *registry;
+    quoll_cache *checks; /* of FAILED_CHECKS_ROOT */
     const char *ns;
     bool shared;  /* Kubernetes has Services in that namespace too */
     char *stored; /* the znode of the namespace there */
@@ -130,18 +132,9 @@ static void registered_inherit(const struct quoll_cache_node *node, void *data)
         slice_decode(name, node->data, node->data_len, &slice, &ignored) < 0)
         return;
     if (slice->managed_by[0] && slice->endpoint_count == 1 && slice->port_count > 0) {
-        const struct slice_endpoint *e = slice->endpoints;
-        const struct endpoint_registration *about = e->registration;
-        struct registration *r = NULL;
+        struct listed_endpoint e = listed_from_stored(slice->endpoints, slice->ports, slice->port_count);
 
-        for (size_t i = 0; i < slice->port_count; i++)
-            r = registration_with_port(r, about ? about->host : "", slice->ports[i].name, slice->ports[i].port);
-        r->state = e->terminating ? REGISTRATION_ENDING : e->serving ? REGISTRATION_READY : REGISTRATION_NOT_READY;
-        r->weight = endpoint_weight(e);
-        r->zone = about ? x_strdup(about->zone) : NULL;
-        r->version = about ? x_strdup(about->version) : NULL;
-        r->znode = about && about->znode[0] ? x_strdup(about->znode) : NULL;
-        roster_inherit(&heir->service->gathered.roster, &e->addr, r,
+        roster_inherit(&heir->service->gathered.roster, &e.ip, e.of,
                        registered_may_be_restored(heir->feed, node) ? ROSTER_RETURNING : ROSTER_LISTED,
                        clock_mono_ms());
     }
@@ -150,15 +143,13 @@ static void registered_inherit(const struct quoll_cache_node *node, void *data)
 
 static json_t *registered_endpoint_json(const struct listed_endpoint *e)
 {
-    const struct registration *r = e->of;
-    bool is_name = ip_parse(r->host, &(struct ip){ 0 }) < 0;
-    struct endpoint_registration *about =
-        endpoint_registration_new(e->weight, is_name ? r->host : "", r->version, r->znode, r->zone);
+    struct endpoint_registration details = listed_details(e);
     json_t *endpoint = listed_endpoint_json(&e->ip, e->state);
 
-    json_object_set_new(endpoint, "registration",
-                        json_pack("{s:i,s:s,s:s,s:s,s:s}", "weight", about->weight, "host", about->host, "version",
-                                  about->version, "znode", about->znode, "zone", about->zone));
+    if (ip_parse(details.host, &(struct ip){ 0 }) == 0)
+        details.host = NULL;
+    struct endpoint_registration *about = endpoint_registration_copy(&details);
+    json_object_set_new(endpoint, "registration", endpoint_registration_json(about));
     free(about);
     return endpoint;
 }
@@ -166,8 +157,9 @@ static json_t *registered_endpoint_json(const struct listed_endpoint *e)
 /* Covers the fields of a slice that its name does not depend on. */
 static json_int_t registered_digest(const struct listed_endpoint *e)
 {
-    const char *const texts[] = { e->of->host, e->of->version, e->of->znode, e->of->zone };
-    uint64_t digest = (uint64_t)e->state << 16 | e->weight;
+    const char *const texts[] = { e->of->host, e->of->version, e->of->znode, e->of->zone, e->of->labels };
+    const int64_t numbers[] = { e->state, e->weight, e->check.since_ms, e->check.status };
+    uint64_t digest = XXH64(numbers, sizeof(numbers), 0);
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         digest = XXH64(texts[i], texts[i] ? strlen(texts[i]) : 0, digest);
@@ -217,6 +209,24 @@ static json_t *registered_notes_json(const struct strs *notes)
     }
     wr_done(&w);
     return text;
+}
+
+static struct failed_check registered_find_check(const void *checks, const char *znode)
+{
+    char *path = failed_check_path(znode);
+    const struct quoll_cache_node *node = quoll_cache_get(checks, path);
+
+    free(path);
+    return node && node->stat.ephemeral_owner ? failed_check_decode(buf_of(node->data, node->data_len))
+                                              : (struct failed_check){ 0 };
+}
+
+static bool registered_has_failing(const struct listed_service *s)
+{
+    for (size_t i = 0; i < s->endpoints.len; i++)
+        if (s->endpoints.items[i].check.since_ms)
+            return true;
+    return false;
 }
 
 /* A name without endpoints is no Service. */
@@ -273,7 +283,8 @@ static bool registered_update(const struct registration_feed *f, struct register
     char *path = x_asprintf("%s/%s", f->stored, s->name);
     json_t *before = registered_before(f, s, path);
     struct listed_service found = { .name = s->name };
-    const struct roster_input in = { clock_mono_ms(), .settle_ms = ROSTER_SETTLE_MS };
+    const struct roster_input in = { clock_mono_ms(), .settle_ms = ROSTER_SETTLE_MS,
+                                     .find_check = registered_find_check, .checks = f->checks };
     struct gathering g = { &f->reader, { before }, &found, &s->gathered, in };
 
     if (!s->gathered.inherited && registered_stored(f, path))
@@ -284,7 +295,7 @@ static bool registered_update(const struct registration_feed *f, struct register
         found.endpoints.len = 0;
     registered_deliver(f, s, before, &g);
     s->due = false;
-    s->watched = g.input.doubts.len > 0 || s->gathered.roster.wake_ms;
+    s->watched = g.input.doubts.len > 0 || s->gathered.roster.wake_ms || registered_has_failing(&found);
     bool needed = s->watched || g.registrations.list.len > 0 || g.complaints.len > 0;
     gathering_done(&g);
     json_decref(before);
@@ -327,6 +338,10 @@ static void registrations_on_collected(uv_timer_t *timer)
 
     if (!registration_reader_is_fresh(&f->reader) || quoll_cache_stale_ms(f->registry) != 0 ||
         (cache_is_reading(f->reader.cache) && cache_rounds(f->reader.cache) < f->round + 2))
+        return;
+    /* Anybody may write markers, so they delay the registrations only briefly. */
+    if (quoll_cache_stale_ms(f->checks) != 0 && !cache_is_refused(f->checks, FAILED_CHECKS_ROOT) &&
+        clock_mono_ms() - f->collecting_ms < FEED_COLLECT_MAX_MS)
         return;
     uv_timer_stop(timer);
     registrations_update_due(f);
@@ -427,6 +442,7 @@ static void registrations_close(struct kube_source *source)
     struct registration_feed *f = CONTAINER_OF(source, struct registration_feed, source);
 
     f->open_parts = 2 + (f->reader.hosts != NULL);
+    quoll_cache_close(f->checks);
     registration_reader_stop(&f->reader);
     uv_close((uv_handle_t *)&f->collect, registrations_timer_closed);
     uv_close((uv_handle_t *)&f->tick, registrations_timer_closed);
@@ -464,6 +480,8 @@ int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char 
     f->reader.data = f->collect.data = f->tick.data = f;
     *ret = &f->source;
     rc = registration_reader_start(&f->reader, loop, client, err);
+    if (rc == 0 && quoll_cache_open(client, FAILED_CHECKS_ROOT, &(struct quoll_cache_handler){ 0 }, &f->checks) != 0)
+        rc = failure_set(err, RC_IO, "cannot watch " FAILED_CHECKS_ROOT ": the client is closing");
     if (rc == 0)
         uv_timer_start(&f->tick, registrations_on_tick, FEED_TICK_MS, FEED_TICK_MS);
     return rc;

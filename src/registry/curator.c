@@ -22,8 +22,8 @@ char *curator_instance_json(const struct curator_instance *instance)
     json_quote(&w, buf_str(instance->address));
     wr_text(&w, ",\"id\":");
     json_quote(&w, buf_str(instance->id));
-    if (instance->weight)
-        wr_printf(&w, ",\"metadata\":{\"weight\":\"%s\"}", instance->weight);
+    if (instance->metadata)
+        wr_printf(&w, ",\"metadata\":%s", instance->metadata);
     wr_text(&w, ",\"name\":");
     json_quote(&w, buf_str(instance->name));
     wr_printf(&w, ",\"payload\":%s,\"port\":%u,\"registrationTimeUTC\":%lld,\"serviceType\":\"%s\",\"sslPort\":",

@@ -155,21 +155,25 @@ static size_t registration_text_len(const char *text)
     return at;
 }
 
-struct endpoint_registration *endpoint_registration_new(uint16_t weight, const char *host, const char *version,
-                                                        const char *znode, const char *zone)
+struct endpoint_registration *endpoint_registration_copy(const struct endpoint_registration *r)
 {
-    size_t h = registration_text_len(host), v = registration_text_len(version);
-    size_t n = registration_text_len(znode), z = registration_text_len(zone);
-    struct endpoint_registration *r = x_calloc(1, sizeof(*r) + h + v + n + z + 4);
-    char *texts = (char *)(r + 1);
+    struct endpoint_registration c = *r;
+    const char **texts[] = { &c.host, &c.version, &c.znode, &c.zone, &c.labels, &c.rule, &c.service };
+    size_t lens[ARRAY_LEN(texts)], size = sizeof(c);
 
-    ASSERT(weight <= WEIGHT_MAX);
-    r->weight = weight;
-    r->host = memcpy(texts, h ? host : "", h);
-    r->version = memcpy(texts + h + 1, v ? version : "", v);
-    r->znode = memcpy(texts + h + v + 2, n ? znode : "", n);
-    r->zone = memcpy(texts + h + v + n + 3, z ? zone : "", z);
-    return r;
+    ASSERT(c.weight <= WEIGHT_MAX);
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        lens[i] = registration_text_len(*texts[i]);
+        size += lens[i] + 1;
+    }
+    struct endpoint_registration *copy = x_calloc(1, size);
+    char *at = (char *)(copy + 1);
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        *texts[i] = lens[i] ? memcpy(at, *texts[i], lens[i]) : at;
+        at += lens[i] + 1;
+    }
+    *copy = c;
+    return copy;
 }
 
 struct slice *slice_new(const char *name)

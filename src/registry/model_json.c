@@ -185,7 +185,7 @@ char *svc_encode(const struct svc *s)
     return dump(o);
 }
 
-static json_t *registration_json(const struct endpoint_registration *r)
+json_t *endpoint_registration_json(const struct endpoint_registration *r)
 {
     json_t *o = json_object();
 
@@ -193,6 +193,15 @@ static json_t *registration_json(const struct endpoint_registration *r)
     put_text(o, "version", r->version);
     put_text(o, "znode", r->znode);
     put_text(o, "zone", r->zone);
+    put_text(o, "labels", r->labels);
+    put_text(o, "rule", r->rule);
+    put_text(o, "service", r->service);
+    if (r->rule[0])
+        json_object_set_new(o, "registeredWeight", json_integer(r->registered_weight));
+    if (r->check.since_ms) {
+        json_object_set_new(o, "failingSince", json_integer(r->check.since_ms));
+        json_object_set_new(o, "checkStatus", json_integer(r->check.status));
+    }
     if (r->weight != WEIGHT_DEFAULT)
         json_object_set_new(o, "weight", json_integer(r->weight));
     return o;
@@ -228,7 +237,7 @@ static json_t *endpoint_json(const struct slice_endpoint *e, size_t port_count)
     put_strings(o, "hintZones", e->hint_zones, e->hint_zone_count);
     put_strings(o, "hintNodes", e->hint_nodes, e->hint_node_count);
     if (e->registration)
-        json_object_set_new(o, "registration", registration_json(e->registration));
+        json_object_set_new(o, "registration", endpoint_registration_json(e->registration));
     if (!e->ready || endpoint_weight(e) == 0)
         json_object_set_new(o, "ready", json_false());
     if (!e->serving)
@@ -521,9 +530,20 @@ struct endpoint_registration *endpoint_registration_decode(const json_t *endpoin
 
     if (!json_is_object(o))
         return NULL;
-    return endpoint_registration_new((uint16_t)jread_int(&r, o, "", "weight", 0, WEIGHT_MAX, WEIGHT_DEFAULT),
-                                     jread_str(&r, o, "", "host", ""), jread_str(&r, o, "", "version", ""),
-                                     jread_str(&r, o, "", "znode", ""), jread_str(&r, o, "", "zone", ""));
+    struct endpoint_registration e = {
+        .host = jread_str(&r, o, "", "host", ""),
+        .version = jread_str(&r, o, "", "version", ""),
+        .znode = jread_str(&r, o, "", "znode", ""),
+        .zone = jread_str(&r, o, "", "zone", ""),
+        .weight = (uint16_t)jread_int(&r, o, "", "weight", 0, WEIGHT_MAX, WEIGHT_DEFAULT),
+        .labels = jread_str(&r, o, "", "labels", ""),
+        .rule = jread_str(&r, o, "", "rule", ""),
+        .service = jread_str(&r, o, "", "service", ""),
+        .check = { jread_int(&r, o, "", "failingSince", 0, INT64_MAX, 0),
+                   (uint8_t)jread_int(&r, o, "", "checkStatus", 0, UINT8_MAX, 0) },
+    };
+    e.registered_weight = (uint16_t)jread_int(&r, o, "", "registeredWeight", 0, WEIGHT_MAX, e.weight);
+    return endpoint_registration_copy(&e);
 }
 
 static void endpoint_decode(struct jread *r, const json_t *list, size_t i, const struct slice *s,

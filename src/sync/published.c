@@ -13,7 +13,7 @@ static char *published_key(const struct slice_endpoint *e, const struct slice_po
 
 static struct endpoint_registration *published_copy(const struct endpoint_registration *r)
 {
-    return r ? endpoint_registration_new(r->weight, r->host, r->version, r->znode, r->zone) : NULL;
+    return r ? endpoint_registration_copy(r) : NULL;
 }
 
 void published_learn(struct published_instances *all, struct buf slice)

@@ -9,6 +9,7 @@
 #include "base/textfile.h"
 #include "discovery/needs.h"
 #include "discovery/select.h"
+#include "registry/labels.h"
 
 #define FILE_MAX (16u << 20)
 
@@ -113,6 +114,20 @@ static int lua_below(lua_State *L)
 
 /* ---- services ---- */
 
+static void push_labels(lua_State *L, const struct endpoint_registration *r)
+{
+    json_t *labels = labels_of(r), *value;
+    const char *key;
+
+    lua_newtable(L);
+    json_object_foreach(labels, key, value)
+    {
+        lua_pushstring(L, json_string_value(value));
+        lua_setfield(L, -2, key);
+    }
+    json_decref(labels);
+}
+
 static void push_endpoint(lua_State *L, const struct resolve_item *item)
 {
     char address[IP_TEXT_MAX], label[IP_TEXT_MAX];
@@ -132,6 +147,8 @@ static void push_endpoint(lua_State *L, const struct resolve_item *item)
     lua_setfield(L, -2, "zone");
     lua_pushinteger(L, item->registration ? item->registration->weight : WEIGHT_DEFAULT);
     lua_setfield(L, -2, "weight");
+    push_labels(L, item->registration ? item->registration : &(struct endpoint_registration){ 0 });
+    lua_setfield(L, -2, "labels");
 }
 
 static bool note_unread_services(struct rendering *r, const struct resolve_query *q)

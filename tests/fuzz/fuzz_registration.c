@@ -1,7 +1,7 @@
 /* fuzz_registration.c - whatever a program registers: it is refused with a reason, or can be
  * published. The first byte chooses the format: 'c' Curator, 'n' Nerve, 'd' Dubbo, anything else a ServerSet. */
 #include "registrations/registration.h"
-#include "registry/model.h"
+#include "registry/failed_check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -24,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(i == 0 || strcmp(r->ports[i - 1].name, r->ports[i].name) < 0);
     }
     registration_free(r);
+    free(failed_check_text(failed_check_decode(buf_of(data, size))));
 
     char *path = x_strndup((const char *)data, size), *name = registration_service(path);
     ASSERT(name_is_label(name, strlen(name)));

@@ -407,7 +407,8 @@ static void refresh_cache(quoll_cache *k)
         if (znode_in(&tree, old.path))
             continue;
         drop_znode(&k->tree, &k->tree.items[i]);
-        k->handler.on_change(k, QUOLL_CACHE_REMOVED, &old, k->handler.data);
+        if (k->handler.on_change)
+            k->handler.on_change(k, QUOLL_CACHE_REMOVED, &old, k->handler.data);
     }
     for (const struct fake_znode *z = tree.items; z < tree.items + tree.len; z++) {
         if (!path_is_within(z->node.path, k->root) || fake_cache_any_refused(k, is_above, z->node.path))
@@ -417,7 +418,8 @@ static void refresh_cache(quoll_cache *k)
             continue;
         struct fake_znode *copy = old ? old : &k->tree.items[k->tree.len++];
         *copy = *z;
-        k->handler.on_change(k, old ? QUOLL_CACHE_CHANGED : QUOLL_CACHE_ADDED, &copy->node, k->handler.data);
+        if (k->handler.on_change)
+            k->handler.on_change(k, old ? QUOLL_CACHE_CHANGED : QUOLL_CACHE_ADDED, &copy->node, k->handler.data);
     }
 }
 

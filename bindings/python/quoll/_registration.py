@@ -1,7 +1,7 @@
 """Registers this program as an instance of a service."""
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Mapping
 
 from ._client import Client
 from ._convert import struct, text
@@ -31,19 +31,26 @@ class Registration(Resource):
     """
 
     def __init__(self, name: str, port: int | str, client: Client | None = None, *, address: str | None = None,
-                 root: str | None = None, weight: int | str | None = None) -> None:
+                 root: str | None = None, weight: int | str | None = None,
+                 labels: Mapping[str, str] | None = None) -> None:
         port = _number(f"{name}:{port}", "port", port, 1, 65535)
         c_weight = None
         if weight is not None:
             c_weight = ffi.new("int32_t *", _number(f"{name}:{port}: weight {weight!r}", "weight", weight, 0, 10000))
+        if not all(isinstance(part, str) for label in (labels or {}).items() for part in label):
+            raise TypeError("invalid argument labels: expected keys and values of type str")
+        # A NUL would end the text early, whereas the library refuses a space.
+        c_texts = [ffi.new("char[]", f"{k}={v}".replace("\0", " ").encode()) for k, v in (labels or {}).items()]
 
         def opener(client: Client, _inherited: Any, ret: Any) -> Any:
+            c_labels = ffi.new("char *[]", [*c_texts, ffi.NULL])
             options = struct("quoll_register_options", name=name, port=port, address=address, root=root,
-                             weight=c_weight)
+                             weight=c_weight, labels=c_labels)
             code = lib.quoll_register(client.c, options, ret)
             if code == lib.QUOLL_BAD_ARGUMENTS:
+                hint = f"; labels take letters, digits and -_./, up to 1024 bytes; got {labels!r}" if labels else ""
                 check(code, f"{name}:{port}", "expected a name without a slash, an address without a port, and an "
-                      f"absolute root; got name={name!r}, address={address!r}, root={root!r}")
+                      f"absolute root; got name={name!r}, address={address!r}, root={root!r}{hint}")
             return code
 
         self.name, self.port = name, port
@@ -56,8 +63,9 @@ class Registration(Resource):
 
 
 def register(name: str, port: int | str, client: Client | None = None, *, address: str | None = None,
-             root: str | None = None, weight: int | str | None = None) -> Registration:
+             root: str | None = None, weight: int | str | None = None,
+             labels: Mapping[str, str] | None = None) -> Registration:
     """Registers this program below ROOT/NAME, in the background. root defaults to /services, and address to the local
     address of the connection to ZooKeeper. weight is its share of the traffic, relative to the other instances:
-    0 (no new traffic) to 10000, by default 100."""
-    return Registration(name, port, client, address=address, root=root, weight=weight)
+    0 (no new traffic) to 10000, by default 100. labels describe it, such as {"version": "2.4"}."""
+    return Registration(name, port, client, address=address, root=root, weight=weight, labels=labels)

@@ -293,9 +293,10 @@ class Registration(_Opened[quoll.Registration]):
     """As quoll.Registration."""
 
     def __init__(self, name: str, port: int | str, client: Client | quoll.Client | None = None, *,
-                 address: str | None = None, root: str | None = None, weight: int | str | None = None) -> None:
+                 address: str | None = None, root: str | None = None, weight: int | str | None = None,
+                 labels: Mapping[str, str] | None = None) -> None:
         super().__init__(lambda: quoll.Registration(name, port, _plain(client), address=address, root=root,
-                                                    weight=weight))
+                                                    weight=weight, labels=labels))
 
     @property
     def service(self) -> str:

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/str.h"
 #include "child.h"
@@ -11,7 +12,8 @@
 #include "recipes/member.h"
 #include "registrations/registration.h"
 #include "registry/curator.h"
-#include "registry/model.h"
+#include "registry/failed_check.h"
+#include "registry/labels.h"
 #include "zk.h"
 
 enum {
@@ -22,6 +24,7 @@ enum {
     STOP_DELAY_MS = 1000, /* with --port: sync takes up to 400 ms to tell the readers */
 };
 
+static struct strs member_labels;
 static bool list, start_first;
 static char *id, *value, *check, *output, *address;
 static int64_t wait_ms = -1, stop_delay_ms = -1, weight = -1, expected, port;
@@ -39,8 +42,11 @@ static const struct flag flags[] = {
     { "weight", 0, FLAG_INT, "N",
       "share of the traffic for --port, relative to the other instances: 0 (no new traffic) to 10000 (default: 100)",
       &weight, 0, WEIGHT_MAX },
+    { "label", 0, FLAG_LIST, "KEY=VALUE",
+      "label of the instance for --port, such as version=2.4 or zone=east (repeatable)", &member_labels, 0, 0 },
     { "start-first", 0, FLAG_BOOL, NULL,
-      "start COMMAND at once, even if ZooKeeper is unreachable, and join as soon as possible", &start_first, 0, 0 },
+      "start COMMAND at once, even if ZooKeeper is unreachable, and join as soon as possible. Without COMMAND, wait for ZooKeeper",
+      &start_first, 0, 0 },
     { "check", 0, FLAG_TEXT, "CMD",
       "health check, run every 2s and limited to 5s. The member joins after one success and leaves after three failures in a row",
       &check, 0, 0 },
@@ -63,6 +69,9 @@ struct member_command {
     struct subprocess sub;
     struct member *member;
     struct own_instance instance; /* with --port */
+    struct member *marker;        /* failed_check.h; NULL until a check fails */
+    struct failed_check failed;
+    bool was_listed, marker_refused;
     uv_timer_t patience, next_check;
     char *node; /* its path */
     uint8_t *data;
@@ -85,6 +94,42 @@ static void member_finish(struct member_command *m, int code)
     m->stopping = true;
     if (check && !m->sick) /* the end of the session removes the znode too, but only after a running check */
         member_stay_away(m->member, true);
+}
+
+/* ---- the marker of a failing instance ---- */
+
+static void member_on_marker_news(enum member_news news, int err, void *data)
+{
+    struct member_command *m = data;
+
+    if (news != MEMBER_FAILED || err != QUOLL_NO_AUTH || m->marker_refused)
+        return;
+    m->marker_refused = true;
+    complain(0, "cannot report the failed health check: an ACL denies creating znodes in " FAILED_CHECKS_ROOT
+                "; allow that to keep a failing instance visible");
+}
+
+/* From the first failure on, so that sync has the marker when the registration goes, and leaving never waits for it. */
+static void member_mark_failing(struct member_command *m, int status)
+{
+    if (!port || !m->was_listed || (m->failed.since_ms && m->failed.status == (uint8_t)status))
+        return;
+    m->failed = (struct failed_check){ m->failed.since_ms ? m->failed.since_ms : clock_wall_ms(), (uint8_t)status };
+    char *path = failed_check_path(m->node), *text = failed_check_encode(m->failed);
+    if (m->marker)
+        member_set(m->marker, text, strlen(text));
+    else
+        m->marker = member_open(m->z.client, path, text, strlen(text), member_on_marker_news, m);
+    member_stay_away(m->marker, false);
+    free(path);
+    free(text);
+}
+
+static void member_unmark(struct member_command *m)
+{
+    if (m->failed.since_ms)
+        member_stay_away(m->marker, true);
+    m->failed.since_ms = 0;
 }
 
 /* ---- what becomes of the znode ---- */
@@ -160,6 +205,7 @@ static void member_on_news(enum member_news news, int err, void *data)
     } else if (news == MEMBER_THERE) {
         m->delay_ms = stop_delay_ms;
         m->told_err = 0;
+        m->was_listed = true;
         member_begins(m);
     } else if (news == MEMBER_AWAY && m->sub.guard) { /* --check may need COMMAND to succeed */
         member_begins(m);
@@ -179,10 +225,15 @@ static void member_on_check_due(uv_timer_t *t)
 
 static void member_check(struct member_command *m)
 {
-    bool well = hook_run(&m->z.loop, check, NULL, CHECK_MOST_MS, NULL) == 0;
+    int status = hook_run(&m->z.loop, check, NULL, CHECK_MOST_MS, NULL);
+    bool well = status == 0;
 
     if (m->stopping)
         return;
+    if (!well)
+        member_mark_failing(m, status);
+    else if (!m->sick) /* it has had time to register again */
+        member_unmark(m);
     m->failures = well ? 0 : m->failures + 1;
     if (well == m->sick && (well || m->failures >= CHECK_FAILURES)) {
         m->sick = !well;
@@ -267,7 +318,7 @@ static int member_join(struct member_command *m)
     }
     if (m->sick)
         member_stay_away(m->member, true);
-    if (start_first)
+    if (start_first && m->sub.guard)
         member_begins(m);
     while (m->code < 0 || m->sub.runs) {
         uv_run(&m->z.loop, UV_RUN_ONCE);
@@ -284,6 +335,12 @@ static int member_join(struct member_command *m)
 
 static int member_check_instance_flags(const char *group)
 {
+    struct failure why;
+
+    if (member_labels.len > 0 && !port)
+        return complain(EXIT_USAGE, "missing --port: --label is part of a registration");
+    if (labels_check((const char *const *)member_labels.items, member_labels.len, &why) < 0)
+        return complain(EXIT_USAGE, "%s", why.text);
     if (address && !port)
         return complain(EXIT_USAGE, "missing --port: --address is part of a registration");
     if (weight >= 0 && !port)
@@ -313,8 +370,8 @@ static int member_run(int argc, char **argv)
         return complain(EXIT_USAGE, "unexpected COMMAND: --list does not join the group");
     if (list)
         return member_list(group, (size_t)expected, wait_ms, output);
-    if (argc == 1 && (start_first || stop_delay_ms >= 0))
-        return complain(EXIT_USAGE, "missing COMMAND: --%s needs one", start_first ? "start-first" : "stop-delay");
+    if (argc == 1 && stop_delay_ms >= 0)
+        return complain(EXIT_USAGE, "missing COMMAND: --stop-delay needs one");
     if (start_first && wait_ms >= 0)
         return complain(EXIT_USAGE, "conflicting flags: use either --start-first or --wait");
     if (stop_delay_ms < 0)
@@ -324,7 +381,8 @@ static int member_run(int argc, char **argv)
     if (strchr(name, '/'))
         return complain(EXIT_USAGE, "invalid --id '%s': a member ID cannot contain a slash", name);
     if (port) {
-        own_instance_init(&m.instance, strrchr(group, '/') + 1, id, address, (uint16_t)port, (int32_t)weight);
+        own_instance_init(&m.instance, strrchr(group, '/') + 1, id, address, (uint16_t)port, (int32_t)weight,
+                          (const char *const *)member_labels.items, member_labels.len);
         name = m.instance.id;
     }
     m.node = x_asprintf("%s/%s", strcmp(group, "/") == 0 ? "" : group, name);

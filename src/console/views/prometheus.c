@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "discovery/select.h"
 #include "registry.h"
+#include "registry/labels.h"
 
 /* Each list ends with NULL, and an empty one allows everything. */
 struct target_filter {
@@ -92,6 +93,23 @@ static void targets_write_service_labels(struct wr *out, const struct svc *s)
     }
 }
 
+static void targets_write_registration(struct wr *out, const struct endpoint_registration *r)
+{
+    json_t *labels = labels_of(r), *value;
+    const char *key;
+
+    wr_printf(out, ",\"__meta_quoll_registration_weight\":\"%d\"", r->weight);
+    targets_add_label(out, "registration_rule", "", r->rule);
+    targets_add_label(out, "registration_service", "", r->service);
+    if (r->check.since_ms)
+        wr_printf(out, ",\"__meta_quoll_registration_check_status\":\"%d\"", r->check.status);
+    json_object_foreach(labels, key, value)
+    {
+        targets_add_label(out, "registration_label_", key, json_string_value(value));
+    }
+    json_decref(labels);
+}
+
 static void targets_write_one(struct target_writer *w, const struct svc_endpoint *ep, const struct slice_port *port)
 {
     struct wr *out = &w->out;
@@ -111,6 +129,8 @@ static void targets_write_one(struct target_writer *w, const struct svc_endpoint
     targets_add_label(out, "endpoint_node_name", "", ep->node);
     targets_add_label(out, "endpoint_zone", "", ep->zone);
     targets_add_label(out, "pod_name", "", ep->pod);
+    if (ep->record->registration)
+        targets_write_registration(out, ep->record->registration);
     wr_text(out, "}}");
 }
 

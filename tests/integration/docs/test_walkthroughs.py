@@ -48,6 +48,10 @@ def test_the_http_api(shell):
     shell.follow((TOP / "docs/http-api.md").read_text())
 
 
+def test_registering_a_program(shell):
+    shell.follow((TOP / "docs/register.md").read_text())
+
+
 def test_a_canary_release(shell):
     shell.follow((TOP / "docs/canary.md").read_text())
 

@@ -11,6 +11,8 @@ enum invariant { UNLISTED, STAYS_LISTED, MAPPING_WORKS, HOLD_ENDS, INVARIANTS };
 
 struct instance {
     bool running, unusable;
+    int64_t failing;    /* the znode that it had until its check failed; 0: the check passes */
+    bool shown;         /* it must stay visible while it fails */
     int64_t znode;      /* its czxid; 0: it is not registered */
     uint16_t main, tls; /* 0: it has no such port */
     int64_t returns_ms; /* when it registers again; 0: it does not */
@@ -146,11 +148,13 @@ static void restart_reader(struct history *h)
         struct registration *r = NULL;
         for (size_t k = 0; k < e->of->port_count; k++)
             r = registration_with_port(r, "", e->of->ports[k].name, e->of->ports[k].port);
+        r->state = e->state;
         r->znode = knows_znodes && e->of->znode ? x_strdup(e->of->znode) : NULL;
         roster_inherit(&h->roster, &e->ip, r, restored ? ROSTER_RETURNING : ROSTER_LISTED, h->now_ms);
     }
     roster_forget(&before);
     for (struct instance *it = h->instances; it < h->instances + INSTANCES; it++) {
+        it->shown &= knows_znodes;
         it->owed &= knows_znodes || !it->unusable;
         it->witnessed = false;
         it->absent_ms = h->now_ms; /* a new process begins its holds again */
@@ -177,6 +181,27 @@ static bool pass_time(struct history *h, int64_t ms)
     return h->zxid > zxid;
 }
 
+/* A failing instance has left like a stopped one, but has a marker. */
+static void fail_check(struct instance *it)
+{
+    it->failing = it->znode;
+    it->shown = true;
+    it->running = it->owed = false;
+    it->znode = 0;
+}
+
+static struct failed_check find_marker(const void *history, const char *znode)
+{
+    const struct history *h = history;
+    int64_t number = strtoll(strrchr(znode, '/') + 1, NULL, 10);
+
+    /* Anybody can write a marker, so the first instance has one whenever it runs. */
+    for (const struct instance *it = h->instances; it < h->instances + INSTANCES; it++)
+        if (it->failing == number || (it == h->instances && it->znode == number))
+            return (struct failed_check){ 1, 7 };
+    return (struct failed_check){ 0 };
+}
+
 static void draw_event(struct history *h)
 {
     struct instance *it = &h->instances[draw(h, INSTANCES)];
@@ -192,6 +217,8 @@ static void draw_event(struct history *h)
         it->running = it->owed = false;
         it->znode = 0;
         it->returns_ms = 0;
+    } else if (kind == 5 && it->znode && !it->unusable && !h->old_rules) {
+        fail_check(it);
     } else if (kind == 6 && it->znode) {
         draw_ports(h, it);
     } else if ((kind == 7 || kind == 8) && it->znode) { /* a bad edit or a failed lookup, or its end */
@@ -258,9 +285,14 @@ static void check_instance(struct history *h, size_t i, const struct roster_inpu
     bool usable = it->znode && !it->unusable, reported = false, port_listed = false, unknown = false;
     char *address = x_asprintf(" 10.0.0.%zu ", i);
 
+    bool visible = false;
     it->listed = false;
     for (size_t k = 0; k < s->endpoints.len; k++) {
         const struct listed_endpoint *e = &s->endpoints.items[k];
+        visible |= e->ip.b[3] == i;
+        assert_true(!e->check.since_ms || e->state == REGISTRATION_NOT_READY);
+        if (e->state != REGISTRATION_READY)
+            continue;
         it->listed |= e->ip.b[3] == i;
         unknown |= e->ip.b[3] == i && !e->of->znode;
         port_listed |= e->ip.b[3] == i && e->of->ports[0].port == it->last_port; /* not an earlier program's there */
@@ -268,6 +300,7 @@ static void check_instance(struct history *h, size_t i, const struct roster_inpu
     for (size_t k = 0; k < holds->len; k++)
         reported |= strstr(holds->items[k], address) != NULL;
     free(address);
+    assert_true(visible || !it->shown || h->for_kubernetes);
     it->absent_ms = it->znode || !it->absent_ms ? h->now_ms : it->absent_ms;
     /* Kubernetes keeps all endpoints for a while when the last instance has left. */
     bool patient = h->for_kubernetes && h->now_ms < h->empty_ms + SETTLE_MS;
@@ -310,6 +343,8 @@ static void look(struct history *h)
         }
         free(znode);
     }
+    in.find_check = h->for_kubernetes ? NULL : find_marker;
+    in.checks = h;
     in.registered = found.list.len > 0;
     if (h->roster.empty_ms || (!in.registered && in.doubts.len == 0))
         h->empty_ms = h->now_ms;

@@ -404,7 +404,8 @@ static void test_weight_0_is_never_ready_and_a_bad_registration_spoils_no_slice(
 static void test_a_registration_cuts_its_texts_between_characters(void **state)
 {
     char *text = x_asprintf("%*s\xc3\xa9", REGISTRATION_TEXT_MAX - 1, "");
-    struct endpoint_registration *r = endpoint_registration_new(5, NULL, "v\xff", text, "east");
+    struct endpoint_registration *r =
+        endpoint_registration_copy(&(struct endpoint_registration){ NULL, "v\xff", text, "east", 5 });
 
     assert_string_equal(r->host, "");
     assert_string_equal(r->version, "v");

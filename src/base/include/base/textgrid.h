@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 
-#define TEXTGRID_COLUMNS_MAX 12
+#define TEXTGRID_COLUMNS_MAX 16
 
 struct textgrid {
     struct VEC(char *) cells; /* row by row */

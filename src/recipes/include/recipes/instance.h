@@ -6,8 +6,8 @@
 
 struct own_instance {
     char *name, *id;
-    char *address; /* NULL: the local address of the connection to ZooKeeper */
-    char *weight;  /* decimal; NULL: the default */
+    char *address;  /* NULL: the local address of the connection to ZooKeeper */
+    char *metadata; /* JSON; NULL: none */
     uint16_t port;
     int64_t registered_ms;
 };
@@ -15,9 +15,10 @@ struct own_instance {
 /* An IP address without brackets, or a host name? */
 bool own_instance_address_is_valid(const char *address);
 /* Copies the texts. id NULL: a unique one, so that a restarted program does not wait for its earlier session.
- * The addresses 0.0.0.0 and :: count as NULL. weight: 0 to WEIGHT_MAX, or -1 to register none. */
+ * The addresses 0.0.0.0 and :: count as NULL. weight: 0 to WEIGHT_MAX, or -1 to register none.
+ * The labels must have passed labels_check. */
 void own_instance_init(struct own_instance *self, const char *name, const char *id, const char *address, uint16_t port,
-                       int32_t weight);
+                       int32_t weight, const char *const *labels, size_t label_count);
 void own_instance_done(struct own_instance *self);
 /* For member_generate_value. On the client's loop, while it is connected. */
 char *own_instance_value(quoll_client *c, const void *instance);

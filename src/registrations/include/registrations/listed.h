@@ -14,6 +14,7 @@ struct listed_endpoint {
     enum registration_state state;
     struct registration *of; /* its ports */
     uint16_t weight;         /* up to WEIGHT_MAX */
+    struct failed_check check;
 };
 struct listed_endpoints VEC(struct listed_endpoint);
 
@@ -24,5 +25,10 @@ struct listed_service {
 
 /* An endpoint of an EndpointSlice, as a new object. */
 json_t *listed_endpoint_json(const struct ip *ip, enum registration_state state);
+
+struct endpoint_registration listed_details(const struct listed_endpoint *e); /* borrows its texts, which may be NULL */
+/* The reverse, for an endpoint in the registry. The caller owns `of`. port_count is not 0. */
+struct listed_endpoint listed_from_stored(const struct slice_endpoint *e, const struct slice_port *ports,
+                                          size_t port_count);
 
 #endif

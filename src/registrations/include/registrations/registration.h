@@ -44,6 +44,7 @@ static inline bool weight_is_multiplied(enum weight_source source)
 struct registration {
     char *host;                   /* an address or a name */
     char *znode, *zone, *version; /* NULL: none, or unknown */
+    char *labels;                 /* the others, as in registry/labels.h; NULL: none */
     int64_t czxid;                /* of its znode; 0: unknown, or persistent and so not lost with a session */
     int64_t weight;               /* not negative; may exceed WEIGHT_MAX */
     enum weight_source weight_source;

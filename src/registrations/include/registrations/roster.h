@@ -30,6 +30,9 @@ enum roster_state {
     /* Only for Kubernetes: the Service has lost all registrations. Ends after last_ms, or settle_ms after the first one
      * has returned. */
     ROSTER_LAST,
+    /* Its health check fails, so it is not ready. Ends with its marker (registry/failed_check.h). Anybody may have written
+     * that, so it cuts no hold of a ready endpoint short. */
+    ROSTER_FAILING,
 };
 
 enum roster_doubt {
@@ -42,7 +45,7 @@ struct roster_entry {
     struct listed_endpoint endpoint; /* shares its registration */
     enum roster_state state;
     int64_t seen_ms;    /* no loss of sessions up to this time has taken its znode */
-    int64_t missing_ms; /* since when it has no znode; only in the last three states */
+    int64_t missing_ms; /* since when it has no znode; not in the first two states */
 };
 
 /* What one Service lists. Zero is an empty one. */
@@ -62,6 +65,8 @@ struct roster_input {
     bool registered;      /* something is, even if it has no usable address */
     int64_t intact_zxid;  /* of the loss at lost_ms */
     struct strmap doubts; /* see roster_add_doubt; the caller releases it */
+    struct failed_check (*find_check)(const void *checks, const char *znode); /* may be NULL */
+    const void *checks;
 };
 
 /* After the reader has lost its session: a missing registration with a lower czxid than this has ended by itself.

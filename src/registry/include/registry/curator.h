@@ -14,9 +14,9 @@ struct curator_instance {
     bool ephemeral;
     int64_t registered_ms; /* since the epoch */
     const char *payload;   /* JSON. NULL suits readers of every payload class */
-    /* Decimal; NULL: none. It is written beside the payload, as metadata.weight: a reader fails on a payload of another
-     * class than its own, and Spring's balancer would compare the number with its own default of 1. */
-    const char *weight;
+    /* JSON with the weight and labels; NULL: none. It is beside the payload: a reader fails on a payload of another
+     * class than its own, and Spring's balancer would compare the weight with its own default of 1. */
+    const char *metadata;
 };
 
 /* The data of the znode ROOT/NAME/ID, with sorted keys. Owned. */

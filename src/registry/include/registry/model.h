@@ -127,16 +127,26 @@ struct slice_port {
 
 enum { WEIGHT_DEFAULT = 100, WEIGHT_MAX = 10000, REGISTRATION_TEXT_MAX = 1024 /* bytes */ };
 
+struct failed_check {
+    int64_t since_ms; /* since the epoch; 0: no health check fails */
+    uint8_t status;   /* its last exit status */
+};
+
 /* What a program has registered about one endpoint, besides its address. One allocation: use free().
  * The zone is not the endpoint's `zone`, which readers of all releases put into tables, templates and labels. */
 struct endpoint_registration {
     const char *host, *version, *znode, *zone; /* "": none */
     uint16_t weight;                           /* 0 to WEIGHT_MAX */
+    uint16_t registered_weight;                /* that a rule has replaced */
+    const char *labels;                        /* besides version and zone; see labels.h */
+    const char *rule;                          /* the target of the rule that has set the weight */
+    const char *service;                       /* "web.shop", if the endpoint is that of a joined Service */
+    struct failed_check check;
 };
 /* Copies the texts, and cuts them after REGISTRATION_TEXT_MAX bytes or at invalid UTF-8. NULL counts as "". */
-struct endpoint_registration *endpoint_registration_new(uint16_t weight, const char *host, const char *version,
-                                                        const char *znode, const char *zone);
+struct endpoint_registration *endpoint_registration_copy(const struct endpoint_registration *r);
 struct json_t;
+struct json_t *endpoint_registration_json(const struct endpoint_registration *r); /* a new object */
 /* Reads the member "registration". NULL: there is none. */
 struct endpoint_registration *endpoint_registration_decode(const struct json_t *endpoint);
 

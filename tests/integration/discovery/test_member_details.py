@@ -1,0 +1,86 @@
+"""The labels and the failing health check of an instance, from its registration to each view."""
+import contextlib
+import subprocess
+import sys
+import time
+
+import pytest
+
+from harness import clients
+from harness.console import UpWithConsole
+from harness.gate import Gate
+from harness.locking import QuollLock
+from harness.quollproc import quoll
+from harness.transcript import installed
+from harness.views import ask
+from harness.zkserver import eventually
+
+
+@pytest.fixture(name="up", scope="module")
+def up_fixture(build_dir, tmp_path_factory):
+    nothing = tmp_path_factory.mktemp("manifests") / "nothing.yaml"
+    nothing.write_text("# no Services\n")
+    with UpWithConsole(build_dir, "--manifests", nothing, "--registrations", "curator") as up:
+        yield up
+
+
+def member(build_dir, address, name, *flags):
+    return contextlib.closing(QuollLock(build_dir, address, f"/services/{name}", "--port=80", *flags, verb="member"))
+
+
+def endpoints(up, name):
+    return up.api.get(f"/v1/services/{name}.zookeeper?output=detail").json.get("endpoints")
+
+
+def target(up, name):
+    return ask(up, f"/v1/prometheus/targets?service={name}")[0]["labels"]
+
+
+def test_labels_reach_every_view(build_dir, up, tmp_path):
+    with member(build_dir, up.zk, "web", "--label=version=2.4", "--label=zone=east", "--label=team=shop"):
+        found, = eventually(lambda: endpoints(up, "web"))
+        assert (found["zone"], found["registration"]["labels"]) == ("east", {"team": "shop"})
+        assert target(up, "web")["__meta_quoll_registration_label_version"] == "2.4"
+        assert "team=shop" in quoll(build_dir, "resolve", "--zk", up.zk, "web.zookeeper", "-o", "wide").stdout
+        (tmp_path / "t").write_text('{% for e in service("web.zookeeper") do %}{{ e.labels.team }}{% end %}')
+        assert quoll(build_dir, "config", "render", "--zk", up.zk, "-t", tmp_path / "t").stdout == "shop"
+
+
+def test_python_registers_labels(build_dir, up, tmp_path):
+    program = "import quoll, sys; quoll.register('py', 80, labels={'a': '1', 'b': '2'}); sys.stdin.read()"
+    env = {**installed(build_dir, tmp_path), "QUOLL_ZK": up.zk}
+    with subprocess.Popen([sys.executable, "-c", program], env=env, stdin=subprocess.PIPE):
+        assert eventually(lambda: endpoints(up, "py"))[0]["registration"]["labels"] == {"a": "1", "b": "2"}
+
+
+@pytest.mark.parametrize("labels", ["a", "a=", "=1", "a=1,b=2", "a=1 a=2", "k" * 64 + "=1", "a=" + "v" * 254,
+                                    " ".join(f"{key}={'v' * 253}" for key in "abcde")], ids=lambda text: text[:8])
+def test_an_invalid_label_is_refused(build_dir, up, labels):
+    flags = [f"--label={label}" for label in labels.split()]
+    done = quoll(build_dir, "member", "--zk", up.zk, "/services/bad", "--port=80", *flags, check=False)
+    assert done.returncode == 2 and "label" in done.stderr
+
+
+def test_a_failing_instance_is_visible_to_operators_but_not_to_curator(build_dir, up, tmp_path):
+    sick, zk = tmp_path / "sick", clients.connect(up.zk)
+    with member(build_dir, up.zk, "ill", "--check", f"test ! -e '{sick}' || exit 7"):
+        eventually(lambda: endpoints(up, "ill"))
+        names, began = set(zk.get_children("/services")), time.time()
+        sick.touch()
+        eventually(lambda: not endpoints(up, "ill")[0]["ready"])
+        assert began - 1 < endpoints(up, "ill")[0]["registration"]["failingSince"] / 1000 < time.time()
+        assert target(up, "ill")["__meta_quoll_registration_check_status"] == "7"
+        assert zk.get_children("/services/ill") == [] and set(zk.get_children("/services")) == names
+        sick.unlink()
+        eventually(lambda: endpoints(up, "ill")[0]["ready"] and not zk.get_children("/quoll-failing"))
+    clients.close(zk)
+
+
+def test_start_first_without_a_command_waits_for_zookeeper(build_dir, up):
+    with contextlib.closing(Gate(int(up.zk.rpartition(":")[2]))) as gate:
+        gate.shut()
+        with member(build_dir, gate.address, "late", "--start-first", "--timeout=100ms") as waiting:
+            with pytest.raises(subprocess.TimeoutExpired):
+                waiting.process.wait(0.5)
+            gate.open()
+            eventually(lambda: endpoints(up, "late"))
