@@ -85,8 +85,8 @@ struct command {
 };
 
 extern const struct command cmd_server, cmd_sync, cmd_publish, cmd_dns, cmd_proxy, cmd_up, cmd_resolve, cmd_services,
-    cmd_ls, cmd_get, cmd_set, cmd_create, cmd_rm, cmd_stat, cmd_ensemble, cmd_config, cmd_lock, cmd_elect, cmd_member,
-    cmd_snapshot, cmd_txnlog, cmd_bench, cmd_sim;
+    cmd_weight, cmd_ls, cmd_get, cmd_set, cmd_create, cmd_rm, cmd_stat, cmd_ensemble, cmd_config, cmd_lock, cmd_elect,
+    cmd_member, cmd_snapshot, cmd_txnlog, cmd_bench, cmd_sim;
 extern const struct command cmd_acl, cmd_watch, cmd_tree, cmd_du, cmd_find, cmd_grep, cmd_cp, cmd_mv, cmd_diff,
     cmd_export, cmd_import;
 extern const struct command cmd_status, cmd_top, cmd_console, cmd_etcd, cmd_xds;

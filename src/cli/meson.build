@@ -74,6 +74,7 @@ sources += files(
 sources += files(
   'services/cmd_resolve.c',
   'services/cmd_services.c',
+  'services/cmd_weight.c',
   'services/lookup.c',
 )
 sources += files(

@@ -59,6 +59,7 @@ static void target_free(void *data)
     free(t->name);
     refusals_done(&t->refusals);
     publish_request_done(&t->request);
+    publish_weights_forget(t);
     gathered_done(&t->gathered);
     free(t);
 }
@@ -183,8 +184,14 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
     }
     const char *former = target_former_source(p, t);
     gather_service(&g, former);
-    s.endpoints = listed.endpoints;
     const char *source = g.source ? g.source : former;
+    if (!publish_weights_add(t, &g, source)) {
+        t->not_before_ms = now + RETRY_MIN_MS;
+        gathering_abandon(&g);
+        return false;
+    }
+    gather_list(&g);
+    s.endpoints = listed.endpoints;
     int64_t gone_ms = target_gone_ms(p, t);
     s.source = now < gone_ms ? source : NULL;
     t->again_ms = s.source && gone_ms != INT64_MAX ? gone_ms : t->gathered.roster.wake_ms;
@@ -427,6 +434,11 @@ void publish_close(struct publish *p, void (*closed)(void *data), void *data)
     p->closed_data = data;
     p->open_parts += 3 + (p->reader.hosts != NULL) + (p->caller != NULL) + (p->source != NULL);
     leave_election(p);
+    publish_weights_close(&p->weights);
+    STRMAP_EACH(slot, &p->targets)
+    {
+        publish_weights_forget(slot->value);
+    }
     registration_reader_stop(&p->reader);
     uv_close((uv_handle_t *)&p->collect, publish_on_timer_closed);
     uv_close((uv_handle_t *)&p->retry, publish_on_timer_closed);
@@ -490,6 +502,8 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
     }
     if (rc == 0)
         rc = registration_reader_start(&p->reader, loop, client, err);
+    if (rc == 0)
+        rc = publish_weights_open(p, opt->weights_from, err);
     uv_timer_start(&p->tick, publish_on_tick, TICK_MS, TICK_MS);
     return rc;
 }

@@ -11,15 +11,17 @@
 #include "registrations/gather.h"
 #include "requests.h"
 #include "sync/writer.h"
+#include "weights.h"
 
 /* A Service that programs register for, or that we have published. */
 struct published {
     struct publish *publish;
     char *name;
     struct gathered gathered;
-    struct list due;       /* in publish.due, or alone */
-    int64_t again_ms;      /* when something may be removed that may not be now; 0: nothing */
-    int64_t not_before_ms; /* all of its requests are held until then; 0: none is */
+    struct access_check *access; /* weights.c */
+    struct list due;             /* in publish.due, or alone */
+    int64_t again_ms;            /* when something may be removed that may not be now; 0: nothing */
+    int64_t not_before_ms;       /* all of its requests are held until then; 0: none is */
     struct refusals refusals;
     struct publish_request request; /* in flight, if .path is set */
     struct list flying;             /* in publish.flying, or alone */
@@ -36,6 +38,7 @@ struct publish {
     void *data;
 
     struct registration_reader reader;
+    struct publish_weights weights;
     bool fresh;
     int64_t fresh_ms;  /* when it last was, or the start */
     int64_t synced_ms; /* when it last became so; no Service is deleted for settle_ms */

@@ -196,6 +196,7 @@ void gathered_done(struct gathered *m)
 {
     strs_done(&m->sources);
     roster_forget(&m->roster);
+    rules_done(&m->rules);
     strmap_done(&m->complaints, NULL);
 }
 
@@ -212,8 +213,7 @@ void gather_complain(struct gathering *g, const char *fmt, ...)
         log_warn(g->reader->log_name, "%s", line.text);
 }
 
-/* The same, for a line that the console shows too. Takes it. */
-static void gather_note(struct gathering *g, char *text)
+void gather_note(struct gathering *g, char *text)
 {
     struct failure line;
 
@@ -400,12 +400,24 @@ static void gather_hidden(struct gathering *g, bool has_source)
 
 void gather_service(struct gathering *g, const char *former)
 {
-    struct strs holds = { 0 };
-
     gather_sources(g);
     if (!g->source)
         gather_source(g, former);
     gather_hidden(g, g->source || former[0]);
+}
+
+void gather_joined(struct gathering *g, struct registration *r, const struct ip *ips, size_t count)
+{
+    VEC_PUSH(&g->registrations.list, r);
+    for (size_t i = 0; i < count; i++)
+        if (is_usable(&ips[i], g->reader->allows_loopback))
+            VEC_PUSH(&g->s->endpoints, ((struct listed_endpoint){ ips[i], r->state, r }));
+}
+
+void gather_list(struct gathering *g)
+{
+    struct strs holds = { 0 };
+
     g->input.lost_ms = g->reader->loss.lost_ms;
     g->input.intact_zxid = g->reader->loss.intact_zxid;
     g->input.registered = g->registrations.list.len > 0;
@@ -424,4 +436,13 @@ void gathering_done(struct gathering *g)
     strs_done(&g->notes);
     registrations_done(&g->registrations);
     VEC_DONE(&g->s->endpoints);
+}
+
+void gathering_abandon(struct gathering *g)
+{
+    STRMAP_EACH(slot, &g->memory->complaints)
+    {
+        strmap_set_s(&g->complaints, slot->key, g);
+    }
+    gathering_done(g);
 }

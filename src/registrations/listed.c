@@ -15,8 +15,8 @@ struct endpoint_registration listed_details(const struct listed_endpoint *e)
 {
     const struct registration *r = e->of;
 
-    return (struct endpoint_registration){ r->host,   r->version,          r->znode,         r->zone,
-                                           e->weight, .labels = r->labels, .check = e->check };
+    return (struct endpoint_registration){ r->host,   r->version, r->znode,   r->zone, e->weight, e->registered_weight,
+                                           r->labels, e->rule,    r->service, e->check };
 }
 
 static char *listed_text(const char *stored)
@@ -40,8 +40,13 @@ struct listed_endpoint listed_from_stored(const struct slice_endpoint *e, const 
         r->zone = listed_text(about->zone);
         r->version = listed_text(about->version);
         r->znode = listed_text(about->znode);
+        r->service = listed_text(about->service);
         r->labels = listed_text(about->labels);
     }
-    return (struct listed_endpoint){ e->addr, r->state, r, (uint16_t)r->weight,
+    return (struct listed_endpoint){ e->addr,
+                                     r->state,
+                                     r,
+                                     endpoint_weight(e),
+                                     (uint16_t)r->weight,
                                      .check = about ? about->check : (struct failed_check){ 0 } };
 }

@@ -369,6 +369,17 @@ struct registration *registration_new(const char *host, const char *port_name, u
     return r;
 }
 
+void registration_add_parent(const struct registration *r, struct strs *parents)
+{
+    if (!r->znode || r->znode[0] != '/')
+        return;
+    size_t n = (size_t)MAX(strrchr(r->znode, '/') - r->znode, 1);
+    for (size_t i = 0; i < parents->len; i++)
+        if (buf_is(buf_of(r->znode, n), parents->items[i]))
+            return;
+    VEC_PUSH(parents, x_strndup(r->znode, n));
+}
+
 void registrations_done(struct registrations *all)
 {
     for (size_t i = 0; i < all->list.len; i++)
@@ -391,6 +402,7 @@ void registration_free(struct registration *r)
     free(r->znode);
     free(r->zone);
     free(r->labels);
+    free(r->service);
     free(r->version);
     free(r);
 }

@@ -189,7 +189,7 @@ static int roster_order(const void *x, const void *y)
 }
 
 /* Keeps the ratios. A Service with Spring's or Nerve's weights shows their numbers, unless that would need fractions. */
-static void roster_scale_weights(struct listed_service *s, bool for_kubernetes)
+static void roster_scale_weights(struct listed_service *s, const struct roster_input *in)
 {
     bool multiplied = false, divisible = true;
     int64_t highest = 0;
@@ -206,19 +206,37 @@ static void roster_scale_weights(struct listed_service *s, bool for_kubernetes)
         int64_t weight = e->of->weight;
         if (weight > 0 && e->of->weight_source != WEIGHT_STORED)
             weight = MAX(weight * WEIGHT_MAX / range, (int64_t)1);
-        e->weight = (uint16_t)weight;
-        if (weight == 0 && for_kubernetes)
+        e->registered_weight = (uint16_t)weight;
+        rules_apply(in->rules, e);
+        if (e->weight == 0 && in->for_kubernetes)
             e->state = REGISTRATION_NOT_READY;
     }
+}
+
+/* A program that has moved into a pod may still register itself. It is listed once, so that the Service's rule applies. */
+static void roster_prefer_joined(struct listed_endpoints *all)
+{
+    struct strmap joined = { 0 };
+    size_t kept = 0;
+
+    for (size_t i = 0; i < all->len; i++)
+        if (all->items[i].of->service)
+            (void)roster_has_usable(&joined, &all->items[i], true);
+    for (size_t i = 0; i < all->len; i++)
+        if (joined.len == 0 || all->items[i].of->service || !roster_has_usable(&joined, &all->items[i], false))
+            all->items[kept++] = all->items[i];
+    all->len = kept;
+    strmap_done(&joined, NULL);
 }
 
 void roster_update(struct roster *r, const struct roster_input *in, struct listed_service *s, struct strs *holds)
 {
     struct roster before = *r;
     struct strmap usable = { 0 };
-    bool registered = in->registered || in->doubts.len > 0;
+    bool registered = in->registered || in->doubts.len > 0 || rules_join_any(in->rules);
 
     *r = (struct roster){ .returned_ms = registered && before.empty_ms ? in->now_ms : before.returned_ms };
+    roster_prefer_joined(&s->endpoints);
     if (!registered)
         r->empty_ms = before.empty_ms ? before.empty_ms : in->now_ms;
     for (size_t i = 0; i < s->endpoints.len; i++) {
@@ -228,7 +246,7 @@ void roster_update(struct roster *r, const struct roster_input *in, struct liste
     }
     for (size_t i = 0; i < before.entries.len; i++) {
         struct roster_entry e = before.entries.items[i];
-        if (roster_has_usable(&usable, &e.endpoint, false))
+        if (e.endpoint.of->service || roster_has_usable(&usable, &e.endpoint, false))
             continue;
         enum roster_doubt doubt = roster_doubt_of(in, e.endpoint.of);
         bool stays = roster_advance(r, in, &e, doubt);
@@ -245,7 +263,7 @@ void roster_update(struct roster *r, const struct roster_input *in, struct liste
     }
     roster_forget(&before);
     strmap_done(&usable, NULL);
-    roster_scale_weights(s, in->for_kubernetes);
+    roster_scale_weights(s, in);
     if (s->endpoints.len > 0)
         qsort(s->endpoints.items, s->endpoints.len, sizeof(*s->endpoints.items), roster_order);
 }

@@ -7,8 +7,9 @@
 #include "base/clock.h"
 #include "client/inside.h"
 #include "client/last_zxid.h"
+#include "joined.h"
 #include "kube/source.h"
-#include "registrations/gather.h"
+#include "registrations/stored_rules.h"
 #include "registry/address.h"
 #include "registry/failed_check.h"
 
@@ -24,7 +25,7 @@ struct registered_service {
     char *name;
     struct gathered gathered;
     json_t *service, *slices; /* as delivered, or NULL; of the slices only a digest, by name */
-    bool due, watched;        /* watched: a hold or a doubt may end without an event */
+    struct list due;          /* in the feed's list, or alone */
 };
 
 struct registration_feed {
@@ -37,6 +38,10 @@ struct registration_feed {
     bool shared;  /* Kubernetes has Services in that namespace too */
     char *stored; /* the znode of the namespace there */
     struct strmap services;
+    struct sync *sync;
+    const char *base;  /* of the registry */
+    struct list due;   /* Services that have changed, or have a hold or a doubt that may end without an event */
+    json_t *followers; /* path of sync_follow_paths -> the set of names that its next change makes due */
     uv_timer_t collect, tick;
     uint64_t round;        /* of the reader's cache, at the last change */
     int64_t collecting_ms; /* since when */
@@ -54,9 +59,16 @@ static struct registered_service *registered_need(struct registration_feed *f, c
     if (!s) {
         s = x_calloc(1, sizeof(*s));
         s->name = x_strdup(name);
+        list_init(&s->due);
         strmap_set_s(&f->services, name, s);
     }
     return s;
+}
+
+static void registered_mark(struct registration_feed *f, struct registered_service *s)
+{
+    if (list_empty(&s->due))
+        list_push_back(&f->due, &s->due);
 }
 
 static void registered_free(void *data)
@@ -79,12 +91,12 @@ static void registered_upsert(const struct registration_feed *f, enum kube_kind 
     f->source.handler.on_upsert(f->source.handler.data, &o);
 }
 
-/* NULL: the registry has no such Service of registrations. */
+/* NULL: the registry has no such Service of registrations, nor its copy from quoll publish. */
 static const struct quoll_cache_node *registered_stored(const struct registration_feed *f, const char *path)
 {
     const struct quoll_cache_node *node = quoll_cache_get(f->registry, path);
 
-    return node && (!f->shared || sync_is_registered(node)) ? node : NULL;
+    return node && (!f->shared || sync_is_registered(node) || sync_is_published(node)) ? node : NULL;
 }
 
 /* The ports and annotations of the Service so far, as a new object. They come from the registry, so that a Service keeps
@@ -99,10 +111,16 @@ static json_t *registered_before(const struct registration_feed *f, const struct
     if (!node || svc_decode(f->ns, s->name, node->data, node->data_len, &svc, &ignored) < 0)
         return s->service ? json_incref(s->service) : json_object();
     json_t *ports = json_array();
-    for (size_t i = 0; i < svc->port_count; i++)
-        json_array_append_new(ports, json_pack("{s:s,s:i}", "name", svc->ports[i].name, "port", svc->ports[i].port));
-    json_t *service = json_pack("{s:{s:{s:s*}},s:{s:o}}", "metadata", "annotations", ADDRESS_USUAL_PORT_ANNOTATION,
-                                address_annotation(svc, ADDRESS_USUAL_PORT_ANNOTATION), "spec", "ports", ports);
+    for (size_t i = 0; i < svc->port_count; i++) {
+        const struct svc_port *p = &svc->ports[i];
+        int64_t target = p->port; /* differs if the port of a published copy was changed by hand */
+        (void)str_to_i64(p->target_port, 1, UINT16_MAX, &target);
+        json_array_append_new(ports, json_pack("{s:s,s:i,s:o*}", "name", p->name, "port", p->port, "targetPort",
+                                               target != p->port ? json_integer(target) : NULL));
+    }
+    json_t *service = json_pack("{s:{s:{s:s*,s:s*}},s:{s:o}}", "metadata", "annotations", ADDRESS_USUAL_PORT_ANNOTATION,
+                                address_annotation(svc, ADDRESS_USUAL_PORT_ANNOTATION), SYNC_REGISTERED_ORIGINAL,
+                                address_annotation(svc, SYNC_REGISTERED_ORIGINAL), "spec", "ports", ports);
     svc_free(svc);
     return service;
 }
@@ -129,6 +147,7 @@ static void registered_inherit(const struct quoll_cache_node *node, void *data)
     const char *name = strrchr(node->path, '/') + 1;
 
     if (json_object_get(heir->service->slices, name) ||
+        (heir->feed->shared && !str_has_prefix(name, SYNC_REGISTERED_SLICE)) ||
         slice_decode(name, node->data, node->data_len, &slice, &ignored) < 0)
         return;
     if (slice->managed_by[0] && slice->endpoint_count == 1 && slice->port_count > 0) {
@@ -157,8 +176,9 @@ static json_t *registered_endpoint_json(const struct listed_endpoint *e)
 /* Covers the fields of a slice that its name does not depend on. */
 static json_int_t registered_digest(const struct listed_endpoint *e)
 {
-    const char *const texts[] = { e->of->host, e->of->version, e->of->znode, e->of->zone, e->of->labels };
-    const int64_t numbers[] = { e->state, e->weight, e->check.since_ms, e->check.status };
+    const char *const texts[] = { e->of->host,   e->of->version, e->of->znode, e->of->zone,
+                                  e->of->labels, e->of->service, e->rule };
+    const int64_t numbers[] = { e->state, e->weight, e->registered_weight, e->check.since_ms, e->check.status };
     uint64_t digest = XXH64(numbers, sizeof(numbers), 0);
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
@@ -221,6 +241,13 @@ static struct failed_check registered_find_check(const void *checks, const char 
                                               : (struct failed_check){ 0 };
 }
 
+static const char *registered_annotation(const struct gathering *g, const char *key)
+{
+    const json_t *annotations = json_object_get(json_object_get(g->present.object, "metadata"), "annotations");
+
+    return json_string_value(json_object_get(annotations, key));
+}
+
 static bool registered_has_failing(const struct listed_service *s)
 {
     for (size_t i = 0; i < s->endpoints.len; i++)
@@ -229,23 +256,28 @@ static bool registered_has_failing(const struct listed_service *s)
     return false;
 }
 
-/* A name without endpoints is no Service. */
-static void registered_deliver(const struct registration_feed *f, struct registered_service *s, const json_t *before,
+/* A name without endpoints is no Service, unless another Service is joined to it. original: see registered_original. */
+static void registered_deliver(const struct registration_feed *f, struct registered_service *s, const char *original,
                                const struct gathering *g)
 {
     const struct kube_handler *h = &f->source.handler;
-    const json_t *annotations = json_object_get(json_object_get(before, "metadata"), "annotations");
-    const char *usual = json_string_value(json_object_get(annotations, ADDRESS_USUAL_PORT_ANNOTATION)), *name;
-    json_t *ports =
-        listed_registry_ports(json_object_get(json_object_get(before, "spec"), "ports"), &g->s->endpoints, &usual);
+    const char *usual = registered_annotation(g, ADDRESS_USUAL_PORT_ANNOTATION), *name;
+    json_t *before = json_object_get(json_object_get(g->present.object, "spec"), "ports");
+    bool awaits_pods = before && g->s->endpoints.len == 0 && rules_join_any(g->input.rules);
+    json_t *ports = awaits_pods ? json_incref(before) : listed_registry_ports(before, &g->s->endpoints, &usual);
     json_t *slices = json_object(), *service = NULL, *digest;
 
-    if (g->s->endpoints.len > 0) { /* the label keeps --format from registering the instances a second time */
-        service =
-            json_pack("{s:{s:{s:s},s:{s:o*,s:s*,s:s*}},s:{s:s,s:O}}", "metadata", "labels", FORMAT_MANAGED_BY,
-                      PUBLISH_MANAGED_BY, "annotations", SVC_HELD_ANNOTATION, registered_notes_json(&g->notes),
+    if (g->s->endpoints.len > 0 ||
+        awaits_pods) { /* the label keeps --format from registering the instances a second time */
+        bool adjusted = s->gathered.rules.list.len > 0 || registered_has_failing(g->s);
+        json_t *annotations =
+            json_pack("{s:o*,s:s*,s:s*,s:s*,s:s*}", SVC_HELD_ANNOTATION, registered_notes_json(&g->notes),
                       ADDRESS_USUAL_PORT_ANNOTATION, json_array_size(ports) > 1 ? usual : NULL, SYNC_REGISTERED_ALIAS,
-                      s->gathered.is_alias ? "true" : NULL, "spec", "clusterIP", "None", "ports", ports);
+                      original ? "true" : NULL, SYNC_REGISTERED_ORIGINAL, adjusted ? original : NULL,
+                      SYNC_REGISTERED_ADJUSTED, adjusted ? "true" : NULL);
+        service =
+            json_pack("{s:{s:{s:s},s:o},s:{s:s,s:O}}", "metadata", "labels", FORMAT_MANAGED_BY, PUBLISH_MANAGED_BY,
+                      "annotations", annotations, "spec", "clusterIP", "None", "ports", ports);
         registered_upsert(f, KUBE_SERVICE, s->name, service);
     }
     for (size_t i = 0; i < g->s->endpoints.len; i++)
@@ -277,8 +309,63 @@ static bool registered_is_unmanaged(const struct registration_feed *f, const cha
     return unmanaged;
 }
 
+/* The Service of which this one is an alias, owned; NULL: it is none. Joined endpoints outlast the registrations. */
+static char *registered_original(const struct gathering *g)
+{
+    const char *stored = registered_annotation(g, SYNC_REGISTERED_ORIGINAL);
+
+    if (!g->source)
+        return stored ? x_strdup(stored) : NULL;
+    return g->memory->is_alias ? registration_service(g->source + strlen(g->reader->tree) + 1) : NULL;
+}
+
+static void registered_follow(const struct registration_feed *f, const char *name, const char *path)
+{
+    if (!json_object_get(f->followers, path))
+        json_object_set_new(f->followers, path, json_object());
+    json_object_set_new(json_object_get(f->followers, path), name, json_true());
+}
+
+/* While the Service is unknown, its stored endpoints remain. True: they may change without an event. */
+static bool registered_join(const struct registration_feed *f, struct gathering *g, const struct weight_rule *rule,
+                            const char *stored)
+{
+    struct joining joining = { g, rule, f->ns };
+    char *path = rule_service_path(rule->target);
+    int rc = sync_visit_joinable(f->sync, path, joined_gather, &joining);
+
+    registered_follow(f, g->s->name, path);
+    free(path);
+    if (rc == RC_NOTFOUND)
+        gather_note(g, x_asprintf("cannot join %s to %s: sync has no such Kubernetes Service with a TCP port",
+                                  rule->target, g->s->name));
+    if (rc == RC_UNAVAIL || joining.unresolved)
+        stored_rules_join(g, rule, f->registry, stored);
+    return rc == RC_UNAVAIL || joining.by_nodes;
+}
+
+/* True: their effect may change without an event. */
+static bool registered_add_rules(const struct registration_feed *f, struct gathering *g, const char *original,
+                                 const char *stored)
+{
+    char *record = x_asprintf("%s/" SYNC_WEIGHTS "/%s", f->base, original ? original : g->s->name);
+    struct weight_rules *rules = &g->memory->rules;
+    bool watched = !stored_rules_read(g, f->registry, record);
+
+    if (watched)
+        stored_rules_recover(rules, f->registry, stored);
+    if (original)
+        registered_follow(f, g->s->name, record + strlen(f->base) + 1);
+    for (size_t i = 0; i < rules->list.len; i++)
+        if (rules->list.items[i].joins)
+            watched |= registered_join(f, g, &rules->list.items[i], stored);
+    g->input.rules = rules;
+    free(record);
+    return watched;
+}
+
 /* Returns false if the Service can be forgotten. */
-static bool registered_update(const struct registration_feed *f, struct registered_service *s)
+static bool registered_update(struct registration_feed *f, struct registered_service *s)
 {
     char *path = x_asprintf("%s/%s", f->stored, s->name);
     json_t *before = registered_before(f, s, path);
@@ -291,12 +378,18 @@ static bool registered_update(const struct registration_feed *f, struct register
         quoll_cache_children(f->registry, path, registered_inherit, &(struct registered_heir){ f, s });
     s->gathered.inherited = true;
     gather_service(&g, "");
-    if (s->gathered.is_alias && registered_is_unmanaged(f, path))
+    char *original = registered_original(&g);
+    bool yields = original && registered_is_unmanaged(f, path);
+    bool watched = !yields && registered_add_rules(f, &g, original, path);
+    gather_list(&g);
+    if (yields)
         found.endpoints.len = 0;
-    registered_deliver(f, s, before, &g);
-    s->due = false;
-    s->watched = g.input.doubts.len > 0 || s->gathered.roster.wake_ms || registered_has_failing(&found);
-    bool needed = s->watched || g.registrations.list.len > 0 || g.complaints.len > 0;
+    registered_deliver(f, s, original, &g);
+    free(original);
+    watched |= g.input.doubts.len > 0 || s->gathered.roster.wake_ms || registered_has_failing(&found);
+    if (watched)
+        registered_mark(f, s);
+    bool needed = watched || g.registrations.list.len > 0 || g.complaints.len > 0 || s->gathered.rules.list.len > 0;
     gathering_done(&g);
     json_decref(before);
     free(path);
@@ -310,22 +403,44 @@ static void registrations_note_stored(const struct quoll_cache_node *node, void 
     (void)registered_need(data, strrchr(node->path, '/') + 1);
 }
 
+static void registrations_note_record(const struct quoll_cache_node *node, void *data)
+{
+    const char *name = strrchr(node->path, '/') + 1;
+
+    if (name_is_label(name, strlen(name)))
+        (void)registered_need(data, name);
+}
+
+static void registrations_make_all_due(struct registration_feed *f)
+{
+    char *records = x_asprintf("%s/" SYNC_WEIGHTS, f->base);
+
+    quoll_cache_children(f->registry, f->stored, registrations_note_stored, f);
+    quoll_cache_children(f->registry, records, registrations_note_record, f);
+    json_object_clear(f->followers);
+    STRMAP_EACH(slot, &f->services)
+    {
+        registered_mark(f, slot->value);
+    }
+    free(records);
+}
+
 static void registrations_update_due(struct registration_feed *f)
 {
-    struct VEC(const char *) gone = { 0 };
+    struct list due;
 
     f->all_due |= registration_reader_note_session(&f->reader, f->client);
     if (f->all_due)
-        quoll_cache_children(f->registry, f->stored, registrations_note_stored, f);
-    STRMAP_EACH(slot, &f->services)
+        registrations_make_all_due(f);
+    list_init(&due);
+    list_move(&due, &f->due);
+    LIST_EACH_SAFE(it, &due)
     {
-        struct registered_service *s = slot->value;
-        if ((f->all_due || s->due || s->watched) && !registered_update(f, s))
-            VEC_PUSH(&gone, s->name);
+        struct registered_service *s = CONTAINER_OF(it, struct registered_service, due);
+        list_remove(it);
+        if (!registered_update(f, s))
+            registered_free(strmap_del_s(&f->services, s->name));
     }
-    for (size_t i = 0; i < gone.len; i++)
-        registered_free(strmap_del_s(&f->services, gone.items[i]));
-    VEC_DONE(&gone);
     f->all_due = false;
 }
 
@@ -370,8 +485,26 @@ static void registrations_on_service(void *data, const char *name, const char *s
     struct registered_service *s = registered_need(f, name);
 
     gathered_add_source(&s->gathered, &f->reader, name, source);
-    s->due = true;
+    registered_mark(f, s);
     f->stats.events++;
+    registrations_collect(f);
+}
+
+static void registrations_on_path(void *data, const char *path)
+{
+    struct registration_feed *f = data;
+    json_t *followers = json_object_get(f->followers, path), *unused;
+    const char *name = str_has_prefix(path, SYNC_WEIGHTS "/") ? path + strlen(SYNC_WEIGHTS "/") : "";
+
+    if (name_is_label(name, strlen(name)))
+        registered_mark(f, registered_need(f, name));
+    else if (!followers)
+        return;
+    json_object_foreach(followers, name, unused)
+    {
+        registered_mark(f, registered_need(f, name));
+    }
+    json_object_del(f->followers, path);
     registrations_collect(f);
 }
 
@@ -429,6 +562,7 @@ static void registrations_part_closed(void *data)
     registration_reader_done(&f->reader);
     strmap_done(&f->services, registered_free);
     free(f->stored);
+    json_decref(f->followers);
     kube_source_closed(&f->source);
 }
 
@@ -443,6 +577,7 @@ static void registrations_close(struct kube_source *source)
 
     f->open_parts = 2 + (f->reader.hosts != NULL);
     quoll_cache_close(f->checks);
+    sync_follow_paths(f->sync, NULL, NULL);
     registration_reader_stop(&f->reader);
     uv_close((uv_handle_t *)&f->collect, registrations_timer_closed);
     uv_close((uv_handle_t *)&f->tick, registrations_timer_closed);
@@ -471,9 +606,13 @@ int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char 
                                                  x_asprintf("registrations in %s", reader.from) },
                                      .reader = reader,
                                      .client = client,
+                                     .sync = sync,
+                                     .followers = json_object(),
                                      .ns = second ? ns : REGISTRATIONS_NAMESPACE_DEFAULT,
                                      .shared = second != NULL,
                                      .registry = sync_registry(sync, &base) };
+    f->base = base;
+    list_init(&f->due);
     f->stored = x_asprintf("%s/%s", base, f->ns);
     uv_timer_init(loop, &f->collect);
     uv_timer_init(loop, &f->tick);
@@ -482,7 +621,9 @@ int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char 
     rc = registration_reader_start(&f->reader, loop, client, err);
     if (rc == 0 && quoll_cache_open(client, FAILED_CHECKS_ROOT, &(struct quoll_cache_handler){ 0 }, &f->checks) != 0)
         rc = failure_set(err, RC_IO, "cannot watch " FAILED_CHECKS_ROOT ": the client is closing");
-    if (rc == 0)
-        uv_timer_start(&f->tick, registrations_on_tick, FEED_TICK_MS, FEED_TICK_MS);
-    return rc;
+    if (rc < 0)
+        return rc;
+    sync_follow_paths(sync, registrations_on_path, f);
+    uv_timer_start(&f->tick, registrations_on_tick, FEED_TICK_MS, FEED_TICK_MS);
+    return 0;
 }

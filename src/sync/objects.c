@@ -17,7 +17,7 @@ static bool note_format_annotations(struct sync *s, const char *ns, const char *
 
     char *path = x_asprintf("%s/%s", ns, name);
     bool changed = outside_put_service(&s->desired.outside, path, object, known, json, &problem);
-    if (s->tree_count > 1)
+    if (s->tree_count > 1 || s->registered.ns) /* a rule may join the Service to a registered name */
         changed |= instance_options_put(&s->desired.instance_options, path, object, known, &options_problem);
     if (changed) {
         desired_mark(&s->desired, desired_need(&s->desired, path));
@@ -25,10 +25,10 @@ static bool note_format_annotations(struct sync *s, const char *ns, const char *
     }
     if (problem.text[0])
         sync_problem(s, "%s", problem.text);
-    if (options_problem.text[0])
+    if (options_problem.text[0] && s->tree_count > 1)
         sync_problem(s, "%s", options_problem.text);
-    bool valid =
-        !outside_is_invalid(&s->desired.outside, path) && !instance_options_invalid(&s->desired.instance_options, path);
+    bool valid = !outside_is_invalid(&s->desired.outside, path) &&
+                 (s->tree_count == 1 || !instance_options_invalid(&s->desired.instance_options, path));
     free(path);
     return valid;
 }

@@ -13,7 +13,11 @@ static char *published_key(const struct slice_endpoint *e, const struct slice_po
 
 static struct endpoint_registration *published_copy(const struct endpoint_registration *r)
 {
-    return r ? endpoint_registration_copy(r) : NULL;
+    struct endpoint_registration *copy = r ? endpoint_registration_copy(r) : NULL;
+
+    if (copy && copy->service[0]) /* its rule is gone, and Kubernetes has yet to drop it */
+        copy->weight = 0;
+    return copy;
 }
 
 void published_learn(struct published_instances *all, struct buf slice)

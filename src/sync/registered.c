@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "published.h"
+#include "sync/joinable.h"
 #include "sync_internal.h"
 
 static char kube_own, kube_published; /* values in kube_names */
@@ -86,7 +87,8 @@ struct plan_want registered_want(const struct sync *s, const char *path, struct 
     if (!name)
         return own.wanted ? own : sync_kube_is_paused(s) ? hold : kube;
     char *service = x_strndup(path, slice ? (size_t)(slice - path) : strlen(path));
-    bool follows = follows_registrations(s, service);
+    const struct path_state *parent = slice ? strmap_get_s(&s->desired.states, service) : NULL;
+    bool follows = follows_registrations(s, service) || (parent && parent->lists_registered);
     char *prefix = x_asprintf(SYNC_REGISTERED_SLICE "%s-", strchr(service, '/') + 1);
     bool of_registration =
         slice ? str_has_prefix(slice + 1, prefix) : service_stored_as(s, service) == STORED_REGISTERED;
@@ -125,6 +127,27 @@ static void learn_weights(struct sync *s, const char *service, struct published_
         LIST_EACH(it, &own->slices)
         published_learn(instances, buf_str(CONTAINER_OF(it, struct path_state, sibling)->data));
     }
+}
+
+static void note_registered_slice(const struct quoll_cache_node *slice, void *found)
+{
+    *(bool *)found |= str_has_prefix(strrchr(slice->path, '/') + 1, SYNC_REGISTERED_SLICE);
+}
+
+/* So a rule waits neither for quoll publish nor for the API server. While a source is unknown, the choice stays as stored. */
+static bool copy_lists_registered(struct sync *s, const char *service)
+{
+    const struct path_state *own = desired_get(&s->registered.desired, service);
+    char *absolute = tree_absolute(&s->trees[0], service);
+    const struct quoll_cache_node *stored = quoll_cache_get(s->trees[0].cache, absolute);
+    bool published = kube_names_are_known(s) ? strmap_get_s(&s->registered.kube_names, service) == &kube_published
+                                             : stored && sync_is_published(stored);
+    bool lists = published && own && own->data && strstr(own->data, "\"" SYNC_REGISTERED_ADJUSTED "\":");
+
+    if (published && (!registrations_are_known(s) || !kube_names_are_known(s) || s->stats.source_lost))
+        quoll_cache_children(s->trees[0].cache, absolute, note_registered_slice, &lists);
+    free(absolute);
+    return lists;
 }
 
 static void restore_weights(struct sync *s, struct path_state *service)
@@ -196,6 +219,7 @@ void registered_mark_service(struct sync *s, struct path_state *service)
         mark_if_known(s, CONTAINER_OF(it, struct path_state, sibling)->path);
     }
     restore_weights(s, service);
+    service->lists_registered = copy_lists_registered(s, service->path);
     report_conflict(s, service->path);
 }
 
@@ -221,7 +245,8 @@ void registered_begin_step(struct sync *s)
         return;
     report_waiting(s);
     unsigned conditions = 1U | (unsigned)registrations_are_known(s) << 1 | (unsigned)kube_names_are_known(s) << 2 |
-                          (unsigned)kube_names_were_read(s) << 3 | (unsigned)sync_kube_is_paused(s) << 4;
+                          (unsigned)kube_names_were_read(s) << 3 | (unsigned)sync_kube_is_paused(s) << 4 |
+                          (unsigned)s->stats.source_lost << 5;
     if (conditions == r->conditions)
         return;
     r->conditions = conditions;
@@ -406,6 +431,13 @@ bool sync_is_registered(const struct quoll_cache_node *service)
     static const char mark[] = "\"annotations\":{\"" SYNC_REGISTERED_MARK "\":";
 
     return service->data_len > 0 && memmem(service->data, service->data_len, mark, strlen(mark));
+}
+
+bool sync_is_published(const struct quoll_cache_node *service)
+{
+    static const char label[] = "\"" FORMAT_MANAGED_BY "\":\"" PUBLISH_MANAGED_BY "\"";
+
+    return service->data_len > 0 && memmem(service->data, service->data_len, label, strlen(label));
 }
 
 const struct kube_handler *sync_registrations_handler(struct sync *s, const char **ret_namespace)

@@ -4,6 +4,7 @@
  * Precedence    A name belongs to a Service that was added by hand, else to Kubernetes, else to its registrations. A
  *               Kubernetes Service has its name even if it is unreadable or --selector leaves it out. The copy that quoll
  *               publish makes is such a Service, but gets the weights of the registrations (published.h).
+ *               While the name has rules or failing instances, the copy has the slices of the registrations instead of its own.
  * Independence  While a source is unknown, its Services and their names stay as they are stored, and the other source
  *               is still written. Only a new name waits, until it is certain that Kubernetes does not have it.
  *               With no_cluster, Kubernetes stays unknown forever.
@@ -20,9 +21,11 @@ struct registered {
     char *ns; /* NULL: there is no such source */
     struct kube_handler handler;
     struct kube_source *source;
-    struct desired desired;   /* only holds data: its changes are queued in the sync's own */
-    struct strmap kube_names; /* "ns/name" of each Kubernetes Service in the namespace */
-    struct strmap conflicts;  /* the same, for the conflicts that this leader has logged */
+    struct desired desired;                        /* only holds data: its changes are queued in the sync's own */
+    struct strmap kube_names;                      /* "ns/name" of each Kubernetes Service in the namespace */
+    struct strmap conflicts;                       /* the same, for the conflicts that this leader has logged */
+    void (*on_path)(void *data, const char *path); /* see sync_follow_paths */
+    void *on_path_data;
     bool synced, confirming, lost, waiting;
     unsigned conditions; /* under which the names were last compared; 0: they are due */
 };

@@ -5,6 +5,7 @@
 #include "digest.h"
 #include "dubbo/dubbo.h"
 #include "sweep.h"
+#include "sync/joinable.h"
 
 struct sync_tree *tree_of(struct sync *s, const char *path)
 {
@@ -224,6 +225,8 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
     bool present = change != QUOLL_CACHE_REMOVED && node->data_len > 0;
 
     note_dubbo_instance(t, node);
+    if (path && s->registered.on_path && str_has_prefix(path, SYNC_WEIGHTS "/"))
+        s->registered.on_path(s->registered.on_path_data, path);
     /* Another leader's write replaces what this instance knew. Dubbo's znodes may be removed after the Service's. */
     if (path && path[0] != '.' && (present || !scope_is_gone(&s->desired.scope, path)))
         scope_note_deleted(&s->desired.scope, path, present && convert_is_deleting(buf_of(node->data, node->data_len)));

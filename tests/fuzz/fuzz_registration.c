@@ -1,6 +1,6 @@
 /* fuzz_registration.c - whatever a program registers: it is refused with a reason, or can be
  * published. The first byte chooses the format: 'c' Curator, 'n' Nerve, 'd' Dubbo, anything else a ServerSet. */
-#include "registrations/registration.h"
+#include "registrations/rules.h"
 #include "registry/failed_check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -26,8 +26,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     registration_free(r);
     free(failed_check_text(failed_check_decode(buf_of(data, size))));
 
+    struct weight_rules rules = { 0 };
+    if (rules_decode(buf_of(data, size), &rules) == 0) {
+        char *record = rules_encode(&rules);
+        ASSERT(rules_decode(buf_str(record), &rules) == 0);
+        free(record);
+    }
+    rules_done(&rules);
+
     char *path = x_strndup((const char *)data, size), *name = registration_service(path);
     ASSERT(name_is_label(name, strlen(name)));
+    free(rule_target(path));
     free(path);
     free(name);
     return 0;

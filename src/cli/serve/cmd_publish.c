@@ -7,7 +7,7 @@
 #include "sync/sync.h"
 #include "zk.h"
 
-static char *from, *to;
+static char *from, *to, *weights_from;
 static int64_t settle_ms = 40 * 1000; /* the longest session that ZooKeeper's defaults allow */
 static bool dry_run, adopt, purge;
 
@@ -17,6 +17,9 @@ static const struct flag publish_flags[] = {
       "(/serversets); nerve (/nerve/services); or dubbo (/dubbo) (default: curator)",
       &from, 0, 0, .check = sync_check_format },
     { "to", 0, FLAG_TEXT, "NAMESPACE", "Kubernetes namespace for the Services (default: zookeeper)", &to, 0, 0 },
+    { "weights-from", 0, FLAG_TEXT, "PATH",
+      "registry whose rules of 'quoll weight' apply; its writers can redirect every name (default: /quoll/registry/default, but only for names that no ACL protects)",
+      &weights_from, 0, 0 },
     { "settle", 0, FLAG_TIME, "TIME",
       "time that instances get to register again after a ZooKeeper outage before they are removed, such "
       "as 1m (default: 40s)",
@@ -38,6 +41,7 @@ static struct publish_options publish_settings(void)
 {
     return (struct publish_options){ .format = from,
                                      .ns = to,
+                                     .weights_from = weights_from,
                                      .kubeconfig = daemon_options.kubeconfig,
                                      .context = daemon_options.context,
                                      .settle_ms = settle_ms,

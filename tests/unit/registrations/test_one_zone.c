@@ -582,9 +582,104 @@ static void test_a_registration_drains_no_other_port_of_its_host(void **state)
     zone_end();
 }
 
+/* ---- rules ---- */
+
+#define RECORD        BASE "/.weights/web"
+#define RULES(list)   "{\"schema\":1,\"namespace\":\"zookeeper\",\"source\":\"/services/web\",\"rules\":[" list "]}"
+#define JOIN(service) "{\"target\":\"" service "\",\"weight\":7,\"joins\":true}"
+
+static bool own_slice_says(const char *text)
+{
+    zone_run();
+    zone_run();
+    const char *slice = fake_zk_find(WEB "/" SYNC_REGISTERED_SLICE "*");
+    return slice && strstr(fake_zk_data(slice), text);
+}
+
+static void begin_moved(void)
+{
+    zone_begin();
+    fake_zk_put("/services/web/a", CANARY(80, 100));
+    zone_start();
+    zone_run();
+    fake_zk_put(RECORD, RULES(JOIN("cart.shop")));
+    zone_run();
+    fake_zk_remove("/services/web");
+    assert_true(own_slice_says("\"service\":\"cart.shop\""));
+}
+
+static void test_a_joined_name_keeps_its_port_until_the_rule_goes(void **state)
+{
+    begin_moved();
+    api.has[NAMES] = false;
+    assert_false(own_slice_says(""));
+    api.has[NAMES] = true;
+    assert_true(own_slice_says("[{\"name\":\"main\",\"port\":81}]"));
+    assert_non_null(strstr(fake_zk_data(WEB), "[{\"name\":\"main\",\"port\":80}]"));
+    fake_zk_remove(RECORD);
+    zone_run();
+    assert_null(fake_zk_data(WEB));
+    zone_end();
+}
+
+static void test_joined_pods_outlast_a_restart_without_the_api_server_and_the_record(void **state)
+{
+    begin_moved();
+    zone_stop();
+    api.up = false;
+    fake_zk_put(RECORD, "{\"schema\":2}");
+    zone_start();
+    for (int i = 0; i < 40; i++)
+        assert_true(own_slice_says("\"weight\":7"));
+    zone_end();
+}
+
+static void test_neither_a_registered_name_nor_its_copy_can_be_joined(void **state)
+{
+    begin_moved();
+    api.managed_by = "quoll-publish";
+    api.has[1] = true;
+    set_registration(2, 0, true);
+    fake_zk_put(RECORD, RULES(JOIN("web.zookeeper") "," JOIN("web2.zookeeper") "," JOIN("db.zookeeper")));
+    assert_false(own_slice_says(""));
+    zone_end();
+}
+
+static void test_a_rule_reaches_a_published_copy_without_the_api_server(void **state)
+{
+    begin_with_canary("quoll-publish");
+    set_registration(0, 0, false);
+    zone_run();
+    zone_stop();
+    api.up = false;
+    zone_start();
+    fake_zk_put(RECORD, RULES("{\"target\":\"10.244.0.1\",\"weight\":7}"));
+    assert_true(own_slice_says("\"weight\":7") && own_slice_says("\"name\":\"kube\""));
+    assert_null(fake_zk_data(WEB "/web"));
+    fake_zk_remove(RECORD);
+    assert_true(own_slice_says("\"weight\":5"));
+    api.up = true;
+    assert_false(own_slice_says(""));
+    assert_true(web_slice_says("\"weight\":5") && strstr(fake_zk_data(WEB), "10.96.0.1"));
+    zone_end();
+}
+
+static void test_a_rule_redirects_no_other_service_of_kubernetes(void **state)
+{
+    begin_with_canary("Helm");
+    fake_zk_put(RECORD, RULES(JOIN("cart.shop")));
+    assert_false(own_slice_says(""));
+    zone_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_joined_name_keeps_its_port_until_the_rule_goes),
+        cmocka_unit_test(test_joined_pods_outlast_a_restart_without_the_api_server_and_the_record),
+        cmocka_unit_test(test_neither_a_registered_name_nor_its_copy_can_be_joined),
+        cmocka_unit_test(test_a_rule_reaches_a_published_copy_without_the_api_server),
+        cmocka_unit_test(test_a_rule_redirects_no_other_service_of_kubernetes),
         cmocka_unit_test(test_each_name_follows_its_source_through_outages_and_restarts),
         cmocka_unit_test(test_kubernetes_takes_a_name_and_the_conflict_is_reported_once),
         cmocka_unit_test(test_a_service_in_place_of_a_name_in_lower_case_is_no_conflict),

@@ -22,6 +22,16 @@ struct instance {
     uint16_t last_port; /* when it was last usable */
 };
 
+enum { POD = 9 }; /* the last byte of its address */
+/* The bits are the addresses that each one matches. */
+static const struct {
+    const char *target;
+    unsigned matches;
+} targets[] = { { "10.0.0.1", 1 << 1 },  { "10.0.0.10", 0 },
+                { "10.0.0.2:1", 0 },     { "version=odd", 1 << 1 | 1 << 3 },
+                { "zone=odd", 0 },       { "10.0.0.9:9000", 1 << POD },
+                { "web.shop", 1 << POD } };
+
 struct history {
     uint64_t random;
     bool old_rules, for_kubernetes;
@@ -31,6 +41,8 @@ struct history {
     struct roster roster;
     json_t *ports;
     char *usual; /* the port that a mapping without one leads to; NULL: it fails */
+    struct weight_rules rules;
+    bool has_pod;
     unsigned violated;
 };
 
@@ -149,6 +161,8 @@ static void restart_reader(struct history *h)
         for (size_t k = 0; k < e->of->port_count; k++)
             r = registration_with_port(r, "", e->of->ports[k].name, e->of->ports[k].port);
         r->state = e->state;
+        r->service = e->of->service ? x_strdup(e->of->service) : NULL;
+        r->version = e->of->version ? x_strdup(e->of->version) : NULL;
         r->znode = knows_znodes && e->of->znode ? x_strdup(e->of->znode) : NULL;
         roster_inherit(&h->roster, &e->ip, r, restored ? ROSTER_RETURNING : ROSTER_LISTED, h->now_ms);
     }
@@ -200,6 +214,17 @@ static struct failed_check find_marker(const void *history, const char *znode)
         if (it->failing == number || (it == h->instances && it->znode == number))
             return (struct failed_check){ 1, 7 };
     return (struct failed_check){ 0 };
+}
+
+static void draw_rule(struct history *h)
+{
+    char *target = (char *)targets[draw(h, ARRAY_LEN(targets))].target;
+
+    if (draw(h, 2))
+        rules_remove(&h->rules, target);
+    else
+        rules_set(&h->rules, &(struct weight_rule){ target, (uint16_t)(draw(h, 4) * 70), target[0] == 'w', target });
+    h->has_pod = rules_join_any(&h->rules) && draw(h, 4) > 0;
 }
 
 static void draw_event(struct history *h)
@@ -291,7 +316,7 @@ static void check_instance(struct history *h, size_t i, const struct roster_inpu
         const struct listed_endpoint *e = &s->endpoints.items[k];
         visible |= e->ip.b[3] == i;
         assert_true(!e->check.since_ms || e->state == REGISTRATION_NOT_READY);
-        if (e->state != REGISTRATION_READY)
+        if (e->state != REGISTRATION_READY && !h->for_kubernetes) /* there, a drained one is not ready either */
             continue;
         it->listed |= e->ip.b[3] == i;
         unknown |= e->ip.b[3] == i && !e->of->znode;
@@ -320,6 +345,38 @@ static void check_instance(struct history *h, size_t i, const struct roster_inpu
         it->last_port = it->tls ? it->tls : it->main;
 }
 
+/* The invariants of rules.h. */
+static void check_rules(const struct history *h, const struct listed_service *s)
+{
+    size_t pods = 0;
+
+    for (size_t i = 0; i < s->endpoints.len; i++) {
+        const struct listed_endpoint *e = &s->endpoints.items[i];
+        int lowest = INT32_MAX;
+        for (size_t k = 0; k < ARRAY_LEN(targets); k++) {
+            const struct weight_rule *rule = rules_find(&h->rules, targets[k].target);
+            if (rule && targets[k].matches >> e->ip.b[3] & 1)
+                lowest = MIN(lowest, (int)rule->weight);
+        }
+        assert_int_equal(e->weight, lowest == INT32_MAX ? WEIGHT_DEFAULT : lowest);
+        if (h->for_kubernetes)
+            assert_int_equal(e->state == REGISTRATION_READY, e->weight > 0);
+        pods += e->ip.b[3] == POD;
+    }
+    assert_int_equal(pods, h->has_pod);
+}
+
+/* Some pods also register themselves. */
+static void add_pod(struct history *h, struct registrations *found, struct listed_service *s)
+{
+    for (uint64_t copies = h->has_pod ? 1 + draw(h, 2) : 0; copies > 0; copies--) {
+        struct registration *r = registration_new("", "main", 9000, true);
+        r->service = copies == 1 ? x_strdup("web.shop") : NULL;
+        VEC_PUSH(&found->list, r);
+        VEC_PUSH(&s->endpoints, ((struct listed_endpoint){ { 4, { 10, 0, 0, POD } }, r->state, r }));
+    }
+}
+
 static void look(struct history *h)
 {
     struct roster_input in = { h->now_ms, h->lost_ms,        SETTLE_MS,
@@ -338,6 +395,7 @@ static void look(struct history *h)
             r = it->main ? registration_with_port(r, "", "main", it->main) : r;
             r->znode = x_strdup(znode);
             r->czxid = it->znode;
+            r->version = x_strdup(i % 2 ? "odd" : "oddly even");
             VEC_PUSH(&found.list, r);
             VEC_PUSH(&s.endpoints, ((struct listed_endpoint){ { 4, { 10, 0, 0, (uint8_t)i } }, r->state, r }));
         }
@@ -345,6 +403,8 @@ static void look(struct history *h)
     }
     in.find_check = h->for_kubernetes ? NULL : find_marker;
     in.checks = h;
+    in.rules = &h->rules;
+    add_pod(h, &found, &s);
     in.registered = found.list.len > 0;
     if (h->roster.empty_ms || (!in.registered && in.doubts.len == 0))
         h->empty_ms = h->now_ms;
@@ -355,6 +415,8 @@ static void look(struct history *h)
     for (size_t i = 0; i < INSTANCES; i++)
         check_instance(h, i, &in, &s, &holds);
     check_ports(h, &s);
+    if (!h->old_rules)
+        check_rules(h, &s);
     strs_done(&holds);
     strmap_done(&in.doubts, NULL);
     registrations_done(&found);
@@ -368,11 +430,14 @@ static unsigned run_history(uint64_t seed, bool old_rules)
 
     for (int step = 0; step < STEPS; step++) {
         draw_event(&h);
+        if (!old_rules && seed % 4 < 2)
+            draw_rule(&h);
         look(&h);
         if (h.violated && !old_rules)
             fail_msg("seed %d, step %d: the bits of the violated invariants are %#x", (int)seed, step, h.violated);
     }
     roster_forget(&h.roster);
+    rules_done(&h.rules);
     json_decref(h.ports);
     free(h.usual);
     return h.violated;

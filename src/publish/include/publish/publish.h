@@ -20,10 +20,11 @@ struct publish_options {
     const char *ns;         /* NULL: zookeeper */
     const char *kubeconfig; /* NULL: as kube_api_options has it */
     const char *context;
-    int64_t settle_ms; /* after a loss of sessions programs have this long to register again */
-    bool adopt;        /* take over what another registry has published there */
-    bool purge;        /* nothing is wanted: what was published goes */
-    bool dry_run;      /* nothing is written */
+    const char *weights_from; /* the registry whose rules also apply to protected names; NULL: none */
+    int64_t settle_ms;        /* after a loss of sessions programs have this long to register again */
+    bool adopt;               /* take over what another registry has published there */
+    bool purge;               /* nothing is wanted: what was published goes */
+    bool dry_run;             /* nothing is written */
     /* Not NULL: everything is done once, by nobody's leave, and each request is told as text for
      * people. text NULL: that was all. */
     void (*on_request)(void *data, const char *text);

@@ -53,8 +53,9 @@ bool registration_reader_note_session(struct registration_reader *r, quoll_clien
 struct gathered {
     struct strs sources; /* the znodes whose registrations may have its name, each after a digit for its precedence */
     struct roster roster;
-    bool inherited; /* the roster has got what was listed before */
-    bool is_alias;  /* the name in use has capitals, and this Service is its second one */
+    struct weight_rules rules; /* the last readable ones */
+    bool inherited;            /* the roster has got what was listed before */
+    bool is_alias;             /* the name in use has capitals, and this Service is its second one */
     bool name_logged;
     struct strmap complaints; /* the lines that were logged, and are still true */
 };
@@ -75,9 +76,15 @@ struct gathering {
     struct strmap complaints;
 };
 
-/* former: the Service's znode if the tree has shown none; "": unknown. */
+/* A look begins with gather_service, and ends with gather_list. Between them, the caller adds rules and joined endpoints.
+ * former: the Service's znode if the tree has shown none; "": unknown. */
 void gather_service(struct gathering *g, const char *former);
+/* Takes r, which stands for an endpoint of a joined Service. */
+void gather_joined(struct gathering *g, struct registration *r, const struct ip *ips, size_t count);
+void gather_list(struct gathering *g);
+void gather_note(struct gathering *g, char *text); /* a complaint that the console shows too; takes it */
 void gather_complain(struct gathering *g, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void gathering_done(struct gathering *g);
+void gathering_abandon(struct gathering *g); /* instead, before gather_list: no complaint is forgotten */
 
 #endif

@@ -14,6 +14,8 @@ struct listed_endpoint {
     enum registration_state state;
     struct registration *of; /* its ports */
     uint16_t weight;         /* up to WEIGHT_MAX */
+    uint16_t registered_weight;
+    const char *rule; /* the target of the rule that has set the weight, borrowed; NULL: none */
     struct failed_check check;
 };
 struct listed_endpoints VEC(struct listed_endpoint);

@@ -45,8 +45,9 @@ struct registration {
     char *host;                   /* an address or a name */
     char *znode, *zone, *version; /* NULL: none, or unknown */
     char *labels;                 /* the others, as in registry/labels.h; NULL: none */
-    int64_t czxid;                /* of its znode; 0: unknown, or persistent and so not lost with a session */
-    int64_t weight;               /* not negative; may exceed WEIGHT_MAX */
+    char *service; /* "web.shop": it stands for an endpoint of this joined Service; NULL: a program has registered it */
+    int64_t czxid; /* of its znode; 0: unknown, or persistent and so not lost with a session */
+    int64_t weight; /* not negative; may exceed WEIGHT_MAX */
     enum weight_source weight_source;
     unsigned shares;                 /* further owners; registration_free releases one of them */
     struct registration_port *ports; /* sorted by name; no two of one name */
@@ -69,6 +70,8 @@ int registration_decode_url(const char *name, struct registration **ret, char **
 struct registration *registration_new(const char *host, const char *port_name, uint16_t port, bool ready);
 /* Rebuilds one from a slice that was written for it: call this for each port. r NULL: the first one. */
 struct registration *registration_with_port(struct registration *r, const char *host, const char *name, uint16_t port);
+/* Adds the znode whose ACL says who may replace it, unless the list has that. */
+void registration_add_parent(const struct registration *r, struct strs *parents);
 void registration_free(struct registration *r);
 
 struct registrations {

@@ -8,7 +8,7 @@
 
 #include "base/map.h"
 #include "base/strs.h"
-#include "registrations/listed.h"
+#include "registrations/rules.h"
 
 enum {
     ROSTER_SETTLE_MS = 40 * 1000, /* the longest session that ZooKeeper's defaults allow */
@@ -67,6 +67,7 @@ struct roster_input {
     struct strmap doubts; /* see roster_add_doubt; the caller releases it */
     struct failed_check (*find_check)(const void *checks, const char *znode); /* may be NULL */
     const void *checks;
+    const struct weight_rules *rules; /* may be NULL */
 };
 
 /* After the reader has lost its session: a missing registration with a lower czxid than this has ended by itself.
@@ -79,7 +80,7 @@ void roster_add_doubt(struct roster_input *in, const char *key, enum roster_doub
  * state: ROSTER_RETURNING if the last loss of sessions may have taken its znode, and otherwise ROSTER_LISTED. */
 void roster_inherit(struct roster *r, const struct ip *ip, struct registration *stored, enum roster_state state,
                     int64_t now_ms);
-/* s->endpoints has the usable registrations, and gets all that is to be listed, with weights. It is sorted by address, and
+/* s->endpoints has the usable registrations and joined endpoints, and gets all that is to be listed, with weights. It is sorted by address, and
  * of equal addresses the preferred one comes first. Its registrations are valid until the next call for r.
  * `holds` gets a line for each held endpoint. */
 void roster_update(struct roster *r, const struct roster_input *in, struct listed_service *s, struct strs *holds);

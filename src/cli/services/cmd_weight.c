@@ -1,0 +1,151 @@
+/* cmd_weight.c - quoll weight: lists and sets the weights of a registered name. */
+#include <pwd.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/str.h"
+#include "base/textgrid.h"
+#include "registrations/weights.h"
+#include "registry/model.h"
+#include "registry_flags.h"
+#include "zk.h"
+
+static bool reset, force;
+
+static const struct flag flags[] = {
+    { "reset", 0, FLAG_BOOL, NULL, "remove the rule for TARGET", &reset, 0, 0 },
+    { "force", 0, FLAG_BOOL, NULL, "allow a change that leaves no ready instance", &force, 0, 0 },
+    { 0 },
+};
+static const struct flag *const groups[] = { registry_flags, zk_flags, tls_flags, wait_flags, log_flags, NULL };
+
+static const char *weight_cell(struct arena *memory, const json_t *row, const char *key)
+{
+    const json_t *v = json_object_get(row, key);
+
+    if (json_is_integer(v))
+        return arena_printf(memory, "%lld", (long long)json_integer_value(v));
+    return v ? json_string_value(v) : "";
+}
+
+static void weight_write_instances(struct arena *memory, const json_t *instances, struct wr *out)
+{
+    struct textgrid g = { 0 };
+
+    textgrid_row(&g, (const char *const[]){ "INSTANCE", "STATE", "WEIGHT", "SHARE", "RULE", "LABELS", NULL });
+    for (size_t i = 0; i < json_array_size(instances); i++) {
+        json_t *row = json_array_get(instances, i), *value;
+        const char *share = arena_printf(memory, "%.1f%%", 100 * json_real_value(json_object_get(row, "share")));
+        const char *key, *labels = "";
+
+        json_object_foreach(json_object_get(row, "labels"), key, value)
+        {
+            labels = arena_printf(memory, "%s%s%s=%s", labels, labels[0] ? "," : "", key, json_string_value(value));
+        }
+        textgrid_row(&g, (const char *const[]){ weight_cell(memory, row, "address"), weight_cell(memory, row, "state"),
+                                                weight_cell(memory, row, "weight"), share,
+                                                weight_cell(memory, row, "rule"), labels, NULL });
+    }
+    textgrid_write(&g, out);
+}
+
+static void weight_write_rules(struct arena *memory, const json_t *rules, struct wr *out)
+{
+    struct textgrid g = { 0 };
+
+    textgrid_row(&g, (const char *const[]){ "RULE", "WEIGHT", "SET-AT", "SET-BY", NULL });
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const json_t *row = json_array_get(rules, i);
+        time_t seconds = json_integer_value(json_object_get(row, "time")) / 1000;
+        char when[32];
+        struct tm tm;
+
+        (void)strftime(when, sizeof(when), "%FT%TZ", gmtime_r(&seconds, &tm)); /* fits: the record limits the time */
+        textgrid_row(&g, (const char *const[]){ weight_cell(memory, row, "target"), weight_cell(memory, row, "weight"),
+                                                when, weight_cell(memory, row, "by"), NULL });
+    }
+    wr_text(out, "\n");
+    textgrid_write(&g, out);
+}
+
+static void weight_print(const json_t *listing, bool with_rules)
+{
+    const json_t *warnings = json_object_get(listing, "warnings"), *rules = json_object_get(listing, "rules");
+    struct arena memory = { 0 };
+    struct wr out = wr_init(0);
+
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        print_warning("%s", json_string_value(json_array_get(warnings, i)));
+    weight_write_instances(&memory, json_object_get(listing, "instances"), &out);
+    if (with_rules && json_array_size(rules) > 0)
+        weight_write_rules(&memory, rules, &out);
+    fwrite(out.p, 1, out.n, stdout);
+    wr_done(&out);
+    arena_done(&memory);
+}
+
+static int weight_send(const struct weights_request *q)
+{
+    struct failure why = { "" };
+    json_t *listing = NULL;
+    struct zk z = { 0 };
+    int code = zk_open(&z);
+
+    if (code != EXIT_OK)
+        return code;
+    int rc = weights_run(&z.channel, q, &listing, &why);
+    if (rc == 0)
+        weight_print(listing, !q->target);
+    else if (rc < 0)
+        code = zk_complain(&z, rc, why.text);
+    else
+        code = complain(rc == WEIGHTS_INVALID     ? EXIT_USAGE
+                        : rc == WEIGHTS_NOT_FOUND ? EXIT_NOT_FOUND
+                                                  : EXIT_FAILED,
+                        "%s%s", why.text, rc == WEIGHTS_LAST_INSTANCE ? ", or pass --force" : "");
+    json_decref(listing);
+    zk_close(&z);
+    return code;
+}
+
+static int weight_run(int argc, char **argv)
+{
+    const struct passwd *user = getpwuid(geteuid());
+    char host[256] = "";
+    int64_t weight = -1;
+
+    if (reset != (argc == 2))
+        return complain(EXIT_USAGE, "invalid arguments: expected NAME, NAME TARGET WEIGHT, or NAME TARGET --reset");
+    if (argc == 3 && str_to_i64(argv[2], 0, WEIGHT_MAX, &weight) < 0)
+        return complain(EXIT_USAGE, "invalid WEIGHT '%s': expected an integer from 0 to %d", argv[2], WEIGHT_MAX);
+    (void)gethostname(host, sizeof(host) - 1);
+    char *by = x_asprintf("%s@%s", user ? user->pw_name : "", host);
+    int code = weight_send(&(struct weights_request){ registry_root_flag, registry_cluster_flag, argv[0],
+                                                      argc > 1 ? argv[1] : NULL, (int32_t)weight, force, by });
+    free(by);
+    return code;
+}
+
+const struct command cmd_weight = {
+    .name = "weight",
+    .args = "NAME [TARGET [WEIGHT]]",
+    .summary = "drain registered instances, or set their shares of the traffic",
+    .text = "Lists the instances of a registered name with their weights and rules, or stores a rule. A rule\n"
+            "replaces the registered weight (0 to 10000, by default 100) until it is reset. If several rules\n"
+            "match, the lowest applies. TARGET is a HOST, a HOST:PORT, a label, or a Kubernetes Service, whose\n"
+            "pods then join the name.\n"
+            "\n"
+            "  quoll weight web.zookeeper\n"
+            "  quoll weight web.zookeeper 10.0.0.7 0\n"
+            "  quoll weight web.zookeeper version=2.4 5\n"
+            "  quoll weight web.zookeeper web.shop 5\n"
+            "  quoll weight web.zookeeper 10.0.0.7 --reset\n"
+            "\n"
+            "The load balancers of Curator, Spring Cloud and Dubbo ignore these rules.",
+    .flags = flags,
+    .groups = groups,
+    .min_args = 1,
+    .max_args = 3,
+    .run = weight_run,
+};

@@ -1,0 +1,50 @@
+/* rules.h - the rules of quoll weight for one registered name, and their record. Pure.
+ *
+ * Invariants  1. An endpoint has the lowest weight of the rules that match it, or else its registered weight.
+ *             2. No rule makes an endpoint ready that is out of service or fails its check.
+ *             3. An endpoint of a joined Service is listed exactly while the Service has it and the rule exists.
+ * Access      The record is in the registry, whose writers already decide where each name leads. So sync trusts nobody new,
+ *             and nobody can plant a record in a protected registry before an upgrade. A record anywhere else would prove
+ *             nothing: its creator chooses its ACL, and Curator's parent znodes vanish with their last instance.
+ *             quoll publish has no such trust in the registry; see publish/weights.h. */
+#ifndef REGISTRATIONS_RULES_H
+#define REGISTRATIONS_RULES_H
+
+#include "registrations/listed.h"
+
+enum { RULES_MAX = 1000, RULE_TEXT_MAX = 320 /* bytes of a target or an author */ };
+
+struct weight_rule {
+    char *target; /* HOST, HOST:PORT or KEY=VALUE, as rule_target gives it; if it joins, SERVICE.NAMESPACE */
+    uint16_t weight;
+    bool joins;
+    char *by;
+    int64_t time_ms; /* since the epoch */
+};
+
+/* Zero is empty. */
+struct weight_rules {
+    struct VEC(struct weight_rule) list;
+    char *ns;     /* of the name in the registry; NULL: no record was read */
+    char *source; /* the parent znode of one of its registrations */
+};
+
+char *rule_target(const char *text);                   /* the canonical form, owned; NULL: invalid */
+char *rule_service_path(const char *target);           /* "shop/web" for "web.shop", owned; NULL: it has another form */
+char *rule_host_port(const char *host, uint16_t port); /* owned */
+bool rule_matches(const struct weight_rule *rule, const struct listed_endpoint *e);
+
+struct weight_rule *rules_find(const struct weight_rules *rules, const char *target); /* NULL: there is none */
+void rules_set(struct weight_rules *rules, const struct weight_rule *rule);           /* copies it */
+void rules_remove(struct weight_rules *rules, const char *target);
+bool rules_join_any(const struct weight_rules *rules); /* NULL is fine */
+/* Sets e->weight and e->rule from e->registered_weight. rules may be NULL. */
+void rules_apply(const struct weight_rules *rules, struct listed_endpoint *e);
+void rules_done(struct weight_rules *rules);
+
+json_t *rules_list_json(const struct weight_rules *rules); /* a new array */
+char *rules_encode(const struct weight_rules *rules);      /* owned */
+/* Replaces *rules. RC_MALFORMED, also for a newer schema, leaves them as they are. */
+int rules_decode(struct buf record, struct weight_rules *rules);
+
+#endif

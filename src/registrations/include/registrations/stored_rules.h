@@ -1,0 +1,15 @@
+/* stored_rules.h - reads a name's rules, and what sync has stored as their effect, from caches of the registry. */
+#ifndef REGISTRATIONS_STORED_RULES_H
+#define REGISTRATIONS_STORED_RULES_H
+
+#include "registrations/gather.h"
+
+/* Updates g->memory->rules. False: the record is unreadable, and they are unchanged. */
+bool stored_rules_read(struct gathering *g, const quoll_cache *cache, const char *record);
+/* If this process has never read the record, it takes the rules that the endpoints below the znode `service` show. */
+void stored_rules_recover(struct weight_rules *rules, const quoll_cache *cache, const char *service);
+/* Adds the endpoints that are stored there for a rule that joins. */
+void stored_rules_join(struct gathering *g, const struct weight_rule *rule, const quoll_cache *cache,
+                       const char *service);
+
+#endif

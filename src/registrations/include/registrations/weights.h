@@ -1,0 +1,32 @@
+/* weights.h - lists and changes the weights of a registered name, for quoll weight and the console. It blocks, as
+ * znodes/channel.h describes. */
+#ifndef REGISTRATIONS_WEIGHTS_H
+#define REGISTRATIONS_WEIGHTS_H
+
+#include <jansson.h>
+
+#include "base/failure.h"
+#include "znodes/channel.h"
+
+struct weights_request {
+    const char *root, *clusters; /* NULL: the defaults. The first cluster applies */
+    const char *name;            /* "web.zookeeper" */
+    const char *target;          /* NULL: only list */
+    int32_t weight;              /* 0 to WEIGHT_MAX; -1 removes the rule */
+    bool force;
+    const char *by;
+};
+
+enum weights_refusal {
+    WEIGHTS_INVALID = 1,
+    WEIGHTS_NOT_FOUND,
+    WEIGHTS_DENIED,
+    WEIGHTS_LAST_INSTANCE,
+    WEIGHTS_UNREADABLE
+};
+
+/* Returns 0 and a new object, the schema Weights of the HTTP API; or a refusal with its reason in err; or a negative ZooKeeper
+ * code with the path in err. After a change, it waits a few seconds at most for sync to apply it. */
+int weights_run(struct channel *ch, const struct weights_request *q, json_t **ret, struct failure *err);
+
+#endif

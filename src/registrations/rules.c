@@ -1,0 +1,240 @@
+/* rules.c - see rules.h. */
+#include "registrations/rules.h"
+
+#include "base/str.h"
+#include "registry/labels.h"
+
+enum { RULES_SCHEMA = 1 };
+
+/* ---- targets ---- */
+
+char *rule_host_port(const char *host, uint16_t port)
+{
+    return x_asprintf(strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
+}
+
+/* Changes `host`. */
+static char *rule_host_target(char *host)
+{
+    char *colon = strrchr(host, ':'), address[IP_TEXT_MAX];
+    int64_t port = 0;
+    struct ip ip;
+
+    if (colon && (colon == strchr(host, ':') || colon[-1] == ']')) {
+        *colon = '\0';
+        if (str_to_i64(colon + 1, 1, UINT16_MAX, &port) < 0)
+            return NULL;
+    }
+    if (host[0] == '[' && str_has_suffix(host, "]")) {
+        host[strlen(host) - 1] = '\0';
+        host++;
+    }
+    str_lower(host);
+    if (ip_parse(host, &ip) == 0) {
+        ip_format(&ip, address);
+        host = address;
+    } else if (!name_is_dns(host, strlen(host)) || !host[strspn(host, "0123456789.")]) {
+        return NULL;
+    }
+    return port ? rule_host_port(host, (uint16_t)port) : x_strdup(host);
+}
+
+char *rule_target(const char *text)
+{
+    if (strchr(text, '='))
+        return labels_check(&text, 1, NULL) == 0 ? x_strdup(text) : NULL;
+    char *copy = x_strdup(text), *target = rule_host_target(copy);
+    free(copy);
+    return target;
+}
+
+char *rule_service_path(const char *target)
+{
+    size_t n = strcspn(target, ".");
+
+    if (!target[n] || !name_is_label(target, n) || !name_is_label(target + n + 1, strlen(target + n + 1)))
+        return NULL;
+    return x_asprintf("%s/%.*s", target + n + 1, (int)n, target);
+}
+
+/* ---- matching ---- */
+
+static void rule_add_host(struct strs *targets, const char *host, const struct registration *r)
+{
+    char *lower = x_strndup(host, strlen(host) - str_has_suffix(host, "."));
+
+    str_lower(lower);
+    VEC_PUSH(targets, lower);
+    for (size_t i = 0; i < r->port_count; i++)
+        VEC_PUSH(targets, rule_host_port(lower, r->ports[i].port));
+}
+
+/* All hosts and labels that name this endpoint. */
+static struct strs rule_targets_of(const struct listed_endpoint *e)
+{
+    struct endpoint_registration details = listed_details(e);
+    json_t *labels = labels_of(&details), *value;
+    struct strs targets = { 0 };
+    char address[IP_TEXT_MAX];
+    const char *key;
+
+    ip_format(&e->ip, address);
+    rule_add_host(&targets, address, e->of);
+    rule_add_host(&targets, e->of->host, e->of);
+    json_object_foreach(labels, key, value)
+    {
+        VEC_PUSH(&targets, x_asprintf("%s=%s", key, json_string_value(value)));
+    }
+    json_decref(labels);
+    return targets;
+}
+
+static bool rule_names(const struct weight_rule *rule, const struct listed_endpoint *e, const struct strs *targets)
+{
+    if (rule->joins)
+        return e->of->service && strcmp(rule->target, e->of->service) == 0;
+    for (size_t i = 0; i < targets->len; i++)
+        if (strcmp(rule->target, targets->items[i]) == 0)
+            return true;
+    return false;
+}
+
+bool rule_matches(const struct weight_rule *rule, const struct listed_endpoint *e)
+{
+    struct strs targets = rule_targets_of(e);
+    bool matches = rule_names(rule, e, &targets);
+
+    strs_done(&targets);
+    return matches;
+}
+
+void rules_apply(const struct weight_rules *rules, struct listed_endpoint *e)
+{
+    e->weight = e->registered_weight;
+    e->rule = NULL;
+    if (!rules || rules->list.len == 0)
+        return;
+    struct strs targets = rule_targets_of(e);
+    for (size_t i = 0; i < rules->list.len; i++) {
+        const struct weight_rule *rule = &rules->list.items[i];
+        if ((!e->rule || rule->weight < e->weight) && rule_names(rule, e, &targets)) {
+            e->weight = rule->weight;
+            e->rule = rule->target;
+        }
+    }
+    strs_done(&targets);
+}
+
+/* ---- the list ---- */
+
+struct weight_rule *rules_find(const struct weight_rules *rules, const char *target)
+{
+    for (size_t i = 0; i < rules->list.len; i++)
+        if (strcmp(rules->list.items[i].target, target) == 0)
+            return &rules->list.items[i];
+    return NULL;
+}
+
+void rules_remove(struct weight_rules *rules, const char *target)
+{
+    struct weight_rule *rule = rules_find(rules, target);
+
+    if (!rule)
+        return;
+    free(rule->target);
+    free(rule->by);
+    rules->list.len--;
+    memmove(rule, rule + 1, (size_t)(rules->list.items + rules->list.len - rule) * sizeof(*rule));
+}
+
+void rules_set(struct weight_rules *rules, const struct weight_rule *rule)
+{
+    struct weight_rule copy = *rule;
+
+    copy.target = x_strdup(rule->target);
+    copy.by = x_strndup(rule->by, strnlen(rule->by, RULE_TEXT_MAX));
+    for (char *c = copy.by; *c; c++) /* a user's name need not be UTF-8 */
+        *c = *c < ' ' || *c > '~' ? '?' : *c;
+    rules_remove(rules, copy.target);
+    VEC_PUSH(&rules->list, copy);
+}
+
+bool rules_join_any(const struct weight_rules *rules)
+{
+    for (size_t i = 0; rules && i < rules->list.len; i++)
+        if (rules->list.items[i].joins)
+            return true;
+    return false;
+}
+
+void rules_done(struct weight_rules *rules)
+{
+    for (size_t i = 0; i < rules->list.len; i++) {
+        free(rules->list.items[i].target);
+        free(rules->list.items[i].by);
+    }
+    VEC_DONE(&rules->list);
+    free(rules->ns);
+    free(rules->source);
+    *rules = (struct weight_rules){ 0 };
+}
+
+/* ---- the record ---- */
+
+json_t *rules_list_json(const struct weight_rules *rules)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < rules->list.len; i++) {
+        const struct weight_rule *r = &rules->list.items[i];
+        json_array_append_new(list, json_pack("{s:s,s:i,s:b,s:s,s:I}", "target", r->target, "weight", r->weight,
+                                              "joins", r->joins, "by", r->by, "time", (json_int_t)r->time_ms));
+    }
+    return list;
+}
+
+char *rules_encode(const struct weight_rules *rules)
+{
+    return format_text(json_pack("{s:i,s:s,s:s,s:o}", "schema", RULES_SCHEMA, "namespace", rules->ns, "source",
+                                 rules->source, "rules", rules_list_json(rules)));
+}
+
+static bool rules_decode_one(json_t *o, struct weight_rules *rules)
+{
+    char *target, *by = (char[]){ "" };
+    json_int_t weight, time_ms = 0;
+    int joins = 0;
+
+    if (json_unpack(o, "{s:s,s:I,s?b,s?s,s?I}", "target", &target, "weight", &weight, "joins", &joins, "by", &by,
+                    "time", &time_ms) < 0)
+        return false;
+    char *parsed = joins ? rule_service_path(target) : rule_target(target);
+    bool valid = parsed && weight >= 0 && weight <= WEIGHT_MAX && time_ms >= 0 && time_ms / 1000 <= UINT32_MAX;
+    if (valid)
+        rules_set(rules, &(struct weight_rule){ joins ? target : parsed, (uint16_t)weight, joins, by, time_ms });
+    free(parsed);
+    return valid;
+}
+
+int rules_decode(struct buf record, struct weight_rules *rules)
+{
+    json_t *o = json_loadb((const char *)record.p, record.n, 0, NULL), *list;
+    struct weight_rules read = { 0 };
+    const char *ns, *source;
+    json_int_t schema;
+    bool valid = json_unpack(o, "{s:I,s:s,s:s,s:o}", "schema", &schema, "namespace", &ns, "source", &source, "rules",
+                             &list) == 0 &&
+                 schema == RULES_SCHEMA && name_is_label(ns, strlen(ns)) && source[0] == '/' && json_is_array(list) &&
+                 json_array_size(list) <= RULES_MAX;
+
+    for (size_t i = 0; valid && i < json_array_size(list); i++)
+        valid = rules_decode_one(json_array_get(list, i), &read);
+    rules_done(valid ? rules : &read);
+    if (valid) {
+        *rules = read;
+        rules->ns = x_strdup(ns);
+        rules->source = x_strdup(source);
+    }
+    json_decref(o);
+    return valid ? 0 : RC_MALFORMED;
+}

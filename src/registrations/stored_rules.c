@@ -1,0 +1,83 @@
+/* stored_rules.c - see stored_rules.h. */
+#include "registrations/stored_rules.h"
+
+#include "client/inside.h"
+
+bool stored_rules_read(struct gathering *g, const quoll_cache *cache, const char *record)
+{
+    const struct quoll_cache_node *node = quoll_cache_get(cache, record);
+    bool readable = node ? rules_decode(buf_of(node->data, node->data_len), &g->memory->rules) == 0
+                         : !cache_is_refused(cache, record);
+
+    if (!readable)
+        gather_note(
+            g,
+            x_asprintf(
+                "weight rules unreadable: %s is denied by an ACL, malformed or of a later release; the last rules still apply",
+                record));
+    else if (!node)
+        rules_done(&g->memory->rules);
+    return readable;
+}
+
+/* NULL: it is not the slice of one registration or joined endpoint. */
+static struct slice *stored_slice(const struct quoll_cache_node *node)
+{
+    struct slice *s;
+
+    if (slice_decode("slice", node->data, node->data_len, &s, NULL) < 0)
+        return NULL;
+    if (s->endpoint_count == 1 && s->port_count > 0 && s->endpoints->registration)
+        return s;
+    slice_free(s);
+    return NULL;
+}
+
+static void stored_recover_one(const struct quoll_cache_node *node, void *rules)
+{
+    struct slice *s = stored_slice(node);
+    char unknown[] = "";
+
+    if (!s)
+        return;
+    const struct endpoint_registration *r = s->endpoints->registration;
+    char *path = rule_service_path(r->service);
+    if (r->rule[0])
+        rules_set(rules, &(struct weight_rule){ (char *)r->rule, r->weight, false, unknown });
+    if (path)
+        rules_set(rules, &(struct weight_rule){ (char *)r->service, r->registered_weight, true, unknown });
+    free(path);
+    slice_free(s);
+}
+
+void stored_rules_recover(struct weight_rules *rules, const quoll_cache *cache, const char *service)
+{
+    if (!rules->ns)
+        quoll_cache_children(cache, service, stored_recover_one, rules);
+}
+
+struct stored_join {
+    struct gathering *g;
+    const struct weight_rule *rule;
+};
+
+static void stored_join_one(const struct quoll_cache_node *node, void *data)
+{
+    const struct stored_join *join = data;
+    struct slice *s = stored_slice(node);
+
+    if (!s)
+        return;
+    if (strcmp(s->endpoints->registration->service, join->rule->target) == 0) {
+        struct listed_endpoint e = listed_from_stored(s->endpoints, s->ports, s->port_count);
+        e.of->weight = join->rule->weight;
+        gather_joined(join->g, e.of, &e.ip, 1);
+    }
+    slice_free(s);
+}
+
+void stored_rules_join(struct gathering *g, const struct weight_rule *rule, const quoll_cache *cache,
+                       const char *service)
+{
+    quoll_cache_children(cache, service, stored_join_one, &(struct stored_join){ g, rule });
+}

@@ -1,0 +1,489 @@
+/* weights.c - see weights.h. */
+#include "registrations/weights.h"
+
+#include "base/clock.h"
+#include "base/process.h"
+#include "base/str.h"
+#include "registrations/rules.h"
+#include "registry/labels.h"
+#include "registry/progress.h"
+#include "sync/joinable.h"
+#include "sync/sync.h"
+#include "znodes/acl_list.h"
+
+enum { WEIGHTS_WAIT_MS = 3000, WEIGHTS_POLL_MS = 100, WEIGHTS_ATTEMPTS = 10 };
+
+struct weights {
+    struct channel *ch;
+    const struct weights_request *q;
+    struct failure *err;
+    struct arena memory;
+    const char *base, *ns, *name, *service, *record;
+    char *target;
+    struct weight_rules rules;
+    int32_t version;                   /* of the record; -1: there is none */
+    struct listed_endpoints instances; /* as sync has stored them */
+    bool sync_runs;
+};
+
+static int weights_zk_result(const struct weights *w, int err, const char *path)
+{
+    return err == 0 ? 0 : failure_set(w->err, err, "%s", path);
+}
+
+/* ---- reading ---- */
+
+static void weights_add_slice(const char *path, const struct channel_reply *znode, void *data)
+{
+    struct weights *w = data;
+    struct slice *s;
+
+    if (slice_decode("slice", znode->data.p, znode->data.n, &s, NULL) < 0)
+        return;
+    for (size_t i = 0; i < s->endpoint_count && s->port_count > 0; i++) {
+        const struct endpoint_registration *r = s->endpoints[i].registration;
+        if (!r)
+            continue;
+        struct listed_endpoint e = listed_from_stored(&s->endpoints[i], s->ports, s->port_count);
+        e.rule = r->rule[0] ? arena_strdup(&w->memory, buf_str(r->rule)) : NULL;
+        VEC_PUSH(&w->instances, e);
+    }
+    slice_free(s);
+}
+
+static void weights_drop_instances(struct weights *w)
+{
+    for (size_t i = 0; i < w->instances.len; i++)
+        registration_free(w->instances.items[i].of);
+    VEC_DONE(&w->instances);
+}
+
+static int weights_order(const void *x, const void *y)
+{
+    const struct listed_endpoint *a = x, *b = y;
+    int order = ip_cmp(&a->ip, &b->ip);
+
+    return order ? order : a->of->ports[0].port - b->of->ports[0].port;
+}
+
+static int weights_read_instances(struct weights *w)
+{
+    struct strs slices = { 0 };
+    size_t failed;
+    int err = channel_list(w->ch, w->service, &slices);
+
+    weights_drop_instances(w);
+    if (err == 0)
+        err = channel_get_all(w->ch, &slices, weights_add_slice, w, &failed);
+    if (w->instances.len > 0)
+        qsort(w->instances.items, w->instances.len, sizeof(*w->instances.items), weights_order);
+    strs_done(&slices);
+    return weights_zk_result(w, err, w->service);
+}
+
+/* *ret is NULL if there is none. */
+static int weights_read_service(const struct weights *w, const char *path, struct svc **ret)
+{
+    struct channel_reply *r = channel_read(w->ch, CHANNEL_DATA, path);
+    int err = r->err;
+
+    if (err != 0 || svc_decode(w->ns, w->name, r->data.p, r->data.n, ret, NULL) < 0)
+        *ret = NULL;
+    channel_reply_free(r);
+    return weights_zk_result(w, err == QUOLL_NO_NODE ? 0 : err, path);
+}
+
+/* The name with capitals that this instance has registered, owned. */
+static char *weights_registered_name(const char *znode)
+{
+    const char *end = strrchr(znode, '/'), *start = end ? memrchr(znode, '/', (size_t)(end - znode)) : NULL;
+    struct registration *provider;
+    char *application;
+
+    if (!start)
+        return NULL;
+    if (registration_decode_url(end + 1, &provider, &application, NULL) < 0)
+        return x_strndup(start + 1, (size_t)(end - start - 1));
+    registration_free(provider);
+    return application;
+}
+
+/* An alias shares the record of its original. Sync names that once it has rules. */
+static int weights_follow_alias(struct weights *w, const struct svc *alias)
+{
+    const char *stored = address_annotation(alias, SYNC_REGISTERED_ORIGINAL);
+    char *original = stored ? x_strdup(stored) : NULL;
+    int err = original ? 0 : weights_read_instances(w);
+
+    for (size_t i = 0; i < w->instances.len && !original; i++) {
+        const char *znode = w->instances.items[i].of->znode;
+        char *registered = znode ? weights_registered_name(znode) : NULL;
+        original = str_ieq(registered, w->name) ? registration_service(registered) : NULL;
+        free(registered);
+    }
+    if (original)
+        w->name = arena_strdup(&w->memory, buf_str(original));
+    else if (err == 0)
+        err = failure_set(w->err, WEIGHTS_INVALID,
+                          "cannot follow the alias %s: use its name with a hash, as 'quoll services' lists it",
+                          w->q->name);
+    free(original);
+    return err;
+}
+
+static int weights_locate(struct weights *w)
+{
+    const char *root = w->q->root ? w->q->root : REGISTRY_ROOT_DEFAULT;
+    const char *clusters = w->q->clusters ? w->q->clusters : REGISTRY_CLUSTER_DEFAULT;
+    char *name = arena_strdup(&w->memory, buf_str(w->q->name));
+    struct quoll_stat election;
+    struct svc *svc;
+
+    str_lower(name);
+    char *path = rule_service_path(name);
+    if (!path)
+        return failure_set(w->err, WEIGHTS_INVALID,
+                           "invalid name '%s': expected SERVICE.NAMESPACE, such as web.zookeeper", w->q->name);
+    w->base = arena_printf(&w->memory, "%s%s%.*s", root, str_has_suffix(root, "/") ? "" : "/",
+                           (int)strcspn(clusters, ","), clusters);
+    w->service = arena_printf(&w->memory, "%s/%s", w->base, path);
+    w->name = strsep(&name, ".");
+    w->ns = name;
+    free(path);
+    int err = weights_read_service(w, w->service, &svc);
+    if (svc && address_annotation(svc, SYNC_REGISTERED_ALIAS))
+        err = weights_follow_alias(w, svc);
+    w->record = arena_printf(&w->memory, "%s/" SYNC_WEIGHTS "/%s", w->base, w->name);
+    svc_free(svc);
+    w->sync_runs = err == 0 &&
+                   channel_stat(w->ch, arena_printf(&w->memory, "%s/" REGISTRY_LEADER, w->base), &election) == 0 &&
+                   election.num_children > 0;
+    return err;
+}
+
+static int weights_read(struct weights *w)
+{
+    struct channel_reply *r = channel_read(w->ch, CHANNEL_DATA, w->record);
+    int err = weights_zk_result(w, r->err == QUOLL_NO_NODE ? 0 : r->err, w->record);
+
+    rules_done(&w->rules);
+    w->version = r->err == 0 ? r->stat.version : -1;
+    if (r->err == 0 && rules_decode(r->data, &w->rules) < 0)
+        err = failure_set(
+            w->err, WEIGHTS_UNREADABLE,
+            "weight rules unreadable: %s is malformed or of a later release; correct it, or delete it to remove all rules",
+            w->record);
+    channel_reply_free(r);
+    if (err == 0)
+        err = weights_read_instances(w);
+    if (err == 0 && w->instances.len == 0 && !str_ieq(w->rules.ns, w->ns))
+        err = failure_set(
+            w->err, WEIGHTS_NOT_FOUND,
+            "no registered instances: %s has none in %s; check the name and --cluster, and that quoll sync reads the registrations",
+            w->q->name, w->base);
+    return err;
+}
+
+/* ---- what the rules lead to ---- */
+
+/* An endpoint whose Service is no longer joined gets weight 0 and no rule. */
+static struct listed_endpoint weights_expected(const struct weights *w, size_t i)
+{
+    struct listed_endpoint e = w->instances.items[i];
+
+    if (e.of->service)
+        e.registered_weight = 0;
+    rules_apply(e.of->service && !rules_find(&w->rules, e.of->service) ? NULL : &w->rules, &e);
+    return e;
+}
+
+/* The sum of the ready weights by port name, for the ports that have any. A new object. */
+static json_t *weights_by_port(const struct weights *w, bool expected)
+{
+    json_t *sums = json_object();
+
+    for (size_t i = 0; i < w->instances.len; i++) {
+        struct listed_endpoint e = expected ? weights_expected(w, i) : w->instances.items[i];
+        for (size_t k = 0; k < e.of->port_count && e.state == REGISTRATION_READY && e.weight > 0; k++) {
+            const char *port = e.of->ports[k].name;
+            json_object_set_new(sums, port, json_integer(json_integer_value(json_object_get(sums, port)) + e.weight));
+        }
+    }
+    return sums;
+}
+
+static bool weights_match_any(const struct weights *w, const struct weight_rule *rule)
+{
+    for (size_t i = 0; i < w->instances.len; i++)
+        if (rule_matches(rule, &w->instances.items[i]))
+            return true;
+    return false;
+}
+
+static bool weights_are_applied(const struct weights *w)
+{
+    for (size_t i = 0; i < w->instances.len; i++) {
+        struct listed_endpoint e = weights_expected(w, i);
+        if (e.weight != w->instances.items[i].weight || !str_ieq(e.rule, w->instances.items[i].rule))
+            return false;
+    }
+    return true;
+}
+
+/* ---- changing ---- */
+
+/* "web.shop" may be a host or a Service. It joins only if no instance has that host, and the Service exists. */
+static int weights_classify(struct weights *w, struct weight_rule *rule)
+{
+    const struct weight_rule *before = rules_find(&w->rules, rule->target);
+    char *path = rule_service_path(rule->target);
+    struct svc *svc = NULL;
+    int err = 0;
+
+    if (path && !weights_match_any(w, rule))
+        err = weights_read_service(w, arena_printf(&w->memory, "%s/%s", w->base, path), &svc);
+    if (svc && (!format_has_service(svc) || address_annotation(svc, SYNC_REGISTERED_MARK)))
+        err = failure_set(
+            w->err, WEIGHTS_INVALID,
+            "cannot join %s: expected a Kubernetes Service with a TCP port, not a registered name or an ExternalName",
+            rule->target);
+    rule->joins = svc || (before && before->joins);
+    svc_free(svc);
+    free(path);
+    return err;
+}
+
+static int weights_edit(struct weights *w)
+{
+    struct weight_rule rule = { w->target, (uint16_t)w->q->weight, false, (char *)w->q->by, clock_wall_ms() };
+    int err = w->q->weight < 0 ? 0 : weights_classify(w, &rule);
+    json_t *before = weights_by_port(w, true), *sum;
+    const char *port;
+
+    if (w->q->weight < 0)
+        rules_remove(&w->rules, w->target);
+    else
+        rules_set(&w->rules, &rule);
+    if (w->rules.list.len > RULES_MAX)
+        err = failure_set(w->err, WEIGHTS_INVALID, "too many rules: the limit is %d for a name; reset unused ones",
+                          RULES_MAX);
+    json_t *after = weights_by_port(w, true);
+    json_object_foreach(before, port, sum)
+    {
+        if (err == 0 && !w->q->force && !json_object_get(after, port))
+            err = failure_set(
+                w->err, WEIGHTS_LAST_INSTANCE,
+                "refusing to drain the last ready instance: port %s of %s would have none; raise another weight first",
+                port, w->q->name);
+    }
+    json_decref(before);
+    json_decref(after);
+    return err;
+}
+
+static int weights_multi(const struct weights *w, const struct quoll_op *ops, size_t count)
+{
+    struct channel_reply *r = channel_reply_new(w->ch);
+    int err = channel_wait(r, quoll_multi(w->ch->client, ops, count, channel_on_reply, r));
+
+    channel_reply_free(r);
+    return err;
+}
+
+/* May this client create and delete a child? The wrong version undoes the multi, so no watch fires. Shortens `parent` to the
+ * nearest znode that exists. */
+static int weights_probe(struct weights *w, char *parent)
+{
+    for (;;) {
+        const char *child =
+            arena_printf(&w->memory, "%s/quoll-weight-%llx", parent, (unsigned long long)process_seed());
+        const struct quoll_op ops[] = { { QUOLL_OP_CREATE, child }, { QUOLL_OP_DELETE, child, .version = 1 } };
+        int err = weights_multi(w, ops, ARRAY_LEN(ops));
+
+        if (err == QUOLL_NO_AUTH)
+            return failure_set(
+                w->err, WEIGHTS_DENIED,
+                "permission denied: a rule needs the right to create and delete znodes in %s/; check --auth", parent);
+        if (err != QUOLL_NO_NODE || !parent[0])
+            return weights_zk_result(w, err == QUOLL_BAD_VERSION ? 0 : err, parent);
+        *strrchr(parent, '/') = '\0';
+    }
+}
+
+/* Also notes in the rules where the name is registered, for the time when it has no registration. */
+static int weights_authorize(struct weights *w)
+{
+    struct strs parents = { 0 };
+    int err = 0;
+
+    for (size_t i = 0; i < w->instances.len; i++)
+        registration_add_parent(w->instances.items[i].of, &parents);
+    if (parents.len == 0 && !w->rules.source)
+        return failure_set(w->err, WEIGHTS_NOT_FOUND, "no registered instances: no endpoint of %s has a znode",
+                           w->q->name);
+    if (parents.len == 0)
+        strs_add(&parents, w->rules.source);
+    free(w->rules.source);
+    free(w->rules.ns);
+    w->rules.source = x_strdup(parents.items[0]);
+    w->rules.ns = x_strdup(w->ns);
+    for (size_t i = 0; i < parents.len && err == 0; i++)
+        err = weights_probe(w, parents.items[i]);
+    strs_done(&parents);
+    return err;
+}
+
+/* With the ACL of its parent. */
+static int weights_create(struct weights *w, const char *path, const char *text)
+{
+    const char *parent = arena_strdup(&w->memory, buf_of(path, (size_t)(strrchr(path, '/') - path)));
+    struct channel_reply *r = channel_reply_new(w->ch);
+    int err = channel_wait(r, quoll_get_acl(w->ch->client, parent, channel_on_reply, r));
+    const struct quoll_op op = {
+        QUOLL_OP_CREATE, path, text, strlen(text), .acls = r->acls, .acl_count = r->acl_count
+    };
+
+    if (err == 0)
+        err = acl_list_is_masked(r->acls, r->acl_count) ? QUOLL_NO_AUTH : weights_multi(w, &op, 1);
+    channel_reply_free(r);
+    return err;
+}
+
+static int weights_store(struct weights *w)
+{
+    char *text = rules_encode(&w->rules);
+    const struct quoll_op op = { w->rules.list.len > 0 ? QUOLL_OP_SET : QUOLL_OP_DELETE, w->record, text, strlen(text),
+                                 w->version };
+    int err = w->version < 0 ? weights_create(w, w->record, text) : weights_multi(w, &op, 1);
+
+    if (w->version < 0 && err == QUOLL_NO_NODE) {
+        err = weights_create(w, arena_printf(&w->memory, "%s/" SYNC_WEIGHTS, w->base), "");
+        err = err == 0 ? weights_create(w, w->record, text) : err;
+    }
+    free(text);
+    if (err == QUOLL_NO_AUTH)
+        return failure_set(w->err, WEIGHTS_DENIED,
+                           "permission denied: cannot write %s; add the identity of quoll sync with --auth", w->record);
+    return weights_zk_result(w, err, w->record);
+}
+
+/* The record's version keeps two operators from draining the last two instances. */
+static int weights_change(struct weights *w, json_t *warnings)
+{
+    for (int attempt = 1;; attempt++) {
+        int err = weights_read(w);
+        if (err == 0 && w->q->weight < 0 && !rules_find(&w->rules, w->target)) {
+            json_array_append_new(warnings, json_sprintf("nothing to reset: no rule has the target %s", w->target));
+            return 0;
+        }
+        err = err == 0 ? weights_authorize(w) : err;
+        err = err == 0 ? weights_edit(w) : err;
+        err = err == 0 ? weights_store(w) : err;
+        if (attempt == WEIGHTS_ATTEMPTS ||
+            (err != QUOLL_BAD_VERSION && err != QUOLL_NODE_EXISTS && err != QUOLL_NO_NODE))
+            return err;
+    }
+}
+
+static size_t weights_count_unready(const struct weights *w)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < w->instances.len; i++)
+        count += w->instances.items[i].state != REGISTRATION_READY;
+    return count;
+}
+
+/* Without its last rule, a published copy shows a drained instance as not ready until quoll publish has followed. */
+static bool weights_have_settled(const struct weights *w, const struct weight_rule *changed, size_t unready_before)
+{
+    if (w->rules.list.len == 0 && weights_count_unready(w) > unready_before)
+        return false;
+    return weights_are_applied(w) && (!changed || !changed->joins || weights_match_any(w, changed));
+}
+
+static int weights_await_sync(struct weights *w, json_t *warnings)
+{
+    const struct weight_rule *rule = w->target ? rules_find(&w->rules, w->target) : NULL;
+    int64_t end_ms = clock_mono_ms() + (w->sync_runs ? WEIGHTS_WAIT_MS : 0);
+    size_t unready = weights_count_unready(w);
+    int err = 0;
+
+    while (err == 0 && clock_mono_ms() < end_ms && !weights_have_settled(w, rule, unready)) {
+        channel_pause(w->ch, WEIGHTS_POLL_MS);
+        channel_restart_timeout(w->ch);
+        err = weights_read_instances(w);
+    }
+    if (!w->sync_runs || !weights_are_applied(w))
+        json_array_append_new(
+            warnings,
+            json_string(
+                "no running sync applies the rules: the weights shown are the last ones stored; run quoll sync 0.8.0 or later, or check its log"));
+    if (rule && !weights_match_any(w, rule))
+        json_array_append_new(
+            warnings,
+            json_sprintf(
+                "nothing matches %s: %s", rule->target,
+                rule->joins
+                    ? "check the Service's pods and annotations, and that sync is 0.8.0 or later"
+                    : "no instance has this host or label, and it is not a Service; the rule is stored for later instances"));
+    return err;
+}
+
+/* ---- the listing ---- */
+
+static json_t *weights_instance_json(const struct listed_endpoint *e, const json_t *sums)
+{
+    const struct endpoint_registration details = listed_details(e);
+    const struct registration_port *port = e->of->ports;
+    char ip[IP_TEXT_MAX];
+
+    for (size_t i = 0; i < e->of->port_count; i++)
+        port = strcmp(e->of->ports[i].name, REGISTRATION_MAIN_PORT) == 0 ? &e->of->ports[i] : port;
+    ip_format(&e->ip, ip);
+    bool gets_calls = e->state == REGISTRATION_READY && e->weight > 0;
+    const char *state = gets_calls                       ? "ready"
+                        : e->check.since_ms              ? "failing"
+                        : e->state == REGISTRATION_READY ? "drained"
+                                                         : "not-ready";
+    char *address = rule_host_port(ip, port->port);
+    json_t *o = json_pack("{s:s,s:s,s:i,s:f,s:o,s:s*}", "address", address, "state", state, "weight", e->weight,
+                          "share", gets_calls ? e->weight / json_number_value(json_object_get(sums, port->name)) : 0.0,
+                          "labels", labels_of(&details), "rule", e->rule);
+    free(address);
+    return o;
+}
+
+static json_t *weights_json(const struct weights *w, json_t *warnings)
+{
+    json_t *sums = weights_by_port(w, false), *instances = json_array();
+
+    for (size_t i = 0; i < w->instances.len; i++)
+        json_array_append_new(instances, weights_instance_json(&w->instances.items[i], sums));
+    json_decref(sums);
+    return json_pack("{s:o,s:o,s:O}", "instances", instances, "rules", rules_list_json(&w->rules), "warnings",
+                     warnings);
+}
+
+int weights_run(struct channel *ch, const struct weights_request *q, json_t **ret, struct failure *err)
+{
+    struct weights w = { ch, q, err, .target = q->target ? rule_target(q->target) : NULL };
+
+    if (q->target && !w.target)
+        return failure_set(err, WEIGHTS_INVALID,
+                           "invalid target '%s': expected HOST, HOST:PORT, KEY=VALUE or SERVICE.NAMESPACE", q->target);
+    json_t *warnings = json_array();
+    int rc = weights_locate(&w);
+    if (rc == 0)
+        rc = w.target ? weights_change(&w, warnings) : weights_read(&w);
+    if (rc == 0)
+        rc = weights_await_sync(&w, warnings);
+    if (rc == 0)
+        *ret = weights_json(&w, warnings);
+    json_decref(warnings);
+    weights_drop_instances(&w);
+    rules_done(&w.rules);
+    arena_done(&w.memory);
+    free(w.target);
+    return rc;
+}

@@ -1,0 +1,30 @@
+/* joinable.h - what the source of registrations needs from sync for the rules of quoll weight. Paths are relative to the
+ * registry: "shop/web", ".weights/web". */
+#ifndef SYNC_JOINABLE_H
+#define SYNC_JOINABLE_H
+
+#include "sync/formats.h"
+
+#define SYNC_WEIGHTS ".weights" /* has a record for each name with rules. Sync never writes it */
+/* Annotations of a Service of registrations: it has rules or failing instances; the name whose rules an alias follows. */
+#define SYNC_REGISTERED_ADJUSTED "quoll.dev/registered-adjusted"
+#define SYNC_REGISTERED_ORIGINAL "quoll.dev/registered-original"
+
+struct sync;
+struct quoll_cache_node;
+
+bool sync_is_published(const struct quoll_cache_node *service); /* is this znode a copy that quoll publish has made? */
+
+/* fn is called when a record or, in the leader, a Service may have changed. It must not call sync. NULL: no more calls. */
+void sync_follow_paths(struct sync *s, void (*fn)(void *data, const char *path), void *data);
+
+struct joinable {
+    const struct svc_entry *entry;
+    struct format_route route;
+    struct format_options options;
+};
+/* Calls fn with the Service as Kubernetes has it. RC_UNAVAIL: it is not known now. RC_NOTFOUND: it does not exist, has no TCP
+ * port, or is itself a registered name, so that no loop can form. */
+int sync_visit_joinable(struct sync *s, const char *path, void (*fn)(void *data, const struct joinable *j), void *data);
+
+#endif

@@ -1,0 +1,35 @@
+/* joinable.c - see joinable.h. */
+#include "sync/joinable.h"
+
+#include "copies.h"
+#include "sync_internal.h"
+
+void sync_follow_paths(struct sync *s, void (*fn)(void *data, const char *path), void *data)
+{
+    s->registered.on_path = fn;
+    s->registered.on_path_data = data;
+}
+
+static bool joinable_is_known(const struct sync *s, const char *path)
+{
+    const struct desired *d = &s->desired;
+
+    return may_remove_services(s) && !sync_kube_is_paused(s) && !scope_is_unknown(&d->scope, path) &&
+           !desired_service_unclear(d, path) && !outside_is_unclear(&d->outside, path) &&
+           !instance_options_unclear(&d->instance_options, path);
+}
+
+int sync_visit_joinable(struct sync *s, const char *path, void (*fn)(void *data, const struct joinable *j), void *data)
+{
+    struct desired *d = &s->desired;
+    struct path_state *service = desired_get(d, path);
+
+    if (!joinable_is_known(s, path))
+        return RC_UNAVAIL;
+    if (!service || !service->data || !copies_wants_name(service))
+        return RC_NOTFOUND;
+    fn(data, &(struct joinable){ copies_open(service), outside_route(&d->outside, path),
+                                 instance_options_get(&d->instance_options, path) });
+    copies_close(service);
+    return 0;
+}

@@ -1,0 +1,207 @@
+"""quoll weight, with sync and publish."""
+import contextlib
+import json
+
+import pytest
+from kazoo.security import make_acl, make_digest_acl
+
+from compat.freeze import built
+from harness import clients
+from harness.console import Console
+from harness.either import server_of_each_kind
+from harness.kube_api import PublishedCluster, write_kubeconfig
+from harness.kube_cluster import Cluster
+from harness.quollproc import QuollProcess, quoll
+from harness.views import ask
+from harness.zkserver import eventually
+
+server = server_of_each_kind()
+REGISTRY = "/quoll/registry/default"
+RECORD = f"{REGISTRY}/.weights/web"
+A, B, POD = "10.1.0.1:80", "10.1.0.2:80", "10.0.0.1:8080"
+OWNER, SYNC = "--auth=digest:owner:a", "--auth=digest:sync:b"
+
+
+class Site(contextlib.ExitStack):
+    """A chroot in which A and B are registered as web, and an API server that has web.shop."""
+
+    def __init__(self, build_dir, address, tmp_path):
+        super().__init__()
+        self.build_dir, self.tmp_path, self.address = build_dir, tmp_path, f"{address}/{tmp_path.name}"
+        quoll(build_dir, "create", "--zk", address, f"/{tmp_path.name}")
+        self.zk, self.api = clients.connect(self.address), Cluster()
+        self.callback(clients.close, self.zk)
+        self.callback(self.api.stop)
+        self.api.put_service("shop", "web")
+        self.register(1)
+        self.register(2)
+
+    def register(self, n, name="web"):
+        data = {"address": f"10.1.0.{n}", "port": 80, "metadata": {"version": str(n), "zone": "old"}}
+        self.zk.create(f"/services/{name}/{n}", json.dumps(data).encode(), makepath=True)
+
+    def close_registrations(self):
+        """Everybody may still add one, which is not enough to drain another."""
+        acl = [make_digest_acl("owner", "a", all=True), make_acl("world", "anyone", read=True, create=True)]
+        self.zk.set_acls("/services/web", acl)
+
+    def start(self, command, api, *flags):
+        config = write_kubeconfig(self.tmp_path / command, api.url)
+        process = QuollProcess(self.build_dir, command, "--zk", self.address, "--kubeconfig", config, *flags)
+        return self.enter_context(process)
+
+    def sync(self, *flags):
+        process = self.start("sync", self.api, "--registrations=curator", *flags)
+        eventually(lambda: self.weight().returncode == 0, what=process.log_tail)
+        eventually(lambda: self.zk.exists(f"{REGISTRY}/shop/web"), what=process.log_tail)
+        return process
+
+    def publish(self, *flags):
+        """The process, and a function that gives the ready addresses in its cluster."""
+        api = PublishedCluster()
+        self.callback(api.stop)
+        return self.start("publish", api, "--to=default", *flags), lambda: {
+            f"{e['addresses'][0]}:{made['ports'][0]['port']}" for made in list(api.objects["endpointslices"].values())
+            for e in made["endpoints"] if e["conditions"]["ready"]}
+
+    def weight(self, *args, name="web"):
+        return quoll(self.build_dir, "weight", "--zk", self.address, f"{name}.zookeeper", *args, check=False)
+
+    def expect(self, weights, name="web"):
+        def found():
+            done = quoll(self.build_dir, "resolve", "--zk", self.address, f"{name}.zookeeper", "-a", "-o", "json")
+            return {f"{e['ip']}:{e['port']}": e["registration"]["weight"] for e in json.loads(done.stdout)["endpoints"]}
+
+        eventually(lambda: found() == weights, what=lambda: str(found()))
+
+
+@pytest.fixture(name="site")
+def site_fixture(build_dir, server, tmp_path):
+    with Site(build_dir, server.address, tmp_path) as site:
+        yield site
+
+
+def test_the_lowest_rule_applies_and_outlasts_the_registration(site):
+    site.sync()
+    assert "75.0%" in site.weight("version=2", 300).stdout
+    site.weight("10.1.0.2", 0)
+    site.zk.delete("/services/web/2")
+    site.expect({A: 100})
+    site.register(2)
+    site.expect({A: 100, B: 0})
+    site.weight("10.1.0.2", "--reset")
+    site.expect({A: 100, B: 300})
+    assert "SET-BY" in site.weight().stdout
+
+
+def test_the_last_ready_instance_is_drained_only_by_force(site):
+    site.sync().end()
+    assert "no running sync" in site.weight(A, 0).stderr
+    assert "last ready instance" in site.weight(B, 0).stderr
+    assert site.weight(B, 1).returncode == site.weight(B, 0, "--force").returncode == 0
+
+
+def test_mistakes_are_reported(site):
+    site.sync()
+    for target in "10.1.0.1:81", "version=11", "web.shpo", "[fd00::1]:80":
+        assert "nothing matches" in site.weight(target, 0).stderr
+    for args in [A], [A, 10001], [A, "5%"], [A, 1, "--reset"], ["10.1.0", 0], [":", 0], ["", 0], ["web.zookeeper", 1]:
+        assert site.weight(*args).returncode == 2, args
+    assert site.weight(name="none").returncode == 4
+    site.expect({A: 100, B: 100})
+
+
+def test_an_unreadable_record_keeps_its_effect_in_a_new_sync(site):
+    first = site.sync()
+    site.weight(A, 0)
+    site.zk.set(RECORD, b"{")
+    first.end()
+    site.start("sync", site.api, "--registrations=curator")
+    site.register(3)
+    site.expect({A: 0, B: 100, "10.1.0.3:80": 100})
+    assert "unreadable" in site.weight(B, 1).stderr
+
+
+def test_an_alias_shares_the_rules_of_its_name_and_outlasts_its_registrations(site):
+    site.register(1, "Pay")
+    first = site.sync()
+    site.expect({A: 100}, "pay")
+    site.weight("web.shop", 5, name="Pay")
+    hashed, = site.zk.get_children(f"{REGISTRY}/.weights")
+    first.end()
+    site.zk.delete("/services/Pay", recursive=True)
+    site.sync()
+    site.weight("web.shop", 6, name=hashed)
+    site.expect({POD: 6}, "pay")
+
+
+def test_publish_follows_a_move_and_the_annotations_of_the_service(site):
+    site.sync()
+    _, ready = site.publish()
+    site.weight("web.shop", 5)
+    eventually(lambda: ready() == {A, B, POD})
+    site.weight("zone=old", 0)
+    eventually(lambda: ready() == {POD})
+    site.zk.delete("/services", recursive=True)
+    site.api.put_service("shop", "web", annotations={"quoll.dev/address": "192.0.2.1:443"})
+    site.expect({"192.0.2.1:443": 5})
+    eventually(lambda: ready() == {"192.0.2.1:443"})
+    assert "last ready instance" in site.weight("web.shop", "--reset").stderr
+
+
+def test_a_rule_needs_access_to_the_registrations_and_to_the_registry(site):
+    site.close_registrations()
+    site.sync("--protect", SYNC)
+    for identities in [], [OWNER], [SYNC]:
+        assert "permission denied" in site.weight(A, 0, *identities).stderr
+    assert "drained" in site.weight(A, 0, OWNER, SYNC).stdout
+    for command in ("set", RECORD, "{}"), ("rm", RECORD), ("create", f"{RECORD}2"):
+        assert quoll(site.build_dir, *command, "--zk", site.address, check=False).returncode == 1
+
+
+def test_protect_closes_earlier_rules(site):
+    first = site.sync()
+    site.weight(A, 0)
+    first.end()
+    site.sync("--protect", SYNC)
+    eventually(lambda: "permission denied" in site.weight(A, 0).stderr)
+    site.expect({A: 0, B: 100})
+
+
+def test_publish_applies_rules_to_a_protected_name_only_from_a_trusted_registry(site):
+    site.close_registrations()
+    record = {"schema": 1, "namespace": "zookeeper", "source": "/services", "rules": [{"target": A, "weight": 0}]}
+    site.zk.create(RECORD, json.dumps(record).encode(), makepath=True)
+    process, ready = site.publish()
+    assert eventually(ready) == {A, B} and eventually(lambda: "ignoring weight rules" in process.log_tail())
+    process.end()
+    _, ready = site.publish("--weights-from", REGISTRY)
+    assert eventually(ready) == {B}
+
+
+def test_the_api_sets_and_resets_a_rule(site):
+    site.sync()
+    url = "/v1/weights/web.zookeeper"
+    with Console(site.build_dir, site.address, "--writable") as console:
+        ask(console, url, 200, "POST", {"target": A, "weight": 0})
+        ask(console, url, 409, "POST", {"target": B, "weight": 0})
+        ask(console, url, 400, "POST", {"target": B, "weight": -1})
+        assert [instance["share"] for instance in ask(console, url)["instances"]] == [0, 1]
+        assert ask(console, url, 200, "POST", {"target": A, "weight": None})["rules"] == []
+
+
+def test_readers_of_0_7_0_follow_rules_and_its_sync_leaves_them_stored(site):
+    current, old = site.build_dir, built("1c93ab61") / "build"
+    first = site.sync()
+    site.weight("web.shop", 5)
+    site.weight(A, 0)
+    site.build_dir = old
+    site.expect({A: 0, B: 100, POD: 5})
+    first.end()
+    second = site.start("sync", site.api, "--registrations=curator")
+    site.expect({A: 100, B: 100})
+    site.build_dir = current
+    assert "no running sync applies" in site.weight().stderr
+    second.end()
+    site.sync()
+    site.expect({A: 0, B: 100, POD: 5})
