@@ -155,8 +155,8 @@ def test_a_registered_service_shows_its_instances_and_what_is_held(page, zk):
     page.visit("/ui/services/shop/canary")
     page.find(".notice", "does not resolve: <b>lost.example")
     old, new = ([cell for cell in page.texts(f"table[aria-label=Endpoints] tr:nth-child({row}) td") if cell]
-                for row in (1, 2))
-    assert old == ["10.0.0.1", "Ready", "100", "1.4", "old.example", "/services/canary/old", "east"]
+                for row in (2, 1))
+    assert old == ["10.0.0.1", "Ready", "100", "1.4", "–", "old.example", "/services/canary/old", "east", "–"]
     assert new[:4] == ["10.0.0.2", "No new traffic", "0", "2.0"]
     page.click("td a", "/services/canary/old")
     page.find("main", "registered here")
@@ -186,6 +186,28 @@ def test_long_service_names_are_shown_whole_and_in_natural_order(page, zk):
                     ".every((e) => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight + 2)")
     for name in names:
         zk.delete(f"/quoll/registry/default/shop/{name}")
+
+
+def test_an_instance_is_found_by_its_label_drained_and_reset(browser, other_console, build_dir, ensemble, zk):
+    for n in 1, 2:
+        instance = {"address": f"10.0.0.{n}", "port": 80, "metadata": {"version": f"v{n}"}}
+        zk.create(f"/steered/web/{n}", json.dumps(instance).encode(), makepath=True)
+    with QuollProcess(build_dir, "sync", "--zk", ensemble.hosts, "--from", "curator=/steered"):
+        other_console(ensemble.hosts, "--cluster", "zookeeper", "--writable")
+        browser.visit("/ui/services/zookeeper/web?filter=version%3Dv2")
+        browser.find("td", "50.0%")
+        browser.gone("td", "10.0.0.1")
+        browser.click("button[aria-label='Set weight']")
+        browser.click("dialog input[type=number]")
+        browser.control("a")
+        browser.press("0")
+        browser.click("dialog button[type=submit]")
+        browser.find("td", "No new traffic")
+        browser.find("td", "console@")
+        browser.click("td button", "Reset")
+        browser.click("dialog button[type=submit]")
+        browser.find("td", "50.0%")
+    zk.delete("/steered", recursive=True)
 
 
 def test_services_warn_when_no_sync_runs(browser, other_console, build_dir, ensemble, manifest):

@@ -231,7 +231,30 @@ export interface Endpoint {
   ready: boolean;
   terminating: boolean;
   ports: Port[];
-  registration?: { weight: number; host: string; version: string; znode: string };
+  registration?: {
+    weight: number;
+    host: string;
+    version: string;
+    znode: string;
+    labels?: Record<string, string>;
+    rule?: string;
+    service?: string;
+    failingSince?: number;
+    checkStatus?: number;
+  };
+}
+
+export interface WeightRule {
+  target: string;
+  weight: number;
+  by: string;
+  time: number;
+}
+
+export interface Weights {
+  instances: { address: string; share: number }[];
+  rules: WeightRule[];
+  warnings: string[];
 }
 
 export interface ServiceDetail extends Service {

@@ -1,17 +1,19 @@
-import { getNewer } from "../../api/http";
+import { useState } from "react";
+import { apiUrl, get, getNewer } from "../../api/http";
 import { useRemote } from "../../api/remote";
 import { useSession } from "../../api/session";
-import { Endpoint, Port, ServiceDetail } from "../../api/types";
+import { Endpoint, Port, ServiceDetail, Weights } from "../../api/types";
 import { UNKNOWN } from "../../lib/format";
 import { t } from "../../lib/preferences";
 import { href, replaceQuery, useRoute } from "../../lib/router";
 import { posixWord } from "../../lib/text";
-import { Badge, oneOf, Tabs } from "../../ui/controls";
+import { Badge, Button, FilterField, oneOf, Tabs } from "../../ui/controls";
 import { Card, Column, Facts, Page, Table } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/states";
-import { PathLink, Plain, Snippet } from "../../ui/text";
-import { healthOf } from "./model";
+import { Ago, PathLink, Plain, Snippet } from "../../ui/text";
+import { addressesOf, healthOf, shownEndpoints } from "./model";
 import { HEALTH_LOOKS, portText, RegistryNotice } from "./parts";
+import { Rules, WeightDialog, WeightEdit } from "./Weights";
 
 const REGISTERED = "quoll.dev/registered";
 
@@ -38,16 +40,54 @@ function pairs(entries: Record<string, string>): JSX.Element | null {
   return chips(Object.entries(entries).filter(([key]) => key !== `${REGISTERED}-held`).map(([key, value]) => `${key}=${value}`));
 }
 
-function Detail({ service }: { service: ServiceDetail }): JSX.Element {
+function Endpoints({ service, columns, emptyText }: { service: ServiceDetail; columns: Column<Endpoint>[]; emptyText: string }): JSX.Element {
   const { ready, total } = service.pods ?? service;
-  const registered = REGISTERED in service.annotations || service.endpoints.some(({ registration }) => registration);
-  const endpoints = service.type !== "ExternalName" && (
+  const filter = useRoute().query.get("filter") ?? "";
+  const rows = shownEndpoints(service.endpoints, filter);
+  return (
     <Card title={t.columns.endpoints} aside={<span className="muted">{t.services.readyOf(ready, total)}</span>}>
-      {service.endpoints.length > 0
-        ? <Table label={t.columns.endpoints} rows={service.endpoints} columns={endpointColumns(registered)} />
-        : <Empty title={t.services.noEndpoints} text={registered ? t.services.noInstancesText : t.services.noEndpointsText} />}
+      {service.endpoints.length === 0 ? <Empty title={t.services.noEndpoints} text={emptyText} /> : (
+        <>
+          <div className="padded">
+            <FilterField label={t.services.filterEndpoints} value={filter} onChange={(value) => replaceQuery({ filter: value })} />
+          </div>
+          {rows.length > 0 ? <Table label={t.columns.endpoints} rows={rows} columns={columns} /> : <Empty icon="search" title={t.common.noMatch} />}
+        </>
+      )}
     </Card>
   );
+}
+
+/** The endpoints of a registered name, with their shares and rules. */
+function Instances({ service }: { service: ServiceDetail }): JSX.Element {
+  const { name } = service.reach;
+  const [edit, setEdit] = useState<WeightEdit>();
+  const { data } = useRemote<Weights>(name, (signal) => get(apiUrl("weights", `/${name}`), signal), 2000);
+  const shares = new Map(data?.instances.map(({ address, share }) => [address, `${(share * 100).toFixed(1)}%`]));
+  const columns = endpointColumns(true);
+  columns.push({ title: t.services.share, className: "mono",
+    cell: (endpoint) => addressesOf(endpoint).map((address) => shares.get(address)).find(Boolean) ?? UNKNOWN });
+  if (useSession().writable) {
+    columns.push({ title: t.services.change, cell: (endpoint) => (
+      <Button icon="edit" label={t.services.setWeight}
+        onClick={() => setEdit({ target: addressesOf(endpoint)[0] ?? endpoint.ip, weight: endpoint.registration?.weight ?? 0 })} />
+    ) });
+  }
+  return (
+    <>
+      {data && data.rules.length > 0 && data.warnings.map((text) => <Notice key={text} tone="warn" title={t.services.rules} text={text} />)}
+      <Endpoints service={service} columns={columns} emptyText={t.services.noInstancesText} />
+      {data && data.rules.length > 0 && <Rules rules={data.rules} onEdit={setEdit} />}
+      {edit && <WeightDialog name={name} edit={edit} onClose={() => setEdit(undefined)} />}
+    </>
+  );
+}
+
+function Detail({ service }: { service: ServiceDetail }): JSX.Element {
+  const registered = REGISTERED in service.annotations || service.endpoints.some(({ registration }) => registration);
+  const endpoints = service.type !== "ExternalName" && (registered
+    ? <Instances service={service} />
+    : <Endpoints service={service} columns={endpointColumns(false)} emptyText={t.services.noEndpointsText} />);
   return (
     <>
       <RegistryNotice registry={service.registry} />
@@ -80,6 +120,9 @@ function Detail({ service }: { service: ServiceDetail }): JSX.Element {
 }
 
 function readiness({ ready, terminating, registration }: Endpoint): JSX.Element {
+  if (registration?.failingSince) {
+    return <><Badge tone="bad" icon="error">{t.services.checkFails(registration.checkStatus ?? 0)}</Badge> <Ago ms={registration.failingSince} /></>;
+  }
   if (registration?.weight === 0) return <Badge tone="neutral">{t.services.noTraffic}</Badge>;
   if (terminating) return <Badge tone="warn" icon="clock">{t.services.terminating}</Badge>;
   return ready ? <Badge tone="good" icon="ok">{t.services.health.ready}</Badge> : <Badge tone="bad" icon="error">{t.services.notReady}</Badge>;
@@ -93,7 +136,8 @@ function endpointColumns(registered: boolean): Column<Endpoint>[] {
   const ofRegistrations: Column<Endpoint>[] = [
     { title: t.columns.weight, className: "mono", cell: ({ registration }) => registration?.weight ?? UNKNOWN },
     { title: t.columns.version, cell: ({ registration }) => <Plain text={registration?.version || UNKNOWN} /> },
-    { title: t.columns.host, className: "optional", cell: ({ registration }) => <Plain text={registration?.host || UNKNOWN} /> },
+    { title: t.services.labels, className: "optional", cell: ({ registration }) => pairs(registration?.labels ?? {}) ?? UNKNOWN },
+    { title: t.columns.host, className: "optional", cell: ({ registration }) => <Plain text={registration?.host || registration?.service || UNKNOWN} /> },
     { title: t.columns.znode, className: "optional",
       cell: ({ registration }) => (registration?.znode ? <PathLink path={registration.znode} /> : UNKNOWN) },
   ];

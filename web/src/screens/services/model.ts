@@ -1,5 +1,5 @@
 // The health and the order of Services.
-import { Registry, Service } from "../../api/types";
+import { Endpoint, Registry, Service } from "../../api/types";
 
 export type Health = "ready" | "degraded" | "down" | "external" | "unknown";
 
@@ -19,4 +19,21 @@ function naturalOrder(a: string, b: string): number {
 
 export function serviceOrder(a: Service, b: Service): number {
   return naturalOrder(a.namespace, b.namespace) || naturalOrder(a.name, b.name);
+}
+
+export function addressesOf({ ip, ports }: Endpoint): string[] {
+  return ports.map(({ port }) => (ip.includes(":") ? `[${ip}]:${port}` : `${ip}:${port}`));
+}
+
+function searchText(endpoint: Endpoint): string {
+  const { ip, pod, zone, registration } = endpoint;
+  const labels = Object.entries({ zone, version: registration?.version, ...registration?.labels }).filter(([, value]) => value);
+  return [ip, pod, registration?.host, registration?.service, ...addressesOf(endpoint), ...labels.map((label) => label.join("="))].join(" ");
+}
+
+/** Those that have every word of the filter in an address or a label, with the unready ones first. */
+export function shownEndpoints(endpoints: Endpoint[], filter: string): Endpoint[] {
+  const words = filter.toLowerCase().split(/\s+/);
+  return endpoints.filter((endpoint) => words.every((word) => searchText(endpoint).toLowerCase().includes(word)))
+    .sort((a, b) => Number(a.ready) - Number(b.ready));
 }
