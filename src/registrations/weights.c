@@ -93,42 +93,42 @@ static int weights_read_service(const struct weights *w, const char *path, struc
     return weights_zk_result(w, err == QUOLL_NO_NODE ? 0 : err, path);
 }
 
-/* The name with capitals that this instance has registered, owned. */
-static char *weights_registered_name(const char *znode)
+static const char *weights_first_znode(struct weights *w)
 {
-    const char *end = strrchr(znode, '/'), *start = end ? memrchr(znode, '/', (size_t)(end - znode)) : NULL;
-    struct registration *provider;
-    char *application;
+    const char *znode = w->instances.len > 0 ? w->instances.items[0].of->znode : NULL;
 
-    if (!start)
-        return NULL;
-    if (registration_decode_url(end + 1, &provider, &application, NULL) < 0)
-        return x_strndup(start + 1, (size_t)(end - start - 1));
-    registration_free(provider);
-    return application;
+    return znode ? arena_strdup(&w->memory, buf_str(znode)) : "";
 }
 
-/* An alias shares the record of its original. Sync names that once it has rules. */
-static int weights_follow_alias(struct weights *w, const struct svc *alias)
+/* An alias shares the record of its original, which sync names only once it has rules. Until then, that is the Service with
+ * a hash after the same name, and with the same instances. */
+static int weights_find_original(struct weights *w)
 {
-    const char *stored = address_annotation(alias, SYNC_REGISTERED_ORIGINAL);
-    char *original = stored ? x_strdup(stored) : NULL;
-    int err = original ? 0 : weights_read_instances(w);
+    enum { HASH_DIGITS = 8 };
+    char *hashed = registration_service(arena_printf(&w->memory, "%s_", w->name));
+    const char *ns = arena_printf(&w->memory, "%s/%s", w->base, w->ns);
+    struct strs services = { 0 };
+    int err = weights_read_instances(w);
+    const char *znode = weights_first_znode(w);
+    bool found = false;
 
-    for (size_t i = 0; i < w->instances.len && !original; i++) {
-        const char *znode = w->instances.items[i].of->znode;
-        char *registered = znode ? weights_registered_name(znode) : NULL;
-        original = str_ieq(registered, w->name) ? registration_service(registered) : NULL;
-        free(registered);
+    err = err == 0 ? weights_zk_result(w, channel_list(w->ch, ns, &services), ns) : err;
+    for (size_t i = 0; i < services.len && err == 0 && znode[0] && !found; i++) {
+        const char *name = strrchr(services.items[i], '/') + 1;
+        if (strlen(name) != strlen(hashed) || strncmp(name, hashed, strlen(hashed) - HASH_DIGITS) != 0)
+            continue;
+        w->service = arena_strdup(&w->memory, buf_str(services.items[i]));
+        w->name = strrchr(w->service, '/') + 1;
+        err = weights_read_instances(w);
+        found = strcmp(weights_first_znode(w), znode) == 0;
     }
-    if (original)
-        w->name = arena_strdup(&w->memory, buf_str(original));
-    else if (err == 0)
-        err = failure_set(w->err, WEIGHTS_INVALID,
-                          "cannot follow the alias %s: use its name with a hash, as 'quoll services' lists it",
-                          w->q->name);
-    free(original);
-    return err;
+    strs_done(&services);
+    free(hashed);
+    if (err != 0 || found)
+        return err;
+    return failure_set(w->err, WEIGHTS_INVALID,
+                       "cannot follow the alias %s: use its name with a hash, as 'quoll services' lists it",
+                       w->q->name);
 }
 
 static int weights_locate(struct weights *w)
@@ -151,9 +151,10 @@ static int weights_locate(struct weights *w)
     w->ns = name;
     free(path);
     int err = weights_read_service(w, w->service, &svc);
-    if (svc && address_annotation(svc, SYNC_REGISTERED_ALIAS))
-        err = weights_follow_alias(w, svc);
-    w->record = arena_printf(&w->memory, "%s/" SYNC_WEIGHTS "/%s", w->base, w->name);
+    const char *original = svc ? address_annotation(svc, SYNC_REGISTERED_ORIGINAL) : NULL;
+    if (!original && svc && address_annotation(svc, SYNC_REGISTERED_ALIAS))
+        err = weights_find_original(w);
+    w->record = arena_printf(&w->memory, "%s/" SYNC_WEIGHTS "/%s", w->base, original ? original : w->name);
     svc_free(svc);
     w->sync_runs = err == 0 &&
                    channel_stat(w->ch, arena_printf(&w->memory, "%s/" REGISTRY_LEADER, w->base), &election) == 0 &&

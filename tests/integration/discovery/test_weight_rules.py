@@ -1,6 +1,7 @@
 """quoll weight, with sync and publish."""
 import contextlib
 import json
+import urllib.parse
 
 import pytest
 from kazoo.security import make_acl, make_digest_acl
@@ -133,6 +134,18 @@ def test_an_alias_shares_the_rules_of_its_name_and_outlasts_its_registrations(si
     site.sync()
     site.weight("web.shop", 6, name=hashed)
     site.expect({POD: 6}, "pay")
+
+
+def test_a_dubbo_application_with_capitals_is_drained_and_not_its_namesake(site):
+    site.zk.delete("/services", recursive=True)
+    for address, application in (A, "Web"), (B, "Web"), ("10.1.0.3:80", "web_"), ("10.1.0.4:80", "_web"):
+        url = urllib.parse.quote(f"dubbo://{address}/a.B?application={application}", safe="")
+        site.zk.create(f"/dubbo/a.B/providers/{url}", makepath=True)
+    site.start("sync", site.api, "--registrations=dubbo")
+    _, ready = site.publish("--from=dubbo")
+    eventually(lambda: "drained" in site.weight(A, 0).stdout)
+    site.expect({A: 0, B: 100})
+    eventually(lambda: ready() == {B, "10.1.0.3:80", "10.1.0.4:80"})
 
 
 def test_publish_follows_a_move_and_the_annotations_of_the_service(site):
