@@ -162,6 +162,24 @@ def test_publish_follows_a_move_and_the_annotations_of_the_service(site):
     assert "last ready instance" in site.weight("web.shop", "--reset").stderr
 
 
+def test_a_service_is_joined_by_its_chosen_node_port_on_each_node(site):
+    def add_node(n):
+        status = {"addresses": [{"type": "InternalIP", "address": f"192.0.2.{n}"}],
+                  "conditions": [{"type": "Ready", "status": "True"}]}
+        site.api.put("nodes", {"metadata": {"name": f"node-{n}"}, "status": status})
+
+    add_node(1)
+    annotations = {"quoll.dev/address": "node-port", "quoll.dev/port": "http"}
+    ports = [{"name": "admin", "port": 81, "nodePort": 30081}, {"name": "http", "port": 80, "nodePort": 30080}]
+    site.api.put("services", {"metadata": {"name": "web", "namespace": "shop", "annotations": annotations},
+                              "spec": {"type": "NodePort", "clusterIP": "10.96.0.9", "ports": ports}})
+    site.sync()
+    site.weight("web.shop", 5)
+    site.expect({A: 100, B: 100, "192.0.2.1:30080": 5})
+    add_node(2)
+    site.expect({A: 100, B: 100, "192.0.2.1:30080": 5, "192.0.2.2:30080": 5})
+
+
 def test_a_rule_needs_access_to_the_registrations_and_to_the_registry(site):
     site.close_registrations()
     site.sync("--protect", SYNC)
