@@ -17,7 +17,7 @@ enum {
     /* An address may fail FAILURE_BURST times in a row, and then once in each FAILURE_COST_MS. */
     FAILURE_BURST = 10,
     FAILURE_COST_MS = 6000,
-    FAILURE_BUCKETS = 1024, /* addresses share them by hash, which bounds the total rate too */
+    FAILURE_BUCKETS = 1024, /* further addresses share them by hash, which bounds the total rate too */
 };
 
 /* A proxy with a login of its own forwards its Authorization header with every request. Those failures have their own
@@ -35,11 +35,16 @@ struct browser_login {
     int64_t expires_ms; /* 0: unused */
 };
 
+struct failure_bucket {
+    uint64_t owner;      /* the hash of an address */
+    int64_t forgiven_ms; /* when all failures will be forgotten */
+};
+
 struct console_logins {
     struct secret password;
     struct browser_login browsers[LOGINS_MAX];
     uint64_t serial;
-    int64_t forgiven_ms[PASSWORD_SOURCES][FAILURE_BUCKETS]; /* when all failures of the bucket will be forgotten */
+    struct failure_bucket buckets[PASSWORD_SOURCES][FAILURE_BUCKETS];
 };
 
 static struct secret secret_of(struct buf text)
@@ -91,8 +96,19 @@ void logins_close(struct console_logins *l)
 static int64_t *login_bucket(const struct api_request *r, enum password_source source)
 {
     uint64_t hash = hash_bytes(r->client.ip.b, sizeof(r->client.ip.b) / 2);
+    struct failure_bucket *all = r->console->logins->buckets[source], *unused = NULL;
+    int64_t now_ms = clock_mono_ms();
 
-    return &r->console->logins->forgiven_ms[source][hash % FAILURE_BUCKETS];
+    for (struct failure_bucket *b = all; b < all + FAILURE_BUCKETS; b++) {
+        if (b->owner == hash)
+            return &b->forgiven_ms;
+        if (!unused && b->forgiven_ms <= now_ms)
+            unused = b;
+    }
+    if (!unused)
+        return &all[hash % FAILURE_BUCKETS].forgiven_ms;
+    unused->owner = hash;
+    return &unused->forgiven_ms;
 }
 
 static const char *login_describe_client(struct api_request *r)

@@ -109,6 +109,15 @@ def test_failed_logins_behind_a_trusted_proxy_lock_out_only_their_client(trustin
     assert log_in(trusting, "secret", {"X-Forwarded-For": "192.0.2.3"}) == 200
 
 
+def test_no_address_is_locked_out_by_the_failures_of_another(trusting):
+    def status(address, authorization):
+        return trusting.api.get("/v1/node/", {"X-Forwarded-For": address, "Authorization": authorization}).status
+
+    for n in range(25):
+        assert {status(f"198.18.0.{n}", "Bearer guess") for _ in range(10)} == {401}
+    assert {status(f"198.18.1.{n}", "Bearer secret") for n in range(250)} == {200}
+
+
 @pytest.mark.parametrize("forwarded_for, ip", [
     ("203.0.113.9, 192.0.2.7, 10.1.2.3", "192.0.2.7"), ("192.0.2.7:4711", "192.0.2.7"), ("10.0.0.1", "10.0.0.1"),
     ("[2001:db8::1]:4711", "2001:db8::1"), ("2001:db8::1", "2001:db8::1"), ("192.0.2.7, unknown", "127.0.0.1")])
