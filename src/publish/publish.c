@@ -192,6 +192,7 @@ static bool target_next(struct publish *p, struct published *t, struct publish_r
     }
     gather_list(&g);
     s.endpoints = listed.endpoints;
+    s.first_ports = g.input.rules ? g.input.rules->ports : NULL;
     int64_t gone_ms = target_gone_ms(p, t);
     s.source = now < gone_ms ? source : NULL;
     t->again_ms = s.source && gone_ms != INT64_MAX ? gone_ms : t->gathered.roster.wake_ms;

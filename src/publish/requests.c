@@ -139,8 +139,10 @@ json_t *publish_labels(const struct publish_view *v)
 /* The server would take both families without being asked only from a headless Service. */
 static bool create_service(const struct publish_view *v, const struct publish_service *s, struct publish_request *ret)
 {
-    json_t *ports = listed_service_ports(NULL, &s->endpoints);
+    json_t *ports = listed_service_ports(s->first_ports, &s->endpoints);
 
+    if (!ports && s->endpoints.len > 0)
+        ports = json_incref(s->first_ports);
     if (!ports)
         return false; /* a Service without ports is not possible */
     *ret = publish_request_of(v, "POST", PUBLISH_SERVICE, s->name,

@@ -33,6 +33,7 @@ struct publish_service {
     /* True: the request has to wait after a failure, and the next one is considered instead. NULL: none waits. */
     bool (*is_held)(void *data, const struct publish_request *r);
     void *data;
+    json_t *first_ports; /* for a new Service; NULL: only those of its endpoints */
 };
 
 /* What the API server has. */

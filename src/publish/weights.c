@@ -157,11 +157,10 @@ static bool weights_are_loading(const struct publish_weights *w, const quoll_cac
 }
 
 /* Adds what only sync's Service shows. False: that is not read yet. */
-static bool weights_add_stored(struct published *t, struct gathering *g, bool readable)
+static bool weights_add_stored(struct published *t, struct gathering *g, bool readable, const char *ns)
 {
     struct publish_weights *w = &t->publish->weights;
     struct weight_rules *rules = &t->gathered.rules;
-    const char *ns = rules->ns ? rules->ns : t->publish->ns;
     quoll_cache *cache = strmap_get_s(&w->namespaces, ns);
 
     if (!cache && w->namespaces.len < WEIGHTS_NAMESPACES_MAX && (cache = weights_watch(t->publish, ns)))
@@ -203,5 +202,10 @@ bool publish_weights_add(struct published *t, struct gathering *g, const char *s
             return t->access->state == ACCESS_CLOSED;
     }
     g->input.rules = rules;
-    return (readable && !rules_join_any(rules)) || weights_add_stored(t, g, readable);
+    if (rules->ns)
+        return !rules_join_any(rules) || weights_add_stored(t, g, readable, rules->ns);
+    /* Only the record says which namespace sync uses. */
+    return weights_add_stored(t, g, readable, t->publish->ns) &&
+           (strcmp(t->publish->ns, REGISTRATIONS_NAMESPACE_DEFAULT) == 0 ||
+            weights_add_stored(t, g, readable, REGISTRATIONS_NAMESPACE_DEFAULT));
 }

@@ -30,17 +30,18 @@ void roster_forget(struct roster *r)
 
 /* ---- holds ---- */
 
-/* Is the znode, or one of the address's ports, in `usable`? With `add`, they are afterwards. A program that registers
- * again often has a new znode. */
-static bool roster_has_usable(struct strmap *usable, const struct listed_endpoint *e, bool add)
+/* The registration in `usable` with this znode, or with one of the address's ports; NULL: none. With `add`, e takes its place.
+ * A program that registers again often has a new znode. */
+static struct registration *roster_find_usable(struct strmap *usable, const struct listed_endpoint *e, bool add)
 {
     char address[IP_TEXT_MAX];
-    bool found = false;
+    struct registration *found = NULL;
 
     ip_format(&e->ip, address);
     for (size_t i = 0; i < e->of->port_count + (e->of->znode != NULL); i++) {
         char *key = i < e->of->port_count ? x_asprintf("%s %u", address, e->of->ports[i].port) : x_strdup(e->of->znode);
-        found |= (add ? strmap_set_s(usable, key, usable) : strmap_get_s(usable, key)) != NULL;
+        struct registration *other = add ? strmap_set_s(usable, key, e->of) : strmap_get_s(usable, key);
+        found = found ? found : other;
         free(key);
     }
     return found;
@@ -213,7 +214,16 @@ static void roster_scale_weights(struct listed_service *s, const struct roster_i
     }
 }
 
-/* A program that has moved into a pod may still register itself. It is listed once, so that the Service's rule applies. */
+static void roster_take_text(char **to, const char *from)
+{
+    if (!from)
+        return;
+    free(*to);
+    *to = x_strdup(from);
+}
+
+/* A program that has moved into a pod may still register itself. It is listed once, so that the Service's rule applies.
+ * It keeps its host name and labels, so that their rules apply too. */
 static void roster_prefer_joined(struct listed_endpoints *all)
 {
     struct strmap joined = { 0 };
@@ -221,10 +231,20 @@ static void roster_prefer_joined(struct listed_endpoints *all)
 
     for (size_t i = 0; i < all->len; i++)
         if (all->items[i].of->service)
-            (void)roster_has_usable(&joined, &all->items[i], true);
-    for (size_t i = 0; i < all->len; i++)
-        if (joined.len == 0 || all->items[i].of->service || !roster_has_usable(&joined, &all->items[i], false))
+            (void)roster_find_usable(&joined, &all->items[i], true);
+    for (size_t i = 0; i < all->len; i++) {
+        const struct registration *own = all->items[i].of;
+        struct registration *pod =
+            joined.len > 0 && !own->service ? roster_find_usable(&joined, &all->items[i], false) : NULL;
+        if (!pod) {
             all->items[kept++] = all->items[i];
+            continue;
+        }
+        roster_take_text(&pod->host, own->host);
+        roster_take_text(&pod->version, own->version);
+        roster_take_text(&pod->zone, own->zone);
+        roster_take_text(&pod->labels, own->labels);
+    }
     all->len = kept;
     strmap_done(&joined, NULL);
 }
@@ -242,11 +262,11 @@ void roster_update(struct roster *r, const struct roster_input *in, struct liste
     for (size_t i = 0; i < s->endpoints.len; i++) {
         s->endpoints.items[i].of->shares++;
         VEC_PUSH(&r->entries, ((struct roster_entry){ s->endpoints.items[i], ROSTER_LISTED, in->now_ms }));
-        (void)roster_has_usable(&usable, &s->endpoints.items[i], true);
+        (void)roster_find_usable(&usable, &s->endpoints.items[i], true);
     }
     for (size_t i = 0; i < before.entries.len; i++) {
         struct roster_entry e = before.entries.items[i];
-        if (e.endpoint.of->service || roster_has_usable(&usable, &e.endpoint, false))
+        if (e.endpoint.of->service || roster_find_usable(&usable, &e.endpoint, false))
             continue;
         enum roster_doubt doubt = roster_doubt_of(in, e.endpoint.of);
         bool stays = roster_advance(r, in, &e, doubt);

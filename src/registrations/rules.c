@@ -2,6 +2,7 @@
 #include "registrations/rules.h"
 
 #include "base/str.h"
+#include "registrations/ports.h"
 #include "registry/labels.h"
 
 enum { RULES_SCHEMA = 1 };
@@ -176,6 +177,7 @@ void rules_done(struct weight_rules *rules)
     VEC_DONE(&rules->list);
     free(rules->ns);
     free(rules->source);
+    json_decref(rules->ports);
     *rules = (struct weight_rules){ 0 };
 }
 
@@ -195,8 +197,9 @@ json_t *rules_list_json(const struct weight_rules *rules)
 
 char *rules_encode(const struct weight_rules *rules)
 {
-    return format_text(json_pack("{s:i,s:s,s:s,s:o}", "schema", RULES_SCHEMA, "namespace", rules->ns, "source",
-                                 rules->source, "rules", rules_list_json(rules)));
+    return format_text(json_pack("{s:i,s:s,s:s,s:o,s:O*}", "schema", RULES_SCHEMA, "namespace", rules->ns, "source",
+                                 rules->source, "rules", rules_list_json(rules), "ports",
+                                 rules_join_any(rules) ? rules->ports : NULL));
 }
 
 static bool rules_decode_one(json_t *o, struct weight_rules *rules)
@@ -214,6 +217,18 @@ static bool rules_decode_one(json_t *o, struct weight_rules *rules)
         rules_set(rules, &(struct weight_rule){ joins ? target : parsed, (uint16_t)weight, joins, by, time_ms });
     free(parsed);
     return valid;
+}
+
+static bool rules_ports_are_valid(const json_t *ports)
+{
+    for (size_t i = 0; i < json_array_size(ports); i++) {
+        const char *name;
+        json_int_t number;
+        if (json_unpack(json_array_get(ports, i), "{s:s,s:I!}", "name", &name, "port", &number) < 0 ||
+            !name_is_label(name, strlen(name)) || number < 1 || number > UINT16_MAX)
+            return false;
+    }
+    return json_array_size(ports) > 0 && json_array_size(ports) <= SERVICE_PORTS_MAX;
 }
 
 int rules_decode(struct buf record, struct weight_rules *rules)
@@ -234,6 +249,8 @@ int rules_decode(struct buf record, struct weight_rules *rules)
         *rules = read;
         rules->ns = x_strdup(ns);
         rules->source = x_strdup(source);
+        if (rules_ports_are_valid(json_object_get(o, "ports")))
+            rules->ports = json_incref(json_object_get(o, "ports"));
     }
     json_decref(o);
     return valid ? 0 : RC_MALFORMED;

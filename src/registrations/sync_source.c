@@ -346,7 +346,7 @@ static bool registered_join(const struct registration_feed *f, struct gathering 
 
 /* True: their effect may change without an event. */
 static bool registered_add_rules(const struct registration_feed *f, struct gathering *g, const char *original,
-                                 const char *stored)
+                                 const char *stored, json_t *before)
 {
     char *record = x_asprintf("%s/" SYNC_WEIGHTS "/%s", f->base, original ? original : g->s->name);
     struct weight_rules *rules = &g->memory->rules;
@@ -354,6 +354,8 @@ static bool registered_add_rules(const struct registration_feed *f, struct gathe
 
     if (watched)
         stored_rules_recover(rules, f->registry, stored);
+    if (rules->ports && !json_object_get(before, "spec")) /* another sync has removed the Service */
+        json_object_set_new(before, "spec", json_pack("{s:O}", "ports", rules->ports));
     if (original)
         registered_follow(f, g->s->name, record + strlen(f->base) + 1);
     for (size_t i = 0; i < rules->list.len; i++)
@@ -380,7 +382,7 @@ static bool registered_update(struct registration_feed *f, struct registered_ser
     gather_service(&g, "");
     char *original = registered_original(&g);
     bool yields = original && registered_is_unmanaged(f, path);
-    bool watched = !yields && registered_add_rules(f, &g, original, path);
+    bool watched = !yields && registered_add_rules(f, &g, original, path, before);
     gather_list(&g);
     if (yields)
         found.endpoints.len = 0;

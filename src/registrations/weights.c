@@ -23,6 +23,7 @@ struct weights {
     struct weight_rules rules;
     int32_t version;                   /* of the record; -1: there is none */
     struct listed_endpoints instances; /* as sync has stored them */
+    json_t *ports;                     /* of the name; NULL: it has no Service now */
     bool sync_runs;
 };
 
@@ -131,6 +132,16 @@ static int weights_find_original(struct weights *w)
                        w->q->name);
 }
 
+static json_t *weights_ports_json(const struct svc *svc)
+{
+    json_t *ports = json_array();
+
+    for (const struct svc_port *p = svc->ports; p < svc->ports + svc->port_count; p++)
+        if (p->proto == PROTO_TCP)
+            json_array_append_new(ports, json_pack("{s:s,s:i}", "name", p->name, "port", p->port));
+    return ports;
+}
+
 static int weights_locate(struct weights *w)
 {
     const char *root = w->q->root ? w->q->root : REGISTRY_ROOT_DEFAULT;
@@ -155,6 +166,7 @@ static int weights_locate(struct weights *w)
     if (!original && svc && address_annotation(svc, SYNC_REGISTERED_ALIAS))
         err = weights_find_original(w);
     w->record = arena_printf(&w->memory, "%s/" SYNC_WEIGHTS "/%s", w->base, original ? original : w->name);
+    w->ports = svc && svc->port_count > 0 ? weights_ports_json(svc) : NULL;
     svc_free(svc);
     w->sync_runs = err == 0 &&
                    channel_stat(w->ch, arena_printf(&w->memory, "%s/" REGISTRY_LEADER, w->base), &election) == 0 &&
@@ -254,6 +266,48 @@ static int weights_classify(struct weights *w, struct weight_rule *rule)
     return err;
 }
 
+static bool weights_slice_has(const struct slice *s, const struct listed_endpoint *e)
+{
+    bool has_address = false;
+
+    for (size_t i = 0; i < s->endpoint_count; i++)
+        has_address |= ip_cmp(&s->endpoints[i].addr, &e->ip) == 0;
+    for (size_t i = 0; has_address && i < s->port_count; i++)
+        for (size_t k = 0; k < e->of->port_count; k++)
+            if (s->ports[i].port == e->of->ports[k].port)
+                return true;
+    return false;
+}
+
+static void weights_note_pods(const char *path, const struct channel_reply *znode, void *data)
+{
+    struct weights *w = data;
+    struct slice *s;
+
+    if (slice_decode("slice", znode->data.p, znode->data.n, &s, NULL) < 0)
+        return;
+    for (size_t i = 0; i < w->instances.len; i++)
+        if (!w->instances.items[i].of->service && weights_slice_has(s, &w->instances.items[i]))
+            w->instances.items[i].of->service = x_strdup(w->target);
+    slice_free(s);
+}
+
+/* A join also sets the weight of the pods that have registered themselves. */
+static int weights_anticipate_join(struct weights *w)
+{
+    char *path = rule_service_path(w->target);
+    const char *service = arena_printf(&w->memory, "%s/%s", w->base, path);
+    struct strs slices = { 0 };
+    size_t failed;
+    int err = channel_list(w->ch, service, &slices);
+
+    if (err == 0)
+        err = channel_get_all(w->ch, &slices, weights_note_pods, w, &failed);
+    strs_done(&slices);
+    free(path);
+    return weights_zk_result(w, err, service);
+}
+
 static int weights_edit(struct weights *w)
 {
     struct weight_rule rule = { w->target, (uint16_t)w->q->weight, false, (char *)w->q->by, clock_wall_ms() };
@@ -261,6 +315,8 @@ static int weights_edit(struct weights *w)
     json_t *before = weights_by_port(w, true), *sum;
     const char *port;
 
+    if (err == 0 && rule.joins && rule.weight == 0)
+        err = weights_anticipate_join(w);
     if (w->q->weight < 0)
         rules_remove(&w->rules, w->target);
     else
@@ -352,6 +408,10 @@ static int weights_create(struct weights *w, const char *path, const char *text)
 
 static int weights_store(struct weights *w)
 {
+    if (w->ports) {
+        json_decref(w->rules.ports);
+        w->rules.ports = json_incref(w->ports);
+    }
     char *text = rules_encode(&w->rules);
     const struct quoll_op op = { w->rules.list.len > 0 ? QUOLL_OP_SET : QUOLL_OP_DELETE, w->record, text, strlen(text),
                                  w->version };
@@ -482,6 +542,7 @@ int weights_run(struct channel *ch, const struct weights_request *q, json_t **re
     if (rc == 0)
         *ret = weights_json(&w, warnings);
     json_decref(warnings);
+    json_decref(w.ports);
     weights_drop_instances(&w);
     rules_done(&w.rules);
     arena_done(&w.memory);

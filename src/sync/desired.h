@@ -47,6 +47,7 @@ struct path_state {
     int64_t since_ms; /* when the oldest change arrived that is not in the registry; 0: none */
     int failures;     /* how many writes failed over this path alone */
     bool generated;   /* of a slice: the API server has chosen its name at random */
+    bool published;   /* of a slice: quoll publish manages it */
     char created[24]; /* of a service: "2026-01-31T12:00:00Z", which sorts as text; "": not known */
 };
 

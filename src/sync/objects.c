@@ -136,12 +136,16 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
         desired_hold(&s->desired, obj->ns, obj->name, NULL);
 }
 
-static void note_slice_name(struct sync *s, const struct kube_object *obj, const char *service)
+static void note_slice_origin(struct sync *s, const struct kube_object *obj, const char *service)
 {
     const char *prefix = json_string_value(json_object_get(json_object_get(obj->json, "metadata"), "generateName"));
+    const json_t *labels = json_object_get(json_object_get(obj->json, "metadata"), "labels");
+    const char *by = json_string_value(json_object_get(labels, "endpointslice.kubernetes.io/managed-by"));
     char *path = x_asprintf("%s/%s/%s", obj->ns, service, obj->name);
+    struct path_state *slice = desired_get(&s->desired, path);
 
-    desired_get(&s->desired, path)->generated = prefix && prefix[0];
+    slice->generated = prefix && prefix[0];
+    slice->published = by && strcmp(by, PUBLISH_MANAGED_BY) == 0;
     free(path);
 }
 
@@ -159,7 +163,7 @@ static void on_upsert_slice(struct sync *s, const struct kube_object *obj)
     if (rc == 0) {
         if (node_addresses_put_slice(&s->desired, obj->ns, obj->name, service, json, clock_mono_ms()))
             sync_touch(s);
-        note_slice_name(s, obj, service);
+        note_slice_origin(s, obj, service);
     } else if (rc == RC_UNSUPPORTED) { /* of no Service any more */
         log_info("sync", "EndpointSlice not stored: %s/%s has no label " CONVERT_SERVICE_LABEL, obj->ns, obj->name);
         s->stats.skipped_objects++;

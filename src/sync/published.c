@@ -37,7 +37,7 @@ void published_learn(struct published_instances *all, struct buf slice)
     slice_free(s);
 }
 
-char *published_with_weights(const struct published_instances *all, struct buf slice, size_t max_bytes)
+char *published_with_weights(const struct published_instances *all, struct buf slice, bool of_publish, size_t max_bytes)
 {
     struct slice *s;
     bool found = false;
@@ -48,7 +48,8 @@ char *published_with_weights(const struct published_instances *all, struct buf s
         struct slice_endpoint *e = &s->endpoints[i];
         for (size_t k = 0; k < s->port_count && !e->registration; k++) {
             char *key = published_key(e, &s->ports[k]);
-            e->registration = published_copy(strmap_get_s(&all->by_listener, key));
+            const struct endpoint_registration *r = strmap_get_s(&all->by_listener, key);
+            e->registration = r && (of_publish || !r->service[0]) ? published_copy(r) : NULL;
             free(key);
         }
         found |= e->registration != NULL;

@@ -15,8 +15,10 @@ struct published_instances {
 
 /* Adds those of a slice in its stored form. They replace earlier ones with the same address and port. */
 void published_learn(struct published_instances *all, struct buf slice);
-/* The slice with their registrations. Owned; NULL: it has none of them, or would exceed max_bytes. */
-char *published_with_weights(const struct published_instances *all, struct buf slice, size_t max_bytes);
+/* The slice with their registrations. Owned; NULL: it has none of them, or would exceed max_bytes.
+ * Only a slice of quoll publish has joined pods: any other lists them in its own right. */
+char *published_with_weights(const struct published_instances *all, struct buf slice, bool of_publish,
+                             size_t max_bytes);
 void published_done(struct published_instances *all);
 
 #endif

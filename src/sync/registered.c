@@ -75,6 +75,19 @@ bool registered_covers(const struct sync *s, const char *path)
     return s->registered.ns && path_is_within(path, s->registered.ns);
 }
 
+/* Users may add a selector or slices to a published copy. The registry has no labels of slices, so without the API server
+ * only the name tells: quoll publish counts from SERVICE-1, whereas a generated suffix has five characters. */
+static bool is_published_slice(const struct path_state *st, const char *service, const char *slice)
+{
+    enum { NUMBER_MAX = 9999 };
+    int64_t number;
+
+    if (st && st->data)
+        return st->published;
+    return str_has_prefix(slice, service) && slice[strlen(service)] == '-' &&
+           str_to_i64(slice + strlen(service) + 1, 1, NUMBER_MAX, &number) == 0;
+}
+
 struct plan_want registered_want(const struct sync *s, const char *path, struct plan_want kube)
 {
     const struct path_state *st = strmap_get_s(&s->desired.states, path);
@@ -88,10 +101,12 @@ struct plan_want registered_want(const struct sync *s, const char *path, struct 
         return own.wanted ? own : sync_kube_is_paused(s) ? hold : kube;
     char *service = x_strndup(path, slice ? (size_t)(slice - path) : strlen(path));
     const struct path_state *parent = slice ? strmap_get_s(&s->desired.states, service) : NULL;
-    bool follows = follows_registrations(s, service) || (parent && parent->lists_registered);
     char *prefix = x_asprintf(SYNC_REGISTERED_SLICE "%s-", strchr(service, '/') + 1);
     bool of_registration =
         slice ? str_has_prefix(slice + 1, prefix) : service_stored_as(s, service) == STORED_REGISTERED;
+    bool follows = follows_registrations(s, service) ||
+                   (parent && parent->lists_registered &&
+                    (of_registration || is_published_slice(st, strchr(service, '/') + 1, slice + 1)));
     free(prefix);
     free(service);
     own.evict = true; /* whatever is unknown about Kubernetes */
@@ -161,7 +176,7 @@ static void restore_weights(struct sync *s, struct path_state *service)
         struct path_state *slice = CONTAINER_OF(it, struct path_state, sibling);
 
         free(slice->weighted);
-        slice->weighted = published_with_weights(&instances, buf_str(slice->data), NODE_BYTES_MAX);
+        slice->weighted = published_with_weights(&instances, buf_str(slice->data), slice->published, NODE_BYTES_MAX);
     }
     published_done(&instances);
 }

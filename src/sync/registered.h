@@ -4,7 +4,8 @@
  * Precedence    A name belongs to a Service that was added by hand, else to Kubernetes, else to its registrations. A
  *               Kubernetes Service has its name even if it is unreadable or --selector leaves it out. The copy that quoll
  *               publish makes is such a Service, but gets the weights of the registrations (published.h).
- *               While the name has rules or failing instances, the copy has the slices of the registrations instead of its own.
+ *               While the name has rules or failing instances, the copy has the slices of the registrations instead of
+ *               those of quoll publish.
  * Independence  While a source is unknown, its Services and their names stay as they are stored, and the other source
  *               is still written. Only a new name waits, until it is certain that Kubernetes does not have it.
  *               With no_cluster, Kubernetes stays unknown forever.

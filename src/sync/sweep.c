@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "client/inside.h"
 #include "gate.h"
+#include "sync/joinable.h"
 #include "sync_internal.h"
 
 enum { WINDOW = 64, REPORTS_MAX = 20, DATA_SHOWN_MAX = 300 };
@@ -210,8 +211,12 @@ static void sweep_descend(struct sweep_item *it)
 static void sweep_closed(struct sweep_item *it, int32_t children)
 {
     bool planned_away = it->depth == 3 && it->parent_ours && children == 0; /* see plan_world.exclusive */
+    bool is_rule = !it->differs && it->depth > 0 && sweep_in_registry(it) &&
+                   path_is_within(it->path + strlen(it->sweep->s->base) + 1, SYNC_WEIGHTS);
 
-    if (!it->ours && !planned_away && sweep_may_report(it->sweep))
+    if (is_rule && it->depth == 1 && children > 0)
+        log_info("sync", "weight rules found: 'quoll ls %s' lists their names", it->path);
+    if (!it->ours && !planned_away && !is_rule && sweep_may_report(it->sweep))
         sync_problem(it->sweep->s,
                      "foreign znode in the registry: %s was not written by sync, and stays; if it is unwanted, remove "
                      "it with 'quoll rm -r' and sync's identity",

@@ -71,7 +71,8 @@ class Site(contextlib.ExitStack):
     def expect(self, weights, name="web"):
         def found():
             done = quoll(self.build_dir, "resolve", "--zk", self.address, f"{name}.zookeeper", "-a", "-o", "json")
-            return {f"{e['ip']}:{e['port']}": e["registration"]["weight"] for e in json.loads(done.stdout)["endpoints"]}
+            return {f"{e['ip']}:{e['port']}": e.get("registration", {}).get("weight")
+                    for e in json.loads(done.stdout)["endpoints"]}
 
         eventually(lambda: found() == weights, what=lambda: str(found()))
 
@@ -121,6 +122,8 @@ def test_an_unreadable_record_keeps_its_effect_in_a_new_sync(site):
     site.register(3)
     site.expect({A: 0, B: 100, "10.1.0.3:80": 100})
     assert "unreadable" in site.weight(B, 1).stderr
+    _, ready = site.publish()  # to another namespace than sync's
+    assert eventually(ready) == {B, "10.1.0.3:80"}
 
 
 def test_an_alias_shares_the_rules_of_its_name_and_outlasts_its_registrations(site):
@@ -162,6 +165,73 @@ def test_publish_follows_a_move_and_the_annotations_of_the_service(site):
     assert "last ready instance" in site.weight("web.shop", "--reset").stderr
 
 
+def test_a_moved_name_keeps_its_port_in_a_new_copy_and_after_a_sync_without_registrations(site):
+    first, service = site.sync(), f"{REGISTRY}/zookeeper/web"
+    site.weight("web.shop", 5)
+    first.end()
+    site.zk.delete("/services", recursive=True)
+    second = site.start("sync", site.api)
+    eventually(lambda: not site.zk.exists(service))
+    second.end()
+    site.sync()
+    site.expect({POD: 5})
+    api = PublishedCluster()
+    site.callback(api.stop)
+    site.start("publish", api, "--to=default")
+    specs = json.loads(site.zk.get(service)[0]), eventually(lambda: api.objects["services"].get("web"))["spec"]
+    assert [port["port"] for spec in specs for port in spec["ports"]] == [80, 80]
+
+
+def test_a_sync_without_a_cluster_keeps_joined_pods_and_applies_their_rule(site, monkeypatch):
+    first = site.sync()
+    site.weight("web.shop", 5)
+    first.end()
+    site.zk.delete("/services", recursive=True)
+    monkeypatch.setenv("HOME", str(site.tmp_path))
+    for name in "KUBECONFIG", "KUBERNETES_SERVICE_HOST":
+        monkeypatch.delenv(name, raising=False)
+    site.enter_context(QuollProcess(site.build_dir, "sync", "--zk", site.address, "--registrations=curator"))
+    site.weight("web.shop", 7)
+    site.expect({POD: 7})
+
+
+def register_pod(site, port):
+    data = {"address": "10.0.0.1", "port": port, "metadata": {"version": "3"}}
+    site.zk.create("/services/web/pod", json.dumps(data).encode())
+    site.sync()
+
+
+def test_a_pod_that_registers_itself_stays_drained_when_its_service_joins(site):
+    register_pod(site, 8080)
+    site.weight("version=3", 0)
+    site.weight("web.shop", 5)
+    site.weight(A, 1)
+    site.expect({A: 1, B: 100, POD: 0})
+
+
+@pytest.mark.parametrize("port, refused", [(8080, True), (8081, False)])
+def test_a_join_does_not_drain_the_last_instance_if_that_is_its_pod(site, port, refused):
+    register_pod(site, port)
+    site.weight("zone=old", 0)
+    assert ("last ready instance" in site.weight("web.shop", 0).stderr) == refused
+
+
+def test_a_rule_keeps_the_endpoints_that_a_user_has_added_to_a_published_copy(site):
+    meta = {"name": "web", "namespace": "zookeeper", "labels": {"app.kubernetes.io/managed-by": "quoll-publish"}}
+    site.api.put("services", {"metadata": meta, "spec": {"clusterIP": "None", "ports": [{"name": "http", "port": 80}]}})
+    site.api.put_slice("zookeeper", "web", [{"addresses": ["10.0.0.1"]}])
+    labels = {"kubernetes.io/service-name": "web", "endpointslice.kubernetes.io/managed-by": "quoll-publish"}
+    site.api.put("endpointslices", {"metadata": {"name": "web-1", "namespace": "zookeeper", "labels": labels},
+                                    "addressType": "IPv4", "ports": [{"name": "http", "port": 80}],
+                                    "endpoints": [{"addresses": [f"10.1.0.{n}"]} for n in (1, 2, 3)]})
+    site.sync()
+    site.weight(A, 0)
+    site.expect({A: 0, B: 100, POD: None})
+    site.weight("web.shop", 5)
+    site.weight("web.shop", "--reset")
+    site.expect({A: 0, B: 100, POD: None})
+
+
 def test_a_service_is_joined_by_its_chosen_node_port_on_each_node(site):
     def add_node(n):
         status = {"addresses": [{"type": "InternalIP", "address": f"192.0.2.{n}"}],
@@ -194,8 +264,12 @@ def test_protect_closes_earlier_rules(site):
     first = site.sync()
     site.weight(A, 0)
     first.end()
-    site.sync("--protect", SYNC)
-    eventually(lambda: "permission denied" in site.weight(A, 0).stderr)
+    for was_open in True, False:
+        sync = site.sync("--protect", SYNC)
+        eventually(lambda: "registry protected" in sync.log_tail())
+        assert ("foreign znode" in sync.log_tail()) == was_open
+        sync.end()
+    assert "permission denied" in site.weight(A, 0).stderr
     site.expect({A: 0, B: 100})
 
 

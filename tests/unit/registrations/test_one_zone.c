@@ -34,8 +34,10 @@ static void api_deliver(size_t i)
 {
     const struct kube_handler *h = &api.source.handler;
     const char *ns = i < NAMES ? "zookeeper" : "shop", *name = i < NAMES ? names[i] : "cart";
-    json_t *meta = json_pack("{s:{s:s,s:s}}", "labels", "kubernetes.io/service-name", name,
-                             "app.kubernetes.io/managed-by", api.managed_by);
+    json_t *meta =
+        json_pack("{s:{s:s,s:s,s:s}}", "labels", "kubernetes.io/service-name", name, "app.kubernetes.io/managed-by",
+                  api.managed_by, "endpointslice.kubernetes.io/managed-by", api.managed_by);
+    char *slice_name = x_asprintf("%s-1", name);
     json_t *service = json_pack("{s:O,s:{s:s,s:[{s:s,s:i}]}}", "metadata", meta, "spec", "clusterIP", "10.96.0.1",
                                 "ports", "name", "kube", "port", 81);
     json_t *slice = json_pack("{s:o,s:s,s:[{s:s,s:i}],s:[{s:[s]}]}", "metadata", meta, "addressType", "IPv4", "ports",
@@ -43,14 +45,15 @@ static void api_deliver(size_t i)
 
     if (api.has[i]) {
         h->on_upsert(h->data, &(struct kube_object){ KUBE_SERVICE, ns, name, "", "", service });
-        h->on_upsert(h->data, &(struct kube_object){ KUBE_ENDPOINT_SLICE, ns, name, "", "", slice });
+        h->on_upsert(h->data, &(struct kube_object){ KUBE_ENDPOINT_SLICE, ns, slice_name, "", "", slice });
     } else {
         h->on_delete(h->data, KUBE_SERVICE, ns, name);
-        h->on_delete(h->data, KUBE_ENDPOINT_SLICE, ns, name);
+        h->on_delete(h->data, KUBE_ENDPOINT_SLICE, ns, slice_name);
     }
     api.delivered[i] = api.has[i];
     json_decref(service);
     json_decref(slice);
+    free(slice_name);
 }
 
 static void api_work(void)
@@ -176,7 +179,7 @@ static int served(size_t name)
 
     for (unsigned first = 0; first <= 16; first++) { /* the instances' slices begin with different digits */
         char *pattern = first < 16 ? x_asprintf("%s/" SYNC_REGISTERED_SLICE "%s-%x*", path, names[name], first)
-                                   : x_asprintf("%s/%s", path, names[name]);
+                                   : x_asprintf("%s/%s-1", path, names[name]);
         const char *slice = fake_zk_find(pattern);
         const char *data = slice ? fake_zk_data(slice) : NULL;
         found |= !data ? 0 : strstr(data, "10.0.0.1") ? 1 : strstr(data, "10.0.0.2") ? 2 : KUBE;
@@ -236,7 +239,7 @@ static void run_drawn_sequence(uint64_t seed)
         }
         zone_run();
         cart = api.up ? api.has[NAMES] : cart;
-        assert_int_equal(fake_zk_data(CART "/cart") != NULL, cart);
+        assert_int_equal(fake_zk_data(CART "/cart-1") != NULL, cart);
         for (size_t i = 0; i < NAMES; i++) {
             if (api.up && (api.has[i] || !enabled))
                 expected[i] = api.has[i] ? KUBE : 0;
@@ -526,7 +529,7 @@ static void test_an_assumed_cluster_does_not_use_up_adopt(void **state)
 static bool web_slice_says(const char *text)
 {
     zone_run();
-    return strstr(fake_zk_data(WEB "/web"), text);
+    return strstr(fake_zk_data(WEB "/web-1"), text);
 }
 
 static void begin_with_canary(const char *managed_by)
@@ -655,7 +658,7 @@ static void test_a_rule_reaches_a_published_copy_without_the_api_server(void **s
     zone_start();
     fake_zk_put(RECORD, RULES("{\"target\":\"10.244.0.1\",\"weight\":7}"));
     assert_true(own_slice_says("\"weight\":7") && own_slice_says("\"name\":\"kube\""));
-    assert_null(fake_zk_data(WEB "/web"));
+    assert_null(fake_zk_data(WEB "/web-1"));
     fake_zk_remove(RECORD);
     assert_true(own_slice_says("\"weight\":5"));
     api.up = true;

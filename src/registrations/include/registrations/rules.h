@@ -25,8 +25,9 @@ struct weight_rule {
 /* Zero is empty. */
 struct weight_rules {
     struct VEC(struct weight_rule) list;
-    char *ns;     /* of the name in the registry; NULL: no record was read */
-    char *source; /* the parent znode of one of its registrations */
+    char *ns;      /* of the name in the registry; NULL: no record was read */
+    char *source;  /* the parent znode of one of its registrations */
+    json_t *ports; /* of the name, as in a Service, to create it again from joined pods; NULL: none */
 };
 
 char *rule_target(const char *text);                   /* the canonical form, owned; NULL: invalid */
