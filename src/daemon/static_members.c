@@ -222,9 +222,9 @@ static int choose_number(const struct self_search *s, const char *dir, int64_t *
                            s->host_name, dir);
     if (second && s->signs[second->sid] == s->signs[best->sid])
         return failure_set(err, RC_INVAL,
-                           "ambiguous list: entries %lld (%s) and %lld (%s) are both this machine. Set "
-                           "--client-listen to the address of one of them, or write this server's position "
-                           "(starting at 1) into %s/myid",
+                           "ambiguous list: entries %lld (%s) and %lld (%s) are both this machine. Give each entry "
+                           "its own address, such as 127.0.0.1 and 127.0.0.2, and set --client-listen to this "
+                           "server's ADDR:2181; or write its position (starting at 1) into %s/myid",
                            (long long)best->sid, best->addrs[0].host, (long long)second->sid, second->addrs[0].host,
                            dir);
     *ret = best->sid;

@@ -82,7 +82,7 @@ int storage_restore(const struct storage_config *cfg, struct tree *t, int64_t wa
     char *use = find_use(cfg);
 
     if (use) {
-        failure_set(err, RC_EXISTS, "data directory not empty: %s exists. Move the old data away first", use);
+        failure_set(err, RC_EXISTS, "data directory not empty: %s exists", use);
         free(use);
         return RC_EXISTS;
     }

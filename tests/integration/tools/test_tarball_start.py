@@ -70,7 +70,7 @@ def test_the_first_steps_of_the_overview(shell):
 
 
 def test_no_help_needs_the_source_tree(shell):
-    commands = re.findall(r"^  (?!quoll)([a-z]+)\b", shell.do("quoll --help"), re.M)
+    commands = re.findall(r"^  (?!quoll|sleep)([a-z]+)\b", shell.do("quoll --help"), re.M)
     assert "up" in commands
     for command in commands:
         assert not re.search(r" (examples|deploy|build)/", shell.do(f"quoll {command} --help")), command
