@@ -449,6 +449,17 @@ static int hint_at_registered_name(const char *name, int rc, struct failure *err
     return rc;
 }
 
+static bool all_checks_fail(const struct svc_entry *e)
+{
+    for (size_t i = 0; i < e->endpoint_count; i++) {
+        const struct endpoint_registration *r = e->endpoints[i].record->registration;
+
+        if (!r || r->check.since_ms == 0)
+            return false;
+    }
+    return e->endpoint_count > 0;
+}
+
 int resolve(const struct svc_table *t, const struct resolve_query *q, struct resolve_result *ret, struct failure *err)
 {
     struct parsed p = { 0 };
@@ -473,6 +484,10 @@ int resolve(const struct svc_table *t, const struct resolve_query *q, struct res
     if (rc == 0 && ret->from_endpoints && ret->count == 0 && ret->entry->endpoint_count == 0 && !table_synced(t)) {
         resolve_done(ret); /* its slices may not be written yet */
         rc = failure_set(&why, RC_UNAVAIL, "no endpoints are known");
+    }
+    if (rc == 0 && ret->count == 0 && !q->all && all_checks_fail(ret->entry)) {
+        resolve_done(ret); /* scripts wait for a registered name to exist */
+        rc = failure_set(&why, RC_NOTFOUND, "all instances fail their health checks; 'quoll resolve --all' lists them");
     }
     if (rc < 0 && !table_complete(t))
         return failure_set(err, RC_UNAVAIL, "%s: %s (%s)", q->name, why.text, table_why_incomplete(t));

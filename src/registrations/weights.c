@@ -192,7 +192,8 @@ static int weights_read(struct weights *w)
     if (err == 0 && w->instances.len == 0 && !str_ieq(w->rules.ns, w->ns))
         err = failure_set(
             w->err, WEIGHTS_NOT_FOUND,
-            "no registered instances: %s has none in %s; check the name and --cluster, and that quoll sync reads the registrations",
+            "no registered instances: %s has none in %s; check the name and --cluster, and that quoll sync reads the registrations. "
+            "A Kubernetes Service gets a weight only by joining a registered name",
             w->q->name, w->base);
     return err;
 }

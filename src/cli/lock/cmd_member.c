@@ -419,6 +419,7 @@ const struct command cmd_member = {
             "  quoll member /groups/workers --list\n"
             "  quoll member /groups/workers --list --expect 3 --wait 5m && ./begin\n"
             "\n"
+            "Instances get the name NAME.zookeeper from 'quoll sync --registrations curator'. "
             "Curator's GroupMember uses the same znodes. Exit statuses are those of 'quoll lock'.",
     .flags = flags,
     .groups = groups,

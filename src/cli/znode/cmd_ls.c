@@ -70,19 +70,11 @@ static int ls_run(int argc, char **argv)
     struct subtree tree;
     if (tool_excludes.len > 0 && !recursive)
         return complain(EXIT_USAGE, "--exclude needs --recursive");
-    char *path = x_strdup(argc ? argv[0] : "/");
-    size_t len = strlen(path);
-
-    /* TAB completion ends a parent with a slash. Other commands refuse it: /app/$NAME must fail if NAME is empty. */
-    if (path[0] == '/' && len > 2 && path[len - 1] == '/' && path[len - 2] != '/')
-        path[len - 1] = '\0';
-    int code = tool_start(&run.tool, path, &tree);
+    int code = tool_start(&run.tool, argc ? argv[0] : "/", &tree);
 
     if (code == EXIT_OK)
         code = recursive ? ls_subtree(&run, &tree) : ls_children(&run.tool.ensembles[0].zk, tree.root, run.tool.json);
-    code = tool_end(&run.tool, code);
-    free(path);
-    return code;
+    return tool_end(&run.tool, code);
 }
 
 const struct command cmd_ls = {

@@ -247,7 +247,10 @@ static void services_reply_one(struct registry_view *v, struct api_request *r, c
 {
     struct resolve_result found;
     struct failure why;
-    int rc = resolve(v->table, q, &found, &why);
+    struct resolve_query query = *q;
+
+    query.all |= !page;
+    int rc = resolve(v->table, &query, &found, &why);
     const struct svc_entry *e = found.entry;
 
     if (rc == 0)

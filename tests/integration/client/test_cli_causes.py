@@ -14,13 +14,10 @@ from harness.subtrees import Cli, fixture_cli, fixture_top  # noqa: F401
 from harness.zkserver import WAIT_S, eventually, free_port
 
 
-def test_only_ls_accepts_a_trailing_slash(cli, top):
-    cli("create", f"{top}/a")
-    assert "omit the last slash" in cli("rm", "-r", f"{top}/", status=2).stderr
-    assert cli.lines("ls", f"{top}/") == ["a"]
-    assert cli.lines("ls", "-R", f"{top}/") == cli.lines("ls", "-R", top)
-    for path in "//", f"{top}//":
-        cli("ls", path, status=2)
+def test_a_trailing_slash_is_refused_with_the_remedy(cli, top):
+    """A script's /app/$NAME must fail if NAME is empty."""
+    for command in ("ls",), ("ls", "-R"), ("rm", "-r"):
+        assert "omit the last slash" in cli(*command, f"{top}/", status=2).stderr
 
 
 def test_set_and_the_shell_name_the_command_that_creates(cli, top):

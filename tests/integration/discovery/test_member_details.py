@@ -71,6 +71,10 @@ def test_a_failing_instance_is_visible_to_operators_but_not_to_curator(build_dir
         assert began - 1 < endpoints(up, "ill")[0]["registration"]["failingSince"] / 1000 < time.time()
         assert target(up, "ill")["__meta_quoll_registration_check_status"] == "7"
         assert zk.get_children("/services/ill") == [] and set(zk.get_children("/services")) == names
+        lookup = quoll(build_dir, "resolve", "ill.zookeeper", "--zk", up.zk, check=False)
+        assert lookup.returncode == 4 and "health checks" in lookup.stderr and lookup.stderr.count("\n") == 1
+        assert up.api.get("/v1/services/ill.zookeeper").status == 404
+        assert "exit=7" in quoll(build_dir, "resolve", "ill.zookeeper", "--zk", up.zk, "--all", "-o", "wide").stdout
         sick.unlink()
         eventually(lambda: endpoints(up, "ill")[0]["ready"] and not zk.get_children("/quoll-failing"))
     clients.close(zk)

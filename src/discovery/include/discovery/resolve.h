@@ -52,7 +52,8 @@ struct resolve_result {
     const char *unexposed;      /* why query.outside has got only endpoints; may be NULL */
 };
 
-/* RC_MALFORMED: not a name of a service. RC_NOTFOUND: no such namespace, service, endpoint or port.
+/* RC_MALFORMED: not a name of a service. RC_NOTFOUND: no such namespace, service, endpoint or port, or,
+ * without query.all, a registered name whose instances all fail their health checks.
  * RC_UNAVAIL: not found in a table that is not complete, so the name may exist.
  * After an error, ret->entry is the service if only the port is missing, else NULL. */
 int resolve(const struct svc_table *t, const struct resolve_query *q, struct resolve_result *ret, struct failure *err);
