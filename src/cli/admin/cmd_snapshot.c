@@ -535,8 +535,8 @@ static void restore_report(const struct snapshot_source *s, const char *dir, int
         sessions, ephemerals);
     if (target_statefulset)
         return;
-    puts("Start this server. On other members, move version-2 and members away but keep myid, then start\n"
-         "them: they copy this server's data.");
+    puts("Start this server once you have stopped the other servers and moved their 'version-2' and 'members'\n"
+         "aside. Keep 'myid'. Then start the others: they copy this server's data.");
 }
 
 static int snapshot_restore(const char *name, const char *target)

@@ -42,6 +42,16 @@ static void add_contexts(struct strs *contexts, const char *root)
     strs_add(contexts, root);
 }
 
+static void warn_of_missing_profile(const struct values *all, const char *root, const char *common, const char *name)
+{
+    char *own = x_asprintf("%s,%s", root, name), *shared = x_asprintf("%s,%s", common, name);
+
+    if (!values_znode(all, own) && !values_znode(all, shared))
+        print_warning("no such profile: %s overrides nothing, because %s does not exist; check --profile", name, own);
+    free(own);
+    free(shared);
+}
+
 static int load_profiles(struct zk *z, const char *root, struct values *ret)
 {
     struct strs contexts = { 0 };
@@ -54,6 +64,8 @@ static int load_profiles(struct zk *z, const char *root, struct values *ret)
     add_contexts(&contexts, root);
     add_contexts(&contexts, common);
     code = config_read_trees(z, (const char *const *)contexts.items, contexts.len, &all);
+    for (size_t i = 0; i < profiles.len && code == EXIT_OK; i++)
+        warn_of_missing_profile(&all, root, common, profiles.items[i]);
     for (size_t i = contexts.len; i-- > 0;) {
         config_overlay_root(ret, &all, contexts.items[i]);
         free(contexts.items[i]);
@@ -64,12 +76,23 @@ static int load_profiles(struct zk *z, const char *root, struct values *ret)
     return code;
 }
 
-static int choose_keys(const struct values *all, char **keys, size_t count, struct values *ret)
+static int complain_of_missing_key(const char *root, const char *key)
+{
+    const char *name = strrchr(root, '/'), *comma = name ? strchr(name, ',') : NULL;
+
+    if (!comma || !comma[1] || profiles.len > 0 || strchr(root, '@')) /* --profile reads no earlier release */
+        return complain(EXIT_NOT_FOUND, "no such key: %s", key);
+    return complain(EXIT_NOT_FOUND,
+                    "no such key: %s; to include inherited keys, use 'quoll config get %.*s --profile %s'", key,
+                    (int)(comma - root), root, comma + 1);
+}
+
+static int choose_keys(const char *root, const struct values *all, char **keys, size_t count, struct values *ret)
 {
     for (size_t i = 0; i < count; i++) {
         const struct value *v = config_find_property(all, keys[i]);
         if (!v)
-            return complain(EXIT_NOT_FOUND, "no such key: %s", keys[i]);
+            return complain_of_missing_key(root, keys[i]);
         values_put(ret, v);
     }
     return EXIT_OK;
@@ -108,7 +131,7 @@ static int config_get_run(int argc, char **argv)
     code = profiles.len > 0 ? load_profiles(&z, argv[0], &all) : config_load(&z, argv[0], &all);
     zk_close(&z);
     if (code == EXIT_OK)
-        code = choose_keys(&all, argv + 1, (size_t)argc - 1, &chosen);
+        code = choose_keys(argv[0], &all, argv + 1, (size_t)argc - 1, &chosen);
     if (code == EXIT_OK && argc == 2 && !output)
         print_value(&chosen.items[0]);
     else if (code == EXIT_OK)

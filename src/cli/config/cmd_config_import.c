@@ -1,4 +1,5 @@
 /* cmd_config_import.c - quoll config import: a file becomes a release of ROOT, and one of each ROOT,PROFILE. */
+#include "base/str.h"
 #include "config_file.h"
 #include "config_names.h"
 #include "config_parts.h"
@@ -134,10 +135,28 @@ static int import_profiles(struct zk *z, const char *root, const char *file, str
     return code;
 }
 
-static int import_check_arguments(const char *root, const struct config_profiles *all)
+/* Spring Boot reads application-PROFILE.yml only with that profile. */
+static void import_warn_of_file_name(const char *root, const char *file)
+{
+    static const char prefix[] = "application-";
+    const char *slash = strrchr(file, '/'), *name = slash ? slash + 1 : file;
+
+    if (!str_has_prefix(name, prefix) || config_format_of(name) < 0)
+        return;
+    const char *profile = name + strlen(prefix);
+    const int len = (int)(strrchr(profile, '.') - profile);
+    if (len > 0)
+        print_warning(
+            "file name suggests a profile: values in %s apply to all profiles; for %.*s alone, import into %s,%.*s",
+            root, len, profile, root, len, profile);
+}
+
+static int import_check_arguments(const char *root, const char *file, const struct config_profiles *all)
 {
     const bool names_profile = strchr(strrchr(root, '/'), ',') != NULL;
 
+    if (!names_profile && all->named.len == 0)
+        import_warn_of_file_name(root, file);
     for (size_t i = 0; i < all->common.len && !names_profile; i++)
         if (all->common.items[i].len > 0 && config_is_condition(all->common.items[i].key))
             print_warning("condition stored as a value: %s; a file with one document goes to the ROOT that you name, "
@@ -165,7 +184,7 @@ static int config_import_run(int argc, char **argv)
     if (code == EXIT_OK)
         code = config_read_profiles(argv[1], &all);
     if (code == EXIT_OK)
-        code = import_check_arguments(argv[0], &all);
+        code = import_check_arguments(argv[0], argv[1], &all);
     if (code == EXIT_OK)
         code = zk_open(&z);
     if (code == EXIT_OK) {

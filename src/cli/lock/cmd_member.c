@@ -288,9 +288,11 @@ static void member_log_name(const char *node, const struct own_instance *instanc
     char *group = x_strndup(node, (size_t)(strrchr(node, '/') - node));
     char *service = registration_service(str_has_prefix(group, root) ? group + strlen(root) : instance->name);
 
-    log_info("member",
-             "registering: port %d of the Service %s; look up %s.%s, unless quoll sync has another namespace or path",
-             instance->port, service, service, REGISTRATIONS_NAMESPACE_DEFAULT);
+    log_info(
+        "member",
+        "registering: port %d of the Service %s; look up %s.%s, in DNS %s.%s.svc.cluster.local. "
+        "These names need a running 'quoll sync --registrations curator', and assume the default namespace, path and zone",
+        instance->port, service, service, REGISTRATIONS_NAMESPACE_DEFAULT, service, REGISTRATIONS_NAMESPACE_DEFAULT);
     free(service);
     free(group);
 }

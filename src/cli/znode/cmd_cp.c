@@ -255,6 +255,16 @@ static int cp_run(int argc, char **argv)
     return tool_end(&t, code);
 }
 
+static int import_open_file(struct tool *t, const char *name, struct subtree *ret)
+{
+    int code = tool_open_file(t, name, ret);
+    const char *dot = strrchr(name, '.');
+
+    if (code == EXIT_USAGE && dot && (str_ieq(dot, ".yml") || str_ieq(dot, ".yaml") || str_ieq(dot, ".properties")))
+        return complain(code, "for an application's configuration, use 'quoll config import ROOT FILE'");
+    return code;
+}
+
 static int import_run(int argc, char **argv)
 {
     struct tool t;
@@ -262,7 +272,7 @@ static int import_run(int argc, char **argv)
     int code = tool_begin(&t);
 
     if (code == EXIT_OK)
-        code = tool_open_file(&t, argv[0], &from);
+        code = import_open_file(&t, argv[0], &from);
     /* An export file does not say whether its root was that of a chroot. */
     if (code == EXIT_OK && prune && argc == 1 && !from.root[1] && !zk_chroot())
         code = complain(EXIT_USAGE,

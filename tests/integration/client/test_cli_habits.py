@@ -16,6 +16,8 @@ from harness.subtrees import fixture_cli  # noqa: F401
     ("ensemble add", "--add"), ("ensemble remove 2", "--remove"), ("member list", "--list"),
     ("get svc -A", "quoll services"), ("services -A", "all namespaces"), ("-v", "--version"),
     ("ls -v", "--log-level debug"), ("-server a", "shell --zk"), ("ls --endpoints=a", "'--zk'"),
+    ("snapshot save a --zk 127.0.0.1:1", "--http"), ("server --check --id 1", "--members"),
+    ("lock /a --ttl=5s", "--session-timeout"),
     ("ls / --zk zk://127.0.0.1:1", "without a scheme")])
 def test_a_habit_gets_a_hint(cli, typed, hint):
     done = cli(*typed.split(), status=2)

@@ -73,7 +73,10 @@ def test_a_member_logs_the_name_to_look_up(site, build_dir, name):
     site.sync()
     member = QuollLock(build_dir, site.address, f"/services/{name}", "--port", "80", "--", "cat", verb="member")
     site.callback(member.close)
-    site.expect(re.search(r"look up (\S+)\.zookeeper,", member.process.stderr.readline())[1], "127.0.0.1:80")
+    line = member.process.stderr.readline()
+    assert "quoll sync --registrations curator" in line
+    site.expect(re.search(r"look up (\S+)\.zookeeper, in DNS \1\.zookeeper\.svc\.cluster\.local", line)[1],
+                "127.0.0.1:80")
     assert member.end() == 0
 
 

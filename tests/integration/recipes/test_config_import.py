@@ -205,3 +205,41 @@ def test_stored_text_does_not_act_on_a_terminal_or_a_shell(build_dir, server, co
     script = config("get", root, "-o", "env").stdout + 'printf %s "$A___"'
     assert subprocess.run(["sh", "-c", script], capture_output=True, cwd=tmp_path, check=True).stdout.decode() == value
     assert not (tmp_path / "ran").exists()
+
+
+@pytest.mark.parametrize("name, profile, warns", [
+    ("application-qa.yml", "", True), ("application-qa.properties", "", True), ("application-qa.yml", ",qa", False),
+    ("application-.yml", "", False), ("application-qa", "", False), ("order-service.yml", "", False)])
+def test_the_file_of_a_profile_goes_to_the_base_with_a_warning(config, tmp_path, name, profile, warns):
+    root = next(roots) + profile
+    (tmp_path / name).write_text("a: 1\n")
+    told = config("import", root, tmp_path / name).stderr
+    assert told.endswith(f"import into {root},qa\n") if warns else not told
+    assert config("get", root, "a").stdout == "1"
+
+
+def test_only_a_missing_profile_gets_a_warning(config):
+    parent = next(roots)
+    for name in "orders", "orders,prod", "application,shared":
+        config("put", f"{parent}/{name}", "a=1")
+    for profile in "prod", "shared", "prd":
+        done = config("get", f"{parent}/orders", "a", "--profile", profile)
+        assert done.stdout == "1" and ("no such profile" in done.stderr) == (profile == "prd")
+
+
+def test_a_key_missing_from_a_profile_gets_a_command_that_shows_it(config):
+    root = next(roots)
+    config("put", root, "a=1")
+    config("put", f"{root},prod", "b=2")
+    done = config("get", f"{root},prod", "a", check=False)
+    assert done.returncode == 4 and "no such key: a" in done.stderr
+    assert config(*done.stderr.split("'")[1].split()[2:], "a").stdout == "1"
+    for other in root, f"{root},prod@1":
+        assert config("get", other, "c", check=False).stderr.endswith("no such key: c\n")
+
+
+@pytest.mark.parametrize("name, hints", [("application.yml", True), ("a.properties", True), ("a.jsonl", False)])
+def test_the_import_of_subtrees_points_to_config_import(build_dir, server, tmp_path, name, hints):
+    (tmp_path / name).write_text("a: 1\n")
+    done = quoll(build_dir, "import", tmp_path / name, "--zk", server.address, check=False)
+    assert done.returncode == 2 and ("quoll config import" in done.stderr) == hints
