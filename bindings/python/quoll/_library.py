@@ -8,7 +8,7 @@ import cffi
 
 _FOLDER = pathlib.Path(__file__).absolute().parent
 _TYPES = ["char[]", "char **", "void *", "void **", "quoll_client **", "struct quoll_result **", "struct quoll_op[]",
-          "struct quoll_stat",
+          "struct quoll_stat", "char *[]",
           *(f"struct quoll_{name}options *" for name in ("", "resolve_", "lock_", "group_", "register_"))]
 
 
