@@ -250,12 +250,14 @@ static void test_the_loss_of_two_services_in_three_is_doubted(void **state)
 
 static void test_no_waiting_removal_happens_while_zookeeper_is_unreachable(void **state)
 {
-    begin();
-    fake_zk_remove("/services/a");
-    fake_time_pass(SETTLE_MS - MARGIN_MS);
-    fake_zk.stale = "/";
-    expect_no_withdrawal();
-    end();
+    for (int has_weights = 0; has_weights < 2; has_weights++) {
+        begin();
+        fake_zk_remove("/services/a");
+        fake_time_pass(SETTLE_MS - MARGIN_MS);
+        fake_zk.stale = has_weights ? "/services" : "/";
+        expect_no_withdrawal();
+        end();
+    }
 }
 
 static void test_only_a_leader_that_knows_both_sides_withdraws(void **state)
