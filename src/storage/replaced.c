@@ -124,12 +124,12 @@ static bool lacks_room(const struct storage_config *cfg, struct storage_usage si
 /* NULL: the copy stays. A suspect one stays for as long as possible. */
 static const char *copy_end_cause(const struct copy *c, struct replaced data, int64_t wall_ms, int64_t snapshot_bytes)
 {
-    struct storage_usage size = storage_measure(&c->files);
+    struct storage_usage size = storage_measure(&c->files), none = { 0 };
 
     if (data.zxid > 0 && wall_ms - data.wall_ms >= LIFETIME_MS)
         return "it has expired";
     if (size.snapshots + size.logs > (data.suspect ? NEGLIGIBLE : 0) &&
-        lacks_room(c->live, data.suspect ? (struct storage_usage){ 0 } : size, snapshot_bytes))
+        lacks_room(c->live, data.suspect ? none : size, snapshot_bytes))
         return "the server needs the disk space";
     return NULL;
 }
