@@ -3,7 +3,7 @@ import itertools
 import time
 
 import pytest
-from harness import rawzk
+from harness import rawzk, zkjute
 from harness.clients import Load, assert_equal_trees, close, connect
 from harness.quollens import Ensemble, Said, identity
 from harness.reconfens import SUPER, SUPER_DIGEST
@@ -95,6 +95,7 @@ def test_clients_stay_through_a_short_loss_of_the_quorum(build_dir, outage):
         follower.resume()
         e.heal()
         assert writer.reply()[2] == 0
+        assert reader.call(zkjute.request(1, zkjute.SYNC, zkjute.string("/")))[2] == 0  # its server may be behind
         assert holder.children("/lock") == reader.children("/lock") == []
         eventually(leader.mode, what="a fresh renewal, without which the leader reports no mode")
         assert_still_leads(e, leader)
