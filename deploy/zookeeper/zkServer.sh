@@ -2,7 +2,7 @@
 # Controls a Quoll server with the commands, output, exit statuses and files of Apache ZooKeeper's zkServer.sh.
 # It may be linked or copied into an Apache installation, so it includes no other file of Quoll.
 # Requires Linux's /proc, bash 4.2, mkdir, readlink, rm, sleep, tail and wc; flock and systemctl are optional.
-# See docs/reference/migration.md.
+# See docs/migration.md.
 
 PATH=${PATH:+$PATH:}/usr/local/bin:/usr/bin:/bin
 [ -n "${BASH_VERSION-}" ] || exec bash "$0" "$@" # started by sh

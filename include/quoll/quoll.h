@@ -69,7 +69,7 @@ enum quoll_err {
     QUOLL_RECONFIG_DISABLED = -123,
     QUOLL_QUOTA_EXCEEDED = -125,
     QUOLL_THROTTLED = -127,           /* not executed: too much is pending, here or on the server */
-    QUOLL_SEQUENCE_EXHAUSTED = -1000, /* a lock's znode has used up its sequence numbers (docs/reference/locks.md) */
+    QUOLL_SEQUENCE_EXHAUSTED = -1000, /* a lock's znode has used up its sequence numbers (docs/locks.md) */
     QUOLL_NO_ENDPOINT = -1001,        /* the Service has no ready endpoint */
     QUOLL_SEVERAL_PORTS = -1002,      /* the Service has several ports, and the name selects none */
 };

@@ -1,5 +1,5 @@
 /* model_json.c - the model's JSON: canonical encoding, checked decoding. The schema is told in
- * docs/reference/registry.md.
+ * docs/registry.md.
  *
  * Both directions go field by field in the same order, so that what is missing in one shows beside
  * the other. */

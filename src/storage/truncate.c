@@ -400,7 +400,7 @@ int storage_keep_log_end(const struct storage_config *cfg, const char *path, int
     return rc;
 }
 
-/* A member of an ensemble vouches for all that it ever acknowledged (docs/reference/data-directory.md). After a cut
+/* A member of an ensemble vouches for all that it ever acknowledged (docs/data-directory.md). After a cut
  * it cannot, so what it remembers of the ensemble goes with the cut part. */
 static int keep_memory(const struct storage_config *cfg, const char *name, struct failure *err)
 {

@@ -171,7 +171,7 @@ def named_case(metric, group, quoll, apache, allowance):
 
 
 def is_listed(metric, group, quoll, apache, allowance):
-    """Whether docs/reference/availability.md lists this cost. quoll, apache: the metrics of that group."""
+    """Whether docs/availability.md lists this cost. quoll, apache: the metrics of that group."""
     excess = quoll[metric] - apache[metric]
     if named_case(metric, group, quoll, apache, allowance):
         return True

@@ -1,6 +1,6 @@
 """What a seed of neighbours.py stands for: the servers, their data, and the applications with their sizes.
 
-Sizes are drawn as shares of the limit that they press against (docs/reference/limits.md).
+Sizes are drawn as shares of the limit that they press against (docs/limits.md).
 """
 import dataclasses
 import itertools

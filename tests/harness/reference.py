@@ -1,12 +1,19 @@
-"""Reads the tables of docs/reference, to compare them with running programs."""
+"""Reads the tables and numbers of the manual, to compare them with running programs."""
 import re
 
 from harness.paths import TOP
 
 
+def text_of(page):
+    """A topic's page in docs/reference, or its only page."""
+    reference = TOP / "docs/reference" / page
+    is_split = reference.exists() and not reference.read_text().startswith("# Moved")
+    return (reference if is_split else TOP / "docs" / page).read_text()
+
+
 def section(page, title):
     """The text under a heading, up to the next heading of the same or a higher level."""
-    level, text = title.split()[0], (TOP / "docs/reference" / page).read_text().split(f"\n{title}\n")[1]
+    level, text = title.split()[0], text_of(page).split(f"\n{title}\n")[1]
     return re.split(rf"\n#{{1,{len(level)}}} ", text)[0]
 
 
@@ -35,9 +42,9 @@ def checked_metrics(page):
 def stated(phrase, page="limits.md"):
     """The number that a page has in the place of "#" in `phrase`, or a tuple for several. Sizes are in bytes."""
     units = {"": 1, " KiB": 1 << 10, " MiB": 1 << 20, " GiB": 1 << 30}
-    text = " ".join((TOP / "docs/reference" / page).read_text().replace("`", "").split())
+    text = " ".join(text_of(page).replace("`", "").split())
     found = re.search(r"\b(\d+(?:,\d{3})*)( [KMG]iB)?".join(map(re.escape, phrase.split("#"))), text)
-    assert found, f"docs/reference/{page} no longer says: {phrase}"
+    assert found, f"{page} no longer says: {phrase}"
     parts = found.groups("")
     numbers = tuple(int(digits.replace(",", "")) * units[unit] for digits, unit in zip(parts[::2], parts[1::2]))
     return numbers if len(numbers) > 1 else numbers[0]

@@ -37,7 +37,7 @@ NO_SPACE = "database space exceeded"
 
 
 def memory_limit(adapter):
-    """Of the adapter's resident memory in bytes (docs/reference/etcd.md), for the current keys and connections."""
+    """Of the adapter's resident memory in bytes (docs/etcd.md), for the current keys and connections."""
     data = adapter.metric("quoll_etcd_key_bytes") + 200 * adapter.metric("quoll_etcd_keys")
     return data + HISTORY_BYTES + 1024 * MIB + 65536 * adapter.metric('quoll_etcd_connections{state="served"}')
 

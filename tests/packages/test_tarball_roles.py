@@ -79,7 +79,7 @@ def test_role_installs_it_and_apache_again_with_only_the_address_changed(do, arc
 
 def test_the_manuals_steps_and_the_units(do):
     (install,) = Page("docs/install.md").section("Install the archive", "sh")
-    (units,) = Page("docs/reference/install.md").section("The archive", "sh")
+    (units,) = Page("docs/install.md").section("The archive", "sh")
     do(f"cd /srv\n{install}{units}".replace("sudo ", ""))
     assert "healthy" in do("quoll status")
     assert do("ps -o comm=,args= -u quoll").split() == ["quoll", "/opt/quoll/bin/quoll", "server", "/etc/quoll/zoo.cfg"]

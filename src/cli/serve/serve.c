@@ -168,7 +168,7 @@ const struct flag proxy_flags[] = {
       &O.maps, 0, 0, .check = proxy_check_map, .reload = true },
     { "map-option", 0, FLAG_LIST, "KEY=VALUE",
       "default option for all port mappings, such as policy=round-robin or wait=0 (repeatable); see "
-      "docs/reference/proxy.md",
+      "docs/proxy.md",
       &O.map_options, 0, 0, .check = proxy_check_setting, .reload = true },
     { "node-ports", 0, FLAG_TEXT, "on|off",
       "serve the node ports of Services on 127.0.0.1 and ::1; --node-ports alone means on (default: on "

@@ -19,7 +19,7 @@ static const struct reason {
     { ANY_OP, ZK_INVALIDACL, "the ACL is empty, has an invalid scheme or ID, or has too many entries" },
     { ANY_OP, ZK_UNIMPLEMENTED, "the operation is not available to clients, or needs extendedTypesEnabled=true" },
     { ANY_OP, ZK_MARSHALLINGERROR,
-      "the request is malformed, has a null path or ACL ID, or exceeds a limit of docs/reference/limits.md" },
+      "the request is malformed, has a null path or ACL ID, or exceeds a limit of docs/limits.md" },
 };
 
 static bool is_first(const struct reason *reason, const char *ip)

@@ -355,7 +355,7 @@ def test_a_resolver_follows_the_cname_itself_if_the_upstream_cannot(build_dir, t
 def test_haproxy_gets_all_endpoints_with_the_settings_of_the_manual(up, tmp_path, route):
     """A resolver has a UDP limit of its own, which no setting of HAProxy raises."""
     port = up.dns_port if route == "direct" else free_port()
-    settings = (TOP / "docs/reference/dns.md").read_text().split("## Large Services")[1].split("```")[1]
+    settings = (TOP / "docs/dns.md").read_text().split("## Large Services")[1].split("```")[1]
     head = ["global", "stats socket unix@stats", "maxconn 10", "defaults", "timeout connect 1s", "timeout client 1s",
             "timeout server 1s", "frontend unused", "bind unix@unused"]
     settings = settings.replace(":1053", f":{port}").replace("cart.shop", "big.shop")

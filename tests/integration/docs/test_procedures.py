@@ -72,7 +72,7 @@ class Session:
 
 
 def test_backup_page(hosts_of):
-    page, reference = Page("docs/backup.md"), Page("docs/reference/backup.md")
+    page, reference = Page("docs/backup.md"), Page("docs/backup.md")
     (save,) = page.section("Take a backup")
     (crontab,) = page.section("Schedule backups", "crontab")
     verify, stop, move, restore, begin, ready = page.section("Restore a backup")

@@ -12,7 +12,7 @@ def string_literals():
 
 
 def test_quoted_messages_exist():
-    text = "".join((TOP / folder / "troubleshooting.md").read_text() for folder in ("docs", "docs/reference"))
+    text = (TOP / "docs/troubleshooting.md").read_text()
     first_cells = re.findall(r"^\| (`.*?`) \|", text, re.M)
     messages = [message for cell in first_cells for message in re.findall(r"`(.*?)`", cell)]
     literals = string_literals()

@@ -1,4 +1,4 @@
-"""The limits of requests to the HTTP port, as docs/reference/limits.md states them."""
+"""The limits of requests to the HTTP port, as docs/limits.md states them."""
 import contextlib
 import json
 import select

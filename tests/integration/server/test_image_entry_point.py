@@ -512,7 +512,7 @@ def test_manual_names_every_variable(box):
     names = subprocess.run(["bash", "-c", script], env={
         "PATH": os.environ["PATH"]
     }, capture_output=True, text=True, check=True).stdout.split()
-    page = (TOP / "docs/reference/docker.md").read_text()
+    page = (TOP / "docs/docker.md").read_text()
     written = [word for word in re.findall(r"`([A-Z0-9_{},*]+)`", page) if word != "*"]
     pattern = "|".join(word.translate(str.maketrans({"{": "(", "}": ")", ",": "|", "*": ".*"})) for word in written)
     assert [name for name in names if not re.fullmatch(f"(ZOOKEEPER_(SSL_(QUORUM_)?)?)?({pattern})", name)] == []

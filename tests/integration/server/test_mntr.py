@@ -9,7 +9,7 @@ from harness.quollens import Ensemble
 from harness.skipping import need_apache
 from harness.zkserver import eventually
 
-DOCS = TOP / "docs" / "reference" / "compatibility.md"
+DOCS = TOP / "docs" / "compatibility.md"
 ROLES = ("leader", "follower", "observer")
 SINCE_39 = {"restore_time", "restore_error_count", "restore_rate_limited_count", "snapshot_rate_limited_count"}
 

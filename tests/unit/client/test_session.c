@@ -747,7 +747,7 @@ static void test_limits(void **state)
 static void test_number_of_unfinished_requests(void **state)
 {
     fake_open((struct quoll_options){ .servers = "a" });
-    for (int i = 0; i < 262144; i++) /* docs/reference/limits.md */
+    for (int i = 0; i < 262144; i++) /* docs/limits.md */
         assert_int_equal(quoll_set(F.c, "/x", "", 0, -1, NULL, NULL), 0);
     assert_int_equal(quoll_set(F.c, "/x", "", 0, -1, NULL, NULL), QUOLL_THROTTLED);
     fake_close();

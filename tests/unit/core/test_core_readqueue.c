@@ -195,7 +195,7 @@ static void test_few_large_recursive_removals_are_in_flight(void **state)
     world_done(&w);
 }
 
-/* The numbers are those of docs/reference/limits.md. */
+/* The numbers are those of docs/limits.md. */
 static void test_limits_of_a_connection(void **state)
 {
     static const struct {

@@ -1,4 +1,4 @@
-/* test_etcd_budgets.c - the memory limits of the core at their defaults, with the numbers of docs/reference/etcd.md. */
+/* test_etcd_budgets.c - the memory limits of the core at their defaults, with the numbers of docs/etcd.md. */
 #include <stdio.h>
 
 #include "grpc/call.h"

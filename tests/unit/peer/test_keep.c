@@ -149,7 +149,7 @@ static int64_t time_kept_ms(enum service kept, int64_t sync_limit_ms, int64_t bu
 
 static void test_the_wait_for_the_own_disk_extends_the_time_within_limits(void **state)
 {
-    assert_int_equal(time_kept_ms(ELECTION, 10000, 0, 1), 1000); /* as in docs/reference/compatibility.md */
+    assert_int_equal(time_kept_ms(ELECTION, 10000, 0, 1), 1000); /* as in docs/compatibility.md */
     assert_int_equal(time_kept_ms(TRANSFER, 10000, 0, 1), KEEP_TRANSFER_MS);
     assert_int_equal(time_kept_ms(ELECTION, 10000, 3000, 500), 3000 + KEEP_ELECTION_MS);
     assert_int_equal(time_kept_ms(ELECTION, 10000, 60000, 60000), KEEP_DISK_STALL_MS);

@@ -207,7 +207,7 @@ static void test_settings(void **state)
     map_spec_free(s);
 }
 
-/* As in docs/reference/proxy.md. The integration tests set other values. */
+/* As in docs/proxy.md. The integration tests set other values. */
 static void test_default_times(void **state)
 {
     struct map_settings all;

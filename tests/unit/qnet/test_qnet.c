@@ -604,7 +604,7 @@ static void test_bounds(void **state)
     }
     UNTIL(&w, w.s[1].q->hellos == QNET_HELLOS_MAX && raw_closed(fds[0]) && raw_closed(fds[7]));
     assert_false(raw_closed(fds[8]));       /* the longest silent made room */
-    assert_int_equal(w.s[1].q->hellos, 64); /* docs/reference/limits.md */
+    assert_int_equal(w.s[1].q->hellos, 64); /* docs/limits.md */
     for (int i = 8; i < 8 + QNET_STRANGERS_MAX + 8; i++) {
         struct wr b = wr_init(0);
         put_hello(&b, 100 + i);

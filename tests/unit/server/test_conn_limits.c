@@ -1,4 +1,4 @@
-/* The limits of a connection that are too large to reach exactly through a socket, as in docs/reference/limits.md. */
+/* The limits of a connection that are too large to reach exactly through a socket, as in docs/limits.md. */
 #include "unit.h"
 
 #include "clients/conn_internal.h"

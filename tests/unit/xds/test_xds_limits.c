@@ -230,7 +230,7 @@ static void test_limits_follow_the_memory(void **state)
     assert_int_equal(xds_budget_of((size_t)2 << 30, true).connections, XDS_CONNECTIONS_MAX);
 }
 
-/* The limits of docs/reference/xds.md, for the chart's memory and for a large machine. */
+/* The limits of docs/xds.md, for the chart's memory and for a large machine. */
 static const struct {
     size_t memory, subscriptions, outdated;
 } documented[] = { { 512 << 20, 128 << 20, 16 << 20 }, { (size_t)64 << 30, 256 << 20, 64 << 20 } };

@@ -2,7 +2,7 @@
  *
  * A vote promises that the server still has every transaction that it ever acknowledged. datadir_judge
  * decides at a start whether it can promise that, and datadir_after is the only way to change the verdict
- * while the server runs. docs/reference/data-directory.md has the table. */
+ * while the server runs. docs/data-directory.md has the table. */
 #ifndef DATADIR_STATE_H
 #define DATADIR_STATE_H
 

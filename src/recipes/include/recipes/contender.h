@@ -23,7 +23,7 @@
  *            a contender that gets one leaves with QUOLL_SEQUENCE_EXHAUSTED.
  * Fence      Grows from holder to holder, as long as the ensemble keeps its history.
  * Units      ms of one clock, which goes on while the machine sleeps (CLOCK_BOOTTIME).
- * Source     docs/reference/locks.md; names of the nodes: Curator's LockInternals, LeaderLatch and
+ * Source     docs/locks.md; names of the nodes: Curator's LockInternals, LeaderLatch and
  *            InterProcessReadWriteLock, kazoo's recipe/lock.py. */
 #ifndef RECIPES_CONTENDER_H
 #define RECIPES_CONTENDER_H

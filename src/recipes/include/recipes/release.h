@@ -8,7 +8,7 @@
  *            "found", together with the next one. So whatever was there can come back.
  * Writers    Each release sets the head under its version, and changes znodes under theirs: what somebody else has
  *            changed meanwhile makes the whole transaction fail.
- * Source     docs/reference/app-config.md */
+ * Source     docs/app-config.md */
 #ifndef RECIPES_RELEASE_H
 #define RECIPES_RELEASE_H
 

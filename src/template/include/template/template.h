@@ -1,6 +1,6 @@
 /* template.h - text with values of ZooKeeper and of the registry in it.
  *
- * Language   Lua 5.4 between {{ }} (a value), {% %} (statements) and {# #} (nothing). docs/reference/templates.md lists
+ * Language   Lua 5.4 between {{ }} (a value), {% %} (statements) and {# #} (nothing). docs/templates.md lists
  *            what templates can call.
  * Safety     Each rendering is a process of its own, which ends when it takes too much time or memory. A template
  *            cannot change anything, and reads only what it is given, files and the environment. */

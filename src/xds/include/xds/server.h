@@ -1,4 +1,4 @@
-/* server.h - serves the table of Services to gRPC clients and Envoy over xDS. Limits: docs/reference/xds.md.
+/* server.h - serves the table of Services to gRPC clients and Envoy over xDS. Limits: docs/xds.md.
  *
  * Threading  The table's loop. */
 #ifndef XDS_SERVER_H

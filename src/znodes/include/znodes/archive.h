@@ -1,4 +1,4 @@
-/* archive.h - export files: a subtree as JSON Lines. docs/reference/znodes.md specifies the format.
+/* archive.h - export files: a subtree as JSON Lines. docs/znodes.md specifies the format.
  * Reading and writing need memory for one line only. */
 #ifndef ZNODES_ARCHIVE_H
 #define ZNODES_ARCHIVE_H

@@ -182,7 +182,7 @@ report_unused_variables() {
         elif [[ ${readers[$name]-} ]]; then
             warn "ignoring variable $name: the ${title[$family]} image does not read it"
         elif [[ $name != KAFKA_* || $family == confluent ]]; then
-            warn "ignoring unknown variable $name: docs/reference/docker.md lists the supported ones"
+            warn "ignoring unknown variable $name: docs/docker.md lists the supported ones"
         fi
     done < <(given_names)
 }
