@@ -32,14 +32,15 @@ def test_every_link_resolves():
 
 def test_a_readme_lists_every_page():
     """Except those that only redirect from a path that a release prints."""
-    listed = {target for readme in tracked("README*.md", "docs/*/README.md") for target, _ in links(readme)}
+    listed = {target for readme in tracked("README*.md", "docs/README.md", "docs/*/README.md") for target, _ in links(readme)}
     assert [page for page in tracked("docs/*.md") if page not in listed and anchors(page) != {"moved"}] == []
 
 
-def test_the_index_lists_every_page_of_the_guide():
+def test_the_index_lists_every_page_of_the_manual():
     index = TOP / "docs/README.md"
     listed = {index, *(target for target, _ in links(index))}
-    assert [page for page in tracked(":(glob)docs/*.md") if page not in listed and anchors(page) != {"moved"}] == []
+    pages = tracked(":(glob)docs/*.md", "docs/reference/*.md")
+    assert [page for page in pages if page not in listed and anchors(page) != {"moved"}] == []
 
 
 def test_pages_that_the_code_names_exist():
