@@ -28,6 +28,7 @@ struct turns {
     struct name_lookup *lookup; /* in flight; it outlives the attempt that began it */
     int64_t asked_ms;           /* when it began */
     struct addrinfo *found;     /* by the last lookup that DNS answered; NULL: nothing */
+    bool old;                   /* a later lookup has failed, or is in flight */
     int64_t unused_since_ms;    /* when that answer came; 0: an attempt has used it */
 };
 

@@ -351,7 +351,9 @@ static void handshake_reply(struct client_session *s, const uint8_t *p, size_t n
         return;
     }
     if (res.timeout_ms <= 0) {
-        if (session_real(s))
+        if (s->old_address)
+            session_drop(s, "session unknown at the last known address; waiting for DNS");
+        else if (session_real(s))
             expire(s, "session expired");
         else
             session_drop(s, "session refused");
@@ -361,6 +363,7 @@ static void handshake_reply(struct client_session *s, const uint8_t *p, size_t n
         session_drop(s, "server is read-only");
         return;
     }
+    s->last_recv_ms = s->now_ms;
     s->id = res.session_id;
     s->timeout_ms = res.timeout_ms;
     s->passwd_len = (size_t)res.passwd.n;
@@ -432,7 +435,8 @@ void session_input(struct client_session *s, const void *p, size_t n, int64_t no
     set_now(s, now_ms);
     if (!connection_open(s))
         return;
-    s->last_recv_ms = s->now_ms;
+    if (s->phase == PHASE_UP || !s->old_address) /* a refusal must not delay the expiry by the clock */
+        s->last_recv_ms = s->now_ms;
     s->overdue_ms = 0;
     wr_bytes(&s->in, p, n);
     size_t used = 0;

@@ -115,6 +115,7 @@ struct client_session {
      * since its turn began. */
     size_t addresses, tried;
     char address[ADDR_TEXT_MAX]; /* of the current or last attempt; "" until it is known */
+    bool old_address;            /* DNS has not confirmed it, so another ensemble may have it; set by the shell */
     bool ever_dialed;
     bool io_dial, io_hang_up; /* what session_poll reports */
     int64_t dial_at_ms, dialed_ms, connect_deadline_ms;

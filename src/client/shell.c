@@ -165,9 +165,15 @@ static void shell_conn_input(struct shell_conn *k, const void *p, size_t n)
         probe_input(k, p, n);
         return;
     }
+    struct turns *t = k->turns;
+    c->session.old_address = c->session.phase == PHASE_HANDSHAKE && t->old && t->found;
     c->in_core = true;
     session_input(&c->session, p, n, clock_mono_ms());
     c->in_core = false;
+    if (c->session.old_address && c->session.phase == PHASE_WAITING) { /* refused: the next attempt waits for DNS */
+        freeaddrinfo(t->found);
+        t->found = NULL;
+    }
     shell_run(c);
 }
 
@@ -419,6 +425,7 @@ static void on_lookup(void *data, struct addrinfo *found, const char *why, bool 
     if (found || denied) {
         shell_forget_lookup(t);
         t->found = found;
+        t->old = false;
         t->unused_since_ms = clock_mono_ms();
     }
     if (c->conn && c->conn->turns == t && c->conn->unconfirmed) {
@@ -448,12 +455,13 @@ static void shell_look_up(quoll_client *c, struct turns *t, const struct server_
         return;
     c->handles++;
     t->client = c;
+    t->old = true;
     t->asked_ms = clock_mono_ms();
     t->lookup = name_lookup_start(c->loop, server->host, server->port, &handler);
 }
 
 /* When an attempt stops waiting for its lookup, and uses the known addresses. INT64_MAX: never.
- * An old address may belong to another ensemble by now, which would declare the session expired. A probe risks nothing. */
+ * An old address may belong to another ensemble by now, where a new session would see the wrong data. A probe risks nothing. */
 static int64_t shell_conn_recall_ms(const struct shell_conn *k)
 {
     if (!k || k->tcp_open || !k->turns->found)

@@ -27,6 +27,7 @@ struct server {
     pthread_t thread;
     int listener;
     atomic_int connection, accepted;
+    atomic_bool forgetful; /* it declares every earlier session expired */
     char address[32];
 };
 
@@ -58,7 +59,7 @@ static bool write_frame(int fd, struct wr *w)
     return ok;
 }
 
-static void serve(int fd)
+static void serve(const struct server *s, int fd)
 {
     uint8_t buf[4096];
     static const uint8_t passwd[16];
@@ -67,7 +68,8 @@ static void serve(int fd)
         return;
     struct wr w = wr_init(0);
     jute_frame_begin(&w);
-    connect_response_write(&w, &(struct connect_response){ 0, 10000, 77, { passwd, 16 } });
+    bool expired = s->forgetful && load_u64(buf + 16) != 0;
+    connect_response_write(&w, &(struct connect_response){ 0, expired ? 0 : 10000, 77, { passwd, 16 } });
     wr_u8(&w, 0);
     bool ok = write_frame(fd, &w);
     while (ok && read_frame(fd, buf, sizeof(buf), &n)) {
@@ -86,7 +88,7 @@ static void *server_main(void *arg)
     for (int fd; (fd = accept(s->listener, NULL, NULL)) >= 0; close(fd)) {
         s->connection = fd;
         s->accepted++;
-        serve(fd);
+        serve(s, fd);
     }
     return NULL;
 }
@@ -96,6 +98,7 @@ static void server_start_at(struct server *s, const char *ip, uint16_t port)
     struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = inet_addr(ip) };
     socklen_t len = sizeof(sa);
     s->accepted = 0;
+    s->forgetful = false;
     s->listener = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(bind(s->listener, (struct sockaddr *)&sa, len), 0);
     assert_int_equal(listen(s->listener, 8), 0);
@@ -355,11 +358,12 @@ static void await_count(const atomic_int *count, int wanted)
     assert_true(*count >= wanted);
 }
 
-static atomic_int denials;
+static atomic_int denials, expiries;
 
 static void count_denials(quoll_client *c, const char *text, void *data)
 {
     denials += strstr(text, "unknown node") != NULL;
+    expiries += strstr(text, "session expired") != NULL;
 }
 
 /* A client of the servers in `before`, and then of s under the name "pod". No attempt times out during a test. */
@@ -369,7 +373,7 @@ static quoll_client *open_pod(const char *before, const struct server *s, enum p
     quoll_client *c;
 
     pod_dns = does;
-    pod_lookups = denials = 0;
+    pod_lookups = denials = expiries = 0;
     snprintf(servers, sizeof(servers), "%s%spod%s", before, *before ? "," : "", strchr(s->address, ':'));
     struct quoll_options opt = {
         .servers = servers, .session_timeout_ms = 600000, .no_shuffle = true, .on_log = count_denials
@@ -477,6 +481,41 @@ static void test_late_answer_ends_the_connection_to_an_old_address(void **state)
     assert_in_range(follow_moved_name(POD_FOUND_LATE), 0, 1);
 }
 
+/* The server forgets the session while DNS fails. Returns how many sessions expire once DNS responds as `then` says. */
+static int expiries_after_dns_returns(enum pod_dns then)
+{
+    static struct server old, moved;
+
+    server_start(&moved);
+    server_start_at(&old, "127.0.0.2", (uint16_t)atoi(strchr(moved.address, ':') + 1));
+    quoll_client *c = open_pod("", &old, POD_AT_OLD_ADDRESS);
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    pod_dns = POD_FAILS;
+    old.forgetful = true;
+    shutdown(old.connection, SHUT_RDWR);
+    await_count(&pod_lookups, 3);
+    assert_int_equal(expiries, 0);
+    await_count(&pod_lookups, 4);
+    assert_int_equal(old.accepted, 2);
+    pod_dns = then;
+    await_count(then == POD_FOUND ? &moved.accepted : &expiries, 1);
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    quoll_close(c, NULL, NULL);
+    server_stop(&old);
+    server_stop(&moved);
+    return expiries;
+}
+
+static void test_another_ensemble_at_an_old_address_does_not_end_the_session(void **state)
+{
+    assert_int_equal(expiries_after_dns_returns(POD_FOUND), 0);
+}
+
+static void test_session_expires_once_dns_confirms_the_address(void **state)
+{
+    assert_int_equal(expiries_after_dns_returns(POD_AT_OLD_ADDRESS), 1);
+}
+
 static void test_bad_options(void **state)
 {
     quoll_client *c;
@@ -503,6 +542,8 @@ int main(void)
         cmocka_unit_test(test_late_answer_ends_the_attempt_at_an_old_address),
         cmocka_unit_test(test_old_address_is_not_used_while_dns_is_merely_slow),
         cmocka_unit_test(test_late_answer_ends_the_connection_to_an_old_address),
+        cmocka_unit_test(test_another_ensemble_at_an_old_address_does_not_end_the_session),
+        cmocka_unit_test(test_session_expires_once_dns_confirms_the_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
