@@ -46,9 +46,10 @@ ports = own_ports()
 def free_port():
     """A port of 127.0.0.1 that nobody listens on now and that was not given recently."""
     for port in ports:
-        with socket.socket() as s:
+        with socket.socket() as s, socket.socket(type=socket.SOCK_DGRAM) as udp:
             try:
                 s.bind(("127.0.0.1", port))
+                udp.bind(("127.0.0.1", port))
             except OSError:
                 continue
         return port
