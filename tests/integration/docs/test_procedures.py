@@ -72,29 +72,30 @@ class Session:
 
 
 def test_backup_page(hosts_of):
-    page, reference = Page("docs/backup.md"), Page("docs/backup.md")
+    page = Page("docs/backup.md")
     (save,) = page.section("Take a backup")
     (crontab,) = page.section("Schedule backups", "crontab")
-    verify, stop, move, restore, begin, ready = page.section("Restore a backup")
+    verify, stop, restore, begin, ready = page.section("Restore a backup")
+    (move,) = Page("docs/data-directory.md").section("Move the data aside")
     with hosts_of(3) as hosts:
         alone = hosts.admin  # with the packaged zoo.cfg as it is
         start([alone])
         alone.do("quoll create /app")
         alone.do("quoll create /app/config first --acl world:anyone:rw")
         acl = alone.do("quoll acl get /app/config")
-        alone.replay(save, *reference.section("Backup options"))
+        alone.replay(save, *page.section("Backup options"))
         assert alone.do("sh -c " + shlex.quote(crontab.split(" root ")[1])) == ""
         assert alone.do("stat -c %a /var/backups/quoll/*").split() == ["600"] * 3
 
         alone.do("quoll set /app/config second")
-        alone.replay(*reference.section("Who changed this znode?"))
+        alone.replay(*page.section("Who changed this znode?"))
         second = alone.do("quoll txnlog print /var/lib/quoll --path /app/config").splitlines()[-1].split()[0]
         alone.do("quoll rm /app/config")
         alone.replay(*page.section("Restore single znodes"))
         alone.step("quoll get /app/config", ["first"])
         assert alone.do("quoll acl get /app/config") == acl
 
-        (to_the_past,) = reference.section("Point-in-time recovery")
+        (to_the_past,) = page.section("Point-in-time recovery")
         alone.replay(stop, move, re.sub(r"--at 0x\w+", f"--at {second}", to_the_past), begin, ready)
         alone.step("quoll get /app/config", ["second"])
         alone.replay(verify, stop, move, restore, begin, ready)
@@ -114,10 +115,12 @@ def test_backup_page(hosts_of):
 
         first.do("quoll set /kept new")
         each(hosts.servers, stop)
-        each([first, second], move, restore, *page.section("If one of three servers cannot start"), begin, ready)
+        each([first, second], move, restore, *page.section("If one of three servers cannot start"), begin)
+        for server in first, second:
+            server.step(*READY)
         third.replay(move, begin, ready)
         third.step("quoll get /kept", ["old"])
-    assert page.unused + reference.unused == []
+    assert page.unused == []
 
 
 def test_the_advice_for_a_missing_admin_server_works(hosts_of):
