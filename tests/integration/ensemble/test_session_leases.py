@@ -11,6 +11,7 @@ from harness.adminhttp import OPEN, fetch, serving
 from harness.quollens import Ensemble
 from harness.quollproc import quoll
 from harness.quollsrv import QuollServer
+from harness.reference import stated
 from harness.relayed import RelayedEnsemble
 from harness.skipping import need_apache
 from harness.zkserver import eventually, free_port
@@ -74,6 +75,40 @@ def test_an_isolated_server_stops_answering_and_says_so(build_dir, mode):
         e.heal()
         serving(server)
         assert client_of(server).call(rawzk.create(1, "/healed"))[2] == 0
+
+
+def test_an_isolated_follower_closes_holders_when_the_manual_says(build_dir):
+    timeout_s, silent_s, closed_s = stated(
+        "timeout of # s, responses stop within # s, and the connection closes after about # s", "availability.md")
+    grace_s, sync_s = stated("about # s after syncLimit, which is usually # s", "availability.md")
+    with RelayedEnsemble(build_dir, "qqq", {"tickTime": 2000, "syncLimit": sync_s // 2, "preAllocSize": 1024}) as e:
+        server = e.followers()[0]
+        patient, client = holder_of(server, timeout_ms=40_000), holder_of(server, timeout_ms=1000 * timeout_s)
+        isolate(e, server)
+        cut = time.monotonic()
+        assert (read_until_closed(client) or cut) < cut + silent_s + 0.05
+        assert time.monotonic() - cut == pytest.approx(closed_s, abs=2)
+        read_until_closed(patient)
+        assert time.monotonic() - cut == pytest.approx(sync_s + grace_s, abs=3)
+
+
+def test_a_leader_that_misses_a_returning_voter_answers_expired_sessions_but_no_holder(build_dir):
+    """The known gap of docs/guarantees.md."""
+    with RelayedEnsemble(build_dir, "qqq", {"syncLimit": 200, "preAllocSize": 1024}) as e:
+        leader, (absent, other) = e.leader(), e.followers()
+        absent.kill9()
+        eventually(lambda: leader.mntr()["zk_synced_followers"] == "1", what="the loss of the voter")
+        reader, holder = client_of(leader, timeout_ms=10_000), holder_of(leader)
+        isolate(e, leader)
+        cut = time.monotonic()
+        assert (read_until_closed(holder) or cut) < cut + TIMEOUT_S / 3 + 0.05
+        absent.start()
+
+        def answered_after_the_expiry():
+            expired = other.mntr().get("zk_global_sessions") == "0"
+            return reader.call(rawzk.with_watch(1, rawzk.EXISTS, "/"))[2] == 0 and expired
+
+        eventually(answered_after_the_expiry, what="the new leader expires both sessions")
 
 
 @pytest.fixture(scope="module")

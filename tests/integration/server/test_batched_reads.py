@@ -130,15 +130,16 @@ def test_the_oldest_stalled_reader_is_closed_before_the_copies_exceed_the_limit(
     eventually(lambda: "batched read abandoned" in said.text(), what=said.tail)
 
 
-def share_of_the_memory(phrase):
-    percent, tenths = stated(f"{phrase} | #.#% of memory")
+def share_of_the_memory(phrase, page="limits.md"):
+    percent, tenths = stated(f"{phrase} | #.#% of memory", page)
     return MEMORY_MIB * MIB * (10 * percent + tenths) // 1000
 
 
 @pytest.mark.parametrize("beyond", [False, True])
 def test_size_of_the_copies(server, writer, beyond):
     """The limit is rounded down to MiB. The first reads fill the sockets, so the batches wait."""
-    limit = share_of_the_memory("batched-reads)") + int(server.mntr()["zk_client_memory_limit_bytes"]) // 2
+    limit = share_of_the_memory("batched-reads)", "internals/resources.md")
+    limit += int(server.mntr()["zk_client_memory_limit_bytes"]) // 2
     count = (limit if beyond else limit - 2 * MIB) // ROW_BYTES + beyond
     with contextlib.ExitStack() as stack:
         posted = []
