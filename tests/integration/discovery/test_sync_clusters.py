@@ -2,6 +2,7 @@
 under two names, found by one reader."""
 import contextlib
 import json
+import re
 import shutil
 import signal
 
@@ -12,6 +13,7 @@ from kazoo.security import make_acl, make_digest_acl
 
 from harness import machine
 from harness.kube_api import ApiServer, fixture, status, write_kubeconfig
+from harness.paths import TOP
 from harness.quollproc import QuollProcess, QuollUp, dig, quoll, rcode
 from harness.quollsrv import QuollServer
 from harness.proxying import Backend, Proxy, ask
@@ -64,6 +66,8 @@ def test_48_the_second_cluster_of_a_name_removes_nothing(build_dir, server, tmp_
             second.says("belongs to another cluster")
             assert second.http("/readyz")[0] == 503
             eventually(lambda: str(east) in second.log_tail() and "--adopt" in second.log_tail(), what=second.log_tail)
+            (documented,) = re.findall(r"writes nothing, and logs `(.*?)`", (TOP / "docs/discovery.md").read_text())
+            assert documented in second.log_tail()
             assert len(candidates(build_dir, server)) == 1
             assert first.end() == 0
             eventually(lambda: not candidates(build_dir, server), what="the first one's end")
