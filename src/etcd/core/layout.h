@@ -1,4 +1,4 @@
-/* layout.h - the names of znodes in format 1 (docs/etcd.md). Stored data depends on every rule here.
+/* layout.h - the names of znodes in format 1 (docs/internals/etcd.md). Stored data depends on every rule here.
  *
  * Paths are relative to the store's root and begin with a slash: "/keys/registry/pods". */
 #ifndef ETCD_LAYOUT_H

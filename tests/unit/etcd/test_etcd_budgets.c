@@ -1,4 +1,4 @@
-/* test_etcd_budgets.c - the memory limits of the core at their defaults, with the numbers of docs/etcd.md. */
+/* test_etcd_budgets.c - the default memory limits of the core, with the numbers of docs/internals/etcd.md. */
 #include <stdio.h>
 
 #include "grpc/call.h"
