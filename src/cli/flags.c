@@ -472,6 +472,18 @@ static int switches_from_argv(const struct command *cmd, const char *arg, struct
     return rc;
 }
 
+static int flag_refuse_unknown(const struct command *cmd, const char *arg, bool may_be_value)
+{
+    const int len = (int)strcspn(arg, "="); /* without its value, which may be a password */
+    const char *hint = suggest_flag(cmd, arg);
+
+    if (strspn(arg, "-") == 2 && cmd->args && *cmd->args)
+        return complain(-EXIT_USAGE, "unknown flag %.*s%s; usage: quoll %s %s; see 'quoll %s --help'", len, arg, hint,
+                        cmd->name, cmd->args, cmd->name);
+    return complain(-EXIT_USAGE, "unknown flag %.*s%s; see 'quoll %s --help'%s", len, arg, hint, cmd->name,
+                    may_be_value ? " (put -- before a value that begins with -)" : "");
+}
+
 /* Moves the positional arguments to the front and returns their number. */
 static int flags_from_argv(const struct command *cmd, int argc, char **argv, struct flags_given *given)
 {
@@ -492,10 +504,8 @@ static int flags_from_argv(const struct command *cmd, int argc, char **argv, str
                 return -EXIT_USAGE;
             continue;
         }
-        if (!f) /* without its value, which may be a password */
-            return complain(-EXIT_USAGE, "unknown flag %.*s%s; see 'quoll %s --help'%s", (int)strcspn(argv[i], "="),
-                            argv[i], suggest_flag(cmd, argv[i]), cmd->name,
-                            n > 0 && n < cmd->max_args ? " (put -- before a value that begins with -)" : "");
+        if (!f)
+            return flag_refuse_unknown(cmd, argv[i], n > 0 && n < cmd->max_args);
         if (cmd->find_syntax && !flag_is_list(f) && flag_is_given(given, f) && flag_is_in(cmd->flags, f))
             return complain(-EXIT_USAGE, "repeated flag %s: each test may be given once", argv[i]);
         int rc = flag_from_argv(f, arg_value(f, argc, argv, &i), given);

@@ -17,6 +17,7 @@ static const struct habit {
     { "", "setAcl", "did you mean 'acl set'?" },
     { "", "health ruok info", "did you mean 'status'?" },
     { "", "members reconfig", "did you mean 'ensemble'?" },
+    { "", "cluster", "'quoll status' checks an ensemble; to form one, see --members in 'quoll server --help'" },
     { "", "svc", "did you mean 'services'?" },
     { "", "backup", "use 'quoll snapshot save FILE'" },
     { "", "restore", "see 'quoll snapshot restore --help'" },

@@ -178,6 +178,11 @@ int daemon_start_server(struct daemon *d)
     uv_close((uv_handle_t *)&st.patience, NULL);
     d->parts.recovering_ms = 0;
     d->parts.server = st.server;
+    if ((st.rc == RC_INUSE || st.rc == RC_BUSY) && d->standalone && (d->parts.which & PART_SYNC))
+        return failure_set(&d->err, st.rc,
+                           "%s; 'quoll up' starts its own server: give it another --client-listen and --data, or use "
+                           "the running server with 'quoll sync', 'quoll dns' and 'quoll proxy'",
+                           st.err.text);
     if (st.rc < 0)
         return failure_set(&d->err, st.rc, "%s", st.err.text);
     if (cfg->listen_count == 0 && server_port(st.server, 0) >= 0)

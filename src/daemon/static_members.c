@@ -211,6 +211,8 @@ static const struct quorum_member *likeliest_entry(const struct self_search *s, 
 
 /* ---- who this server is ---- */
 
+#define MYID_REMEDY "create the directory %s if needed, and write this server's position (starting at 1) into %s/myid"
+
 static int choose_number(const struct self_search *s, const char *dir, int64_t *ret, struct failure *err)
 {
     const struct quorum_member *best = likeliest_entry(s, NULL), *second = likeliest_entry(s, best);
@@ -218,15 +220,15 @@ static int choose_number(const struct self_search *s, const char *dir, int64_t *
     if (!best)
         return failure_set(err, RC_INVAL,
                            "this machine is not in the list: no entry matches its host name %s or its addresses."
-                           " Correct the list, or write this server's position (starting at 1) into %s/myid",
-                           s->host_name, dir);
+                           " Correct the list, or " MYID_REMEDY,
+                           s->host_name, dir, dir);
     if (second && s->signs[second->sid] == s->signs[best->sid])
         return failure_set(err, RC_INVAL,
                            "ambiguous list: entries %lld (%s) and %lld (%s) are both this machine. Give each entry "
                            "its own address, such as 127.0.0.1 and 127.0.0.2, and set --client-listen to this "
-                           "server's ADDR:2181; or write its position (starting at 1) into %s/myid",
+                           "server's ADDR:2181; or " MYID_REMEDY,
                            (long long)best->sid, best->addrs[0].host, (long long)second->sid, second->addrs[0].host,
-                           dir);
+                           dir, dir);
     *ret = best->sid;
     return 0;
 }

@@ -611,7 +611,10 @@ static int snapshot_save_run(int argc, char **argv)
     }
     if (backups_kept)
         return complain(EXIT_USAGE, "--keep needs a directory: create %s, or name an existing one", argv[0]);
-    return backup_save(address, argv[0], NULL);
+    int code = backup_save(address, argv[0], NULL);
+    if (code == EXIT_ACCESS && str_has_suffix(argv[0], "/"))
+        complain(0, "hint: create the directory %s first, or name a file", argv[0]);
+    return code;
 }
 
 /* *ret_newest: the backup that was chosen from a directory, owned; or NULL. */

@@ -17,6 +17,22 @@ static int status_exit_code(const json_t *report)
     return strcmp(health, "healthy") == 0 ? EXIT_OK : strcmp(health, "degraded") == 0 ? EXIT_FAILED : EXIT_UNREACHABLE;
 }
 
+static void status_explain_unchecked(const json_t *servers)
+{
+    size_t unchecked = 0;
+
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        if (json_is_null(json_object_get(json_array_get(servers, i), "id")))
+            return; /* this address of --zk may belong to a member that is down */
+        unchecked += json_is_null(json_object_get(json_array_get(servers, i), "address"));
+    }
+    if (unchecked > 0)
+        complain(0,
+                 "not checked: %zu of %zu servers, which may be healthy; list every server's client address in "
+                 "--zk HOST:PORT,HOST:PORT,...",
+                 unchecked, json_array_size(servers));
+}
+
 static int status_run(int argc, char **argv)
 {
     static const char *const formats[] = { "table", "json", NULL };
@@ -37,6 +53,7 @@ static int status_run(int argc, char **argv)
     } else {
         survey_text_status(report, &text);
         print_stored_data(buf_of(text.p, text.n));
+        status_explain_unchecked(json_object_get(report, "servers"));
     }
     wr_done(&text);
     json_decref(report);

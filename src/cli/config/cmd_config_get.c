@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/escape.h"
 #include "base/str.h"
 #include "base/textgrid.h"
 #include "config_file.h"
@@ -76,15 +77,27 @@ static int load_profiles(struct zk *z, const char *root, struct values *ret)
     return code;
 }
 
-static int complain_of_missing_key(const char *root, const char *key)
+static int complain_of_missing_key(const char *root, const struct values *all, const char *key)
 {
     const char *name = strrchr(root, '/'), *comma = name ? strchr(name, ',') : NULL;
+    const struct value *below = config_find_below(all, key);
+    struct wr words = wr_init(0);
 
+    if (below)
+        return complain(
+            EXIT_NOT_FOUND,
+            "no such key: %s; it is a list or map: name a key below it, such as '%s%s', or no key to print all", key,
+            key, below->key + strlen(key));
     if (!comma || !comma[1] || profiles.len > 0 || strchr(root, '@')) /* --profile reads no earlier release */
         return complain(EXIT_NOT_FOUND, "no such key: %s", key);
-    return complain(EXIT_NOT_FOUND,
-                    "no such key: %s; to include inherited keys, use 'quoll config get %.*s --profile %s'", key,
-                    (int)(comma - root), root, comma + 1);
+    escape_shell(&words, buf_of(root, (size_t)(comma - root)));
+    wr_text(&words, " ");
+    escape_shell(&words, buf_str(key));
+    wr_text(&words, " --profile ");
+    escape_shell(&words, buf_str(comma + 1));
+    complain(0, "no such key: %s; to include inherited keys, use 'quoll config get %s'", key, wr_cstr(&words));
+    wr_done(&words);
+    return EXIT_NOT_FOUND;
 }
 
 static int choose_keys(const char *root, const struct values *all, char **keys, size_t count, struct values *ret)
@@ -92,7 +105,7 @@ static int choose_keys(const char *root, const struct values *all, char **keys, 
     for (size_t i = 0; i < count; i++) {
         const struct value *v = config_find_property(all, keys[i]);
         if (!v)
-            return complain_of_missing_key(root, keys[i]);
+            return complain_of_missing_key(root, all, keys[i]);
         values_put(ret, v);
     }
     return EXIT_OK;

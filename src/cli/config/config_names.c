@@ -27,6 +27,16 @@ const struct value *config_find_property(const struct values *l, const char *key
     return found;
 }
 
+const struct value *config_find_below(const struct values *l, const char *key)
+{
+    for (size_t i = 0; i < l->len; i++) {
+        const char *rest = skip_property_prefix(l->items[i].key, key);
+        if (rest && (*rest == '[' || separates_names(*rest)) && !l->items[i].inner)
+            return &l->items[i];
+    }
+    return NULL;
+}
+
 bool config_is_protected(const struct values *stored, const char *key)
 {
     char *path = x_strdup(key);

@@ -6,6 +6,8 @@
 
 /* The value with this key, or else the first one with the same property name. NULL: none. */
 const struct value *config_find_property(const struct values *l, const char *key);
+/* The first value in the list or map with this property name. NULL: none. */
+const struct value *config_find_below(const struct values *l, const char *key);
 /* Whether a value at this key is not world-readable, by its own ACL or the one that it would inherit. */
 bool config_is_protected(const struct values *stored, const char *key);
 /* A znode that is not world-readable, and has the key's property name or that of a parent. NULL: none. */

@@ -127,6 +127,8 @@ int config_release(struct zk *z, const char *root, const struct release_state *b
         print_release(&run);
     if (code == EXIT_OK)
         warn_of_unprotected_keys(&base->values, wanted);
+    if (code == EXIT_OK && config_release_options.dry_run && run.plan.ops.len > 0)
+        complain(0, "dry run: nothing was written to %s; to apply the changes, omit --dry-run", root);
     release_run_done(&run);
     free(by);
     return code;

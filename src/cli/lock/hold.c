@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/escape.h"
 #include "base/process.h"
 #include "client/elsewhere.h"
 #include "recipes/lock.h"
@@ -238,10 +239,19 @@ static void on_doubt(struct holder *h)
     h->done = true;
 }
 
+static void tell_of_holder(const char *state, const char *path)
+{
+    struct wr word = wr_init(0);
+
+    escape_shell(&word, buf_str(path));
+    complain(0, "%s: %s; 'quoll lock --list %s' shows the holder", state, path, wr_cstr(&word));
+    wr_done(&word);
+}
+
 static void not_waiting(struct holder *h)
 {
     if (h->opt->busy_code == EXIT_BUSY && !lock_is_refused(h->lock))
-        complain(0, "lock is held: %s; 'quoll lock --list %s' shows the holder", h->opt->path, h->opt->path);
+        tell_of_holder("lock is held", h->opt->path);
     hold_finish(h, (int)h->opt->busy_code);
 }
 
@@ -249,7 +259,7 @@ static void not_waiting(struct holder *h)
 static void tell_waiting(struct holder *h)
 {
     if (!h->told_waiting && isatty(STDERR_FILENO))
-        complain(0, "waiting for the lock: 'quoll lock --list %s' shows the holder", h->opt->path);
+        tell_of_holder("waiting for the lock", h->opt->path);
     h->told_waiting = true;
 }
 

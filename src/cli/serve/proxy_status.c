@@ -176,7 +176,10 @@ int proxy_status_print(const char *address, bool as_json)
     if (status < 0)
         code = -status;
     else if (status == 404)
-        code = complain(EXIT_NOT_FOUND, "no port mappings: the process at %s runs no proxy", address);
+        code = complain(EXIT_NOT_FOUND,
+                        "no port mappings: the process at %s runs no proxy; start the proxy with "
+                        "--http-listen ADDR:PORT on a free port, and pass that address to --http here",
+                        address);
     else if (status != 200)
         code = complain(
             EXIT_FAILED,

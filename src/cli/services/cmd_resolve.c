@@ -91,7 +91,7 @@ static int resolve_run(int argc, char **argv)
         code = complain(rc == RC_NOTFOUND  ? EXIT_NOT_FOUND
                         : rc == RC_UNAVAIL ? EXIT_UNREACHABLE
                                            : EXIT_USAGE,
-                        "%s", why.text);
+                        "%s", rc == RC_UNAVAIL ? lookup_why_incomplete(&l, why.text) : why.text);
         if ((rc == RC_NOTFOUND || rc == RC_UNAVAIL) && !res.entry &&
             !lookup_suggest_namespace(&l, registry_root_flag, registry_cluster_flag))
             lookup_explain_empty(&l, registry_root_flag, registry_cluster_flag);
@@ -120,6 +120,7 @@ const struct command cmd_resolve = {
     .text = "Looks NAME up in the registry: SERVICE.NAMESPACE, _PORT._PROTOCOL.SERVICE.NAMESPACE, "
             "ENDPOINT.SERVICE.NAMESPACE, or\n"
             "SERVICE with --namespace.\n\n"
+            "The exit status is also 5 if the registry is incomplete, as before 'quoll sync' first runs.\n\n"
             "  quoll resolve my-service.default\n"
             "  quoll resolve _http._tcp.my-service.default --output plain\n"
             "  quoll resolve my-service.default --outside\n"

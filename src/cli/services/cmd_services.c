@@ -75,7 +75,7 @@ static int services_run(int argc, char **argv)
     bool missing = ns && !table_namespace_exists(t, buf_str(ns));
     if (!table_complete(t)) /* with several clusters, the list of those that are known is still of use */
         code = complain(!watch && (missing || !table_synced(t)) ? EXIT_UNREACHABLE : EXIT_OK, "%s",
-                        table_why_incomplete(t));
+                        lookup_why_incomplete(&w.lookup, table_why_incomplete(t)));
     else if (missing && !watch)
         code = complain(EXIT_NOT_FOUND, "no such namespace: %s", ns);
     if (code == EXIT_OK)
@@ -94,6 +94,7 @@ const struct command cmd_services = {
     .args = "",
     .summary = "list the Services in the registry; --watch follows changes",
     .text = "Lists Services with their type, cluster IP (None: headless), ports and ready endpoints.\n\n"
+            "The exit status is also 5 if the registry is incomplete, as before 'quoll sync' first runs.\n\n"
             "  quoll services\n"
             "  quoll services --namespace shop --watch --output json",
     .options = flags,

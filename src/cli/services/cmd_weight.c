@@ -75,8 +75,12 @@ static void weight_print(const json_t *listing, bool with_rules)
     struct arena memory = { 0 };
     struct wr out = wr_init(0);
 
-    for (size_t i = 0; i < json_array_size(warnings); i++)
-        print_warning("%s", json_string_value(json_array_get(warnings, i)));
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *text = json_string_value(json_array_get(warnings, i));
+        print_warning("%s", text);
+        if (str_has_prefix(text, "nothing matches"))
+            complain(0, "hint: to remove the rule, repeat the command with --reset in place of the weight");
+    }
     weight_write_instances(&memory, json_object_get(listing, "instances"), &out);
     if (with_rules && json_array_size(rules) > 0)
         weight_write_rules(&memory, rules, &out);

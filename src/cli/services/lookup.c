@@ -115,6 +115,14 @@ static bool lookup_is_empty(struct lookup *l, const char *root, const char *clus
     return table_service_count(l->table) == 0 && table_has_read(l->table, NEEDS_ALL);
 }
 
+const char *lookup_why_incomplete(const struct lookup *l, const char *why)
+{
+    if (table_state(l->table) != TABLE_UNWRITTEN)
+        return why;
+    return "the registry is incomplete: no sync has written it yet; run 'quoll sync --registrations curator' for "
+           "registered programs, or 'quoll sync' for Kubernetes, with the same --zk";
+}
+
 void lookup_explain_empty(struct lookup *l, const char *root, const char *cluster)
 {
     const char *chroot;
@@ -125,6 +133,10 @@ void lookup_explain_empty(struct lookup *l, const char *root, const char *cluste
         return;
     if ((chroot = zk_missing_chroot(&l->zk)) != NULL)
         complain(0, "the chroot of --zk does not exist: %s", chroot);
+    else if (table_state(l->table) == TABLE_UNWRITTEN)
+        complain(
+            0, "no Services are stored below %s/%s; if sync already runs, check its log, --cluster and --registry-root",
+            root, cluster);
     else
         complain(
             0,

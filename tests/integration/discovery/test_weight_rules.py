@@ -103,6 +103,14 @@ def test_the_last_ready_instance_is_drained_only_by_force(site):
     assert site.weight(B, 1).returncode == site.weight(B, 0, "--force").returncode == 0
 
 
+def test_a_rule_that_matches_nothing_is_removed_as_hinted(site):
+    site.sync()
+    assert "--reset" not in site.weight(A, 5).stderr
+    assert "--reset in place of the weight" in site.weight("version=11", 0).stderr
+    assert "version=11" in site.weight().stdout
+    assert not site.weight("version=11", "--reset").stderr and "version=11" not in site.weight().stdout
+
+
 def test_mistakes_are_reported(site):
     site.sync()
     for target in "10.1.0.1:81", "version=11", "web.shpo", "[fd00::1]:80":

@@ -233,7 +233,7 @@ def test_a_key_missing_from_a_profile_gets_a_command_that_shows_it(config):
     config("put", f"{root},prod", "b=2")
     done = config("get", f"{root},prod", "a", check=False)
     assert done.returncode == 4 and "no such key: a" in done.stderr
-    assert config(*done.stderr.split("'")[1].split()[2:], "a").stdout == "1"
+    assert config(*done.stderr.split("'")[1].split()[2:]).stdout == "1"
     for other in root, f"{root},prod@1":
         assert config("get", other, "c", check=False).stderr.endswith("no such key: c\n")
 
