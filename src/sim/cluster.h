@@ -9,8 +9,8 @@
  * reconf.c      the ensemble's configurations (reconf.h)
  * load.c        the virtual clients
  * nemesis.c     the schedule of faults
- * fault*.c      the faults themselves (fault.h)
- * drill*.c      scripted faults in a healthy ensemble (drill.h)
+ * faults/       the faults themselves (fault.h)
+ * drills/       scripted faults in a healthy ensemble (drill.h)
  * situations.c  which rare situations a run reaches (situations.h)
  * reach*.c      who can reach a quorum (reach.h)
  * stalls.c      threads that stand still (stalls.h)
@@ -34,10 +34,10 @@
 #include "peer/peer_host.h"
 #include "peer/peer.h"
 #include "zab/window.h"
-#include "vclient.h"
+#include "vclient/vclient.h"
 #include "vdisk.h"
 #include "vnet.h"
-#include "vquorum.h"
+#include "vquorum/vquorum.h"
 
 #define LOG_DIR ((char *)"/log") /* dataLogDir of some servers: another disk */
 enum {
@@ -397,7 +397,7 @@ void nemesis_plan(struct cluster *cl);
 void nemesis_stop(struct cluster *cl); /* heals everything, starts everybody */
 void nemesis_done(struct cluster *cl);
 
-/* ---- fault*.c ---- */
+/* ---- faults/  ---- */
 /* A process ended by itself, or could not start. */
 void nemesis_process_ended(struct node *n);
 bool nemesis_disk_fails(const struct node *n); /* by the schedule, now */

@@ -12,7 +12,7 @@
 #define SIM_MODEL_H
 
 #include "base/map.h"
-#include "check.h"
+#include "checks/check.h"
 
 /* A znode from a zxid on. */
 struct model_node {

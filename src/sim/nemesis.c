@@ -3,7 +3,7 @@
  *
  * Rules      The service must survive every fault without a wrong answer, and recover when the
  *            fault ends. */
-#include "fault.h"
+#include "faults/fault.h"
 
 #include <stdio.h>
 

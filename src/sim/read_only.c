@@ -1,6 +1,6 @@
 /* read_only.c - read-only mode: a server is cut off for long enough, and the read-only client visits it.
  * check_read_only.c judges the responses. */
-#include "fault.h"
+#include "faults/fault.h"
 
 enum { CUT_OFF_US = 3000000 }; /* more than the delay before read-only mode */
 

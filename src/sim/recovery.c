@@ -2,7 +2,7 @@
  *
  *   recovery.report  the command succeeds, and reports a zxid that includes all durable transactions
  *   recovery.epoch   the next epoch exceeds every epoch that a server has accepted, so no zxid is used twice */
-#include "fault.h"
+#include "faults/fault.h"
 
 #include "datadir/force_recover.h"
 

@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "base/map.h"
-#include "check.h"
+#include "checks/check.h"
 #include "ports.h"
 #include "reconf.h"
 #include "situations.h"

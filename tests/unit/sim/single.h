@@ -11,9 +11,9 @@
 #include <cmocka.h>
 /* clang-format on */
 
-#include "check.h"
+#include "checks/check.h"
 #include "front.h"
-#include "vclient.h"
+#include "vclient/vclient.h"
 
 enum { SINGLE_CLIENTS_MAX = 16 };
 enum single_event_type { TO_SERVER, TO_CLIENT, OPENED, SERVER_CLOSED, CLIENT_CLOSED, PERSISTED };

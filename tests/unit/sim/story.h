@@ -17,7 +17,7 @@
 #include <cmocka.h>
 /* clang-format on */
 
-#include "check_internal.h"
+#include "checks/check_internal.h"
 
 #define Z(n) (INT64_C(1) << 32 | (n))
 enum { CLIENTS = 4, FIRST = 6 /* the next zxid after story_begin */ };

@@ -6,7 +6,7 @@
 #ifndef SIM_DRILL_H
 #define SIM_DRILL_H
 
-#include "fault.h"
+#include "faults/fault.h"
 
 /* ---- drill.c ---- */
 void drill_wait(struct fault *f, int64_t for_ms);
