@@ -104,12 +104,12 @@ chaos_stalls = tests/chaos/stalls.py
 chaos_libraries = for k in $(CHAOS_KINDS); do tests/chaos/run.py --kinds $$k --seconds $(CHAOS_SECONDS); done
 chaos_partitions = for n in $(CHAOS_SERVERS); do tests/chaos/netns.py --servers $$n --seconds $(CHAOS_SECONDS); done
 chaos_locks = tests/chaos/locks.py --seconds $(CHAOS_SECONDS)
-chaos_power = tests/chaos/power.py --seconds $(CHAOS_SECONDS)
-chaos_power-mutants = tests/chaos/power_mutants.py
-chaos_neighbours = tests/chaos/neighbours.py --seconds $(CHAOS_SECONDS)
+chaos_power = tests/chaos/power/run.py --seconds $(CHAOS_SECONDS)
+chaos_power-mutants = tests/chaos/power/mutants.py
+chaos_neighbours = tests/chaos/neighbours/run.py --seconds $(CHAOS_SECONDS)
 chaos_stability = tests/chaos/stability.py --seconds $(CHAOS_SECONDS)
-chaos_soak = tests/chaos/soak.py --seconds $(CHAOS_SECONDS)
-chaos_comparison = for k in $(CHAOS_COMPARED); do tests/chaos/comparison.py --kinds $$k --release $(CHAOS_RELEASE) $(CHAOS_TROUBLES); done
+chaos_soak = tests/chaos/soak/run.py --seconds $(CHAOS_SECONDS)
+chaos_comparison = for k in $(CHAOS_COMPARED); do tests/chaos/comparison/run.py --kinds $$k --release $(CHAOS_RELEASE) $(CHAOS_TROUBLES); done
 chaos_regions = tests/chaos/regions.py --seconds $(CHAOS_SECONDS)
 chaos:
 	@scripts/deps test

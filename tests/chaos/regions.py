@@ -25,7 +25,7 @@ import typing
 
 import chaos
 import netns
-from comparison import tls_settings
+from comparison.run import tls_settings
 from harness import apache, quorum_sasl, rawzk, zkjute
 from harness.faulty import FaultyEnsemble
 from long_links import LongLinks
@@ -184,7 +184,7 @@ def run_side(plan: Plan, kinds: str, build_dir: pathlib.Path, folder: pathlib.Pa
 
 
 def findings(ours: collections.Counter[str], theirs: collections.Counter[str]) -> list[str]:
-    """The tolerance is that of comparison_verdict.py. Holders are left out, because their leases are a listed case."""
+    """The tolerance is that of comparison/verdict.py. Holders are left out, because their leases are a listed case."""
     found = [f"{name}: {ours[name]}" for name in ("writes out of order", "redialling ensembles") if ours[name]]
     for name in (f"{title}: {kind}" for title in ("breaks", "stops") for kind in CLIENTS if kind != "holder"):
         if ours[name] > math.ceil(theirs[name] * 1.25):

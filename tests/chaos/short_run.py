@@ -8,7 +8,7 @@ from harness.skipping import skip_loudly
 
 def run(script, *args):
     """Its output. It has a process of its own, since it may enter a network namespace."""
-    command = ["/usr/bin/python3", pathlib.Path(__file__).with_name(script), *map(str, args)]
+    command = ["/usr/bin/python3", pathlib.Path(__file__).parent / script, *map(str, args)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
         try:
             output = process.communicate()[0]

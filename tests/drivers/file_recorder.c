@@ -1,6 +1,6 @@
 /* file_recorder.c - to be preloaded: appends every change of a file or directory to a trace.
  *
- * FILE_RECORDER_TRACE  an existing file; tests/chaos/power_disk.py reads it and describes the events
+ * FILE_RECORDER_TRACE  an existing file; tests/chaos/power/disk.py reads it and describes the events
  * FILE_RECORDER_TRAP   a file that may appear at any time, with "kill PATTERN" or "fail PATTERN". The first sync of a
  *                      path that matches removes the file, and kills the process or fails with EIO
  *

@@ -1,4 +1,4 @@
-/* The Curator clients of tests/chaos/comparison.py. comparison_clients.py describes their input, output and behavior. */
+/* The Curator clients of tests/chaos/comparison/run.py. comparison/clients.py describes their input, output and behavior. */
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.net.InetSocketAddress;

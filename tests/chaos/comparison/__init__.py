@@ -1,0 +1,1 @@
+"""Quoll beside Apache ZooKeeper, under the same troubles. The program is run.py."""

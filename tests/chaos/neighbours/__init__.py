@@ -1,0 +1,1 @@
+"""Misbehaving applications beside well-behaved clients. The program is run.py."""

@@ -1,0 +1,1 @@
+"""Recovery from power failures. The program is run.py."""
