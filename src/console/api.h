@@ -62,8 +62,7 @@ enum {
 /* ---- the request ---- */
 
 struct api_context *api_context_of(const struct api_request *r);
-quoll_client *api_client(const struct api_request *r); /* the shared session */
-struct arena *api_arena(struct api_request *r);        /* freed when the request is finished */
+struct arena *api_arena(struct api_request *r); /* freed when the request is finished */
 void api_set_data(struct api_request *r, void *data);
 void *api_data(const struct api_request *r);
 

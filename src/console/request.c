@@ -50,11 +50,6 @@ struct api_context *api_context_of(const struct api_request *r)
     return &r->console->ctx;
 }
 
-quoll_client *api_client(const struct api_request *r)
-{
-    return r->console->ctx.client;
-}
-
 struct arena *api_arena(struct api_request *r)
 {
     return &r->arena;

@@ -158,14 +158,6 @@ int hosts_lookup(struct host_table *h, const char *name, const struct ip **ret, 
     return host->answered && host->denials == 0 ? RC_UNAVAIL : RC_BUSY;
 }
 
-void hosts_forget(struct host_table *h, const char *name)
-{
-    struct host_name *host = strmap_del_s(&h->names, name);
-
-    if (host)
-        host_free(host);
-}
-
 bool hosts_denied(const struct host_table *h, const char *name)
 {
     const struct host_name *host = strmap_get_s(&h->names, name);

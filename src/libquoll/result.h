@@ -32,7 +32,6 @@ void latch_done(struct latch *l);
 void latch_open(struct latch *l);
 bool latch_wait(struct latch *l, int32_t timeout_ms); /* -1: no limit. False: it is still closed */
 
-int ensure_path_sync(quoll_client *c, const char *path);
 int client_end_error(enum quoll_state state); /* why a client that is over refuses all requests */
 
 /* quoll_config_open. may_be_missing: without `root`, there are no values, instead of an error. */

@@ -186,12 +186,6 @@ int quoll_multi_sync(quoll_client *c, const struct quoll_op *ops, size_t count, 
     return waiter_end(&w, w.refused ? w.refused : quoll_multi(c, ops, count, waiter_answer, &w), ret);
 }
 
-int ensure_path_sync(quoll_client *c, const char *path)
-{
-    struct waiter w = WAITER_NEW(c);
-    return waiter_end(&w, w.refused ? w.refused : quoll_ensure_path(c, path, waiter_answer, &w), NULL);
-}
-
 /* ---- the client ---- */
 
 int client_end_error(enum quoll_state state)

@@ -21,7 +21,6 @@ void hosts_close(struct host_table *h, void (*closed)(void *data), void *data); 
  *   RC_BUSY     a name server is being asked
  *   RC_UNAVAIL  none has answered, however often it was asked */
 int hosts_lookup(struct host_table *h, const char *host, const struct ip **ret, size_t *ret_count);
-void hosts_forget(struct host_table *h, const char *host); /* stops refreshing it */
 /* Was the last response for this name that it has no address? */
 bool hosts_denied(const struct host_table *h, const char *host);
 /* Did the last lookup of this name end without an address? It may still have earlier ones. */
