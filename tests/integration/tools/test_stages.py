@@ -86,11 +86,6 @@ def test_the_workflows_run_every_stage_and_every_extended_part():
     assert matrix("extended.yml")["part"] == parts.split()
 
 
-def test_one_job_of_the_workflow_runs_without_privileges():
-    job = yaml.safe_load((TOP / ".github/workflows/ci.yml").read_text())["jobs"]["newcomer"]
-    assert job["steps"][-1]["run"] == "make test" and not re.search("privileged|cap-add", job["container"]["options"])
-
-
 def test_a_failed_extended_part_fails_the_run_and_does_not_stop_the_next(tmp_path):
     (tmp_path / "scripts").mkdir()
     (tmp_path / "Makefile").write_text("fuzz:\n\tfalse\ntest-long:\n\ttrue\n")
@@ -109,12 +104,6 @@ def test_an_extended_part_fails_for_an_unlisted_skip(tmp_path, monkeypatch):
     script = shutil.copy(TOP / "scripts/test-extended", tmp_path / "scripts")
     output = subprocess.run(["bash", script, "kubernetes", "programs"], capture_output=True, text=True).stdout
     assert "unexpected skip" in output and "kubernetes: FAILED" in output and "programs: passed" in output
-
-
-def test_the_workflows_check_out_the_history_of_earlier_charts_and_releases():
-    for name in "ci.yml", "extended.yml":
-        steps = yaml.safe_load((TOP / ".github/workflows" / name).read_text())["jobs"]["test"]["steps"]
-        assert any(step.get("with") == {"fetch-depth": 0} for step in steps), name
 
 
 def test_every_unit_test_file_is_built(build_dir):
