@@ -36,8 +36,8 @@ public class Orders {
     static final int LINGER_MS = 6_000; // longer than the 5 s for which DNS answers are cached
     static final HttpClient HTTP = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
 
-    // Curator's own serializer fails on a payload whose class it lacks, such as Spring Cloud's. This one reads only what a
-    // caller needs. The provider leaves out instances that are not enabled.
+    // Curator's own serializer fails on a payload whose class it lacks, such as Spring Cloud's. This one reads only
+    // what a caller needs. The provider leaves out instances that are not enabled.
     static class AnyPayload implements InstanceSerializer<Void> {
         static final ObjectMapper JSON = new ObjectMapper();
 
@@ -57,7 +57,8 @@ public class Orders {
             String status = json.at("/payload/metadata/instance_status").asText(""); // of Spring Cloud
             String address = json.path("address").asText("");
             int port = json.path("port").asInt(), sslPort = json.path("sslPort").asInt();
-            boolean enabled = json.path("enabled").asBoolean(true) && (status.isEmpty() || status.equalsIgnoreCase("UP"))
+            boolean enabled = json.path("enabled").asBoolean(true)
+                              && (status.isEmpty() || status.equalsIgnoreCase("UP"))
                               && json.at("/metadata/weight").asInt(100) != 0 // of `quoll member --weight`
                               && !address.isEmpty() && (port > 0 || sslPort > 0);
             return ServiceInstance.<Void>builder().name(json.path("name").asText()).id(json.path("id").asText())
@@ -90,7 +91,8 @@ public class Orders {
         // A PersistentNode is created again whenever it disappears. ServiceDiscovery.registerService does that only on
         // reconnection, when the znode of the expired session may still exist.
         ServiceInstance<Void> self = ServiceInstance.<Void>builder().name("orders").address(address).port(port).build();
-        PersistentNode registration = new PersistentNode(zk, CreateMode.EPHEMERAL, false, "/services/orders/" + self.getId(),
+        String path = "/services/orders/" + self.getId();
+        PersistentNode registration = new PersistentNode(zk, CreateMode.EPHEMERAL, false, path,
                                                          new AnyPayload().serialize(self));
         registration.start();
         Runtime.getRuntime().addShutdownHook(new Thread(() -> stop(registration, server, workers, zk)));

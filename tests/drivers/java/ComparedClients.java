@@ -1,4 +1,4 @@
-/* The Curator clients of tests/chaos/comparison/run.py. comparison/clients.py describes their input, output and behavior. */
+/* The Curator clients of tests/chaos/comparison, whose clients.py describes their input, output and behavior. */
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.net.InetSocketAddress;
@@ -73,7 +73,8 @@ public class ComparedClients {
             style = words[4];
             phase = Double.parseDouble(words[5]);
             curator = CuratorFrameworkFactory.builder().connectString(words[6]).ensembleTracker(false)
-                .zookeeperFactory((hosts, ms, watcher, readOnly) -> new ZooKeeper(hosts, ms, watcher, readOnly, new InOrder(hosts)))
+                .zookeeperFactory((hosts, ms, watcher, readOnly) ->
+                    new ZooKeeper(hosts, ms, watcher, readOnly, new InOrder(hosts)))
                 .sessionTimeoutMs(timeoutMs).connectionTimeoutMs(timeoutMs).retryPolicy(new RetryNTimes(0, 0)).build();
             curator.getConnectionStateListenable().addListener((c, state) -> changed(state));
             curator.start();
@@ -141,7 +142,10 @@ public class ComparedClients {
             if (style.equals("writer"))
                 TIMER.schedule(this::write, delayNs, TimeUnit.NANOSECONDS);
             else
-                TIMER.schedule(() -> { read(); return null; }, delayNs, TimeUnit.NANOSECONDS);
+                TIMER.schedule(() -> {
+                    read();
+                    return null;
+                }, delayNs, TimeUnit.NANOSECONDS);
         }
 
         void close() {

@@ -43,7 +43,8 @@ public class SecurityOracle {
             for (int i = 0; i < chain.length; i++) {
                 chain[i] = certificate(parts[i + 2]);
             }
-            store.setKeyEntry(parts[0], PemReader.loadPrivateKey(new File(parts[1]), Optional.empty()), password, chain);
+            store.setKeyEntry(parts[0], PemReader.loadPrivateKey(new File(parts[1]), Optional.empty()),
+                              password, chain);
         }
         try (FileOutputStream out = new FileOutputStream(args[1])) {
             store.store(out, password);

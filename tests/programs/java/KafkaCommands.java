@@ -56,7 +56,8 @@ public class KafkaCommands implements Commands {
 
     private List<Integer> consume(String topic) {
         try (var consumer = new KafkaConsumer<>(config, new IntegerDeserializer(), new IntegerDeserializer())) {
-            var all = consumer.partitionsFor(topic).stream().map(p -> new TopicPartition(topic, p.partition())).toList();
+            var all = consumer.partitionsFor(topic).stream()
+                .map(p -> new TopicPartition(topic, p.partition())).toList();
             var ends = consumer.endOffsets(all);
             var values = new ArrayList<Integer>();
             consumer.assign(all);
