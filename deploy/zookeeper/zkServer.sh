@@ -415,6 +415,7 @@ stop() {
         fail "FAILED TO STOP" "process $pid still runs $STOP_WAIT_SECONDS s after SIG$signal: check its disk, or use kill -9"
     rm -f -- "$pid_file"
     echo STOPPED
+    [[ $signal == TERM ]] || exit 0 # systemd starts the next server, and would first stop one that `restart` started
 }
 
 # ---- status and version ----

@@ -27,6 +27,18 @@ UNITS = {
                 f"ExecStart={SCRIPT} start zoo.cfg\n{STOP}ExecReload={SCRIPT} restart\n",
     "foreground": f"ExecStart={SCRIPT} start-foreground\n{STOP}SuccessExitStatus=143\n",
 }
+PID_FILE = "PIDFile=/opt/zookeeper/data/zookeeper_server.pid\n"
+# Units that get ExecReload, and whether a reload has to kill the server.
+RELOADED = {
+    "on-failure": (UNITS["forking"], True),
+    "on-abnormal": (UNITS["forking"] + "Restart=on-abnormal\n", True),
+    "always": (UNITS["forking"] + "Restart=always\n", False),
+    "pid-file": (UNITS["forking"] + "Restart=no\n" + PID_FILE, False),
+    "remain-after-exit": (UNITS["forking"] + "Restart=no\nRemainAfterExit=yes\n", False),
+    "exit-type": (UNITS["forking"] + "Restart=no\nExitType=cgroup\n", False),
+    "foreground": (UNITS["foreground"], True),
+    "foreground-pid-file": (UNITS["foreground"] + PID_FILE, False),
+}
 
 
 class Host:
@@ -68,7 +80,7 @@ class Host:
 def host(build_dir, tmp_path_factory):
     packages = machine.built_packages(build_dir)
     root = tmp_path_factory.mktemp("debian") / "root"
-    with machine.ready_for(packages, root, ["zookeeperd", "iproute2"]) as debian:
+    with machine.ready_for(packages, root, ["zookeeperd", "iproute2", "dbus"]) as debian:
         found = Host(debian)
         found.do(f"dpkg --install /root/{packages['quoll'].name}; systemctl stop zookeeper; {TARBALL}")
         yield found
@@ -117,6 +129,33 @@ def test_a_unit_of_the_tarball_stays_as_it_is(host, kind):
     assert (host.show("ActiveState"), host.show("Result")) == ("inactive", "success")
     host.replay(back)
     host.expect("java", "quoll")
+
+
+@pytest.mark.parametrize("kind", RELOADED)
+def test_a_new_server_runs_after_each_reload(host, kind):
+    settings, killed = RELOADED[kind]
+    script = "/usr/share/quoll/bin/zkServer.sh --config /opt/zookeeper/conf"
+    host.set_unit(f"{settings}ExecReload={SCRIPT} restart\nSyslogIdentifier={kind}\n".replace(SCRIPT, script))
+    host.do("systemctl start zookeeper")
+    host.store(kind)
+    for _ in range(2):  # the first may leave systemd without a main process
+        before = host.do("pgrep -x quoll")
+        assert host.run("systemctl reload zookeeper").returncode == 0 or killed
+        eventually(lambda: host.do("systemctl is-active zookeeper"))
+        host.expect("quoll", kind)
+        assert host.do("pgrep -x quoll") != before
+    assert ("killing the server" in host.do(f"journalctl --sync; journalctl -t {kind}")) == killed
+    host.do("systemctl stop zookeeper; ! pgrep -x quoll")
+    assert host.show("Result") == "success"
+
+
+def test_apaches_reload_without_a_pid_file_also_reports_a_failure(host):
+    host.set_unit(f"{UNITS['forking']}ExecReload={SCRIPT} restart\n")
+    host.do("systemctl start zookeeper")
+    host.store("apache")
+    assert host.run("systemctl reload zookeeper").returncode == 1
+    eventually(lambda: host.do("systemctl is-active zookeeper"))
+    host.expect("java", "apache")
 
 
 def test_a_failed_start_fails_the_unit(host):

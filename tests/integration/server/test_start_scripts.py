@@ -304,6 +304,8 @@ def test_only_a_reload_that_systemd_cannot_follow_is_unclean(zk, command, other_
     with main_process(zk) as server:
         zk.do(command, MAINPID=server.pid + other_process, PIDFILE=pid_file)
         assert server.poll() == status
+        if status:  # systemd would stop a new server at once, and interrupt its clients again
+            assert not list(zk.processes())
 
 
 @pytest.mark.parametrize("settings, expected", (
