@@ -15,7 +15,7 @@ DATA ?= $(BUILD)/run-data
 PYTEST = /usr/bin/python3 -m pytest -p no:cacheprovider -q
 
 .PHONY: all run run-kubernetes check test test-sim test-rules test-models test-matrix test-slow test-comparison build sanitize tsan integration test-kube test-migration test-upgrade test-programs test-packages test-arm64 image deb tarball wheel release chaos bench sim fuzz lint format install clean deps
-.PHONY: test-shipped test-long test-runbooks test-full-disks
+.PHONY: test-shipped test-long test-runbooks test-full-disks test-guest
 
 all: build
 	@echo "Built $(BUILD)/quoll. 'make run' starts it with example Services; 'sudo make install' installs it."
@@ -179,6 +179,11 @@ test-packages: deb build tarball wheel
 	@scripts/deps packages arm64
 	@$(MAKE) --no-print-directory tarball wheel ARCH=arm64
 	@QUOLL_TEST_SECONDS=$${QUOLL_TEST_SECONDS:-1800} $(PYTEST) tests/packages
+
+# The Debian package and the images in a QEMU guest with systemd and Docker: migration, reboot, reload, upgrade, memory limits.
+test-guest: deb image
+	@scripts/deps guest
+	@QUOLL_BUILD=$(BUILD) QUOLL_TEST_SECONDS=$${QUOLL_TEST_SECONDS:-3600} $(PYTEST) tests/guest
 
 bench:
 	@scripts/deps bench

@@ -29,7 +29,7 @@ def pytest_configure(config):
     config.pluginmanager.import_plugin("harness.apache_pool")
     machine.add_sbin_to_path()
     os.umask(0o022)
-    if not any(re.search(r"\b(kube|programs|packages)\b", os.path.relpath(arg, TOP)) for arg in config.args):
+    if not any(re.search(r"\b(kube|programs|packages|guest)\b", os.path.relpath(arg, TOP)) for arg in config.args):
         for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
             del os.environ[name]  # only those folders download anything, and a proxy cannot reach the tests' servers
     # A user's shell allows 1,024 descriptors, and some tests open thousands of connections. Docker may allow a

@@ -13,8 +13,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [long, runbooks, full-disks, upgrades, programs, kubernetes, packages, arm64, tsan-units, tsan, fuzz,
-               faults, stability, power-mutants, soak]
+        part: [long, runbooks, full-disks, upgrades, programs, kubernetes, packages, guest, arm64, tsan-units, tsan,
+               fuzz, faults, stability, power-mutants, soak]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     container:
