@@ -97,6 +97,9 @@ service:
   externalTrafficPolicy:
   loadBalancerClass:
   loadBalancerSourceRanges: []
+# A ClusterIP Service for each server, PREFIX-N-client, so that clients keep their sessions in a rolling
+# restart. Empty: true for `helm install`, unchanged by `helm upgrade`, and false for `helm template`.
+serverServices:
 pdb:
   create: true # also for xds and proxy, where one pod may be unavailable
   maxUnavailable: 1

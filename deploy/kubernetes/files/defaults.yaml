@@ -69,6 +69,7 @@ service:
   externalTrafficPolicy: null
   loadBalancerClass: null
   loadBalancerSourceRanges: []
+serverServices: null
 pdb: {create: true, maxUnavailable: 1}
 networkPolicy:
   enabled: true

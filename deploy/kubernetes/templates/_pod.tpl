@@ -41,7 +41,7 @@ the pod's own parts as YAML:
     {{- $host := ternary (include "quoll.fqdn" (list $root $root.Quoll.name)) $root.Quoll.name (not (empty $tls)) }}
     {{- $hosts = ternary $hosts (list (print $peers ":2181")) (not (empty $tls)) }}
     {{- /* Each name needs a Kerberos principal, and a client gives up after a few unknown ones. */}}
-    {{- if regexMatch "(?i)kerberos|krb5|keytab" (pick $values "extraArgs" "extraEnvVars" "extraVolumeMounts" | toJson) }}
+    {{- if include "quoll.mentionsKerberos" $values }}
       {{- $hosts = list }}
     {{- end }}
     {{- $hosts = prepend $hosts (printf "%s:%d" $host ($root.Values.service.port | default 2181 | int)) }}

@@ -13,7 +13,7 @@ Every template includes quoll.init first. It completes .Values and sets .Quoll, 
   passwords           whether the release needs the Secret; secret is its name, and secretData its generated content
   tls, runningTls     "", or tls.mode: of the values, and of the servers in the cluster
 
-_volumes.tpl, _rollout.tpl and _restore.tpl describe the other keys.
+_addresses.tpl, _volumes.tpl, _rollout.tpl and _restore.tpl describe the other keys.
 
 A `lookup` that the deployer may not make fails every upgrade. The chart therefore reads only the release's namespace, and
 only to protect data, a secret or a promise of an earlier release.
@@ -46,6 +46,7 @@ only to protect data, a secret or a promise of an earlier release.
   {{- $_ := set $q "tls" (ternary (.Values.tls.mode | default "require") "" (eq (toString .Values.tls.enabled) "true")) }}
   {{- $_ := set $q "runningTls" (dig "spec" "template" "metadata" "annotations" "quoll.dev/tls-mode" "" $q.running) }}
   {{- include "quoll.check" . }}
+  {{- include "quoll.planServerServices" . }}
   {{- include "quoll.planRestore" . }}
   {{- include "quoll.checkVolumes" . }}
   {{- include "quoll.planRollout" . }}

@@ -15,6 +15,7 @@
   {{- end }}
 
   {{- $hosts := list (print "*." (include "quoll.fqdn" (list . .Quoll.peersName))) (include "quoll.fqdn" (list . (print $name "-admin"))) }}
+  {{- range .Quoll.serverServices }}{{ $hosts = append $hosts (include "quoll.fqdn" (list $ .)) }}{{ end }}
   {{- $roles := dict "server" (dict "secret" (print $name "-tls") "usages" (list "server auth" "client auth") "service" $name "hosts" (concat $hosts ($values.extraDnsNames | default list))) }}
   {{- if and .Values.tls.clientAuth (not .Values.tls.existingClientSecret) }}
     {{- $_ := set $roles "client" (dict "secret" (print $name "-client-tls") "usages" (list "client auth")) }}

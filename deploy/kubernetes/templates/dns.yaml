@@ -112,6 +112,10 @@ spec:
   {{- $values = deepCopy .Values.dns }}
   {{- $_ := set $values "replicas" ($values.replicas | default ($outgoing.spec).replicas) }}
   {{- $spread := list (dict "topologyKey" "kubernetes.io/hostname" "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway") }}
+  {{- /* Otherwise the pods that a rollout is about to remove count too. Earlier versions of Kubernetes refuse or drop this field. */}}
+  {{- if semverCompare ">=1.27-0" .Capabilities.KubeVersion.Version }}
+    {{- $_ := set (first $spread) "matchLabelKeys" (list "pod-template-hash") }}
+  {{- end }}
   {{- $_ := set $values "topologySpreadConstraints" ($values.topologySpreadConstraints | default $spread) }}
 ---
 {{ include "quoll.deployment" (list . "dns" $values (include "quoll.dns.pod" .)) }}

@@ -43,11 +43,7 @@ kind: Service
 {{ include "quoll.metadata" (list . "server" .Quoll.peersName (dict "annotations" $marks)) }}
 spec:
   clusterIP: None
-  {{- range $key, $value := pick .Values.service "ipFamilyPolicy" "ipFamilies" }}
-  {{- with $value }}
-  {{ $key }}: {{ toJson . }}
-  {{- end }}
-  {{- end }}
+  {{- include "quoll.ipFamilies" . }}
   publishNotReadyAddresses: true # servers must find each other before any of them is ready
   selector: {{- $selector | nindent 4 }}
   ports:
