@@ -59,6 +59,11 @@ def host_port(address, port):
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
+def first_address(notes):
+    """The connect string that the chart's notes recommend."""
+    return notes.split("NOTES:")[1].split(" to:")[1].split()[0]
+
+
 class Cluster:
     def __init__(self, cp, family, build_dir, other_images=(), releases=RELEASES):
         """other_images: a NAME=OCI_DIRECTORY for each. releases: the earlier releases that the test needs."""
@@ -116,6 +121,7 @@ class Servers:
     def __init__(self, cluster):
         self.cluster, self.cp, self.namespace = cluster, cluster.cp, f"zookeeper-{next(cluster.numbers)}"
         self.cp.kubectl("create", "namespace", self.namespace)
+        self.client_options = {}  # for kazoo
 
     def call(self, program, *args, stdin=None):
         try:
@@ -149,7 +155,7 @@ class Servers:
 
     @contextlib.contextmanager
     def client(self, address=None):
-        connected = clients.connect(address or self.address())
+        connected = clients.connect(address or self.address(), **self.client_options)
         try:
             yield connected
         finally:
@@ -157,7 +163,7 @@ class Servers:
 
     def load(self):
         """A client that writes through the Service all the time."""
-        load = clients.Load(self.address(), writers=1)
+        load = clients.Load(self.address(), writers=1, **self.client_options)
         load.progress()
         return load
 
@@ -224,6 +230,9 @@ class Release(Servers):
 
     def test(self):
         return self.helm("test", "quoll", f"--timeout={ROLLOUT_S}s")
+
+    def connect_string(self):
+        return first_address(self.helm("get", "notes", "quoll"))
 
     def pods(self, component="server"):
         found = self.get(f"pods?labelSelector=app.kubernetes.io/component={component}")["items"]

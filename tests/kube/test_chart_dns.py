@@ -25,6 +25,15 @@ def test_the_guide_selects_spread_replicas_behind_the_same_service():
     assert all("key" in toleration for toleration in pod["tolerations"])  # or a drained node would get it back
 
 
+@pytest.mark.parametrize("version, own, keys", (
+    ("1.26.15", [], None), ("1.27.0-gke.400", [], ["pod-template-hash"]), ("1.34.0", [{"topologyKey": "zone"}], None)))
+def test_the_default_spread_counts_only_new_pods_where_kubernetes_can(version, own, keys):
+    objects = render({"sync": {"enabled": False}, "dns": {"replicas": 3, "topologySpreadConstraints": own}},
+                     flags=[f"--kube-version={version}"])
+    (pod,) = (o["spec"]["template"]["spec"] for o in objects if o["kind"] == "Deployment")
+    assert [spread.get("matchLabelKeys") for spread in pod["topologySpreadConstraints"]] == [keys]
+
+
 @pytest.mark.parametrize("dns", ({"replicas": 0}, {"replicas": 2, "service": {"internalTrafficPolicy": "Local"}}))
 def test_values_that_leave_nodes_without_dns_are_refused(dns):
     with pytest.raises(subprocess.CalledProcessError) as refusal:

@@ -10,6 +10,7 @@ import guide
 from harness import javaclient
 from harness.clients import close, connect
 from harness.paths import TOP
+from node import first_address
 from release import IMAGE, SMALL, Refused, Release
 from rendering import helm
 from statefulset import DEPLOY
@@ -27,11 +28,12 @@ def test_every_section_with_a_command_has_a_test():
 
 def test_the_notes_and_the_guide_name_each_server():
     def address(*flags):
-        notes = helm("install", "quoll", DEPLOY, "-n", "zookeeper", "--dry-run=client", f"--set=image={IMAGE}", *flags)
-        return notes.split("NOTES:")[1].split(" to:")[1].split()[0]
+        return first_address(helm("install", "quoll", DEPLOY, "-n", "zookeeper", "--dry-run=client", "-f", "-", *flags,
+                                  stdin=json.dumps(guide.values("Install"))))
 
     assert address() == guide.section("Connect clients").split("```")[1].strip()
-    assert [host.split(".")[0] for host in address("--set=replicas=5").split(",")] == [f"quoll-{n}" for n in range(5)]
+    five = address("--set=replicas=5").split(",")
+    assert [host.split(".")[0] for host in five] == [f"quoll-{n}-client" for n in range(5)]
     assert address("--set=replicas=1") == "quoll.zookeeper.svc.cluster.local:2181"
 
 
@@ -155,7 +157,7 @@ def test_secret_for_argo_cd_makes_the_manifests_stable(namespace):
 
 
 def test_curator_outside_the_cluster_gets_a_second_session(namespace, tmp_path):
-    builder = re.search("```java\n(.*)", guide.section("Clients outside the cluster"))[1]
+    builder = re.search("```java\n(.*)", guide.section("Connect clients"))[1]
     (tmp_path / "Outside.java").write_text(
         """
 import org.apache.curator.framework.CuratorFrameworkFactory;
