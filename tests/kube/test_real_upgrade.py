@@ -1,8 +1,14 @@
 """The upgrade from the last release and its rollback under a real kubelet, while a pod calls Services."""
 import collections
+import contextlib
 import json
+import pathlib
 
-from node import IMAGE, LAST_RELEASE, QUOLL_DNS, ROLLOUT_S, Release, released_image
+import pytest
+
+from harness.pki import Pki
+from node import IMAGE, LAST_RELEASE, QUOLL_DNS, ROLLOUT_S, Failed, Release, released_image
+from test_chart_addresses import STABLE
 from test_real_node import check_discovery, uids
 from test_real_outside import ADDRESSES, deploy, pods
 from test_real_restore import MAPS, calls_of_the_pod, start_caller
@@ -11,7 +17,24 @@ NEEDS_RELEASES = (LAST_RELEASE,)
 KINDS = "statefulset,deployment,cronjob,service,pvc,pdb,serviceaccount"
 
 
-def test_upgrade_and_rollback_lose_no_call_and_no_write(release: Release) -> None:
+def certify(release: Release, pki: Pki, *more_services: str) -> None:
+    """Writes the Secret `own`, with the names that the last release needs."""
+    services = ("*.quoll-peers", "quoll", "quoll-admin", *more_services)
+    pki.key("tls", ",".join(f"DNS:{name}.{release.namespace}.svc.cluster.local" for name in services))
+    files = {name: (pki.dir / name).read_text() for name in ("tls.crt", "tls.key")} | {"ca.crt": pki.ca.read_text()}
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "own"}, "stringData": files}
+    release.kubectl("apply", "-f", "-", stdin=json.dumps(secret))
+
+
+def serves(release: Release, address: str) -> bool:
+    """From a pod. With TLS, the client verifies the host name."""
+    with contextlib.suppress(Failed):
+        return "load" in release.kubectl("exec", "quoll-0", "--", "quoll", "ls", "/", "--zk", address)
+    return False
+
+
+@pytest.mark.parametrize("tls", (False, True), ids=("plaintext", "tls"))
+def test_upgrade_and_rollback_lose_no_call_and_no_write(release: Release, tmp_path: pathlib.Path, tls: bool) -> None:
     def await_image(image: str) -> None:
         def running() -> set[str]:
             return {pod["spec"]["containers"][0]["image"]
@@ -24,6 +47,12 @@ def test_upgrade_and_rollback_lose_no_call_and_no_write(release: Release) -> Non
         assert uids(release, KINDS).items() >= before.items() and release.password("super") == password
 
     cp, old = release.cp, released_image(LAST_RELEASE)
+    if tls:
+        pki = Pki(tmp_path, "ca")
+        certify(release, pki)
+        release.values["tls"] = {"enabled": True, "existingSecret": "own"}
+        release.client_options = {"use_ssl": True, "ca": str(pki.ca)}
+    cp.kubectl("delete", "pod", "caller", "--ignore-not-found", "--grace-period=1")
     deploy(cp, ADDRESSES[release.cluster.family].balancer)
     backends = set(pods(cp))
     selected = {"selector": {"app": "web"}, "ports": [{"name": "text", "port": 5432, "targetPort": 8080}]}
@@ -42,8 +71,16 @@ def test_upgrade_and_rollback_lose_no_call_and_no_write(release: Release) -> Non
     release.upgrade(image=IMAGE)
     await_image(IMAGE)
     release.test()
+    release.upgrade(serverServices=True)
+    assert all(serves(release, address) for address in release.connect_string().split(","))
+    stable = {name: f"{name}.{release.namespace}.svc.cluster.local:2181" for name in STABLE[:3]}
+    if tls:
+        assert not serves(release, stable[STABLE[0]])
+        certify(release, pki, *stable)
+    before = uids(release, KINDS)
     release.helm("rollback", "quoll", "1", "--wait", f"--timeout={ROLLOUT_S}s")
     await_image(old)
+    assert all(serves(release, address) for address in stable.values())
     release.test()
 
     release.assert_nothing_lost(load)

@@ -1,0 +1,110 @@
+"""Clients keep their sessions on three nodes with real DNS. The tests also print what other connect strings lose."""
+import contextlib
+import re
+import time
+
+import pytest
+from kazoo.security import make_digest_acl_credential
+
+import session_holders
+import three_nodes
+from conftest import ControlPlane
+from harness.skipping import skip_loudly
+from node import ROLLOUT_S, Release, missing
+from session_holders import TIMEOUT_S, Holders, table
+from test_real_node import ENSEMBLE_ONLY, four_letter_word
+
+GUIDED = ("java", "curator", "kazoo", "go", "quoll")
+SUPERUSER = "super:secret"
+
+
+@pytest.fixture(scope="module", name="cluster")
+def cluster_fixture(build_dir, tmp_path_factory):
+    cp = ControlPlane(tmp_path_factory.mktemp("three"))
+    if reason := missing(cp) or session_holders.missing():
+        skip_loudly(reason)
+    with three_nodes.started(cp, build_dir) as running:
+        yield running
+
+
+@pytest.fixture(scope="module", name="programs")
+def programs_fixture(cluster, build_dir, tmp_path_factory):
+    return session_holders.build(tmp_path_factory.mktemp("programs"), build_dir)
+
+
+@pytest.fixture(name="holders")
+def holders_fixture(release, programs):
+    del release.values["podAntiAffinityPreset"], release.values["minReadySeconds"]
+    release.install(**ENSEMBLE_ONLY, config={
+        "maxClientCnxns": 0, "4lw.commands.whitelist": "*",
+        "DigestAuthenticationProvider.superDigest": make_digest_acl_credential(*SUPERUSER.split(":"))})
+    time.sleep(three_nodes.DNS_CACHE_S)  # the caches also hold "no such name", which go-zookeeper does not survive
+    with contextlib.closing(Holders(release, programs)) as holders:
+        yield holders
+
+
+def connect_strings(release: Release) -> dict[str, str]:
+    suffix = f"{release.namespace}.svc.cluster.local:2181"
+    return {"notes": release.connect_string(), "one-service": f"quoll.{suffix}",
+            "pod-names": ",".join(f"quoll-{n}.quoll-peers.{suffix}" for n in range(3))}
+
+
+def restart(release: Release, workload: str) -> None:
+    release.kubectl("rollout", "restart", workload)
+    release.kubectl("rollout", "status", workload, f"--timeout={ROLLOUT_S}s")
+
+
+def let_sessions_expire() -> None:
+    time.sleep(2 * TIMEOUT_S)
+
+
+def test_five_rollouts_expire_no_session(release: Release, holders: Holders) -> None:
+    holders.start(connect_strings(release), 12)
+    for number in range(1, 6):
+        restart(release, "statefulset/quoll")
+        let_sessions_expire()
+        lost = holders.lost()
+        print(f"\nafter rollout {number}\n{table(lost, holders.count(set(holders.sessions)))}")
+    assert not any(lost["notes", client] for client in GUIDED)
+    assert lost["pod-names", "go"], "the pods' addresses did not change"
+
+
+@pytest.mark.parametrize("node, leader", (("node-2", "node-2"), ("node-3", "node")), ids=("leader", "follower-and-dns"))
+def test_a_dead_node_expires_no_session(release: Release, holders: Holders, node: str, leader: str) -> None:
+    def query(where: str, word: str) -> str:
+        return four_letter_word(holders.server_on(where), word.encode()).decode()
+
+    if "Mode: leader" not in query(leader, "srvr"):
+        server_id = re.search(r"serverId=(\d+)", query(leader, "conf"))[1]
+        release.kubectl("exec", "quoll-0", "--", "quoll", "ensemble", "--lead", server_id,
+                        "--auth", f"digest:{SUPERUSER}")
+    holders.start(connect_strings(release), 36)
+    exposed = holders.count({int(session, 16) for session in re.findall(r"sid=(\w+)", query(node, "cons"))})
+    with three_nodes.dead(release.cp, node):
+        release.wait(lambda: len(release.ready()) == 2, "Kubernetes to notice the dead node")
+        lost = holders.lost()
+    print(f"\nof the clients of the dead node\n{table(lost, exposed)}")
+    assert all(exposed["notes", client] and not lost["notes", client] for client in GUIDED)
+    assert any(lost["one-service", client] for client in GUIDED), "no connection went to the dead pod"
+
+
+def test_clients_keep_their_connect_string_through_scaling(release: Release, holders: Holders) -> None:
+    release.upgrade(podAntiAffinityPreset="soft")
+    three = release.connect_string()
+    release.upgrade(replicas=5)
+    release.wait_for_voters(5)
+    holders.start({"three": three, "five": release.connect_string()}, 12)
+    release.upgrade(replicas=3)
+    release.wait_for_voters(3)
+    restart(release, "statefulset/quoll")
+    let_sessions_expire()
+    lost = holders.lost()
+    assert not any(client in GUIDED for _, client in lost), lost
+
+
+def test_dns_pods_stay_spread_after_rollouts(release: Release) -> None:
+    release.install(replicas=1, sync={"replicas": 1}, dns={"replicas": 3})
+    for _ in range(3):
+        restart(release, "deployment/quoll-dns")
+        pods = [pod for pod in release.pods("dns").values() if "deletionTimestamp" not in pod["metadata"]]
+        assert len({pod["spec"]["nodeName"] for pod in pods}) == 3
