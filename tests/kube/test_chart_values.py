@@ -98,6 +98,7 @@ def test_every_value_has_an_effect():
         "enabled": False,
         "protect": False,
         "clientAuth": False,
+        "serverServices": True,
         "ipFamilyPolicy": "PreferDualStack",
         "ipFamilies": ["IPv6"],
         "sessionAffinity": "ClientIP",
