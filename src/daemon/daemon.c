@@ -177,6 +177,7 @@ void daemon_stop(struct daemon *d)
 
 static void daemon_may_end(void *data)
 {
+    kubernetes_plan_linger(data);
     daemon_stop(data);
 }
 
@@ -363,6 +364,7 @@ int daemon_run(unsigned which, struct daemon_options *opt, struct failure *err)
     handover_end();
     state_dump_end();
     stop_all(&d);
+    kubernetes_linger();
     if (d.restarts)
         rc = refusal_restart(&d);
     *err = d.err;

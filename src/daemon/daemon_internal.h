@@ -76,6 +76,9 @@ int kubernetes_begin(struct daemon *d, struct server_config *cfg);
 bool kubernetes_begin_lame_duck(struct daemon *d);
 /* For SIGTERM. True: this is a server's pod, which stops once the other voters have their data. */
 bool kubernetes_wait_for_sync(struct daemon *d);
+/* A pod that may leave its ensemble decides whether kubernetes_linger waits, once everything is closed. */
+void kubernetes_plan_linger(const struct daemon *d);
+void kubernetes_linger(void);
 void kubernetes_end(struct daemon *d);
 
 /* refusal.c. Call the first before the data directory is read: it waits while a tool has that directory. Call the

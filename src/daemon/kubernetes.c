@@ -10,9 +10,11 @@ enum {
     LAME_DUCK_MS = 10000, /* two readiness probes of the chart, and the update of all nodes */
     SYNC_WAIT_MS = 20000, /* within the default terminationGracePeriodSeconds of 30 */
     SYNC_LOOK_MS = 200,
+    LINGER_S = 5, /* two readiness probes of the chart's servers */
 };
 
 static int64_t sync_wait_end_ms;
+static bool lingers;
 
 int kubernetes_configure(struct daemon *d, struct server_config *cfg)
 {
@@ -99,6 +101,21 @@ bool kubernetes_wait_for_sync(struct daemon *d)
     d->lame_duck_timer.data = d;
     uv_timer_start(&d->lame_duck_timer, look_at_sync, SYNC_LOOK_MS, SYNC_LOOK_MS);
     return true;
+}
+
+void kubernetes_plan_linger(const struct daemon *d)
+{
+    lingers = getenv("KUBERNETES_SERVICE_HOST") && membership_others_serve(d->parts.membership);
+}
+
+/* The pod's address disappears with this process, but a Service without another pod forwards to it a little longer.
+ * kazoo would wait there for its whole session timeout. While the process lives, the kernel refuses connections. */
+void kubernetes_linger(void)
+{
+    if (!lingers)
+        return;
+    log_info("main", "delaying exit: refusing connections for %d s, so that clients try other servers", LINGER_S);
+    sleep(LINGER_S);
 }
 
 void kubernetes_end(struct daemon *d)

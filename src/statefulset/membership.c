@@ -613,6 +613,13 @@ void membership_leave(struct membership *m, void (*may_end)(void *data), void *d
     m->ask_ms = 0;
 }
 
+bool membership_others_serve(const struct membership *m)
+{
+    struct ordinals pods = statefulset_pods(m->set);
+
+    return ordinals_have(pods, m->pod.ordinal) ? pods.count > 2 && server_has_quorum(m->server) : pods.count > 0;
+}
+
 static void on_look_closed(uv_handle_t *timer)
 {
     struct membership *m = timer->data;

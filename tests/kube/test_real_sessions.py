@@ -59,7 +59,7 @@ def let_sessions_expire() -> None:
 
 
 def test_five_rollouts_expire_no_session(release: Release, holders: Holders) -> None:
-    holders.start(connect_strings(release), 12)
+    holders.start(connect_strings(release), 24)
     for number in range(1, 6):
         restart(release, "statefulset/quoll")
         let_sessions_expire()

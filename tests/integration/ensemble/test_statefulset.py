@@ -1,6 +1,7 @@
 """Pods of `quoll server --kubernetes` without a cluster: what can go wrong with the API server and with volumes. tests/kube has the real controllers."""
 import shutil
 import signal
+import socket
 import subprocess
 import time
 
@@ -446,3 +447,18 @@ def test_server_with_data_deletes_no_running_pod(cluster):
     cluster.pods[2].start(wait=False)
     eventually(lambda: "quoll-0" in deleted, what="the deletion of the pod that cannot start")
     assert deleted == {"quoll-0"}
+
+
+@pytest.mark.parametrize("replicas, wanted, lingers", ((3, 3, True), (3, 2, True), (3, 0, False), (2, 2, False), (1, 1, False)))
+def test_stopped_pod_refuses_connections_for_a_while_only_if_others_serve(cluster, replicas, wanted, lingers):
+    cluster.env["KUBERNETES_SERVICE_HOST"] = "127.0.0.1"
+    cluster.start(replicas)
+    pod, cluster.api.replicas = cluster.pods[replicas - 1], wanted
+    stopped = time.monotonic()
+    pod.process.terminate()
+    if lingers:
+        eventually(lambda: "delaying exit" in pod.log_tail(), what=pod.log_tail)
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection((pod.host, pod.port))
+    assert pod.process.wait(60) == 0
+    assert time.monotonic() - stopped >= 5 if lingers else "delaying exit" not in pod.log_tail()
