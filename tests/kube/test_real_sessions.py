@@ -70,7 +70,7 @@ def test_five_rollouts_expire_no_session(release: Release, holders: Holders) -> 
 
 
 @pytest.mark.parametrize("node, leader", (("node-2", "node-2"), ("node-3", "node")), ids=("leader", "follower-and-dns"))
-def test_a_dead_node_expires_no_session(release: Release, holders: Holders, node: str, leader: str) -> None:
+def test_sessions_survive_a_dead_node(release: Release, holders: Holders, node: str, leader: str) -> None:
     def query(where: str, word: str) -> str:
         return four_letter_word(holders.server_on(where), word.encode()).decode()
 
@@ -84,7 +84,9 @@ def test_a_dead_node_expires_no_session(release: Release, holders: Holders, node
         release.wait(lambda: len(release.ready()) == 2, "Kubernetes to notice the dead node")
         lost = holders.lost()
     print(f"\nof the clients of the dead node\n{table(lost, exposed)}")
-    assert all(exposed["notes", client] and not lost["notes", client] for client in GUIDED)
+    # With any connect string, Java may wait for the dead DNS pod once the JVM's cache of 30 s has expired.
+    safe = set(GUIDED) - ({"java", "curator"} if node in three_nodes.DNS_NODES else set())
+    assert all(exposed["notes", client] and not lost["notes", client] for client in safe)
     assert any(lost["one-service", client] for client in GUIDED), "no connection went to the dead pod"
 
 
