@@ -158,6 +158,14 @@ static void probe_input(struct shell_conn *k, const char *p, size_t n)
     shell_run(c);
 }
 
+/* The next attempt then waits for DNS. */
+static void shell_forget_addresses(struct turns *t)
+{
+    if (t->found)
+        freeaddrinfo(t->found);
+    t->found = NULL;
+}
+
 static void shell_conn_input(struct shell_conn *k, const void *p, size_t n)
 {
     quoll_client *c = k->c;
@@ -170,10 +178,8 @@ static void shell_conn_input(struct shell_conn *k, const void *p, size_t n)
     c->in_core = true;
     session_input(&c->session, p, n, clock_mono_ms());
     c->in_core = false;
-    if (c->session.old_address && c->session.phase == PHASE_WAITING) { /* refused: the next attempt waits for DNS */
-        freeaddrinfo(t->found);
-        t->found = NULL;
-    }
+    if (c->session.old_address && c->session.phase == PHASE_WAITING) /* refused */
+        shell_forget_addresses(t);
     shell_run(c);
 }
 
@@ -393,10 +399,8 @@ static void shell_forget_lookup(struct turns *t)
 {
     if (t->lookup)
         name_lookup_close(t->lookup);
-    if (t->found)
-        freeaddrinfo(t->found);
     t->lookup = NULL;
-    t->found = NULL;
+    shell_forget_addresses(t);
 }
 
 /* Continues the attempt, if it waits for this lookup. */
@@ -461,7 +465,7 @@ static void shell_look_up(quoll_client *c, struct turns *t, const struct server_
 }
 
 /* When an attempt stops waiting for its lookup, and uses the known addresses. INT64_MAX: never.
- * An old address may belong to another ensemble by now, where a new session would see the wrong data. A probe risks nothing. */
+ * An old address may be dead by now, and use up the attempt. A probe risks nothing. */
 static int64_t shell_conn_recall_ms(const struct shell_conn *k)
 {
     if (!k || k->tcp_open || !k->turns->found)
@@ -505,8 +509,12 @@ static void shell_conn_start(struct shell_conn *k)
 {
     quoll_client *c = k->c;
     struct turns *t = k->turns;
+    bool reuse = c->session.tried > 0 || t->unused_since_ms > c->session.lost_ms;
 
-    if (t->found && !k->probe && (c->session.tried > 0 || t->unused_since_ms > c->session.lost_ms))
+    /* An old address may belong to another ensemble by now, which would accept a new session. */
+    if (!k->probe && c->session.id == 0 && (t->old || !reuse))
+        shell_forget_addresses(t);
+    if (t->found && !k->probe && reuse)
         shell_conn_dial_next(k);
     else
         shell_look_up(c, t, k->server);

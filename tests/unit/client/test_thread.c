@@ -59,22 +59,29 @@ static bool write_frame(int fd, struct wr *w)
     return ok;
 }
 
-static void serve(const struct server *s, int fd)
+static bool answer_connect(const struct server *s, int fd)
 {
     uint8_t buf[4096];
     static const uint8_t passwd[16];
     uint32_t n;
     if (!read_frame(fd, buf, sizeof(buf), &n))
-        return;
+        return false;
     struct wr w = wr_init(0);
     jute_frame_begin(&w);
     bool expired = s->forgetful && load_u64(buf + 16) != 0;
     connect_response_write(&w, &(struct connect_response){ 0, expired ? 0 : 10000, 77, { passwd, 16 } });
     wr_u8(&w, 0);
-    bool ok = write_frame(fd, &w);
+    return write_frame(fd, &w);
+}
+
+static void serve(const struct server *s, int fd)
+{
+    uint8_t buf[4096];
+    uint32_t n;
+    bool ok = answer_connect(s, fd);
     while (ok && read_frame(fd, buf, sizeof(buf), &n)) {
         int32_t xid = (int32_t)load_u32(buf), type = (int32_t)load_u32(buf + 4);
-        w = wr_init(0);
+        struct wr w = wr_init(0);
         jute_frame_begin(&w);
         bool plain = type == ZK_OP_CLOSE_SESSION || type == ZK_OP_PING;
         reply_header_write(&w, &(struct reply_header){ xid, 1, plain ? 0 : ZK_NONODE });
@@ -388,6 +395,7 @@ static void test_known_address_is_used_while_dns_is_down(void **state)
 
     server_start(&s);
     quoll_client *c = open_pod("", &s, POD_FOUND);
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
     for (int i = 1; i <= 2; i++) {
         await_count(&s.accepted, i);
         pod_dns = i == 1 ? POD_FAILS : POD_SILENT;
@@ -420,9 +428,10 @@ static void test_address_of_a_deleted_name_is_forgotten(void **state)
     static struct server s;
 
     server_start(&s);
-    quoll_client *c = open_pod("", &s, POD_AT_OLD_ADDRESS);
-    await_count(&pod_lookups, 1);
+    quoll_client *c = open_pod("", &s, POD_FOUND);
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
     pod_dns = POD_DENIED;
+    shutdown(s.connection, SHUT_RDWR);
     await_count(&denials, 1);
     quoll_close(c, NULL, NULL);
     server_stop(&s);
@@ -441,9 +450,12 @@ static void test_late_answer_ends_the_attempt_at_an_old_address(void **state)
     assert_int_equal(listen(old, 0), 0);
     quoll_client *c = open_pod("", &s, POD_AT_OLD_ADDRESS);
     int connection = accept(old, NULL, NULL);
+    assert_true(answer_connect(&s, connection));
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
     assert_int_equal(connect(filler, (struct sockaddr *)&sa, sizeof(sa)), 0); /* a full backlog drops SYNs */
     pod_dns = POD_FOUND_LATE;
     close(connection);
+    await_count(&s.accepted, 1);
     assert_int_equal(quoll_wait_connected(c, 20000), 0);
     quoll_close(c, NULL, NULL);
     close(filler);
@@ -516,6 +528,26 @@ static void test_session_expires_once_dns_confirms_the_address(void **state)
     assert_int_equal(expiries_after_dns_returns(POD_AT_OLD_ADDRESS), 1);
 }
 
+/* Another ensemble would accept it, and the client would stay there. */
+static void test_no_session_is_created_at_an_old_address(void **state)
+{
+    static struct server other, moved;
+
+    server_start(&moved);
+    quoll_client *c = open_pod("", &moved, POD_AT_OLD_ADDRESS);
+    await_count(&pod_lookups, 2);
+    pod_dns = POD_FAILS;
+    await_count(&pod_lookups, pod_lookups + 2);
+    server_start_at(&other, "127.0.0.2", (uint16_t)atoi(strchr(moved.address, ':') + 1));
+    await_count(&pod_lookups, pod_lookups + 2);
+    pod_dns = POD_FOUND;
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    assert_int_equal(other.accepted, 0);
+    quoll_close(c, NULL, NULL);
+    server_stop(&other);
+    server_stop(&moved);
+}
+
 static void test_bad_options(void **state)
 {
     quoll_client *c;
@@ -544,6 +576,7 @@ int main(void)
         cmocka_unit_test(test_late_answer_ends_the_connection_to_an_old_address),
         cmocka_unit_test(test_another_ensemble_at_an_old_address_does_not_end_the_session),
         cmocka_unit_test(test_session_expires_once_dns_confirms_the_address),
+        cmocka_unit_test(test_no_session_is_created_at_an_old_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
