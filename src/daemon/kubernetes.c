@@ -1,6 +1,7 @@
 /* kubernetes.c - what is different in a pod: quoll server --kubernetes, and the shutdown of servers and of quoll dns. */
 #include "daemon_internal.h"
 
+#include <signal.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -114,6 +115,7 @@ void kubernetes_linger(void)
 {
     if (!lingers)
         return;
+    (void)signal(SIGTERM, SIG_IGN); /* as for process 1: the handler is gone, and a repeat would fail the container */
     log_info("main", "delaying exit: refusing connections for %d s, so that clients try other servers", LINGER_S);
     sleep(LINGER_S);
 }

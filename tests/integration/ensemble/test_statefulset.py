@@ -460,5 +460,6 @@ def test_stopped_pod_refuses_connections_for_a_while_only_if_others_serve(cluste
         eventually(lambda: "delaying exit" in pod.log_tail(), what=pod.log_tail)
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection((pod.host, pod.port))
+        pod.process.terminate()
     assert pod.process.wait(60) == 0
     assert time.monotonic() - stopped >= 5 if lingers else "delaying exit" not in pod.log_tail()
