@@ -224,10 +224,12 @@ static int choose_number(const struct self_search *s, const char *dir, int64_t *
                            s->host_name, dir, dir);
     if (second && s->signs[second->sid] == s->signs[best->sid])
         return failure_set(err, RC_INVAL,
-                           "ambiguous list: entries %lld (%s) and %lld (%s) are both this machine. Give each entry "
-                           "its own address, such as 127.0.0.1 and 127.0.0.2, and set --client-listen to this "
-                           "server's ADDR:2181; or " MYID_REMEDY,
+                           "ambiguous list: entries %lld (%s) and %lld (%s) are both this machine. %s "
+                           "--client-listen to this server's ADDR:2181; or " MYID_REMEDY,
                            (long long)best->sid, best->addrs[0].host, (long long)second->sid, second->addrs[0].host,
+                           strcmp(best->addrs[0].host, second->addrs[0].host) == 0
+                               ? "Give each entry its own address, such as 127.0.0.1 and 127.0.0.2, and set"
+                               : "Set",
                            dir, dir);
     *ret = best->sid;
     return 0;

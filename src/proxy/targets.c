@@ -24,10 +24,19 @@ static void port_problem(struct port *port, char *problem)
     port->problem = problem;
 }
 
+static const char *port_namespace_hint(const struct port *port)
+{
+    bool is_short = port->spec->name && !strchr(port->spec->name, '.');
+
+    return is_short && strstr(port->problem, " namespace")
+               ? "; for another namespace, write NAME.NAMESPACE. 'quoll services' lists both"
+               : "";
+}
+
 void port_tell_problem(struct port *port)
 {
     if (port->problem && !port->told_problem)
-        log_warn("proxy", "%s", port->problem);
+        log_warn("proxy", "%s%s", port->problem, port_namespace_hint(port));
     port->told_problem = port->problem != NULL;
 }
 

@@ -73,6 +73,20 @@ def test_proxy_status_at_a_server_names_both_flags(build_dir, cli, running):
         eventually(lambda: "web.shop" in cli("proxy", "status", "--http", f"127.0.0.1:{proxy.http_port}").stdout)
 
 
+def test_the_proxy_explains_a_name_without_its_namespace(build_dir, running):
+    maps = "--map", f"{free_port()}=web", "--map", f"{free_port()}=cart.shop"
+    with QuollProcess(build_dir, "proxy", "--zk", running.zk, *maps).start(ready=False) as proxy:
+        eventually(lambda: re.search(r"\] web: .*NAME.NAMESPACE", proxy.log_tail()), what=proxy.log_tail)
+        assert "NAMESPACE" not in eventually(lambda: re.search(r"\] cart.shop: .*", proxy.log_tail()))[0]
+
+
+@pytest.mark.parametrize("second, remedy", [("127.0.0.1", "Give each entry"), ("127.0.0.2", "Set --client-listen")])
+def test_only_members_with_one_address_are_told_to_change_it(cli, tmp_path, second, remedy):
+    members = ",".join(f"{host}:{free_port()}:{free_port()}" for host in ("127.0.0.1", second))
+    error = cli("server", "--members", members, "--data", tmp_path, "--http-listen", "off", status=2).stderr
+    assert f"are both this machine. {remedy}" in error
+
+
 def test_an_ambiguous_member_is_told_to_create_its_directory(build_dir, cli, tmp_path):
     members = ",".join(f"127.0.0.1:{free_port()}:{free_port()}" for _ in range(3))
     command = "server", "--members", members, "--data", tmp_path / "x1", "--client-listen", f"127.0.0.1:{free_port()}"
