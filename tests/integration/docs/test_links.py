@@ -32,7 +32,8 @@ def test_every_link_resolves():
 
 def test_a_readme_lists_every_page():
     """Except those that only redirect from a path that a release prints."""
-    listed = {target for readme in tracked("README*.md", "docs/README.md", "docs/*/README.md") for target, _ in links(readme)}
+    readmes = tracked("README*.md", "docs/README.md", "docs/*/README.md")
+    listed = {target for readme in readmes for target, _ in links(readme)}
     assert [page for page in tracked("docs/*.md") if page not in listed and anchors(page) != {"moved"}] == []
 
 
