@@ -9,7 +9,7 @@ import pytest
 from harness.pki import Pki
 from node import IMAGE, LAST_RELEASE, QUOLL_DNS, ROLLOUT_S, Failed, Release, released_image
 from test_chart_addresses import STABLE
-from test_real_node import check_discovery, uids
+from test_real_node import ENSEMBLE_ONLY, check_discovery, uids
 from test_real_outside import ADDRESSES, deploy, pods
 from test_real_restore import MAPS, calls_of_the_pod, start_caller
 
@@ -87,3 +87,25 @@ def test_upgrade_and_rollback_lose_no_call_and_no_write(release: Release, tmp_pa
     outcomes = collections.Counter(outcome for _, outcome in calls_of_the_pod(release)[warmed_up:])
     print(f"calls: {dict(outcomes)}")
     assert outcomes.keys() == backends
+
+
+def test_an_ensemble_without_listed_client_ports_runs_on_the_last_release_and_returns(release: Release) -> None:
+    def check(image: str) -> None:
+        release.wait(lambda: {pod["spec"]["containers"][0]["image"] for pod in release.pods().values()} == {image},
+                     f"the end of all servers without {image}")
+        release.wait_for_voters(3)
+        assert "2181" not in release.kubectl("exec", "quoll-0", "--", "quoll", "get", "/zookeeper/config")
+        assert "healthy" in release.kubectl("exec", "quoll-0", "--", "quoll", "status")
+        assert all(serves(release, address) for address in recommended)
+        release.test()
+        release.assert_no_restarts()
+
+    release.install(**ENSEMBLE_ONLY, serverServices=True)
+    load, recommended = release.load(), release.connect_string().split(",")
+    check(IMAGE)
+    del release.values["serverServices"]
+    release.deploy("upgrade", release.cluster.charts[LAST_RELEASE], True, {"image": released_image(LAST_RELEASE)})
+    check(released_image(LAST_RELEASE))
+    release.upgrade(image=IMAGE, serverServices=True)
+    check(IMAGE)
+    release.assert_nothing_lost(load)
