@@ -156,6 +156,14 @@ static bool member_shares_host(const struct quorum_config *all, const struct quo
     return false;
 }
 
+/* Such a pod has port 2181, whatever the port of the given Service or node is. Its NetworkPolicy drops other ports. */
+static bool member_is_chart_pod(const struct quorum_member *m)
+{
+    const char *service = strstr(m->addrs[0].host, "-peers.");
+
+    return !m->client_port && m->addrs[0].quorum_port == 2888 && service && strstr(service, ".svc.");
+}
+
 /* Servers on different hosts usually have the same client port. */
 static void survey_assume_ports(struct surveyor *s, const struct quorum_member *m)
 {
@@ -170,11 +178,14 @@ static void survey_assume_ports(struct surveyor *s, const struct quorum_member *
             named = true;
         }
     }
-    for (size_t i = 0; !named && i < s->targets.len && s->targets.items[i]->given; i++)
-        survey_add_target(s, m, host, s->targets.items[i]->name.port, true);
-    /* The given port may be that of a Service or a node, while the pod has the usual ports. */
-    if (!named && !m->client_port && m->addrs[0].quorum_port == 2888 && strstr(host, ".svc."))
+    if (named)
+        return;
+    if (member_is_chart_pod(m)) {
         survey_add_target(s, m, host, 2181, true);
+        return;
+    }
+    for (size_t i = 0; i < s->targets.len && s->targets.items[i]->given; i++)
+        survey_add_target(s, m, host, s->targets.items[i]->name.port, true);
 }
 
 /* Whether the targets are one server for each member, with one leader. Otherwise an address may be a load balancer's,

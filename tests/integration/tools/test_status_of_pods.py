@@ -1,6 +1,8 @@
-"""quoll status tries port 2181 for a member without a listed client port, but only if that member looks like a pod."""
+"""quoll status tries one port of a member that lists none, because a NetworkPolicy lets any other one time out."""
 import contextlib
 import json
+import select
+import socket
 import subprocess
 
 import pytest
@@ -11,23 +13,27 @@ from harness.quollproc import QuollProcess
 from harness.skipping import need
 from harness.zkserver import WAIT_S, eventually
 
-PODS = "peers.zookeeper.svc.cluster.local"
+GIVEN, USUAL = 12181, 2181
 
 
-@pytest.mark.parametrize("domain, quorum_port, found", [(PODS, 2888, True), (PODS, 2889, False),
-                                                        ("zookeeper-svc.example", 2888, False)])
-def test_the_usual_client_port_is_tried_only_for_pods(build_dir, tmp_path, domain, quorum_port, found):
-    need(machine.MOUNTS)
-    need(machine.NETWORKS)
-    need(machine.IPV6_NETWORKS)
+@pytest.mark.parametrize("domain, quorum_port, client_port", [
+    ("quoll-peers.zookeeper.svc.cluster.local", 2888, USUAL),
+    ("quoll-peers.zookeeper.svc.cluster.local", 2889, GIVEN),
+    ("zk-headless.zookeeper.svc.cluster.local", 2888, GIVEN),
+    ("zk-peers.example", 2888, GIVEN),
+])
+def test_the_charts_pods_have_the_usual_port_and_others_the_given_one(build_dir, tmp_path, domain, quorum_port,
+                                                                      client_port):
+    need(machine.MOUNTS, machine.NETWORKS, machine.IPV6_NETWORKS)
     hosts, addresses = OwnHosts(tmp_path), {f"zk-{n}.{domain}": f"127.0.0.{n + 1}" for n in (1, 2)}
     hosts.tell(addresses)
     members = ",".join(f"{name}:{quorum_port}:3888" for name in addresses)
-    given, other = "127.0.0.2:12181", "127.0.0.3:2181"
+    given = f"127.0.0.2:{GIVEN}"
 
     with contextlib.closing(netlab.Lab()) as lab, lab.client.inside(), contextlib.ExitStack() as stack:
+        wrong_port = stack.enter_context(socket.create_server(("127.0.0.3", GIVEN if client_port == USUAL else USUAL)))
         servers = []
-        for n, address in enumerate((given, other), 1):
+        for n, address in enumerate((given, f"127.0.0.3:{client_port}"), 1):
             (tmp_path / str(n)).mkdir()
             (tmp_path / str(n) / "myid").write_text(f"{n}\n")
             server = QuollProcess(build_dir, "server", "--members", members, "--data", tmp_path / str(n),
@@ -37,8 +43,7 @@ def test_the_usual_client_port_is_tried_only_for_pods(build_dir, tmp_path, domai
         for server in servers:
             eventually(server.ready, what=server.log_tail)
         status = hosts.command([build_dir / "quoll", "status", "--zk", given, "-o", "json"])
-        done = subprocess.run(status, stdout=subprocess.PIPE, check=False, timeout=WAIT_S)
+        done = subprocess.run(status, stdout=subprocess.PIPE, check=True, timeout=WAIT_S)
+        assert not select.select([wrong_port], [], [], 0)[0], "a connection to the wrong port"
 
-    second = json.loads(done.stdout)["servers"][1]
-    assert second["address"] == f"zk-2.{domain}:{2181 if found else 12181}"
-    assert (second["problem"] is None) == found
+    assert json.loads(done.stdout)["servers"][1]["address"] == f"zk-2.{domain}:{client_port}"
