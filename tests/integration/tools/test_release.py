@@ -31,6 +31,7 @@ def tree(tmp_path):
     """A repository with the release scripts, at version 1.2.3."""
     run(TOP, "cp", "--parents", *FILES, tmp_path)
     (tmp_path / ".commit").write_text("$Format:%H$\n")
+    (tmp_path / "CHANGELOG.md").write_text("## Version 1.2.3\n")
     run(tmp_path, "scripts/version", "1.2.3")
     git(tmp_path, "init")
     git(tmp_path, "add", ".")
@@ -109,6 +110,14 @@ def test_release_refuses_a_tag_that_differs_from_the_version(tree):
     assert "the tag is v1.2.4, and meson.build has 1.2.3" in refusal(tree, "TAG=v1.2.4")
     git(tree, "tag", "v1.3.0")
     assert "tag does not match the version" in refusal(tree)
+
+
+def test_only_a_rehearsal_may_have_a_changelog_that_says_unreleased(tree):
+    (tree / "CHANGELOG.md").write_text("## Version 1.2.3\n\nNot released yet.\n")
+    git(tree, "commit", "-am", "second")
+    run(tree, "scripts/release", "--check", "build")
+    git(tree, "tag", "v1.2.3")
+    assert "remove 'Not released yet.'" in refusal(tree)
 
 
 def test_release_needs_exactly_the_tagged_files(tree):
