@@ -1,4 +1,4 @@
-# docs/monitoring.md has the action for each alert. Only a leader exports synced_followers, so no series means no leader.
+# docs/reference/monitoring.md has the action for each alert. Only a leader exports synced_followers, so no series means no leader.
 # A pod that is down has no series except `up`. A pod that is pending or gone has none at all.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
