@@ -111,7 +111,9 @@ def run(build_dir, server, disk, retain, load, cron):
 @functools.cache
 def need_of_apache(build_dir, disk, retain, load):
     """The same for both kinds of purging, since a round stands for an hour."""
-    return run(build_dir, Apache(), disk, retain, load, cron=True)
+    # In this case, Apache's peak alone varies by more than CHANCE: from 17 to 22 MiB beside the other files.
+    runs = 3 if (disk, retain) == ("shared", 3) else 1
+    return max(run(build_dir, Apache(), disk, retain, load, cron=True) for _ in range(runs))
 
 
 def compare(build_dir, disk, purging, retain, load):
