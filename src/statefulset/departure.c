@@ -90,7 +90,8 @@ static void on_probe(void *data, const struct kube_answer *answer)
     struct departure *d = data;
 
     d->probing = false;
-    if (d->held && answer->status == 403 && says_namespace_is_terminating(answer->object)) {
+    d->namespace_ends |= answer->status == 403 && says_namespace_is_terminating(answer->object);
+    if (d->held && d->namespace_ends) {
         log_info("members", "shutting down without a replacement: the namespace is being deleted");
         end_now(d);
     }
@@ -98,7 +99,7 @@ static void on_probe(void *data, const struct kube_answer *answer)
 
 void departure_probe(struct departure *d, struct kube_caller *caller, const struct stateful_pod *pod)
 {
-    if (!d->held || d->probing)
+    if (!d->may_end || d->probing)
         return;
     char *path =
         x_asprintf("/api/v1/namespaces/%s/configmaps/%s-probe?fieldManager=quoll&dryRun=All", pod->ns, pod->set);

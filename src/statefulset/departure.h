@@ -17,14 +17,15 @@ struct departure {
     /* The StatefulSet still has this pod, or may have: it exits once the leader permits it. When the leader last
      * responded, or could first be asked; 0: no permission is needed. */
     int64_t answered_ms;
-    bool held;    /* the leader has refused for now */
-    bool probing; /* a request of departure_probe is in flight */
+    bool held;           /* the leader has refused for now */
+    bool probing;        /* a request of departure_probe is in flight */
+    bool namespace_ends; /* such a request has found that the namespace is being deleted */
 };
 
 void departure_begin(struct departure *d, struct server *s, void (*may_end)(void *data), void *data);
 /* The response to a request for the StatefulSet that was sent after departure_begin. ordinal: this pod's. */
 void departure_learn(struct departure *d, int status, struct ordinals pods, int64_t ordinal);
-/* While the leader refuses, asks whether the namespace is being deleted. No pod can return then, and the StatefulSet
+/* After departure_begin, asks whether the namespace is being deleted. No pod can return then, and the StatefulSet
  * is deleted only after the pods. A Role cannot always read its namespace, so this is a dry run of a creation. */
 void departure_probe(struct departure *d, struct kube_caller *caller, const struct stateful_pod *pod);
 /* To be called periodically. True: the server was removed from the membership, and may_end was called. */

@@ -3,6 +3,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import threading
 import time
 
 from harness import machine
@@ -463,3 +464,21 @@ def test_stopped_pod_refuses_connections_for_a_while_only_if_others_serve(cluste
         pod.process.terminate()
     assert pod.process.wait(60) == 0
     assert time.monotonic() - stopped >= 5 if lingers else "delaying exit" not in pod.log_tail()
+
+
+@pytest.mark.parametrize("causes, lingers", (([{"reason": "NamespaceTerminating"}], False), ([], True)))
+def test_stopped_pod_exits_at_once_in_a_namespace_that_is_being_deleted(cluster, causes, lingers):
+    def serve(r):
+        if "dryRun" in r.query:
+            r.answer({"kind": "Status", "message": "forbidden", "details": {"causes": causes}}, 403)
+            probed.set()
+            return True
+        probed.wait(2)  # the leader permits the exit soon after this response
+        return cluster.api.serve(r)
+
+    cluster.env["KUBERNETES_SERVICE_HOST"] = "127.0.0.1"
+    cluster.start(3)
+    pod, probed, cluster.api.before = cluster.pods[2], threading.Event(), serve
+    pod.process.terminate()
+    assert pod.process.wait(60) == 0
+    assert ("delaying exit" in pod.log_tail()) == lingers
