@@ -104,7 +104,7 @@ bool kubernetes_wait_for_sync(struct daemon *d)
     return true;
 }
 
-/* A pod must not linger in a deleted namespace. If no pod has ended after 5 s, Kubernetes looks again only after half
+/* A pod must not linger in a deleted namespace. If no pod has exited after 5 s, Kubernetes looks again only after half
  * of terminationGracePeriodSeconds. */
 void kubernetes_plan_linger(const struct daemon *d)
 {

@@ -90,8 +90,8 @@ static void on_probe(void *data, const struct kube_answer *answer)
     struct departure *d = data;
 
     d->probing = false;
-    d->namespace_ends |= answer->status == 403 && says_namespace_is_terminating(answer->object);
-    if (d->held && d->namespace_ends) {
+    d->namespace_terminating |= answer->status == 403 && says_namespace_is_terminating(answer->object);
+    if (d->held && d->namespace_terminating) {
         log_info("members", "shutting down without a replacement: the namespace is being deleted");
         end_now(d);
     }

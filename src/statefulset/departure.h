@@ -17,9 +17,9 @@ struct departure {
     /* The StatefulSet still has this pod, or may have: it exits once the leader permits it. When the leader last
      * responded, or could first be asked; 0: no permission is needed. */
     int64_t answered_ms;
-    bool held;           /* the leader has refused for now */
-    bool probing;        /* a request of departure_probe is in flight */
-    bool namespace_ends; /* such a request has found that the namespace is being deleted */
+    bool held;                  /* the leader has refused for now */
+    bool probing;               /* a request of departure_probe is in flight */
+    bool namespace_terminating; /* such a request has found that the namespace is being deleted */
 };
 
 void departure_begin(struct departure *d, struct server *s, void (*may_end)(void *data), void *data);
