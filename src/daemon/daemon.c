@@ -209,6 +209,7 @@ static void wait_closed(struct daemon *d)
 static void stop_all(struct daemon *d)
 {
     struct parts *p = &d->parts;
+    d->leaving = true; /* a signal must not begin a departure with closed parts */
     daemon_end_credential_watch(d);
     daemon_close_console(d);
     daemon_close_etcd(d);

@@ -28,7 +28,7 @@ struct daemon {
     uint64_t seen_generation;
     int fatal_rc; /* a part cannot continue: the result of daemon_run, with its cause in err */
     bool stopping;
-    bool leaving;  /* the members have been told that this server stops */
+    bool leaving;  /* a signal begins no departure: one has begun, or the parts close */
     bool restarts; /* after the stop, in the same process */
     uv_timer_t pause_timer, lame_duck_timer;
     bool writes; /* the registry */
