@@ -611,6 +611,7 @@ void membership_leave(struct membership *m, void (*may_end)(void *data), void *d
 {
     ASSERT(m->server);
     departure_begin(&m->departure, m->server, may_end, data);
+    departure_probe(&m->departure, m->caller, &m->pod); /* a slow round in flight would delay it */
     m->ask_ms = 0;
 }
 

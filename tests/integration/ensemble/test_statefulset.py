@@ -473,12 +473,15 @@ def test_stopped_pod_exits_at_once_in_a_namespace_that_is_being_deleted(cluster,
             r.answer({"kind": "Status", "message": "forbidden", "details": {"causes": causes}}, 403)
             probed.set()
             return True
-        probed.wait(2)  # the leader permits the exit soon after this response
+        pending.append(r)
+        probed.wait(60)  # the probe must not wait for an earlier request
         return cluster.api.serve(r)
 
     cluster.env["KUBERNETES_SERVICE_HOST"] = "127.0.0.1"
     cluster.start(3)
-    pod, probed, cluster.api.before = cluster.pods[2], threading.Event(), serve
+    pod, pending, probed = cluster.pods[2], [], threading.Event()
+    cluster.api.before = serve
+    eventually(lambda: len(pending) >= 3, what="a pending request of each pod")
     pod.process.terminate()
     assert pod.process.wait(60) == 0
     assert ("delaying exit" in pod.log_tail()) == lingers
