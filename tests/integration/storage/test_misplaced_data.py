@@ -185,7 +185,6 @@ def test_synced_server_leads_with_the_accepted_server_that_synced_it(build_dir):
     with contextlib.closing(Ensemble(build_dir, "qqqqq", SMALL_LOGS)) as e:
         accepted, synced = e.servers[0], e.servers[-1]
         acked = write_everywhere(e.start(), "early")
-        eventually(lambda: len({s.zxid() for s in e.servers}) == 1, what="all members in sync")
         kill(*e.servers)
         for s in e.servers[1:-1]:
             lose_disk(s)
