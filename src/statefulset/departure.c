@@ -88,9 +88,16 @@ static bool says_namespace_is_terminating(const json_t *status)
 static void on_probe(void *data, const struct kube_answer *answer)
 {
     struct departure *d = data;
+    bool forbidden = answer->status == 403;
 
     d->probing = false;
-    d->namespace_terminating |= answer->status == 403 && says_namespace_is_terminating(answer->object);
+    d->namespace_terminating |= forbidden && says_namespace_is_terminating(answer->object);
+    if (forbidden && !d->namespace_terminating && !d->probe_forbidden)
+        log_warn("members",
+                 "exit delay disabled: cannot check whether the namespace is being deleted. Allow the servers' Role "
+                 "to create and patch the ConfigMap STATEFULSET-probe: %s",
+                 answer->error);
+    d->probe_forbidden |= forbidden;
     if (d->held && d->namespace_terminating) {
         log_info("members", "shutting down without a replacement: the namespace is being deleted");
         end_now(d);

@@ -20,6 +20,7 @@ struct departure {
     bool held;                  /* the leader has refused for now */
     bool probing;               /* a request of departure_probe is in flight */
     bool namespace_terminating; /* such a request has found that the namespace is being deleted */
+    bool probe_forbidden;       /* such a request was forbidden, for that reason or for another */
 };
 
 void departure_begin(struct departure *d, struct server *s, void (*may_end)(void *data), void *data);

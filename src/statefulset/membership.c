@@ -619,7 +619,7 @@ bool membership_others_serve(const struct membership *m)
 {
     struct ordinals pods = statefulset_pods(m->set);
 
-    if (m->departure.namespace_terminating)
+    if (m->departure.probe_forbidden)
         return false;
     return ordinals_have(pods, m->pod.ordinal) ? pods.count > 2 && server_has_quorum(m->server) : pods.count > 0;
 }

@@ -466,11 +466,15 @@ def test_stopped_pod_refuses_connections_for_a_while_only_if_others_serve(cluste
     assert time.monotonic() - stopped >= 5 if lingers else "delaying exit" not in pod.log_tail()
 
 
-@pytest.mark.parametrize("causes, lingers", (([{"reason": "NamespaceTerminating"}], False), ([], True)))
-def test_stopped_pod_exits_at_once_in_a_namespace_that_is_being_deleted(cluster, causes, lingers):
+@pytest.mark.parametrize("status, causes, lingers, warns", (
+    (403, [{"reason": "NamespaceTerminating"}], False, False),
+    (403, [], False, True),  # a Role without the rule for the probe
+    (400, [], True, False),  # an admission webhook, which is not called in such a namespace
+))
+def test_stopped_pod_exits_at_once_if_its_namespace_may_be_being_deleted(cluster, status, causes, lingers, warns):
     def serve(r):
         if "dryRun" in r.query:
-            r.answer({"kind": "Status", "message": "forbidden", "details": {"causes": causes}}, 403)
+            r.answer({"kind": "Status", "message": "forbidden", "details": {"causes": causes}}, status)
             probed.set()
             return True
         pending.append(r)
@@ -485,3 +489,4 @@ def test_stopped_pod_exits_at_once_in_a_namespace_that_is_being_deleted(cluster,
     pod.process.terminate()
     assert pod.process.wait(60) == 0
     assert ("delaying exit" in pod.log_tail()) == lingers
+    assert pod.log_tail().count("exit delay disabled") == warns

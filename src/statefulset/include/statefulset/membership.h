@@ -32,8 +32,8 @@ void membership_serve(struct membership *m, struct server *s);
  *   - It does not want this pod any more: when the members have taken it off their list.
  *   - It is to have no pods, its namespace is being deleted, or nobody knows it: at once. */
 void membership_leave(struct membership *m, void (*may_end)(void *data), void *data);
-/* Does the ensemble serve, and will it continue without this pod? Not in a namespace that is being deleted.
- * Only after membership_serve. */
+/* Does the ensemble serve, and will it continue without this pod? Not in a namespace that is being deleted,
+ * or if this pod is forbidden to check that. Only after membership_serve. */
 bool membership_others_serve(const struct membership *m);
 void membership_close(struct membership *m, void (*closed)(void *data), void *data);
 
