@@ -156,12 +156,14 @@ static bool member_shares_host(const struct quorum_config *all, const struct quo
     return false;
 }
 
-/* Such a pod has port 2181, whatever the port of the given Service or node is. Its NetworkPolicy drops other ports. */
-static bool member_is_chart_pod(const struct quorum_member *m)
+/* Such a pod has port 2181, whatever the port of the given Service or node is. Its NetworkPolicy drops other ports.
+ * The chart's membership is dynamic, and a static one has version 0. */
+static bool member_is_chart_pod(const struct quorum_config *all, const struct quorum_member *m)
 {
     const char *service = strstr(m->addrs[0].host, "-peers.");
 
-    return !m->client_port && m->addrs[0].quorum_port == 2888 && service && strstr(service, ".svc.");
+    return all->version != 0 && !m->client_port && m->addrs[0].quorum_port == 2888 && service &&
+           strstr(service, ".svc.");
 }
 
 /* Servers on different hosts usually have the same client port. */
@@ -180,7 +182,7 @@ static void survey_assume_ports(struct surveyor *s, const struct quorum_member *
     }
     if (named)
         return;
-    if (member_is_chart_pod(m)) {
+    if (member_is_chart_pod(s->members, m)) {
         survey_add_target(s, m, host, 2181, true);
         return;
     }
