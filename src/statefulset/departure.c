@@ -94,9 +94,9 @@ static void on_probe(void *data, const struct kube_answer *answer)
     d->namespace_terminating |= forbidden && says_namespace_is_terminating(answer->object);
     if (forbidden && !d->namespace_terminating && !d->probe_forbidden)
         log_warn("members",
-                 "exit delay disabled: cannot check whether the namespace is being deleted. Allow the servers' Role "
-                 "to create and patch the ConfigMap STATEFULSET-probe: %s",
-                 answer->error);
+                 "exit delay disabled: cannot check whether the namespace is being deleted: %s. Check that the "
+                 "servers' Role, quotas and admission policies allow create and patch for the ConfigMap %s-probe",
+                 answer->error, d->set);
     d->probe_forbidden |= forbidden;
     if (d->held && d->namespace_terminating) {
         log_info("members", "shutting down without a replacement: the namespace is being deleted");
@@ -113,6 +113,7 @@ void departure_probe(struct departure *d, struct kube_caller *caller, const stru
     json_t *map = json_pack("{s:s, s:s, s:{s:s+}}", "apiVersion", "v1", "kind", "ConfigMap", "metadata", "name",
                             pod->set, "-probe");
 
+    d->set = pod->set;
     d->probing = true;
     kube_call(caller, "APPLY", path, map, on_probe, d);
     json_decref(map);

@@ -18,6 +18,7 @@ struct departure {
      * responded, or could first be asked; 0: no permission is needed. */
     int64_t answered_ms;
     bool held;                  /* the leader has refused for now */
+    const char *set;            /* the StatefulSet's name, borrowed from departure_probe's pod */
     bool probing;               /* a request of departure_probe is in flight */
     bool namespace_terminating; /* such a request has found that the namespace is being deleted */
     bool probe_forbidden;       /* such a request was forbidden, for that reason or for another */

@@ -490,3 +490,4 @@ def test_stopped_pod_exits_at_once_if_its_namespace_may_be_being_deleted(cluster
     assert pod.process.wait(60) == 0
     assert ("delaying exit" in pod.log_tail()) == lingers
     assert pod.log_tail().count("exit delay disabled") == warns
+    assert ("ConfigMap quoll-probe" in pod.log_tail()) == warns
