@@ -178,6 +178,28 @@ def test_servers_exit_when_their_namespace_is_deleted(make):
     assert sum("the namespace is being deleted" in pod.log() for pod in pods) >= 1
 
 
+def test_server_delays_its_exit_only_if_its_role_allows_the_probe(make):
+    def log_of_deleted_pod():
+        pod = e.nodes.by_name("quoll-0")
+        e.cp.kubectl("delete", "pod", pod.name, "-n", e.ns, "--wait=false")
+        e.nodes.wait(lambda: pod.process.poll() is not None, "the exit of the server")
+        log = pod.log().rpartition("received SIGTERM")[2]  # pods of one name share a log
+        e.nodes.wait(lambda: pod not in list(e.nodes.pods.values()), "a new pod")
+        e.wait_members(3)
+        return log
+
+    e = make(3)
+    e.wait_members(3)
+    log = log_of_deleted_pod()
+    assert "delaying exit" in log and "exit delay disabled" not in log
+
+    role = e.cp.get(f"/apis/rbac.authorization.k8s.io/v1/namespaces/{e.ns}/roles/quoll")
+    rules = [rule for rule in role["rules"] if rule.get("resourceNames") != ["quoll-probe"]]
+    e.cp.kubectl("patch", "role", "quoll", "-n", e.ns, "--type=merge", "-p", json.dumps({"rules": rules}))
+    log = log_of_deleted_pod()
+    assert "exit delay disabled" in log and "delaying exit" not in log
+
+
 def test_9_orphaned_pods(make):
     """The StatefulSet is deleted without its pods, as when its volumes are to be enlarged, and made again. The members stay."""
     e = make(3)
