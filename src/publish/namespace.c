@@ -94,7 +94,7 @@ void review_candidacy(struct publish *p)
 
     if (lost && !p->stats.source_lost && !p->on_request)
         log_warn("publish", "source lost: this instance publishes nothing until it can read from %s",
-                 p->api_lost ? "the API server" : p->reader.from);
+                 p->api_lost ? "the API server" : p->reader.trees.items->from);
     p->stats.source_lost = lost;
     if (p->writer)
         writer_set_source(p->writer, lost ? WRITER_SOURCE_LOST : WRITER_SOURCE_READABLE);
@@ -134,7 +134,7 @@ void leave_election(struct publish *p)
  * another uid. */
 static void stand_for_election(struct publish *p, const char *ns_uid)
 {
-    char *source = x_asprintf("%s%s", format_tree(p->reader.format), p->reader.from),
+    char *source = x_asprintf("%s%s", format_tree(p->reader.trees.items->format), p->reader.trees.items->from),
          *name = registration_service(source);
     char *lock = x_asprintf(LOCKS "/%s/%s", ns_uid, name);
     const struct quoll_cache_handler h = { p, election_on_change, election_on_synced, NULL };

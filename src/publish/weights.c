@@ -81,9 +81,10 @@ static void access_refresh(struct published *t, const struct gathering *g, const
     publish_weights_forget(t);
     struct access_check *check = t->access = x_calloc(1, sizeof(*check));
     check->target = t;
-    VEC_PUSH(&check->parents, source[0] ? x_strdup(source) : x_asprintf("%s/%s", g->reader->tree, t->name));
-    if (g->reader->dubbo)
-        strs_add(&check->parents, g->reader->from);
+    VEC_PUSH(&check->parents,
+             source[0] ? x_strdup(source) : x_asprintf("%s/%s", g->reader->trees.items->tree, t->name));
+    if (g->reader->trees.items->dubbo)
+        strs_add(&check->parents, g->reader->trees.items->from);
     for (size_t i = 0; i < g->registrations.list.len; i++)
         registration_add_parent(g->registrations.list.items[i], &check->parents);
     access_ask(t->publish->client, check);
@@ -187,8 +188,8 @@ bool publish_weights_add(struct published *t, struct gathering *g, const char *s
     char *record = x_asprintf("%s/" SYNC_WEIGHTS "/%s", w->base, t->name);
     bool readable = stored_rules_read(g, w->records, record);
     free(record);
-    bool of_other_tree = rules->source && !path_is_within(rules->source, g->reader->from) &&
-                         !path_is_within(rules->source, g->reader->tree);
+    bool of_other_tree = rules->source && !path_is_within(rules->source, g->reader->trees.items->from) &&
+                         !path_is_within(rules->source, g->reader->trees.items->tree);
     if (of_other_tree || (readable && rules->list.len == 0))
         return true;
     if (!w->trusted) {

@@ -72,7 +72,7 @@ static void providers_on_change(quoll_cache *cache, enum quoll_cache_change chan
         r = NULL;
     }
     providers_put(d, application, node->path, r);
-    d->h.on_application(d->h.data, application);
+    d->h.on_application(d->h.data, dubbo_applications_root(d->root), application);
     free(application);
 }
 
@@ -118,12 +118,22 @@ const quoll_cache *dubbo_providers_cache(const struct dubbo_providers *d)
 
 /* ---- ACLs ---- */
 
+static bool is_beside_interfaces(const char *below)
+{
+    return path_is_within(below, "/config") || path_is_within(below, "/metadata") || path_is_within(below, "/mapping");
+}
+
+bool dubbo_providers_own(const struct dubbo_providers *d, const char *path)
+{
+    return path_is_within(path, d->root) && (is_beside_interfaces(path + strlen(d->root)) || strstr(path, "%3A%2F%2F"));
+}
+
 static bool hides_providers(const char *path, const void *data)
 {
     const struct dubbo_providers *d = data;
     const char *below = path_is_within(path, d->root) ? path + strlen(d->root) : "";
 
-    if (path_is_within(below, "/config") || path_is_within(below, "/metadata") || path_is_within(below, "/mapping"))
+    if (is_beside_interfaces(below))
         return false;
     const char *category = below[0] ? strchr(below + 1, '/') : NULL;
     return !category || path_is_within(category, "/providers");
@@ -215,24 +225,27 @@ static int merged_cmp(const void *x, const void *y)
 
 /* The registrations have one port each because URLs do not say which ports belong to one process. An endpoint then
  * also stays in its EndpointSlice when the provider's instance follows its URLs. */
-void dubbo_providers_merge(const struct dubbo_providers *d, const char *application, struct registrations *all)
+void dubbo_providers_merge(const struct registration_reader *reader, const char *application, struct registrations *all)
 {
-    const struct strmap none = { 0 }, *urls = strmap_get_s(&d->applications, application);
     struct strmap listeners = { 0 }, by_address = { 0 };
     struct registrations merged = { 0 };
 
-    if (!urls)
-        urls = &none;
-    STRMAP_EACH(slot, urls)
-    {
-        const struct registration *r = slot->value;
-        struct dubbo_listener *l = listener_need(&listeners, &by_address, r->host, &r->ports[0]);
-        l->exports = l->has_url ? l->exports : json_object();
-        json_object_update(l->exports, r->exports);
-        l->pid = MAX(l->pid, r->pid);
-        l->has_url = true;
-        listener_consider(l, r);
-        l->url_enabled |= r->state == REGISTRATION_READY;
+    for (size_t i = 0; i < reader->trees.len; i++) {
+        const struct dubbo_providers *d = reader->trees.items[i].dubbo;
+        const struct strmap *urls = d ? strmap_get_s(&d->applications, application) : NULL;
+        if (!urls)
+            continue;
+        STRMAP_EACH(slot, urls)
+        {
+            const struct registration *r = slot->value;
+            struct dubbo_listener *l = listener_need(&listeners, &by_address, r->host, &r->ports[0]);
+            l->exports = l->has_url ? l->exports : json_object();
+            json_object_update(l->exports, r->exports);
+            l->pid = MAX(l->pid, r->pid);
+            l->has_url = true;
+            listener_consider(l, r);
+            l->url_enabled |= r->state == REGISTRATION_READY;
+        }
     }
     for (size_t i = 0; i < all->list.len; i++) {
         const struct registration *r = all->list.items[i];

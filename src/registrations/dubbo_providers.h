@@ -5,15 +5,14 @@
 #ifndef REGISTRATIONS_DUBBO_PROVIDERS_H
 #define REGISTRATIONS_DUBBO_PROVIDERS_H
 
-#include "quoll/quoll.h"
-#include "registrations/registration.h"
+#include "registrations/gather.h"
 
 struct dubbo_providers;
 
 struct dubbo_providers_handler {
     void *data;
-    void (*on_application)(void *data, const char *application); /* its URLs have changed */
-    void (*on_synced)(quoll_cache *cache, void *data);           /* as in quoll_cache_handler */
+    void (*on_application)(void *data, const char *tree, const char *application); /* its URLs have changed */
+    void (*on_synced)(quoll_cache *cache, void *data);                             /* as in quoll_cache_handler */
     void (*on_stale)(quoll_cache *cache, void *data);
 };
 
@@ -25,8 +24,11 @@ const quoll_cache *dubbo_providers_cache(const struct dubbo_providers *d);
 /* May an ACL hide some URLs? Their application is unknown, so this concerns all applications. */
 bool dubbo_providers_refused(const struct dubbo_providers *d);
 bool dubbo_providers_hide(const struct dubbo_providers *d, const char *path); /* does an ACL hide this znode? */
+/* Is this znode one of Dubbo's URLs, or in its other directories? */
+bool dubbo_providers_own(const struct dubbo_providers *d, const char *path);
 /* `all` has the application's instances. Replaces them with one registration for each host, port and protocol that an
- * instance or a URL names, sorted by protocol and port. */
-void dubbo_providers_merge(const struct dubbo_providers *d, const char *application, struct registrations *all);
+ * instance or a URL of any tree names, sorted by protocol and port. */
+void dubbo_providers_merge(const struct registration_reader *reader, const char *application,
+                           struct registrations *all);
 
 #endif

@@ -9,6 +9,31 @@
 #include "dubbo_providers.h"
 #include "sync/dubbo_url.h"
 
+#define TREES_EACH(t, r) \
+    for (struct registration_tree *t = (r)->trees.items; t && t < (r)->trees.items + (r)->trees.len; t++)
+
+/* Of twins, Curator's tree holds the cache and reads for both. */
+static bool tree_is_guest(const struct registration_tree *t)
+{
+    return t->twin && t->format == FORMAT_DUBBO;
+}
+
+/* NULL: the path is in none. */
+static const struct registration_tree *tree_with_path(const struct registration_reader *r, const char *path)
+{
+    TREES_EACH(t, r)
+    {
+        if (!tree_is_guest(t) && path_is_within(path, t->tree))
+            return t;
+    }
+    return NULL;
+}
+
+const char *registration_reader_name(const struct registration_reader *r, const char *source)
+{
+    return source + strlen((r->trees.len > 1 ? tree_with_path(r, source) : r->trees.items)->tree) + 1;
+}
+
 /* ---- losses of sessions ---- */
 
 struct ephemeral_walk {
@@ -34,12 +59,16 @@ static void walk_ephemerals(const struct quoll_cache_node *node, void *data)
 /* Adds the ephemeral znodes to `known`, or else returns the highest czxid of the known ones that still exist, or 0. */
 static int64_t registration_reader_ephemerals(const struct registration_reader *r, struct u64map *known, bool adds)
 {
-    struct ephemeral_walk w = { r->cache, known, adds };
+    struct ephemeral_walk w = { NULL, known, adds };
 
-    quoll_cache_children(w.cache, r->tree, walk_ephemerals, &w);
-    if (r->dubbo) {
-        w.cache = dubbo_providers_cache(r->dubbo);
-        quoll_cache_children(w.cache, r->from, walk_ephemerals, &w);
+    TREES_EACH(t, r)
+    {
+        w.cache = t->cache;
+        quoll_cache_children(w.cache, t->tree, walk_ephemerals, &w);
+        if (t->dubbo) {
+            w.cache = dubbo_providers_cache(t->dubbo);
+            quoll_cache_children(w.cache, t->from, walk_ephemerals, &w);
+        }
     }
     return w.newest;
 }
@@ -66,7 +95,7 @@ bool registration_reader_note_session(struct registration_reader *r, quoll_clien
 /* DNS ignores case, so "OrderService" is also served as "orderservice". Its own Service has a hash in its name. */
 static void mark_source(const struct registration_reader *r, const char *path, size_t n)
 {
-    size_t name_at = strlen(r->tree) + 1;
+    size_t name_at = (size_t)(registration_reader_name(r, path) - path);
     char *source = x_strndup(path, n), *lower = x_strdup(source);
 
     str_lower(lower + name_at);
@@ -86,24 +115,26 @@ static void tree_on_change(quoll_cache *cache, enum quoll_cache_change change, c
                            void *data)
 {
     struct registration_reader *r = data;
-    size_t parent = (size_t)(strrchr(node->path, '/') - node->path);
+    const struct registration_tree *t = r->trees.len > 1 ? tree_with_path(r, node->path) : r->trees.items;
+    size_t parent = (size_t)(strrchr(node->path, '/') - node->path), root = strlen(t->tree);
 
     if (node->stat.ephemeral_owner != 0 && (r->oldest_zxid == 0 || node->stat.czxid < r->oldest_zxid))
         r->oldest_zxid = node->stat.czxid;
-    if (r->adds_aliases && change == QUOLL_CACHE_REMOVED && parent == strlen(r->tree))
+    if (r->adds_aliases && change == QUOLL_CACHE_REMOVED && parent == root)
         mark_source(r, node->path, strlen(node->path)); /* an alias may wait for that name */
-    if (parent <= strlen(r->tree))
+    if (parent <= root)
         return;
     /* Any node that is deep enough may be a registration, but Dubbo's applications are never nested. */
-    if (r->format != FORMAT_DUBBO || !memchr(node->path + strlen(r->tree) + 1, '/', parent - strlen(r->tree) - 1))
+    if (!memchr(node->path + root + 1, '/', parent - root - 1) ||
+        (t->format != FORMAT_DUBBO && !(t->twin && dubbo_providers_own(t->twin->dubbo, node->path))))
         mark_source(r, node->path, parent);
 }
 
 /* The source of an application is the znode of its instances, whether or not it has any. */
-static void tree_on_application(void *data, const char *application)
+static void tree_on_application(void *data, const char *tree, const char *application)
 {
     const struct registration_reader *r = data;
-    char *source = x_asprintf("%s/%s", r->tree, application);
+    char *source = x_asprintf("%s/%s", tree, application);
 
     mark_source(r, source, strlen(source));
     free(source);
@@ -123,14 +154,24 @@ static void gather_on_stale(quoll_cache *cache, void *data)
     if (r->loss.connected)
         (void)registration_reader_ephemerals(r, &r->loss.ephemerals, true);
     r->loss.connected = false;
-    if (r->on_stale)
-        r->on_stale(r->data, cache == r->cache ? r->tree : r->from);
+    TREES_EACH(t, r)
+    {
+        if (r->on_stale && (cache == t->cache || (t->dubbo && cache == dubbo_providers_cache(t->dubbo))))
+            r->on_stale(r->data, cache == t->cache ? t->tree : t->from);
+    }
 }
 
+static bool trees_may_be_twins(enum format a, enum format b)
+{
+    return (a == FORMAT_CURATOR && b == FORMAT_DUBBO) || (a == FORMAT_DUBBO && b == FORMAT_CURATOR);
+}
+
+/* Adds a tree, unless r has it. */
 int registration_reader_init(struct registration_reader *r, const char *from, struct failure *err)
 {
+    enum format format;
     const char *path;
-    int rc = format_parse(from, &r->format, &path, err);
+    int rc = format_parse(from, &format, &path, err);
 
     if (rc < 0)
         return rc;
@@ -138,9 +179,43 @@ int registration_reader_init(struct registration_reader *r, const char *from, st
         return failure_set(
             err, RC_INVAL,
             "invalid --from path %s: only quoll sync --format accepts a name template; give the parent znode", path);
-    r->from = x_strdup(path);
-    r->tree = x_strdup(r->format == FORMAT_DUBBO ? dubbo_applications_root(path) : path);
+    const char *tree = format == FORMAT_DUBBO ? dubbo_applications_root(path) : path;
+    TREES_EACH(t, r)
+    {
+        if (t->format == format && strcmp(t->from, path) == 0)
+            return 0;
+        if (strcmp(tree, t->tree) == 0 ? !trees_may_be_twins(format, t->format)
+                                       : path_is_within(tree, t->tree) || path_is_within(t->tree, tree))
+            return failure_set(
+                err, RC_INVAL,
+                "overlapping paths: %s reads %s, and %s reads %s; give separate paths. Only curator and dubbo can have the same one",
+                format_tree(t->format) + 1, t->tree, format_tree(format) + 1, tree);
+    }
+    VEC_PUSH(&r->trees, ((struct registration_tree){ format, x_strdup(path), x_strdup(tree) }));
     return 0;
+}
+
+static bool begins_with_format(const char *text)
+{
+    char *name = x_strndup(text, strcspn(text, ",="));
+    bool known = format_parse(name, &(enum format){ 0 }, &(const char *){ NULL }, NULL) == 0;
+
+    free(name);
+    return known;
+}
+
+int registration_reader_init_list(struct registration_reader *r, const char *list, struct failure *err)
+{
+    size_t n = strcspn(list, ",");
+
+    while (list[n] && memchr(list, '=', n) && !begins_with_format(list + n + 1))
+        n += 1 + strcspn(list + n + 1, ",");
+    char *from = x_strndup(list, n);
+    int rc = registration_reader_init(r, from, err);
+    free(from);
+    if (rc < 0)
+        registration_reader_done(r);
+    return rc == 0 && list[n] ? registration_reader_init_list(r, list + n + 1, err) : rc;
 }
 
 int registration_reader_start(struct registration_reader *r, uv_loop_t *loop, quoll_client *client, struct failure *err)
@@ -148,30 +223,82 @@ int registration_reader_start(struct registration_reader *r, uv_loop_t *loop, qu
     const struct quoll_cache_handler h = { r, tree_on_change, gather_on_synced, gather_on_stale };
     const struct dubbo_providers_handler dh = { r, tree_on_application, gather_on_synced, gather_on_stale };
 
-    if (quoll_cache_open(client, r->tree, &h, &r->cache) != 0 ||
-        (r->format == FORMAT_DUBBO && !(r->dubbo = dubbo_providers_open(client, r->from, &dh))))
-        return failure_set(err, RC_INVAL, "invalid --from path %s: expected an absolute znode path", r->from);
+    TREES_EACH(t, r)
+    {
+        for (struct registration_tree *earlier = r->trees.items; earlier < t; earlier++) {
+            if (strcmp(earlier->tree, t->tree) == 0) {
+                earlier->twin = t;
+                t->twin = earlier;
+                t->cache = earlier->cache;
+            }
+        }
+        if ((!t->cache && quoll_cache_open(client, t->tree, &h, &t->cache) != 0) ||
+            (t->format == FORMAT_DUBBO && !(t->dubbo = dubbo_providers_open(client, t->from, &dh))))
+            return failure_set(err, RC_INVAL, "invalid --from path %s: expected an absolute znode path", t->from);
+    }
     r->hosts = hosts_open(loop, r->on_hosts, r->data);
     return r->hosts ? 0 : failure_set(err, RC_IO, "cannot start the host name resolver: out of file descriptors");
 }
 
 void registration_reader_stop(struct registration_reader *r)
 {
-    quoll_cache_close(r->cache);
-    dubbo_providers_close(r->dubbo);
+    TREES_EACH(t, r)
+    {
+        quoll_cache_close(tree_is_guest(t) ? NULL : t->cache);
+        dubbo_providers_close(t->dubbo);
+    }
 }
 
 void registration_reader_done(struct registration_reader *r)
 {
     u64map_done(&r->loss.ephemerals, NULL);
-    free(r->from);
-    free(r->tree);
+    for (size_t i = 0; i < r->trees.len; i++) {
+        free(r->trees.items[i].from);
+        free(r->trees.items[i].tree);
+    }
+    VEC_DONE(&r->trees);
 }
 
 bool registration_reader_is_fresh(const struct registration_reader *r)
 {
-    return quoll_cache_stale_ms(r->cache) == 0 &&
-           (!r->dubbo || quoll_cache_stale_ms(dubbo_providers_cache(r->dubbo)) == 0);
+    TREES_EACH(t, r)
+    {
+        if (quoll_cache_stale_ms(t->cache) != 0 ||
+            (t->dubbo && quoll_cache_stale_ms(dubbo_providers_cache(t->dubbo)) != 0))
+            return false;
+    }
+    return true;
+}
+
+void registration_reader_note_change(struct registration_reader *r)
+{
+    TREES_EACH(t, r)
+    {
+        t->round = cache_rounds(t->cache);
+    }
+}
+
+bool registration_reader_is_reading(const struct registration_reader *r)
+{
+    TREES_EACH(t, r)
+    {
+        if (cache_is_reading(t->cache) && cache_rounds(t->cache) < t->round + 2)
+            return true;
+    }
+    return false;
+}
+
+char *registration_reader_paths(const struct registration_reader *r)
+{
+    struct wr w = wr_init(0);
+
+    TREES_EACH(t, r)
+    {
+        wr_printf(&w, "%s%s", w.n ? ", " : "", t->from);
+    }
+    char *paths = x_strdup(wr_cstr(&w));
+    wr_done(&w);
+    return paths;
 }
 
 /* ---- one Service ---- */
@@ -181,7 +308,7 @@ enum { SOURCE_HASHED = '0', SOURCE_EXACT = '1', SOURCE_ALIAS = '2' };
 
 void gathered_add_source(struct gathered *m, const struct registration_reader *r, const char *name, const char *source)
 {
-    const char *registered = source + strlen(r->tree) + 1;
+    const char *registered = registration_reader_name(r, source);
     int rank = str_ieq(registered, name) ? SOURCE_ALIAS : SOURCE_HASHED;
 
     for (size_t i = 0; i < m->sources.len; i++) {
@@ -271,17 +398,30 @@ static void gather_endpoints(struct gathering *g, struct registration *r)
     }
 }
 
+/* The children of one znode. */
+struct instance_walk {
+    struct gathering *g;
+    enum format format;
+    bool has_dubbo; /* some of them may be Dubbo's */
+    struct registrations dubbo;
+};
+
 static void gather(const struct quoll_cache_node *node, void *data)
 {
-    struct gathering *g = data;
+    struct instance_walk *w = data;
+    struct gathering *g = w->g;
     struct registration *r = NULL;
     struct failure err = { "" };
     const char *name = strrchr(node->path, '/') + 1;
-    int rc = registration_decode(g->reader->format, name, node->data, node->data_len, &r, &err);
+    int rc =
+        w->has_dubbo ? registration_decode(FORMAT_DUBBO, name, node->data, node->data_len, &r, &err) : RC_UNSUPPORTED;
+    struct registrations *all = rc == RC_UNSUPPORTED ? &g->registrations : &w->dubbo;
 
+    if (rc == RC_UNSUPPORTED && w->format != FORMAT_DUBBO)
+        rc = registration_decode(w->format, name, node->data, node->data_len, &r, &err);
     /* A persistent znode may be the parent of other Services. */
     if (rc == RC_UNSUPPORTED && node->stat.ephemeral_owner != 0 &&
-        !format_is_copy(g->reader->format, name, node->data, node->data_len))
+        !format_is_copy(w->format, name, node->data, node->data_len))
         gather_complain(g, "skipping znode %s: it is not a registration in the format of --from", node->path);
     if (rc == RC_UNSUPPORTED)
         return;
@@ -297,7 +437,7 @@ static void gather(const struct quoll_cache_node *node, void *data)
         gather_complain(g, "skipping a port of registration %s: %s", node->path, r->notes.items[i]);
     r->znode = x_strdup(node->path);
     r->czxid = node->stat.ephemeral_owner ? node->stat.czxid : 0;
-    VEC_PUSH(&g->registrations.list, r);
+    VEC_PUSH(&all->list, r);
 }
 
 /* Dubbo's RandomLoadBalance picks evenly if all weights are 0. Synapse ignores Nerve's weights by default, so a service
@@ -320,15 +460,24 @@ static void gather_zero_weights(struct registrations *all)
     strmap_done(&weighted, NULL);
 }
 
-/* After the instances have been gathered. */
-static void gather_dubbo(struct gathering *g, const char *source)
+static bool reads_dubbo(const struct registration_reader *r)
 {
-    const struct registration_reader *p = g->reader;
+    TREES_EACH(t, r)
+    {
+        if (t->dubbo)
+            return true;
+    }
+    return false;
+}
 
-    if (!path_is_within(source, p->tree) || strcmp(source, p->tree) == 0)
-        return;
-    dubbo_providers_merge(p->dubbo, source + strlen(p->tree) + 1, &g->registrations);
-    uint16_t mixed = dubbo_ports_assign(&g->registrations, &g->present, g->s->name);
+/* After the instances have been gathered. Moves Dubbo's to the others. */
+static void gather_dubbo(struct gathering *g, const char *source, struct registrations *dubbo)
+{
+    dubbo_providers_merge(g->reader, registration_reader_name(g->reader, source), dubbo);
+    uint16_t mixed = dubbo_ports_assign(dubbo, &g->present, g->s->name);
+    for (size_t i = 0; i < dubbo->list.len; i++)
+        VEC_PUSH(&g->registrations.list, dubbo->list.items[i]);
+    VEC_DONE(&dubbo->list);
     if (mixed)
         gather_complain(
             g,
@@ -336,64 +485,103 @@ static void gather_dubbo(struct gathering *g, const char *source)
             source, mixed);
 }
 
+static void gather_instances(struct instance_walk *w, const struct registration_tree *t, const char *source)
+{
+    if (cache_is_refused(t->cache, source)) {
+        roster_add_doubt(&w->g->input, source, DOUBT_UNUSABLE);
+        gather_note(w->g, x_asprintf("cannot read all registrations of %s: an ACL denies access", source));
+    }
+    w->format = t->format;
+    quoll_cache_children(t->cache, source, gather, w);
+}
+
+/* Gathers the registered name of `source` from all trees. */
 static void gather_source(struct gathering *g, const char *source)
 {
     const struct registration_reader *r = g->reader;
+    const struct registration_tree *own = tree_with_path(r, source);
+    const char *name = own && source[strlen(own->tree)] ? source + strlen(own->tree) + 1 : NULL;
+    struct instance_walk w = { g };
 
-    if (source[0] && cache_is_refused(r->cache, source)) {
-        roster_add_doubt(&g->input, source, DOUBT_UNUSABLE);
-        gather_note(g, x_asprintf("cannot read all registrations of %s: an ACL denies access", source));
+    if (!name) { /* a former source, of another --from */
+        if (source[0])
+            gather_instances(&(struct instance_walk){ g }, r->trees.items, source);
+        return;
     }
-    quoll_cache_children(r->cache, source, gather, g);
-    if (r->dubbo)
-        gather_dubbo(g, source);
+    TREES_EACH(t, r)
+    {
+        w.has_dubbo = (t->dubbo || t->twin) && !strchr(name, '/');
+        if (tree_is_guest(t) || (t->dubbo && !w.has_dubbo))
+            continue;
+        char *namesake = t == own ? NULL : x_asprintf("%s/%s", t->tree, name);
+        gather_instances(&w, t, namesake ? namesake : source);
+        free(namesake);
+    }
+    if (reads_dubbo(r))
+        gather_dubbo(g, source, &w.dubbo);
     gather_zero_weights(&g->registrations);
     for (size_t i = 0; i < g->registrations.list.len; i++)
         gather_endpoints(g, g->registrations.list.items[i]);
+}
+
+static bool name_has_znode(const struct registration_reader *r, const char *name)
+{
+    bool found = false;
+
+    TREES_EACH(t, r)
+    {
+        char *path = x_asprintf("%s/%s", t->tree, name);
+        found |= quoll_cache_get(t->cache, path) != NULL;
+        free(path);
+    }
+    return found;
 }
 
 /* The first source that has registrations applies. An alias also yields to an empty znode, or the name would lead to
  * another program whenever its own restarts. */
 static void gather_sources(struct gathering *g)
 {
+    const struct registration_reader *r = g->reader;
     struct gathered *m = g->memory;
+    const char *name = NULL; /* of g->source */
 
     for (size_t i = 0; i < m->sources.len; i++) {
         const char *source = m->sources.items[i] + 1;
         bool is_alias = m->sources.items[i][0] == SOURCE_ALIAS;
-        bool yields = is_alias && g->source && quoll_cache_get(g->reader->cache, g->source);
+        if (name && strcmp(name, registration_reader_name(r, source)) == 0)
+            continue;
+        bool yields = is_alias && name && name_has_znode(r, name);
         if (g->registrations.list.len == 0 && g->input.doubts.len == 0 && !yields) {
             g->source = source;
+            name = registration_reader_name(r, source);
             m->is_alias = is_alias;
             gather_source(g, source);
-        } else if (quoll_cache_children(g->reader->cache, source, NULL, NULL) > 0) {
+        } else if (quoll_cache_children(tree_with_path(r, source)->cache, source, NULL, NULL) > 0) {
             gather_complain(g, "name conflict: the Service %s belongs to %s, not to %s; register another name",
                             g->s->name, g->source, source);
         }
     }
-    if (m->name_logged || g->registrations.list.len == 0 ||
-        strcmp(g->source + strlen(g->reader->tree) + 1, g->s->name) == 0)
+    if (m->name_logged || !name || g->registrations.list.len == 0 || strcmp(name, g->s->name) == 0)
         return;
     m->name_logged = true;
     log_info(g->reader->log_name, "registered name changed for DNS: %s is the Service %s", g->source, g->s->name);
 }
 
 /* An ACL may hide znodes that this process has never seen. Those of Dubbo's URLs can belong to any application. */
-static void gather_hidden(struct gathering *g, bool has_source)
+static void gather_hidden(struct gathering *g, const struct registration_tree *t, bool has_source)
 {
-    const struct registration_reader *r = g->reader;
     const struct roster *roster = &g->memory->roster;
 
-    if (!has_source && cache_is_refused(r->cache, r->tree))
-        roster_add_doubt(&g->input, r->tree, DOUBT_UNUSABLE);
-    if (r->dubbo && dubbo_providers_refused(r->dubbo)) {
-        roster_add_doubt(&g->input, r->from, DOUBT_UNUSABLE);
+    if (!has_source && cache_is_refused(t->cache, t->tree))
+        roster_add_doubt(&g->input, t->tree, DOUBT_UNUSABLE);
+    if (t->dubbo && dubbo_providers_refused(t->dubbo)) {
+        roster_add_doubt(&g->input, t->from, DOUBT_UNUSABLE);
         gather_note(
-            g, x_asprintf("cannot read all registrations of %s: an ACL below %s denies access", g->s->name, r->from));
+            g, x_asprintf("cannot read all registrations of %s: an ACL below %s denies access", g->s->name, t->from));
     }
     for (size_t i = 0; i < roster->entries.len; i++) {
         const char *znode = roster->entries.items[i].endpoint.of->znode;
-        if (znode && (cache_is_refused(r->cache, znode) || (r->dubbo && dubbo_providers_hide(r->dubbo, znode))))
+        if (znode && (cache_is_refused(t->cache, znode) || (t->dubbo && dubbo_providers_hide(t->dubbo, znode))))
             roster_add_doubt(&g->input, znode, DOUBT_UNUSABLE);
     }
 }
@@ -403,7 +591,10 @@ void gather_service(struct gathering *g, const char *former)
     gather_sources(g);
     if (!g->source)
         gather_source(g, former);
-    gather_hidden(g, g->source || former[0]);
+    TREES_EACH(t, g->reader)
+    {
+        gather_hidden(g, t, g->source || former[0]);
+    }
 }
 
 void gather_joined(struct gathering *g, struct registration *r, const struct ip *ips, size_t count)

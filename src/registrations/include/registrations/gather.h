@@ -1,4 +1,5 @@
-/* gather.h - the reader behind --from: which Services a change in the tree concerns, and what is registered for one.
+/* gather.h - the reader behind --from and --registrations: which Services a change in the trees concerns, and what is
+ * registered for one.
  *
  * Threading  The client's loop. */
 #ifndef REGISTRATIONS_GATHER_H
@@ -17,6 +18,17 @@ struct session_loss {
     struct u64map ephemerals;     /* as they were when the connection broke */
 };
 
+/* One FORMAT[=PATH]. No tree is inside another, but Curator's and Dubbo's may be the same znode. */
+struct registration_tree {
+    enum format format;
+    char *from;                    /* PATH */
+    char *tree;                    /* the parent of the registered names: `from`, except in Dubbo's default layout */
+    quoll_cache *cache;            /* of the tree; twins have the same one */
+    struct dubbo_providers *dubbo; /* NULL in other formats */
+    const struct registration_tree *twin; /* the other format in this znode; NULL: none */
+    uint64_t round;                       /* of the cache, at registration_reader_note_change */
+};
+
 struct registration_reader {
     /* Set by the owner. */
     const char *log_name;
@@ -28,24 +40,27 @@ struct registration_reader {
     void (*on_stale)(void *data, const char *path);                       /* may be NULL */
     void (*on_hosts)(void *data);                                         /* a host name has other addresses */
 
-    enum format format;
-    char *from;                    /* the path of --from */
-    char *tree;                    /* the parent of the registered names: `from`, except in Dubbo's default layout */
-    quoll_cache *cache;            /* of the tree */
-    struct dubbo_providers *dubbo; /* NULL in other formats */
-    struct host_table *hosts;      /* the owner closes it, unless it is NULL */
-    int64_t oldest_zxid;           /* the czxid of the oldest ephemeral znode that the tree has had; 0: none */
+    struct VEC(struct registration_tree) trees; /* in the order given; --from has one */
+    struct host_table *hosts;                   /* the owner closes it, unless it is NULL */
+    int64_t oldest_zxid; /* the czxid of the oldest ephemeral znode that the trees have had; 0: none */
     struct session_loss loss;
 };
 
 /* from: FORMAT[=PATH]. RC_INVAL leaves nothing to release. */
 int registration_reader_init(struct registration_reader *r, const char *from, struct failure *err);
+/* The same for FORMAT[=PATH],... A comma belongs to a PATH unless a format follows it. */
+int registration_reader_init_list(struct registration_reader *r, const char *list, struct failure *err);
 /* RC_INVAL, RC_IO. r must not move afterwards. */
 int registration_reader_start(struct registration_reader *r, uv_loop_t *loop, quoll_client *client,
                               struct failure *err);
 void registration_reader_stop(struct registration_reader *r);
 void registration_reader_done(struct registration_reader *r);
 bool registration_reader_is_fresh(const struct registration_reader *r);
+void registration_reader_note_change(struct registration_reader *r);
+bool registration_reader_is_reading(const struct registration_reader *r); /* what the last noted change has caused */
+char *registration_reader_paths(const struct registration_reader *r);     /* "/services, /dubbo"; owned */
+/* "web" for "/services/web". source: below one of the trees. */
+const char *registration_reader_name(const struct registration_reader *r, const char *source);
 /* Updates r->loss. Call it while the reader is fresh, before looking at Services. True: the session is a new one. */
 bool registration_reader_note_session(struct registration_reader *r, quoll_client *client);
 
@@ -70,8 +85,9 @@ struct gathering {
     struct listed_service *s; /* gets the endpoints to list */
     struct gathered *memory;
     struct roster_input input;
-    const char *source; /* the znode whose registrations apply; NULL: none is known */
-    struct strs notes;  /* what is held or cannot be listed, and why; without any data of a znode */
+    const char
+        *source;       /* the znode whose registrations apply, with its namesakes in other trees; NULL: none is known */
+    struct strs notes; /* what is held or cannot be listed, and why; without any data of a znode */
     struct registrations registrations;
     struct strmap complaints;
 };
