@@ -259,15 +259,27 @@ static bool view_ports_conflict(const struct svc_endpoint *a, const struct svc_e
     return false;
 }
 
+/* Is it in front of pods that have joined a registered name, with another number for one of the name's ports? */
+static bool view_is_joined_elsewhere(const struct view_part *p, const struct svc_endpoint *at)
+{
+    for (const struct svc_port *port = p->member->ports; port < p->member->ports + p->member->port_count; port++)
+        for (size_t i = 0; i < at->port_count && endpoint_readers(at->record) == READERS_OUTSIDE; i++)
+            if (strcmp(at->ports[i].name, port->name) == 0 && at->ports[i].port != port->port)
+                return true;
+    return false;
+}
+
 /* Marks this cluster's addresses, which begin at `first`. Pods have always had port numbers of their own. */
 static void view_mark_other_ports(const struct view_part *p, size_t first, const struct svc_endpoint *expected)
 {
     struct outside_view *v = p->view;
 
-    if (outside_is_direct(p->choice.kind) && outside_is_direct(v->kind) && !p->is_pending && !v->is_pending)
-        return;
-    for (size_t i = first; i < v->addresses.len; i++)
-        v->addresses.items[i].needs_port = view_ports_conflict(&v->addresses.items[i].at, expected);
+    bool is_direct =
+        outside_is_direct(p->choice.kind) && outside_is_direct(v->kind) && !p->is_pending && !v->is_pending;
+    for (size_t i = first; i < v->addresses.len; i++) {
+        struct outside_address *a = &v->addresses.items[i];
+        a->needs_port = is_direct ? view_is_joined_elsewhere(p, &a->at) : view_ports_conflict(&a->at, expected);
+    }
 }
 
 static unsigned view_node_rank(const struct view_part *p, const struct outside_address *a)

@@ -263,7 +263,7 @@ static bool add_outside(const struct svc_table *t, const struct parsed *p, const
 static bool add_service(const struct svc_table *t, const struct parsed *p, const struct resolve_query *q,
                         struct resolve_result *res)
 {
-    const struct svc_entry *e = res->entry;
+    const struct svc_entry *e = q->outside && !res->label ? table_outside_entry(res->entry) : res->entry;
     const struct svc *s = e->svc;
     size_t count = e->endpoint_count;
     const struct svc_endpoint *eps =

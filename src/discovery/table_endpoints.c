@@ -127,7 +127,8 @@ static bool raw_one_is_newer(const struct raw *a, const struct raw *b)
 static bool raw_same(const struct raw *a, const struct raw *b)
 {
     if (!ip_eq(&a->ep->addr, &b->ep->addr) || a->from->port_hash != b->from->port_hash ||
-        strcmp(a->ep->pod, b->ep->pod) != 0 || a->from->distance != b->from->distance)
+        strcmp(a->ep->pod, b->ep->pod) != 0 || a->from->distance != b->from->distance ||
+        endpoint_readers(a->ep) != endpoint_readers(b->ep))
         return false;
     return a->ep->pod[0] || strcmp(a->label, b->label) == 0 || raw_one_is_newer(a, b);
 }
@@ -170,18 +171,17 @@ static void rename_slice_ports(struct svc_node *n)
     }
 }
 
-static void rebuild_endpoints(struct svc_node *n)
+/* `endpoints` has room for all of n->raw. */
+static struct svc_entry entry_for(const struct svc_node *n, const bool *lost, unsigned readers,
+                                  struct svc_endpoint *endpoints)
 {
-    bool *lost = raw_losers(&n->raw);
     size_t count = 0, ready = 0;
 
-    free(n->endpoints);
-    n->endpoints = x_calloc(n->raw.len + 1, sizeof(*n->endpoints));
     for (size_t i = 0; i < n->raw.len; i++) {
         const struct raw *r = &n->raw.items[i];
-        if (lost[i])
+        if (lost[i] || !readers_include(endpoint_readers(r->ep), readers))
             continue;
-        n->endpoints[count++] = (struct svc_endpoint){
+        endpoints[count++] = (struct svc_endpoint){
             .addr = r->ep->addr,
             .label = r->label,
             .distance = r->from->distance,
@@ -198,8 +198,35 @@ static void rebuild_endpoints(struct svc_node *n)
         };
         ready += r->ep->ready;
     }
+    return (struct svc_entry){ n->svc, endpoints, count, ready, n->generation };
+}
+
+static bool entry_takes_calls(const struct svc_entry *e)
+{
+    for (size_t i = 0; i < e->endpoint_count; i++)
+        if (e->endpoints[i].ready || (e->endpoints[i].terminating && e->endpoints[i].serving))
+            return true;
+    return false;
+}
+
+static void rebuild_endpoints(struct svc_node *n)
+{
+    bool *lost = raw_losers(&n->raw), has_joined = false;
+
+    free(n->endpoints);
+    free(n->for_outside);
+    n->for_outside = NULL;
+    n->endpoints = x_calloc(n->raw.len + 1, sizeof(*n->endpoints));
+    n->entry = entry_for(n, lost, READERS_DEFAULT, n->endpoints);
+    for (size_t i = 0; i < n->raw.len; i++)
+        has_joined |= endpoint_readers(n->raw.items[i].ep) != 0;
+    if (has_joined) {
+        n->for_outside = x_calloc(1, sizeof(n->entry) + n->raw.len * sizeof(*n->endpoints));
+        *n->for_outside = entry_for(n, lost, READERS_OUTSIDE, (struct svc_endpoint *)(n->for_outside + 1));
+        if (!entry_takes_calls(n->for_outside) && entry_takes_calls(&n->entry)) /* there may be a route to the pods */
+            *n->for_outside = n->entry;
+    }
     free(lost);
-    n->entry = (struct svc_entry){ n->svc, n->endpoints, count, ready, n->generation };
 }
 
 const char *table_fqdn(const struct svc_entry *e, struct buf label, uint64_t seed)

@@ -47,9 +47,10 @@ struct svc_node {
     struct svc_entry entry;       /* good while not dirty */
     struct outside_view *outside; /* NULL: not needed since the last change */
     struct svc_endpoint *endpoints;
-    char *json;          /* see table_json_slot */
-    struct list dirty;   /* in svc_table.dirty, or alone */
-    struct list changed; /* in svc_table.changed */
+    struct svc_entry *for_outside; /* with its endpoints; NULL: readers with --outside get the same ones */
+    char *json;                    /* see table_json_slot */
+    struct list dirty;             /* in svc_table.dirty, or alone */
+    struct list changed;           /* in svc_table.changed */
 };
 
 struct ns_node {

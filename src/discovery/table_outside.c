@@ -2,10 +2,18 @@
 #include "outside_build.h"
 #include "table_nodes.h"
 
+const struct svc_entry *table_outside_entry(const struct svc_entry *e)
+{
+    const struct svc_node *n = CONTAINER_OF(e, struct svc_node, entry);
+
+    return n->for_outside ? n->for_outside : e;
+}
+
 const struct outside_view *table_outside(const struct svc_table *t, const struct svc_entry *e)
 {
     struct svc_node *n = CONTAINER_OF(e, struct svc_node, entry);
 
+    e = table_outside_entry(e);
     if (!n->outside)
         n->outside = t->clusters ? outside_view_new(e, n->members, t->cluster_count) : outside_view_new(e, &n->svc, 1);
     return n->outside;

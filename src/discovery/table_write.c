@@ -27,6 +27,7 @@ static void svc_node_free(struct svc_table *t, struct svc_node *n)
     VEC_DONE(&n->rev);
     outside_view_free(n->outside);
     free(n->endpoints);
+    free(n->for_outside);
     free(n->json);
     free(n->ns);
     free(n->name);

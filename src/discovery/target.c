@@ -26,6 +26,16 @@ static char *service_ports_text(const struct svc *s)
     return wr_take(&w);
 }
 
+static bool target_was_port(const char *former_ports, int64_t number, const char *name)
+{
+    char *list = x_asprintf(",%s,", former_ports), *entry = x_asprintf(",%lld=%s,", (long long)number, name);
+    bool found = strstr(list, entry) != NULL;
+
+    free(list);
+    free(entry);
+    return found;
+}
+
 const struct svc_port *target_registered_port(const struct svc_entry *e, int64_t number)
 {
     for (size_t p = 0; p < e->svc->port_count; p++)
@@ -34,6 +44,10 @@ const struct svc_port *target_registered_port(const struct svc_entry *e, int64_t
                 if (e->endpoints[i].ports[k].port == number &&
                     strcmp(e->endpoints[i].ports[k].name, e->svc->ports[p].name) == 0)
                     return &e->svc->ports[p];
+    for (size_t p = 0; p < e->svc->port_count; p++)
+        for (size_t i = 0; i < e->endpoint_count && e->endpoints[i].record->registration; i++)
+            if (target_was_port(e->endpoints[i].record->registration->former_ports, number, e->svc->ports[p].name))
+                return &e->svc->ports[p];
     return NULL;
 }
 

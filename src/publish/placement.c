@@ -13,7 +13,7 @@
 /* An endpoint as slices have it: what a registration says, or what a slice said before. */
 struct placed {
     struct ip ip;
-    enum registration_state state;
+    enum endpoint_state state;
 };
 
 struct slice_plan {
@@ -76,9 +76,9 @@ static bool read_endpoint(const json_t *endpoint, struct placed *ret)
 {
     const char *address = json_string_value(json_array_get(json_object_get(endpoint, "addresses"), 0));
 
-    ret->state = condition(endpoint, "ready")     ? REGISTRATION_READY
-                 : condition(endpoint, "serving") ? REGISTRATION_ENDING
-                                                  : REGISTRATION_NOT_READY;
+    ret->state = condition(endpoint, "ready")     ? ENDPOINT_READY
+                 : condition(endpoint, "serving") ? ENDPOINT_ENDING
+                                                  : ENDPOINT_NOT_READY;
     return address && ip_parse(address, &ret->ip) == 0;
 }
 

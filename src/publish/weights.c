@@ -173,7 +173,7 @@ static bool weights_add_stored(struct published *t, struct gathering *g, bool re
         stored_rules_recover(rules, cache, service);
     for (size_t i = 0; i < rules->list.len; i++)
         if (rules->list.items[i].joins)
-            stored_rules_join(g, &rules->list.items[i], cache, service);
+            stored_rules_join(g, &rules->list.items[i], cache, service, READERS_CLUSTER);
     free(service);
     return true;
 }
@@ -188,7 +188,8 @@ bool publish_weights_add(struct published *t, struct gathering *g, const char *s
     char *record = x_asprintf("%s/" SYNC_WEIGHTS "/%s", w->base, t->name);
     bool readable = stored_rules_read(g, w->records, record);
     free(record);
-    bool of_other_tree = rules->source && !path_is_within(rules->source, g->reader->trees.items->from) &&
+    bool of_other_tree = rules->source && !rules->assumed &&
+                         !path_is_within(rules->source, g->reader->trees.items->from) &&
                          !path_is_within(rules->source, g->reader->trees.items->tree);
     if (of_other_tree || (readable && rules->list.len == 0))
         return true;

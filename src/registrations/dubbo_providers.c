@@ -244,14 +244,14 @@ void dubbo_providers_merge(const struct registration_reader *reader, const char 
             l->pid = MAX(l->pid, r->pid);
             l->has_url = true;
             listener_consider(l, r);
-            l->url_enabled |= r->state == REGISTRATION_READY;
+            l->url_enabled |= r->state == ENDPOINT_READY;
         }
     }
     for (size_t i = 0; i < all->list.len; i++) {
         const struct registration *r = all->list.items[i];
         for (size_t k = 0; k < r->port_count; k++) {
             struct dubbo_listener *l = listener_need(&listeners, &by_address, r->host, &r->ports[k]);
-            l->instance_disabled |= r->state != REGISTRATION_READY;
+            l->instance_disabled |= r->state != ENDPOINT_READY;
             l->instance = l->instance && strcmp(l->instance, r->znode) < 0 ? l->instance : r->znode;
             if (!l->has_url)
                 listener_consider(l, r);

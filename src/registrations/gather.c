@@ -448,7 +448,7 @@ static void gather_zero_weights(struct registrations *all)
 
     for (size_t i = 0; i < all->list.len; i++) {
         struct registration *r = all->list.items[i];
-        if (r->weight > 0 && r->state == REGISTRATION_READY)
+        if (r->weight > 0 && r->state == ENDPOINT_READY)
             strmap_set_s(&weighted, r->ports[0].name, r);
     }
     for (size_t i = 0; i < all->list.len; i++) {

@@ -1,4 +1,10 @@
-/* joined.h - the endpoints of a Kubernetes Service that a rule joins to a registered name. */
+/* joined.h - the endpoints of a Kubernetes Service that a rule joins to a registered name.
+ *
+ * Each kind of reader (READERS_*) gets the addresses that work from its place:
+ *   quoll publish   the pods, because kube-proxy translates a connection only once
+ *   --outside       what `quoll resolve --outside` gives for the Service
+ *   all others      the pods, or what the Service's annotation chooses
+ * roster.c divides the weight of the pods over the other addresses. */
 #ifndef REGISTRATIONS_JOINED_H
 #define REGISTRATIONS_JOINED_H
 
@@ -10,11 +16,13 @@ struct joining {
     const struct weight_rule *rule;
     const char *ns; /* of registered names */
     /* Results: */
-    bool unresolved; /* a host name has no response yet */
-    bool by_nodes;   /* the addresses can change although the Service does not */
+    unsigned unknown; /* the readers whose addresses are not all known, as if a host name has no response yet */
+    bool watched;     /* the addresses can change although the Service does not */
 };
 
-/* For sync_visit_joinable. The Service's chosen port serves the name's usual port, and its others those of the same name. */
+/* For sync_visit_joinable. The Service's ports serve the name's ports of the same name, and its chosen port the usual one. */
 void joined_gather(void *joining, const struct joinable *j);
+/* After all endpoints of all rules are gathered: lists an address once for each reader, and a pod once. */
+void joined_merge(struct gathering *g);
 
 #endif

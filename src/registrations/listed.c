@@ -1,22 +1,32 @@
 /* listed.c - see listed.h. */
 #include "registrations/listed.h"
 
-json_t *listed_endpoint_json(const struct ip *ip, enum registration_state state)
+json_t *listed_endpoint_json(const struct ip *ip, enum endpoint_state state)
 {
     char address[IP_TEXT_MAX];
 
     ip_format(ip, address);
-    return json_pack("{s:[s],s:{s:b,s:b,s:b}}", "addresses", address, "conditions", "ready",
-                     state == REGISTRATION_READY, "serving", state != REGISTRATION_NOT_READY, "terminating",
-                     state == REGISTRATION_ENDING);
+    return json_pack("{s:[s],s:{s:b,s:b,s:b}}", "addresses", address, "conditions", "ready", state == ENDPOINT_READY,
+                     "serving", endpoint_keeps_connections(state), "terminating", state == ENDPOINT_ENDING);
 }
 
 struct endpoint_registration listed_details(const struct listed_endpoint *e)
 {
     const struct registration *r = e->of;
 
-    return (struct endpoint_registration){ r->host,   r->version, r->znode,   r->zone, e->weight, e->registered_weight,
-                                           r->labels, e->rule,    r->service, e->check };
+    return (struct endpoint_registration){ r->host,
+                                           r->version,
+                                           r->znode,
+                                           r->zone,
+                                           e->stored_weight,
+                                           r->weight,
+                                           r->labels,
+                                           e->rule,
+                                           r->service,
+                                           e->check,
+                                           .full_weight = e->weight != e->stored_weight ? e->weight : 0,
+                                           .readers = r->readers,
+                                           .former_ports = r->former_ports };
 }
 
 static char *listed_text(const char *stored)
@@ -33,20 +43,23 @@ struct listed_endpoint listed_from_stored(const struct slice_endpoint *e, const 
     ASSERT(port_count > 0);
     for (size_t i = 0; i < port_count; i++)
         r = registration_with_port(r, about ? about->host : "", ports[i].name, ports[i].port);
-    r->state = e->terminating ? REGISTRATION_ENDING : e->serving ? REGISTRATION_READY : REGISTRATION_NOT_READY;
+    r->state = e->terminating ? ENDPOINT_ENDING : e->serving ? ENDPOINT_READY : ENDPOINT_NOT_READY;
     r->weight_source = WEIGHT_STORED;
-    if (about) {
-        r->weight = about->registered_weight;
-        r->zone = listed_text(about->zone);
-        r->version = listed_text(about->version);
-        r->znode = listed_text(about->znode);
-        r->service = listed_text(about->service);
-        r->labels = listed_text(about->labels);
-    }
-    return (struct listed_endpoint){ e->addr,
-                                     r->state,
-                                     r,
-                                     endpoint_weight(e),
-                                     (uint16_t)r->weight,
-                                     .check = about ? about->check : (struct failed_check){ 0 } };
+    struct listed_endpoint listed = { e->addr, r->state, r, endpoint_weight(e), endpoint_weight(e) };
+    if (!about)
+        return listed;
+    r->weight = about->registered_weight;
+    r->zone = listed_text(about->zone);
+    r->version = listed_text(about->version);
+    r->znode = listed_text(about->znode);
+    r->service = listed_text(about->service);
+    r->labels = listed_text(about->labels);
+    r->readers = r->service ? about->readers : 0;
+    listed.weight = about->full_weight ? about->full_weight : listed.weight;
+    listed.check = about->check;
+    if (listed.check.since_ms)
+        listed.state = ENDPOINT_FAILING;
+    else if (listed.weight == 0 && e->serving)
+        listed.state = ENDPOINT_DRAINED;
+    return listed;
 }

@@ -162,7 +162,7 @@ static bool is_in_service(const json_t *o)
 static void read_curator(struct jread *in, const json_t *o, struct registration *r)
 {
     r->host = read_host(in, o, "", "address");
-    r->state = is_in_service(o) ? REGISTRATION_READY : REGISTRATION_NOT_READY;
+    r->state = is_in_service(o) ? ENDPOINT_READY : ENDPOINT_NOT_READY;
     read_metadata(o, r);
     add_port(r, "https", json_object_get(o, "sslPort"));
     add_port(r, MAIN_PORT, json_object_get(o, "port"));
@@ -170,11 +170,11 @@ static void read_curator(struct jread *in, const json_t *o, struct registration 
 
 /* ---- ServerSets ---- */
 
-static enum registration_state state_of(const char *status)
+static enum endpoint_state state_of(const char *status)
 {
-    return strcmp(status, "ALIVE") == 0      ? REGISTRATION_READY
-           : strcmp(status, "STOPPING") == 0 ? REGISTRATION_ENDING
-                                             : REGISTRATION_NOT_READY;
+    return strcmp(status, "ALIVE") == 0      ? ENDPOINT_READY
+           : strcmp(status, "STOPPING") == 0 ? ENDPOINT_ENDING
+                                             : ENDPOINT_NOT_READY;
 }
 
 static void read_serverset(struct jread *in, const json_t *o, struct registration *r)
@@ -209,7 +209,7 @@ static void read_nerve(struct jread *in, const json_t *o, struct registration *r
     read_weight(r, weight, WEIGHT_NERVE);
     free(weight);
     r->host = read_host(in, o, "", "host");
-    r->state = REGISTRATION_READY;
+    r->state = ENDPOINT_READY;
     add_port(r, MAIN_PORT, json_object_get(o, "port"));
 }
 
@@ -226,7 +226,7 @@ static void read_dubbo(struct jread *in, const json_t *o, struct registration *r
     size_t i;
 
     r->host = read_host(in, o, "", "address");
-    r->state = is_in_service(o) ? REGISTRATION_READY : REGISTRATION_NOT_READY;
+    r->state = is_in_service(o) ? ENDPOINT_READY : ENDPOINT_NOT_READY;
     read_metadata(o, r);
     if (text && text[0] && !json_is_array(endpoints))
         note_port(r, "dubbo.endpoints", "expected a JSON array");
@@ -365,7 +365,7 @@ struct registration *registration_new(const char *host, const char *port_name, u
 {
     struct registration *r = registration_with_port(NULL, host, port_name, port);
 
-    r->state = ready ? REGISTRATION_READY : REGISTRATION_NOT_READY;
+    r->state = ready ? ENDPOINT_READY : ENDPOINT_NOT_READY;
     return r;
 }
 
@@ -403,6 +403,7 @@ void registration_free(struct registration *r)
     free(r->zone);
     free(r->labels);
     free(r->service);
+    free(r->former_ports);
     free(r->version);
     free(r);
 }

@@ -139,7 +139,7 @@ static bool roster_note_failing(const struct roster_input *in, struct roster_ent
     if (!e->endpoint.check.since_ms)
         return false;
     e->state = ROSTER_FAILING;
-    e->endpoint.state = REGISTRATION_NOT_READY;
+    e->endpoint.state = ENDPOINT_FAILING;
     e->seen_ms = in->now_ms;
     return true;
 }
@@ -183,34 +183,73 @@ static int roster_order(const void *x, const void *y)
     if (order == 0)
         order = (int)a->state - (int)b->state;
     if (order == 0)
-        order = (int)b->weight - (int)a->weight;
+        order = (b->weight > a->weight) - (b->weight < a->weight);
     if (order == 0)
         order = strcmp(a->of->znode ? a->of->znode : "", b->of->znode ? b->of->znode : "");
     return order;
 }
 
-/* Keeps the ratios. A Service with Spring's or Nerve's weights shows their numbers, unless that would need fractions. */
-static void roster_scale_weights(struct listed_service *s, const struct roster_input *in)
+/* 0.8.0 showed the numbers of Spring and Nerve unless that needed fractions, and scaled large weights down. */
+static int64_t roster_legacy_max(const struct listed_endpoints *all)
 {
     bool multiplied = false, divisible = true;
     int64_t highest = 0;
 
-    for (size_t i = 0; i < s->endpoints.len; i++) {
-        const struct registration *r = s->endpoints.items[i].of;
+    for (size_t i = 0; i < all->len; i++) {
+        const struct registration *r = all->items[i].of;
         multiplied |= weight_is_multiplied(r->weight_source);
         divisible &= r->weight_source == WEIGHT_STORED || r->weight % WEIGHT_DEFAULT == 0;
         highest = MAX(highest, r->weight);
     }
-    int64_t range = MAX(highest, (int64_t)WEIGHT_MAX * (multiplied && divisible ? WEIGHT_DEFAULT : 1));
-    for (size_t i = 0; i < s->endpoints.len; i++) {
-        struct listed_endpoint *e = &s->endpoints.items[i];
-        int64_t weight = e->of->weight;
-        if (weight > 0 && e->of->weight_source != WEIGHT_STORED)
-            weight = MAX(weight * WEIGHT_MAX / range, (int64_t)1);
-        e->registered_weight = (uint16_t)weight;
-        rules_apply(in->rules, e);
-        if (e->weight == 0 && in->for_kubernetes)
-            e->state = REGISTRATION_NOT_READY;
+    return MAX(highest, (int64_t)WEIGHT_MAX * (multiplied && divisible ? WEIGHT_DEFAULT : 1));
+}
+
+static bool roster_is_for(const struct listed_endpoint *e, const char *service, unsigned readers)
+{
+    return e->of->service && strcmp(e->of->service, service) == 0 && readers_include(e->of->readers, readers);
+}
+
+/* The addresses through which one kind of reader reaches pods have the total weight of these pods. */
+static void roster_divide(const struct listed_endpoints *all, const char *service, unsigned readers)
+{
+    int64_t ready = 0, ending = 0, *parts = x_calloc(all->len + 1, sizeof(*parts));
+
+    for (const struct listed_endpoint *e = all->items; e < all->items + all->len; e++) {
+        bool is_behind = roster_is_for(e, service, READERS_CLUSTER) && !roster_is_for(e, service, readers);
+        ready += is_behind && e->state == ENDPOINT_READY ? e->weight : 0;
+        ending += is_behind && e->state == ENDPOINT_ENDING ? e->weight : 0;
+    }
+    for (size_t i = 0; i < all->len; i++) {
+        struct listed_endpoint *e = &all->items[i];
+        if (!listed_is_front(e) || !roster_is_for(e, service, readers))
+            continue;
+        e->state = !ready && e->state == ENDPOINT_READY ? ENDPOINT_ENDING : e->state;
+        parts[i] = e->state == (ready ? ENDPOINT_READY : ENDPOINT_ENDING) ? e->weight : 0;
+        e->weight -= parts[i];
+    }
+    weights_divide(ready ? ready : ending, parts, all->len);
+    for (size_t i = 0; i < all->len; i++)
+        all->items[i].weight += parts[i];
+    free(parts);
+}
+
+/* Readers of all releases take weights up to WEIGHT_MAX, so larger ones are stored in the same ratios. */
+static void roster_weigh(struct listed_endpoints *all, const struct roster_input *in)
+{
+    int64_t legacy_max = roster_legacy_max(all), highest = WEIGHT_MAX;
+
+    for (size_t i = 0; i < all->len; i++)
+        rules_apply(in->rules, legacy_max, &all->items[i]);
+    for (size_t i = 0; in->rules && i < in->rules->list.len; i++)
+        for (unsigned readers = READERS_DEFAULT; in->rules->list.items[i].joins && readers < READERS_CLUSTER;
+             readers *= 2)
+            roster_divide(all, in->rules->list.items[i].target, readers);
+    for (size_t i = 0; i < all->len; i++)
+        highest = MAX(highest, all->items[i].weight);
+    for (struct listed_endpoint *e = all->items; e < all->items + all->len; e++) {
+        e->stored_weight = (uint16_t)MAX(e->weight * WEIGHT_MAX / highest, (int64_t)(e->weight > 0));
+        if (e->weight == 0 && endpoint_may_get_calls(e->state))
+            e->state = in->for_kubernetes ? ENDPOINT_NOT_READY : ENDPOINT_DRAINED;
     }
 }
 
@@ -223,7 +262,7 @@ static void roster_take_text(char **to, const char *from)
 }
 
 /* A program that has moved into a pod may still register itself. It is listed once, so that the Service's rule applies.
- * It keeps its host name and labels, so that their rules apply too. */
+ * It keeps its host name and labels, so that their rules apply too, and it can still take itself out of service. */
 static void roster_prefer_joined(struct listed_endpoints *all)
 {
     struct strmap joined = { 0 };
@@ -240,12 +279,16 @@ static void roster_prefer_joined(struct listed_endpoints *all)
             all->items[kept++] = all->items[i];
             continue;
         }
+        pod->registers_itself = true;
+        pod->state = own->state == ENDPOINT_NOT_READY ? ENDPOINT_NOT_READY : pod->state;
         roster_take_text(&pod->host, own->host);
         roster_take_text(&pod->version, own->version);
         roster_take_text(&pod->zone, own->zone);
         roster_take_text(&pod->labels, own->labels);
     }
     all->len = kept;
+    for (size_t i = 0; i < kept; i++)
+        all->items[i].state = all->items[i].of->state;
     strmap_done(&joined, NULL);
 }
 
@@ -270,7 +313,9 @@ void roster_update(struct roster *r, const struct roster_input *in, struct liste
             continue;
         enum roster_doubt doubt = roster_doubt_of(in, e.endpoint.of);
         bool stays = roster_advance(r, in, &e, doubt);
-        if (!stays || e.endpoint.state == REGISTRATION_NOT_READY)
+        if (e.endpoint.state == ENDPOINT_FAILING)
+            e.endpoint.state = ENDPOINT_NOT_READY;
+        if (!stays || e.endpoint.state == ENDPOINT_NOT_READY)
             stays |= roster_note_failing(in, &e);
         if (!stays)
             continue;
@@ -283,7 +328,7 @@ void roster_update(struct roster *r, const struct roster_input *in, struct liste
     }
     roster_forget(&before);
     strmap_done(&usable, NULL);
-    roster_scale_weights(s, in);
+    roster_weigh(&s->endpoints, in);
     if (s->endpoints.len > 0)
         qsort(s->endpoints.items, s->endpoints.len, sizeof(*s->endpoints.items), roster_order);
 }

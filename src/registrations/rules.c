@@ -6,6 +6,8 @@
 #include "registry/labels.h"
 
 enum { RULES_SCHEMA = 1 };
+/* Ends the author of a rule that is not legacy. 0.8.0 drops unknown members of all rules when it changes one. */
+#define RULE_VERSION " (v2)"
 
 /* ---- targets ---- */
 
@@ -109,21 +111,35 @@ bool rule_matches(const struct weight_rule *rule, const struct listed_endpoint *
     return matches;
 }
 
-void rules_apply(const struct weight_rules *rules, struct listed_endpoint *e)
+void rules_apply(const struct weight_rules *rules, int64_t legacy_max, struct listed_endpoint *e)
 {
-    e->weight = e->registered_weight;
+    e->weight = e->of->weight;
     e->rule = NULL;
     if (!rules || rules->list.len == 0)
         return;
     struct strs targets = rule_targets_of(e);
     for (size_t i = 0; i < rules->list.len; i++) {
         const struct weight_rule *rule = &rules->list.items[i];
-        if ((!e->rule || rule->weight < e->weight) && rule_names(rule, e, &targets)) {
-            e->weight = rule->weight;
+        int64_t weight = rule->legacy ? rule->weight * legacy_max / WEIGHT_MAX : rule->weight;
+        if ((!e->rule || weight < e->weight) && rule_names(rule, e, &targets)) {
+            e->weight = weight;
             e->rule = rule->target;
         }
     }
     strs_done(&targets);
+}
+
+void weights_divide(int64_t total, int64_t *weights, size_t count)
+{
+    int64_t sum = 0, seen = 0, given = 0;
+
+    for (size_t i = 0; i < count; i++)
+        sum += weights[i];
+    for (size_t i = 0; i < count && sum > 0; i++) {
+        seen += weights[i];
+        weights[i] = (int64_t)((double)total * (double)seen / (double)sum) - given;
+        given += weights[i];
+    }
 }
 
 /* ---- the list ---- */
@@ -153,7 +169,7 @@ void rules_set(struct weight_rules *rules, const struct weight_rule *rule)
     struct weight_rule copy = *rule;
 
     copy.target = x_strdup(rule->target);
-    copy.by = x_strndup(rule->by, strnlen(rule->by, RULE_TEXT_MAX));
+    copy.by = x_strndup(rule->by, strnlen(rule->by, RULE_TEXT_MAX - (rule->legacy ? 0 : strlen(RULE_VERSION))));
     for (char *c = copy.by; *c; c++) /* a user's name need not be UTF-8 */
         *c = *c < ' ' || *c > '~' ? '?' : *c;
     rules_remove(rules, copy.target);
@@ -177,6 +193,8 @@ void rules_done(struct weight_rules *rules)
     VEC_DONE(&rules->list);
     free(rules->ns);
     free(rules->source);
+    free(rules->former_ports);
+    free(rules->application);
     json_decref(rules->ports);
     *rules = (struct weight_rules){ 0 };
 }
@@ -197,9 +215,20 @@ json_t *rules_list_json(const struct weight_rules *rules)
 
 char *rules_encode(const struct weight_rules *rules)
 {
-    return format_text(json_pack("{s:i,s:s,s:s,s:o,s:O*}", "schema", RULES_SCHEMA, "namespace", rules->ns, "source",
-                                 rules->source, "rules", rules_list_json(rules), "ports",
-                                 rules_join_any(rules) ? rules->ports : NULL));
+    json_t *list = rules_list_json(rules);
+    json_t *o = json_pack("{s:i,s:s,s:s,s:o}", "schema", RULES_SCHEMA, "namespace", rules->ns, "source", rules->source,
+                          "rules", list);
+
+    for (size_t i = 0; i < rules->list.len; i++)
+        if (!rules->list.items[i].legacy)
+            json_object_set_new(json_array_get(list, i), "by",
+                                json_sprintf("%s" RULE_VERSION, rules->list.items[i].by));
+    if (rules_join_any(rules))
+        json_object_update_new(o, json_pack("{s:O*,s:s*,s:s*,s:o*,s:o*}", "ports", rules->ports, "formerPorts",
+                                            rules->former_ports, "application", rules->application, "onlyDubbo",
+                                            rules->only_dubbo ? json_true() : NULL, "assumed",
+                                            rules->assumed ? json_true() : NULL));
+    return format_text(o);
 }
 
 static bool rules_decode_one(json_t *o, struct weight_rules *rules)
@@ -213,8 +242,12 @@ static bool rules_decode_one(json_t *o, struct weight_rules *rules)
         return false;
     char *parsed = joins ? rule_service_path(target) : rule_target(target);
     bool valid = parsed && weight >= 0 && weight <= WEIGHT_MAX && time_ms >= 0 && time_ms / 1000 <= UINT32_MAX;
+    bool legacy = !str_has_suffix(by, RULE_VERSION);
+    by = x_strndup(by, strlen(by) - (legacy ? 0 : strlen(RULE_VERSION)));
     if (valid)
-        rules_set(rules, &(struct weight_rule){ joins ? target : parsed, (uint16_t)weight, joins, by, time_ms });
+        rules_set(rules,
+                  &(struct weight_rule){ joins ? target : parsed, (uint16_t)weight, joins, by, time_ms, legacy });
+    free(by);
     free(parsed);
     return valid;
 }
@@ -251,6 +284,10 @@ int rules_decode(struct buf record, struct weight_rules *rules)
         rules->source = x_strdup(source);
         if (rules_ports_are_valid(json_object_get(o, "ports")))
             rules->ports = json_incref(json_object_get(o, "ports"));
+        rules->former_ports = x_strdup(json_string_value(json_object_get(o, "formerPorts")));
+        rules->application = x_strdup(json_string_value(json_object_get(o, "application")));
+        rules->only_dubbo = json_is_true(json_object_get(o, "onlyDubbo"));
+        rules->assumed = json_is_true(json_object_get(o, "assumed"));
     }
     json_decref(o);
     return valid ? 0 : RC_MALFORMED;

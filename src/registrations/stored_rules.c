@@ -42,10 +42,13 @@ static void stored_recover_one(const struct quoll_cache_node *node, void *rules)
         return;
     const struct endpoint_registration *r = s->endpoints->registration;
     char *path = rule_service_path(r->service);
-    if (r->rule[0])
-        rules_set(rules, &(struct weight_rule){ (char *)r->rule, r->weight, false, unknown });
+    uint16_t weight = (uint16_t)MIN(r->full_weight ? r->full_weight : r->weight, (int64_t)WEIGHT_MAX);
+    if (r->rule[0] && strcmp(r->rule, r->service) != 0)
+        rules_set(rules, &(struct weight_rule){ (char *)r->rule, weight, false, unknown });
     if (path)
-        rules_set(rules, &(struct weight_rule){ (char *)r->service, r->registered_weight, true, unknown });
+        rules_set(rules,
+                  &(struct weight_rule){ (char *)r->service, (uint16_t)MIN(r->registered_weight, (int64_t)WEIGHT_MAX),
+                                         true, unknown, .legacy = !r->readers });
     free(path);
     slice_free(s);
 }
@@ -59,6 +62,7 @@ void stored_rules_recover(struct weight_rules *rules, const quoll_cache *cache, 
 struct stored_join {
     struct gathering *g;
     const struct weight_rule *rule;
+    unsigned readers;
 };
 
 static void stored_join_one(const struct quoll_cache_node *node, void *data)
@@ -68,16 +72,18 @@ static void stored_join_one(const struct quoll_cache_node *node, void *data)
 
     if (!s)
         return;
-    if (strcmp(s->endpoints->registration->service, join->rule->target) == 0) {
+    if (strcmp(s->endpoints->registration->service, join->rule->target) == 0 &&
+        readers_include(endpoint_readers(s->endpoints), join->readers)) {
         struct listed_endpoint e = listed_from_stored(s->endpoints, s->ports, s->port_count);
         e.of->weight = join->rule->weight;
+        e.of->readers &= join->readers;
         gather_joined(join->g, e.of, &e.ip, 1);
     }
     slice_free(s);
 }
 
 void stored_rules_join(struct gathering *g, const struct weight_rule *rule, const quoll_cache *cache,
-                       const char *service)
+                       const char *service, unsigned readers)
 {
-    quoll_cache_children(cache, service, stored_join_one, &(struct stored_join){ g, rule });
+    quoll_cache_children(cache, service, stored_join_one, &(struct stored_join){ g, rule, readers });
 }

@@ -158,7 +158,7 @@ static size_t registration_text_len(const char *text)
 struct endpoint_registration *endpoint_registration_copy(const struct endpoint_registration *r)
 {
     struct endpoint_registration c = *r;
-    const char **texts[] = { &c.host, &c.version, &c.znode, &c.zone, &c.labels, &c.rule, &c.service };
+    const char **texts[] = { &c.host, &c.version, &c.znode, &c.zone, &c.labels, &c.rule, &c.service, &c.former_ports };
     size_t lens[ARRAY_LEN(texts)], size = sizeof(c);
 
     ASSERT(c.weight <= WEIGHT_MAX);

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "base/str.h"
 #include "registry/jread.h"
 
 #define SCHEMA_VERSION 1
@@ -36,9 +37,9 @@ static const char *const known_service[] = { "schema",
                                              "labels",
                                              "annotations",
                                              NULL };
-static const char *const known_slice[] = {
-    "schema", "managedBy", "addressType", "ports", "endpoints", "fqdns", "lastChangeTriggerTimeMs", NULL
-};
+static const char *const known_slice[] = { "schema",    "managedBy",      "addressType", "ports",
+                                           "endpoints", "otherEndpoints", "fqdns",       "lastChangeTriggerTimeMs",
+                                           NULL };
 static const char *const known_pod[] = { "schema", "managedBy", "ips", NULL };
 
 /* ---- encoding ---- */
@@ -185,6 +186,8 @@ char *svc_encode(const struct svc *s)
     return dump(o);
 }
 
+static const char *const reader_names[] = { "default", "outside", "cluster" }; /* of the bits READERS_* */
+
 json_t *endpoint_registration_json(const struct endpoint_registration *r)
 {
     json_t *o = json_object();
@@ -204,6 +207,15 @@ json_t *endpoint_registration_json(const struct endpoint_registration *r)
     }
     if (r->weight != WEIGHT_DEFAULT)
         json_object_set_new(o, "weight", json_integer(r->weight));
+    if (r->full_weight)
+        json_object_set_new(o, "fullWeight", json_integer(r->full_weight));
+    put_text(o, "formerPorts", r->former_ports ? r->former_ports : "");
+    json_t *readers = r->readers ? json_array() : NULL;
+    for (size_t i = 0; i < ARRAY_LEN(reader_names); i++)
+        if (r->readers >> i & 1)
+            json_array_append_new(readers, json_string(reader_names[i]));
+    if (readers)
+        json_object_set_new(o, "readers", readers);
     return o;
 }
 
@@ -263,9 +275,12 @@ char *slice_encode(const struct slice *s)
     }
     put_list(o, "ports", list);
     list = json_array();
+    json_t *others = json_array();
     for (size_t i = 0; i < s->endpoint_count; i++)
-        json_array_append_new(list, endpoint_json(&s->endpoints[i], s->port_count));
+        json_array_append_new(readers_include(endpoint_readers(&s->endpoints[i]), READERS_DEFAULT) ? list : others,
+                              endpoint_json(&s->endpoints[i], s->port_count));
     put_list(o, "endpoints", list);
+    put_list(o, "otherEndpoints", others);
     put_kvs(o, "fqdns", &s->fqdns);
     if (s->trigger_time_ms > 0)
         json_object_set_new(o, "lastChangeTriggerTimeMs", json_integer(s->trigger_time_ms));
@@ -541,8 +556,15 @@ struct endpoint_registration *endpoint_registration_decode(const json_t *endpoin
         .service = jread_str(&r, o, "", "service", ""),
         .check = { jread_int(&r, o, "", "failingSince", 0, INT64_MAX, 0),
                    (uint8_t)jread_int(&r, o, "", "checkStatus", 0, UINT8_MAX, 0) },
+        .full_weight = jread_int(&r, o, "", "fullWeight", 0, WEIGHT_FULL_MAX, 0),
+        .former_ports = jread_str(&r, o, "", "formerPorts", ""),
     };
-    e.registered_weight = (uint16_t)jread_int(&r, o, "", "registeredWeight", 0, WEIGHT_MAX, e.weight);
+    const json_t *readers = json_object_get(o, "readers");
+    for (size_t i = 0; i < json_array_size(readers); i++)
+        for (size_t k = 0; k < ARRAY_LEN(reader_names); k++)
+            e.readers |= (unsigned)str_ieq(json_string_value(json_array_get(readers, i)), reader_names[k]) << k;
+    e.registered_weight =
+        jread_int(&r, o, "", "registeredWeight", 0, WEIGHT_FULL_MAX, e.full_weight ? e.full_weight : e.weight);
     return endpoint_registration_copy(&e);
 }
 
@@ -592,10 +614,16 @@ static void slice_fields_decode(struct jread *r, json_t *o, struct slice *s)
     for (size_t i = 0; i < s->port_count; i++)
         slice_port_decode(r, list, i, &s->ports[i]);
     list = jread_array(r, o, "", "endpoints");
-    s->endpoint_count = json_array_size(list);
+    const json_t *others = jread_array(r, o, "", "otherEndpoints");
+    size_t usual = json_array_size(list);
+    s->endpoint_count = usual + json_array_size(others);
     s->endpoints = s->endpoint_count ? x_calloc(s->endpoint_count, sizeof(*s->endpoints)) : NULL;
-    for (size_t i = 0; i < s->endpoint_count; i++)
-        endpoint_decode(r, list, i, s, &s->endpoints[i]);
+    for (size_t i = 0; i < s->endpoint_count; i++) {
+        endpoint_decode(r, i < usual ? list : others, i < usual ? i : i - usual, s, &s->endpoints[i]);
+        if (i >= usual && readers_include(endpoint_readers(&s->endpoints[i]), READERS_DEFAULT))
+            jread_fail(r, "otherEndpoints[%zu].registration.readers: must have outside or cluster, and not default",
+                       i - usual);
+    }
     get_kvs(r, o, "fqdns", &s->fqdns);
     for (size_t i = 0; i < s->fqdns.n; i++)
         if (!name_is_dns(s->fqdns.v[i].value, strlen(s->fqdns.v[i].value)))

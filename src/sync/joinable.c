@@ -28,8 +28,12 @@ int sync_visit_joinable(struct sync *s, const char *path, void (*fn)(void *data,
         return RC_UNAVAIL;
     if (!service || !service->data || !copies_wants_name(service))
         return RC_NOTFOUND;
-    fn(data, &(struct joinable){ copies_open(service), outside_route(&d->outside, path),
-                                 instance_options_get(&d->instance_options, path) });
+    const struct svc_entry *entry = copies_open(service);
+    const struct outside_view *view = table_outside(service->table, entry);
+    bool unknown = view->kind == ADDRESS_NODE_PORT ? !d->outside.nodes_listed
+                                                   : view->kind == ADDRESS_HOST && s->pods && !pods_complete(s);
+    fn(data, &(struct joinable){ entry, outside_route(&d->outside, path),
+                                 instance_options_get(&d->instance_options, path), unknown ? NULL : view });
     copies_close(service);
     return 0;
 }

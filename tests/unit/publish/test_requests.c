@@ -38,7 +38,7 @@ static void world_done(struct world *w)
 }
 
 /* Registers a program at this address with this port. */
-static void add(struct world *w, const char *address, uint16_t port, enum registration_state state)
+static void add(struct world *w, const char *address, uint16_t port, enum endpoint_state state)
 {
     struct registration *r = x_calloc(1, sizeof(*r));
     struct listed_endpoint e = { .state = state, .of = r };
@@ -58,7 +58,7 @@ static void add_many(struct world *w, unsigned from, unsigned to)
     for (unsigned i = from; i < to; i++) {
         char address[IP_TEXT_MAX];
         (void)snprintf(address, sizeof(address), "10.0.%u.%u", i / 250, i % 250 + 1);
-        add(w, address, 80, REGISTRATION_READY);
+        add(w, address, 80, ENDPOINT_READY);
     }
 }
 
@@ -103,21 +103,21 @@ static void test_follows(void **state)
 {
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
-    add(&w, "10.0.0.2", 80, REGISTRATION_NOT_READY);
-    add(&w, "fd00::1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
+    add(&w, "10.0.0.2", 80, ENDPOINT_NOT_READY);
+    add(&w, "fd00::1", 80, ENDPOINT_READY);
     assert_string_equal(run(&w), "+ Service zk/web; + EndpointSlice zk/web-1 +10.0.0.1 +10.0.0.2 (not ready); "
                                  "+ EndpointSlice zk/web-2 +fd00::1; ");
     assert_string_equal(run(&w), "");
     /* One comes, one goes, one is ready now. */
     forget_endpoints(&w);
-    add(&w, "10.0.0.2", 80, REGISTRATION_READY);
-    add(&w, "10.0.0.3", 80, REGISTRATION_READY);
-    add(&w, "fd00::1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.2", 80, ENDPOINT_READY);
+    add(&w, "10.0.0.3", 80, ENDPOINT_READY);
+    add(&w, "fd00::1", 80, ENDPOINT_READY);
     assert_string_equal(run(&w), "~ EndpointSlice zk/web-1 -10.0.0.1 -10.0.0.2 (not ready) +10.0.0.2 +10.0.0.3; ");
     /* Other ports are another slice. The new one comes first. */
     forget_endpoints(&w);
-    add(&w, "10.0.0.2", 81, REGISTRATION_READY);
+    add(&w, "10.0.0.2", 81, ENDPOINT_READY);
     assert_string_equal(run(&w), "+ EndpointSlice zk/web-3 +10.0.0.2; - EndpointSlice zk/web-1 -10.0.0.2 -10.0.0.3; "
                                  "- EndpointSlice zk/web-2 -fd00::1; ");
     /* The Service outlives its endpoints until it is not wanted itself. */
@@ -152,10 +152,10 @@ static void test_nothing_goes_while_not_all_is_known(void **state)
     struct roster_input doubt = { .now_ms = 1 };
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     (void)run(&w);
     forget_endpoints(&w);
-    add(&w, "10.0.0.2", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.2", 80, ENDPOINT_READY);
     assert_string_equal(run_as_heir(&w, (struct roster_input){ 1, .lost_ms = 1, .settle_ms = 1 }),
                         "~ EndpointSlice zk/web-1 +10.0.0.2; ");
     roster_add_doubt(&doubt, "/services/web/unreadable", DOUBT_UNUSABLE);
@@ -182,7 +182,7 @@ static void test_others_are_left_alone(void **state)
                                          "registry\":\"8-9\"}},\"spec\":{\"ports\":[{\"name\":\"main\",\"port\":80}]}}";
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     put_service(&w, by_hand);
     assert_string_equal(run(&w), "");
     assert_string_equal(w.why.text,
@@ -207,7 +207,7 @@ static void test_zookeeper_was_set_up_anew(void **state)
 {
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     (void)run(&w);
     w.v.former = w.v.registry;
     w.v.registry = "3-4";
@@ -215,7 +215,7 @@ static void test_zookeeper_was_set_up_anew(void **state)
     assert_string_equal(publish_label(service(&w), PUBLISH_REGISTRY_LABEL), "3-4");
     w.v.former = NULL; /* after a restart */
     forget_endpoints(&w);
-    add(&w, "10.0.0.2", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.2", 80, ENDPOINT_READY);
     assert_string_equal(run(&w), "~ EndpointSlice zk/web-1 -10.0.0.1 +10.0.0.2; ");
     world_done(&w);
 }
@@ -225,7 +225,7 @@ static void test_copy_by_a_person(void **state)
 {
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     (void)run(&w);
     json_t *copy = json_deep_copy(service(&w));
     json_object_set_new(json_object_get(copy, "metadata"), "name", json_string("copy"));
@@ -251,7 +251,7 @@ static void test_changed_name_is_ours(void **state)
     char *name = registration_service("org/demo.Api");
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     w.s.name = name;
     w.s.source = "/services/org/demo.Api";
     (void)run(&w);
@@ -268,7 +268,7 @@ static void test_service_keeps_what_people_set(void **state)
 {
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     (void)run(&w);
     json_t *ports = json_object_get(json_object_get(service(&w), "spec"), "ports");
     json_object_set_new(json_array_get(ports, 0), "port", json_integer(8000));
@@ -292,7 +292,7 @@ static void test_service_deleted_by_a_person(void **state)
 {
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     (void)run(&w);
     publish_view_put(&w.v.services, "web", NULL);
     assert_string_equal(run(&w), "+ Service zk/web; + EndpointSlice zk/web-2 +10.0.0.1; "
@@ -309,7 +309,7 @@ static void test_slice_of_the_controller(void **state)
         "managed-by\":\"endpointslice-controller.k8s.io\"}},\"addressType\":\"IPv4\",\"endpoints\":[]}";
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     (void)run(&w);
     json_t *slice = json_loads(theirs, 0, NULL);
     publish_view_put(&w.v.slices, "web-x7f", slice);
@@ -339,10 +339,10 @@ static void test_late_answers_count_for_nothing(void **state)
 {
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     overtaken(&w, "POST", "7");
     (void)run(&w);
-    add(&w, "10.0.0.2", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.2", 80, ENDPOINT_READY);
     overtaken(&w, "PATCH", "8");
     (void)run(&w);
     forget_endpoints(&w);
@@ -441,21 +441,21 @@ static void test_held_object_holds_up_no_other(void **state)
 {
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
-    add(&w, "10.0.0.2", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
+    add(&w, "10.0.0.2", 80, ENDPOINT_READY);
     (void)run(&w);
     w.s.is_held = has_this_name;
     /* The Service cannot get its new port. */
     w.s.data = (char *)"web";
     w.s.source = "/other/web";
-    add(&w, "10.0.0.3", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.3", 80, ENDPOINT_READY);
     assert_string_equal(run(&w), "~ EndpointSlice zk/web-1 +10.0.0.3; ");
     /* A new slice cannot be created: an address that has gone is removed all the same. */
     w.s.data = (char *)"web-2";
     forget_endpoints(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
-    add(&w, "10.0.0.2", 80, REGISTRATION_READY);
-    add(&w, "10.0.0.4", 81, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
+    add(&w, "10.0.0.2", 80, ENDPOINT_READY);
+    add(&w, "10.0.0.4", 81, ENDPOINT_READY);
     assert_string_equal(run(&w), "~ Service zk/web; ~ EndpointSlice zk/web-1 -10.0.0.3; ");
     /* One that would move into it stays. */
     w.registrations.items[0]->ports[0].port = 81;
@@ -513,7 +513,7 @@ static void test_an_object_with_one_similar_label_is_not_deleted(void **state)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct world w;
         world_init(&w);
-        add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+        add(&w, "10.0.0.1", 80, ENDPOINT_READY);
         (void)run(&w);
         json_t *meta = json_object_get(cases[i].slice ? strmap_get_s(&w.v.slices, "web-1") : service(&w), "metadata");
         json_object_set_new(json_object_get(meta, "labels"), cases[i].label, json_string(cases[i].value));
@@ -528,7 +528,7 @@ static void test_a_deletion_names_the_version_that_was_judged(void **state)
 {
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     (void)run(&w);
     struct publish_request r = publish_removal(&w.v, PUBLISH_SERVICE, service(&w));
     char *body = json_dumps(r.body, JSON_COMPACT | JSON_SORT_KEYS);
@@ -556,7 +556,7 @@ static void test_held_endpoints_of_a_deleted_service_move_to_its_successor(void 
 {
     struct world w;
     world_init(&w);
-    add(&w, "10.0.0.1", 80, REGISTRATION_READY);
+    add(&w, "10.0.0.1", 80, ENDPOINT_READY);
     (void)run(&w);
     publish_view_put(&w.v.services, "web", NULL);
     forget_endpoints(&w);

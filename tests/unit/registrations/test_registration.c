@@ -10,7 +10,9 @@
 /* "10.0.0.1 ready main=80", or the reason of a refusal. */
 static const char *show(enum format f, const char *name, const char *data)
 {
-    static const char *const states[] = { "ready", "not-ready", "ending" };
+    static const char *const states[] = {
+        [ENDPOINT_READY] = "ready", [ENDPOINT_NOT_READY] = "not-ready", [ENDPOINT_ENDING] = "ending"
+    };
     static char out[600];
     struct failure err = { "" };
     struct registration *r = NULL;

@@ -315,8 +315,8 @@ static void check_instance(struct history *h, size_t i, const struct roster_inpu
     for (size_t k = 0; k < s->endpoints.len; k++) {
         const struct listed_endpoint *e = &s->endpoints.items[k];
         visible |= e->ip.b[3] == i;
-        assert_true(!e->check.since_ms || e->state == REGISTRATION_NOT_READY);
-        if (e->state != REGISTRATION_READY && !h->for_kubernetes) /* there, a drained one is not ready either */
+        assert_int_equal(e->check.since_ms != 0, e->state == ENDPOINT_FAILING);
+        if (e->state > ENDPOINT_DRAINED && !h->for_kubernetes) /* there, a drained one is not ready */
             continue;
         it->listed |= e->ip.b[3] == i;
         unknown |= e->ip.b[3] == i && !e->of->znode;
@@ -360,7 +360,7 @@ static void check_rules(const struct history *h, const struct listed_service *s)
         }
         assert_int_equal(e->weight, lowest == INT32_MAX ? WEIGHT_DEFAULT : lowest);
         if (h->for_kubernetes)
-            assert_int_equal(e->state == REGISTRATION_READY, e->weight > 0);
+            assert_int_equal(e->state == ENDPOINT_READY, e->weight > 0);
         pods += e->ip.b[3] == POD;
     }
     assert_int_equal(pods, h->has_pod);

@@ -48,6 +48,9 @@ static inline bool outside_is_direct(enum address_kind kind)
     return kind == ADDRESS_POD || kind == ADDRESS_HOST;
 }
 
+/* The same Service with the endpoints for READERS_OUTSIDE, or with its usual ones if none of those takes calls. Neither it
+ * nor the entry of a view is an entry of the table. */
+const struct svc_entry *table_outside_entry(const struct svc_entry *e);
 /* e: an entry of the table, not of a view. The view of an ExternalName is empty. */
 const struct outside_view *table_outside(const struct svc_table *t, const struct svc_entry *e);
 /* Why some or all clients cannot reach the Service, and the remedy; NULL: they can. */

@@ -11,11 +11,11 @@
 
 struct listed_endpoint {
     struct ip ip;
-    enum registration_state state;
+    enum endpoint_state state;
     struct registration *of; /* its ports */
-    uint16_t weight;         /* up to WEIGHT_MAX */
-    uint16_t registered_weight;
-    const char *rule; /* the target of the rule that has set the weight, borrowed; NULL: none */
+    int64_t weight;          /* up to WEIGHT_FULL_MAX */
+    uint16_t stored_weight;  /* the same, unless one of the Service's weights exceeds WEIGHT_MAX */
+    const char *rule;        /* the target of the rule that has set the weight, borrowed; NULL: none */
     struct failed_check check;
 };
 struct listed_endpoints VEC(struct listed_endpoint);
@@ -25,8 +25,14 @@ struct listed_service {
     struct listed_endpoints endpoints;
 };
 
+/* Does it stand for a node port, a load balancer or another address in front of joined pods? */
+static inline bool listed_is_front(const struct listed_endpoint *e)
+{
+    return !readers_include(e->of->readers, READERS_CLUSTER);
+}
+
 /* An endpoint of an EndpointSlice, as a new object. */
-json_t *listed_endpoint_json(const struct ip *ip, enum registration_state state);
+json_t *listed_endpoint_json(const struct ip *ip, enum endpoint_state state);
 
 struct endpoint_registration listed_details(const struct listed_endpoint *e); /* borrows its texts, which may be NULL */
 /* The reverse, for an endpoint in the registry. The caller owns `of`. port_count is not 0. */

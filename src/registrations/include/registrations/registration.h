@@ -7,15 +7,10 @@
 #define REGISTRATIONS_REGISTRATION_H
 
 #include "registry/curator.h"
+#include "registry/endpoint_state.h"
 #include "sync/formats.h"
 
 #define REGISTRATIONS_NAMESPACE_DEFAULT "zookeeper"
-
-enum registration_state {
-    REGISTRATION_READY,
-    REGISTRATION_NOT_READY, /* out of service on purpose, or still starting */
-    REGISTRATION_ENDING,    /* serves those that it has */
-};
 
 #define REGISTRATION_MAIN_PORT "main" /* the name of a port that the registration gives no name */
 
@@ -33,7 +28,7 @@ enum weight_source {
     WEIGHT_DUBBO,  /* 0 counts only beside a higher one */
     WEIGHT_SPRING, /* multiplied by WEIGHT_DEFAULT, because Spring's default is 1 */
     WEIGHT_NERVE,  /* multiplied like Spring's, and 0 counts like Dubbo's */
-    WEIGHT_STORED, /* from the registry, and so already scaled */
+    WEIGHT_STORED, /* from the registry or from a rule */
 };
 
 static inline bool weight_is_multiplied(enum weight_source source)
@@ -46,13 +41,16 @@ struct registration {
     char *znode, *zone, *version; /* NULL: none, or unknown */
     char *labels;                 /* the others, as in registry/labels.h; NULL: none */
     char *service; /* "web.shop": it stands for an endpoint of this joined Service; NULL: a program has registered it */
-    int64_t czxid; /* of its znode; 0: unknown, or persistent and so not lost with a session */
-    int64_t weight; /* not negative; may exceed WEIGHT_MAX */
+    char *former_ports;    /* with `service`: see struct endpoint_registration */
+    unsigned readers;      /* with `service`: READERS_* */
+    bool registers_itself; /* with `service`: a program has also registered this address */
+    int64_t czxid;         /* of its znode; 0: unknown, or persistent and so not lost with a session */
+    int64_t weight;        /* not negative; may exceed WEIGHT_MAX */
     enum weight_source weight_source;
     unsigned shares;                 /* further owners; registration_free releases one of them */
     struct registration_port *ports; /* sorted by name; no two of one name */
     size_t port_count;               /* at least one */
-    enum registration_state state;
+    enum endpoint_state state;
     struct VEC(char *) notes; /* for the log: the parts that cannot be published, and why */
     /* Only from Dubbo's URLs: */
     json_t *exports; /* the set of "INTERFACE GROUP:VERSION" on this port; NULL: unknown */

@@ -3,6 +3,10 @@
  * Invariants  1. An endpoint has the lowest weight of the rules that match it, or else its registered weight.
  *             2. No rule makes an endpoint ready that is out of service or fails its check.
  *             3. An endpoint of a joined Service is listed exactly while the Service has it and the rule exists.
+ *             4. All weights are on one scale, where the default of each framework is WEIGHT_DEFAULT.
+ * Legacy      A rule that 0.8.0 has stored keeps its effect until it is set again. Its weight is on a scale that depends on
+ *             the instances (roster.c). If it joins, all readers get the same addresses, each with the rule's weight, and
+ *             sync writes nothing for the name's framework.
  * Access      The record is in the registry, whose writers already decide where each name leads. So sync trusts nobody new,
  *             and nobody can plant a record in a protected registry before an upgrade. A record anywhere else would prove
  *             nothing: its creator chooses its ACL, and Curator's parent znodes vanish with their last instance.
@@ -20,14 +24,20 @@ struct weight_rule {
     bool joins;
     char *by;
     int64_t time_ms; /* since the epoch */
+    bool legacy;
 };
 
 /* Zero is empty. */
 struct weight_rules {
     struct VEC(struct weight_rule) list;
-    char *ns;      /* of the name in the registry; NULL: no record was read */
-    char *source;  /* the parent znode of one of its registrations */
-    json_t *ports; /* of the name, as in a Service, to create it again from joined pods; NULL: none */
+    char *ns;     /* of the name in the registry; NULL: no record was read */
+    char *source; /* the parent znode of one of its registrations */
+    /* The rest describes the name for the time when it has only joined pods. */
+    json_t *ports;      /* as in a Service; NULL: none */
+    char *former_ports; /* as in struct endpoint_registration; NULL: none */
+    char *application;  /* the name as Dubbo's providers have registered it; NULL: none have */
+    bool only_dubbo;    /* no other format has the name. Otherwise `source` is the name's znode in that format */
+    bool assumed;       /* no registration was seen, so `source` is the registered name below the default tree */
 };
 
 char *rule_target(const char *text);                   /* the canonical form, owned; NULL: invalid */
@@ -39,8 +49,10 @@ struct weight_rule *rules_find(const struct weight_rules *rules, const char *tar
 void rules_set(struct weight_rules *rules, const struct weight_rule *rule);           /* copies it */
 void rules_remove(struct weight_rules *rules, const char *target);
 bool rules_join_any(const struct weight_rules *rules); /* NULL is fine */
-/* Sets e->weight and e->rule from e->registered_weight. rules may be NULL. */
-void rules_apply(const struct weight_rules *rules, struct listed_endpoint *e);
+/* Sets e->weight and e->rule. rules may be NULL. legacy_max: what WEIGHT_MAX means in a legacy rule. */
+void rules_apply(const struct weight_rules *rules, int64_t legacy_max, struct listed_endpoint *e);
+/* Replaces the weights by parts of `total` in the same proportions, unless all are 0. Some parts may be 0. */
+void weights_divide(int64_t total, int64_t *weights, size_t count);
 void rules_done(struct weight_rules *rules);
 
 json_t *rules_list_json(const struct weight_rules *rules); /* a new array */

@@ -126,22 +126,37 @@ struct slice_port {
 };
 
 enum { WEIGHT_DEFAULT = 100, WEIGHT_MAX = 10000, REGISTRATION_TEXT_MAX = 1024 /* bytes */ };
+#define WEIGHT_FULL_MAX ((int64_t)INT32_MAX * WEIGHT_DEFAULT) /* Spring's highest, on Quoll's scale */
 
 struct failed_check {
     int64_t since_ms; /* since the epoch; 0: no health check fails */
     uint8_t status;   /* its last exit status */
 };
 
+/* Which readers use an endpoint of a joined Service. 0, as for all other endpoints: every reader. */
+enum {
+    READERS_DEFAULT = 1,
+    READERS_OUTSIDE = 2, /* those with --outside */
+    READERS_CLUSTER = 4, /* quoll publish; exactly the pods have it */
+};
+static inline bool readers_include(unsigned readers, unsigned reader)
+{
+    return readers == 0 || (readers & reader);
+}
+
 /* What a program has registered about one endpoint, besides its address. One allocation: use free().
  * The zone is not the endpoint's `zone`, which readers of all releases put into tables, templates and labels. */
 struct endpoint_registration {
     const char *host, *version, *znode, *zone; /* "": none */
     uint16_t weight;                           /* 0 to WEIGHT_MAX */
-    uint16_t registered_weight;                /* that a rule has replaced */
+    int64_t registered_weight;                 /* that a rule has replaced */
     const char *labels;                        /* besides version and zone; see labels.h */
     const char *rule;                          /* the target of the rule that has set the weight */
     const char *service;                       /* "web.shop", if the endpoint is that of a joined Service */
     struct failed_check check;
+    int64_t full_weight; /* not 0: the weights of the Service were scaled down to WEIGHT_MAX, and this was `weight` */
+    unsigned readers;    /* READERS_* */
+    const char *former_ports; /* "8002=main,8003=main": numbers by which callers may still name the Service's ports */
 };
 /* Copies the texts, and cuts them after REGISTRATION_TEXT_MAX bytes or at invalid UTF-8. NULL counts as "". */
 struct endpoint_registration *endpoint_registration_copy(const struct endpoint_registration *r);
@@ -173,12 +188,18 @@ static inline uint16_t endpoint_weight(const struct slice_endpoint *e)
     return e->registration ? e->registration->weight : WEIGHT_DEFAULT;
 }
 
+static inline unsigned endpoint_readers(const struct slice_endpoint *e)
+{
+    return e->registration ? e->registration->readers : 0;
+}
+
 struct slice {
     char *name;
     uint8_t family;   /* addressType: 4 or 6. An FQDN slice has 4 and no endpoints, which every release can read */
     struct kvs fqdns; /* of an FQDN slice: the DNS label of each ready endpoint, and its address */
     struct slice_port *ports;
     size_t port_count;
+    /* Those that lack READERS_DEFAULT are stored in a list of their own, which readers before 0.9.0 ignore. */
     struct slice_endpoint *endpoints;
     size_t endpoint_count;
     int64_t trigger_time_ms; /* endpoints.kubernetes.io/last-change-trigger-time; 0: unknown. Prefer the newer of two */

@@ -1,0 +1,157 @@
+/* Drawn names with a joined Service: each kind of reader gives the pods the share that their weights say. */
+#include "unit.h"
+
+#include "base/random.h"
+#include "base/str.h"
+#include "registrations/roster.h"
+
+enum { SEEDS = 3000, OLD = 1, POD = 2, NODE = 3, OUTSIDE = 4 }; /* the second byte of an address */
+
+struct name {
+    uint64_t random;
+    struct registrations owned;
+    struct listed_service s;
+    struct weight_rules rules;
+    struct roster roster;
+};
+
+static struct registration *add(struct name *n, uint8_t kind, size_t number, unsigned readers)
+{
+    struct registration *r = registration_new("", "main", 80, true);
+
+    r->service = readers ? x_strdup("web.shop") : NULL;
+    r->readers = readers;
+    r->weight_source = readers ? WEIGHT_STORED : WEIGHT_SPRING;
+    if (readers == READERS_CLUSTER)
+        r->state = (enum endpoint_state[]){ ENDPOINT_READY, ENDPOINT_READY, ENDPOINT_NOT_READY,
+                                            ENDPOINT_ENDING }[random_below(&n->random, 4)];
+    VEC_PUSH(&n->owned.list, r);
+    VEC_PUSH(&n->s.endpoints, ((struct listed_endpoint){ { 4, { 10, kind, 0, (uint8_t)number } }, r->state, r }));
+    return r;
+}
+
+static void set_rule(struct name *n, const char *target, uint16_t weight, bool legacy)
+{
+    rules_set(&n->rules, &(struct weight_rule){ (char *)target, weight, target[0] == 'w', (char[]){ "" }, 0, legacy });
+}
+
+static void update(struct name *n)
+{
+    struct strs holds = { 0 };
+
+    roster_update(&n->roster, &(struct roster_input){ 1, .rules = &n->rules }, &n->s, &holds);
+    strs_done(&holds);
+}
+
+static int64_t total(const struct name *n, uint8_t kind, enum endpoint_state state)
+{
+    int64_t sum = 0;
+
+    for (const struct listed_endpoint *e = n->s.endpoints.items; e < n->s.endpoints.items + n->s.endpoints.len; e++)
+        sum += e->ip.b[1] == kind && e->state == state ? e->weight : 0;
+    return sum;
+}
+
+static void name_done(struct name *n)
+{
+    roster_forget(&n->roster);
+    registrations_done(&n->owned);
+    rules_done(&n->rules);
+    VEC_DONE(&n->s.endpoints);
+}
+
+static void check_stored_ratios(const struct name *n)
+{
+    int64_t highest = WEIGHT_MAX;
+
+    for (size_t i = 0; i < n->s.endpoints.len; i++)
+        highest = MAX(highest, n->s.endpoints.items[i].weight);
+    for (const struct listed_endpoint *e = n->s.endpoints.items; e < n->s.endpoints.items + n->s.endpoints.len; e++) {
+        assert_int_equal(e->stored_weight > 0, e->weight > 0);
+        assert_true(llabs(e->stored_weight * highest - e->weight * WEIGHT_MAX) < highest);
+        assert_false(e->weight == 0 && endpoint_may_get_calls(e->state));
+    }
+}
+
+static void test_the_number_of_addresses_and_other_instances_change_no_weight(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct name n = { seed, .s = { "web" } };
+        uint16_t weight = (uint16_t[]){ 0, 1, 5, 100, WEIGHT_MAX }[random_below(&n.random, 5)];
+        int64_t old = 0, ready = 0, ending = 0;
+
+        for (size_t i = random_below(&n.random, 3); i > 0; i--)
+            old += add(&n, OLD, i, 0)->weight = (int64_t[]){ 100, 300, 50000 }[random_below(&n.random, 3)];
+        for (size_t i = random_below(&n.random, 6); i > 0; i--) {
+            enum endpoint_state drawn = add(&n, POD, i, READERS_CLUSTER)->state;
+            ready += drawn == ENDPOINT_READY && i != 1 ? weight : 0;
+            ending += drawn == ENDPOINT_ENDING && i != 1 ? weight : 0;
+        }
+        for (size_t i = 2 + random_below(&n.random, 40); i > 0; i--)
+            (void)add(&n, NODE, i, READERS_DEFAULT);
+        for (size_t i = 1 + random_below(&n.random, 3); i > 0; i--)
+            (void)add(&n, OUTSIDE, i, READERS_OUTSIDE);
+        set_rule(&n, "web.shop", weight, false);
+        set_rule(&n, "10.2.0.1", 0, false);
+        set_rule(&n, "10.3.0.1", 0, false);
+        update(&n);
+
+        assert_int_equal(total(&n, OLD, ENDPOINT_READY), old);
+        for (uint8_t kind = POD; kind <= OUTSIDE; kind++) {
+            assert_int_equal(total(&n, kind, ENDPOINT_READY), ready);
+            assert_int_equal(total(&n, kind, ENDPOINT_ENDING), ready && kind != POD ? 0 : ending);
+        }
+        for (size_t i = 0; i < n.s.endpoints.len; i++)
+            if (n.s.endpoints.items[i].ip.b[1] == NODE && n.s.endpoints.items[i].ip.b[3] == 1)
+                assert_int_equal(n.s.endpoints.items[i].state, ENDPOINT_DRAINED);
+        check_stored_ratios(&n);
+        name_done(&n);
+    }
+}
+
+static void test_a_rule_of_0_8_0_keeps_its_scale_beside_a_new_one(void **state)
+{
+    struct name n = { 1, .s = { "web" } };
+
+    (void)add(&n, OLD, 1, 0);
+    (void)add(&n, POD, 1, 0);
+    (void)add(&n, NODE, 1, 0);
+    set_rule(&n, "10.2.0.1", 2, true);
+    set_rule(&n, "10.3.0.1", 2, true);
+    set_rule(&n, "10.3.0.1:80", 150, false);
+    update(&n);
+    assert_int_equal(total(&n, POD, ENDPOINT_READY), 200);
+    assert_int_equal(total(&n, NODE, ENDPOINT_READY), 150);
+    name_done(&n);
+}
+
+static void test_the_version_of_a_rule_survives_in_the_members_that_0_8_0_keeps(void **state)
+{
+    struct name n = { .rules = { .ns = x_strdup("zookeeper"), .source = x_strdup("/services/web") } };
+    char author[RULE_TEXT_MAX + 9] = { 0 };
+
+    memset(author, 'a', sizeof(author) - 1);
+    set_rule(&n, "10.0.0.1", 1, true);
+    rules_set(&n.rules, &(struct weight_rule){ (char[]){ "10.0.0.2" }, 1, false, author });
+    char *record = rules_encode(&n.rules);
+    json_t *o = json_loads(record, 0, NULL);
+    assert_int_equal(json_string_length(json_object_get(json_array_get(json_object_get(o, "rules"), 1), "by")),
+                     RULE_TEXT_MAX);
+    assert_int_equal(rules_decode(buf_str(record), &n.rules), 0);
+    assert_true(rules_find(&n.rules, "10.0.0.1")->legacy);
+    assert_false(rules_find(&n.rules, "10.0.0.2")->legacy);
+    assert_true(str_has_suffix(rules_find(&n.rules, "10.0.0.2")->by, "a"));
+    json_decref(o);
+    free(record);
+    name_done(&n);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_number_of_addresses_and_other_instances_change_no_weight),
+        cmocka_unit_test(test_a_rule_of_0_8_0_keeps_its_scale_beside_a_new_one),
+        cmocka_unit_test(test_the_version_of_a_rule_survives_in_the_members_that_0_8_0_keeps),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
