@@ -19,7 +19,6 @@
 #include "registrations/ports.h"
 
 #define PUBLISH_REGISTRY_LABEL "quoll.dev/registry"
-#define PUBLISH_SOURCE         "quoll.dev/source" /* annotation: the znode */
 #define ENDPOINTS_MAX          100
 
 struct publish_request;

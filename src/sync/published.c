@@ -8,16 +8,7 @@ static char *published_key(const struct slice_endpoint *e, const struct slice_po
     char address[IP_TEXT_MAX];
 
     ip_format(&e->addr, address);
-    return x_asprintf("%s %u", address, port->port);
-}
-
-static struct endpoint_registration *published_copy(const struct endpoint_registration *r)
-{
-    struct endpoint_registration *copy = r ? endpoint_registration_copy(r) : NULL;
-
-    if (copy && copy->service[0]) /* its rule is gone, and Kubernetes has yet to drop it */
-        copy->weight = 0;
-    return copy;
+    return x_asprintf("%s %u %s", address, port->port, port->name);
 }
 
 void published_learn(struct published_instances *all, struct buf slice)
@@ -28,33 +19,50 @@ void published_learn(struct published_instances *all, struct buf slice)
         return;
     for (size_t i = 0; i < s->endpoint_count; i++) {
         const struct slice_endpoint *e = &s->endpoints[i];
-        for (size_t k = 0; k < s->port_count && e->registration; k++) {
+        for (size_t k = 0; k < s->port_count && e->registration && !e->registration->service[0]; k++) {
             char *key = published_key(e, &s->ports[k]);
-            free(strmap_set_s(&all->by_listener, key, published_copy(e->registration)));
+            free(strmap_set_s(&all->by_listener, key, endpoint_registration_copy(e->registration)));
             free(key);
         }
     }
     slice_free(s);
 }
 
-char *published_with_weights(const struct published_instances *all, struct buf slice, bool of_publish, size_t max_bytes)
+/* Gives the endpoint its registration, and returns the number of its ports that are registered. */
+static size_t published_match(const struct published_instances *all, const struct slice *s, struct slice_endpoint *e)
+{
+    size_t count = 0;
+
+    for (size_t k = 0; k < s->port_count; k++) {
+        char *key = published_key(e, &s->ports[k]);
+        const struct endpoint_registration *r = strmap_get_s(&all->by_listener, key);
+
+        if (r && count++ == 0)
+            e->registration = endpoint_registration_copy(r);
+        free(key);
+    }
+    return count;
+}
+
+char *published_merge(const struct published_instances *all, struct buf slice, size_t max_bytes)
 {
     struct slice *s;
     bool found = false;
 
-    if (all->by_listener.len == 0 || slice.n == 0 || slice_decode("slice", slice.p, slice.n, &s, NULL) < 0)
+    if (all->by_listener.len == 0 || slice_decode("slice", slice.p, slice.n, &s, NULL) < 0)
         return NULL;
+    struct slice rest = *s; /* borrows all but the array */
+    rest.endpoints = x_calloc(s->endpoint_count + 1, sizeof(*rest.endpoints));
+    rest.endpoint_count = 0;
     for (size_t i = 0; i < s->endpoint_count; i++) {
-        struct slice_endpoint *e = &s->endpoints[i];
-        for (size_t k = 0; k < s->port_count && !e->registration; k++) {
-            char *key = published_key(e, &s->ports[k]);
-            const struct endpoint_registration *r = strmap_get_s(&all->by_listener, key);
-            e->registration = r && (of_publish || !r->service[0]) ? published_copy(r) : NULL;
-            free(key);
-        }
-        found |= e->registration != NULL;
+        size_t ports = published_match(all, s, &s->endpoints[i]);
+
+        found |= ports > 0;
+        if (!all->listed || ports == 0 || ports < s->port_count)
+            rest.endpoints[rest.endpoint_count++] = s->endpoints[i];
     }
-    char *text = found ? slice_encode(s) : NULL;
+    char *text = found ? slice_encode(&rest) : NULL;
+    free(rest.endpoints);
     slice_free(s);
     if (text && strlen(text) <= max_bytes)
         return text;

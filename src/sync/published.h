@@ -1,7 +1,7 @@
-/* published.h - restores the weights of a Service that quoll publish has copied to Kubernetes.
+/* published.h - registered instances that also appear in an EndpointSlice of a published copy.
  *
- * That copy keeps the name, because its readers rely on its cluster IP and port numbers. But an EndpointSlice has no
- * weights, so each endpoint gets the member "registration" of the instance with its address and port. Pure. */
+ * A user may add a selector that matches a self-registering pod. Readers must get that pod once, with its weight.
+ * Joined pods are left alone: such a slice lists them in its own right. Pure. */
 #ifndef SYNC_PUBLISHED_H
 #define SYNC_PUBLISHED_H
 
@@ -10,15 +10,15 @@
 
 /* The instances of one Service. Zero is empty. */
 struct published_instances {
-    struct strmap by_listener; /* "ADDRESS PORT" -> struct endpoint_registration */
+    struct strmap by_listener; /* "ADDRESS PORT NAME" -> struct endpoint_registration */
+    bool listed;               /* the copy has their own slices */
 };
 
 /* Adds those of a slice in its stored form. They replace earlier ones with the same address and port. */
 void published_learn(struct published_instances *all, struct buf slice);
-/* The slice with their registrations. Owned; NULL: it has none of them, or would exceed max_bytes.
- * Only a slice of quoll publish has joined pods: any other lists them in its own right. */
-char *published_with_weights(const struct published_instances *all, struct buf slice, bool of_publish,
-                             size_t max_bytes);
+/* The slice without the instances that are listed with all its ports, and with the registrations of the others.
+ * Owned; NULL: it has none of them, or would exceed max_bytes. */
+char *published_merge(const struct published_instances *all, struct buf slice, size_t max_bytes);
 void published_done(struct published_instances *all);
 
 #endif

@@ -2,10 +2,11 @@
  * namespace follows one of the two sources. One leader writes for both, so they never overwrite each other in turn.
  *
  * Precedence    A name belongs to a Service that was added by hand, else to Kubernetes, else to its registrations. A
- *               Kubernetes Service has its name even if it is unreadable or --selector leaves it out. The copy that quoll
- *               publish makes is such a Service, but gets the weights of the registrations (published.h).
- *               While the name has rules or failing instances, the copy has the slices of the registrations instead of
- *               those of quoll publish.
+ *               Kubernetes Service has its name even if it is unreadable or --selector leaves it out.
+ * Copies        The copy that quoll publish makes is such a Service, so it keeps its cluster IP and port numbers. But it
+ *               lists the registrations instead of the slices of quoll publish, so no change waits for that command or
+ *               for the API server. Those slices apply only if this sync has no instance of the name, or if the name has
+ *               no rules and was published from another znode or is unreadable here. See also published.h.
  * Independence  While a source is unknown, its Services and their names stay as they are stored, and the other source
  *               is still written. Only a new name waits, until it is certain that Kubernetes does not have it.
  *               With no_cluster, Kubernetes stays unknown forever.
@@ -35,6 +36,7 @@ void registered_init(struct sync *s, const char *ns);
 void registered_done(struct registered *r);
 /* Every Kubernetes Service, before it is filtered. object NULL: it is deleted. stored: it passes the filter. */
 void registered_note_kube(struct sync *s, const char *ns, const char *name, const json_t *object, bool stored);
+void registered_note_stored(struct sync *s, const char *path, const struct quoll_cache_node *node); /* of a Service */
 void registered_on_writer(struct sync *s, bool active);
 
 bool registered_covers(const struct sync *s, const char *path); /* it is the namespace, or in it */

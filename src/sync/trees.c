@@ -230,6 +230,8 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
     /* Another leader's write replaces what this instance knew. Dubbo's znodes may be removed after the Service's. */
     if (path && path[0] != '.' && (present || !scope_is_gone(&s->desired.scope, path)))
         scope_note_deleted(&s->desired.scope, path, present && convert_is_deleting(buf_of(node->data, node->data_len)));
+    if (present && path && strchr(path, '/') && strchr(path, '/') == strrchr(path, '/'))
+        registered_note_stored(s, path, node);
     if (!path || str_has_prefix(path, REGISTRY_LEADER))
         writer_look(s->writer); /* the root says which cluster all of this belongs to */
     if (path && is_written_path(t, path) && s->fresh && writer_active(s->writer))

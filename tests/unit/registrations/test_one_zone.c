@@ -27,16 +27,16 @@ static struct {
     struct kube_source source;
     bool up, has[NAMES + 1], delivered[NAMES + 1]; /* the last one is cart.shop */
     bool without_format;                           /* fake_zk.stale would disconnect that tree too */
-    const char *ca, *uid, *managed_by;
+    const char *ca, *uid, *managed_by, *slice_by;
 } api;
 
 static void api_deliver(size_t i)
 {
     const struct kube_handler *h = &api.source.handler;
     const char *ns = i < NAMES ? "zookeeper" : "shop", *name = i < NAMES ? names[i] : "cart";
-    json_t *meta =
-        json_pack("{s:{s:s,s:s,s:s}}", "labels", "kubernetes.io/service-name", name, "app.kubernetes.io/managed-by",
-                  api.managed_by, "endpointslice.kubernetes.io/managed-by", api.managed_by);
+    json_t *meta = json_pack("{s:{s:s,s:s,s:s}}", "labels", "kubernetes.io/service-name", name,
+                             "app.kubernetes.io/managed-by", api.managed_by, "endpointslice.kubernetes.io/managed-by",
+                             api.slice_by ? api.slice_by : api.managed_by);
     char *slice_name = x_asprintf("%s-1", name);
     json_t *service = json_pack("{s:O,s:{s:s,s:[{s:s,s:i}]}}", "metadata", meta, "spec", "clusterIP", "10.96.0.1",
                                 "ports", "name", "kube", "port", 81);
@@ -201,6 +201,21 @@ static void begin_with_registered_web(void)
     assert_int_equal(served(0), 1);
 }
 
+static bool web_slice_says(const char *text)
+{
+    bool found = false;
+
+    zone_run();
+    for (unsigned first = 0; first <= 16; first++) {
+        char *pattern =
+            first < 16 ? x_asprintf(WEB "/" SYNC_REGISTERED_SLICE "web-%x*", first) : x_strdup(WEB "/web-1");
+        const char *slice = fake_zk_find(pattern);
+        found |= slice && strstr(fake_zk_data(slice), text);
+        free(pattern);
+    }
+    return found;
+}
+
 /* ---- tests ---- */
 
 static void run_drawn_sequence(uint64_t seed)
@@ -312,7 +327,9 @@ static void test_a_published_copy_is_neither_a_conflict_nor_a_duplicate(void **s
     api.managed_by = "quoll-publish";
     api.has[0] = true;
     zone_run();
-    assert_int_equal(served(0), KUBE);
+    assert_non_null(strstr(fake_zk_data(WEB), "10.96.0.1"));
+    assert_true(web_slice_says("10.0.0.1"));
+    assert_null(fake_zk_data(WEB "/web-1"));
     assert_int_equal(conflicts_logged, 0);
     assert_null(fake_zk_data("/services/web.zookeeper"));
     zone_end();
@@ -526,12 +543,6 @@ static void test_an_assumed_cluster_does_not_use_up_adopt(void **state)
 /* At the address of the endpoint that the API server has, whose port is 81. */
 #define CANARY(port, weight) "{\"address\":\"10.244.0.1\",\"port\":" #port ",\"metadata\":{\"weight\":" #weight "}}"
 
-static bool web_slice_says(const char *text)
-{
-    zone_run();
-    return strstr(fake_zk_data(WEB "/web-1"), text);
-}
-
 static void begin_with_canary(const char *managed_by)
 {
     zone_begin();
@@ -565,7 +576,18 @@ static void test_a_published_endpoint_keeps_its_weight_while_its_registration_is
         assert_true(web_slice_says("\"weight\":5"));
     fake_zk_remove("/services/web/canary");
     fake_zk.stale = NULL;
-    assert_true(web_slice_says("\"weight\":5"));
+    zone_run();
+    assert_false(web_slice_says("10.244.0.1"));
+    assert_true(web_slice_says("10.0.0.1"));
+    zone_end();
+}
+
+static void test_a_published_copy_without_registrations_has_the_endpoints_of_publish(void **state)
+{
+    begin_with_canary("quoll-publish");
+    fake_zk_remove("/services/web");
+    assert_true(web_slice_says("10.244.0.1"));
+    assert_non_null(fake_zk_data(WEB "/web-1"));
     zone_end();
 }
 
@@ -580,8 +602,12 @@ static void test_a_registration_drains_no_other_service_of_kubernetes(void **sta
 static void test_a_registration_drains_no_other_port_of_its_host(void **state)
 {
     begin_with_canary("quoll-publish");
+    api.slice_by = "endpointslice-controller.k8s.io";
+    api_deliver(0);
     fake_zk_put("/services/web/canary", CANARY(82, 0));
-    assert_false(web_slice_says("\"ready\":false"));
+    zone_run();
+    assert_non_null(strstr(fake_zk_data(WEB "/web-1"), "10.244.0.1"));
+    assert_null(strstr(fake_zk_data(WEB "/web-1"), "\"ready\":false"));
     zone_end();
 }
 
@@ -662,8 +688,7 @@ static void test_a_rule_reaches_a_published_copy_without_the_api_server(void **s
     fake_zk_remove(RECORD);
     assert_true(own_slice_says("\"weight\":5"));
     api.up = true;
-    assert_false(own_slice_says(""));
-    assert_true(web_slice_says("\"weight\":5") && strstr(fake_zk_data(WEB), "10.96.0.1"));
+    assert_true(own_slice_says("\"weight\":5") && strstr(fake_zk_data(WEB), "10.96.0.1"));
     zone_end();
 }
 
@@ -699,6 +724,7 @@ int main(void)
         cmocka_unit_test(test_a_published_copy_outside_the_selector_does_not_hide_its_registration),
         cmocka_unit_test(test_a_slice_of_kubernetes_is_not_evicted_for_its_name),
         cmocka_unit_test(test_an_assumed_cluster_does_not_use_up_adopt),
+        cmocka_unit_test(test_a_published_copy_without_registrations_has_the_endpoints_of_publish),
         cmocka_unit_test(test_a_published_copy_follows_the_weights_and_keeps_its_cluster_ip),
         cmocka_unit_test(test_a_published_endpoint_keeps_its_weight_while_its_registration_is_unknown),
         cmocka_unit_test(test_a_registration_drains_no_other_service_of_kubernetes),

@@ -39,6 +39,7 @@ char *format_mark(const char *registry); /* "/quoll/registry/default"; owned */
 /* Label and value of Services that `quoll publish` has made of such registrations. */
 #define FORMAT_MANAGED_BY  "app.kubernetes.io/managed-by"
 #define PUBLISH_MANAGED_BY "quoll-publish"
+#define PUBLISH_SOURCE     "quoll.dev/source" /* annotation: the znode */
 bool format_is_published(const struct svc *s);
 
 /* How clients reach a Service: see outside.h. { 0 } is by its Pods. */

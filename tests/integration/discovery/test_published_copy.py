@@ -1,0 +1,130 @@
+"""What Quoll's readers get for a registered name that quoll publish has copied. The copy is never updated, as if that
+command had stopped."""
+import json
+
+import pytest
+from kazoo.security import make_digest_acl
+
+from harness.either import server_of_each_kind
+from harness.quollproc import QuollProcess, dig, quoll
+from harness.zkserver import eventually, free_port
+from test_weight_rules import POD, RECORD, REGISTRY, A, B, Site
+
+server = server_of_each_kind()
+MAIN = {"name": "main", "port": 80}
+CLUSTER_IP = "10.96.0.9"
+
+
+@pytest.fixture(name="site")
+def site_fixture(build_dir, server, tmp_path):
+    with Site(build_dir, server.address, tmp_path) as site:
+        yield site
+
+
+def put_copy(site, name="web", source=None, cluster_ip=CLUSTER_IP, ports=(MAIN,)):
+    meta = {"name": name, "namespace": "zookeeper", "labels": {"app.kubernetes.io/managed-by": "quoll-publish"},
+            "annotations": {"quoll.dev/source": source or f"/services/{name}"}}
+    site.api.put("services", {"metadata": meta, "spec": {"clusterIP": cluster_ip, "ports": list(ports)}})
+
+
+def put_slice(site, name, manager, ports, endpoints):
+    labels = {"kubernetes.io/service-name": "web", "endpointslice.kubernetes.io/managed-by": manager}
+    site.api.put("endpointslices", {"metadata": {"name": name, "namespace": "zookeeper", "labels": labels},
+                                    "addressType": "IPv4", "ports": ports, "endpoints": endpoints})
+
+
+def put_published(site, *numbers):
+    put_slice(site, "web-1", "quoll-publish", [MAIN], [{"addresses": [f"10.1.0.{n}"]} for n in numbers])
+
+
+def await_ready(site, expected, *flags, port="main"):
+    def found():
+        return sorted(quoll(site.build_dir, "resolve", "--zk", site.address, f"web.zookeeper:{port}", "-o", "plain",
+                            *(flags or ["--endpoints"]), check=False).stdout.split())
+
+    eventually(lambda: found() == sorted(expected), what=lambda: str(found()))
+
+
+def start_dns(site, *flags):
+    port = free_port()
+    site.enter_context(QuollProcess(site.build_dir, "dns", "--zk", site.address, f"--dns-listen=127.0.0.1:{port}", *flags))
+    return lambda: sorted(dig(port, "web.zookeeper.svc.cluster.local"))
+
+
+def test_a_copy_follows_the_registrations_until_the_last_one_has_gone(site):
+    put_copy(site)
+    put_published(site, 1, 2)
+    site.sync()
+    site.zk.delete("/services/web/2")
+    site.register(3)
+    await_ready(site, [A, "10.1.0.3:80"])
+    put_published(site, 1)
+    site.zk.delete("/services/web", recursive=True)
+    eventually(lambda: site.zk.get_children(f"{REGISTRY}/zookeeper/web") == ["web-1"])
+    await_ready(site, [A])
+
+
+def test_a_copy_of_another_tree_keeps_its_endpoints_until_the_name_has_a_rule(site):
+    put_copy(site, source="/discovery/web")
+    put_published(site, 7)
+    site.register(1, "last")
+    site.start("sync", site.api, "--registrations=curator")
+    site.expect({A: 100}, "last")
+    await_ready(site, ["10.1.0.7:80"])
+    site.zk.create(RECORD, json.dumps({"schema": 1, "namespace": "zookeeper", "source": "/services/web",
+                                       "rules": [{"target": B, "weight": 5}]}).encode(), makepath=True)
+    await_ready(site, [A, B])
+
+
+def test_the_endpoints_follow_a_port_that_is_changed_by_hand(site):
+    put_copy(site)
+    put_published(site, 1)
+    site.sync()
+    await_ready(site, [A, B])
+    put_copy(site, ports=[{"name": "http", "port": 8000, "targetPort": 80}])
+    await_ready(site, [A, B], port="http")
+    await_ready(site, [A, B], port="8000")
+
+
+def select_registered_pod(site, *more_ports):
+    site.zk.create("/services/web/pod", json.dumps({"address": "10.0.0.1", "port": 8080, "metadata": {"weight": "5"}}).encode())
+    put_copy(site, cluster_ip="None", ports=[MAIN, *more_ports])
+    pods = [{"addresses": [f"10.0.0.{n}"], "nodeName": "node", "targetRef": {"kind": "Pod", "name": f"web-{n}"}} for n in (1, 2)]
+    put_slice(site, "web-x7k2p", "endpointslice-controller.k8s.io", [{"name": "main", "port": 8080}, *more_ports], pods)
+    site.sync()
+
+
+def test_a_registered_pod_that_a_selector_matches_is_listed_once_with_its_weight(site):
+    select_registered_pod(site)
+    other, answer = "10.0.0.2:8080", start_dns(site)
+    site.expect({A: 100, B: 100, POD: 5, other: None})
+    await_ready(site, [A, B, POD, other])
+    assert site.weight().stdout.count(POD) == 1
+    eventually(lambda: answer() == ["10.0.0.1", "10.0.0.2", "10.1.0.1", "10.1.0.2"], what=answer)
+    done = site.weight(POD, 0)
+    assert done.returncode == 0, done.stderr
+    await_ready(site, [A, B, other])
+    eventually(lambda: answer() == ["10.0.0.2", "10.1.0.1", "10.1.0.2"], what=answer)
+    site.weight(POD, "--reset")
+    site.zk.delete("/services/web/pod")
+    site.expect({A: 100, B: 100, POD: None, other: None})
+
+
+def test_a_selected_pod_keeps_the_ports_that_it_has_not_registered(site):
+    select_registered_pod(site, {"name": "metrics", "port": 9000})
+    await_ready(site, ["10.0.0.1:9000", "10.0.0.2:9000"], port="metrics")
+    await_ready(site, [A, B, POD, "10.0.0.2:8080"])
+    done = site.weight(POD, 0, "--force")  # no other instance has the second port
+    assert done.returncode == 0, done.stderr
+    await_ready(site, [A, B, "10.0.0.2:8080"])
+
+
+def test_a_copy_follows_publish_with_the_stored_weights_while_sync_may_not_read_the_registrations(site):
+    site.zk.set("/services/web/1", json.dumps({"address": "10.1.0.1", "port": 80, "metadata": {"weight": "5"}}).encode())
+    put_copy(site, cluster_ip="None")
+    put_published(site, 1, 2)
+    site.sync().end()
+    site.zk.set_acls("/services", [make_digest_acl("owner", "a", all=True)])
+    put_published(site, 1, 3)
+    site.start("sync", site.api, "--registrations=curator")
+    site.expect({A: 5, "10.1.0.3:80": None})
