@@ -160,7 +160,8 @@ sync:
   # Also register Services in these formats, such as [curator, dubbo].
   formats: []
   # Also store the programs that register in ZooKeeper: curator, serverset, nerve or dubbo, with an
-  # optional =PATH. Any client that may write that path then gets names in DNS.
+  # optional =PATH, or a list such as [curator, dubbo]. Any client that may write such a path then
+  # gets names in DNS.
   registrations: ""
   registrationsNamespace: "" # of their Services. Empty: zookeeper.
   # Also store Pods, for verified pod names in DNS.

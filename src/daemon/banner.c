@@ -15,7 +15,7 @@
 #include "base/str.h"
 #include "discovery/select.h"
 #include "proxy/proxy.h"
-#include "sync/formats.h"
+#include "registrations/sync_source.h"
 #include "sync/sync.h"
 
 enum {
@@ -184,18 +184,17 @@ static void banner_print_first_steps(struct wr *w, const struct daemon *d, const
                                      const struct banner_maps *maps)
 {
     const struct parts *p = &d->parts;
-    const char *zone = p->zones->len ? p->zones->items[0] : "cluster.local", *group = NULL;
+    const char *zone = p->zones->len ? p->zones->items[0] : "cluster.local";
     struct banner_example ex = { .maps = maps };
     struct wr flags = wr_init(0);
-    enum format format;
+    const char *group = p->registrations ? registrations_source_path(p->registrations, FORMAT_CURATOR) : NULL;
 
     table_each_service(p->table, (struct buf){ 0 }, banner_try_service, &ex);
     banner_add_flag(&flags, "--zk", d->own_server, CLIENT_LISTEN_DEFAULT);
     wr_printf(w, "Try:\n");
     if (ex.address)
         wr_printf(w, "  curl %s\n", ex.address);
-    if (!p->source && p->registrations && format_parse(d->opt->registrations, &format, &group, NULL) == 0 &&
-        format == FORMAT_CURATOR && !ex.name) {
+    if (!p->source && group && !ex.name) {
         const char *ns;
 
         (void)sync_registrations_handler(p->sync, &ns);

@@ -12,6 +12,7 @@
 #include "dns/dns.h"
 #include "kube/kube.h"
 #include "publish/publish.h"
+#include "registrations/gather.h"
 #include "registrations/sync_source.h"
 #include "sync/sync.h"
 
@@ -102,14 +103,33 @@ static const char *registrations_namespace(const struct daemon *d)
 {
     const char *chosen = d->opt->registrations_namespace;
 
-    return !d->opt->registrations ? NULL : chosen ? chosen : REGISTRATIONS_NAMESPACE_DEFAULT;
+    return !d->opt->registrations.len ? NULL : chosen ? chosen : REGISTRATIONS_NAMESPACE_DEFAULT;
+}
+
+/* The values of --registrations as one list, owned. A value that overlaps with a later one is overridden by it. */
+static char *registrations_list(const struct strs *values)
+{
+    char *list = x_strdup(values->items[values->len - 1]);
+
+    for (size_t i = values->len - 1; i-- > 0;) {
+        char *longer = x_asprintf("%s,%s", values->items[i], list);
+        bool fits = registration_reader_check_list(longer, NULL) == 0;
+        if (!fits)
+            log_warn("sync", "repeated flag --registrations: '%s' replaces '%s', because their paths overlap", list,
+                     values->items[i]);
+        free(fits ? list : longer);
+        list = fits ? longer : list;
+    }
+    return list;
 }
 
 static int start_registrations(struct daemon *d)
 {
     struct parts *p = &d->parts;
-    int rc = registrations_source_open(&d->loop, p->client, d->opt->registrations, p->sync, &p->registrations, &d->err);
+    char *list = registrations_list(&d->opt->registrations);
+    int rc = registrations_source_open(&d->loop, p->client, list, p->sync, &p->registrations, &d->err);
 
+    free(list);
     sync_set_registrations(p->sync, p->registrations);
     if (rc < 0)
         return failure_set(&d->err, rc, "cannot use --registrations: %s", d->err.text);
@@ -122,7 +142,7 @@ static int start_registrations(struct daemon *d)
 static bool registrations_are_blind(const struct daemon *d)
 {
     const struct strs *listed = &d->opt->sync_namespaces;
-    bool blind = d->opt->registrations && !d->opt->registrations_namespace && !d->opt->manifests && listed->len > 0;
+    bool blind = d->opt->registrations.len && !d->opt->registrations_namespace && !d->opt->manifests && listed->len > 0;
 
     for (size_t i = 0; i < listed->len; i++)
         blind &= strcmp(listed->items[i], REGISTRATIONS_NAMESPACE_DEFAULT) != 0;
@@ -172,10 +192,10 @@ int daemon_start_sync(struct daemon *d, bool required)
                            "--namespace " REGISTRATIONS_NAMESPACE_DEFAULT
                            ", or set --registrations-namespace to a namespace "
                            "that Kubernetes does not use");
-    if (d->opt->registrations && d->opt->sync_from)
+    if (d->opt->registrations.len && d->opt->sync_from)
         return failure_set(&d->err, RC_INVAL, "conflicting flags: use either --registrations or --from");
     bool unnamed = !d->opt->manifests && !d->opt->sync_from && !have_api(d);
-    bool no_cluster = d->opt->registrations && unnamed && (!required || lacks_default_kubeconfig());
+    bool no_cluster = d->opt->registrations.len && unnamed && (!required || lacks_default_kubeconfig());
     if (no_cluster && flag_that_needs_cluster(d))
         return failure_set(
             &d->err, RC_INVAL,
@@ -233,7 +253,7 @@ int daemon_start_sync(struct daemon *d, bool required)
                            unnamed && lacks_default_kubeconfig() ? ". Without Kubernetes, use --registrations curator"
                                                                  : "");
     VEC_PUSH(&d->listening, x_asprintf("Services from       %s", kube_source_text(d->parts.source)));
-    return d->opt->registrations ? start_registrations(d) : 0;
+    return d->opt->registrations.len ? start_registrations(d) : 0;
 }
 
 int publish_begin(struct daemon *d)

@@ -272,3 +272,84 @@ uint16_t dubbo_ports_assign(struct registrations *all, const struct present_serv
     }
     return mixed;
 }
+
+/* ---- beside other formats ---- */
+
+#define MAIN_OF_OTHERS REGISTRATION_MAIN_PORT "-other" /* while Dubbo has "main" */
+
+static const json_t *port_with_name(const json_t *ports, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(ports); i++)
+        if (strcmp(service_port_name(json_array_get(ports, i)), name) == 0)
+            return json_array_get(ports, i);
+    return NULL;
+}
+
+/* 0: it has none. */
+static uint16_t main_port_number(const struct registration *r)
+{
+    for (size_t i = 0; i < r->port_count; i++)
+        if (strcmp(r->ports[i].name, REGISTRATION_MAIN_PORT) == 0)
+            return r->ports[i].port;
+    return 0;
+}
+
+static bool is_listed_as_main(const struct roster *listed, const struct registration *r)
+{
+    for (size_t i = 0; i < listed->entries.len; i++) {
+        const struct registration *of = listed->entries.items[i].endpoint.of;
+        if (main_port_number(of) == r->ports[0].port && of->znode && strcmp(of->znode, r->znode) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The name of the listeners that the Service's "main" leads to, owned; NULL: it is not Dubbo's. */
+static char *listeners_of_main(const struct registrations *dubbo, const struct registrations *others,
+                               const json_t *ports, const struct roster *listed)
+{
+    const json_t *main = port_with_name(ports, REGISTRATION_MAIN_PORT);
+
+    for (size_t i = 0; main && i < others->list.len; i++)
+        if (service_port_has_number(main, main_port_number(others->list.items[i])))
+            return NULL;
+    for (size_t i = 0; main && i < dubbo->list.len; i++) {
+        const struct registration *r = dubbo->list.items[i];
+        const json_t *own = port_with_name(ports, r->ports[0].name);
+        if ((!own || own == main) && (service_port_has_number(main, r->ports[0].port) || is_listed_as_main(listed, r)))
+            return x_strdup(r->ports[0].name);
+    }
+    return NULL;
+}
+
+static void rename_ports(struct registrations *all, const char *from, const char *to)
+{
+    for (size_t i = 0; i < all->list.len; i++) {
+        const struct registration *r = all->list.items[i];
+        for (struct registration_port *p = r->ports; p < r->ports + r->port_count; p++) {
+            if (strcmp(p->name, from) == 0) {
+                free(p->name);
+                p->name = x_strdup(to);
+            }
+        }
+    }
+}
+
+void dubbo_ports_divide_main(struct registrations *dubbo, struct registrations *others, const json_t *ports,
+                             const struct roster *listed)
+{
+    char *owner = listeners_of_main(dubbo, others, ports, listed);
+
+    if (owner)
+        rename_ports(dubbo, owner, REGISTRATION_MAIN_PORT);
+    if (owner || port_with_name(ports, MAIN_OF_OTHERS))
+        rename_ports(others, REGISTRATION_MAIN_PORT, MAIN_OF_OTHERS);
+    else if (others->list.len > 0 || port_with_name(ports, "dubbo"))
+        rename_ports(dubbo, REGISTRATION_MAIN_PORT, "dubbo");
+    free(owner);
+}
+
+bool dubbo_ports_is_curator_name(const char *name)
+{
+    return str_has_prefix(name, REGISTRATION_MAIN_PORT) || strcmp(name, "https") == 0;
+}

@@ -7,9 +7,15 @@
 #define REGISTRATIONS_DUBBO_PORTS_H
 
 #include "registrations/ports.h"
+#include "registrations/roster.h"
 
 /* Renames the ports of the registrations, which are the result of dubbo_providers_merge. service: its name.
  * Returns a port number on which hosts have no export in common, and still share a port of the Service; 0: none. */
 uint16_t dubbo_ports_assign(struct registrations *all, const struct present_service *present, const char *service);
+/* Then, if several trees are read: keeps Dubbo's listeners and the other formats' instances from sharing the port "main".
+ * It stays with those that it leads to, as after --registrations curator, where it is also the port of Dubbo's instances. */
+void dubbo_ports_divide_main(struct registrations *dubbo, struct registrations *others, const json_t *ports,
+                             const struct roster *listed);
+bool dubbo_ports_is_curator_name(const char *name);
 
 #endif

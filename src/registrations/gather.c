@@ -218,6 +218,15 @@ int registration_reader_init_list(struct registration_reader *r, const char *lis
     return rc == 0 && list[n] ? registration_reader_init_list(r, list + n + 1, err) : rc;
 }
 
+int registration_reader_check_list(const char *list, struct failure *err)
+{
+    struct registration_reader r = { 0 };
+    int rc = registration_reader_init_list(&r, list, err);
+
+    registration_reader_done(&r);
+    return rc;
+}
+
 int registration_reader_start(struct registration_reader *r, uv_loop_t *loop, quoll_client *client, struct failure *err)
 {
     const struct quoll_cache_handler h = { r, tree_on_change, gather_on_synced, gather_on_stale };
@@ -406,6 +415,14 @@ struct instance_walk {
     struct registrations dubbo;
 };
 
+/* Spring's metadata may name Dubbo's classes too. */
+static bool is_of_spring(const struct quoll_cache_node *node)
+{
+    static const char package[] = "org.springframework.cloud.zookeeper.";
+
+    return node->data_len > 0 && memmem(node->data, node->data_len, package, strlen(package));
+}
+
 static void gather(const struct quoll_cache_node *node, void *data)
 {
     struct instance_walk *w = data;
@@ -413,8 +430,9 @@ static void gather(const struct quoll_cache_node *node, void *data)
     struct registration *r = NULL;
     struct failure err = { "" };
     const char *name = strrchr(node->path, '/') + 1;
+    bool tries_dubbo = w->has_dubbo && (w->format == FORMAT_DUBBO || !is_of_spring(node));
     int rc =
-        w->has_dubbo ? registration_decode(FORMAT_DUBBO, name, node->data, node->data_len, &r, &err) : RC_UNSUPPORTED;
+        tries_dubbo ? registration_decode(FORMAT_DUBBO, name, node->data, node->data_len, &r, &err) : RC_UNSUPPORTED;
     struct registrations *all = rc == RC_UNSUPPORTED ? &g->registrations : &w->dubbo;
 
     if (rc == RC_UNSUPPORTED && w->format != FORMAT_DUBBO)
@@ -460,14 +478,33 @@ static void gather_zero_weights(struct registrations *all)
     strmap_done(&weighted, NULL);
 }
 
-static bool reads_dubbo(const struct registration_reader *r)
+static size_t dubbo_tree_count(const struct registration_reader *r)
 {
-    TREES_EACH(t, r)
-    {
-        if (t->dubbo)
-            return true;
-    }
-    return false;
+    size_t count = 0;
+
+    for (size_t i = 0; i < r->trees.len; i++)
+        count += r->trees.items[i].format == FORMAT_DUBBO;
+    return count;
+}
+
+static bool mixes_with_dubbo(const struct registration_reader *r)
+{
+    return r->trees.len > 1 && dubbo_tree_count(r) > 0 && dubbo_tree_count(r) < r->trees.len;
+}
+
+static const json_t *present_ports(const struct gathering *g)
+{
+    return json_object_get(json_object_get(g->present.object, "spec"), "ports");
+}
+
+const char *gather_usual_port(const struct gathering *g, const char *stored, const char *served)
+{
+    if (!mixes_with_dubbo(g->reader))
+        return served;
+    if (json_array_size(present_ports(g)) == 1)
+        stored = service_port_name(json_array_get(present_ports(g), 0));
+    bool crosses = stored && (!served || dubbo_ports_is_curator_name(stored) != dubbo_ports_is_curator_name(served));
+    return crosses ? stored : served;
 }
 
 /* After the instances have been gathered. Moves Dubbo's to the others. */
@@ -475,6 +512,8 @@ static void gather_dubbo(struct gathering *g, const char *source, struct registr
 {
     dubbo_providers_merge(g->reader, registration_reader_name(g->reader, source), dubbo);
     uint16_t mixed = dubbo_ports_assign(dubbo, &g->present, g->s->name);
+    if (mixes_with_dubbo(g->reader))
+        dubbo_ports_divide_main(dubbo, &g->registrations, present_ports(g), &g->memory->roster);
     for (size_t i = 0; i < dubbo->list.len; i++)
         VEC_PUSH(&g->registrations.list, dubbo->list.items[i]);
     VEC_DONE(&dubbo->list);
@@ -517,7 +556,7 @@ static void gather_source(struct gathering *g, const char *source)
         gather_instances(&w, t, namesake ? namesake : source);
         free(namesake);
     }
-    if (reads_dubbo(r))
+    if (dubbo_tree_count(r) > 0)
         gather_dubbo(g, source, &w.dubbo);
     gather_zero_weights(&g->registrations);
     for (size_t i = 0; i < g->registrations.list.len; i++)

@@ -134,6 +134,11 @@ def test_a_crl_secret_reaches_the_servers_and_needs_tls_with_an_own_ca():
         assert reason in refused.value.stderr
 
 
+@pytest.mark.parametrize("value", ("curator,dubbo=/eu", ["curator", "dubbo=/eu"]))
+def test_registrations_take_a_text_or_a_list(value):
+    assert "'--registrations=curator,dubbo=/eu'" in str(render({"sync": {"registrations": value}}))
+
+
 def test_registrations_get_no_namespace_whose_services_sync_cannot_see():
     def with_sync(namespaces: list[str], chosen: str) -> list:
         sync = {"registrations": "curator", "namespaces": namespaces, "registrationsNamespace": chosen}

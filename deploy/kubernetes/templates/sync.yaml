@@ -32,7 +32,7 @@ container:
   - {{ print "--format=" . | quote }}
   {{- end }}
   {{- with $values.registrations }}
-  - {{ print "--registrations=" . | quote }}
+  - {{ print "--registrations=" (join "," .) | quote }}
   {{- end }}
   {{- with $values.registrationsNamespace }}
   - {{ print "--registrations-namespace=" . | quote }}

@@ -2,6 +2,7 @@
 #include "serve.h"
 
 #include "proxy/proxy.h"
+#include "registrations/gather.h"
 #include "sync/sync.h"
 #include "variable_lists.h"
 #include "zk.h"
@@ -57,10 +58,10 @@ const struct flag sync_flags[] = {
       "Prometheus (/nerve/services); dubbo, for the Services whose annotations name Dubbo interfaces (/dubbo). Except in dubbo, a Service is named {name}.{namespace}, unless PATH ends in another "
       "template: curator=/services/{name}",
       &O.formats, 0, 0, .check = sync_check_format },
-    { "registrations", 0, FLAG_TEXT, "FORMAT[=PATH]",
-      "also store the programs that register in ZooKeeper, as Services: curator (also quoll member and libquoll), "
-      "serverset, nerve or dubbo. Any client that may write PATH then gets names in the DNS zone (default: off)",
-      &O.registrations, 0, 0, .check = sync_check_format },
+    { "registrations", 0, FLAG_LIST1, "FORMAT[=PATH],...",
+      "also store the programs that register in ZooKeeper, as Services: curator (also Spring Cloud, quoll member and libquoll), "
+      "serverset, nerve or dubbo, or several, such as curator,dubbo (repeatable). Any client that may write PATH then gets names in the DNS zone (default: off)",
+      &O.registrations, 0, 0, .check = registration_reader_check_list, .joined = true },
     { "registrations-namespace", 0, FLAG_TEXT, "NAME",
       "namespace of the Services of --registrations; a Kubernetes Service of the same name takes precedence (default: "
       "zookeeper)",

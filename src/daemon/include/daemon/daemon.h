@@ -39,8 +39,8 @@ struct daemon_options {
     bool kubernetes;
     bool check; /* validate the server's configuration, and start nothing */
     /* sync */
-    char *manifests, *sync_from, *registrations, *registrations_namespace, *kubeconfig, *context;
-    struct strs formats;
+    char *manifests, *sync_from, *registrations_namespace, *kubeconfig, *context;
+    struct strs formats, registrations;
     struct strs sync_namespaces; /* --namespace of quoll sync */
     char *selector, *node_address;
     bool adopt, protect;

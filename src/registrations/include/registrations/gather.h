@@ -50,6 +50,7 @@ struct registration_reader {
 int registration_reader_init(struct registration_reader *r, const char *from, struct failure *err);
 /* The same for FORMAT[=PATH],... A comma belongs to a PATH unless a format follows it. */
 int registration_reader_init_list(struct registration_reader *r, const char *list, struct failure *err);
+int registration_reader_check_list(const char *list, struct failure *err);
 /* RC_INVAL, RC_IO. r must not move afterwards. */
 int registration_reader_start(struct registration_reader *r, uv_loop_t *loop, quoll_client *client,
                               struct failure *err);
@@ -98,6 +99,9 @@ void gather_service(struct gathering *g, const char *former);
 /* Takes r, which stands for an endpoint of a joined Service. */
 void gather_joined(struct gathering *g, struct registration *r, const struct ip *ips, size_t count);
 void gather_list(struct gathering *g);
+/* The port for a mapping that names none: `served`, the choice of listed_registry_ports, unless that would move the mapping
+ * between Dubbo and another format. They unregister at different times. stored: the annotation. All may be NULL. */
+const char *gather_usual_port(const struct gathering *g, const char *stored, const char *served);
 void gather_note(struct gathering *g, char *text); /* a complaint that the console shows too; takes it */
 void gather_complain(struct gathering *g, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void gathering_done(struct gathering *g);

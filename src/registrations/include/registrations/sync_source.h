@@ -13,9 +13,10 @@
 
 #define REGISTRATIONS_CLUSTER_DEFAULT "zookeeper"
 
-/* from: FORMAT[=PATH]. The sync and its client must outlive the source.
+/* from: FORMAT[=PATH], or a list of them if the sync has a registrations_namespace. The sync and its client must outlive the source.
  * RC_INVAL, RC_IO: *ret, NULL before, has to be closed then too. */
 int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char *from, struct sync *sync,
                               struct kube_source **ret, struct failure *err);
+const char *registrations_source_path(const struct kube_source *source, enum format format); /* the first; NULL: none */
 
 #endif
