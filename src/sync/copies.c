@@ -199,6 +199,7 @@ static void choose_owner(struct desired *d, const struct copy_rules *r, const ch
             first = service;
     }
     ASSERT(first != NULL);
+    bool changed = name->owner ? strcmp(name->owner, first->path) != 0 : name->claims.len > 1;
     free(name->owner);
     name->owner = x_strdup(first->path);
     STRMAP_EACH(slot, &name->claims)
@@ -206,6 +207,8 @@ static void choose_owner(struct desired *d, const struct copy_rules *r, const ch
         bool left_out = strcmp(slot->key, name->owner) != 0;
         if (left_out && slot->value == &claim_untold)
             r->on_collision(r->data, slot->key, strchr(path, '/') + 1, name->owner);
+        if (changed && r->on_owner)
+            r->on_owner(r->data, slot->key);
         slot->value = left_out ? &claim_told : &claim_untold;
     }
 }

@@ -21,6 +21,7 @@ struct copy_rules {
     /* Calls fn for each stored instance of the name at this path. The arguments remain valid during copies_update. */
     void (*each_stored)(void *data, const char *path, void (*fn)(const struct quoll_cache_node *node, void *arg),
                         void *arg);
+    void (*on_owner)(void *data, const char *service); /* a name that it claims has another owner now; may be NULL */
 };
 
 /* Does the Service appear in other formats? The first call after a change decodes it. NULL is fine. */

@@ -37,3 +37,20 @@ int sync_visit_joinable(struct sync *s, const char *path, void (*fn)(void *data,
     copies_close(service);
     return 0;
 }
+
+bool sync_writes_copies(const struct sync *s, const char *service, const char *parent)
+{
+    bool writes = false;
+
+    for (const struct sync_tree *t = s->trees + 1; t < s->trees + s->tree_count; t++) {
+        if (!path_is_within(parent, t->path))
+            continue;
+        char *name = format_name(t->names, service), *path = tree_relative(t, parent);
+        const struct copy_name *claimed = strmap_get_s(&s->desired.names, path);
+        writes = strchr(path, '/') && strcmp(strchr(path, '/') + 1, name) == 0 &&
+                 (!claimed || !claimed->owner || strcmp(claimed->owner, service) == 0);
+        free(path);
+        free(name);
+    }
+    return writes;
+}

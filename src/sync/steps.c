@@ -19,6 +19,14 @@ static void on_name_collision(void *data, const char *service, const char *name,
                  service, t->path, owner, name, t->path, FORMAT_NAMES_DEFAULT);
 }
 
+static void on_name_owner(void *data, const char *service)
+{
+    const struct registered *r = &((const struct sync_tree *)data)->s->registered;
+
+    if (r->on_path)
+        r->on_path(r->on_path_data, service);
+}
+
 static void each_stored_child(void *data, const char *name, void (*fn)(const struct quoll_cache_node *node, void *arg),
                               void *arg)
 {
@@ -31,7 +39,8 @@ static void each_stored_child(void *data, const char *name, void (*fn)(const str
 
 static struct copy_rules copy_rules_of(struct sync_tree *t)
 {
-    return (struct copy_rules){ t->format, t->s->mark, t->names, on_name_collision, t, each_stored_child };
+    return (
+        struct copy_rules){ t->format, t->s->mark, t->names, on_name_collision, t, each_stored_child, on_name_owner };
 }
 
 /* All claims must be known before a name gets its owner, so this is not divided into steps. */
