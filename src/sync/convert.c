@@ -8,6 +8,8 @@
 #include "kube/address.h"
 #include "registry/jread.h"
 #include "registry/model.h"
+#include "sync/formats.h"
+#include "sync/sync.h"
 
 #define TRIGGER_TIME_ANNOTATION "endpoints.kubernetes.io/last-change-trigger-time"
 #define PROXY_NAME_LABEL        "service.kubernetes.io/service-proxy-name"
@@ -97,12 +99,17 @@ static enum svc_proto port_proto(struct jread *r, const json_t *o, const char *a
 
 /* ---- Service ---- */
 
-/* select_kvs drops a user's key of this name, and quotes inside values are escaped. */
-bool convert_is_deleting(struct buf service)
+struct stored_marks convert_marks(struct buf service)
 {
-    static const char mark[] = "\"" CONVERT_DELETING_MARK "\":\"true\"";
+    json_t *o = service.n > 0 ? json_loadb((const char *)service.p, service.n, 0, NULL) : NULL;
+    const json_t *annotations = json_object_get(o, "annotations");
+    const char *by = json_string_value(json_object_get(json_object_get(o, "labels"), FORMAT_MANAGED_BY));
+    struct stored_marks marks = { .deleting = json_object_get(annotations, CONVERT_DELETING_MARK) != NULL,
+                                  .registered = json_object_get(annotations, SYNC_REGISTERED_MARK) != NULL,
+                                  .published = by && strcmp(by, PUBLISH_MANAGED_BY) == 0 };
 
-    return service.n > 0 && memmem(service.p, service.n, mark, strlen(mark));
+    json_decref(o);
+    return marks;
 }
 
 static void add_cluster_ip(struct jread *r, struct svc *s, const char *text, const char *field)

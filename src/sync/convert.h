@@ -24,7 +24,10 @@ struct convert_options {
 /* Owned canonical JSON in *ret. RC_MALFORMED: err (may be NULL) names the field. */
 int convert_service(const json_t *obj, const char *ns, const char *name, const struct convert_options *opt, char **ret,
                     struct failure *err);
-bool convert_is_deleting(struct buf service); /* as convert_service has written it */
+struct stored_marks {
+    bool deleting, registered, published;
+};
+struct stored_marks convert_marks(struct buf service); /* parses what convert_service has written */
 /* As above; *ret_service is the owned name of the Service that the slice belongs to, set with
  * RC_MALFORMED too. RC_UNSUPPORTED (err is left alone): a slice of no Service, which is not stored. */
 int convert_slice(const json_t *obj, const char *name, char **ret, char **ret_service, struct failure *err);

@@ -100,7 +100,7 @@ static void note_deletion(struct sync *s, const char *ns, const char *name, bool
     const char *service = path + strlen(s->base) + 1;
     const struct path_state *st = desired_get(&s->desired, service);
 
-    if (!deleted || !st || !st->data || !convert_is_deleting(buf_str(st->data)))
+    if (!deleted || !st || !st->data || !convert_marks(buf_str(st->data)).deleting)
         scope_note_deleted(&s->desired.scope, service, deleted && quoll_cache_get(s->trees[0].cache, path));
     free(path);
 }
@@ -115,7 +115,8 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
         rc = failure_set(&why, RC_TOOBIG, "%zu bytes exceed the size limit of a znode", strlen(json));
         free(json);
     }
-    note_deletion(s, obj->ns, obj->name, rc == 0 && convert_is_deleting(buf_str(json)));
+    const json_t *deletion = json_object_get(json_object_get(obj->json, "metadata"), "deletionTimestamp");
+    note_deletion(s, obj->ns, obj->name, rc == 0 && json_is_string(deletion));
     if (rc == 0) {
         const struct path_state *before = service_state(s, obj);
         bool known = before && before->data;

@@ -16,6 +16,7 @@
 #ifndef SYNC_REGISTERED_H
 #define SYNC_REGISTERED_H
 
+#include "convert.h"
 #include "desired.h"
 #include "sync/sync.h"
 
@@ -23,9 +24,11 @@ struct registered {
     char *ns; /* NULL: there is no such source */
     struct kube_handler handler;
     struct kube_source *source;
-    struct desired desired;                        /* only holds data: its changes are queued in the sync's own */
-    struct strmap kube_names;                      /* "ns/name" of each Kubernetes Service in the namespace */
-    struct strmap conflicts;                       /* the same, for the conflicts that this leader has logged */
+    struct desired desired;   /* only holds data: its changes are queued in the sync's own */
+    struct strmap kube_names; /* "ns/name" of each Kubernetes Service in the namespace */
+    struct strmap stored;     /* the same, for each Service in the registry: whose it is */
+    struct strmap redirected; /* the same, for the copies with a cluster IP that this leader has logged */
+    struct strmap conflicts;  /* the same, for the conflicts that this leader has logged */
     void (*on_path)(void *data, const char *path); /* see sync_follow_paths */
     void *on_path_data;
     bool synced, confirming, lost, waiting;
@@ -36,7 +39,9 @@ void registered_init(struct sync *s, const char *ns);
 void registered_done(struct registered *r);
 /* Every Kubernetes Service, before it is filtered. object NULL: it is deleted. stored: it passes the filter. */
 void registered_note_kube(struct sync *s, const char *ns, const char *name, const json_t *object, bool stored);
-void registered_note_stored(struct sync *s, const char *path, const struct quoll_cache_node *node); /* of a Service */
+/* Every change of a Service's znode in the namespace. node NULL: it is removed. */
+void registered_note_stored(struct sync *s, const char *path, const struct quoll_cache_node *node,
+                            struct stored_marks marks);
 void registered_on_writer(struct sync *s, bool active);
 
 bool registered_covers(const struct sync *s, const char *path); /* it is the namespace, or in it */

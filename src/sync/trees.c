@@ -223,15 +223,17 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
     struct sync *s = t->s;
     char *path = tree_relative(t, node->path);
     bool present = change != QUOLL_CACHE_REMOVED && node->data_len > 0;
+    bool is_service = path && path[0] != '.' && strchr(path, '/') && strchr(path, '/') == strrchr(path, '/');
+    struct stored_marks marks = convert_marks(buf_of(node->data, is_service && present ? node->data_len : 0));
 
     note_dubbo_instance(t, node);
     if (path && s->registered.on_path && str_has_prefix(path, SYNC_WEIGHTS "/"))
         s->registered.on_path(s->registered.on_path_data, path);
     /* Another leader's write replaces what this instance knew. Dubbo's znodes may be removed after the Service's. */
     if (path && path[0] != '.' && (present || !scope_is_gone(&s->desired.scope, path)))
-        scope_note_deleted(&s->desired.scope, path, present && convert_is_deleting(buf_of(node->data, node->data_len)));
-    if (present && path && strchr(path, '/') && strchr(path, '/') == strrchr(path, '/'))
-        registered_note_stored(s, path, node);
+        scope_note_deleted(&s->desired.scope, path, marks.deleting);
+    if (is_service && registered_covers(s, path))
+        registered_note_stored(s, path, change == QUOLL_CACHE_REMOVED ? NULL : node, marks);
     if (!path || str_has_prefix(path, REGISTRY_LEADER))
         writer_look(s->writer); /* the root says which cluster all of this belongs to */
     if (path && is_written_path(t, path) && s->fresh && writer_active(s->writer))

@@ -13,12 +13,17 @@ from test_weight_rules import POD, RECORD, REGISTRY, A, B, Site
 server = server_of_each_kind()
 MAIN = {"name": "main", "port": 80}
 CLUSTER_IP = "10.96.0.9"
+WARNING = "registered name resolves to a cluster IP"
 
 
 @pytest.fixture(name="site")
 def site_fixture(build_dir, server, tmp_path):
     with Site(build_dir, server.address, tmp_path) as site:
         yield site
+
+
+def canary(address, port):
+    return json.dumps({"address": address, "port": port, "metadata": {"weight": "5"}}).encode()
 
 
 def put_copy(site, name="web", source=None, cluster_ip=CLUSTER_IP, ports=(MAIN,)):
@@ -47,7 +52,8 @@ def await_ready(site, expected, *flags, port="main"):
 
 def start_dns(site, *flags):
     port = free_port()
-    site.enter_context(QuollProcess(site.build_dir, "dns", "--zk", site.address, f"--dns-listen=127.0.0.1:{port}", *flags))
+    listen = f"--dns-listen=127.0.0.1:{port}"
+    site.enter_context(QuollProcess(site.build_dir, "dns", "--zk", site.address, listen, *flags))
     return lambda: sorted(dig(port, "web.zookeeper.svc.cluster.local"))
 
 
@@ -87,9 +93,10 @@ def test_the_endpoints_follow_a_port_that_is_changed_by_hand(site):
 
 
 def select_registered_pod(site, *more_ports):
-    site.zk.create("/services/web/pod", json.dumps({"address": "10.0.0.1", "port": 8080, "metadata": {"weight": "5"}}).encode())
+    site.zk.create("/services/web/pod", canary("10.0.0.1", 8080))
     put_copy(site, cluster_ip="None", ports=[MAIN, *more_ports])
-    pods = [{"addresses": [f"10.0.0.{n}"], "nodeName": "node", "targetRef": {"kind": "Pod", "name": f"web-{n}"}} for n in (1, 2)]
+    pods = [{"addresses": [f"10.0.0.{n}"], "nodeName": "node", "targetRef": {"kind": "Pod", "name": f"web-{n}"}}
+            for n in (1, 2)]
     put_slice(site, "web-x7k2p", "endpointslice-controller.k8s.io", [{"name": "main", "port": 8080}, *more_ports], pods)
     site.sync()
 
@@ -120,7 +127,7 @@ def test_a_selected_pod_keeps_the_ports_that_it_has_not_registered(site):
 
 
 def test_a_copy_follows_publish_with_the_stored_weights_while_sync_may_not_read_the_registrations(site):
-    site.zk.set("/services/web/1", json.dumps({"address": "10.1.0.1", "port": 80, "metadata": {"weight": "5"}}).encode())
+    site.zk.set("/services/web/1", canary("10.1.0.1", 80))
     put_copy(site, cluster_ip="None")
     put_published(site, 1, 2)
     site.sync().end()
@@ -128,3 +135,43 @@ def test_a_copy_follows_publish_with_the_stored_weights_while_sync_may_not_read_
     put_published(site, 1, 3)
     site.start("sync", site.api, "--registrations=curator")
     site.expect({A: 5, "10.1.0.3:80": None})
+
+
+def test_callers_outside_keep_the_instances_and_sync_warns_once_about_the_cluster_ip(site):
+    sync, inside, outside = site.sync(), start_dns(site), start_dns(site, "--outside")
+    site.register(1, "headless")
+    put_copy(site, "headless", cluster_ip="None")
+    put_copy(site, "unregistered")
+    put_copy(site)
+    put_published(site, 1)
+    eventually(lambda: inside() == [CLUSTER_IP], what=inside)
+    site.register(3)
+    eventually(lambda: outside() == ["10.1.0.1", "10.1.0.2", "10.1.0.3"], what=outside)
+    await_ready(site, [A, B, "10.1.0.3:80"], "--outside")
+    warnings = [line for line in sync.log_tail(1000).splitlines() if WARNING in line]
+    assert len(warnings) == 1 and "web.zookeeper" in warnings[0] and "--outside" in warnings[0]
+
+
+def test_the_warnings_about_many_cluster_ips_are_cut_short(site):
+    sync = site.sync()
+    for n in range(40):
+        site.register(1, f"app{n}")
+    site.expect({A: 100}, "app39")
+    for n in range(40):
+        put_copy(site, f"app{n}", cluster_ip=f"10.96.1.{n}")
+    eventually(lambda: b"10.96.1.39" in site.zk.get(f"{REGISTRY}/zookeeper/app39")[0])
+    assert sync.log_tail(1000).count(WARNING) == 21 and sync.log_tail(1000).count("further names are not logged") == 1
+
+
+@pytest.mark.parametrize("marks", [{"labels": {"quoll.dev/registered": "true"}},
+                                   {"annotations": {"app.kubernetes.io/managed-by": "quoll-publish"}},
+                                   {"extra": {"annotations": {"quoll.dev/registered": "true"}}}])
+def test_a_mark_in_another_place_does_not_give_a_hand_written_service_to_the_registrations(site, marks):
+    path = f"{REGISTRY}/zookeeper/mine"
+    sync = site.sync()
+    data = json.dumps({"schema": 1, "managedBy": "me", "ports": [{"name": "own", "port": 81}], **marks},
+                      separators=(",", ":"))
+    site.zk.create(path, data.encode())
+    site.register(1, "mine")
+    eventually(lambda: "name conflict" in sync.log_tail(1000), what=sync.log_tail)
+    assert site.zk.get(path)[0].decode() == data and not site.zk.get_children(path)

@@ -99,7 +99,6 @@ void sync_set_registrations(struct sync *s, struct kube_source *source);
 #define SYNC_REGISTERED_SLICE "quoll-registered-"
 #define SYNC_REGISTERED_MARK  "quoll.dev/registered"       /* an annotation that no Kubernetes Service is stored with */
 #define SYNC_REGISTERED_ALIAS "quoll.dev/registered-alias" /* of a second name, which yields to others silently */
-bool sync_is_registered(const struct quoll_cache_node *service); /* does this znode have that mark? */
 /* What the registry has below *ret_base, <root>/<cluster>. Both are borrowed until sync_close. */
 const quoll_cache *sync_registry(const struct sync *s, const char **ret_base);
 void sync_stats(const struct sync *s, struct sync_stats *ret);
