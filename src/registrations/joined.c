@@ -162,6 +162,7 @@ void joined_gather(void *joining, const struct joinable *j)
     struct joining *to = joining;
     bool by_pods = j->route.address.kind == ADDRESS_POD;
 
+    to->metadata = j->options.metadata;
     if (by_pods || !to->rule->legacy)
         joined_pods(to, j, READERS_CLUSTER | (by_pods ? READERS_DEFAULT : 0));
     if (!by_pods)

@@ -17,6 +17,7 @@ struct joining {
     const char *ns; /* of registered names */
     /* Results: */
     unsigned unknown; /* the readers whose addresses are not all known, as if a host name has no response yet */
+    json_t *metadata; /* of the Service's annotation, borrowed */
     bool watched;     /* the addresses can change although the Service does not */
 };
 

@@ -12,7 +12,7 @@
 #define CURATOR_URI(before, after)                                                                                     \
     ",\"uriSpec\":{\"parts\":[{\"value\":\"scheme\",\"variable\":true},{\"value\":\"" before "\",\"variable\":false}," \
     "{\"value\":\"address\",\"variable\":true},{\"value\":\"" after "\",\"variable\":false},"                          \
-    "{\"value\":\"port\",\"variable\":true}]}"
+    "{\"value\":\""
 
 char *curator_instance_json(const struct curator_instance *instance)
 {
@@ -29,12 +29,13 @@ char *curator_instance_json(const struct curator_instance *instance)
     wr_printf(&w, ",\"payload\":%s,\"port\":%u,\"registrationTimeUTC\":%lld,\"serviceType\":\"%s\",\"sslPort\":",
               instance->payload ? instance->payload : "null", instance->port, (long long)instance->registered_ms,
               instance->ephemeral ? "DYNAMIC" : "PERMANENT");
-    if (instance
-            ->https) /* {scheme} is https where there is an sslPort, and {port} is the other one: both are this port */
-        wr_printf(&w, "%u", instance->port);
+    if (instance->ssl_port) /* {scheme} is https where there is an sslPort, but {port} is always the other one */
+        wr_printf(&w, "%u", instance->ssl_port);
     else
         wr_text(&w, "null");
-    wr_text(&w, strchr(instance->address, ':') ? CURATOR_URI("://[", "]:") "}" : CURATOR_URI("://", ":") "}");
+    wr_text(&w, strchr(instance->address, ':') ? CURATOR_URI("://[", "]:") : CURATOR_URI("://", ":"));
+    wr_text(&w, instance->ssl_port && instance->ssl_port != instance->port ? "ssl-port" : "port");
+    wr_text(&w, "\",\"variable\":true}]}}");
     char *text = x_strdup(wr_cstr(&w)); /* without spare capacity */
     wr_done(&w);
     return text;

@@ -188,13 +188,12 @@ static json_t *curator_payload(const char *service, const char *id, json_t *meta
 }
 
 /* The time of the registration would change the data at every start; nobody reads it. */
-static char *curator_data(const char *service, const char *id, const char *address, const struct svc_port *port,
-                          uint16_t number, json_t *metadata)
+static char *curator_data(const char *service, const char *id, const char *address, uint16_t number, uint16_t ssl_port,
+                          json_t *metadata)
 {
-    bool https = strcmp(port->name, "https") == 0 || strcmp(port->app_protocol, "https") == 0;
     char *payload = metadata ? format_text(curator_payload(service, id, metadata)) : NULL;
     char *text =
-        curator_instance_json(&(struct curator_instance){ service, id, address, number, https, .payload = payload });
+        curator_instance_json(&(struct curator_instance){ service, id, address, number, ssl_port, .payload = payload });
 
     free(payload);
     return text;
@@ -276,6 +275,22 @@ static char *nerve_data(const struct format_target *t, json_t *metadata)
 
 /* ---- all of them ---- */
 
+char *format_instance(enum format f, const char *mark, const char *service, const struct format_target *t,
+                      uint16_t ssl_port, json_t *metadata, char **ret_data)
+{
+    if (f == FORMAT_SERVERSET) {
+        char *marked = serverset_metadata(mark, metadata);
+        ASSERT(t->endpoint != NULL);
+        *ret_data = serverset_data(t, NULL, (struct format_route){ 0 }, marked);
+        free(marked);
+        return serverset_name(*ret_data);
+    }
+    char *name = x_asprintf("%s:%u-%s", t->address, t->port, mark);
+    *ret_data = f == FORMAT_CURATOR ? curator_data(service, name, t->address, t->port, ssl_port, metadata)
+                                    : nerve_data(t, metadata);
+    return name;
+}
+
 void format_instances(enum format f, const char *mark, const char *service, const struct svc_entry *e,
                       struct format_route route, struct format_options options,
                       void (*fn)(void *arg, const char *name, char *data), void *arg)
@@ -284,19 +299,16 @@ void format_instances(enum format f, const char *mark, const char *service, cons
     size_t count;
 
     ASSERT(port != NULL);
+    bool https = strcmp(port->name, "https") == 0 || strcmp(port->app_protocol, "https") == 0;
     struct format_target *targets = format_targets(route, e, port, &count);
     char *metadata = f == FORMAT_SERVERSET ? serverset_metadata(mark, options.metadata) : NULL;
     for (size_t i = 0; i < count; i++) {
-        const char *address = targets[i].address;
-        uint16_t number = targets[i].port;
         char *name, *data;
         if (f == FORMAT_SERVERSET) {
             data = serverset_data(&targets[i], e->svc, route, metadata);
             name = serverset_name(data);
         } else {
-            name = x_asprintf("%s:%u-%s", address, number, mark);
-            data = f == FORMAT_CURATOR ? curator_data(service, name, address, port, number, options.metadata)
-                                       : nerve_data(&targets[i], options.metadata);
+            name = format_instance(f, mark, service, &targets[i], https ? targets[i].port : 0, options.metadata, &data);
         }
         fn(arg, name, data);
         free(name);
@@ -325,18 +337,22 @@ bool format_is_copy(enum format f, const char *name, const void *data, size_t le
     return copy;
 }
 
+bool format_has_mark(enum format f, const char *mark, const char *name, const void *data, size_t len)
+{
+    if (f != FORMAT_SERVERSET)
+        return str_has_suffix(name, mark);
+    char *found = len > 0 && memmem(data, len, MARK_BEGIN, strlen(MARK_BEGIN)) ? member_mark(data, len) : NULL;
+    bool has = found && strcmp(found, mark) == 0;
+    free(found);
+    return has;
+}
+
 bool format_is_ours(enum format f, const char *mark, const char *path, const void *data, size_t len)
 {
     const char *service = strchr(path, '/'), *instance = service ? strchr(service + 1, '/') : NULL;
 
     if (!instance)
         return service && len == strlen(mark) && memcmp(data, mark, len) == 0;
-    if (f != FORMAT_SERVERSET)
-        return str_has_suffix(instance, mark);
-    if (is_instance_digest(buf_of(data, len)))
-        return true;
-    char *found = member_mark(data, len);
-    bool ours = strcmp(found, mark) == 0;
-    free(found);
-    return ours;
+    return (f == FORMAT_SERVERSET && is_instance_digest(buf_of(data, len))) ||
+           format_has_mark(f, mark, instance, data, len);
 }

@@ -35,6 +35,15 @@ struct sweep {
 
 /* ---- ACLs ---- */
 
+void sweep_give_name_acls(const struct sync *s, struct quoll_op *op)
+{
+    writer_give_acls(s->writer, op);
+    if (s->protect) { /* programs register themselves below a name, and unregister */
+        op->acls = s->shared_acl.items;
+        op->acl_count = s->shared_acl.len;
+    }
+}
+
 enum inherit_kind sweep_give_acls(const struct sync_tree *t, struct quoll_op *op)
 {
     writer_give_acls(t->s->writer, op);
@@ -42,10 +51,7 @@ enum inherit_kind sweep_give_acls(const struct sync_tree *t, struct quoll_op *op
         return INHERIT_NOTHING;
     if (t->format == FORMAT_DUBBO || strchr(op->path + strlen(t->path) + 1, '/'))
         return INHERIT_LEAF;
-    if (t->s->protect) { /* programs register themselves below a name, and unregister */
-        op->acls = t->s->shared_acl.items;
-        op->acl_count = t->s->shared_acl.len;
-    }
+    sweep_give_name_acls(t->s, op);
     return INHERIT_SHARED;
 }
 

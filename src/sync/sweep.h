@@ -19,5 +19,6 @@ void sweep_reset(struct sync *s);
 /* Gives a step that creates a znode in this tree its preferred ACL, which is borrowed from the sync. Returns what the
  * znode inherits if its parent is closed. */
 enum inherit_kind sweep_give_acls(const struct sync_tree *t, struct quoll_op *op);
+void sweep_give_name_acls(const struct sync *s, struct quoll_op *op); /* the same for the parent of instances */
 
 #endif

@@ -48,6 +48,7 @@ struct sync {
     struct sync_tree trees[1 + FORMAT_COUNT]; /* the registry is the first */
     size_t tree_count;
     char *mark;                 /* of our nodes in other formats */
+    char *joined_mark;          /* of those for joined pods; see joined_writer.h */
     quoll_cache *dubbo_mapping; /* NULL: no tree is where Dubbo has its providers by default */
     struct dubbo_sync *dubbo;   /* NULL: without --format dubbo */
     struct writer *writer;

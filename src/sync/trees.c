@@ -356,6 +356,7 @@ int trees_open(struct sync *s, const struct sync_options *opt)
     int rc = tree_open(s, 0, "", x_asprintf("%.*s/%s", (int)n, root, cluster), NULL);
     s->base = s->trees[0].path;
     s->mark = format_mark(s->base);
+    s->joined_mark = x_asprintf("%s@joined", s->mark);
     for (size_t i = 0; rc == 0 && i < opt->format_count; i++) {
         enum format f;
         const char *path, *names;

@@ -11,8 +11,6 @@
 
 #define DUBBO_MAPPING DUBBO_ROOT "/mapping"
 
-/* Is this the data of an instance that a Dubbo provider has registered? */
-bool dubbo_is_instance(struct buf data);
 /* The applications that a child of DUBBO_MAPPING names. Free with str_split_free. */
 char **dubbo_applications(struct buf data);
 

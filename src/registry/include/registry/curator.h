@@ -10,7 +10,7 @@ struct curator_instance {
     const char *name, *id;
     const char *address; /* or a host name */
     uint16_t port;
-    bool https;
+    uint16_t ssl_port; /* 0: none */
     bool ephemeral;
     int64_t registered_ms; /* since the epoch */
     const char *payload;   /* JSON. NULL suits readers of every payload class */

@@ -49,4 +49,7 @@ char *dubbo_url_encode(const char *text);
 /* The text with *** for the value of each token in the names of URLs' znodes. Owned. */
 char *dubbo_hide_tokens(const char *text);
 
+/* Is this the data of an instance that a Dubbo provider has registered? */
+bool dubbo_is_instance(struct buf data);
+
 #endif

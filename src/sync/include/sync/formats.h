@@ -80,6 +80,10 @@ bool format_has_service(const struct svc *s);
 void format_instances(enum format f, const char *mark, const char *service, const struct svc_entry *e,
                       struct format_route route, struct format_options options,
                       void (*fn)(void *arg, const char *name, char *data), void *arg);
+/* One instance: returns its name, and both are owned. A ServerSet has the ports of t->endpoint. ssl_port 0: none. */
+char *format_instance(enum format f, const char *mark, const char *service, const struct format_target *t,
+                      uint16_t ssl_port, json_t *metadata, char **ret_data);
+bool format_has_mark(enum format f, const char *mark, const char *name, const void *data, size_t len); /* an instance */
 /* Does the node at this path bear the mark? */
 bool format_is_ours(enum format f, const char *mark, const char *path, const void *data, size_t len);
 /* Has a sync, of whichever cluster, made this instance? name: the znode's own. */

@@ -1,0 +1,205 @@
+/* joined_copies.c - see joined_copies.h. */
+#include "joined_copies.h"
+
+#include "client/inside.h"
+#include "dubbo_providers.h"
+#include "sync/dubbo_url.h"
+#include "sync/joinable.h"
+
+#define CANNOT_REGISTER "cannot register the joined pods of %s: "
+
+struct copies_look {
+    struct gathering *g;
+    struct sync *sync;
+    const struct registration_tree *tree; /* of `parent` */
+    char *parent;                         /* NULL: nothing is wanted */
+    const struct registration_tree *walked;
+    struct strmap stored;   /* below `parent`: rule_host_port -> its cache node */
+    struct strmap unwanted; /* path -> cache node */
+    bool has_dubbo, has_format_copy;
+    struct joined_ops ops;
+};
+
+/* NULL: the path is in no tree of a format that is written here, or it is not a znode of this name. */
+static const struct registration_tree *copies_tree(const struct gathering *g, const char *path)
+{
+    for (size_t i = 0; i < g->reader->trees.len; i++) {
+        const struct registration_tree *t = &g->reader->trees.items[i];
+        if (t->dubbo || !path_is_within(path, t->tree) || !path[strlen(t->tree)] ||
+            (t->twin && dubbo_providers_own(t->twin->dubbo, path)))
+            continue;
+        char *name = registration_service(path + strlen(t->tree) + 1);
+        bool matches = strcmp(name, g->s->name) == 0;
+        free(name);
+        return matches ? t : NULL;
+    }
+    return NULL;
+}
+
+/* Takes the path. */
+static void copies_try_parent(struct copies_look *l, char *path)
+{
+    if (!l->parent && (l->tree = copies_tree(l->g, path)))
+        l->parent = path;
+    else
+        free(path);
+}
+
+/* A name that is no DNS label cannot be derived from its Service, but it is the end of some znode's path. */
+static void copies_find_parent(struct copies_look *l)
+{
+    const struct gathering *g = l->g;
+    const struct weight_rules *rules = &g->memory->rules;
+
+    if (!rules->assumed)
+        copies_try_parent(l, x_strdup(rules->source));
+    for (size_t i = 0; i < g->reader->trees.len; i++) {
+        const char *tree = g->reader->trees.items[i].tree;
+        if (g->source)
+            copies_try_parent(l, x_asprintf("%s/%s", tree, registration_reader_name(g->reader, g->source)));
+        for (const char *end = rules->source; end; end = strchr(end + 1, '/'))
+            copies_try_parent(l, x_asprintf("%s%s", tree, end));
+        copies_try_parent(l, x_asprintf("%s/%s", tree, g->s->name));
+    }
+}
+
+static bool copies_has_mark(const struct copies_look *l, const struct quoll_cache_node *node, bool joined)
+{
+    return !node->stat.ephemeral_owner && format_has_mark(l->walked->format, sync_mark(l->sync, joined),
+                                                          strrchr(node->path, '/') + 1, node->data, node->data_len);
+}
+
+static void copies_note_own(const struct quoll_cache_node *node, void *data)
+{
+    struct copies_look *l = data;
+
+    if (copies_has_mark(l, node, true) && !cache_is_refused(l->walked->cache, node->path))
+        strmap_set_s(&l->unwanted, node->path, (void *)node);
+}
+
+static void copies_note_sibling(const struct quoll_cache_node *node, void *data)
+{
+    struct copies_look *l = data;
+    bool nested = l->tree->format == FORMAT_SERVERSET;
+
+    l->has_dubbo |= dubbo_is_instance(buf_of(node->data, node->data_len));
+    l->has_format_copy |= copies_has_mark(l, node, false);
+    if (!copies_has_mark(l, node, true))
+        return;
+    json_t *o = json_loadb(node->data, node->data_len, 0, NULL);
+    const char *host;
+    int port;
+    if (json_unpack(nested ? json_object_get(o, "serviceEndpoint") : o, "{s:s,s:i}",
+                    l->tree->format == FORMAT_CURATOR ? "address" : "host", &host, "port", &port) == 0) {
+        char *key = rule_host_port(host, (uint16_t)port);
+        strmap_set_s(&l->stored, key, (void *)node);
+        free(key);
+    }
+    json_decref(o);
+}
+
+/* A parent that was created for these znodes goes after them, unless somebody has given it an ACL. */
+static void copies_note_source(struct copies_look *l, const char *source)
+{
+    if (!(l->walked = copies_tree(l->g, source)) ||
+        quoll_cache_children(l->walked->cache, source, copies_note_own, l) > 0)
+        return;
+    const struct quoll_cache_node *node = quoll_cache_get(l->walked->cache, source);
+    if (node && node->stat.aversion == 0 && buf_is(buf_of(node->data, node->data_len), sync_mark(l->sync, true)) &&
+        !cache_is_refused(l->walked->cache, source))
+        strmap_set_s(&l->unwanted, source, (void *)node);
+}
+
+static void copies_want(struct copies_look *l, const struct quoll_cache_node *stored, struct joined_pick *pick)
+{
+    if (stored && (!pick->source || !pick->source->is_known)) {
+        strmap_del_s(&l->unwanted, stored->path);
+        return;
+    }
+    const struct registration *r = pick->endpoint->of;
+    struct slice_port *ports = x_calloc(r->port_count, sizeof(*ports));
+    struct svc_endpoint named = { .ports = ports };
+    char *data;
+
+    for (size_t i = 0; i < r->port_count; i++)
+        if (strcmp(r->ports[i].name, REGISTRATION_MAIN_PORT) != 0)
+            ports[named.port_count++] =
+                (struct slice_port){ .name = r->ports[i].name, .port = r->ports[i].port, .proto = PROTO_TCP };
+    pick->target.endpoint = &named;
+    char *name = format_instance(l->tree->format, sync_mark(l->sync, true), l->parent + strlen(l->tree->tree) + 1,
+                                 &pick->target, joined_port_number(r, "https"), pick->source->metadata, &data);
+    char *path = x_asprintf("%s/%s", l->parent, name);
+    const struct quoll_cache_node *node = strmap_del_s(&l->unwanted, path);
+    if (!cache_is_refused(l->tree->cache, path) && !(node && buf_is(buf_of(node->data, node->data_len), data)))
+        VEC_PUSH(&l->ops, ((struct joined_op){ node ? QUOLL_OP_SET : QUOLL_OP_CREATE, x_strdup(path), x_strdup(data),
+                                               node ? node->stat.version : -1 }));
+    pick->target.endpoint = NULL;
+    free(ports);
+    free(name);
+    free(path);
+    free(data);
+}
+
+static void copies_plan(struct copies_look *l, struct joined_sources *sources)
+{
+    struct strmap picks = { 0 };
+    size_t kept = 0;
+
+    l->walked = l->tree;
+    quoll_cache_children(l->tree->cache, l->parent, copies_note_sibling, l);
+    for (size_t i = 0; i < sources->len; i++) {
+        struct joined_source *source = &sources->items[i];
+        char *service = rule_service_path(source->rule->target);
+        bool by_format = sync_writes_copies(l->sync, service, l->parent);
+        source->only_stored = by_format || (!source->is_known && !sync_kube_is_lost(l->sync));
+        if (!by_format || !l->has_format_copy)
+            sources->items[kept++] = *source;
+        free(service);
+    }
+    sources->len = kept;
+    joined_choose(l->tree->format, &l->g->s->endpoints, sources, &l->stored, &picks);
+    if (l->has_dubbo && picks.len > 0) {
+        gather_note(l->g, x_asprintf(CANNOT_REGISTER "%s has Dubbo's instances, whose consumers cannot parse others; "
+                                                     "use --format dubbo, or separate names",
+                                     l->g->s->name, l->parent));
+        strmap_done(&picks, free);
+    }
+    STRMAP_EACH(slot, &picks)
+    {
+        copies_want(l, strmap_get_s(&l->stored, slot->key), slot->value);
+        strmap_del_s(&l->unwanted, l->parent);
+    }
+    for (size_t i = 0; i < sources->len; i++)
+        if (sources->items[i].is_blind && sources->items[i].lacks_nodes && !sources->items[i].only_stored)
+            gather_note(l->g, x_asprintf(CANNOT_REGISTER "the outside addresses of %s for %s are unknown; let sync "
+                                                         "list Nodes and Pods",
+                                         l->g->s->name, sources->items[i].rule->target, l->parent));
+    strmap_done(&picks, free);
+}
+
+bool joined_copies_update(struct gathering *g, struct sync *sync, struct joined_sources *sources,
+                          struct joined_write **write)
+{
+    struct copies_look l = { g, sync };
+
+    for (size_t i = 0; i < g->memory->sources.len; i++)
+        copies_note_source(&l, g->memory->sources.items[i] + 1);
+    if (sources->len > 0 && !g->memory->rules.only_dubbo)
+        copies_find_parent(&l);
+    if (l.parent)
+        copies_plan(&l, sources);
+    STRMAP_EACH(slot, &l.unwanted)
+    {
+        const struct quoll_cache_node *node = slot->value;
+        VEC_PUSH(&l.ops, ((struct joined_op){ QUOLL_OP_DELETE, x_strdup(node->path), NULL, node->stat.version }));
+    }
+    joined_write(write, sync, g->s->name, &l.ops);
+    if (joined_write_problem(*write)) {
+        gather_note(g, x_asprintf(CANNOT_REGISTER "%s", g->s->name, joined_write_problem(*write)));
+        strs_sort(&g->notes);
+    }
+    strmap_done(&l.stored, NULL);
+    strmap_done(&l.unwanted, NULL);
+    free(l.parent);
+    return *write != NULL;
+}

@@ -1,0 +1,21 @@
+/* joined_copies.h - registers joined pods where the name's own callers look: in Curator's, a ServerSet's or Nerve's tree.
+ *
+ * Invariants  1. The znodes are persistent and bear the mark "<sync's mark>@joined". Readers of every release take them for
+ *                copies, so they are never registrations. No other znode is changed or removed.
+ *             2. Their parent is in a tree of the reader and maps to this name, whatever the record says.
+ *             3. There are none for an alias, for a name of Dubbo alone, or beside one of Dubbo's instances.
+ *             4. They give way to the copies of --format, but only after those exist.
+ *             5. A znode that cannot be read remains, and a znode of an unknown Service keeps its data.
+ * Threading   The client's loop. */
+#ifndef REGISTRATIONS_JOINED_COPIES_H
+#define REGISTRATIONS_JOINED_COPIES_H
+
+#include "registrations/gather.h"
+#include "registrations/joined_choice.h"
+#include "sync/joined_writer.h"
+
+/* After gather_list. sources: the joins that are to be registered. True: the name needs another look, even without an event. */
+bool joined_copies_update(struct gathering *g, struct sync *sync, struct joined_sources *sources,
+                          struct joined_write **write);
+
+#endif
