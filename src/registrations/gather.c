@@ -111,6 +111,14 @@ static void mark_source(const struct registration_reader *r, const char *path, s
     free(name);
 }
 
+void registration_reader_note_name(const struct registration_reader *r, const char *registered)
+{
+    char *source = x_asprintf("%s/%s", r->trees.items->tree, registered);
+
+    mark_source(r, source, strlen(source));
+    free(source);
+}
+
 static void tree_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
                            void *data)
 {

@@ -12,10 +12,14 @@
 #include "zk.h"
 
 static bool reset, force;
+static struct strs name_ports;
 
 static const struct flag flags[] = {
     { "reset", 0, FLAG_BOOL, NULL, "remove the rule for TARGET", &reset, 0, 0 },
     { "force", 0, FLAG_BOOL, NULL, "allow a change that leaves no ready instance", &force, 0, 0 },
+    { "port", 0, FLAG_LIST, "[NAME=]NUMBER",
+      "when joining a Service, create the name with this port if it has no instance and no rule, as after a restore (repeatable; default NAME: main)",
+      &name_ports, 0, 0 },
     { 0 },
 };
 static const struct flag *const groups[] = { registry_flags, zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -121,12 +125,15 @@ static int weight_run(int argc, char **argv)
 
     if (reset != (argc == 2))
         return complain(EXIT_USAGE, "invalid arguments: expected NAME, NAME TARGET WEIGHT, or NAME TARGET --reset");
+    if (name_ports.len > 0 && argc != 3)
+        return complain(EXIT_USAGE, "invalid arguments: --port needs NAME SERVICE.NAMESPACE WEIGHT");
     if (argc == 3 && str_to_i64(argv[2], 0, WEIGHT_MAX, &weight) < 0)
         return complain(EXIT_USAGE, "invalid WEIGHT '%s': expected an integer from 0 to %d", argv[2], WEIGHT_MAX);
     (void)gethostname(host, sizeof(host) - 1);
     char *by = x_asprintf("%s@%s", user ? user->pw_name : "", host);
-    int code = weight_send(&(struct weights_request){ registry_root_flag, registry_cluster_flag, argv[0],
-                                                      argc > 1 ? argv[1] : NULL, (int32_t)weight, force, by });
+    int code =
+        weight_send(&(struct weights_request){ registry_root_flag, registry_cluster_flag, argv[0],
+                                               argc > 1 ? argv[1] : NULL, (int32_t)weight, force, by, &name_ports });
     free(by);
     return code;
 }
@@ -146,7 +153,8 @@ const struct command cmd_weight = {
             "  quoll weight web.zookeeper web.shop 5\n"
             "  quoll weight web.zookeeper 10.0.0.7 --reset\n"
             "\n"
-            "The load balancers of Curator, Spring Cloud and Dubbo ignore these rules.",
+            "The load balancers of Curator, Spring Cloud and Dubbo ignore rules for registered instances. They\n"
+            "call joined pods whose weight is above 0, and the command warns if their share differs.",
     .flags = flags,
     .groups = groups,
     .min_args = 1,

@@ -60,6 +60,8 @@ bool registration_reader_is_fresh(const struct registration_reader *r);
 void registration_reader_note_change(struct registration_reader *r);
 bool registration_reader_is_reading(const struct registration_reader *r); /* what the last noted change has caused */
 char *registration_reader_paths(const struct registration_reader *r);     /* "/services, /dubbo"; owned */
+/* Calls on_service as if a program had registered under this name. */
+void registration_reader_note_name(const struct registration_reader *r, const char *registered);
 /* "web" for "/services/web". source: below one of the trees. */
 const char *registration_reader_name(const struct registration_reader *r, const char *source);
 /* Updates r->loss. Call it while the reader is fresh, before looking at Services. True: the session is a new one. */

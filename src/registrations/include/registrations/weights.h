@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/failure.h"
+#include "base/strs.h"
 #include "znodes/channel.h"
 
 struct weights_request {
@@ -15,6 +16,7 @@ struct weights_request {
     int32_t weight;              /* 0 to WEIGHT_MAX; -1 removes the rule */
     bool force;
     const char *by;
+    const struct strs *ports; /* [NAME=]NUMBER: with any, a join also creates the name. May be NULL */
 };
 
 enum weights_refusal {

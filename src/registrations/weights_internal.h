@@ -1,0 +1,48 @@
+/* weights_internal.h - the state of one weights_run, which weights.c and weights_join.c share. */
+#ifndef REGISTRATIONS_WEIGHTS_INTERNAL_H
+#define REGISTRATIONS_WEIGHTS_INTERNAL_H
+
+#include "registrations/rules.h"
+#include "registrations/weights.h"
+
+/* What the callers of the name's own framework find. */
+struct framework_view {
+    const char *framework;   /* "Curator and Spring Cloud"; NULL: no registration in a format other than Dubbo's */
+    const char *parent;      /* of such registrations, or else of the last ones; NULL: unknown */
+    size_t old, pods;        /* the ready instances below it */
+    size_t copies;           /* those of the pods that sync has written */
+    const char *application; /* NULL: no provider of Dubbo's has the name */
+    const char *interface;   /* one that it exports; NULL: unknown */
+    bool knows_dubbo;        /* a znode was read in which sync would register Dubbo's pods */
+    size_t dubbo_copies;
+};
+
+struct weights {
+    struct channel *ch;
+    const struct weights_request *q;
+    struct failure *err;
+    struct arena memory;
+    const char *base, *ns, *name, *service, *record;
+    const char *registered; /* the name as the request spells it, without the namespace */
+    char *target;
+    struct weight_rules rules;
+    int32_t version;                   /* of the record; -1: there is none */
+    int64_t legacy_max;                /* for rules_apply, as the stored weights show it */
+    struct listed_endpoints instances; /* as sync has stored them, for all readers */
+    json_t *ports;                     /* of the name; NULL: it has no Service now */
+    struct VEC(uint16_t) pod_ports;    /* of the Service that this request joins */
+    bool is_published;                 /* that Service is a copy of quoll publish */
+    bool creates;                      /* the name has neither an instance nor a record */
+    bool sync_runs;
+    struct framework_view view;
+};
+
+/* Reads w->view. former_source: that of the record before this change, or NULL. */
+int weights_read_framework(struct weights *w, const char *former_source);
+/* Notes in w->rules what sync needs once the name has only joined pods. */
+int weights_describe_name(struct weights *w, const char *former_source);
+bool weights_framework_follows(const struct weights *w); /* w->view agrees with the instances */
+/* Appends a line for each kind of caller that the rules fail, or that gives joined pods another share. */
+void weights_explain(struct weights *w, json_t *warnings);
+
+#endif
