@@ -188,10 +188,12 @@ bool joined_copies_update(struct gathering *g, struct sync *sync, struct joined_
         copies_find_parent(&l);
     if (l.parent)
         copies_plan(&l, sources);
+    bool is_last = l.ops.len > 0 && quoll_cache_children(l.tree->cache, l.parent, NULL, NULL) <= l.unwanted.len;
     STRMAP_EACH(slot, &l.unwanted)
     {
         const struct quoll_cache_node *node = slot->value;
-        VEC_PUSH(&l.ops, ((struct joined_op){ QUOLL_OP_DELETE, x_strdup(node->path), NULL, node->stat.version }));
+        VEC_PUSH(&l.ops,
+                 ((struct joined_op){ QUOLL_OP_DELETE, x_strdup(node->path), NULL, node->stat.version, is_last }));
     }
     joined_write(write, sync, g->s->name, &l.ops);
     if (joined_write_problem(*write)) {

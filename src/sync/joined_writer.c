@@ -93,7 +93,7 @@ static void joined_write_on_multi(quoll_client *c, const struct quoll_result *re
         joined_write_free(w);
     } else if (res->err == 0) {
         w->s->stats.writes += w->end - w->next;
-        w->next = w->end;
+        w->next = w->end < w->ops.len && w->ops.items[w->end].is_last ? w->ops.len : w->end;
         joined_write_send(w);
     } else if (client_is_outage(res->err) || (overtaken && !backoff_at_maximum(&w->retry))) {
         w->failed = true;

@@ -1,7 +1,8 @@
 /* joined_writer.h - writes the znodes of one name's joined pods (registrations/joined_copies.h) with sync's authority.
  *
  * Invariants  1. Only a leader with a confirmed view writes, and each multi begins with its fence.
- *             2. Removals are sent after all additions have succeeded, or have been denied.
+ *             2. Removals are sent after all additions have succeeded, or have been denied. The last instances are left to
+ *                a later call: a caller sees a removal at once, but has to read a new instance first.
  *             3. Anybody may write a record in an open registry. So unless the registry is closed, sync adds and changes
  *                znodes only where everybody may create children.
  *             4. Changes that have failed are repeated at a limited pace.
@@ -18,6 +19,7 @@ struct joined_op {
     enum quoll_op_type type; /* CREATE, SET or DELETE */
     char *path, *data;
     int32_t version;
+    bool is_last; /* a removal that leaves only the additions */
 };
 struct joined_ops VEC(struct joined_op); /* additions, all below one parent; then removals */
 
