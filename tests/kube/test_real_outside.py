@@ -13,11 +13,11 @@ import pathlib
 import socket
 import sys
 import time
-import types
 
 import pytest
 
-from harness import netlab, rawdns
+import outside_host
+from harness import rawdns
 from harness.grpc_peers import DRIVERS, Library, Xds
 from harness.quollproc import QuollProcess, QuollUp, dig
 from harness.zkserver import eventually
@@ -36,20 +36,8 @@ SERVICES = {"nodes": {"type": "NodePort"}, "local": {"type": "NodePort", "extern
 def client_fixture(cluster):
     """The client's network namespace. The test itself runs in the node's."""
     at = ADDRESSES[cluster.family]
-    with cluster.network(), open("/proc/thread-self/ns/net") as home:
-        client = netlab.Host(types.SimpleNamespace(home=home.fileno()), "outside")
-        try:
-            netlab.run("ip", "link", "add", "outside", "type", "veth", "peer", "name", "eth0", "netns", client.ns)
-            for run, device, own, peer in ((netlab.run, "outside", at.node, at.client),
-                                           (client.run, "eth0", at.client, at.node)):
-                run("ip", "link", "set", device, "up")
-                run("ip", "address", "add", own, "dev", device)
-                run("ip", "route", "add", peer, "dev", device)
-            client.run("ip", "route", "add", at.balancer, "via", at.node)
-            yield client
-        finally:
-            os.close(client.fd)
-            netlab.run("ip", "netns", "delete", client.ns)
+    with cluster.network(), outside_host.linked(at.client, at.node, [at.balancer]) as client:
+        yield client
 
 
 def deploy(cp, balancer):

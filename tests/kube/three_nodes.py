@@ -58,7 +58,7 @@ def await_nodes(cp: Any) -> None:
 
 
 @contextlib.contextmanager
-def started(cp: Any, build_dir: pathlib.Path, releases: tuple[str, ...] = ()) -> Iterator[Cluster]:
+def started(cp: Any, build_dir: pathlib.Path | None, releases: tuple[str, ...] = ()) -> Iterator[Cluster]:
     cp.env["NODES"] = "3"
     with contextlib.closing(Cluster(cp, "ipv4", build_dir, releases=releases)) as cluster:
         with cluster.network():
