@@ -2,7 +2,7 @@
 #include "registrations/joined_choice.h"
 
 #define ENDPOINTS_EACH(e, all) \
-    for (const struct listed_endpoint *e = (all)->items; e && e < (all)->items + (all)->len; e++)
+    for (const struct listed_endpoint *(e) = (all)->items; (e) && (e) < (all)->items + (all)->len; (e)++)
 
 struct joined_chooser {
     enum format format;

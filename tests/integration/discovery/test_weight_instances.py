@@ -220,6 +220,20 @@ def test_an_api_outage_changes_nothing_but_a_weight_still_applies(move, joined):
     move.expect(ONE)
 
 
+def test_a_standby_writes_only_after_it_has_taken_over(move, joined):
+    standby = move.sync()
+    move.pods(1, 2)
+    move.expect(ONE, TWO)
+    move.settle()
+    assert standby.metric("quoll_sync_writes_total") == 0
+    before = move.change_zxid()
+    joined.end()
+    move.settle()
+    assert move.change_zxid() == before
+    move.pods(3)
+    move.expect(THREE)
+
+
 def test_an_unreadable_record_removes_nothing(move, joined):
     joined.end()
     move.zk.set(f"{REGISTRY}/.weights/web", b"{")
@@ -355,7 +369,8 @@ def test_an_open_registry_does_not_lend_the_identity_of_sync(move, closed):
     first.end()
     move.sync(SYNC, "--protect")
     move.expect(ONE)
-    assert {(acl.perms, acl.id.scheme) for acl in move.zk.get_acls(f"{WEB}/{ONE}-{MARK}")[0]} == {(31, "digest"), (1, "world")}
+    acls, _ = move.zk.get_acls(f"{WEB}/{ONE}-{MARK}")
+    assert {(acl.perms, acl.id.scheme) for acl in acls} == {(31, "digest"), (1, "world")}
     eventually(lambda: NOTE not in move.notes())
 
 
