@@ -55,6 +55,8 @@ static void copies_find_parent(struct copies_look *l)
         copies_try_parent(l, x_strdup(rules->source));
     for (size_t i = 0; i < g->reader->trees.len; i++) {
         const char *tree = g->reader->trees.items[i].tree;
+        if (g->reader->trees.items[i].dubbo)
+            continue;
         if (g->source)
             copies_try_parent(l, x_asprintf("%s/%s", tree, registration_reader_name(g->reader, g->source)));
         for (const char *end = rules->source; end; end = strchr(end + 1, '/'))

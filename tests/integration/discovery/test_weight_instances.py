@@ -337,6 +337,18 @@ def test_a_record_cannot_choose_another_znode(move, source):
     assert not move.zk.exists("/services/web2") and not move.zk.exists("/services2")
 
 
+def test_an_assumed_name_goes_to_the_first_tree_that_is_not_dubbos(move):
+    move.sync(formats="dubbo,nerve=/nerve,curator")
+    ports = [{"name": "main", "port": 80}]
+    move.record(assumed=True, ports=ports)
+    move.expect(ONE, parent="/nerve/web")
+    move.record(ports=ports)
+    move.expect(ONE)
+    move.expect(parent="/nerve/web")
+    move.record(onlyDubbo=True, ports=ports)
+    move.expect()
+
+
 def test_nothing_is_written_beside_an_instance_of_dubbo(move, joined):
     move.put(f"{WEB}/dubbo", {"address": "10.1.0.2", "port": 80,
                               "payload": {"@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance"}})
