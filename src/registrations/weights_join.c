@@ -313,7 +313,7 @@ static void join_warn_port(json_t *warnings, int64_t own, const struct weight_ru
 {
     join_warn(
         warnings,
-        "other port number: callers by A record use port %lld and lose calls, because %s has port %u; use the same number, or SRV records or a port mapping",
+        "other port number: callers by A record use port %lld and would lose calls, because %s has port %u; use the same number, or SRV records or a port mapping",
         (long long)own, rule->target, number);
 }
 
@@ -341,7 +341,7 @@ static void join_explain_addresses(const struct weights *w, const struct weight_
         join_warn(warnings, "no outside address: %s cannot reach %s; 'quoll resolve %s --outside' says why",
                   usual ? "callers without a route to the pods" : "callers outside Kubernetes", rule->target,
                   rule->target);
-    else if (listed_is_front(outside) && !listed_is_front(usual))
+    else if (listed_is_front(outside) && !listed_is_front(usual) && str_ieq(rule->target, w->target))
         join_warn(
             warnings,
             "callers get the addresses of pods: those without a route to the pods need --outside, or the annotation quoll.dev/address on %s",

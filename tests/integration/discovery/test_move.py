@@ -75,7 +75,8 @@ def test_each_reader_gets_the_address_that_works_from_its_place(site):
         expect(site, {A: 100, B: 100, "192.0.2.1:30080": 9, "192.0.2.2:30080": 9}, *flags)
     expect(site, {A: 100, B: 100, **dict.fromkeys(PODS, 6)})
     eventually(lambda: published() == {A, B, *PODS})
-    assert "192.0.2" not in site.weight().stdout
+    listing = site.weight()
+    assert "192.0.2" not in listing.stdout and "need --outside" not in listing.stderr
 
     run_pods(site, False, True, False)
     expect(site, {A: 100, B: 100, "192.0.2.1:30080": 6}, "--outside")
@@ -140,15 +141,17 @@ def test_a_node_port_is_no_substitute_for_the_last_instance_without_a_pod_that_g
 
 def test_outside_a_records_omit_node_ports_and_srv_records_have_them(site):
     expose(site)
+    for n in 1, 2:
+        site.zk.delete(f"/services/web/{n}")
+        site.zk.create(f"/services/web/{n}", json.dumps({"address": f"10.1.0.{n}", "port": 8080}).encode())
     site.sync()
-    assert "A records of quoll dns --outside omit web.shop" not in site.weight(A, 100).stderr
-    site.weight("web.shop", 100)
+    assert "A records of quoll dns --outside omit web.shop" in site.weight("web.shop", 100).stderr
     port, name = free_port(), "web.zookeeper.svc.cluster.local"
     with QuollProcess(site.build_dir, "dns", "--zk", site.address, "--outside", f"--dns-listen=127.0.0.1:{port}"):
         records = [record.split() for record in eventually(lambda: dig(port, f"_main._tcp.{name}", "SRV"))]
         targets = {f"{dig(port, target, 'A')[0]}:{number}": int(weight) for _, weight, number, target in records}
-        assert set(targets) == {A, B, "192.0.2.1:30080", "192.0.2.2:30080"}
-        assert targets["192.0.2.1:30080"] / targets[A] == pytest.approx(1.5, 0.01)
+        assert set(targets) == {"10.1.0.1:8080", "10.1.0.2:8080", "192.0.2.1:30080", "192.0.2.2:30080"}
+        assert targets["192.0.2.1:30080"] / targets["10.1.0.1:8080"] == pytest.approx(1.5, 0.01)
         assert sorted(dig(port, name, "A")) == ["10.1.0.1", "10.1.0.2"]
 
 
@@ -167,7 +170,7 @@ def test_a_port_that_callers_would_lose_is_reported(site):
     site.sync()
     done = site.weight("web.shop", 0)
     assert done.returncode == 0
-    assert "use port 80 and lose calls, because web.shop has port 8080" in done.stderr
+    assert "use port 80 and would lose calls, because web.shop has port 8080" in done.stderr
     assert "port not served: the port https" in done.stderr
 
 
