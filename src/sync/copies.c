@@ -1,6 +1,8 @@
 /* copies.c - see copies.h. */
 #include "copies.h"
 
+#include <stdio.h>
+
 #include "digest.h"
 
 #define KEEP_DECODED_ENDPOINTS 200 /* two full slices */
@@ -9,7 +11,10 @@ struct copier {
     struct desired *d;
     const char *parent; /* ".curator/web.shop" */
     int64_t now_ms;
-    struct strmap known; /* name of an instance -> its struct quoll_cache_node, or one of these marks */
+    struct strmap known;     /* name of an instance -> its struct quoll_cache_node, or one of these marks */
+    struct strmap listeners; /* of the programs that have registered themselves, and their ports alone: ":8080" */
+    const char *ns;
+    bool shared, shares_port;
 };
 static char copy_pending; /* it has a state, so a write may be in flight that the cache does not show */
 static char copy_wanted, copy_touched;
@@ -19,11 +24,42 @@ static void note_stored_copy(const struct quoll_cache_node *node, void *data)
     struct copier *c = data;
 
     strmap_set_s(&c->known, strrchr(node->path, '/') + 1, (void *)node);
+    if (!has_listeners(buf_of(node->data, node->data_len)))
+        return;
+    char *text = x_strndup(node->data, node->data_len), *rest = text + strlen(LISTENERS_TAG);
+    for (char *listener; (listener = strsep(&rest, " ")) && strchr(listener, ':');) {
+        strmap_set_s(&c->listeners, listener, c);
+        strmap_set_s(&c->listeners, strrchr(listener, ':'), c);
+        c->shared = true;
+    }
+    free(text);
 }
 
-static void copy_instance(void *data, const char *name, char *json)
+/* A second instance would double the share of a program that registers itself, and outlast its OUT_OF_SERVICE. A
+ * terminating pod is not added beside such programs: it may have just unregistered. */
+static bool copy_is_redundant(struct copier *c, const struct format_target *t, const char *name)
+{
+    char port[sizeof(":65535")];
+
+    if (!c->shared)
+        return false;
+    if (t->endpoint && t->terminating && !strmap_get_s(&c->known, name))
+        return true;
+    (void)snprintf(port, sizeof(port), ":%u", t->port); /* it fits */
+    if (!strmap_get_s(&c->listeners, port))
+        return false;
+    c->shares_port = true;
+    return format_is_listening(&c->listeners, c->ns, t);
+}
+
+static void copy_instance(void *data, const struct format_target *t, const char *name, char *json)
 {
     struct copier *c = data;
+
+    if (copy_is_redundant(c, t, name)) {
+        free(json);
+        return;
+    }
     const void *known = strmap_set_s(&c->known, name, &copy_wanted);
     const struct quoll_cache_node *stored =
         known == &copy_pending || known == &copy_wanted || known == &copy_touched ? NULL : known;
@@ -89,34 +125,36 @@ void copies_close(struct path_state *service)
     service->table = NULL;
 }
 
-static void note_sample(void *data, const char *name, char *json)
+static void note_sample(void *data, const struct format_target *t, const char *name, char *json)
 {
     *(uint64_t *)data = hash_bytes(json, strlen(json));
     free(json);
 }
 
-static void note_touched_copy(void *data, const char *name, char *json)
+static void note_touched_copy(void *data, const struct format_target *t, const char *name, char *json)
 {
     strmap_set_s(&((struct copier *)data)->known, name, &copy_touched);
     free(json);
 }
 
-static const struct copy_name no_name;
-
 /* owner NULL: nothing is wanted at this path. A Service may have an instance for every node. If its sample equals that
- * of `last`, only the addresses of changed Nodes are compared. Returns the sample, or 0. */
+ * of `last`, only the addresses of changed Nodes are compared. Returns the sample, or 0 if a node's instance may
+ * depend on more than that node. */
 static uint64_t copy_owner(struct desired *d, const struct copy_rules *r, const char *path, struct path_state *owner,
-                           const struct copy_name *last, int64_t now_ms)
+                           struct copy_name *last, int64_t now_ms)
 {
-    struct copier c = { .d = d, .parent = path, .now_ms = now_ms };
+    struct copier c = { .d = d, .parent = path, .now_ms = now_ms, .shared = last->shared };
     const char *name = strchr(path, '/') + 1, *service = owner ? owner->path : "";
     const struct svc_entry *e = owner ? copies_open(owner) : NULL;
     struct format_options options = instance_options_get(&d->instance_options, service);
     struct format_route route = outside_route(&d->outside, service);
     uint64_t sample = 0;
 
+    c.ns = e ? e->svc->ns : NULL;
+    if (e && r->find_join)
+        route.join = r->find_join(r->data, service, path);
     route.nodes = NODES_SAMPLE;
-    if (e && route.address.kind == ADDRESS_NODE_PORT && !e->svc->external_local)
+    if (e && !route.join.weigh && route.address.kind == ADDRESS_NODE_PORT && !e->svc->external_local)
         format_instances(r->format, r->mark, name, e, route, options, note_sample, &sample);
     bool partial = sample && sample == last->sample && d->outside.touches - last->touches <= OUTSIDE_TOUCHED_MAX;
     desired_copy(d, path, owner ? x_strdup(r->mark) : NULL, now_ms);
@@ -142,7 +180,9 @@ static uint64_t copy_owner(struct desired *d, const struct copy_rules *r, const 
     }
     drop_unwanted_copies(&c);
     strmap_done(&c.known, NULL);
-    return sample;
+    strmap_done(&c.listeners, NULL);
+    last->shared = c.shared;
+    return c.shares_port ? 0 : sample;
 }
 
 /* ---- whose a name is ---- */
@@ -219,7 +259,7 @@ void copies_update(struct desired *d, const struct copy_rules *r, const char *pa
 
     if (!name || name->claims.len == 0) {
         copy_name_free(strmap_del_s(&d->names, path));
-        (void)copy_owner(d, r, path, NULL, &no_name, now_ms);
+        (void)copy_owner(d, r, path, NULL, &(struct copy_name){ 0 }, now_ms);
         return;
     }
     /* Nothing is removed either while Services may be missing: the instances of two owners would be mixed. */
@@ -229,7 +269,7 @@ void copies_update(struct desired *d, const struct copy_rules *r, const char *pa
         name->owner && strmap_get_s(&name->claims, name->owner) ? desired_get(d, name->owner) : NULL;
     uint64_t sample = 0;
     if (strmap_get_s(&d->reserved, path))
-        (void)copy_owner(d, r, path, NULL, &no_name, now_ms);
+        (void)copy_owner(d, r, path, NULL, &(struct copy_name){ 0 }, now_ms);
     else if (owner && !owner->hold && !outside_is_unclear(&d->outside, owner->path) &&
              !instance_options_unclear(&d->instance_options, owner->path))
         sample = copy_owner(d, r, path, owner, name, now_ms);

@@ -18,9 +18,12 @@ struct copy_rules {
     /* Told once of each Service that is left out because the owner has its name. */
     void (*on_collision)(void *data, const char *service, const char *name, const char *owner);
     void *data;
-    /* Calls fn for each stored instance of the name at this path. The arguments remain valid during copies_update. */
+    /* Calls fn for each stored instance of the name at this path. The arguments remain valid during copies_update.
+     * The data of a program's own instance is given as LISTENERS_TAG says. */
     void (*each_stored)(void *data, const char *path, void (*fn)(const struct quoll_cache_node *node, void *arg),
                         void *arg);
+    /* The rule for the Service's instances at this path. May be NULL. */
+    struct format_join (*find_join)(void *data, const char *service, const char *path);
     void (*on_owner)(void *data, const char *service); /* a name that it claims has another owner now; may be NULL */
 };
 

@@ -1,8 +1,11 @@
-/* digest.h - what sync's caches keep of its own instances in other formats, to save memory. */
+/* digest.h - what sync's caches keep of the instances in other formats, to save memory and parsing. */
 #ifndef SYNC_DIGEST_H
 #define SYNC_DIGEST_H
 
 #include "base/map.h"
+
+/* Begins what is kept of a program's own instance, once it has been parsed. Its format_listeners follow. */
+#define LISTENERS_TAG "\x01listeners "
 
 struct instance_digest {
     uint64_t tag; /* depends on this process's random seed, so that no znode's data passes for a digest */
@@ -19,6 +22,11 @@ static inline bool is_instance_digest(struct buf cached)
     uint64_t tag = hash_bytes("", 0);
 
     return cached.n == sizeof(struct instance_digest) && memcmp(cached.p, &tag, sizeof(tag)) == 0;
+}
+
+static inline bool has_listeners(struct buf cached)
+{
+    return cached.n >= strlen(LISTENERS_TAG) && memcmp(cached.p, LISTENERS_TAG, strlen(LISTENERS_TAG)) == 0;
 }
 
 /* cached: a znode's data, or its digest. */

@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "digest.h"
 #include "discovery/select.h"
+#include "kube/lenient_json.h"
 #include "outside.h"
 #include "registry/curator.h"
 #include "registry/model.h"
@@ -149,13 +150,10 @@ bool format_has_service(const struct svc *s)
     return !format_is_published(s) && s->type != SVC_EXTERNAL_NAME && main_port(s, 0);
 }
 
-struct format_target *format_targets(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
-                                     size_t *ret_count)
+static struct format_target *pod_targets(const struct svc_entry *e, const struct svc_port *port, size_t *ret_count)
 {
     struct selection s;
 
-    if (route.address.kind != ADDRESS_POD)
-        return outside_targets(route, e, port, ret_count);
     select_endpoints(e, port, select_family(e), SELECT_AT_MAP, &(struct select_place){ 0 }, &s);
     struct format_target *targets = x_calloc(s.used + 1, sizeof(*targets));
     for (size_t i = 0; i < s.used; i++) {
@@ -167,6 +165,17 @@ struct format_target *format_targets(struct format_route route, const struct svc
     }
     *ret_count = s.used;
     selection_done(&s);
+    return targets;
+}
+
+struct format_target *format_targets(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
+                                     size_t *ret_count)
+{
+    struct format_target *targets = route.address.kind == ADDRESS_POD ? pod_targets(e, port, ret_count)
+                                                                      : outside_targets(route, e, port, ret_count);
+
+    if (route.join.weigh && *ret_count > 0)
+        route.join.weigh(route, e, port, targets, *ret_count);
     return targets;
 }
 
@@ -293,7 +302,7 @@ char *format_instance(enum format f, const char *mark, const char *service, cons
 
 void format_instances(enum format f, const char *mark, const char *service, const struct svc_entry *e,
                       struct format_route route, struct format_options options,
-                      void (*fn)(void *arg, const char *name, char *data), void *arg)
+                      void (*fn)(void *arg, const struct format_target *t, const char *name, char *data), void *arg)
 {
     const struct svc_port *port = main_port(e->svc, options.port);
     size_t count;
@@ -304,13 +313,15 @@ void format_instances(enum format f, const char *mark, const char *service, cons
     char *metadata = f == FORMAT_SERVERSET ? serverset_metadata(mark, options.metadata) : NULL;
     for (size_t i = 0; i < count; i++) {
         char *name, *data;
+        if (targets[i].drained)
+            continue;
         if (f == FORMAT_SERVERSET) {
             data = serverset_data(&targets[i], e->svc, route, metadata);
             name = serverset_name(data);
         } else {
             name = format_instance(f, mark, service, &targets[i], https ? targets[i].port : 0, options.metadata, &data);
         }
-        fn(arg, name, data);
+        fn(arg, &targets[i], name, data);
         free(name);
     }
     free(metadata);
@@ -355,4 +366,70 @@ bool format_is_ours(enum format f, const char *mark, const char *path, const voi
         return service && len == strlen(mark) && memcmp(data, mark, len) == 0;
     return (f == FORMAT_SERVERSET && is_instance_digest(buf_of(data, len))) ||
            format_has_mark(f, mark, instance, data, len);
+}
+
+/* ---- instances that programs have registered ---- */
+
+/* One spelling for each address. The DNS name of a pod, "web-0.web.shop.svc.cluster.local", becomes "web-0@shop". */
+static char *listener_host(const char *registered)
+{
+    char *host = x_strndup(registered + (registered[0] == '['), strcspn(registered + (registered[0] == '['), "%] "));
+    char address[IP_TEXT_MAX], *text;
+    size_t count;
+    struct ip ip;
+
+    str_lower(host);
+    char **labels = str_split(host, ".", &count);
+    if (ip_parse(host, &ip) == 0) {
+        ip_format(&ip, address);
+        text = x_strdup(address);
+    } else if (count > 3 && strcmp(labels[3], "svc") == 0) {
+        text = x_asprintf("%s@%s", labels[0], labels[2]);
+    } else {
+        text = count > 2 && strcmp(labels[2], "pod") == 0 ? x_asprintf("%s@%s", labels[0], labels[1]) : x_strdup(host);
+    }
+    str_split_free(labels);
+    free(host);
+    return text;
+}
+
+char *format_listeners(enum format f, struct buf data)
+{
+    json_t *o = data.n > 0 ? lenient_json_load(data, &(struct failure){ "" }) : NULL;
+    const json_t *at = f == FORMAT_SERVERSET ? json_object_get(o, "serviceEndpoint") : o;
+    const char *registered = json_string_value(json_object_get(at, f == FORMAT_CURATOR ? "address" : "host"));
+    const json_t *const ports[] = { json_object_get(at, "port"), json_object_get(at, "sslPort") };
+    char *host = listener_host(registered ? registered : "");
+    struct wr w = wr_init(0);
+
+    for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
+        int64_t port = json_integer_value(ports[i]);
+        if (port > 0 ||
+            (json_is_string(ports[i]) && str_to_i64(json_string_value(ports[i]), 1, UINT16_MAX, &port) == 0))
+            wr_printf(&w, "%s:%lld ", host, (long long)port);
+    }
+    free(host);
+    json_decref(o);
+    return wr_take(&w);
+}
+
+/* Takes the text. */
+static bool has_listener(const struct strmap *listeners, char *text)
+{
+    bool has = strmap_get_s(listeners, text) != NULL;
+
+    free(text);
+    return has;
+}
+
+bool format_is_listening(const struct strmap *listeners, const char *ns, const struct format_target *t)
+{
+    const struct svc_endpoint *ep = t->endpoint;
+    const char *suffix = ep ? strrchr(ep->pod, '-') : NULL;
+    bool generated = suffix && suffix[1 + strspn(suffix + 1, "0123456789")]; /* a machine may be called web-0 too */
+
+    return has_listener(listeners, x_asprintf("%s:%u", t->address, t->port)) ||
+           (ep && (has_listener(listeners, x_asprintf("%s@%s:%u", ep->label, ns, t->port)) ||
+                   has_listener(listeners, x_asprintf("%s@%s:%u", ep->pod, ns, t->port)))) ||
+           (generated && has_listener(listeners, x_asprintf("%s:%u", ep->pod, t->port)));
 }

@@ -2,6 +2,7 @@
 #include "sync/joinable.h"
 
 #include "copies.h"
+#include "sync/dubbo_url.h"
 #include "sync_internal.h"
 
 void sync_follow_paths(struct sync *s, void (*fn)(void *data, const char *path), void *data)
@@ -53,4 +54,44 @@ bool sync_writes_copies(const struct sync *s, const char *service, const char *p
         free(name);
     }
     return writes;
+}
+
+void sync_follow_rules(struct sync *s, struct sync_rules rules, const char *dubbo_root)
+{
+    s->rules = rules;
+    if (dubbo_root && !s->dubbo && !s->no_cluster && dubbo_tree_open(s, dubbo_root, true) < 0)
+        sync_problem(s, "joined Services are not registered with Dubbo: %s overlaps the path of a --format",
+                     dubbo_root);
+}
+
+struct format_join sync_find_join(void *sync, const char *service, enum format f, const char *parent)
+{
+    const struct sync *s = sync;
+
+    if (!s->rules.find_join)
+        return (struct format_join){ 0 };
+    struct format_join join = s->rules.find_join(s->rules.data, service, f, parent);
+    if (!join.application)
+        return join;
+    char *instances = x_asprintf("%s/%s", dubbo_applications_root(parent), join.application);
+    char *name = x_asprintf("%s/%s", format_tree(FORMAT_CURATOR), join.application);
+    join.beside_curator |= sync_writes_copies(s, service, instances) && !strmap_get_s(&s->desired.reserved, name);
+    free(name);
+    free(instances);
+    return join;
+}
+
+void sync_mark_joined(struct sync *s, const char *service)
+{
+    struct path_state *st = desired_get(&s->desired, service);
+
+    if (st)
+        desired_mark(&s->desired, st);
+    dubbo_sync_changed(s->dubbo, service, true);
+    sync_touch(s);
+}
+
+void sync_check_dubbo(struct sync *s)
+{
+    (void)dubbo_sync_start(s->dubbo); /* the source of registrations reads the same paths, so they are valid */
 }

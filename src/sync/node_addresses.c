@@ -139,7 +139,7 @@ static void update_for_nodes(struct desired *d, int64_t now_ms)
     STRMAP_EACH(slot, &o->node_port_services)
     {
         (void)update_slices(d, slot->key, NODE_KEY, &o->changed_nodes, now_ms);
-        if (slot->value == &policy_cluster_mark && o->has_formats &&
+        if (slot->value == &policy_cluster_mark && (o->has_formats || o->has_dubbo) &&
             outside_route(o, slot->key).address.kind == ADDRESS_NODE_PORT)
             desired_mark(d, desired_need(d, slot->key)); /* it has an instance for every node */
     }

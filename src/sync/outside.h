@@ -26,6 +26,7 @@ struct outside {
     bool nodes_wanted;                         /* a Service has asked for node ports since the start */
     bool nodes_listed, told_internal;
     bool external_nodes, has_formats; /* from the options of sync */
+    bool has_dubbo;                   /* providers are written, perhaps without a --format */
 };
 
 void outside_done(struct outside *o);

@@ -4,7 +4,9 @@
  * new endpoints are written before old ones are removed. Instances are generated only when their name has its turn. */
 #include "sync_internal.h"
 
+#include "client/cache_data.h"
 #include "copies.h"
+#include "digest.h"
 
 /* The limits of one step, for each of the two queues. */
 #define STEP_PATHS 512
@@ -37,10 +39,43 @@ static void each_stored_child(void *data, const char *name, void (*fn)(const str
     free(path);
 }
 
+/* Each instance of a program is parsed once, and only under a name that a Service has too. */
+static void keep_listeners(const struct quoll_cache_node *node, void *data)
+{
+    const struct sync_tree *t = data;
+    struct buf stored = buf_of(node->data, node->data_len);
+
+    if (is_instance_digest(stored) || has_listeners(stored) ||
+        format_is_copy(t->format, strrchr(node->path, '/') + 1, node->data, node->data_len))
+        return;
+    char *listeners = format_listeners(t->format, stored), *text = x_asprintf(LISTENERS_TAG "%s", listeners);
+    cache_replace_data(node, text, strlen(text));
+    free(text);
+    free(listeners);
+}
+
+static void each_stored_instance(void *data, const char *name,
+                                 void (*fn)(const struct quoll_cache_node *node, void *arg), void *arg)
+{
+    if (strmap_get_s(&((struct sync_tree *)data)->s->desired.names, name))
+        each_stored_child(data, name, keep_listeners, data);
+    each_stored_child(data, name, fn, arg);
+}
+
+static struct format_join join_of_copy(void *data, const char *service, const char *name)
+{
+    const struct sync_tree *t = data;
+    char *parent = tree_absolute(t, name);
+    struct format_join join = sync_find_join(t->s, service, t->format, parent);
+
+    free(parent);
+    return join;
+}
+
 static struct copy_rules copy_rules_of(struct sync_tree *t)
 {
-    return (
-        struct copy_rules){ t->format, t->s->mark, t->names, on_name_collision, t, each_stored_child, on_name_owner };
+    return (struct copy_rules){ t->format, t->s->mark,           t->names,     on_name_collision,
+                                t,         each_stored_instance, join_of_copy, on_name_owner };
 }
 
 /* All claims must be known before a name gets its owner, so this is not divided into steps. */

@@ -14,6 +14,7 @@
 #include "registered.h"
 #include "registry/model.h"
 #include "sync/formats.h"
+#include "sync/joinable.h"
 #include "sync/sync.h"
 #include "sync/writer.h"
 #include "znodes/acl_list.h"
@@ -50,7 +51,7 @@ struct sync {
     char *mark;                 /* of our nodes in other formats */
     char *joined_mark;          /* of those for joined pods; see joined_writer.h */
     quoll_cache *dubbo_mapping; /* NULL: no tree is where Dubbo has its providers by default */
-    struct dubbo_sync *dubbo;   /* NULL: without --format dubbo */
+    struct dubbo_sync *dubbo;   /* NULL: without --format dubbo and --registrations dubbo */
     struct writer *writer;
     struct kube_handler handler;
     struct kube_source *source; /* NULL: the caller feeds the handler itself */
@@ -71,6 +72,7 @@ struct sync {
     bool assumed;      /* the cluster is identified only by the registry; see sync_assume_cluster */
 
     struct registered registered;
+    struct sync_rules rules;
 
     struct desired desired;
     bool kind_synced[KUBE_KIND_COUNT];
@@ -153,6 +155,10 @@ void mark_unwanted(const struct quoll_cache_node *node, void *data);
 void report_dubbo_name(struct sync *s, const struct sync_tree *t, const char *path);
 void trees_freeze_unknown(struct sync *s);
 int trees_open(struct sync *s, const struct sync_options *opt);
+int dubbo_tree_open(struct sync *s, const char *root, bool joined_only);
+
+/* joinable.c */
+struct format_join sync_find_join(void *sync, const char *service, enum format f, const char *parent);
 
 /* steps.c */
 /* Takes paths out of the queues; the caller settles or writes them. Returns false if more could be taken at once. */

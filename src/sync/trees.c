@@ -229,6 +229,8 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
     note_dubbo_instance(t, node);
     if (path && s->registered.on_path && str_has_prefix(path, SYNC_WEIGHTS "/"))
         s->registered.on_path(s->registered.on_path_data, path);
+    if (path && s->rules.on_record && str_has_prefix(path, SYNC_WEIGHTS "/"))
+        s->rules.on_record(s->rules.data, path + strlen(SYNC_WEIGHTS "/"), change == QUOLL_CACHE_REMOVED ? NULL : node);
     /* Another leader's write replaces what this instance knew. Dubbo's znodes may be removed after the Service's. */
     if (path && path[0] != '.' && (present || !scope_is_gone(&s->desired.scope, path)))
         scope_note_deleted(&s->desired.scope, path, marks.deleting);
@@ -273,6 +275,8 @@ static void on_cache_synced(quoll_cache *cache, void *data)
         sweep_reset(t->s); /* it has seen neither this tree's znodes nor its ACL */
     t->hidden = false;
     t->fresh = true;
+    if (!t->name[0] && t->s->rules.on_registry_read)
+        t->s->rules.on_registry_read(t->s->rules.data);
     trees_resume(t->s);
 }
 
@@ -317,23 +321,27 @@ static int tree_open(struct sync *s, enum format f, const char *name, char *path
 static struct dubbo_source source_for_dubbo(void *data)
 {
     const struct sync *s = data;
-    return (struct dubbo_source){ s->writer, endpoints_synced(s) && !sync_kube_is_paused(s), may_remove_services(s) };
+    bool listed = endpoints_synced(s) && !sync_kube_is_paused(s) && s->fresh;
+
+    return (struct dubbo_source){ s->writer, listed, may_remove_services(s) };
 }
 
 static void on_dubbo_read(void *data)
 {
     struct sync *s = data;
 
+    s->desired.outside.has_dubbo = true;
     if (s->dubbo_unswept)
         sync_on_protected(s);
 }
 
 /* Comes last: once it is open, only the loop can free it. Its instances may share a tree with Curator's. */
-static int dubbo_tree_open(struct sync *s, const char *root)
+int dubbo_tree_open(struct sync *s, const char *root, bool joined_only)
 {
-    const struct dubbo_sync_options opt = { root,      s->mark,          &s->desired,
-                                            &s->stats, source_for_dubbo, on_source_problem,
-                                            s,         on_dubbo_read };
+    const struct dubbo_sync_options opt = { root,       s->mark,          &s->desired,
+                                            &s->stats,  source_for_dubbo, on_source_problem,
+                                            s,          on_dubbo_read,    sync_find_join,
+                                            joined_only };
 
     for (size_t i = 0; i < s->tree_count; i++) {
         if (path_is_within(root, s->trees[i].path) || path_is_within(s->trees[i].path, root))
@@ -371,5 +379,5 @@ int trees_open(struct sync *s, const struct sync_options *opt)
         else if (rc == 0)
             rc = tree_open(s, f, format_tree(f), x_strndup(path, len), names);
     }
-    return rc == 0 && dubbo_root ? dubbo_tree_open(s, dubbo_root) : rc;
+    return rc == 0 && dubbo_root ? dubbo_tree_open(s, dubbo_root, false) : rc;
 }

@@ -5,8 +5,6 @@
 
 #include "base/str.h"
 
-#define DUBBO_PACKAGE "org.apache.dubbo."
-
 bool dubbo_is_instance(struct buf data)
 {
     if (data.n == 0 || !memmem(data.p, data.n, DUBBO_PACKAGE, strlen(DUBBO_PACKAGE)))

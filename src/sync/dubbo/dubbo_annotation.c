@@ -39,6 +39,11 @@ static bool is_dubbo_directory(const char *name)
     return strcmp(name, "mapping") == 0 || strcmp(name, "metadata") == 0 || strcmp(name, "config") == 0;
 }
 
+bool dubbo_application_is_valid(const char *name)
+{
+    return is_dubbo_word(name, "._-") && !is_dubbo_directory(name) && !strstr(name, ".quoll-sync.");
+}
+
 /* Does the annotation seem to have a token, perhaps with a mistake around it? Any part of it may then be secret. */
 static bool mentions_token(const char *text)
 {
@@ -79,7 +84,7 @@ static int export_set(struct dubbo_export *x, char *pair, bool secret, struct fa
         str_to_i64(value, 0, INT32_MAX, &number) < 0)
         return failure_set(err, RC_MALFORMED, "invalid %s '%.80s': expected an integer from 0 to %d, without a unit",
                            name, shown, INT32_MAX);
-    if (key == DUBBO_APPLICATION && (is_dubbo_directory(value) || strstr(value, ".quoll-sync.")))
+    if (key == DUBBO_APPLICATION && !dubbo_application_is_valid(value))
         return failure_set(err, RC_MALFORMED, "the application name '%.80s' is reserved: choose another", value);
     if (key == DUBBO_TOKEN && (str_ieq(value, "true") || str_ieq(value, "default")))
         return failure_set(err, RC_MALFORMED, "a random token cannot be registered: give the Pods a fixed one");

@@ -43,6 +43,7 @@ struct dubbo_exports {
 int dubbo_annotation_parse(const char *text, const struct svc *s, struct dubbo_exports *ret, struct failure *err);
 /* Finds the ports of the entries in a later version of the Service, by name or else by number. False: one is gone. */
 bool dubbo_exports_follow(struct dubbo_exports *exports, const struct svc *s);
+bool dubbo_application_is_valid(const char *name);
 /* The chosen name, or else "web.shop.OWNER" for the Service "shop/web". Owned. */
 char *dubbo_export_application(const struct dubbo_export *x, const char *service, const char *owner);
 void dubbo_exports_done(struct dubbo_exports *exports);

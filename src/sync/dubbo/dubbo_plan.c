@@ -39,6 +39,14 @@ void dubbo_each_covered(const struct dubbo_world *w, const quoll_cache *cache, c
     }
 }
 
+static bool is_by_join(const struct quoll_cache_node *node)
+{
+    static const char in_data[] = "\"" DUBBO_JOINED_KEY "\":";
+
+    return strstr(node->path, "%26" DUBBO_JOINED_KEY "%3D") ||
+           (node->data_len > 0 && memmem(node->data, node->data_len, in_data, strlen(in_data)));
+}
+
 /* actual NULL: creates the znode. data NULL: removes it. */
 static void planner_add(struct dubbo_planner *p, enum dubbo_node node, const char *path, const char *data,
                         const struct quoll_cache_node *actual)
@@ -50,6 +58,7 @@ static void planner_add(struct dubbo_planner *p, enum dubbo_node node, const cha
     if (actual) {
         op.type = data ? QUOLL_OP_SET : QUOLL_OP_DELETE;
         op.version = actual->stat.version;
+        op.by_join = !data && is_by_join(actual);
     }
     p->removals += !data;
     VEC_PUSH(&p->plan->ops, op);
@@ -71,7 +80,7 @@ static bool application_may_go(const struct dubbo_world *w, const char *app)
     const char *ns = strchr(app, '.'), *owner = ns ? strchr(ns + 1, '.') : NULL;
 
     return w->may_remove && owner && strcmp(owner + 1, w->owner) == 0 &&
-           !w->is_unclear(w->data, buf_of(app, (size_t)(owner - app)));
+           !w->is_kept(w->data, buf_of(app, (size_t)(owner - app)), false);
 }
 
 /* The write has the version that was read, so it fails if a provider has added its application meanwhile. */
@@ -121,7 +130,7 @@ static void prune_url(const struct quoll_cache_node *node, void *data)
     const char *mark = strstr(node->path, p->url_mark);
 
     if (mark && !strmap_get_s(&p->wanted, node->path) &&
-        !p->w->is_unclear(p->w->data, buf_str(mark + strlen(p->url_mark))))
+        !p->w->is_kept(p->w->data, buf_str(mark + strlen(p->url_mark)), is_by_join(node)))
         planner_add(p, DUBBO_NODE_URL, node->path, NULL, node);
 }
 
@@ -145,7 +154,7 @@ static void prune_instance(const struct quoll_cache_node *node, void *data)
     const char *service = json_string_value(json_object_get(metadata, DUBBO_SERVICE_KEY));
     const char *revision = json_string_value(json_object_get(metadata, DUBBO_REVISION_KEY));
 
-    if (service && revision && p->w->is_unclear(p->w->data, buf_str(service)))
+    if (service && revision && p->w->is_kept(p->w->data, buf_str(service), is_by_join(node)))
         strmap_set_s(&p->kept_revisions, revision, p);
     else
         planner_add(p, DUBBO_NODE_INSTANCE, node->path, NULL, node);

@@ -32,7 +32,8 @@ enum {
 struct annotated {
     struct dubbo_exports exports; /* of its last valid annotation */
     bool unclear;                 /* there has been no valid one since this process started, or its port is gone */
-    char *complaint;              /* logged for the current annotation; NULL: it is valid */
+    char *complaint;              /* about the current annotation; NULL: it is valid */
+    bool logged;
 };
 
 struct dubbo_write {
@@ -45,7 +46,7 @@ struct dubbo_sync {
     quoll_client *client;
     struct dubbo_sync_options opt;
     char *root, *owner, *instance_suffix;
-    quoll_cache *root_cache, *applications_cache; /* the same cache if the paths are the same */
+    quoll_cache *root_cache, *applications_cache; /* the same one if the paths are; NULL: not started */
     struct strmap services;                       /* "shop/web" -> struct annotated */
     uv_timer_t timer;
     uv_idle_t turn;
@@ -106,10 +107,35 @@ static void annotated_free(void *data)
     free(a);
 }
 
-static void annotated_read(struct dubbo_sync *d, struct annotated *a, const struct svc *s, const char *text)
+static struct format_join dubbo_join_of(const struct dubbo_sync *d, const char *service)
+{
+    struct format_join join = d->opt.find_join(d->opt.data, service, FORMAT_DUBBO, d->root);
+
+    if (join.application && !dubbo_application_is_valid(join.application))
+        join.application = NULL;
+    return join;
+}
+
+static bool dubbo_manages(const struct dubbo_sync *d, const char *service)
+{
+    return !d->opt.joined_only || dubbo_join_of(d, service).current;
+}
+
+static void annotated_complain(struct dubbo_sync *d, struct annotated *a, const char *service)
+{
+    struct failure line;
+
+    if (!a->complaint || a->logged)
+        return;
+    a->logged = true;
+    failure_set(&line, 0, "invalid annotation " DUBBO_ANNOTATION " ignored: Service %s: %s", service, a->complaint);
+    d->opt.on_problem(d->opt.data, line.text);
+}
+
+static void annotated_read(struct annotated *a, const struct svc *s, const char *text)
 {
     struct dubbo_exports exports;
-    struct failure why, line;
+    struct failure why;
 
     if (dubbo_annotation_parse(text, s, &exports, &why) == 0) {
         dubbo_exports_done(&a->exports);
@@ -124,14 +150,16 @@ static void annotated_read(struct dubbo_sync *d, struct annotated *a, const stru
     if (!a->complaint || strcmp(a->complaint, why.text) != 0) {
         free(a->complaint);
         a->complaint = x_strdup(why.text);
-        failure_set(&line, 0, "invalid annotation " DUBBO_ANNOTATION " ignored: Service %s/%s: %s", s->ns, s->name,
-                    why.text);
-        d->opt.on_problem(d->opt.data, line.text);
+        a->logged = false;
     }
 }
 
 static void annotated_link(struct dubbo_sync *d, const char *service, const struct annotated *a)
 {
+    const char *joined = dubbo_join_of(d, service).application;
+
+    if (joined)
+        dubbo_queue_link(&d->queue, service, joined);
     for (size_t i = 0; i < a->exports.list.len; i++) {
         const struct dubbo_export *x = &a->exports.list.items[i];
         char *directory = dubbo_url_encode(x->interface), *application = dubbo_export_application(x, service, d->owner);
@@ -146,9 +174,13 @@ static void annotated_link(struct dubbo_sync *d, const char *service, const stru
 
 void dubbo_sync_changed(struct dubbo_sync *d, const char *service, bool urgent)
 {
-    const struct annotated *a = d && !d->dirty ? strmap_get_s(&d->services, service) : NULL;
+    struct annotated *a = d ? strmap_get_s(&d->services, service) : NULL;
 
-    if (!a)
+    if (a && dubbo_manages(d, service)) {
+        annotated_complain(d, a, service);
+        (void)dubbo_sync_start(d); /* the source of registrations reads the same paths, so they are valid */
+    }
+    if (!a || d->dirty)
         return;
     annotated_link(d, service, a); /* its former links remain until they have been planned */
     dubbo_queue_mark(&d->queue, service, urgent);
@@ -173,7 +205,7 @@ bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, 
             *a = (struct annotated){ .unclear = true };
             strmap_set_s(&d->services, path, a);
         }
-        annotated_read(d, a, s, text);
+        annotated_read(a, s, text);
         dubbo_sync_changed(d, path, true);
     } else if (a) {
         dubbo_sync_changed(d, path, true);
@@ -182,7 +214,7 @@ bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, 
     }
     svc_free(s);
     free(path);
-    return !a || !a->complaint;
+    return !a || !a->complaint || d->opt.joined_only;
 }
 
 /* The last change of any of the Service's slices; 0 if one of them does not say. */
@@ -208,10 +240,14 @@ static bool annotated_is_unclear(const struct dubbo_sync *d, const char *service
 {
     const struct annotated *a = strmap_get_s(&d->services, service);
 
+    struct format_join join = dubbo_join_of(d, service);
+
+    if (!dubbo_manages(d, service) || (join.weigh && join.weight == 0))
+        return false; /* it has no providers, whatever it is like */
     return (a && a->unclear) || desired_service_unclear(d->opt.desired, service);
 }
 
-static bool dubbo_service_unclear(void *data, struct buf service)
+static bool dubbo_service_is_kept(void *data, struct buf service, bool by_join)
 {
     struct dubbo_sync *d = data;
     char *ns = buf_dup(service), *name = strsep(&ns, "."), *path = x_asprintf("%s/%s", ns ? ns : "", name);
@@ -219,9 +255,10 @@ static bool dubbo_service_unclear(void *data, struct buf service)
 
     if (unclear)
         strmap_set_s(&d->held, path, d);
+    bool kept = unclear || (!by_join && !dubbo_manages(d, path));
     free(path);
     free(name);
-    return unclear;
+    return kept;
 }
 
 /* ---- what needs a plan ---- */
@@ -336,10 +373,11 @@ static size_t dubbo_add_provider(struct dubbo_sync *d, struct dubbo_world *w, co
     if (!a)
         return 0;
     annotated_link(d, name, a);
-    if (!st || !st->data || outside_is_unclear(outside, name))
+    if (!st || !st->data || outside_is_unclear(outside, name) || !dubbo_manages(d, name))
         return 0;
-    const struct dubbo_provider p = { copies_open(st), &a->exports, outside_route(outside, name),
-                                      json_object_get(d->memory, name) ? 0 : service_changed_ms(st) };
+    struct dubbo_provider p = { copies_open(st), &a->exports, outside_route(outside, name),
+                                json_object_get(d->memory, name) ? 0 : service_changed_ms(st) };
+    p.route.join = dubbo_join_of(d, name);
     VEC_PUSH(&w->providers, p);
     return a->exports.list.len *
            (p.route.address.kind == ADDRESS_NODE_PORT ? outside->nodes.len : p.entry->endpoint_count);
@@ -371,7 +409,8 @@ static void dubbo_replan(struct dubbo_sync *d)
                              .instance_suffix = d->instance_suffix,
                              .refused = &d->refused,
                              .may_remove = d->may_remove,
-                             .is_unclear = dubbo_service_unclear,
+                             .joined_only = d->opt.joined_only,
+                             .is_kept = dubbo_service_is_kept,
                              .on_withheld = dubbo_on_withheld,
                              .wall_ms = clock_wall_ms(),
                              .memory = d->memory,
@@ -429,6 +468,12 @@ static void dubbo_free(struct dubbo_sync *d)
     free(d);
 }
 
+/* May anybody have written the rules that cause the writes? */
+static bool dubbo_is_untrusted(const struct dubbo_sync *d)
+{
+    return d->opt.joined_only && !writer_is_closed(d->opt.source(d->opt.data).writer);
+}
+
 /* A multi is written as a whole, so a znode that cannot be written would hold up all others. If the ACL of a parent
  * denies one child, it denies the others too. */
 static void dubbo_refuse(struct dubbo_sync *d, const struct dubbo_op *failed, int err)
@@ -446,6 +491,11 @@ static void dubbo_refuse(struct dubbo_sync *d, const struct dubbo_op *failed, in
     if (!d->refused_until_ms)
         d->refused_until_ms = clock_mono_ms() + REFUSED_MS;
     failure_set(&line, 0, "znode skipped: %s cannot be written: %s", failed->path, quoll_strerror(err));
+    if (err == QUOLL_NO_AUTH && dubbo_is_untrusted(d))
+        failure_set(&line, 0,
+                    "joined Service not registered with Dubbo: an ACL protects %.*s, but anybody may write the rules "
+                    "in Quoll's registry; run quoll sync with --protect, or with --format dubbo",
+                    (int)parent - 1, failed->path);
     d->opt.on_problem(d->opt.data, line.text);
 }
 
@@ -547,6 +597,7 @@ static void dubbo_send_batch(struct dubbo_sync *d, const struct writer *writer)
                                         .version = op->version,
                                         .mode = QUOLL_PERSISTENT };
         steps[count] = dubbo_inherit_step(d, op);
+        steps[count].as_anybody = dubbo_is_untrusted(d) && !op->by_join;
         if (steps[count].kind == INHERIT_LEAF)
             writer_give_acls(writer, &ops[count]);
         struct dubbo_write *sent = x_malloc(sizeof(*sent));
@@ -563,7 +614,8 @@ static void dubbo_send_batch(struct dubbo_sync *d, const struct writer *writer)
 
 static bool dubbo_caches_fresh(const struct dubbo_sync *d)
 {
-    return quoll_cache_stale_ms(d->root_cache) == 0 && quoll_cache_stale_ms(d->applications_cache) == 0;
+    return d->root_cache && quoll_cache_stale_ms(d->root_cache) == 0 &&
+           quoll_cache_stale_ms(d->applications_cache) == 0;
 }
 
 static void dubbo_plan_next(struct dubbo_sync *d, int64_t now)
@@ -675,25 +727,33 @@ static char *dubbo_owner(const char *mark)
     return wr_take(&w);
 }
 
+int dubbo_sync_start(struct dubbo_sync *d)
+{
+    if (!d || d->root_cache)
+        return 0;
+    const struct quoll_cache_handler h = { d, dubbo_on_change, dubbo_on_synced, dubbo_on_stale };
+    const char *applications = dubbo_applications_root(d->root);
+
+    if (quoll_cache_open(d->client, d->root, &h, &d->root_cache) != 0)
+        return RC_INVAL;
+    d->applications_cache = d->root_cache;
+    if (applications == d->root || quoll_cache_open(d->client, applications, &h, &d->applications_cache) == 0)
+        return 0;
+    quoll_cache_close(d->root_cache);
+    d->root_cache = d->applications_cache = NULL;
+    return RC_INVAL;
+}
+
 int dubbo_sync_open(quoll_client *client, const struct dubbo_sync_options *opt, struct dubbo_sync **ret)
 {
-    struct dubbo_sync *d = x_calloc(1, sizeof(*d));
-    const struct quoll_cache_handler h = { d, dubbo_on_change, dubbo_on_synced, dubbo_on_stale };
-    const char *applications = dubbo_applications_root(opt->root);
+    struct dubbo_sync *d = x_malloc(sizeof(*d));
 
-    if (quoll_cache_open(client, opt->root, &h, &d->root_cache) != 0) {
+    *d = (struct dubbo_sync){ client, *opt, x_strdup(opt->root) };
+    if (!opt->joined_only && dubbo_sync_start(d) < 0) {
+        free(d->root);
         free(d);
         return RC_INVAL;
     }
-    d->applications_cache = d->root_cache;
-    if (applications != opt->root && quoll_cache_open(client, applications, &h, &d->applications_cache) != 0) {
-        quoll_cache_close(d->root_cache);
-        free(d);
-        return RC_INVAL;
-    }
-    d->client = client;
-    d->opt = *opt;
-    d->root = x_strdup(opt->root);
     d->owner = dubbo_owner(opt->mark);
     /* With the mark, `quoll publish` skips the instance. With the ending, `--format curator` does not prune it. */
     d->instance_suffix = x_asprintf("-%s+dubbo", opt->mark);
@@ -711,20 +771,21 @@ int dubbo_sync_open(quoll_client *client, const struct dubbo_sync_options *opt, 
 
 void dubbo_sync_wake(struct dubbo_sync *d)
 {
-    if (d)
+    if (d && d->root_cache)
         dubbo_wake_at(d, 0);
 }
 
 bool dubbo_sync_busy(const struct dubbo_sync *d)
 {
-    return d && (dubbo_needs_all(d) || !dubbo_queue_is_empty(&d->queue) ||
-                 d->opt.source(d->opt.data).may_remove != d->may_remove || d->plan.ops.len > 0 ||
-                 d->unconfirmed.len > 0 || !dubbo_caches_fresh(d));
+    return d && d->root_cache &&
+           (dubbo_needs_all(d) || !dubbo_queue_is_empty(&d->queue) ||
+            d->opt.source(d->opt.data).may_remove != d->may_remove || d->plan.ops.len > 0 || d->unconfirmed.len > 0 ||
+            !dubbo_caches_fresh(d));
 }
 
 bool dubbo_sync_keeps_up(const struct dubbo_sync *d)
 {
-    return !d || (dubbo_caches_fresh(d) && lag_is_small(&d->lag, clock_mono_ms()));
+    return !d || !d->root_cache || (dubbo_caches_fresh(d) && lag_is_small(&d->lag, clock_mono_ms()));
 }
 
 struct dubbo_leaf_search {

@@ -2,6 +2,9 @@
  *
  * The other formats depend on a Service alone. Dubbo's znodes also depend on what other providers have registered, so
  * they have their own caches, plan (dubbo_plan.h) and multis. The election and its fence are those of the sync.
+ * Joins      Without the flag, the same code registers only the Services that are joined to a name of Dubbo's. It reads
+ *            nothing until there is one, and leaves alone what the flag has once written for other Services. Anybody may
+ *            write a rule in an open registry, so sync then does only what an anonymous client could do.
  * Threading  The client's loop. */
 #ifndef SYNC_DUBBO_SYNC_H
 #define SYNC_DUBBO_SYNC_H
@@ -15,7 +18,7 @@ struct dubbo_sync;
 /* What the sync knows at the moment. */
 struct dubbo_source {
     struct writer *writer;
-    bool listed;     /* the Services and EndpointSlices have been delivered */
+    bool listed;     /* the Services and EndpointSlices have been delivered, and the rules read */
     bool may_remove; /* none of them can be missing */
 };
 
@@ -27,6 +30,8 @@ struct dubbo_sync_options {
     void (*on_problem)(void *data, const char *text);
     void *data;
     void (*on_read)(void *data); /* a cache has caught up */
+    struct format_join (*find_join)(void *data, const char *service, enum format f, const char *root);
+    bool joined_only; /* without --format dubbo */
 };
 
 /* RC_INVAL: the root is not a valid path. */
@@ -34,6 +39,8 @@ int dubbo_sync_open(quoll_client *client, const struct dubbo_sync_options *opt, 
 
 /* The functions below accept NULL for d, and do nothing then. */
 
+/* Opens the caches, which joined_only defers. RC_INVAL. */
+int dubbo_sync_start(struct dubbo_sync *d);
 /* After desired_service: reads the annotation. object NULL: the Service is deleted. Returns false if the annotation is
  * invalid; the last valid one then still applies. */
 bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, const json_t *object);

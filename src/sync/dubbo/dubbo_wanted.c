@@ -1,6 +1,7 @@
 /* dubbo_wanted.c - the znodes that should exist for the annotated Services, given what others have registered. The
  * same input gives the same bytes, and timestamps are taken from the stored znodes, so a restart writes nothing. */
 #include <jansson.h>
+#include <stdio.h>
 #include <xxhash.h>
 
 #include "base/str.h"
@@ -147,8 +148,9 @@ struct export_names {
     const struct dubbo_view *view;
     char *service, *path; /* "web.shop", "shop/web" */
     char *app, *key;
-    bool needs_urls;  /* see dubbo_view_needs_urls */
-    int64_t grace_ms; /* see instance_grace_ms */
+    const char *joined; /* the application in URLs, in place of the default one; NULL: none */
+    bool needs_urls;    /* see dubbo_view_needs_urls */
+    int64_t grace_ms;   /* see instance_grace_ms */
 };
 
 /* One endpoint of such an entry. */
@@ -156,7 +158,13 @@ struct export_target {
     const struct format_target *t;
     char *address, *listener, *instance; /* the last is a path */
     int64_t started;                     /* 0: no warm-up */
+    char weight[sizeof("2147483647")];   /* from a rule; "": the annotation's applies */
 };
+
+static const char *target_value(const struct dubbo_export *x, const struct export_target *e, enum dubbo_key k)
+{
+    return k == DUBBO_WEIGHT && e->weight[0] ? e->weight : x->values[k];
+}
 
 /* Consumers raise the weight of a provider from its timestamp on. It is the time of the first registration, or for the
  * endpoints that a Service has when it is first seen, the time by which they were ready. */
@@ -193,13 +201,15 @@ static char *provider_url_name(const struct wanted_builder *b, const struct expo
     struct wr url = wr_init(0);
 
     wr_printf(&url, "%s://%s/%s?application=%s&interface=%s&side=provider", x->values[DUBBO_PROTOCOL], e->address,
-              x->interface, n->app, x->interface);
+              x->interface, n->joined ? n->joined : n->app, x->interface);
     for (enum dubbo_key k = DUBBO_GROUP; k < DUBBO_KEY_COUNT; k++) {
-        if (x->values[k])
-            wr_printf(&url, "&%s=%s", dubbo_key_name(k), x->values[k]);
+        if (target_value(x, e, k))
+            wr_printf(&url, "&%s=%s", dubbo_key_name(k), target_value(x, e, k));
     }
     if (e->started > 0)
         wr_printf(&url, "&timestamp=%lld", (long long)e->started);
+    if (b->w->joined_only)
+        wr_text(&url, "&" DUBBO_JOINED_KEY "=true");
     wr_printf(&url, "&" DUBBO_OWNER_KEY "=%s&" DUBBO_SERVICE_KEY "=%s", b->w->owner, n->service);
     char *name = dubbo_url_encode(wr_cstr(&url));
     wr_done(&url);
@@ -220,14 +230,14 @@ static void want_url(struct wanted_builder *b, const struct export_names *n, con
 
 /* Dubbo's ServiceInfo. Without a port in it, consumers use the port of each instance. Consumers that name no protocol
  * skip an extra one, as they do with Dubbo's ext-protocol; it would double the instance's share of the calls. */
-static json_t *export_metadata(const struct dubbo_export *x, bool extra)
+static json_t *export_metadata(const struct dubbo_export *x, const struct export_target *e, bool extra)
 {
     json_t *params =
         json_pack("{s:s,s:s,s:s*}", "interface", x->interface, "side", "provider", "isExtra", extra ? "true" : NULL);
 
     for (enum dubbo_key k = DUBBO_GROUP; k < DUBBO_KEY_COUNT; k++) {
-        if (x->values[k])
-            json_object_set_new(params, dubbo_key_name(k), json_string(x->values[k]));
+        if (target_value(x, e, k))
+            json_object_set_new(params, dubbo_key_name(k), json_string(target_value(x, e, k)));
     }
     return json_pack("{s:s,s:s,s:s,s:s*,s:s*,s:o}", "name", x->interface, "path", x->interface, "protocol",
                      x->values[DUBBO_PROTOCOL], "group", x->values[DUBBO_GROUP], "version", x->values[DUBBO_VERSION],
@@ -247,7 +257,7 @@ static void collect_instance(struct wanted_builder *b, const struct export_names
     const json_t *instance = json_object_get(b->instances, e->instance);
     json_t *services = json_object_get(instance, "services"), *keys = json_object_get(instance, "keys");
     if (!json_object_get(services, key))
-        json_object_set_new(services, key, export_metadata(n->x, json_object_get(keys, n->key) != NULL));
+        json_object_set_new(services, key, export_metadata(n->x, e, json_object_get(keys, n->key) != NULL));
     json_object_set_new(keys, n->key, json_true());
     free(key);
     free(host);
@@ -313,7 +323,11 @@ static void want_target(struct wanted_builder *b, const struct export_names *n, 
 
     e.listener = dubbo_listener(n->key, n->x->values[DUBBO_PROTOCOL], e.address);
     e.instance = x_asprintf("%s/%s/%s:%u%s", b->w->applications, n->app, t->address, t->port, b->w->instance_suffix);
-    if (target_gets_calls(b, n, &e)) {
+    if (n->p->route.join.current) /* it fits */
+        (void)snprintf(e.weight, sizeof(e.weight), "%u", (unsigned)MIN(t->weight, (int64_t)INT32_MAX));
+    if (t->drained) {
+        (void)target_started(b, n, &e); /* remembers it, so that the warm-up does not begin again */
+    } else if (target_gets_calls(b, n, &e)) {
         e.started = target_started(b, n, &e);
         /* A second URL would double the address's share of calls. */
         if (!dubbo_view_has_url(n->view, e.listener) && !strmap_set_s(&b->listeners, e.listener, &present))
@@ -335,6 +349,7 @@ static struct export_names export_names_of(const struct dubbo_world *w, const st
 
     n.key = dubbo_service_key(x->values[DUBBO_GROUP], x->interface, x->values[DUBBO_VERSION]);
     n.app = dubbo_export_application(x, n.path, w->owner);
+    n.joined = x->values[DUBBO_APPLICATION] ? NULL : p->route.join.application;
     return n;
 }
 
@@ -353,8 +368,10 @@ static void measure_node_urls(struct wanted_builder *b, const struct dubbo_provi
     const struct svc *s = p->entry->svc;
     bool has_ipv6 = s->cluster_ip_count > 0 ? s->cluster_ips[0].family == 6
                                             : p->entry->endpoint_count > 0 && p->entry->endpoints[0].addr.family == 6;
-    const struct export_target longest = { .address = has_ipv6 ? ipv6 : ipv4 };
+    struct export_target longest = { .address = has_ipv6 ? ipv6 : ipv4 };
 
+    if (p->route.join.current)
+        memset(longest.weight, '9', sizeof(longest.weight) - 1);
     if (p->route.address.kind != ADDRESS_NODE_PORT || s->external_local)
         return;
     for (size_t i = 0; i < p->exports->list.len; i++) {
@@ -367,6 +384,22 @@ static void measure_node_urls(struct wanted_builder *b, const struct dubbo_provi
     }
 }
 
+static void note_curator_instance(const struct quoll_cache_node *node, void *found)
+{
+    *(bool *)found |= node->data_len > 0 && !memmem(node->data, node->data_len, DUBBO_PACKAGE, strlen(DUBBO_PACKAGE));
+}
+
+/* The consumers of Dubbo and of Spring Cloud fail on each other's instances, so these never share a znode. */
+static bool may_share_application(const struct dubbo_world *w, const struct export_names *n)
+{
+    char *path = x_asprintf("%s/%s", w->applications, n->joined);
+    bool beside_curator = n->p->route.join.beside_curator;
+
+    quoll_cache_children(w->applications_cache, path, note_curator_instance, &beside_curator);
+    free(path);
+    return !beside_curator;
+}
+
 /* Adds either the ready endpoints or the terminating ones. */
 static void want_export(struct wanted_builder *b, const struct dubbo_provider *p, const struct dubbo_export *x,
                         bool terminating)
@@ -377,6 +410,10 @@ static void want_export(struct wanted_builder *b, const struct dubbo_provider *p
     struct format_route route = p->route;
     json_int_t node_bytes = json_integer_value(json_object_get(b->node_bytes, x->interface));
 
+    if (n.joined && may_share_application(b->w, &n)) {
+        free(n.app);
+        chosen = n.app = x_strdup(n.joined);
+    }
     route.nodes_max = node_bytes > 0 ? (size_t)MAX(NODE_BYTES_SHARE / node_bytes, (json_int_t)1) : 0;
     n.view = dubbo_others_view(&b->others, x->interface, chosen);
     bool announced;
@@ -384,7 +421,7 @@ static void want_export(struct wanted_builder *b, const struct dubbo_provider *p
     n.grace_ms = announced ? instance_grace_ms(b, &n) : 0;
     (void)memory_note(b, n.path, "seen", 1);
     /* A chosen application may have instances of its own, which consumers would prefer to all URLs. */
-    if (!terminating && !(chosen && n.needs_urls))
+    if (!terminating && !(chosen && n.needs_urls) && (!route.join.weigh || route.join.weight > 0))
         want_application(b, x->interface, n.app);
     for (size_t i = 0; i < s->port_count; i++) {
         if (s->ports[i].proto != PROTO_TCP || strcmp(s->ports[i].name, x->values[DUBBO_PORT]) != 0)
@@ -433,6 +470,8 @@ static void want_instance(struct wanted_builder *b, const char *path, const json
     json_int_t started = json_integer_value(json_object_get(collected, "started"));
     if (started > 0)
         json_object_set_new(json_object_get(payload, "metadata"), "timestamp", json_sprintf("%lld", started));
+    if (b->w->joined_only)
+        json_object_set_new(json_object_get(payload, "metadata"), DUBBO_JOINED_KEY, json_string("true"));
     text = format_text(json_pack("{s:O,s:s,s:O,s:O,s:n,s:o,s:i,s:s,s:n}", "name", app, "id", id, "address", host,
                                  "port", json_object_get(collected, "port"), "sslPort", "payload", payload,
                                  "registrationTimeUTC", 0, "serviceType", "PERMANENT", "uriSpec"));

@@ -23,6 +23,7 @@ const char *dubbo_provider_name(const char *root, const char *path);
 /* Parameters of the URLs, and metadata of the instances, that `quoll sync` writes. */
 #define DUBBO_OWNER_KEY   "quoll.owner"
 #define DUBBO_SERVICE_KEY "quoll.service"
+#define DUBBO_JOINED_KEY  "quoll.joined" /* only in those that a join has caused without --format dubbo */
 
 #define DUBBO_URL_BYTES_MAX  65536 /* encoded */
 #define DUBBO_URL_PARAMS_MAX 2000

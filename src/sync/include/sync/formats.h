@@ -19,6 +19,7 @@
 
 #include "base/bytes.h"
 #include "base/failure.h"
+#include "base/map.h"
 #include "discovery/table.h"
 #include "registry/address.h"
 
@@ -42,6 +43,22 @@ char *format_mark(const char *registry); /* "/quoll/registry/default"; owned */
 #define PUBLISH_SOURCE     "quoll.dev/source" /* annotation: the znode */
 bool format_is_published(const struct svc *s);
 
+struct format_route;
+struct format_target;
+
+/* The rule that joins a Service to the registered name for which its instances are written. { 0 }: there is none. */
+struct format_join {
+    /* Sets `weight` and `drained` of the targets. */
+    void (*weigh)(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
+                  struct format_target *targets, size_t count);
+    const void *rules, *rule; /* for weigh; borrowed until the next turn of the loop */
+    uint16_t weight;
+    bool current;            /* not a legacy rule, which can only remove instances */
+    bool weighted;           /* the format's readers apply weights */
+    const char *application; /* of a current join to a name of Dubbo's; borrowed */
+    bool beside_curator;     /* the znode of that application is for Curator's instances */
+};
+
 /* How clients reach a Service: see outside.h. { 0 } is by its Pods. */
 struct format_route {
     struct address_choice address; /* borrowed */
@@ -51,6 +68,7 @@ struct format_route {
      * TOUCHED: the addresses that Nodes have lost or gained after `since`. CHANGED: the nodes that have them now. */
     enum { NODES_ALL, NODES_SAMPLE, NODES_TOUCHED, NODES_CHANGED } nodes;
     uint64_t since; /* an earlier outside.touches */
+    struct format_join join;
 };
 
 /* What a Service's annotations say about its instances: see instance_options.h. { 0 }: nothing. */
@@ -66,6 +84,8 @@ struct format_target {
     uint16_t port;
     const struct svc_endpoint *endpoint; /* borrowed from the table; NULL unless the address is a Pod's */
     bool terminating; /* the endpoint still serves while it shuts down; for other addresses, all of them */
+    bool drained;     /* a rule leaves it without an instance */
+    int64_t weight;   /* with a join */
 };
 /* Returns an owned array, sorted by address. port: one of e->svc's. */
 struct format_target *format_targets(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
@@ -79,7 +99,7 @@ bool format_has_service(const struct svc *s);
 /* Calls fn with each instance's name and data, which is owned by fn. service: its name in this format. */
 void format_instances(enum format f, const char *mark, const char *service, const struct svc_entry *e,
                       struct format_route route, struct format_options options,
-                      void (*fn)(void *arg, const char *name, char *data), void *arg);
+                      void (*fn)(void *arg, const struct format_target *t, const char *name, char *data), void *arg);
 /* One instance: returns its name, and both are owned. A ServerSet has the ports of t->endpoint. ssl_port 0: none. */
 char *format_instance(enum format f, const char *mark, const char *service, const struct format_target *t,
                       uint16_t ssl_port, json_t *metadata, char **ret_data);
@@ -88,5 +108,9 @@ bool format_has_mark(enum format f, const char *mark, const char *name, const vo
 bool format_is_ours(enum format f, const char *mark, const char *path, const void *data, size_t len);
 /* Has a sync, of whichever cluster, made this instance? name: the znode's own. */
 bool format_is_copy(enum format f, const char *name, const void *data, size_t len);
+/* Where an instance that a program has registered listens, in any state: "HOST:PORT " for each of its ports. Owned. */
+char *format_listeners(enum format f, struct buf data);
+/* Does this set of such listeners have the target, by its address or by its pod's host name? ns: of its Service. */
+bool format_is_listening(const struct strmap *listeners, const char *ns, const struct format_target *t);
 
 #endif

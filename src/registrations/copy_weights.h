@@ -1,0 +1,27 @@
+/* copy_weights.h - applies the rules of quoll weight to the instances that sync writes in other formats.
+ *
+ * The effect depends only on the records in the registry's cache and on the Service. It does not wait for the
+ * registrations, so a new leader never writes a pod of weight 0. An unreadable record keeps its last effect.
+ * Threading  The client's loop. */
+#ifndef REGISTRATIONS_COPY_WEIGHTS_H
+#define REGISTRATIONS_COPY_WEIGHTS_H
+
+#include "registrations/gather.h"
+#include "sync/joinable.h"
+
+struct copy_weights {
+    /* Set by the owner, and borrowed. */
+    struct sync *sync;
+    const struct registration_reader *reader;
+    const char *stored; /* the znode of the namespace of registered names */
+
+    struct strmap records; /* name -> its last readable struct weight_rules, if they join a Service */
+    json_t *joins;         /* "shop/web" -> { name: the index of its rule } */
+};
+
+void copy_weights_start(struct copy_weights *w); /* before the registry is read. w must not move afterwards */
+void copy_weights_stop(struct copy_weights *w);  /* accepts one that was not started */
+/* Looks for the Dubbo providers of joins that no longer exist. Call it when the reader has caught up. */
+void copy_weights_find_leftovers(const struct copy_weights *w);
+
+#endif

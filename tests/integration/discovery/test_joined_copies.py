@@ -1,0 +1,371 @@
+"""The rules of quoll weight and programs' own registrations, as they affect what sync writes in other formats."""
+import contextlib
+import json
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+from urllib.parse import parse_qsl, quote_plus, unquote_plus, urlsplit
+
+import pytest
+from kazoo.exceptions import NoNodeError
+from kazoo.security import make_acl, make_digest_acl
+
+from harness import clients, manifests
+from harness.quollproc import QuollProcess, quoll
+from harness.zkserver import eventually
+
+Json = dict[str, Any]
+REGISTRY, API = "/quoll/registry/default", "org.demo.Api"
+RECORD, PROVIDERS = f"{REGISTRY}/.weights/web", f"/dubbo/{API}/providers"
+VM, A, B = "10.0.0.1", "10.1.0.1", "10.1.0.2"
+OWN_APP = "web.shop.quoll-sync.default"
+PARENTS = {"curator": "/services", "serverset": "/serversets", "nerve": "/nerve/services"}
+CURATOR = "--registrations=curator", "--format=curator=/services/{name}"
+DUBBO, DUBBO_FORMAT = "--registrations=dubbo", "--format=dubbo"
+TERMINATING = {"ready": False, "serving": True, "terminating": True}
+
+
+def service(name: str = "web", pods: tuple[str, ...] = (A, B), dubbo: str = API, nodes: int = 0) -> list[Json]:
+    objects: list[Json] = manifests.service(name, pods, {"main": (80, 8080)})
+    objects[0]["metadata"]["annotations"] = {"quoll.dev/dubbo": dubbo}
+    if nodes:
+        objects[0]["metadata"]["annotations"]["quoll.dev/address"] = "node-port"
+        objects[0]["spec"].update(type="NodePort", clusterIP="10.96.0.9")
+        objects[0]["spec"]["ports"][0]["nodePort"] = 30080
+    for n in range(1, nodes + 1):
+        status = {
+            "conditions": [{"type": "Ready", "status": "True"}],
+            "addresses": [{"type": "InternalIP", "address": f"192.0.2.{n}"}],
+        }
+        objects.append({"apiVersion": "v1", "kind": "Node", "metadata": {"name": f"n{n}"}, "status": status})
+    return objects
+
+
+def rule(target: str, weight: int, legacy: bool = False) -> Json:
+    return {"target": target, "weight": weight, "joins": target.endswith(".shop"), "by": "me" if legacy else "me (v2)"}
+
+
+def expect(found: Callable[[], object], wanted: object) -> None:
+    eventually(lambda: found() == wanted, timeout=20, what=lambda: f"{wanted}, not {found()}")
+
+
+class Site(contextlib.ExitStack):
+    """A chroot, and manifests that have web.shop."""
+
+    def __init__(self, build_dir: Path, address: str, tmp_path: Path) -> None:
+        super().__init__()
+        self.build_dir, self.address, self.source = build_dir, f"{address}/{tmp_path.name}", tmp_path / "shop.yaml"
+        quoll(build_dir, "create", "--zk", address, f"/{tmp_path.name}")
+        self.zk = clients.connect(self.address)
+        self.callback(clients.close, self.zk)
+        self.deploy(service())
+
+    def deploy(self, *services: list[Json]) -> None:
+        manifests.write(self.source, *services)
+
+    def sync(self, *flags: str) -> Any:
+        process = QuollProcess(self.build_dir, "sync", "--zk", self.address, "--manifests", self.source, *flags)
+        return self.enter_context(process)
+
+    def settle(self, process: Any) -> None:
+        eventually(lambda: process.metric("quoll_sync_in_step") == 1, what=process.log_tail)
+        time.sleep(0.3)
+
+    def put(self, path: str, data: object) -> None:
+        self.zk.ensure_path(path)
+        self.zk.set(path, json.dumps(data).encode())
+
+    def rules(self, *rules: Json, **more: object) -> None:
+        record = {"schema": 1, "namespace": "zookeeper", "source": "/services/web", "rules": rules}
+        self.put(RECORD, {**record, "ports": [{"name": "main", "port": 8080}], **more})
+
+    def children(self, path: str) -> dict[str, bytes]:
+        try:
+            return {name: self.zk.get(f"{path}/{name}")[0] for name in self.zk.get_children(path)}
+        except NoNodeError:
+            return self.children(path) if self.zk.exists(path) else {}
+
+    def register(self, form: str, host: str, port: object = 8080) -> str:
+        at = {"host": host, "port": port}
+        data = {"address": host, "enabled": False, "serviceEndpoint": at, "status": "STARTING", **at}
+        path = f"{PARENTS[form]}/web/member_{host}"
+        self.zk.create(path, json.dumps(data).encode(), makepath=True)
+        return path
+
+    def copies(self, parent: str = "/services/web") -> list[str]:
+        ours = [json.loads(data) for name, data in self.children(parent).items() if "quoll-sync@" in f"{name}{data!r}"]
+        return sorted(o.get("address") or o.get("serviceEndpoint", o)["host"] for o in ours)
+
+    def register_dubbo(self, instance: bool = True) -> None:
+        url = f"dubbo://{VM}:8080/{API}?application=web&interface={API}&side=provider"
+        self.zk.create(f"{PROVIDERS}/{quote_plus(url)}", makepath=True)
+        if instance:
+            payload = {"@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance", "metadata": {}}
+            self.put(f"/services/web/{VM}", {"name": "web", "address": VM, "port": 8080, "payload": payload})
+            self.zk.create(f"/dubbo/mapping/{API}", b"web", makepath=True)
+
+    def urls(self, key: str = "weight", parent: str = PROVIDERS) -> list[tuple[str, str, str]]:
+        """Sync's own: the host, the application and one parameter."""
+        urls = [urlsplit(unquote_plus(name)) for name in self.children(parent) if "quoll.owner" in name]
+        found = [(str(url.hostname), dict(parse_qsl(url.query))) for url in urls]
+        return sorted((host, query["application"], query.get(key, "")) for host, query in found)
+
+    def instances(self) -> list[tuple[str, str, str]]:
+        """The same, as a Dubbo 3 consumer finds them through the mapping."""
+        found = []
+        for app in self.children("/dubbo/mapping").get(API, b"").decode().split(","):
+            revisions = self.children(f"/dubbo/metadata/{app}")
+            for o in [json.loads(d) for name, d in self.children(f"/services/{app}").items() if "+dubbo" in name]:
+                info = json.loads(revisions.get(o["payload"]["metadata"]["dubbo.metadata.revision"], b"{}"))
+                found += [(o["address"], app, s["params"].get("weight", "")) for s in info.get("services", {}).values()]
+        return sorted(found)
+
+    def expect_providers(self, app: str = "", weight: object = "", hosts: tuple[str, ...] = (A, B)) -> None:
+        wanted = [(host, app, str(weight)) for host in hosts if app]
+        expect(lambda: (self.urls(), self.instances()), (wanted, wanted))
+
+
+@pytest.fixture(name="site")
+def site_fixture(build_dir: Path, server: Any, tmp_path: Path) -> Iterator[Site]:
+    with Site(build_dir, server.address, tmp_path) as site:
+        yield site
+
+
+@pytest.mark.parametrize("form", PARENTS)
+@pytest.mark.parametrize("legacy", [False, True])
+def test_a_copy_exists_only_while_its_weight_is_above_zero(site: Site, form: str, legacy: bool) -> None:
+    parent = f"{PARENTS[form]}/web"
+    site.sync(f"--registrations={form}", f"--format={form}={PARENTS[form]}/{{name}}")
+    expect(lambda: site.copies(parent), [A, B])
+    site.rules(rule("web.shop", 0, legacy), source=parent)
+    expect(lambda: site.copies(parent), [])
+    site.rules(rule("web.shop", 1, legacy), rule(f"{A}:8080", 0, legacy), rule(f"{B}:81", 0), source=parent)
+    expect(lambda: site.copies(parent), [B])
+    site.zk.delete(RECORD)
+    expect(lambda: site.copies(parent), [A, B])
+
+
+def test_copies_under_another_name_or_parent_ignore_the_rule(site: Site) -> None:
+    site.rules(rule("web.shop", 0))
+    site.sync("--registrations=curator", "--format=curator", "--format=nerve=/nerve/{name}", DUBBO_FORMAT)
+    expect(lambda: (site.copies("/services/web.shop"), site.copies("/nerve/web")), ([A, B], [A, B]))
+    site.expect_providers(OWN_APP)
+    site.rules(rule("web.shop", 0), assumed=True)
+    expect(lambda: site.copies("/nerve/web"), [])
+    assert site.copies("/services/web.shop") == [A, B]
+
+
+@pytest.mark.parametrize("record", ["readable", "malformed", "denied"])
+def test_a_restart_never_writes_drained_pods(site: Site, record: str) -> None:
+    site.register("curator", VM)
+    site.rules(rule("web.shop", 5), rule(A, 0))
+    first = site.sync(*CURATOR)
+    expect(lambda: (site.copies(), len(site.children(f"{REGISTRY}/zookeeper/web"))), ([B], 3))
+    before = site.zk.exists("/services/web").cversion
+    if record == "malformed":
+        site.put(RECORD, {"schema": 2})
+    elif record == "denied":
+        site.zk.set_acls(RECORD, [make_digest_acl("other", "x", all=True)])
+    site.settle(first)
+    first.end()
+    site.settle(site.sync(*CURATOR))
+    assert site.zk.exists("/services/web").cversion == before
+
+
+def test_node_ports_are_no_more_than_the_pods(site: Site) -> None:
+    site.deploy(service(nodes=6))
+    site.sync(*CURATOR)
+    expect(lambda: len(site.copies()), 6)
+    site.rules(rule("web.shop", 5))
+    expect(lambda: len(site.copies()), 2)
+    two = site.copies()
+    site.rules(rule("web.shop", 5), rule(A, 0))
+    expect(lambda: len(site.copies()), 1)
+    assert site.copies()[0] in two
+    site.rules(rule("web.shop", 5), rule(two[0], 0))
+    expect(lambda: (len(site.copies()), set(two) & set(site.copies())), (2, {two[1]}))
+    site.rules(rule("web.shop", 5, legacy=True))
+    expect(lambda: len(site.copies()), 6)
+
+
+def test_a_node_with_only_drained_pods_gets_no_local_traffic(site: Site) -> None:
+    objects = service(nodes=2)
+    objects[0]["spec"]["externalTrafficPolicy"] = "Local"
+    for n, endpoint in enumerate(objects[1]["endpoints"], 1):
+        endpoint["nodeName"] = f"n{n}"
+    site.deploy(objects)
+    site.sync(*CURATOR)
+    for drained, left in (A, "192.0.2.2"), (B, "192.0.2.1"):
+        site.rules(rule("web.shop", 5), rule(drained, 0))
+        expect(site.copies, [left])
+
+
+@pytest.mark.parametrize("form", PARENTS)
+def test_a_pod_that_registers_itself_gets_no_copy(site: Site, form: str) -> None:
+    parent = f"{PARENTS[form]}/web"
+    site.register(form, B, 8081)
+    site.sync(f"--format={form}={PARENTS[form]}/{{name}}")
+    expect(lambda: site.copies(parent), [A, B])
+    own = site.register(form, A, "8080" if form == "nerve" else 8080)
+    expect(lambda: site.copies(parent), [B])
+    site.zk.set(own, b"{}")
+    expect(lambda: site.copies(parent), [A, B])
+
+
+def test_a_pod_is_recognised_by_its_host_name(site: Site) -> None:
+    pods = {"web-7d9-x2k": "WEB-7d9-x2k", "web-0": "web-0.web.shop.svc.cluster.local", "a": "10-1-0-3.shop.pod.c"}
+    pods |= {"web-1": "web-1", "web-2": "web-2.web.test.svc.cluster.local"}  # may be other hosts
+    objects = service(pods=tuple(f"10.1.0.{n}" for n in range(1, 6)))
+    for endpoint, (pod, host) in zip(objects[1]["endpoints"], pods.items()):
+        endpoint["targetRef"] = {"kind": "Pod", "name": pod}
+        site.register("curator", host)
+    site.deploy(objects)
+    site.sync(CURATOR[1])
+    expect(site.copies, ["10.1.0.4", "10.1.0.5"])
+
+
+def test_a_terminating_pod_that_has_unregistered_is_not_added(site: Site) -> None:
+    own = site.register("curator", A)
+    sync = site.sync(CURATOR[1])
+    expect(site.copies, [B])
+    objects = service()
+    for endpoint in objects[1]["endpoints"]:
+        endpoint["conditions"] = TERMINATING
+    site.deploy(objects)
+    eventually(lambda: b'"terminating":true' in site.children(f"{REGISTRY}/shop/web")["web-ipv4"])
+    site.zk.delete(own)
+    site.settle(sync)
+    assert site.copies() == [B]
+
+
+def test_a_registered_node_port_gets_no_copy_when_its_node_appears(site: Site) -> None:
+    site.register("curator", "192.0.2.3", 30080)
+    site.deploy(service(nodes=2))
+    site.settle(site.sync(CURATOR[1]))
+    site.deploy(service(nodes=4))
+    expect(site.copies, ["192.0.2.1", "192.0.2.2", "192.0.2.4"])
+
+
+def test_dubbo_providers_take_the_weight_and_name_without_a_gap_or_a_new_warm_up(site: Site) -> None:
+    site.register_dubbo()
+    site.deploy(service(dubbo=f"{API}?weight=7"))
+    site.sync(DUBBO, DUBBO_FORMAT)
+    site.expect_providers(OWN_APP, 7)
+    started, sizes = [url[2] for url in site.urls("timestamp")], []
+    site.zk.ChildrenWatch(PROVIDERS, lambda names: sizes.append(len(names)))
+    for weight in 5, 300:
+        site.rules(rule("web.shop", weight), application="web", onlyDubbo=True)
+        site.expect_providers("web", weight)
+    site.rules(rule("web.shop", 5, legacy=True))
+    site.expect_providers(OWN_APP, 7)
+    assert min(sizes) == 3
+    site.rules(rule("web.shop", 0, legacy=True))
+    site.expect_providers()
+    assert list(site.children("/services/web")) == [VM] and site.children("/dubbo/mapping") == {API: b"web"}
+    site.rules(rule("web.shop", 5), rule(A, 2))
+    expect(site.urls, [(A, "web", "2"), (B, "web", "5")])
+    assert [url[2] for url in site.urls("timestamp")] == started
+
+
+@pytest.mark.parametrize(
+    "annotation, stored, app", [("?application=mine", "web", "mine"), ("", "Web", "Web"), ("", "../x", OWN_APP)]
+)
+def test_the_application_of_joined_providers(site: Site, annotation: str, stored: str, app: str) -> None:
+    site.deploy(service(dubbo=API + annotation))
+    site.rules(rule("web.shop", 5), application=stored)
+    site.sync(DUBBO, DUBBO_FORMAT)
+    site.expect_providers(app, 5)
+
+
+@pytest.mark.parametrize("known_by", ["record", "instance", "format"])
+def test_dubbo_instances_stay_out_of_a_znode_that_curator_uses(site: Site, known_by: str) -> None:
+    site.rules(rule("web.shop", 5), application="web")
+    if known_by == "instance":
+        site.register("curator", VM)
+    site.sync(*{"record": [f"{DUBBO},curator"], "instance": [DUBBO], "format": [DUBBO, CURATOR[1]]}[known_by])
+    expect(site.instances, [(A, OWN_APP, "5"), (B, OWN_APP, "5")])
+    expect(site.urls, [(A, "web", "5"), (B, "web", "5")])
+
+
+def test_a_rule_for_another_framework_or_root_leaves_dubbo_alone(site: Site) -> None:
+    site.rules(rule("web.shop", 0))
+    first = site.sync(f"{DUBBO},curator", DUBBO_FORMAT)
+    site.expect_providers(OWN_APP)
+    site.rules(rule("web.shop", 0), ports=[{"name": "dubbo", "port": 8080}])
+    site.expect_providers()
+    first.end()
+    site.sync(DUBBO, "--format=dubbo=/eu")
+    expect(lambda: len(site.urls(parent=f"/eu/{API}/providers")), 2)
+
+
+def test_node_ports_divide_the_weight_of_dubbo_pods(site: Site) -> None:
+    site.deploy(service(nodes=5))
+    site.rules(rule("web.shop", 1))
+    site.sync(DUBBO)
+    expect(lambda: [url[2] for url in site.urls()], ["1", "1"])
+    site.rules(rule("web.shop", 30))
+    expect(lambda: [url[2] for url in site.urls()], ["12"] * 5)
+    site.deploy(service(nodes=6))
+    expect(lambda: [url[2] for url in site.instances()], ["10"] * 6)
+
+
+def test_a_join_alone_registers_only_its_service_with_dubbo(site: Site) -> None:
+    site.register_dubbo()
+    site.deploy(service(), service("other", ("10.2.0.1",)), service("invalid", dubbo="?"))
+    site.rules(rule("web.shop", 5, legacy=True))
+    sync = site.sync(DUBBO)
+    site.settle(sync)
+    assert not site.urls() and "invalid annotation" not in sync.log_tail()
+    for end in (lambda: site.rules(rule("web.shop", 0)), lambda: site.zk.delete(RECORD), site.deploy):
+        site.rules(rule("web.shop", 5))
+        site.expect_providers("web", 5)
+        end()
+        site.expect_providers()
+    assert not site.children("/dubbo/metadata") and list(site.children("/services/web")) == [VM]
+
+
+def test_providers_of_a_join_that_ended_without_a_sync_are_removed(site: Site) -> None:
+    site.rules(rule("web.shop", 5))
+    first = site.sync(DUBBO)
+    site.expect_providers("web", 5)
+    first.end()
+    site.zk.delete(RECORD)
+    site.deploy(manifests.service("other"))
+    site.sync(DUBBO)
+    site.expect_providers()
+
+
+def test_dropping_and_adding_the_dubbo_format_loses_and_leaves_nothing(site: Site) -> None:
+    site.deploy(service(pods=(A,)), service("other", (B,)))
+    other, first = (B, "other.shop.quoll-sync.default", ""), site.sync(DUBBO_FORMAT)
+    expect(site.instances, [(A, OWN_APP, ""), other])
+    first.end()
+    site.deploy(service(pods=(A,)))
+    second = site.sync(DUBBO)
+    site.settle(second)
+    assert site.urls() == [(A, OWN_APP, ""), other]
+    site.rules(rule("web.shop", 5))
+    expect(lambda: (site.urls(), site.instances()), ([(A, "web", "5"), other],) * 2)
+    second.end()
+    site.zk.delete(RECORD)
+    site.sync(DUBBO, DUBBO_FORMAT)
+    site.expect_providers(OWN_APP, hosts=(A,))
+
+
+@pytest.mark.parametrize("remedy", ["--protect", DUBBO_FORMAT])
+def test_a_rule_in_an_open_registry_does_not_get_the_credentials_of_sync(site: Site, remedy: str) -> None:
+    site.register_dubbo(instance=False)
+    acl = [make_digest_acl("sync", "x", all=True), make_acl("world", "anyone", read=True, write=True, delete=True)]
+    site.zk.set_acls(PROVIDERS, acl)
+    site.rules(rule("web.shop", 5))
+    first = site.sync(DUBBO, "--auth=digest:sync:x")
+    eventually(lambda: "run quoll sync with --protect, or with --format dubbo" in first.log_tail(), what=first.log_tail)
+    first.end()
+    assert not site.urls()
+    site.zk.add_auth("digest", "sync:x")
+    site.zk.delete(RECORD)
+    second = site.sync(DUBBO, "--auth=digest:sync:x", remedy)
+    site.settle(second)
+    site.rules(rule("web.shop", 5))
+    expect(site.urls, [(A, "web", "5"), (B, "web", "5")])
