@@ -418,7 +418,7 @@ static void view_add_ip(struct outside_view *v, const struct svc_endpoint *at)
 
 /* While no endpoint serves, the name keeps its nodes, as it would keep a cluster IP. Resolvers would otherwise cache
  * its absence beyond the restart of a pod. */
-static void view_list_ips(struct outside_view *v, bool any_usable)
+static void view_list_ips(struct outside_view *v, bool any_usable, const struct svc_entry *usual)
 {
     bool is_complete = true;
 
@@ -432,6 +432,10 @@ static void view_list_ips(struct outside_view *v, bool any_usable)
         else
             view_add_ip(v, &a->at);
     }
+    bool lacks_ips = usual && !is_complete && v->v4.len + v->v6.len == 0;
+    for (size_t i = 0; lacks_ips && i < usual->endpoint_count; i++) /* there may be a route to the pods */
+        if (usual->endpoints[i].ready)
+            view_add_ip(v, &usual->endpoints[i]);
     if (!is_complete)
         v->ports = NULL;
     bool ports_differ = !v->ports && v->v4.len + v->v6.len > 0;
@@ -499,7 +503,8 @@ static void view_add_clusters(struct outside_view *v, const struct svc_entry *e,
     }
 }
 
-struct outside_view *outside_view_new(const struct svc_entry *e, struct svc *const *members, size_t count)
+struct outside_view *outside_view_new(const struct svc_entry *e, const struct svc_entry *usual,
+                                      struct svc *const *members, size_t count)
 {
     struct owned_view *owned = x_calloc(1, sizeof(*owned));
     struct outside_view *v = &owned->view;
@@ -509,7 +514,7 @@ struct outside_view *outside_view_new(const struct svc_entry *e, struct svc *con
         view_add_clusters(v, e, members, count);
     bool any_usable = view_mark_usable(v);
     v->host = view_find_cname(v);
-    view_list_ips(v, any_usable);
+    view_list_ips(v, any_usable, usual);
     view_make_entry(v);
     return v;
 }

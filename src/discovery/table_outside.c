@@ -13,9 +13,9 @@ const struct outside_view *table_outside(const struct svc_table *t, const struct
 {
     struct svc_node *n = CONTAINER_OF(e, struct svc_node, entry);
 
-    e = table_outside_entry(e);
     if (!n->outside)
-        n->outside = t->clusters ? outside_view_new(e, n->members, t->cluster_count) : outside_view_new(e, &n->svc, 1);
+        n->outside = outside_view_new(table_outside_entry(e), n->for_outside ? e : NULL,
+                                      t->clusters ? n->members : &n->svc, t->clusters ? t->cluster_count : 1);
     return n->outside;
 }
 

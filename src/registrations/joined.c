@@ -120,6 +120,8 @@ static void joined_host(struct joining *to, struct registration *r, unsigned rea
                     x_asprintf("cannot join %s: its address %s is a registered name", to->rule->target, r->host));
     else if (r && hosts_lookup(to->g->reader->hosts, r->host, &ips, &count) < 0)
         to->unknown |= readers;
+    if (r && count == 0 && hosts_denied(to->g->reader->hosts, r->host))
+        gather_note(to->g, x_asprintf("cannot join %s: its host name %s has no address", to->rule->target, r->host));
     if (r)
         gather_joined(to->g, r, ips, count);
     free(own_zone);

@@ -223,6 +223,7 @@ static void roster_divide(const struct listed_endpoints *all, const char *servic
         struct listed_endpoint *e = &all->items[i];
         if (!listed_is_front(e) || !roster_is_for(e, service, readers))
             continue;
+        e->weight = readers == READERS_OUTSIDE && e->of->registers_itself ? 0 : e->weight;
         e->state = !ready && e->state == ENDPOINT_READY ? ENDPOINT_ENDING : e->state;
         parts[i] = e->state == (ready ? ENDPOINT_READY : ENDPOINT_ENDING) ? e->weight : 0;
         e->weight -= parts[i];
@@ -265,22 +266,26 @@ static void roster_take_text(char **to, const char *from)
  * It keeps its host name and labels, so that their rules apply too, and it can still take itself out of service. */
 static void roster_prefer_joined(struct listed_endpoints *all)
 {
-    struct strmap joined = { 0 };
+    struct strmap joined = { 0 }, outside = { 0 };
     size_t kept = 0;
 
     for (size_t i = 0; i < all->len; i++)
         if (all->items[i].of->service)
-            (void)roster_find_usable(&joined, &all->items[i], true);
+            (void)roster_find_usable(all->items[i].of->readers == READERS_OUTSIDE ? &outside : &joined, &all->items[i],
+                                     true);
     for (size_t i = 0; i < all->len; i++) {
         const struct registration *own = all->items[i].of;
         struct registration *pod =
             joined.len > 0 && !own->service ? roster_find_usable(&joined, &all->items[i], false) : NULL;
-        if (!pod) {
+        if (!pod) { /* a program that has registered a node port remains for all readers */
+            pod = outside.len > 0 && !own->service ? roster_find_usable(&outside, &all->items[i], false) : NULL;
+            if (pod)
+                pod->registers_itself = true;
             all->items[kept++] = all->items[i];
             continue;
         }
         pod->registers_itself = true;
-        pod->state = own->state == ENDPOINT_NOT_READY ? ENDPOINT_NOT_READY : pod->state;
+        pod->state = own->state == ENDPOINT_NOT_READY && pod->readers ? ENDPOINT_NOT_READY : pod->state;
         roster_take_text(&pod->host, own->host);
         roster_take_text(&pod->version, own->version);
         roster_take_text(&pod->zone, own->zone);
@@ -290,6 +295,7 @@ static void roster_prefer_joined(struct listed_endpoints *all)
     for (size_t i = 0; i < kept; i++)
         all->items[i].state = all->items[i].of->state;
     strmap_done(&joined, NULL);
+    strmap_done(&outside, NULL);
 }
 
 void roster_update(struct roster *r, const struct roster_input *in, struct listed_service *s, struct strs *holds)

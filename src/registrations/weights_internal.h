@@ -7,13 +7,15 @@
 
 /* What the callers of the name's own framework find. */
 struct framework_view {
-    const char *framework;   /* "Curator and Spring Cloud"; NULL: no registration in a format other than Dubbo's */
-    const char *parent;      /* of such registrations, or else of the last ones; NULL: unknown */
-    size_t old, pods;        /* the ready instances below it */
-    size_t copies;           /* those of the pods that sync has written */
-    const char *application; /* NULL: no provider of Dubbo's has the name */
-    const char *interface;   /* one that it exports; NULL: unknown */
-    bool knows_dubbo;        /* a znode was read in which sync would register Dubbo's pods */
+    const char *framework;    /* "Curator and Spring Cloud"; NULL: no registration in a format other than Dubbo's */
+    const char *parent;       /* of such registrations, or else of the last ones; NULL: unknown */
+    size_t old, pods;         /* the ready instances below it */
+    size_t copies;            /* those of the pods that sync has written */
+    const char *other_parent; /* with such registrations too, where sync registers no pod; NULL: none */
+    bool has_details;         /* an instance has a payload or a URI that those of the pods lack */
+    const char *application;  /* NULL: no provider of Dubbo's has the name */
+    const char *interface;    /* one that it exports; NULL: unknown */
+    bool knows_dubbo;         /* a znode was read in which sync would register Dubbo's pods */
     size_t dubbo_copies;
 };
 

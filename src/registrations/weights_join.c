@@ -43,6 +43,19 @@ static void join_read_url(struct weights *w, const char *name)
     dubbo_url_done(&u);
 }
 
+/* Spring Cloud needs neither. Curator's usual URI has five parts. */
+static bool join_has_details(struct buf data)
+{
+    enum { URI_PARTS = 5 };
+    json_t *o = json_loadb((const char *)data.p, data.n, 0, NULL), *payload = json_object_get(o, "payload");
+    const char *class = json_string_value(json_object_get(payload, "@class"));
+    bool has = (payload && !json_is_null(payload) && !(class && str_has_prefix(class, "org.springframework."))) ||
+               json_array_size(json_object_get(json_object_get(o, "uriSpec"), "parts")) > URI_PARTS;
+
+    json_decref(o);
+    return has;
+}
+
 static void join_read_instance(const char *path, const struct channel_reply *znode, void *data)
 {
     static const char *const frameworks[] = { [FORMAT_CURATOR] = "Curator and Spring Cloud",
@@ -66,6 +79,7 @@ static void join_read_instance(const char *path, const struct channel_reply *zno
     p->found.knows_dubbo |= f == FORMAT_DUBBO;
     if (f >= 0 && f != FORMAT_DUBBO) {
         p->found.framework = frameworks[f];
+        p->w->view.has_details |= join_has_details(znode->data);
         *(join_is_pod(p->w, r) ? &p->found.pods : &p->found.old) += r->state == ENDPOINT_READY;
     }
     registration_free(r);
@@ -90,7 +104,9 @@ static int join_read_parent(struct weights *w, const char *parent, bool was_sour
     bool is_dubbos = has_urls || p.found.knows_dubbo || p.found.dubbo_copies;
     v->knows_dubbo |= is_dubbos || (was_source && w->rules.only_dubbo);
     v->dubbo_copies += p.found.dubbo_copies;
-    if (!v->framework && (p.found.framework || (was_source && !is_dubbos && !w->rules.only_dubbo))) {
+    if (v->parent && p.found.framework && (v->framework || v->copies))
+        v->other_parent = arena_strdup(&w->memory, buf_str(parent));
+    else if (!v->framework && (p.found.framework || (was_source && !is_dubbos && !w->rules.only_dubbo))) {
         v->framework = p.found.framework;
         v->parent = arena_strdup(&w->memory, buf_str(parent));
         v->old = p.found.old;
@@ -268,10 +284,25 @@ static void join_explain_shares(const struct weights *w, json_t *warnings)
         join_warn(warnings,
                   "other share through quoll publish: Kubernetes has no weights, so pods give the joined pods %.0f%%",
                   equal);
-    if (v->parent && t.registers && v->pods == 0)
+    if (v->other_parent)
         join_warn(
             warnings,
-            "pods not registered: callers that read %s, such as Curator and Spring Cloud, do not reach them; search the log of sync for 'cannot register'",
+            "pods not registered in a second tree: sync writes them only to %s, so callers that read %s lose the name with the old instances",
+            v->parent, v->other_parent);
+    if (v->has_details)
+        join_warn(
+            warnings,
+            "payload or uriSpec not copied: the instances in %s have their own, and those that sync writes for the pods do not; if callers need them, let the pods register themselves",
+            v->parent);
+    if (v->parent && t.registers && v->pods == 0 && w->rules.assumed)
+        join_warn(
+            warnings,
+            "pods not found in %s: if sync reads another path, it registers them in the first one of --registrations; check there",
+            v->parent);
+    else if (v->parent && t.registers && v->pods == 0)
+        join_warn(
+            warnings,
+            "pods not registered: callers that read %s, such as Curator and Spring Cloud, do not reach them; see the other warnings, and the log of sync",
             v->parent);
     else if (v->parent && join_differs(by_znodes, &t))
         join_warn(
@@ -279,7 +310,7 @@ static void join_explain_shares(const struct weights *w, json_t *warnings)
             "other share for %s: they ignore weights, and give the pods %.0f%%, by the number of instances in %s. %s",
             v->framework ? v->framework : "Curator and Spring Cloud", by_znodes, v->parent,
             t.pods == 0    ? "Take pods that register themselves out of service, or check sync's log and --format"
-            : !t.registers ? "Repeat the join to register the pods"
+            : !t.registers ? "Sync registers no pods for a join of 0.8.0"
                            : "To change that, scale the pods or stop old instances");
     if (v->knows_dubbo && t.pods > 0 && v->dubbo_copies == 0)
         join_warn(
@@ -331,21 +362,48 @@ static void join_explain_ports(const struct weights *w, const struct weight_rule
     }
 }
 
+/* Kubernetes balances behind a node port or a load balancer, whatever the rules say. */
+static void join_explain_fronts(const struct weights *w, const struct weight_rule *rule, json_t *warnings)
+{
+    bool has_front = false, has_ready_pod = false, has_ready_outside = false;
+    const char *pod_rule = NULL;
+
+    for (const struct listed_endpoint *e = w->instances.items; e < w->instances.items + w->instances.len; e++) {
+        if (!rule_matches(rule, e))
+            continue;
+        has_front |= listed_is_front(e);
+        has_ready_pod |= !listed_is_front(e) && e->state == ENDPOINT_READY;
+        has_ready_outside |= readers_include(e->of->readers, READERS_OUTSIDE) && e->state == ENDPOINT_READY;
+        pod_rule = !listed_is_front(e) && e->rule && strcmp(e->rule, rule->target) != 0 ? e->rule : pod_rule;
+    }
+    if (has_front && pod_rule && has_ready_pod)
+        join_warn(
+            warnings,
+            "rule not in effect for all callers: the node ports or load balancers of %s still send calls to the pods that %s matches; to drain a pod, make it not ready",
+            rule->target, pod_rule);
+    if (has_front && has_ready_pod && !has_ready_outside)
+        join_warn(
+            warnings,
+            "no outside address gets calls: rules have drained those of %s, or programs have registered them; callers without a route to the pods do not follow its weight",
+            rule->target);
+}
+
 static void join_explain_addresses(const struct weights *w, const struct weight_rule *rule, json_t *warnings)
 {
     uint16_t number;
-
     const struct listed_endpoint *usual = join_find(w, rule, READERS_DEFAULT, NULL, &number);
     const struct listed_endpoint *outside = join_find(w, rule, READERS_OUTSIDE, NULL, &number);
     if (!usual || !outside)
-        join_warn(warnings, "no outside address: %s cannot reach %s; 'quoll resolve %s --outside' says why",
-                  usual ? "callers without a route to the pods" : "callers outside Kubernetes", rule->target,
-                  rule->target);
+        join_warn(
+            warnings, "no outside address: %s cannot reach %s; see 'quoll resolve %s --outside', and the log of sync",
+            usual ? "callers without a route to the pods" : "callers outside Kubernetes", rule->target, rule->target);
     else if (listed_is_front(outside) && !listed_is_front(usual) && str_ieq(rule->target, w->target))
         join_warn(
             warnings,
             "callers get the addresses of pods: those without a route to the pods need --outside, or the annotation quoll.dev/address on %s",
             rule->target);
+    if (outside)
+        join_explain_fronts(w, rule, warnings);
     for (size_t i = 0; i < json_array_size(w->ports); i++) {
         const char *name = service_port_name(json_array_get(w->ports, i));
         int64_t own = join_port_number(w->ports, name);

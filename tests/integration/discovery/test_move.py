@@ -153,6 +153,9 @@ def test_outside_a_records_omit_node_ports_and_srv_records_have_them(site):
         assert set(targets) == {"10.1.0.1:8080", "10.1.0.2:8080", "192.0.2.1:30080", "192.0.2.2:30080"}
         assert targets["192.0.2.1:30080"] / targets["10.1.0.1:8080"] == pytest.approx(1.5, 0.01)
         assert sorted(dig(port, name, "A")) == ["10.1.0.1", "10.1.0.2"]
+        site.weight("10.1.0.1", 0)
+        site.weight("10.1.0.2", 0)
+        eventually(lambda: sorted(dig(port, name, "A")) == ["10.0.0.1", "10.0.0.2", "10.0.0.3"])
 
 
 def test_outside_addresses_outlast_a_restart_without_the_api_server_and_follow_the_rule(site, monkeypatch):
@@ -225,6 +228,59 @@ def test_a_joined_pod_can_take_itself_out_of_service(site):
     expect(site, {A: 100, B: 100})
     site.zk.set("/services/web/pod", json.dumps({"address": "10.0.0.1", "port": 8080}).encode())
     expect(site, {A: 100, B: 100, POD: 5})
+
+
+def test_a_pod_of_a_join_of_0_8_0_stays_ready_although_it_is_out_of_service(site):
+    site.zk.create("/services/web/pod", json.dumps({"address": "10.0.0.1", "port": 8080, "enabled": False}).encode())
+    store_rule_of_0_8_0(site, "web.shop", 5, True)
+    site.sync()
+    expect(site, {A: 100, B: 100, POD: 5})
+
+
+def test_a_program_that_registers_a_node_port_remains_for_all_readers(site):
+    expose(site)
+    site.zk.set("/services/web/2", json.dumps({"address": "192.0.2.2", "port": 30080}).encode())
+    site.sync()
+    site.weight("web.shop", 0)
+    for flags in [], ["--outside"]:
+        expect(site, {A: 100, "192.0.2.2:30080": 100}, *flags)
+    site.weight("web.shop", 5)
+    expect(site, {A: 100, "192.0.2.1:30080": 15, "192.0.2.2:30080": 100}, "--outside")
+
+
+def test_a_rule_that_a_node_port_defeats_is_reported(site):
+    expose(site)
+    site.sync()
+    assert "rule not in effect" not in site.weight("web.shop", 5).stderr
+    assert "still send calls to the pods that 10.0.0.3 matches" in site.weight("10.0.0.3", 0).stderr
+    said = site.weight("192.0.2.1", 0).stderr + site.weight("10.0.0.3", "--reset").stderr
+    assert "no outside address gets calls" not in said and said.count("rule not in effect") == 1
+    assert "no outside address gets calls" in site.weight("192.0.2.2", 0).stderr
+
+
+@pytest.mark.parametrize("details, reported", [
+    ({"payload": {"@class": "com.example.Details"}}, True), ({"uriSpec": {"parts": [{}] * 6}}, True),
+    ({"payload": {"@class": SPRING}, "uriSpec": {"parts": [{}] * 5}}, False), ({"payload": None}, False)])
+def test_details_that_the_instances_of_pods_lack_are_reported(site, details, reported):
+    site.zk.set("/services/web/2", json.dumps({"address": "10.1.0.2", "port": 80, **details}).encode())
+    site.sync()
+    assert ("not copied" in site.weight("web.shop", 0).stderr) == reported
+
+
+def test_a_second_tree_that_gets_no_pods_is_reported(site):
+    site.sync("--registrations=curator=/us")
+    assert "second tree" not in site.weight("web.shop", 5).stderr
+    site.zk.create("/us/web/1", json.dumps({"address": "10.1.0.3", "port": 80}).encode(), makepath=True)
+    site.expect({A: 100, B: 100, "10.1.0.3:80": 100, POD: 5})
+    assert "only to /services/web, so callers that read /us/web" in site.weight("web.shop", 5).stderr
+
+
+def test_a_nested_name_is_created_again_in_the_tree_that_sync_reads(site):
+    site.start("sync", site.api, "--registrations=nerve")
+    eventually(lambda: site.zk.exists(f"{REGISTRY}/shop/web"))
+    done = site.weight("web.shop", 100, "--port=8080", name="pay/services")
+    assert done.returncode == 0 and "pods not found in /services/pay/services" in done.stderr
+    assert len(site.zk.get_children("/nerve/services/pay/services")) == 1
 
 
 def test_a_mapping_to_the_port_of_an_old_instance_outlasts_it(site):
