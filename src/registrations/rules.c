@@ -129,17 +129,22 @@ void rules_apply(const struct weight_rules *rules, int64_t legacy_max, struct li
     strs_done(&targets);
 }
 
+static int64_t weights_part(int64_t total, int64_t weight, int64_t sum)
+{
+    return (int64_t)((double)total * (double)weight / (double)sum); /* a legacy weight could overflow the product */
+}
+
 void weights_divide(int64_t total, int64_t *weights, size_t count)
 {
-    int64_t sum = 0, seen = 0, given = 0;
+    int64_t sum = 0, left = total;
 
     for (size_t i = 0; i < count; i++)
         sum += weights[i];
-    for (size_t i = 0; i < count && sum > 0; i++) {
-        seen += weights[i];
-        weights[i] = (int64_t)((double)total * (double)seen / (double)sum) - given;
-        given += weights[i];
-    }
+    for (size_t i = 0; i < count && sum > 0; i++)
+        left -= weights_part(total, weights[i], sum);
+    for (size_t i = 0; i < count; i++)
+        if (weights[i] > 0)
+            weights[i] = weights_part(total, weights[i], sum) + (left-- > 0);
 }
 
 /* ---- the list ---- */

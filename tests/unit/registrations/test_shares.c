@@ -109,6 +109,23 @@ static void test_the_number_of_addresses_and_other_instances_change_no_weight(vo
     }
 }
 
+static void test_one_more_address_changes_few_parts(void **state)
+{
+    enum { NODES = 200 };
+    int64_t before[NODES + 1], after[NODES + 1];
+    size_t changed = 0;
+
+    for (size_t i = 0; i <= NODES; i++) {
+        before[i] = i != NODES / 2;
+        after[i] = 1;
+    }
+    weights_divide(500, before, NODES + 1);
+    weights_divide(500, after, NODES + 1);
+    for (size_t i = 0; i <= NODES; i++)
+        changed += before[i] != after[i];
+    assert_in_range(changed, 1, 3);
+}
+
 static void test_a_rule_of_0_8_0_keeps_its_scale_beside_a_new_one(void **state)
 {
     struct name n = { 1, .s = { "web" } };
@@ -150,6 +167,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_number_of_addresses_and_other_instances_change_no_weight),
+        cmocka_unit_test(test_one_more_address_changes_few_parts),
         cmocka_unit_test(test_a_rule_of_0_8_0_keeps_its_scale_beside_a_new_one),
         cmocka_unit_test(test_the_version_of_a_rule_survives_in_the_members_that_0_8_0_keeps),
     };

@@ -51,7 +51,8 @@ void rules_remove(struct weight_rules *rules, const char *target);
 bool rules_join_any(const struct weight_rules *rules); /* NULL is fine */
 /* Sets e->weight and e->rule. rules may be NULL. legacy_max: what WEIGHT_MAX means in a legacy rule. */
 void rules_apply(const struct weight_rules *rules, int64_t legacy_max, struct listed_endpoint *e);
-/* Replaces the weights by parts of `total` in the same proportions, unless all are 0. Some parts may be 0. */
+/* Replaces the weights by parts of `total` in the same proportions, unless all are 0. Some parts may be 0. The first
+ * ones get the remainder, so that one more weight changes few parts. */
 void weights_divide(int64_t total, int64_t *weights, size_t count);
 void rules_done(struct weight_rules *rules);
 
