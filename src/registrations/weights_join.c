@@ -221,6 +221,7 @@ struct join_totals {
     int64_t old, pods;           /* the ready weights */
     int64_t old_registered;      /* without rules */
     size_t old_count, pod_count; /* the ready ones whose weight is above 0 */
+    size_t idle_count;           /* the pods that would get calls at a higher weight */
     bool registers;              /* a join is not legacy, so sync writes these pods for the framework */
 };
 
@@ -231,6 +232,7 @@ static struct join_totals join_totals(const struct weights *w, unsigned readers)
     for (const struct listed_endpoint *e = w->instances.items; e < w->instances.items + w->instances.len; e++) {
         if (!e->of->service && (e->state == ENDPOINT_READY || e->state == ENDPOINT_DRAINED))
             t.old_registered += e->of->weight;
+        t.idle_count += e->state == ENDPOINT_DRAINED && (e->of->readers & readers);
         if (e->state != ENDPOINT_READY || !readers_include(e->of->readers, readers))
             continue;
         *(e->of->service ? &t.pods : &t.old) += e->weight;
@@ -282,7 +284,7 @@ static void join_explain_shares(const struct weights *w, json_t *warnings)
 
     if (w->is_published && join_differs(equal, &t))
         join_warn(warnings,
-                  "other share through quoll publish: Kubernetes has no weights, so pods give the joined pods %.0f%%",
+                  "weights ignored by Kubernetes: callers in pods send %.0f%% of their connections to the joined pods",
                   equal);
     if (v->other_parent)
         join_warn(
@@ -302,16 +304,18 @@ static void join_explain_shares(const struct weights *w, json_t *warnings)
     else if (v->parent && t.registers && v->pods == 0)
         join_warn(
             warnings,
-            "pods not registered: callers that read %s, such as Curator and Spring Cloud, do not reach them; see the other warnings, and the log of sync",
+            "pods not registered: callers that read %s, such as Curator and Spring Cloud, do not reach them; 'quoll resolve' of the name or the log of sync says why",
             v->parent);
     else if (v->parent && join_differs(by_znodes, &t))
-        join_warn(
-            warnings,
-            "other share for %s: they ignore weights, and give the pods %.0f%%, by the number of instances in %s. %s",
-            v->framework ? v->framework : "Curator and Spring Cloud", by_znodes, v->parent,
-            t.pods == 0    ? "Take pods that register themselves out of service, or check sync's log and --format"
-            : !t.registers ? "Sync registers no pods for a join of 0.8.0"
-                           : "To change that, scale the pods or stop old instances");
+        join_warn(warnings, "weights ignored by %s: they give the pods %.0f%%, by the number of instances in %s. %s",
+                  v->framework ? v->framework : "Curator and Spring Cloud", by_znodes, v->parent,
+                  t.pods == 0    ? "Take pods that register themselves out of service, or check sync's log and --format"
+                  : !t.registers ? "Sync registers no pods for a join of 0.8.0"
+                                 : "To change that share, start or stop instances");
+    else if (v->old > 0 && t.pods == 0 && t.idle_count > 0 && w->target && rules_find(&w->rules, w->target) &&
+             rules_find(&w->rules, w->target)->joins)
+        join_warn(warnings, "weights ignored by %s: any weight above 0 will give the pods up to %.0f%% of their calls",
+                  v->framework, join_percent((double)t.idle_count, (double)v->old));
     if (v->knows_dubbo && t.pods > 0 && v->dubbo_copies == 0)
         join_warn(
             warnings,
@@ -323,7 +327,7 @@ static void join_explain_shares(const struct weights *w, json_t *warnings)
     else if (v->dubbo_copies > 0 && (join_differs(by_dubbo, &t) || (t.old > 0 && join_differs(equal, &t))))
         join_warn(
             warnings,
-            "other share for Dubbo: its consumers ignore rules for the old providers, and give the pods %.0f%%. Dubbo 3 may ignore all weights if it uses provider URLs and one of them has none",
+            "rules partly ignored by Dubbo: its consumers follow no rule for the old providers, and give the pods %.0f%%. Dubbo 3 may ignore all weights if it uses provider URLs and one of them has none",
             by_dubbo);
 }
 
@@ -344,7 +348,7 @@ static void join_warn_port(json_t *warnings, int64_t own, const struct weight_ru
 {
     join_warn(
         warnings,
-        "other port number: callers by A record use port %lld and would lose calls, because %s has port %u; use the same number, or SRV records or a port mapping",
+        "other port number: callers by A record use port %lld and would lose calls, because the addresses of %s have port %u; let the pods listen on the same number, or use SRV records or a port mapping",
         (long long)own, rule->target, number);
 }
 
@@ -365,13 +369,14 @@ static void join_explain_ports(const struct weights *w, const struct weight_rule
 /* Kubernetes balances behind a node port or a load balancer, whatever the rules say. */
 static void join_explain_fronts(const struct weights *w, const struct weight_rule *rule, json_t *warnings)
 {
-    bool has_front = false, has_ready_pod = false, has_ready_outside = false;
+    bool has_front = false, has_outside = false, has_ready_pod = false, has_ready_outside = false;
     const char *pod_rule = NULL;
 
     for (const struct listed_endpoint *e = w->instances.items; e < w->instances.items + w->instances.len; e++) {
         if (!rule_matches(rule, e))
             continue;
         has_front |= listed_is_front(e);
+        has_outside |= e->of->readers == READERS_OUTSIDE;
         has_ready_pod |= !listed_is_front(e) && e->state == ENDPOINT_READY;
         has_ready_outside |= readers_include(e->of->readers, READERS_OUTSIDE) && e->state == ENDPOINT_READY;
         pod_rule = !listed_is_front(e) && e->rule && strcmp(e->rule, rule->target) != 0 ? e->rule : pod_rule;
@@ -381,7 +386,7 @@ static void join_explain_fronts(const struct weights *w, const struct weight_rul
             warnings,
             "rule not in effect for all callers: the node ports or load balancers of %s still send calls to the pods that %s matches; to drain a pod, make it not ready",
             rule->target, pod_rule);
-    if (has_front && has_ready_pod && !has_ready_outside)
+    if (has_outside && has_ready_pod && !has_ready_outside)
         join_warn(
             warnings,
             "no outside address gets calls: rules have drained those of %s, or programs have registered them; callers without a route to the pods do not follow its weight",
@@ -400,19 +405,18 @@ static void join_explain_addresses(const struct weights *w, const struct weight_
     else if (listed_is_front(outside) && !listed_is_front(usual) && str_ieq(rule->target, w->target))
         join_warn(
             warnings,
-            "callers get the addresses of pods: those without a route to the pods need --outside, or the annotation quoll.dev/address on %s",
+            "Quoll's readers get the addresses of pods: those without a route to the pods need --outside, or the annotation quoll.dev/address on %s",
             rule->target);
-    if (outside)
-        join_explain_fronts(w, rule, warnings);
     for (size_t i = 0; i < json_array_size(w->ports); i++) {
         const char *name = service_port_name(json_array_get(w->ports, i));
         int64_t own = join_port_number(w->ports, name);
 
         if (!join_find(w, rule, READERS_CLUSTER, name, &number))
-            join_warn(warnings,
-                      "port not served: the port %s of %s ends with the old instances; give %s a port of that name",
-                      name, w->q->name, rule->target);
-        else if (join_find(w, rule, READERS_DEFAULT, name, &number) && number != own)
+            join_warn(
+                warnings,
+                "port not served: callers of the port %s fail once the old instances stop; give %s a port of that name, or see quoll.dev/port",
+                name, rule->target);
+        else if (!w->is_published && join_find(w, rule, READERS_DEFAULT, name, &number) && number != own)
             join_warn_port(warnings, own, rule, number);
         else if (join_find(w, rule, READERS_OUTSIDE, name, &number) && number != own)
             join_warn(
@@ -451,16 +455,39 @@ static void join_explain_access(const struct weights *w, json_t *warnings)
     channel_reply_free(registry);
 }
 
+/* The Service's number for a port never changes. */
+static void join_explain_given_ports(const struct weights *w, json_t *warnings)
+{
+    for (size_t i = 0; w->q->ports && i < w->q->ports->len; i++) {
+        const char *text = w->q->ports->items[i], *equals = strchr(text, '=');
+        int64_t number = strtol(equals ? equals + 1 : text, NULL, 10);
+
+        for (size_t k = 0; k < json_array_size(w->ports); k++)
+            if (service_port_has_number(json_array_get(w->ports, k), (uint16_t)number))
+                return;
+    }
+    if (w->q->ports && w->q->ports->len > 0)
+        join_warn(
+            warnings,
+            "ports not changed: %s exists, so --port only adds numbers for port mappings; to replace its ports, reset the rule with --force and join again",
+            w->q->name);
+}
+
 void weights_explain(struct weights *w, json_t *warnings)
 {
+    /* A listing or a drain during the move. */
+    bool is_step = (!w->target || w->q->weight == 0) && join_totals(w, READERS_DEFAULT).old_registered > 0;
+
+    join_explain_given_ports(w, warnings);
     for (const struct weight_rule *r = w->rules.list.items; r < w->rules.list.items + w->rules.list.len; r++) {
         uint16_t number;
+        bool is_set = str_ieq(r->target, w->target);
         const struct listed_endpoint *e = r->joins ? join_find(w, r, READERS_CLUSTER, NULL, &number) : NULL;
 
         if (r->legacy && r->weight > 0 && w->legacy_max != WEIGHT_MAX)
             join_warn(
                 warnings,
-                "rule of 0.8.0: the weight %u of %s now counts as %lld, and that can change with the instances; set it again",
+                "rule of 0.8.0: the weight %u of %s now counts as %lld, and that can change with the instances; set it again, to that number",
                 r->weight, r->target, (long long)(r->weight * w->legacy_max / WEIGHT_MAX));
         if (e && !e->of->readers)
             join_warn(
@@ -468,9 +495,13 @@ void weights_explain(struct weights *w, json_t *warnings)
                 "join of 0.8.0: all callers get the same addresses of %s, and sync does not register them for the name's framework; %s",
                 r->target, r->legacy ? "set its weight again" : "run quoll sync 0.9.0 or later");
         if (e)
+            join_explain_fronts(w, r, warnings);
+        if (e && (is_set || is_step))
             join_explain_addresses(w, r, warnings);
-        else if (r->joins && str_ieq(r->target, w->target))
+        else if (r->joins && is_set)
             join_explain_ports(w, r, warnings);
+        else if (r->joins && !e)
+            join_warn(warnings, "no pods joined: %s does not exist, has no pods, or is not known to sync", r->target);
     }
     if (!rules_join_any(&w->rules))
         return;

@@ -173,8 +173,8 @@ def test_a_port_that_callers_would_lose_is_reported(site):
     site.sync()
     done = site.weight("web.shop", 0)
     assert done.returncode == 0
-    assert "use port 80 and would lose calls, because web.shop has port 8080" in done.stderr
-    assert "port not served: the port https" in done.stderr
+    assert "use port 80 and would lose calls, because the addresses of web.shop have port 8080" in done.stderr
+    assert "port not served: callers of the port https" in done.stderr
 
 
 @pytest.mark.parametrize("port, reported", [(80, True), (8080, False)])
@@ -194,21 +194,25 @@ def test_a_port_of_the_service_serves_its_namesake_and_not_the_usual_port(site):
         "metadata": {"name": "tls", "namespace": "shop", "labels": {"kubernetes.io/service-name": "web"}},
         "addressType": "IPv4", "ports": [{"name": "https", "port": 443}], "endpoints": [{"addresses": ["10.0.0.2"]}]})
     site.sync()
-    assert "port not served: the port main" in site.weight("web.shop", 5).stderr
+    assert "port not served: callers of the port main" in site.weight("web.shop", 5).stderr
     found = quoll(site.build_dir, "resolve", "--zk", site.address, "web.zookeeper:main", "-o", "plain").stdout
     assert set(found.split()) == {A, B}
 
 
 def test_the_share_that_curator_and_spring_give_is_reported(site):
     site.sync()
-    assert "share" not in site.weight("web.shop", 0).stderr
-    assert "Curator and Spring Cloud: they ignore weights, and give the pods 33%" in site.weight("web.shop", 5).stderr
-    assert "share" not in site.weight("web.shop", 100).stderr
+    assert "any weight above 0 will give the pods up to 33%" in site.weight("web.shop", 0).stderr
+    assert not site.weight(A, 100).stderr + site.weight(A, "--reset").stderr
+    assert "weights ignored by Curator and Spring Cloud: they give the pods 33%" in site.weight("web.shop", 5).stderr
+    assert "ignored" not in site.weight("web.shop", 100).stderr
+    assert "other port number" in site.weight().stderr
     assert "give the pods 33%" in site.weight("zone=old", 0).stderr
     for n in 1, 2:
         site.zk.delete(f"/services/web/{n}")
     site.expect({POD: 100})
-    assert "share" not in site.weight().stderr
+    assert not site.weight().stderr
+    site.api.delete("services", "shop", "web")
+    eventually(lambda: "no pods joined: web.shop" in site.weight().stderr)
 
 
 @pytest.mark.parametrize("flags, remedy", [([OWNER], "with --protect"), (["--protect", SYNC], "let the identity of sync"),
@@ -320,7 +324,7 @@ def test_a_lost_name_is_created_again_from_its_pods(site, registered, name):
     assert quoll(site.build_dir, "resolve", "--zk", site.address, f"{name}.zookeeper:8001").stdout
     instance, = site.zk.get_children(f"/services/{registered}")
     assert json.loads(site.zk.get(f"/services/{registered}/{instance}")[0])["address"] == "10.0.0.1"
-    assert site.weight("web.shop", 7, name=name).returncode == 0
+    assert "ports not changed" in site.weight("web.shop", 7, "--port=9000", name=registered).stderr
     expect(site, {POD: 7}, name=name)
 
 
