@@ -285,20 +285,12 @@ static const json_t *port_with_name(const json_t *ports, const char *name)
     return NULL;
 }
 
-/* 0: it has none. */
-static uint16_t main_port_number(const struct registration *r)
-{
-    for (size_t i = 0; i < r->port_count; i++)
-        if (strcmp(r->ports[i].name, REGISTRATION_MAIN_PORT) == 0)
-            return r->ports[i].port;
-    return 0;
-}
-
 static bool is_listed_as_main(const struct roster *listed, const struct registration *r)
 {
     for (size_t i = 0; i < listed->entries.len; i++) {
         const struct registration *of = listed->entries.items[i].endpoint.of;
-        if (main_port_number(of) == r->ports[0].port && of->znode && strcmp(of->znode, r->znode) == 0)
+        if (registration_port_number(of, REGISTRATION_MAIN_PORT) == r->ports[0].port && of->znode &&
+            strcmp(of->znode, r->znode) == 0)
             return true;
     }
     return false;
@@ -311,7 +303,7 @@ static char *listeners_of_main(const struct registrations *dubbo, const struct r
     const json_t *main = port_with_name(ports, REGISTRATION_MAIN_PORT);
 
     for (size_t i = 0; main && i < others->list.len; i++)
-        if (service_port_has_number(main, main_port_number(others->list.items[i])))
+        if (service_port_has_number(main, registration_port_number(others->list.items[i], REGISTRATION_MAIN_PORT)))
             return NULL;
     for (size_t i = 0; main && i < dubbo->list.len; i++) {
         const struct registration *r = dubbo->list.items[i];

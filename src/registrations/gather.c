@@ -391,6 +391,7 @@ static void gather_endpoints(struct gathering *g, struct registration *r)
     int rc = hosts_lookup(g->reader->hosts, r->host, &ips, &n);
     bool denied = n == 0 && hosts_denied(g->reader->hosts, r->host), failed = denied || rc == RC_UNAVAIL;
 
+    g->is_partial |= failed;
     if (rc < 0) {
         char *host = roster_host_key(r);
         roster_add_doubt(&g->input, path, failed ? DOUBT_UNUSABLE : DOUBT_PENDING);
@@ -424,7 +425,7 @@ struct instance_walk {
 };
 
 /* Spring's metadata may name Dubbo's classes too. */
-static bool is_of_spring(const struct quoll_cache_node *node)
+bool gather_is_of_spring(const struct quoll_cache_node *node)
 {
     static const char package[] = "org.springframework.cloud.zookeeper.";
 
@@ -438,7 +439,7 @@ static void gather(const struct quoll_cache_node *node, void *data)
     struct registration *r = NULL;
     struct failure err = { "" };
     const char *name = strrchr(node->path, '/') + 1;
-    bool tries_dubbo = w->has_dubbo && (w->format == FORMAT_DUBBO || !is_of_spring(node));
+    bool tries_dubbo = w->has_dubbo && (w->format == FORMAT_DUBBO || !gather_is_of_spring(node));
     int rc =
         tries_dubbo ? registration_decode(FORMAT_DUBBO, name, node->data, node->data_len, &r, &err) : RC_UNSUPPORTED;
     struct registrations *all = rc == RC_UNSUPPORTED ? &g->registrations : &w->dubbo;
@@ -656,6 +657,10 @@ void gather_list(struct gathering *g)
 {
     struct strs holds = { 0 };
 
+    STRMAP_EACH(slot, &g->input.doubts)
+    {
+        g->is_partial |= *(const enum roster_doubt *)slot->value == DOUBT_UNUSABLE;
+    }
     g->input.lost_ms = g->reader->loss.lost_ms;
     g->input.intact_zxid = g->reader->loss.intact_zxid;
     g->input.registered = g->registrations.list.len > 0;

@@ -212,6 +212,8 @@ void joined_merge(struct gathering *g)
         *e = all->items[i];
         struct registration *r = e->of;
         struct listed_endpoint *same = r->readers ? joined_find(&kept, e, READERS_CLUSTER) : NULL;
+        if (!same && r->only_lends)
+            continue;
         if (same) {
             same->of->readers |= r->readers;
         } else if (r->readers && (same = joined_find(&kept, e, r->readers))) {

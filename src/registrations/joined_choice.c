@@ -12,23 +12,15 @@ struct joined_chooser {
     struct strmap *picks;
 };
 
-uint16_t joined_port_number(const struct registration *r, const char *name)
-{
-    for (size_t i = 0; i < r->port_count; i++)
-        if (strcmp(r->ports[i].name, name) == 0)
-            return r->ports[i].port;
-    return 0;
-}
-
 /* Returns its key, owned. A host name becomes part of a path, and may come from the registry. Port 0: it has none. */
 static char *joined_target(enum format f, const struct listed_endpoint *e, bool by_name, struct format_target *ret)
 {
     const char *host = e->of->host;
     size_t plain = strspn(host, "abcdefghijklmnopqrstuvwxyz0123456789.-");
 
-    *ret = (struct format_target){ .port = joined_port_number(e->of, REGISTRATION_MAIN_PORT) };
+    *ret = (struct format_target){ .port = registration_port_number(e->of, REGISTRATION_MAIN_PORT) };
     if (!ret->port && f != FORMAT_NERVE)
-        ret->port = f == FORMAT_CURATOR ? joined_port_number(e->of, "https") : e->of->ports[0].port;
+        ret->port = f == FORMAT_CURATOR ? registration_port_number(e->of, "https") : e->of->ports[0].port;
     if (by_name && plain > 0 && !host[plain] && plain < sizeof(ret->address))
         memcpy(ret->address, host, plain);
     else
@@ -66,7 +58,6 @@ static void joined_choose_source(const struct joined_chooser *c, struct joined_s
                                  enum endpoint_state state)
 {
     unsigned listed = 0;
-    bool has_front = false;
     size_t room = 0;
 
     ENDPOINTS_EACH(e, c->all)
@@ -74,39 +65,22 @@ static void joined_choose_source(const struct joined_chooser *c, struct joined_s
         if (!joined_is_for(e, source, ~0U))
             continue;
         listed |= e->of->readers;
-        has_front |= listed_is_front(e) || (e->of->readers & READERS_OUTSIDE);
         room += !listed_is_front(e) && e->state == state && !e->of->registers_itself;
     }
     unsigned readers = listed & READERS_OUTSIDE ? READERS_OUTSIDE : READERS_DEFAULT;
-    source->is_blind = source->rule->weight > 0 && !has_front && (source->is_known ? source->unknown != 0 : !listed);
     joined_take(c, source, readers, state, true, &room);
-    if (state == ENDPOINT_READY && !source->is_blind && !source->only_stored)
+    if (state != ENDPOINT_READY || source->only_stored)
+        return;
+    if (!source->lacks_outside || readers == READERS_OUTSIDE)
         joined_take(c, source, readers, state, false, &room);
-}
-
-static void joined_keep_unlisted(const struct joined_chooser *c)
-{
-    struct strmap listed = { 0 };
-
-    ENDPOINTS_EACH(e, c->all)
-    {
-        char *key = joined_target(c->format, e, true, &(struct format_target){ 0 });
-        strmap_set_s(&listed, key, &listed);
-        free(key);
-    }
-    STRMAP_EACH(slot, c->stored)
-    {
-        if (!strmap_get_s(&listed, slot->key) && !strmap_get_s(&c->registered, slot->key))
-            strmap_set_s(c->picks, slot->key, x_calloc(1, sizeof(struct joined_pick)));
-    }
-    strmap_done(&listed, NULL);
+    source->is_short = room > 0;
 }
 
 void joined_choose(enum format f, const struct listed_endpoints *all, struct joined_sources *sources,
                    const struct strmap *stored, struct strmap *ret)
 {
     struct joined_chooser c = { f, all, stored, .picks = ret };
-    bool has_ready = false, is_blind = false;
+    bool has_ready = false;
 
     ENDPOINTS_EACH(e, all)
     {
@@ -117,14 +91,10 @@ void joined_choose(enum format f, const struct listed_endpoints *all, struct joi
         has_ready |= e->state == ENDPOINT_READY;
         free(key);
     }
-    for (size_t i = 0; i < sources->len; i++) {
+    for (size_t i = 0; i < sources->len; i++)
         joined_choose_source(&c, &sources->items[i], ENDPOINT_READY);
-        is_blind |= sources->items[i].is_blind;
-    }
     has_ready |= ret->len > 0;
     for (size_t i = 0; i < sources->len && !has_ready; i++)
         joined_choose_source(&c, &sources->items[i], ENDPOINT_ENDING);
-    if (is_blind)
-        joined_keep_unlisted(&c);
     strmap_done(&c.registered, NULL);
 }

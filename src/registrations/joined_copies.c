@@ -16,7 +16,7 @@ struct copies_look {
     const struct registration_tree *walked;
     struct strmap stored;   /* below `parent`: rule_host_port -> its cache node */
     struct strmap unwanted; /* path -> cache node */
-    bool has_dubbo, has_format_copy;
+    bool has_dubbo, has_spring, has_format_copy, wants_any;
     struct joined_ops ops;
 };
 
@@ -85,6 +85,7 @@ static void copies_note_sibling(const struct quoll_cache_node *node, void *data)
     bool nested = l->tree->format == FORMAT_SERVERSET;
 
     l->has_dubbo |= dubbo_is_instance(buf_of(node->data, node->data_len));
+    l->has_spring |= gather_is_of_spring(node);
     l->has_format_copy |= copies_has_mark(l, node, false);
     if (!copies_has_mark(l, node, true))
         return;
@@ -100,27 +101,16 @@ static void copies_note_sibling(const struct quoll_cache_node *node, void *data)
     json_decref(o);
 }
 
-/* A parent that was created for these znodes goes after them, unless somebody has given it an ACL. */
-static void copies_note_source(struct copies_look *l, const char *source)
-{
-    if (!(l->walked = copies_tree(l->g, source)) ||
-        quoll_cache_children(l->walked->cache, source, copies_note_own, l) > 0)
-        return;
-    const struct quoll_cache_node *node = quoll_cache_get(l->walked->cache, source);
-    if (node && node->stat.aversion == 0 && buf_is(buf_of(node->data, node->data_len), sync_mark(l->sync, true)) &&
-        !cache_is_refused(l->walked->cache, source))
-        strmap_set_s(&l->unwanted, source, (void *)node);
-}
-
 static void copies_want(struct copies_look *l, const struct quoll_cache_node *stored, struct joined_pick *pick)
 {
-    if (stored && (!pick->source || !pick->source->is_known)) {
+    if (stored && !pick->source->is_known) {
         strmap_del_s(&l->unwanted, stored->path);
         return;
     }
     const struct registration *r = pick->endpoint->of;
     struct slice_port *ports = x_calloc(r->port_count, sizeof(*ports));
     struct svc_endpoint named = { .ports = ports };
+    json_t *metadata = l->tree->format != FORMAT_CURATOR || l->has_spring ? pick->source->metadata : NULL;
     char *data;
 
     for (size_t i = 0; i < r->port_count; i++)
@@ -129,7 +119,7 @@ static void copies_want(struct copies_look *l, const struct quoll_cache_node *st
                 (struct slice_port){ .name = r->ports[i].name, .port = r->ports[i].port, .proto = PROTO_TCP };
     pick->target.endpoint = &named;
     char *name = format_instance(l->tree->format, sync_mark(l->sync, true), l->parent + strlen(l->tree->tree) + 1,
-                                 &pick->target, joined_port_number(r, "https"), pick->source->metadata, &data);
+                                 &pick->target, registration_port_number(r, "https"), metadata, &data);
     char *path = x_asprintf("%s/%s", l->parent, name);
     const struct quoll_cache_node *node = strmap_del_s(&l->unwanted, path);
     if (!cache_is_refused(l->tree->cache, path) && !(node && buf_is(buf_of(node->data, node->data_len), data)))
@@ -169,10 +159,10 @@ static void copies_plan(struct copies_look *l, struct joined_sources *sources)
     STRMAP_EACH(slot, &picks)
     {
         copies_want(l, strmap_get_s(&l->stored, slot->key), slot->value);
-        strmap_del_s(&l->unwanted, l->parent);
     }
+    l->wants_any = picks.len > 0;
     for (size_t i = 0; i < sources->len; i++)
-        if (sources->items[i].is_blind && sources->items[i].lacks_nodes && !sources->items[i].only_stored)
+        if (sources->items[i].is_short && sources->items[i].lacks_outside && sources->items[i].lacks_nodes)
             gather_note(l->g, x_asprintf(CANNOT_REGISTER "the outside addresses of %s for %s are unknown; let sync "
                                                          "list Nodes and Pods",
                                          l->g->s->name, sources->items[i].rule->target, l->parent));
@@ -185,7 +175,9 @@ bool joined_copies_update(struct gathering *g, struct sync *sync, struct joined_
     struct copies_look l = { g, sync };
 
     for (size_t i = 0; i < g->memory->sources.len; i++)
-        copies_note_source(&l, g->memory->sources.items[i] + 1);
+        if ((l.walked = copies_tree(g, g->memory->sources.items[i] + 1)))
+            quoll_cache_children(l.walked->cache, g->memory->sources.items[i] + 1, copies_note_own, &l);
+    bool had_any = l.unwanted.len > 0, is_blocked = false;
     if (sources->len > 0 && !g->memory->rules.only_dubbo)
         copies_find_parent(&l);
     if (l.parent)
@@ -194,16 +186,22 @@ bool joined_copies_update(struct gathering *g, struct sync *sync, struct joined_
     STRMAP_EACH(slot, &l.unwanted)
     {
         const struct quoll_cache_node *node = slot->value;
-        VEC_PUSH(&l.ops,
-                 ((struct joined_op){ QUOLL_OP_DELETE, x_strdup(node->path), NULL, node->stat.version, is_last }));
+        bool has_children = false;
+        for (size_t i = 0; i < g->reader->trees.len; i++)
+            has_children |= quoll_cache_children(g->reader->trees.items[i].cache, node->path, NULL, NULL) > 0;
+        if (has_children)
+            gather_note(g, x_asprintf("cannot unregister a joined pod: %s has children; delete them", node->path));
+        else
+            VEC_PUSH(&l.ops,
+                     ((struct joined_op){ QUOLL_OP_DELETE, x_strdup(node->path), NULL, node->stat.version, is_last }));
+        is_blocked |= has_children;
     }
-    joined_write(write, sync, g->s->name, &l.ops);
-    if (joined_write_problem(*write)) {
+    joined_write(write, sync, g->s->name, &l.ops, had_any != (l.wants_any || is_blocked));
+    if (joined_write_problem(*write))
         gather_note(g, x_asprintf(CANNOT_REGISTER "%s", g->s->name, joined_write_problem(*write)));
-        strs_sort(&g->notes);
-    }
+    strs_sort(&g->notes);
     strmap_done(&l.stored, NULL);
     strmap_done(&l.unwanted, NULL);
     free(l.parent);
-    return *write != NULL;
+    return *write || is_blocked;
 }

@@ -6,6 +6,8 @@
  *             3. There are none for an alias, for a name of Dubbo alone, or beside one of Dubbo's instances.
  *             4. They give way to the copies of --format, but only after those exist.
  *             5. A znode that cannot be read remains, and a znode of an unknown Service keeps its data.
+ *             6. Their parent is never removed, because older Curator clients do not notice its return.
+ *             7. They have Spring's payload only beside a znode that has it. Without that class, a caller can read no instance.
  * Threading   The client's loop. */
 #ifndef REGISTRATIONS_JOINED_COPIES_H
 #define REGISTRATIONS_JOINED_COPIES_H

@@ -387,6 +387,14 @@ void registrations_done(struct registrations *all)
     VEC_DONE(&all->list);
 }
 
+uint16_t registration_port_number(const struct registration *r, const char *name)
+{
+    for (size_t i = 0; i < r->port_count; i++)
+        if (strcmp(r->ports[i].name, name) == 0)
+            return r->ports[i].port;
+    return 0;
+}
+
 void registration_free(struct registration *r)
 {
     if (!r || r->shares-- > 0)

@@ -75,6 +75,7 @@ static void stored_join_one(const struct quoll_cache_node *node, void *data)
     if (strcmp(s->endpoints->registration->service, join->rule->target) == 0 &&
         readers_include(endpoint_readers(s->endpoints), join->readers)) {
         struct listed_endpoint e = listed_from_stored(s->endpoints, s->ports, s->port_count);
+        e.of->only_lends = !(join->readers & READERS_CLUSTER) && !join->rule->legacy && !listed_is_front(&e);
         e.of->weight = join->rule->weight;
         e.of->readers &= join->readers;
         gather_joined(join->g, e.of, &e.ip, 1);

@@ -1,6 +1,7 @@
 /* joined_writer.c - see joined_writer.h. */
 #include "sync/joined_writer.h"
 
+#include "base/log.h"
 #include "client/inside.h"
 #include "inherit.h"
 #include "sweep.h"
@@ -13,7 +14,7 @@ struct joined_write {
     struct joined_ops ops; /* empty unless a request is in flight */
     size_t next, end;      /* the ops of that request */
     char *existing;        /* the parent of the additions, or its closest ancestor that may exist */
-    bool failed;
+    bool failed, is_whole;
     uint64_t epoch, digest;
     int64_t retry_ms;
     struct backoff retry;
@@ -93,6 +94,11 @@ static void joined_write_on_multi(quoll_client *c, const struct quoll_result *re
         joined_write_free(w);
     } else if (res->err == 0) {
         w->s->stats.writes += w->end - w->next;
+        if (w->is_whole && w->end == w->ops.len)
+            log_info("sync",
+                     w->ops.items->data ? "joined pods registered: first instances added below %.*s"
+                                        : "joined pods unregistered: last instances removed below %.*s",
+                     (int)(strrchr(w->ops.items->path, '/') - w->ops.items->path), w->ops.items->path);
         w->next = w->end < w->ops.len && w->ops.items[w->end].is_last ? w->ops.len : w->end;
         joined_write_send(w);
     } else if (client_is_outage(res->err) || (overtaken && !backoff_at_maximum(&w->retry))) {
@@ -129,11 +135,8 @@ static void joined_write_send(struct joined_write *w)
     for (const char *at = first->path + strlen(w->existing); w->next == 0 && !removes && (at = strchr(at + 1, '/'));) {
         ops[n] = (struct quoll_op){ .type = QUOLL_OP_CREATE,
                                     .path = arena_strdup(&paths, buf_of(first->path, (size_t)(at - first->path))) };
-        if (!strchr(at + 1, '/')) {
-            ops[n].value = s->joined_mark;
-            ops[n].len = strlen(s->joined_mark);
+        if (!strchr(at + 1, '/'))
             sweep_give_name_acls(s, &ops[n]);
-        }
         steps[n++].kind = INHERIT_SHARED;
     }
     for (w->end = w->next; w->end < MIN(w->ops.len, w->next + BATCH_OPS_MAX) && bytes < s->limits.bytes; w->end++) {
@@ -174,7 +177,7 @@ static void joined_write_on_acl(quoll_client *c, const struct quoll_result *res,
                                           w->existing[0] ? w->existing : "/"));
 }
 
-void joined_write(struct joined_write **state, struct sync *s, const char *name, struct joined_ops *ops)
+void joined_write(struct joined_write **state, struct sync *s, const char *name, struct joined_ops *ops, bool is_whole)
 {
     struct joined_write *w = *state;
     uint64_t digest = 0;
@@ -187,7 +190,7 @@ void joined_write(struct joined_write **state, struct sync *s, const char *name,
         digest += hash_bytes(ops->items[i].path, strlen(ops->items[i].path)) + ops->items[i].type;
     if (w && w->ops.len == 0 && ops->len == 0)
         joined_write_cancel(state);
-    if (ops->len == 0 || w->ops.len > 0 || (digest == w->digest && clock_mono_ms() < w->retry_ms) ||
+    if (!w || ops->len == 0 || w->ops.len > 0 || (digest == w->digest && clock_mono_ms() < w->retry_ms) ||
         !may_write_joined(s)) {
         joined_ops_done(ops);
         return;
@@ -196,9 +199,9 @@ void joined_write(struct joined_write **state, struct sync *s, const char *name,
     if (digest != w->digest)
         backoff_reset(&w->retry);
     free(w->existing);
-    *w = (struct joined_write){
-        s, w->record, w->problem, *ops, .epoch = writer_epoch(s->writer), .digest = digest, .retry = w->retry
-    };
+    *w = (struct joined_write){ s, w->record, w->problem, *ops, .is_whole = is_whole, .retry = w->retry };
+    w->epoch = writer_epoch(s->writer);
+    w->digest = digest;
     w->existing = x_strndup(first->path, (size_t)(strrchr(first->path, '/') - first->path));
     int rc = first->type == QUOLL_OP_DELETE ? 0 : quoll_get_acl(s->client, w->existing, joined_write_on_acl, w);
     if (rc != 0)

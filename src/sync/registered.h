@@ -6,7 +6,8 @@
  * Copies        The copy that quoll publish makes is such a Service, so it keeps its cluster IP and port numbers. But it
  *               lists the registrations instead of the slices of quoll publish, so no change waits for that command or
  *               for the API server. Those slices apply only if this sync has no instance of the name, or if the name has
- *               no rules and was published from another znode or is unreadable here. See also published.h.
+ *               no rules and was published from another znode or has a registration that cannot be read or resolved
+ *               here. See also published.h.
  * Independence  While a source is unknown, its Services and their names stay as they are stored, and the other source
  *               is still written. Only a new name waits, until it is certain that Kubernetes does not have it.
  *               With no_cluster, Kubernetes stays unknown forever.

@@ -3,7 +3,7 @@ command had stopped."""
 import json
 
 import pytest
-from kazoo.security import make_digest_acl
+from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 
 from harness.either import server_of_each_kind
 from harness.quollproc import QuollProcess, dig, quoll
@@ -135,6 +135,42 @@ def test_a_copy_follows_publish_with_the_stored_weights_while_sync_may_not_read_
     put_published(site, 1, 3)
     site.start("sync", site.api, "--registrations=curator")
     site.expect({A: 5, "10.1.0.3:80": None})
+
+
+@pytest.mark.parametrize("closed", ["/services/web", "/services/web/2"], ids=["name", "instance"])
+def test_a_copy_follows_publish_while_sync_may_not_read_some_registrations(site, closed):
+    site.zk.set("/services/web/2", canary("10.1.0.2", 80))
+    put_copy(site, cluster_ip="None")
+    put_published(site, 1, 2)
+    site.sync().end()
+    site.zk.set_acls(closed, [make_digest_acl("owner", "a", all=True), make_acl("world", "anyone", admin=True)])
+    for other in 7, 8:
+        put_published(site, 2, other)
+        sync = site.start("sync", site.api, "--registrations=curator")
+        await_ready(site, [B, f"10.1.0.{other}:80"])
+        if other == 7 or closed.endswith("2"):
+            site.expect({B: 5, f"10.1.0.{other}:80": None})
+        sync.end()
+    site.zk.set_acls(closed, OPEN_ACL_UNSAFE)
+    site.start("sync", site.api, "--registrations=curator")
+    await_ready(site, [A, B])
+
+
+def test_a_copy_follows_publish_across_restarts_while_a_host_name_has_no_address(site):
+    site.zk.set("/services/web/2", canary("a..invalid", 80))
+    put_copy(site, cluster_ip="None")
+    changes = []
+    for other in 7, 8:
+        put_published(site, 1, other)
+        sync = site.start("sync", site.api, "--registrations=curator")
+        eventually(lambda sync=sync: "skipping registration" in sync.log_tail(1000), what=sync.log_tail)
+        await_ready(site, [A, f"10.1.0.{other}:80"])
+        changes.append(site.zk.exists(f"{REGISTRY}/zookeeper/web").cversion)
+        sync.end()
+    assert changes[0] == changes[1]
+    site.start("sync", site.api, "--registrations=curator")
+    site.zk.delete("/services/web/2")
+    await_ready(site, [A])
 
 
 def test_callers_outside_keep_the_instances_and_sync_warns_once_about_the_cluster_ip(site):

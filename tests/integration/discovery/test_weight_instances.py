@@ -1,6 +1,7 @@
 """Sync registers joined pods in the format of the name's own callers."""
 import contextlib
 import json
+import re
 import subprocess
 import time
 
@@ -24,6 +25,7 @@ ONE, TWO, THREE = (f"10.0.0.{n}:8080" for n in (1, 2, 3))
 SYNC, SYNC_ACL = "--auth=digest:sync:b", make_digest_acl("sync", "b", all=True)
 READ = make_acl("world", "anyone", read=True)
 NOTE = "cannot register the joined pods"
+SPRING = {"@class": "org.springframework.cloud.zookeeper.discovery.ZookeeperInstance"}
 
 
 class Move(contextlib.ExitStack):
@@ -52,6 +54,13 @@ class Move(contextlib.ExitStack):
             {"addresses": [f"10.0.0.{n}"], "nodeName": f"n{n}",
              "conditions": {"ready": n not in terminating, "serving": True, "terminating": n in terminating}}
             for n in numbers])
+
+    def expose(self, name="web"):
+        self.api.put("services", {"metadata": {"name": name, "namespace": "shop"}, "spec": {
+            "type": "NodePort", "clusterIP": "10.96.0.9", "ports": [{"name": "http", "port": 80, "nodePort": 30080}]}})
+
+    def forbid_nodes(self):
+        self.api.answer = lambda resource, namespace: 403 if resource == "nodes" else 200
 
     def start(self, command, api, *flags, ready=True):
         config = write_kubeconfig(self.tmp_path / command, api.url)
@@ -207,8 +216,9 @@ def test_only_znodes_with_exactly_the_mark_are_removed_after_a_reset_without_syn
 
 
 def test_an_api_outage_changes_nothing_but_a_weight_still_applies(move, joined):
+    move.register(payload=SPRING)
     move.api.put_service("shop", "web", annotations={"metadata.quoll.dev/zone": "new"})
-    eventually(lambda: move.copies()[f"{ONE}-{MARK}"]["payload"]["metadata"] == {"zone": "new"})
+    eventually(lambda: (move.copies()[f"{ONE}-{MARK}"]["payload"] or {}).get("metadata") == {"zone": "new"})
     before = move.change_zxid()
     joined.end()
     move.api.answer = lambda resource, namespace: 503
@@ -254,21 +264,115 @@ def test_a_join_of_0_8_0_is_registered_only_when_it_is_repeated(move):
 def test_node_ports_are_registered_and_outlast_unknown_nodes(move):
     for n in 1, 2:
         move.api.put("nodes", *node(f"n{n}", f"192.0.2.{n}"))
-    move.api.put("services", {"metadata": {"name": "web", "namespace": "shop"}, "spec": {
-        "type": "NodePort", "clusterIP": "10.96.0.9", "ports": [{"name": "http", "port": 80, "nodePort": 30080}]}})
+    move.expose()
     move.pods(1, 2)
     move.register()
     first = move.sync()
     move.weight(5)
     move.expect("192.0.2.1:30080", "192.0.2.2:30080")
     first.end()
-    move.api.answer = lambda resource, namespace: 403 if resource == "nodes" else 200
-    move.zk.delete(f"{REGISTRY}/zookeeper/web", recursive=True)
+    move.forbid_nodes()
     move.sync()
+    move.stays("192.0.2.1:30080", "192.0.2.2:30080")
+    move.pods(1, 2, 3)
     eventually(lambda: NOTE in move.notes())
     move.stays("192.0.2.1:30080", "192.0.2.2:30080")
     move.weight(0)
     move.expect()
+
+
+def test_unknown_addresses_keep_no_pod_of_another_service(move):
+    move.forbid_nodes()
+    move.api.put_service("shop", "next")
+    move.api.put_slice("shop", "next", [{"addresses": ["10.0.1.1"]}])
+    move.expose("next")
+    move.register()
+    move.sync()
+    rule, = move.joined_record()["rules"]
+    move.record(rules=[rule, {**rule, "target": "next.shop"}])
+    move.expect(ONE)
+    move.pods(2)
+    move.expect(TWO)
+    move.pods()
+    move.expect()
+    assert "the outside addresses of next.shop" in move.notes()
+
+
+def test_unknown_nodes_keep_a_pod_only_while_it_exists(move):
+    def outside():
+        return move.run("resolve", "web.zookeeper", "--outside", "-o", "plain").stdout
+
+    def pods(*numbers):
+        """Without a node, they are their own outside addresses."""
+        move.api.put_slice("shop", "web", [{"addresses": [f"10.0.0.{n}"]} for n in numbers])
+
+    move.forbid_nodes()
+    pods(1, 2)
+    move.register()
+    move.sync()
+    move.weight(5)
+    move.expect(ONE, TWO)
+    move.expose()
+    eventually(lambda: b"30080" in move.zk.get(f"{REGISTRY}/shop/web")[0])
+    move.stays(ONE, TWO)
+    pods(2, 3)
+    move.expect(TWO)
+    eventually(lambda: "let sync list Nodes" in move.notes())
+    eventually(lambda: ONE not in outside() and TWO in outside(), what=outside)
+    pods(3)
+    move.expect()
+
+
+def test_instances_outlast_the_loss_of_their_stored_endpoints_during_an_api_outage(move, joined):
+    joined.end()
+    move.api.answer = lambda resource, namespace: 503
+    move.zk.delete(f"{REGISTRY}/zookeeper/web", recursive=True)
+    move.sync(ready=False)
+    move.stays(ONE)
+    move.weight(0)
+    move.expect()
+
+
+def test_metadata_is_written_only_for_callers_that_have_the_class_of_spring(move):
+    def payloads():
+        return [data["payload"] and data["payload"]["metadata"] for data in move.copies().values()]
+
+    move.api.put_service("shop", "web", annotations={"metadata.quoll.dev/zone": "a"})
+    move.register()
+    move.sync()
+    move.weight(5)
+    move.expect(ONE)
+    assert payloads() == [None]
+    move.register(payload=SPRING)
+    eventually(lambda: payloads() == [{"zone": "a"}])
+    move.zk.delete(f"{WEB}/old")
+    move.pods(2)
+    move.expect(TWO)
+    assert payloads() == [{"zone": "a"}]
+
+
+def test_an_instance_with_a_child_is_reported_and_holds_up_no_other_removal(move, joined):
+    move.pods(1, 2)
+    move.expect(ONE, TWO)
+    child = move.zk.create(f"{WEB}/{ONE}-{MARK}/x")
+    move.pods(3)
+    move.expect(ONE, THREE)
+    eventually(lambda: f"{WEB}/{ONE}-{MARK} has children" in joined.log_tail(), what=joined.log_tail)
+    move.zk.delete(child)
+    move.expect(THREE)
+
+
+def test_only_the_first_and_the_last_instance_of_a_name_are_logged(move, joined):
+    def lines():
+        return re.findall(r"joined pods (\w+): .*" + WEB, joined.log_tail(1000))
+
+    for pods, addresses in ((1, 2), (ONE, TWO)), ((2,), (TWO,)), ((3,), (THREE,)):
+        move.pods(*pods)
+        move.expect(*addresses)
+    move.zk.delete(f"{REGISTRY}/.weights/web")
+    move.expect()
+    move.settle()
+    assert lines() == ["registered", "unregistered"]
 
 
 @pytest.mark.parametrize("kind", ["serverset", "nerve", "curator"])
@@ -292,13 +396,23 @@ def test_each_format_gets_its_ports(move, kind):
     assert move.zk.get_children("/tree/web") == ["member_1"]
 
 
-def test_a_missing_parent_comes_and_goes_and_keeps_no_name_alive(move, joined):
+def test_a_missing_parent_is_created_and_remains_and_keeps_no_name_alive(move, joined):
     move.zk.delete("/services", recursive=True)
     move.expect(ONE)
-    assert move.zk.get(WEB)[0] == MARK.encode()
+    created = move.zk.exists(WEB).czxid
+    move.pods()
+    move.expect()
     move.weight("--reset")
-    eventually(lambda: not move.zk.exists(WEB) and not move.zk.exists(f"{REGISTRY}/zookeeper/web"))
+    eventually(lambda: not move.zk.exists(f"{REGISTRY}/zookeeper/web"))
     assert joined.ready()
+    joined.end()
+    move.sync()
+    api = PublishedCluster()
+    move.callback(api.stop)
+    move.start("publish", api, "--to=default")
+    eventually(lambda: f"probe{move.probes}" in api.objects["services"])
+    assert move.zk.exists(WEB).czxid == created
+    assert "web" not in api.objects["services"] and not move.zk.exists(f"{REGISTRY}/zookeeper/web")
 
 
 def test_publish_takes_the_znodes_for_no_registrations(move, joined):

@@ -59,8 +59,7 @@ static void draw(struct drawn *d)
     for (int s = 0; s < SERVICES; s++) {
         const struct weight_rule *rule = &d->rules.list.items[s];
         bool legacy = random_below(&d->random, 8) == 0;
-        d->sources[s] = (struct joined_source){ rule, random_below(&d->random, 5) > 0,
-                                                random_below(&d->random, 5) ? 0 : READERS_OUTSIDE,
+        d->sources[s] = (struct joined_source){ rule, random_below(&d->random, 5) > 0, random_below(&d->random, 5) == 0,
                                                 .only_stored = random_below(&d->random, 8) == 0 };
         for (size_t i = random_below(&d->random, 5); i > 0; i--) {
             add(d, POD + s, i, rule, legacy ? 0 : READERS_CLUSTER | READERS_DEFAULT);
@@ -86,7 +85,7 @@ static void choose(struct drawn *d, const struct strmap *stored, struct strmap *
 static size_t check_service(const struct drawn *d, int s, const struct strmap *picks)
 {
     const struct joined_source *source = &d->sources[s];
-    size_t pods = 0, usable = 0, chosen = 0, listed = 0;
+    size_t pods = 0, usable = 0, chosen = 0;
 
     for (size_t i = 0; i < d->s.endpoints.len; i++) {
         const struct listed_endpoint *e = &d->s.endpoints.items[i];
@@ -94,20 +93,18 @@ static size_t check_service(const struct drawn *d, int s, const struct strmap *p
         bool is_pod = e->ip.b[1] == POD + s, is_own = e->of->readers && (is_pod || e->ip.b[1] == NODE + s);
         bool is_free = is_own && e->weight > 0 && !strmap_get_s(&d->registered, key);
         bool is_usable = is_free && is_pod != d->has_nodes[s], is_ready = e->state == ENDPOINT_READY;
-        bool may_be_new = is_ready && !source->only_stored && !source->is_blind;
+        bool may_be_new = is_ready && !source->only_stored && (!source->lacks_outside || d->has_nodes[s]);
         if ((is_pod || is_own) && strmap_get_s(picks, key)) {
             assert_true(is_usable && endpoint_may_get_calls(e->state));
             assert_true(may_be_new || strmap_get_s(&d->stored, key));
             chosen += is_ready;
         }
-        listed += is_own;
         pods += is_free && is_pod && is_ready;
         usable += is_usable && is_ready && (may_be_new || strmap_get_s(&d->stored, key));
         free(key);
     }
     assert_int_equal(chosen, MIN(pods, usable));
-    assert_int_equal(source->is_blind,
-                     source->rule->weight > 0 && !d->has_nodes[s] && (source->is_known ? source->unknown : !listed));
+    assert_int_equal(source->is_short, !source->only_stored && chosen < pods);
     return chosen;
 }
 
@@ -126,13 +123,13 @@ static void test_drawn_names_keep_the_invariants(void **state)
             const struct listed_endpoint *e = &d.s.endpoints.items[i];
             ready += e->state == ENDPOINT_READY && (!e->of->service || e->of->registers_itself);
         }
-        assert_int_equal(strmap_get_s(&picks, GONE) != NULL, d.sources[0].is_blind || d.sources[1].is_blind);
+        assert_null(strmap_get_s(&picks, GONE));
         choose(&d, &picks, &again);
         assert_int_equal(again.len, picks.len);
         STRMAP_EACH(slot, &picks)
         {
             const struct joined_pick *pick = slot->value;
-            bool ends = pick->source && pick->endpoint->state == ENDPOINT_ENDING;
+            bool ends = pick->endpoint->state == ENDPOINT_ENDING;
             assert_non_null(strmap_get_s(&again, slot->key));
             assert_null(strmap_get_s(&d.registered, slot->key));
             assert_false(ends && ready);

@@ -7,7 +7,7 @@
  *                that has a weight above 0 and does not register itself.
  *             4. No address is chosen twice, or if a program has registered it, or for a legacy rule.
  *             5. A stored address comes before all others, so storing the choice does not change it.
- *             6. While a Service's addresses are unknown, only an address that is listed as unwanted is given up. */
+ *             6. While a Service's outside addresses are unknown, no other address is added in their place. */
 #ifndef REGISTRATIONS_JOINED_CHOICE_H
 #define REGISTRATIONS_JOINED_CHOICE_H
 
@@ -16,16 +16,15 @@
 
 struct joined_source {
     const struct weight_rule *rule;
-    bool is_known;    /* otherwise its endpoints are those that the registry had */
-    unsigned unknown; /* see struct joining */
-    json_t *metadata; /* borrowed; NULL: none */
-    bool lacks_nodes; /* or Pods, on which its outside addresses depend */
-    bool only_stored; /* no address may be added */
-    bool is_blind;    /* result: its addresses are unknown */
+    bool is_known;      /* otherwise its endpoints are those that the registry had */
+    bool lacks_outside; /* the same for its outside addresses alone */
+    json_t *metadata;   /* borrowed; NULL: none */
+    bool lacks_nodes;   /* or Pods, on which its outside addresses depend */
+    bool only_stored;   /* no address may be added */
+    bool is_short;      /* result: it may add addresses, but has fewer than pods */
 };
 struct joined_sources VEC(struct joined_source);
 
-/* An address and its endpoint; `source` is NULL for a stored address that remains by invariant 6. */
 struct joined_pick {
     const struct joined_source *source;
     const struct listed_endpoint *endpoint;
@@ -35,6 +34,5 @@ struct joined_pick {
 /* stored: a set of rule_host_port texts. Fills *ret, which maps such texts to picks that the caller frees. */
 void joined_choose(enum format f, const struct listed_endpoints *all, struct joined_sources *sources,
                    const struct strmap *stored, struct strmap *ret);
-uint16_t joined_port_number(const struct registration *r, const char *name); /* 0: it has none */
 
 #endif

@@ -44,6 +44,7 @@ struct registration {
     char *former_ports;    /* with `service`: see struct endpoint_registration */
     unsigned readers;      /* with `service`: READERS_* */
     bool registers_itself; /* with `service`: a program has also registered this address */
+    bool only_lends;       /* with `service`: a stored pod, which joined_merge drops unless it still exists */
     int64_t czxid;         /* of its znode; 0: unknown, or persistent and so not lost with a session */
     int64_t weight;        /* not negative; may exceed WEIGHT_MAX */
     enum weight_source weight_source;
@@ -70,6 +71,7 @@ struct registration *registration_new(const char *host, const char *port_name, u
 struct registration *registration_with_port(struct registration *r, const char *host, const char *name, uint16_t port);
 /* Adds the znode whose ACL says who may replace it, unless the list has that. */
 void registration_add_parent(const struct registration *r, struct strs *parents);
+uint16_t registration_port_number(const struct registration *r, const char *name); /* 0: it has none */
 void registration_free(struct registration *r);
 
 struct registrations {

@@ -27,9 +27,10 @@ const char *sync_mark(const struct sync *s, bool joined); /* of the copies of --
 bool sync_kube_is_lost(const struct sync *s);
 
 /* Starts the changes unless they have to wait, and takes them. *state is NULL at first, and again when nothing is left to do.
- * The end of a write is reported to sync_follow_paths as a change of the name's record. */
+ * The end of a write is reported to sync_follow_paths as a change of the name's record.
+ * is_whole: they add the name's first instances or remove its last ones, which is logged. */
 struct joined_write;
-void joined_write(struct joined_write **state, struct sync *s, const char *name, struct joined_ops *ops);
+void joined_write(struct joined_write **state, struct sync *s, const char *name, struct joined_ops *ops, bool is_whole);
 const char *
 joined_write_problem(const struct joined_write *state); /* the znode, the cause and the remedy; NULL: none */
 void joined_write_cancel(struct joined_write **state);  /* before sync is closed */
