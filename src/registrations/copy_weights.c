@@ -76,7 +76,7 @@ static void copy_weigh(struct format_route route, const struct svc_entry *e, con
 {
     for (size_t i = 0; i < count; i++)
         targets[i].weight = copy_rule_weight(&route.join, &targets[i]);
-    if (route.join.current && route.address.kind != ADDRESS_POD)
+    if (route.address.kind != ADDRESS_POD)
         copy_divide(route, e, port, targets, count);
     for (size_t i = 0; i < count; i++)
         targets[i].drained = targets[i].weight == 0;
@@ -98,7 +98,7 @@ static bool copy_has_own_parent(const struct copy_weights *w, const struct weigh
     return own && strcmp(strrchr(rules->source, '/'), strrchr(parent, '/')) == 0;
 }
 
-/* NULL: the name is not Dubbo's. 0.8.0 stores no application, but Dubbo's ports are named after their protocols. */
+/* NULL: the name is not Dubbo's. A record may lack the application, but Dubbo's ports are named after their protocols. */
 static const char *copy_application(const struct registration_tree *dubbo, const struct weight_rules *rules)
 {
     bool is_dubbo = rules->only_dubbo || (!dubbo->twin && copy_is_child(rules->source, dubbo->tree));
@@ -131,13 +131,20 @@ static struct format_join copy_find_join(void *data, const char *service, enum f
     {
         const struct weight_rules *rules = strmap_get_s(&w->records, name);
         const struct weight_rule *rule = &rules->list.items[json_integer_value(index)];
+        if (!rules->ns) { /* see copy_recover_record */
+            char *own = registration_service(strrchr(parent, '/') + 1);
+            bool held = f == FORMAT_DUBBO ? dubbo && strcmp(dubbo->from, parent) == 0 : strcmp(own, name) == 0;
+            free(own);
+            if (held)
+                return (struct format_join){ .held = true };
+            continue;
+        }
         const char *application = dubbo && strcmp(dubbo->from, parent) == 0 ? copy_application(dubbo, rules) : NULL;
         if (f == FORMAT_DUBBO ? !application : !copy_has_own_parent(w, rules, parent))
             continue;
         if (found_name && (rule->weight != found.weight ? rule->weight > found.weight : strcmp(name, found_name) > 0))
             continue;
-        found = (struct format_join){ copy_weigh, rules, rule, rule->weight, !rule->legacy, f == FORMAT_DUBBO };
-        found.application = rule->legacy ? NULL : application;
+        found = (struct format_join){ copy_weigh, rules, rule, rule->weight, f == FORMAT_DUBBO, application };
         found.beside_curator = dubbo && dubbo->twin && !rules->only_dubbo;
         found_name = name;
     }
@@ -156,7 +163,7 @@ static void copy_record_free(void *rules)
 static void copy_index(struct copy_weights *w, const char *name, const struct weight_rules *rules, bool add)
 {
     for (size_t i = 0; rules && i < rules->list.len; i++) {
-        if (!rules->list.items[i].joins)
+        if (!rules->list.items[i].joins || rules->list.items[i].legacy)
             continue;
         char *service = rule_service_path(rules->list.items[i].target);
         if (!json_object_get(w->joins, service))
@@ -192,7 +199,7 @@ static void copy_on_record(void *data, const char *name, const struct quoll_cach
         copy_replace_record(data, name, &rules);
 }
 
-/* The stored Service shows the effect of a record that this process has never been able to read. */
+/* The stored Service shows which Services are joined by a record that this process has never been able to read. */
 static void copy_recover_record(const struct quoll_cache_node *service, void *data)
 {
     struct copy_weights *w = data;
@@ -209,14 +216,8 @@ static void copy_recover_record(const struct quoll_cache_node *service, void *da
     free(path);
     if (!(known ? !known->ns && !record : unreadable))
         return;
-    if (unreadable) {
-        json_t *stored = json_loadb(service->data, service->data_len, 0, NULL);
+    if (unreadable)
         stored_rules_recover(&rules, registry, service->path);
-        rules.source = x_asprintf("%s/%s", w->reader->trees.items[0].tree, name);
-        rules.ports = json_incref(json_object_get(stored, "ports"));
-        rules.assumed = true;
-        json_decref(stored);
-    }
     copy_replace_record(w, name, &rules);
 }
 

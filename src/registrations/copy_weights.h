@@ -1,7 +1,8 @@
 /* copy_weights.h - applies the rules of quoll weight to the instances that sync writes in other formats.
  *
  * The effect depends only on the records in the registry's cache and on the Service. It does not wait for the
- * registrations, so a new leader never writes a pod of weight 0. An unreadable record keeps its last effect.
+ * registrations, so a new leader never writes a pod of weight 0. An unreadable record keeps its last effect, or
+ * after a restart holds the instances of its Services. A legacy join has no effect.
  * Threading  The client's loop. */
 #ifndef REGISTRATIONS_COPY_WEIGHTS_H
 #define REGISTRATIONS_COPY_WEIGHTS_H

@@ -153,6 +153,10 @@ static uint64_t copy_owner(struct desired *d, const struct copy_rules *r, const 
     c.ns = e ? e->svc->ns : NULL;
     if (e && r->find_join)
         route.join = r->find_join(r->data, service, path);
+    if (owner && route.join.held) {
+        copies_close(owner);
+        return 0;
+    }
     route.nodes = NODES_SAMPLE;
     if (e && !route.join.weigh && route.address.kind == ADDRESS_NODE_PORT && !e->svc->external_local)
         format_instances(r->format, r->mark, name, e, route, options, note_sample, &sample);
@@ -183,6 +187,38 @@ static uint64_t copy_owner(struct desired *d, const struct copy_rules *r, const 
     strmap_done(&c.listeners, NULL);
     last->shared = c.shared;
     return c.shares_port ? 0 : sample;
+}
+
+static void drain_copy(void *data, const struct format_target *t, const char *name, char *json)
+{
+    const struct copier *c = data;
+    char *path = x_asprintf("%s/%s", c->parent, name);
+
+    if (!strmap_get_s(&c->known, name)) {
+        struct path_state *st = desired_need(c->d, path);
+        st->drained = true;
+        desired_mark(c->d, st);
+    }
+    free(path);
+    free(json);
+}
+
+/* Removes the instances that the Service would have without its join. These cannot be those of a missing Service. */
+static void drain_copies(struct desired *d, const struct copy_rules *r, const char *path, struct path_state *service)
+{
+    struct copier c = { .d = d, .parent = path };
+    struct format_options options = instance_options_get(&d->instance_options, service->path);
+    struct format_route plain = outside_route(&d->outside, service->path), joined = plain;
+
+    joined.join = r->find_join(r->data, service->path, path);
+    if (!joined.join.weigh || desired_service_unclear(d, service->path))
+        return;
+    const struct svc_entry *e = copies_open(service);
+    format_instances(r->format, r->mark, strchr(path, '/') + 1, e, joined, options, note_touched_copy, &c);
+    if (e->endpoint_count > 0) /* otherwise its slices may be missing */
+        format_instances(r->format, r->mark, strchr(path, '/') + 1, e, plain, options, drain_copy, &c);
+    copies_close(service);
+    strmap_done(&c.known, NULL);
 }
 
 /* ---- whose a name is ---- */
@@ -273,6 +309,11 @@ void copies_update(struct desired *d, const struct copy_rules *r, const char *pa
     else if (owner && !owner->hold && !outside_is_unclear(&d->outside, owner->path) &&
              !instance_options_unclear(&d->instance_options, owner->path))
         sample = copy_owner(d, r, path, owner, name, now_ms);
+    STRMAP_EACH(slot, &name->claims)
+    {
+        if (!all_known && r->find_join && (!owner || strcmp(slot->key, owner->path) == 0))
+            drain_copies(d, r, path, desired_get(d, slot->key));
+    }
     /* A removal that the plan may hold back has to be found again. */
     name->sample =
         sample && all_known && !desired_service_unclear(d, owner->path) && !strmap_get_s(&d->frozen, path) ? sample : 0;

@@ -55,24 +55,7 @@ static bool step_inherits(const struct inherited_multi *m, size_t i)
     return m->ops[i].type == QUOLL_OP_CREATE && m->steps[i].kind != INHERIT_NOTHING;
 }
 
-/* The znode whose ACL decides about the op. */
-static struct buf guard_path_of(const struct quoll_op *op)
-{
-    return op->type == QUOLL_OP_SET ? buf_str(op->path) : parent_path_of(op->path);
-}
-
 /* ---- writing ---- */
-
-/* If that znode is missing, the step fails anyway, or an earlier one creates it. */
-static bool anybody_may(const struct inherited_multi *m, const struct quoll_op *op)
-{
-    const struct parent_acl *guard = strmap_get(&m->parents, guard_path_of(op));
-    int32_t needed = op->type == QUOLL_OP_CREATE ? QUOLL_PERM_CREATE
-                     : op->type == QUOLL_OP_SET  ? QUOLL_PERM_WRITE
-                                                 : QUOLL_PERM_DELETE;
-
-    return guard->missing || (guard->acl.len > 0 && (acl_list_public_perms(guard->acl.items, guard->acl.len) & needed));
-}
 
 static bool acl_has_creator(const struct acl_list *acl)
 {
@@ -192,11 +175,9 @@ static void inherited_send(struct inherited_multi *m, quoll_client *c)
     int err = 0;
 
     for (size_t i = 0; i < m->count && err == 0; i++) {
-        step = i;
-        if (m->steps[i].as_anybody && !anybody_may(m, &ops[i]))
-            err = QUOLL_NO_AUTH;
-        if (err != 0 || !step_inherits(m, i))
+        if (!step_inherits(m, i))
             continue;
+        step = i;
         err = choose_step_acl(m, i, &created, &acls[i]);
         ops[i].acls = acls[i].items;
         ops[i].acl_count = acls[i].len;
@@ -270,8 +251,6 @@ int inherit_multi(quoll_client *c, const struct quoll_op *ops, const struct inhe
     m->ops = arena_memdup(&m->memory, ops, count * sizeof(*ops));
     m->steps = arena_memdup(&m->memory, steps, count * sizeof(*steps));
     for (size_t i = 0; i < count; i++) {
-        if (steps[i].as_anybody)
-            inherited_read(m, c, guard_path_of(&ops[i]));
         if (!step_inherits(m, i))
             continue;
         inherited_read(m, c, parent_path_of(ops[i].path));

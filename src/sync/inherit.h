@@ -15,7 +15,6 @@ struct inherit_step {
      * everybody can read. NULL: none. */
     const char *public_with;
     bool token_in_name, token_in_data; /* a warning is logged if everybody can read it */
-    bool as_anybody;                   /* the step fails with QUOLL_NO_AUTH unless an anonymous client could take it */
 };
 
 /* quoll_multi, with one inherit_step for each op. The ACL of an op is the preferred one. Everything is copied. */

@@ -2,6 +2,7 @@
 #include "sync/joinable.h"
 
 #include "copies.h"
+#include "join_guard.h"
 #include "sync/dubbo_url.h"
 #include "sync_internal.h"
 
@@ -59,6 +60,8 @@ bool sync_writes_copies(const struct sync *s, const char *service, const char *p
 void sync_follow_rules(struct sync *s, struct sync_rules rules, const char *dubbo_root)
 {
     s->rules = rules;
+    for (size_t f = 0; f < ARRAY_LEN(s->guards); f++)
+        strmap_done(&s->guards[f], join_guard_free);
     if (dubbo_root && !s->dubbo && !s->no_cluster && dubbo_tree_open(s, dubbo_root, true) < 0)
         sync_problem(s, "joined Services are not registered with Dubbo: %s overlaps the path of a --format",
                      dubbo_root);
@@ -66,11 +69,12 @@ void sync_follow_rules(struct sync *s, struct sync_rules rules, const char *dubb
 
 struct format_join sync_find_join(void *sync, const char *service, enum format f, const char *parent)
 {
-    const struct sync *s = sync;
+    struct sync *s = sync;
 
     if (!s->rules.find_join)
         return (struct format_join){ 0 };
-    struct format_join join = s->rules.find_join(s->rules.data, service, f, parent);
+    struct format_join join =
+        join_guard_check(s, service, f, parent, s->rules.find_join(s->rules.data, service, f, parent));
     if (!join.application)
         return join;
     char *instances = x_asprintf("%s/%s", dubbo_applications_root(parent), join.application);
@@ -81,7 +85,7 @@ struct format_join sync_find_join(void *sync, const char *service, enum format f
     return join;
 }
 
-void sync_mark_joined(struct sync *s, const char *service)
+void sync_mark_copies(struct sync *s, const char *service)
 {
     struct path_state *st = desired_get(&s->desired, service);
 
@@ -89,6 +93,13 @@ void sync_mark_joined(struct sync *s, const char *service)
         desired_mark(&s->desired, st);
     dubbo_sync_changed(s->dubbo, service, true);
     sync_touch(s);
+}
+
+void sync_mark_joined(struct sync *s, const char *service)
+{
+    for (size_t f = 0; f < ARRAY_LEN(s->guards); f++)
+        join_guard_free(strmap_del_s(&s->guards[f], service));
+    sync_mark_copies(s, service);
 }
 
 void sync_check_dubbo(struct sync *s)

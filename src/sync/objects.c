@@ -4,10 +4,20 @@
 #include "base/log.h"
 #include "copies.h"
 #include "identity.h"
+#include "join_guard.h"
 #include "node_addresses.h"
 #include "skipped.h"
 
 /* ---- annotations for other formats, and the Nodes ---- */
+
+static bool note_dubbo_annotation(struct sync *s, const char *ns, const char *name, const json_t *object)
+{
+    char *path = x_asprintf("%s/%s", ns, name);
+
+    join_guard_free(strmap_del_s(&s->guards[FORMAT_DUBBO], path)); /* it may have other interfaces now */
+    free(path);
+    return dubbo_sync_service(s->dubbo, ns, name, object);
+}
 
 /* object NULL: the Service is deleted. Returns false if one of its annotations is invalid. */
 static bool note_format_annotations(struct sync *s, const char *ns, const char *name, const json_t *object, bool known,
@@ -127,7 +137,7 @@ static void on_upsert_service(struct sync *s, const struct kube_object *obj)
             sync_touch(s);
         if (s->tree_count > 1) /* now, or a new leader would decode all Services in its first step */
             (void)copies_wants_name(service_state(s, obj));
-        if (!dubbo_sync_service(s->dubbo, obj->ns, obj->name, obj->json) || !annotations_valid)
+        if (!note_dubbo_annotation(s, obj->ns, obj->name, obj->json) || !annotations_valid)
             s->stats.skipped_objects++;
         return;
     }
@@ -298,7 +308,7 @@ static void withdraw_object(struct sync *s, enum kube_kind kind, const char *ns,
                                           : desired_slice(&s->desired, ns, name, NULL, NULL, now);
     if (kind == KUBE_SERVICE) {
         (void)note_format_annotations(s, ns, name, NULL, true, NULL);
-        (void)dubbo_sync_service(s->dubbo, ns, name, NULL);
+        (void)note_dubbo_annotation(s, ns, name, NULL);
     }
     if (kind == KUBE_POD)
         note_host_ports(s, ns, name, NULL);

@@ -73,6 +73,8 @@ struct sync {
 
     struct registered registered;
     struct sync_rules rules;
+    struct strmap guards[FORMAT_COUNT]; /* by Service; see join_guard.h */
+    size_t guards_reading;
 
     struct desired desired;
     bool kind_synced[KUBE_KIND_COUNT];
@@ -158,6 +160,7 @@ int trees_open(struct sync *s, const struct sync_options *opt);
 int dubbo_tree_open(struct sync *s, const char *root, bool joined_only);
 
 /* joinable.c */
+void sync_mark_copies(struct sync *s, const char *service);
 struct format_join sync_find_join(void *sync, const char *service, enum format f, const char *parent);
 
 /* steps.c */

@@ -323,7 +323,7 @@ static struct dubbo_source source_for_dubbo(void *data)
     const struct sync *s = data;
     bool listed = endpoints_synced(s) && !sync_kube_is_paused(s) && s->fresh;
 
-    return (struct dubbo_source){ s->writer, listed, may_remove_services(s) };
+    return (struct dubbo_source){ s->writer, listed, may_remove_services(s), s->guards_reading > 0 };
 }
 
 static void on_dubbo_read(void *data)

@@ -58,7 +58,6 @@ static void planner_add(struct dubbo_planner *p, enum dubbo_node node, const cha
     if (actual) {
         op.type = data ? QUOLL_OP_SET : QUOLL_OP_DELETE;
         op.version = actual->stat.version;
-        op.by_join = !data && is_by_join(actual);
     }
     p->removals += !data;
     VEC_PUSH(&p->plan->ops, op);
@@ -79,8 +78,7 @@ static bool application_may_go(const struct dubbo_world *w, const char *app)
 {
     const char *ns = strchr(app, '.'), *owner = ns ? strchr(ns + 1, '.') : NULL;
 
-    return w->may_remove && owner && strcmp(owner + 1, w->owner) == 0 &&
-           !w->is_kept(w->data, buf_of(app, (size_t)(owner - app)), false);
+    return owner && strcmp(owner + 1, w->owner) == 0 && !w->is_kept(w->data, buf_of(app, (size_t)(owner - app)), false);
 }
 
 /* The write has the version that was read, so it fails if a provider has added its application meanwhile. */
@@ -156,7 +154,7 @@ static void prune_instance(const struct quoll_cache_node *node, void *data)
 
     if (service && revision && p->w->is_kept(p->w->data, buf_str(service), is_by_join(node)))
         strmap_set_s(&p->kept_revisions, revision, p);
-    else
+    else if (service || p->w->may_remove)
         planner_add(p, DUBBO_NODE_INSTANCE, node->path, NULL, node);
     json_decref(o);
 }
@@ -176,8 +174,8 @@ static void prune_directory(struct dubbo_planner *p, const quoll_cache *cache, c
 {
     size_t before = p->removals, children = quoll_cache_children(cache, node->path, prune_child, p);
 
-    if (children == p->removals - before && buf_is(buf_of(node->data, node->data_len), p->w->owner) &&
-        !strmap_get_s(&p->wanted, node->path))
+    if (p->w->may_remove && children == p->removals - before &&
+        buf_is(buf_of(node->data, node->data_len), p->w->owner) && !strmap_get_s(&p->wanted, node->path))
         planner_add(p, DUBBO_NODE_DIRECTORY, node->path, NULL, node);
 }
 
@@ -248,8 +246,7 @@ void dubbo_plan_make(const struct dubbo_world *w, struct dubbo_plan *ret)
     {
         plan_wanted_node(&p, slot->key, slot->value);
     }
-    if (w->may_remove)
-        prune_unwanted(&p);
+    prune_unwanted(&p);
     if (ret->ops.len > 0)
         qsort(ret->ops.items, ret->ops.len, sizeof(*ret->ops.items), dubbo_op_cmp);
     free(p.url_mark);

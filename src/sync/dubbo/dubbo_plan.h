@@ -42,7 +42,8 @@ struct dubbo_world {
      * keep a URL's name stable until it is stored. An interface's has the beginning of each grace period ("grace/KEY"),
      * and what has been reported. */
     json_t *memory;
-    bool joined_only; /* URLs and instances get DUBBO_JOINED_KEY */
+    bool joined_only;  /* URLs and instances get DUBBO_JOINED_KEY */
+    bool hides_tokens; /* exports that have one are not registered */
     /* Does an unwanted znode of this Service ("web.shop") remain, for example because it is unknown what the Service
      * provides? by_join: the znode has DUBBO_JOINED_KEY. */
     bool (*is_kept)(void *data, struct buf service, bool by_join);
@@ -61,7 +62,6 @@ struct dubbo_op {
     enum dubbo_node node;
     char *path, *data; /* data NULL: QUOLL_OP_DELETE */
     int32_t version;
-    bool by_join; /* it removes a znode that has DUBBO_JOINED_KEY */
 };
 struct dubbo_plan {
     struct VEC(struct dubbo_op) ops; /* removals come last */

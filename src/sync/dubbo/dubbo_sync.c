@@ -33,7 +33,7 @@ struct annotated {
     struct dubbo_exports exports; /* of its last valid annotation */
     bool unclear;                 /* there has been no valid one since this process started, or its port is gone */
     char *complaint;              /* about the current annotation; NULL: it is valid */
-    bool logged;
+    bool logged, told_token;
 };
 
 struct dubbo_write {
@@ -118,7 +118,29 @@ static struct format_join dubbo_join_of(const struct dubbo_sync *d, const char *
 
 static bool dubbo_manages(const struct dubbo_sync *d, const char *service)
 {
-    return !d->opt.joined_only || dubbo_join_of(d, service).current;
+    struct format_join join = dubbo_join_of(d, service);
+
+    return !d->opt.joined_only || join.weigh || join.held;
+}
+
+void dubbo_sync_parents(const struct dubbo_sync *d, const char *service, const char *application, struct strs *ret)
+{
+    const struct annotated *a = d ? strmap_get_s(&d->services, service) : NULL;
+
+    for (size_t i = 0; a && i < a->exports.list.len; i++) {
+        const struct dubbo_export *x = &a->exports.list.items[i];
+        char *directory = dubbo_url_encode(x->interface), *own = dubbo_export_application(x, service, d->owner);
+        const char *const names[] = { own, application && dubbo_application_is_valid(application) ? application : own };
+
+        VEC_PUSH(ret, x_asprintf("%s/%s/providers", d->root, directory));
+        VEC_PUSH(ret, x_asprintf("%s/mapping", d->root));
+        for (size_t k = 0; k < ARRAY_LEN(names); k++) {
+            VEC_PUSH(ret, x_asprintf("%s/%s", dubbo_applications_root(d->root), names[k]));
+            VEC_PUSH(ret, x_asprintf("%s/metadata/%s", d->root, names[k]));
+        }
+        free(own);
+        free(directory);
+    }
 }
 
 static void annotated_complain(struct dubbo_sync *d, struct annotated *a, const char *service)
@@ -240,22 +262,38 @@ static bool annotated_is_unclear(const struct dubbo_sync *d, const char *service
 {
     const struct annotated *a = strmap_get_s(&d->services, service);
 
-    struct format_join join = dubbo_join_of(d, service);
-
-    if (!dubbo_manages(d, service) || (join.weigh && join.weight == 0))
-        return false; /* it has no providers, whatever it is like */
     return (a && a->unclear) || desired_service_unclear(d->opt.desired, service);
+}
+
+/* While some objects cannot be read, the slices of a Service that has none may be among them. */
+static bool dubbo_has_slice(const struct path_state *service)
+{
+    LIST_EACH(it, &service->slices)
+    {
+        if (CONTAINER_OF(it, struct path_state, sibling)->data)
+            return true;
+    }
+    return false;
 }
 
 static bool dubbo_service_is_kept(void *data, struct buf service, bool by_join)
 {
     struct dubbo_sync *d = data;
     char *ns = buf_dup(service), *name = strsep(&ns, "."), *path = x_asprintf("%s/%s", ns ? ns : "", name);
-    bool unclear = annotated_is_unclear(d, path);
+    const struct path_state *st = strmap_get_s(&d->services, path) ? desired_get(d->opt.desired, path) : NULL;
+    struct format_join join = dubbo_join_of(d, path);
+    bool kept;
 
-    if (unclear)
+    if (st && (join.held || (join.refused && d->opt.joined_only))) {
+        kept = true;
+    } else if (d->opt.joined_only && !join.held && join.weight == 0) { /* it has no providers, whatever it is like */
+        kept = !by_join && !join.weigh;
+    } else if (annotated_is_unclear(d, path)) {
         strmap_set_s(&d->held, path, d);
-    bool kept = unclear || (!by_join && !dubbo_manages(d, path));
+        kept = true;
+    } else {
+        kept = !d->may_remove && !(join.weigh && st && dubbo_has_slice(st));
+    }
     free(path);
     free(name);
     return kept;
@@ -366,18 +404,29 @@ static void dubbo_on_too_large(void *data, const char *interface)
 /* Returns about how many URLs the name stands for. */
 static size_t dubbo_add_provider(struct dubbo_sync *d, struct dubbo_world *w, const char *name)
 {
-    const struct annotated *a = strmap_get_s(&d->services, name);
+    struct annotated *a = strmap_get_s(&d->services, name);
     const struct outside *outside = &d->opt.desired->outside;
     struct path_state *st = desired_get(d->opt.desired, name);
 
     if (!a)
         return 0;
     annotated_link(d, name, a);
-    if (!st || !st->data || outside_is_unclear(outside, name) || !dubbo_manages(d, name))
+    struct format_join join = dubbo_join_of(d, name);
+    if (!st || !st->data || outside_is_unclear(outside, name) || join.held || !dubbo_manages(d, name))
         return 0;
+    for (size_t i = 0; w->hides_tokens && !a->told_token && i < a->exports.list.len; i++) {
+        struct failure line;
+        if (!(a->told_token = a->exports.list.items[i].values[DUBBO_TOKEN] != NULL))
+            continue;
+        failure_set(&line, 0,
+                    "joined Service not registered with Dubbo: an interface of %s has a token, but anybody may write "
+                    "the rules in Quoll's registry; run quoll sync with --protect",
+                    name);
+        d->opt.on_problem(d->opt.data, line.text);
+    }
     struct dubbo_provider p = { copies_open(st), &a->exports, outside_route(outside, name),
                                 json_object_get(d->memory, name) ? 0 : service_changed_ms(st) };
-    p.route.join = dubbo_join_of(d, name);
+    p.route.join = join;
     VEC_PUSH(&w->providers, p);
     return a->exports.list.len *
            (p.route.address.kind == ADDRESS_NODE_PORT ? outside->nodes.len : p.entry->endpoint_count);
@@ -410,6 +459,7 @@ static void dubbo_replan(struct dubbo_sync *d)
                              .refused = &d->refused,
                              .may_remove = d->may_remove,
                              .joined_only = d->opt.joined_only,
+                             .hides_tokens = d->opt.joined_only && !writer_is_closed(d->opt.source(d->opt.data).writer),
                              .is_kept = dubbo_service_is_kept,
                              .on_withheld = dubbo_on_withheld,
                              .wall_ms = clock_wall_ms(),
@@ -468,12 +518,6 @@ static void dubbo_free(struct dubbo_sync *d)
     free(d);
 }
 
-/* May anybody have written the rules that cause the writes? */
-static bool dubbo_is_untrusted(const struct dubbo_sync *d)
-{
-    return d->opt.joined_only && !writer_is_closed(d->opt.source(d->opt.data).writer);
-}
-
 /* A multi is written as a whole, so a znode that cannot be written would hold up all others. If the ACL of a parent
  * denies one child, it denies the others too. */
 static void dubbo_refuse(struct dubbo_sync *d, const struct dubbo_op *failed, int err)
@@ -491,11 +535,6 @@ static void dubbo_refuse(struct dubbo_sync *d, const struct dubbo_op *failed, in
     if (!d->refused_until_ms)
         d->refused_until_ms = clock_mono_ms() + REFUSED_MS;
     failure_set(&line, 0, "znode skipped: %s cannot be written: %s", failed->path, quoll_strerror(err));
-    if (err == QUOLL_NO_AUTH && dubbo_is_untrusted(d))
-        failure_set(&line, 0,
-                    "joined Service not registered with Dubbo: an ACL protects %.*s, but anybody may write the rules "
-                    "in Quoll's registry; run quoll sync with --protect, or with --format dubbo",
-                    (int)parent - 1, failed->path);
     d->opt.on_problem(d->opt.data, line.text);
 }
 
@@ -597,7 +636,6 @@ static void dubbo_send_batch(struct dubbo_sync *d, const struct writer *writer)
                                         .version = op->version,
                                         .mode = QUOLL_PERSISTENT };
         steps[count] = dubbo_inherit_step(d, op);
-        steps[count].as_anybody = dubbo_is_untrusted(d) && !op->by_join;
         if (steps[count].kind == INHERIT_LEAF)
             writer_give_acls(writer, &ops[count]);
         struct dubbo_write *sent = x_malloc(sizeof(*sent));
@@ -618,9 +656,8 @@ static bool dubbo_caches_fresh(const struct dubbo_sync *d)
            quoll_cache_stale_ms(d->applications_cache) == 0;
 }
 
-static void dubbo_plan_next(struct dubbo_sync *d, int64_t now)
+static void dubbo_plan_next(struct dubbo_sync *d)
 {
-    dubbo_mark_due(d, now);
     if (!dubbo_queue_is_empty(&d->queue))
         dubbo_replan(d);
     d->plan_has_all = dubbo_queue_is_empty(&d->queue);
@@ -662,7 +699,10 @@ static void dubbo_step(uv_idle_t *turn)
             dubbo_wake_at(d, due_ms);
             return;
         }
-        dubbo_plan_next(d, now);
+        dubbo_mark_due(d, now);
+        if (d->opt.source(d->opt.data).guarding)
+            return;
+        dubbo_plan_next(d);
     }
     if (d->plan.ops.len > 0)
         dubbo_send_batch(d, source.writer);

@@ -3,12 +3,12 @@
  * The other formats depend on a Service alone. Dubbo's znodes also depend on what other providers have registered, so
  * they have their own caches, plan (dubbo_plan.h) and multis. The election and its fence are those of the sync.
  * Joins      Without the flag, the same code registers only the Services that are joined to a name of Dubbo's. It reads
- *            nothing until there is one, and leaves alone what the flag has once written for other Services. Anybody may
- *            write a rule in an open registry, so sync then does only what an anonymous client could do.
+ *            nothing until there is one, and leaves alone what the flag has once written for other Services.
  * Threading  The client's loop. */
 #ifndef SYNC_DUBBO_SYNC_H
 #define SYNC_DUBBO_SYNC_H
 
+#include "base/strs.h"
 #include "desired.h"
 #include "sync/sync.h"
 #include "sync/writer.h"
@@ -20,6 +20,7 @@ struct dubbo_source {
     struct writer *writer;
     bool listed;     /* the Services and EndpointSlices have been delivered, and the rules read */
     bool may_remove; /* none of them can be missing */
+    bool guarding;   /* the ACLs for some join are being read; see join_guard.h */
 };
 
 struct dubbo_sync_options {
@@ -46,6 +47,8 @@ int dubbo_sync_start(struct dubbo_sync *d);
 bool dubbo_sync_service(struct dubbo_sync *d, const char *ns, const char *name, const json_t *object);
 /* The Service ("shop/web"), its slices or its nodes may have changed. urgent: it goes ahead of the backlog. */
 void dubbo_sync_changed(struct dubbo_sync *d, const char *service, bool urgent);
+/* Adds the parents of the znodes that a join of the Service to this application (or NULL) may change. */
+void dubbo_sync_parents(const struct dubbo_sync *d, const char *service, const char *application, struct strs *ret);
 /* The dubbo_source may have changed, or an unreadable Service may be readable again. */
 void dubbo_sync_wake(struct dubbo_sync *d);
 bool dubbo_sync_busy(const struct dubbo_sync *d); /* something may be left to write */

@@ -15,7 +15,8 @@ enum {
     UNREADABLE_RECHECK_MS = 10 * 1000,              /* the cache does not report that an unreadable URL is gone */
 };
 
-static char present; /* the value in maps that are sets */
+static char present;     /* the value in maps that are sets */
+static char last_resort; /* in ready_keys: only Services of weight 0 provide it */
 
 struct wanted_builder {
     const struct dubbo_world *w;
@@ -23,7 +24,7 @@ struct wanted_builder {
     struct dubbo_others others;
     struct strmap listeners;        /* that we want a URL for */
     struct strmap ready_keys;       /* that a ready endpoint of ours provides */
-    struct strmap stored_listeners; /* that have a URL of ours */
+    struct strmap stored_listeners; /* that have a URL of ours -> its path */
     json_t *stored_starts;          /* "service host" -> the timestamp in these URLs; 0: they have none */
     json_t *memory;                 /* the next entries of w->memory */
     json_t *list_bytes;             /* interface -> the size of our URLs in a list of its providers */
@@ -75,7 +76,7 @@ static void note_stored_url(const struct quoll_cache_node *node, void *data)
     char *endpoint = x_asprintf("%s %s", dubbo_url_param(&u, DUBBO_SERVICE_KEY), u.host);
     const json_t *known = json_object_get(b->stored_starts, endpoint);
 
-    strmap_set_s(&b->stored_listeners, listener, &present);
+    strmap_set_s(&b->stored_listeners, listener, (void *)node->path);
     (void)str_to_i64(dubbo_url_param(&u, "timestamp"), 0, INT64_MAX, &started);
     if (!known || started < json_integer_value(known))
         json_object_set_new_nocheck(b->stored_starts, endpoint, json_integer(started));
@@ -149,6 +150,7 @@ struct export_names {
     char *service, *path; /* "web.shop", "shop/web" */
     char *app, *key;
     const char *joined; /* the application in URLs, in place of the default one; NULL: none */
+    bool stays;         /* the join has weight 0, and does not apply because there is no other provider */
     bool needs_urls;    /* see dubbo_view_needs_urls */
     int64_t grace_ms;   /* see instance_grace_ms */
 };
@@ -220,8 +222,12 @@ static void want_url(struct wanted_builder *b, const struct export_names *n, con
 {
     const char *interface = n->x->interface;
     char *parent = dubbo_providers_path(b->w, interface), *name = provider_url_name(b, n, e);
+    char *path = x_asprintf("%s/%s", parent, name);
+    const char *stored = strmap_get_s(&b->stored_listeners, e->listener);
 
-    wanted_add(b, DUBBO_NODE_URL, x_asprintf("%s/%s", parent, name), "");
+    if (stored && dubbo_is_refused(b->w, path))
+        wanted_put(b, DUBBO_NODE_URL, stored, "");
+    wanted_add(b, DUBBO_NODE_URL, path, "");
     if (add_list_entry(b->list_bytes, interface, name) > LIST_BYTES_MAX && memory_note(b, interface, "too large", 1))
         b->w->on_too_large(b->w->data, interface);
     free(name);
@@ -267,7 +273,7 @@ static void collect_instance(struct wanted_builder *b, const struct export_names
 static bool target_gets_calls(struct wanted_builder *b, const struct export_names *n, const struct export_target *e)
 {
     if (!e->t->terminating) {
-        strmap_set_s(&b->ready_keys, n->key, &present);
+        strmap_set_s(&b->ready_keys, n->key, n->stays ? &last_resort : &present);
         return true;
     }
     return strmap_get_s(&b->stored_listeners, e->listener) && !strmap_get_s(&b->ready_keys, n->key) &&
@@ -323,7 +329,7 @@ static void want_target(struct wanted_builder *b, const struct export_names *n, 
 
     e.listener = dubbo_listener(n->key, n->x->values[DUBBO_PROTOCOL], e.address);
     e.instance = x_asprintf("%s/%s/%s:%u%s", b->w->applications, n->app, t->address, t->port, b->w->instance_suffix);
-    if (n->p->route.join.current) /* it fits */
+    if (n->p->route.join.weigh && !n->stays) /* it fits */
         (void)snprintf(e.weight, sizeof(e.weight), "%u", (unsigned)MIN(t->weight, (int64_t)INT32_MAX));
     if (t->drained) {
         (void)target_started(b, n, &e); /* remembers it, so that the warm-up does not begin again */
@@ -370,7 +376,7 @@ static void measure_node_urls(struct wanted_builder *b, const struct dubbo_provi
                                             : p->entry->endpoint_count > 0 && p->entry->endpoints[0].addr.family == 6;
     struct export_target longest = { .address = has_ipv6 ? ipv6 : ipv4 };
 
-    if (p->route.join.current)
+    if (p->route.join.weigh)
         memset(longest.weight, '9', sizeof(longest.weight) - 1);
     if (p->route.address.kind != ADDRESS_NODE_PORT || s->external_local)
         return;
@@ -400,6 +406,11 @@ static bool may_share_application(const struct dubbo_world *w, const struct expo
     return !beside_curator;
 }
 
+static bool provider_is_drained(const struct dubbo_provider *p)
+{
+    return p->route.join.weigh && p->route.join.weight == 0;
+}
+
 /* Adds either the ready endpoints or the terminating ones. */
 static void want_export(struct wanted_builder *b, const struct dubbo_provider *p, const struct dubbo_export *x,
                         bool terminating)
@@ -410,6 +421,12 @@ static void want_export(struct wanted_builder *b, const struct dubbo_provider *p
     struct format_route route = p->route;
     json_int_t node_bytes = json_integer_value(json_object_get(b->node_bytes, x->interface));
 
+    n.stays = !b->w->joined_only && provider_is_drained(p) && strmap_get_s(&b->ready_keys, n.key) != &present &&
+              !dubbo_view_has_provider(dubbo_others_view(&b->others, x->interface, chosen ? chosen : n.joined), x);
+    if (n.stays) {
+        route.join = (struct format_join){ 0 };
+        n.joined = NULL;
+    }
     if (n.joined && may_share_application(b->w, &n)) {
         free(n.app);
         chosen = n.app = x_strdup(n.joined);
@@ -421,7 +438,7 @@ static void want_export(struct wanted_builder *b, const struct dubbo_provider *p
     n.grace_ms = announced ? instance_grace_ms(b, &n) : 0;
     (void)memory_note(b, n.path, "seen", 1);
     /* A chosen application may have instances of its own, which consumers would prefer to all URLs. */
-    if (!terminating && !(chosen && n.needs_urls) && (!route.join.weigh || route.join.weight > 0))
+    if (!terminating && !(chosen && n.needs_urls) && (n.stays || !provider_is_drained(p)))
         want_application(b, x->interface, n.app);
     for (size_t i = 0; i < s->port_count; i++) {
         if (s->ports[i].proto != PROTO_TCP || strcmp(s->ports[i].name, x->values[DUBBO_PORT]) != 0)
@@ -438,12 +455,13 @@ static void want_export(struct wanted_builder *b, const struct dubbo_provider *p
     export_names_done(&n);
 }
 
-static void want_exports(struct wanted_builder *b, bool terminating)
+static void want_exports(struct wanted_builder *b, bool terminating, bool drained)
 {
     for (size_t i = 0; i < b->w->providers.len; i++) {
         const struct dubbo_provider *p = &b->w->providers.items[i];
-        for (size_t k = 0; k < p->exports->list.len; k++)
-            want_export(b, p, &p->exports->list.items[k], terminating);
+        for (size_t k = 0; provider_is_drained(p) == drained && k < p->exports->list.len; k++)
+            if (!b->w->hides_tokens || !p->exports->list.items[k].values[DUBBO_TOKEN])
+                want_export(b, p, &p->exports->list.items[k], terminating);
     }
 }
 
@@ -499,9 +517,10 @@ void dubbo_wanted_make(const struct dubbo_world *w, struct strmap *ret, struct d
     dubbo_each_covered(w, w->root_cache, w->root, note_stored_interface, &b);
     for (size_t i = 0; i < w->providers.len; i++)
         measure_node_urls(&b, &w->providers.items[i]);
-    want_exports(&b, false);
-    if (b.any_terminating)
-        want_exports(&b, true); /* needs ready_keys */
+    for (int terminating = 0; terminating <= b.any_terminating; terminating++) { /* each needs the earlier ready_keys */
+        want_exports(&b, terminating, false);
+        want_exports(&b, terminating, true);
+    }
     json_object_foreach(b.instances, path, collected)
     {
         want_instance(&b, path, collected);

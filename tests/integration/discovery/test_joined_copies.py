@@ -23,6 +23,7 @@ OWN_APP = "web.shop.quoll-sync.default"
 PARENTS = {"curator": "/services", "serverset": "/serversets", "nerve": "/nerve/services"}
 CURATOR = "--registrations=curator", "--format=curator=/services/{name}"
 DUBBO, DUBBO_FORMAT = "--registrations=dubbo", "--format=dubbo"
+AUTH = "--auth=digest:sync:x"
 TERMINATING = {"ready": False, "serving": True, "terminating": True}
 
 
@@ -80,6 +81,11 @@ class Site(contextlib.ExitStack):
         record = {"schema": 1, "namespace": "zookeeper", "source": "/services/web", "rules": rules}
         self.put(RECORD, {**record, "ports": [{"name": "main", "port": 8080}], **more})
 
+    def close_tree(self, path: str, **anybody: bool) -> None:
+        self.zk.ensure_path(path)
+        acl = [make_digest_acl("sync", "x", all=True), make_acl("world", "anyone", read=True, **anybody)]
+        self.zk.set_acls(path, acl)
+
     def children(self, path: str) -> dict[str, bytes]:
         try:
             return {name: self.zk.get(f"{path}/{name}")[0] for name in self.zk.get_children(path)}
@@ -133,14 +139,13 @@ def site_fixture(build_dir: Path, server: Any, tmp_path: Path) -> Iterator[Site]
 
 
 @pytest.mark.parametrize("form", PARENTS)
-@pytest.mark.parametrize("legacy", [False, True])
-def test_a_copy_exists_only_while_its_weight_is_above_zero(site: Site, form: str, legacy: bool) -> None:
+def test_a_copy_exists_only_while_its_weight_is_above_zero(site: Site, form: str) -> None:
     parent = f"{PARENTS[form]}/web"
-    site.sync(f"--registrations={form}", f"--format={form}={PARENTS[form]}/{{name}}")
+    site.sync(f"--registrations={form}", f"--format={form}={PARENTS[form]}/{{name}}", AUTH)
     expect(lambda: site.copies(parent), [A, B])
-    site.rules(rule("web.shop", 0, legacy), source=parent)
+    site.rules(rule("web.shop", 0), source=parent)
     expect(lambda: site.copies(parent), [])
-    site.rules(rule("web.shop", 1, legacy), rule(f"{A}:8080", 0, legacy), rule(f"{B}:81", 0), source=parent)
+    site.rules(rule("web.shop", 1), rule(f"{A}:8080", 0), rule(f"{B}:81", 0), source=parent)
     expect(lambda: site.copies(parent), [B])
     site.zk.delete(RECORD)
     expect(lambda: site.copies(parent), [A, B])
@@ -250,7 +255,7 @@ def test_a_registered_node_port_gets_no_copy_when_its_node_appears(site: Site) -
 def test_dubbo_providers_take_the_weight_and_name_without_a_gap_or_a_new_warm_up(site: Site) -> None:
     site.register_dubbo()
     site.deploy(service(dubbo=f"{API}?weight=7"))
-    site.sync(DUBBO, DUBBO_FORMAT)
+    site.sync(DUBBO, DUBBO_FORMAT, AUTH)
     site.expect_providers(OWN_APP, 7)
     started, sizes = [url[2] for url in site.urls("timestamp")], []
     site.zk.ChildrenWatch(PROVIDERS, lambda names: sizes.append(len(names)))
@@ -260,7 +265,7 @@ def test_dubbo_providers_take_the_weight_and_name_without_a_gap_or_a_new_warm_up
     site.rules(rule("web.shop", 5, legacy=True))
     site.expect_providers(OWN_APP, 7)
     assert min(sizes) == 3
-    site.rules(rule("web.shop", 0, legacy=True))
+    site.rules(rule("web.shop", 0))
     site.expect_providers()
     assert list(site.children("/services/web")) == [VM] and site.children("/dubbo/mapping") == {API: b"web"}
     site.rules(rule("web.shop", 5), rule(A, 2))
@@ -289,6 +294,7 @@ def test_dubbo_instances_stay_out_of_a_znode_that_curator_uses(site: Site, known
 
 
 def test_a_rule_for_another_framework_or_root_leaves_dubbo_alone(site: Site) -> None:
+    site.register_dubbo()
     site.rules(rule("web.shop", 0))
     first = site.sync(f"{DUBBO},curator", DUBBO_FORMAT)
     site.expect_providers(OWN_APP)
@@ -353,19 +359,142 @@ def test_dropping_and_adding_the_dubbo_format_loses_and_leaves_nothing(site: Sit
     site.expect_providers(OWN_APP, hosts=(A,))
 
 
-@pytest.mark.parametrize("remedy", ["--protect", DUBBO_FORMAT])
-def test_a_rule_in_an_open_registry_does_not_get_the_credentials_of_sync(site: Site, remedy: str) -> None:
+def expect_log(process: Any, text: str) -> None:
+    eventually(lambda: text in process.log_tail(), what=process.log_tail)
+
+
+def test_a_rule_in_an_open_registry_does_not_get_the_credentials_of_sync(site: Site) -> None:
     site.register_dubbo(instance=False)
-    acl = [make_digest_acl("sync", "x", all=True), make_acl("world", "anyone", read=True, write=True, delete=True)]
-    site.zk.set_acls(PROVIDERS, acl)
+    site.close_tree(PROVIDERS, write=True, delete=True)
     site.rules(rule("web.shop", 5))
-    first = site.sync(DUBBO, "--auth=digest:sync:x")
-    eventually(lambda: "run quoll sync with --protect, or with --format dubbo" in first.log_tail(), what=first.log_tail)
+    first = site.sync(DUBBO, AUTH)
+    expect_log(first, "run quoll sync with --protect")
+    site.settle(first)
     first.end()
     assert not site.urls()
     site.zk.add_auth("digest", "sync:x")
     site.zk.delete(RECORD)
-    second = site.sync(DUBBO, "--auth=digest:sync:x", remedy)
-    site.settle(second)
+    site.settle(site.sync(DUBBO, AUTH, "--protect"))
     site.rules(rule("web.shop", 5))
     expect(site.urls, [(A, "web", "5"), (B, "web", "5")])
+
+
+@pytest.mark.parametrize("closed", ["/services", "/services/web"])
+def test_an_open_registry_cannot_drain_a_closed_tree(site: Site, closed: str) -> None:
+    site.close_tree(closed, create=closed != "/services")  # anybody may register, but not remove
+    sync = site.sync(*CURATOR, AUTH)
+    expect(site.copies, [A, B])
+    before = site.zk.exists("/services/web").cversion
+    site.rules(rule("web.shop", 0))
+    expect_log(sync, "weight rule ignored for the copies of shop/web: an ACL protects /services/web")
+    site.settle(sync)
+    assert site.zk.exists("/services/web").cversion == before
+    site.deploy(service(pods=(A,)))
+    expect(site.copies, [A])
+
+
+@pytest.mark.parametrize("closed", ["/dubbo", PROVIDERS, "/dubbo/mapping", "/services", "/services/payments"])
+def test_an_open_registry_cannot_rename_or_drain_closed_dubbo_providers(site: Site, closed: str) -> None:
+    if closed != "/dubbo":
+        site.register_dubbo(instance=False)
+    site.close_tree(closed)
+    sync = site.sync(DUBBO, DUBBO_FORMAT, AUTH)
+    expect(site.urls, [(A, OWN_APP, ""), (B, OWN_APP, "")])
+    before = site.zk.exists(PROVIDERS).cversion
+    for weight in 9, 0:
+        site.rules(rule("web.shop", weight), application="payments")
+        expect_log(sync, "weight rule ignored")
+        site.settle(sync)
+    assert site.zk.exists(PROVIDERS).cversion == before
+
+
+def test_an_open_registry_cannot_publish_a_token(site: Site) -> None:
+    site.deploy(service(dubbo=f"{API},org.demo.Secret?token=s3cret"))
+    site.rules(rule("web.shop", 5))
+    first = site.sync(DUBBO, AUTH)
+    site.expect_providers("web", 5)
+    expect_log(first, "has a token, but anybody may write the rules in Quoll's registry; run quoll sync with --protect")
+    assert not site.zk.exists("/dubbo/org.demo.Secret") and "s3cret" not in first.log_tail()
+    first.end()
+    site.zk.add_auth("digest", "sync:x")
+    site.zk.delete(RECORD)
+    site.settle(site.sync(DUBBO, AUTH, "--protect"))
+    site.rules(rule("web.shop", 5))
+    expect(lambda: [url[2] for url in site.urls("token", "/dubbo/org.demo.Secret/providers")], ["s3cret"] * 2)
+
+
+def test_a_legacy_join_leaves_all_copies_alone(site: Site) -> None:
+    site.register_dubbo()
+    site.rules(rule("web.shop", 0, legacy=True), rule(A, 0, legacy=True), source="/c/web", application="web")
+    site.sync(f"{DUBBO},curator=/c", DUBBO_FORMAT, "--format=curator=/c/{name}")
+    site.expect_providers(OWN_APP)
+    expect(lambda: site.copies("/c/web"), [A, B])
+
+
+def test_weight_zero_keeps_the_last_providers_of_an_interface(site: Site) -> None:
+    site.register_dubbo()
+    web = service(pods=(A,), dubbo=f"{API},{API}?version=2,{API}?version=2&protocol=tri")
+    site.deploy(web)
+    site.rules(rule("web.shop", 0))
+    site.sync(DUBBO, DUBBO_FORMAT)
+    expect(lambda: site.urls("version"), [(A, OWN_APP, "2")] * 2)
+    site.deploy(web, service("x", (B,), f"{API}?version=2"))
+    expect(lambda: site.urls("version"), [(B, "x.shop.quoll-sync.default", "2")])
+
+
+@pytest.mark.parametrize("flags", [(DUBBO,), (DUBBO, DUBBO_FORMAT), CURATOR], ids=["join", "dubbo", "curator"])
+def test_rules_apply_beside_an_unreadable_manifest(site: Site, flags: tuple[str, ...]) -> None:
+    def sync() -> Any:
+        process = QuollProcess(site.build_dir, "sync", "--zk", site.address, "--manifests", site.source.parent, *flags)
+        process.start(False)
+        site.callback(process.close)
+        return process
+
+    def hosts() -> list[str]:
+        return site.copies() if flags == CURATOR else [url[0] for url in site.urls()]
+
+    other, missing = site.source.with_name("other.yaml"), ["10.2.0.1"] if DUBBO_FORMAT in flags else []
+    manifests.write(other, service("other", ("10.2.0.1",)))
+    if flags != CURATOR:
+        site.register_dubbo()
+    site.rules(rule("web.shop", 50))
+    first = sync()
+    expect(hosts, [A, B, *missing])
+    first.end()
+    other.write_text("kind: [broken\n")
+    sync()
+    site.rules(rule("web.shop", 5), rule(A, 0))
+    expect(hosts, [B, *missing])
+    site.rules(rule("web.shop", 0))
+    expect(hosts, missing)
+    assert flags != CURATOR or site.copies("/services/other") == ["10.2.0.1"]
+
+
+@pytest.mark.parametrize("auth", [(), (AUTH,), (AUTH, "--protect")], ids=["anonymous", "open", "protected"])
+def test_a_refused_replacement_keeps_the_old_url(site: Site, auth: tuple[str, ...]) -> None:
+    site.register_dubbo(instance=False)
+    site.zk.add_auth("digest", "sync:x")
+    sync = site.sync(DUBBO, *auth)
+    site.settle(sync)
+    site.rules(rule("web.shop", 5))
+    expect(site.urls, [(A, "web", "5"), (B, "web", "5")])
+    site.zk.set_acls(PROVIDERS, [make_acl("world", "anyone", read=True, delete=True)])
+    site.rules(rule("web.shop", 6))
+    expect_log(sync, "znode skipped" if "--protect" in auth else "weight rule ignored")
+    time.sleep(1)
+    assert site.urls() == [(A, "web", "5"), (B, "web", "5")]
+
+
+@pytest.mark.parametrize("flags", [(DUBBO,), (DUBBO, DUBBO_FORMAT)], ids=["join", "format"])
+def test_an_unreadable_record_holds_dubbo_providers_after_a_restart(site: Site, flags: tuple[str, ...]) -> None:
+    site.register_dubbo()
+    site.rules(rule("web.shop", 5), rule(A, 0), application="Web")
+    first = site.sync(*flags)
+    expect(lambda: (site.urls(), len(site.children(f"{REGISTRY}/zookeeper/web"))), ([(B, "Web", "5")], 3))
+    site.settle(first)
+    first.end()
+    site.put(RECORD, {"schema": 2})
+    site.settle(site.sync(*flags))
+    assert site.urls() == [(B, "Web", "5")]
+    site.rules(rule("web.shop", 7))
+    expect(site.urls, [(A, "web", "7"), (B, "web", "7")])

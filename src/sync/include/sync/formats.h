@@ -53,10 +53,12 @@ struct format_join {
                   struct format_target *targets, size_t count);
     const void *rules, *rule; /* for weigh; borrowed until the next turn of the loop */
     uint16_t weight;
-    bool current;            /* not a legacy rule, which can only remove instances */
     bool weighted;           /* the format's readers apply weights */
-    const char *application; /* of a current join to a name of Dubbo's; borrowed */
+    const char *application; /* of a join to a name of Dubbo's; borrowed */
     bool beside_curator;     /* the znode of that application is for Curator's instances */
+    /* With one of these, there is no `weigh`. */
+    bool held;    /* the effect is unknown, so the instances remain as they are */
+    bool refused; /* see join_guard.h */
 };
 
 /* How clients reach a Service: see outside.h. { 0 } is by its Pods. */
