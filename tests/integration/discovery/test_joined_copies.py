@@ -478,10 +478,11 @@ def test_a_refused_replacement_keeps_the_old_url(site: Site, auth: tuple[str, ..
     site.settle(sync)
     site.rules(rule("web.shop", 5))
     expect(site.urls, [(A, "web", "5"), (B, "web", "5")])
+    expect(lambda: len(site.children(f"{REGISTRY}/zookeeper/web")), 3)  # sync has started, and may remove znodes
     site.zk.set_acls(PROVIDERS, [make_acl("world", "anyone", read=True, delete=True)])
     site.rules(rule("web.shop", 6))
     expect_log(sync, "znode skipped" if "--protect" in auth else "weight rule ignored")
-    time.sleep(1)
+    time.sleep(2)  # the next plan may wait a second for the cache
     assert site.urls() == [(A, "web", "5"), (B, "web", "5")]
 
 
