@@ -215,8 +215,8 @@ def test_the_share_that_curator_and_spring_give_is_reported(site):
     eventually(lambda: "no pods joined: web.shop" in site.weight().stderr)
 
 
-@pytest.mark.parametrize("flags, remedy", [([OWNER], "with --protect"), (["--protect", SYNC], "let the identity of sync"),
-                                           (["--protect", OWNER], None)])
+@pytest.mark.parametrize("flags, remedy", [
+    ([OWNER], "with --protect"), (["--protect", SYNC], "let the identity of sync"), (["--protect", OWNER], None)])
 def test_a_closed_tree_is_reported_at_weight_0(site, flags, remedy):
     site.zk.set_acls("/services/web", [make_digest_acl("owner", "a", all=True), make_acl("world", "anyone", read=True)])
     site.sync(*flags)

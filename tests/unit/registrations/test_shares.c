@@ -43,7 +43,7 @@ static void update(struct name *n)
     strs_done(&holds);
 }
 
-static int64_t total(const struct name *n, uint8_t kind, enum endpoint_state state)
+static int64_t total(const struct name *n, int kind, enum endpoint_state state)
 {
     int64_t sum = 0;
 
@@ -97,7 +97,7 @@ static void test_the_number_of_addresses_and_other_instances_change_no_weight(vo
         update(&n);
 
         assert_int_equal(total(&n, OLD, ENDPOINT_READY), old);
-        for (uint8_t kind = POD; kind <= OUTSIDE; kind++) {
+        for (int kind = POD; kind <= OUTSIDE; kind++) {
             assert_int_equal(total(&n, kind, ENDPOINT_READY), ready);
             assert_int_equal(total(&n, kind, ENDPOINT_ENDING), ready && kind != POD ? 0 : ending);
         }
