@@ -142,9 +142,11 @@ static struct format_join copy_find_join(void *data, const char *service, enum f
         const char *application = dubbo && strcmp(dubbo->from, parent) == 0 ? copy_application(dubbo, rules) : NULL;
         if (f == FORMAT_DUBBO ? !application : !copy_has_own_parent(w, rules, parent))
             continue;
-        if (found_name && (rule->weight != found.weight ? rule->weight > found.weight : strcmp(name, found_name) > 0))
+        if (found_name && (rule_weight(rule, WEIGHT_MAX) != found.weight ? rule_weight(rule, WEIGHT_MAX) > found.weight
+                                                                         : strcmp(name, found_name) > 0))
             continue;
-        found = (struct format_join){ copy_weigh, rules, rule, rule->weight, f == FORMAT_DUBBO, application };
+        found = (struct format_join){ copy_weigh,        rules,      rule, rule_weight(rule, WEIGHT_MAX),
+                                      f == FORMAT_DUBBO, application };
         found.beside_curator = dubbo && dubbo->twin && !rules->only_dubbo;
         found_name = name;
     }

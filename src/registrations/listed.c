@@ -19,13 +19,14 @@ struct endpoint_registration listed_details(const struct listed_endpoint *e)
                                            r->znode,
                                            r->zone,
                                            e->stored_weight,
-                                           r->weight,
+                                           r->weight / weight_unit(e->own_scale && !r->service),
                                            r->labels,
                                            e->rule,
                                            r->service,
                                            e->check,
                                            .full_weight = e->weight != e->stored_weight ? e->weight : 0,
                                            .readers = r->readers,
+                                           .own_scale = e->own_scale,
                                            .former_ports = r->former_ports };
 }
 
@@ -48,7 +49,8 @@ struct listed_endpoint listed_from_stored(const struct slice_endpoint *e, const 
     struct listed_endpoint listed = { e->addr, r->state, r, endpoint_weight(e), endpoint_weight(e) };
     if (!about)
         return listed;
-    r->weight = about->registered_weight;
+    r->weight = MIN(about->registered_weight * weight_unit(about->own_scale && !about->service[0]), WEIGHT_FULL_MAX);
+    listed.own_scale = about->own_scale;
     r->zone = listed_text(about->zone);
     r->version = listed_text(about->version);
     r->znode = listed_text(about->znode);

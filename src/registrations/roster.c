@@ -204,6 +204,22 @@ static int64_t roster_legacy_max(const struct listed_endpoints *all)
     return MAX(highest, (int64_t)WEIGHT_MAX * (multiplied && divisible ? WEIGHT_DEFAULT : 1));
 }
 
+/* After rules_apply. A weight that equals the default is no use of a scale. */
+static bool roster_has_own_scale(const struct listed_endpoints *all, const struct weight_rules *rules)
+{
+    bool is_used = false, fits = true;
+
+    for (const struct listed_endpoint *e = all->items; e < all->items + all->len; e++) {
+        is_used |= weight_is_multiplied(e->of->weight_source) && e->of->weight > WEIGHT_DEFAULT;
+        fits &= e->weight % WEIGHT_DEFAULT == 0 && (e->of->service || e->of->weight % WEIGHT_DEFAULT == 0);
+    }
+    for (size_t i = 0; rules && i < rules->list.len; i++) {
+        is_used |= rules->list.items[i].own_scale;
+        fits &= rules->list.items[i].own_scale || rules->list.items[i].legacy;
+    }
+    return is_used && fits;
+}
+
 static bool roster_is_for(const struct listed_endpoint *e, const char *service, unsigned readers)
 {
     return e->of->service && strcmp(e->of->service, service) == 0 && readers_include(e->of->readers, readers);
@@ -241,6 +257,11 @@ static void roster_weigh(struct listed_endpoints *all, const struct roster_input
 
     for (size_t i = 0; i < all->len; i++)
         rules_apply(in->rules, legacy_max, &all->items[i]);
+    bool own_scale = roster_has_own_scale(all, in->rules);
+    for (size_t i = 0; i < all->len; i++) {
+        all->items[i].own_scale = own_scale;
+        all->items[i].weight /= weight_unit(own_scale);
+    }
     for (size_t i = 0; in->rules && i < in->rules->list.len; i++)
         for (unsigned readers = READERS_DEFAULT; in->rules->list.items[i].joins && readers < READERS_CLUSTER;
              readers *= 2)

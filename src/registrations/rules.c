@@ -7,7 +7,10 @@
 
 enum { RULES_SCHEMA = 1 };
 /* Ends the author of a rule that is not legacy. 0.8.0 drops unknown members of all rules when it changes one. */
-#define RULE_VERSION " (v2)"
+static const char *rule_version(bool legacy, bool own_scale)
+{
+    return legacy ? "" : own_scale ? " (v2 x100)" : " (v2)";
+}
 
 /* ---- targets ---- */
 
@@ -111,6 +114,11 @@ bool rule_matches(const struct weight_rule *rule, const struct listed_endpoint *
     return matches;
 }
 
+int64_t rule_weight(const struct weight_rule *rule, int64_t legacy_max)
+{
+    return rule->legacy ? rule->weight * legacy_max / WEIGHT_MAX : rule->weight * weight_unit(rule->own_scale);
+}
+
 void rules_apply(const struct weight_rules *rules, int64_t legacy_max, struct listed_endpoint *e)
 {
     e->weight = e->of->weight;
@@ -120,7 +128,7 @@ void rules_apply(const struct weight_rules *rules, int64_t legacy_max, struct li
     struct strs targets = rule_targets_of(e);
     for (size_t i = 0; i < rules->list.len; i++) {
         const struct weight_rule *rule = &rules->list.items[i];
-        int64_t weight = rule->legacy ? rule->weight * legacy_max / WEIGHT_MAX : rule->weight;
+        int64_t weight = rule_weight(rule, legacy_max);
         if ((!e->rule || weight < e->weight) && rule_names(rule, e, &targets)) {
             e->weight = weight;
             e->rule = rule->target;
@@ -174,7 +182,8 @@ void rules_set(struct weight_rules *rules, const struct weight_rule *rule)
     struct weight_rule copy = *rule;
 
     copy.target = x_strdup(rule->target);
-    copy.by = x_strndup(rule->by, strnlen(rule->by, RULE_TEXT_MAX - (rule->legacy ? 0 : strlen(RULE_VERSION))));
+    copy.by =
+        x_strndup(rule->by, strnlen(rule->by, RULE_TEXT_MAX - strlen(rule_version(rule->legacy, rule->own_scale))));
     for (char *c = copy.by; *c; c++) /* a user's name need not be UTF-8 */
         *c = *c < ' ' || *c > '~' ? '?' : *c;
     rules_remove(rules, copy.target);
@@ -226,8 +235,9 @@ char *rules_encode(const struct weight_rules *rules)
 
     for (size_t i = 0; i < rules->list.len; i++)
         if (!rules->list.items[i].legacy)
-            json_object_set_new(json_array_get(list, i), "by",
-                                json_sprintf("%s" RULE_VERSION, rules->list.items[i].by));
+            json_object_set_new(
+                json_array_get(list, i), "by",
+                json_sprintf("%s%s", rules->list.items[i].by, rule_version(false, rules->list.items[i].own_scale)));
     if (rules_join_any(rules))
         json_object_update_new(o, json_pack("{s:O*,s:s*,s:s*,s:o*,s:o*}", "ports", rules->ports, "formerPorts",
                                             rules->former_ports, "application", rules->application, "onlyDubbo",
@@ -247,11 +257,12 @@ static bool rules_decode_one(json_t *o, struct weight_rules *rules)
         return false;
     char *parsed = joins ? rule_service_path(target) : rule_target(target);
     bool valid = parsed && weight >= 0 && weight <= WEIGHT_MAX && time_ms >= 0 && time_ms / 1000 <= UINT32_MAX;
-    bool legacy = !str_has_suffix(by, RULE_VERSION);
-    by = x_strndup(by, strlen(by) - (legacy ? 0 : strlen(RULE_VERSION)));
+    bool own_scale = str_has_suffix(by, rule_version(false, true));
+    bool legacy = !own_scale && !str_has_suffix(by, rule_version(false, false));
+    by = x_strndup(by, strlen(by) - strlen(rule_version(legacy, own_scale)));
     if (valid)
-        rules_set(rules,
-                  &(struct weight_rule){ joins ? target : parsed, (uint16_t)weight, joins, by, time_ms, legacy });
+        rules_set(rules, &(struct weight_rule){ joins ? target : parsed, (uint16_t)weight, joins, by, time_ms, legacy,
+                                                own_scale });
     free(by);
     free(parsed);
     return valid;

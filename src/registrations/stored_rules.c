@@ -44,11 +44,11 @@ static void stored_recover_one(const struct quoll_cache_node *node, void *rules)
     char *path = rule_service_path(r->service);
     uint16_t weight = (uint16_t)MIN(r->full_weight ? r->full_weight : r->weight, (int64_t)WEIGHT_MAX);
     if (r->rule[0] && strcmp(r->rule, r->service) != 0)
-        rules_set(rules, &(struct weight_rule){ (char *)r->rule, weight, false, unknown });
+        rules_set(rules, &(struct weight_rule){ (char *)r->rule, weight, false, unknown, .own_scale = r->own_scale });
     if (path)
-        rules_set(rules,
-                  &(struct weight_rule){ (char *)r->service, (uint16_t)MIN(r->registered_weight, (int64_t)WEIGHT_MAX),
-                                         true, unknown, .legacy = !r->readers });
+        rules_set(rules, &(struct weight_rule){ (char *)r->service,
+                                                (uint16_t)MIN(r->registered_weight, (int64_t)WEIGHT_MAX), true, unknown,
+                                                .legacy = !r->readers, .own_scale = r->readers && r->own_scale });
     free(path);
     slice_free(s);
 }

@@ -35,6 +35,7 @@ struct weights {
     struct VEC(uint16_t) pod_ports;    /* of the Service that this request joins */
     bool is_published;                 /* that Service is a copy of quoll publish */
     bool creates;                      /* the name has neither an instance nor a record */
+    bool own_scale;                    /* of the listing */
     bool sync_runs;
     struct framework_view view;
 };

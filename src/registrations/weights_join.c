@@ -231,7 +231,7 @@ static struct join_totals join_totals(const struct weights *w, unsigned readers)
 
     for (const struct listed_endpoint *e = w->instances.items; e < w->instances.items + w->instances.len; e++) {
         if (!e->of->service && (e->state == ENDPOINT_READY || e->state == ENDPOINT_DRAINED))
-            t.old_registered += e->of->weight;
+            t.old_registered += e->of->weight / weight_unit(e->own_scale);
         t.idle_count += e->state == ENDPOINT_DRAINED && (e->of->readers & readers);
         if (e->state != ENDPOINT_READY || !readers_include(e->of->readers, readers))
             continue;
@@ -484,11 +484,14 @@ void weights_explain(struct weights *w, json_t *warnings)
         bool is_set = str_ieq(r->target, w->target);
         const struct listed_endpoint *e = r->joins ? join_find(w, r, READERS_CLUSTER, NULL, &number) : NULL;
 
-        if (r->legacy && r->weight > 0 && w->legacy_max != WEIGHT_MAX)
+        int64_t shown = rule_weight(r, w->legacy_max) /
+                        weight_unit(w->instances.len > 0 ? w->instances.items[0].own_scale : r->own_scale);
+
+        if (shown != r->weight && shown > 0)
             join_warn(
                 warnings,
-                "rule of 0.8.0: the weight %u of %s now counts as %lld, and that can change with the instances; set it again, to that number",
-                r->weight, r->target, (long long)(r->weight * w->legacy_max / WEIGHT_MAX));
+                "rule on another scale: the weight %u of %s counts as %lld in this listing; set it again, to that number",
+                r->weight, r->target, (long long)shown);
         if (e && !e->of->readers)
             join_warn(
                 warnings,

@@ -352,13 +352,27 @@ def test_an_instance_changes_no_other_weight(site):
     assert "no running sync" not in done.stderr
 
 
+def test_a_name_with_spring_weights_keeps_their_scale_and_its_rules_keep_their_shares(site):
+    register_spring(site, 3, weight="3")
+    site.sync()
+    site.expect({A: 1, B: 1, "10.1.0.3:80": 3})
+    assert not site.weight(A, 4).stderr
+    assert "no running sync" not in site.weight("web.shop", 2).stderr
+    site.expect({A: 4, B: 1, "10.1.0.3:80": 3, POD: 2})
+    site.zk.delete("/services/web/3")
+    site.expect({A: 4, B: 1, POD: 2})
+    site.zk.set("/services/web/2", json.dumps({"address": "10.1.0.2", "port": 80, "metadata": {"weight": 5}}).encode())
+    site.expect({A: 400, B: 5, POD: 200})
+    assert f"the weight 4 of {A} counts as 400" in site.weight().stderr
+
+
 def test_a_rule_of_0_8_0_keeps_its_share_and_is_reported_until_it_is_set_again(site):
     register_spring(site, 3, weight="1")
     store_rule_of_0_8_0(site, A, 2, False)
     site.sync()
     site.expect({A: 200, B: 100, "10.1.0.3:80": 100})
     said = site.weight(B, 50).stderr
-    assert f"the weight 2 of {A} now counts as 200" in said and "no running sync" not in said
+    assert f"the weight 2 of {A} counts as 200" in said and "no running sync" not in said
     assert not site.weight(A, 200).stderr
 
 

@@ -48,7 +48,7 @@ static int64_t total(const struct name *n, int kind, enum endpoint_state state)
     int64_t sum = 0;
 
     for (const struct listed_endpoint *e = n->s.endpoints.items; e < n->s.endpoints.items + n->s.endpoints.len; e++)
-        sum += e->ip.b[1] == kind && e->state == state ? e->weight : 0;
+        sum += e->ip.b[1] == kind && e->state == state ? e->weight * weight_unit(e->own_scale) : 0;
     return sum;
 }
 

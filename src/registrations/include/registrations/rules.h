@@ -3,7 +3,9 @@
  * Invariants  1. An endpoint has the lowest weight of the rules that match it, or else its registered weight.
  *             2. No rule makes an endpoint ready that is out of service or fails its check.
  *             3. An endpoint of a joined Service is listed exactly while the Service has it and the rule exists.
- *             4. All weights are on one scale, where the default of each framework is WEIGHT_DEFAULT.
+ *             4. Shares follow from one fixed scale, on which the default of each framework is WEIGHT_DEFAULT.
+ * Own scale   A name whose instances use the weights of Spring Cloud or Nerve shows their numbers, because scripts and
+ *             templates have them. A rule records on which scale it was set, and a name with rules keeps that scale.
  * Legacy      A rule that 0.8.0 has stored keeps its effect until it is set again. Its weight is on a scale that depends on
  *             the instances (roster.c). If it joins, all readers get the same addresses, each with the rule's weight, and
  *             sync writes nothing for the name's framework.
@@ -24,7 +26,7 @@ struct weight_rule {
     bool joins;
     char *by;
     int64_t time_ms; /* since the epoch */
-    bool legacy;
+    bool legacy, own_scale;
 };
 
 /* Zero is empty. */
@@ -49,7 +51,9 @@ struct weight_rule *rules_find(const struct weight_rules *rules, const char *tar
 void rules_set(struct weight_rules *rules, const struct weight_rule *rule);           /* copies it */
 void rules_remove(struct weight_rules *rules, const char *target);
 bool rules_join_any(const struct weight_rules *rules); /* NULL is fine */
-/* Sets e->weight and e->rule. rules may be NULL. legacy_max: what WEIGHT_MAX means in a legacy rule. */
+/* On the fixed scale. legacy_max: as below. */
+int64_t rule_weight(const struct weight_rule *rule, int64_t legacy_max);
+/* Sets e->weight, on the fixed scale, and e->rule. rules may be NULL. legacy_max: what WEIGHT_MAX means in a legacy rule. */
 void rules_apply(const struct weight_rules *rules, int64_t legacy_max, struct listed_endpoint *e);
 /* Replaces the weights by parts of `total` in the same proportions, unless all are 0. Some parts may be 0. The first
  * ones get the remainder, so that one more weight changes few parts. */

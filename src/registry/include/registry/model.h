@@ -156,6 +156,7 @@ struct endpoint_registration {
     struct failed_check check;
     int64_t full_weight; /* not 0: the weights of the Service were scaled down to WEIGHT_MAX, and this was `weight` */
     unsigned readers;    /* READERS_* */
+    bool own_scale;      /* the weights are numbers of Spring Cloud or Nerve, whose 1 is WEIGHT_DEFAULT */
     const char *former_ports; /* "8002=main,8003=main": numbers by which callers may still name the Service's ports */
 };
 /* Copies the texts, and cuts them after REGISTRATION_TEXT_MAX bytes or at invalid UTF-8. NULL counts as "". */

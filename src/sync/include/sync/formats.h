@@ -52,10 +52,10 @@ struct format_join {
     void (*weigh)(struct format_route route, const struct svc_entry *e, const struct svc_port *port,
                   struct format_target *targets, size_t count);
     const void *rules, *rule; /* for weigh; borrowed until the next turn of the loop */
-    uint16_t weight;
-    bool weighted;           /* the format's readers apply weights */
-    const char *application; /* of a join to a name of Dubbo's; borrowed */
-    bool beside_curator;     /* the znode of that application is for Curator's instances */
+    int64_t weight;           /* on the fixed scale */
+    bool weighted;            /* the format's readers apply weights */
+    const char *application;  /* of a join to a name of Dubbo's; borrowed */
+    bool beside_curator;      /* the znode of that application is for Curator's instances */
     /* With one of these, there is no `weigh`. */
     bool held;    /* the effect is unknown, so the instances remain as they are */
     bool refused; /* see join_guard.h */
