@@ -17,6 +17,7 @@ struct framework_view {
     const char *interface;    /* one that it exports; NULL: unknown */
     bool knows_dubbo;         /* a znode was read in which sync would register Dubbo's pods */
     size_t dubbo_copies;
+    size_t urls, weighted_urls; /* of its own providers, as far as they were read */
 };
 
 struct weights {

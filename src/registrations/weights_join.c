@@ -37,6 +37,8 @@ static void join_read_url(struct weights *w, const char *name)
     w->view.dubbo_copies += rules_find(&w->rules, dubbo_url_param(&u, DUBBO_SERVICE_KEY)) != NULL;
     if (!dubbo_url_param(&u, DUBBO_OWNER_KEY)[0] && strcmp(service, strrchr(w->record, '/') + 1) == 0) {
         w->view.application = arena_strdup(&w->memory, buf_str(application));
+        w->view.urls++;
+        w->view.weighted_urls += dubbo_url_param(&u, "weight")[0] != '\0';
         w->view.interface = arena_strdup(&w->memory, buf_str(u.path));
     }
     free(service);
@@ -324,11 +326,16 @@ static void join_explain_shares(const struct weights *w, json_t *warnings)
     else if (v->knows_dubbo && t.pods == 0 && v->dubbo_copies > 0)
         join_warn(warnings,
                   "pods still registered for Dubbo: see the log of sync; with --format, it must be 0.9.0 or later");
-    else if (v->dubbo_copies > 0 && (join_differs(by_dubbo, &t) || (t.old > 0 && join_differs(equal, &t))))
+    else if (v->dubbo_copies > 0 && join_differs(by_dubbo, &t))
         join_warn(
             warnings,
-            "rules partly ignored by Dubbo: its consumers follow no rule for the old providers, and give the pods %.0f%%. Dubbo 3 may ignore all weights if it uses provider URLs and one of them has none",
+            "rules partly ignored by Dubbo: its consumers follow no rule for the old providers, and give the pods %.0f%%",
             by_dubbo);
+    if (v->dubbo_copies > 0 && t.old > 0 && join_differs(equal, &t) && (v->urls == 0 || v->weighted_urls < v->urls))
+        join_warn(
+            warnings,
+            "weights may be ignored by Dubbo 3: consumers that use provider URLs can give the pods %.0f%%, unless every old provider sets a weight, such as weight=100",
+            equal);
 }
 
 /* The first endpoint of this Service for these readers, of those with this port if `port` is not NULL. */

@@ -1,6 +1,7 @@
 """A Service joins a registered name: the address that each reader gets, and what quoll weight says about it."""
 import json
 import socket
+import urllib.parse
 
 import pytest
 from kazoo.security import make_acl, make_digest_acl
@@ -277,6 +278,22 @@ def test_a_second_tree_that_gets_no_pods_is_reported(site):
     site.zk.create("/us/web/1", json.dumps({"address": "10.1.0.3", "port": 80}).encode(), makepath=True)
     site.expect({A: 100, B: 100, "10.1.0.3:80": 100, POD: 5})
     assert "only to /services/web, so callers that read /us/web" in site.weight("web.shop", 5).stderr
+
+
+@pytest.mark.parametrize("parameter, reported", [("", True), ("&weight=100", False)])
+def test_the_share_that_dubbo_may_give_is_reported(site, parameter, reported):
+    site.zk.delete("/services", recursive=True)
+    for n, more in (1, "&weight=100"), (2, parameter):
+        url = urllib.parse.quote(f"dubbo://10.1.0.{n}:8080/a.Api?application=web&interface=a.Api{more}", safe="")
+        site.zk.create(f"/dubbo/a.Api/providers/{url}", makepath=True)
+    site.start("sync", site.api, "--registrations=dubbo")
+    eventually(lambda: site.weight().returncode == 0 and site.zk.exists(f"{REGISTRY}/shop/web"))
+    assert "annotate the Service with quoll.dev/dubbo=a.Api" in site.weight("web.shop", 5).stderr
+    site.api.put_service("shop", "web", annotations={"quoll.dev/dubbo": "a.Api"})
+    said = site.weight("web.shop", 6).stderr
+    assert "can give the pods 33%" in said if reported else not said
+    assert "follow no rule for the old providers, and give the pods 3%" in site.weight("10.1.0.1", 0).stderr
+    assert "Dubbo" not in site.weight("web.shop", 0).stderr
 
 
 def test_a_nested_name_is_created_again_in_the_tree_that_sync_reads(site):
