@@ -452,7 +452,7 @@ static void join_explain_access(const struct weights *w, json_t *warnings)
     acl_list_intersect(&common, parent->acls, parent->acl_count, registry->acls, registry->acl_count);
     for (size_t i = 0; i < common.len; i++)
         may |= (common.items[i].perms & QUOLL_PERM_CREATE) != 0;
-    if (parent->err == 0 && registry->err == 0 && (is_open || !may) &&
+    if (registry->err == 0 && (is_open || !may) && /* a parent that was not read has no ACL, which counts as open */
         !(acl_list_public_perms(parent->acls, parent->acl_count) & QUOLL_PERM_CREATE))
         join_warn(warnings, "sync may lack permission to register the pods: an ACL closes %s; %s", w->rules.source,
                   is_open ? "run sync with --protect, and with an identity that may create znodes there"

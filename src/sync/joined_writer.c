@@ -32,8 +32,7 @@ bool sync_kube_is_lost(const struct sync *s)
 
 static bool may_write_joined(struct sync *s)
 {
-    return !s->closing && s->fresh && writer_active(s->writer) && !writer_is_recording(s->writer) &&
-           !(s->registered.ns ? s->registered.confirming : s->confirming) && sweep_step(s);
+    return !s->closing && s->fresh && writer_active(s->writer) && !writer_is_recording(s->writer) && sweep_step(s);
 }
 
 static void joined_ops_done(struct joined_ops *ops)

@@ -1,6 +1,6 @@
 /* joined_writer.h - writes the znodes of one name's joined pods (registrations/joined_copies.h) with sync's authority.
  *
- * Invariants  1. Only a leader with a confirmed view writes, and each multi begins with its fence.
+ * Invariants  1. Only a leader writes, and each multi begins with its fence. The caller's view must be current.
  *             2. Removals are sent after all additions have succeeded, or have been denied. The last instances are left to
  *                a later call: a caller sees a removal at once, but has to read a new instance first.
  *             3. Anybody may write a record in an open registry. So unless the registry is closed, sync adds and changes
