@@ -360,12 +360,12 @@ FAKE(int64_t, quoll_cache_stale_ms, const quoll_cache *cache)
 
 FAKE(bool, cache_is_reading, const quoll_cache *cache)
 {
-    return false;
+    return fake_zk.reading;
 }
 
 FAKE(uint64_t, cache_rounds, const quoll_cache *cache)
 {
-    return 0;
+    return fake_zk.rounds;
 }
 
 FAKE(void, cache_replace_data, const struct quoll_cache_node *node, const void *data, size_t len)

@@ -15,6 +15,8 @@ extern struct fake_zk {
     const char *identities; /* of the client, as an ACL */
     bool lagging;           /* the caches miss changes, and do not know it */
     const char *stale;      /* the caches of this subtree are disconnected */
+    bool reading;           /* the caches always have reads in flight */
+    uint64_t rounds;        /* as cache_rounds returns it */
     int64_t expiries;       /* how many sessions the client has lost */
     /* The next request that matches, such as "delete /a*", calls `before` and fails with `err`, if these are set. */
     struct fake_trap {

@@ -323,12 +323,28 @@ def test_a_join_alone_registers_only_its_service_with_dubbo(site: Site) -> None:
     sync = site.sync(DUBBO)
     site.settle(sync)
     assert not site.urls() and "invalid annotation" not in sync.log_tail()
+    assert "not registered with Dubbo" not in sync.log_tail(1000)
     for end in (lambda: site.rules(rule("web.shop", 0)), lambda: site.zk.delete(RECORD), site.deploy):
         site.rules(rule("web.shop", 5))
         site.expect_providers("web", 5)
         end()
         site.expect_providers()
     assert not site.children("/dubbo/metadata") and list(site.children("/services/web")) == [VM]
+
+
+def test_a_second_url_of_a_provider_is_removed_even_if_it_is_newer(site: Site) -> None:
+    site.register_dubbo(instance=False)
+    site.deploy(service(pods=(A,)))
+    site.rules(rule("web.shop", 5))
+    site.sync(DUBBO)
+    expect(site.urls, [(A, "web", "5")])
+    own = next(name for name in site.children(PROVIDERS) if "quoll.owner" in name)
+    site.zk.create(f"{PROVIDERS}/{own.replace('weight%3D5', 'weight%3D6')}")
+    expect(site.urls, [(A, "web", "5")])
+
+
+def test_a_format_in_the_tree_of_dubbo_is_reported(site: Site) -> None:
+    expect_log(site.sync(DUBBO, "--format=nerve=/dubbo/nerve"), "not registered with Dubbo: /dubbo overlaps")
 
 
 def test_providers_of_a_join_that_ended_without_a_sync_are_removed(site: Site) -> None:

@@ -216,6 +216,21 @@ def test_the_share_that_curator_and_spring_give_is_reported(site):
     eventually(lambda: "no pods joined: web.shop" in site.weight().stderr)
 
 
+def test_a_share_is_reported_only_if_it_differs_by_more_than_two_points(site):
+    site.zk.delete("/services/web/2")
+    site.sync()
+    for pods, reported in (47, True), (48, False), (52, False), (53, True):
+        site.weight(A, 100 - pods)
+        assert ("they give the pods 50%" in site.weight("web.shop", pods).stderr) == reported, pods
+
+
+def test_a_missing_parent_is_not_reported_as_closed(site):
+    site.sync()
+    done = site.weight("web.shop", 0, "--port=8080", name="pay")
+    assert done.returncode == 0 and "permission" not in done.stderr, done.stderr
+    assert not site.zk.exists("/services/pay")
+
+
 @pytest.mark.parametrize("flags, remedy", [
     ([OWNER], "with --protect"), (["--protect", SYNC], "let the identity of sync"), (["--protect", OWNER], None)])
 def test_a_closed_tree_is_reported_at_weight_0(site, flags, remedy):

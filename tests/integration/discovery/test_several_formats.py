@@ -157,6 +157,13 @@ def test_another_format_changes_no_port_of_a_running_service(site, first, protoc
     assert site.ports("api") == {port: 20880, other: 8080}
 
 
+def test_an_instance_of_dubbo_without_a_protocol_has_the_main_port_if_it_is_alone(site):
+    site.instance("api", "10.0.0.1", protocol=None)
+    site.sync(BOTH)
+    site.expect("api", "main", "10.0.0.1:20880")
+    assert site.ports("api") == {"main": 20880}
+
+
 @pytest.mark.parametrize("protocol", ("dubbo", None))
 def test_dubbo_leaves_the_port_of_spring_that_curator_alone_made_it_share(site, protocol):
     web = site.spring("api", "10.0.0.1")

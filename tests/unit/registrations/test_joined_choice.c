@@ -178,12 +178,24 @@ static void test_a_host_name_cannot_change_the_path(void **state)
     expect_key(FORMAT_CURATOR, "closed/lb", "main", "10.0.0.1:81");
 }
 
+static void test_a_host_name_that_is_too_long_is_replaced_by_its_address(void **state)
+{
+    char host[sizeof((struct format_target){ 0 }.address) + 1] = { 0 };
+
+    memset(host, 'a', sizeof(host) - 1);
+    expect_key(FORMAT_CURATOR, host, "main", "10.0.0.1:81");
+    char *key = rule_host_port(host + 1, 81);
+    expect_key(FORMAT_CURATOR, host + 1, "main", key);
+    free(key);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_drawn_names_keep_the_invariants),
         cmocka_unit_test(test_a_format_gets_only_the_ports_that_it_can_name),
         cmocka_unit_test(test_a_host_name_cannot_change_the_path),
+        cmocka_unit_test(test_a_host_name_that_is_too_long_is_replaced_by_its_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,7 +27,7 @@ static struct {
     struct kube_source source;
     bool up, has[NAMES + 1], delivered[NAMES + 1]; /* the last one is cart.shop */
     bool without_format;                           /* fake_zk.stale would disconnect that tree too */
-    const char *ca, *uid, *managed_by, *slice_by;
+    const char *ca, *uid, *managed_by, *slice_by, *port_name;
 } api;
 
 static void api_deliver(size_t i)
@@ -39,9 +39,9 @@ static void api_deliver(size_t i)
                              api.slice_by ? api.slice_by : api.managed_by);
     char *slice_name = x_asprintf("%s-1", name);
     json_t *service = json_pack("{s:O,s:{s:s,s:[{s:s,s:i}]}}", "metadata", meta, "spec", "clusterIP", "10.96.0.1",
-                                "ports", "name", "kube", "port", 81);
+                                "ports", "name", api.port_name, "port", 81);
     json_t *slice = json_pack("{s:o,s:s,s:[{s:s,s:i}],s:[{s:[s]}]}", "metadata", meta, "addressType", "IPv4", "ports",
-                              "name", "kube", "port", 81, "endpoints", "addresses", "10.244.0.1");
+                              "name", api.port_name, "port", 81, "endpoints", "addresses", "10.244.0.1");
 
     if (api.has[i]) {
         h->on_upsert(h->data, &(struct kube_object){ KUBE_SERVICE, ns, name, "", "", service });
@@ -146,6 +146,7 @@ static void zone_begin(void)
     api.ca = CA;
     api.uid = "uid";
     api.managed_by = "Helm";
+    api.port_name = "kube";
     conflicts_logged = waits_logged = 0;
 }
 
@@ -594,6 +595,8 @@ static void test_a_published_copy_without_registrations_has_the_endpoints_of_pub
 static void test_a_registration_drains_no_other_service_of_kubernetes(void **state)
 {
     begin_with_canary("Helm");
+    api.port_name = "main"; /* as in the registration */
+    api_deliver(0);
     fake_zk_put("/services/web/canary", CANARY(81, 0));
     assert_false(web_slice_says("registration"));
     zone_end();
@@ -603,6 +606,7 @@ static void test_a_registration_drains_no_other_port_of_its_host(void **state)
 {
     begin_with_canary("quoll-publish");
     api.slice_by = "endpointslice-controller.k8s.io";
+    api.port_name = "main";
     api_deliver(0);
     fake_zk_put("/services/web/canary", CANARY(82, 0));
     zone_run();
@@ -700,6 +704,37 @@ static void test_a_rule_redirects_no_other_service_of_kubernetes(void **state)
     zone_end();
 }
 
+static void test_a_service_znode_that_was_created_empty_belongs_to_somebody_else(void **state)
+{
+    zone_begin();
+    fake_zk_put(ZONE, "");
+    fake_zk_plant(WEB, OPEN_ACL, false);
+    set_registration(0, 0, true);
+    zone_start();
+    zone_run();
+    assert_string_equal(fake_zk_data(WEB), "");
+    assert_null(fake_zk_find(WEB "/*"));
+    assert_int_equal(conflicts_logged, 1);
+    zone_end();
+}
+
+static void test_a_standby_sends_no_request_for_joined_pods(void **state)
+{
+    zone_begin();
+    api.without_format = true;
+    set_registration(0, 0, true);
+    fake_zk_put(RECORD, RULES("{\"target\":\"cart.shop\",\"weight\":7,\"joins\":true,\"by\":\"me (v2)\"}"));
+    fake_zk_plant(BASE "/.leader/other-0000000000", OPEN_ACL, true);
+    fake_zk.trap.request = "* /services/web*";
+    zone_start();
+    assert_false(own_slice_says(""));
+    assert_non_null(fake_zk.trap.request);
+    fake_zk_remove(BASE "/.leader/other-0000000000");
+    assert_true(own_slice_says(""));
+    assert_non_null(fake_zk_find("/services/web/10.244.0.1:81-*"));
+    zone_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -729,6 +764,8 @@ int main(void)
         cmocka_unit_test(test_a_published_endpoint_keeps_its_weight_while_its_registration_is_unknown),
         cmocka_unit_test(test_a_registration_drains_no_other_service_of_kubernetes),
         cmocka_unit_test(test_a_registration_drains_no_other_port_of_its_host),
+        cmocka_unit_test(test_a_service_znode_that_was_created_empty_belongs_to_somebody_else),
+        cmocka_unit_test(test_a_standby_sends_no_request_for_joined_pods),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

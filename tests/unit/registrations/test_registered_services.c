@@ -553,6 +553,20 @@ static void test_nerve_weights_count_as_in_haproxy(void **state)
     end_sync();
 }
 
+static void test_a_tree_that_never_stops_changing_is_listed_after_two_rounds_of_reads(void **state)
+{
+    begin_sync("curator");
+    fake_zk.reading = true;
+    fake_zk_put("/services/web/a", PLAIN(1, ""));
+    fake_time_pass(MARGIN_MS);
+    for (int round = 0; round < 2; round++) {
+        assert_null(stored("web"));
+        fake_zk.rounds++;
+    }
+    assert_string_equal(listed("web"), "1");
+    end_sync();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -576,6 +590,7 @@ int main(void)
         cmocka_unit_test(test_a_name_in_lower_case_leads_to_no_other_program_while_its_own_restarts),
         cmocka_unit_test(test_a_service_added_by_hand_gets_no_endpoints_of_a_name_with_capitals),
         cmocka_unit_test(test_nerve_weights_count_as_in_haproxy),
+        cmocka_unit_test(test_a_tree_that_never_stops_changing_is_listed_after_two_rounds_of_reads),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -163,6 +163,31 @@ static void test_the_version_of_a_rule_survives_in_the_members_that_0_8_0_keeps(
     name_done(&n);
 }
 
+static void test_the_older_of_two_equal_rules_applies(void **state)
+{
+    struct name n = { 1, .s = { "web" } };
+
+    (void)add(&n, OLD, 1, 0);
+    set_rule(&n, "10.1.0.1", 5, false);
+    set_rule(&n, "10.1.0.1:80", 5, false);
+    update(&n);
+    assert_string_equal(n.s.endpoints.items[0].rule, "10.1.0.1");
+    name_done(&n);
+}
+
+static void test_the_highest_weight_of_an_address_is_listed_first(void **state)
+{
+    struct name n = { 1, .s = { "web" } };
+
+    add(&n, OLD, 1, 0)->weight = 200;
+    add(&n, OLD, 1, 0)->weight = 300;
+    add(&n, OLD, 1, 0)->weight = 100;
+    update(&n);
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(n.s.endpoints.items[i].of->weight, 300 - 100 * i);
+    name_done(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -170,6 +195,8 @@ int main(void)
         cmocka_unit_test(test_one_more_address_changes_few_parts),
         cmocka_unit_test(test_a_rule_of_0_8_0_keeps_its_scale_beside_a_new_one),
         cmocka_unit_test(test_the_version_of_a_rule_survives_in_the_members_that_0_8_0_keeps),
+        cmocka_unit_test(test_the_older_of_two_equal_rules_applies),
+        cmocka_unit_test(test_the_highest_weight_of_an_address_is_listed_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
