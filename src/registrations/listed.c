@@ -19,7 +19,7 @@ struct endpoint_registration listed_details(const struct listed_endpoint *e)
                                            r->znode,
                                            r->zone,
                                            e->stored_weight,
-                                           r->weight / weight_unit(e->own_scale && !r->service),
+                                           r->weight / weight_unit(e->own_scale && !weight_has_no_scale(r)),
                                            r->labels,
                                            e->rule,
                                            r->service,
@@ -51,6 +51,7 @@ struct listed_endpoint listed_from_stored(const struct slice_endpoint *e, const 
         return listed;
     r->weight = MIN(about->registered_weight * weight_unit(about->own_scale && !about->service[0]), WEIGHT_FULL_MAX);
     listed.own_scale = about->own_scale;
+    r->weight_source = about->own_scale && !about->service[0] ? WEIGHT_SPRING : WEIGHT_STORED;
     r->zone = listed_text(about->zone);
     r->version = listed_text(about->version);
     r->znode = listed_text(about->znode);

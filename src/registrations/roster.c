@@ -17,7 +17,8 @@ void roster_inherit(struct roster *r, const struct ip *ip, struct registration *
 {
     int64_t seen_ms = state == ROSTER_LISTED ? now_ms : 0;
 
-    stored->weight_source = WEIGHT_STORED;
+    if (!weight_is_multiplied(stored->weight_source))
+        stored->weight_source = WEIGHT_STORED;
     VEC_PUSH(&r->entries, ((struct roster_entry){ { *ip, stored->state, stored }, state, seen_ms, now_ms }));
 }
 
@@ -211,11 +212,13 @@ static bool roster_has_own_scale(const struct listed_endpoints *all, const struc
 
     for (const struct listed_endpoint *e = all->items; e < all->items + all->len; e++) {
         is_used |= weight_is_multiplied(e->of->weight_source) && e->of->weight > WEIGHT_DEFAULT;
-        fits &= e->weight % WEIGHT_DEFAULT == 0 && (e->of->service || e->of->weight % WEIGHT_DEFAULT == 0);
+        fits &= !e->rule || e->weight % WEIGHT_DEFAULT == 0;
+        fits &= weight_has_no_scale(e->of) || e->of->weight % WEIGHT_DEFAULT == 0;
     }
     for (size_t i = 0; rules && i < rules->list.len; i++) {
-        is_used |= rules->list.items[i].own_scale;
-        fits &= rules->list.items[i].own_scale || rules->list.items[i].legacy;
+        const struct weight_rule *rule = &rules->list.items[i];
+        is_used |= rule->own_scale && (rule->weight > 0 || rule->joins);
+        fits &= rule->own_scale || rule->legacy || (rule->weight == 0 && !rule->joins); /* a drain has no scale */
     }
     return is_used && fits;
 }
@@ -259,8 +262,9 @@ static void roster_weigh(struct listed_endpoints *all, const struct roster_input
         rules_apply(in->rules, legacy_max, &all->items[i]);
     bool own_scale = roster_has_own_scale(all, in->rules);
     for (size_t i = 0; i < all->len; i++) {
-        all->items[i].own_scale = own_scale;
-        all->items[i].weight /= weight_unit(own_scale);
+        struct listed_endpoint *e = &all->items[i];
+        e->own_scale = own_scale;
+        e->weight /= weight_unit(own_scale && (e->rule || !weight_has_no_scale(e->of)));
     }
     for (size_t i = 0; in->rules && i < in->rules->list.len; i++)
         for (unsigned readers = READERS_DEFAULT; in->rules->list.items[i].joins && readers < READERS_CLUSTER;

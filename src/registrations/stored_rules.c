@@ -42,10 +42,14 @@ static void stored_recover_one(const struct quoll_cache_node *node, void *rules)
         return;
     const struct endpoint_registration *r = s->endpoints->registration;
     char *path = rule_service_path(r->service);
-    uint16_t weight = (uint16_t)MIN(r->full_weight ? r->full_weight : r->weight, (int64_t)WEIGHT_MAX);
-    if (r->rule[0] && strcmp(r->rule, r->service) != 0)
-        rules_set(rules, &(struct weight_rule){ (char *)r->rule, weight, false, unknown, .own_scale = r->own_scale });
-    if (path)
+    int64_t weight = r->full_weight ? r->full_weight : r->weight;
+    bool is_large = weight > WEIGHT_MAX && !r->own_scale, by_join = strcmp(r->rule, r->service) == 0;
+    struct weight_rule rule = { (char *)r->rule, (uint16_t)MIN(weight / weight_unit(is_large), (int64_t)WEIGHT_MAX),
+                                by_join, unknown, .own_scale = r->own_scale || is_large };
+
+    if (r->rule[0] && (!by_join || (path && (r->readers & READERS_CLUSTER))))
+        rules_set(rules, &rule);
+    if (path && !rules_find(rules, r->service)) /* unless a pod shows its effect */
         rules_set(rules, &(struct weight_rule){ (char *)r->service,
                                                 (uint16_t)MIN(r->registered_weight, (int64_t)WEIGHT_MAX), true, unknown,
                                                 .legacy = !r->readers, .own_scale = r->readers && r->own_scale });

@@ -398,6 +398,61 @@ def test_a_name_with_spring_weights_keeps_their_scale_and_its_rules_keep_their_s
     assert f"the weight 4 of {A} counts as 400" in site.weight().stderr
 
 
+def weigh_with_spring(site):
+    for n, weight in (1, "95"), (2, "5"):
+        site.zk.delete(f"/services/web/{n}")
+        register_spring(site, n, weight=weight)
+
+
+def restart_sync(site, unusable):
+    """A third instance shows when the new sync has written the name."""
+    for n in unusable:
+        site.zk.set(f"/services/web/{n}", b"{")
+    register_spring(site, 3)
+    site.start("sync", site.api, "--registrations=curator")
+
+
+def test_a_held_endpoint_of_0_8_0_keeps_its_spring_weight(site):
+    weigh_with_spring(site)
+    sync = site.sync()
+    site.expect({A: 95, B: 5})
+    sync.end()
+    for name in site.zk.get_children(f"{REGISTRY}/zookeeper/web"):
+        path = f"{REGISTRY}/zookeeper/web/{name}"
+        site.zk.set(path, site.zk.get(path)[0].replace(b'"ownScale":true,', b""))
+    restart_sync(site, [1])
+    site.expect({A: 95, B: 5, "10.1.0.3:80": 1})
+
+
+def test_held_endpoints_keep_their_scale_and_that_of_a_rule_of_0_8_0(site):
+    weigh_with_spring(site)
+    store_rule_of_0_8_0(site, B, 50, False)
+    sync = site.sync()
+    site.expect({A: 95, B: 50})
+    sync.end()
+    restart_sync(site, [1, 2])
+    site.expect({A: 95, B: 50, "10.1.0.3:80": 1})
+
+
+def test_an_earlier_drain_does_not_decide_the_scale(site):
+    site.sync()
+    site.weight("version=9", 0)
+    weigh_with_spring(site)
+    site.expect({A: 95, B: 5})
+
+
+def test_a_join_keeps_its_share_when_its_record_is_unreadable(site):
+    weigh_with_spring(site)
+    sync = site.sync()
+    site.weight("web.shop", 200)
+    site.zk.set("/services/web/2", json.dumps({"address": "10.1.0.2", "port": 80, "metadata": {"weight": 50}}).encode())
+    site.expect({A: 4750, B: 25, POD: 10000})
+    site.zk.set(RECORD, b"{")
+    sync.end()
+    restart_sync(site, [])
+    site.expect({A: 4750, B: 25, "10.1.0.3:80": 50, POD: 10000})
+
+
 def test_a_rule_of_0_8_0_keeps_its_share_and_is_reported_until_it_is_set_again(site):
     register_spring(site, 3, weight="1")
     store_rule_of_0_8_0(site, A, 2, False)

@@ -31,6 +31,12 @@ static inline int64_t weight_unit(bool own_scale)
     return own_scale ? WEIGHT_DEFAULT : 1;
 }
 
+/* 0.8.0 did not store the scale, so a weight that is only inherited counts on whichever one the name has. */
+static inline bool weight_has_no_scale(const struct registration *r)
+{
+    return r->weight_source == WEIGHT_STORED;
+}
+
 /* Does it stand for a node port, a load balancer or another address in front of joined pods? */
 static inline bool listed_is_front(const struct listed_endpoint *e)
 {
