@@ -3,6 +3,7 @@
 
 #include <xxhash.h>
 
+#include "base/log.h"
 #include "client/inside.h"
 #include "dubbo_providers.h"
 #include "registrations/stored_rules.h"
@@ -98,15 +99,24 @@ static bool copy_has_own_parent(const struct copy_weights *w, const struct weigh
     return own && strcmp(strrchr(rules->source, '/'), strrchr(parent, '/')) == 0;
 }
 
-/* NULL: the name is not Dubbo's. A record may lack the application, but Dubbo's ports are named after their protocols. */
-static const char *copy_application(const struct registration_tree *dubbo, const struct weight_rules *rules)
+/* Dubbo's ports are named after their protocols. */
+static bool copy_has_dubbo_port(const struct weight_rules *rules)
 {
-    bool is_dubbo = rules->only_dubbo || (!dubbo->twin && copy_is_child(rules->source, dubbo->tree));
+    bool is_dubbo = false;
 
     for (size_t i = 0; i < json_array_size(rules->ports); i++) {
         const char *port = service_port_name(json_array_get(rules->ports, i));
         is_dubbo |= port_has_protocol(port, "dubbo") || port_has_protocol(port, "tri");
     }
+    return is_dubbo;
+}
+
+/* NULL: the name is not Dubbo's. A record may lack the application. */
+static const char *copy_application(const struct registration_tree *dubbo, const struct weight_rules *rules)
+{
+    bool is_dubbo =
+        rules->only_dubbo || (!dubbo->twin && copy_is_child(rules->source, dubbo->tree)) || copy_has_dubbo_port(rules);
+
     return rules->application ? rules->application : is_dubbo ? strrchr(rules->source, '/') + 1 : NULL;
 }
 
@@ -118,10 +128,42 @@ static const struct registration_tree *copy_dubbo_tree(const struct copy_weights
     return NULL;
 }
 
+static void copy_count_dubbos(const struct quoll_cache_node *node, void *count)
+{
+    *(size_t *)count += node->data_len > 0 && memmem(node->data, node->data_len, DUBBO_PACKAGE, strlen(DUBBO_PACKAGE));
+}
+
+/* Without its record, a name may be Dubbo's unless it has instances, and all of them are of other frameworks. */
+static bool copy_may_be_dubbos(const struct copy_weights *w, const char *name, const struct weight_rules *rules)
+{
+    size_t all = 0, dubbos = 0;
+
+    for (size_t i = 0; i < w->reader->trees.len; i++) {
+        const struct registration_tree *t = &w->reader->trees.items[i];
+        char *path = x_asprintf("%s/%s", t->tree, name);
+        all += quoll_cache_children(t->cache, path, copy_count_dubbos, &dubbos);
+        free(path);
+    }
+    return all == 0 || dubbos > 0 || copy_has_dubbo_port(rules);
+}
+
+static struct format_join copy_hold(struct copy_weights *w, const char *name)
+{
+    const char *base;
+
+    (void)sync_registry(w->sync, &base);
+    if (!strmap_set_s(&w->told, name, w))
+        log_warn(w->reader->log_name,
+                 "no copies are added for the Services joined to %s: %s/" SYNC_WEIGHTS
+                 "/%s has been unreadable since sync started; restore its data or ACL, or delete it to drop its rules",
+                 name, base, name);
+    return (struct format_join){ .held = true, .lasting = true };
+}
+
 /* Of several joins, the one with the lowest weight applies, and of those the first by name. */
 static struct format_join copy_find_join(void *data, const char *service, enum format f, const char *parent)
 {
-    const struct copy_weights *w = data;
+    struct copy_weights *w = data;
     const struct registration_tree *dubbo = f == FORMAT_DUBBO ? copy_dubbo_tree(w) : NULL;
     json_t *names = json_object_get(w->joins, service), *index;
     struct format_join found = { 0 };
@@ -133,10 +175,12 @@ static struct format_join copy_find_join(void *data, const char *service, enum f
         const struct weight_rule *rule = &rules->list.items[json_integer_value(index)];
         if (!rules->ns) { /* see copy_recover_record */
             char *own = registration_service(strrchr(parent, '/') + 1);
-            bool held = f == FORMAT_DUBBO ? dubbo && strcmp(dubbo->from, parent) == 0 : strcmp(own, name) == 0;
+            bool held = f == FORMAT_DUBBO
+                            ? dubbo && strcmp(dubbo->from, parent) == 0 && copy_may_be_dubbos(w, name, rules)
+                            : strcmp(own, name) == 0;
             free(own);
             if (held)
-                return (struct format_join){ .held = true };
+                return copy_hold(w, name);
             continue;
         }
         const char *application = dubbo && strcmp(dubbo->from, parent) == 0 ? copy_application(dubbo, rules) : NULL;
@@ -185,6 +229,8 @@ static void copy_replace_record(struct copy_weights *w, const char *name, struct
 {
     copy_index(w, name, strmap_get_s(&w->records, name), false);
     copy_record_free(strmap_del_s(&w->records, name));
+    if (rules->ns || !rules_join_any(rules))
+        strmap_del_s(&w->told, name);
     if (!rules_join_any(rules)) {
         rules_done(rules);
         return;
@@ -218,8 +264,12 @@ static void copy_recover_record(const struct quoll_cache_node *service, void *da
     free(path);
     if (!(known ? !known->ns && !record : unreadable))
         return;
-    if (unreadable)
+    if (unreadable) {
+        json_t *stored = json_loadb(service->data ? service->data : "", service->data_len, 0, NULL);
         stored_rules_recover(&rules, registry, service->path);
+        rules.ports = json_incref(json_object_get(stored, "ports"));
+        json_decref(stored);
+    }
     copy_replace_record(w, name, &rules);
 }
 
@@ -274,6 +324,7 @@ void copy_weights_stop(struct copy_weights *w)
     if (w->joins)
         sync_follow_rules(w->sync, (struct sync_rules){ 0 }, NULL);
     strmap_done(&w->records, copy_record_free);
+    strmap_done(&w->told, NULL);
     json_decref(w->joins);
     w->joins = NULL;
 }

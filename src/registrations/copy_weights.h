@@ -2,7 +2,7 @@
  *
  * The effect depends only on the records in the registry's cache and on the Service. It does not wait for the
  * registrations, so a new leader never writes a pod of weight 0. An unreadable record keeps its last effect, or
- * after a restart holds the instances of its Services. A legacy join has no effect.
+ * after a restart lets its Services only lose instances. A legacy join has no effect.
  * Threading  The client's loop. */
 #ifndef REGISTRATIONS_COPY_WEIGHTS_H
 #define REGISTRATIONS_COPY_WEIGHTS_H
@@ -17,6 +17,7 @@ struct copy_weights {
     const char *stored; /* the znode of the namespace of registered names */
 
     struct strmap records; /* name -> its last readable struct weight_rules, if they join a Service */
+    struct strmap told;    /* the names whose unreadable record has been reported */
     json_t *joins;         /* "shop/web" -> { name: the index of its rule } */
 };
 

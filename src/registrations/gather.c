@@ -533,10 +533,17 @@ static void gather_dubbo(struct gathering *g, const char *source, struct registr
             source, mixed);
 }
 
+/* Another reader, such as quoll publish, may be allowed to read the znode. */
+static void gather_refused(struct gathering *g, const char *path)
+{
+    g->is_partial = true;
+    roster_add_doubt(&g->input, path, DOUBT_UNUSABLE);
+}
+
 static void gather_instances(struct instance_walk *w, const struct registration_tree *t, const char *source)
 {
     if (cache_is_refused(t->cache, source)) {
-        roster_add_doubt(&w->g->input, source, DOUBT_UNUSABLE);
+        gather_refused(w->g, source);
         gather_note(w->g, x_asprintf("cannot read all registrations of %s: an ACL denies access", source));
     }
     w->format = t->format;
@@ -621,16 +628,16 @@ static void gather_hidden(struct gathering *g, const struct registration_tree *t
     const struct roster *roster = &g->memory->roster;
 
     if (!has_source && cache_is_refused(t->cache, t->tree))
-        roster_add_doubt(&g->input, t->tree, DOUBT_UNUSABLE);
+        gather_refused(g, t->tree);
     if (t->dubbo && dubbo_providers_refused(t->dubbo)) {
-        roster_add_doubt(&g->input, t->from, DOUBT_UNUSABLE);
+        gather_refused(g, t->from);
         gather_note(
             g, x_asprintf("cannot read all registrations of %s: an ACL below %s denies access", g->s->name, t->from));
     }
     for (size_t i = 0; i < roster->entries.len; i++) {
         const char *znode = roster->entries.items[i].endpoint.of->znode;
         if (znode && (cache_is_refused(t->cache, znode) || (t->dubbo && dubbo_providers_hide(t->dubbo, znode))))
-            roster_add_doubt(&g->input, znode, DOUBT_UNUSABLE);
+            gather_refused(g, znode);
     }
 }
 
@@ -657,10 +664,6 @@ void gather_list(struct gathering *g)
 {
     struct strs holds = { 0 };
 
-    STRMAP_EACH(slot, &g->input.doubts)
-    {
-        g->is_partial |= *(const enum roster_doubt *)slot->value == DOUBT_UNUSABLE;
-    }
     g->input.lost_ms = g->reader->loss.lost_ms;
     g->input.intact_zxid = g->reader->loss.intact_zxid;
     g->input.registered = g->registrations.list.len > 0;

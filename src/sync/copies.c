@@ -14,7 +14,7 @@ struct copier {
     struct strmap known;     /* name of an instance -> its struct quoll_cache_node, or one of these marks */
     struct strmap listeners; /* of the programs that have registered themselves, and their ports alone: ":8080" */
     const char *ns;
-    bool shared, shares_port;
+    bool shared, shares_port, only_removes;
 };
 static char copy_pending; /* it has a state, so a write may be in flight that the cache does not show */
 static char copy_wanted, copy_touched;
@@ -64,7 +64,7 @@ static void copy_instance(void *data, const struct format_target *t, const char 
     const struct quoll_cache_node *stored =
         known == &copy_pending || known == &copy_wanted || known == &copy_touched ? NULL : known;
 
-    if (stored && cached_data_is(buf_of(stored->data, stored->data_len), json)) {
+    if (c->only_removes || (stored && cached_data_is(buf_of(stored->data, stored->data_len), json))) {
         free(json);
         return;
     }
@@ -153,12 +153,14 @@ static uint64_t copy_owner(struct desired *d, const struct copy_rules *r, const 
     c.ns = e ? e->svc->ns : NULL;
     if (e && r->find_join)
         route.join = r->find_join(r->data, service, path);
-    if (owner && route.join.held) {
+    c.only_removes = route.join.held;
+    if (owner && route.join.held && !route.join.lasting) {
         copies_close(owner);
         return 0;
     }
     route.nodes = NODES_SAMPLE;
-    if (e && !route.join.weigh && route.address.kind == ADDRESS_NODE_PORT && !e->svc->external_local)
+    if (e && !route.join.weigh && !route.join.held && route.address.kind == ADDRESS_NODE_PORT &&
+        !e->svc->external_local)
         format_instances(r->format, r->mark, name, e, route, options, note_sample, &sample);
     bool partial = sample && sample == last->sample && d->outside.touches - last->touches <= OUTSIDE_TOUCHED_MAX;
     desired_copy(d, path, owner ? x_strdup(r->mark) : NULL, now_ms);

@@ -57,7 +57,9 @@ static void join_guard_on_acl(quoll_client *c, const struct quoll_result *res, v
                      "weight rule ignored for the copies of %s: an ACL protects %s, but anybody may write the rules in "
                      "Quoll's registry; run quoll sync with --protect",
                      g->service, g->parents.items[g->open]);
-    sync_mark_copies(g->s, g->service);
+    char *service = x_strdup(g->service); /* marking may replace the guard */
+    sync_mark_copies(g->s, service);
+    free(service);
 }
 
 struct format_join join_guard_check(struct sync *s, const char *service, enum format f, const char *parent,

@@ -14,7 +14,14 @@ static bool note_dubbo_annotation(struct sync *s, const char *ns, const char *na
 {
     char *path = x_asprintf("%s/%s", ns, name);
 
-    join_guard_free(strmap_del_s(&s->guards[FORMAT_DUBBO], path)); /* it may have other interfaces now */
+    for (size_t f = 0; f < ARRAY_LEN(s->guards); f++) {
+        void *guard = strmap_del_s(&s->guards[f], path);
+        if (!guard)
+            continue;
+        join_guard_free(guard);
+        desired_mark(&s->desired, desired_need(&s->desired, path)); /* its copies may be waiting for that guard */
+        sync_touch(s);
+    }
     free(path);
     return dubbo_sync_service(s->dubbo, ns, name, object);
 }

@@ -9,7 +9,6 @@
 
 #include "sync/dubbo_url.h"
 
-#define DUBBO_PACKAGE "org.apache.dubbo."
 #define DUBBO_MAPPING DUBBO_ROOT "/mapping"
 
 /* The applications that a child of DUBBO_MAPPING names. Free with str_split_free. */

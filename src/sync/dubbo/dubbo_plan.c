@@ -78,7 +78,8 @@ static bool application_may_go(const struct dubbo_world *w, const char *app)
 {
     const char *ns = strchr(app, '.'), *owner = ns ? strchr(ns + 1, '.') : NULL;
 
-    return owner && strcmp(owner + 1, w->owner) == 0 && !w->is_kept(w->data, buf_of(app, (size_t)(owner - app)), false);
+    return owner && strcmp(owner + 1, w->owner) == 0 &&
+           !w->is_kept(w->data, buf_of(app, (size_t)(owner - app)), false, NULL, NULL);
 }
 
 /* The write has the version that was read, so it fails if a provider has added its application meanwhile. */
@@ -126,10 +127,16 @@ static void prune_url(const struct quoll_cache_node *node, void *data)
 {
     struct dubbo_planner *p = data;
     const char *mark = strstr(node->path, p->url_mark);
+    struct dubbo_url u;
 
-    if (mark && !strmap_get_s(&p->wanted, node->path) &&
-        !p->w->is_kept(p->w->data, buf_str(mark + strlen(p->url_mark)), is_by_join(node)))
+    if (!mark || strmap_get_s(&p->wanted, node->path))
+        return;
+    bool decoded = dubbo_url_decode(strrchr(node->path, '/') + 1, &u, NULL) >= 0;
+    if (!p->w->is_kept(p->w->data, buf_str(mark + strlen(p->url_mark)), is_by_join(node), decoded ? u.host : NULL,
+                       NULL))
         planner_add(p, DUBBO_NODE_URL, node->path, NULL, node);
+    if (decoded)
+        dubbo_url_done(&u);
 }
 
 static void prune_interface(const struct quoll_cache_node *node, void *data)
@@ -152,7 +159,9 @@ static void prune_instance(const struct quoll_cache_node *node, void *data)
     const char *service = json_string_value(json_object_get(metadata, DUBBO_SERVICE_KEY));
     const char *revision = json_string_value(json_object_get(metadata, DUBBO_REVISION_KEY));
 
-    if (service && revision && p->w->is_kept(p->w->data, buf_str(service), is_by_join(node)))
+    if (service && revision &&
+        p->w->is_kept(p->w->data, buf_str(service), is_by_join(node), json_string_value(json_object_get(o, "address")),
+                      json_string_value(json_object_get(o, "name"))))
         strmap_set_s(&p->kept_revisions, revision, p);
     else if (service || p->w->may_remove)
         planner_add(p, DUBBO_NODE_INSTANCE, node->path, NULL, node);

@@ -45,8 +45,9 @@ struct dubbo_world {
     bool joined_only;  /* URLs and instances get DUBBO_JOINED_KEY */
     bool hides_tokens; /* exports that have one are not registered */
     /* Does an unwanted znode of this Service ("web.shop") remain, for example because it is unknown what the Service
-     * provides? by_join: the znode has DUBBO_JOINED_KEY. */
-    bool (*is_kept)(void *data, struct buf service, bool by_join);
+     * provides? by_join: the znode has DUBBO_JOINED_KEY. host: of a URL or an instance, or else NULL. application:
+     * of an instance, or else NULL. */
+    bool (*is_kept)(void *data, struct buf service, bool by_join, const char *host, const char *application);
     /* No instances are wanted for this "group/interface:version", because other providers have only URLs. */
     void (*on_withheld)(void *data, const char *key);
     /* Our URLs of this interface exceed the default jute.maxbuffer. Both are called only when the state begins. */

@@ -56,6 +56,7 @@ struct dubbo_sync {
     bool may_remove;          /* when the plan was made */
     struct strmap held;       /* unclear Services whose znodes a plan has left alone */
     struct strmap rechecks;   /* names that are due at recheck_at_ms */
+    struct strmap addresses;  /* during a plan; see dubbo_has_address */
     struct strs names;        /* of the last plan */
     struct dubbo_plan plan;
     size_t next, batch_end; /* its first op that is not written; the end of the multi in flight */
@@ -276,21 +277,53 @@ static bool dubbo_has_slice(const struct path_state *service)
     return false;
 }
 
-static bool dubbo_service_is_kept(void *data, struct buf service, bool by_join)
+/* Collects the addresses of a Service once for each plan, as "shop/web 10.1.0.1". */
+static bool dubbo_has_address(struct dubbo_sync *d, struct path_state *service, const char *host)
+{
+    if (!strmap_set_s(&d->addresses, service->path, d)) {
+        bool was_open = service->table != NULL;
+        const struct svc_entry *e = copies_open(service);
+        struct format_route route = outside_route(&d->opt.desired->outside, service->path);
+        for (size_t i = 0, count; i < e->svc->port_count; i++) {
+            struct format_target *targets = format_targets(route, e, &e->svc->ports[i], &count);
+            for (size_t k = 0; k < count; k++) {
+                char *key = x_asprintf("%s %s", service->path, targets[k].address);
+                strmap_set_s(&d->addresses, key, d);
+                free(key);
+            }
+            free(targets);
+        }
+        if (!was_open)
+            copies_close(service);
+    }
+    host += host[0] == '['; /* IPv6 in an instance */
+    char *key = x_asprintf("%s %.*s", service->path, (int)strcspn(host, "]"), host);
+    bool has = strmap_get_s(&d->addresses, key) != NULL;
+    free(key);
+    return has;
+}
+
+static bool dubbo_service_is_kept(void *data, struct buf service, bool by_join, const char *host,
+                                  const char *application)
 {
     struct dubbo_sync *d = data;
     char *ns = buf_dup(service), *name = strsep(&ns, "."), *path = x_asprintf("%s/%s", ns ? ns : "", name);
-    const struct path_state *st = strmap_get_s(&d->services, path) ? desired_get(d->opt.desired, path) : NULL;
+    struct path_state *st = strmap_get_s(&d->services, path) ? desired_get(d->opt.desired, path) : NULL;
     struct format_join join = dubbo_join_of(d, path);
-    bool kept;
+    bool frozen = st && (join.held || (join.refused && d->opt.joined_only)), kept;
 
-    if (st && (join.held || (join.refused && d->opt.joined_only))) {
+    if (frozen && application) /* the join does not name it */
+        dubbo_queue_link(&d->queue, path, application);
+    if (frozen && (!host || !st->data || (join.held && !join.lasting))) {
         kept = true;
-    } else if (d->opt.joined_only && !join.held && join.weight == 0) { /* it has no providers, whatever it is like */
+    } else if (!frozen && d->opt.joined_only && !join.held &&
+               join.weight == 0) { /* it has no providers, whatever it is like */
         kept = !by_join && !join.weigh;
     } else if (annotated_is_unclear(d, path)) {
         strmap_set_s(&d->held, path, d);
         kept = true;
+    } else if (frozen) {
+        kept = !d->may_remove || outside_is_unclear(&d->opt.desired->outside, path) || dubbo_has_address(d, st, host);
     } else {
         kept = !d->may_remove && !(join.weigh && st && dubbo_has_slice(st));
     }
@@ -476,6 +509,7 @@ static void dubbo_replan(struct dubbo_sync *d)
         qsort(w.providers.items, w.providers.len, sizeof(*w.providers.items), dubbo_provider_cmp);
     strmap_done(&d->unconfirmed, free);
     dubbo_plan_make(&w, &d->plan);
+    strmap_done(&d->addresses, NULL);
     for (size_t i = 0; i < d->names.len; i++) {
         struct path_state *st = desired_get(d->opt.desired, d->names.items[i]);
 

@@ -515,3 +515,71 @@ def test_an_unreadable_record_holds_dubbo_providers_after_a_restart(site: Site, 
     assert site.urls() == [(B, "Web", "5")]
     site.rules(rule("web.shop", 7))
     expect(site.urls, [(A, "web", "7"), (B, "web", "7")])
+
+
+@pytest.mark.parametrize("flags", [CURATOR, (DUBBO,), (DUBBO, DUBBO_FORMAT)], ids=["curator", "join", "dubbo"])
+def test_an_unreadable_record_keeps_no_pod_that_has_gone(site: Site, flags: tuple[str, ...]) -> None:
+    def expect_hosts(*hosts: str) -> None:
+        if flags == CURATOR:
+            expect(site.copies, list(hosts))
+        else:
+            site.expect_providers("web", 5, hosts)
+
+    if flags == CURATOR:
+        site.register("curator", VM)
+    else:
+        site.register_dubbo()
+    site.rules(rule("web.shop", 5))
+    first = site.sync(*flags)
+    expect_hosts(A, B)
+    expect(lambda: len(site.children(f"{REGISTRY}/zookeeper/web")), 3)
+    first.end()
+    site.put(RECORD, {"schema": 2})
+    sync = site.sync(*flags)
+    site.settle(sync)
+    expect_hosts(A, B)
+    site.deploy(service(pods=(B, "10.1.0.7")))
+    expect_hosts(B)
+    lines = [line for line in sync.log_tail(1000).splitlines() if "no copies are added" in line]
+    assert len(lines) == 1 and RECORD in lines[0]
+    site.rules(rule("web.shop", 5))
+    expect_hosts(B, "10.1.0.7")
+
+
+def test_an_unreadable_record_of_another_framework_leaves_dubbo_alone(site: Site) -> None:
+    flags = f"{DUBBO},curator=/c", DUBBO_FORMAT
+    site.put("/c/web/1", {"address": VM, "port": 8080})
+    site.rules(rule("web.shop", 5), source="/c/web")
+    first = site.sync(*flags)
+    expect(lambda: len(site.children(f"{REGISTRY}/zookeeper/web")), 3)
+    first.end()
+    site.put(RECORD, {"schema": 2})
+    site.settle(site.sync(*flags))
+    site.deploy(service(pods=("10.1.0.7",)))
+    site.expect_providers(OWN_APP, hosts=("10.1.0.7",))
+
+
+def test_a_change_of_the_service_reads_the_acls_of_its_copies_again(site: Site) -> None:
+    site.rules(rule("web.shop", 0))
+    sync = site.sync(*CURATOR, AUTH)
+    site.settle(sync)
+    site.close_tree("/services/web")
+    changed = service()
+    changed[0]["metadata"]["labels"] = {"version": "2"}
+    site.deploy(changed)
+    expect_log(sync, "weight rule ignored")
+    expect(site.copies, [A, B])
+
+
+def test_a_refused_join_keeps_no_dubbo_provider_that_has_gone(site: Site) -> None:
+    site.register_dubbo()
+    site.rules(rule("web.shop", 5))
+    sync = site.sync(DUBBO, AUTH)
+    site.expect_providers("web", 5)
+    site.close_tree(PROVIDERS)
+    site.rules(rule("web.shop", 0))
+    expect_log(sync, "weight rule ignored")
+    site.settle(sync)
+    site.expect_providers("web", 5)
+    site.deploy(service(pods=(B, "10.1.0.7")))
+    site.expect_providers("web", 5, (B,))

@@ -173,6 +173,16 @@ def test_a_copy_follows_publish_across_restarts_while_a_host_name_has_no_address
     await_ready(site, [A])
 
 
+def test_a_copy_follows_the_registrations_beside_a_malformed_one(site):
+    put_copy(site, cluster_ip="None")
+    put_published(site, 1, 2)
+    site.sync()
+    site.zk.create("/services/web/bad", b"{")
+    site.zk.delete("/services/web/2")
+    site.register(3)
+    await_ready(site, [A, "10.1.0.3:80"])
+
+
 def test_callers_outside_keep_the_instances_and_sync_warns_once_about_the_cluster_ip(site):
     sync, inside, outside = site.sync(), start_dns(site), start_dns(site, "--outside")
     site.register(1, "headless")

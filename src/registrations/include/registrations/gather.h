@@ -92,7 +92,7 @@ struct gathering {
         *source;       /* the znode whose registrations apply, with its namesakes in other trees; NULL: none is known */
     struct strs notes; /* what is held or cannot be listed, and why; without any data of a znode */
     struct registrations registrations;
-    bool is_partial; /* after gather_list: one of them cannot be read, or its host name has no address */
+    bool is_partial; /* an ACL hides one of them, or its host name has no address */
     struct strmap complaints;
 };
 

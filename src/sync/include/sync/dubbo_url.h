@@ -14,6 +14,7 @@
 #include "registry/model.h"
 
 #define DUBBO_ROOT     "/dubbo"
+#define DUBBO_PACKAGE  "org.apache.dubbo."
 #define DUBBO_SERVICES "/services"
 /* APPLICATIONS for this ROOT, borrowed. The `group` of a registry address moves both to one znode. */
 const char *dubbo_applications_root(const char *root);

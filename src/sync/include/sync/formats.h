@@ -58,6 +58,7 @@ struct format_join {
     bool beside_curator;      /* the znode of that application is for Curator's instances */
     /* With one of these, there is no `weigh`. */
     bool held;    /* the effect is unknown, so the instances remain as they are */
+    bool lasting; /* with `held`: it may not end, so the addresses that the Service no longer has are removed */
     bool refused; /* see join_guard.h */
 };
 
