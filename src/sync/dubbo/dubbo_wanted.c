@@ -517,9 +517,11 @@ void dubbo_wanted_make(const struct dubbo_world *w, struct strmap *ret, struct d
     dubbo_each_covered(w, w->root_cache, w->root, note_stored_interface, &b);
     for (size_t i = 0; i < w->providers.len; i++)
         measure_node_urls(&b, &w->providers.items[i]);
-    for (int terminating = 0; terminating <= b.any_terminating; terminating++) { /* each needs the earlier ready_keys */
-        want_exports(&b, terminating, false);
-        want_exports(&b, terminating, true);
+    want_exports(&b, false, false); /* each call needs the ready_keys of the earlier ones */
+    want_exports(&b, false, true);
+    if (b.any_terminating) {
+        want_exports(&b, true, false);
+        want_exports(&b, true, true);
     }
     json_object_foreach(b.instances, path, collected)
     {

@@ -515,6 +515,7 @@ static void test_a_forbidden_namespace_keeps_services_that_only_resemble_deleted
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         restart_without_access(cases[i], KUBE_FORBIDDEN);
         expect_no_deletion();
+        assert_null(strstr(fake_zk_data(WEB), "\"quoll.dev/deleting\":")); /* 0.8.0 searches for this text */
         rig_end();
     }
 }
