@@ -205,13 +205,15 @@ static int64_t roster_legacy_max(const struct listed_endpoints *all)
     return MAX(highest, (int64_t)WEIGHT_MAX * (multiplied && divisible ? WEIGHT_DEFAULT : 1));
 }
 
-/* After rules_apply. A weight that equals the default is no use of a scale. */
+/* After rules_apply. An instance that registers the default weight does not change the numbers of those without one. */
 static bool roster_has_own_scale(const struct listed_endpoints *all, const struct weight_rules *rules)
 {
-    bool is_used = false, fits = true;
+    bool is_used = false, fits = true, any_weighs = false, all_weigh = true;
 
     for (const struct listed_endpoint *e = all->items; e < all->items + all->len; e++) {
         is_used |= weight_is_multiplied(e->of->weight_source) && e->of->weight > WEIGHT_DEFAULT;
+        any_weighs |= weight_is_multiplied(e->of->weight_source);
+        all_weigh &= weight_is_multiplied(e->of->weight_source) || weight_has_no_scale(e->of);
         fits &= !e->rule || e->weight % WEIGHT_DEFAULT == 0;
         fits &= weight_has_no_scale(e->of) || e->of->weight % WEIGHT_DEFAULT == 0;
     }
@@ -220,7 +222,7 @@ static bool roster_has_own_scale(const struct listed_endpoints *all, const struc
         is_used |= rule->own_scale && (rule->weight > 0 || rule->joins);
         fits &= rule->own_scale || rule->legacy || (rule->weight == 0 && !rule->joins); /* a drain has no scale */
     }
-    return is_used && fits;
+    return (is_used || (any_weighs && all_weigh)) && fits;
 }
 
 static bool roster_is_for(const struct listed_endpoint *e, const char *service, unsigned readers)

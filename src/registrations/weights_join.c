@@ -504,6 +504,11 @@ void weights_explain(struct weights *w, json_t *warnings)
                 warnings,
                 "join of 0.8.0: all callers get the same addresses of %s, and sync does not register them for the name's framework; %s",
                 r->target, r->legacy ? "set its weight again" : "run quoll sync 0.9.0 or later");
+        if (e && is_set && e->own_scale && r->weight == 0)
+            join_warn(
+                warnings,
+                "weights of Spring Cloud or Nerve: the default of %s is 1, not 100; compare the listing before you raise the weight of %s",
+                w->q->name, r->target);
         if (e)
             join_explain_fronts(w, r, warnings);
         if (e && (is_set || is_step))

@@ -202,7 +202,8 @@ def test_a_port_of_the_service_serves_its_namesake_and_not_the_usual_port(site):
 
 def test_the_share_that_curator_and_spring_give_is_reported(site):
     site.sync()
-    assert "any weight above 0 will give the pods up to 33%" in site.weight("web.shop", 0).stderr
+    said = site.weight("web.shop", 0).stderr
+    assert "any weight above 0 will give the pods up to 33%" in said and "not 100" not in said
     assert not site.weight(A, 100).stderr + site.weight(A, "--reset").stderr
     assert "weights ignored by Curator and Spring Cloud: they give the pods 33%" in site.weight("web.shop", 5).stderr
     assert "ignored" not in site.weight("web.shop", 100).stderr
@@ -432,6 +433,17 @@ def test_held_endpoints_keep_their_scale_and_that_of_a_rule_of_0_8_0(site):
     sync.end()
     restart_sync(site, [1, 2])
     site.expect({A: 95, B: 50, "10.1.0.3:80": 1})
+
+
+def test_a_name_whose_instances_all_register_weight_1_keeps_that_scale(site):
+    for n in 1, 2:
+        site.zk.delete(f"/services/web/{n}")
+        register_spring(site, n, weight="1")
+    site.sync()
+    assert "90.0%" in site.weight(A, 9).stdout
+    assert "the default of web.zookeeper is 1, not 100" in site.weight("web.shop", 0).stderr
+    register_spring(site, 3)
+    site.expect({A: 9, B: 1, "10.1.0.3:80": 1, POD: 0})
 
 
 def test_an_earlier_drain_does_not_decide_the_scale(site):

@@ -540,7 +540,7 @@ static void test_nerve_weights_count_as_in_haproxy(void **state)
     static const char *const cases[][3] = {
         { NERVE(1, null), NERVE(2, null), "1 2" },   { NERVE(1, 95), NERVE(2, 5), "1*95 2*5" },
         { NERVE(1, null), NERVE(2, 3), "1*1 2*3" },  { NERVE(1, null), NERVE(2, 0), "1 2*0" },
-        { NERVE(1, 0), NERVE(2, 0), "1 2" },         { NERVE(1, -1), NERVE(2, 2), "1*1 2*2" },
+        { NERVE(1, 0), NERVE(2, 0), "1*1 2*1" },     { NERVE(1, -1), NERVE(2, 2), "1*1 2*2" },
         { NERVE(1, "heavy"), NERVE(2, 0.5), "1 2" }, { NERVE(1, 2147483647), NERVE(2, 1), "1*10000 2*1" },
     };
 
