@@ -152,7 +152,7 @@ sync:
   protect:
   # With `protect`, these identities may also run `quoll drain`, such as ["sasl:deploy"] for the user
   # deploy in auth.users, or "digest:USER:HASH".
-  drainWriters: []
+  drainWriters:
   replicas: 2 # one is elected to write
   serviceAccountName: "" # an existing account
   # Watch only these namespaces, with a Role in each instead of a ClusterRole. `outside` adds a

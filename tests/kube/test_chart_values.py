@@ -9,7 +9,8 @@ import subprocess
 import pytest
 import yaml
 
-from release import IMAGE
+from compat.frozen import LAST_RELEASE
+from release import IMAGE, released_chart
 from rendering import EVERYTHING, pod_of, render, server
 from statefulset import DEPLOY
 
@@ -49,6 +50,13 @@ def changed(values, path, value):
 def leaves(values, path=()):
     for key, value in values.items():
         yield from leaves(value, (*path, key)) if isinstance(value, dict) and value else [((*path, key), value)]
+
+
+def test_a_value_that_the_last_release_lacks_has_no_default(tmp_path):
+    """`helm upgrade --reuse-values` passes each default to an earlier chart, whose schema refuses unknown keys."""
+    old, new = (dict(leaves(yaml.safe_load((chart / "values.yaml").read_text())))
+                for chart in (released_chart(LAST_RELEASE, tmp_path), DEPLOY))
+    assert {path: value for path, value in new.items() if path not in old and value is not None} == {}
 
 
 @pytest.mark.parametrize(

@@ -93,7 +93,7 @@ tls:
 sync:
   enabled: null
   protect: null
-  drainWriters: []
+  drainWriters: null
   replicas: 2
   serviceAccountName: ''
   namespaces: []
