@@ -24,7 +24,7 @@ enum {
 enum stage {
     STAGE_CONNECT,
     STAGE_PARENTS, /* one connection: the directories */
-    STAGE_COUNT,   /* how many keys exist */
+    STAGE_COUNT,   /* how many keys exist, and whether the last one does */
     STAGE_KEYS,
     STAGE_SYNC, /* every connection: its server has all that was made */
     STAGE_RUN,
@@ -111,6 +111,7 @@ struct load {
     size_t redo_at;
     struct bconn *solo;
     enum { KEYS_NONE, KEYS_SOME, KEYS_ALL } existing;
+    bool has_last_key;
     struct VEC(char *) parents;    /* owned paths, parents first */
     struct VEC(bool) parents_ours; /* made by this run */
     struct VEC(char *) garbage;    /* owned names below `made` */

@@ -78,8 +78,10 @@ static uint64_t steps_of(struct load *l, enum stage s)
         parents_plan(l);
         return l->parents.len;
     case STAGE_COUNT:
-        return 1;
+        return 2;
     case STAGE_KEYS:
+        if (l->existing == KEYS_ALL && !l->has_last_key) /* other children made up the number */
+            l->existing = KEYS_SOME;
         return l->existing == KEYS_ALL ? 0 : l->opt->keys;
     case STAGE_SYNC:
         return l->ready;
@@ -327,7 +329,9 @@ static void step_put(struct load *l, struct bconn *c, uint64_t i)
         put_create(c, l->parents.items[i], strlen(l->parents.items[i]), false);
         break;
     case STAGE_COUNT:
-        put_read(c, ZK_OP_EXISTS, l->keys, strlen(l->keys));
+        len = strlen(l->keys);
+        path = i == 0 ? l->keys : load_key_path(l, l->opt->keys - 1, &len);
+        put_read(c, ZK_OP_EXISTS, path, len);
         break;
     case STAGE_KEYS:
         path = load_key_path(l, i % l->opt->keys, &len);
@@ -443,7 +447,10 @@ void stage_answered(struct load *l, const struct pending *p, int32_t err, struct
             load_refuse(l, "cannot create", l->parents.items[p->arg], err);
         break;
     case STAGE_COUNT:
-        take_count(l, err, r);
+        if (p->arg == 0)
+            take_count(l, err, r);
+        else
+            l->has_last_key = err == 0;
         break;
     case STAGE_KEYS:
         if (is_lookup(l, p->arg)) {

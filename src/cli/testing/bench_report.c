@@ -140,6 +140,8 @@ void bench_print_text(const struct bench_options *opt, const struct bench_result
         return;
     printf("%u connections, %u in flight each, %u znodes, %.2f s measured after %.2f s of warm-up", opt->connections,
            opt->in_flight, opt->keys, (double)r->elapsed_us / 1e6, (double)opt->warm_up_ms / 1e3);
+    if (opt->zipf)
+        printf(", znodes selected by Zipf's law");
     if (opt->rate)
         printf(", %llu operations scheduled per second", (unsigned long long)opt->rate);
     printf("\n\n");
@@ -190,10 +192,10 @@ static json_t *options_json(const struct bench_options *opt)
     for (int i = 0; i < BENCH_OPS; i++)
         if (opt->weights[i])
             json_object_set_new(mix, bench_op_name((enum bench_op)i), count_json(opt->weights[i]));
-    return json_pack("{s:o, s:i, s:i, s:[i,i], s:i, s:o, s:o, s:o}", "mix", mix, "connections", (int)opt->connections,
-                     "in_flight", (int)opt->in_flight, "value_size", (int)opt->value_min, (int)opt->value_max, "keys",
-                     (int)opt->keys, "rate", count_json(opt->rate), "warm_up_ms", count_json((uint64_t)opt->warm_up_ms),
-                     "seed", count_json(opt->seed));
+    return json_pack("{s:o, s:i, s:i, s:[i,i], s:i, s:o, s:o, s:o, s:b}", "mix", mix, "connections",
+                     (int)opt->connections, "in_flight", (int)opt->in_flight, "value_size", (int)opt->value_min,
+                     (int)opt->value_max, "keys", (int)opt->keys, "rate", count_json(opt->rate), "warm_up_ms",
+                     count_json((uint64_t)opt->warm_up_ms), "seed", count_json(opt->seed), "zipf", opt->zipf);
 }
 
 static json_t *gap_json(const struct bench_gap *g)

@@ -156,6 +156,20 @@ def test_only_missing_keys_cost_a_transaction(build_dir, server, client, prepare
         quoll(build_dir, "rm", "-r", "--zk", server.address, "/reused")
 
 
+def test_another_child_does_not_count_as_a_key(build_dir, server, client):
+    bench(build_dir, server, "--prepare", "--keys", 10, "--path", "/shared", "-c", "2")
+    client.create("/shared/keys/note")
+    assert bench(build_dir, server, "--prepare", "--keys", 11, "--path", "/shared", "-c", "2")["prepared"] == 1
+    assert client.exists("/shared/keys/k00000010")
+    client.delete("/shared", recursive=True)
+
+
+def test_the_report_names_the_distribution(build_dir, server):
+    load = "--keys", 3, "-n", 5, "-c", 1
+    assert [bench(build_dir, server, *load, *flag)["options"]["zipf"] for flag in ((), ("--zipf",))] == [False, True]
+    assert "Zipf" in quoll(build_dir, "bench", "--zk", server.address, *load, "--zipf").stdout
+
+
 def test_chroot(build_dir, server, client):
     client.ensure_path("/under")
     bench(build_dir, server.address + "/under", "--keys", "3", "-n", "5", "--keep", "-c", "1", "--path", "/")
