@@ -188,7 +188,8 @@ void report_summary(const struct tool *t, const enum job_event *events)
     if (advanced > 0)
         json_object_set_new(counts, "countersAdvanced", json_integer((json_int_t)advanced));
     if (advanced > 0 && isatty(STDOUT_FILENO)) /* scripts parse the line without it */
-        wr_printf(&text, ", %zu %s advanced", advanced, advanced == 1 ? "counter" : "counters");
+        wr_printf(&text, t->job.dry_run ? ", would advance %zu %s" : ", %zu %s advanced", advanced,
+                  advanced == 1 ? "counter" : "counters");
     if (t->json)
         report_json(json_incref(counts));
     else

@@ -77,6 +77,12 @@ def test_a_dry_run_says_would_only_on_a_terminal(run, zk, command, planned, pipe
     assert on_terminal(run, *args, "-o", "json") == run(*args, "-o", "json").stdout.decode()
 
 
+def test_a_dry_run_only_plans_to_advance_a_counter(run, zk):
+    zk.delete(zk.create("/counted/n", sequence=True, makepath=True))
+    assert on_terminal(run, "cp", "-r", "/counted", "/copy", "--dry-run").endswith(", would advance 1 counter\n")
+    assert on_terminal(run, "cp", "-r", "/counted", "/copy").endswith(", 1 counter advanced\n")
+
+
 def test_real_changes_stay_in_the_past_tense_on_a_terminal(run, zk):
     zk.ensure_path("/done/old")
     assert on_terminal(run, "cp", "/done/old", "/done/new") == "1 created, 0 updated, 0 unchanged\n"
