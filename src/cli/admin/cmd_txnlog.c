@@ -98,6 +98,7 @@ static int txnlog_print(const struct storage_config *cfg, const char *const *nam
     struct arena arena = arena_init();
     struct wr line = wr_init(0);
     int code = EXIT_OK;
+    bool printed = false;
     /* The reader of our pipe may have enough. */
     while (ferror(stdout) == 0 && (rc = txnlog_reader_next(r, &h, &txn, &err)) != 0) {
         if (rc == RC_CORRUPT) {
@@ -117,12 +118,17 @@ static int txnlog_print(const struct storage_config *cfg, const char *const *nam
             continue;
         }
         if (subtree_root ? txn_subtree_takes(&subtree, &h, &op) && h.zxid >= from
-                         : !znode || txn_filter_takes(&filter, &h, &op))
+                         : !znode || txn_filter_takes(&filter, &h, &op)) {
             print_txn(&h, &op, format == 1 || with_data, &line);
-        else
+            printed = true;
+        } else {
             progress("read up to zxid 0x%" PRIx64, (uint64_t)h.zxid);
+        }
     }
     progress_end();
+    if (subtree_root && rc >= 0 && !printed)
+        print_warning("no changes found at or below %s; check the path, and add the clients' chroot to it",
+                      subtree_root);
     if (subtree_root && rc >= 0 && format == 0 && !with_data)
         txn_subtree_print_undo(&subtree, names[0]);
     txn_subtree_done(&subtree);
