@@ -47,7 +47,8 @@ int drains_find_names(struct drain_run *d); /* in all clusters, for d->target */
 int drains_unless_hidden(struct drain_run *d, struct drained_cluster *k, int err);
 void drains_note_wait(struct drain_run *d, const char *cause); /* reports it once the run has become long */
 bool drains_found_any(const struct drain_run *d);
-/* The matching instances of all clusters, as a new array. One that is ready in any cluster is shown as ready. */
+/* The instances of all clusters that match t, or else the rule of that name, as a new array. One that is ready in any
+ * cluster is shown as ready. */
 json_t *drains_instances_json(const struct drain_run *d, const struct host_set *t, const char *name,
                               const struct weight_rule *rule);
 

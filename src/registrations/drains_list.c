@@ -41,6 +41,15 @@ static void list_add_instance(json_t *rows, const char *name, const struct liste
     free(key);
 }
 
+/* A rule applies only in the clusters that store it. */
+static bool list_has_rule(const struct weights *w, const char *name, const struct weight_rule *rule)
+{
+    for (size_t i = 0; i < w->rules.list.len && str_ieq(name, w->q->name); i++)
+        if (w->rules.list.items[i].weight == 0 && strcmp(w->rules.list.items[i].target, rule->target) == 0)
+            return true;
+    return false;
+}
+
 json_t *drains_instances_json(const struct drain_run *d, const struct host_set *t, const char *name,
                               const struct weight_rule *rule)
 {
@@ -50,7 +59,9 @@ json_t *drains_instances_json(const struct drain_run *d, const struct host_set *
     {
         for (size_t i = 0; i < k->names.len; i++) {
             const struct weights *w = &k->names.items[i]->w;
-            for (size_t n = 0; n < w->instances.len && (t || str_ieq(name, w->q->name)); n++)
+            if (!t && !list_has_rule(w, name, rule))
+                continue;
+            for (size_t n = 0; n < w->instances.len; n++)
                 if (t ? host_set_matches(t, &w->instances.items[n]) : rule_matches(rule, &w->instances.items[n]))
                     list_add_instance(rows, w->q->name, &w->instances.items[n]);
         }

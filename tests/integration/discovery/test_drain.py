@@ -321,6 +321,16 @@ def test_a_weight_rule_is_set_in_each_named_cluster_and_only_the_first_decides_t
     assert site.ready() == site.ready(cluster="west") == {A, B}
 
 
+def test_a_listed_rule_shows_the_state_in_its_own_clusters_beside_a_drain(site):
+    site.register(C)
+    site.sync()
+    site.sync(cluster="west")
+    site.run("weight", "web.zookeeper", A, "0")
+    site.run("weight", "web.zookeeper", A, "50", "--cluster=west")
+    site.drain(B)
+    assert [[i["state"] for i in row["instances"]] for row in site.listed()] == [["drained"], ["drained"]]
+
+
 @pytest.fixture(name="named")
 def named_fixture(build_dir, tmp_path):
     """A host on which pool has the addresses A and B, with a server and sync."""
