@@ -24,7 +24,7 @@ enum {
 enum stage {
     STAGE_CONNECT,
     STAGE_PARENTS, /* one connection: the directories */
-    STAGE_COUNT,   /* how many keys exist, and whether the last one does */
+    STAGE_COUNT,   /* whether any keys exist */
     STAGE_KEYS,
     STAGE_SYNC, /* every connection: its server has all that was made */
     STAGE_RUN,
@@ -110,8 +110,7 @@ struct load {
     struct VEC(uint64_t) redo;
     size_t redo_at;
     struct bconn *solo;
-    enum { KEYS_NONE, KEYS_SOME, KEYS_ALL } existing;
-    bool has_last_key;
+    bool keys_may_exist;
     struct VEC(char *) parents;    /* owned paths, parents first */
     struct VEC(bool) parents_ours; /* made by this run */
     struct VEC(char *) garbage;    /* owned names below `made` */

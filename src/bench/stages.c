@@ -78,11 +78,9 @@ static uint64_t steps_of(struct load *l, enum stage s)
         parents_plan(l);
         return l->parents.len;
     case STAGE_COUNT:
-        return 2;
+        return 1;
     case STAGE_KEYS:
-        if (l->existing == KEYS_ALL && !l->has_last_key) /* other children made up the number */
-            l->existing = KEYS_SOME;
-        return l->existing == KEYS_ALL ? 0 : l->opt->keys;
+        return l->opt->keys;
     case STAGE_SYNC:
         return l->ready;
     case STAGE_LIST:
@@ -316,7 +314,7 @@ void stage_turn(struct load *l)
  * step keys + i creates it if it is missing. */
 static bool is_lookup(const struct load *l, uint64_t step)
 {
-    return l->existing == KEYS_SOME && step < l->opt->keys;
+    return l->keys_may_exist && step < l->opt->keys;
 }
 
 static void step_put(struct load *l, struct bconn *c, uint64_t i)
@@ -329,9 +327,7 @@ static void step_put(struct load *l, struct bconn *c, uint64_t i)
         put_create(c, l->parents.items[i], strlen(l->parents.items[i]), false);
         break;
     case STAGE_COUNT:
-        len = strlen(l->keys);
-        path = i == 0 ? l->keys : load_key_path(l, l->opt->keys - 1, &len);
-        put_read(c, ZK_OP_EXISTS, path, len);
+        put_read(c, ZK_OP_EXISTS, l->keys, strlen(l->keys));
         break;
     case STAGE_KEYS:
         path = load_key_path(l, i % l->opt->keys, &len);
@@ -425,9 +421,7 @@ static void take_count(struct load *l, int32_t err, struct rd *r)
     struct zk_stat stat;
 
     zk_stat_read(r, &stat);
-    /* cversion also counts deletions, after which the number of keys says nothing about their names. */
-    bool all = stat.num_children == (int32_t)l->opt->keys && stat.cversion == stat.num_children;
-    l->existing = err != 0 ? KEYS_SOME : all ? KEYS_ALL : stat.num_children > 0 ? KEYS_SOME : KEYS_NONE;
+    l->keys_may_exist = err != 0 || stat.num_children > 0;
 }
 
 static void load_refuse(struct load *l, const char *what, const char *path, int32_t err)
@@ -447,10 +441,7 @@ void stage_answered(struct load *l, const struct pending *p, int32_t err, struct
             load_refuse(l, "cannot create", l->parents.items[p->arg], err);
         break;
     case STAGE_COUNT:
-        if (p->arg == 0)
-            take_count(l, err, r);
-        else
-            l->has_last_key = err == 0;
+        take_count(l, err, r);
         break;
     case STAGE_KEYS:
         if (is_lookup(l, p->arg)) {

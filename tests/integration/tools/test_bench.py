@@ -156,12 +156,15 @@ def test_only_missing_keys_cost_a_transaction(build_dir, server, client, prepare
         quoll(build_dir, "rm", "-r", "--zk", server.address, "/reused")
 
 
-def test_another_child_does_not_count_as_a_key(build_dir, server, client):
-    bench(build_dir, server, "--prepare", "--keys", 10, "--path", "/shared", "-c", "2")
-    client.create("/shared/keys/note")
-    assert bench(build_dir, server, "--prepare", "--keys", 11, "--path", "/shared", "-c", "2")["prepared"] == 1
-    assert client.exists("/shared/keys/k00000010")
-    client.delete("/shared", recursive=True)
+@pytest.mark.parametrize("missing", [0, 1, 2])
+def test_another_child_does_not_count_as_a_key(build_dir, server, client, missing):
+    for name in ["note"] + [f"k{key:08}" for key in range(3) if key != missing]:
+        client.create(f"/shared/keys/{name}", makepath=True)
+    try:
+        assert bench(build_dir, server, "--prepare", "--keys", 3, "--path", "/shared", "-c", "2")["prepared"] == 1
+        assert client.exists(f"/shared/keys/k{missing:08}")
+    finally:
+        client.delete("/shared", recursive=True)
 
 
 def test_the_report_names_the_distribution(build_dir, server):
