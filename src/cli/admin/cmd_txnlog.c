@@ -127,7 +127,8 @@ static int txnlog_print(const struct storage_config *cfg, const char *const *nam
     }
     progress_end();
     if (subtree_root && rc >= 0 && !printed)
-        print_warning("no changes found at or below %s; check the path, and add the clients' chroot to it",
+        print_warning("no changes found at or below %s; check that the path includes the clients' chroot, and that "
+                      "the logs, --from and --to cover the time of the change",
                       subtree_root);
     if (subtree_root && rc >= 0 && format == 0 && !with_data)
         txn_subtree_print_undo(&subtree, names[0]);

@@ -168,6 +168,7 @@ def test_listing_has_every_change_of_the_subtree_and_no_other(sh, build_dir, tmp
         assert len(undo_commands(sh(f"{print_logs} -R /app"))) == 1
         assert "no changes found" not in sh(f"{print_logs} -R /app")
         assert "no changes found at or below /ap;" in sh(f"{print_logs} -R /ap")
+        assert "--from and --to cover" in sh(f"{print_logs} -R /app --from 0xffff")
         assert sh(f"{print_logs} -R /ap -o json 2>/dev/null") == ""
         assert "exclude each other" in sh(f"{print_logs} -R /app --path /app", code=2)
         sh(f"{print_logs} -R app", code=2)
