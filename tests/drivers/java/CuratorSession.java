@@ -1,4 +1,4 @@
-/* Curator's recipes and service discovery against one server: java CuratorSession HOST:PORT.
+/* Curator's recipes and service discovery against a server or an ensemble: java CuratorSession HOSTS.
  * Prints one line per recipe; exits with 1 and a stack trace at the first that does not behave. */
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -51,6 +51,14 @@ public class CuratorSession {
         c.start();
         require(c.blockUntilConnected(20, TimeUnit.SECONDS), "connected");
         clients.add(c);
+        return c;
+    }
+
+    /* In an ensemble, a client is only sure to read another client's write after a sync. */
+    static CuratorFramework synced(CuratorFramework c) throws Exception {
+        CountDownLatch done = new CountDownLatch(1);
+        c.sync().inBackground((client, event) -> done.countDown()).forPath("/c");
+        require(done.await(20, TimeUnit.SECONDS), "synced");
         return c;
     }
 
@@ -253,20 +261,20 @@ public class CuratorSession {
         check("transaction, container, ephemeral, version", () -> {
             a.transaction().forOperations(a.transactionOp().create().forPath("/c/t1", "a".getBytes()),
                 a.transactionOp().setData().forPath("/c/t1", "b".getBytes()), a.transactionOp().check().withVersion(1).forPath("/c/t1"));
-            require(new String(b.getData().forPath("/c/t1")).equals("b"), "transaction applied");
+            require(new String(synced(b).getData().forPath("/c/t1")).equals("b"), "transaction applied");
             try {
                 a.transaction().forOperations(a.transactionOp().create().forPath("/c/t2"), a.transactionOp().delete().forPath("/c/none"));
                 require(false, "a bad transaction fails");
             } catch (org.apache.zookeeper.KeeperException.NoNodeException expected) {
-                require(b.checkExists().forPath("/c/t2") == null, "rolled back");
+                require(synced(b).checkExists().forPath("/c/t2") == null, "rolled back");
             }
             a.create().withMode(CreateMode.CONTAINER).forPath("/c/container");
             CuratorFramework shortLived = client();
             shortLived.create().withMode(CreateMode.EPHEMERAL).forPath("/c/ephemeral");
-            require(a.checkExists().forPath("/c/ephemeral") != null, "ephemeral there");
+            require(synced(a).checkExists().forPath("/c/ephemeral") != null, "ephemeral there");
             shortLived.close();
             clients.remove(shortLived);
-            require(a.checkExists().forPath("/c/ephemeral") == null, "ephemeral gone with its session");
+            require(synced(a).checkExists().forPath("/c/ephemeral") == null, "ephemeral gone with its session");
         });
 
         check("service discovery", () -> {
@@ -275,6 +283,7 @@ public class CuratorSession {
             ServiceDiscovery<Void> reader = ServiceDiscoveryBuilder.builder(Void.class).client(b).basePath("/c/services").build();
             publisher.start();
             reader.start();
+            synced(b);
             require(reader.queryForNames().contains("web"), "name published");
             ServiceCache<Void> cache = reader.serviceCacheBuilder().name("web").build();
             cache.start();
