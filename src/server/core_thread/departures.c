@@ -82,14 +82,17 @@ void departures_note_client(struct server *s, int64_t session_id, struct buf car
     struct client_card client;
     bool is_new = !u64map_get(&ds->by_session, (uint64_t)session_id);
 
-    if (is_new && !core_view_session(s->core, session_id, &v))
+    memcpy(&client, card.p, sizeof(client)); /* the batch's bytes are not aligned */
+    /* A card can wait in the inbox during an election, so the synchronisation may have ended its session already. */
+    bool is_from_election = client.closed_ms < s->round->role_ms + CARD_WAIT_MS;
+
+    if (is_new && !is_from_election && !core_view_session(s->core, session_id, &v))
         return;
     if (is_new && ds->by_session.len >= MIN((size_t)s->cfg->memory_mb * KEPT_PER_MIB, (size_t)KEPT_MAX) &&
         !list_empty(&ds->waiting))
         departure_finish(ds, CONTAINER_OF(ds->waiting.next, struct departed, link));
     struct departed *d = departure_of(ds, session_id);
 
-    memcpy(&client, card.p, sizeof(client)); /* the batch's bytes are not aligned */
     if (client.connected_ms >= d->client.connected_ms)
         d->client = client;
     departure_queue_if_complete(ds, d);

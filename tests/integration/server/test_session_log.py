@@ -230,12 +230,27 @@ def test_a_follower_that_was_cut_off_during_the_expiry_names_the_client_afterwar
         said = Said(follower)
         for server in leader, other:
             ensemble.cut(follower, server)
+        client.send(rawzk.request(-2, rawzk.PING))  # nobody can confirm it, so its lease runs out before the election
         assert "(such as /cut)" in line_of(leader, "session expired", client)
         eventually(lambda: "looking for a leader" in said.text(), what=follower.log_tail)
         ensemble.heal()
         line = line_of(follower, phrase, client)
         assert f" from {client.address} (digest:cut)" in line
         assert re.search(r"closed at \S+: .*(could not be renewed|lost contact with its leader)", line), line
+
+
+@pytest.mark.parametrize("by_snapshot", ["false", "true"], ids=["DIFF", "SNAP"])
+def test_a_follower_names_a_client_that_it_disconnected_during_a_short_election(build_dir, by_snapshot):
+    with RelayedEnsemble(build_dir, "qqq", {**PROPS, "syncLimit": 20, "forceSnapshotSync": by_snapshot}) as ensemble:
+        leader, follower, _ = roles(ensemble)
+        client = Client(follower, "cut:secret", SHORT_MS).own("/cut")
+        line_of(follower, "session started", client)  # its last request is confirmed by now, so no lease runs out
+        ensemble.cut(follower, leader, ["quorum"])
+        eventually(lambda: found(follower, "disconnecting clients"), what=follower.log_tail)
+        line_of(leader, "session expired", client)
+        ensemble.heal()
+        line = line_of(follower, "session (?:expired|ended while this server was out of contact)", client)
+        assert f" from {client.address} (digest:cut)" in line and "closed at" in line, line
 
 
 def test_a_local_session_is_logged_by_its_own_server(build_dir):
