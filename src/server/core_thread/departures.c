@@ -84,7 +84,7 @@ void departures_note_client(struct server *s, int64_t session_id, struct buf car
 
     memcpy(&client, card.p, sizeof(client)); /* the batch's bytes are not aligned */
     /* A card can wait in the inbox during an election, so the synchronisation may have ended its session already. */
-    bool is_from_election = client.closed_ms < s->round->role_ms + CARD_WAIT_MS;
+    bool is_from_election = client.closed_ms < s->round->role_ms;
 
     if (is_new && !is_from_election && !core_view_session(s->core, session_id, &v))
         return;

@@ -8,6 +8,7 @@ from kazoo.security import make_digest_acl_credential
 
 from harness import client_sasl, rawzk, zkjute
 from harness.known_clients import PROPS, Client, roles, standalone, tls_for
+from harness.link import Closed
 from harness.quollens import Ensemble, Said
 from harness.relayed import RelayedEnsemble
 from harness.zkserver import eventually
@@ -15,6 +16,8 @@ from harness.zkserver import eventually
 SHORT_MS = 1500
 STILL_OPEN = "Its connection was still open, so the client was paused or unreachable"
 ELSEWHERE = "Its client was not connected to this server recently; in an ensemble, see the other servers' logs"
+UNSEEN = "session ended while this server was out of contact"
+EXPIRED_OR_UNSEEN = f"(?:session expired|{UNSEEN})"  # after a DIFF, that depends on how long the election took
 SUMMARY = (r"session lines omitted: (\d+) expired, (\d+) closed, (\d+) started or resumed, "
            r"(\d+) authenticated by SASL; the last one from 127\.0\.0\.1:\d+\. The log level debug shows all")
 
@@ -220,9 +223,7 @@ def test_after_a_move_the_last_connection_has_the_shortest_silence(build_dir):
         assert all(int(other) > silence + 900 for other in found(first, rf"expired: {before.id}.* silent for (\d+)"))
 
 
-@pytest.mark.parametrize("by_snapshot, phrase", [("false", "session expired"),
-                                                 ("true", "session ended while this server was out of contact")],
-                         ids=["DIFF", "SNAP"])
+@pytest.mark.parametrize("by_snapshot, phrase", [("false", EXPIRED_OR_UNSEEN), ("true", UNSEEN)], ids=["DIFF", "SNAP"])
 def test_a_follower_that_was_cut_off_during_the_expiry_names_the_client_afterwards(build_dir, by_snapshot, phrase):
     with RelayedEnsemble(build_dir, "qqq", {**PROPS, "syncLimit": 20, "forceSnapshotSync": by_snapshot}) as ensemble:
         leader, follower, other = roles(ensemble)
@@ -246,10 +247,11 @@ def test_a_follower_names_a_client_that_it_disconnected_during_a_short_election(
         client = Client(follower, "cut:secret", SHORT_MS).own("/cut")
         line_of(follower, "session started", client)  # its last request is confirmed by now, so no lease runs out
         ensemble.cut(follower, leader, ["quorum"])
-        eventually(lambda: found(follower, "disconnecting clients"), what=follower.log_tail)
+        with pytest.raises(Closed):
+            client.frame()
         line_of(leader, "session expired", client)
         ensemble.heal()
-        line = line_of(follower, "session (?:expired|ended while this server was out of contact)", client)
+        line = line_of(follower, EXPIRED_OR_UNSEEN, client)
         assert f" from {client.address} (digest:cut)" in line and "closed at" in line, line
 
 

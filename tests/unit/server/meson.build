@@ -16,4 +16,4 @@ faked = ['conn_count', 'evict_client', 'lease_lets_send', 'net_want_fan_out', 'n
 programs += {'conn_output': executable('test_conn_output', 'test_conn_output.c', dependencies: unit,
   link_args: fast_linker + ['-Wl,--wrap=' + ',--wrap='.join(faked)])}
 programs += {'session_log': executable('test_session_log', 'test_session_log.c', dependencies: unit,
-  link_args: fast_linker + ['-Wl,--wrap=clock_mono_ms'])}
+  link_args: fast_linker + ['-Wl,--wrap=clock_mono_ms,--wrap=core_view_session,--wrap=core_role'])}

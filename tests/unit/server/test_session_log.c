@@ -22,6 +22,17 @@ FAKE(int64_t, clock_mono_ms, void)
     return now_ms;
 }
 
+/* The core leads, and all sessions have ended. */
+FAKE(enum core_role, core_role, const struct core *c)
+{
+    return CORE_LEADER;
+}
+
+FAKE(bool, core_view_session, const struct core *c, int64_t session_id, struct core_session_view *ret)
+{
+    return false;
+}
+
 static void count_line(void *data, enum log_level level, const char *component, const char *text)
 {
     static const char summary[] = "session lines omitted: ";
@@ -156,6 +167,25 @@ static void test_a_shutdown_logs_an_expiry_that_still_waits_for_its_connection(v
     tree_free(server.tree);
 }
 
+static void test_a_connection_of_an_ended_session_is_logged_only_if_it_closed_before_the_change_of_role(void **state)
+{
+    static struct round round;
+    static struct server_config cfg = { .memory_mb = 64 };
+    static struct server server = { .round = &round, .cfg = &cfg };
+
+    for (int early_ms = 0; early_ms <= 1; early_ms++) {
+        rest();
+        struct client_card client = { .conn = 1, .closed_ms = now_ms - early_ms, .why_closed = "no leader" };
+
+        round = (struct round){ .role_ms = now_ms };
+        departures_init(&round.departures);
+        departures_note_client(&server, 7, buf_of(&client, sizeof(client)));
+        (void)departures_step(&server, now_ms);
+        assert_int_equal(logged.lines, early_ms);
+        departures_done(&round.departures);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -164,6 +194,7 @@ int main(void)
         cmocka_unit_test(test_readers_on_many_hosts_hide_no_writer_and_no_other_kind_of_line),
         cmocka_unit_test(test_a_mass_expiry_logs_few_lines_and_counts_the_rest),
         cmocka_unit_test(test_a_shutdown_logs_an_expiry_that_still_waits_for_its_connection),
+        cmocka_unit_test(test_a_connection_of_an_ended_session_is_logged_only_if_it_closed_before_the_change_of_role),
     };
 
     hash_fix_seed(0); /* unlike clients share a budget if their hashes collide */
