@@ -112,8 +112,9 @@ def test_release_refuses_a_tag_that_differs_from_the_version(tree):
     assert "tag does not match the version" in refusal(tree)
 
 
-def test_only_a_rehearsal_may_have_a_changelog_that_says_unreleased(tree):
-    (tree / "CHANGELOG.md").write_text("## Version 1.2.3\n\nNot released yet.\n")
+@pytest.mark.parametrize("rest", ["", " Read the upgrade notes."])
+def test_only_a_rehearsal_may_have_a_changelog_that_says_unreleased(tree, rest):
+    (tree / "CHANGELOG.md").write_text(f"## Version 1.2.3\n\nNot released yet.{rest}\n")
     git(tree, "commit", "-am", "second")
     run(tree, "scripts/release", "--check", "build")
     git(tree, "tag", "v1.2.3")
