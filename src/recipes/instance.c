@@ -25,7 +25,8 @@ bool own_instance_address_is_valid(const char *address)
 
 static char *own_instance_metadata(int32_t weight, const char *const *labels, size_t count)
 {
-    json_t *metadata = json_pack("{s:o*}", "weight", weight >= 0 ? json_sprintf("%d", weight) : NULL);
+    json_t *metadata = json_pack("{s:s,s:o*}", CURATOR_OWN_KEY, CURATOR_OWN_VALUE, "weight",
+                                 weight >= 0 ? json_sprintf("%d", weight) : NULL);
     struct wr others = wr_init(0);
 
     for (size_t i = 0; i < count; i++) {
@@ -37,7 +38,7 @@ static char *own_instance_metadata(int32_t weight, const char *const *labels, si
     }
     if (others.n > 0)
         json_object_set_new(metadata, LABELS_METADATA_KEY, json_string(wr_cstr(&others)));
-    char *text = json_object_size(metadata) > 0 ? json_dumps(metadata, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+    char *text = json_dumps(metadata, JSON_COMPACT | JSON_SORT_KEYS);
     json_decref(metadata);
     wr_done(&others);
     return text;

@@ -59,7 +59,7 @@ def test_instance_is_listed_until_it_is_closed(register, zk, given, address):
 
 
 @pytest.mark.parametrize("weight", [None, 0, 10000])
-def test_weight_is_written_beside_the_payload(quoll, register, build_dir, server, zk, weight):
+def test_quolls_mark_and_the_weight_are_written_beside_the_payload(quoll, register, build_dir, server, zk, weight):
     given, flags = ({}, ()) if weight is None else ({"weight": weight}, ("--weight", str(weight)))
     _, close = register(name="c", port=80, **given)
     member = QuollLock(build_dir, server.address, "/services/command", "--port", "80", *flags, verb="member")
@@ -68,7 +68,7 @@ def test_weight_is_written_beside_the_payload(quoll, register, build_dir, server
         for name in "c", "command", "python":
             instance = json.loads(zk.get(only_instance(zk, f"/services/{name}"))[0])
             assert instance["payload"] is None
-            assert instance.get("metadata") == (None if weight is None else {"weight": str(weight)})
+            assert instance["metadata"] == {"quoll.dev/registrant": "quoll", **{k: str(v) for k, v in given.items()}}
         member.process.terminate()
         member.wait()
     close()

@@ -7,7 +7,7 @@
 struct own_instance {
     char *name, *id;
     char *address;  /* NULL: the local address of the connection to ZooKeeper */
-    char *metadata; /* JSON; NULL: none */
+    char *metadata; /* JSON */
     uint16_t port;
     int64_t registered_ms;
 };

@@ -5,6 +5,9 @@
 #include "base/base.h"
 
 #define CURATOR_ROOT_DEFAULT "/services" /* Spring Cloud's */
+/* In the metadata of each registration of quoll member and libquoll, but not of the copies that sync writes. */
+#define CURATOR_OWN_KEY   "quoll.dev/registrant"
+#define CURATOR_OWN_VALUE "quoll"
 
 struct curator_instance {
     const char *name, *id;
