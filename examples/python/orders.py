@@ -4,7 +4,7 @@
 
 `quoll member` registers it for as long as it takes requests. Run it in this folder:
 
-    quoll member /services/orders --port 8000 --start-first --stop-delay 6s --check ./healthy -- gunicorn --preload --workers 2 -b :8000 orders:wsgi
+    quoll member /services/orders --port 8000 --start-first --check ./healthy -- gunicorn --preload --workers 2 -b :8000 orders:wsgi
 
 docs/library.md has the commands for uvicorn and uWSGI.
 """  # noqa: E501

@@ -539,7 +539,7 @@ struct quoll_register_options {
     const char *name; /* of the service, without a slash */
     int32_t port;     /* 1 to 65535 */
     const char
-        *address; /* IP address or host name. NULL or a wildcard: the local address of the connection to ZooKeeper */
+        *address; /* IP address or host name. NULL or a wildcard: this host's address on its route to the ensemble */
     const char *root; /* parent znode of all services; NULL: /services */
     /* Its share of the traffic, relative to the other instances: 0 (no new traffic) to 10000. NULL: 100. Since 0.7.0 */
     const int32_t *weight;
@@ -553,8 +553,8 @@ QUOLL_API int quoll_register(quoll_client *c, const struct quoll_register_option
 /* The name of its Service, without the namespace. It differs from options.name if that is not a valid name of a Service,
  * such as "order_service"; on_log then reports it. Valid until the registration is closed. */
 QUOLL_API const char *quoll_registration_service(const quoll_registration *registration);
-/* Removes the instance, as quoll_group_close does. Keep serving for a second afterwards, or for 6 s if callers cache
- * DNS answers. NULL is fine. */
+/* Removes the instance, as quoll_group_close does. Keep serving for 6 s afterwards, until cached DNS answers have
+ * expired. NULL is fine. */
 QUOLL_API void quoll_registration_close(quoll_registration *registration);
 
 /* ---- tree cache ---- */

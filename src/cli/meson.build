@@ -66,6 +66,7 @@ sources += files(
   'lock/lock_list.c',
   'lock/lock_revoke.c',
   'lock/member_list.c',
+  'lock/port_probe.c',
 )
 sources += files(
   'serve/cmd_console.c',

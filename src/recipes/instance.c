@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/process.h"
-#include "client/inside.h"
+#include "base/str.h"
 #include "registry/curator.h"
 #include "registry/labels.h"
 
@@ -67,20 +67,11 @@ void own_instance_done(struct own_instance *self)
     free(self->metadata);
 }
 
-/* A client picks among the addresses of "localhost" at random, and a server on 0.0.0.0 does not answer at ::1. */
-const char *own_instance_address(const quoll_client *c, const struct own_instance *self)
+char *own_instance_value(const struct own_instance *self, const char *address)
 {
-    const char *local = client_local_address(c);
-
-    return self->address ? self->address : strcmp(local, "::1") == 0 ? "127.0.0.1" : local;
-}
-
-char *own_instance_value(quoll_client *c, const void *instance)
-{
-    const struct own_instance *self = instance;
     const struct curator_instance value = { .name = self->name,
                                             .id = self->id,
-                                            .address = own_instance_address(c, self),
+                                            .address = address,
                                             .port = self->port,
                                             .ephemeral = true,
                                             .registered_ms = self->registered_ms,

@@ -6,6 +6,7 @@
 #include "base/escape.h"
 #include "base/map.h"
 #include "client/inside.h"
+#include "client/own_address.h"
 #include "client/unrooted.h"
 #include "registry/drain.h"
 #include "registry/failed_check.h"
@@ -29,6 +30,7 @@ struct registrant {
     quoll_client *client;
     struct registrant_options opt;
     struct state_listener listener;
+    struct own_address *address;  /* NULL: the instance has its own */
     struct member *self, *marker; /* NULL: ended; the marker also until it is needed */
     struct strs clusters;         /* their znodes */
     struct strmap records;        /* by path */
@@ -47,7 +49,7 @@ struct registrant {
     bool away, closes;     /* as the owner wants it */
     bool withdrawn;        /* the marker of the drain is written, or cannot be */
     bool returns;          /* the drain has ended, and the registration is not back yet */
-    bool told_ignored, told_unreadable, told_refused;
+    bool told_ignored, told_unreadable, told_refused, told_unreachable;
 };
 
 static void registrant_read(struct registrant *r);
@@ -65,6 +67,38 @@ static void registrant_on_event(quoll_client *c, const struct quoll_event *ev, v
 {
     if (ev->type != QUOLL_EVENT_SESSION) /* of which the listener hears */
         registrant_read(data);
+}
+
+/* ---- the address ---- */
+
+const char *registrant_address(const struct registrant *r)
+{
+    return r->address ? own_address_text(r->address) : r->opt.instance->address;
+}
+
+static bool registrant_has_address(const struct registrant *r)
+{
+    return !r->address || own_address_is_current(r->address);
+}
+
+static void registrant_on_address(const char *unreachable, void *data)
+{
+    struct registrant *r = data;
+
+    if (unreachable && !r->told_unreachable)
+        registrant_log(r, LOG_WARN,
+                       x_asprintf("cannot choose an address to register: ZooKeeper is connected over loopback, and its "
+                                  "server %s has no address or no route; retrying. Fix that name, or give an address",
+                                  unreachable));
+    r->told_unreachable = unreachable != NULL;
+    registrant_read(r);
+}
+
+static char *registrant_value(quoll_client *c, const void *data)
+{
+    const struct registrant *r = data;
+
+    return own_instance_value(r->opt.instance, registrant_address(r));
 }
 
 /* ---- the end ---- */
@@ -90,6 +124,7 @@ static void registrant_end_if_idle(struct registrant *r)
         client_forget_watch(r->client, REGISTRY_ROOT_DEFAULT, registrant_on_event, r);
         list_remove(&r->listener.link);
     }
+    own_address_close(r->address);
     strmap_done(&r->records, registrant_drop_record);
     strs_done(&r->clusters);
     free(r->marker_path);
@@ -133,7 +168,7 @@ static void registrant_mark(struct registrant *r)
     /* A single failure must not close the connections of a drained instance. */
     const struct failed_check none = { 0 };
     struct failed_check says = r->drain && !r->away ? none : r->check;
-    char *value = r->is_public ? own_instance_value(r->client, r->opt.instance) : NULL;
+    char *value = r->is_public ? registrant_value(r->client, r) : NULL;
 
     says.drained = r->drain || r->returns;
     char *text = says.since_ms || says.drained ? failed_check_encode(says, r->opt.node, value) : NULL;
@@ -158,7 +193,9 @@ static void registrant_on_news(enum member_news news, int err, void *data)
         registrant_end_if_idle(r);
         return;
     }
-    if (r->returns && !client_is_outage(err)) {
+    if (news == MEMBER_AWAY && (!r->known || (r->drain && !r->withdrawn)))
+        return; /* the owner may start its program at this news, which comes again once a drain has its marker */
+    if (r->returns && news == MEMBER_THERE) {
         r->returns = false;
         registrant_read(r);
     }
@@ -253,26 +290,22 @@ static void registrant_note_unreadable(struct registrant *r, const char *path, i
 static void registrant_on_record(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct drain_record *record = data;
-    struct rules all = { 0 };
-    const char *host = strrchr(record->path, '/') + 1;
-    struct rule_subject self = { .host = host, .ports = { record->of->opt.instance->port }, .port_count = 1 };
+    struct drains all = { 0 };
 
-    (void)ip_parse(host, &self.ip); /* it may be a name */
-    if (res->err == QUOLL_NO_NODE ||
-        (res->err == 0 && drains_decode(host, buf_of(res->data, res->data_len), &all) == 0)) {
-        const struct rule *d = rules_lowest(&all, &self);
+    if (res->err == QUOLL_NO_NODE || (res->err == 0 && drains_decode(buf_of(res->data, res->data_len), &all) == 0)) {
+        const struct drain *d = drains_find(&all, record->of->opt.instance->port);
         free(record->drain);
         record->drain = d ? x_asprintf("target '%s', by '%s', reason '%s'", d->target, d->by, d->reason) : NULL;
     } else {
         registrant_note_unreadable(record->of, record->path, res->err, "invalid record; it keeps its last effect");
     }
-    rules_clear(&all);
+    drains_done(&all);
     registrant_answered(record->of, res->err);
 }
 
 static void registrant_read_records(struct registrant *r)
 {
-    char *host = host_canonical(own_instance_address(r->client, r->opt.instance));
+    char *host = drain_host(registrant_address(r));
     struct strmap before = r->records;
 
     r->round.reads_records = true;
@@ -367,7 +400,8 @@ static void registrant_read(struct registrant *r)
 
     r->listener.wake_ms = 0;
     r->round.again = true;
-    if (r->round.pending > 0 || r->closes || quoll_client_state(c) != QUOLL_STATE_CONNECTED)
+    if (r->round.pending > 0 || r->closes || quoll_client_state(c) != QUOLL_STATE_CONNECTED ||
+        !registrant_has_address(r))
         return;
     r->round = (struct registrant_round){ .pending = 1 };
     char *path = x_strdup(r->opt.node);
@@ -388,7 +422,7 @@ static void registrant_read(struct registrant *r)
 
 /* ---- the client and the owner ---- */
 
-/* This listener precedes that of the registration. */
+/* This listener follows that of the address, and precedes that of the registration. */
 static void registrant_on_state(struct state_listener *l, enum quoll_state state)
 {
     struct registrant *r = CONTAINER_OF(l, struct registrant, listener);
@@ -422,6 +456,8 @@ struct registrant *registrant_open(quoll_client *c, const struct registrant_opti
     *r = (struct registrant){ .client = c, .opt = *opt, .marker_path = failed_check_path(opt->node) };
     r->listener =
         (struct state_listener){ .fn = registrant_on_state, .gone = registrant_on_gone, .wake = registrant_on_wake };
+    if (!opt->instance->address)
+        r->address = own_address_open(c, registrant_on_address, r);
     client_listen(c, &r->listener);
     if (opt->drains_from && opt->drains_from[0])
         strs_add(&r->clusters, opt->drains_from);
@@ -429,7 +465,7 @@ struct registrant *registrant_open(quoll_client *c, const struct registrant_opti
         r->opt.drains_from = NULL;
     r->self = member_open(c, opt->node, "", 0, registrant_on_news, r);
     member_hold(r->self, true);
-    member_generate_value(r->self, own_instance_value, opt->instance);
+    member_generate_value(r->self, registrant_value, r);
     if (opt->logs_losses)
         member_log_losses(r->self);
     registrant_read(r);

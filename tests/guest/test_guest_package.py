@@ -126,7 +126,7 @@ def test_the_example_unit_registers_nginx_while_it_runs(guest):
     assert guest.do("quoll ls /services/web || true") == ""
     assert guest.show("nginx-member", "Result") == "success"
     member_exit_us = int(guest.show("nginx-member", "ExecMainExitTimestampMonotonic"))
-    assert int(guest.show("nginx", "ActiveExitTimestampMonotonic")) - member_exit_us >= 1_000_000
+    assert int(guest.show("nginx", "ActiveExitTimestampMonotonic")) - member_exit_us >= 6_000_000
 
     for action in "start", "restart":
         guest.do(f"systemctl {action} nginx")

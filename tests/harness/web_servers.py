@@ -166,7 +166,7 @@ class Instance:
         command = [re.sub(r"^(0\.0\.0\.0$|(?=:8000))", "127.0.0.1", word).replace("8000", str(self.port))
                    for word in recipes()[server]]
         if stop_delay:
-            command[command.index("--stop-delay") + 1] = stop_delay
+            command.insert(command.index("--"), f"--stop-delay={stop_delay}")
         if replaces_workers(server):
             command += ["--limit-max-requests" if server == "uvicorn" else "--max-requests", "20"]
         with open(self.directory / "log", "w") as log:
@@ -234,7 +234,7 @@ class Site(contextlib.ExitStack):
     """ZooKeeper, cart.shop, the instances and their caller. Steps name an instance by its index in `instances`."""
 
     def __init__(self, build_dir, directory, stop_delay="0"):
-        """stop_delay None: that of the guide. A caller with a retry needs none."""
+        """stop_delay None: the default. A caller with a retry needs none."""
         super().__init__()
         self.build_dir, self.directory, self.stop_delay = build_dir, directory, stop_delay
         self.instances, self.started, self.changes = [], [], 0

@@ -65,7 +65,7 @@ class Registration(Resource):
 def register(name: str, port: int | str, client: Client | None = None, *, address: str | None = None,
              root: str | None = None, weight: int | str | None = None,
              labels: Mapping[str, str] | None = None) -> Registration:
-    """Registers this program below ROOT/NAME, in the background. root defaults to /services, and address to the local
-    address of the connection to ZooKeeper. weight is its share of the traffic, relative to the other instances:
-    0 (no new traffic) to 10000, by default 100. labels describe it, such as {"version": "2.4"}."""
+    """Registers this program below ROOT/NAME, in the background. root defaults to /services, and address to the one
+    from which this host reaches ZooKeeper's servers. weight is its share of the traffic, relative to the other
+    instances: 0 (no new traffic) to 10000, by default 100. labels describe it, such as {"version": "2.4"}."""
     return Registration(name, port, client, address=address, root=root, weight=weight, labels=labels)

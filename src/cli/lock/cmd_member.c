@@ -6,7 +6,9 @@
 #include "base/log.h"
 #include "base/str.h"
 #include "child.h"
+#include "client/reader_delay.h"
 #include "member_list.h"
+#include "port_probe.h"
 #include "process/hook.h"
 #include "recipes/registrant.h"
 #include "registrations/registration.h"
@@ -19,7 +21,12 @@ enum {
     CHECK_MOST_MS = 5000, /* then it has failed */
     CHECK_FAILURES = 3,   /* in a row */
     LEAVE_MOST_MS = 1000, /* a stop waits this long for the removal of the znode */
-    STOP_DELAY_MS = 1000, /* with --port: sync takes up to 400 ms to tell the readers */
+    NOTICEABLE_MS = 1000, /* a longer stop delay is logged */
+    PROBE_EVERY_MIN_MS = 20,
+    PROBE_EVERY_MAX_MS = 500,
+    /* A closed port counts as a failing check after as long as a check would take, with the number of ECONNREFUSED. */
+    PORT_LATE_MS = (CHECK_FAILURES - 1) * CHECK_EVERY_MS,
+    PORT_CLOSED_STATUS = 111,
 };
 
 static struct strs member_labels;
@@ -35,8 +42,8 @@ static const struct flag flags[] = {
     { "port", 0, FLAG_INT, "PORT", "register an instance with this port in Curator's format; PATH is /services/NAME",
       &port, 1, UINT16_MAX },
     { "address", 0, FLAG_TEXT, "HOST",
-      "IP address or host name for --port (default: the local address of the connection to ZooKeeper)", &address, 0,
-      0 },
+      "IP address or host name for --port (default: the address from which this host reaches ZooKeeper's servers)",
+      &address, 0, 0 },
     { "weight", 0, FLAG_INT, "N",
       "share of the traffic for --port, relative to the other instances: 0 (no new traffic) to 10000 (default: 100)",
       &weight, 0, WEIGHT_MAX },
@@ -46,10 +53,12 @@ static const struct flag flags[] = {
       "start COMMAND at once, even if ZooKeeper is unreachable, and join as soon as possible. Without COMMAND, wait for ZooKeeper",
       &start_first, 0, 0 },
     { "check", 0, FLAG_TEXT, "CMD",
-      "health check, run every 2s and limited to 5s. The member joins after one success and leaves after three failures in a row",
+      "health check, run every 2s and limited to 5s. The member joins after one success and leaves after three failures in a row "
+      "(default: with --port and COMMAND, the member joins once that port is open)",
       &check, 0, 0 },
     { "stop-delay", 0, FLAG_TIME, "TIME",
-      "time between leaving and passing a stop signal to COMMAND. Use 6s if callers cache DNS answers (default: 1s with --port, otherwise 0)",
+      "time between leaving and passing a stop signal to COMMAND. The time for which the member was already drained or failing counts "
+      "(default: 6s with --port, so that cached DNS answers expire; otherwise 0)",
       &stop_delay_ms, 0, INT32_MAX },
     CHILD_FLAG_STOP_TIMEOUT,
     { "list", 'l', FLAG_BOOL, NULL, "list the members, and exit", &list, 0, 0 },
@@ -76,15 +85,17 @@ struct member_command {
     struct registrant *registrant; /* with it */
     struct own_instance instance;
     struct failed_check failed;
+    struct port_probe *probe; /* in place of --check, until COMMAND has opened its port; otherwise NULL */
     bool was_listed;
+    int64_t begun_ms, away_ms; /* monotonic: since when COMMAND runs, and since when the znode is gone (0: it is not) */
     uv_timer_t patience, next_check;
     char *node; /* its path */
     uint8_t *data;
     size_t len;
     bool begun;           /* COMMAND was started, or the path printed */
-    bool check_due, sick; /* sick: by --check, it should be no member */
+    bool check_due, sick; /* sick: by --check or the probe, it should be no member */
     bool stopping, left;  /* it leaves for good; ZooKeeper has confirmed that */
-    int64_t delay_ms;     /* of a stop signal, after the member has left; 0 until it has been listed */
+    int64_t delay_ms;     /* of this stop's signal, after the member has left */
     int told_err;         /* the last error that was logged */
     int failures;         /* of --check, in a row */
     bool told;            /* that somebody else has the id */
@@ -128,6 +139,8 @@ static void member_begins(struct member_command *m)
     guard_await(m->sub.guard, GUARD_AWAITS_DAEMONS);
     if (port) /* unlisted, it would keep its port for ever, and no restart could succeed */
         guard_tie(m->sub.guard);
+    m->begun_ms = clock_mono_ms();
+    m->check_due |= m->probe != NULL;
     int code = child_launch(&m->sub, no_env);
     if (code != EXIT_OK)
         member_finish(m, code);
@@ -143,17 +156,22 @@ static void member_is_taken(struct member_command *m)
     m->told = true;
 }
 
-/* An error that no other try can change ends the command, unless it was a member before: then COMMAND goes on. */
+/* An error that no other try can change ends the command, unless it was a member before, or a flag has asked for COMMAND
+ * without the membership. */
 static void member_has_failed(struct member_command *m, int err)
 {
     bool for_good = err != QUOLL_CONNECTION_LOSS && err != QUOLL_SESSION_EXPIRED && err != QUOLL_THROTTLED;
+    bool runs_to_register = port && m->sub.runs && !m->was_listed && !check && !start_first;
 
     if (!for_good)
         return;
-    if (!m->begun)
+    if (!m->begun || runs_to_register) {
         member_finish(m, complain(EXIT_BROKEN, "cannot join the group: %s: %s", m->node, quoll_strerror(err)));
-    else if (err != m->told_err && err != QUOLL_SYSTEM_ERROR && err != QUOLL_AUTH_FAILED) /* logged elsewhere */
+        if (m->sub.runs)
+            subprocess_end(&m->sub);
+    } else if (err != m->told_err && err != QUOLL_SYSTEM_ERROR && err != QUOLL_AUTH_FAILED) { /* logged elsewhere */
         complain(0, "cannot join the group: %s: %s; retrying", m->node, quoll_strerror(err));
+    }
     m->told_err = err;
 }
 
@@ -172,6 +190,27 @@ static void member_on_leaving(struct member_command *m, enum member_news news)
     uv_timer_start(&m->patience, member_on_stop_due, MIN((uint64_t)m->delay_ms, uv_timer_get_due_in(&m->patience)), 0);
 }
 
+/* A failure that has ended is reported until now, so that the instance is always visible. */
+static void member_is_listed(struct member_command *m)
+{
+    m->away_ms = 0;
+    m->told_err = 0;
+    m->was_listed = true;
+    if (port && !m->sick && m->failures == 0) {
+        m->failed = (struct failed_check){ 0 };
+        registrant_set_check(m->registrant, m->failed);
+    }
+    member_begins(m);
+}
+
+static void member_is_away(struct member_command *m)
+{
+    if (m->away_ms == 0)
+        m->away_ms = clock_mono_ms();
+    if (m->sub.guard || !m->sick) /* a check or the probe needs COMMAND; or it is drained */
+        member_begins(m);
+}
+
 static void member_on_news(enum member_news news, int err, void *data)
 {
     struct member_command *m = data;
@@ -181,12 +220,9 @@ static void member_on_news(enum member_news news, int err, void *data)
     if (m->stopping) {
         member_on_leaving(m, news);
     } else if (news == MEMBER_THERE) {
-        m->delay_ms = stop_delay_ms;
-        m->told_err = 0;
-        m->was_listed = true;
-        member_begins(m);
-    } else if (news == MEMBER_AWAY && (m->sub.guard || !m->sick)) { /* --check may need COMMAND; or it is drained */
-        member_begins(m);
+        member_is_listed(m);
+    } else if (news == MEMBER_AWAY) {
+        member_is_away(m);
     } else if (news == MEMBER_TAKEN) {
         member_is_taken(m);
     } else if (news == MEMBER_FAILED) {
@@ -236,6 +272,45 @@ static void member_check(struct member_command *m)
     uv_timer_start(&m->next_check, member_on_check_due, CHECK_EVERY_MS, 0);
 }
 
+/* ---- the port, without --check ---- */
+
+static void member_port_is_late(struct member_command *m, const char *host)
+{
+    const char *other = port_probe_other_address(m->probe);
+
+    m->failed = (struct failed_check){ .since_ms = clock_wall_ms() - PORT_LATE_MS, .status = PORT_CLOSED_STATUS };
+    registrant_set_check(m->registrant, m->failed);
+    if (other[0])
+        complain(0,
+                 "port is not open yet: callers would use %s, but port %d is open only at %s; "
+                 "let COMMAND listen at that address, or give another with --address",
+                 host, (int)port, other);
+    else
+        complain(0, "port is not open yet: %s joins the group once COMMAND listens at %s port %d", m->node, host,
+                 (int)port);
+}
+
+static void member_probe(struct member_command *m)
+{
+    const char *host = registrant_address(m->registrant);
+    int64_t waited_ms = clock_mono_ms() - m->begun_ms;
+
+    m->check_due = false;
+    if (host[0] && port_probe_is_open(m->probe, host)) {
+        if (m->failed.since_ms)
+            complain(0, "port is open: %s joins the group", m->node);
+        port_probe_free(m->probe);
+        m->probe = NULL;
+        m->sick = false;
+        member_keep_away(m, false);
+        return;
+    }
+    if (host[0] && waited_ms >= PORT_LATE_MS && !m->failed.since_ms)
+        member_port_is_late(m, host);
+    int64_t pause_ms = MIN(MAX(waited_ms / 10, (int64_t)PROBE_EVERY_MIN_MS), (int64_t)PROBE_EVERY_MAX_MS);
+    uv_timer_start(&m->next_check, member_on_check_due, (uint64_t)pause_ms, 0);
+}
+
 /* ---- the whole ---- */
 
 static void member_on_end(void *data, int status, bool overdue)
@@ -249,6 +324,15 @@ static void member_on_signal(void *data, int number)
     member_finish(data, 128 + number);
 }
 
+static int64_t member_remaining_delay_ms(const struct member_command *m)
+{
+    if (!m->was_listed)
+        return 0;
+    if (m->away_ms == 0)
+        return stop_delay_ms;
+    return MAX(m->away_ms + stop_delay_ms - clock_mono_ms(), (int64_t)0);
+}
+
 /* A service may close its port as soon as it gets the signal, so the member leaves first. */
 static void member_on_stopping(void *data)
 {
@@ -256,8 +340,10 @@ static void member_on_stopping(void *data)
 
     m->stopping = true;
     m->left = false;
-    if (m->delay_ms > STOP_DELAY_MS && m->sub.held_signal)
-        log_info("member", "stopping: COMMAND gets the signal %.1f s after %s has left (--stop-delay)",
+    m->delay_ms = member_remaining_delay_ms(m);
+    if (m->delay_ms > NOTICEABLE_MS && m->sub.held_signal)
+        log_info("member",
+                 "stopping: COMMAND gets the signal in %.1f s, when callers know that %s has left (--stop-delay)",
                  (double)m->delay_ms / 1000, m->node);
     uv_timer_start(&m->patience, member_on_stop_due, (uint64_t)(LEAVE_MOST_MS + m->delay_ms), 0);
     member_keep_away(m, true);
@@ -300,7 +386,10 @@ static int member_join(struct member_command *m)
     uv_timer_init(&m->z.loop, &m->patience);
     uv_timer_init(&m->z.loop, &m->next_check);
     m->patience.data = m->next_check.data = m;
-    m->check_due = m->sick = check != NULL;
+    if (port && m->sub.guard && !check)
+        m->probe = port_probe_new((uint16_t)port);
+    m->check_due = check != NULL;
+    m->sick = check || m->probe;
     if (wait_ms > 0)
         uv_timer_start(&m->patience, member_no_patience, (uint64_t)wait_ms, 0);
     subprocess_open(&m->sub, &m->z.loop);
@@ -319,9 +408,14 @@ static int member_join(struct member_command *m)
         member_begins(m);
     while (m->code < 0 || m->sub.runs) {
         uv_run(&m->z.loop, UV_RUN_ONCE);
-        if (m->check_due && !m->stopping)
+        if (!m->check_due || m->stopping)
+            continue;
+        if (m->probe)
+            member_probe(m);
+        else
             member_check(m);
     }
+    port_probe_free(m->probe);
     zk_end_client(&m->z); /* what it still tells us may need the timers */
     uv_close((uv_handle_t *)&m->patience, NULL);
     uv_close((uv_handle_t *)&m->next_check, NULL);
@@ -372,7 +466,7 @@ static int member_run(int argc, char **argv)
     if (start_first && wait_ms >= 0)
         return complain(EXIT_USAGE, "conflicting flags: use either --start-first or --wait");
     if (stop_delay_ms < 0)
-        stop_delay_ms = port ? STOP_DELAY_MS : 0;
+        stop_delay_ms = port ? READERS_SETTLED_MS : 0;
     (void)gethostname(host, sizeof(host) - 1);
     const char *name = id ? id : host;
     if (strchr(name, '/'))
@@ -407,7 +501,8 @@ const struct command cmd_member = {
     .text = "Registers a member in the group at PATH for as long as COMMAND runs, or without COMMAND until a\n"
             "signal arrives. COMMAND continues while ZooKeeper is unreachable. The member of a failed host\n"
             "disappears when its session expires. A stop signal reaches COMMAND after the member has left,\n"
-            "and --stop-delay has passed. With --port, COMMAND is stopped too if quoll is killed.\n"
+            "and --stop-delay has passed. With --port, the member is listed only once COMMAND listens (TCP or\n"
+            "UDP) or --check has passed, and COMMAND is stopped too if quoll is killed.\n"
             "\n"
             "  quoll member /groups/workers --data 10.0.0.7:8000 -- ./worker\n"
             "  quoll member /groups/web --check 'curl -fso /dev/null localhost:8000/health' -- ./web\n"

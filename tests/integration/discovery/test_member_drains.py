@@ -16,7 +16,7 @@ from harness.either import server_of_each_kind
 from harness.gate import Gate
 from harness.quollproc import QuollProcess, QuollUp, quoll
 from harness.transcript import installed
-from harness.zkserver import eventually
+from harness.zkserver import eventually, free_port
 
 server = server_of_each_kind()
 ROOT, MARKERS, HOST, OTHER = "/quoll/registry", "/quoll-failing", "10.1.0.1", "10.1.0.2"
@@ -127,10 +127,31 @@ def test_a_program_that_starts_on_a_drained_host_never_registers(site):
     site.drain()
     site.member("--id=a").says("/services/web/a\n")
     site.member("--check=true", "--id=b").says("\n/services/web/b\n")
-    site.member("--", "sh", "-c", "echo begun; exec sleep 60").says("begun")
+    site.member("--check=true", "--stop-delay=0", "--", "sh", "-c", "echo begun; exec sleep 60").says("begun")
     assert not site.zk.exists("/services")
     site.undo()
     eventually(lambda: len(site.children()) == 3)
+
+
+@pytest.mark.parametrize("gate", ["port", "check"])
+def test_a_starting_program_keeps_its_marker_from_its_start_until_it_registers(site, tmp_path, gate):
+    """quoll drain --undo waits only for the programs that it can see."""
+    port, well = free_port(), tmp_path / "well"
+    site.drain("127.0.0.1")
+    list_markers = f"'{site.build_dir}/quoll' ls --zk {site.address} {MARKERS} && echo marked; exec sleep 60"
+    member = site.member(f"--port={port}", "--stop-delay=0", *[f"--check=test -e {well}"] * (gate == "check"),
+                         "--", "sh", "-c", list_markers, host=None)
+    member.says("marked")
+    assert len(site.markers()) == 1
+    site.undo("127.0.0.1")
+    member.says("drain ended: ")
+    eventually(lambda: "since" in site.markers()[0])
+    assert not site.children()
+    well.touch()
+    with socket.create_server(("127.0.0.1", port)):
+        eventually(lambda: site.children() and not site.children(MARKERS))
+    markers = site.zk.exists(MARKERS)
+    assert markers.cversion == 2 and site.zk.exists("/services/web").pzxid < markers.pzxid
 
 
 def test_a_new_session_reads_the_drains_first(site, server):
@@ -241,14 +262,16 @@ def test_a_withdrawal_does_not_depend_on_the_marker(site):
     eventually(site.children)
 
 
-def test_the_stop_delay_applies_after_a_withdrawal(site):
-    member = site.member("--stop-delay=700ms", "--", "sleep", "60")
+@pytest.mark.parametrize("withdrawn_s", [0, 3])
+def test_the_stop_delay_counts_from_a_withdrawal(site, withdrawn_s):
+    member = site.member("--stop-delay=3s", "--check=true", "--", "sleep", "60")
     eventually(site.children)
+    began = time.monotonic()
     site.drain()
     eventually(lambda: not site.children())
-    began = time.monotonic()
+    time.sleep(withdrawn_s)
     member.stop()
-    assert time.monotonic() - began > 0.65
+    assert 2.95 < time.monotonic() - began < 5.5
 
 
 def test_python_withdraws_and_closes_while_drained(site, build_dir, tmp_path):

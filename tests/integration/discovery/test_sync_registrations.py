@@ -71,7 +71,8 @@ def test_dns_and_a_port_mapping_follow_a_member(site, build_dir):
 @pytest.mark.parametrize("name", ("web", "order_service", "team/orders"))
 def test_a_member_logs_the_name_to_look_up(site, build_dir, name):
     site.sync()
-    member = QuollLock(build_dir, site.address, f"/services/{name}", "--port", "80", "--", "cat", verb="member")
+    member = QuollLock(build_dir, site.address, f"/services/{name}", "--port", "80", "--check", "true", "--", "cat",
+                       verb="member")
     site.callback(member.close)
     line = member.process.stderr.readline()
     assert "quoll sync --registrations curator" in line

@@ -85,7 +85,7 @@ def ports_by_cached_dns(dns_port):
 
 @pytest.mark.parametrize("restarts", (1, 20))
 def test_rolling_restarts_lose_no_call_without_a_retry(build_dir, tmp_path, restarts):
-    """Through a mapped port, a picker and cached DNS, with the guide's --stop-delay."""
+    """Through a mapped port, a picker and cached DNS, with the default stop delay."""
     mapped, dns_port, done = free_port(), free_port(), threading.Event()
     with Site(build_dir, tmp_path, stop_delay=None) as site, concurrent.futures.ThreadPoolExecutor(2) as pool:
         site.open("gunicorn", "gunicorn")

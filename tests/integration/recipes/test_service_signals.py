@@ -185,10 +185,12 @@ def test_member_leaves_while_its_service_drains(wrappers, zk):
     finish_work(p)
 
 
-@pytest.mark.parametrize("flags, seconds", [(("--port", "80"), 1), (("--stop-delay", "1500ms"), 1.5)])
+@pytest.mark.parametrize("flags, seconds", [(("--port", "80", "--check", "true"), 6),
+                                            (("--stop-delay", "1500ms"), 1.5)], ids=["default", "flag"])
 def test_member_gives_readers_time_before_it_stops_its_service(wrappers, zk, flags, seconds):
     p = wrappers.start("member", *flags, "--", *MASTER)
     assert p.line() == "ready"
+    eventually(lambda: zk.get_children(wrappers.path), what="the member")
     start = time.monotonic()
     send(p, signal.SIGTERM)
     assert time.monotonic() - start > seconds - 0.05 and not zk.get_children(wrappers.path)
@@ -230,7 +232,7 @@ def test_start_first_runs_the_service_without_zookeeper_and_registers_later(wrap
     gate = Gate(server.port)
     wrappers.callback(gate.close)
     gate.shut()
-    flags = ("--zk", gate.address, "--timeout", "2s", "--port", "80")
+    flags = ("--zk", gate.address, "--timeout", "2s", "--port", str(server.port))
     p = wrappers.start("member", *flags, "--start-first", "--", "sh", "-c", "echo ready; cat; exit 3")
     assert p.line() == "ready"
     assert wrappers.start("member", *flags, "--", "true").wait() == 124

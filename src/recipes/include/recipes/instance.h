@@ -6,7 +6,7 @@
 
 struct own_instance {
     char *name, *id;
-    char *address;  /* NULL: the local address of the connection to ZooKeeper */
+    char *address;  /* NULL: that of client/own_address.h */
     char *metadata; /* JSON */
     uint16_t port;
     int64_t registered_ms;
@@ -20,9 +20,6 @@ bool own_instance_address_is_valid(const char *address);
 void own_instance_init(struct own_instance *self, const char *name, const char *id, const char *address, uint16_t port,
                        int32_t weight, const char *const *labels, size_t label_count);
 void own_instance_done(struct own_instance *self);
-/* The one to register on the current connection; borrowed. */
-const char *own_instance_address(const quoll_client *c, const struct own_instance *self);
-/* For member_generate_value. On the client's loop, while it is connected. */
-char *own_instance_value(quoll_client *c, const void *instance);
+char *own_instance_value(const struct own_instance *self, const char *address); /* the znode's data, owned */
 
 #endif

@@ -3,6 +3,7 @@
  *
  * Order      On each connection, the drains are read before anything is registered. The marker is written before a drain
  *            deletes the registration, and removed after the registration is back. A failure of the marker delays nothing.
+ *            So a program that starts during a drain has a marker from before its first MEMBER_AWAY until it has registered.
  * Trust      Anybody may have created a record. So a drain applies only if anonymous clients could delete the registration
  *            anyway, or if drains_from names the cluster.
  * Privacy    The marker repeats the registration only if anonymous clients can find and read that.
@@ -30,5 +31,6 @@ struct registrant *registrant_open(quoll_client *c, const struct registrant_opti
 void registrant_close(struct registrant *r); /* removes both znodes. The only news then is MEMBER_ENDED */
 void registrant_stay_away(struct registrant *r, bool away);                 /* whether or not it is drained */
 void registrant_set_check(struct registrant *r, struct failed_check check); /* zero: it does not fail */
+const char *registrant_address(const struct registrant *r);                 /* borrowed; "": none has been chosen yet */
 
 #endif
