@@ -216,7 +216,7 @@ static bool weights_add_stored(struct published *t, struct gathering *g, bool re
     if (!readable)
         stored_rules_recover(rules, cache, service);
     for (size_t i = 0; i < rules->list.len; i++)
-        if (rules->list.items[i].joins)
+        if (rules->list.items[i].kind == RULE_JOIN)
             stored_rules_join(g, &rules->list.items[i], cache, service, READERS_CLUSTER);
     free(service);
     return true;

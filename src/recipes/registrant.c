@@ -290,22 +290,26 @@ static void registrant_note_unreadable(struct registrant *r, const char *path, i
 static void registrant_on_record(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct drain_record *record = data;
-    struct drains all = { 0 };
+    struct rules all = { 0 };
+    const char *host = strrchr(record->path, '/') + 1;
+    struct rule_subject self = { .host = host, .ports = { record->of->opt.instance->port }, .port_count = 1 };
 
-    if (res->err == QUOLL_NO_NODE || (res->err == 0 && drains_decode(buf_of(res->data, res->data_len), &all) == 0)) {
-        const struct drain *d = drains_find(&all, record->of->opt.instance->port);
+    (void)ip_parse(host, &self.ip); /* it may be a name */
+    if (res->err == QUOLL_NO_NODE ||
+        (res->err == 0 && drains_decode(host, buf_of(res->data, res->data_len), &all) == 0)) {
+        const struct rule *d = rules_lowest(&all, &self);
         free(record->drain);
         record->drain = d ? x_asprintf("target '%s', by '%s', reason '%s'", d->target, d->by, d->reason) : NULL;
     } else {
         registrant_note_unreadable(record->of, record->path, res->err, "invalid record; it keeps its last effect");
     }
-    drains_done(&all);
+    rules_clear(&all);
     registrant_answered(record->of, res->err);
 }
 
 static void registrant_read_records(struct registrant *r)
 {
-    char *host = drain_host(registrant_address(r));
+    char *host = host_canonical(registrant_address(r));
     struct strmap before = r->records;
 
     r->round.reads_records = true;

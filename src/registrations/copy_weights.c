@@ -14,7 +14,7 @@
 
 static int64_t copy_rule_weight(const struct format_join *j, const struct format_target *t)
 {
-    const struct weight_rule *rule = j->rule;
+    const struct rule *rule = j->rule;
     struct listed_endpoint e = { .of = registration_with_port(NULL, t->address, REGISTRATION_MAIN_PORT, t->port) };
 
     for (size_t i = 0; t->endpoint && i < t->endpoint->port_count; i++)
@@ -22,7 +22,7 @@ static int64_t copy_rule_weight(const struct format_join *j, const struct format
     e.of->service = x_strdup(rule->target);
     e.of->zone = t->endpoint ? x_strdup(t->endpoint->zone) : NULL;
     (void)ip_parse(t->address, &e.ip); /* a load balancer may have a host name */
-    rules_apply(j->rules, WEIGHT_MAX, &e);
+    rules_apply(j->rules, &e);
     registration_free(e.of);
     return e.weight;
 }
@@ -130,7 +130,7 @@ static const struct registration_tree *copy_dubbo_tree(const struct copy_weights
 
 static void copy_count_dubbos(const struct quoll_cache_node *node, void *count)
 {
-    *(size_t *)count += node->data_len > 0 && memmem(node->data, node->data_len, DUBBO_PACKAGE, strlen(DUBBO_PACKAGE));
+    *(size_t *)count += framework_of_data(buf_of(node->data, node->data_len)) == FRAMEWORK_DUBBO;
 }
 
 /* Without its record, a name may be Dubbo's unless it has instances, and all of them are of other frameworks. */
@@ -172,7 +172,7 @@ static struct format_join copy_find_join(void *data, const char *service, enum f
     json_object_foreach(names, name, index)
     {
         const struct weight_rules *rules = strmap_get_s(&w->records, name);
-        const struct weight_rule *rule = &rules->list.items[json_integer_value(index)];
+        const struct rule *rule = &rules->list.items[json_integer_value(index)];
         if (!rules->ns) { /* see copy_recover_record */
             char *own = registration_service(strrchr(parent, '/') + 1);
             bool held = f == FORMAT_DUBBO
@@ -186,11 +186,9 @@ static struct format_join copy_find_join(void *data, const char *service, enum f
         const char *application = dubbo && strcmp(dubbo->from, parent) == 0 ? copy_application(dubbo, rules) : NULL;
         if (f == FORMAT_DUBBO ? !application : !copy_has_own_parent(w, rules, parent))
             continue;
-        if (found_name && (rule_weight(rule, WEIGHT_MAX) != found.weight ? rule_weight(rule, WEIGHT_MAX) > found.weight
-                                                                         : strcmp(name, found_name) > 0))
+        if (found_name && (rule->weight != found.weight ? rule->weight > found.weight : strcmp(name, found_name) > 0))
             continue;
-        found = (struct format_join){ copy_weigh,        rules,      rule, rule_weight(rule, WEIGHT_MAX),
-                                      f == FORMAT_DUBBO, application };
+        found = (struct format_join){ copy_weigh, rules, rule, rule->weight, f == FORMAT_DUBBO, application };
         found.beside_curator = dubbo && dubbo->twin && !rules->only_dubbo;
         found_name = name;
     }
@@ -209,7 +207,7 @@ static void copy_record_free(void *rules)
 static void copy_index(struct copy_weights *w, const char *name, const struct weight_rules *rules, bool add)
 {
     for (size_t i = 0; rules && i < rules->list.len; i++) {
-        if (!rules->list.items[i].joins || rules->list.items[i].legacy)
+        if (rules->list.items[i].kind != RULE_JOIN)
             continue;
         char *service = rule_service_path(rules->list.items[i].target);
         if (!json_object_get(w->joins, service))

@@ -2,7 +2,7 @@
  *
  * The effect depends only on the records in the registry's cache and on the Service. It does not wait for the
  * registrations, so a new leader never writes a pod of weight 0. An unreadable record keeps its last effect, or
- * after a restart lets its Services only lose instances. A legacy join has no effect.
+ * after a restart lets its Services only lose instances.
  * Threading  The client's loop. */
 #ifndef REGISTRATIONS_COPY_WEIGHTS_H
 #define REGISTRATIONS_COPY_WEIGHTS_H

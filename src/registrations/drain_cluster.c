@@ -26,7 +26,7 @@ void drain_cluster_init(struct drain_cluster *c, struct channel *ch, const char 
 
 void drain_cluster_done(struct drain_cluster *c)
 {
-    strmap_done(&c->records, drains_free);
+    strmap_done(&c->records, rules_free);
     strs_done(&c->unreadable);
     acl_list_done(&c->acl);
     json_decref(c->answer);
@@ -40,10 +40,10 @@ static void cluster_add_record(const char *path, const struct channel_reply *zno
 {
     struct drain_cluster *c = data;
     const char *host = strrchr(path, '/') + 1;
-    struct drains read = { 0 };
+    struct rules read = { 0 };
 
-    if (drains_decode(znode->data, &read) == 0)
-        drains_free(strmap_set_s(&c->records, host, x_memdup(&read, sizeof(read))));
+    if (drains_decode(host, znode->data, &read) == 0)
+        rules_free(strmap_set_s(&c->records, host, x_memdup(&read, sizeof(read))));
     else
         strs_add(&c->unreadable, host);
 }
@@ -56,7 +56,7 @@ int drain_cluster_read_records(struct drain_cluster *c)
     size_t failed = 0;
     int err = channel_stat(c->ch, c->dir, &stat);
 
-    strmap_done(&c->records, drains_free);
+    strmap_done(&c->records, rules_free);
     strs_done(&c->unreadable);
     c->version = err == 0 ? stat.version : -1;
     err = cluster_result(c, err == 0 ? channel_list(c->ch, c->dir, &children) : err == QUOLL_NO_NODE ? 0 : err, c->dir);
@@ -176,7 +176,7 @@ int drain_cluster_ask(struct drain_cluster *c, const struct host_set *t)
     if (err != 0 || c->able_syncs == 0 || c->denied)
         return channel_may_retry(err) ? 0 : err;
     char *path = x_asprintf("%s/" QUERY_PREFIX "%016llx", c->dir, (unsigned long long)process_seed());
-    char *text = format_text(host_set_json(t));
+    char *text = format_text(json_pack("{s:o,s:s*}", "hosts", host_set_json(t), "id", t->id));
     err = cluster_create(c, path, text, QUOLL_EPHEMERAL);
     c->denied = err == QUOLL_NO_AUTH;
     err = err == 0 ? cluster_await_answer(c, path) : err;

@@ -4,7 +4,7 @@
 #ifndef REGISTRATIONS_DRAIN_CLUSTER_H
 #define REGISTRATIONS_DRAIN_CLUSTER_H
 
-#include "registrations/rules.h"
+#include "host_target.h"
 #include "registrations/weights.h"
 #include "znodes/acl_list.h"
 
@@ -13,7 +13,7 @@ struct drain_cluster {
     struct failure *err;
     char *base, *dir;       /* <root>/<cluster>, and its .drains */
     const char *name;       /* the end of base */
-    struct strmap records;  /* host -> struct drains */
+    struct strmap records;  /* host -> struct rules */
     struct strs unreadable; /* hosts */
     int32_t version;        /* of dir; -1: it does not exist */
     /* The candidates of sync: all, those that read registrations, and those of 0.8.0 or earlier. */

@@ -29,7 +29,8 @@ bool drain_question_begin(struct drain_question *q, struct sync *sync, const cha
     if (is_open) {
         json_t *o = json_loadb(node->data ? node->data : "", node->data_len, 0, NULL);
         *q = (struct drain_question){ .answer = json_pack("{s:[],s:{},s:{}}", "names", "registered", "dubbo") };
-        host_set_decode(o, &q->target);
+        host_set_decode(json_object_get(o, "hosts"), &q->target);
+        q->target.id = x_strdup(json_string_value(json_object_get(o, "id")));
         json_decref(o);
     }
     free(path);

@@ -15,13 +15,13 @@ static int drain_set_read(struct drain_set *set, const quoll_cache *cache, const
 {
     char *path = x_asprintf("%s/" REGISTRY_DRAINS "/%s", base, host);
     const struct quoll_cache_node *node = quoll_cache_get(cache, path);
-    struct drains read = { 0 };
-    int rc = node                            ? drains_decode(buf_of(node->data, node->data_len), &read)
+    struct rules read = { 0 };
+    int rc = node                            ? drains_decode(host, buf_of(node->data, node->data_len), &read)
              : cache_is_refused(cache, path) ? RC_MALFORMED
                                              : RC_NOTFOUND;
 
     if (rc == 0)
-        drains_free(strmap_set_s(&set->hosts, host, x_memdup(&read, sizeof(read))));
+        rules_free(strmap_set_s(&set->hosts, host, x_memdup(&read, sizeof(read))));
     free(path);
     return rc;
 }
@@ -59,7 +59,7 @@ void drain_set_settle(struct drain_set *set, const quoll_cache *cache, const cha
             log_info(log_name, rc == 0 ? "drain applies: %s; see 'quoll drain'" : "drain ended: %s", host);
         free(host);
         if (rc == RC_NOTFOUND)
-            drains_free(strmap_del_s(&set->hosts, slot->key));
+            rules_free(strmap_del_s(&set->hosts, slot->key));
         host_set_add(changed, slot->key, 0);
     }
     strmap_done(&set->changed, free);
@@ -68,7 +68,7 @@ void drain_set_settle(struct drain_set *set, const quoll_cache *cache, const cha
 
 void drain_set_done(struct drain_set *set)
 {
-    strmap_done(&set->hosts, drains_free);
+    strmap_done(&set->hosts, rules_free);
     strmap_done(&set->changed, free);
 }
 

@@ -163,10 +163,10 @@ static struct host_set drains_recall(const struct drain_run *d)
     {
         STRMAP_EACH(slot, &k->c.records)
         {
-            const struct drains *all = slot->value;
-            for (const struct drain *x = all->items; x && x < all->items + all->len; x++) {
+            const struct rules *all = slot->value;
+            for (const struct rule *x = all->items; x && x < all->items + all->len; x++) {
                 if (str_ieq(x->target, d->label))
-                    host_set_add(&found, slot->key, x->port);
+                    host_set_add(&found, slot->key, drain_port(x));
             }
         }
     }
@@ -207,7 +207,7 @@ static size_t drains_certain_hosts(const struct drain_run *d)
 static int drains_resolve(struct drain_run *d)
 {
     host_set_done(&d->target);
-    bool is_host = rule_parse_host(d->label, &d->target), is_address = is_host && d->target.hosts.items->ip.family;
+    bool is_host = host_set_parse(d->label, &d->target), is_address = is_host && d->target.hosts.items->ip.family;
     int64_t lookup_ms = MIN(MAX(d->q->wait_ms, (int64_t)LOOKUP_MIN_MS), (int64_t)LOOKUP_MAX_MS);
     bool is_resolved = !is_host || host_set_look_up(&d->target, d->ch, lookup_ms);
     int err = is_host ? drains_find_names(d) : 0;
@@ -327,7 +327,7 @@ struct drain_change {
     struct VEC(struct quoll_op) ops;
     struct VEC(struct drained_cluster *) owners; /* of each op */
     json_t *emptied;                             /* its keys are the ports that would have no ready instance */
-    struct drain stored;                         /* see drains_note_stored */
+    struct rule stored;                          /* see drains_note_stored */
     int64_t time_ms;                             /* of the new records */
 };
 
@@ -338,22 +338,26 @@ static void change_add(struct drain_change *change, struct drained_cluster *k, s
 }
 
 /* Returns whether the record has changed. A repeated drain keeps its author and time, unless it has another reason. */
-static bool drains_edit_host(const struct drain_run *d, const struct host_entry *h, int64_t time_ms, struct drains *all)
+static bool drains_edit_host(const struct drain_run *d, const struct host_entry *h, int64_t time_ms, struct rules *all)
 {
     bool changed = false;
 
     for (size_t i = all->len; i-- > 0;) {
-        const struct drain *x = &all->items[i];
-        if (!str_ieq(x->target, d->label) || x->port != h->port)
+        const struct rule *x = &all->items[i];
+        if (!str_ieq(x->target, d->label) || drain_port(x) != h->port)
             continue;
         if (!d->q->undo && !drains_replaces(d, x))
             return false;
-        drains_remove(all, i);
+        rules_remove_at(all, i);
         changed = true;
     }
     if (!d->q->undo)
-        drains_add(all, &(struct drain){ (char *)d->label, h->port, (char *)d->q->by,
-                                         (char *)(d->q->reason ? d->q->reason : ""), time_ms });
+        rules_add(all, &(struct rule){ .kind = RULE_DRAIN,
+                                       .target = (char *)d->label,
+                                       .hosts.hosts = { (struct host_entry *)h, 1 },
+                                       .by = (char *)d->q->by,
+                                       .reason = (char *)d->q->reason,
+                                       .time_ms = time_ms });
     return changed || !d->q->undo;
 }
 
@@ -363,7 +367,7 @@ static int drains_edit_records(struct drain_run *d, struct drained_cluster *k, s
 
     for (const struct host_entry *h = d->target.hosts.items; h < d->target.hosts.items + d->target.hosts.len; h++) {
         const char *path = arena_printf(&d->memory, "%s/%s", c->dir, h->name);
-        struct drains *all = strmap_get_s(&c->records, h->name);
+        struct rules *all = strmap_get_s(&c->records, h->name);
         bool exists = all != NULL;
 
         for (size_t i = 0; i < c->unreadable.len; i++)
@@ -383,7 +387,7 @@ static int drains_edit_records(struct drain_run *d, struct drained_cluster *k, s
         if (changed && exists)
             change_add(change, k, (struct quoll_op){ QUOLL_OP_DELETE, path, .version = -1 });
         if (all->len == 0)
-            drains_free(strmap_del_s(&c->records, h->name));
+            rules_free(strmap_del_s(&c->records, h->name));
         else if (changed) {
             char *text = drains_encode(all);
             change_add(change, k,
@@ -485,7 +489,7 @@ static int drains_send(struct drain_run *d, const struct drain_change *change, b
 
 static void drains_note_outcome(struct drain_run *d, const struct drain_change *change)
 {
-    const struct drain *before = &change->stored;
+    const struct rule *before = &change->stored;
     bool is_kept = before->target && !drains_replaces(d, before);
 
     if (d->q->undo)
@@ -524,7 +528,7 @@ static int drains_store(struct drain_run *d)
 static bool drains_text_is_valid(const char *text)
 {
     json_t *utf8 = json_string(text);
-    bool valid = utf8 && strlen(text) <= DRAIN_TEXT_MAX;
+    bool valid = utf8 && strlen(text) <= RULE_TEXT_MAX;
 
     json_decref(utf8);
     return valid;
@@ -540,7 +544,7 @@ static int drains_check_request(struct drain_run *d)
             "invalid target '%s': expected HOST, HOST:PORT or an instance's ID; for a label, use 'quoll weight'",
             q->target);
     if (q->reason && !drains_text_is_valid(q->reason))
-        return failure_set(d->err, WEIGHTS_INVALID, "invalid reason: expected up to %d bytes of UTF-8", DRAIN_TEXT_MAX);
+        return failure_set(d->err, WEIGHTS_INVALID, "invalid reason: expected up to %d bytes of UTF-8", RULE_TEXT_MAX);
     char *host = rule_target(q->target), *label = host ? host_without_localhost(host) : x_strdup(q->target);
     d->label = arena_strdup(&d->memory, buf_str(label));
     free(label);

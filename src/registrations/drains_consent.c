@@ -37,37 +37,37 @@ int drains_check_emptied(struct drain_run *d, json_t *emptied)
                        d->label, ports);
 }
 
-void drains_note_stored(struct drain_run *d, const struct drain_cluster *c, struct drain *first)
+void drains_note_stored(struct drain_run *d, const struct drain_cluster *c, struct rule *first)
 {
     STRMAP_EACH(slot, &c->records)
     {
-        const struct drains *all = slot->value;
+        const struct rules *all = slot->value;
 
         for (size_t i = 0; i < all->len; i++) {
-            const struct drain *x = &all->items[i];
+            const struct rule *x = &all->items[i];
 
             if (!str_ieq(x->target, d->label) || (first->target && first->time_ms <= x->time_ms))
                 continue;
-            *first = (struct drain){ .target = arena_strdup(&d->memory, buf_str(x->target)),
-                                     .by = arena_strdup(&d->memory, buf_str(x->by)),
-                                     .reason = arena_strdup(&d->memory, buf_str(x->reason)),
-                                     .time_ms = x->time_ms };
+            *first = (struct rule){ .target = arena_strdup(&d->memory, buf_str(x->target)),
+                                    .by = arena_strdup(&d->memory, buf_str(x->by)),
+                                    .reason = arena_strdup(&d->memory, buf_str(x->reason)),
+                                    .time_ms = x->time_ms };
         }
     }
 }
 
-bool drains_replaces(const struct drain_run *d, const struct drain *stored)
+bool drains_replaces(const struct drain_run *d, const struct rule *stored)
 {
     return d->q->reason && strcmp(d->q->reason, stored->reason) != 0;
 }
 
-static void consent_describe(struct drain_run *d, const char *cause, const struct drain *stored)
+static void consent_describe(struct drain_run *d, const char *cause, const struct rule *stored)
 {
     d->refusal = json_pack("{s:s,s:s,s:s,s:s,s:I}", "cause", cause, "target", d->label, "by", stored->by, "reason",
                            stored->reason, "time", (json_int_t)stored->time_ms);
 }
 
-static int consent_check_undo(struct drain_run *d, const struct drain *stored)
+static int consent_check_undo(struct drain_run *d, const struct rule *stored)
 {
     if (!stored->target || d->q->shown_ms == 0 || d->q->shown_ms == stored->time_ms)
         return 0;
@@ -77,7 +77,7 @@ static int consent_check_undo(struct drain_run *d, const struct drain *stored)
                        stored->by, d->label);
 }
 
-int drains_check_stored(struct drain_run *d, const struct drain *stored)
+int drains_check_stored(struct drain_run *d, const struct rule *stored)
 {
     const struct drains_request *q = d->q;
 

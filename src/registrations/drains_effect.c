@@ -47,10 +47,10 @@ static bool effect_of_undo(struct effect *x, const struct drain_cluster *c, cons
                            const struct listed_endpoint *e, const char *address)
 {
     bool is_stored_drained = e->rule && strcmp(e->rule, RULE_OF_DRAIN) == 0;
-    const struct drain *other = rules_find_drain(&c->records, e);
+    const struct rule *other = rules_find_drain(&c->records, e);
 
     if (other)
-        effect_note(other->port && !x->d->has_port ? x->warnings : effect_lacks(x, PATIENCE_NONE, false),
+        effect_note(drain_port(other) && !x->d->has_port ? x->warnings : effect_lacks(x, PATIENCE_NONE, false),
                     "still drained: another drain covers %s of %s; to end it, run 'quoll drain %s --undo'", address,
                     w->q->name, other->target);
     else if (is_stored_drained && !c->answer)

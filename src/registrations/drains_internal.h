@@ -54,14 +54,14 @@ bool drains_found_any(const struct drain_run *d);
 /* The instances of all clusters that match t, or else the rule of that name, as a new array. One that is ready in any
  * cluster is shown as ready. */
 json_t *drains_instances_json(const struct drain_run *d, const struct host_set *t, const char *name,
-                              const struct weight_rule *rule);
+                              const struct rule *rule);
 
 /* Keeps in *first the oldest record of d->label, which is the one that a listing shows. Its target is NULL while there
  * is none, and its texts are in d->memory. */
-void drains_note_stored(struct drain_run *d, const struct drain_cluster *c, struct drain *first);
-bool drains_replaces(const struct drain_run *d, const struct drain *stored); /* the request has another reason */
+void drains_note_stored(struct drain_run *d, const struct drain_cluster *c, struct rule *first);
+bool drains_replaces(const struct drain_run *d, const struct rule *stored); /* the request has another reason */
 /* Both return 0 or a refusal. The keys of `emptied` are the ports that would have no ready instance. */
-int drains_check_stored(struct drain_run *d, const struct drain *stored);
+int drains_check_stored(struct drain_run *d, const struct rule *stored);
 int drains_check_emptied(struct drain_run *d, json_t *emptied);
 
 /* The line about Kubernetes, if it still sends calls to this drained pod. Owned; NULL: it does not. */

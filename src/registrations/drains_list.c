@@ -49,7 +49,7 @@ static void list_add_instance(const struct drain_run *d, json_t *rows, const str
 }
 
 /* A rule applies only in the clusters that store it. */
-static bool list_has_rule(const struct weights *w, const char *name, const struct weight_rule *rule)
+static bool list_has_rule(const struct weights *w, const char *name, const struct rule *rule)
 {
     for (size_t i = 0; i < w->rules.list.len && str_ieq(name, w->q->name); i++)
         if (w->rules.list.items[i].weight == 0 && strcmp(w->rules.list.items[i].target, rule->target) == 0)
@@ -58,7 +58,7 @@ static bool list_has_rule(const struct weights *w, const char *name, const struc
 }
 
 json_t *drains_instances_json(const struct drain_run *d, const struct host_set *t, const char *name,
-                              const struct weight_rule *rule)
+                              const struct rule *rule)
 {
     json_t *rows = json_object();
 
@@ -163,7 +163,7 @@ static int list_read_cluster(struct drain_run *d, struct drained_cluster *k)
 /* ---- the rows ---- */
 
 struct listed_drain {
-    const struct drain *first;
+    const struct rule *first;
     struct host_set target;
 };
 
@@ -171,15 +171,15 @@ static void list_collect(struct drain_run *d, const struct drain_cluster *c, str
 {
     STRMAP_EACH(slot, &c->records)
     {
-        const struct drains *all = slot->value;
+        const struct rules *all = slot->value;
         for (size_t i = 0; i < all->len; i++) {
             struct listed_drain *l = strmap_get_s(by_target, all->items[i].target);
             if (!l)
                 strmap_set_s(by_target, all->items[i].target, l = arena_calloc(&d->memory, 1, sizeof(*l)));
             if (!l->first || all->items[i].time_ms < l->first->time_ms)
                 l->first = &all->items[i];
-            host_set_add(&l->target, slot->key, all->items[i].port);
-            host_set_add(&d->target, slot->key, all->items[i].port);
+            host_set_add(&l->target, slot->key, drain_port(&all->items[i]));
+            host_set_add(&d->target, slot->key, drain_port(&all->items[i]));
         }
     }
 }
@@ -187,7 +187,7 @@ static void list_collect(struct drain_run *d, const struct drain_cluster *c, str
 static void list_add_rules(struct drain_run *d, const struct weights *w, json_t *rows)
 {
     for (size_t i = 0; i < w->rules.list.len; i++) {
-        const struct weight_rule *r = &w->rules.list.items[i];
+        const struct rule *r = &w->rules.list.items[i];
         const char *key = arena_printf(&d->memory, "1 %s %s", w->q->name, r->target);
         if (r->weight == 0 && !json_object_get(rows, key))
             json_object_set_new(rows, key,

@@ -284,6 +284,7 @@ void dubbo_providers_merge(const struct registration_reader *reader, const char 
         r->czxid = l->shown->czxid;
         r->weight = l->shown->weight;
         r->weight_source = l->shown->weight_source;
+        r->framework = FRAMEWORK_DUBBO;
         r->znode = x_strdup(l->instance ? l->instance : l->shown->znode);
         r->zone = dup_or_null(l->shown->zone);
         r->version = dup_or_null(l->shown->version);

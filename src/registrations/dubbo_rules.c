@@ -156,17 +156,16 @@ static void dubbo_rules_on_node(void *data, const struct registration_tree *t, c
 struct name_look {
     struct dubbo_rules *d;
     const struct gathering *g;
-    struct weight_rules rules; /* without legacy ones; it owns only the array */
-    json_t *listed;            /* rule_host_port -> the weight that a rule gives, or null */
-    json_t *wanted;            /* path -> address -> weight, or null for a provider without a rule */
-    json_t *covered;           /* the set of rule_host_port that have an item */
-    bool has_pods;             /* joined ones, whose weight Dubbo may ignore unless all providers have one */
+    json_t *listed;  /* rule_host_port -> the weight that a rule gives, or null */
+    json_t *wanted;  /* path -> address -> weight, or null for a provider without a rule */
+    json_t *covered; /* the set of rule_host_port that have an item */
+    bool has_pods;   /* joined ones, whose weight Dubbo may ignore unless all providers have one */
 };
 
 /* Negative: no rule matches. */
 static int64_t look_weigh(const struct name_look *l, struct listed_endpoint e)
 {
-    rules_apply(&l->rules, WEIGHT_MAX, &e);
+    rules_apply(&l->g->memory->rules, &e);
     return e.rule ? MIN(e.weight, (int64_t)INT32_MAX) : -1;
 }
 
@@ -215,9 +214,9 @@ static bool look_lacks_drain(const struct name_look *l, const char *host)
 {
     const char *base;
     const quoll_cache *registry = sync_registry(l->d->sync, &base);
-    char *key = drain_host(host), *path = x_asprintf("%s/" REGISTRY_DRAINS "/%s", base, key);
-    bool lacks =
-        !strmap_get_s(l->rules.drains, key) && (quoll_cache_get(registry, path) || cache_is_refused(registry, path));
+    char *key = host_canonical(host), *path = x_asprintf("%s/" REGISTRY_DRAINS "/%s", base, key);
+    bool lacks = !strmap_get_s(l->g->memory->rules.drains, key) &&
+                 (quoll_cache_get(registry, path) || cache_is_refused(registry, path));
 
     free(path);
     free(key);
@@ -312,11 +311,7 @@ bool dubbo_rules_update(struct dubbo_rules *d, const struct gathering *g, bool i
             json_sprintf(DUBBO_IGNORES "rules or drains of %s are unreadable; see the log of sync", name));
     if (!is_concerned || !is_known)
         return is_concerned;
-    struct name_look l = { d, g, g->memory->rules, json_object(), json_object(), json_object() };
-    memset(&l.rules.list, 0, sizeof(l.rules.list));
-    for (size_t i = 0; i < g->memory->rules.list.len; i++)
-        if (!g->memory->rules.list.items[i].legacy)
-            VEC_PUSH(&l.rules.list, g->memory->rules.list.items[i]);
+    struct name_look l = { d, g, json_object(), json_object(), json_object() };
     for (size_t i = 0; i < all->len; i++)
         look_at_endpoint(&l, &all->items[i]);
     for (size_t i = 0; i < g->reader->trees.len && g->source && !g->memory->is_alias; i++) {
@@ -333,7 +328,6 @@ bool dubbo_rules_update(struct dubbo_rules *d, const struct gathering *g, bool i
     }
     for (size_t i = 0; i < all->len && !g->memory->is_alias; i++)
         look_for_lone_instance(&l, &all->items[i]);
-    VEC_DONE(&l.rules.list);
     json_decref(l.listed);
     json_decref(l.wanted);
     json_decref(l.covered);

@@ -1,6 +1,6 @@
 /* dubbo_rules.h - makes Dubbo's consumers follow drains and weights, through the rule of dubbo_rule_text.h.
  *
- * Invariants  1. A rule exists while a drain or a weight rule that is not legacy concerns one of its providers, or
+ * Invariants  1. A rule exists while a drain or a weight rule concerns one of its providers, or
  *                while pods are joined to a provider without a weight.
  *             2. All providers have items, or Dubbo 3 may ignore weights. None above 0 outranks an application's rule.
  *             3. A provider that has unregistered keeps its item while a drain or a rule names its address. The znode is

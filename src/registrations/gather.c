@@ -424,14 +424,6 @@ struct instance_walk {
     struct registrations dubbo;
 };
 
-/* Spring's metadata may name Dubbo's classes too. */
-bool gather_is_of_spring(const struct quoll_cache_node *node)
-{
-    static const char package[] = "org.springframework.cloud.zookeeper.";
-
-    return node->data_len > 0 && memmem(node->data, node->data_len, package, strlen(package));
-}
-
 static void gather(const struct quoll_cache_node *node, void *data)
 {
     struct instance_walk *w = data;
@@ -439,13 +431,8 @@ static void gather(const struct quoll_cache_node *node, void *data)
     struct registration *r = NULL;
     struct failure err = { "" };
     const char *name = strrchr(node->path, '/') + 1;
-    bool tries_dubbo = w->has_dubbo && (w->format == FORMAT_DUBBO || !gather_is_of_spring(node));
-    int rc =
-        tries_dubbo ? registration_decode(FORMAT_DUBBO, name, node->data, node->data_len, &r, &err) : RC_UNSUPPORTED;
-    struct registrations *all = rc == RC_UNSUPPORTED ? &g->registrations : &w->dubbo;
+    int rc = registration_decode(w->format, name, node->data, node->data_len, &r, &err);
 
-    if (rc == RC_UNSUPPORTED && w->format != FORMAT_DUBBO)
-        rc = registration_decode(w->format, name, node->data, node->data_len, &r, &err);
     /* A persistent znode may be the parent of other Services. */
     if (rc == RC_UNSUPPORTED && node->stat.ephemeral_owner != 0 &&
         !format_is_copy(w->format, name, node->data, node->data_len))
@@ -464,6 +451,7 @@ static void gather(const struct quoll_cache_node *node, void *data)
         gather_complain(g, "skipping a port of registration %s: %s", node->path, r->notes.items[i]);
     r->znode = x_strdup(node->path);
     r->czxid = node->stat.ephemeral_owner ? node->stat.czxid : 0;
+    struct registrations *all = w->has_dubbo && r->framework == FRAMEWORK_DUBBO ? &w->dubbo : &g->registrations;
     VEC_PUSH(&all->list, r);
 }
 
@@ -480,7 +468,7 @@ static void gather_zero_weights(struct registrations *all)
     }
     for (size_t i = 0; i < all->list.len; i++) {
         struct registration *r = all->list.items[i];
-        bool is_relative = r->weight_source == WEIGHT_DUBBO || r->weight_source == WEIGHT_NERVE;
+        bool is_relative = r->framework == FRAMEWORK_DUBBO || r->framework == FRAMEWORK_NERVE;
         if (r->weight == 0 && is_relative && !strmap_get_s(&weighted, r->ports[0].name))
             r->weight = WEIGHT_DEFAULT;
     }

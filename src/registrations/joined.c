@@ -59,7 +59,7 @@ static const struct svc_port *joined_usual(const struct joining *to, const struc
     const struct svc_port *chosen = joined_port(j, NULL), *namesake = joined_port(j, joined_usual_port(to->g));
     const json_t *ports = joined_name_ports(to->g);
 
-    for (size_t i = 0; i < json_array_size(ports) && !to->rule->legacy && !j->options.port; i++)
+    for (size_t i = 0; i < json_array_size(ports) && !j->options.port; i++)
         if (namesake || strcmp(service_port_name(json_array_get(ports, i)), chosen->name) == 0)
             return namesake;
     return chosen;
@@ -85,10 +85,9 @@ static struct registration *joined_instance(const struct joining *to, const stru
         return NULL;
     qsort(r->ports, r->port_count, sizeof(*r->ports), joined_port_order);
     r->service = x_strdup(to->rule->target);
-    r->readers = to->rule->legacy ? 0 : readers;
+    r->readers = readers;
     r->zone = at && at->zone[0] ? x_strdup(at->zone) : NULL;
     r->weight = to->rule->weight;
-    r->weight_source = WEIGHT_STORED;
     if (at && (!at->ready || at->terminating))
         r->state = at->terminating && at->serving ? ENDPOINT_ENDING : ENDPOINT_NOT_READY;
     return r;
@@ -165,12 +164,9 @@ void joined_gather(void *joining, const struct joinable *j)
     bool by_pods = j->route.address.kind == ADDRESS_POD;
 
     to->metadata = j->options.metadata;
-    if (by_pods || !to->rule->legacy)
-        joined_pods(to, j, READERS_CLUSTER | (by_pods ? READERS_DEFAULT : 0));
+    joined_pods(to, j, READERS_CLUSTER | (by_pods ? READERS_DEFAULT : 0));
     if (!by_pods)
         joined_chosen_addresses(to, j);
-    if (to->rule->legacy)
-        return;
     if (j->outside)
         joined_outside_addresses(to, j);
     to->unknown |= j->outside ? 0 : READERS_OUTSIDE;

@@ -13,7 +13,7 @@
 
 struct joining {
     struct gathering *g;
-    const struct weight_rule *rule;
+    const struct rule *rule;
     const char *ns; /* of registered names */
     /* Results: */
     unsigned unknown; /* the readers whose addresses are not all known, as if a host name has no response yet */

@@ -83,9 +83,10 @@ static void copies_note_sibling(const struct quoll_cache_node *node, void *data)
 {
     struct copies_look *l = data;
     bool nested = l->tree->format == FORMAT_SERVERSET;
+    enum framework framework = framework_of_data(buf_of(node->data, node->data_len));
 
-    l->has_dubbo |= dubbo_is_instance(buf_of(node->data, node->data_len));
-    l->has_spring |= gather_is_of_spring(node);
+    l->has_dubbo |= framework == FRAMEWORK_DUBBO;
+    l->has_spring |= framework == FRAMEWORK_SPRING;
     l->has_format_copy |= copies_has_mark(l, node, false);
     if (!copies_has_mark(l, node, true))
         return;

@@ -14,19 +14,18 @@ struct endpoint_registration listed_details(const struct listed_endpoint *e)
 {
     const struct registration *r = e->of;
 
-    return (struct endpoint_registration){ r->host,
-                                           r->version,
-                                           r->znode,
-                                           r->zone,
-                                           e->stored_weight,
-                                           r->weight / weight_unit(e->own_scale && !weight_has_no_scale(r)),
-                                           r->labels,
-                                           e->rule,
-                                           r->service,
-                                           e->check,
+    return (struct endpoint_registration){ .host = r->host,
+                                           .version = r->version,
+                                           .znode = r->znode,
+                                           .zone = r->zone,
+                                           .weight = e->stored_weight,
+                                           .registered_weight = r->weight,
+                                           .labels = r->labels,
+                                           .rule = e->rule,
+                                           .service = r->service,
+                                           .check = e->check,
                                            .full_weight = e->weight != e->stored_weight ? e->weight : 0,
                                            .readers = r->readers,
-                                           .own_scale = e->own_scale,
                                            .former_ports = r->former_ports };
 }
 
@@ -45,13 +44,10 @@ struct listed_endpoint listed_from_stored(const struct slice_endpoint *e, const 
     for (size_t i = 0; i < port_count; i++)
         r = registration_with_port(r, about ? about->host : "", ports[i].name, ports[i].port);
     r->state = e->terminating ? ENDPOINT_ENDING : e->serving ? ENDPOINT_READY : ENDPOINT_NOT_READY;
-    r->weight_source = WEIGHT_STORED;
     struct listed_endpoint listed = { e->addr, r->state, r, endpoint_weight(e), endpoint_weight(e) };
     if (!about)
         return listed;
-    r->weight = MIN(about->registered_weight * weight_unit(about->own_scale && !about->service[0]), WEIGHT_FULL_MAX);
-    listed.own_scale = about->own_scale;
-    r->weight_source = about->own_scale && !about->service[0] ? WEIGHT_SPRING : WEIGHT_STORED;
+    r->weight = about->registered_weight;
     r->zone = listed_text(about->zone);
     r->version = listed_text(about->version);
     r->znode = listed_text(about->znode);

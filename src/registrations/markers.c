@@ -180,7 +180,6 @@ static void marker_gather(const struct marker *m, const struct quoll_cache_node 
     gather_joined(g, r, ips, count);
     for (struct listed_endpoint *e = listed->items + first; e < listed->items + listed->len; e++) {
         e->check = check;
-        e->own_scale = listed->items->own_scale;
         roster_add_marked(&g->memory->roster, &g->input, e);
     }
 }

@@ -84,27 +84,23 @@ static char *read_host(struct jread *in, const json_t *o, const char *at, const 
 /* Source: Spring Cloud's WeightedServiceInstanceListSupplier takes a positive int, and 1 for anything else, even for 0.
  * Dubbo's AbstractLoadBalance takes any int, a negative one as 0, and has the default 100.
  * Synapse passes Nerve's weight to HAProxy, whose default is 1. */
-static void read_weight(struct registration *r, const char *text, enum weight_source source)
+static void read_weight(struct registration *r, const char *text, enum framework scale)
 {
-    int64_t lowest = source == WEIGHT_DUBBO ? INT32_MIN : source == WEIGHT_SPRING ? 1 : 0, weight;
+    static const struct {
+        int64_t lowest, highest;
+    } limits[] = { [FRAMEWORK_QUOLL] = { 0, WEIGHT_MAX },
+                   [FRAMEWORK_SPRING] = { 1, INT32_MAX },
+                   [FRAMEWORK_DUBBO] = { INT32_MIN, INT32_MAX },
+                   [FRAMEWORK_NERVE] = { 0, INT32_MAX } };
+    int64_t weight;
 
-    if (!text || source == WEIGHT_ABSENT || (!text[0] && source == WEIGHT_DUBBO))
+    if (!text || (!text[0] && scale == FRAMEWORK_DUBBO))
         return;
     r->weight_source = WEIGHT_INVALID;
-    if (str_to_i64(text + (text[0] == '+'), lowest, source == WEIGHT_GIVEN ? WEIGHT_MAX : INT32_MAX, &weight) < 0)
+    if (str_to_i64(text + (text[0] == '+'), limits[scale].lowest, limits[scale].highest, &weight) < 0)
         return;
-    r->weight = weight_is_multiplied(source) ? weight * WEIGHT_DEFAULT : MAX(weight, (int64_t)0);
-    r->weight_source = source;
-}
-
-/* Nobody knows the scale of a weight in the payload of another library. */
-static enum weight_source payload_weight_source(const json_t *payload)
-{
-    const char *class = json_string_value(json_object_get(payload, "@class"));
-
-    if (class && strstr(class, "org.apache.dubbo."))
-        return WEIGHT_DUBBO;
-    return class && strstr(class, "org.springframework.") ? WEIGHT_SPRING : WEIGHT_ABSENT;
+    r->weight = framework_counts_from_1(scale) ? weight * WEIGHT_DEFAULT : MAX(weight, (int64_t)0);
+    r->weight_source = WEIGHT_GIVEN;
 }
 
 /* Owned. NULL for a text that the registry's readers would refuse. */
@@ -135,7 +131,11 @@ static void read_metadata(const json_t *o, struct registration *r)
     const json_t *metadata = json_is_object(own) ? own : json_object_get(payload, "metadata");
     char *weight = metadata_text(metadata, "weight");
 
-    read_weight(r, weight, metadata == own ? WEIGHT_GIVEN : payload_weight_source(payload));
+    if (metadata == own)
+        read_weight(r, weight, FRAMEWORK_QUOLL);
+    else if (r->framework == FRAMEWORK_SPRING ||
+             r->framework == FRAMEWORK_DUBBO) /* another library's scale is unknown */
+        read_weight(r, weight, r->framework);
     r->zone = label_text(json_string_value(json_object_get(metadata, "zone")));
     r->version = label_text(json_string_value(json_object_get(metadata, "version")));
     const char *labels = json_string_value(json_object_get(metadata, LABELS_METADATA_KEY));
@@ -159,10 +159,22 @@ static bool is_in_service(const json_t *o)
     return !status || status[0] == '\0' || str_ieq(status, "UP");
 }
 
+/* Spring Cloud's callers need neither its payload nor its URI. Curator's usual URI has five parts. */
+static bool has_own_details(const json_t *o, enum framework framework)
+{
+    enum { URI_PARTS = 5 };
+    const json_t *payload = json_object_get(o, "payload");
+
+    if (payload && !json_is_null(payload) && framework != FRAMEWORK_SPRING)
+        return true;
+    return json_array_size(json_object_get(json_object_get(o, "uriSpec"), "parts")) > URI_PARTS;
+}
+
 static void read_curator(struct jread *in, const json_t *o, struct registration *r)
 {
     r->host = read_host(in, o, "", "address");
     r->state = is_in_service(o) ? ENDPOINT_READY : ENDPOINT_NOT_READY;
+    r->has_details = has_own_details(o, r->framework);
     read_metadata(o, r);
     add_port(r, "https", json_object_get(o, "sslPort"));
     add_port(r, MAIN_PORT, json_object_get(o, "port"));
@@ -206,7 +218,7 @@ static void read_nerve(struct jread *in, const json_t *o, struct registration *r
 {
     char *weight = metadata_text(o, "weight");
 
-    read_weight(r, weight, WEIGHT_NERVE);
+    read_weight(r, weight, FRAMEWORK_NERVE);
     free(weight);
     r->host = read_host(in, o, "", "host");
     r->state = ENDPOINT_READY;
@@ -284,7 +296,8 @@ int registration_decode_url(const char *name, struct registration **ret, char **
     } else {
         *ret = registration_new(u.host, protocol, u.port, dubbo_url_enabled(&u));
         note_url_export(*ret, &u);
-        read_weight(*ret, dubbo_url_param(&u, "weight"), WEIGHT_DUBBO);
+        (*ret)->framework = FRAMEWORK_DUBBO;
+        read_weight(*ret, dubbo_url_param(&u, "weight"), FRAMEWORK_DUBBO);
         (*ret)->zone = label_text(dubbo_url_param(&u, "zone"));
         (*ret)->version = label_text(dubbo_url_param(&u, "version"));
         *ret_application = x_strdup(application);
@@ -311,8 +324,6 @@ static bool is_registration(enum format f, const char *name, const void *data, s
 {
     if (f == FORMAT_SERVERSET && !str_has_prefix(name, "member_"))
         return false;
-    if (f == FORMAT_DUBBO && (len == 0 || !memmem(data, len, "org.apache.dubbo.", strlen("org.apache.dubbo."))))
-        return false; /* Spring Cloud registers below the same znode, with another payload class */
     return len > 0 && *(const char *)data == '{' && !format_is_copy(f, name, data, len);
 }
 
@@ -322,6 +333,15 @@ static void (*const readers[])(struct jread *in, const json_t *o, struct registr
     [FORMAT_NERVE] = read_nerve,
     [FORMAT_DUBBO] = read_dubbo,
 };
+
+static enum framework framework_in_format(enum format f, const json_t *o)
+{
+    if (f == FORMAT_SERVERSET)
+        return FRAMEWORK_SERVERSET;
+    if (f == FORMAT_NERVE)
+        return FRAMEWORK_NERVE;
+    return framework_of_instance(o);
+}
 
 int registration_decode(enum format f, const char *name, const void *data, size_t len, struct registration **ret,
                         struct failure *err)
@@ -334,10 +354,16 @@ int registration_decode(enum format f, const char *name, const void *data, size_
     json_t *o = lenient_json_load(text, &why);
     if (!o)
         return failure_set(err, RC_MALFORMED, "invalid JSON: %s", why.text);
+    enum framework framework = framework_in_format(f, o);
+    if (f == FORMAT_DUBBO && framework != FRAMEWORK_DUBBO) { /* Spring Cloud registers below the same znode */
+        json_decref(o);
+        return RC_UNSUPPORTED;
+    }
     struct jread in = { err, 0 };
     struct registration *r = x_calloc(1, sizeof(*r));
     r->weight = WEIGHT_DEFAULT;
-    readers[f](&in, o, r);
+    r->framework = framework;
+    readers[framework == FRAMEWORK_DUBBO ? FORMAT_DUBBO : f](&in, o, r);
     if (r->host[0] == '\0')
         jread_fail(&in, "it has no address");
     if (r->port_count == 0)

@@ -17,8 +17,6 @@ void roster_inherit(struct roster *r, const struct ip *ip, struct registration *
 {
     int64_t seen_ms = state == ROSTER_LISTED ? now_ms : 0;
 
-    if (!weight_is_multiplied(stored->weight_source))
-        stored->weight_source = WEIGHT_STORED;
     VEC_PUSH(&r->entries, ((struct roster_entry){ { *ip, stored->state, stored }, state, seen_ms, now_ms }));
 }
 
@@ -190,41 +188,6 @@ static int roster_order(const void *x, const void *y)
     return order;
 }
 
-/* 0.8.0 showed the numbers of Spring and Nerve unless that needed fractions, and scaled large weights down. */
-static int64_t roster_legacy_max(const struct listed_endpoints *all)
-{
-    bool multiplied = false, divisible = true;
-    int64_t highest = 0;
-
-    for (size_t i = 0; i < all->len; i++) {
-        const struct registration *r = all->items[i].of;
-        multiplied |= weight_is_multiplied(r->weight_source);
-        divisible &= r->weight_source == WEIGHT_STORED || r->weight % WEIGHT_DEFAULT == 0;
-        highest = MAX(highest, r->weight);
-    }
-    return MAX(highest, (int64_t)WEIGHT_MAX * (multiplied && divisible ? WEIGHT_DEFAULT : 1));
-}
-
-/* After rules_apply. An instance that registers the default weight does not change the numbers of those without one. */
-static bool roster_has_own_scale(const struct listed_endpoints *all, const struct weight_rules *rules)
-{
-    bool is_used = false, fits = true, any_weighs = false, all_weigh = true;
-
-    for (const struct listed_endpoint *e = all->items; e < all->items + all->len; e++) {
-        is_used |= weight_is_multiplied(e->of->weight_source) && e->of->weight > WEIGHT_DEFAULT;
-        any_weighs |= weight_is_multiplied(e->of->weight_source);
-        all_weigh &= weight_is_multiplied(e->of->weight_source) || weight_has_no_scale(e->of);
-        fits &= !e->rule || e->weight % WEIGHT_DEFAULT == 0;
-        fits &= weight_has_no_scale(e->of) || e->of->weight % WEIGHT_DEFAULT == 0;
-    }
-    for (size_t i = 0; rules && i < rules->list.len; i++) {
-        const struct weight_rule *rule = &rules->list.items[i];
-        is_used |= rule->own_scale && (rule->weight > 0 || rule->joins);
-        fits &= rule->own_scale || rule->legacy || (rule->weight == 0 && !rule->joins); /* a drain has no scale */
-    }
-    return (is_used || (any_weighs && all_weigh)) && fits;
-}
-
 static bool roster_is_for(const struct listed_endpoint *e, const char *service, unsigned readers)
 {
     return e->of->service && strcmp(e->of->service, service) == 0 && readers_include(e->of->readers, readers);
@@ -255,13 +218,13 @@ static void roster_divide(const struct listed_endpoints *all, const char *servic
     free(parts);
 }
 
-/* An endpoint that has withdrawn stays drained until it registers again, even if the drain's record is gone. */
-static void roster_apply_rules(const struct roster_input *in, int64_t legacy_max, struct listed_endpoint *e)
+/* An endpoint that has withdrawn stays drained until it registers again, even if the cause is gone. */
+static void roster_apply_rules(const struct roster_input *in, struct listed_endpoint *e)
 {
     bool withdrawn = e->state == ENDPOINT_DRAINED;
 
-    rules_apply(in->rules, legacy_max, e);
-    if (withdrawn) {
+    rules_apply(in->rules, e);
+    if (withdrawn && e->weight > 0) {
         e->weight = 0;
         e->rule = RULE_OF_DRAIN;
     }
@@ -270,19 +233,13 @@ static void roster_apply_rules(const struct roster_input *in, int64_t legacy_max
 /* Readers of all releases take weights up to WEIGHT_MAX, so larger ones are stored in the same ratios. */
 static void roster_weigh(struct listed_endpoints *all, const struct roster_input *in)
 {
-    int64_t legacy_max = roster_legacy_max(all), highest = WEIGHT_MAX;
+    int64_t highest = WEIGHT_MAX;
 
     for (size_t i = 0; i < all->len; i++)
-        roster_apply_rules(in, legacy_max, &all->items[i]);
-    bool own_scale = roster_has_own_scale(all, in->rules);
-    for (size_t i = 0; i < all->len; i++) {
-        struct listed_endpoint *e = &all->items[i];
-        e->own_scale = own_scale;
-        e->weight /= weight_unit(own_scale && (e->rule || !weight_has_no_scale(e->of)));
-    }
+        roster_apply_rules(in, &all->items[i]);
     for (size_t i = 0; in->rules && i < in->rules->list.len; i++)
-        for (unsigned readers = READERS_DEFAULT; in->rules->list.items[i].joins && readers < READERS_CLUSTER;
-             readers *= 2)
+        for (unsigned readers = READERS_DEFAULT;
+             in->rules->list.items[i].kind == RULE_JOIN && readers < READERS_CLUSTER; readers *= 2)
             roster_divide(all, in->rules->list.items[i].target, readers);
     for (size_t i = 0; i < all->len; i++)
         highest = MAX(highest, all->items[i].weight);
@@ -297,8 +254,7 @@ void roster_add_marked(struct roster *r, const struct roster_input *in, struct l
 {
     e->of->shares++;
     VEC_PUSH(&r->entries, ((struct roster_entry){ *e, ROSTER_MARKED, in->now_ms, in->now_ms }));
-    roster_apply_rules(in, WEIGHT_MAX, e);
-    e->weight = MAX(e->weight / weight_unit(e->own_scale), (int64_t)(e->weight > 0));
+    roster_apply_rules(in, e);
     e->stored_weight = (uint16_t)MIN(e->weight, (int64_t)WEIGHT_MAX);
 }
 

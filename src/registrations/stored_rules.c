@@ -17,6 +17,7 @@ bool stored_rules_read(struct gathering *g, const quoll_cache *cache, const char
                 record));
     else if (!node)
         rules_done(&g->memory->rules);
+    g->has_converted_rules = rules_convert(&g->memory->rules, &g->registrations) && readable;
     return readable;
 }
 
@@ -36,23 +37,21 @@ static struct slice *stored_slice(const struct quoll_cache_node *node)
 static void stored_recover_one(const struct quoll_cache_node *node, void *rules)
 {
     struct slice *s = stored_slice(node);
-    char unknown[] = "";
 
     if (!s)
         return;
     const struct endpoint_registration *r = s->endpoints->registration;
     char *path = rule_service_path(r->service);
-    int64_t weight = r->full_weight ? r->full_weight : r->weight;
-    bool is_large = weight > WEIGHT_MAX && !r->own_scale, by_join = strcmp(r->rule, r->service) == 0;
-    struct weight_rule rule = { (char *)r->rule, (uint16_t)MIN(weight / weight_unit(is_large), (int64_t)WEIGHT_MAX),
-                                by_join, unknown, .own_scale = r->own_scale || is_large };
+    bool by_join = strcmp(r->rule, r->service) == 0;
+    struct rule rule = { .kind = by_join ? RULE_JOIN : RULE_WEIGHT,
+                         .target = (char *)r->rule,
+                         .weight = r->full_weight ? r->full_weight : r->weight };
 
     if (r->rule[0] && strcmp(r->rule, RULE_OF_DRAIN) != 0 && (!by_join || (path && (r->readers & READERS_CLUSTER))))
         rules_set(rules, &rule);
     if (path && !rules_find(rules, r->service)) /* unless a pod shows its effect */
-        rules_set(rules, &(struct weight_rule){ (char *)r->service,
-                                                (uint16_t)MIN(r->registered_weight, (int64_t)WEIGHT_MAX), true, unknown,
-                                                .legacy = !r->readers, .own_scale = r->readers && r->own_scale });
+        rules_set(rules,
+                  &(struct rule){ .kind = RULE_JOIN, .target = (char *)r->service, .weight = r->registered_weight });
     free(path);
     slice_free(s);
 }
@@ -65,7 +64,7 @@ void stored_rules_recover(struct weight_rules *rules, const quoll_cache *cache, 
 
 struct stored_join {
     struct gathering *g;
-    const struct weight_rule *rule;
+    const struct rule *rule;
     unsigned readers;
 };
 
@@ -79,7 +78,7 @@ static void stored_join_one(const struct quoll_cache_node *node, void *data)
     if (strcmp(s->endpoints->registration->service, join->rule->target) == 0 &&
         readers_include(endpoint_readers(s->endpoints), join->readers)) {
         struct listed_endpoint e = listed_from_stored(s->endpoints, s->ports, s->port_count);
-        e.of->only_lends = !(join->readers & READERS_CLUSTER) && !join->rule->legacy && !listed_is_front(&e);
+        e.of->only_lends = !(join->readers & READERS_CLUSTER) && !listed_is_front(&e);
         e.of->weight = join->rule->weight;
         e.of->readers &= join->readers;
         gather_joined(join->g, e.of, &e.ip, 1);
@@ -87,8 +86,8 @@ static void stored_join_one(const struct quoll_cache_node *node, void *data)
     slice_free(s);
 }
 
-void stored_rules_join(struct gathering *g, const struct weight_rule *rule, const quoll_cache *cache,
-                       const char *service, unsigned readers)
+void stored_rules_join(struct gathering *g, const struct rule *rule, const quoll_cache *cache, const char *service,
+                       unsigned readers)
 {
     quoll_cache_children(cache, service, stored_join_one, &(struct stored_join){ g, rule, readers });
 }

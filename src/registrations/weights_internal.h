@@ -29,13 +29,11 @@ struct weights {
     char *target;
     struct weight_rules rules;
     int32_t version;                   /* of the record; -1: there is none */
-    int64_t legacy_max;                /* for rules_apply, as the stored weights show it */
     struct listed_endpoints instances; /* as sync has stored them, for all readers */
     json_t *ports;                     /* of the name; NULL: it has no Service now */
     struct VEC(uint16_t) pod_ports;    /* of the Service that this request joins */
     bool is_published;                 /* that Service is a copy of quoll publish */
     bool creates;                      /* the name has neither an instance nor a record */
-    bool own_scale;                    /* of the listing */
     bool sync_runs;
     bool dubbo_follows; /* sync has confirmed the rule for its consumers */
     bool is_further;    /* another cluster of the request comes first */
@@ -63,9 +61,9 @@ bool weights_front_gets_calls(const struct weights *w, const char *service);
 
 int weights_refuse_target(const struct weights_request *q, struct failure *err);
 int weights_translate_target(struct weights *w); /* replaces an ID or "localhost" in w->target, which may be NULL */
-void weights_expand_target(struct weights *w, struct weight_rule *rule); /* sets rule->also, borrowed from w */
+void weights_expand_target(struct weights *w, struct rule *rule); /* sets rule->also, borrowed from w */
 /* Appends a line for each instance or kind of caller that the changed rule does not reach. */
-int weights_explain_rule(struct weights *w, const struct weight_rule *rule, json_t *warnings);
+int weights_explain_rule(struct weights *w, const struct rule *rule, json_t *warnings);
 
 /* Reads w->view. former_source: that of the record before this change, or NULL. */
 int weights_read_framework(struct weights *w, const char *former_source);

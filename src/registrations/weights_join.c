@@ -71,7 +71,7 @@ static void join_read_instance(const char *path, const struct channel_reply *zno
 
     if (format_is_copy(FORMAT_CURATOR, name, NULL, 0) ||
         format_is_copy(FORMAT_SERVERSET, name, znode->data.p, znode->data.n)) {
-        bool is_dubbos = registration_decode(FORMAT_DUBBO, "", znode->data.p, znode->data.n, &r, &ignored) == 0;
+        bool is_dubbos = framework_of_data(znode->data) == FRAMEWORK_DUBBO;
         *(is_dubbos ? &p->found.dubbo_copies : &p->found.copies) += 1;
         registration_free(r);
         return;
@@ -233,7 +233,7 @@ static struct join_totals join_totals(const struct weights *w, unsigned readers)
 
     for (const struct listed_endpoint *e = w->instances.items; e < w->instances.items + w->instances.len; e++) {
         if (!e->of->service && (e->state == ENDPOINT_READY || e->state == ENDPOINT_DRAINED))
-            t.old_registered += e->of->weight / weight_unit(e->own_scale);
+            t.old_registered += e->of->weight;
         t.idle_count += e->state == ENDPOINT_DRAINED && (e->of->readers & readers);
         if (e->state != ENDPOINT_READY || !readers_include(e->of->readers, readers))
             continue;
@@ -315,7 +315,7 @@ static void join_explain_shares(const struct weights *w, json_t *warnings)
                   : !t.registers ? "Sync registers no pods for a join of 0.8.0"
                                  : "To change that share, start or stop instances");
     else if (v->old > 0 && t.pods == 0 && t.idle_count > 0 && w->target && rules_find(&w->rules, w->target) &&
-             rules_find(&w->rules, w->target)->joins)
+             rules_find(&w->rules, w->target)->kind == RULE_JOIN)
         join_warn(warnings, "weights ignored by %s: any weight above 0 will give the pods up to %.0f%% of their calls",
                   v->framework, join_percent((double)t.idle_count, (double)v->old));
     if (v->knows_dubbo && t.pods > 0 && v->dubbo_copies == 0)
@@ -340,8 +340,8 @@ static void join_explain_shares(const struct weights *w, json_t *warnings)
 }
 
 /* The first endpoint of this Service for these readers, of those with this port if `port` is not NULL. */
-static const struct listed_endpoint *join_find(const struct weights *w, const struct weight_rule *rule,
-                                               unsigned readers, const char *port, uint16_t *ret_number)
+static const struct listed_endpoint *join_find(const struct weights *w, const struct rule *rule, unsigned readers,
+                                               const char *port, uint16_t *ret_number)
 {
     for (const struct listed_endpoint *e = w->instances.items; e < w->instances.items + w->instances.len; e++)
         for (size_t k = 0; k < e->of->port_count && rule_matches(rule, e); k++)
@@ -352,7 +352,7 @@ static const struct listed_endpoint *join_find(const struct weights *w, const st
     return NULL;
 }
 
-static void join_warn_port(json_t *warnings, int64_t own, const struct weight_rule *rule, uint16_t number)
+static void join_warn_port(json_t *warnings, int64_t own, const struct rule *rule, uint16_t number)
 {
     join_warn(
         warnings,
@@ -361,7 +361,7 @@ static void join_warn_port(json_t *warnings, int64_t own, const struct weight_ru
 }
 
 /* For a join that sync has not applied yet, as during an outage of the API server. */
-static void join_explain_ports(const struct weights *w, const struct weight_rule *rule, json_t *warnings)
+static void join_explain_ports(const struct weights *w, const struct rule *rule, json_t *warnings)
 {
     for (size_t i = 0; i < json_array_size(w->ports) && w->pod_ports.len > 0; i++) {
         int64_t own = json_integer_value(json_object_get(json_array_get(w->ports, i), "port"));
@@ -375,7 +375,7 @@ static void join_explain_ports(const struct weights *w, const struct weight_rule
 }
 
 /* Kubernetes balances behind a node port or a load balancer, whatever the rules say. */
-static void join_explain_fronts(const struct weights *w, const struct weight_rule *rule, json_t *warnings)
+static void join_explain_fronts(const struct weights *w, const struct rule *rule, json_t *warnings)
 {
     bool has_front = false, has_outside = false, has_ready_pod = false, has_ready_outside = false;
     const char *pod_rule = NULL;
@@ -401,7 +401,7 @@ static void join_explain_fronts(const struct weights *w, const struct weight_rul
             rule->target);
 }
 
-static void join_explain_addresses(const struct weights *w, const struct weight_rule *rule, json_t *warnings)
+static void join_explain_addresses(const struct weights *w, const struct rule *rule, json_t *warnings)
 {
     uint16_t number;
     const struct listed_endpoint *usual = join_find(w, rule, READERS_DEFAULT, NULL, &number);
@@ -487,36 +487,18 @@ void weights_explain(struct weights *w, json_t *warnings)
     bool is_step = (!w->target || w->q->weight == 0) && join_totals(w, READERS_DEFAULT).old_registered > 0;
 
     join_explain_given_ports(w, warnings);
-    for (const struct weight_rule *r = w->rules.list.items; r < w->rules.list.items + w->rules.list.len; r++) {
+    for (const struct rule *r = w->rules.list.items; r < w->rules.list.items + w->rules.list.len; r++) {
         uint16_t number;
         bool is_set = str_ieq(r->target, w->target);
-        const struct listed_endpoint *e = r->joins ? join_find(w, r, READERS_CLUSTER, NULL, &number) : NULL;
+        const struct listed_endpoint *e = r->kind == RULE_JOIN ? join_find(w, r, READERS_CLUSTER, NULL, &number) : NULL;
 
-        int64_t shown = rule_weight(r, w->legacy_max) /
-                        weight_unit(w->instances.len > 0 ? w->instances.items[0].own_scale : r->own_scale);
-
-        if (shown != r->weight && shown > 0)
-            join_warn(
-                warnings,
-                "rule on another scale: the weight %u of %s counts as %lld in this listing; set it again, to that number",
-                r->weight, r->target, (long long)shown);
-        if (e && !e->of->readers)
-            join_warn(
-                warnings,
-                "join of 0.8.0: all callers get the same addresses of %s, and sync does not register them for the name's framework; %s",
-                r->target, r->legacy ? "set its weight again" : "run quoll sync 0.9.0 or later");
-        if (e && is_set && e->own_scale && r->weight == 0)
-            join_warn(
-                warnings,
-                "weights of Spring Cloud or Nerve: the default of %s is 1, not 100; compare the listing before you raise the weight of %s",
-                w->q->name, r->target);
         if (e)
             join_explain_fronts(w, r, warnings);
         if (e && (is_set || is_step))
             join_explain_addresses(w, r, warnings);
-        else if (r->joins && is_set)
+        else if (r->kind == RULE_JOIN && is_set)
             join_explain_ports(w, r, warnings);
-        else if (r->joins && !e)
+        else if (r->kind == RULE_JOIN && !e)
             join_warn(warnings, "no pods joined: %s does not exist, has no pods, or is not known to sync", r->target);
     }
     if (!rules_join_any(&w->rules))

@@ -24,7 +24,7 @@ static char *weights_instance_target(const struct listed_endpoint *e)
 int weights_translate_target(struct weights *w)
 {
     struct host_set host = { 0 }, id = { .id = x_strdup(w->q->target) };
-    bool is_host = w->target && rule_parse_host(w->target, &host);
+    bool is_host = w->target && host_set_parse(w->target, &host);
     char *better = NULL;
     char *service = w->target ? rule_service_path(w->target) : NULL; /* a join comes first */
 
@@ -45,16 +45,16 @@ int weights_translate_target(struct weights *w)
 
 /* One registered name may stand for a pool of servers, which scripts weigh by their addresses. So unlike a drain, a rule
  * for an address covers no other one. A sync of 0.8.0 matches only the text. */
-void weights_expand_target(struct weights *w, struct weight_rule *rule)
+void weights_expand_target(struct weights *w, struct rule *rule)
 {
-    if (w->also.hosts.len == 0 && !strchr(w->target, '=') && rule_parse_host(w->target, &w->also) &&
+    if (w->also.hosts.len == 0 && !strchr(w->target, '=') && host_set_parse(w->target, &w->also) &&
         !w->also.hosts.items->ip.family && drain_cluster_read_syncs(&w->cluster) == 0 && w->cluster.old_syncs == 0) {
         if (!weights_has_instance(w, &w->also)) /* then a failure leaves the warning that nothing matches */
             (void)host_set_look_up(&w->also, w->ch, LOOKUP_WAIT_MS);
         (void)host_set_complete(&w->also, &w->instances);
     }
     if (w->also.hosts.len > 1) /* the first one is the target itself */
-        rule->also = w->also;
+        rule->hosts = w->also;
 }
 
 /* ---- whom it does not reach ---- */
@@ -91,7 +91,7 @@ static int weights_explain_dubbo(struct weights *w, const struct listed_endpoint
     return err == QUOLL_NO_AUTH ? 0 : err;
 }
 
-static void weights_explain_addresses(const struct weights *w, const struct weight_rule *rule, json_t *warnings)
+static void weights_explain_addresses(const struct weights *w, const struct rule *rule, json_t *warnings)
 {
     const struct listed_endpoint *end = w->instances.items + w->instances.len;
 
@@ -110,7 +110,7 @@ static void weights_explain_addresses(const struct weights *w, const struct weig
     }
 }
 
-int weights_explain_rule(struct weights *w, const struct weight_rule *rule, json_t *warnings)
+int weights_explain_rule(struct weights *w, const struct rule *rule, json_t *warnings)
 {
     const struct listed_endpoint *provider = NULL;
     unsigned kinds = 0;
@@ -121,8 +121,8 @@ int weights_explain_rule(struct weights *w, const struct weight_rule *rule, json
         struct listed_endpoint applied = *e;
         if (!rule_matches(rule, e) || listed_is_front(e))
             continue;
-        rules_apply(&w->rules, w->legacy_max, &applied);
-        if (!is_overruled && applied.weight < rule_weight(rule, w->legacy_max)) {
+        rules_apply(&w->rules, &applied);
+        if (!is_overruled && applied.weight < rule->weight) {
             char *address = weights_address(e);
             bool is_drain = strcmp(applied.rule, RULE_OF_DRAIN) == 0;
             json_array_append_new(

@@ -217,7 +217,6 @@ json_t *endpoint_registration_json(const struct endpoint_registration *r)
     if (r->full_weight)
         json_object_set_new(o, "fullWeight", json_integer(r->full_weight));
     put_true(o, "onlyMarker", r->check.only_marker);
-    put_true(o, "ownScale", r->own_scale);
     put_text(o, "formerPorts", r->former_ports ? r->former_ports : "");
     json_t *readers = r->readers ? json_array() : NULL;
     for (size_t i = 0; i < ARRAY_LEN(reader_names); i++)
@@ -568,7 +567,6 @@ struct endpoint_registration *endpoint_registration_decode(const json_t *endpoin
                    (uint8_t)jread_int(&r, o, "", "checkStatus", 0, UINT8_MAX, 0),
                    .only_marker = jread_bool(&r, o, "", "onlyMarker", false) },
         .full_weight = jread_int(&r, o, "", "fullWeight", 0, WEIGHT_FULL_MAX, 0),
-        .own_scale = jread_bool(&r, o, "", "ownScale", false),
         .former_ports = jread_str(&r, o, "", "formerPorts", ""),
     };
     const json_t *readers = json_object_get(o, "readers");
@@ -577,6 +575,10 @@ struct endpoint_registration *endpoint_registration_decode(const json_t *endpoin
             e.readers |= (unsigned)str_ieq(json_string_value(json_array_get(readers, i)), reader_names[k]) << k;
     e.registered_weight =
         jread_int(&r, o, "", "registeredWeight", 0, WEIGHT_FULL_MAX, e.full_weight ? e.full_weight : e.weight);
+    if (jread_bool(&r, o, "", "ownScale", false)) { /* release 0.9.0 stored the numbers of Spring Cloud and Nerve */
+        e.full_weight = MIN((e.full_weight ? e.full_weight : e.weight) * WEIGHT_DEFAULT, WEIGHT_FULL_MAX);
+        e.registered_weight = MIN(e.registered_weight * WEIGHT_DEFAULT, WEIGHT_FULL_MAX);
+    }
     return endpoint_registration_copy(&e);
 }
 

@@ -14,14 +14,14 @@ struct drain_census {
 static void count_drains(const struct quoll_cache_node *record, void *data)
 {
     struct drain_census *c = data;
-    struct drains all = { 0 };
+    struct rules all = { 0 };
 
-    (void)drains_decode(buf_of(record->data, record->data_len), &all);
+    (void)drains_decode(strrchr(record->path, '/') + 1, buf_of(record->data, record->data_len), &all);
     for (size_t i = 0; i < all.len; i++) {
         strmap_set_s(&c->targets, all.items[i].target, c);
         c->oldest_ms = MIN(c->oldest_ms, all.items[i].time_ms);
     }
-    drains_done(&all);
+    rules_clear(&all);
 }
 
 static void drain_metrics(const struct sync *sync, struct wr *w)

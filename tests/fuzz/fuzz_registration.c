@@ -35,20 +35,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     rules_done(&rules);
 
-    struct drains drains = { 0 };
-    if (drains_decode(buf_of(data, size), &drains) == 0) {
+    struct rules drains = { 0 };
+    if (drains_decode("app7", buf_of(data, size), &drains) == 0) {
         char *record = drains_encode(&drains);
-        ASSERT(drains_decode(buf_str(record), &drains) == 0);
+        ASSERT(drains_decode("app7", buf_str(record), &drains) == 0);
         free(record);
     }
-    drains_done(&drains);
+    rules_clear(&drains);
 
-    struct host_set question = { 0 };
+    struct host_set hosts = { 0 };
     json_t *json = json_loadb((const char *)data, size, 0, NULL);
-    host_set_decode(json, &question);
-    json_decref(host_set_json(&question));
+    host_set_decode(json, &hosts);
+    json_decref(host_set_json(&hosts));
     json_decref(json);
-    host_set_done(&question);
+    host_set_done(&hosts);
 
     char *path = x_strndup((const char *)data, size), *name = registration_service(path);
     ASSERT(name_is_label(name, strlen(name)));

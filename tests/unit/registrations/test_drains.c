@@ -21,13 +21,16 @@ static struct listed_endpoint endpoint(size_t address, const char *name, uint16_
 static void add_drain(struct strmap *all, const char *host, uint16_t port)
 {
     char text[] = "x";
-    struct drains *of_host = strmap_get_s(all, host);
+    struct rules *of_host = strmap_get_s(all, host);
 
     if (!of_host)
         strmap_set_s(all, host, of_host = x_calloc(1, sizeof(*of_host)));
-    drains_add(of_host, &(struct drain){ text, port, text, text, 1 });
+    struct rule drain = { RULE_DRAIN, text };
+    host_set_add(&drain.hosts, host, port);
+    rules_add(of_host, &drain);
+    host_set_done(&drain.hosts);
     char *record = drains_encode(of_host);
-    assert_int_equal(drains_decode(buf_str(record), of_host), 0);
+    assert_int_equal(drains_decode(host, buf_str(record), of_host), 0);
     free(record);
 }
 
@@ -53,17 +56,16 @@ static void test_a_drain_takes_what_it_covers_and_the_command_finds_the_same(voi
             covered |= (key == address || key == HOSTS + name) && (!only || only == port || only == port + 1);
         }
         if (random_below(&random, 2))
-            rules_set(&rules,
-                      &(struct weight_rule){ (char *)keys[random_below(&random, HOSTS)], 7, false, (char[]){ "" } });
-        rules_apply(&rules, WEIGHT_MAX, &without);
+            rules_set(&rules, &(struct rule){ RULE_WEIGHT, (char *)keys[random_below(&random, HOSTS)], .weight = 7 });
+        rules_apply(&rules, &without);
         rules.drains = &drains;
-        rules_apply(&rules, WEIGHT_MAX, &e);
+        rules_apply(&rules, &e);
         assert_int_equal(e.weight, covered ? 0 : without.weight);
         assert_true(str_ieq(e.rule, covered ? RULE_OF_DRAIN : without.rule));
         assert_int_equal(host_set_matches(&hosts, &e), covered);
         host_set_done(&hosts);
         rules_done(&rules);
-        strmap_done(&drains, drains_free);
+        strmap_done(&drains, rules_free);
         registration_free(e.of);
     }
 }
@@ -80,14 +82,15 @@ static void test_an_invalid_record_leaves_the_drains_as_they_are(void **state)
         "{\"schema\":1,\"drains\":[{\"target\":\"a\",\"time\":-1}]}",
         "{\"schema\":1,\"drains\":[{\"target\":\"a\",\"time\":4294967296000}]}",
     };
-    struct drains all = { 0 };
+    struct rules all = { 0 };
 
-    assert_int_equal(drains_decode(buf_str("{\"schema\":1,\"drains\":[{\"target\":\"a\",\"port\":65535}]}"), &all), 0);
+    assert_int_equal(drains_decode("a", buf_str("{\"schema\":1,\"drains\":[{\"target\":\"a\",\"port\":65535}]}"), &all),
+                     0);
     for (size_t i = 0; i < ARRAY_LEN(records); i++) {
-        assert_int_equal(drains_decode(buf_str(records[i]), &all), RC_MALFORMED);
-        assert_non_null(drains_find(&all, 65535));
+        assert_int_equal(drains_decode("a", buf_str(records[i]), &all), RC_MALFORMED);
+        assert_int_equal(drain_port(all.items), 65535);
     }
-    drains_done(&all);
+    rules_clear(&all);
 }
 
 static char *complete(const char *target, struct listed_endpoint *instances, size_t count)
@@ -95,7 +98,7 @@ static char *complete(const char *target, struct listed_endpoint *instances, siz
     struct host_set set = { 0 };
     struct wr w = wr_init(0);
 
-    assert_true(rule_parse_host(target, &set));
+    assert_true(host_set_parse(target, &set));
     assert_true(host_set_complete(&set, &(struct listed_endpoints){ instances, count }));
     for (size_t i = 0; i < set.hosts.len; i++)
         wr_printf(&w, "%s:%u ", set.hosts.items[i].name, set.hosts.items[i].port);
@@ -119,9 +122,9 @@ static void test_an_address_covers_its_whole_instance_but_no_neighbor_at_the_oth
         registration_free(all[i].of);
 }
 
-static void test_a_query_keeps_only_valid_ports(void **state)
+static void test_stored_hosts_keep_only_valid_ports(void **state)
 {
-    json_t *query = json_pack("{s:[[s,i],[s,i],[s,i],[s,i]]}", "hosts", "a", -1, "b", 0, "c", 65535, "d", 65536);
+    json_t *query = json_pack("[[s,i],[s,i],[s,i],[s,i]]", "a", -1, "b", 0, "c", 65535, "d", 65536);
     struct host_set set = { 0 };
 
     host_set_decode(query, &set);
@@ -152,7 +155,7 @@ int main(void)
         cmocka_unit_test(test_a_drain_takes_what_it_covers_and_the_command_finds_the_same),
         cmocka_unit_test(test_an_invalid_record_leaves_the_drains_as_they_are),
         cmocka_unit_test(test_an_address_covers_its_whole_instance_but_no_neighbor_at_the_other_address),
-        cmocka_unit_test(test_a_query_keeps_only_valid_ports),
+        cmocka_unit_test(test_stored_hosts_keep_only_valid_ports),
         cmocka_unit_test(test_only_a_node_port_of_its_own_service_reaches_a_drained_pod),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

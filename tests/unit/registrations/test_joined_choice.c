@@ -27,7 +27,7 @@ static char *key_of(const struct listed_endpoint *e)
     return rule_host_port(ip, 80);
 }
 
-static void add(struct drawn *d, int kind, size_t number, const struct weight_rule *rule, unsigned readers)
+static void add(struct drawn *d, int kind, size_t number, const struct rule *rule, unsigned readers)
 {
     struct registration *r = registration_new("", "main", 80, true);
 
@@ -51,22 +51,20 @@ static void draw(struct drawn *d)
     struct strs holds = { 0 };
 
     for (int i = 0; i < SERVICES; i++)
-        rules_set(&d->rules, &(struct weight_rule){ (char *)(i ? "b.shop" : "a.shop"),
-                                                    (uint16_t[]){ 0, 1, 100 }[random_below(&d->random, 3)], true,
-                                                    (char[]){ "" } });
+        rules_set(&d->rules, &(struct rule){ RULE_JOIN, (char *)(i ? "b.shop" : "a.shop"),
+                                             .weight = (int64_t[]){ 0, 1, 100 }[random_below(&d->random, 3)] });
     for (size_t i = random_below(&d->random, 2); i > 0; i--)
         add(d, OLD, i, NULL, 0);
     for (int s = 0; s < SERVICES; s++) {
-        const struct weight_rule *rule = &d->rules.list.items[s];
-        bool legacy = random_below(&d->random, 8) == 0;
+        const struct rule *rule = &d->rules.list.items[s];
         d->sources[s] = (struct joined_source){ rule, random_below(&d->random, 5) > 0, random_below(&d->random, 5) == 0,
                                                 .only_stored = random_below(&d->random, 8) == 0 };
         for (size_t i = random_below(&d->random, 5); i > 0; i--) {
-            add(d, POD + s, i, rule, legacy ? 0 : READERS_CLUSTER | READERS_DEFAULT);
+            add(d, POD + s, i, rule, READERS_CLUSTER | READERS_DEFAULT);
             if (random_below(&d->random, 4) == 0)
                 add(d, POD + s, i, NULL, 0);
         }
-        d->has_nodes[s] = !legacy && random_below(&d->random, 2);
+        d->has_nodes[s] = random_below(&d->random, 2);
         for (size_t i = d->has_nodes[s] ? 1 + random_below(&d->random, 8) : 0; i > 0; i--)
             add(d, NODE + s, i, rule, READERS_OUTSIDE);
     }
@@ -152,7 +150,7 @@ static void expect_key(enum format f, const char *host, const char *port, const 
 {
     struct registration *r = registration_new(host, port, 81, true);
     struct listed_endpoint e = { { 4, { 10, 0, 0, 1 } }, ENDPOINT_READY, r, 1 };
-    struct joined_source source = { &(struct weight_rule){ (char[]){ "a.shop" }, 1 }, true };
+    struct joined_source source = { &(struct rule){ RULE_JOIN, (char[]){ "a.shop" }, .weight = 1 }, true };
     struct strmap picks = { 0 };
 
     r->service = x_strdup("a.shop");

@@ -128,9 +128,9 @@ static void test_weights_keep_the_ratio_of_their_own_balancer(void **state)
         { OWN(1, "10000"), OWN(2, "0"), "1*10000 2*0" },
         { OWN(1, "10001"), OWN(2, "-1"), "1 2" },
         { OWN(1, "ten"), OWN(2, "0.5"), "1 2" },
-        { FOREIGN(1, SPRING_CLASS, ""), SPRING(2, "5"), "1*1 2*5" },
-        { FOREIGN(1, SPRING_CLASS, "\"weight\":3"), SPRING(2, "0"), "1*3 2*1" },
-        { SPRING(1, "9000"), SPRING(2, "-4"), "1*9000 2*1" },
+        { FOREIGN(1, SPRING_CLASS, ""), SPRING(2, "5"), "1 2*500" },
+        { FOREIGN(1, SPRING_CLASS, "\"weight\":3"), SPRING(2, "0"), "1*300 2" },
+        { SPRING(1, "9000"), SPRING(2, "-4"), "1*10000 2*1" },
         { SPRING(1, "1"), PLAIN(2, ""), "1 2" },
         { SPRING(1, "3"), OWN(2, "10"), "1*300 2*10" },
         { SPRING(1, "2147483647"), SPRING(2, "7"), "1*10000 2*1" },
@@ -538,9 +538,9 @@ static void test_a_service_added_by_hand_gets_no_endpoints_of_a_name_with_capita
 static void test_nerve_weights_count_as_in_haproxy(void **state)
 {
     static const char *const cases[][3] = {
-        { NERVE(1, null), NERVE(2, null), "1 2" },   { NERVE(1, 95), NERVE(2, 5), "1*95 2*5" },
-        { NERVE(1, null), NERVE(2, 3), "1*1 2*3" },  { NERVE(1, null), NERVE(2, 0), "1 2*0" },
-        { NERVE(1, 0), NERVE(2, 0), "1*1 2*1" },     { NERVE(1, -1), NERVE(2, 2), "1*1 2*2" },
+        { NERVE(1, null), NERVE(2, null), "1 2" },   { NERVE(1, 95), NERVE(2, 5), "1*9500 2*500" },
+        { NERVE(1, null), NERVE(2, 3), "1 2*300" },  { NERVE(1, null), NERVE(2, 0), "1 2*0" },
+        { NERVE(1, 0), NERVE(2, 0), "1 2" },         { NERVE(1, -1), NERVE(2, 2), "1 2*200" },
         { NERVE(1, "heavy"), NERVE(2, 0.5), "1 2" }, { NERVE(1, 2147483647), NERVE(2, 1), "1*10000 2*1" },
     };
 

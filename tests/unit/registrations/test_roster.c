@@ -223,7 +223,8 @@ static void draw_rule(struct history *h)
     if (draw(h, 2))
         rules_remove(&h->rules, target);
     else
-        rules_set(&h->rules, &(struct weight_rule){ target, (uint16_t)(draw(h, 4) * 70), target[0] == 'w', target });
+        rules_set(&h->rules,
+                  &(struct rule){ target[0] == 'w' ? RULE_JOIN : RULE_WEIGHT, target, .weight = draw(h, 4) * 70 });
     h->has_pod = rules_join_any(&h->rules) && draw(h, 4) > 0;
 }
 
@@ -354,7 +355,7 @@ static void check_rules(const struct history *h, const struct listed_service *s)
         const struct listed_endpoint *e = &s->endpoints.items[i];
         int lowest = INT32_MAX;
         for (size_t k = 0; k < ARRAY_LEN(targets); k++) {
-            const struct weight_rule *rule = rules_find(&h->rules, targets[k].target);
+            const struct rule *rule = rules_find(&h->rules, targets[k].target);
             if (rule && targets[k].matches >> e->ip.b[3] & 1)
                 lowest = MIN(lowest, (int)rule->weight);
         }

@@ -21,7 +21,8 @@ static struct registration *add(struct name *n, uint8_t kind, size_t number, uns
 
     r->service = readers ? x_strdup("web.shop") : NULL;
     r->readers = readers;
-    r->weight_source = readers ? WEIGHT_STORED : WEIGHT_SPRING;
+    r->weight_source = readers ? WEIGHT_ABSENT : WEIGHT_GIVEN;
+    r->framework = readers ? FRAMEWORK_UNKNOWN : FRAMEWORK_SPRING;
     if (readers == READERS_CLUSTER)
         r->state = (enum endpoint_state[]){ ENDPOINT_READY, ENDPOINT_READY, ENDPOINT_NOT_READY,
                                             ENDPOINT_ENDING }[random_below(&n->random, 4)];
@@ -30,9 +31,10 @@ static struct registration *add(struct name *n, uint8_t kind, size_t number, uns
     return r;
 }
 
-static void set_rule(struct name *n, const char *target, uint16_t weight, bool legacy)
+static void set_rule(struct name *n, const char *target, int64_t weight, bool is_unscaled)
 {
-    rules_set(&n->rules, &(struct weight_rule){ (char *)target, weight, target[0] == 'w', (char[]){ "" }, 0, legacy });
+    rules_set(&n->rules, &(struct rule){ target[0] == 'w' ? RULE_JOIN : RULE_WEIGHT, (char *)target, .weight = weight,
+                                         .is_unscaled = is_unscaled });
 }
 
 static void update(struct name *n)
@@ -48,7 +50,7 @@ static int64_t total(const struct name *n, int kind, enum endpoint_state state)
     int64_t sum = 0;
 
     for (const struct listed_endpoint *e = n->s.endpoints.items; e < n->s.endpoints.items + n->s.endpoints.len; e++)
-        sum += e->ip.b[1] == kind && e->state == state ? e->weight * weight_unit(e->own_scale) : 0;
+        sum += e->ip.b[1] == kind && e->state == state ? e->weight : 0;
     return sum;
 }
 
@@ -126,7 +128,7 @@ static void test_one_more_address_changes_few_parts(void **state)
     assert_in_range(changed, 1, 3);
 }
 
-static void test_a_rule_of_0_8_0_keeps_its_scale_beside_a_new_one(void **state)
+static void test_an_unscaled_rule_is_converted_once_and_keeps_its_share(void **state)
 {
     struct name n = { 1, .s = { "web" } };
 
@@ -136,31 +138,48 @@ static void test_a_rule_of_0_8_0_keeps_its_scale_beside_a_new_one(void **state)
     set_rule(&n, "10.2.0.1", 2, true);
     set_rule(&n, "10.3.0.1", 2, true);
     set_rule(&n, "10.3.0.1:80", 150, false);
+    assert_true(rules_convert(&n.rules, &n.owned));
+    assert_false(rules_convert(&n.rules, &n.owned));
     update(&n);
     assert_int_equal(total(&n, POD, ENDPOINT_READY), 200);
     assert_int_equal(total(&n, NODE, ENDPOINT_READY), 150);
     name_done(&n);
 }
 
-static void test_the_version_of_a_rule_survives_in_the_members_that_0_8_0_keeps(void **state)
-{
-    struct name n = { .rules = { .ns = x_strdup("zookeeper"), .source = x_strdup("/services/web") } };
-    char author[RULE_TEXT_MAX + 9] = { 0 };
+#define RECORD(members) \
+    "{\"schema\":1,\"namespace\":\"a\",\"source\":\"/a\",\"rules\":[{\"target\":\"a=b\"," members "}]}"
 
-    memset(author, 'a', sizeof(author) - 1);
-    set_rule(&n, "10.0.0.1", 1, true);
-    rules_set(&n.rules, &(struct weight_rule){ (char[]){ "10.0.0.2" }, 1, false, author });
-    char *record = rules_encode(&n.rules);
-    json_t *o = json_loads(record, 0, NULL);
-    assert_int_equal(json_string_length(json_object_get(json_array_get(json_object_get(o, "rules"), 1), "by")),
-                     RULE_TEXT_MAX);
-    assert_int_equal(rules_decode(buf_str(record), &n.rules), 0);
-    assert_true(rules_find(&n.rules, "10.0.0.1")->legacy);
-    assert_false(rules_find(&n.rules, "10.0.0.2")->legacy);
-    assert_true(str_has_suffix(rules_find(&n.rules, "10.0.0.2")->by, "a"));
-    json_decref(o);
-    free(record);
-    name_done(&n);
+static void test_a_stored_weight_counts_by_its_unit(void **state)
+{
+    static const struct {
+        const char *record, *written; /* the members that release 0.9.0 reads */
+        int64_t weight;
+    } cases[] = {
+        { RECORD("\"weight\":5,\"by\":\"me (v2)\""), "me (v2) 5", 5 },
+        { RECORD("\"weight\":5,\"by\":\"me (v2 x100)\""), "me (v2) 500", 500 },
+        { RECORD("\"weight\":100,\"by\":\"me (v2 x100)\""), "me (v2) 10000", 10000 },
+        { RECORD("\"weight\":101,\"by\":\"me (v2 x100)\""), "me (v2 x100) 101", 10100 },
+        { RECORD("\"weight\":10000,\"by\":\"me\",\"unit\":100"), "me (v2 x100) 10000", RULE_WEIGHT_MAX },
+        { RECORD("\"weight\":5,\"by\":\"me\""), "me 5", 5 },
+    };
+    struct weight_rules rules = { 0 };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_int_equal(rules_decode(buf_str(cases[i].record), &rules), 0);
+        assert_int_equal(rules.list.items->weight, cases[i].weight);
+        assert_string_equal(rules.list.items->by, "me");
+        char *record = rules_encode(&rules);
+        json_t *o = json_loads(record, 0, NULL), *rule = json_array_get(json_object_get(o, "rules"), 0);
+        char *written = x_asprintf("%s %d", json_string_value(json_object_get(rule, "by")),
+                                   (int)json_integer_value(json_object_get(rule, "weight")));
+        assert_string_equal(written, cases[i].written);
+        free(written);
+        json_decref(o);
+        free(record);
+    }
+    assert_int_equal(rules_decode(buf_str(RECORD("\"weight\":5,\"unit\":10")), &rules), RC_MALFORMED);
+    assert_int_equal(rules_decode(buf_str(RECORD("\"weight\":10001,\"unit\":1")), &rules), RC_MALFORMED);
+    rules_done(&rules);
 }
 
 static void test_the_older_of_two_equal_rules_applies(void **state)
@@ -193,8 +212,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_number_of_addresses_and_other_instances_change_no_weight),
         cmocka_unit_test(test_one_more_address_changes_few_parts),
-        cmocka_unit_test(test_a_rule_of_0_8_0_keeps_its_scale_beside_a_new_one),
-        cmocka_unit_test(test_the_version_of_a_rule_survives_in_the_members_that_0_8_0_keeps),
+        cmocka_unit_test(test_an_unscaled_rule_is_converted_once_and_keeps_its_share),
+        cmocka_unit_test(test_a_stored_weight_counts_by_its_unit),
         cmocka_unit_test(test_the_older_of_two_equal_rules_applies),
         cmocka_unit_test(test_the_highest_weight_of_an_address_is_listed_first),
     };

@@ -9,7 +9,7 @@
 
 /* Zero is empty. */
 struct drain_set {
-    struct strmap hosts;   /* -> struct drains, for weight_rules.drains */
+    struct strmap hosts;   /* -> struct rules, for weight_rules.drains */
     struct strmap changed; /* hosts -> the round of the cache after which a missing record is really gone */
 };
 

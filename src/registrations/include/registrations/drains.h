@@ -19,7 +19,7 @@ struct drains_request {
     const char *root;   /* NULL: the default */
     const char *target; /* HOST, HOST:PORT or an instance's ID; NULL: only list */
     const char *reason; /* may be NULL */
-    const char *by;     /* UTF-8, up to DRAIN_TEXT_MAX bytes */
+    const char *by;     /* UTF-8, up to RULE_TEXT_MAX bytes */
     bool undo, force;
     int64_t wait_ms;                         /* for the effect, at most */
     void (*on_long_wait)(const char *cause); /* called at most once; may be NULL */

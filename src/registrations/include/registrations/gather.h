@@ -92,7 +92,8 @@ struct gathering {
         *source;       /* the znode whose registrations apply, with its namesakes in other trees; NULL: none is known */
     struct strs notes; /* what is held or cannot be listed, and why; without any data of a znode */
     struct registrations registrations;
-    bool is_partial; /* an ACL hides one of them, or its host name has no address */
+    bool has_converted_rules; /* memory->rules differ from their record; see rules_convert */
+    bool is_partial;          /* an ACL hides one of them, or its host name has no address */
     struct strmap complaints;
 };
 
@@ -105,7 +106,6 @@ void gather_list(struct gathering *g);
 /* The port for a mapping that names none: `served`, the choice of listed_registry_ports, unless that would move the mapping
  * between Dubbo and another format. They unregister at different times. stored: the annotation. All may be NULL. */
 const char *gather_usual_port(const struct gathering *g, const char *stored, const char *served);
-bool gather_is_of_spring(const struct quoll_cache_node *node);
 void gather_note(struct gathering *g, char *text); /* a complaint that the console shows too; takes it */
 void gather_complain(struct gathering *g, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void gathering_done(struct gathering *g);

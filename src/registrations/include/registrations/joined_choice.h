@@ -5,7 +5,7 @@
  *                address remains that is terminating.
  *             3. Callers give each instance an equal share. So a Service has at most one ready address for each ready pod
  *                that has a weight above 0 and does not register itself.
- *             4. No address is chosen twice, or if a program has registered it, or for a legacy rule.
+ *             4. No address is chosen twice, or if a program has registered it.
  *             5. A stored address comes before all others, so storing the choice does not change it.
  *             6. While a Service's outside addresses are unknown, no other address is added in their place. */
 #ifndef REGISTRATIONS_JOINED_CHOICE_H
@@ -15,7 +15,7 @@
 #include "registrations/rules.h"
 
 struct joined_source {
-    const struct weight_rule *rule;
+    const struct rule *rule;
     bool is_known;      /* otherwise its endpoints are those that the registry had */
     bool lacks_outside; /* the same for its outside addresses alone */
     json_t *metadata;   /* borrowed; NULL: none */

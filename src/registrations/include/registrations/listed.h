@@ -17,7 +17,6 @@ struct listed_endpoint {
     uint16_t stored_weight;  /* the same, unless one of the Service's weights exceeds WEIGHT_MAX */
     const char *rule;        /* the target of the rule that has set the weight, borrowed; NULL: none */
     struct failed_check check;
-    bool own_scale; /* both weights are divided by WEIGHT_DEFAULT; see rules.h */
 };
 struct listed_endpoints VEC(struct listed_endpoint);
 
@@ -25,17 +24,6 @@ struct listed_service {
     const char *name; /* a DNS label */
     struct listed_endpoints endpoints;
 };
-
-static inline int64_t weight_unit(bool own_scale)
-{
-    return own_scale ? WEIGHT_DEFAULT : 1;
-}
-
-/* 0.8.0 did not store the scale, so a weight that is only inherited counts on whichever one the name has. */
-static inline bool weight_has_no_scale(const struct registration *r)
-{
-    return r->weight_source == WEIGHT_STORED;
-}
 
 /* Does it stand for a node port, a load balancer or another address in front of joined pods? */
 static inline bool listed_is_front(const struct listed_endpoint *e)

@@ -5,8 +5,6 @@
 #include "base/map.h"
 #include "registrations/listed.h"
 
-#define SERVICE_PORTS_MAX 100
-
 /* What is stored of a Service so far. Its ports keep their names and numbers. */
 struct present_service {
     const json_t *object;        /* NULL: there is none */

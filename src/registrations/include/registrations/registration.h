@@ -8,6 +8,7 @@
 
 #include "registry/curator.h"
 #include "registry/endpoint_state.h"
+#include "registry/framework.h"
 #include "sync/formats.h"
 
 #define REGISTRATIONS_NAMESPACE_DEFAULT "zookeeper"
@@ -21,19 +22,12 @@ struct registration_port {
     size_t protocol_len; /* not 0: the name begins with a protocol that has several ports (dubbo_ports.h) */
 };
 
-enum weight_source {
-    WEIGHT_ABSENT,
-    WEIGHT_INVALID, /* counts as the default */
-    WEIGHT_GIVEN,
-    WEIGHT_DUBBO,  /* 0 counts only beside a higher one */
-    WEIGHT_SPRING, /* multiplied by WEIGHT_DEFAULT, because Spring's default is 1 */
-    WEIGHT_NERVE,  /* multiplied like Spring's, and 0 counts like Dubbo's */
-    WEIGHT_STORED, /* from the registry or from a rule */
-};
+enum weight_source { WEIGHT_ABSENT, WEIGHT_INVALID /* counts as the default */, WEIGHT_GIVEN };
 
-static inline bool weight_is_multiplied(enum weight_source source)
+/* Its default weight is 1, so the decoder multiplies its weights by WEIGHT_DEFAULT. */
+static inline bool framework_counts_from_1(enum framework f)
 {
-    return source == WEIGHT_SPRING || source == WEIGHT_NERVE;
+    return f == FRAMEWORK_SPRING || f == FRAMEWORK_NERVE;
 }
 
 struct registration {
@@ -48,6 +42,8 @@ struct registration {
     int64_t czxid;         /* of its znode; 0: unknown, or persistent and so not lost with a session */
     int64_t weight;        /* not negative; may exceed WEIGHT_MAX */
     enum weight_source weight_source;
+    enum framework framework;
+    bool has_details;                /* a payload or a URI that the instances which sync writes for joined pods lack */
     unsigned shares;                 /* further owners; registration_free releases one of them */
     struct registration_port *ports; /* sorted by name; no two of one name */
     size_t port_count;               /* at least one */
@@ -58,7 +54,8 @@ struct registration {
     int64_t pid;     /* 0: unknown */
 };
 
-/* name: the znode's own. RC_UNSUPPORTED (err is left alone): no registration, or a copy that
+/* Decides the framework: FORMAT_CURATOR also reads Dubbo's instances, and FORMAT_DUBBO only those.
+ * name: the znode's own. RC_UNSUPPORTED (err is left alone): no registration, or a copy that
  * `quoll sync` has made of a Service. RC_MALFORMED: err says what is wrong with it. */
 int registration_decode(enum format f, const char *name, const void *data, size_t len, struct registration **ret,
                         struct failure *err);

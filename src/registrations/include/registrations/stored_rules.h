@@ -4,13 +4,13 @@
 
 #include "registrations/gather.h"
 
-/* Updates g->memory->rules. False: the record is unreadable, and they are unchanged. */
+/* After gather_service: updates g->memory->rules. False: the record is unreadable, and they are unchanged. */
 bool stored_rules_read(struct gathering *g, const quoll_cache *cache, const char *record);
 /* If this process has never read the record, it takes the rules that the endpoints below the znode `service` show. */
 void stored_rules_recover(struct weight_rules *rules, const quoll_cache *cache, const char *service);
 /* Adds the endpoints that are stored there for a rule that joins, and for these READERS_*. Without READERS_CLUSTER the
  * pods are known, and a stored pod only lends its readers to one of them. */
-void stored_rules_join(struct gathering *g, const struct weight_rule *rule, const quoll_cache *cache,
-                       const char *service, unsigned readers);
+void stored_rules_join(struct gathering *g, const struct rule *rule, const quoll_cache *cache, const char *service,
+                       unsigned readers);
 
 #endif

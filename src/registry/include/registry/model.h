@@ -126,7 +126,8 @@ struct slice_port {
 };
 
 enum { WEIGHT_DEFAULT = 100, WEIGHT_MAX = 10000, REGISTRATION_TEXT_MAX = 1024 /* bytes */ };
-#define WEIGHT_FULL_MAX ((int64_t)INT32_MAX * WEIGHT_DEFAULT) /* Spring's highest, on Quoll's scale */
+#define SERVICE_PORTS_MAX 100                                   /* of a registered name */
+#define WEIGHT_FULL_MAX   ((int64_t)INT32_MAX * WEIGHT_DEFAULT) /* Spring's highest, on Quoll's scale */
 
 struct failed_check {
     int64_t since_ms; /* since the epoch; 0: no health check fails */
@@ -158,7 +159,6 @@ struct endpoint_registration {
     struct failed_check check;
     int64_t full_weight; /* not 0: the weights of the Service were scaled down to WEIGHT_MAX, and this was `weight` */
     unsigned readers;    /* READERS_* */
-    bool own_scale;      /* the weights are numbers of Spring Cloud or Nerve, whose 1 is WEIGHT_DEFAULT */
     const char *former_ports; /* "8002=main,8003=main": numbers by which callers may still name the Service's ports */
 };
 /* Copies the texts, and cuts them after REGISTRATION_TEXT_MAX bytes or at invalid UTF-8. NULL counts as "". */

@@ -1,5 +1,5 @@
-/* host_set.c - see host_set.h. */
-#include "registrations/host_set.h"
+/* host_target.c - see host_target.h. */
+#include "host_target.h"
 
 #include <ifaddrs.h>
 #include <net/if.h>
@@ -9,65 +9,9 @@
 #include "base/resolver.h"
 #include "base/str.h"
 #include "client/own_address.h"
-#include "registry/drain.h"
 #include "znodes/channel.h"
 
 enum { LOOKUP_POLL_MS = 5 };
-
-static void host_set_add_host(struct host_set *t, const char *host, uint16_t port, bool is_guess)
-{
-    struct host_entry added = { drain_host(host), .port = port, .is_guess = is_guess };
-    bool is_new = added.name[0] && added.name[0] != '.' && !strchr(added.name, '/');
-
-    for (size_t i = 0; i < t->hosts.len && is_new; i++) {
-        struct host_entry *h = &t->hosts.items[i];
-        is_new = h->port != port || strcmp(h->name, added.name) != 0;
-        h->is_guess &= is_new || is_guess;
-    }
-    if (ip_parse(added.name, &added.ip) < 0)
-        added.ip = (struct ip){ 0 };
-    if (is_new)
-        VEC_PUSH(&t->hosts, added);
-    else
-        free(added.name);
-}
-
-void host_set_add(struct host_set *t, const char *host, uint16_t port)
-{
-    host_set_add_host(t, host, port, false);
-}
-
-static bool host_entry_matches(const struct host_entry *h, const struct listed_endpoint *e)
-{
-    const char *own = e->of->host;
-    size_t n = strlen(h->name);
-    bool has_port = h->port == 0;
-
-    if (h->ip.family ? !ip_eq(&h->ip, &e->ip) : strncasecmp(own, h->name, n) != 0 || own[n + (own[n] == '.')])
-        return false;
-    for (size_t i = 0; i < e->of->port_count; i++)
-        has_port |= e->of->ports[i].port == h->port;
-    return has_port;
-}
-
-bool host_set_matches(const struct host_set *t, const struct listed_endpoint *e)
-{
-    const char *slash = t->id && e->of->znode ? strrchr(e->of->znode, '/') : NULL;
-
-    for (size_t i = 0; i < t->hosts.len; i++)
-        if (host_entry_matches(&t->hosts.items[i], e))
-            return true;
-    return slash && strcmp(slash + 1, t->id) == 0;
-}
-
-void host_set_done(struct host_set *t)
-{
-    for (size_t i = 0; i < t->hosts.len; i++)
-        free(t->hosts.items[i].name);
-    VEC_DONE(&t->hosts);
-    free(t->id);
-    t->id = NULL;
-}
 
 /* ---- names ---- */
 
@@ -76,7 +20,7 @@ static char *host_own_name(void)
     char name[256] = "";
 
     (void)gethostname(name, sizeof(name) - 1);
-    return drain_host(name[0] ? name : "localhost");
+    return host_canonical(name[0] ? name : "localhost");
 }
 
 char *host_without_localhost(const char *canonical)
@@ -97,7 +41,7 @@ static void host_set_add_socket(struct host_set *t, const struct sockaddr *addre
 
     ip_format(&ip, text);
     if (t->hosts.len < HOST_SET_MAX)
-        host_set_add_host(t, text, t->hosts.items->port, is_guess);
+        (is_guess ? host_set_add_guess : host_set_add)(t, text, t->hosts.items->port);
 }
 
 /* The address that a program of this machine would register is no guess, so it also covers programs that start later. */
@@ -118,7 +62,7 @@ static void host_set_add_this_machine(struct host_set *t, struct channel *ch, in
     struct ifaddrs *all;
 
     host_set_add_own_address(t, ch, wait_ms);
-    host_set_add_host(t, "localhost", t->hosts.items->port, true);
+    host_set_add_guess(t, "localhost", t->hosts.items->port);
     if (getifaddrs(&all) < 0)
         return;
     for (const struct ifaddrs *i = all; i; i = i->ifa_next)
@@ -192,8 +136,8 @@ bool host_set_complete(struct host_set *t, const struct listed_endpoints *instan
             host_set_add(&whole, t->hosts.items[i].name, t->hosts.items[i].port);
     for (size_t k = 0; k < instances->len; k++) {
         const struct listed_endpoint *e = &instances->items[k];
-        for (const struct host_entry *h = t->hosts.items; h && h < t->hosts.items + t->hosts.len; h++)
-            if (host_entry_matches(h, e))
+        for (struct host_entry *h = t->hosts.items; h && h < t->hosts.items + t->hosts.len; h++)
+            if (host_set_matches(&(struct host_set){ .hosts = { h, 1 } }, e))
                 host_set_add_instance(&whole, e, h->port, h->is_guess || (h == t->hosts.items && !h->ip.family));
         if (!host_set_matches(&(struct host_set){ .id = t->id }, e))
             continue;
@@ -204,27 +148,4 @@ bool host_set_complete(struct host_set *t, const struct listed_endpoints *instan
     host_set_done(t);
     *t = whole;
     return is_unique;
-}
-
-/* ---- JSON ---- */
-
-json_t *host_set_json(const struct host_set *t)
-{
-    json_t *hosts = json_array();
-
-    for (size_t i = 0; i < t->hosts.len; i++)
-        json_array_append_new(hosts, json_pack("[s,i]", t->hosts.items[i].name, t->hosts.items[i].port));
-    return json_pack("{s:o,s:s*}", "hosts", hosts, "id", t->id);
-}
-
-void host_set_decode(const json_t *o, struct host_set *t)
-{
-    const json_t *hosts = json_object_get(o, "hosts");
-    const char *host;
-    json_int_t port;
-
-    for (size_t i = 0; i < MIN(json_array_size(hosts), (size_t)HOST_SET_MAX); i++)
-        if (json_unpack(json_array_get(hosts, i), "[s,I]", &host, &port) == 0 && port >= 0 && port <= UINT16_MAX)
-            host_set_add(t, host, (uint16_t)port);
-    t->id = x_strdup(json_string_value(json_object_get(o, "id")));
 }
