@@ -162,7 +162,7 @@ sync:
   # Also register Services in these formats, such as [curator, dubbo].
   formats: []
   # Also store the programs that register in ZooKeeper: curator, serverset, nerve or dubbo, with an
-  # optional =PATH, or a list such as [curator, dubbo]. Any client that may write such a path then
+  # optional =PATH, or a list such as [curator, nerve]. Any client that may write such a path then
   # gets names in DNS.
   registrations: ""
   registrationsNamespace: "" # of their Services. Empty: zookeeper.

@@ -163,7 +163,7 @@ static bool lacks_default_kubeconfig(void)
     return missing;
 }
 
-/* --format dubbo also writes the weights of registered providers. */
+/* Beside --registrations dubbo, --format dubbo is accepted without a cluster, and then does nothing. */
 static bool formats_need_cluster(const struct daemon *d)
 {
     bool reads_dubbo = false;

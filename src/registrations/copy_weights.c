@@ -123,7 +123,7 @@ static const char *copy_application(const struct registration_tree *dubbo, const
 static const struct registration_tree *copy_dubbo_tree(const struct copy_weights *w)
 {
     for (size_t i = 0; i < w->reader->trees.len; i++)
-        if (w->reader->trees.items[i].format == FORMAT_DUBBO)
+        if (w->reader->trees.items[i].format == FORMAT_DUBBO && !w->reader->trees.items[i].is_implied)
             return &w->reader->trees.items[i];
     return NULL;
 }

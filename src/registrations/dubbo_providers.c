@@ -5,16 +5,105 @@
 #include "base/map.h"
 #include "client/inside.h"
 #include "sync/dubbo_url.h"
+#include "znodes/acl_list.h"
 
 struct dubbo_providers {
     struct dubbo_providers_handler h;
     char *root;
+    quoll_client *client;
     quoll_cache *cache;
-    struct strmap applications; /* name -> struct strmap: path of a URL -> struct registration */
+    struct strmap applications; /* name -> struct dubbo_application */
     dubbo_node_fn *on_node;
-    const struct registration_tree *followed;
     void *on_node_data;
+    bool is_guarded;
+    struct strmap checks; /* application -> its struct guard_check in flight */
+    bool owes_synced;     /* the cache has caught up, and the checks have not */
 };
+
+struct dubbo_application {
+    struct strmap urls;     /* path -> struct registration */
+    struct strmap unlisted; /* the paths that the guard has not admitted */
+    bool is_closed;         /* at the guard's last check */
+    bool has_been_open;
+};
+
+/* ---- the guard ---- */
+
+/* No watch reports the change of an ACL, so it is read after each new URL. Responses arrive in order: the one to a check
+ * is at least as recent as all URLs that are known by then. */
+struct guard_check {
+    struct dubbo_providers *d; /* NULL: abandoned */
+    char *application;
+    char *path; /* the parent of its instances, or the closest ancestor that may exist */
+};
+
+static void guard_abandon(void *check)
+{
+    ((struct guard_check *)check)->d = NULL;
+}
+
+static void guard_report_synced(struct dubbo_providers *d)
+{
+    if (!d->owes_synced || d->checks.len > 0)
+        return;
+    d->owes_synced = false;
+    d->h.on_synced(d->cache, d->h.data);
+}
+
+static void guard_decide(struct dubbo_providers *d, const char *name, bool is_open)
+{
+    struct dubbo_application *a = strmap_get_s(&d->applications, name);
+
+    if (!a)
+        return;
+    a->is_closed = !is_open;
+    a->has_been_open |= is_open;
+    strmap_done(&a->unlisted, NULL);
+    STRMAP_EACH(slot, &a->urls)
+    {
+        if (a->is_closed)
+            strmap_set_s(&a->unlisted, slot->key, a);
+    }
+    d->h.on_application(d->h.data, dubbo_applications_root(d->root), name, a->has_been_open);
+}
+
+static void guard_on_acl(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    const int32_t needed = QUOLL_PERM_CREATE | QUOLL_PERM_DELETE;
+    struct guard_check *check = data;
+    struct dubbo_providers *d = check->d;
+    bool is_missing = res->err == QUOLL_NO_NODE && check->path[1];
+    int err = res->err;
+
+    if (is_missing) /* then it depends on who may create it */
+        check->path[MAX(strrchr(check->path, '/') - check->path, (ptrdiff_t)1)] = '\0';
+    if (d && (is_missing || err == QUOLL_THROTTLED) && (err = quoll_get_acl(c, check->path, guard_on_acl, check)) == 0)
+        return;
+    if (d)
+        strmap_del_s(&d->checks, check->application);
+    if (d && !client_is_outage(err)) { /* otherwise all applications are checked after the reconnection */
+        guard_decide(d, check->application,
+                     err == 0 && (acl_list_public_perms(res->acls, res->acl_count) & needed) == needed);
+        guard_report_synced(d);
+    }
+    free(check->application);
+    free(check->path);
+    free(check);
+}
+
+static void guard_start(struct dubbo_providers *d, const char *application)
+{
+    if (strmap_get_s(&d->checks, application))
+        return;
+    struct guard_check *check = x_malloc(sizeof(*check));
+    *check = (struct guard_check){ .d = d,
+                                   .application = x_strdup(application),
+                                   .path = x_asprintf("%s/%s", dubbo_applications_root(d->root), application) };
+    strmap_set_s(&d->checks, application, check);
+    int err = quoll_get_acl(d->client, check->path, guard_on_acl, check);
+    if (err != 0)
+        guard_on_acl(d->client, &(struct quoll_result){ .err = err }, check);
+}
 
 /* ---- the index ---- */
 
@@ -25,22 +114,43 @@ static void provider_free(void *data)
 
 static void application_free(void *data)
 {
-    strmap_done(data, provider_free);
-    free(data);
+    struct dubbo_application *a = data;
+
+    strmap_done(&a->urls, provider_free);
+    strmap_done(&a->unlisted, NULL);
+    free(a);
+}
+
+static const struct dubbo_application *providers_find(const struct dubbo_providers *d, const char *application)
+{
+    static const struct dubbo_application none;
+    const struct dubbo_application *a = d ? strmap_get_s(&d->applications, application) : NULL;
+
+    return a ? a : &none;
 }
 
 /* r NULL: removes the URL. Takes r. */
 static void providers_put(struct dubbo_providers *d, const char *application, const char *path, struct registration *r)
 {
-    struct strmap *urls = strmap_get_s(&d->applications, application);
+    struct dubbo_application *a = strmap_get_s(&d->applications, application);
 
-    if (!urls) {
-        urls = x_calloc(1, sizeof(*urls));
-        strmap_set_s(&d->applications, application, urls);
+    if (!a) {
+        a = x_calloc(1, sizeof(*a));
+        strmap_set_s(&d->applications, application, a);
     }
-    registration_free(r ? strmap_set_s(urls, path, r) : strmap_del_s(urls, path));
-    if (urls->len == 0)
-        application_free(strmap_del_s(&d->applications, application));
+    if (!r) {
+        registration_free(strmap_del_s(&a->urls, path));
+        strmap_del_s(&a->unlisted, path);
+        if (a->urls.len == 0)
+            application_free(strmap_del_s(&d->applications, application));
+        return;
+    }
+    registration_free(strmap_set_s(&a->urls, path, r));
+    if (!d->is_guarded)
+        return;
+    strmap_set_s(&a->unlisted, path, a);
+    if (quoll_cache_stale_ms(d->cache) == 0)
+        guard_start(d, application);
 }
 
 static void providers_on_change(quoll_cache *cache, enum quoll_cache_change change, const struct quoll_cache_node *node,
@@ -53,7 +163,7 @@ static void providers_on_change(quoll_cache *cache, enum quoll_cache_change chan
     char *application = NULL;
 
     if (d->on_node)
-        d->on_node(d->on_node_data, d->followed, node, change != QUOLL_CACHE_REMOVED);
+        d->on_node(d->on_node_data, d, node, change != QUOLL_CACHE_REMOVED);
     if (!name || change == QUOLL_CACHE_CHANGED) /* the data means nothing */
         return;
     int rc = registration_decode_url(name, &r, &application, &why);
@@ -61,7 +171,7 @@ static void providers_on_change(quoll_cache *cache, enum quoll_cache_change chan
         /* The name itself is not logged: a URL may contain a password or a token. */
         failure_set(&why, rc, "skipping a Dubbo provider below %.*s: %s", (int)(name - node->path - 1), node->path,
                     why.text);
-        log_warn("publish", "%s", why.text);
+        log_warn(d->h.log_name, "%s", why.text);
     }
     if (rc < 0)
         return;
@@ -76,30 +186,41 @@ static void providers_on_change(quoll_cache *cache, enum quoll_cache_change chan
         registration_free(r);
         r = NULL;
     }
+    bool is_trusted = !d->is_guarded || providers_find(d, application)->has_been_open;
     providers_put(d, application, node->path, r);
-    d->h.on_application(d->h.data, dubbo_applications_root(d->root), application);
+    d->h.on_application(d->h.data, dubbo_applications_root(d->root), application, is_trusted);
     free(application);
 }
 
 static void providers_on_synced(quoll_cache *cache, void *data)
 {
-    const struct dubbo_providers *d = data;
-    d->h.on_synced(cache, d->h.data);
+    struct dubbo_providers *d = data;
+
+    d->owes_synced = false; /* a check can end at once */
+    STRMAP_EACH(slot, &d->applications)
+    {
+        if (d->is_guarded)
+            guard_start(d, slot->key);
+    }
+    d->owes_synced = true;
+    guard_report_synced(d);
 }
 
 static void providers_on_stale(quoll_cache *cache, void *data)
 {
-    const struct dubbo_providers *d = data;
+    struct dubbo_providers *d = data;
+
+    d->owes_synced = false;
     d->h.on_stale(cache, d->h.data);
 }
 
-struct dubbo_providers *dubbo_providers_open(quoll_client *client, const char *root,
+struct dubbo_providers *dubbo_providers_open(quoll_client *client, const char *root, bool is_guarded,
                                              const struct dubbo_providers_handler *h)
 {
     struct dubbo_providers *d = x_malloc(sizeof(*d));
     const struct quoll_cache_handler events = { d, providers_on_change, providers_on_synced, providers_on_stale };
 
-    *d = (struct dubbo_providers){ .h = *h, .root = x_strdup(root) };
+    *d = (struct dubbo_providers){ .h = *h, .root = x_strdup(root), .client = client, .is_guarded = is_guarded };
     if (quoll_cache_open(client, root, &events, &d->cache) == 0)
         return d;
     dubbo_providers_close(d);
@@ -111,6 +232,7 @@ void dubbo_providers_close(struct dubbo_providers *d)
     if (!d)
         return;
     quoll_cache_close(d->cache);
+    strmap_done(&d->checks, guard_abandon);
     strmap_done(&d->applications, application_free);
     free(d->root);
     free(d);
@@ -121,19 +243,30 @@ const quoll_cache *dubbo_providers_cache(const struct dubbo_providers *d)
     return d->cache;
 }
 
-void dubbo_providers_follow(const struct registration_tree *t, dubbo_node_fn *fn, void *data)
+const char *dubbo_providers_root(const struct dubbo_providers *d)
 {
-    t->dubbo->on_node = fn;
-    t->dubbo->followed = t;
-    t->dubbo->on_node_data = data;
+    return d->root;
+}
+
+bool dubbo_providers_are_fresh(const struct dubbo_providers *d)
+{
+    return quoll_cache_stale_ms(d->cache) == 0 && !d->owes_synced;
+}
+
+void dubbo_providers_follow(struct dubbo_providers *d, dubbo_node_fn *fn, void *data)
+{
+    d->on_node = fn;
+    d->on_node_data = data;
 }
 
 const struct strmap *dubbo_providers_urls(const struct dubbo_providers *d, const char *application)
 {
-    static const struct strmap none;
-    const struct strmap *urls = d ? strmap_get_s(&d->applications, application) : NULL;
+    return &providers_find(d, application)->urls;
+}
 
-    return urls ? urls : &none;
+bool dubbo_providers_are_excluded(const struct dubbo_providers *d, const char *application)
+{
+    return providers_find(d, application)->is_closed;
 }
 
 /* ---- ACLs ---- */
@@ -164,6 +297,16 @@ static bool has_url_start(const char *path, const void *znode)
     return str_has_suffix(znode, "...") && strncmp(path, znode, strlen(znode) - strlen("...")) == 0;
 }
 
+static bool is_same_path(const char *path, const void *other)
+{
+    return strcmp(path, other) == 0;
+}
+
+bool dubbo_providers_are_denied(const struct dubbo_providers *d)
+{
+    return cache_any_refused(d->cache, is_same_path, d->root);
+}
+
 bool dubbo_providers_refused(const struct dubbo_providers *d)
 {
     return cache_any_refused(d->cache, hides_providers, d);
@@ -185,8 +328,9 @@ struct dubbo_listener {
     bool instance_disabled;
     json_t *exports; /* as in struct registration */
     int64_t pid;
-    const struct registration *shown; /* gives the weight and the labels */
+    const struct registration *shown; /* gives the weight, the zone and the version */
     const char *instance;             /* the znode; NULL: it has only URLs */
+    const char *labels;               /* the instance's */
 };
 
 /* All interfaces share the port, so the highest weight applies: a drained interface must not drain the others. */
@@ -251,9 +395,11 @@ void dubbo_providers_merge(const struct registration_reader *reader, const char 
     struct registrations merged = { 0 };
 
     for (size_t i = 0; i < reader->trees.len; i++) {
-        const struct strmap *urls = dubbo_providers_urls(reader->trees.items[i].dubbo, application);
-        STRMAP_EACH(slot, urls)
+        const struct dubbo_application *a = providers_find(reader->trees.items[i].dubbo, application);
+        STRMAP_EACH(slot, &a->urls)
         {
+            if (strmap_get_s(&a->unlisted, slot->key))
+                continue;
             const struct registration *r = slot->value;
             struct dubbo_listener *l = listener_need(&listeners, &by_address, r->host, &r->ports[0]);
             l->exports = l->has_url ? l->exports : json_object();
@@ -268,6 +414,7 @@ void dubbo_providers_merge(const struct registration_reader *reader, const char 
         const struct registration *r = all->list.items[i];
         for (size_t k = 0; k < r->port_count; k++) {
             struct dubbo_listener *l = listener_need(&listeners, &by_address, r->host, &r->ports[k]);
+            l->labels = r->labels ? r->labels : l->labels;
             l->instance_disabled |= r->state != ENDPOINT_READY;
             l->instance = l->instance && strcmp(l->instance, r->znode) < 0 ? l->instance : r->znode;
             if (!l->has_url)
@@ -288,6 +435,7 @@ void dubbo_providers_merge(const struct registration_reader *reader, const char 
         r->znode = x_strdup(l->instance ? l->instance : l->shown->znode);
         r->zone = dup_or_null(l->shown->zone);
         r->version = dup_or_null(l->shown->version);
+        r->labels = dup_or_null(l->labels);
         VEC_PUSH(&merged.list, r);
     }
     if (merged.list.len > 0)

@@ -1,6 +1,8 @@
 /* dubbo_providers.h - `--from dubbo`: the providers that register a URL for each interface, sorted by application and
  * merged with the instances of that application. Layout: sync/dubbo_url.h.
  *
+ * Guard      A guarded tree lists the URLs of an application only if anybody may create and delete its instances, so
+ *            they give nobody more access. The ACLs below the root prove nothing: a stranger may have set them.
  * Threading  The client's loop. */
 #ifndef REGISTRATIONS_DUBBO_PROVIDERS_H
 #define REGISTRATIONS_DUBBO_PROVIDERS_H
@@ -11,21 +13,29 @@ struct dubbo_providers;
 
 struct dubbo_providers_handler {
     void *data;
-    void (*on_application)(void *data, const char *tree, const char *application); /* its URLs have changed */
-    void (*on_synced)(quoll_cache *cache, void *data);                             /* as in quoll_cache_handler */
+    /* Its URLs have changed. is_trusted: the guard has let it be listed, now or earlier. */
+    void (*on_application)(void *data, const char *tree, const char *application, bool is_trusted);
+    void (*on_synced)(quoll_cache *cache, void *data); /* as in quoll_cache_handler */
     void (*on_stale)(quoll_cache *cache, void *data);
+    const char *log_name;
 };
 
 /* Returns NULL if the root is not a valid path. */
-struct dubbo_providers *dubbo_providers_open(quoll_client *client, const char *root,
+struct dubbo_providers *dubbo_providers_open(quoll_client *client, const char *root, bool is_guarded,
                                              const struct dubbo_providers_handler *h);
 void dubbo_providers_close(struct dubbo_providers *d); /* accepts NULL */
 const quoll_cache *dubbo_providers_cache(const struct dubbo_providers *d);
-/* fn is told of every change below the root of t, which must not move. */
-typedef void dubbo_node_fn(void *data, const struct registration_tree *t, const struct quoll_cache_node *node,
+const char *dubbo_providers_root(const struct dubbo_providers *d);
+bool dubbo_providers_are_fresh(const struct dubbo_providers *d);
+bool dubbo_providers_are_denied(const struct dubbo_providers *d); /* an ACL hides the root */
+/* Does the guard keep the application's URLs from being listed? d may be NULL. */
+bool dubbo_providers_are_excluded(const struct dubbo_providers *d, const char *application);
+/* fn is told of every change below the root. */
+typedef void dubbo_node_fn(void *data, const struct dubbo_providers *tree, const struct quoll_cache_node *node,
                            bool exists);
-void dubbo_providers_follow(const struct registration_tree *t, dubbo_node_fn *fn, void *data);
-/* The keys are the paths of the application's URLs, without those that sync has written. d may be NULL. */
+void dubbo_providers_follow(struct dubbo_providers *d, dubbo_node_fn *fn, void *data);
+/* Path -> struct registration for the application's URLs, listed or not, without those that sync has written. d may be
+ * NULL. */
 const struct strmap *dubbo_providers_urls(const struct dubbo_providers *d, const char *application);
 /* May an ACL hide some URLs? Their application is unknown, so this concerns all applications. */
 bool dubbo_providers_refused(const struct dubbo_providers *d);

@@ -58,6 +58,18 @@ static char *rule_seal(const char *key, struct buf body, const char *mark)
     return seal;
 }
 
+static int rule_address_cmp(const void *x, const void *y)
+{
+    const char *a = *(const char *const *)x, *b = *(const char *const *)y;
+    bool a_covers_all = strstr(a, "0.0.0.0") != NULL, b_covers_all = strstr(b, "0.0.0.0") != NULL;
+
+    if (a_covers_all != b_covers_all)
+        return a_covers_all ? -1 : 1;
+    if (strlen(a) != strlen(b))
+        return strlen(a) > strlen(b) ? -1 : 1;
+    return strcmp(a, b);
+}
+
 char *dubbo_rule_encode(const char *key, json_t *items, const char *mark)
 {
     const char *first = strchr(key, ':'), *group = strrchr(key, ':') + 1, *address;
@@ -71,7 +83,8 @@ char *dubbo_rule_encode(const char *key, json_t *items, const char *mark)
     {
         strs_add(&addresses, address);
     }
-    strs_sort(&addresses);
+    if (addresses.len > 0)
+        qsort(addresses.items, addresses.len, sizeof(*addresses.items), rule_address_cmp);
     for (size_t i = 0; i < addresses.len; i++) {
         item = json_object_get(items, addresses.items[i]);
         const char *name = json_string_value(json_array_get(item, 1));
@@ -112,14 +125,42 @@ enum dubbo_author dubbo_rule_decode(const char *key, struct buf data, const char
     return author;
 }
 
-bool dubbo_rule_may_weigh(const char *text, const char *address)
+/* The first word that is the address or its host; NULL: none. */
+static const char *rule_find_address(const char *text, const char *address)
 {
     struct buf host = buf_of(address, (size_t)(strrchr(address, ':') - address)), word;
-    bool is_named = address[0] == '[' && strstr(text, address);
 
-    for (const char *at = text; *at && !is_named; at += MAX(word.n, (size_t)1)) {
+    if (address[0] == '[')
+        return strstr(text, address);
+    for (const char *at = text; *at; at += MAX(word.n, (size_t)1)) {
         word = buf_of(at, strspn(at, RULE_CHARACTERS));
-        is_named = buf_is(word, address) || buf_eq(word, host);
+        if (buf_is(word, address) || buf_eq(word, host))
+            return at;
     }
-    return is_named && (strstr(text, "weight") || strstr(text, "disabled"));
+    return NULL;
+}
+
+static bool rule_has_weights(const char *text)
+{
+    return strstr(text, "weight") || strstr(text, "disabled");
+}
+
+bool dubbo_rule_may_weigh(const char *text, const char *address)
+{
+    return rule_find_address(text, address) && rule_has_weights(text);
+}
+
+bool dubbo_rule_may_weigh_by_pattern(const char *text)
+{
+    return (strstr(text, "match:") || strstr(text, "0.0.0.0:")) && rule_has_weights(text);
+}
+
+size_t dubbo_rule_tag_number(const char *text, const char *address)
+{
+    const char *named = strstr(text, "enabled: false") ? NULL : rule_find_address(text, address);
+    size_t number = 0;
+
+    for (const char *at = text; named && (at = strstr(at, "addresses")) && at < named; at++)
+        number++;
+    return number;
 }

@@ -6,7 +6,8 @@
  *             3. A provider that has unregistered keeps its item while a drain or a rule names its address. The znode is
  *                the memory for that, so it outlasts this process.
  *             4. Only a znode that is absent or this cluster's own is written, and only at the version that was read.
- *             5. Without --format dubbo no rule is created, but one that exists is maintained until it ends.
+ *             5. The rule of a tree below another root is also written below /dubbo. Consumers read it there if the
+ *                registry's group is part of its address, and their URLs do not show that.
  *             6. An item whose input is unknown remains.
  * Threading   The client's loop. */
 #ifndef REGISTRATIONS_DUBBO_RULES_H
@@ -20,15 +21,18 @@ struct dubbo_rules {
     struct sync *sync;
     const struct registration_reader *reader;
     void *data;
-    void (*on_due)(void *data, const char *name); /* dubbo_rules_write is due, after a look at the name unless NULL */
+    /* dubbo_rules_write is due, after a look at the name unless that is NULL. It may change dubbo_rules_effect. */
+    void (*on_due)(void *data, const char *name);
 
-    struct strmap rules, due; /* by path */
-    json_t *paths;            /* name -> the set of its rules' paths; NULL: the reader has no tree of Dubbo's */
-    json_t *problems;         /* name -> text */
+    struct strmap rules, due;             /* by path */
+    json_t *paths;                        /* name -> the set of its rules' paths */
+    json_t *problems;                     /* name -> text */
+    struct dubbo_providers *default_tree; /* /dubbo; NULL: the reader has no tree of Dubbo's */
+    bool owns_default_tree;               /* the reader has only others */
 };
 
-void dubbo_rules_start(struct dubbo_rules *d); /* after the reader; d must not move afterwards */
-void dubbo_rules_stop(struct dubbo_rules *d);  /* before sync is closed */
+void dubbo_rules_start(struct dubbo_rules *d, quoll_client *client); /* after the reader; d must not move afterwards */
+void dubbo_rules_stop(struct dubbo_rules *d);                        /* before sync is closed */
 /* After gather_list. is_known: its rules have been read. True: the name needs another look, even
  * without an event. */
 bool dubbo_rules_update(struct dubbo_rules *d, const struct gathering *g, bool is_known);

@@ -139,12 +139,18 @@ static void tree_on_change(quoll_cache *cache, enum quoll_cache_change change, c
 }
 
 /* The source of an application is the znode of its instances, whether or not it has any. */
-static void tree_on_application(void *data, const char *tree, const char *application)
+static void tree_on_application(void *data, const char *tree, const char *application, bool is_trusted)
 {
     const struct registration_reader *r = data;
     char *source = x_asprintf("%s/%s", tree, application);
 
-    mark_source(r, source, strlen(source));
+    if (is_trusted) {
+        mark_source(r, source, strlen(source));
+    } else { /* as an alias, it could replace a name that has only joined pods */
+        char *name = registration_service(application);
+        r->on_service(r->data, name, source);
+        free(name);
+    }
     free(source);
 }
 
@@ -212,18 +218,42 @@ static bool begins_with_format(const char *text)
     return known;
 }
 
+/* Dubbo registers its instances in Curator's default tree, and a drain needs their URLs too. */
+static void reader_imply_dubbo(struct registration_reader *r)
+{
+    size_t count = r->trees.len;
+
+    TREES_EACH(t, r)
+    {
+        if (path_is_within(t->from, DUBBO_ROOT))
+            return;
+    }
+    if (registration_reader_init(r, "dubbo", NULL) == 0 && r->trees.len > count)
+        r->trees.items[count].is_implied = true;
+}
+
 int registration_reader_init_list(struct registration_reader *r, const char *list, struct failure *err)
 {
-    size_t n = strcspn(list, ",");
+    bool implies_dubbo = false;
 
-    while (list[n] && memchr(list, '=', n) && !begins_with_format(list + n + 1))
-        n += 1 + strcspn(list + n + 1, ",");
-    char *from = x_strndup(list, n);
-    int rc = registration_reader_init(r, from, err);
-    free(from);
-    if (rc < 0)
-        registration_reader_done(r);
-    return rc == 0 && list[n] ? registration_reader_init_list(r, list + n + 1, err) : rc;
+    for (bool more = true; more;) {
+        size_t n = strcspn(list, ",");
+        while (list[n] && memchr(list, '=', n) && !begins_with_format(list + n + 1))
+            n += 1 + strcspn(list + n + 1, ",");
+        char *from = x_strndup(list, n);
+        int rc = registration_reader_init(r, from, err);
+        implies_dubbo |= strcmp(from, "curator") == 0;
+        free(from);
+        if (rc < 0) {
+            registration_reader_done(r);
+            return rc;
+        }
+        more = list[n] != '\0';
+        list += n + more;
+    }
+    if (implies_dubbo)
+        reader_imply_dubbo(r);
+    return 0;
 }
 
 int registration_reader_check_list(const char *list, struct failure *err)
@@ -238,7 +268,11 @@ int registration_reader_check_list(const char *list, struct failure *err)
 int registration_reader_start(struct registration_reader *r, uv_loop_t *loop, quoll_client *client, struct failure *err)
 {
     const struct quoll_cache_handler h = { r, tree_on_change, gather_on_synced, gather_on_stale };
-    const struct dubbo_providers_handler dh = { r, tree_on_application, gather_on_synced, gather_on_stale };
+    const struct dubbo_providers_handler dh = { .data = r,
+                                                .on_application = tree_on_application,
+                                                .on_synced = gather_on_synced,
+                                                .on_stale = gather_on_stale,
+                                                .log_name = r->log_name };
 
     TREES_EACH(t, r)
     {
@@ -250,7 +284,7 @@ int registration_reader_start(struct registration_reader *r, uv_loop_t *loop, qu
             }
         }
         if ((!t->cache && quoll_cache_open(client, t->tree, &h, &t->cache) != 0) ||
-            (t->format == FORMAT_DUBBO && !(t->dubbo = dubbo_providers_open(client, t->from, &dh))))
+            (t->format == FORMAT_DUBBO && !(t->dubbo = dubbo_providers_open(client, t->from, t->is_implied, &dh))))
             return failure_set(err, RC_INVAL, "invalid --from path %s: expected an absolute znode path", t->from);
     }
     r->hosts = hosts_open(loop, r->on_hosts, r->data);
@@ -280,8 +314,10 @@ bool registration_reader_is_fresh(const struct registration_reader *r)
 {
     TREES_EACH(t, r)
     {
-        if (quoll_cache_stale_ms(t->cache) != 0 ||
-            (t->dubbo && quoll_cache_stale_ms(dubbo_providers_cache(t->dubbo)) != 0))
+        if (quoll_cache_stale_ms(t->cache) != 0)
+            return false;
+        if (t->dubbo && !dubbo_providers_are_fresh(t->dubbo) &&
+            !(t->is_implied && dubbo_providers_are_denied(t->dubbo)))
             return false;
     }
     return true;
@@ -420,8 +456,7 @@ static void gather_endpoints(struct gathering *g, struct registration *r)
 struct instance_walk {
     struct gathering *g;
     enum format format;
-    bool has_dubbo; /* some of them may be Dubbo's */
-    struct registrations dubbo;
+    struct registrations *dubbo; /* gets Dubbo's instances */
 };
 
 static void gather(const struct quoll_cache_node *node, void *data)
@@ -451,7 +486,7 @@ static void gather(const struct quoll_cache_node *node, void *data)
         gather_complain(g, "skipping a port of registration %s: %s", node->path, r->notes.items[i]);
     r->znode = x_strdup(node->path);
     r->czxid = node->stat.ephemeral_owner ? node->stat.czxid : 0;
-    struct registrations *all = w->has_dubbo && r->framework == FRAMEWORK_DUBBO ? &w->dubbo : &g->registrations;
+    struct registrations *all = r->framework == FRAMEWORK_DUBBO ? w->dubbo : &g->registrations;
     VEC_PUSH(&all->list, r);
 }
 
@@ -475,18 +510,17 @@ static void gather_zero_weights(struct registrations *all)
     strmap_done(&weighted, NULL);
 }
 
-static size_t dubbo_tree_count(const struct registration_reader *r)
-{
-    size_t count = 0;
-
-    for (size_t i = 0; i < r->trees.len; i++)
-        count += r->trees.items[i].format == FORMAT_DUBBO;
-    return count;
-}
-
+/* Can a name have both Dubbo's listeners and other ports? Curator's format alone has both kinds of instance. */
 static bool mixes_with_dubbo(const struct registration_reader *r)
 {
-    return r->trees.len > 1 && dubbo_tree_count(r) > 0 && dubbo_tree_count(r) < r->trees.len;
+    bool has_dubbo = false, has_others = false;
+
+    TREES_EACH(t, r)
+    {
+        has_dubbo |= t->format == FORMAT_DUBBO || t->format == FORMAT_CURATOR;
+        has_others |= t->format != FORMAT_DUBBO;
+    }
+    return has_dubbo && has_others;
 }
 
 static const json_t *present_ports(const struct gathering *g)
@@ -507,7 +541,19 @@ const char *gather_usual_port(const struct gathering *g, const char *stored, con
 /* After the instances have been gathered. Moves Dubbo's to the others. */
 static void gather_dubbo(struct gathering *g, const char *source, struct registrations *dubbo)
 {
-    dubbo_providers_merge(g->reader, registration_reader_name(g->reader, source), dubbo);
+    const char *application = registration_reader_name(g->reader, source);
+
+    TREES_EACH(t, g->reader)
+    {
+        if (!dubbo_providers_are_excluded(t->dubbo, application))
+            continue;
+        g->memory->has_unlisted = true;
+        gather_complain(
+            g,
+            "skipping Dubbo's provider URLs of %s: an ACL restricts who may register there; if you trust the writers of %s, use --registrations curator,dubbo",
+            source, t->from);
+    }
+    dubbo_providers_merge(g->reader, application, dubbo);
     uint16_t mixed = dubbo_ports_assign(dubbo, &g->present, g->s->name);
     if (mixes_with_dubbo(g->reader))
         dubbo_ports_divide_main(dubbo, &g->registrations, present_ports(g), &g->memory->roster);
@@ -544,24 +590,24 @@ static void gather_source(struct gathering *g, const char *source)
     const struct registration_reader *r = g->reader;
     const struct registration_tree *own = tree_with_path(r, source);
     const char *name = own && source[strlen(own->tree)] ? source + strlen(own->tree) + 1 : NULL;
-    struct instance_walk w = { g };
+    struct registrations dubbo = { 0 };
+    struct instance_walk w = { .g = g, .dubbo = &dubbo };
 
     if (!name) { /* a former source, of another --from */
         if (source[0])
-            gather_instances(&(struct instance_walk){ g }, r->trees.items, source);
+            gather_instances(&(struct instance_walk){ .g = g, .dubbo = &g->registrations }, r->trees.items, source);
         return;
     }
     TREES_EACH(t, r)
     {
-        w.has_dubbo = (t->dubbo || t->twin) && !strchr(name, '/');
-        if (tree_is_guest(t) || (t->dubbo && !w.has_dubbo))
+        if (tree_is_guest(t) || (t->dubbo && strchr(name, '/')))
             continue;
         char *namesake = t == own ? NULL : x_asprintf("%s/%s", t->tree, name);
         gather_instances(&w, t, namesake ? namesake : source);
         free(namesake);
     }
-    if (dubbo_tree_count(r) > 0)
-        gather_dubbo(g, source, &w.dubbo);
+    if (r->trees.items->dubbo || mixes_with_dubbo(r))
+        gather_dubbo(g, source, &dubbo);
     gather_zero_weights(&g->registrations);
     for (size_t i = 0; i < g->registrations.list.len; i++)
         gather_endpoints(g, g->registrations.list.items[i]);
@@ -617,7 +663,7 @@ static void gather_hidden(struct gathering *g, const struct registration_tree *t
 
     if (!has_source && cache_is_refused(t->cache, t->tree))
         gather_refused(g, t->tree);
-    if (t->dubbo && dubbo_providers_refused(t->dubbo)) {
+    if (t->dubbo && !t->is_implied && dubbo_providers_refused(t->dubbo)) {
         gather_refused(g, t->from);
         gather_note(
             g, x_asprintf("cannot read all registrations of %s: an ACL below %s denies access", g->s->name, t->from));
@@ -631,6 +677,7 @@ static void gather_hidden(struct gathering *g, const struct registration_tree *t
 
 void gather_service(struct gathering *g, const char *former)
 {
+    g->memory->has_unlisted = false;
     gather_sources(g);
     if (!g->source)
         gather_source(g, former);

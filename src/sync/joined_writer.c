@@ -30,11 +30,6 @@ bool sync_kube_is_lost(const struct sync *s)
     return s->stats.source_lost || s->no_cluster;
 }
 
-bool sync_has_dubbo_format(const struct sync *s, const char *root)
-{
-    return s->dubbo_format && strcmp(s->dubbo_format, root) == 0;
-}
-
 static bool may_write_joined(struct sync *s)
 {
     return !s->closing && s->fresh && writer_active(s->writer) && !writer_is_recording(s->writer) && sweep_step(s);

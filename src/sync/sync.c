@@ -107,7 +107,6 @@ static void sync_free(struct sync *s)
     quoll_cache_close(s->dubbo_mapping);
     free(s->mark);
     free(s->joined_mark);
-    free(s->dubbo_format);
     free(s->server_id);
     acl_list_done(&s->shared_acl);
     acl_list_done(&s->drain_writers);

@@ -50,7 +50,6 @@ struct sync {
     size_t tree_count;
     char *mark;                 /* of our nodes in other formats */
     char *joined_mark;          /* of those for joined pods; see joined_writer.h */
-    char *dubbo_format;         /* the root of --format dubbo; NULL: none */
     quoll_cache *dubbo_mapping; /* NULL: no tree is where Dubbo has its providers by default */
     struct dubbo_sync *dubbo;   /* NULL: without --format dubbo and --registrations dubbo */
     struct writer *writer;

@@ -7,6 +7,7 @@
 #include "registry/drain.h"
 #include "sweep.h"
 #include "sync/joinable.h"
+#include "registry/framework.h"
 
 struct sync_tree *tree_of(struct sync *s, const char *path)
 {
@@ -191,7 +192,7 @@ static void note_dubbo_instance(struct sync_tree *t, const struct quoll_cache_no
 {
     const char *below = node->path + strlen(t->path), *instance = below[0] ? strchr(below + 1, '/') : NULL;
 
-    if (t->name[0] && instance && dubbo_is_instance(buf_of(node->data, node->data_len)))
+    if (t->name[0] && instance && framework_of_data(buf_of(node->data, node->data_len)) == FRAMEWORK_DUBBO)
         reserve_dubbo_name(t, below + 1, (size_t)(instance - below - 1));
 }
 
@@ -384,6 +385,5 @@ int trees_open(struct sync *s, const struct sync_options *opt)
         else if (rc == 0)
             rc = tree_open(s, f, format_tree(f), x_strndup(path, len), names);
     }
-    s->dubbo_format = x_strdup(dubbo_root);
     return rc == 0 && dubbo_root && !s->no_cluster ? dubbo_tree_open(s, dubbo_root, false) : rc;
 }

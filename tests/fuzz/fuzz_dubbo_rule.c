@@ -2,6 +2,7 @@
 #include "dubbo_rule_text.h"
 
 #include "base/str.h"
+#include "dubbo_consumers.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -16,6 +17,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     free(text);
     text = size > 0 ? buf_dup(buf_of(data, size)) : x_strdup("");
     (void)dubbo_rule_may_weigh(text, "10.0.0.1:1");
+    (void)dubbo_rule_tag_number(text, "10.0.0.1:1");
+    struct dubbo_url consumer;
+    if (dubbo_consumer_decode(text, &consumer) == 0) {
+        (void)dubbo_consumer_calls(&consumer, "A:1:g");
+        free(dubbo_consumer_problem(&consumer, "A:1:g"));
+        dubbo_url_done(&consumer);
+    }
     free(text);
     json_decref(again);
     json_decref(items);

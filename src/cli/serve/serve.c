@@ -55,12 +55,12 @@ const struct flag sync_flags[] = {
     { "format", 0, FLAG_LIST, "FORMAT[=PATH]",
       "also register Services in another format (repeatable): curator, also for Spring Cloud (default "
       "PATH: /services); serverset, for Finagle and Prometheus (/serversets); nerve, for Synapse and "
-      "Prometheus (/nerve/services); dubbo, for the Services whose annotations name Dubbo interfaces, and for the drains and weights of --registrations dubbo (/dubbo). Except in dubbo, a Service is named {name}.{namespace}, unless PATH ends in another "
+      "Prometheus (/nerve/services); dubbo, for the Services whose annotations name Dubbo interfaces (/dubbo). Except in dubbo, a Service is named {name}.{namespace}, unless PATH ends in another "
       "template: curator=/services/{name}",
       &O.formats, 0, 0, .check = sync_check_format },
     { "registrations", 0, FLAG_LIST1, "FORMAT[=PATH],...",
-      "also store the programs that register in ZooKeeper, as Services: curator (also Spring Cloud, quoll member and libquoll), "
-      "serverset, nerve or dubbo, or several, such as curator,dubbo (repeatable). Any client that may write PATH then gets names in the DNS zone (default: off)",
+      "also store the programs that register in ZooKeeper, as Services: curator (also Spring Cloud, Dubbo, quoll member and libquoll), "
+      "serverset, nerve or dubbo, or several (repeatable). curator without a PATH lists Dubbo's provider URLs only for names that anybody may register; curator,dubbo lists all. Any client that may write PATH then gets names in the DNS zone (default: off)",
       &O.registrations, 0, 0, .check = registration_reader_check_list, .joined = true },
     { "registrations-namespace", 0, FLAG_TEXT, "NAME",
       "namespace of the Services of --registrations; a Kubernetes Service of the same name takes precedence (default: "

@@ -7,6 +7,7 @@
 #include "base/strs.h"
 #include "client/inside.h"
 #include "dubbo.h"
+#include "registry/framework.h"
 
 static char present; /* the value in maps that are sets */
 
@@ -165,7 +166,7 @@ static void view_add_instance(const struct quoll_cache_node *node, void *data)
     struct dubbo_view *v = data;
 
     if (format_is_copy(FORMAT_CURATOR, strrchr(node->path, '/') + 1, NULL, 0) ||
-        !dubbo_is_instance(buf_of(node->data, node->data_len)))
+        framework_of_data(buf_of(node->data, node->data_len)) != FRAMEWORK_DUBBO)
         return;
     json_t *o = json_loadb(node->data, node->data_len, 0, NULL);
     const json_t *metadata = json_object_get(json_object_get(o, "payload"), "metadata");

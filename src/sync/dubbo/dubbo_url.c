@@ -74,10 +74,10 @@ static int url_read_params(struct dubbo_url *u, char *query, struct failure *err
 }
 
 /* text: PROTOCOL://[USER:PASSWORD@]HOST:PORT[/PATH] */
-static int url_read_address(struct dubbo_url *u, char *text, struct failure *err)
+static int url_read_address(struct dubbo_url *u, char *text, bool has_port, struct failure *err)
 {
     char *host = strstr(text, "://");
-    int64_t port;
+    int64_t port = 0;
 
     if (!host || host == text)
         return failure_set(err, RC_MALFORMED, "the URL does not begin with PROTOCOL://");
@@ -91,9 +91,10 @@ static int url_read_address(struct dubbo_url *u, char *text, struct failure *err
     if (at)
         host = at + 1;
     char *colon = strrchr(host, ':');
-    if (!colon || str_to_i64(colon + 1, 1, UINT16_MAX, &port) < 0)
+    if (has_port && (!colon || str_to_i64(colon + 1, 1, UINT16_MAX, &port) < 0))
         return failure_set(err, RC_MALFORMED, "the URL has no port from 1 to 65535");
-    *colon = '\0';
+    if (has_port)
+        *colon = '\0';
     host += *host == '[';
     host[strcspn(host, "%]")] = '\0';
     if (!*host)
@@ -104,7 +105,7 @@ static int url_read_address(struct dubbo_url *u, char *text, struct failure *err
     return 0;
 }
 
-int dubbo_url_decode(const char *name, struct dubbo_url *ret, struct failure *err)
+static int url_decode(const char *name, bool has_port, struct dubbo_url *ret, struct failure *err)
 {
     if (strlen(name) > DUBBO_URL_BYTES_MAX)
         return failure_set(err, RC_TOOBIG, "the URL is longer than %d bytes", DUBBO_URL_BYTES_MAX);
@@ -117,12 +118,22 @@ int dubbo_url_decode(const char *name, struct dubbo_url *ret, struct failure *er
         rc = url_read_params(&u, query + 1, err);
     }
     if (rc == 0)
-        rc = url_read_address(&u, u.text, err);
+        rc = url_read_address(&u, u.text, has_port, err);
     if (rc == 0)
         *ret = u;
     else
         dubbo_url_done(&u);
     return rc;
+}
+
+int dubbo_url_decode(const char *name, struct dubbo_url *ret, struct failure *err)
+{
+    return url_decode(name, true, ret, err);
+}
+
+int dubbo_consumer_decode(const char *name, struct dubbo_url *ret)
+{
+    return url_decode(name, false, ret, NULL);
 }
 
 void dubbo_url_done(struct dubbo_url *u)

@@ -7,6 +7,7 @@
 #include "base/str.h"
 #include "dubbo.h"
 #include "dubbo_others.h"
+#include "registry/framework.h"
 
 enum {
     INSTANCE_GRACE_MS = 5000,
@@ -392,7 +393,7 @@ static void measure_node_urls(struct wanted_builder *b, const struct dubbo_provi
 
 static void note_curator_instance(const struct quoll_cache_node *node, void *found)
 {
-    *(bool *)found |= node->data_len > 0 && !memmem(node->data, node->data_len, DUBBO_PACKAGE, strlen(DUBBO_PACKAGE));
+    *(bool *)found |= node->data_len > 0 && framework_of_data(buf_of(node->data, node->data_len)) != FRAMEWORK_DUBBO;
 }
 
 /* The consumers of Dubbo and of Spring Cloud fail on each other's instances, so these never share a znode. */

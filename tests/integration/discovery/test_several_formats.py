@@ -5,12 +5,13 @@ import socket
 from urllib.parse import quote_plus
 
 import pytest
-from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl
+from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 
 from harness.quollproc import QuollProcess, quoll
 from harness.zkserver import WAIT_S, eventually, free_port
 
 BOTH = "curator,dubbo"
+OWNER = make_digest_acl("owner", "secret", all=True)
 
 
 class Site(contextlib.ExitStack):
@@ -71,6 +72,7 @@ def fixture_site(build_dir, server, zk, tmp_path):
 
 
 @pytest.mark.parametrize("values, spring, instances, urls", (
+    (["curator"], "/services", "/services", "/dubbo"),
     ([BOTH], "/services", "/services", "/dubbo"),
     (["dubbo", "curator"], "/services", "/services", "/dubbo"),
     (["curator,dubbo,curator=/services", "dubbo"], "/services", "/services", "/dubbo"),
@@ -103,7 +105,7 @@ def test_the_variable_and_the_file_take_lists_and_a_flag_replaces_them(site, tmp
         expect_paths("/services, /dubbo", flags=("--config", str(tmp_path / "flags")))
     variable = {"QUOLL_REGISTRATIONS": "curator=/a,b,dubbo"}
     expect_paths("/a,b, /dubbo", env=variable)
-    expect_paths("/services", "curator", env=variable)
+    expect_paths("/services", "curator=/services", env=variable)
 
 
 @pytest.mark.parametrize("flag, value, error", (
@@ -136,7 +138,7 @@ def test_one_format_is_read_from_two_paths(site):
 
 
 @pytest.mark.parametrize("first, protocol, port, other", (
-    ("curator", "dubbo", "main", "main-other"), ("dubbo", "dubbo", "dubbo", "main"),
+    ("curator=/services", "dubbo", "dubbo", "main"), ("dubbo", "dubbo", "dubbo", "main"),
     ("dubbo", None, "main", "main-other")))
 def test_another_format_changes_no_port_of_a_running_service(site, first, protocol, port, other):
     usual = site.instance("api", "10.0.0.1", protocol=protocol)
@@ -164,19 +166,90 @@ def test_an_instance_of_dubbo_without_a_protocol_has_the_main_port_if_it_is_alon
     assert site.ports("api") == {"main": 20880}
 
 
+@pytest.mark.parametrize("read, tree", (("curator", "/services"), ("curator=/apps", "/apps")))
 @pytest.mark.parametrize("protocol", ("dubbo", None))
-def test_dubbo_leaves_the_port_of_spring_that_curator_alone_made_it_share(site, protocol):
-    web = site.spring("api", "10.0.0.1")
-    with contextlib.closing(site):
-        site.sync("curator")
-        site.expect("api", "main", "10.0.0.1:8080")
-        site.instance("api", "10.0.0.1", protocol=protocol)
-        site.expect("api", "main", "10.0.0.1:20880", "10.0.0.1:8080")
-    site.sync(BOTH)
+def test_dubbo_does_not_share_the_port_of_spring(site, read, tree, protocol):
+    web = site.spring("api", "10.0.0.1", tree=tree)
+    site.instance("api", "10.0.0.1", tree=tree, protocol=protocol)
+    site.sync(read)
     site.expect("api", "main", "10.0.0.1:8080")
     site.zk.delete(web)
     site.expect("api", "main")
     site.expect("api", "dubbo", "10.0.0.1:20880")
+
+
+@pytest.mark.parametrize("read, tree", (("curator", "/services"), ("curator=/apps", "/apps")))
+def test_dubbo_keeps_the_main_port_that_an_earlier_release_gave_it(site, read, tree):
+    earlier = site.create(f"{tree}/api/earlier", json.dumps({"address": "10.0.0.1", "port": 20880}))
+    with contextlib.closing(site):
+        site.sync(read)
+        site.expect("api", "main", "10.0.0.1:20880")
+    site.zk.delete(earlier)
+    site.instance("api", "10.0.0.1", tree=tree)
+    site.spring("api", "10.0.0.1", tree=tree)
+    site.sync(read)
+    site.expect("api", "main-other", "10.0.0.1:8080")
+    site.expect("api", "main", "10.0.0.1:20880")
+
+
+def test_an_explicit_path_reads_no_urls(site):
+    site.url("api", "10.0.0.2")
+    site.instance("api", "10.0.0.1")
+    site.sync("curator=/services")
+    site.expect("api", "dubbo", "10.0.0.1:20880")
+
+
+@pytest.mark.parametrize("closed", (["/services", "/services/api"], ["/services/api"]), ids=("tree", "name"))
+@pytest.mark.parametrize("later", (False, True), ids=("before", "later"))
+def test_a_strangers_url_does_not_change_a_closed_name(site, closed, later):
+    def start():
+        sync = site.sync("curator")
+        site.expect("api", "dubbo", "10.0.0.1:20880")
+        return sync
+
+    site.instance("api", "10.0.0.1")
+    sync = start() if later else None
+    for path in closed:
+        site.zk.set_acls(site.root + path, [OWNER, make_acl("world", "anyone", read=True)])
+    site.url("new", "10.0.0.6")
+    site.url("api&enabled=false", "10.0.0.1")
+    site.url("api", "10.0.0.6")
+    sync = sync or start()
+    eventually(lambda: "skipping Dubbo's provider URLs of /services/api" in sync.log_tail(), what=sync.log_tail)
+    site.expect("new", "dubbo", *([] if "/services" in closed else ["10.0.0.6:20880"]))
+    assert site.resolve("api", "dubbo") == ["10.0.0.1:20880"]
+    with contextlib.closing(site):
+        sync.end()
+        site.sync(BOTH)
+        site.expect("api", "dubbo", "10.0.0.6:20880")
+
+
+def test_a_restart_of_sync_keeps_a_name_that_has_only_urls(site):
+    site.url("api", "10.0.0.1")
+    sync = site.sync("curator")
+    site.expect("api", "dubbo", "10.0.0.1:20880")
+    stat = site.zk.exists(f"{site.root}/quoll/registry/default/zookeeper/api")
+    sync.end()
+    site.spring("web", "10.0.0.2")
+    site.sync("curator")
+    site.expect("web", "main", "10.0.0.2:8080")
+    assert site.zk.exists(f"{site.root}/quoll/registry/default/zookeeper/api") == stat
+
+
+@pytest.mark.parametrize("hidden", ("/dubbo", "/dubbo/a.Api"))
+def test_unreadable_urls_neither_freeze_curators_names_nor_lose_an_endpoint(site, hidden):
+    site.url("api", "10.0.0.1")
+    with contextlib.closing(site):
+        site.sync("curator")
+        site.expect("api", "dubbo", "10.0.0.1:20880")
+    site.zk.set_acls(site.root + hidden, [make_digest_acl("other", "secret", all=True)])
+    web = site.spring("web", "10.0.0.2")
+    site.sync("curator")
+    site.expect("web", "main", "10.0.0.2:8080")
+    assert "ACL" not in site.stored("web")
+    site.zk.delete(web)
+    site.expect("web", "main")
+    assert site.resolve("api", "dubbo") == ["10.0.0.1:20880"]
 
 
 @pytest.mark.parametrize("first, second", (("spring", "url"), ("url", "spring")))
@@ -209,7 +282,7 @@ def test_a_tree_that_an_acl_hides_loses_no_endpoint(site, hidden):
     with contextlib.closing(site):
         site.sync("curator=/eu,curator=/us")
         site.expect("web", "main", "10.0.0.1:8080", "10.0.0.2:8080")
-    site.zk.set_acls(site.root + hidden, [make_digest_acl("owner", "secret", all=True)])
+    site.zk.set_acls(site.root + hidden, [OWNER])
     sync = site.sync("curator=/eu,curator=/us")
     eventually(lambda: "holding endpoint" in sync.log_tail() or "registrations unreadable" in sync.log_tail(),
                what=sync.log_tail)

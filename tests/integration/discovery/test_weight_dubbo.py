@@ -17,8 +17,8 @@ from harness.zkserver import eventually
 server = server_of_each_kind()
 BASE, PARENT = "/quoll/registry/default", "/dubbo/config/dubbo"
 RULE = f"{PARENT}/Api:1:eu.configurators"
-A, B, C = "10.1.0.1:20880", "10.1.0.2:20880", "10.1.0.3:20880"
-ON = "--registrations=dubbo", "--format=dubbo"
+A, B, C, D = (f"10.1.0.{n}:20880" for n in range(1, 5))
+ON, EXPLICIT = ("--registrations=curator",), ("--registrations=dubbo", "--format=dubbo")
 SYNC, OWNER = "--auth=digest:sync:b", make_digest_acl("sync", "b", all=True)
 
 
@@ -67,7 +67,7 @@ class Site(contextlib.ExitStack):
         """Sync has acted on all earlier changes."""
         for _ in range(2):
             self.probes += 1
-            self.register(A, f"probe{self.probes}", "Probe")
+            self.register("10.1.9.9:1", f"probe{self.probes}", "Probe")
             eventually(lambda: self.zk.exists(f"{base}/zookeeper/probe{self.probes}"))
 
 
@@ -147,15 +147,14 @@ def test_a_drain_covers_a_restart_and_outlasts_an_unreadable_record(site):
     site.expect(None)
 
 
-@pytest.mark.parametrize("on", (ON, ON[:1]), ids=("format", "no-format"))
-def test_a_rule_that_ended_without_sync_is_deleted(site, on):
+def test_a_rule_that_ended_without_sync_is_deleted(site):
     site.rules({A: 0})
     sync = site.sync()
     site.expect({A: 0, B: 100})
     sync.end()
     site.zk.delete(f"{BASE}/.weights/order")
     site.zk.delete("/dubbo/Api", recursive=True)
-    site.sync(on=on)
+    site.sync()
     site.expect(None)
 
 
@@ -200,20 +199,10 @@ def test_two_clusters_do_not_fight(site):
     site.expect({A: 5, B: 100})
 
 
-@pytest.mark.parametrize("on, by", ((ON, "0.8.0"), (ON[:1], "test (v2)")), ids=("legacy", "no-format"))
-def test_an_upgrade_writes_no_rule(site, on, by):
-    site.rules({A: 0}, by=by)
-    site.sync(on=on)
-    site.settle()
-    assert not site.zk.exists("/dubbo/config")
-
-
-def test_a_legacy_rule_does_not_hide_a_new_one(site):
-    rules = [{"target": A, "weight": 0}, {"target": "10.1.0.1", "weight": 5, "by": " (v2)"}, {"target": B, "weight": 0}]
-    record = {"schema": 1, "namespace": "zookeeper", "source": "/services/order", "rules": rules}
-    site.put(f"{BASE}/.weights/order", json.dumps(record).encode())
-    site.sync()
-    site.expect({A: 5, B: 100})
+@pytest.mark.parametrize("flags", (ON, EXPLICIT[:1], EXPLICIT), ids=("curator", "dubbo", "format"))
+def test_a_drain_needs_no_other_flag(site, flags):
+    start_and_drain(site, on=flags)
+    assert site.items() == {A: 0, B: 100}
 
 
 @pytest.mark.parametrize("hidden", ("record", "providers"))
@@ -273,19 +262,120 @@ def test_text_of_a_url_stays_out_of_the_rule(site):
     assert site.zk.get_children(PARENT) == [RULE.rsplit("/", 1)[1]]
 
 
-def test_a_registry_group_has_its_own_rules(site):
+@pytest.mark.parametrize("read", ("dubbo=/eu", "dubbo,dubbo=/eu", "curator,dubbo=/eu"))
+def test_the_rule_of_a_registry_group_is_at_both_paths_that_consumers_watch(site, read):
+    own = RULE.replace("/dubbo", "/eu", 1)
+    for address in C, D:
+        site.register(address, "stock", root="/eu")
+    site.sync(on=(f"--registrations={read}",))
+    eventually(lambda: site.zk.exists(f"{BASE}/zookeeper/stock"))
+    assert command(site, "drain", C).returncode == 0
+    assert site.items(own) == {C: 0, D: 100} and site.items() == {A: 100, B: 100, C: 0, D: 100}
+    assert command(site, "drain", C, "--undo").returncode == 0
+    assert site.items(own) is None and site.items() is None
+
+
+def test_a_url_of_another_registry_group_sets_no_weight_in_the_default_one(site):
     site.register(C, root="/eu")
-    site.rules({A: 0, C: 5})
-    site.sync(on=("--registrations=dubbo,dubbo=/eu", "--format=dubbo=/eu"))
-    site.expect({C: 5}, RULE.replace("/dubbo", "/eu", 1))
-    assert not site.zk.exists("/dubbo/config")
+    site.register(A, "stranger", query="&version=1&group=eu&weight=9999", root="/eu")
+    site.rules({C: 0})
+    site.sync(on=("--registrations=dubbo=/eu",))
+    site.expect({A: 100, B: 100, C: 0})
+
+
+def expect_drain_to_be_ignored(site, cause, address=A):
+    site.sync()
+    eventually(lambda: site.zk.exists(f"{BASE}/zookeeper/order"))
+    done = command(site, "drain", address)
+    assert done.returncode == 6 and cause in done.stderr, done.stderr
+
+
+def register_consumer(site, query):
+    url = urllib.parse.quote_plus(f"consumer://10.1.0.9/Api?application=caller&interface=Api&{query}")
+    return site.zk.create(f"/dubbo/Api/consumers/{url}", makepath=True)
+
+
+def test_a_drain_fails_while_a_consumer_reads_another_rule(site):
+    register_consumer(site, "version=1&group=eu&release=3.3.1")
+    register_consumer(site, "version=*&group=us&release=3.3.1")
+    wildcard = register_consumer(site, "version=*&group=eu&release=3.3.1")
+    expect_drain_to_be_ignored(site, "the consumer caller of Api:1:eu on 10.1.0.9 has version=*")
+    site.zk.delete(wildcard)
+    site.settle()
+    assert command(site, "drain", A).returncode == 0
+
+
+def test_a_later_consumer_that_ignores_the_rule_is_logged(site):
+    site.rules({A: 0})
+    sync = site.sync()
+    site.expect({A: 0, B: 100})
+    register_consumer(site, "version=1&group=eu&dubbo=2.0.2")
+    logs(sync, "is older than Dubbo 2.7.3")
+
+
+@pytest.mark.parametrize("address", (A, C), ids=("untagged", "tagged"))
+def test_a_drain_of_the_last_provider_with_its_tag_fails(site, address):
+    site.zk.delete(url_path(B))
+    site.register(C, query="&version=1&group=eu&dubbo.tag=gray")
+    expect_drain_to_be_ignored(site, "the other providers of Api:1:eu have another tag", address)
+    site.register(D, query="&version=1&group=eu" + "&dubbo.tag=gray" * (address == C))
+    site.settle()
+    assert command(site, "drain", address).returncode == 0
+
+
+def test_a_tag_rule_divides_the_providers_too(site):
+    site.put(f"{PARENT}/order.tag-router", f"key: order\ntags:\n- name: gray\n  addresses: ['{B}']\n".encode())
+    expect_drain_to_be_ignored(site, "have another tag")
+
+
+@pytest.mark.parametrize("kind, cause", (("hidden", "an ACL hides"), ("pattern", "sets weights by a pattern")))
+def test_a_drain_fails_beside_a_callers_rule_that_sync_cannot_follow(site, kind, cause):
+    register_consumer(site, "version=1&group=eu&release=3.3.1")
+    site.put(CALLER, b"configs:\n- match: {address: {wildcard: '10.1.*'}}\n  parameters: {weight: 0}\n")
+    if kind == "hidden":
+        site.zk.set_acls(CALLER, [OWNER])
+    expect_drain_to_be_ignored(site, cause)
+
+
+@pytest.mark.parametrize("read, cause", (("curator", "register-mode=all"), ("curator=/services", "add dubbo")))
+def test_a_drain_of_an_instance_without_urls_fails(site, read, cause):
+    for host in "10.1.0.3", "10.1.0.4":
+        instance = {"address": host, "port": 20880, "payload": {"@class": "org.apache.dubbo.ZookeeperInstance"}}
+        site.put(f"/services/stock/{host}", json.dumps(instance).encode())
+    site.sync(on=(f"--registrations={read}",))
+    eventually(lambda: site.zk.exists(f"{BASE}/zookeeper/stock"))
+    done = command(site, "drain", C)
+    assert done.returncode == 6 and cause in done.stderr, done.stderr
+
+
+def test_a_drain_reaches_providers_that_a_closed_tree_does_not_list(site):
+    for host in "10.1.0.1", "10.1.0.2":
+        site.put(f"/services/web/{host}", json.dumps({"address": host, "port": 80}).encode())
+    site.zk.set_acls("/services", [OWNER, make_acl("world", "anyone", read=True)])
+    site.sync()
+    eventually(lambda: site.zk.exists(f"{BASE}/zookeeper/web"))
+    assert command(site, "drain", "10.1.0.1").returncode == 0 and site.items() == {A: 0, B: 100}
+    assert not site.zk.exists(f"{BASE}/zookeeper/order")
+    assert command(site, "drain", "10.1.0.1", "--undo").returncode == 0 and site.items() is None
+
+
+def test_a_join_exports_no_service_with_curator_alone(site, tmp_path):
+    api = Cluster()
+    site.callback(api.stop)
+    api.put_service("shop", "order", annotations={"quoll.dev/dubbo": "Api?version=1&group=eu"})
+    site.sync("--kubeconfig", write_kubeconfig(tmp_path / "config", api.url))
+    site.settle()
+    command(site, "weight", "order.zookeeper", "order.shop", "5")
+    site.expect({A: 100, B: 100})
+    site.settle()
+    assert len(site.zk.get_children("/dubbo/Api/providers")) == 2
 
 
 def test_a_join_gives_the_old_providers_a_weight(site, tmp_path):
     api = Cluster()
     site.callback(api.stop)
     api.put_service("shop", "order", annotations={"quoll.dev/dubbo": "Api?version=1&group=eu"})
-    site.sync("--kubeconfig", write_kubeconfig(tmp_path / "config", api.url))
+    site.sync("--kubeconfig", write_kubeconfig(tmp_path / "config", api.url), on=EXPLICIT)
     site.settle()
     quoll(site.build_dir, "weight", "--zk", site.address, "order.zookeeper", "order.shop", "5")
     site.expect({A: 100, B: 100, "10.0.0.1:8080": 5})
@@ -307,20 +397,13 @@ def command(site, *args):
 
 
 def test_a_drain_succeeds_with_the_rule_of_any_cluster_and_its_undoing_removes_that(site):
-    site.sync(on=ON[:1])
-    site.settle()
-    site.register(C, "probe1", "Probe")
-    site.register(C, "probe2", "Probe")
-    site.register("10.1.0.4:20880")
-    for arguments, status in (["drain", B], 6), (["weight", "order.zookeeper", A, "5"], 0):
-        done = command(site, *arguments)
-        assert done.returncode == status and "ignored by Dubbo" in done.stderr and "--format dubbo" in done.stderr
-    assert command(site, "weight", "order.zookeeper", A, "--reset").returncode == 0
+    site.sync()
     site.sync("--cluster=west")
+    site.settle()
+    site.settle("/quoll/registry/west")
     done = command(site, "drain", B)
     assert done.returncode == 0 and "ignored" not in done.stderr and site.items()[B] == 0
     assert command(site, "drain", B, "--undo").returncode == 0 and site.items() is None
-    assert command(site, "weight", "order.zookeeper", A, "5", "--cluster=west").stderr == "" and site.items()[A] == 5
 
 
 def test_the_commands_say_that_an_operators_rule_wins(site):
@@ -382,8 +465,8 @@ def test_sync_reports_a_drain_that_remains_in_an_edited_rule(site):
     assert answer() == ""
 
 
-def start_and_drain(site):
-    site.sync()
+def start_and_drain(site, on=ON):
+    site.sync(on=on)
     eventually(lambda: site.zk.exists(f"{BASE}/zookeeper/order"))
     assert command(site, "drain", A).returncode == 0
 
@@ -414,10 +497,7 @@ def test_an_undo_fails_with_the_rule_of_a_removed_cluster(site):
     site.rules({A: 5}, "/quoll/registry/west")
     site.expect({A: 5, B: 100})
     site.sync()
-    site.sync("--cluster=east", on=("--registrations=dubbo=/eu",))
-    for address in A, B:
-        site.register(address, root="/eu")
-    eventually(lambda: all(site.zk.exists(f"/quoll/registry/{c}/zookeeper/order") for c in ("default", "east")))
+    eventually(lambda: site.zk.exists(f"{BASE}/zookeeper/order"))
     assert command(site, "drain", A).returncode in (0, 6)
     site.expect({A: 0, B: 100})
     west.end()
@@ -434,11 +514,9 @@ def test_an_undo_accepts_a_weight_of_0_that_the_writing_cluster_wants(site):
     assert command(site, "drain", A, "--undo").returncode == 0 and site.items() == {A: 100, B: 0, C: 100}
 
 
-@pytest.mark.parametrize("on", (ON, ON[:1]), ids=("operator", "no-format"))
-def test_an_undo_succeeds_without_an_item_of_sync(site, on):
-    if on == ON:
-        site.put(RULE, application_rule(A))
-    site.sync(on=on)
+def test_an_undo_succeeds_without_an_item_of_sync(site):
+    site.put(RULE, application_rule(A))
+    site.sync()
     eventually(lambda: site.zk.exists(f"{BASE}/zookeeper/order"))
     assert [command(site, "drain", A, *flags).returncode for flags in ([], ["--undo"])] == [6, 0]
 

@@ -121,6 +121,30 @@ static void test_the_longest_address_is_read_back(void **state)
     free(address);
 }
 
+static void test_an_item_follows_those_that_old_consumers_take_for_it(void **state)
+{
+    static const char *const order[] = { "\"10.0.0.0:1\"", "\"110.0.0.7:1\"", "\"10.0.0.7:12\"", "\"10.0.0.7:1\"" };
+    json_t *items = json_pack("{s:[i,s],s:[i,s],s:[i,s],s:[i,s]}", "10.0.0.7:1", 0, "order", "10.0.0.7:12", 1, "",
+                              "110.0.0.7:1", 2, "", "10.0.0.0:1", 3, "");
+    char *text = dubbo_rule_encode("A::", items, "us");
+
+    assert_true(strstr(text, order[0]) < strstr(text, order[1]) && strstr(text, order[0]) < strstr(text, order[2]));
+    assert_true(strstr(text, order[1]) < strstr(text, order[3]) && strstr(text, order[2]) < strstr(text, order[3]));
+    free(text);
+    json_decref(items);
+}
+
+static void test_each_list_of_a_tag_rule_has_a_number(void **state)
+{
+    static const char rule[] = "tags:\n- addresses: [a:1, b]\n  name: x\n- addresses:\n  - c:1\n  name: y\n";
+
+    assert_int_equal(dubbo_rule_tag_number(rule, "a:1"), 1);
+    assert_int_equal(dubbo_rule_tag_number(rule, "b:7"), 1);
+    assert_int_equal(dubbo_rule_tag_number(rule, "c:1"), 2);
+    assert_int_equal(dubbo_rule_tag_number(rule, "c:2"), 0);
+    assert_int_equal(dubbo_rule_tag_number("enabled: false\naddresses: [a:1]", "a:1"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(test_the_key_has_dubbos_other_order),
@@ -128,6 +152,8 @@ int main(void)
                                         cmocka_unit_test(test_an_edit_ends_the_ownership),
                                         cmocka_unit_test(test_only_plain_text_is_taken_from_a_url),
                                         cmocka_unit_test(test_an_item_needs_a_valid_address),
+                                        cmocka_unit_test(test_an_item_follows_those_that_old_consumers_take_for_it),
+                                        cmocka_unit_test(test_each_list_of_a_tag_rule_has_a_number),
                                         cmocka_unit_test(test_the_longest_address_is_read_back) };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

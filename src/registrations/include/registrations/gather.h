@@ -27,6 +27,9 @@ struct registration_tree {
     struct dubbo_providers *dubbo; /* NULL in other formats */
     const struct registration_tree *twin; /* the other format in this znode; NULL: none */
     uint64_t round;                       /* of the cache, at registration_reader_note_change */
+    /* Dubbo's default tree, which a plain `curator` adds. The operator has not chosen to trust its writers, so they can
+     * neither add endpoints to a closed name (dubbo_providers.h) nor delay the other trees, and no join writes to it. */
+    bool is_implied;
 };
 
 struct registration_reader {
@@ -48,7 +51,8 @@ struct registration_reader {
 
 /* from: FORMAT[=PATH]. RC_INVAL leaves nothing to release. */
 int registration_reader_init(struct registration_reader *r, const char *from, struct failure *err);
-/* The same for FORMAT[=PATH],... A comma belongs to a PATH unless a format follows it. */
+/* The same for FORMAT[=PATH],... A comma belongs to a PATH unless a format follows it. `curator` without a PATH
+ * implies `dubbo`. */
 int registration_reader_init_list(struct registration_reader *r, const char *list, struct failure *err);
 int registration_reader_check_list(const char *list, struct failure *err);
 /* RC_INVAL, RC_IO. r must not move afterwards. */
@@ -75,6 +79,7 @@ struct gathered {
     bool inherited;            /* the roster has got what was listed before */
     bool is_alias;             /* the name in use has capitals, and this Service is its second one */
     bool name_logged;
+    bool has_unlisted;        /* Dubbo providers that are not in the roster, although drains apply to them */
     struct strmap complaints; /* the lines that were logged, and are still true */
 };
 

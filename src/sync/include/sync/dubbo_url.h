@@ -1,6 +1,7 @@
 /* dubbo_url.h - where Apache Dubbo registers providers, and the URL that is the name of a provider's znode.
  *
  * Layout     ROOT/<interface>/providers/<URL>   interface level, read by Dubbo 2 and 3
+ *            ROOT/<interface>/consumers/<URL>   all consumers, except those of Dubbo 3 with FORCE_APPLICATION
  *            APPLICATIONS/<application>/<id>    application level, in Curator's format, read by Dubbo 3
  *            ROOT/mapping/<interface>           the applications that provide the interface, with commas between them
  *            ROOT/metadata/<application>/<rev>  the interfaces of the instances that have this revision
@@ -14,7 +15,6 @@
 #include "registry/model.h"
 
 #define DUBBO_ROOT     "/dubbo"
-#define DUBBO_PACKAGE  "org.apache.dubbo."
 #define DUBBO_SERVICES "/services"
 /* APPLICATIONS for this ROOT, borrowed. The `group` of a registry address moves both to one znode. */
 const char *dubbo_applications_root(const char *root);
@@ -33,13 +33,15 @@ struct dubbo_url {
     char *text;                  /* owned; all other strings point into it */
     const char *protocol, *host; /* not empty; an IPv6 address has no brackets and no zone */
     const char *path;            /* without its first slash; usually the interface */
-    uint16_t port;               /* not 0 */
+    uint16_t port;               /* not 0, except in a consumer's URL */
     struct VEC(struct kv) params;
 };
 
 /* Decodes the name of a znode. RC_MALFORMED or RC_TOOBIG, with the reason in err, which never quotes the URL: it may
  * contain a password or a token. */
 int dubbo_url_decode(const char *name, struct dubbo_url *ret, struct failure *err);
+/* The same for a znode below `consumers`, whose URL needs no port. */
+int dubbo_consumer_decode(const char *name, struct dubbo_url *ret);
 void dubbo_url_done(struct dubbo_url *u);
 /* The value of a parameter, or of "default.KEY" as Dubbo 2.6 writes it; "" if there is neither. */
 const char *dubbo_url_param(const struct dubbo_url *u, const char *key);
@@ -50,8 +52,5 @@ char *dubbo_url_encode(const char *text);
 #define DUBBO_TOKEN_ENCODED "%26token%3D" /* in the name of a URL's znode */
 /* The text with *** for the value of each token in the names of URLs' znodes. Owned. */
 char *dubbo_hide_tokens(const char *text);
-
-/* Is this the data of an instance that a Dubbo provider has registered? */
-bool dubbo_is_instance(struct buf data);
 
 #endif

@@ -29,7 +29,6 @@ struct joined_ops VEC(struct joined_op); /* additions, all below one parent; the
 
 const char *sync_mark(const struct sync *s, bool joined); /* of the copies of --format, or of joined pods */
 bool sync_kube_is_lost(const struct sync *s);
-bool sync_has_dubbo_format(const struct sync *s, const char *root);
 
 /* Starts the changes unless they have to wait, and takes them. *state is NULL at first, and again when nothing is left to do.
  * The end of a write is reported to sync_follow_paths as a change of the name's record.
