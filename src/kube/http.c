@@ -31,6 +31,7 @@ struct http {
     uv_idle_t soon;        /* a timer of 0 ms that starts itself anew keeps libuv 1.44 from all sockets */
     uv_idle_t again;       /* see curl_read_again */
     curl_socket_t read_fd; /* the socket that was readable last */
+    int watch_error;       /* of libuv, for a socket that it cannot watch; 0: none */
     struct list requests;
     /* The health check. */
     uv_timer_t health;
@@ -67,6 +68,7 @@ struct kube_request {
 };
 
 static void drain(struct http *h);
+static void drop_connections(struct http *h, CURLcode result, const char *why);
 static void health_schedule(struct http *h);
 
 /* ---- libcurl's sockets and timer on the loop ---- */
@@ -160,19 +162,21 @@ static int curl_wants_timer(CURLM *multi, long timeout_ms, void *data)
     return 0;
 }
 
-static struct http_socket *socket_open(struct http *h, curl_socket_t fd)
+static int socket_open(struct http *h, curl_socket_t fd, struct http_socket **ret)
 {
     struct http_socket *s = x_calloc(1, sizeof *s);
     s->http = h;
     s->fd = fd;
-    if (uv_poll_init_socket(h->loop, &s->poll, fd) != 0) {
+    int rc = uv_poll_init_socket(h->loop, &s->poll, fd);
+    if (rc < 0) {
         free(s);
-        return NULL;
+        return rc;
     }
     s->poll.data = s;
     h->open_handles++;
     curl_multi_assign(h->multi, fd, s);
-    return s;
+    *ret = s;
+    return 0;
 }
 
 static int curl_wants_socket(CURL *easy, curl_socket_t fd, int what, void *data, void *socket_data)
@@ -188,10 +192,14 @@ static int curl_wants_socket(CURL *easy, curl_socket_t fd, int what, void *data,
         }
         return 0;
     }
-    if (!s && !(s = socket_open(h, fd)))
-        return -1;
     int events = (what & CURL_POLL_IN ? UV_READABLE : 0) | (what & CURL_POLL_OUT ? UV_WRITABLE : 0);
-    return uv_poll_start(&s->poll, events, curl_on_poll) == 0 ? 0 : -1;
+    int rc = s ? 0 : socket_open(h, fd, &s);
+    if (rc == 0)
+        rc = uv_poll_start(&s->poll, events, curl_on_poll);
+    /* After an error from this callback, libcurl would refuse new requests. So drain fails the current ones instead. */
+    if (rc < 0)
+        h->watch_error = rc;
+    return 0;
 }
 
 /* ---- one request ---- */
@@ -490,6 +498,12 @@ static void drain(struct http *h)
         r->done = true;
         r->result = msg->data.result;
     }
+    if (h->watch_error) {
+        struct failure why;
+
+        (void)failure_set(&why, 0, "cannot watch the connection: %s", uv_strerror(h->watch_error));
+        drop_connections(h, CURLE_COULDNT_CONNECT, why.text);
+    }
     while (!h->closing && drain_one(h))
         ;
     health_schedule(h);
@@ -544,18 +558,20 @@ static int64_t health_due_ms(const struct http *h)
 }
 
 /* libcurl cannot close a single connection, so the multi handle is replaced with all that it holds. */
-static void drop_connections(struct http *h)
+static void drop_connections(struct http *h, CURLcode result, const char *why)
 {
     LIST_EACH(it, &h->requests)
     {
         struct kube_request *r = CONTAINER_OF(it, struct kube_request, link);
         curl_multi_remove_handle(h->multi, r->easy);
+        if (r->done)
+            continue;
         r->done = true;
-        r->result = CURLE_OPERATION_TIMEDOUT;
-        (void)snprintf(r->error, sizeof r->error, "connection lost: no response to a health check within %d s",
-                       PROBE_TIMEOUT_MS / 1000);
+        r->result = result;
+        (void)snprintf(r->error, sizeof r->error, "%s", why);
     }
     curl_multi_cleanup(h->multi);
+    h->watch_error = 0;
     multi_open(h);
 }
 
@@ -573,8 +589,13 @@ static void health_on_timer(uv_timer_t *timer)
         http_cancel(h->probe);
         h->probe = NULL;
         h->probe_failed = false;
-        if (h->heard_ms < h->probed_ms)
-            drop_connections(h);
+        if (h->heard_ms < h->probed_ms) {
+            struct failure why;
+
+            (void)failure_set(&why, 0, "connection lost: no response to a health check within %d s",
+                              PROBE_TIMEOUT_MS / 1000);
+            drop_connections(h, CURLE_OPERATION_TIMEDOUT, why.text);
+        }
     }
     drain(h);
 }

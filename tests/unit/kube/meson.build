@@ -1,4 +1,4 @@
-names = ['access', 'confirmation', 'informer', 'kubeconfig', 'lenient_json', 'manifest_gaps', 'manifests', 'normalize',
+names = ['access', 'confirmation', 'http', 'informer', 'kubeconfig', 'lenient_json', 'manifest_gaps', 'manifests', 'normalize',
   'selector', 'stream', 'validate', 'yaml_doc']
 unit += fake_time_dep
 foreach faked : ['http_new', 'http_close', 'http_start', 'http_cancel']
