@@ -138,6 +138,14 @@ static bool target_follow_alias(const struct svc_table *t, const struct target_q
            target_resolve(t, &link, s->external_name, found, NULL) == 0;
 }
 
+/* Is the name "_PORT._PROTOCOL.NAME" with another protocol than the caller's? */
+static bool target_names_other_protocol(const struct target_query *q)
+{
+    const char *own = q->udp ? "._udp." : "._tcp.";
+
+    return q->name[0] == '_' && strncasecmp(q->name + strcspn(q->name, "."), own, strlen(own)) != 0;
+}
+
 int target_find(const struct svc_table *t, const struct target_query *q, struct svc_target *ret, struct failure *err)
 {
     struct svc_target found = { 0 };
@@ -147,7 +155,10 @@ int target_find(const struct svc_table *t, const struct target_query *q, struct 
 
     if (rc < 0)
         return rc;
-    if (!wanted[0] && q->name[0] == '_' && strcasestr(q->name, q->udp ? "._udp." : "._tcp.")) {
+    if (target_names_other_protocol(q))
+        return failure_set(err, RC_INVAL, "protocol mismatch: %s is not a %s port; name a port of that protocol",
+                           q->name, q->udp ? "UDP" : "TCP");
+    if (!wanted[0] && q->name[0] == '_') {
         (void)snprintf(text, sizeof(text), "%.*s", (int)strcspn(q->name + 1, "."), q->name + 1);
         str_lower(text);
         wanted = text;

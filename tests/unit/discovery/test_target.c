@@ -84,11 +84,12 @@ static void test_an_srv_name_chooses_the_port(void **state)
     assert_string_equal(find("_grpc._tcp.two.shop", "http"), "two:80");
 }
 
-/* Port mappings of earlier releases work this way. */
-static void test_an_srv_name_of_the_other_protocol_leaves_the_only_port(void **state)
+static void test_an_srv_name_of_the_other_protocol_is_refused(void **state)
 {
-    assert_string_equal(find("_dns._udp.one.shop", ""), "one:80");
-    assert_string_equal(find_as("_web._tcp.one.shop", "", true), "one:53");
+    assert_string_equal(find("_dns._udp.one.shop", ""),
+                        "protocol mismatch: _dns._udp.one.shop is not a TCP port; name a port of that protocol");
+    assert_string_equal(find_as("_web._tcp.one.shop", "", true),
+                        "protocol mismatch: _web._tcp.one.shop is not a UDP port; name a port of that protocol");
 }
 
 static void test_an_alias_passes_its_port_number_on(void **state)
@@ -124,7 +125,7 @@ int main(void)
         SCENE(test_a_wrong_or_ambiguous_port_lists_the_right_ones),
         SCENE(test_a_service_without_ports_accepts_any_number),
         SCENE(test_an_srv_name_chooses_the_port),
-        SCENE(test_an_srv_name_of_the_other_protocol_leaves_the_only_port),
+        SCENE(test_an_srv_name_of_the_other_protocol_is_refused),
         SCENE(test_an_alias_passes_its_port_number_on),
         SCENE(test_a_host_outside_and_a_cycle_end_at_an_external_name),
         SCENE(test_missing_services_are_reported_as_dependencies),

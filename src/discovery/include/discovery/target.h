@@ -29,8 +29,8 @@ struct svc_target {
     const struct outside_view *view; /* has the addresses to use in place of the entry's endpoints; may be NULL */
 };
 
-/* The errors of resolve, and RC_INVAL if the Service has no such port or the choice is ambiguous. After an error of
- * target_apply_outside, *ret is set all the same. */
+/* The errors of resolve, and RC_INVAL if the Service has no such port, the choice is ambiguous, or the name has
+ * another protocol. After an error of target_apply_outside, *ret is set all the same. */
 int target_find(const struct svc_table *t, const struct target_query *q, struct svc_target *ret, struct failure *err);
 /* The last step of target_find. After table_set_outside, it sets the view.
  * RC_NOTFOUND: the target has no outside address. RC_UNAVAIL: that address is unknown. */
