@@ -4,6 +4,7 @@
  *   ./watch 127.0.0.1:2181 /
  *
  * Runs on the caller's libuv loop; ctrl-C ends it. */
+#include <signal.h>
 #include <stdio.h>
 #include <uv.h>
 
@@ -51,6 +52,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: %s SERVERS PATH\n", argv[0]);
         return 2;
     }
+    signal(SIGPIPE, SIG_IGN); /* on our own loop, a write to a closed connection would raise it */
     struct app app = { 0 };
     uv_loop_t *loop = uv_default_loop();
     struct quoll_options options = { .size = sizeof(options), .servers = argv[1], .loop = loop, .on_log = on_log };
