@@ -56,6 +56,8 @@ sources += files(
   'config/config_zk.c',
   'config/follow.c',
   'config/program.c',
+  'config/drain_watch.c',
+  'config/last_lists.c',
   'config/reload_note.c',
 )
 sources += files(

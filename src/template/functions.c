@@ -5,13 +5,9 @@
 #include <lua5.4/lualib.h>
 #include <sys/stat.h>
 
-#include "base/escape.h"
 #include "base/str.h"
 #include "base/textfile.h"
 #include "discovery/needs.h"
-#include "discovery/select.h"
-#include "registry/drain.h"
-#include "registry/labels.h"
 
 #define FILE_MAX (16u << 20)
 
@@ -124,52 +120,6 @@ static int lua_below(lua_State *L)
 
 /* ---- services ---- */
 
-/* Any program that registers chooses such a text, so it must not add a line to the file. */
-static void push_line(lua_State *L, const char *text)
-{
-    char *line = escape_line_dup(buf_str(text));
-
-    lua_pushstring(L, line);
-    free(line);
-}
-
-static void push_labels(lua_State *L, const struct endpoint_registration *r)
-{
-    json_t *labels = labels_of(r), *value;
-    const char *key;
-
-    lua_newtable(L);
-    json_object_foreach(labels, key, value)
-    {
-        push_line(L, json_string_value(value));
-        lua_setfield(L, -2, key);
-    }
-    json_decref(labels);
-}
-
-static void push_endpoint(lua_State *L, const struct resolve_item *item)
-{
-    char address[IP_TEXT_MAX], label[IP_TEXT_MAX];
-
-    ip_format(&item->ip, address);
-    ip_label(&item->ip, label);
-    lua_createtable(L, 0, 6);
-    lua_pushstring(L, item->hostname[0] ? item->hostname : label);
-    lua_setfield(L, -2, "name");
-    lua_pushstring(L, address);
-    lua_setfield(L, -2, "address");
-    lua_pushinteger(L, item->port);
-    lua_setfield(L, -2, "port");
-    push_line(L, item->node);
-    lua_setfield(L, -2, "node");
-    push_line(L, item->registration && item->registration->zone[0] ? item->registration->zone : item->zone);
-    lua_setfield(L, -2, "zone");
-    lua_pushinteger(L, item->registration ? item->registration->weight : WEIGHT_DEFAULT);
-    lua_setfield(L, -2, "weight");
-    push_labels(L, item->registration ? item->registration : &(struct endpoint_registration){ 0 });
-    lua_setfield(L, -2, "labels");
-}
-
 static bool note_unread_services(struct rendering *r, const struct resolve_query *q)
 {
     struct strs paths = { 0 };
@@ -184,72 +134,34 @@ static bool note_unread_services(struct rendering *r, const struct resolve_query
     return any;
 }
 
-/* How many endpoints count toward `min` because an operator has taken them out. Rules of weight 0 often stand for a long
- * time, so they count only if they explain every endpoint that is not ready. */
-static lua_Integer count_taken_out(const struct svc_table *services, const char *name, bool with_weight_rules)
-{
-    struct resolve_result all;
-    lua_Integer drained = 0, ruled_out = 0, not_ready = 0;
-
-    if (resolve(services, &(struct resolve_query){ .name = name, .endpoints = true, .all = true }, &all, NULL) < 0)
-        return 0;
-    for (size_t i = 0; i < all.count; i++) {
-        const struct endpoint_registration *r = all.items[i].registration;
-        not_ready += !all.items[i].ready;
-        drained += r && strcmp(r->rule, RULE_OF_DRAIN) == 0;
-        ruled_out += r && r->rule[0] && r->weight == 0;
-    }
-    resolve_done(&all);
-    return with_weight_rules && ruled_out == not_ready ? ruled_out : drained;
-}
-
-/* endpoints(name, min, drain): those that are ready. Only a template that sets `drain` expects none despite `min`. */
+/* endpoints(name, min, drain): see endpoints.h. */
 static int lua_endpoints(lua_State *L)
 {
-    const struct svc_table *services = rendering_of(L)->data->services;
-    const struct resolve_query q = { .name = luaL_checkstring(L, 1), .endpoints = true };
-    lua_Integer min = luaL_optinteger(L, 2, 0);
-    bool drain = lua_toboolean(L, 3);
-    struct resolve_result found = { 0 };
+    struct rendering *r = rendering_of(L);
+    const lua_Integer min = luaL_optinteger(L, 2, 0);
+    const struct endpoints_query q = { .name = luaL_checkstring(L, 1),
+                                       .min = (size_t)MAX(min, 0),
+                                       .may_be_empty = lua_toboolean(L, 3) };
     struct failure err = { "" };
+    json_t *list;
 
-    if (rendering_of(L)->data->services_are_secret)
-        rendering_of(L)->outcome = TEMPLATE_SECRET;
-    if (note_unread_services(rendering_of(L), &q)) { /* it continues only to find the others in the same run */
-        lua_newtable(L);
+    if (r->data->services_are_secret)
+        r->outcome = TEMPLATE_SECRET;
+    if (note_unread_services(r, &(struct resolve_query){ .name = q.name, .endpoints = true })) {
+        lua_newtable(L); /* it continues only to find the others in the same run */
         return 1;
     }
-    if (!services)
+    if (!r->data->services)
         return want(L, TEMPLATE_WANTS_SERVICES, "");
-    int rc = resolve(services, &q, &found, &err);
-    if (rc < 0 && rc != RC_NOTFOUND && rc != RC_UNAVAIL)
+    enum template_outcome outcome = endpoints_list(&r->endpoints, r->data, &q, &list, &err);
+    if (outcome == TEMPLATE_FAILED)
         return luaL_error(L, "%s", err.text);
-    if (rc == RC_UNAVAIL || (rc < 0 && found.entry)) { /* unknown, or the port was renamed: no endpoint has gone */
+    if (outcome == TEMPLATE_WAITS) {
         lua_pushstring(L, err.text);
         return wait_for_it(L);
     }
-    if (rc == 0 && found.entry->svc->type == SVC_EXTERNAL_NAME) {
-        lua_pushfstring(L, "waiting for endpoints: %s is an ExternalName Service, which has none", q.name);
-        return wait_for_it(L);
-    }
-    uint8_t family = rc == 0 ? select_family(found.entry) : 0;
-    lua_Integer count = 0;
-    lua_newtable(L);
-    for (size_t i = 0; i < found.count; i++) {
-        const struct resolve_item *item = &found.items[i];
-        if (family && item->ip.family != family)
-            continue;
-        if (strcmp(item->port_name, found.items[0].port_name) != 0 || item->proto != found.items[0].proto)
-            return luaL_error(L, "ambiguous port: %s has several; name one, such as _%s._%s.%s", q.name,
-                              found.items[0].port_name, svc_proto_label(found.items[0].proto), q.name);
-        push_endpoint(L, item);
-        lua_rawseti(L, -2, ++count);
-    }
-    if (count < min && ((count == 0 && !drain) || count + count_taken_out(services, q.name, drain) < min)) {
-        lua_pushfstring(L, "waiting for endpoints: %s has %d ready, min is %d", q.name, (int)count, (int)min);
-        return wait_for_it(L);
-    }
-    resolve_done(&found);
+    json_push(L, list);
+    json_decref(list);
     return 1;
 }
 
@@ -375,7 +287,7 @@ static const char in_lua[] = "local endpoint = { __tostring = function(e)\n"
                              "function tree(path) return list(below(path, true)) end\n"
                              "function service(name, options)\n"
                              "    local found = endpoints(name, options and options.min, options and options.drain)\n"
-                             "    for _, e in ipairs(found) do setmetatable(e, endpoint) end\n"
+                             "    for _, e in ipairs(found) do setmetatable(e, endpoint).host = nil end\n"
                              "    return list(found)\n"
                              "end\n"
                              "function join(items, separator)\n"

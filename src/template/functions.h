@@ -5,7 +5,7 @@
 #include <lua5.4/lua.h>
 
 #include "base/map.h"
-#include "template/template.h"
+#include "endpoints.h"
 
 enum { RENDERING_TEXT_MAX = 64 << 20 };
 
@@ -13,7 +13,8 @@ enum { RENDERING_TEXT_MAX = 64 << 20 };
 struct rendering {
     const struct template_data *data;
     struct wr text;
-    struct strmap unread;          /* the paths for TEMPLATE_WANTS_SERVICES; if there is any, that is the outcome */
+    struct strmap unread; /* the paths for TEMPLATE_WANTS_SERVICES; if there is any, that is the outcome */
+    struct endpoints_state endpoints;
     enum template_outcome outcome; /* so far; what ends the program early says why */
 };
 
@@ -25,6 +26,7 @@ int functions_locate(lua_State *L);
 /* json and tojson. */
 int json_to_lua(lua_State *L);
 int json_from_lua(lua_State *L);
+void json_push(lua_State *L, json_t *j); /* as a Lua value */
 /* Replaces a number that json() has read by its text, if Lua's 14 digits would round it. May push values. */
 void json_keep_digits(lua_State *L, int at);
 

@@ -75,8 +75,6 @@ static int lua_list_length(lua_State *L)
     return 1;
 }
 
-static void push_json(lua_State *L, json_t *j);
-
 static void push_json_map(lua_State *L, json_t *map)
 {
     const char *key;
@@ -90,7 +88,7 @@ static void push_json_map(lua_State *L, json_t *map)
         if (json_is_null(item))
             lua_pushboolean(L, true);
         else
-            push_json(L, item);
+            json_push(L, item);
         lua_setfield(L, json_is_null(item) ? -2 : -4, key);
     }
     lua_setfield(L, -2, "nulls");
@@ -103,7 +101,7 @@ static void push_json_list(lua_State *L, const json_t *list)
 
     lua_newtable(L);
     for (size_t i = 1; i <= json_array_size(list); i++) {
-        push_json(L, json_array_get(list, i - 1));
+        json_push(L, json_array_get(list, i - 1));
         last_null = lua_isnil(L, -1) ? (lua_Integer)i : last_null;
         lua_rawseti(L, -2, (lua_Integer)i);
     }
@@ -117,7 +115,7 @@ static void push_json_list(lua_State *L, const json_t *list)
     lua_setmetatable(L, -2);
 }
 
-static void push_json(lua_State *L, json_t *j)
+void json_push(lua_State *L, json_t *j)
 {
     luaL_checkstack(L, 6, "JSON");
     switch (json_typeof(j)) {
@@ -160,7 +158,7 @@ int json_to_lua(lua_State *L)
                           : code == json_error_stack_overflow ? ": nested too deeply"
                                                               : "");
     }
-    push_json(L, j);
+    json_push(L, j);
     json_decref(j);
     return 1;
 }

@@ -163,6 +163,8 @@ static _Noreturn void run_program(const struct template *t, const struct templat
         r.outcome = TEMPLATE_FAILED;
     if (rc == LUA_ERRMEM) /* which calls no handler */
         budget_exceeded();
+    if (r.outcome <= TEMPLATE_SECRET) /* for take_lists */
+        (void)dprintf(out, "%s%c%s%c", endpoints_encode_lists(&r.endpoints), '\0', wr_cstr(&r.endpoints.held), '\0');
     if (r.outcome >= TEMPLATE_WAITS)
         (void)fd_write_all(out, buf_str(lua_tostring(L, -1)));
     else
@@ -206,7 +208,29 @@ static bool read_to_end(int fd, pid_t pid, struct wr *text)
     }
 }
 
-enum template_outcome template_render(const struct template *t, const struct template_data *data, struct wr *text)
+void template_lists_done(struct template_lists *lists)
+{
+    free(lists->encoded);
+    free(lists->held);
+    *lists = (struct template_lists){ 0 };
+}
+
+/* Removes the two strings that precede a text which is done. */
+static void take_lists(struct wr *text, size_t start, struct template_lists *lists)
+{
+    const char *encoded = wr_cstr(text) + start;
+    const char *held = encoded + strlen(encoded) + 1;
+    const size_t len = (size_t)(held - encoded) + strlen(held) + 1;
+
+    ASSERT(len <= text->n - start);
+    template_lists_done(lists);
+    *lists = (struct template_lists){ .encoded = x_strdup(encoded), .held = x_strdup(held) };
+    text->n -= len;
+    memmove(text->p + start, text->p + start + len, text->n - start);
+}
+
+enum template_outcome template_render(const struct template *t, const struct template_data *data, struct wr *text,
+                                      struct template_lists *lists)
 {
     int fds[2], status = 0;
     size_t before = text->n;
@@ -231,6 +255,8 @@ enum template_outcome template_render(const struct template *t, const struct tem
     close(fds[0]);
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
+    if (WIFEXITED(status) && WEXITSTATUS(status) <= TEMPLATE_SECRET)
+        take_lists(text, before, lists);
     if (WIFEXITED(status))
         return (enum template_outcome)WEXITSTATUS(status);
     text->n = before;

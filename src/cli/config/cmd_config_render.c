@@ -3,6 +3,7 @@
  * A round makes all texts from one state, and only then writes files. What does not succeed leaves the files as
  * they are, and is tried again: after the next change, and after a while. */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "config_parts.h"
 #include "config_zk.h"
@@ -10,6 +11,8 @@
 #include "base/str.h"
 #include "client/inside.h"
 #include "discovery/needs.h"
+#include "drain_watch.h"
+#include "last_lists.h"
 #include "process/hook.h"
 #include "program.h"
 #include "reload_note.h"
@@ -52,6 +55,8 @@ struct target {
     struct atomic_file file;
     struct wr text;
     bool secret;
+    struct template_lists lists;   /* of the text */
+    struct template_lists written; /* of the file */
 };
 
 struct renderer {
@@ -66,6 +71,7 @@ struct renderer {
     struct strs needed; /* the Services that templates have asked for */
     struct wr unread;   /* those that are new in this run, as lines */
     unsigned service_runs;
+    struct drain_watch drains; /* opened when a name is first held */
     uv_timer_t acl_timer;
     bool acls_due;
 };
@@ -173,6 +179,16 @@ static int need_services(struct renderer *r)
 
 /* ---- a round ---- */
 
+/* Waiting for one name would leave the others outdated. That is harmless only before the first file is written, or if
+ * the exit status reports it. */
+static bool holds_names(const struct renderer *r)
+{
+    for (size_t i = 0; !once && i < r->count; i++)
+        if (access(r->targets[i].path, F_OK) == 0)
+            return true;
+    return false;
+}
+
 /* Makes the text of one file, from what was read. ASK_MORE: it needs what was not. */
 static int make_text(struct renderer *r, struct target *t)
 {
@@ -181,10 +197,14 @@ static int make_text(struct renderer *r, struct target *t)
                                         .known = (const char *const *)r->f.roots.items,
                                         .known_count = r->f.roots.len,
                                         .services = r->services,
-                                        .services_are_secret = r->services_are_secret };
+                                        .services_are_secret = r->services_are_secret,
+                                        .last_lists = t->written.encoded,
+                                        .holds_names = holds_names(r),
+                                        .is_drained = drain_watch_covers,
+                                        .drains = &r->drains };
 
     wr_reset(&t->text);
-    enum template_outcome outcome = template_render(t->template, &data, &t->text);
+    enum template_outcome outcome = template_render(t->template, &data, &t->text, &t->lists);
     const char *text = wr_cstr(&t->text);
     t->secret = outcome == TEMPLATE_SECRET;
     switch (outcome) {
@@ -309,6 +329,33 @@ static int reload_if_due(struct renderer *r)
     return EXIT_OK;
 }
 
+static void report_held(const struct target *t)
+{
+    char **lines = str_split(t->lists.held, "\n", NULL);
+
+    for (char **line = lines; *line; line++)
+        log_warn("render", "too few endpoints for %s: %s", t->path, *line);
+    if (!t->lists.held[0])
+        log_info("render", "enough endpoints again for %s", t->path);
+    str_split_free(lines);
+}
+
+/* The file has the text now, so the next rendering may hold its lists. */
+static void keep_lists(struct renderer *r, struct target *t)
+{
+    struct failure err = { "" };
+
+    if (strcmp(t->lists.held, t->written.held) != 0)
+        report_held(t);
+    if (t->lists.held[0] && r->drains.len == 0)
+        drain_watch_open(&r->drains, &r->f, render_registry_root(), render_cluster());
+    if (strcmp(t->lists.encoded, t->written.encoded) != 0 && last_lists_write(t->path, t->lists.encoded, &err) < 0)
+        log_warn("render", "cannot store the endpoints for the next start: %s", err.text);
+    template_lists_done(&t->written);
+    t->written = t->lists;
+    t->lists = (struct template_lists){ 0 };
+}
+
 static int print_text(const struct renderer *r)
 {
     const struct target *t = &r->targets[0];
@@ -327,6 +374,8 @@ static int make_round(struct renderer *r)
         return code == EXIT_OK ? print_text(r) : code;
     if (code == EXIT_OK)
         code = write_targets(r);
+    for (size_t i = 0; code == EXIT_OK && i < r->count; i++)
+        keep_lists(r, &r->targets[i]);
     int reloaded = reload_if_due(r); /* also if new texts have to wait */
     if (code == EXIT_OK)
         code = reloaded;
@@ -421,6 +470,7 @@ static int render_with_zookeeper(struct renderer *r)
     uv_close((uv_handle_t *)&r->acl_timer, NULL);
     if (r->services)
         table_detach(r->services);
+    drain_watch_close(&r->drains);
     follower_close(&r->f);
     program_close(&r->program);
     zk_close(&r->f.z);
@@ -437,6 +487,8 @@ static int open_target(struct target *t, char *spec)
         *colon = '\0';
     t->path = colon ? colon + 1 : NULL;
     prints |= !colon;
+    if (t->path)
+        t->written = (struct template_lists){ .encoded = last_lists_read(t->path), .held = x_strdup("") };
     return template_open(spec, &t->template, &err) < 0 ? complain(EXIT_USAGE, "%s", err.text) : EXIT_OK;
 }
 

@@ -376,6 +376,18 @@ def test_haproxy(render, registry, build_dir):
         s.server_close()
 
 
+@pytest.mark.parametrize("weights, scaled", [((100, 5), (100, 5)), ((500, 100), (256, 51)),
+                                             ((10000, 5000, 1), (256, 128, 1))])
+def test_the_haproxy_example_scales_weights_together(render, registry, weights, scaled):
+    registry.service("weighted")
+    registry.serve("weighted", 80, *({"address": f"127.0.0.{n}", "registration": {"weight": weight}}
+                                     for n, weight in enumerate(weights, 1)))
+    example = (EXAMPLES / "haproxy.cfg.tmpl").read_text()
+    render.template(example.replace("_http._tcp.my-service.default", "weighted.shop"))
+    assert render.once("-t", "a.tmpl:a", "--check", 'haproxy -c -q -f "$QUOLL_FILE"').returncode == 0
+    assert tuple(int(line.split()[4]) for line in render.read().splitlines() if line.endswith(" check")) == scaled
+
+
 def test_nginx(render, registry):
     """examples/config: as nginx wants it."""
     serve_example(registry, "fd00::1", 8080, "IPv6")

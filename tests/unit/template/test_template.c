@@ -96,7 +96,8 @@ static int tear_down(void **state)
 }
 
 /* The text, or what is wrong; in both cases without the name of the template's file. */
-static enum template_outcome render(const struct template_data *data, const char *source, char *ret, size_t size)
+static enum template_outcome render_lists(const struct template_data *data, const char *source, char *ret, size_t size,
+                                          struct template_lists *lists)
 {
     char path[] = "/tmp/quoll-template-XXXXXX";
     struct template *t = NULL;
@@ -108,7 +109,7 @@ static enum template_outcome render(const struct template_data *data, const char
     close(fd);
     int rc = template_open(path, &t, &err);
     unlink(path);
-    enum template_outcome outcome = rc < 0 ? TEMPLATE_FAILED : template_render(t, data, &text);
+    enum template_outcome outcome = rc < 0 ? TEMPLATE_FAILED : template_render(t, data, &text, lists);
     const char *got = rc < 0 ? err.text : wr_cstr(&text);
     (void)snprintf(ret, size, "%s", got + (strncmp(got, path, strlen(path)) == 0 ? strlen(path) + 1 : 0));
     wr_done(&text);
@@ -116,19 +117,75 @@ static enum template_outcome render(const struct template_data *data, const char
     return outcome;
 }
 
+static enum template_outcome render(const struct template_data *data, const char *source, char *ret, size_t size)
+{
+    struct template_lists lists = { 0 };
+    enum template_outcome outcome = render_lists(data, source, ret, size, &lists);
+
+    template_lists_done(&lists);
+    return outcome;
+}
+
+#define AT(n)       "{\"address\":\"10.2.0." #n "\"}"
+#define NAMED(n)    "{\"address\":\"10.2.0." #n "\",\"registration\":{\"weight\":100,\"host\":\"app" #n "\"}}"
+#define PLACEHOLDER "255.255.255.255:1"
+
+static bool is_this_host(const void *drained, const char *host, uint16_t port)
+{
+    return drained && strcmp(drained, host) == 0;
+}
+
+static void test_a_name_below_min_keeps_its_last_list_without_what_is_taken_out(void **state)
+{
+    static const struct {
+        const char *slice; /* NULL: the Service is gone */
+        const char *drained, *expected;
+    } steps[] = {
+        { .slice = NULL, .expected = PLACEHOLDER },
+        { .slice = SLICE(AT(1) "," AT(2) "," NAMED(4) "," AT(5)), .expected = "10.2.0.1 10.2.0.2 10.2.0.4 10.2.0.5" },
+        { .slice = SLICE(AT(2)), .expected = "10.2.0.1 10.2.0.2 10.2.0.4 10.2.0.5" },
+        { .slice = SLICE(RULED_OUT("version=2") "," FAILING), .expected = "10.2.0.2 10.2.0.4 10.2.0.5" },
+        { .slice = NULL, .drained = "app4", .expected = "10.2.0.2 10.2.0.5" },
+        { .slice = SLICE(AT(6)), .drained = "10.2.0.2", .expected = "10.2.0.5 10.2.0.6" },
+        { .slice = NULL, .drained = "10.2.0.5", .expected = "10.2.0.6" },
+        { .slice = NULL, .drained = "10.2.0.6", .expected = PLACEHOLDER },
+        { .slice = SLICE(AT(7)), .expected = "10.2.0.7" },
+    };
+    const struct world *w = *state;
+    struct template_lists lists = { 0 };
+
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        struct template_data data = w->data;
+        char text[200];
+
+        table_remove(w->table, "shop/held", 1);
+        if (steps[i].slice) {
+            table_put(w->table, "shop/held", "{\"schema\":1}", strlen("{\"schema\":1}"), 1);
+            table_put(w->table, "shop/held/s", steps[i].slice, strlen(steps[i].slice), 1);
+        }
+        data.holds_names = true;
+        data.last_lists = lists.encoded;
+        data.is_drained = is_this_host;
+        data.drains = steps[i].drained;
+        render_lists(&data, "{{ join(service('held.shop', {min = 2}), ' ') }}", text, sizeof(text), &lists);
+        assert_string_equal(text, steps[i].expected);
+    }
+    template_lists_done(&lists);
+}
+
 static void test_min_tells_an_outage_from_a_drain(void **state)
 {
     const struct world *w = *state;
     static const char *const cases[][2] = {
-        /* NULL: it waits */
-        { "'drained.shop', {min = 1}", NULL },
+        /* The length of the list, with the placeholder. NULL: it waits */
+        { "'drained.shop', {min = 1}", "1" },
         { "'drained.shop', {min = 1, drain = true}", "0" },
         { "'drained.shop', {min = 2, drain = true}", NULL },
         { "'half.shop', {min = 2}", "1" },
         { "'half.shop', {min = 3}", NULL },
-        { "'zero.shop', {min = 1}", NULL },
+        { "'zero.shop', {min = 1}", "1" },
         { "'zero.shop', {min = 1, drain = true}", "0" },
-        { "'canary.shop', {min = 2}", NULL },
+        { "'canary.shop', {min = 2}", "1" },
         { "'canary.shop', {min = 2, drain = true}", "1" },
         { "'sick.shop', {min = 1, drain = true}", NULL },
         { "'none.shop', {min = 1, drain = true}", NULL },
@@ -387,10 +444,15 @@ static void test_a_rendering_may_use_2_s_of_cpu_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_67_texts),   cmocka_unit_test(test_min_tells_an_outage_from_a_drain),
-        cmocka_unit_test(test_68_errors),  cmocka_unit_test(test_asked_for),
-        cmocka_unit_test(test_69_bounds),  cmocka_unit_test(test_a_file_that_nobody_writes),
-        cmocka_unit_test(test_no_process), cmocka_unit_test(test_a_rendering_may_use_2_s_of_cpu_time),
+        cmocka_unit_test(test_67_texts),
+        cmocka_unit_test(test_min_tells_an_outage_from_a_drain),
+        cmocka_unit_test(test_a_name_below_min_keeps_its_last_list_without_what_is_taken_out),
+        cmocka_unit_test(test_68_errors),
+        cmocka_unit_test(test_asked_for),
+        cmocka_unit_test(test_69_bounds),
+        cmocka_unit_test(test_a_file_that_nobody_writes),
+        cmocka_unit_test(test_no_process),
+        cmocka_unit_test(test_a_rendering_may_use_2_s_of_cpu_time),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

@@ -24,7 +24,19 @@ struct template_data {
     size_t known_count;
     const struct svc_table *services; /* complete; NULL: not read yet */
     bool services_are_secret;
+    const char *last_lists; /* template_lists.encoded of the text that is in use; may be NULL */
+    bool holds_names;       /* a name below its `min` gets its last list; otherwise the outcome is TEMPLATE_WAITS */
+    /* Whether a drain covers an instance that the registry no longer lists. May be NULL. */
+    bool (*is_drained)(const void *drains, const char *host, uint16_t port);
+    const void *drains;
 };
+
+/* The endpoints that a text has for its names with `min`. Both fields are owned. */
+struct template_lists {
+    char *encoded; /* "": there is no such name */
+    char *held;    /* for people: a line for each name that is below its `min` */
+};
+void template_lists_done(struct template_lists *lists);
 
 enum template_outcome {
     TEMPLATE_DONE,
@@ -36,7 +48,8 @@ enum template_outcome {
 };
 
 /* Appends the text. Blocks: milliseconds for what is well, three seconds of a processor's time or ten of idleness at
- * most. The process has no other threads that hold locks of the C library. */
-enum template_outcome template_render(const struct template *t, const struct template_data *data, struct wr *text);
+ * most. The process has no other threads that hold locks of the C library. A text that is done replaces *lists. */
+enum template_outcome template_render(const struct template *t, const struct template_data *data, struct wr *text,
+                                      struct template_lists *lists);
 
 #endif
