@@ -330,6 +330,7 @@ int cache_open_selected(quoll_client *c, const char *root, const struct cache_se
     list_init(&k->refused);
     k->listener = (struct state_listener){ .fn = cache_on_state, .gone = on_client_gone, .wake = cache_on_wake };
     client_listen(c, &k->listener);
+    c->session.has_had_cache = true;
     enum quoll_state state = quoll_client_state(c);
     cache_enter(k);
     if (state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY)

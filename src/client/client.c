@@ -8,10 +8,12 @@
 #include "client/elsewhere.h"
 #include "client/identities.h"
 #include "client/last_zxid.h"
+#include "client/reader_delay.h"
 #include "client/settings.h"
 #include "ops.h"
 #include "options.h"
 #include "secure/client_kerberos.h"
+#include "session_internal.h"
 
 #define TIMEOUT_DEFAULT_MS 10000
 
@@ -334,6 +336,11 @@ void client_keep_session(quoll_client *c)
 void client_shorten_probes(quoll_client *c, int64_t probe_ms)
 {
     c->session.probe_ms = probe_ms;
+}
+
+int64_t client_heard_ms(const quoll_client *c)
+{
+    return silence_can_leave(&c->session) ? c->session.last_recv_ms : 0;
 }
 
 void client_go_elsewhere(quoll_client *c)

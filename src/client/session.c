@@ -7,6 +7,7 @@
 #include "base/random.h"
 #include "base/str.h"
 #include "client/connstr.h"
+#include "client/reader_delay.h"
 
 #define ISRO_DELAY_MIN_MS 100
 #define ISRO_DELAY_MAX_MS 60000
@@ -116,12 +117,14 @@ static int64_t read_timeout(const struct client_session *s)
 
 /* When a connection that sends nothing pings: well before the server's read timeout, with up to a
  * second to spare. Only a ping reveals a silent server to an idle client, so a long session that can
- * move to another server pings up to twice as often. */
+ * move to another server pings up to twice as often, and one with a tree cache more often still. */
 static int64_t ping_after(const struct client_session *s)
 {
     int64_t half = read_timeout(s) / 2;
     int64_t usual = MIN(half > 1000 ? MAX(half - 1000, 1000) : MAX(half, 1), PING_IDLE_MAX_MS);
-    return silence_can_leave(s) ? MIN(usual, MAX(half / 2, PING_PROMPT_MS)) : usual;
+    if (!silence_can_leave(s))
+        return usual;
+    return MIN(usual, s->has_had_cache ? READER_PING_MS : MAX(half / 2, PING_PROMPT_MS));
 }
 
 /* When a connection is given up from which nothing comes. */

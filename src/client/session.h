@@ -157,9 +157,10 @@ struct client_session {
     bool lasting_sent;
     bool no_create2, create2_known; /* servers before 3.5 have only create */
 
-    bool elsewhere;   /* the next tick leaves this server */
-    int64_t probe_ms; /* see client_shorten_probes; 0: the default */
-    bool kept;        /* only a server can say that the session is over */
+    bool elsewhere;     /* the next tick leaves this server */
+    int64_t probe_ms;   /* see client_shorten_probes; 0: the default */
+    bool kept;          /* only a server can say that the session is over */
+    bool has_had_cache; /* see client/reader_delay.h */
     bool closing, finished;
     int64_t close_deadline_ms;
 

@@ -4,6 +4,7 @@
  * the client sends "isro" on a second connection, which a running server answers or closes at once. If that
  * stays silent too, the fault may still be in the client's own network. The client therefore moves only
  * after another server has answered. Any byte on the session's connection ends the check. */
+#include "client/reader_delay.h"
 #include "session_internal.h"
 
 enum {
@@ -12,6 +13,9 @@ enum {
     ROUND_TRIPS = 4, /* added to both, for distant servers */
     DOUBLINGS_MAX = 3,
 };
+
+_Static_assert(READER_PING_MS + PATIENCE_MS + 2 * PROBE_MS < READER_DELAY_MS,
+               "a reader gets past its own server and another silent one in time");
 
 bool silence_can_leave(const struct client_session *s)
 {

@@ -378,6 +378,7 @@ int daemon_start_dns(struct daemon *d)
         .namespace_count = d->opt->namespaces.len,
         .pods = pods_mode(d),
         .ignore_empty = d->opt->ignore_empty,
+        .serves_pods = getenv("KUBERNETES_SERVICE_HOST") != NULL,
         .forward = (const char *const *)upstreams->items,
         .forward_count = upstreams->len,
         .targets_only = d->opt->forward.len == 0,

@@ -10,6 +10,7 @@
 #include "base/map.h"
 #include "base/str.h"
 #include "client/inside.h"
+#include "client/reader_delay.h"
 #include "discovery/position.h"
 #include "needs_internal.h"
 #include "quoll/quoll.h"
@@ -55,6 +56,7 @@ struct table_feed {
     size_t count;
     struct table_position position;
     struct needs_state needs;
+    int64_t heard_ms; /* client_heard_ms when the table last turned stale */
     bool changed;     /* the listeners are to be called */
     uv_timer_t timer; /* one call of the listeners for all changes of one turn of the loop */
 };
@@ -491,8 +493,10 @@ static void on_stale(quoll_cache *cache, void *data)
     feed_set_refused(c, state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY);
     c->resumed |= c->now != REGISTRY_INCOMPLETE;
     c->now = REGISTRY_INCOMPLETE;
-    if (table_stale_ms(c->feed->table) == 0)
+    if (table_stale_ms(c->feed->table) == 0) {
+        c->feed->heard_ms = client_heard_ms(c->feed->client);
         table_set_stale(c->feed->table, clock_mono_ms() - MAX(quoll_cache_stale_ms(cache), 0));
+    }
     feed_judge_table(c->feed);
 }
 
@@ -611,6 +615,18 @@ bool table_is_loading(const struct svc_table *t)
     for (const struct feed_cluster *c = f->clusters; c < f->clusters + f->count; c++)
         busy |= !c->refused && (c->loading || c->due_ms != 0);
     return busy && f->needs.has_unread && (state == QUOLL_STATE_CONNECTED || state == QUOLL_STATE_READ_ONLY);
+}
+
+int64_t table_doubt_ms(const struct svc_table *t, int64_t now_ms)
+{
+    const struct table_feed *f = table_feed_of(t);
+
+    if (!f)
+        return 0;
+    const int64_t heard_ms = table_stale_ms(t) == 0 ? client_heard_ms(f->client) : f->heard_ms;
+    const int64_t doubt_ms = MAX(now_ms - heard_ms, 0);
+
+    return heard_ms != 0 && doubt_ms < READERS_SETTLED_MS ? doubt_ms : 0;
 }
 
 bool table_is_refused(struct svc_table *t)

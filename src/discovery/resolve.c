@@ -168,6 +168,7 @@ static bool add_endpoint(const struct parsed *p, const struct svc_endpoint *ep, 
                                  .node = ep->node,
                                  .zone = ep->zone,
                                  .ready = ep->ready,
+                                 .distance = ep->distance,
                                  .registration = ep->record->registration,
                                  .hostname = ep->has_hostname ? ep->label : "" };
     bool port_found = !p->port;
@@ -272,7 +273,7 @@ static bool add_service(const struct svc_table *t, const struct parsed *p, const
 
     if (q->outside && !q->endpoints && add_outside(t, p, q, res))
         return true;
-    res->from_endpoints = s->headless || q->endpoints || q->outside || res->label;
+    res->from_endpoints = s->headless || e->is_registered || q->endpoints || q->outside || res->label;
     if (res->from_endpoints)
         return add_endpoints(p, q, eps, count, s, res);
     for (size_t i = 0; i < s->cluster_ip_count; i++)

@@ -119,14 +119,14 @@ static void table_check_names(const struct svc_node *n)
 {
     for (size_t i = 0; i < n->svc->cluster_ip_count; i++)
         ASSERT(rev_has(n, &n->svc->cluster_ips[i], NULL));
-    for (size_t i = 0; n->svc->headless && i < n->entry.endpoint_count; i++)
+    for (size_t i = 0; svc_node_names_endpoints(n) && i < n->entry.endpoint_count; i++)
         ASSERT(!n->endpoints[i].ready || rev_has(n, &n->endpoints[i].addr, n->endpoints[i].label));
     for (size_t i = 0; i < n->rev.len; i++) {
         const struct rev_ref *r = &n->rev.items[i];
 
         if (r->endpoint == REV_CLUSTER_IP)
             continue;
-        ASSERT(n->svc->headless);
+        ASSERT(svc_node_names_endpoints(n));
         ASSERT(r->endpoint < n->entry.endpoint_count);
         ASSERT(n->endpoints[r->endpoint].ready);
         ASSERT(ip_eq(&n->endpoints[r->endpoint].addr, &r->ip));

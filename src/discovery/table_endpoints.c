@@ -175,6 +175,7 @@ static void rename_slice_ports(struct svc_node *n)
 static struct svc_entry entry_for(const struct svc_node *n, const bool *lost, unsigned readers,
                                   struct svc_endpoint *endpoints)
 {
+    bool is_registered = false;
     size_t count = 0, ready = 0;
 
     for (size_t i = 0; i < n->raw.len; i++) {
@@ -197,8 +198,14 @@ static struct svc_entry entry_for(const struct svc_node *n, const bool *lost, un
             .port_count = r->from->slice->port_count,
         };
         ready += r->ep->ready;
+        is_registered |= r->ep->registration != NULL;
     }
-    return (struct svc_entry){ n->svc, endpoints, count, ready, n->generation };
+    return (struct svc_entry){ .svc = n->svc,
+                               .endpoints = endpoints,
+                               .endpoint_count = count,
+                               .ready_count = ready,
+                               .is_registered = is_registered,
+                               .generation = n->generation };
 }
 
 static bool entry_takes_calls(const struct svc_entry *e)

@@ -82,6 +82,12 @@ struct svc_table {
     struct table_feed *feed;
 };
 
+/* Do the addresses of its endpoints have names in the reverse tree? */
+static inline bool svc_node_names_endpoints(const struct svc_node *n)
+{
+    return n->svc->headless || n->entry.is_registered;
+}
+
 struct svc_node *svc_node_find(const struct svc_table *t, struct buf ns, struct buf name);
 void ns_node_clear(struct svc_table *t, struct ns_node *ns);                     /* frees its Services */
 void slice_node_set(struct svc_node *n, struct slice_node *sn, struct slice *s); /* takes s */

@@ -29,7 +29,7 @@ static struct rev_vec rev_wanted(const struct svc_node *n)
         return v;
     for (size_t i = 0; i < n->svc->cluster_ip_count; i++)
         VEC_PUSH(&v, ((struct rev_ref){ n->svc->cluster_ips[i], REV_CLUSTER_IP }));
-    for (size_t i = 0; n->svc->headless && i < n->entry.endpoint_count; i++) {
+    for (size_t i = 0; svc_node_names_endpoints(n) && i < n->entry.endpoint_count; i++) {
         if (n->endpoints[i].ready)
             VEC_PUSH(&v, ((struct rev_ref){ n->endpoints[i].addr, (uint32_t)i }));
     }

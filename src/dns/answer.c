@@ -221,6 +221,7 @@ enum dns_verdict dns_answer(struct dns_core *c, const struct dns_request *req, s
     struct answer a;
 
     ASSERT(reply->cap >= (size_t)(req->tcp ? DNS_MSG_MAX : DNS_UDP_MAX));
+    c->ttl_s = c->full_ttl_s - MIN(req->age_s, c->full_ttl_s);
     a.c = c;
     a.req = req;
     a.chained = false;

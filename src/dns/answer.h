@@ -47,6 +47,8 @@ struct dns_request {
     bool tcp;
     struct ip local;                     /* the address that was asked; family 0: unknown */
     const struct dns_upstream *upstream; /* NULL on the first call */
+    /* Taken off the TTL of our own records, as a cache does: the table may be outdated by this much. */
+    uint32_t age_s;
 };
 
 /* A question for an upstream server. */

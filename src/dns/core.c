@@ -129,7 +129,8 @@ int dns_core_new(const struct dns_config *cfg, const struct svc_table *table, ui
     for (size_t i = 0; i < cfg->namespace_count; i++)
         strmap_set_s(&c->allowed, cfg->namespaces[i], c);
     core_tables(c, cfg, table);
-    c->ttl_s = cfg->ttl_s;
+    c->full_ttl_s = cfg->ttl_s;
+    c->serves_pods = cfg->serves_pods;
     c->pods = cfg->pods;
     c->ignore_empty = cfg->ignore_empty;
     c->loopback = cfg->loopback;

@@ -33,10 +33,11 @@ struct dns_core {
     struct zone *zones; /* the longest names first */
     size_t zone_count;
     const struct zone *primary; /* the zone that PTR and NS targets are in */
-    uint32_t ttl_s;
+    uint32_t ttl_s;             /* of the current response */
+    uint32_t full_ttl_s;
     struct strmap allowed; /* namespaces; empty: all */
     enum dns_pods pods;
-    bool ignore_empty, outside;
+    bool ignore_empty, outside, serves_pods;
     bool forwarding, resolves_targets; /* upstream servers get all other names; they get the targets of CNAMEs */
     struct VEC(struct dname) name_servers;
     struct loopback *loopback; /* NULL: addresses are the cluster's */

@@ -89,11 +89,29 @@ static enum look lookup_above(const struct answer *a, const struct svc_entry *e,
     return has_named_port(e, headless, strip_underscore(label)) || has_cluster(e, label) ? LOOK_NODATA : LOOK_NXDOMAIN;
 }
 
+/* Does an endpoint listen on another number than the Service's port? */
+static bool translates_ports(const struct svc_entry *e)
+{
+    for (const struct svc_endpoint *ep = e->endpoints; ep < e->endpoints + e->endpoint_count; ep++)
+        for (size_t i = 0; i < ep->port_count; i++)
+            for (size_t k = 0; k < e->svc->port_count; k++)
+                if (strcmp(ep->ports[i].name, e->svc->ports[k].name) == 0 && ep->ports[i].port != e->svc->ports[k].port)
+                    return true;
+    return false;
+}
+
+/* Pods reach the instances of a registered name too. But a pod that asks for an address connects to the Service's port,
+ * so it needs the cluster IP if an instance has another. */
+static bool resolves_to_instances(const struct answer *a, const struct svc_entry *e)
+{
+    return e->is_registered && !(a->c->serves_pods && a->q.q.type != DNS_T_SRV && translates_ports(e));
+}
+
 /* `left`: how many labels stand before the service's. */
 static enum look lookup_service(struct answer *a, const struct svc_entry *e, size_t left, bool by_endpoints)
 {
     const struct svc *svc = e->svc;
-    bool headless = by_endpoints || svc->headless || svc->cluster_ip_count == 0;
+    bool headless = by_endpoints || svc->headless || svc->cluster_ip_count == 0 || resolves_to_instances(a, e);
 
     if (svc->type == SVC_EXTERNAL_NAME)
         return left == 0 ? lookup_external(a, svc->external_name) : LOOK_NXDOMAIN;

@@ -35,6 +35,7 @@ bool server_answer(struct dns_server *s, const struct dns_request *req, struct d
     struct dns_request r = *req;
     struct dns_upstream cached;
 
+    r.age_s = (uint32_t)(table_doubt_ms(s->table, clock_mono_ms()) / 1000);
     for (int i = 0; i < ASKS_MAX; i++) {
         enum dns_verdict v = dns_answer(s->core, &r, reply);
 
@@ -184,6 +185,7 @@ int dns_server_new(uv_loop_t *loop, const struct dns_config *cfg, const struct s
     struct dns_server *s = x_calloc(1, sizeof(*s));
 
     s->loop = loop;
+    s->table = table;
     s->targets_only = cfg->targets_only;
     int rc = dns_core_new(cfg, table, process_seed(), &s->core, err);
 

@@ -18,6 +18,7 @@ struct udp_batch;
 
 struct dns_server {
     uv_loop_t *loop;
+    const struct svc_table *table;
     struct dns_core *core;
     struct forward *forward;
     struct dns_stats stats;

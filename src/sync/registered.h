@@ -25,11 +25,10 @@ struct registered {
     char *ns; /* NULL: there is no such source */
     struct kube_handler handler;
     struct kube_source *source;
-    struct desired desired;   /* only holds data: its changes are queued in the sync's own */
-    struct strmap kube_names; /* "ns/name" of each Kubernetes Service in the namespace */
-    struct strmap stored;     /* the same, for each Service in the registry: whose it is */
-    struct strmap redirected; /* the same, for the copies with a cluster IP that this leader has logged */
-    struct strmap conflicts;  /* the same, for the conflicts that this leader has logged */
+    struct desired desired;                        /* only holds data: its changes are queued in the sync's own */
+    struct strmap kube_names;                      /* "ns/name" of each Kubernetes Service in the namespace */
+    struct strmap stored;                          /* the same, for each Service in the registry: whose it is */
+    struct strmap conflicts;                       /* the same, for the conflicts that this leader has logged */
     void (*on_path)(void *data, const char *path); /* see sync_follow_paths */
     void *on_path_data;
     bool synced, confirming, lost, waiting;

@@ -13,7 +13,6 @@ from test_weight_rules import POD, RECORD, REGISTRY, A, B, Site
 server = server_of_each_kind()
 MAIN = {"name": "main", "port": 80}
 CLUSTER_IP = "10.96.0.9"
-WARNING = "registered name resolves to a cluster IP"
 
 
 @pytest.fixture(name="site")
@@ -183,30 +182,40 @@ def test_a_copy_follows_the_registrations_beside_a_malformed_one(site):
     await_ready(site, [A, "10.1.0.3:80"])
 
 
-def test_callers_outside_keep_the_instances_and_sync_warns_once_about_the_cluster_ip(site):
-    sync, inside, outside = site.sync(), start_dns(site), start_dns(site, "--outside")
-    site.register(1, "headless")
-    put_copy(site, "headless", cluster_ip="None")
-    put_copy(site, "unregistered")
+def await_copy(site):
+    eventually(lambda: CLUSTER_IP.encode() in site.zk.get(f"{REGISTRY}/zookeeper/web")[0])
+
+
+def test_a_copy_with_a_cluster_ip_resolves_to_the_instances(site):
+    site.sync()
+    port, outside = free_port(), start_dns(site, "--outside")
+    site.enter_context(QuollProcess(site.build_dir, "dns", "--zk", site.address, f"--dns-listen=127.0.0.1:{port}"))
+    put_copy(site, "unregistered", cluster_ip="10.96.0.8")
     put_copy(site)
     put_published(site, 1)
-    eventually(lambda: inside() == [CLUSTER_IP], what=inside)
+    await_copy(site)
     site.register(3)
-    eventually(lambda: outside() == ["10.1.0.1", "10.1.0.2", "10.1.0.3"], what=outside)
-    await_ready(site, [A, B, "10.1.0.3:80"], "--outside")
-    warnings = [line for line in sync.log_tail(1000).splitlines() if WARNING in line]
-    assert len(warnings) == 1 and "web.zookeeper" in warnings[0] and "--outside" in warnings[0]
+    name, hosts = "web.zookeeper.svc.cluster.local", ["10.1.0.1", "10.1.0.2", "10.1.0.3"]
+    eventually(lambda: dig(port, name) == outside() == hosts)
+    targets = [record.split()[3] for record in dig(port, f"_main._tcp.{name}", "SRV")]
+    assert sorted(address for target in targets for address in dig(port, target)) == hosts
+    assert dig(port, "1.0.1.10.in-addr.arpa", "PTR")[0] in targets
+    assert f"{name}." in dig(port, "9.0.96.10.in-addr.arpa", "PTR")
+    assert dig(port, "unregistered.zookeeper.svc.cluster.local") == ["10.96.0.8"]
+    await_ready(site, [A, B, "10.1.0.3:80"], "--endpoints=false")
 
 
-def test_the_warnings_about_many_cluster_ips_are_cut_short(site):
-    sync = site.sync()
-    for n in range(40):
-        site.register(1, f"app{n}")
-    site.expect({A: 100}, "app39")
-    for n in range(40):
-        put_copy(site, f"app{n}", cluster_ip=f"10.96.1.{n}")
-    eventually(lambda: b"10.96.1.39" in site.zk.get(f"{REGISTRY}/zookeeper/app39")[0])
-    assert sync.log_tail(1000).count(WARNING) == 21 and sync.log_tail(1000).count("further names are not logged") == 1
+def test_pods_get_the_cluster_ip_while_an_instance_has_another_port(site, monkeypatch):
+    site.sync()
+    on_a_host = start_dns(site)
+    monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
+    in_a_pod = start_dns(site)
+    put_copy(site)
+    await_copy(site)
+    site.register(3)
+    eventually(lambda: in_a_pod() == ["10.1.0.1", "10.1.0.2", "10.1.0.3"], what=in_a_pod)
+    site.zk.create("/services/web/4", canary("10.1.0.4", 81))
+    eventually(lambda: in_a_pod() == [CLUSTER_IP] and len(on_a_host()) == 4, what=in_a_pod)
 
 
 @pytest.mark.parametrize("marks", [{"labels": {"quoll.dev/registered": "true"}},

@@ -40,6 +40,7 @@ struct resolve_item {
     const char *hostname, *node, *zone; /* "" : none, or a cluster IP */
     bool ready;
     const struct endpoint_registration *registration; /* NULL: none, and the weight is WEIGHT_DEFAULT */
+    uint32_t distance;                                /* of its cluster: 0 is the nearest */
 };
 
 struct resolve_result {

@@ -46,6 +46,8 @@ struct svc_entry {
     const struct svc *svc;
     const struct svc_endpoint *endpoints; /* sorted by label, then address */
     size_t endpoint_count, ready_count;
+    /* The name resolves to the endpoints, even if `quoll publish` has given it a cluster IP, which only pods reach. */
+    bool is_registered;
     uint64_t generation; /* table_generation() when the Service or one of its slices last changed */
 };
 
@@ -144,6 +146,9 @@ void table_check(const struct svc_table *t);
  * It reads every Service and no Pods; needs.h reads other parts. */
 int table_attach(struct svc_table *t, struct quoll_client *client, const char *root, const char *clusters);
 void table_detach(struct svc_table *t);
+/* For how long the table may have missed changes that another server has, because its own is silent. 0 again after
+ * READERS_SETTLED_MS: no server is reachable then. now_ms: of clock_mono_ms. */
+int64_t table_doubt_ms(const struct svc_table *t, int64_t now_ms);
 /* Does an ACL hide the registry of every cluster from the attached client? Listeners are called when that changes. */
 bool table_is_refused(struct svc_table *t);
 

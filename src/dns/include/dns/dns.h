@@ -36,6 +36,7 @@ struct dns_config {
     size_t namespace_count;
     enum dns_pods pods;
     bool ignore_empty; /* a ClusterIP service without a ready endpoint is NXDOMAIN too */
+    bool serves_pods;  /* the clients are known to reach cluster IPs */
     /* The upstream servers for other names: "ip[:port]", or the path of a file like /etc/resolv.conf, which is read
      * again when it changes; count 0: REFUSED */
     const char *const *forward;
