@@ -359,7 +359,8 @@ QUOLL_API void quoll_result_free(struct quoll_result *res); /* NULL is fine */
 
 struct quoll_resolve_options {
     size_t size;          /* sizeof(struct quoll_resolve_options) */
-    const char *registry; /* where the Services are; NULL: "/quoll/registry/default" */
+    const char *registry; /* where the Services are; NULL: "/quoll/registry/default". Its last component may list
+                           * several clusters, the nearest first, as in "/quoll/registry/east,west" */
     bool endpoints;       /* those that are ready, also of a Service that has a cluster IP */
     bool outside;         /* what can be reached from outside of the cluster */
 };

@@ -704,3 +704,18 @@ bool pool_panics(const struct pool *p)
 {
     return p->ejected > 0 && !p->options.never_panics && pool_find_tier(p, 0, true) == p->tiers.len;
 }
+
+void pool_rank_members(struct pool_member *members, size_t n)
+{
+    for (size_t rank = 0;; rank++) {
+        size_t next = SIZE_MAX;
+        for (size_t i = 0; i < n; i++)
+            if (!members[i].draining && members[i].distance >= rank)
+                next = MIN(next, members[i].distance);
+        if (next == SIZE_MAX)
+            return;
+        for (size_t i = 0; i < n; i++)
+            if (members[i].distance == next)
+                members[i].distance = rank;
+    }
+}

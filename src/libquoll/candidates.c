@@ -13,11 +13,15 @@ struct candidate {
     struct ip ip; /* family 0: `host` is a name */
     uint16_t port;
     const char *port_name, *host;
-    bool is_twin;
-    uint16_t weight; /* as in struct pool_member */
+    struct candidate_rank rank;
     char text[IP_TEXT_MAX];
 };
 struct candidate_list VEC(struct candidate);
+
+static struct candidate_rank candidate_rank(uint16_t weight, uint32_t cluster_distance, bool is_twin)
+{
+    return (struct candidate_rank){ .weight = weight, .distance = (uint16_t)(2 * cluster_distance + is_twin) };
+}
 
 static void candidates_select(struct candidate_list *list, const struct resolve_result *found,
                               const struct svc_port *port)
@@ -26,10 +30,13 @@ static void candidates_select(struct candidate_list *list, const struct resolve_
 
     select_endpoints(found->entry, port, 0, SELECT_AT_MAP, &(struct select_place){ 0 }, &s);
     select_mark_twins(found->entry, found->label, &s);
-    for (const struct selected *it = s.items; it < s.items + s.used; it++)
-        if (!found->label || strcmp(it->endpoint->label, found->label) == 0)
-            VEC_PUSH(list, ((struct candidate){ it->endpoint->addr, it->port, port->name, "", it->is_twin,
-                                                svc_endpoint_weight(it->endpoint) }));
+    for (const struct selected *it = s.items; it < s.items + s.used; it++) {
+        const struct svc_endpoint *ep = it->endpoint;
+        const struct candidate_rank rank = candidate_rank(svc_endpoint_weight(ep), ep->distance, it->is_twin);
+
+        if (!found->label || strcmp(ep->label, found->label) == 0)
+            VEC_PUSH(list, ((struct candidate){ ep->addr, it->port, port->name, "", rank }));
+    }
     selection_done(&s);
 }
 
@@ -44,6 +51,7 @@ static void candidates_collect(struct candidate_list *list, const struct resolve
         const struct resolve_item *it = &found->items[i];
         bool is_twin = family && it->ip.family && it->ip.family != family;
         uint16_t weight = it->registration ? it->registration->weight : WEIGHT_DEFAULT;
+        const struct candidate_rank rank = candidate_rank(weight, it->distance, is_twin);
 
         if (of_endpoints && it->port) {
             const struct svc_port port = { .name = (char *)it->port_name,
@@ -53,9 +61,9 @@ static void candidates_collect(struct candidate_list *list, const struct resolve
             if (!strmap_set_s(&seen, it->port_name, list))
                 candidates_select(list, found, &port);
         } else if (it->ready && named && (it->port == 0 || named->entry->svc->port_count == 0)) {
-            VEC_PUSH(list, ((struct candidate){ it->ip, named->port.port, "", it->host, is_twin, weight }));
+            VEC_PUSH(list, ((struct candidate){ it->ip, named->port.port, "", it->host, rank }));
         } else if (it->ready && (!named || strcmp(it->port_name, named->port.name) == 0)) {
-            VEC_PUSH(list, ((struct candidate){ it->ip, it->port, it->port_name, it->host, is_twin, weight }));
+            VEC_PUSH(list, ((struct candidate){ it->ip, it->port, it->port_name, it->host, rank }));
         }
     }
     strmap_done(&seen, NULL);
@@ -87,19 +95,20 @@ static int candidates_unrouted_family(const struct candidate_list *list)
     return routed[4] == routed[6] ? -1 : routed[4] ? 6 : 4;
 }
 
-struct quoll_result *candidates_result(const struct quoll_address *addresses, const uint16_t *weights, size_t n)
+struct quoll_result *candidates_result(const struct quoll_address *addresses, const struct candidate_rank *ranks,
+                                       size_t n)
 {
     return result_copy(&(struct quoll_result){
-        .data = weights, .data_len = n * sizeof(*weights), .addresses = addresses, .address_count = n });
+        .data = ranks, .data_len = n * sizeof(*ranks), .addresses = addresses, .address_count = n });
 }
 
-uint16_t candidate_weight(const struct quoll_result *candidates, size_t i)
+struct candidate_rank candidate_rank_of(const struct quoll_result *candidates, size_t i)
 {
-    uint16_t weight;
+    struct candidate_rank rank;
 
-    ASSERT(i < candidates->data_len / sizeof(weight));
-    memcpy(&weight, (const uint8_t *)candidates->data + i * sizeof(weight), sizeof(weight));
-    return weight;
+    ASSERT(i < candidates->data_len / sizeof(rank));
+    memcpy(&rank, (const uint8_t *)candidates->data + i * sizeof(rank), sizeof(rank));
+    return rank;
 }
 
 struct quoll_result *candidates_of(const struct svc_table *t, const struct resolve_query *q, const char *port,
@@ -125,22 +134,21 @@ struct quoll_result *candidates_of(const struct svc_table *t, const struct resol
         ip_format(&list.items[i].ip, list.items[i].text);
 
     struct quoll_address *addresses = x_calloc(list.len + 1, sizeof(*addresses));
-    uint16_t *weights = x_calloc(list.len + 1, sizeof(*weights));
+    struct candidate_rank *ranks = x_calloc(list.len + 1, sizeof(*ranks));
     int unrouted = candidates_unrouted_family(&list);
     size_t n = 0;
 
     for (size_t i = 0; i < list.len; i++) {
         const struct candidate *c = &list.items[i];
 
-        weights[n] = c->weight;
+        ranks[n] = c->rank;
         if (c->ip.family != unrouted)
-            addresses[n++] = (struct quoll_address){ .host = c->host[0] ? c->host : c->text,
-                                                     .port_name = c->port_name,
-                                                     .protocol = c->is_twin ? CANDIDATE_TWIN : "",
-                                                     .port = c->port };
+            addresses[n++] = (struct quoll_address){
+                .host = c->host[0] ? c->host : c->text, .port_name = c->port_name, .protocol = "", .port = c->port
+            };
     }
-    struct quoll_result *res = candidates_result(addresses, weights, n);
-    free(weights);
+    struct quoll_result *res = candidates_result(addresses, ranks, n);
+    free(ranks);
     free(addresses);
     VEC_DONE(&list);
     return res;

@@ -5,12 +5,17 @@
 #include "discovery/resolve.h"
 #include "quoll/quoll.h"
 
-/* In place of an address's protocol, which a picker does not need: a Pod's address in its second IP family. */
-#define CANDIDATE_TWIN "twin"
+/* As in struct pool_member. */
+struct candidate_rank {
+    uint16_t weight;
+    uint16_t
+        distance; /* the nearest cluster's addresses, then its Pods in their second IP family, then the next cluster's */
+};
 
-/* struct quoll_address cannot grow, so the weights are the result's data. Free the result. */
-struct quoll_result *candidates_result(const struct quoll_address *addresses, const uint16_t *weights, size_t n);
-uint16_t candidate_weight(const struct quoll_result *candidates, size_t i);
+/* struct quoll_address cannot grow, so the ranks are the result's data. Free the result. */
+struct quoll_result *candidates_result(const struct quoll_address *addresses, const struct candidate_rank *ranks,
+                                       size_t n);
+struct candidate_rank candidate_rank_of(const struct quoll_result *candidates, size_t i);
 
 /* found: for q, which has `all` unless it has `outside`. port: what follows "NAME:", or "". Free the result. */
 struct quoll_result *candidates_of(const struct svc_table *t, const struct resolve_query *q, const char *port,

@@ -63,7 +63,7 @@ static void picker_take(quoll_picker *p, const struct quoll_result *res)
 {
     struct quoll_address *addresses = x_calloc(res->address_count + 1, sizeof(*addresses));
     struct pool_member *members = x_calloc(res->address_count + 1, sizeof(*members));
-    uint16_t *weights = x_calloc(res->address_count + 1, sizeof(*weights));
+    struct candidate_rank *ranks = x_calloc(res->address_count + 1, sizeof(*ranks));
     bool has_port = picker_choose_port(p, res);
     size_t n = 0;
 
@@ -72,19 +72,20 @@ static void picker_take(quoll_picker *p, const struct quoll_result *res)
 
         if (strcmp(a->port_name, p->port_name) != 0)
             continue;
-        weights[n] = candidate_weight(res, i);
+        ranks[n] = candidate_rank_of(res, i);
         members[n] = (struct pool_member){ .ip = picker_key(a->host),
                                            .port = a->port,
-                                           .distance = strcmp(a->protocol, CANDIDATE_TWIN) == 0,
+                                           .distance = ranks[n].distance,
                                            .owner = n,
-                                           .weight = weights[n] };
+                                           .weight = ranks[n].weight };
         addresses[n++] = *a;
     }
+    pool_rank_members(members, n);
     pool_set(p->pool, members, n, clock_mono_ms());
-    struct quoll_result *list = candidates_result(addresses, weights, n);
+    struct quoll_result *list = candidates_result(addresses, ranks, n);
     quoll_result_free(atomic_exchange(&p->list, list));
     p->err = res->err ? res->err : !has_port ? QUOLL_SEVERAL_PORTS : n == 0 ? QUOLL_NO_ENDPOINT : 0;
-    free(weights);
+    free(ranks);
     free(members);
     free(addresses);
 }

@@ -6,7 +6,7 @@
 #include "base/strs.h"
 #include "client/inside.h"
 #include "discovery/needs.h"
-#include "registry/progress.h"
+#include "registries.h"
 #include "result.h"
 
 _Static_assert((int)SERVICE_PATHS_MAX == (int)RESOLVE_NEEDS_MAX, "a follower has room for every path");
@@ -25,30 +25,40 @@ bool service_paths_update(const struct svc_table *t, const struct resolve_query 
     return changed;
 }
 
+/* One cluster's registry, which is read into a table. */
+struct cluster_reader {
+    quoll_client *client;
+    const struct registries *all;
+    size_t index;
+    struct svc_table *table;
+};
+
 /* Puts the znode at `path`, below the registry, into the table. */
-static int read_node(quoll_client *c, const char *registry, const char *path, struct svc_table *t)
+static int read_node(const struct cluster_reader *r, const char *path)
 {
-    char *whole = x_asprintf("%s/%s", registry, path);
+    char *whole = x_asprintf("%s/%s", r->all->paths.items[r->index], path);
+    char *in_table = registries_table_path(r->all, r->index, path);
     struct quoll_result *res;
-    int err = quoll_get_sync(c, whole, &res);
+    int err = quoll_get_sync(r->client, whole, &res);
 
     if (err == 0)
-        table_put(t, path, res->data, res->data_len, clock_wall_ms());
+        table_put(r->table, in_table, res->data, res->data_len, clock_wall_ms());
     quoll_result_free(res);
+    free(in_table);
     free(whole);
     return err;
 }
 
 /* QUOLL_NO_NODE: a slice that was there is gone, so that others may have come. */
-static int read_slices(quoll_client *c, const char *registry, const char *service, struct svc_table *t)
+static int read_slices(const struct cluster_reader *r, const char *service)
 {
-    char *whole = x_asprintf("%s/%s", registry, service);
+    char *whole = x_asprintf("%s/%s", r->all->paths.items[r->index], service);
     struct quoll_result *res;
-    int err = quoll_get_children_sync(c, whole, &res);
+    int err = quoll_get_children_sync(r->client, whole, &res);
 
     for (size_t i = 0; err == 0 && i < res->child_count; i++) {
         char *slice = x_asprintf("%s/%s", service, res->children[i]);
-        err = read_node(c, registry, slice, t);
+        err = read_node(r, slice);
         free(slice);
     }
     quoll_result_free(res);
@@ -56,16 +66,25 @@ static int read_slices(quoll_client *c, const char *registry, const char *servic
     return err;
 }
 
-/* Without an error also if there is no such Service. */
-static int read_service(quoll_client *c, const char *registry, const char *service, struct svc_table *t)
+/* Without an error also if there is no such Service. One that may not be read completely is left out. */
+static int read_service(const struct cluster_reader *r, const char *service)
 {
     char *ns = x_strndup(service, (size_t)(strchr(service, '/') - service));
-    int err = read_node(c, registry, ns, t);
+    int err = read_node(r, ns);
 
     free(ns);
     if (err == 0)
-        err = read_node(c, registry, service, t);
-    return err == 0 ? read_slices(c, registry, service, t) : err == QUOLL_NO_NODE ? 0 : err;
+        err = read_node(r, service);
+    if (err != 0)
+        return err == QUOLL_NO_NODE ? 0 : err;
+    err = read_slices(r, service);
+    if (err == QUOLL_NO_AUTH) {
+        char *in_table = registries_table_path(r->all, r->index, service);
+
+        table_remove(r->table, in_table, clock_wall_ms());
+        free(in_table);
+    }
+    return err;
 }
 
 /* To be called before the Services are read: what was complete by then is complete for those reads. */
@@ -88,27 +107,58 @@ static int read_progress(quoll_client *c, const char *registry, enum registry_pr
     return err == QUOLL_NO_NODE || err == QUOLL_NO_AUTH ? 0 : err;
 }
 
+static int read_progress_of_all(quoll_client *c, const struct registries *all, enum registry_progress *ret)
+{
+    int err = read_progress(c, all->paths.items[0], ret);
+
+    for (size_t i = 1; err == 0 && i < all->paths.len; i++) {
+        enum registry_progress progress;
+
+        err = read_progress(c, all->paths.items[i], &progress);
+        *ret = registries_merge_progress(*ret, progress);
+    }
+    return err;
+}
+
+/* QUOLL_NO_AUTH only if every cluster refuses. If some do, *progress is lowered, since they may have the Service. */
+static int read_service_of_all(quoll_client *c, const struct registries *all, const char *service, struct svc_table *t,
+                               enum registry_progress *progress)
+{
+    size_t refusals = 0;
+
+    for (size_t i = 0; i < all->paths.len; i++) {
+        int err = read_service(&(struct cluster_reader){ .client = c, .all = all, .index = i, .table = t }, service);
+
+        if (err != 0 && err != QUOLL_NO_AUTH)
+            return err;
+        refusals += err == QUOLL_NO_AUTH;
+    }
+    if (refusals == all->paths.len)
+        return QUOLL_NO_AUTH;
+    if (refusals > 0)
+        *progress = registries_merge_progress(*progress, REGISTRY_INCOMPLETE);
+    return 0;
+}
+
 /* *ret is the caller's, also after an error. */
-static int read_services(quoll_client *c, const char *registry, const struct resolve_query *q, struct strs *paths,
-                         struct svc_table **ret)
+static int read_services(quoll_client *c, const struct registries *all, const struct resolve_query *q,
+                         struct strs *paths, struct svc_table **ret)
 {
     size_t own_count = paths->len;
     enum registry_progress progress;
-    int err = read_progress(c, registry, &progress);
+    int err = read_progress_of_all(c, all, &progress);
 
     *ret = NULL;
     if (err != 0)
         return err;
     do {
         table_free(*ret);
-        *ret = table_new();
+        *ret = registries_table_new(all);
         err = 0;
         for (size_t i = 0; err == 0 && i < paths->len; i++) {
-            err = read_service(c, registry, paths->items[i], *ret);
-            if (err == QUOLL_NO_AUTH && i >= own_count) { /* the ExternalName itself remains the result */
-                table_remove(*ret, paths->items[i], clock_wall_ms());
+            err = read_service_of_all(c, all, paths->items[i], *ret, &progress);
+            if (err == QUOLL_NO_AUTH && i >= own_count) /* the ExternalName itself remains the result */
                 err = 0;
-            }
         }
     } while (err == QUOLL_NO_NODE || (err == 0 && service_paths_update(*ret, q, paths)));
     table_set_state(*ret, progress == REGISTRY_COMPLETE  ? TABLE_COMPLETE
@@ -146,7 +196,7 @@ struct quoll_result *result_of_error(int err)
     return result_copy(&(struct quoll_result){ .err = err, .zxid = -1 });
 }
 
-static struct quoll_result *look_up(quoll_client *c, const struct resolve_query *q, const char *registry)
+static struct quoll_result *look_up(quoll_client *c, const struct resolve_query *q, const struct registries *all)
 {
     struct strs paths = { 0 };
     struct svc_table *t;
@@ -155,7 +205,7 @@ static struct quoll_result *look_up(quoll_client *c, const struct resolve_query 
 
     if (!service_paths_update(NULL, q, &paths))
         return result_of_error(QUOLL_BAD_ARGUMENTS);
-    int err = read_services(c, registry, q, &paths, &t);
+    int err = read_services(c, all, q, &paths, &t);
     if (err != 0) {
         res = result_of_error(err);
     } else if (resolve(t, q, &found, NULL) < 0) { /* its name was fine */
@@ -175,9 +225,11 @@ int quoll_resolve_sync(quoll_client *c, const char *name, const struct quoll_res
     struct quoll_resolve_options opt = { 0 };
     int err = options ? client_take_options(options, &opt, sizeof(opt)) : 0;
     struct resolve_query q = { .name = name, .endpoints = opt.endpoints, .outside = opt.outside };
-    const char *registry = opt.registry ? opt.registry : REGISTRY_ROOT_DEFAULT "/" REGISTRY_CLUSTER_DEFAULT;
-    struct quoll_result *res = err || !name ? result_of_error(QUOLL_BAD_ARGUMENTS) : look_up(c, &q, registry);
+    struct registries all;
+    bool valid = registries_parse(&all, opt.registry) && err == 0 && name;
+    struct quoll_result *res = valid ? look_up(c, &q, &all) : result_of_error(QUOLL_BAD_ARGUMENTS);
 
+    registries_done(&all);
     err = res->err;
     if (ret)
         *ret = res;

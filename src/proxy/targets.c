@@ -98,22 +98,6 @@ static bool port_remember(struct port *port, const struct ip *ip, uint16_t numbe
     return number && !itself;
 }
 
-/* Renumbers the members' distances from 0 without gaps, because the pool spends attempts on every one. */
-static void rank_members(struct pool_member *members, size_t n)
-{
-    for (size_t rank = 0;; rank++) {
-        size_t next = SIZE_MAX;
-        for (size_t i = 0; i < n; i++)
-            if (!members[i].draining && members[i].distance >= rank)
-                next = MIN(next, members[i].distance);
-        if (next == SIZE_MAX)
-            return;
-        for (size_t i = 0; i < n; i++)
-            if (members[i].distance == next)
-                members[i].distance = rank;
-    }
-}
-
 /* How long a UDP session stays with an address that DNS names no longer. */
 #define UDP_UNNAMED_MS (5 * 60 * 1000)
 
@@ -207,7 +191,7 @@ static void port_set_endpoints(struct port *port, const struct svc_target *targe
                                                                  .owner = owner_of_endpoint(target, ep),
                                                                  .weight = svc_endpoint_weight(ep) };
     }
-    rank_members(members.items, members.len);
+    pool_rank_members(members.items, members.len);
     if (target->view || port->is_external)
         port_keep_addresses(port, target, &members);
     map_set(port->map, members.items, members.len,

@@ -7,7 +7,6 @@ from typing import Any
 
 from ._convert import c_string, milliseconds, struct
 from ._library import ffi
-from ._log import warn
 
 _SEPARATORS = ", \t\r\n"
 _UNITS_MS = {"": 1, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}
@@ -79,9 +78,7 @@ class Settings:
 
     def _registry(self) -> str:
         clusters = self._variables.get("QUOLL_CLUSTER", "").replace(",", " ").split() or ["default"]
-        if len(clusters) > 1:
-            warn(f"several clusters in QUOLL_CLUSTER: the library reads only {clusters[0]}; pass registry= for another")
-        return f"{self._variables.get('QUOLL_REGISTRY_ROOT', '/quoll/registry').rstrip('/')}/{clusters[0]}"
+        return f"{self._variables.get('QUOLL_REGISTRY_ROOT', '/quoll/registry').rstrip('/')}/{','.join(clusters)}"
 
     def _duration_ms(self, name: str) -> int:
         value = self._variables.get(name, "0")

@@ -84,15 +84,47 @@ def test_an_error_names_the_argument_and_the_remedy(quoll, registry, call, messa
         eval(call, vars(quoll))
 
 
-def test_variables_select_the_registry(quoll, server, zk, registry, setenv, caplog):
+def test_variables_select_the_registry(quoll, server, zk, registry, setenv):
     registry.fill(1)
     Registry(zk, "/quoll/other/east").fill(2)
     setenv("QUOLL_REGISTRY_ROOT", "/quoll/other")
     setenv("QUOLL_CLUSTER", "east,west")
     setenv("QUOLL_NAMESPACE", "shop")
     found = quoll.resolve("web")[0], next(quoll.follow("web.shop"))[0], quoll.Picker("web").pick()
-    assert {address.host for address in found} == {"10.0.0.2"} and "reads only east" in caplog.text
+    assert {address.host for address in found} == {"10.0.0.2"}
     assert quoll.resolve("web.shop", server.address) == quoll.resolve("web", registry=registry.path) != [found[0]]
+
+
+def test_the_clusters_of_the_variable_are_merged_and_a_picker_prefers_the_nearest(quoll, zk, setenv):
+    east, west = (Registry(zk, f"/quoll/merged/{name}") for name in ("east", "west"))
+    east.fill()
+    west.fill(2)
+    setenv("QUOLL_REGISTRY_ROOT", "/quoll/merged")
+    setenv("QUOLL_CLUSTER", "east,west")
+    picker = quoll.Picker("web.shop")
+    assert picker.pick().host == "10.0.0.2"
+    east.slice("a", 1)
+    eventually(lambda: {picker.pick().host for _ in range(4)} == {"10.0.0.1"})
+    for found in quoll.resolve("web.shop"), next(quoll.follow("web.shop")):
+        assert [address.host for address in found] == ["10.0.0.1", "10.0.0.2"]
+    picker.failed(picker.pick())
+    assert picker.pick().host == "10.0.0.2"
+    zk.delete(f"{west.path}/shop/web", recursive=True)
+    eventually(lambda: picker.pick().host == "10.0.0.1")
+
+
+def test_a_cluster_that_loses_its_registry_keeps_its_endpoints_while_the_other_is_followed(quoll, zk):
+    east, west = (Registry(zk, f"/quoll/lost/{name}") for name in ("east", "west"))
+    east.fill(1)
+    west.fill(2)
+    with quoll.follow("web.shop", registry="/quoll/lost/east,west,missing") as service:
+        assert len(next(service)) == 2
+        east.state("incomplete")
+        zk.delete(f"{east.path}/shop", recursive=True)
+        west.slice("a", 3)
+        assert [address.host for address in next(service)] == ["10.0.0.1", "10.0.0.3"]
+        east.state("complete")
+        assert [address.host for address in next(service)] == ["10.0.0.3"]
 
 
 def test_an_error_names_its_cause_and_survives_pickling(quoll):

@@ -69,6 +69,8 @@ struct pool_member {
     uint64_t owner;  /* the caller's; the backend keeps it */
     uint16_t weight; /* 0 stands for WEIGHT_DEFAULT: an endpoint that is to get no connections is `draining` */
 };
+/* Renumbers the members' distances from 0 without gaps, because the pool spends attempts on every one. */
+void pool_rank_members(struct pool_member *members, size_t n);
 
 struct pool;
 struct pool *pool_new(const struct pool_options *o, uint64_t seed);
