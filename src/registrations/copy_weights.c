@@ -123,7 +123,7 @@ static const char *copy_application(const struct registration_tree *dubbo, const
 static const struct registration_tree *copy_dubbo_tree(const struct copy_weights *w)
 {
     for (size_t i = 0; i < w->reader->trees.len; i++)
-        if (w->reader->trees.items[i].format == FORMAT_DUBBO && !w->reader->trees.items[i].is_implied)
+        if (w->reader->trees.items[i].format == FORMAT_DUBBO)
             return &w->reader->trees.items[i];
     return NULL;
 }
@@ -326,7 +326,7 @@ void copy_weights_start(struct copy_weights *w)
 
     w->joins = json_object();
     sync_follow_rules(w->sync, (struct sync_rules){ w, copy_on_record, copy_on_registry_read, copy_find_join },
-                      dubbo ? dubbo->from : NULL);
+                      dubbo && !dubbo->is_implied ? dubbo->from : NULL);
 }
 
 void copy_weights_stop(struct copy_weights *w)

@@ -296,8 +296,8 @@ def test_a_second_tree_that_gets_no_pods_is_reported(site):
     assert "only to /services/web, so callers that read /us/web" in site.weight("web.shop", 5).stderr
 
 
-@pytest.mark.parametrize("parameter, reported", [("", True), ("&weight=100", False)])
-def test_the_share_that_dubbo_may_give_is_reported(site, parameter, reported):
+@pytest.mark.parametrize("parameter", ["", "&weight=100"])
+def test_dubbo_gives_joined_pods_their_share_without_a_warning(site, parameter):
     site.zk.delete("/services", recursive=True)
     for n, more in (1, "&weight=100"), (2, parameter):
         url = urllib.parse.quote(f"dubbo://10.1.0.{n}:8080/a.Api?application=web&interface=a.Api{more}", safe="")
@@ -306,9 +306,7 @@ def test_the_share_that_dubbo_may_give_is_reported(site, parameter, reported):
     eventually(lambda: site.weight().returncode == 0 and site.zk.exists(f"{REGISTRY}/shop/web"))
     assert "annotate the Service with quoll.dev/dubbo=a.Api" in site.weight("web.shop", 5).stderr
     site.api.put_service("shop", "web", annotations={"quoll.dev/dubbo": "a.Api"})
-    said = site.weight("web.shop", 6).stderr
-    assert "can give the pods 33%" in said if reported else not said
-    assert "follow no rule for the old providers, and give the pods 3%" in site.weight("10.1.0.1", 0).stderr
+    assert not site.weight("web.shop", 6).stderr and not site.weight("10.1.0.1", 0).stderr
     assert "Dubbo" not in site.weight("web.shop", 0).stderr
 
 

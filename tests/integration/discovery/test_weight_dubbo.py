@@ -371,11 +371,12 @@ def test_a_join_exports_no_service_with_curator_alone(site, tmp_path):
     assert len(site.zk.get_children("/dubbo/Api/providers")) == 2
 
 
-def test_a_join_gives_the_old_providers_a_weight(site, tmp_path):
+@pytest.mark.parametrize("flags", (EXPLICIT, (*ON, "--format=dubbo")), ids=("dubbo", "curator"))
+def test_a_join_gives_the_old_providers_a_weight(site, tmp_path, flags):
     api = Cluster()
     site.callback(api.stop)
     api.put_service("shop", "order", annotations={"quoll.dev/dubbo": "Api?version=1&group=eu"})
-    site.sync("--kubeconfig", write_kubeconfig(tmp_path / "config", api.url), on=EXPLICIT)
+    site.sync("--kubeconfig", write_kubeconfig(tmp_path / "config", api.url), on=flags)
     site.settle()
     quoll(site.build_dir, "weight", "--zk", site.address, "order.zookeeper", "order.shop", "5")
     site.expect({A: 100, B: 100, "10.0.0.1:8080": 5})

@@ -28,7 +28,7 @@ struct registration_tree {
     const struct registration_tree *twin; /* the other format in this znode; NULL: none */
     uint64_t round;                       /* of the cache, at registration_reader_note_change */
     /* Dubbo's default tree, which a plain `curator` adds. The operator has not chosen to trust its writers, so they can
-     * neither add endpoints to a closed name (dubbo_providers.h) nor delay the other trees, and no join writes to it. */
+     * neither add endpoints to a closed name (dubbo_providers.h) nor delay the other trees, and a join alone exports nothing. */
     bool is_implied;
 };
 
