@@ -123,6 +123,17 @@ static char *registrations_list(const struct strs *values)
     return list;
 }
 
+static void name_trees(const struct daemon *d)
+{
+    const struct kube_source *source = d->opt->sync_from ? d->parts.source : d->parts.registrations;
+    struct strs roots = { 0 };
+
+    if (source)
+        registrations_source_roots(source, &roots);
+    sync_name_trees(d->parts.sync, &roots);
+    strs_done(&roots);
+}
+
 static int start_registrations(struct daemon *d)
 {
     struct parts *p = &d->parts;
@@ -135,6 +146,7 @@ static int start_registrations(struct daemon *d)
         return failure_set(&d->err, rc, "cannot use --registrations: %s", d->err.text);
     VEC_PUSH(&d->listening,
              x_asprintf("NAME.%-14s %s", registrations_namespace(d), kube_source_text(p->registrations)));
+    name_trees(d);
     return 0;
 }
 
@@ -271,7 +283,10 @@ int daemon_start_sync(struct daemon *d, bool required)
                            unnamed && lacks_default_kubeconfig() ? ". Without Kubernetes, use --registrations curator"
                                                                  : "");
     VEC_PUSH(&d->listening, x_asprintf("Services from       %s", kube_source_text(d->parts.source)));
-    return d->opt->registrations.len ? start_registrations(d) : 0;
+    if (d->opt->registrations.len)
+        return start_registrations(d);
+    name_trees(d);
+    return 0;
 }
 
 int publish_begin(struct daemon *d)

@@ -436,7 +436,7 @@ void publish_close(struct publish *p, void (*closed)(void *data), void *data)
     p->closed_data = data;
     p->open_parts += 3 + (p->reader.hosts != NULL) + (p->caller != NULL) + (p->source != NULL);
     leave_election(p);
-    publish_weights_close(&p->weights);
+    publish_weights_close(p);
     STRMAP_EACH(slot, &p->targets)
     {
         publish_weights_forget(slot->value);
@@ -494,6 +494,7 @@ int publish_open(uv_loop_t *loop, quoll_client *client, const struct publish_opt
                                      publish_on_delete,
                                      publish_on_synced,
                                      publish_problem,
+                                     .on_server = publish_weights_on_server,
                                      .on_lost = publish_on_lost,
                                      .on_confirmed = publish_on_confirmed };
     struct kube_api_options api = { .kubeconfig = opt->kubeconfig, .context = opt->context, .ns = p->ns };

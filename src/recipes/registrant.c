@@ -1,5 +1,5 @@
-/* registrant.c - see registrant.h. Every event starts a round of reads, which takes two round trips: the ACLs, the
- * restrictions and the clusters, then the records. */
+/* registrant.c - see registrant.h. Every event starts a round of reads, first of the ACLs, the
+ * restrictions and the registries, then of their records. */
 #include "recipes/registrant.h"
 
 #include "base/clock.h"
@@ -8,13 +8,13 @@
 #include "client/inside.h"
 #include "client/own_address.h"
 #include "client/unrooted.h"
+#include "recipes/name_trust.h"
 #include "registry/drain.h"
 #include "registry/failed_check.h"
 #include "znodes/acl_list.h"
 #include "znodes/restriction_lookup.h"
 
 enum {
-    CLUSTERS_MAX = 64,
     RETRY_MS = 1000,
     RECHECK_MS = 10 * 1000, /* no event tells that an ACL has changed */
     RECHECK_UNDRAINED_MS = 60 * 1000,
@@ -23,7 +23,8 @@ enum {
 struct drain_record {
     struct registrant *of;
     char *path;
-    char *drain; /* the one that covers this program, for the log; NULL: none */
+    enum trust_verdict verdict; /* on its registry */
+    char *drain;                /* the one that covers this program, for the log; NULL: none */
 };
 
 struct registrant {
@@ -32,7 +33,7 @@ struct registrant {
     struct state_listener listener;
     struct own_address *address;  /* NULL: the instance has its own */
     struct member *self, *marker; /* NULL: ended; the marker also until it is needed */
-    struct strs clusters;         /* their znodes */
+    struct name_trust *trust;     /* NULL: drains_from names the only registry */
     struct strmap records;        /* by path */
     struct failed_check check;
     char *marker_path;
@@ -41,7 +42,7 @@ struct registrant {
     struct registrant_round {
         size_t pending, acls_left;
         bool again, reads_records, failed, denied;
-        bool has_parent, is_open, is_private; /* to anonymous clients */
+        bool has_parent, is_private; /* to anonymous clients */
         struct restriction_lookup restrictions;
         bool hides_registration; /* a restriction keeps some readers of the marker from the registration */
     } round;
@@ -120,13 +121,11 @@ static void registrant_end_if_idle(struct registrant *r)
 
     if (r->self || r->marker || r->round.pending > 0)
         return;
-    if (r->client) {
-        client_forget_watch(r->client, REGISTRY_ROOT_DEFAULT, registrant_on_event, r);
+    if (r->client)
         list_remove(&r->listener.link);
-    }
     own_address_close(r->address);
+    name_trust_free(r->trust, r->client);
     strmap_done(&r->records, registrant_drop_record);
-    strs_done(&r->clusters);
     free(r->marker_path);
     free(r->marked);
     free(r->drain);
@@ -204,23 +203,32 @@ static void registrant_on_news(enum member_news news, int err, void *data)
 
 /* ---- a round ---- */
 
-static void registrant_decide(struct registrant *r)
+/* The record of a drain that covers this program, preferably in a trusted registry. NULL: there is none. */
+static const struct drain_record *registrant_find_drain(const struct registrant *r)
 {
     const struct drain_record *found = NULL;
 
     STRMAP_EACH(slot, &r->records)
     {
-        found = ((const struct drain_record *)slot->value)->drain ? slot->value : found;
+        const struct drain_record *record = slot->value;
+        if (record->drain && (!found || record->verdict == TRUST_FOLLOW || found->verdict == TRUST_UNRELATED))
+            found = record;
     }
-    bool applies = found && (r->opt.drains_from || r->round.is_open), changes = applies != (r->drain != NULL);
-    if (found && !applies && !r->told_ignored)
+    return found;
+}
+
+static void registrant_decide(struct registrant *r)
+{
+    const struct drain_record *found = registrant_find_drain(r);
+    const char *obstacle = found ? trust_obstacle(found->verdict) : NULL;
+    bool applies = found && found->verdict == TRUST_FOLLOW, changes = applies != (r->drain != NULL);
+
+    if (obstacle && !r->told_ignored)
         registrant_log(
             r, LOG_WARN,
-            x_asprintf(
-                "ignoring drain: %s stays registered, because an ACL protects its parent and anybody may have written %s (%s). To obey drains, restrict who can write them, and set --drains-from or QUOLL_DRAINS_FROM to %.*s",
-                r->opt.node, found->path, found->drain,
-                (int)(strrchr(found->path, '/') - found->path - (ptrdiff_t)strlen("/" REGISTRY_DRAINS)), found->path));
-    r->told_ignored = found && !applies;
+            x_asprintf("ignoring drain: %s stays registered despite %s (%s): an ACL protects the registration, and %s",
+                       r->opt.node, found->path, found->drain, obstacle));
+    r->told_ignored = obstacle != NULL;
     if (changes) {
         registrant_log(r, LOG_INFO,
                        applies ? x_asprintf("drained: %s withdraws its registration (%s)", r->opt.node, found->drain)
@@ -307,20 +315,33 @@ static void registrant_on_record(quoll_client *c, const struct quoll_result *res
     registrant_answered(record->of, res->err);
 }
 
+/* Moves the record from `before`, if that has it. */
+static void registrant_keep_record(struct registrant *r, struct strmap *before, const char *base, const char *host,
+                                   enum trust_verdict verdict)
+{
+    char *path = x_asprintf("%s/" REGISTRY_DRAINS "/%s", base, host);
+    struct drain_record *record = strmap_del_s(before, path);
+
+    if (!record)
+        record = x_memdup(&(struct drain_record){ .of = r, .path = x_strdup(path) }, sizeof(*record));
+    record->verdict = verdict;
+    strmap_set_s(&r->records, path, record);
+    free(path);
+}
+
+/* The records of untrusted registries are watched too, because no other event may tell that a verdict has changed. */
 static void registrant_read_records(struct registrant *r)
 {
     char *host = host_canonical(registrant_address(r));
+    const struct trusted_registries *found = r->trust ? name_trust_registries(r->trust) : NULL;
     struct strmap before = r->records;
 
     r->round.reads_records = true;
     r->records = (struct strmap){ 0 };
-    for (size_t i = 0; i < r->clusters.len; i++) {
-        char *path = x_asprintf("%s/" REGISTRY_DRAINS "/%s", r->clusters.items[i], host);
-        struct drain_record *record = strmap_del_s(&before, path);
-        strmap_set_s(&r->records, path,
-                     record ? record : x_memdup(&(struct drain_record){ r, x_strdup(path) }, sizeof(*record)));
-        free(path);
-    }
+    if (!found)
+        registrant_keep_record(r, &before, r->opt.drains_from, host, TRUST_FOLLOW);
+    for (size_t i = 0; found && i < found->len; i++)
+        registrant_keep_record(r, &before, found->items[i].base, host, found->items[i].verdict);
     strmap_done(&before, registrant_drop_record); /* first, because it also cancels the watches of requests in flight */
     STRMAP_EACH(slot, &r->records)
     {
@@ -335,36 +356,40 @@ static void registrant_read_records(struct registrant *r)
     free(host);
 }
 
-static void registrant_on_clusters(quoll_client *c, const struct quoll_result *res, void *data)
+static void registrant_on_trust(void *data, int err)
 {
     struct registrant *r = data;
 
-    if (res->err == 0 || res->err == QUOLL_NO_NODE) {
-        strs_done(&r->clusters);
-        for (size_t i = 0; i < res->child_count; i++)
-            VEC_PUSH(&r->clusters, x_asprintf(REGISTRY_ROOT_DEFAULT "/%s", res->children[i]));
-        strs_sort(&r->clusters);
-    } else {
-        registrant_note_unreadable(r, REGISTRY_ROOT_DEFAULT, res->err, NULL);
-    }
-    if (r->clusters.len > CLUSTERS_MAX)
-        registrant_note_unreadable(r, REGISTRY_ROOT_DEFAULT, 0,
-                                   "only the first 64 clusters are followed; choose one with QUOLL_DRAINS_FROM");
-    while (r->clusters.len > CLUSTERS_MAX)
-        free(r->clusters.items[--r->clusters.len]);
-    registrant_answered(r, res->err);
+    r->round.denied |= name_trust_was_denied(r->trust);
+    registrant_answered(r, err);
 }
 
-/* From the parent up to "/". The parent decides who may change the registration; a missing one would be created open. A closed
- * "/" hides no registration, because the name of the top znode is well known. */
+static void registrant_on_trust_change(void *data)
+{
+    registrant_read(data);
+}
+
+static struct name_trust *registrant_new_trust(struct registrant *r)
+{
+    struct strs parents = { 0 };
+
+    VEC_PUSH(&parents, x_strndup(r->opt.node, (size_t)MAX(strrchr(r->opt.node, '/') - r->opt.node, 1)));
+    struct name_trust *trust = name_trust_new(&(struct name_trust_options){ .parents = &parents,
+                                                                            .creates_open = true,
+                                                                            .on_read = registrant_on_trust,
+                                                                            .on_change = registrant_on_trust_change,
+                                                                            .data = r });
+    strs_done(&parents);
+    return trust;
+}
+
+/* From the parent up to "/". A closed "/" hides no registration, because the name of the top znode is well known. */
 static void registrant_on_acl(quoll_client *c, const struct quoll_result *res, void *data)
 {
-    enum { NEEDED = QUOLL_PERM_CREATE | QUOLL_PERM_DELETE };
     struct registrant_round *round = &((struct registrant *)data)->round;
     int32_t perms = res->err == 0 ? acl_list_public_perms(res->acls, res->acl_count) : 0;
     bool is_root = --round->acls_left == 0;
 
-    round->is_open |= !round->has_parent && (res->err == QUOLL_NO_NODE || (perms & NEEDED) == NEEDED);
     if (res->err != QUOLL_NO_NODE && !(is_root && round->has_parent)) {
         round->is_private |= !(perms & QUOLL_PERM_READ);
         round->has_parent = true;
@@ -416,10 +441,9 @@ static void registrant_read(struct registrant *r)
     }
     free(path);
     registrant_read_restrictions(r);
-    if (!r->opt.drains_from) {
-        registrant_sent(r, quoll_exists(c, REGISTRY_ROOT_DEFAULT, registrant_on_event, r, registrant_on_watched, r));
-        registrant_sent(
-            r, quoll_get_children(c, REGISTRY_ROOT_DEFAULT, registrant_on_event, r, registrant_on_clusters, r));
+    if (r->trust) {
+        r->round.pending++;
+        name_trust_read(r->trust, c);
     }
     registrant_answered(r, 0);
 }
@@ -463,10 +487,10 @@ struct registrant *registrant_open(quoll_client *c, const struct registrant_opti
     if (!opt->instance->address)
         r->address = own_address_open(c, registrant_on_address, r);
     client_listen(c, &r->listener);
-    if (opt->drains_from && opt->drains_from[0])
-        strs_add(&r->clusters, opt->drains_from);
-    else
+    if (!opt->drains_from || !opt->drains_from[0]) {
         r->opt.drains_from = NULL;
+        r->trust = registrant_new_trust(r);
+    }
     r->self = member_open(c, opt->node, "", 0, registrant_on_news, r);
     member_hold(r->self, true);
     member_generate_value(r->self, registrant_value, r);

@@ -69,7 +69,7 @@ const char *registrant_remedy(enum registrant r)
 {
     static const char *const remedies[] = {
         [REGISTRANT_QUOLL] =
-            "its program hangs, is older than 0.9.0, or needs the right cluster in QUOLL_DRAINS_FROM, as it does if an ACL protects the registration or the registry has another root",
+            "its program hangs, is of an earlier release, or does not trust this registry; look for 'ignoring drain' in its log",
         [REGISTRANT_PLAIN] = "if there are such callers, remove the registration",
         [REGISTRANT_CURATOR] =
             "let the program call ServiceDiscovery.unregisterService, or register \"enabled\": false",

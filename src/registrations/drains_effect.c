@@ -89,11 +89,6 @@ static bool effect_of_name(struct effect *x, const struct drain_cluster *c, cons
 {
     bool lags = false;
 
-    if (w->is_published && !x->d->q->undo && json_object_size(json_object_get(c->answer, "registered")) > 0 &&
-        strcmp(c->base, REGISTRY_ROOT_DEFAULT "/" REGISTRY_CLUSTER_DEFAULT) != 0 &&
-        strcmp(c->name, REGISTRATIONS_CLUSTER_DEFAULT) != 0) /* --from gives its Services the label of publish */
-        effect_note(x->warnings, "drain may be ignored by pods: quoll publish follows it only with --weights-from %s",
-                    c->base);
     for (size_t i = 0; i < w->instances.len; i++) {
         const struct listed_endpoint *e = &w->instances.items[i];
         if (!host_set_matches(&x->d->target, e))

@@ -8,6 +8,7 @@
 #include "inherit.h"
 #include "node_addresses.h"
 #include "sweep.h"
+#include "tree_naming.h"
 #include "sync/inherit_path.h"
 
 /* ---- the trees as they are ---- */
@@ -539,6 +540,7 @@ void sync_on_writer(void *data, bool active)
             kube_source_confirm(s->source);
         }
         make_trees(s);
+        tree_naming_check(s);
         if (s->fresh)
             sync_compare_all(s);
         return;

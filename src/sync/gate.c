@@ -25,11 +25,6 @@ struct gate {
     struct gate_result result;
 };
 
-bool gate_acl_is_open(const struct quoll_acl *acls, size_t count)
-{
-    return (acl_list_public_perms(acls, count) & ~QUOLL_PERM_READ) != 0;
-}
-
 static void gate_end(struct gate *g, int err, const char *path)
 {
     g->result.err = err;

@@ -36,7 +36,4 @@ struct gate *gate_start(quoll_client *client, const struct gate_options *opt,
                         void (*done)(void *data, struct gate_result *result), void *data);
 void gate_cancel(struct gate *g); /* done is not called any more. NULL is fine */
 
-/* May a client without any identity change a znode that has this ACL, or its children? */
-bool gate_acl_is_open(const struct quoll_acl *acls, size_t count);
-
 #endif

@@ -10,6 +10,7 @@
 #define SYNC_IDENTITY_H
 
 #include "base/bytes.h"
+#include "sync/server_identity.h"
 
 /* The cluster that the node's data names, owned. NULL: none, or no JSON, so the first writer puts its own
  * there. */
@@ -29,11 +30,6 @@ char *identity_of_manifests(const char *path);
 
 /* "registrations.curator:/services". NULL if `from` is not FORMAT[=PATH]. */
 char *identity_of_registrations(const char *from);
-
-/* "server:<digest>", for a cluster whose kube-system may not be read. It is weaker than a uid: it changes with the
- * API server's address or CA, and stays if a cluster is rebuilt with both. */
-char *identity_of_server(const char *url, struct buf ca);
-#define IDENTITY_SERVER "server:"
 
 /* This process, for identity_process_gone: owned JSON. instance: what no two processes are at one
  * time, or NULL. */

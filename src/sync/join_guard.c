@@ -2,6 +2,7 @@
 #include "join_guard.h"
 
 #include "client/inside.h"
+#include "znodes/acl_writers.h"
 
 struct join_guard {
     struct sync *s; /* NULL: forgotten while it is reading */
@@ -29,11 +30,10 @@ void join_guard_free(void *guard)
 /* A missing znode is as open as its closest ancestor. */
 static void join_guard_on_acl(quoll_client *c, const struct quoll_result *res, void *data)
 {
-    const int32_t needed = QUOLL_PERM_CREATE | QUOLL_PERM_DELETE;
     struct join_guard *g = data;
     char *path = g->parents.items[g->open];
     bool missing = res->err == QUOLL_NO_NODE && path[1];
-    bool is_open = res->err == 0 && (acl_list_public_perms(res->acls, res->acl_count) & needed) == needed;
+    bool is_open = res->err == 0 && acl_anybody_registers(res->acls, res->acl_count);
     int err = res->err;
 
     if (missing)

@@ -11,6 +11,8 @@
 #include "registry/drain.h"
 #include "sync/joinable.h"
 #include "sync_internal.h"
+#include "tree_naming.h"
+#include "znodes/acl_writers.h"
 
 enum { WINDOW = 64, REPORTS_MAX = 20, DATA_SHOWN_MAX = 300 };
 
@@ -123,6 +125,7 @@ static void sweep_finish(struct sweep *w)
         s->desired.retry_ms = clock_mono_ms(); /* a write that an ACL has refused may succeed now */
     if (w->removed > 0 && s->fresh)
         sync_compare_all(s); /* the cache does not report the removal of a znode that it could not read */
+    tree_naming_check(s);
     sync_touch(s);
 }
 
@@ -384,7 +387,7 @@ static void sweep_on_acl(quoll_client *c, const struct quoll_result *res, void *
     sweep_choose_acl(it, res);
     it->differs = res->err != 0 || !acl_list_equal(res->acls, res->acl_count, it->wanted.items, it->wanted.len);
     it->ephemeral = res->err == 0 && res->stat->ephemeral_owner != 0;
-    it->was_open |= it->role != SWEEP_OTHER && res->err == 0 && gate_acl_is_open(res->acls, res->acl_count);
+    it->was_open |= it->role != SWEEP_OTHER && res->err == 0 && acl_anybody_writes(res->acls, res->acl_count);
     it->writable = res->err != 0;
     for (size_t i = 0; i < res->acl_count; i++)
         it->writable |= (res->acls[i].perms & ~QUOLL_PERM_READ) != 0;
@@ -491,9 +494,14 @@ static void sweep_start(struct sync *s)
     sweep_advance(w);
 }
 
+bool sweep_is_due(const struct sync *s)
+{
+    return s->protect && !s->swept;
+}
+
 bool sweep_step(struct sync *s)
 {
-    if (!s->protect || s->swept)
+    if (!sweep_is_due(s))
         return true;
     if (!s->sweep)
         sweep_start(s);

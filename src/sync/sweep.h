@@ -17,6 +17,7 @@ struct sync_tree;
 /* Starts the sweep if one is due. Call it while leading, with fresh caches. False: nothing may be written
  * yet, because the ACL of new znodes is not known. */
 bool sweep_step(struct sync *s);
+bool sweep_is_due(const struct sync *s); /* or is running */
 /* Stops a running sweep, and makes a new one due. */
 void sweep_reset(struct sync *s);
 /* Gives a step that creates a znode in this tree its preferred ACL, which is borrowed from the sync. Returns what the

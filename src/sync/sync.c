@@ -13,6 +13,7 @@
 #include "skipped.h"
 #include "sweep.h"
 #include "sync/dubbo_url.h"
+#include "tree_naming.h"
 
 void sync_problem(struct sync *s, const char *fmt, ...)
 {
@@ -273,9 +274,8 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     registered_stats(s, ret);
     ret->login_refused = s->protect && quoll_client_state(s->client) == QUOLL_STATE_AUTH_FAILED;
     ret->unprotectable = writer_unprotectable(s->writer);
-    ret->protected =
-        writer_is_closed(s->writer) && (!s->protect || !ret->active || s->swept) && s->unprotected_znodes == 0;
-    bool writing = ret->active && !sync_kube_is_paused(s) && !ret->source_lost && (!s->protect || s->swept) &&
+    ret->protected = writer_is_closed(s->writer) && !(ret->active && sweep_is_due(s)) && s->unprotected_znodes == 0;
+    bool writing = ret->active && !sync_kube_is_paused(s) && !ret->source_lost && !sweep_is_due(s) &&
                    ret->kinds_synced && s->fresh && !trees_any_hidden(s) &&
                    writer_progress(s->writer) >= source_progress(s) &&
                    (writer_pods(s->writer) != REGISTRY_PODS_INCOMPLETE || !pods_complete(s));
@@ -329,6 +329,7 @@ void sync_close(struct sync *s, void (*closed)(void *data), void *data)
     if (!s)
         return;
     s->closing = true;
+    tree_naming_stop(s);
     sweep_reset(s);
     s->closed = closed;
     s->closed_data = data;

@@ -72,6 +72,7 @@ struct sync {
     bool assumed;      /* the cluster is identified only by the registry; see sync_assume_cluster */
 
     struct registered registered;
+    struct VEC(struct named_tree *) named_trees; /* see tree_naming.h */
     struct sync_rules rules;
     struct strmap guards[FORMAT_COUNT]; /* by Service; see join_guard.h */
     size_t guards_reading;

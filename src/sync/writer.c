@@ -42,6 +42,7 @@ static void maybe_free(struct writer *w)
     free(w->owner);
     free(w->mark);
     free(w->server);
+    free(w->trees);
     free(w->instance);
     free(w->process);
     free(w->own);
@@ -223,6 +224,8 @@ static char *leader_data(const struct writer *own, uint64_t epoch, enum registry
     wr_printf(&w, "{\"epoch\":%llu,", (unsigned long long)epoch);
     if (own->server)
         wr_printf(&w, "\"apiServer\":\"%s\",", own->server);
+    if (own->trees)
+        wr_printf(&w, "\"trees\":%s,", own->trees);
     if (catching_up)
         wr_text(&w, "\"catchingUp\":true,");
     if (pods != REGISTRY_PODS_UNTRACKED)
@@ -642,6 +645,20 @@ void writer_record_server(struct writer *w, const char *server_id)
 {
     free(w->server);
     w->server = x_strdup(server_id);
+}
+
+void writer_record_trees(struct writer *w, const struct strs *roots)
+{
+    struct wr list = wr_init(0);
+
+    wr_text(&list, "[");
+    for (size_t i = 0; i < roots->len; i++) {
+        wr_text(&list, i ? "," : "");
+        json_quote(&list, buf_str(roots->items[i]));
+    }
+    wr_text(&list, "]");
+    free(w->trees);
+    w->trees = wr_take(&list);
 }
 
 bool writer_had_server(struct buf leader_data, const char *server_id)

@@ -8,6 +8,7 @@
 #include "client/inside.h"
 #include "identity.h"
 #include "sync/inherit_path.h"
+#include "znodes/acl_writers.h"
 
 /* ---- parents ---- */
 
@@ -98,7 +99,7 @@ static void on_acls(quoll_client *c, const struct quoll_result *res, void *data)
     w->open = why != NULL;
     w->gated &= !why && w->gated_czxid == res->stat->czxid;
     w->gated_czxid = res->stat->czxid;
-    note_openness(w, gate_acl_is_open(res->acls, res->acl_count));
+    note_openness(w, acl_anybody_writes(res->acls, res->acl_count));
     started(w, quoll_create(w->client, w->lock, NULL, 0, w->acls, w->acl_count, QUOLL_PERSISTENT, 0, on_lock, w),
             "creating");
 }

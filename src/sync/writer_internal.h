@@ -17,6 +17,7 @@ struct writer {
     char *alias;   /* what <base> called it last; NULL: it was never ours */
     char *owner;   /* the cluster that <base> names, if it is not ours */
     char *server;  /* see writer_record_server; NULL: none */
+    char *trees;   /* see writer_record_trees, as JSON; NULL: none */
     char *mark;    /* what to write into <base> so that it is ours; NULL: nothing */
     int32_t base_version;
     /* Of <base> when its parents and .leader were there, and it was known whether we may write it. Such a look takes

@@ -2,6 +2,7 @@
  * published. The first byte chooses the format: 'c' Curator, 'n' Nerve, 'd' Dubbo, anything else a ServerSet. */
 #include "registrations/rules.h"
 #include "registry/failed_check.h"
+#include "registry/tree_pointer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -42,6 +43,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         free(record);
     }
     rules_clear(&drains);
+
+    struct tree_pointer pointer = { 0 };
+    if (tree_pointer_decode(buf_of(data, size), &pointer) == 0) {
+        char *text = tree_pointer_encode(&pointer);
+        ASSERT(tree_pointer_decode(buf_str(text), &pointer) == 0);
+        free(text);
+    }
+    tree_pointer_done(&pointer);
+    (void)registry_leaves_out(buf_of(data, size), "/services/web");
 
     struct host_set hosts = { 0 };
     json_t *json = json_loadb((const char *)data, size, 0, NULL);

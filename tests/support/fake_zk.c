@@ -269,6 +269,20 @@ FAKE(int, quoll_get, quoll_client *c, const char *path, quoll_watch_fn watch, vo
     return read_znode("get", path, QUOLL_PERM_READ, done, data);
 }
 
+FAKE(int, quoll_exists, quoll_client *c, const char *path, quoll_watch_fn watch, void *arg, quoll_done_fn done,
+     void *data)
+{
+    return read_znode("exists", path, QUOLL_PERM_READ, done, data);
+}
+
+FAKE(void, client_forget_watch, quoll_client *c, const char *path, quoll_watch_fn watch, void *arg)
+{
+}
+
+FAKE(void, client_unroot, quoll_client *c, const char *path)
+{
+}
+
 FAKE(int, quoll_get_children, quoll_client *c, const char *path, quoll_watch_fn watch, void *arg, quoll_done_fn done,
      void *data)
 {

@@ -17,6 +17,6 @@ faked = ['cache_any_refused', 'cache_is_reading', 'cache_is_refused', 'cache_rep
   'client_chroot', 'client_last_zxid', 'client_loop', 'client_unrooted_create', 'client_unrooted_get_acl', 'client_uses_sasl',
   'quoll_cache_children', 'quoll_cache_close', 'quoll_cache_get', 'quoll_cache_open', 'quoll_cache_stale_ms',
   'quoll_client_state', 'quoll_create', 'quoll_delete', 'quoll_get', 'quoll_get_acl', 'quoll_get_children',
-  'quoll_multi', 'quoll_session_id', 'quoll_set', 'quoll_set_acl']
+  'client_forget_watch', 'client_unroot', 'quoll_exists', 'quoll_multi', 'quoll_session_id', 'quoll_set', 'quoll_set_acl']
 fake_zk_dep = declare_dependency(link_whole: static_library('fake_zk', 'fake_zk.c', dependencies: [any_dep, client_dep, znodes_dep, uv_dep]),
   link_args: '-Wl,--wrap=' + ',--wrap='.join(faked), dependencies: fake_time_dep)

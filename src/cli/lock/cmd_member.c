@@ -72,7 +72,7 @@ static const struct flag flags[] = {
 static const struct flag drain_flags[] = {
     { "drains-from", 0, FLAG_TEXT, "PATH",
       "with --port, obey only the drains of this cluster, such as /quoll/registry/default, even if an ACL protects the registration "
-      "(default: those of all clusters, unless an ACL protects it)",
+      "(default: those of the registries that the registration's tree names)",
       &drains_from, 0, 0 },
     { 0 },
 };

@@ -18,7 +18,7 @@ static const struct flag publish_flags[] = {
       &from, 0, 0, .check = sync_check_format },
     { "to", 0, FLAG_TEXT, "NAMESPACE", "Kubernetes namespace for the Services (default: zookeeper)", &to, 0, 0 },
     { "weights-from", 0, FLAG_TEXT, "PATH",
-      "registry whose rules of 'quoll weight' apply; its writers can redirect every name (default: /quoll/registry/default, but only for names that no ACL protects)",
+      "follow the drains and weight rules of only this registry, such as /quoll/registry/default; its writers can redirect every name (default: the registries that the tree of --from names)",
       &weights_from, 0, 0 },
     { "settle", 0, FLAG_TIME, "TIME",
       "time that instances get to register again after a ZooKeeper outage before they are removed, such "

@@ -481,7 +481,7 @@ def test_a_member_that_stays_registered_is_reported(site):
     member = site.member(C)
     site.sync()
     member.send_signal(signal.SIGSTOP)
-    assert "QUOLL_DRAINS_FROM" in site.drain(C, "--wait=300ms", status=6).stderr
+    assert "ignoring drain" in site.drain(C, "--wait=300ms", status=6).stderr
 
 
 def test_an_unreadable_record_keeps_its_effect_and_is_not_overwritten(site):

@@ -202,7 +202,7 @@ def test_a_protected_registration_obeys_only_the_cluster_that_it_names(site):
     site.zk.ensure_path("/services/web")
     site.zk.set_acls("/services/web", closed(read=True, create=True))
     site.drain()
-    site.member(OWNER, "--id=default").says(f"QUOLL_DRAINS_FROM to {ROOT}/default")
+    site.member(OWNER, "--id=default").says("anybody may write that registry")
     site.member(OWNER, "--id=named", "--drains-from=/other/east")
     eventually(lambda: "named" in site.children())
     site.drain(cluster="/other/east")

@@ -4,8 +4,8 @@
  * Order      On each connection, the drains are read before anything is registered. The marker is written before a drain
  *            deletes the registration, and removed after the registration is back. A failure of the marker delays nothing.
  *            So a program that starts during a drain has a marker from before its first MEMBER_AWAY until it has registered.
- * Trust      Anybody may have created a record. So a drain applies only if anonymous clients could delete the registration
- *            anyway, or if drains_from names the cluster.
+ * Trust      Anybody may have created a record. So a drain applies only if its registry counts for the name
+ *            (name_trust.h), or is that of drains_from.
  * Privacy    The marker repeats the registration only if anonymous clients can find and read that.
  * Threading  The client's loop.
  * Ownership  As for a member. */
@@ -20,7 +20,7 @@
 struct registrant_options { /* the pointers are borrowed until MEMBER_ENDED */
     const char *node;
     const struct own_instance *instance;
-    const char *drains_from; /* the znode of the only cluster to follow; NULL or "": all in the default root */
+    const char *drains_from; /* the znode of the only cluster to follow; NULL or "": see name_trust.h */
     bool logs_losses;        /* see member_log_losses */
     member_news_fn on_news;  /* of the registration. A drain is MEMBER_AWAY */
     void (*on_log)(enum log_level level, const char *text, void *data);

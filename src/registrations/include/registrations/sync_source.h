@@ -18,5 +18,6 @@
 int registrations_source_open(uv_loop_t *loop, quoll_client *client, const char *from, struct sync *sync,
                               struct kube_source **ret, struct failure *err);
 const char *registrations_source_path(const struct kube_source *source, enum format format); /* the first; NULL: none */
+void registrations_source_roots(const struct kube_source *source, struct strs *ret); /* appends those of its trees */
 
 #endif

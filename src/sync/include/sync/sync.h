@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/failure.h"
+#include "base/strs.h"
 #include "kube/kube.h"
 #include "quoll/quoll.h"
 
@@ -104,6 +105,9 @@ void sync_set_registrations(struct sync *s, struct kube_source *source);
 #define SYNC_REGISTERED_ALIAS "quoll.dev/registered-alias" /* of a second name, which yields to others silently */
 /* What the registry has below *ret_base, <root>/<cluster>. Both are borrowed until sync_close. */
 const quoll_cache *sync_registry(const struct sync *s, const char **ret_base);
+/* Call it once, before the loop runs, with the roots of all trees of registrations that are read; there may be none. The
+ * leader then names its registry in each of them (registry/tree_pointer.h). */
+void sync_name_trees(struct sync *s, const struct strs *roots);
 void sync_stats(const struct sync *s, struct sync_stats *ret);
 /* Lets another writer take over and stops: no callback after the return; `closed` (may be NULL)
  * when all is freed. */

@@ -24,6 +24,7 @@
 #include <uv.h>
 
 #include "base/base.h"
+#include "base/strs.h"
 #include "quoll/quoll.h"
 #include "registry/progress.h"
 
@@ -62,6 +63,8 @@ void writer_identify(struct writer *w, const char *cluster);
 void writer_suspend_adoption(struct writer *w, bool suspended);
 /* From the next claim on, .leader names this API server (identity_of_server). */
 void writer_record_server(struct writer *w, const char *server_id);
+/* From the next claim on, .leader lists these trees of registrations (registry/tree_pointer.h). */
+void writer_record_trees(struct writer *w, const struct strs *roots);
 bool writer_had_server(struct buf leader_data, const char *server_id);
 bool writer_identified(const struct writer *w);
 /* With no_cluster: <base> has named a cluster at some time, even if the znode has been lost since. */
