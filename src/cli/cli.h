@@ -48,6 +48,7 @@ struct flag {
     int unit_ms; /* FLAG_TIME: the unit of a bare number, 1 or 1000; 0: a number needs its unit */
     void (*split)(const char *variable, struct strs *ret); /* FLAG_LIST1: appends the values in its variable */
     bool joined;       /* FLAG_LIST: the items form one value, so a later key of the --config file may replace it */
+    bool *given;       /* set when the flag gets a value, where its absence has a meaning of its own; may be NULL */
     bool warn_ignored; /* in a command's `flags`: warn that its variable or its key in the file is ignored */
 };
 

@@ -181,6 +181,8 @@ static int flag_set(const struct flag *f, const char *value, bool first, struct 
     } else if (flag_parse_value(f, value, first, &why) < 0) {
         failure_set(&why, 0, "invalid %s '%s': %s", origin.name, value, why.text);
     } else {
+        if (f->given)
+            *f->given = true;
         if (strcmp(f->name, "output") == 0)
             failure_set(&output_origin, 0, "%s", origin.lenient ? origin.name : "");
         return 0;

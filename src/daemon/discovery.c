@@ -237,13 +237,16 @@ int daemon_start_sync(struct daemon *d, bool required)
     if (d->opt->sync_from && (d->opt->manifests || d->opt->kubeconfig))
         return failure_set(&d->err, RC_INVAL,
                            "conflicting flags: use only one of --from, --manifests and --kubeconfig");
-    if (d->opt->protect && !has_auth(d, "") && !d->opt->client.tls_cert)
+    bool has_identity = has_auth(d, "") || d->opt->client.tls_cert;
+    bool protect_if_open = has_identity && !d->opt->protect_given;
+    if (d->opt->protect && !has_identity)
         return failure_set(
             &d->err, RC_INVAL,
             "--protect needs an identity: set QUOLL_AUTH or --auth to digest:USER:PASSWORD, sasl:USER:PASSWORD or kerberos, or give a client certificate with --tls-cert");
-    if (d->opt->drain_writers.len && !d->opt->protect)
-        return failure_set(&d->err, RC_INVAL,
-                           "--drain-writer needs --protect; without it, every writer of the registry may drain");
+    if (d->opt->drain_writers.len && !d->opt->protect && !protect_if_open)
+        return failure_set(
+            &d->err, RC_INVAL,
+            "--drain-writer needs a protected registry: give sync an identity, and omit --protect=false");
     bool pods = pods_mode(d) == DNS_PODS_VERIFIED && !no_cluster;
     /* A standalone server is the registry's only server. So this process decides what the registry
      * holds, and no other process can be the writer. */
@@ -262,6 +265,7 @@ int daemon_start_sync(struct daemon *d, bool required)
                                 .no_cluster = no_cluster,
                                 .adopt = d->opt->adopt || d->standalone,
                                 .protect = d->opt->protect,
+                                .protect_if_open = protect_if_open,
                                 .drain_writers = (const char *const *)d->opt->drain_writers.items,
                                 .drain_writer_count = d->opt->drain_writers.len,
                                 .certificate = has_auth(d, "x509:"),

@@ -7,7 +7,6 @@
 #include "recipes/name_trust.h"
 #include "registrations/stored_rules.h"
 #include "registry/progress.h"
-#include "sync/joinable.h"
 #include "sync/server_identity.h"
 
 #define DEFAULT_REGISTRY REGISTRY_ROOT_DEFAULT "/" REGISTRY_CLUSTER_DEFAULT
@@ -167,7 +166,7 @@ static bool weights_need_registry(struct publish *p, const char *base)
             return true;
     struct weights_registry *r = x_malloc(sizeof(*r));
     *r = (struct weights_registry){ .publish = p, .base = x_strdup(base) };
-    r->records = weights_watch(r, SYNC_WEIGHTS);
+    r->records = weights_watch(r, REGISTRY_WEIGHTS);
     r->drain_records = weights_watch(r, REGISTRY_DRAINS);
     r->leader = weights_watch(r, REGISTRY_LEADER);
     if (!r->records || !r->drain_records || !r->leader) {
@@ -199,7 +198,7 @@ static bool weights_drain_any(const struct weights_registry *r, const struct gat
 /* A record that cannot be read counts if rules of this name are known, which then remain, or if no other one can. */
 static bool weights_have_record(const struct weights_registry *r, const struct published *t)
 {
-    char *record = x_asprintf("%s/" SYNC_WEIGHTS "/%s", r->base, t->name);
+    char *record = x_asprintf("%s/" REGISTRY_WEIGHTS "/%s", r->base, t->name);
     bool may_be_hidden = t->gathered.rules.list.len > 0 || t->publish->weights.registries.len == 1;
     bool found = quoll_cache_get(r->records, record) || (may_be_hidden && cache_is_refused(r->records, record));
 
@@ -324,7 +323,7 @@ void publish_weights_close(struct publish *p)
     for (size_t i = 0; i < w->registries.len; i++)
         weights_registry_free(w->registries.items[i]);
     VEC_DONE(&w->registries);
-    strmap_done(&w->merged_drains, drains_free);
+    strmap_done(&w->merged_drains, rules_free);
     free(w->server_id);
     *w = (struct publish_weights){ 0 };
 }
@@ -349,14 +348,14 @@ static void drains_merge(struct strmap *all, const struct strmap *more)
 {
     STRMAP_EACH(slot, more)
     {
-        const struct drains *added = slot->value;
-        struct drains *of_host = strmap_get_s(all, slot->key);
+        const struct rules *added = slot->value;
+        struct rules *of_host = strmap_get_s(all, slot->key);
         if (!of_host) {
             of_host = x_calloc(1, sizeof(*of_host));
             strmap_set_s(all, slot->key, of_host);
         }
         for (size_t i = 0; i < added->len; i++)
-            drains_add(of_host, &added->items[i]);
+            rules_add(of_host, &added->items[i]);
     }
 }
 
@@ -366,7 +365,7 @@ static const struct strmap *weights_drains(const struct published *t)
     struct publish_weights *w = &t->publish->weights;
     const struct strmap *found = NULL;
 
-    strmap_done(&w->merged_drains, drains_free);
+    strmap_done(&w->merged_drains, rules_free);
     for (size_t i = 0; i < w->registries.len; i++) {
         const struct weights_registry *r = w->registries.items[i];
         if (r->drains.hosts.len == 0 || access_verdict(t, r) != TRUST_FOLLOW)
@@ -434,7 +433,7 @@ static bool weights_add_rules(struct published *t, struct gathering *g)
         rules_done(&t->gathered.rules);
         return true;
     }
-    char *record = x_asprintf("%s/" SYNC_WEIGHTS "/%s", r->base, t->name);
+    char *record = x_asprintf("%s/" REGISTRY_WEIGHTS "/%s", r->base, t->name);
     bool readable = stored_rules_read(g, r->records, record);
     free(record);
     bool of_other_tree = rules->source && !rules->assumed && !path_is_within(rules->source, tree->from) &&

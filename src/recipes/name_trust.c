@@ -5,9 +5,9 @@
 #include "base/str.h"
 #include "client/inside.h"
 #include "client/unrooted.h"
-#include "registry/drain.h"
 #include "registry/progress.h"
 #include "registry/tree_pointer.h"
+#include "registry/weight_rules.h"
 #include "znodes/acl_writers.h"
 #include "znodes/restriction_lookup.h"
 
@@ -233,7 +233,7 @@ static void trust_on_base(quoll_client *client, const struct quoll_result *res, 
 
 static void trust_read_registry(struct name_trust *t, struct trust_candidate *c)
 {
-    static const char *const directories[] = { REGISTRY_DRAINS, ".weights" };
+    static const char *const directories[] = { REGISTRY_DRAINS, REGISTRY_WEIGHTS };
 
     if (!c->is_named) {
         char *leader = x_asprintf("%s/" REGISTRY_LEADER, c->base);

@@ -456,7 +456,7 @@ static void join_explain_access(const struct weights *w, json_t *warnings)
     if (registry->err == 0 && (is_open || !may) && /* a parent that was not read has no ACL, which counts as open */
         !(acl_list_public_perms(parent->acls, parent->acl_count) & QUOLL_PERM_CREATE))
         join_warn(warnings, "sync may lack permission to register the pods: an ACL closes %s; %s", w->rules.source,
-                  is_open ? "run sync with --protect, and with an identity that may create znodes there"
+                  is_open ? "give sync an identity that may create znodes there, so that it protects the registry"
                           : "let the identity of sync create and delete znodes there");
     acl_list_done(&common);
     channel_reply_free(parent);

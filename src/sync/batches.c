@@ -116,7 +116,7 @@ static void plan_next(struct sync *s)
                             .may_remove = may_remove_services(s),
                             .may_remove_pods = may_remove_pods(s),
                             .mark = s->mark,
-                            .exclusive = s->protect,
+                            .exclusive = s->exclusive,
                             .on_displace = world_displace,
                             .keeps_host_ports = s->pods && !pods_complete(s),
                             .keeps_node_addresses = !s->desired.outside.nodes_listed };

@@ -18,7 +18,7 @@ struct gate {
     void (*done)(void *data, struct gate_result *result); /* NULL: cancelled */
     void *data;
     char *base, *lock, *probe;
-    bool certificate;
+    bool certificate, if_open, is_needed;
     bool converting;        /* somebody else may have added candidates */
     struct strs candidates; /* paths */
     size_t next;            /* the candidate that is being checked */
@@ -89,7 +89,7 @@ static void gate_on_candidate_removed(quoll_client *c, const struct quoll_result
     else if (res->err == 0)
         log_info(
             "sync",
-            "election candidate removed: %s was created before --protect took effect, or without its identity. An instance of quoll sync that has the identity rejoins by itself",
+            "election candidate removed: %s was created before the registry was protected, or without its identity. An instance of quoll sync that has the identity rejoins by itself",
             path);
     gate_check_candidate(g);
 }
@@ -195,14 +195,28 @@ static void gate_on_base_closed(quoll_client *c, const struct quoll_result *res,
         gate_sent(g, quoll_get_acl(c, g->lock, gate_on_lock, g), g->lock);
 }
 
+/* Closing a fully open znode gives nobody access. Any other ACL is an operator's, unless a gate has set it. An operator may
+ * have created <base> with that very ACL, and with narrower ones in other formats than the protection would give. */
+static bool gate_may_close(const struct gate *g, const struct quoll_result *base)
+{
+    if (!g->if_open || acl_list_public_perms(base->acls, base->acl_count) == QUOLL_PERM_ALL)
+        return true;
+    return gate_is_protected(g, base) && (base->stat->aversion > 0 || g->is_needed);
+}
+
 static void gate_on_base(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct gate *g = data;
 
     if (gate_stops(g, res->err, g->base))
         return;
+    if (!gate_may_close(g, res)) {
+        g->result.declined = true;
+        gate_end(g, 0, g->base);
+        return;
+    }
     g->converting = !gate_is_protected(g, res);
-    if (g->converting)
+    if (g->converting || res->stat->aversion == 0)
         gate_set_acl(g, g->base, &g->result.acl, gate_on_base_closed);
     else
         gate_on_base_closed(c, res, g);
@@ -227,6 +241,7 @@ static void gate_on_probe_removed(quoll_client *c, const struct quoll_result *re
 {
     struct gate *g = data;
 
+    g->result.declined = g->if_open && res->err == QUOLL_NO_AUTH;
     if (!gate_stops(g, g->result.acl.len > 0 ? res->err : QUOLL_NO_NODE, g->base))
         gate_sent(g, quoll_get_acl(c, g->base, gate_on_base, g), g->base);
 }
@@ -244,6 +259,7 @@ static void gate_on_probe(quoll_client *c, const struct quoll_result *res, void 
 {
     struct gate *g = data;
 
+    g->result.declined = g->if_open && (res->err == QUOLL_NO_AUTH || res->err == QUOLL_INVALID_ACL);
     if (!gate_stops(g, res->err == QUOLL_NODE_EXISTS ? 0 : res->err, g->base)) /* an earlier answer was lost */
         gate_sent(g, quoll_get_acl(c, g->probe, gate_on_probe_read, g), g->base);
 }
@@ -262,6 +278,8 @@ struct gate *gate_start(quoll_client *client, const struct gate_options *opt,
     g->lock = x_asprintf("%s/" REGISTRY_LEADER, opt->base);
     g->probe = x_asprintf("%s/" GATE_PROBE "%s", opt->base, opt->id);
     g->certificate = opt->certificate;
+    g->if_open = opt->if_open;
+    g->is_needed = opt->is_needed;
     if (quoll_create(client, g->probe, NULL, 0, acl, ARRAY_LEN(acl), QUOLL_EPHEMERAL, 0, gate_on_probe, g) != 0) {
         gate_end(g, QUOLL_CLOSING, NULL);
         return NULL;

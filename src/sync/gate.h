@@ -1,4 +1,4 @@
-/* gate.h - the first half of --protect: closes <base> and its election to everybody but this client.
+/* gate.h - the first half of the protection: closes <base> and its election to everybody but this client.
  *
  * Every instance does this before it stands for election, because a candidate that was planted, or an
  * older sync without the identity, would otherwise lead for ever. The elected leader then converts the
@@ -20,10 +20,13 @@ struct gate_options {
     const char *base; /* it and its .leader exist */
     const char *id;   /* of this process */
     bool certificate; /* the client certificate may write even if the client also has a password */
+    bool if_open;     /* decline a <base> whose ACL somebody has chosen, or if the server knows no identity */
+    bool is_needed;   /* with if_open: do not decline a <base> that already has the protected ACL */
 };
 
 struct gate_result {
     int err;             /* 0, or why the gate has to be run again */
+    bool declined;       /* with if_open: nothing has been changed; err may say why */
     const char *path;    /* with err: the znode that failed */
     struct acl_list acl; /* of protected znodes */
     struct strs ignored; /* children of .leader that are no candidates, and could not be removed */

@@ -55,7 +55,7 @@ static void join_guard_on_acl(quoll_client *c, const struct quoll_result *res, v
     if (g->open < g->parents.len)
         sync_problem(g->s,
                      "weight rule ignored for the copies of %s: an ACL protects %s, but anybody may write the rules in "
-                     "Quoll's registry; run quoll sync with --protect",
+                     "Quoll's registry; give quoll sync an identity, so that it protects the registry",
                      g->service, g->parents.items[g->open]);
     char *service = x_strdup(g->service); /* marking may replace the guard */
     sync_mark_copies(g->s, service);

@@ -176,7 +176,7 @@ static void joined_write_on_acl(quoll_client *c, const struct quoll_result *res,
     else
         joined_write_denied(w,
                             x_asprintf("the ACL of %s restricts who may %s, but anybody may write weight "
-                                       "rules; run quoll sync with --protect",
+                                       "rules; give quoll sync an identity, so that it protects the registry",
                                        w->existing[0] ? w->existing : "/", is_rule ? "configure Dubbo" : "register"));
 }
 

@@ -32,6 +32,8 @@ struct sweep_item {
     bool was_open; /* anybody could write it, or for a drain its parent */
     bool writable; /* its ACL grants more than reading */
     bool readable_drain;
+    bool keeps_acl;         /* see sweep_keeps_acl */
+    bool has_other_writers; /* than the wanted ACL */
 };
 
 struct sweep {
@@ -48,7 +50,7 @@ struct sweep {
 void sweep_give_name_acls(const struct sync *s, struct quoll_op *op)
 {
     writer_give_acls(s->writer, op);
-    if (s->protect) { /* programs register themselves below a name, and unregister */
+    if (writer_protects(s->writer)) { /* programs register themselves below a name, and unregister */
         op->acls = s->shared_acl.items;
         op->acl_count = s->shared_acl.len;
     }
@@ -251,7 +253,8 @@ static void sweep_descend(struct sweep_item *it)
 /* The znode has the protected ACL now. */
 static void sweep_closed(struct sweep_item *it, int32_t children)
 {
-    bool planned_away = it->depth == 3 && it->parent_ours && children == 0; /* see plan_world.exclusive */
+    bool planned_away =
+        it->sweep->s->exclusive && it->depth == 3 && it->parent_ours && children == 0; /* see plan_world.exclusive */
     bool is_rule = !it->differs && it->depth > 0 && sweep_in_registry(it) &&
                    path_is_within(it->path + strlen(it->sweep->s->base) + 1, SYNC_WEIGHTS);
     /* sync creates the parent of drains, and nobody may create children of a drain */
@@ -295,8 +298,27 @@ static void sweep_on_removed(quoll_client *c, const struct quoll_result *res, vo
     sweep_descend(it);
 }
 
+/* Without --protect, the znode stays as it is. */
+static void sweep_leave(struct sweep_item *it)
+{
+    bool is_stuck = it->has_other_writers && sweep_in_registry(it);
+
+    it->sweep->stuck += is_stuck;
+    if (is_stuck && sweep_may_report(it->sweep))
+        sync_problem(
+            it->sweep->s,
+            "cannot protect znode: %s has an ACL of its own, which may let other clients write; change it with "
+            "'quoll acl set', or replace or remove it with --protect",
+            it->path);
+    sweep_descend(it);
+}
+
 static void sweep_remove(struct sweep_item *it)
 {
+    if (!it->sweep->s->exclusive) {
+        sweep_leave(it);
+        return;
+    }
     sweep_sent(it, quoll_delete(it->sweep->s->client, it->path, -1, sweep_on_removed, it));
 }
 
@@ -370,12 +392,35 @@ static void sweep_on_data(quoll_client *c, const struct quoll_result *res, void 
         sweep_retry(it, res->err);
     else if (is_probe || is_notice || is_query)
         sweep_item_end(it);
-    else if (it->ephemeral) /* its owner can delete it, whatever the ACL says */
+    else if (it->ephemeral && it->sweep->s->exclusive) /* its owner can delete it, whatever the ACL says */
         sweep_remove(it);
+    else if (it->differs && it->keeps_acl)
+        sweep_leave(it);
     else if (it->differs || res->err != 0)
         sweep_sent(it, quoll_set_acl(c, it->path, it->wanted.items, it->wanted.len, -1, sweep_on_acl_set, it));
     else
         sweep_closed(it, res->stat->num_children);
+}
+
+/* Without --protect, only an ACL that nobody has chosen is replaced, so that nobody gains access. The writers of drains
+ * always follow --drain-writer. */
+static bool sweep_keeps_acl(const struct sweep_item *it, const struct quoll_result *res)
+{
+    int32_t public = res->err == 0 ? acl_list_public_perms(res->acls, res->acl_count) : 0;
+
+    if (it->sweep->s->exclusive || public == QUOLL_PERM_ALL)
+        return false;
+    return it->role == SWEEP_OTHER || !(public & QUOLL_PERM_READ);
+}
+
+static bool sweep_finds_other_writers(const struct sweep_item *it, const struct quoll_result *res)
+{
+    struct acl_list current = { 0 };
+
+    acl_list_append(&current, res->acls, res->acl_count);
+    bool found = !acl_implies(&current, ACL_CHANGE, &it->wanted, QUOLL_PERM_WRITE);
+    acl_list_done(&current);
+    return found;
 }
 
 static void sweep_on_acl(quoll_client *c, const struct quoll_result *res, void *data)
@@ -388,6 +433,8 @@ static void sweep_on_acl(quoll_client *c, const struct quoll_result *res, void *
     it->differs = res->err != 0 || !acl_list_equal(res->acls, res->acl_count, it->wanted.items, it->wanted.len);
     it->ephemeral = res->err == 0 && res->stat->ephemeral_owner != 0;
     it->was_open |= it->role != SWEEP_OTHER && res->err == 0 && acl_anybody_writes(res->acls, res->acl_count);
+    it->keeps_acl = sweep_keeps_acl(it, res);
+    it->has_other_writers = sweep_finds_other_writers(it, res);
     it->writable = res->err != 0;
     for (size_t i = 0; i < res->acl_count; i++)
         it->writable |= (res->acls[i].perms & ~QUOLL_PERM_READ) != 0;
@@ -496,7 +543,7 @@ static void sweep_start(struct sync *s)
 
 bool sweep_is_due(const struct sync *s)
 {
-    return s->protect && !s->swept;
+    return writer_protects(s->writer) && !s->swept;
 }
 
 bool sweep_step(struct sync *s)

@@ -1,8 +1,10 @@
-/* sweep.h - the second half of --protect (see gate.h): the elected leader gives every znode of the
+/* sweep.h - the second half of the protection (see gate.h): the elected leader gives every znode of the
  * registry, and its own znodes in other formats, the protected ACL.
  *
  * A znode is closed before its children are listed, so no child can be added unseen. The sweep keeps no
  * state in ZooKeeper: every new leader repeats it, and writes only what differs.
+ *
+ * Unless --protect is given, it deletes nothing, and leaves every ACL that somebody has chosen.
  *
  * Drains have other writers, which choose the ACLs of their records and may keep changing them. So the sweep reads
  * nothing below a record, repeats no write to one, and removes no persistent record that sync can read. */

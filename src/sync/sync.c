@@ -169,7 +169,7 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     s->desired.outside.external_nodes = opt->external_nodes;
     s->desired.outside.has_formats = opt->format_count > 0;
     s->pods = s->desired.listing_pods = opt->pods;
-    s->protect = opt->protect;
+    s->exclusive = opt->protect;
     s->no_cluster = opt->no_cluster;
     if (s->pods)
         desired_pods_begin(&s->desired, clock_mono_ms());
@@ -198,6 +198,8 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
                                  opt->adopt,
                                  opt->pods,
                                  .protect = opt->protect,
+                                 .protect_if_open = opt->protect_if_open,
+                                 .needs_protection = opt->drain_writer_count > 0,
                                  .certificate = opt->certificate,
                                  .warn_open = opt->warn_open,
                                  .no_cluster = opt->no_cluster,
@@ -272,7 +274,7 @@ void sync_stats(const struct sync *s, struct sync_stats *ret)
     ret->wanted_pods = s->desired.pods;
     ret->name_collisions = s->desired.claims - s->desired.names.len;
     registered_stats(s, ret);
-    ret->login_refused = s->protect && quoll_client_state(s->client) == QUOLL_STATE_AUTH_FAILED;
+    ret->login_refused = quoll_client_state(s->client) == QUOLL_STATE_AUTH_FAILED;
     ret->unprotectable = writer_unprotectable(s->writer);
     ret->protected = writer_is_closed(s->writer) && !(ret->active && sweep_is_due(s)) && s->unprotected_znodes == 0;
     bool writing = ret->active && !sync_kube_is_paused(s) && !ret->source_lost && !sweep_is_due(s) &&

@@ -85,7 +85,7 @@ struct sync {
     bool lacks_nodes;          /* has been logged */
     bool fresh;                /* all trees are, except hidden ones */
 
-    bool protect;                  /* see gate.h and sweep.h */
+    bool exclusive;                /* --protect: the protection (gate.h, sweep.h) replaces every ACL, and may delete */
     struct sweep *sweep;           /* running */
     bool swept;                    /* since the election */
     bool dubbo_unswept;            /* the last sweep began before Dubbo's znodes were known */

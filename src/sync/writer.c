@@ -2,7 +2,7 @@
  * from the top, after a while.
  *
  *   (our cluster is not known yet: wait)
- *   (with `protect`, gate.h comes between cluster and candidates, once)
+ *   (with `protect` or protect_if_open, gate.h comes between cluster and candidates, once)
  *   parents -> ACL -> cluster -> candidates -> (another cluster's registry, or no source: take ours away; wait)
  *                                           -> (none of them ours: enrol -> candidates)
  *                                           -> (ours is first: mark the cluster -> read the epoch -> claim it: active)
@@ -107,6 +107,11 @@ void again_later(struct writer *w)
 /* Returns owned. The leader checks an ACL, and ignores the identities of schemes that it has no provider for. */
 static char *protection_obstacle(const struct writer *w, const char *path, int err)
 {
+    if (err == 0)
+        return x_asprintf(
+            "cannot protect the registry: %s has an ACL of its own, which --drain-writer does not change. "
+            "Omit that flag and use 'quoll acl add', or replace the ACL with --protect",
+            path);
     if (err != QUOLL_INVALID_ACL)
         return x_asprintf(
             "cannot protect the registry: the ACL of %s does not grant sync's identity all permissions. "
@@ -120,13 +125,18 @@ static char *protection_obstacle(const struct writer *w, const char *path, int e
                     "client certificate on a port that asks for one");
 }
 
-void protection_failed(struct writer *w, const char *path, int err)
+void protection_report(struct writer *w, const char *path, int err)
 {
     char *text = protection_obstacle(w, path, err);
 
-    if (!w->unprotectable)
-        w->h.on_problem(w->h.data, text);
+    w->h.on_problem(w->h.data, text);
     free(text);
+}
+
+void protection_failed(struct writer *w, const char *path, int err)
+{
+    if (!w->unprotectable)
+        protection_report(w, path, err);
     w->unprotectable = true;
     again_later(w);
 }
@@ -616,6 +626,8 @@ struct writer *writer_open(uv_loop_t *loop, quoll_client *client, const struct w
     w->no_cluster = opt->no_cluster;
     w->source = opt->no_cluster ? WRITER_SOURCE_PARTIAL : WRITER_SOURCE_READABLE;
     w->protect = opt->protect;
+    w->if_open = opt->protect_if_open;
+    w->needs_protection = opt->needs_protection;
     w->certificate = opt->certificate;
     w->warn_open = opt->warn_open;
     w->stores_pods = opt->pods;
@@ -689,6 +701,11 @@ const char *writer_owner(const struct writer *w)
 bool writer_is_closed(const struct writer *w)
 {
     return w->closed_to_world;
+}
+
+bool writer_protects(const struct writer *w)
+{
+    return w->protect;
 }
 
 bool writer_unprotectable(const struct writer *w)

@@ -58,18 +58,27 @@ static bool server_is_loopback(const struct writer *w)
     return str_has_prefix(ip, "127.") || strcmp(ip, "::1") == 0;
 }
 
+static void warn_if_open(struct writer *w)
+{
+    if (!w->is_world_writable || !w->warn_open || w->warned_open || server_is_loopback(w))
+        return;
+    char *text = x_asprintf(
+        "registry is world-writable: any ZooKeeper client can change %s and so redirect any Service; %s", w->base,
+        w->if_open ? "run quoll sync with --protect"
+                   : "give quoll sync an identity, such as QUOLL_AUTH=digest:sync:PASSWORD");
+    w->h.on_problem(w->h.data, text);
+    free(text);
+    w->warned_open = true;
+}
+
 static void note_openness(struct writer *w, bool open)
 {
+    w->is_world_writable = open;
     w->closed_to_world = !open && !w->open;
     w->gated &= !open;
-    if (open && w->warn_open && !w->protect && !w->warned_open && !server_is_loopback(w)) {
-        char *text = x_asprintf(
-            "registry is world-writable: any ZooKeeper client can change %s and so redirect any Service; run quoll sync with --protect",
-            w->base);
-        w->h.on_problem(w->h.data, text);
-        free(text);
-    }
-    w->warned_open = open;
+    w->warned_open &= open;
+    if (!w->protect && !w->if_open) /* otherwise the gate decides */
+        warn_if_open(w);
 }
 
 /* ZooKeeper passes no ACL on to what is created below a node. Without that, closing <base> would close nothing. */
@@ -138,11 +147,32 @@ void step_parents(struct writer *w)
 
 /* ---- protection ---- */
 
+/* The registry keeps its ACL, and new znodes get that. */
+static void leave_unprotected(struct writer *w, int err)
+{
+    if (w->needs_protection) {
+        protection_failed(w, w->base, err);
+        return;
+    }
+    if (err == QUOLL_INVALID_ACL && !w->warned_open) {
+        protection_report(w, w->base, err);
+        w->warned_open = true;
+    }
+    warn_if_open(w);
+    w->protect = w->unprotectable = false;
+    w->gated = true;
+    step_cluster(w);
+}
+
 static void on_gate(void *data, struct gate_result *result)
 {
     struct writer *w = data;
 
     w->gate = NULL;
+    if (result->declined) {
+        leave_unprotected(w, result->err);
+        return;
+    }
     if (result->err == QUOLL_NO_AUTH || result->err == QUOLL_INVALID_ACL) {
         protection_failed(w, result->path, result->err);
         return;
@@ -167,7 +197,7 @@ static void on_gate(void *data, struct gate_result *result)
         w->h.on_problem(w->h.data, text);
         free(text);
     }
-    w->gated = w->closed_to_world = true;
+    w->protect = w->gated = w->closed_to_world = true;
     w->unprotectable = false;
     w->h.on_protected(w->h.data);
     step_cluster(w); /* <base> could be written until now */
@@ -175,7 +205,13 @@ static void on_gate(void *data, struct gate_result *result)
 
 static void step_gate(struct writer *w)
 {
-    w->gate = gate_start(w->client, &(struct gate_options){ w->base, w->id, w->certificate }, on_gate, w);
+    const struct gate_options opt = { .base = w->base,
+                                      .id = w->id,
+                                      .certificate = w->certificate,
+                                      .if_open = w->if_open,
+                                      .is_needed = w->needs_protection };
+
+    w->gate = gate_start(w->client, &opt, on_gate, w);
     if (!w->gate)
         again_later(w);
 }
@@ -217,15 +253,17 @@ static void report_owner(struct writer *w)
 /* With `protect`, it would close the registry to the cluster's own sync. */
 static enum same_cluster judge_as_guest(struct writer *w, const char *owner)
 {
+    bool insists = w->protect && !w->if_open;
+
     if (!w->guest)
         log_warn("sync",
                  "registry belongs to a cluster: %s has the Services of %s, which this instance cannot update. %s. "
                  "Add --registrations to that cluster's sync, or choose another name with --cluster",
                  w->base, owner,
-                 w->protect ? "With --protect, it writes nothing"
-                            : "It writes registrations only while no other sync runs");
+                 insists ? "With --protect, it writes nothing"
+                         : "It writes registrations only while no other sync runs");
     w->guest = true;
-    return w->protect ? CLUSTER_OTHER : CLUSTER_SAME;
+    return insists ? CLUSTER_OTHER : CLUSTER_SAME;
 }
 
 /* Whose registry is this, that says so by `data`? */
@@ -276,7 +314,8 @@ static void on_cluster(quoll_client *c, const struct quoll_result *res, void *da
         report_owner(w);
     else
         w->reported = false;
-    if (w->protect && !w->gated && !w->owner) /* the registry of another cluster is not ours to close */
+    bool wants_gate = w->if_open ? !w->guest : w->protect;
+    if (wants_gate && !w->gated && !w->owner) /* the registry of another cluster is not ours to close */
         step_gate(w);
     else
         step_candidates(w);

@@ -33,8 +33,9 @@ struct writer {
     bool unmarked;           /* <base> may not be written */
     bool open;               /* see why_open */
     const char *unsaid_open; /* the reason, until it is certain that anything may be created */
-    bool closed_to_world, warn_open, warned_open;
-    bool protect, certificate;
+    bool is_world_writable, closed_to_world, warn_open, warned_open;
+    bool protect; /* with if_open: as the last gate has decided */
+    bool if_open, needs_protection, certificate;
     struct gate *gate;         /* running */
     bool gated, unprotectable; /* how the last one ended */
     int64_t gated_czxid;       /* of the <base> that it was about */
@@ -67,6 +68,7 @@ struct writer {
 
 /* writer.c */
 void again_later(struct writer *w);
+void protection_report(struct writer *w, const char *path, int err); /* err 0: the registry has its own ACL */
 void protection_failed(struct writer *w, const char *path, int err);
 void writer_failed(struct writer *w, const char *what, int err);
 bool called_back(struct writer *w);

@@ -1,5 +1,5 @@
 # Generated from the Helm chart by scripts/manifests.
-# Any client can change the registry until you protect it: see docs/security.md.
+# Any client can change the registry until sync has a password: see docs/registry.md.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: quoll-sync}

@@ -53,6 +53,8 @@ container:
   - {name: QUOLL_AUTH, value: "sasl:sync:$(SYNC_PASSWORD)"}
 annotations:
   {{ include "quoll.passwordChecksum" . }}
+{{- else if not (contains "QUOLL_PROTECT" (toJson $values.extraEnvVars)) }}
+  - --protect=false
 {{- end }}
 {{- end }}
 

@@ -6,10 +6,11 @@
 /* Not for quoll up, whose client has no identity. */
 static const struct flag protect_flags[] = {
     { "protect", 0, FLAG_BOOL, NULL,
-      "let only this identity (--auth, or else --tls-cert) write to the registry, and everybody read it; also converts an existing registry",
-      &daemon_options.protect, 0, 0 },
+      "let only this identity (--auth, or else --tls-cert) write to the registry, and everybody read it: replace every ACL there, and delete "
+      "other clients' endpoints; --protect=false changes no ACL (default: with an identity, close what anybody may write, and delete nothing)",
+      &daemon_options.protect, 0, 0, .given = &daemon_options.protect_given },
     { "drain-writer", 0, FLAG_LIST1, "SCHEME:ID",
-      "with --protect, also let this identity run 'quoll drain': digest:USER:HASH, sasl:USER, x509:SUBJECT or ip:ADDRESS[/BITS] (repeatable; default: none)",
+      "in a protected registry, also let this identity run 'quoll drain': digest:USER:HASH, sasl:USER, x509:SUBJECT or ip:ADDRESS[/BITS] (repeatable; default: none)",
       &daemon_options.drain_writers, 0, 0, .check = sync_check_drain_writer },
     { 0 },
 };
@@ -40,7 +41,7 @@ const struct command cmd_sync = {
         "  quoll sync --registrations curator                # also programs that register themselves\n"
         "  quoll sync --from curator                         # those programs as a separate --cluster\n"
         "  quoll sync --namespace shop --namespace billing --selector expose=true\n"
-        "  QUOLL_AUTH=digest:sync:PASSWORD quoll sync --protect\n"
+        "  QUOLL_AUTH=digest:sync:PASSWORD quoll sync        # only sync may write the registry\n"
         "  quoll sync --format 'curator=/services/{name}'    # also for Spring Cloud",
     .flags = sync_start_flags,
     .groups = groups,

@@ -453,7 +453,7 @@ static size_t dubbo_add_provider(struct dubbo_sync *d, struct dubbo_world *w, co
             continue;
         failure_set(&line, 0,
                     "joined Service not registered with Dubbo: an interface of %s has a token, but anybody may write "
-                    "the rules in Quoll's registry; run quoll sync with --protect",
+                    "the rules in Quoll's registry; give quoll sync an identity, so that it protects the registry",
                     name);
         d->opt.on_problem(d->opt.data, line.text);
     }

@@ -141,7 +141,7 @@ def site_fixture(build_dir: Path, server: Any, tmp_path: Path) -> Iterator[Site]
 @pytest.mark.parametrize("form", PARENTS)
 def test_a_copy_exists_only_while_its_weight_is_above_zero(site: Site, form: str) -> None:
     parent = f"{PARENTS[form]}/web"
-    site.sync(f"--registrations={form}", f"--format={form}={PARENTS[form]}/{{name}}", AUTH)
+    site.sync(f"--registrations={form}", f"--format={form}={PARENTS[form]}/{{name}}", AUTH, "--protect=false")
     expect(lambda: site.copies(parent), [A, B])
     site.rules(rule("web.shop", 0), source=parent)
     expect(lambda: site.copies(parent), [])
@@ -255,7 +255,7 @@ def test_a_registered_node_port_gets_no_copy_when_its_node_appears(site: Site) -
 def test_dubbo_providers_take_the_weight_and_name_without_a_gap_or_a_new_warm_up(site: Site) -> None:
     site.register_dubbo()
     site.deploy(service(dubbo=f"{API}?weight=7"))
-    site.sync(DUBBO, DUBBO_FORMAT, AUTH)
+    site.sync(DUBBO, DUBBO_FORMAT, AUTH, "--protect=false")
     site.expect_providers(OWN_APP, 7)
     started, sizes = [url[2] for url in site.urls("timestamp")], []
     site.zk.ChildrenWatch(PROVIDERS, lambda names: sizes.append(len(names)))
@@ -383,8 +383,8 @@ def test_a_rule_in_an_open_registry_does_not_get_the_credentials_of_sync(site: S
     site.register_dubbo(instance=False)
     site.close_tree(PROVIDERS, write=True, delete=True)
     site.rules(rule("web.shop", 5))
-    first = site.sync(DUBBO, AUTH)
-    expect_log(first, "run quoll sync with --protect")
+    first = site.sync(DUBBO, AUTH, "--protect=false")
+    expect_log(first, "give quoll sync an identity")
     site.settle(first)
     first.end()
     assert not site.urls()
@@ -398,7 +398,7 @@ def test_a_rule_in_an_open_registry_does_not_get_the_credentials_of_sync(site: S
 @pytest.mark.parametrize("closed", ["/services", "/services/web"])
 def test_an_open_registry_cannot_drain_a_closed_tree(site: Site, closed: str) -> None:
     site.close_tree(closed, create=closed != "/services")  # anybody may register, but not remove
-    sync = site.sync(*CURATOR, AUTH)
+    sync = site.sync(*CURATOR, AUTH, "--protect=false")
     expect(site.copies, [A, B])
     before = site.zk.exists("/services/web").cversion
     site.rules(rule("web.shop", 0))
@@ -414,7 +414,7 @@ def test_an_open_registry_cannot_rename_or_drain_closed_dubbo_providers(site: Si
     if closed != "/dubbo":
         site.register_dubbo(instance=False)
     site.close_tree(closed)
-    sync = site.sync(DUBBO, DUBBO_FORMAT, AUTH)
+    sync = site.sync(DUBBO, DUBBO_FORMAT, AUTH, "--protect=false")
     expect(site.urls, [(A, OWN_APP, ""), (B, OWN_APP, "")])
     before = site.zk.exists(PROVIDERS).cversion
     for weight in 9, 0:
@@ -427,9 +427,9 @@ def test_an_open_registry_cannot_rename_or_drain_closed_dubbo_providers(site: Si
 def test_an_open_registry_cannot_publish_a_token(site: Site) -> None:
     site.deploy(service(dubbo=f"{API},org.demo.Secret?token=s3cret"))
     site.rules(rule("web.shop", 5))
-    first = site.sync(DUBBO, AUTH)
+    first = site.sync(DUBBO, AUTH, "--protect=false")
     site.expect_providers("web", 5)
-    expect_log(first, "has a token, but anybody may write the rules in Quoll's registry; run quoll sync with --protect")
+    expect_log(first, "has a token, but anybody may write the rules in Quoll's registry; give quoll sync an identity")
     assert not site.zk.exists("/dubbo/org.demo.Secret") and "s3cret" not in first.log_tail()
     first.end()
     site.zk.add_auth("digest", "sync:x")
@@ -486,7 +486,7 @@ def test_rules_apply_beside_an_unreadable_manifest(site: Site, flags: tuple[str,
     assert flags != CURATOR or site.copies("/services/other") == ["10.2.0.1"]
 
 
-@pytest.mark.parametrize("auth", [(), (AUTH,), (AUTH, "--protect")], ids=["anonymous", "open", "protected"])
+@pytest.mark.parametrize("auth", [(), (AUTH, "--protect=false"), (AUTH, "--protect")], ids=["anonymous", "open", "protected"])
 def test_a_refused_replacement_keeps_the_old_url(site: Site, auth: tuple[str, ...]) -> None:
     site.register_dubbo(instance=False)
     site.zk.add_auth("digest", "sync:x")
@@ -561,7 +561,7 @@ def test_an_unreadable_record_of_another_framework_leaves_dubbo_alone(site: Site
 
 def test_a_change_of_the_service_reads_the_acls_of_its_copies_again(site: Site) -> None:
     site.rules(rule("web.shop", 0))
-    sync = site.sync(*CURATOR, AUTH)
+    sync = site.sync(*CURATOR, AUTH, "--protect=false")
     site.settle(sync)
     site.close_tree("/services/web")
     changed = service()
@@ -574,7 +574,7 @@ def test_a_change_of_the_service_reads_the_acls_of_its_copies_again(site: Site) 
 def test_a_refused_join_keeps_no_dubbo_provider_that_has_gone(site: Site) -> None:
     site.register_dubbo()
     site.rules(rule("web.shop", 5))
-    sync = site.sync(DUBBO, AUTH)
+    sync = site.sync(DUBBO, AUTH, "--protect=false")
     site.expect_providers("web", 5)
     site.close_tree(PROVIDERS)
     site.rules(rule("web.shop", 0))

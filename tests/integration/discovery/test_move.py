@@ -233,7 +233,7 @@ def test_a_missing_parent_is_not_reported_as_closed(site):
 
 
 @pytest.mark.parametrize("flags, remedy", [
-    ([OWNER], "with --protect"), (["--protect", SYNC], "let the identity of sync"), (["--protect", OWNER], None)])
+    (["--protect=false", OWNER], "protects the registry"), ([SYNC], "let the identity of sync"), ([OWNER], None)])
 def test_a_closed_tree_is_reported_at_weight_0(site, flags, remedy):
     site.zk.set_acls("/services/web", [make_digest_acl("owner", "a", all=True), make_acl("world", "anyone", read=True)])
     site.sync(*flags)

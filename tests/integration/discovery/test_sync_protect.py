@@ -1,4 +1,4 @@
-"""quoll sync --protect: everybody may read the registry, and only sync may write it."""
+"""The protection of the registry: everybody may read it, and only sync may write it."""
 import contextlib
 import json
 
@@ -340,7 +340,7 @@ def test_conversion_keeps_and_reports_drains(registry):
             assert r.zk.get(f"{drains}/{host}")[0] == DRAIN and f"{said}: {drains}/{host}" in sync.log_tail(100)
 
 
-@pytest.mark.parametrize("flags, said", [([OPS_WRITES], "needs --protect"),
+@pytest.mark.parametrize("flags, said", [([OPS_WRITES, "--protect=false"], "needs a protected registry"),
                                          (["--protect", "--drain-writer=digest:ops:secret"], "openssl sha1")])
 def test_a_drain_writer_needs_protection_and_a_hash(registry, flags, said):
     done = quoll(registry.build_dir, "sync", "--zk", registry.address, "--manifests", registry.source,
@@ -426,4 +426,61 @@ def test_an_open_registry_is_reported_unless_it_is_on_loopback(build_dir, tmp_pa
         r.address = "10.66.1.1:2181"
         warning = f"registry is world-writable: any ZooKeeper client can change {r.base} "
         assert whole_log(r.sync(auth=None)).count(warning) == 1
-        assert "world-writable" not in whole_log(r.sync("--protect"))
+        assert "world-writable" not in whole_log(r.sync())
+
+
+def test_an_identity_protects_the_registry_and_deletes_nothing(anywhere):
+    r, zk = anywhere, anywhere.zk
+    with r.sync("--protect=false"):
+        r.wait_for("shop/web/web-a")
+    assert r.acls() == {(("world", "anyone", 31),)}
+    added = [zk.create(f"{r.base}/shop/web/{name}", FOREIGN_SLICE, ephemeral=name == "b") for name in "ab"]
+    for name in "api", "db":  # the second run finds the registry protected
+        r.add(name)
+        with r.sync() as sync:
+            r.wait_for(f"shop/{name}/{name}-a")
+            r.wait_for_writers(("digest", "sync"))
+            eventually(lambda: "registry protected" in sync.log_tail(100))  # noqa: B023
+    assert all(zk.exists(path) for path in added)
+
+
+@pytest.mark.parametrize("acl", [[SYNC], [SYNC, STRANGER, READ], [SYNC, make_acl("world", "anyone", create=True)]],
+                         ids=["private", "two-writers", "write-only"])
+def test_a_registry_keeps_an_acl_of_its_own(registry, acl):
+    r = registry
+    r.zk.ensure_path("/quoll/registry")
+    r.zk.create(r.base, acl=acl)
+    r.zk = clients.connect(r.address)
+    r.zk.add_auth("digest", "sync:one")
+    with r.sync():
+        r.wait_for("shop/web/web-a")
+    with r.sync(OPS_WRITES).start(ready=False) as sync:
+        eventually(lambda: "has an ACL of its own" in sync.log_tail())
+    assert all(r.zk.get_acls(path)[0] == acl for path in r.znodes())
+
+
+def test_the_default_protection_opens_and_removes_no_znode(registry):
+    r = registry
+    r.zk.ensure_path(r.base)
+    r.zk.create(f"{r.base}/private", acl=[SYNC])
+    r.zk.create(f"{r.base}/theirs", acl=[STRANGER, READ])
+    with r.sync() as sync:
+        eventually(lambda: "registry partly protected" in sync.log_tail())
+        assert f"{r.base}/theirs has an ACL of its own" in sync.log_tail() and "/private" not in sync.log_tail()
+    with pytest.raises(NoAuthError):
+        r.zk.get(f"{r.base}/private")
+    assert r.zk.exists(f"{r.base}/theirs").aversion == 0
+
+
+def test_an_identity_that_the_server_does_not_know_leaves_the_registry_open(registry):
+    with registry.sync(auth="ip:127.0.0.1") as sync:
+        registry.wait_for("shop/web/web-a")
+        eventually(lambda: "the server knows no identity of this client" in sync.log_tail())
+
+
+def test_drain_writers_need_no_other_flag(registry):
+    r = registry
+    for flags, count in ([OPS_WRITES], 3), ([], 2):
+        with r.sync(*flags) as sync:
+            eventually(lambda: "registry protected" in sync.log_tail())  # noqa: B023
+            assert len(r.zk.get_acls(f"{r.base}/.drains")[0]) == count

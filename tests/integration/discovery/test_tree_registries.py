@@ -61,14 +61,14 @@ def register(site, *hosts):
 
 def test_a_closed_name_follows_the_registry_that_its_tree_names(site):
     close(site)
-    site.sync(OWNER, "--protect", "--root=/elsewhere")
-    member = site.member(OWNER)
-    eventually(site.children)
+    site.sync(OWNER, "--registry-root=/elsewhere")
     take(site, f"{ROOT}/stranger")
-    member.says("does not vouch for that registry")
-    assert site.children()
-    quoll(site.build_dir, "drain", HOST, "--force", "--root=/elsewhere", "--zk", site.address, OWNER)
-    assert not site.children()
+    site.member(OWNER).says("does not vouch for that registry")
+    eventually(site.children)
+    site.drain(cluster="/elsewhere/default")
+    site.zk.set_acls("/elsewhere/default/.drains", closed(read=True))
+    site.drain(cluster="/elsewhere/default", reason="with the ACL of the registry")
+    eventually(lambda: not site.children())
 
 
 def test_each_cluster_adds_itself(site):
@@ -81,7 +81,7 @@ def test_each_cluster_adds_itself(site):
 
 def test_other_data_in_the_root_stays(site):
     site.zk.create("/services", b"10.0.0.9")
-    sync = site.sync("--root=/elsewhere")
+    sync = site.sync("--registry-root=/elsewhere")
     eventually(lambda: "cannot name the registry in /services: that znode has other data" in sync.log_tail())
     assert site.zk.get("/services")[0] == b"10.0.0.9"
 
@@ -96,7 +96,7 @@ def test_a_drain_leaves_a_tree_alone_that_no_sync_reads(site):
 
 
 def test_a_drain_outlasts_the_root_that_named_its_registry(site):
-    sync = site.sync("--root=/elsewhere")
+    sync = site.sync("--registry-root=/elsewhere")
     member = site.member()
     eventually(lambda: named(site))
     site.drain(cluster="/elsewhere/default")
@@ -124,7 +124,7 @@ def test_an_open_tree_cannot_steer_a_closed_name(site):
 @pytest.mark.parametrize("how", ["closed", "replaced"])
 def test_a_closed_tree_does_not_trust_a_registry_that_a_stranger_has_taken(site, how):
     close(site)
-    sync = site.sync(OWNER, "--protect" if how == "replaced" else "--protect=false")
+    sync = site.sync(OWNER, *["--protect=false"] * (how == "closed"))
     eventually(lambda: DEFAULT in named(site) and bool(named(site)[DEFAULT]) == (how == "replaced"))
     sync.end()
     if how == "replaced":
@@ -148,7 +148,7 @@ def test_a_registry_that_is_opened_steers_no_closed_name(site):
 def test_an_operator_names_the_registry_if_sync_may_not(site, case):
     close(site)
     others = [OWNER] if case == "other-writers" else []
-    sync = site.sync("--auth=digest:sync:b", *others, "--protect")
+    sync = site.sync("--auth=digest:sync:b", *others)
     command = eventually(lambda: re.search("cannot name the registry.*: quoll (set .*)", sync.log_tail()))[1]
     member = site.member(OWNER)
     eventually(site.children)
@@ -169,8 +169,8 @@ def test_publish_follows_the_rules_and_drains_of_a_named_cluster(site, is_closed
     register(site, HOST, OTHER, "10.1.0.3")
     ready = publish(site)
     eventually(lambda: len(ready()) == 3)
-    site.sync(OWNER, "--protect", "--cluster=east")
-    eventually(lambda: named(site).get(f"{ROOT}/east"))
+    site.sync(OWNER, "--cluster=east")
+    eventually(lambda: named(site).get(f"{ROOT}/east") and len(site.children(f"{ROOT}/east/zookeeper/web")) == 3)
     quoll(site.build_dir, "weight", "web.zookeeper", OTHER, "0", "--cluster=east", "--zk", site.address, OWNER,
           check=False)  # Curator's callers do not follow
     eventually(lambda: ready() == {HOST, "10.1.0.3"})

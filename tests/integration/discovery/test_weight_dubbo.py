@@ -226,7 +226,7 @@ def test_unknown_input_changes_nothing(site, hidden):
 def test_an_open_registry_does_not_lend_the_identity_of_sync(site, public):
     site.zk.create("/dubbo/config", acl=[OWNER, make_acl("world", "anyone", read=True, **public)])
     site.rules({A: 0})
-    logs(site.sync(SYNC), "the ACL of /dubbo/config restricts who may configure Dubbo")
+    logs(site.sync(SYNC, "--protect=false"), "the ACL of /dubbo/config restricts who may configure Dubbo")
     assert site.zk.get_children("/dubbo/config") == []
 
 

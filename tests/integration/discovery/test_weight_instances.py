@@ -484,13 +484,13 @@ def test_format_takes_over_without_a_gap(move, joined):
 @pytest.mark.parametrize("closed", [WEB, "/services"], ids=["name", "tree"])
 def test_an_open_registry_does_not_lend_the_identity_of_sync(move, closed):
     move.register()
-    first = move.sync(SYNC)
+    first = move.sync(SYNC, "--protect=false")
     move.joined_record()
     if closed != WEB:
         move.zk.delete(WEB, recursive=True)
     move.zk.set_acls(closed, [SYNC_ACL, make_acl("world", "anyone", read=True, write=True, delete=True)])
     move.record()
-    eventually(lambda: f"{NOTE} of web: the ACL of {closed} " in move.notes() and "--protect" in move.notes())
+    eventually(lambda: f"{NOTE} of web: the ACL of {closed} " in move.notes() and "an identity" in move.notes())
     assert not move.copies()
     first.end()
     move.sync(SYNC, "--protect")

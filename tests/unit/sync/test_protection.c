@@ -2,6 +2,7 @@
 #include "rig.h"
 
 #include "gate.h"
+#include "znodes/acl_writers.h"
 
 #define READ      ",world:anyone:r"
 #define PROTECTED "sasl:sync:cdrwa" READ
@@ -339,7 +340,8 @@ static void test_a_registry_that_is_opened_is_closed_again(void **state)
     assert_string_equal(fake_zk_acl(WEB), PROTECTED);
     rig_end();
     for (int32_t perm = QUOLL_PERM_READ; perm <= QUOLL_PERM_ADMIN; perm *= 2)
-        assert_int_equal(gate_acl_is_open(&(struct quoll_acl){ perm, "world", "anyone" }, 1), perm != QUOLL_PERM_READ);
+        assert_int_equal(acl_anybody_writes(&(struct quoll_acl){ perm, "world", "anyone" }, 1),
+                         perm != QUOLL_PERM_READ);
 }
 
 static void test_nothing_is_swept_without_the_flag(void **state)

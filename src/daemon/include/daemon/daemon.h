@@ -43,7 +43,7 @@ struct daemon_options {
     struct strs formats, registrations;
     struct strs sync_namespaces; /* --namespace of quoll sync */
     char *selector, *node_address;
-    bool adopt, protect;
+    bool adopt, protect, protect_given;
     struct strs drain_writers;
     /* registry */
     char *root, *cluster;

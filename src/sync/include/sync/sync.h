@@ -50,7 +50,10 @@ struct sync_options {
     /* Only the client's identity may write the registry, and everybody may read it. That is its password, if
      * it has one; with `certificate`, also its client certificate. */
     bool protect, certificate;
-    const char *const *drain_writers; /* with `protect`: they may write drains too (sync_check_drain_writer) */
+    /* Instead of `protect`: the same for a registry that anybody may write, or that sync has protected before. An ACL that
+     * somebody has chosen stays, and so do the znodes of other clients. */
+    bool protect_if_open;
+    const char *const *drain_writers; /* with either: they may write drains too (sync_check_drain_writer) */
     size_t drain_writer_count;
     bool warn_open; /* report a world-writable registry, unless the server is on the loopback interface */
     /* A name that at most one process has at any time, or NULL. Another candidate with this name
@@ -74,7 +77,7 @@ struct sync_stats {
     bool keeps_up;      /* in_step, except for the changes of the last seconds */
     bool protected;     /* no anonymous client may write the registry, as far as this instance has checked */
     bool unprotectable; /* `protect` has failed, so nothing is written */
-    bool login_refused; /* with `protect`: the client has ended, so only a restart helps */
+    bool login_refused; /* the client has ended, so only a restart helps */
     uint64_t epoch;     /* of the writer, fences deposed ones; 0: never led */
     uint64_t wanted_services, wanted_slices, wanted_namespaces, wanted_pods;
     uint64_t writes, batches, write_errors, skipped_objects;

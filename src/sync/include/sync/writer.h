@@ -49,9 +49,10 @@ struct writer_options {
     const char *instance; /* for identity_process; NULL: others may write too. Else `cluster` is not waited for */
     bool adopt;           /* the registry of another cluster is taken over, once */
     bool pods;            /* Pods are stored, so .leader says whether they are complete */
-    bool protect, certificate, warn_open; /* as in struct sync_options */
-    bool no_cluster; /* `cluster` stays NULL, and the caller removes nothing that a cluster has stored */
-    bool drains;     /* it reads registrations, and so applies drains. Its candidate says so, for quoll drain */
+    bool protect, protect_if_open, certificate, warn_open; /* as in struct sync_options */
+    bool needs_protection; /* with protect_if_open: nothing is written in a registry that keeps its own ACL */
+    bool no_cluster;       /* `cluster` stays NULL, and the caller removes nothing that a cluster has stored */
+    bool drains;           /* it reads registrations, and so applies drains. Its candidate says so, for quoll drain */
 };
 
 /* Starts at once. */
@@ -73,6 +74,7 @@ bool writer_is_guest(const struct writer *w);
  * is ours or nobody's, or that is not certain yet. */
 const char *writer_owner(const struct writer *w);
 bool writer_is_closed(const struct writer *w);     /* anonymous clients may write neither <base> nor new znodes */
+bool writer_protects(const struct writer *w);      /* `protect` is set, or protect_if_open applies to this registry */
 bool writer_unprotectable(const struct writer *w); /* the server has refused the last attempt to close <base> */
 enum writer_source {
     WRITER_SOURCE_READABLE,
