@@ -52,7 +52,7 @@ def test_a_rule_of_0_and_a_drain_reach_pods(build_dir, cluster, release):
                      called() == set(wanted), f"calls to the ports {wanted}")
 
     cluster.cp.apply(json.dumps(host_pod("caller", None, ["/usr/bin/sleep", "infinity"], [])))
-    release.install(replicaCount=1, clusterName="east", dns={"enabled": False},
+    release.install(replicas=1, clusterName="east", dns={"enabled": False},
                     sync={"replicas": 1, "registrations": "curator"}, publish={"enabled": True, "replicas": 1})
     cluster.cp.kubectl("wait", "--for=condition=Ready", "pod/caller", "--timeout=240s")
     for path in "/services", "/services/web":
