@@ -163,6 +163,16 @@ def test_registrations_get_no_namespace_whose_services_sync_cannot_see():
         assert "could take the names" in refused.value.stderr
 
 
+def test_sync_protects_nothing_with_its_certificate_if_the_value_says_so():
+    def flags(**sync) -> list:
+        objects = render({"sync": sync})
+        pod, = (pod_of(o) for o in objects if o["kind"] == "Deployment" and "sync" in o["metadata"]["name"])
+        return [a for a in pod["spec"]["containers"][0]["args"] if a.startswith("--protect")]
+
+    assert flags() == ["--protect"] and flags(protect=False) == ["--protect=false"]
+    assert flags(protect=False, extraEnvVars=[{"name": "QUOLL_PROTECT", "value": "true"}]) == []
+
+
 def test_drain_writers_reach_sync_only_with_protection():
     def flags(**sync) -> list:
         objects = render({"sync": sync})

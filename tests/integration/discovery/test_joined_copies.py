@@ -486,7 +486,8 @@ def test_rules_apply_beside_an_unreadable_manifest(site: Site, flags: tuple[str,
     assert flags != CURATOR or site.copies("/services/other") == ["10.2.0.1"]
 
 
-@pytest.mark.parametrize("auth", [(), (AUTH, "--protect=false"), (AUTH, "--protect")], ids=["anonymous", "open", "protected"])
+@pytest.mark.parametrize("auth", [(), (AUTH, "--protect=false"), (AUTH, "--protect")],
+                         ids=["anonymous", "open", "protected"])
 def test_a_refused_replacement_keeps_the_old_url(site: Site, auth: tuple[str, ...]) -> None:
     site.register_dubbo(instance=False)
     site.zk.add_auth("digest", "sync:x")

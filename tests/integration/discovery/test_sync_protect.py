@@ -484,3 +484,15 @@ def test_drain_writers_need_no_other_flag(registry):
         with r.sync(*flags) as sync:
             eventually(lambda: "registry protected" in sync.log_tail())  # noqa: B023
             assert len(r.zk.get_acls(f"{r.base}/.drains")[0]) == count
+
+
+def test_a_sync_without_a_cluster_does_not_close_the_registry_of_one(registry):
+    r = registry
+    with r.sync(auth=None) as owner:
+        r.wait_for("shop/web/web-a")
+        owner.end()
+    r.zk.create("/guests/api/a", b'{"address":"10.0.0.7","port":80}', makepath=True)
+    with QuollProcess(r.build_dir, "sync", "--zk", r.address, "--cluster", r.cluster, "--auth=digest:sync:one",
+                      "--registrations=curator=/guests"):
+        r.wait_for("zookeeper/api")
+    assert r.acls() == {(("world", "anyone", 31),)}

@@ -1,4 +1,4 @@
-"""A tree of registrations names its registries, and members and quoll publish follow only those that may steer a name."""
+"""A tree of registrations names its registries. Members and quoll publish follow only those that may steer a name."""
 import json
 import re
 import shlex
@@ -6,10 +6,14 @@ import shlex
 import pytest
 from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 
+from compat.freeze import built
+from compat.frozen import LAST_RELEASE
 from harness import clients
+from harness.either import either_server
 from harness.kube_api import PublishedCluster, write_kubeconfig
 from harness.quollproc import QuollProcess, quoll
 from harness.zkserver import eventually
+from test_marker_restrictions import SUPER, digest
 from test_member_drains import HOST, OTHER, OWNER, ROOT, Site, closed
 
 DEFAULT, READ = f"{ROOT}/default", make_acl("world", "anyone", read=True)
@@ -177,3 +181,54 @@ def test_publish_follows_the_rules_and_drains_of_a_named_cluster(site, is_closed
     take(site, f"{ROOT}/stranger")
     quoll(site.build_dir, "drain", "10.1.0.3", "--cluster=east", "--wait=1s", "--zk", site.address, OWNER, check=False)
     eventually(lambda: ready() == ({HOST} if is_closed else set()))
+
+
+def test_publish_takes_the_rules_of_one_cluster_and_the_drains_of_all(site):
+    def store(cluster, target, **more):
+        record = {"schema": 1, "namespace": "zookeeper", "source": "/services/web",
+                  "rules": [{"target": target, "weight": 0, **more}]}
+        site.zk.create(f"{ROOT}/{cluster}/.weights/web", json.dumps(record).encode(), makepath=True)
+
+    hosts = [f"10.1.0.{n}" for n in range(1, 6)]
+    register(site, *hosts)
+    store("a", hosts[0])
+    store("default", hosts[1])
+    site.drain(hosts[2], f"{ROOT}/a")
+    site.drain(hosts[3], DEFAULT)
+    ready = publish(site)
+    assert eventually(ready) == {hosts[0], hosts[4]}
+    site.zk.delete(f"{DEFAULT}/.weights/web")
+    eventually(lambda: ready() == {hosts[1], hosts[4]})
+
+
+def test_a_restriction_protects_a_name_as_an_acl_does(build_dir, tmp_path):
+    with either_server(build_dir, "quoll", **{"DigestAuthenticationProvider.superDigest": digest(SUPER)}) as server, \
+            Site(build_dir, server.address, tmp_path) as site:
+        site.zk.ensure_path("/services/web")
+        quoll(build_dir, "restrict", f"/{tmp_path.name}/services", f"digest:{digest('owner:a')}:cdrwa", "--enforce",
+              "--force", "--zk", server.address, "--auth", f"digest:{SUPER}")
+        site.drain()
+        member = site.member(OWNER)
+        member.says("anybody may write that registry")
+        eventually(site.children)
+        site.sync(OWNER)
+        member.says("drained: ")
+
+
+def test_no_drained_member_returns_while_sync_is_upgraded(site, build_dir):
+    last = built(LAST_RELEASE) / "build"
+    site.build_dir = last
+    old = site.sync(OWNER)
+    site.member(host=OTHER)
+    site.expect({OTHER: "ready"})
+    site.drain()
+    changes = site.zk.exists("/services/web").cversion
+    for site.build_dir in last, build_dir:
+        site.member().says("drained: ")
+    site.sync(OWNER)
+    old.end()
+    eventually(lambda: named(site).get(DEFAULT))
+    site.member().says("drained: ")
+    assert site.zk.exists("/services/web").cversion == changes
+    site.undo()
+    eventually(lambda: len(site.children()) == 4)

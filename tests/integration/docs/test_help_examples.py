@@ -18,7 +18,7 @@ COMMANDS = re.findall(r"^###? quoll ([a-z -]+)$", (TOP / "docs/reference/command
 NOT_RUN = {
     r"^(world|auth|digest|sasl):\S+ |^[a-z-]+: |^port \{\{|^\{% ": "a table or a template, not a command",
     r"--kubeconfig|--kubernetes|^kubectl |^kube-apiserver |^quoll publish ": "needs Kubernetes",
-    r"^quoll sync (--zk|--namespace|--protect|--format)|quoll sync --protect": "needs Kubernetes",
+    r"^quoll sync (--zk|--namespace|--format)|PASSWORD quoll sync": "needs Kubernetes",
     r"^quoll ensemble ": "needs an ensemble",
     r"^psql ": "needs PostgreSQL; the test connects to the mapped ports instead",
     r"--http https://": "needs certificates; test_procedures.py runs the manual's command",
