@@ -6,11 +6,13 @@
 
 #include "http.h"
 
-/* The other tests of this folder replace these. */
+/* The other tests of this folder replace these, so the linker gives the real ones these names. */
+/* NOLINTBEGIN(bugprone-reserved-identifier) */
 struct http *__real_http_new(uv_loop_t *loop, bool check_health);
 void __real_http_close(struct http *h, void (*closed)(void *data), void *data);
 struct kube_request *__real_http_start(struct http *h, const struct http_options *opt,
                                        const struct http_handler *handler);
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 /* Takes the place of libuv's. */
 int uv_poll_init_socket(uv_loop_t *loop, uv_poll_t *handle, uv_os_sock_t socket)
