@@ -1,5 +1,6 @@
 /* table_endpoints.c - merges the slices of a Service into one sorted list of endpoints without duplicates. */
 #include "clusterset.h"
+#include "table_internal.h"
 #include "table_nodes.h"
 
 static void slice_node_clear(struct slice_node *sn)
@@ -171,11 +172,25 @@ static void rename_slice_ports(struct svc_node *n)
     }
 }
 
+bool table_service_is_published(const struct svc *s)
+{
+    for (size_t i = 0; i < s->labels.n; i++)
+        if (strcmp(s->labels.v[i].key, "app.kubernetes.io/managed-by") == 0)
+            return strcmp(s->labels.v[i].value, "quoll-publish") == 0;
+    return false;
+}
+
+/* The copy outlives the last instance of a registered name. No endpoint then tells what it is, but its namespace does. */
+static bool is_empty_copy(const struct svc_node *n)
+{
+    return n->raw.len == 0 && n->svc && strcmp(n->ns, "zookeeper") == 0 && table_service_is_published(n->svc);
+}
+
 /* `endpoints` has room for all of n->raw. */
 static struct svc_entry entry_for(const struct svc_node *n, const bool *lost, unsigned readers,
                                   struct svc_endpoint *endpoints)
 {
-    bool is_registered = false;
+    bool is_registered = is_empty_copy(n);
     size_t count = 0, ready = 0;
 
     for (size_t i = 0; i < n->raw.len; i++) {

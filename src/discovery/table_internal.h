@@ -16,4 +16,6 @@ const struct table_feed *table_feed_of(const struct svc_table *t);
  * changes. Encoding 10,000 Services again would block the loop, and DNS with it, for a quarter of a second. */
 char **table_json_slot(const struct svc_entry *e);
 
+bool table_service_is_published(const struct svc *s); /* by quoll publish */
+
 #endif

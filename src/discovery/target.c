@@ -5,6 +5,7 @@
 
 #include "base/str.h"
 #include "registry/address.h"
+#include "table_internal.h"
 
 enum { ALIAS_LINKS_MAX = 8, PORT_NAME_MAX = 63 };
 
@@ -58,11 +59,9 @@ static const char *target_usual_port(const struct svc *s)
     const char *usual = address_annotation(s, ADDRESS_USUAL_PORT_ANNOTATION);
     size_t nearest = s->port_count - s->farther_port_count;
 
-    for (size_t i = 0; !usual && i < s->labels.n; i++)
-        if (strcmp(s->labels.v[i].key, "app.kubernetes.io/managed-by") == 0 &&
-            strcmp(s->labels.v[i].value, "quoll-publish") == 0)
-            for (size_t k = 0; k < nearest; k++)
-                usual = strcmp(s->ports[k].name, "main") == 0 && nearest > 1 ? "main" : usual;
+    for (size_t i = 0; !usual && nearest > 1 && i < nearest; i++)
+        if (strcmp(s->ports[i].name, "main") == 0 && table_service_is_published(s))
+            usual = "main";
     return usual ? usual : "";
 }
 

@@ -101,10 +101,14 @@ static bool translates_ports(const struct svc_entry *e)
 }
 
 /* Pods reach the instances of a registered name too. But a pod that asks for an address connects to the Service's port,
- * so it needs the cluster IP if an instance has another. */
+ * so it needs the cluster IP if an instance has another. It also gets that address while there is no instance. */
 static bool resolves_to_instances(const struct answer *a, const struct svc_entry *e)
 {
-    return e->is_registered && !(a->c->serves_pods && a->q.q.type != DNS_T_SRV && translates_ports(e));
+    if (!e->is_registered)
+        return false;
+    if (!a->c->serves_pods || a->q.q.type == DNS_T_SRV)
+        return true;
+    return e->endpoint_count > 0 && !translates_ports(e);
 }
 
 /* `left`: how many labels stand before the service's. */

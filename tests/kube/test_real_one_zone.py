@@ -52,10 +52,14 @@ def test_registrations_come_and_go_beside_publish_and_through_an_outage(build_di
         start("proxy", "--map", f"{mapped}=orders.zookeeper")
         with socket.create_connection(("127.0.0.1", mapped)):
             service.accept()[0].close()
-        eventually(lambda: "".join(find("billing.zookeeper")).startswith("10.96."), what="the published Service")
+        eventually(lambda: "10.96." in quoll(build_dir, "get", "--zk", server.address,
+                                             "/quoll/registry/default/zookeeper/billing").stdout,
+                   what="the published Service")
+        await_record("billing.zookeeper", ["10.1.0.7"])
         eventually(lambda: sum(sync.metric("quoll_sync_registration_conflicts") for sync in syncs) == 1)
-        known = {name: find(name) for name in ("cart.shop", "quoll.zookeeper", "billing.zookeeper")}
+        known = {name: find(name) for name in ("cart.shop", "quoll.zookeeper")}
         assert all(len(found) == 1 and found[0].startswith("10.96.") for found in known.values()), known
+        known["billing.zookeeper"] = ["10.1.0.7"]
         assert quoll(build_dir, "ls", "--zk", server.address, "/services").stdout.split() == [
             "billing", "cart.shop", "kubernetes.default", "orders", "quoll", "quoll.zookeeper"]
 

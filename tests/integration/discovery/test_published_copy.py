@@ -190,7 +190,7 @@ def test_a_copy_with_a_cluster_ip_resolves_to_the_instances(site):
     site.sync()
     port, outside = free_port(), start_dns(site, "--outside")
     site.enter_context(QuollProcess(site.build_dir, "dns", "--zk", site.address, f"--dns-listen=127.0.0.1:{port}"))
-    put_copy(site, "unregistered", cluster_ip="10.96.0.8")
+    put_copy(site, "emptied", cluster_ip="10.96.0.8")
     put_copy(site)
     put_published(site, 1)
     await_copy(site)
@@ -201,7 +201,8 @@ def test_a_copy_with_a_cluster_ip_resolves_to_the_instances(site):
     assert sorted(address for target in targets for address in dig(port, target)) == hosts
     assert dig(port, "1.0.1.10.in-addr.arpa", "PTR")[0] in targets
     assert f"{name}." in dig(port, "9.0.96.10.in-addr.arpa", "PTR")
-    assert dig(port, "unregistered.zookeeper.svc.cluster.local") == ["10.96.0.8"]
+    assert dig(port, "emptied.zookeeper.svc.cluster.local") == []
+    assert dig(port, "emptied.zookeeper.svc.cluster.local", "SRV") == []
     await_ready(site, [A, B, "10.1.0.3:80"], "--endpoints=false")
 
 
