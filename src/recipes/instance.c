@@ -44,6 +44,17 @@ static char *own_instance_metadata(int32_t weight, const char *const *labels, si
     return text;
 }
 
+static char *own_instance_labels(const char *const *labels, size_t count)
+{
+    struct wr all = wr_init(0);
+
+    for (size_t i = 0; i < count; i++)
+        wr_printf(&all, "%s%s", i > 0 ? "," : "", labels[i]);
+    char *text = x_strdup(wr_cstr(&all));
+    wr_done(&all);
+    return text;
+}
+
 void own_instance_init(struct own_instance *self, const char *name, const char *id, const char *address, uint16_t port,
                        int32_t weight, const char *const *labels, size_t label_count)
 {
@@ -54,6 +65,8 @@ void own_instance_init(struct own_instance *self, const char *name, const char *
                                    .id = id ? x_strdup(id) : x_asprintf("%s:%08x", process, (unsigned)process_seed()),
                                    .address = given ? x_strdup(address) : NULL,
                                    .metadata = own_instance_metadata(weight, labels, label_count),
+                                   .labels = own_instance_labels(labels, label_count),
+                                   .is_weightless = weight == 0,
                                    .port = port,
                                    .registered_ms = clock_wall_ms() };
     free(process);
@@ -65,6 +78,7 @@ void own_instance_done(struct own_instance *self)
     free(self->id);
     free(self->address);
     free(self->metadata);
+    free(self->labels);
 }
 
 char *own_instance_value(const struct own_instance *self, const char *address)
@@ -78,4 +92,14 @@ char *own_instance_value(const struct own_instance *self, const char *address)
                                             .metadata = self->metadata };
 
     return curator_instance_json(&value);
+}
+
+char *own_instance_service(const char *node)
+{
+    static const char root[] = CURATOR_ROOT_DEFAULT "/";
+    char *group = x_strndup(node, (size_t)MAX(strrchr(node, '/') - node, 1));
+    char *service = registration_service(str_has_prefix(group, root) ? group + strlen(root) : strrchr(group, '/') + 1);
+
+    free(group);
+    return service;
 }

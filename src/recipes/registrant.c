@@ -1,5 +1,6 @@
 /* registrant.c - see registrant.h. Every event starts a round of reads, first of the ACLs, the
- * restrictions and the registries, then of their records. */
+ * restrictions and the registries, then of their records. The exception is a change of the name's weight rules, which wakes
+ * all its programs: each reads only that record, unless the change concerns it. */
 #include "recipes/registrant.h"
 
 #include "base/clock.h"
@@ -8,8 +9,8 @@
 #include "client/inside.h"
 #include "client/own_address.h"
 #include "client/unrooted.h"
+#include "own_rules.h"
 #include "recipes/name_trust.h"
-#include "registry/drain.h"
 #include "registry/failed_check.h"
 #include "znodes/acl_list.h"
 #include "znodes/restriction_lookup.h"
@@ -20,11 +21,12 @@ enum {
     RECHECK_UNDRAINED_MS = 60 * 1000,
 };
 
-struct drain_record {
+struct rule_record {
     struct registrant *of;
     char *path;
     enum trust_verdict verdict; /* on its registry */
-    char *drain;                /* the one that covers this program, for the log; NULL: none */
+    enum own_record_kind kind;
+    struct own_rule rule; /* the one that decides for this program */
 };
 
 struct registrant {
@@ -35,10 +37,11 @@ struct registrant {
     struct member *self, *marker; /* NULL: ended; the marker also until it is needed */
     struct name_trust *trust;     /* NULL: drains_from names the only registry */
     struct strmap records;        /* by path */
+    size_t rereads;               /* of weight rules outside a round, in flight */
     struct failed_check check;
     char *marker_path;
     char *marked; /* the marker's data; NULL: there should be none */
-    char *drain;  /* the one that applies; NULL: none */
+    char *drain;  /* why it has weight 0, for the log; NULL: it has not */
     struct registrant_round {
         size_t pending, acls_left;
         bool again, reads_records, failed, denied;
@@ -54,6 +57,7 @@ struct registrant {
 };
 
 static void registrant_read(struct registrant *r);
+static void registrant_reread(struct rule_record *record);
 
 static void registrant_log(const struct registrant *r, enum log_level level, char *text)
 {
@@ -64,10 +68,16 @@ static void registrant_log(const struct registrant *r, enum log_level level, cha
     free(text);
 }
 
-static void registrant_on_event(quoll_client *c, const struct quoll_event *ev, void *data)
+static void registrant_on_record_event(quoll_client *c, const struct quoll_event *ev, void *data)
 {
-    if (ev->type != QUOLL_EVENT_SESSION) /* of which the listener hears */
-        registrant_read(data);
+    struct rule_record *record = data;
+
+    if (ev->type == QUOLL_EVENT_SESSION) /* of which the listener hears */
+        return;
+    if (record->kind == OWN_WEIGHTS)
+        registrant_reread(record);
+    else
+        registrant_read(record->of);
 }
 
 /* ---- the address ---- */
@@ -106,12 +116,12 @@ static char *registrant_value(quoll_client *c, const void *data)
 
 static void registrant_drop_record(void *data)
 {
-    struct drain_record *record = data;
+    struct rule_record *record = data;
 
     if (record->of->client)
-        client_forget_watch(record->of->client, record->path, registrant_on_event, record->of);
+        client_forget_watch(record->of->client, record->path, registrant_on_record_event, record);
     free(record->path);
-    free(record->drain);
+    free(record->rule.text);
     free(record);
 }
 
@@ -119,7 +129,7 @@ static void registrant_end_if_idle(struct registrant *r)
 {
     struct registrant_options opt = r->opt;
 
-    if (r->self || r->marker || r->round.pending > 0)
+    if (r->self || r->marker || r->round.pending > 0 || r->rereads > 0)
         return;
     if (r->client)
         list_remove(&r->listener.link);
@@ -203,41 +213,63 @@ static void registrant_on_news(enum member_news news, int err, void *data)
 
 /* ---- a round ---- */
 
-/* The record of a drain that covers this program, preferably in a trusted registry. NULL: there is none. */
-static const struct drain_record *registrant_find_drain(const struct registrant *r)
+/* A record with that effect, preferably in a trusted registry. NULL: there is none. */
+static const struct rule_record *registrant_find(const struct registrant *r, enum own_effect effect)
 {
-    const struct drain_record *found = NULL;
+    const struct rule_record *found = NULL;
 
     STRMAP_EACH(slot, &r->records)
     {
-        const struct drain_record *record = slot->value;
-        if (record->drain && (!found || record->verdict == TRUST_FOLLOW || found->verdict == TRUST_UNRELATED))
+        const struct rule_record *record = slot->value;
+        if (record->rule.effect != effect)
+            continue;
+        if (!found || record->verdict == TRUST_FOLLOW || found->verdict == TRUST_UNRELATED)
             found = record;
     }
     return found;
 }
 
-static void registrant_decide(struct registrant *r)
+/* Why the program has weight 0, borrowed; NULL: it has not. Either record may be NULL. */
+static const char *registrant_cause(const struct registrant *r, const struct rule_record *withdraws,
+                                    const struct rule_record *restores)
 {
-    const struct drain_record *found = registrant_find_drain(r);
+    if (withdraws && withdraws->verdict == TRUST_FOLLOW)
+        return withdraws->rule.text;
+    if (restores && restores->verdict == TRUST_FOLLOW)
+        return NULL;
+    return r->opt.instance->is_weightless ? "its own weight is 0" : NULL;
+}
+
+static void registrant_note_ignored(struct registrant *r, const struct rule_record *found)
+{
     const char *obstacle = found ? trust_obstacle(found->verdict) : NULL;
-    bool applies = found && found->verdict == TRUST_FOLLOW, changes = applies != (r->drain != NULL);
 
     if (obstacle && !r->told_ignored)
-        registrant_log(
-            r, LOG_WARN,
-            x_asprintf("ignoring drain: %s stays registered despite %s (%s): an ACL protects the registration, and %s",
-                       r->opt.node, found->path, found->drain, obstacle));
+        registrant_log(r, LOG_WARN,
+                       x_asprintf("ignoring %s: %s does not follow %s (%s): an ACL protects the registration, and %s",
+                                  found->kind == OWN_DRAINS ? "drain" : "rule", r->opt.node, found->path,
+                                  found->rule.text, obstacle));
     r->told_ignored = obstacle != NULL;
+}
+
+static void registrant_decide(struct registrant *r)
+{
+    const struct rule_record *withdraws = registrant_find(r, EFFECT_WITHDRAWS);
+    const struct rule_record *restores = registrant_find(r, EFFECT_RESTORES);
+    const struct rule_record *found = withdraws ? withdraws : restores;
+    const char *cause = registrant_cause(r, withdraws, restores);
+    bool changes = (cause != NULL) != (r->drain != NULL);
+
+    registrant_note_ignored(r, found);
     if (changes) {
         registrant_log(r, LOG_INFO,
-                       applies ? x_asprintf("drained: %s withdraws its registration (%s)", r->opt.node, found->drain)
-                               : x_asprintf("drain ended: %s may register again (%s)", r->opt.node, r->drain));
-        r->returns = !applies;
+                       cause ? x_asprintf("drained: %s withdraws its registration (%s)", r->opt.node, cause)
+                             : x_asprintf("drain ended: %s may register again (%s)", r->opt.node, r->drain));
+        r->returns = !cause;
         r->withdrawn = false;
     }
     free(r->drain);
-    r->drain = found && applies ? x_strdup(found->drain) : NULL;
+    r->drain = x_strdup(cause);
     r->is_public = r->round.has_parent && !r->round.is_private && !r->round.hides_registration;
     changes |= !r->known;
     r->known = true;
@@ -292,68 +324,77 @@ static void registrant_note_unreadable(struct registrant *r, const char *path, i
     if (r->told_unreadable || (err != 0 && !r->opt.drains_from))
         return;
     r->told_unreadable = true;
-    registrant_log(r, LOG_WARN, x_asprintf("cannot read drains: %s: %s", path, err ? quoll_strerror(err) : why));
+    registrant_log(r, LOG_WARN,
+                   x_asprintf("cannot read drains or rules: %s: %s", path, err ? quoll_strerror(err) : why));
+}
+
+/* False: the answer is an error or an invalid record. */
+static bool registrant_decode(const struct rule_record *record, const struct quoll_result *res, struct own_rule *ret)
+{
+    const struct registrant *r = record->of;
+
+    *ret = (struct own_rule){ .effect = EFFECT_NONE };
+    if (res->err != 0)
+        return res->err == QUOLL_NO_NODE;
+    return own_rule_decode(record->kind, buf_of(res->data, res->data_len), r->opt.instance, registrant_address(r),
+                           ret) == 0;
 }
 
 static void registrant_on_record(quoll_client *c, const struct quoll_result *res, void *data)
 {
-    struct drain_record *record = data;
-    struct rules all = { 0 };
-    const char *host = strrchr(record->path, '/') + 1;
-    struct rule_subject self = { .host = host, .ports = { record->of->opt.instance->port }, .port_count = 1 };
+    struct rule_record *record = data;
+    struct own_rule rule;
 
-    (void)ip_parse(host, &self.ip); /* it may be a name */
-    if (res->err == QUOLL_NO_NODE ||
-        (res->err == 0 && drains_decode(host, buf_of(res->data, res->data_len), &all) == 0)) {
-        const struct rule *d = rules_lowest(&all, &self);
-        free(record->drain);
-        record->drain = d ? x_asprintf("target '%s', by '%s', reason '%s'", d->target, d->by, d->reason) : NULL;
+    if (registrant_decode(record, res, &rule)) {
+        free(record->rule.text);
+        record->rule = rule;
     } else {
         registrant_note_unreadable(record->of, record->path, res->err, "invalid record; it keeps its last effect");
     }
-    rules_clear(&all);
     registrant_answered(record->of, res->err);
 }
 
-/* Moves the record from `before`, if that has it. */
-static void registrant_keep_record(struct registrant *r, struct strmap *before, const char *base, const char *host,
-                                   enum trust_verdict verdict)
+/* Moves the registry's records from `before`, if that has them. */
+static void registrant_keep_records(struct registrant *r, struct strmap *before, const char *base,
+                                    enum trust_verdict verdict)
 {
-    char *path = x_asprintf("%s/" REGISTRY_DRAINS "/%s", base, host);
-    struct drain_record *record = strmap_del_s(before, path);
+    static const enum own_record_kind kinds[] = { OWN_DRAINS, OWN_WEIGHTS };
 
-    if (!record)
-        record = x_memdup(&(struct drain_record){ .of = r, .path = x_strdup(path) }, sizeof(*record));
-    record->verdict = verdict;
-    strmap_set_s(&r->records, path, record);
-    free(path);
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        char *path = own_rule_path(kinds[i], base, r->opt.node, registrant_address(r));
+        struct rule_record *record = strmap_del_s(before, path);
+        if (!record)
+            record =
+                x_memdup(&(struct rule_record){ .of = r, .path = x_strdup(path), .kind = kinds[i] }, sizeof(*record));
+        record->verdict = verdict;
+        strmap_set_s(&r->records, path, record);
+        free(path);
+    }
 }
 
 /* The records of untrusted registries are watched too, because no other event may tell that a verdict has changed. */
 static void registrant_read_records(struct registrant *r)
 {
-    char *host = host_canonical(registrant_address(r));
     const struct trusted_registries *found = r->trust ? name_trust_registries(r->trust) : NULL;
     struct strmap before = r->records;
 
     r->round.reads_records = true;
     r->records = (struct strmap){ 0 };
     if (!found)
-        registrant_keep_record(r, &before, r->opt.drains_from, host, TRUST_FOLLOW);
+        registrant_keep_records(r, &before, r->opt.drains_from, TRUST_FOLLOW);
     for (size_t i = 0; found && i < found->len; i++)
-        registrant_keep_record(r, &before, found->items[i].base, host, found->items[i].verdict);
+        registrant_keep_records(r, &before, found->items[i].base, found->items[i].verdict);
     strmap_done(&before, registrant_drop_record); /* first, because it also cancels the watches of requests in flight */
     STRMAP_EACH(slot, &r->records)
     {
-        struct drain_record *record = slot->value;
-        int err = quoll_exists(r->client, record->path, registrant_on_event, r, registrant_on_watched, r);
+        struct rule_record *record = slot->value;
+        int err = quoll_exists(r->client, record->path, registrant_on_record_event, record, registrant_on_watched, r);
         registrant_sent(r, err);
         if (err == 0)
             registrant_sent(r, quoll_get(r->client, record->path, NULL, NULL, registrant_on_record, record));
         else
             registrant_note_unreadable(r, record->path, err, NULL);
     }
-    free(host);
 }
 
 static void registrant_on_trust(void *data, int err)
@@ -446,6 +487,61 @@ static void registrant_read(struct registrant *r)
         name_trust_read(r->trust, c);
     }
     registrant_answered(r, 0);
+}
+
+/* ---- a change of the weight rules ---- */
+
+/* It has a path, because a round may drop the record meanwhile. */
+struct rules_reread {
+    struct registrant *of;
+    char *path;
+};
+
+/* A round also retries after an error, and checks the trust again before a rule takes effect. */
+static void registrant_end_reread(struct rules_reread *reread, bool needs_round)
+{
+    struct registrant *r = reread->of;
+
+    free(reread->path);
+    free(reread);
+    r->rereads--;
+    if (r->closes)
+        registrant_end_if_idle(r);
+    else if (needs_round)
+        registrant_read(r);
+}
+
+static void registrant_on_rewatched(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    registrant_end_reread(data, res->err != QUOLL_NO_NODE);
+}
+
+static void registrant_on_reread(quoll_client *c, const struct quoll_result *res, void *data)
+{
+    struct rules_reread *reread = data;
+    struct rule_record *record = reread->of->closes ? NULL : strmap_get_s(&reread->of->records, reread->path);
+    struct own_rule rule = { 0 };
+    bool is_same = record && registrant_decode(record, res, &rule) && rule.effect == record->rule.effect;
+
+    free(rule.text);
+    if (!is_same || res->err == 0) {
+        registrant_end_reread(reread, !is_same);
+        return;
+    }
+    /* Reading a missing znode sets no watch. */
+    if (quoll_exists(c, record->path, registrant_on_record_event, record, registrant_on_rewatched, reread) != 0)
+        registrant_end_reread(reread, true);
+}
+
+static void registrant_reread(struct rule_record *record)
+{
+    struct registrant *r = record->of;
+    struct rules_reread *reread =
+        x_memdup(&(struct rules_reread){ .of = r, .path = x_strdup(record->path) }, sizeof(*reread));
+
+    r->rereads++;
+    if (quoll_get(r->client, record->path, registrant_on_record_event, record, registrant_on_reread, reread) != 0)
+        registrant_end_reread(reread, true);
 }
 
 /* ---- the client and the owner ---- */

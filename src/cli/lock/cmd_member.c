@@ -12,7 +12,6 @@
 #include "process/hook.h"
 #include "recipes/registrant.h"
 #include "registrations/registration.h"
-#include "registry/curator.h"
 #include "registry/labels.h"
 #include "zk.h"
 
@@ -45,7 +44,7 @@ static const struct flag flags[] = {
       "IP address or host name for --port (default: the address from which this host reaches ZooKeeper's servers)",
       &address, 0, 0 },
     { "weight", 0, FLAG_INT, "N",
-      "share of the traffic for --port, relative to the other instances: 0 (no new traffic) to 10000 (default: 100)",
+      "share of the traffic for --port, relative to the other instances: 0 (withdrawn, as if drained) to 10000 (default: 100)",
       &weight, 0, WEIGHT_MAX },
     { "label", 0, FLAG_LIST, "KEY=VALUE",
       "label of the instance for --port, such as version=2.4 or zone=east (repeatable)", &member_labels, 0, 0 },
@@ -71,7 +70,7 @@ static const struct flag flags[] = {
 };
 static const struct flag drain_flags[] = {
     { "drains-from", 0, FLAG_TEXT, "PATH",
-      "with --port, obey only the drains of this cluster, such as /quoll/registry/default, even if an ACL protects the registration "
+      "with --port, obey only the drains and weight rules of this cluster, such as /quoll/registry/default, even if an ACL protects the registration "
       "(default: those of the registries that the registration's tree names)",
       &drains_from, 0, 0 },
     { 0 },
@@ -354,12 +353,9 @@ static void member_no_patience(uv_timer_t *t)
     member_finish(t->data, EXIT_BUSY);
 }
 
-/* Sync names a Service after the whole path below its root. Outside the default root, the parent is the best guess. */
 static void member_log_name(const char *node, const struct own_instance *instance)
 {
-    static const char root[] = CURATOR_ROOT_DEFAULT "/";
-    char *group = x_strndup(node, (size_t)(strrchr(node, '/') - node));
-    char *service = registration_service(str_has_prefix(group, root) ? group + strlen(root) : instance->name);
+    char *service = own_instance_service(node);
 
     log_info(
         "member",
@@ -367,7 +363,6 @@ static void member_log_name(const char *node, const struct own_instance *instanc
         "These names need a running 'quoll sync --registrations curator', and assume the default namespace, path and zone",
         instance->port, service, service, REGISTRATIONS_NAMESPACE_DEFAULT, service, REGISTRATIONS_NAMESPACE_DEFAULT);
     free(service);
-    free(group);
 }
 
 static void member_on_log(enum log_level level, const char *text, void *data)

@@ -58,7 +58,7 @@ def test_instance_is_listed_until_it_is_closed(register, zk, given, address):
     assert not zk.exists(node)
 
 
-@pytest.mark.parametrize("weight", [None, 0, 10000])
+@pytest.mark.parametrize("weight", [None, 1, 10000])
 def test_quolls_mark_and_the_weight_are_written_beside_the_payload(quoll, register, build_dir, server, zk, weight):
     given, flags = ({}, ()) if weight is None else ({"weight": weight}, ("--weight", str(weight)))
     _, close = register(name="c", port=80, **given)

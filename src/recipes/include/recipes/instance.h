@@ -6,8 +6,10 @@
 
 struct own_instance {
     char *name, *id;
-    char *address;  /* NULL: that of client/own_address.h */
-    char *metadata; /* JSON */
+    char *address;      /* NULL: that of client/own_address.h */
+    char *metadata;     /* JSON */
+    char *labels;       /* all of them, joined by commas */
+    bool is_weightless; /* its own weight is 0 */
     uint16_t port;
     int64_t registered_ms;
 };
@@ -21,5 +23,8 @@ void own_instance_init(struct own_instance *self, const char *name, const char *
                        int32_t weight, const char *const *labels, size_t label_count);
 void own_instance_done(struct own_instance *self);
 char *own_instance_value(const struct own_instance *self, const char *address); /* the znode's data, owned */
+/* The Service of the registration at this znode, owned. Sync names it after the whole path below its root. Outside the
+ * default root, the parent's name is the best guess. */
+char *own_instance_service(const char *node);
 
 #endif

@@ -1,6 +1,8 @@
 /* registrant.h - keeps a program's own registration (instance.h), except while it is drained (registry/drain.h), and the
  * marker that says why the registration is missing (registry/failed_check.h).
  *
+ * Weight 0   Curator's callers know no weights, so a program with weight 0 is drained too: by a rule
+ *            (registry/weight_rules.h), or by its own weight unless a rule replaces that.
  * Order      On each connection, the drains are read before anything is registered. The marker is written before a drain
  *            deletes the registration, and removed after the registration is back. A failure of the marker delays nothing.
  *            So a program that starts during a drain has a marker from before its first MEMBER_AWAY until it has registered.
