@@ -88,7 +88,7 @@ static int resolver_look_up(const char *host, int flags, struct sockaddr_storage
     size_t n = 0;
 
     if (rc != 0)
-        return host_is_gone(rc) ? RC_NOTFOUND : 0;
+        return host_is_denied(rc) ? RC_NOTFOUND : 0;
     for (const struct addrinfo *ai = found; ai && n < cap; ai = ai->ai_next) {
         if (ai->ai_addrlen > sizeof(ret[n]) || (ai->ai_family != AF_INET && ai->ai_family != AF_INET6))
             continue;

@@ -27,7 +27,8 @@ struct turns {
     quoll_client *client;
     struct name_lookup *lookup; /* in flight; it outlives the attempt that began it */
     int64_t asked_ms;           /* when it began */
-    struct addrinfo *found;     /* by the last lookup that DNS answered; NULL: nothing */
+    struct addrinfo *found;     /* by the last lookup that succeeded; NULL: nothing */
+    bool denied;                /* by the last lookup */
     bool old;                   /* a later lookup has failed, or is in flight */
     int64_t unused_since_ms;    /* when that answer came; 0: an attempt has used it */
 };

@@ -64,7 +64,7 @@ static void *name_lookup_main(void *data)
     fork_gate_enter(LOOKUP_BLOCKED_AFTER_MS);
     int rc = host_lookup(l->host, l->port, AI_NUMERICSERV, &found);
     fork_gate_leave();
-    name_lookup_finish(l, found, rc == 0 ? NULL : name_lookup_error(rc), host_is_gone(rc));
+    name_lookup_finish(l, found, rc == 0 ? NULL : name_lookup_error(rc), host_is_denied(rc));
     name_lookup_unref(l);
     return NULL;
 }

@@ -16,7 +16,7 @@ struct name_lookup;
 struct name_lookup_handler {
     void *data;
     /* Called once, from the loop. Takes `found`, which is NULL after a failure; `why` then is a static text.
-     * denied: the name does not exist or has no address, as opposed to a failure of DNS. */
+     * denied: see host_is_denied. */
     void (*on_answer)(void *data, struct addrinfo *found, const char *why, bool denied);
     void (*on_closed)(void *data);
 };

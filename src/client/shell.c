@@ -16,6 +16,7 @@ enum {
     TLS_BLOCKED_AFTER_MS = 1000,
     LOOKUP_GRACE_MAX_MS = 1000,
     PROBE_LOOKUP_GRACE_MS = 100,
+    DENIED_CONNECT_MS = 500,
     PREFETCH_AFTER_MS = 1000, /* a short command has exited by then */
     READ_CHUNK = 65536,
     PLAIN_ROOM = READ_CHUNK + (32 << 10), /* and the longest record of TLS, the rest of which has come */
@@ -32,9 +33,10 @@ struct shell_conn {
     struct turns *turns;
     uv_tcp_t tcp;
     bool tcp_open, up;
-    bool unconfirmed; /* its address was chosen during a lookup that is still in flight */
-    struct tls *tls;  /* NULL: plain */
-    uint8_t *plain;   /* what was decrypted of one read */
+    bool unconfirmed;   /* its address was chosen during a lookup that is still in flight */
+    int64_t give_up_ms; /* when it stops connecting to the last address of a denied name; 0: never */
+    struct tls *tls;    /* NULL: plain */
+    uint8_t *plain;     /* what was decrypted of one read */
     uv_connect_t connecting;
     uv_write_t writing;
     struct wr out; /* being written */
@@ -329,6 +331,7 @@ static void on_connected(uv_connect_t *req, int status)
         return;
     }
     ASSERT(k == (k->probe ? c->probe : c->conn));
+    k->give_up_ms = 0;
     (void)uv_tcp_nodelay(&k->tcp, 1); /* slower without, not wrong */
     status = uv_read_start((uv_stream_t *)&k->tcp, shell_on_alloc, shell_on_read);
     if (status < 0) {
@@ -391,6 +394,7 @@ static void shell_conn_dial_next(struct shell_conn *k)
 
     k->turns->unused_since_ms = 0;
     k->unconfirmed = k->turns->lookup != NULL;
+    k->give_up_ms = k->turns->denied ? clock_mono_ms() + DENIED_CONNECT_MS : 0;
     shell_conn_choose(k, k->turns->found, &sa);
     shell_conn_dial(k, (const struct sockaddr *)&sa);
 }
@@ -403,12 +407,21 @@ static void shell_forget_lookup(struct turns *t)
     shell_forget_addresses(t);
 }
 
+/* A server whose name is denied is skipped while another name exists. If all are denied, DNS itself may be down. */
+static bool shell_skips(const quoll_client *c, const struct turns *t)
+{
+    for (size_t i = 0; t->denied && i < c->servers.servers.len; i++)
+        if (!c->turns[i].denied)
+            return true;
+    return false;
+}
+
 /* Continues the attempt, if it waits for this lookup. */
 static bool shell_conn_on_lookup(struct shell_conn *k, const struct turns *t, const char *why)
 {
     if (!k || k->turns != t || k->tcp_open || t->lookup)
         return false;
-    if (t->found) {
+    if (t->found && !shell_skips(k->c, t)) {
         shell_conn_dial_next(k);
         return true;
     }
@@ -426,7 +439,8 @@ static void on_lookup(void *data, struct addrinfo *found, const char *why, bool 
 
     name_lookup_close(t->lookup);
     t->lookup = NULL;
-    if (found || denied) {
+    t->denied = denied;
+    if (found) {
         shell_forget_lookup(t);
         t->found = found;
         t->old = false;
@@ -476,6 +490,12 @@ static int64_t shell_conn_recall_ms(const struct shell_conn *k)
     return k->turns->asked_ms + (k->probe ? PROBE_LOOKUP_GRACE_MS : MIN(attempt_ms / 4, (int64_t)LOOKUP_GRACE_MAX_MS));
 }
 
+/* The name of a restarted pod returns with another address, so its old one must not use up the attempt. */
+static int64_t shell_conn_give_up_ms(const struct shell_conn *k)
+{
+    return k && k->give_up_ms ? k->give_up_ms : INT64_MAX;
+}
+
 static int64_t shell_prefetch_ms(const quoll_client *c)
 {
     bool wanted = !c->prefetched && c->servers.servers.len > 1 && c->session.phase == PHASE_UP;
@@ -516,7 +536,7 @@ static void shell_conn_start(struct shell_conn *k)
     /* An old address may belong to another ensemble by now, which would accept a new session. */
     if (!k->probe && c->session.id == 0 && (t->old || !reuse))
         shell_forget_addresses(t);
-    if (t->found && !k->probe && reuse)
+    if (t->found && !t->denied && !k->probe && reuse)
         shell_conn_dial_next(k);
     else
         shell_look_up(c, t, k->server);
@@ -565,6 +585,8 @@ static void shell_on_timer(uv_timer_t *t)
         shell_conn_dial_next(c->conn);
     if (now_ms >= shell_conn_recall_ms(c->probe))
         shell_conn_dial_next(c->probe);
+    if (now_ms >= shell_conn_give_up_ms(c->conn))
+        shell_conn_failed(c->conn, uv_strerror(UV_EAI_NONAME));
     client_tick(c, clock_mono_ms());
     c->in_core = false;
     shell_run(c);
@@ -576,6 +598,7 @@ static void arm(quoll_client *c)
 
     at = MIN(at, shell_conn_recall_ms(c->conn));
     at = MIN(at, shell_conn_recall_ms(c->probe));
+    at = MIN(at, shell_conn_give_up_ms(c->conn));
     if (at == INT64_MAX) {
         uv_timer_stop(&c->timer);
         return;

@@ -10,18 +10,27 @@ enum {
     RETRY_MS = 2000,
     RETRIES_PER_REFRESH = 15,
     FORGET_MS = 30 * 60 * 1000,
-    GONE_AFTER = 2, /* denials, one after the other */
+    SETTLE_MS = 30 * 1000, /* the record of a new host may appear after its first use */
+    KEEP_MS = 24 * 60 * 60 * 1000,
+};
+
+enum host_state {
+    HOST_ASKED,      /* the first lookup is in flight */
+    HOST_KNOWN,      /* it has addresses, even if later lookups have failed */
+    HOST_UNRESOLVED, /* no lookup has succeeded */
+    HOST_ABSENT,     /* the same, and it is denied after SETTLE_MS */
+    HOST_EXPIRED,    /* its lookups have failed for KEEP_MS */
 };
 
 struct host_name {
+    enum host_state state;
     struct ip *ips;
     size_t count;
     uint64_t job; /* 0: nothing is asked */
     int64_t used_ms;
-    bool answered, failed;
-    bool used;        /* since the last tick */
-    bool is_retry;    /* the lookup in flight is not a regular refresh */
-    unsigned denials; /* answers in a row that it has no address */
+    int64_t failing_ms; /* since when every lookup has failed; 0: the last one has not */
+    bool denied;        /* by the last lookup */
+    bool used;          /* since the last tick */
 };
 
 struct host_table {
@@ -45,11 +54,10 @@ static void host_free(void *p)
     free(host);
 }
 
-static void host_ask(struct host_table *h, const char *name, struct host_name *host, bool is_retry)
+static void host_ask(struct host_table *h, const char *name, struct host_name *host)
 {
     if (host->job != 0)
         return;
-    host->is_retry = is_retry;
     char *copy = x_strdup(name);
     host->job = resolver_ask(h->resolver, &(struct net_name){ copy, 0 }, 1);
     free(copy);
@@ -60,30 +68,43 @@ static int host_ip_order(const void *a, const void *b)
     return ip_cmp(a, b);
 }
 
-/* Returns whether anything has changed. */
-static bool host_answer(const char *name, struct host_name *host, const struct resolver_answer *answer)
+static enum host_state host_state_after_failure(const struct host_name *host, int64_t now_ms)
 {
-    bool first = !host->answered;
-    unsigned before = host->denials;
+    if (now_ms - host->failing_ms >= KEEP_MS)
+        return HOST_EXPIRED;
+    if (host->count > 0)
+        return HOST_KNOWN;
+    return host->denied && now_ms - host->failing_ms >= SETTLE_MS ? HOST_ABSENT : HOST_UNRESOLVED;
+}
 
-    host->answered = true;
-    host->failed = answer->n == 0;
-    host->job = 0;
-    if (!answer->denied)
-        host->denials = 0;
-    else if (!host->is_retry || (before == 0 && host->count == 0))
-        host->denials = MIN(before + 1, (unsigned)GONE_AFTER);
-    if (answer->n == 0 && (host->denials < GONE_AFTER || before == GONE_AFTER))
-        return first;
+/* Both return whether the result of hosts_lookup has changed. */
+static bool host_on_failure(struct host_name *host)
+{
+    enum host_state before = host->state;
+    int64_t now_ms = clock_mono_ms();
+
+    if (host->failing_ms == 0)
+        host->failing_ms = now_ms;
+    host->state = host_state_after_failure(host, now_ms);
+    if (host->state == HOST_EXPIRED)
+        host->count = 0;
+    return host->state != before;
+}
+
+static bool host_on_addresses(const char *name, struct host_name *host, const struct resolver_answer *answer)
+{
+    struct ip *ips = x_calloc(answer->n, sizeof(*ips));
+
     if (answer->n == RESOLVER_ADDRS_MAX && host->count < answer->n)
         log_warn("registry", "address limit reached: at most %d addresses of %s are used", RESOLVER_ADDRS_MAX, name);
-    struct ip *ips = x_calloc(answer->n + 1, sizeof(*ips));
     for (size_t i = 0; i < answer->n; i++)
         ips[i] = ip_of_sockaddr((const struct sockaddr *)&answer->addrs[i]);
     qsort(ips, answer->n, sizeof(*ips), host_ip_order);
-    if (answer->n > 0 && answer->n == host->count && memcmp(ips, host->ips, answer->n * sizeof(*ips)) == 0) {
+    host->state = HOST_KNOWN;
+    host->failing_ms = 0;
+    if (answer->n == host->count && memcmp(ips, host->ips, answer->n * sizeof(*ips)) == 0) {
         free(ips);
-        return first;
+        return false;
     }
     free(host->ips);
     host->ips = ips;
@@ -101,8 +122,11 @@ static void hosts_on_answer(uv_poll_t *poll, int status, int events)
         STRMAP_EACH(slot, &h->names)
         {
             struct host_name *host = slot->value;
-            if (host->job == answer.job)
-                changed |= host_answer(slot->key, host, &answer);
+            if (host->job != answer.job)
+                continue;
+            host->job = 0;
+            host->denied = answer.denied;
+            changed |= answer.n > 0 ? host_on_addresses(slot->key, host, &answer) : host_on_failure(host);
         }
         free(answer.addrs);
     }
@@ -122,8 +146,8 @@ static void hosts_on_timer(uv_timer_t *timer)
         struct host_name *host = slot->value;
         if (host->job == 0 && now - host->used_ms > FORGET_MS)
             VEC_PUSH(&old, slot->key);
-        else if (!is_retry || (host->failed && host->used))
-            host_ask(h, slot->key, host, is_retry);
+        else if (!is_retry || (host->failing_ms && host->used))
+            host_ask(h, slot->key, host);
         host->used = false;
     }
     for (size_t i = 0; i < old.len; i++) {
@@ -147,34 +171,40 @@ int hosts_lookup(struct host_table *h, const char *name, const struct ip **ret, 
     if (!host) {
         host = x_calloc(1, sizeof(*host));
         strmap_set_s(&h->names, name, host);
-        host_ask(h, name, host, false);
+        host_ask(h, name, host);
     }
     host->used_ms = now;
     host->used = true;
     *ret = host->ips;
     *ret_count = host->count;
-    if (host->count > 0 || host->denials >= GONE_AFTER)
-        return 0;
-    return host->answered && host->denials == 0 ? RC_UNAVAIL : RC_BUSY;
+    if (host->state == HOST_ASKED)
+        return RC_BUSY;
+    return host->state == HOST_UNRESOLVED ? RC_UNAVAIL : 0;
 }
 
 bool hosts_denied(const struct host_table *h, const char *name)
 {
     const struct host_name *host = strmap_get_s(&h->names, name);
-    return host && host->denials > 0;
+    return host && host->denied;
+}
+
+bool hosts_expired(const struct host_table *h, const char *name)
+{
+    const struct host_name *host = strmap_get_s(&h->names, name);
+    return host && host->state == HOST_EXPIRED;
 }
 
 bool hosts_failed(const struct host_table *h, const char *name)
 {
     const struct host_name *host = strmap_get_s(&h->names, name);
-    return host && host->failed;
+    return host && host->failing_ms != 0;
 }
 
 bool hosts_waiting(const struct host_table *h)
 {
     STRMAP_EACH(slot, &h->names)
     {
-        if (!((const struct host_name *)slot->value)->answered)
+        if (((const struct host_name *)slot->value)->state == HOST_ASKED)
             return true;
     }
     return false;

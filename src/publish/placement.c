@@ -9,11 +9,15 @@
 #include "requests.h"
 
 #define MANAGER_LABEL "endpointslice.kubernetes.io/managed-by"
+/* "ADDRESS=HOST ...": the host names that a slice's addresses came from. With it, the next leader keeps the addresses of
+ * a name that no longer resolves. */
+#define HOSTS_ANNOTATION "quoll.dev/hosts"
 
 /* An endpoint as slices have it: what a registration says, or what a slice said before. */
 struct placed {
     struct ip ip;
     enum endpoint_state state;
+    const char *host; /* as registered; borrowed */
 };
 
 struct slice_plan {
@@ -90,6 +94,56 @@ static json_t *endpoints_json(const struct slice_plan *p)
     return all;
 }
 
+static const char *stored_hosts(const json_t *slice)
+{
+    const json_t *annotations = json_object_get(json_object_get(slice, "metadata"), "annotations");
+    const char *text = json_string_value(json_object_get(annotations, HOSTS_ANNOTATION));
+
+    return text ? text : "";
+}
+
+/* Owned; "": the endpoint has registered its address. */
+static char *stored_host_of(const json_t *slice, const struct ip *ip)
+{
+    char address[IP_TEXT_MAX];
+
+    ip_format(ip, address);
+    char *key = x_asprintf(" %s=", address), *all = x_asprintf(" %s", stored_hosts(slice));
+    const char *found = strstr(all, key), *name = found ? found + strlen(key) : "";
+    char *host = x_strndup(name, strcspn(name, " "));
+    free(all);
+    free(key);
+    return host;
+}
+
+/* The value of HOSTS_ANNOTATION, owned. */
+static char *planned_hosts(const struct slice_plan *plan)
+{
+    struct wr w = wr_init(0);
+    char address[IP_TEXT_MAX];
+
+    for (size_t i = 0; i < plan->endpoints.len; i++) {
+        const struct placed *e = &plan->endpoints.items[i];
+        if (!e->host[0] || ip_parse(e->host, &(struct ip){ 0 }) == 0)
+            continue;
+        ip_format(&e->ip, address);
+        wr_printf(&w, "%s%s=%s", w.n ? " " : "", address, e->host);
+    }
+    return wr_take(&w);
+}
+
+/* The annotations of the slice's next request, as a merge patch; NULL: they stay as they are. */
+static json_t *changed_annotations(const struct slice_plan *plan)
+{
+    char *hosts = planned_hosts(plan);
+    json_t *patch = NULL;
+
+    if (strcmp(hosts, stored_hosts(plan->object)) != 0)
+        patch = json_pack("{s:s?}", HOSTS_ANNOTATION, hosts[0] ? hosts : NULL);
+    free(hosts);
+    return patch;
+}
+
 /* ---- who stays where ---- */
 
 static char *missing_key(const char *group, const struct ip *ip)
@@ -127,6 +181,7 @@ static void keep_endpoints(struct placement *p, struct slice_plan *plan)
         if (wanted) {
             plan->changed |= wanted->state != e.state;
             e.state = wanted->state;
+            e.host = wanted->of->host;
             VEC_PUSH(&plan->endpoints, e);
             continue;
         }
@@ -135,6 +190,9 @@ static void keep_endpoints(struct placement *p, struct slice_plan *plan)
         plan->hands_over |= strmap_get_s(&p->addresses, key) != NULL;
         free(key);
     }
+    json_t *annotations = changed_annotations(plan);
+    plan->changed |= annotations != NULL;
+    json_decref(annotations);
 }
 
 static int slice_order(const void *a, const void *b)
@@ -180,12 +238,14 @@ static void inherit_endpoint(const json_t *slice, const json_t *endpoint, struct
 
     if (!read_endpoint(endpoint, &e))
         return;
+    char *host = stored_host_of(slice, &e.ip);
     json_array_foreach(json_object_get(slice, "ports"), i, port)
     {
         json_int_t number = json_integer_value(json_object_get(port, "port"));
         if (number > 0 && number <= UINT16_MAX)
-            r = registration_with_port(r, "", service_port_name(port), (uint16_t)number);
+            r = registration_with_port(r, host, service_port_name(port), (uint16_t)number);
     }
+    free(host);
     if (!r)
         return;
     r->state = e.state;
@@ -242,7 +302,7 @@ static void place_missing(struct placement *p, const json_t *service)
                 VEC_PUSH(&p->slices, ((struct slice_plan){ .group = x_strdup(group), .of = e->of }));
                 home = &p->slices.items[p->slices.len - 1];
             }
-            VEC_PUSH(&home->endpoints, ((struct placed){ e->ip, e->state }));
+            VEC_PUSH(&home->endpoints, ((struct placed){ .ip = e->ip, .state = e->state, .host = e->of->host }));
             home->changed = home->grows = true;
         }
         free(key);
@@ -266,10 +326,10 @@ static struct publish_request create_slice(const struct placement *p, const stru
     json_object_set_new(labels, MANAGER_LABEL, json_string(PUBLISH_MANAGED_BY));
     json_t *owner = json_pack("{s:s,s:s,s:s,s:s}", "apiVersion", "v1", "kind", "Service", "name", p->s->name, "uid",
                               publish_meta(service, "uid"));
-    json_t *body =
-        json_pack("{s:s,s:s,s:{s:s,s:o,s:[o]},s:s#,s:o,s:o}", "apiVersion", "discovery.k8s.io/v1", "kind",
-                  "EndpointSlice", "metadata", "name", name, "labels", labels, "ownerReferences", owner, "addressType",
-                  plan->group, 4, "ports", listed_slice_ports(p->ports, plan->of), "endpoints", endpoints_json(plan));
+    json_t *body = json_pack("{s:s,s:s,s:{s:s,s:o,s:o*,s:[o]},s:s#,s:o,s:o}", "apiVersion", "discovery.k8s.io/v1",
+                             "kind", "EndpointSlice", "metadata", "name", name, "labels", labels, "annotations",
+                             changed_annotations(plan), "ownerReferences", owner, "addressType", plan->group, 4,
+                             "ports", listed_slice_ports(p->ports, plan->of), "endpoints", endpoints_json(plan));
     struct publish_request r = publish_request_of(p->v, "POST", PUBLISH_SLICE, name, body);
     free(name);
     return r;
@@ -278,8 +338,8 @@ static struct publish_request create_slice(const struct placement *p, const stru
 static struct publish_request change_slice(const struct placement *p, const struct slice_plan *plan)
 {
     return publish_request_of(p->v, "PATCH", PUBLISH_SLICE, publish_meta(plan->object, "name"),
-                              json_pack("{s:{s:s},s:o}", "metadata", "resourceVersion",
-                                        publish_meta(plan->object, "resourceVersion"), "endpoints",
+                              json_pack("{s:{s:o*,s:s},s:o}", "metadata", "annotations", changed_annotations(plan),
+                                        "resourceVersion", publish_meta(plan->object, "resourceVersion"), "endpoints",
                                         endpoints_json(plan)));
 }
 

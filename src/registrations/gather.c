@@ -419,25 +419,61 @@ static bool is_usable(const struct ip *ip, bool allows_loopback)
     return ip->family != 0 && !link_multicast;
 }
 
+/* Lists r at the addresses that the Service has listed for its host name, even if an earlier process resolved them.
+ * Returns whether there are any. */
+static bool gather_last_addresses(struct gathering *g, struct registration *r)
+{
+    const struct roster *roster = &g->memory->roster;
+    struct listed_endpoints *listed = &g->s->endpoints;
+    size_t first = listed->len;
+
+    for (size_t i = 0; i < roster->entries.len; i++) {
+        const struct listed_endpoint *last = &roster->entries.items[i].endpoint;
+        bool is_new = str_ieq(last->of->host, r->host);
+
+        for (size_t k = first; is_new && k < listed->len; k++)
+            is_new = !ip_eq(&listed->items[k].ip, &last->ip);
+        if (is_new)
+            VEC_PUSH(listed, ((struct listed_endpoint){ .ip = last->ip, .state = r->state, .of = r }));
+    }
+    return listed->len > first;
+}
+
+/* For a registration whose host name has no address here. rc: of hosts_lookup. An ephemeral znode proves that its
+ * instance is running, so its last addresses never expire. */
+static void gather_unresolved(struct gathering *g, struct registration *r, int rc)
+{
+    const struct host_table *hosts = g->reader->hosts;
+    bool may_keep = r->czxid != 0 || !hosts_expired(hosts, r->host);
+
+    g->is_partial |= rc != RC_BUSY;
+    if (rc != RC_BUSY && may_keep && gather_last_addresses(g, r)) {
+        gather_note(g, x_asprintf("holding the last addresses of registration %s: the host name %s does not resolve",
+                                  r->znode, r->host));
+        return;
+    }
+    if (rc < 0) {
+        char *host = roster_host_key(r);
+        roster_add_doubt(&g->input, r->znode, rc == RC_BUSY ? DOUBT_PENDING : DOUBT_UNUSABLE);
+        roster_add_doubt(&g->input, host, rc == RC_BUSY ? DOUBT_PENDING : DOUBT_UNUSABLE);
+        free(host);
+    }
+    if (hosts_denied(hosts, r->host))
+        gather_note(g, x_asprintf("skipping registration %s: the host name %s has no address", r->znode, r->host));
+    else if (rc != RC_BUSY)
+        gather_note(g,
+                    x_asprintf("skipping registration %s: no name server has answered for %s yet", r->znode, r->host));
+}
+
 static void gather_endpoints(struct gathering *g, struct registration *r)
 {
     const char *path = r->znode;
     const struct ip *ips;
     size_t n;
     int rc = hosts_lookup(g->reader->hosts, r->host, &ips, &n);
-    bool denied = n == 0 && hosts_denied(g->reader->hosts, r->host), failed = denied || rc == RC_UNAVAIL;
 
-    g->is_partial |= failed;
-    if (rc < 0) {
-        char *host = roster_host_key(r);
-        roster_add_doubt(&g->input, path, failed ? DOUBT_UNUSABLE : DOUBT_PENDING);
-        roster_add_doubt(&g->input, host, failed ? DOUBT_UNUSABLE : DOUBT_PENDING);
-        free(host);
-    }
-    if (rc == RC_UNAVAIL)
-        gather_note(g, x_asprintf("skipping registration %s: no name server has answered for %s yet", path, r->host));
-    else if (denied)
-        gather_note(g, x_asprintf("skipping registration %s: the host name %s has no address", path, r->host));
+    if (n == 0)
+        gather_unresolved(g, r, rc);
     if (r->weight_source == WEIGHT_INVALID && !g->memory->is_alias)
         gather_complain(
             g,

@@ -117,7 +117,8 @@ static void joined_host(struct joining *to, struct registration *r, unsigned rea
     if (r && strstr(r->host, own_zone))
         gather_note(to->g,
                     x_asprintf("cannot join %s: its address %s is a registered name", to->rule->target, r->host));
-    else if (r && hosts_lookup(to->g->reader->hosts, r->host, &ips, &count) < 0)
+    else if (r && (hosts_lookup(to->g->reader->hosts, r->host, &ips, &count) < 0 || count == 0) &&
+             !hosts_expired(to->g->reader->hosts, r->host))
         to->unknown |= readers;
     if (r && count == 0 && hosts_denied(to->g->reader->hosts, r->host))
         gather_note(to->g, x_asprintf("cannot join %s: its host name %s has no address", to->rule->target, r->host));

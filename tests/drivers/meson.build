@@ -21,6 +21,4 @@ manual_clock = shared_module('manual_clock', 'manual_clock.c', name_prefix: '', 
 planted_fault = shared_module('planted_fault', 'planted_fault.c', name_prefix: '', dependencies: cc.find_library('dl'))
 canonical_host = executable('canonical_host', 'canonical_host.c', include_directories: '../../src/secure',
   dependencies: [any_dep, secure_dep, krb5_dep])
-look_up_hosts = executable('look_up_hosts', 'look_up_hosts.c', dependencies: [any_dep, base_dep])
-nss_resolve = shared_library('nss_resolve', 'nss_resolve.c', soversion: '2')
-alias_target('drivers', canonical_host, look_up_hosts, nss_resolve, planted_fault, wheel_host, slow_disk, faulty_host, manual_clock, file_recorder, storage_tool, kube_dump, dns_fixture_server, server_driver, client_driver, sync_driver, guard_driver, interrupt_login, libquoll_shared, libquoll_static, libquoll_cdef, examples)
+alias_target('drivers', canonical_host, planted_fault, wheel_host, slow_disk, faulty_host, manual_clock, file_recorder, storage_tool, kube_dump, dns_fixture_server, server_driver, client_driver, sync_driver, guard_driver, interrupt_login, libquoll_shared, libquoll_static, libquoll_cdef, examples)

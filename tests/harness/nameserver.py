@@ -67,8 +67,7 @@ class NamedHost(Shell):
         need(machine.NETWORKS, machine.MOUNTS)
         if "myhostname" in modules:
             need(machine.MYHOSTNAME)
-        env = {"PATH": f"{build_dir}:/usr/bin:/usr/sbin:/bin", "HOME": str(folder),
-               "LD_LIBRARY_PATH": str(build_dir / "tests/drivers")}
+        env = {"PATH": f"{build_dir}:/usr/bin:/usr/sbin:/bin", "HOME": str(folder)}
         super().__init__(folder, env, isolated=False, inside=("unshare", "--net", "--mount", "--uts"))
         self.folder, self.servers = folder, []
         self.do("ip link set lo up && hostname localhost")

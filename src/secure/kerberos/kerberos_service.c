@@ -70,7 +70,7 @@ char *kerberos_canonical_host(const char *host, bool *ret_unanswered)
     if (in_lookup)
         *in_lookup = false;
     if (ret_unanswered)
-        *ret_unanswered = rc != 0 && !host_is_gone(rc);
+        *ret_unanswered = rc != 0 && !host_is_denied(rc);
     return rc == 0 ? x_strdup(name) : NULL;
 }
 

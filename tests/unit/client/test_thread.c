@@ -435,7 +435,8 @@ static void test_other_names_are_resolved_before_they_are_needed(void **state)
     server_stop(&second);
 }
 
-static void test_address_of_a_deleted_name_is_forgotten(void **state)
+/* Some resolvers report an outage as "no such name". */
+static void test_known_address_is_used_while_every_name_is_denied(void **state)
 {
     static struct server s;
 
@@ -444,7 +445,22 @@ static void test_address_of_a_deleted_name_is_forgotten(void **state)
     assert_int_equal(quoll_wait_connected(c, 20000), 0);
     pod_dns = POD_DENIED;
     shutdown(s.connection, SHUT_RDWR);
+    await_count(&s.accepted, 2);
+    quoll_close(c, NULL, NULL);
+    server_stop(&s);
+}
+
+static void test_a_denied_name_is_skipped_while_another_one_exists(void **state)
+{
+    static struct server s;
+
+    server_start(&s);
+    quoll_client *c = open_pod("127.0.0.1:1", &s, POD_FOUND);
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    pod_dns = POD_DENIED;
+    shutdown(s.connection, SHUT_RDWR);
     await_count(&denials, 1);
+    assert_int_equal(s.accepted, 1);
     quoll_close(c, NULL, NULL);
     server_stop(&s);
 }
@@ -477,6 +493,29 @@ static void test_late_answer_ends_the_attempt_at_an_old_address(void **state)
     close(connection);
     await_count(&s.accepted, 1);
     assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    quoll_close(c, NULL, NULL);
+    close(filler);
+    close(old);
+    server_stop(&s);
+}
+
+static void test_a_name_that_vanishes_and_returns_is_followed(void **state)
+{
+    static struct server s;
+    struct sockaddr_in sa;
+
+    server_start(&s);
+    int old = listen_at_old_address(&s, &sa), filler = socket(AF_INET, SOCK_STREAM, 0);
+    quoll_client *c = open_pod("", &s, POD_AT_OLD_ADDRESS);
+    int connection = accept(old, NULL, NULL);
+    assert_true(answer_connect(&s, connection));
+    assert_int_equal(quoll_wait_connected(c, 20000), 0);
+    assert_int_equal(connect(filler, (struct sockaddr *)&sa, sizeof(sa)), 0); /* a full backlog drops SYNs */
+    pod_dns = POD_DENIED;
+    close(connection);
+    await_count(&denials, 1);
+    pod_dns = POD_FOUND;
+    await_count(&s.accepted, 1);
     quoll_close(c, NULL, NULL);
     close(filler);
     close(old);
@@ -616,7 +655,9 @@ int main(void)
         cmocka_unit_test(test_name_with_several_addresses),
         cmocka_unit_test(test_known_address_is_used_while_dns_is_down),
         cmocka_unit_test(test_other_names_are_resolved_before_they_are_needed),
-        cmocka_unit_test(test_address_of_a_deleted_name_is_forgotten),
+        cmocka_unit_test(test_known_address_is_used_while_every_name_is_denied),
+        cmocka_unit_test(test_a_denied_name_is_skipped_while_another_one_exists),
+        cmocka_unit_test(test_a_name_that_vanishes_and_returns_is_followed),
         cmocka_unit_test(test_late_answer_ends_the_attempt_at_an_old_address),
         cmocka_unit_test(test_late_denial_ends_the_handshake_at_an_old_address),
         cmocka_unit_test(test_old_address_is_not_used_while_dns_is_merely_slow),

@@ -102,7 +102,7 @@ static void test_name_server_is_away_from_the_start(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
-static void test_59_name_server_is_away_then_name_is_gone(void **state)
+static void test_a_name_that_moves_during_an_outage_is_followed(void **state)
 {
     uv_loop_t loop;
     bool changed = false, closed = false;
@@ -125,12 +125,6 @@ static void test_59_name_server_is_away_then_name_is_gone(void **state)
     wait_for(&loop, &changed);
     assert_string_equal(look_up(h), "10.0.0.2");
 
-    changed = false;
-    unsigned before = asked;
-    address = "";
-    wait_for(&loop, &changed);
-    assert_true(asked >= before + 2);
-    assert_string_equal(look_up(h), "none");
     hosts_close(h, raise_flag, &closed);
     wait_for(&loop, &closed);
     assert_int_equal(uv_loop_close(&loop), 0);
@@ -155,7 +149,7 @@ static const char *look_up_after(uv_loop_t *loop, struct host_table *h, int seco
     return look_up(h);
 }
 
-static void test_only_denials_30_s_apart_remove_addresses(void **state)
+static void test_addresses_outlast_any_failure_for_24_hours(void **state)
 {
     uv_loop_t loop;
     bool changed = false, closed = false;
@@ -168,10 +162,14 @@ static void test_only_denials_30_s_apart_remove_addresses(void **state)
     address = NULL;
     assert_string_equal(look_up_after(&loop, h, 28), "10.0.0.1");
     address = "";
-    assert_string_equal(look_up_after(&loop, h, 28), "10.0.0.1"); /* a retry */
-    assert_string_equal(look_up_after(&loop, h, 2), "10.0.0.1");  /* a refresh */
-    assert_string_equal(look_up_after(&loop, h, 28), "10.0.0.1");
-    assert_string_equal(look_up_after(&loop, h, 2), "none");
+    for (int hour = 1; hour <= 24; hour++) {
+        hours++;
+        assert_string_equal(look_up(h), "10.0.0.1");
+        assert_string_equal(look_up_after(&loop, h, 2), hour < 24 ? "10.0.0.1" : "none");
+        assert_int_equal(hosts_expired(h, "app"), hour == 24);
+    }
+    address = "10.0.0.2";
+    assert_string_equal(look_up_after(&loop, h, 2), "10.0.0.2");
     hosts_close(h, raise_flag, &closed);
     wait_for(&loop, &closed);
     assert_int_equal(uv_loop_close(&loop), 0);
@@ -217,8 +215,8 @@ static void test_a_name_is_resolved_again_after_30_s(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(test_name_server_is_away_from_the_start),
-                                        cmocka_unit_test(test_only_denials_30_s_apart_remove_addresses),
+                                        cmocka_unit_test(test_addresses_outlast_any_failure_for_24_hours),
                                         cmocka_unit_test(test_a_name_is_resolved_again_after_30_s),
-                                        cmocka_unit_test(test_59_name_server_is_away_then_name_is_gone) };
+                                        cmocka_unit_test(test_a_name_that_moves_during_an_outage_is_followed) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

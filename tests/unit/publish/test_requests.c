@@ -44,6 +44,7 @@ static void add(struct world *w, const char *address, uint16_t port, enum endpoi
     struct listed_endpoint e = { .state = state, .of = r };
 
     r->ports = x_calloc(1, sizeof(*r->ports));
+    r->host = x_strdup("");
     r->ports[0] = (struct registration_port){ x_strdup("main"), port };
     r->port_count = 1;
     r->state = state;

@@ -398,6 +398,25 @@ static void test_a_publisher_that_starts_during_a_dns_outage_keeps_the_endpoints
     end();
 }
 
+static void test_a_new_publisher_keeps_only_the_addresses_of_a_name_that_no_longer_resolves(void **state)
+{
+    begin();
+    fake_zk_put("/services/a/3", INSTANCE(NAMED_HOST));
+    fake_time_pass(MARGIN_MS);
+    assert_int_equal(endpoints_in("a-1"), 3);
+    stop();
+    fake_host_is_denied = true;
+    fake_zk_remove("/services/a/2");
+    start((struct publish_options){ 0 });
+    fake_time_pass(SETTLE_MS + MARGIN_MS);
+    expect_no_withdrawal();
+    fake_zk_remove("/services/a/3");
+    fake_time_pass(MARGIN_MS);
+    assert_int_equal(endpoints_in("a-1"), 1);
+    fake_host_is_denied = false;
+    end();
+}
+
 static void test_weight_zero_is_published_as_not_ready(void **state)
 {
     begin();
@@ -524,6 +543,7 @@ int main(void)
         cmocka_unit_test(test_an_unusable_registration_holds_no_other_endpoint),
         cmocka_unit_test(test_a_service_with_only_an_unusable_registration_keeps_its_cluster_ip),
         cmocka_unit_test(test_a_publisher_that_starts_during_a_dns_outage_keeps_the_endpoints),
+        cmocka_unit_test(test_a_new_publisher_keeps_only_the_addresses_of_a_name_that_no_longer_resolves),
         cmocka_unit_test(test_weight_zero_is_published_as_not_ready),
         cmocka_unit_test(test_a_name_with_capitals_takes_no_second_name_in_kubernetes),
         cmocka_unit_test(test_sync_keeps_what_it_cannot_read_or_has_from_another_tree),

@@ -245,10 +245,34 @@ static void test_an_instance_with_a_new_znode_keeps_its_endpoint_during_a_dns_ou
     fake_zk_put("/services/web/neighbour", "{\"address\":\"silent.invalid\",\"port\":81}");
     start_sync("curator");
     fake_time_pass(ROSTER_SETTLE_MS);
-    assert_string_equal(listed("web"), "1 2");
+    assert_string_equal(listed("web"), "1 1 2");
     fake_zk_remove("/services/web/again");
+    assert_string_equal(listed("web"), "1 2");
+    fake_zk_remove("/services/web/neighbour");
     assert_string_equal(listed("web"), "2");
     end_sync();
+}
+
+static void test_only_an_ephemeral_registration_outlasts_the_expiry_of_its_host_name(void **state)
+{
+    for (int is_ephemeral = 0; is_ephemeral < 2; is_ephemeral++) {
+        (void)begin_with_host_name();
+        fake_zk_remove("/services/web/a");
+        fake_zk_plant("/services/web/a", OPEN_ACL, is_ephemeral);
+        fake_zk_put("/services/web/a", "{\"address\":\"" NAMED_HOST "\",\"port\":80}");
+        start_sync("curator");
+        assert_string_equal(listed("web"), "2 7");
+        stop_sync();
+        fake_host_is_denied = true;
+        start_sync("curator");
+        fake_time_pass(ROSTER_BELIEVE_MS);
+        assert_string_equal(listed("web"), "2 7");
+        fake_host_has_expired = true;
+        fake_time_pass(ROSTER_BELIEVE_MS);
+        assert_string_equal(listed("web"), is_ephemeral ? "2 7" : "2");
+        fake_host_is_denied = fake_host_has_expired = false;
+        end_sync();
+    }
 }
 
 static void test_a_standby_keeps_an_endpoint_that_only_the_last_leader_could_resolve(void **state)
@@ -575,6 +599,7 @@ int main(void)
         cmocka_unit_test(test_only_zone_version_and_znode_are_copied),
         cmocka_unit_test(test_only_the_instance_in_doubt_keeps_its_endpoint),
         cmocka_unit_test(test_an_instance_with_a_new_znode_keeps_its_endpoint_during_a_dns_outage),
+        cmocka_unit_test(test_only_an_ephemeral_registration_outlasts_the_expiry_of_its_host_name),
         cmocka_unit_test(test_a_standby_keeps_an_endpoint_that_only_the_last_leader_could_resolve),
         cmocka_unit_test(test_a_name_without_any_usable_address_is_no_service),
         cmocka_unit_test(test_a_name_that_is_cut_inside_a_character_hides_no_reason),

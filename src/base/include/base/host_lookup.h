@@ -1,8 +1,7 @@
-/* host_lookup.h - the system's lookups of host names, and the one rule for whether a name is gone.
+/* host_lookup.h - the system's lookups of host names.
  *
- * The C library reports only the result of the last module in nsswitch.conf. With "hosts: files dns myhostname", an
- * outage of DNS therefore arrives as EAI_NONAME, as it does through systemd-resolved and nscd. With a search list, the
- * result may be that of any domain. So once a name has had an address, only a query for that record decides.
+ * No result proves that a name is gone: caching resolvers and search lists also report an outage as "no such name".
+ * So a denial may word a message, or refuse a caller, but it must not remove an address that is in use.
  *
  * Threading  Any thread that may wait for a name server. */
 #ifndef BASE_HOST_LOOKUP_H
@@ -15,7 +14,7 @@
 int host_lookup(const char *host, const char *port, int flags, struct addrinfo **ret);
 /* As getnameinfo with NI_NAMEREQD. */
 int host_lookup_reverse(const struct addrinfo *address, char ret[NI_MAXHOST]);
-/* Does this result of theirs prove that the name does not exist, or has no address? */
-bool host_is_gone(int result);
+/* Does this result of theirs claim that the name does not exist, or has no address? */
+bool host_is_denied(int result);
 
 #endif

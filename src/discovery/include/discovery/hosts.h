@@ -2,7 +2,8 @@
  *
  * Refresh    Every 30 s, until nobody has used the name for 30 minutes. A failed lookup is repeated within 2 s of
  *            the next use.
- * Failures   A name keeps its addresses while no name server responds, and until two refreshes in a row deny it.
+ * Failures   A name keeps its addresses until its lookups have failed for 24 hours, whatever the cause: an outage of
+ *            DNS can look like a deleted name (base/host_lookup.h).
  * Threading  The loop. Nothing here waits. */
 #ifndef DISCOVERY_HOSTS_H
 #define DISCOVERY_HOSTS_H
@@ -18,11 +19,14 @@ struct host_table *hosts_open(uv_loop_t *loop, void (*on_change)(void *data), vo
 void hosts_close(struct host_table *h, void (*closed)(void *data), void *data); /* closed may be NULL */
 
 /* host: an address, or a name. *ret is borrowed until the loop runs on. An error: nothing is known yet.
- *   RC_BUSY     a name server is being asked
- *   RC_UNAVAIL  none has answered, however often it was asked */
+ *   RC_BUSY     the first lookup is in flight
+ *   RC_UNAVAIL  no lookup has succeeded. Once the name has expired, or is denied after 30 s of failures, the result
+ *               is 0 without an address. */
 int hosts_lookup(struct host_table *h, const char *host, const struct ip **ret, size_t *ret_count);
 /* Was the last response for this name that it has no address? */
 bool hosts_denied(const struct host_table *h, const char *host);
+/* Have its lookups failed for 24 hours? Until then, addresses that an earlier process has stored for it apply. */
+bool hosts_expired(const struct host_table *h, const char *host);
 /* Did the last lookup of this name end without an address? It may still have earlier ones. */
 bool hosts_failed(const struct host_table *h, const char *host);
 /* Is there a name that has not been answered at all? */
