@@ -362,6 +362,9 @@ static int64_t api_failing_since_ms(const struct api *a, enum kube_kind kind)
             return INT64_MAX;
         since_ms = MAX(since_ms, informer_failing_since_ms(ai->informer));
     }
+    /* After an outage, their watch may be the last to recover. That must not depose a leader that is just listing them. */
+    if (kind == KUBE_NAMESPACE && !a->source.lost)
+        since_ms = MAX(since_ms, a->confirm_by_ms - CONFIRM_WAIT_MS);
     return since_ms;
 }
 

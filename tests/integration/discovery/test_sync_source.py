@@ -104,6 +104,22 @@ def test_a_leader_without_the_api_server_gives_way(fleet, fault):
     await_withdrawal(leader)
 
 
+def test_the_return_of_the_api_server_causes_one_election(fleet):
+    """The watch of Namespaces is the last to recover."""
+    sync = fleet.sync()
+    cut(sync.to_api)
+    await_withdrawal(sync)
+    fleet.api.before = lambda request: (request.answer(status(503, "Refused"), 503) or True
+                                        if request.resource == "namespaces" and request.watch
+                                        else fleet.api.serve(request))
+    fleet.zk.set(f"{fleet.base}/.leader", b'{"epoch":7}')  # after another leader, sync lists everything again
+    sync.to_api.open()
+    fleet.change()
+    fleet.await_arrival()
+    log = sync.log_tail(1000)
+    assert log.count("source lost") == log.count("leadership lost") == 1
+
+
 def test_the_notice_of_a_lost_source_has_only_the_registrys_readers_and_ends_with_a_successor(fleet):
     owner = clients.connect(fleet.server.address, auth_data=[("digest", "sync:a")])
     fleet.callback(clients.close, owner)
