@@ -16,6 +16,8 @@
 #include "registry/model.h"
 #include "sync/dubbo_url.h"
 
+enum { NAME_DIGITS = 19 }; /* see numbered_name */
+
 static const struct {
     const char *name, *tree, *path;
 } formats[] = {
@@ -265,21 +267,36 @@ static char *serverset_data(const struct format_target *t, const struct svc *s, 
     return wr_take(&w);
 }
 
-/* Finagle reads a member once, so other data needs another name. Names are "member_" and a number
- * that fits into a Java long. */
+/* Finagle and Synapse watch only the list of children, so other data needs another name. The number fits into a Java
+ * long. Synapse's leader_election needs it too: without one at the end of each name, it uses no instance at all. */
+static char *numbered_name(const char *prefix, const char *data)
+{
+    return x_asprintf("%s_%0*llu", prefix, NAME_DIGITS, (unsigned long long)(XXH64(data, strlen(data), 0) >> 1));
+}
+
 static char *serverset_name(const char *data)
 {
-    return x_asprintf("member_%019llu", (unsigned long long)(XXH64(data, strlen(data), 0) >> 1));
+    return numbered_name("member", data);
 }
 
 /* ---- Nerve ---- */
 
-/* Synapse may keep what it has read of an instance, which is why a change of its address or port makes
- * another one. The name is for people. */
+/* The name is for people. */
 static char *nerve_data(const struct format_target *t, json_t *metadata)
 {
     return format_text(json_pack("{s:s,s:i,s:s,s:O*}", "host", t->address, "port", t->port, "name",
                                  t->name ? t->name : t->address, "labels", metadata));
+}
+
+/* 0.9.0 stored names without the number. */
+static bool nerve_has_mark(const char *name, const char *mark)
+{
+    const char *number = strrchr(name, '_');
+    size_t n = strlen(name);
+
+    if (number && strlen(number + 1) == NAME_DIGITS && strspn(number + 1, "0123456789") == NAME_DIGITS)
+        n = (size_t)(number - name);
+    return n >= strlen(mark) && memcmp(name + n - strlen(mark), mark, strlen(mark)) == 0;
 }
 
 /* ---- all of them ---- */
@@ -295,9 +312,14 @@ char *format_instance(enum format f, const char *mark, const char *service, cons
         return serverset_name(*ret_data);
     }
     char *name = x_asprintf("%s:%u-%s", t->address, t->port, mark);
-    *ret_data = f == FORMAT_CURATOR ? curator_data(service, name, t->address, t->port, ssl_port, metadata)
-                                    : nerve_data(t, metadata);
-    return name;
+    if (f == FORMAT_CURATOR) {
+        *ret_data = curator_data(service, name, t->address, t->port, ssl_port, metadata);
+        return name;
+    }
+    *ret_data = nerve_data(t, metadata);
+    char *numbered = numbered_name(name, *ret_data);
+    free(name);
+    return numbered;
 }
 
 void format_instances(enum format f, const char *mark, const char *service, const struct svc_entry *e,
@@ -350,6 +372,8 @@ bool format_is_copy(enum format f, const char *name, const void *data, size_t le
 
 bool format_has_mark(enum format f, const char *mark, const char *name, const void *data, size_t len)
 {
+    if (f == FORMAT_NERVE)
+        return nerve_has_mark(name, mark);
     if (f != FORMAT_SERVERSET)
         return str_has_suffix(name, mark);
     char *found = len > 0 && memmem(data, len, MARK_BEGIN, strlen(MARK_BEGIN)) ? member_mark(data, len) : NULL;

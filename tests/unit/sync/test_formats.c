@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <cmocka.h>
+#include <xxhash.h>
 
 #include "base/str.h"
 #include "copies.h"
@@ -257,6 +258,17 @@ static void test_serverset(void **state)
     desired_done(&d);
 }
 
+/* Synapse needs a number after the last underscore, and a new name for new data. */
+static void expect_nerve_instance(struct desired *d, const char *address, const char *data)
+{
+    char *path = x_asprintf(".nerve/web.shop/%s:8080-" MARK "_%019llu", address,
+                            (unsigned long long)(XXH64(data, strlen(data), 0) >> 1));
+
+    assert_string_equal(wanted(d, path), data);
+    assert_true(format_is_ours(FORMAT_NERVE, MARK, path, data, strlen(data)));
+    free(path);
+}
+
 static void test_nerve(void **state)
 {
     struct desired d;
@@ -266,10 +278,10 @@ static void test_nerve(void **state)
               "\"addressType\":\"IPv4\",\"ports\":[{\"port\":8080}],\"endpoints\":[{\"address\":\"10.0.0.1\",\"pod\":"
               "\"web-x7f\"}," B "]");
     copy_web(&d, FORMAT_NERVE);
-    assert_string_equal(wanted(&d, ".nerve/web.shop/10.0.0.1:8080-" MARK),
-                        "{\"host\":\"10.0.0.1\",\"name\":\"web-x7f\",\"port\":8080}");
-    assert_string_equal(wanted(&d, ".nerve/web.shop/10.0.0.2:8080-" MARK),
-                        "{\"host\":\"10.0.0.2\",\"name\":\"10-0-0-2\",\"port\":8080}");
+    expect_nerve_instance(&d, "10.0.0.1", "{\"host\":\"10.0.0.1\",\"name\":\"web-x7f\",\"port\":8080}");
+    expect_nerve_instance(&d, "10.0.0.2", "{\"host\":\"10.0.0.2\",\"name\":\"10-0-0-2\",\"port\":8080}");
+    assert_true(format_has_mark(FORMAT_NERVE, MARK, "10.0.0.1:8080-" MARK, "", 0));       /* as 0.9.0 stored it */
+    assert_false(format_has_mark(FORMAT_NERVE, MARK, "10.0.0.1:8080-" MARK "_2", "", 0)); /* another cluster's */
     desired_done(&d);
 }
 

@@ -7,8 +7,8 @@
  * Paths      In the plan, ".curator", ".serverset" and ".nerve" stand for that znode.
  * Ours       These trees are shared with programs that register themselves. So each node of ours
  *            bears a mark, "quoll-sync@<cluster>": a service in its data, a member of a ServerSet in
- *            its metadata, other instances in their names. Of a registry with a root of its own, a
- *            digest of that is behind it: "quoll-sync@<cluster>@1a2b3c4d".
+ *            its metadata, other instances at the end of their names, where Nerve's then have a number. Of a
+ *            registry with a root of its own, a digest of that is behind it: "quoll-sync@<cluster>@1a2b3c4d".
  * Source     curator-x-discovery (ServiceInstance), Finagle's serverset2, Synapse's watcher of
  *            ZooKeeper, Prometheus' treecache.
  * Threading  Pure. */
