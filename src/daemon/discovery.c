@@ -262,6 +262,8 @@ int daemon_start_sync(struct daemon *d, bool required)
                                 .manifests = d->opt->manifests,
                                 .from = d->opt->sync_from,
                                 .registrations_namespace = registrations_namespace(d),
+                                .registrations = (const char *const *)d->opt->registrations.items,
+                                .registration_count = d->opt->registrations.len,
                                 .no_cluster = no_cluster,
                                 .adopt = d->opt->adopt || d->standalone,
                                 .protect = d->opt->protect,

@@ -456,17 +456,32 @@ static bool record_progress(struct sync *s)
     enum registry_progress progress = MAX(s->planned, writer_progress(s->writer));
     enum registry_pods pods = s->planned_pods ? REGISTRY_PODS_COMPLETE : writer_pods(s->writer);
     bool catching_up = writer_is_catching_up(s->writer) && s->planned == REGISTRY_INCOMPLETE;
+    bool is_recorded = progress == writer_progress(s->writer) && pods == writer_pods(s->writer) &&
+                       catching_up == writer_is_catching_up(s->writer) && !writer_must_record(s->writer);
 
-    if (s->plan.ops.len > 0 || (progress == writer_progress(s->writer) && pods == writer_pods(s->writer) &&
-                                catching_up == writer_is_catching_up(s->writer)))
+    if (s->plan.ops.len > 0 || is_recorded)
         return false;
     writer_record(s->writer, progress, pods, catching_up);
     return true;
 }
 
+static void keep_inherited(struct sync *s, bool keeps)
+{
+    desired_keep_inherited(&s->desired, keeps);
+    if (s->registered.ns)
+        desired_keep_inherited(&s->registered.desired, keeps);
+}
+
 void sync_on_recorded(void *data)
 {
-    sync_step(data);
+    struct sync *s = data;
+
+    if (s->desired.keeps_inherited && !writer_is_provisional(s->writer)) {
+        keep_inherited(s, false);
+        if (s->fresh)
+            sync_compare_all(s);
+    }
+    sync_step(s);
 }
 
 /* Writes the plan's next batch; without a plan, makes one first. Does nothing if it has to wait. */
@@ -529,10 +544,14 @@ void sync_on_writer(void *data, bool active)
     s->lag.caught_up = s->plan_has_all = false;
     s->planned = REGISTRY_INCOMPLETE;
     s->planned_pods = false;
+    keep_inherited(s, writer_is_provisional(s->writer));
     registered_on_writer(s, active);
     if (active) {
         log_info("sync", "elected leader of quoll sync: this instance writes %s (sync election %llu)", s->base,
                  (unsigned long long)writer_epoch(s->writer));
+        if (writer_is_provisional(s->writer))
+            log_info("sync", "leading provisionally: the last leader may have had other flags, so the Services that "
+                             "this instance does not know are kept for now");
         if (s->source && writer_follows_another(s->writer)) {
             s->confirming = true;
             desired_drop_instances(&s->desired);

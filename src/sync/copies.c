@@ -296,6 +296,8 @@ void copies_update(struct desired *d, const struct copy_rules *r, const char *pa
     struct copy_name *name = strmap_get_s(&d->names, path);
 
     if (!name || name->claims.len == 0) {
+        if (name)
+            desired_note_dropped(d, path);
         copy_name_free(strmap_del_s(&d->names, path));
         (void)copy_owner(d, r, path, NULL, &(struct copy_name){ 0 }, now_ms);
         return;

@@ -150,6 +150,35 @@ char *identity_of_server(const char *url, struct buf ca)
     return x_asprintf(IDENTITY_SERVER "%016llx", (unsigned long long)XXH64(ca.p, ca.n, XXH64(url, strlen(url), 0)));
 }
 
+/* ---- selections ---- */
+
+static uint32_t flag_digest(const char *flag, const char *value)
+{
+    return value ? (uint32_t)XXH64(value, strlen(value), XXH64(flag, strlen(flag), 0)) : 0;
+}
+
+static uint32_t repeated_flag_digest(const char *flag, const char *const *values, size_t count)
+{
+    uint32_t sum = 0;
+
+    for (size_t i = 0; i < count; i++)
+        sum += flag_digest(flag, values[i]);
+    return sum;
+}
+
+char *identity_of_selection(const struct sync_options *opt)
+{
+    uint32_t registrations = flag_digest("registrations-namespace", opt->registrations_namespace);
+    uint32_t services = flag_digest("selector", opt->selector);
+
+    registrations += repeated_flag_digest("registrations", opt->registrations, opt->registration_count);
+    services += repeated_flag_digest("namespace", opt->namespaces, opt->namespace_count);
+    services += repeated_flag_digest("format", opt->formats, opt->format_count);
+    services += flag_digest("pods", opt->pods ? "verified" : NULL);
+    services += flag_digest("node-address", opt->external_nodes ? "external" : NULL);
+    return x_asprintf("%08x%08x", registrations, services);
+}
+
 /* ---- processes ---- */
 
 /* State and start of a process, in clock ticks since the machine's start. False: no such process,

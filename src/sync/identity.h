@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "sync/server_identity.h"
+#include "sync/sync.h"
 
 /* The cluster that the node's data names, owned. NULL: none, or no JSON, so the first writer puts its own
  * there. */
@@ -30,6 +31,11 @@ char *identity_of_manifests(const char *path);
 
 /* "registrations.curator:/services". NULL if `from` is not FORMAT[=PATH]. */
 char *identity_of_registrations(const char *from);
+
+/* A digest of the options that select what is stored, in any order; owned. It is part of the stored data, so equal
+ * options must give the same text in every release. Its first half covers the registrations. */
+char *identity_of_selection(const struct sync_options *opt);
+enum { SELECTION_LEN = 16 };
 
 /* This process, for identity_process_gone: owned JSON. instance: what no two processes are at one
  * time, or NULL. */

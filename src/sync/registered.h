@@ -12,7 +12,7 @@
  *               is still written. Only a new name waits, until it is certain that Kubernetes does not have it.
  *               With no_cluster, Kubernetes stays unknown forever.
  * Rollback      The znodes are managed by quoll-sync like all others. A sync without this source, of any release, finds
- *               them unwanted and removes them.
+ *               them unwanted and removes them; see "Selection" in writer.h for when.
  * No loop       They are not in the sync's `desired`, so no --format copies them. */
 #ifndef SYNC_REGISTERED_H
 #define SYNC_REGISTERED_H

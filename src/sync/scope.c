@@ -12,11 +12,16 @@ void scope_done(struct scope *sc)
         strmap_done(&sc->listings[k], free);
 }
 
+bool scope_has_namespace(const struct scope *sc, struct buf ns)
+{
+    return sc->namespaces.len == 0 || strmap_get(&sc->namespaces, ns);
+}
+
 bool scope_includes(const struct scope *sc, const struct kube_object *obj)
 {
     const char *ns = obj->kind == KUBE_NAMESPACE ? obj->name : obj->ns;
 
-    if (sc->namespaces.len > 0 && !strmap_get_s(&sc->namespaces, ns))
+    if (!scope_has_namespace(sc, buf_str(ns)))
         return false;
     /* The labels of an unreadable Service may be what is wrong with it. */
     return obj->kind != KUBE_SERVICE || obj->unreadable ||

@@ -15,6 +15,7 @@ struct scope {
 };
 
 void scope_done(struct scope *sc);
+bool scope_has_namespace(const struct scope *sc, struct buf ns);
 bool scope_includes(const struct scope *sc, const struct kube_object *obj);
 void scope_note(struct scope *sc, enum kube_kind kind, const char *ns, enum kube_listing state);
 void scope_note_deleted(struct scope *sc, const char *service, bool deleted);

@@ -192,6 +192,7 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
     char *identity = s->manifests       ? identity_of_manifests(opt->manifests)
                      : s->registrations ? identity_of_registrations(opt->from)
                                         : NULL;
+    char *selection = identity_of_selection(opt);
     struct writer_options wo = { s->base,
                                  identity,
                                  opt->instance,
@@ -203,11 +204,13 @@ int sync_open(uv_loop_t *loop, quoll_client *client, const struct sync_options *
                                  .certificate = opt->certificate,
                                  .warn_open = opt->warn_open,
                                  .no_cluster = opt->no_cluster,
+                                 .selection = selection,
                                  .drains = opt->from || opt->registrations_namespace };
     s->writer = writer_open(loop, client, &wo,
                             &(struct writer_handler){ s, sync_on_writer, on_source_problem, sync_same_cluster,
                                                       sync_on_recorded, sync_on_protected });
     free(identity);
+    free(selection);
     s->handles_open = 2;
     *ret = s;
     return 0;

@@ -5,6 +5,7 @@
  *   (with `protect` or protect_if_open, gate.h comes between cluster and candidates, once)
  *   parents -> ACL -> cluster -> candidates -> (another cluster's registry, or no source: take ours away; wait)
  *                                           -> (none of them ours: enrol -> candidates)
+ *                                           -> (ours is first, but another has the recorded flags: enrol anew)
  *                                           -> (ours is first: mark the cluster -> read the epoch -> claim it: active)
  *                                           -> (another is before ours: remove those that are dead; wait)
  *
@@ -49,6 +50,7 @@ static void maybe_free(struct writer *w)
     arena_done(&w->acl_memory);
     acl_list_done(&w->protected_acl);
     strs_done(&w->ignored);
+    strs_done(&w->selection.rivals);
     free(w);
 }
 
@@ -241,6 +243,8 @@ static char *leader_data(const struct writer *own, uint64_t epoch, enum registry
     if (pods != REGISTRY_PODS_UNTRACKED)
         wr_printf(&w, "\"pods\":\"%s\",",
                   registry_progress_name(pods == REGISTRY_PODS_COMPLETE ? REGISTRY_COMPLETE : REGISTRY_INCOMPLETE));
+    if (own->selection.recorded[0])
+        wr_printf(&w, "\"selection\":\"%s\",", own->selection.recorded);
     wr_printf(&w, "\"state\":\"%s\",\"writer\":", registry_progress_name(progress));
     json_quote(&w, buf_str(writer));
     wr_text(&w, "}");
@@ -248,12 +252,19 @@ static char *leader_data(const struct writer *own, uint64_t epoch, enum registry
     return wr_take(&w);
 }
 
+static void give_way(struct writer *w);
+
 static void on_epoch(quoll_client *c, const struct quoll_result *res, void *data)
 {
     struct writer *w = data;
 
     if (!succeeded(w, res, "reading"))
         return;
+    selection_on_claim(w, buf_of(res->data, res->data_len));
+    if (selection_must_give_way(w)) {
+        give_way(w);
+        return;
+    }
     w->claimed_epoch = epoch_of(res->data, res->data_len) + 1;
     w->progress = registry_progress_of(
         &(struct registry_evidence){ .has_leader = true, .leader = buf_of(res->data, res->data_len) });
@@ -297,6 +308,7 @@ void writer_record(struct writer *w, enum registry_progress progress, enum regis
     char *text = leader_data(w, w->epoch, progress, pods, catching_up);
 
     ASSERT(w->active && !w->recording);
+    w->selection.must_record = false;
     w->recorded = progress;
     w->recorded_pods = pods;
     w->recorded_catching_up = catching_up;
@@ -367,7 +379,7 @@ static bool is_ignored_candidate(const struct writer *w, const char *name)
 static void enrol(struct writer *w)
 {
     ASSERT(!w->owner); /* a writer of another cluster would remove what it does not know */
-    char *path = x_asprintf("%s/%s-", w->lock, w->id);
+    char *path = x_asprintf("%s/%s-%s%s", w->lock, w->id, w->selection.own, w->selection.own[0] ? "-" : "");
     struct quoll_op op = { 0 };
 
     writer_give_acls(w, &op);
@@ -393,6 +405,16 @@ static void withdraw(struct writer *w, const char *own)
     free(path);
 }
 
+/* The next step enrols again, after all other candidates. */
+static void give_way(struct writer *w)
+{
+    char *own = x_strdup(strrchr(w->own, '/') + 1);
+
+    log_info("sync", "giving way to a sync that has the flags with which %s was written", w->base);
+    withdraw(w, own);
+    free(own);
+}
+
 /* ---- the dead ---- */
 
 struct rival {
@@ -411,11 +433,14 @@ static void on_rival(quoll_client *c, const struct quoll_result *res, void *data
 {
     struct rival *r = data;
     struct writer *w = r->w;
+    bool exists = called_back(w) && res->err == 0;
 
-    if (called_back(w) && res->err == 0 && identity_process_gone(res->data, res->data_len, w->instance)) {
+    if (exists && identity_process_gone(res->data, res->data_len, w->instance)) {
         log_info("sync", "removing stale election candidate %s: its process has exited", r->path);
         if (quoll_delete(w->client, r->path, -1, on_rival_removed, w) == 0)
             w->pending++;
+    } else if (exists) {
+        selection_note_predecessor(w, strrchr(r->path, '/') + 1);
     }
     free(r->path);
     free(r);
@@ -453,6 +478,22 @@ static bool candidate_is_before(const struct candidates *all, size_t a, size_t b
     return strcmp(sequence_of(all->names[a]), sequence_of(all->names[b])) < 0;
 }
 
+/* For an instance whose source is partial. */
+static bool candidate_replaces_us(const struct writer *w, const struct candidates *all, size_t i)
+{
+    return candidate_exists(all, i) && !is_ignored_candidate(w, all->names[i]) &&
+           (!w->no_cluster || selection_covers_registrations(w, all->names[i]));
+}
+
+static void note_rivals(struct writer *w, const struct candidates *all)
+{
+    strs_done(&w->selection.rivals);
+    for (size_t i = 0; i < all->count; i++)
+        if (candidate_exists(all, i) && !is_ignored_candidate(w, all->names[i]) &&
+            !str_has_prefix(all->names[i], w->id))
+            selection_note_rival(w, all->names[i]);
+}
+
 static void writer_judge(struct writer *w, const struct candidates *all)
 {
     const char *own = NULL;
@@ -477,8 +518,7 @@ static void writer_judge(struct writer *w, const struct candidates *all)
     }
     for (size_t i = 0; w->source == WRITER_SOURCE_PARTIAL && i < all->count; i++) {
         /* Of several such instances, the last one remains. */
-        if (candidate_exists(all, i) && !is_ignored_candidate(w, all->names[i]) &&
-            (!own || (i != own_at && candidate_is_before(all, own_at, i)))) {
+        if (candidate_replaces_us(w, all, i) && (!own || (i != own_at && candidate_is_before(all, own_at, i)))) {
             look_at_rival(w, all->names[i]);
             withdraw(w, own);
             w->standing_by = true;
@@ -499,14 +539,18 @@ static void writer_judge(struct writer *w, const struct candidates *all)
     }
     free(w->own);
     w->own = x_asprintf("%s/%s", w->lock, own);
+    note_rivals(w, all);
     if (!first) {
         set_active(w, false);
         w->standing_by = true;
         settled(w);
     } else if (w->mark) {
         step_mark(w);
+    } else if (w->active && selection_must_give_way(w)) {
+        give_way(w);
     } else if (w->active) {
         settled(w); /* still */
+        selection_review(w);
     } else {
         started(w, quoll_get(w->client, w->lock, NULL, NULL, on_epoch, w), "reading");
     }
@@ -622,6 +666,8 @@ struct writer *writer_open(uv_loop_t *loop, quoll_client *client, const struct w
     w->cluster = opt->cluster ? x_strdup(opt->cluster) : NULL;
     w->instance = opt->instance ? x_strdup(opt->instance) : NULL;
     w->process = identity_candidate(opt->instance, opt->drains);
+    if (opt->selection)
+        memcpy(w->selection.own, opt->selection, sizeof(w->selection.own));
     w->adopt = opt->adopt;
     w->no_cluster = opt->no_cluster;
     w->source = opt->no_cluster ? WRITER_SOURCE_PARTIAL : WRITER_SOURCE_READABLE;

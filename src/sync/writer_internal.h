@@ -5,7 +5,18 @@
 #include "base/arena.h"
 #include "base/backoff.h"
 #include "gate.h"
+#include "identity.h"
 #include "sync/writer.h"
+
+/* See "Selection" in writer.h. "" stands for an instance that tells none. */
+struct writer_selection {
+    char own[SELECTION_LEN + 1];
+    char recorded[SELECTION_LEN + 1]; /* in .leader, as of our last attempt to claim it */
+    struct strs rivals;               /* of the other candidates, at the last look */
+    bool stood_by;                    /* for a running instance with another selection */
+    bool must_record;
+    int64_t provisional_until_ms; /* 0: this term is not provisional */
+};
 
 struct writer {
     uv_loop_t *loop;
@@ -41,6 +52,7 @@ struct writer {
     int64_t gated_czxid;       /* of the <base> that it was about */
     struct acl_list protected_acl;
     struct strs ignored; /* children of .leader that are no candidates */
+    struct writer_selection selection;
     char *instance, *process;
     char id[17]; /* prefix of our nodes: finds a create whose answer was lost */
     char *own;   /* our node's whole path; NULL: not known */
@@ -75,6 +87,14 @@ bool called_back(struct writer *w);
 bool succeeded(struct writer *w, const struct quoll_result *res, const char *what);
 void started(struct writer *w, int rc, const char *what);
 void step_candidates(struct writer *w);
+
+/* writer_selection.c. name: of a candidate's znode. */
+void selection_note_rival(struct writer *w, const char *name);
+void selection_note_predecessor(struct writer *w, const char *name);
+bool selection_covers_registrations(const struct writer *w, const char *name);
+void selection_on_claim(struct writer *w, struct buf leader_data);
+bool selection_must_give_way(const struct writer *w);
+void selection_review(struct writer *w);
 
 /* writer_base.c */
 void step_parents(struct writer *w);

@@ -82,7 +82,7 @@ def test_quoll_up_yields_too_and_keeps_the_services_after_a_restart(build_dir):
     web, cart = "web.zookeeper.svc.cluster.local", "cart.shop.svc.cluster.local"
     with QuollUp(build_dir, *ON, "--node-ports", "off") as up:
         assert rcode(up.dns_port, web) == "NXDOMAIN"
-        with QuollProcess(build_dir, "sync", "--zk", up.zk, "--manifests", TOP / "examples/shop") as sync:
+        with QuollProcess(build_dir, "sync", "--zk", up.zk, "--manifests", TOP / "examples/shop", *ON) as sync:
             eventually(lambda: dig(up.dns_port, cart) and up.ready())
             assert sync.end() == up.end() == 0
         up.start()

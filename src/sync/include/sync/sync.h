@@ -43,6 +43,8 @@ struct sync_options {
     const char *from; /* instead: FORMAT[=PATH] of the registrations that are the source, and identify the cluster */
     /* The namespace for registrations that are a second source, beside Kubernetes or manifests. NULL: there are none. */
     const char *registrations_namespace;
+    const char *const *registrations; /* their formats and paths; only compared with those of other instances */
+    size_t registration_count;
     /* They are the only source, and the cluster is unknown, not empty: all other znodes stay as they are. Excludes pods,
      * formats other than Dubbo's, namespaces and selector. */
     bool no_cluster;

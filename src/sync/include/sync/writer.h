@@ -10,9 +10,15 @@
  *            candidates, since a writer removes what it does not know. Where <base> says nothing,
  *            the first writer puts its own cluster there.
  *            An instance without a cluster stores no ID, so that a sync of any release can follow it without
- *            `adopt`. It is a candidate only while no other one is.
+ *            `adopt`. It is a candidate only while no other one reads the same registrations.
  * Source     An instance that has lost its source is no candidate. One that follows another writer
  *            confirms its view after the claim, when its predecessor can write no more.
+ * Selection  .leader records the flags that select what is stored, as a digest, and each candidate's name has its own.
+ *            A candidate with other flags lets those with the recorded ones go first. When it takes over from them,
+ *            it cannot tell a rolling change of the flags from a restart of the right instance. So it leads
+ *            provisionally: it leaves the record, and its owner keeps what it has inherited. If none of them returns
+ *            within 5 minutes, it records its own flags. An instance that has never stood by for other flags does so
+ *            at once. A release without this rule counts as one more set of flags.
  * The dead   A candidate whose process has certainly ended is removed by the others: nobody waits
  *            for its session.
  * Watches    None of its own: the owner has a cache of <base>, whose recursive watch covers
@@ -39,7 +45,8 @@ struct writer_handler {
     /* The registry names a cluster that we do not know. May it be ours all the same? Asked at each
      * look. */
     enum same_cluster (*same_cluster)(void *data, const char *owner);
-    void (*on_recorded)(void *data);  /* writer_record has finished; may be NULL if that is never called */
+    /* writer_record has finished, or writer_must_record has become true; may be NULL without either */
+    void (*on_recorded)(void *data);
     void (*on_protected)(void *data); /* with `protect`: <base> has been closed, and writer_give_acls may differ */
 };
 
@@ -51,6 +58,7 @@ struct writer_options {
     bool pods;            /* Pods are stored, so .leader says whether they are complete */
     bool protect, protect_if_open, certificate, warn_open; /* as in struct sync_options */
     bool needs_protection; /* with protect_if_open: nothing is written in a registry that keeps its own ACL */
+    const char *selection; /* identity_of_selection; NULL: all instances are alike */
     bool no_cluster;       /* `cluster` stays NULL, and the caller removes nothing that a cluster has stored */
     bool drains;           /* it reads registrations, and so applies drains. Its candidate says so, for quoll drain */
 };
@@ -84,6 +92,8 @@ enum writer_source {
 /* Has no effect with an `instance` that has a cluster: there is nobody to give way to. */
 void writer_set_source(struct writer *w, enum writer_source source);
 bool writer_follows_another(const struct writer *w); /* another instance may have written before this term */
+bool writer_is_provisional(const struct writer *w);  /* while active; see "Selection" */
+bool writer_must_record(const struct writer *w);     /* it has ceased to be, and .leader does not say so yet */
 bool writer_active(const struct writer *w);
 bool writer_standing_by(const struct writer *w); /* another one is active, and we are enrolled */
 uint64_t writer_epoch(const struct writer *w);   /* of the last time that we were active; 0: never */
