@@ -317,7 +317,9 @@ char *format_instance(enum format f, const char *mark, const char *service, cons
         return name;
     }
     *ret_data = nerve_data(t, metadata);
-    char *numbered = numbered_name(name, *ret_data);
+    /* The number leaves out the target's name, because a Node that is gone is known only by its address. */
+    char *unnamed = format_text(json_pack("[s,O*]", name, metadata)), *numbered = numbered_name(name, unnamed);
+    free(unnamed);
     free(name);
     return numbered;
 }

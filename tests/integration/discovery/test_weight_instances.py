@@ -107,7 +107,7 @@ class Move(contextlib.ExitStack):
                 names = self.zk.get_children(parent) if self.zk.exists(parent) else []
                 found = {name: self.zk.get(f"{parent}/{name}")[0].decode() for name in names}
                 return {name: json.loads(data) for name, data in found.items()
-                        if name.endswith(MARK) or f'"managedBy":"{MARK}"' in data}
+                        if name.rsplit("_", 1)[0].endswith(MARK) or f'"managedBy":"{MARK}"' in data}
 
     def addresses(self, parent=WEB):
         places = [data.get("serviceEndpoint", data) for data in self.copies(parent).values()]

@@ -5,7 +5,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <cmocka.h>
-#include <xxhash.h>
 
 #include "base/str.h"
 #include "copies.h"
@@ -258,12 +257,29 @@ static void test_serverset(void **state)
     desired_done(&d);
 }
 
-/* Synapse needs a number after the last underscore, and a new name for new data. */
+static char *nerve_name(const char *address, json_t *labels)
+{
+    struct format_target target = { .port = 8080 };
+    char *data;
+
+    (void)snprintf(target.address, sizeof(target.address), "%s", address);
+    char *name = format_instance(FORMAT_NERVE, MARK, "web.shop", &target, 0, labels, &data);
+    free(data);
+    return name;
+}
+
+/* Synapse needs a number after the last underscore, and a new name for new labels. */
 static void expect_nerve_instance(struct desired *d, const char *address, const char *data)
 {
-    char *path = x_asprintf(".nerve/web.shop/%s:8080-" MARK "_%019llu", address,
-                            (unsigned long long)(XXH64(data, strlen(data), 0) >> 1));
+    json_t *labels = json_pack("{s:s}", "zone", "a");
+    char *name = nerve_name(address, NULL), *labelled = nerve_name(address, labels);
+    char *path = x_asprintf(".nerve/web.shop/%s", name);
 
+    assert_int_equal(str_to_i64(strrchr(name, '_') + 1, 0, INT64_MAX, &(int64_t){ 0 }), 0);
+    assert_string_not_equal(name, labelled);
+    json_decref(labels);
+    free(labelled);
+    free(name);
     assert_string_equal(wanted(d, path), data);
     assert_true(format_is_ours(FORMAT_NERVE, MARK, path, data, strlen(data)));
     free(path);
