@@ -98,6 +98,7 @@ struct choice {
 bool choice_port_matches(const struct choice *s, const char *name, enum svc_proto proto);
 /* Does anything that is ready (or a cluster IP) match? */
 bool choice_exists(const struct choice *s);
+bool endpoint_has_other_port(const struct svc *svc, const struct svc_endpoint *ep); /* than the Service has for it */
 enum look put_choice(struct answer *a, const struct choice *s);
 enum look put_addr(struct answer *a, const struct ip *ip); /* one A or AAAA, if the question wants that type */
 enum look put_cname(struct answer *a, const char *external_name);

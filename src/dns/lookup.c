@@ -89,14 +89,11 @@ static enum look lookup_above(const struct answer *a, const struct svc_entry *e,
     return has_named_port(e, headless, strip_underscore(label)) || has_cluster(e, label) ? LOOK_NODATA : LOOK_NXDOMAIN;
 }
 
-/* Does an endpoint listen on another number than the Service's port? */
 static bool translates_ports(const struct svc_entry *e)
 {
-    for (const struct svc_endpoint *ep = e->endpoints; ep < e->endpoints + e->endpoint_count; ep++)
-        for (size_t i = 0; i < ep->port_count; i++)
-            for (size_t k = 0; k < e->svc->port_count; k++)
-                if (strcmp(ep->ports[i].name, e->svc->ports[k].name) == 0 && ep->ports[i].port != e->svc->ports[k].port)
-                    return true;
+    for (size_t i = 0; i < e->endpoint_count; i++)
+        if (endpoint_has_other_port(e->svc, &e->endpoints[i]))
+            return true;
     return false;
 }
 

@@ -150,10 +150,36 @@ static void shuffle(struct dns_core *c)
     }
 }
 
-/* The distinct addresses of one family into c->addrs. */
+bool endpoint_has_other_port(const struct svc *svc, const struct svc_endpoint *ep)
+{
+    for (size_t i = 0; i < ep->port_count; i++)
+        for (size_t k = 0; k < svc->port_count; k++)
+            if (strcmp(ep->ports[i].name, svc->ports[k].name) == 0 && ep->ports[i].port != svc->ports[k].port)
+                return true;
+    return false;
+}
+
+/* An address record has no port, so its callers connect to the number of the name's own instances. */
+static bool is_joined_at_other_port(const struct svc_entry *e, const struct svc_endpoint *ep)
+{
+    const struct endpoint_registration *about = e->is_registered ? ep->record->registration : NULL;
+
+    return about && about->service[0] && endpoint_has_other_port(e->svc, ep);
+}
+
+static bool choice_has_usual_port(const struct choice *s)
+{
+    for (size_t i = 0; i < s->ep_count; i++)
+        if (endpoint_matches(s, &s->eps[i]) && !is_joined_at_other_port(s->entry, &s->eps[i]))
+            return true;
+    return false;
+}
+
+/* The distinct addresses of one family into c->addrs. Joined pods on another port are only the last resort. */
 static void collect_endpoints(struct dns_core *c, const struct choice *s, uint8_t family)
 {
     size_t n = s->eps ? s->ep_count : s->entry->svc->cluster_ip_count;
+    bool omits = s->eps && s->entry->is_registered && choice_has_usual_port(s);
 
     c->addrs.len = 0;
     if (n > 1)
@@ -162,6 +188,8 @@ static void collect_endpoints(struct dns_core *c, const struct choice *s, uint8_
         const struct ip *ip = s->eps ? &s->eps[i].addr : &s->entry->svc->cluster_ips[i];
 
         if (ip->family != family || (s->eps && !endpoint_matches(s, &s->eps[i])))
+            continue;
+        if (omits && is_joined_at_other_port(s->entry, &s->eps[i]))
             continue;
         if (n == 1 || seen_add_addr(&c->seen, ip, NULL))
             VEC_PUSH(&c->addrs, ip);

@@ -12,9 +12,22 @@ char *own_rule_path(enum own_record_kind kind, const char *base, const char *nod
     return path;
 }
 
-static struct own_rule own_rule_of(const struct rule *rule, const struct own_instance *instance)
+/* NULL: the program's own weight decides. */
+static const struct rule *own_rule_find(const struct rules *all, const struct rule_subject *self, bool is_weightless)
 {
-    if (!rule || (rule->weight > 0 && !instance->is_weightless))
+    const struct rule *lowest = rules_lowest(all, self);
+
+    RULES_EACH(rule, all)
+    {
+        if ((rule->kind == RULE_DRAIN || rule->withdraws) && rule_covers(rule, self))
+            return rule;
+    }
+    return is_weightless && lowest && lowest->weight > 0 ? lowest : NULL;
+}
+
+static struct own_rule own_rule_of(const struct rule *rule, const struct weight_rules *all)
+{
+    if (!rule)
         return (struct own_rule){ .effect = EFFECT_NONE };
     if (rule->kind == RULE_DRAIN)
         return (struct own_rule){
@@ -24,6 +37,7 @@ static struct own_rule own_rule_of(const struct rule *rule, const struct own_ins
     return (struct own_rule){
         .effect = rule->weight == 0 ? EFFECT_WITHDRAWS : EFFECT_RESTORES,
         .text = x_asprintf("weight %lld for target '%s', by '%s'", (long long)rule->weight, rule->target, rule->by),
+        .needs_labels = rule->weight == 0 && rule->hosts.hosts.len == 0 && rules_join_any(all),
     };
 }
 
@@ -39,7 +53,7 @@ int own_rule_decode(enum own_record_kind kind, struct buf record, const struct o
 
     (void)ip_parse(host, &self.ip); /* it may be a name */
     if (rc == 0)
-        *ret = own_rule_of(rules_lowest(&all.list, &self), instance);
+        *ret = own_rule_of(own_rule_find(&all.list, &self, instance->is_weightless), &all);
     rules_done(&all);
     free(host);
     return rc;

@@ -9,13 +9,15 @@ enum own_record_kind { OWN_DRAINS, OWN_WEIGHTS }; /* registry/drain.h, registry/
 
 enum own_effect {
     EFFECT_NONE,
-    EFFECT_WITHDRAWS, /* a drain, or a rule of weight 0 */
+    EFFECT_WITHDRAWS, /* a drain, or a rule that withdraws */
     EFFECT_RESTORES,  /* a rule above 0, for an instance whose own weight is 0 */
 };
 
 struct own_rule {
     enum own_effect effect;
     char *text; /* the rule, for the log; owned. NULL with EFFECT_NONE */
+    /* The program may run in a joined pod, which the rule covers only if sync knows the program's labels. */
+    bool needs_labels;
 };
 
 /* The record of that kind in the registry `base`, owned. node: the registration's znode. */

@@ -17,6 +17,7 @@
 
 enum {
     RETRY_MS = 1000,
+    SHOW_LABELS_MS = 1000,  /* sync has read a registration by then */
     RECHECK_MS = 10 * 1000, /* no event tells that an ACL has changed */
     RECHECK_UNDRAINED_MS = 60 * 1000,
 };
@@ -45,7 +46,7 @@ struct registrant {
     struct registrant_round {
         size_t pending, acls_left;
         bool again, reads_records, failed, denied;
-        bool has_parent, is_private; /* to anonymous clients */
+        bool has_parent, is_private, is_closed; /* to anonymous clients that read, or register */
         struct restriction_lookup restrictions;
         bool hides_registration; /* a restriction keeps some readers of the marker from the registration */
     } round;
@@ -53,11 +54,13 @@ struct registrant {
     bool away, closes;     /* as the owner wants it */
     bool withdrawn;        /* the marker of the drain is written, or cannot be */
     bool returns;          /* the drain has ended, and the registration is not back yet */
+    bool has_registered;
     bool told_ignored, told_unreadable, told_refused, told_unreachable;
 };
 
 static void registrant_read(struct registrant *r);
 static void registrant_reread(struct rule_record *record);
+static const struct rule_record *registrant_find(const struct registrant *r, enum own_effect effect);
 
 static void registrant_log(const struct registrant *r, enum log_level level, char *text)
 {
@@ -204,6 +207,9 @@ static void registrant_on_news(enum member_news news, int err, void *data)
     }
     if (news == MEMBER_AWAY && (!r->known || (r->drain && !r->withdrawn)))
         return; /* the owner may start its program at this news, which comes again once a drain has its marker */
+    if (news == MEMBER_THERE && !r->has_registered && registrant_find(r, EFFECT_WITHDRAWS))
+        r->listener.wake_ms = clock_mono_ms() + SHOW_LABELS_MS;
+    r->has_registered |= news == MEMBER_THERE;
     if (r->returns && news == MEMBER_THERE) {
         r->returns = false;
         registrant_read(r);
@@ -223,17 +229,25 @@ static const struct rule_record *registrant_find(const struct registrant *r, enu
         const struct rule_record *record = slot->value;
         if (record->rule.effect != effect)
             continue;
+        if (found && found->verdict == TRUST_FOLLOW && record->rule.needs_labels)
+            continue; /* a drain applies without them */
         if (!found || record->verdict == TRUST_FOLLOW || found->verdict == TRUST_UNRELATED)
             found = record;
     }
     return found;
 }
 
+/* Sync believes a marker's labels only where anybody may register. Elsewhere, the program has to register once. */
+static bool registrant_must_show_labels(const struct registrant *r, const struct own_rule *rule)
+{
+    return rule->needs_labels && !r->has_registered && (r->round.is_closed || !r->is_public);
+}
+
 /* Why the program has weight 0, borrowed; NULL: it has not. Either record may be NULL. */
 static const char *registrant_cause(const struct registrant *r, const struct rule_record *withdraws,
                                     const struct rule_record *restores)
 {
-    if (withdraws && withdraws->verdict == TRUST_FOLLOW)
+    if (withdraws && withdraws->verdict == TRUST_FOLLOW && !registrant_must_show_labels(r, &withdraws->rule))
         return withdraws->rule.text;
     if (restores && restores->verdict == TRUST_FOLLOW)
         return NULL;
@@ -254,6 +268,7 @@ static void registrant_note_ignored(struct registrant *r, const struct rule_reco
 
 static void registrant_decide(struct registrant *r)
 {
+    r->is_public = r->round.has_parent && !r->round.is_private && !r->round.hides_registration;
     const struct rule_record *withdraws = registrant_find(r, EFFECT_WITHDRAWS);
     const struct rule_record *restores = registrant_find(r, EFFECT_RESTORES);
     const struct rule_record *found = withdraws ? withdraws : restores;
@@ -270,7 +285,6 @@ static void registrant_decide(struct registrant *r)
     }
     free(r->drain);
     r->drain = x_strdup(cause);
-    r->is_public = r->round.has_parent && !r->round.is_private && !r->round.hides_registration;
     changes |= !r->known;
     r->known = true;
     if (changes)
@@ -433,6 +447,7 @@ static void registrant_on_acl(quoll_client *c, const struct quoll_result *res, v
 
     if (res->err != QUOLL_NO_NODE && !(is_root && round->has_parent)) {
         round->is_private |= !(perms & QUOLL_PERM_READ);
+        round->is_closed |= !round->has_parent && !(perms & QUOLL_PERM_CREATE);
         round->has_parent = true;
     }
     registrant_answered(data, res->err);

@@ -6,10 +6,6 @@
 #include "client/inside.h"
 #include "registry/drain.h"
 
-/* The multi that replaces a record first sets .drains. That read begins in the next round at the latest, and its reply
- * follows all events of the multi. One more round reads the new record. */
-enum { REPLACEMENT_ROUNDS = 3 };
-
 /* RC_NOTFOUND: the record is gone. RC_MALFORMED: it is unreadable. Neither changes the set. */
 static int drain_set_read(struct drain_set *set, const quoll_cache *cache, const char *base, const char *host)
 {
@@ -28,7 +24,7 @@ static int drain_set_read(struct drain_set *set, const quoll_cache *cache, const
 
 void drain_set_note(struct drain_set *set, const quoll_cache *cache, const char *base, const char *host)
 {
-    uint64_t round = cache_rounds(cache) + REPLACEMENT_ROUNDS;
+    uint64_t round = cache_rounds(cache) + MULTI_READ_ROUNDS;
 
     if (host[0] == '.' || strchr(host, '/'))
         return;

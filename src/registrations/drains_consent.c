@@ -6,10 +6,7 @@
 
 static bool consent_covers_port(const struct drains_request *q, const char *port)
 {
-    for (size_t i = 0; q->may_empty && i < q->may_empty->len; i++)
-        if (strcmp(q->may_empty->items[i], port) == 0)
-            return true;
-    return false;
+    return q->may_empty && strs_has(q->may_empty, port);
 }
 
 int drains_check_emptied(struct drain_run *d, json_t *emptied)
@@ -26,32 +23,32 @@ int drains_check_emptied(struct drain_run *d, json_t *emptied)
     }
     strs_sort(&sorted);
     for (size_t i = 0; i < sorted.len; i++)
-        ports = arena_printf(&d->memory, "%s%s%s", ports, i > 0 ? ", " : "", sorted.items[i]);
+        ports = arena_printf(&d->change.memory, "%s%s%s", ports, i > 0 ? ", " : "", sorted.items[i]);
     strs_done(&sorted);
     if (is_covered)
         return 0;
-    d->refusal = json_pack("{s:s,s:s,s:s}", "cause", "drain_empties", "target", d->label, "ports", ports);
-    return failure_set(d->err, WEIGHTS_LAST_INSTANCE,
+    d->change.refusal =
+        json_pack("{s:s,s:s,s:s}", "cause", "drain_empties", "target", d->change.rule.target, "ports", ports);
+    return failure_set(d->change.err, WEIGHTS_LAST_INSTANCE,
                        "refusing to drain the last ready instance: %s is the only one of %s, so nothing was changed; "
                        "start another instance",
-                       d->label, ports);
+                       d->change.rule.target, ports);
 }
 
-void drains_note_stored(struct drain_run *d, const struct drain_cluster *c, struct rule *first)
+void drains_note_stored(struct drain_run *d, const struct cluster *k)
 {
-    STRMAP_EACH(slot, &c->records)
+    struct arena *memory = &d->change.memory;
+
+    STRMAP_EACH(slot, &k->drains)
     {
-        const struct rules *all = slot->value;
-
-        for (size_t i = 0; i < all->len; i++) {
-            const struct rule *x = &all->items[i];
-
-            if (!str_ieq(x->target, d->label) || (first->target && first->time_ms <= x->time_ms))
+        RULES_EACH(x, (const struct rules *)slot->value)
+        {
+            if (!str_ieq(x->target, d->change.rule.target) || (d->stored.target && d->stored.time_ms <= x->time_ms))
                 continue;
-            *first = (struct rule){ .target = arena_strdup(&d->memory, buf_str(x->target)),
-                                    .by = arena_strdup(&d->memory, buf_str(x->by)),
-                                    .reason = arena_strdup(&d->memory, buf_str(x->reason)),
-                                    .time_ms = x->time_ms };
+            d->stored = (struct rule){ .target = arena_strdup(memory, buf_str(x->target)),
+                                       .by = arena_strdup(memory, buf_str(x->by)),
+                                       .reason = arena_strdup(memory, buf_str(x->reason)),
+                                       .time_ms = x->time_ms };
         }
     }
 }
@@ -63,8 +60,8 @@ bool drains_replaces(const struct drain_run *d, const struct rule *stored)
 
 static void consent_describe(struct drain_run *d, const char *cause, const struct rule *stored)
 {
-    d->refusal = json_pack("{s:s,s:s,s:s,s:s,s:I}", "cause", cause, "target", d->label, "by", stored->by, "reason",
-                           stored->reason, "time", (json_int_t)stored->time_ms);
+    d->change.refusal = json_pack("{s:s,s:s,s:s,s:s,s:I}", "cause", cause, "target", d->change.rule.target, "by",
+                                  stored->by, "reason", stored->reason, "time", (json_int_t)stored->time_ms);
 }
 
 static int consent_check_undo(struct drain_run *d, const struct rule *stored)
@@ -72,31 +69,32 @@ static int consent_check_undo(struct drain_run *d, const struct rule *stored)
     if (!stored->target || d->q->shown_ms == 0 || d->q->shown_ms == stored->time_ms)
         return 0;
     consent_describe(d, "drain_replaced", stored);
-    return failure_set(d->err, WEIGHTS_OUTDATED,
+    return failure_set(d->change.err, WEIGHTS_OUTDATED,
                        "drain replaced: %s has drained %s in the meantime, so nothing was changed; review that drain",
-                       stored->by, d->label);
+                       stored->by, d->change.rule.target);
 }
 
-int drains_check_stored(struct drain_run *d, const struct rule *stored)
+int drains_check_stored(struct drain_run *d)
 {
+    const struct rule *stored = &d->stored;
     const struct drains_request *q = d->q;
 
     if (q->undo)
         return consent_check_undo(d, stored);
     if (!stored->target && q->shown_ms != 0) {
-        d->refusal = json_pack("{s:s,s:s}", "cause", "drain_ended", "target", d->label);
-        return failure_set(d->err, WEIGHTS_OUTDATED,
+        d->change.refusal = json_pack("{s:s,s:s}", "cause", "drain_ended", "target", d->change.rule.target);
+        return failure_set(d->change.err, WEIGHTS_OUTDATED,
                            "drain ended: the drain of %s was undone in the meantime, so nothing was changed; "
                            "drain it again if that is still wanted",
-                           d->label);
+                           d->change.rule.target);
     }
     if (!stored->target || !stored->reason[0] || !drains_replaces(d, stored))
         return 0;
     if (q->force || (q->shown_ms != 0 && q->shown_ms == stored->time_ms))
         return 0;
     consent_describe(d, "drain_exists", stored);
-    return failure_set(d->err, WEIGHTS_DRAIN_EXISTS,
+    return failure_set(d->change.err, WEIGHTS_DRAIN_EXISTS,
                        "already drained: %s has drained %s for the reason '%s', so nothing was changed; "
                        "give no reason to keep that one",
-                       stored->by, d->label, stored->reason);
+                       stored->by, d->change.rule.target, stored->reason);
 }

@@ -2,75 +2,70 @@
 #include "drains_internal.h"
 
 #include "base/str.h"
-#include "direct_callers.h"
-#include "sync/joinable.h"
-
-static int list_order(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 /* Takes the object, and returns its values in the order of their keys. */
 static json_t *list_values(json_t *object)
 {
-    struct VEC(const char *) keys = { 0 };
     json_t *values = json_array(), *value;
+    struct strs keys = { 0 };
     const char *key;
 
     json_object_foreach(object, key, value)
     {
-        VEC_PUSH(&keys, key);
+        strs_add(&keys, key);
     }
-    if (keys.len > 0)
-        qsort(keys.items, keys.len, sizeof(*keys.items), list_order);
+    strs_sort(&keys);
     for (size_t i = 0; i < keys.len; i++)
         json_array_append(values, json_object_get(object, keys.items[i]));
-    VEC_DONE(&keys);
+    strs_done(&keys);
     json_decref(object);
     return values;
 }
 
-static void list_add_instance(const struct drain_run *d, json_t *rows, const struct weights *w,
-                              const struct listed_endpoint *e)
+/* NULL: sync knows of no caller that ignores the rule in this name. */
+static const char *list_find_ignoring(const struct stored_name *n, const struct rule *rule)
 {
-    char *address = weights_address(e), *key = x_asprintf("%s %s", w->q->name, address);
-    char *front = d->q->target ? NULL : drains_explain_front(w, e);
-    const char *ignored = front;
-
-    if (!ignored && e->of->znode)
-        ignored = json_string_value(json_object_get(d->ignored, e->of->znode));
-    if (!json_object_get(rows, key) || endpoint_may_get_calls(e->state))
-        json_object_set_new(rows, key,
-                            json_pack("{s:s,s:s,s:s,s:s*}", "name", w->q->name, "address", address, "state",
-                                      endpoint_state_name(e->state), "ignored", ignored));
-    free(front);
-    free(address);
-    free(key);
+    FINDINGS_EACH(f, &n->findings)
+    {
+        if (f->rule && finding_concerns(f, rule) && finding_effect(f->code) != EFFECT_COMPLETE)
+            return f->text;
+    }
+    return NULL;
 }
 
-/* A rule applies only in the clusters that store it. */
-static bool list_has_rule(const struct weights *w, const char *name, const struct rule *rule)
+static void list_add_instances(json_t *rows, const struct stored_name *n, const struct rule *rule, const char *ignored)
 {
-    for (size_t i = 0; i < w->rules.list.len && str_ieq(name, w->q->name); i++)
-        if (w->rules.list.items[i].weight == 0 && strcmp(w->rules.list.items[i].target, rule->target) == 0)
-            return true;
-    return false;
+    for (size_t i = 0; i < n->instances.len; i++) {
+        const struct listed_endpoint *e = &n->instances.items[i];
+        if (!rule_matches(rule, e))
+            continue;
+        char *address = listed_address(e), *key = x_asprintf("%s %s", n->full, address);
+        if (!json_object_get(rows, key) || endpoint_may_get_calls(e->state))
+            json_object_set_new(rows, key,
+                                json_pack("{s:s,s:s,s:s,s:s*}", "name", n->full, "address", address, "state",
+                                          endpoint_state_name(e->state), "ignored", ignored));
+        free(address);
+        free(key);
+    }
 }
 
-json_t *drains_instances_json(const struct drain_run *d, const struct host_set *t, const char *name,
-                              const struct rule *rule)
+static bool list_has_rule(const struct stored_name *n, const char *name, const struct rule *rule)
+{
+    const struct rule *own = strcmp(n->full, name) == 0 ? rules_find(&n->rules, rule->target) : NULL;
+
+    return own && own->weight == 0;
+}
+
+json_t *drains_instances_json(const struct drain_run *d, const struct rule *rule, const char *name)
 {
     json_t *rows = json_object();
 
-    CLUSTERS_EACH(k, d)
+    CLUSTERS_EACH(k, &d->change)
     {
-        for (size_t i = 0; i < k->names.len; i++) {
-            const struct weights *w = &k->names.items[i]->w;
-            if (!t && !list_has_rule(w, name, rule))
-                continue;
-            for (size_t n = 0; n < w->instances.len; n++)
-                if (t ? host_set_matches(t, &w->instances.items[n]) : rule_matches(rule, &w->instances.items[n]))
-                    list_add_instance(d, rows, w, &w->instances.items[n]);
+        NAMES_EACH(n, &k->names)
+        {
+            if (!name || list_has_rule(n, name, rule))
+                list_add_instances(rows, n, rule, d->q->target ? NULL : list_find_ignoring(n, rule));
         }
     }
     return list_values(rows);
@@ -78,167 +73,191 @@ json_t *drains_instances_json(const struct drain_run *d, const struct host_set *
 
 /* ---- reading ---- */
 
-static void list_note_rules(const char *path, const struct channel_reply *znode, void *names)
+static void list_note_rules(const char *path, const struct channel_reply *znode, void *cluster)
 {
+    const char *name = strrchr(path, '/') + 1;
     struct weight_rules rules = { 0 };
 
-    (void)rules_decode(znode->data, &rules);
-    for (size_t i = 0; i < rules.list.len; i++) {
-        char *name = x_asprintf("%s.%s", strrchr(path, '/') + 1, rules.ns);
-        if (rules.list.items[i].weight == 0)
-            json_object_set_new(names, name, json_true());
-        free(name);
+    if (!name_is_label(name, strlen(name)) || rules_decode(znode->data, &rules) < 0)
+        return;
+    char *full = x_asprintf("%s.%s", name, rules.ns);
+    RULES_EACH(rule, &rules.list)
+    {
+        if (rule->weight == 0)
+            (void)cluster_concern(cluster, full);
     }
+    free(full);
     rules_done(&rules);
 }
 
-/* Adds the names that have a weight rule of 0 or a drained host. */
-static int list_find_names(struct drain_run *d, struct drained_cluster *k, json_t *names)
+static int list_find_ruled_names(struct cluster *k)
 {
-    const char *rules = arena_printf(&d->memory, "%s/" SYNC_WEIGHTS, k->c.base);
+    char *parent = x_asprintf("%s/" REGISTRY_WEIGHTS, k->base);
     struct strs records = { 0 };
     size_t failed;
-    int err = channel_list(d->ch, rules, &records);
+    int err = channel_list(k->ch, parent, &records);
 
-    err = err == 0 ? channel_get_all(d->ch, &records, list_note_rules, names, &failed) : err;
-    err = err == 0 ? 0 : failure_set(d->err, err, "%s", rules);
-    err = err == 0 && d->target.hosts.len > 0 ? drain_cluster_scan(&k->c, &d->target, names) : err;
+    if (err == 0)
+        err = channel_get_all(k->ch, &records, list_note_rules, k, &failed);
+    if (err != 0)
+        failure_set(k->err, err, "%s", parent);
     strs_done(&records);
+    free(parent);
     return err;
 }
 
-static void list_note_registration(const char *znode, enum registrant by, void *ignored)
+/* The names with a weight rule of 0, or with an instance at one of these hosts. */
+static int list_find_names(struct cluster *k, const struct rule *drained)
 {
-    if (by != REGISTRANT_PLAIN && by != REGISTRANT_DUBBO)
-        json_object_set_new(
-            ignored, znode,
-            json_sprintf(REGISTRANT_IGNORES_DRAIN, registrant_callers(by), znode, registrant_remedy(by)));
-}
+    int err = drained->hosts.hosts.len > 0 ? cluster_scan(k) : 0;
 
-/* A framework calls a drained instance for as long as its registration is in service. */
-static int list_read_registrations(struct drain_run *d, const struct weights *w)
-{
-    struct strs znodes = { 0 };
-
-    for (size_t i = 0; i < w->instances.len; i++) {
-        const struct listed_endpoint *e = &w->instances.items[i];
-
-        if (e->state == ENDPOINT_DRAINED && e->rule && e->of->znode)
-            strs_add(&znodes, e->of->znode);
+    NAMES_EACH(n, &k->all)
+    {
+        if (stored_name_has_match(n, drained))
+            VEC_PUSH(&k->names, n);
     }
-    int err = registrants_read(d->ch, &znodes, list_note_registration, d->ignored, d->err);
-    strs_done(&znodes);
-    if (err != QUOLL_NO_AUTH)
-        return err;
-    json_array_append_new(
-        d->warnings,
-        json_sprintf("drain may be ignored: %s is still registered, and this client may not read it; check --auth",
-                     d->err->text));
-    return 0;
+    return err != 0 ? err : list_find_ruled_names(k);
 }
 
-static int list_read_cluster(struct drain_run *d, struct drained_cluster *k)
+static int list_find_one_name(struct cluster *k, const char *name)
 {
-    json_t *names = json_object();
-    int err = 0;
+    char *full;
+    int err = stored_name_parse(name, &full, k->err);
+    char *original = NULL;
 
-    if (d->q->name)
-        json_object_set_new(names, d->q->name, json_true());
-    else
-        err = list_find_names(d, k, names);
+    if (err != 0)
+        return 0; /* no drain concerns it */
+    err = stored_name_follow_alias(k->ch, k->base, full, &original, k->err);
     if (err == 0)
-        err = drains_read_names(d, k, names);
-    for (size_t i = 0; i < k->names.len && err == 0; i++)
-        err = list_read_registrations(d, &k->names.items[i]->w);
-    for (size_t i = 0; i < k->c.unreadable.len; i++)
-        json_array_append_new(
-            d->warnings,
-            json_sprintf(
-                "drain unreadable: %s/%s is denied by an ACL, malformed or of a later release; correct or delete it",
-                k->c.dir, k->c.unreadable.items[i]));
-    json_decref(names);
+        (void)cluster_concern(k, original);
+    free(original);
+    free(full);
+    return MIN(err, 0);
+}
+
+static int list_read_cluster(struct drain_run *d, struct cluster *k)
+{
+    int err = d->q->name ? list_find_one_name(k, d->q->name) : list_find_names(k, &d->change.rule);
+
+    NAMES_EACH(n, &k->names)
+    {
+        if (err == 0)
+            err = stored_name_read(n, k->ch, k->err);
+    }
+    for (size_t i = 0; i < k->unreadable.len; i++)
+        change_warn(&d->change, DRAIN_UNREADABLE, k->dir, k->unreadable.items[i]);
     return err;
 }
 
 /* ---- the rows ---- */
 
-struct listed_drain {
-    const struct rule *first;
-    struct host_set target;
-};
-
-static void list_collect(struct drain_run *d, const struct drain_cluster *c, struct strmap *by_target)
+/* Merges the records of each drain into one rule with all its hosts, and with the oldest author. */
+static void list_collect(const struct cluster *k, struct weight_rules *merged, struct host_set *all_hosts)
 {
-    STRMAP_EACH(slot, &c->records)
+    STRMAP_EACH(slot, &k->drains)
     {
-        const struct rules *all = slot->value;
-        for (size_t i = 0; i < all->len; i++) {
-            struct listed_drain *l = strmap_get_s(by_target, all->items[i].target);
-            if (!l)
-                strmap_set_s(by_target, all->items[i].target, l = arena_calloc(&d->memory, 1, sizeof(*l)));
-            if (!l->first || all->items[i].time_ms < l->first->time_ms)
-                l->first = &all->items[i];
-            host_set_add(&l->target, slot->key, drain_port(&all->items[i]));
-            host_set_add(&d->target, slot->key, drain_port(&all->items[i]));
+        RULES_EACH(drain, (const struct rules *)slot->value)
+        {
+            struct rule *known = rules_find(merged, drain->target);
+
+            host_set_add_all(all_hosts, &drain->hosts);
+            if (known && known->time_ms <= drain->time_ms) {
+                host_set_add_all(&known->hosts, &drain->hosts);
+                continue;
+            }
+            size_t index = known ? (size_t)(known - merged->list.items) : 0;
+            rules_add(&merged->list, drain);
+            if (!known)
+                continue;
+            host_set_add_all(&merged->list.items[merged->list.len - 1].hosts, &merged->list.items[index].hosts);
+            rules_remove_at(&merged->list, index);
         }
     }
 }
 
-static void list_add_rules(struct drain_run *d, const struct weights *w, json_t *rows)
+static json_t *list_row(const struct rule *rule, json_t *instances)
 {
-    for (size_t i = 0; i < w->rules.list.len; i++) {
-        const struct rule *r = &w->rules.list.items[i];
-        const char *key = arena_printf(&d->memory, "1 %s %s", w->q->name, r->target);
-        if (r->weight == 0 && !json_object_get(rows, key))
-            json_object_set_new(rows, key,
-                                json_pack("{s:s,s:s,s:[],s:s,s:I,s:s,s:o}", "target", r->target, "name", w->q->name,
-                                          "clusters", "by", r->by, "time", (json_int_t)r->time_ms, "reason", "",
-                                          "instances", drains_instances_json(d, NULL, w->q->name, r)));
-        if (r->weight == 0)
-            json_array_append_new(json_object_get(json_object_get(rows, key), "clusters"), json_string(w->q->clusters));
+    return json_pack("{s:s,s:s,s:I,s:s,s:o}", "target", rule->target, "by", rule->by, "time", (json_int_t)rule->time_ms,
+                     "reason", rule->reason, "instances", instances);
+}
+
+static void list_add_drain(struct drain_run *d, const struct rule *drain, json_t *rows)
+{
+    json_t *instances = drains_instances_json(d, drain, NULL);
+
+    if (d->q->name && json_array_size(instances) == 0)
+        json_decref(instances);
+    else
+        json_object_set_new(rows, arena_printf(&d->change.memory, "0 %s", drain->target), list_row(drain, instances));
+}
+
+static void list_add_rules(struct drain_run *d, const struct cluster *k, const struct stored_name *n, json_t *rows)
+{
+    RULES_EACH(rule, &n->rules.list)
+    {
+        if (rule->weight != 0)
+            continue;
+        const char *key = arena_printf(&d->change.memory, "1 %s %s", n->full, rule->target);
+        if (!json_object_get(rows, key)) {
+            json_t *row = list_row(rule, drains_instances_json(d, rule, n->full));
+
+            json_object_update_new(row, json_pack("{s:s,s:[]}", "name", n->full, "clusters"));
+            json_object_set_new(rows, key, row);
+        }
+        json_array_append_new(json_object_get(json_object_get(rows, key), "clusters"), json_string(k->name));
     }
+}
+
+static int list_read(struct drain_run *d, struct weight_rules *drains)
+{
+    struct change *c = &d->change;
+
+    c->rule.kind = RULE_DRAIN;
+    CLUSTERS_EACH(k, c)
+    {
+        int err = change_unless_hidden(c, k, cluster_read_drains(k));
+
+        if (err != 0)
+            return err;
+        list_collect(k, drains, &c->rule.hosts);
+    }
+    CLUSTERS_EACH(k, c)
+    {
+        int err = change_unless_hidden(c, k, list_read_cluster(d, k));
+
+        if (err != 0)
+            return err;
+        if (k->hidden)
+            change_warn(c, "%s", k->hidden);
+    }
+    return 0;
+}
+
+static json_t *list_rows(struct drain_run *d, const struct rules *drains)
+{
+    json_t *rows = json_object();
+
+    RULES_EACH(drain, drains)
+    {
+        list_add_drain(d, drain, rows);
+    }
+    CLUSTERS_EACH(k, &d->change)
+    {
+        NAMES_EACH(n, &k->names)
+        {
+            list_add_rules(d, k, n, rows);
+        }
+    }
+    return list_values(rows);
 }
 
 int drains_list(struct drain_run *d, json_t **ret)
 {
-    struct strmap by_target = { 0 };
-    json_t *rows = json_object();
-    int err = 0;
+    struct weight_rules drains = { 0 };
+    int err = list_read(d, &drains);
 
-    d->ignored = json_object();
-    CLUSTERS_EACH(k, d)
-    {
-        err = err == 0 ? drains_unless_hidden(d, k, drain_cluster_read_records(&k->c)) : err;
-        list_collect(d, &k->c, &by_target);
-    }
-    CLUSTERS_EACH(k, d)
-    {
-        err = err == 0 ? drains_unless_hidden(d, k, list_read_cluster(d, k)) : err;
-        if (k->hidden)
-            json_array_append_new(d->warnings, json_string(k->hidden));
-    }
-    STRMAP_EACH(slot, &by_target)
-    {
-        struct listed_drain *l = slot->value;
-        json_t *instances = drains_instances_json(d, &l->target, NULL, NULL);
-
-        if (!d->q->name || json_array_size(instances) > 0)
-            json_object_set_new(rows, arena_printf(&d->memory, "0 %s", slot->key),
-                                json_pack("{s:s,s:s,s:I,s:s,s:O}", "target", slot->key, "by", l->first->by, "time",
-                                          (json_int_t)l->first->time_ms, "reason", l->first->reason, "instances",
-                                          instances));
-        json_decref(instances);
-        host_set_done(&l->target);
-    }
-    CLUSTERS_EACH(k, d)
-    {
-        for (size_t i = 0; i < k->names.len; i++)
-            list_add_rules(d, &k->names.items[i]->w, rows);
-    }
-    strmap_done(&by_target, NULL);
-    rows = list_values(rows);
     if (err == 0)
-        *ret = json_pack("{s:O,s:O}", "drains", rows, "warnings", d->warnings);
-    json_decref(rows);
+        *ret = json_pack("{s:o,s:O}", "drains", list_rows(d, &drains.list), "warnings", d->change.warnings);
+    rules_done(&drains);
     return err;
 }

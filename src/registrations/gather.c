@@ -731,6 +731,16 @@ void gather_joined(struct gathering *g, struct registration *r, const struct ip 
             VEC_PUSH(&g->s->endpoints, ((struct listed_endpoint){ ips[i], r->state, r }));
 }
 
+void gather_marked(struct gathering *g, struct listed_endpoint e, const struct ip *ips, size_t count)
+{
+    VEC_PUSH(&g->marked.list, e.of);
+    for (size_t i = 0; i < count; i++) {
+        e.ip = ips[i];
+        if (is_usable(&e.ip, g->reader->allows_loopback))
+            VEC_PUSH(&g->input.marked, e);
+    }
+}
+
 void gather_list(struct gathering *g)
 {
     struct strs holds = { 0 };
@@ -752,6 +762,8 @@ void gathering_done(struct gathering *g)
     strmap_done(&g->input.doubts, NULL);
     strs_done(&g->notes);
     registrations_done(&g->registrations);
+    registrations_done(&g->marked);
+    VEC_DONE(&g->input.marked);
     VEC_DONE(&g->s->endpoints);
 }
 

@@ -171,7 +171,7 @@ static void copies_plan(struct copies_look *l, struct joined_sources *sources)
 }
 
 bool joined_copies_update(struct gathering *g, struct sync *sync, struct joined_sources *sources,
-                          struct joined_write **write)
+                          struct joined_write **write, char **ret_parent)
 {
     struct copies_look l = { g, sync };
 
@@ -203,6 +203,6 @@ bool joined_copies_update(struct gathering *g, struct sync *sync, struct joined_
     strs_sort(&g->notes);
     strmap_done(&l.stored, NULL);
     strmap_done(&l.unwanted, NULL);
-    free(l.parent);
+    *ret_parent = l.parent;
     return *write || is_blocked;
 }

@@ -16,8 +16,9 @@
 #include "registrations/joined_choice.h"
 #include "sync/joined_writer.h"
 
-/* After gather_list. sources: the joins that are to be registered. True: the name needs another look, even without an event. */
+/* After gather_list. sources: the joins that are to be registered. True: the name needs another look, even without an event.
+ * *ret_parent is the znode for the instances, owned, or NULL if the name needs none. */
 bool joined_copies_update(struct gathering *g, struct sync *sync, struct joined_sources *sources,
-                          struct joined_write **write);
+                          struct joined_write **write, char **ret_parent);
 
 #endif

@@ -1,6 +1,16 @@
 /* listed.c - see listed.h. */
 #include "registrations/listed.h"
 
+#include "registry/host_set.h"
+
+char *listed_address(const struct listed_endpoint *e)
+{
+    char ip[IP_TEXT_MAX];
+
+    ip_format(&e->ip, ip);
+    return rule_host_port(ip, registration_usual_port(e->of)->port);
+}
+
 json_t *listed_endpoint_json(const struct ip *ip, enum endpoint_state state)
 {
     char address[IP_TEXT_MAX];

@@ -159,17 +159,14 @@ struct failed_check markers_find(const void *all, const char *znode)
                                               : (struct failed_check){ 0 };
 }
 
-static void marker_gather(const struct marker *m, const struct quoll_cache_node *node, struct gathering *g)
+/* Adds the marker's endpoints to the input of the roster. */
+static void marker_read(const struct marker *m, const struct quoll_cache_node *node, struct gathering *g)
 {
-    struct listed_endpoints *listed = &g->s->endpoints;
     struct failed_check check = markers_find(m->of, m->znode);
     struct registration *r;
     const struct ip *ips = NULL;
-    size_t first = listed->len, count = 0;
+    size_t count = 0;
 
-    for (size_t i = 0; i < first; i++)
-        if (listed->items[i].of->znode && strcmp(listed->items[i].of->znode, m->znode) == 0)
-            return;
     if ((!check.since_ms && !check.drained) ||
         registration_decode(FORMAT_CURATOR, "", node->data, node->data_len, &r, &(struct failure){ "" }) < 0)
         return;
@@ -177,16 +174,12 @@ static void marker_gather(const struct marker *m, const struct quoll_cache_node 
     r->state = check.since_ms ? ENDPOINT_FAILING : ENDPOINT_DRAINED;
     check.only_marker = true;
     (void)hosts_lookup(g->reader->hosts, r->host, &ips, &count);
-    gather_joined(g, r, ips, count);
-    for (struct listed_endpoint *e = listed->items + first; e < listed->items + listed->len; e++) {
-        e->check = check;
-        roster_add_marked(&g->memory->roster, &g->input, e);
-    }
+    gather_marked(g, (struct listed_endpoint){ .state = r->state, .of = r, .check = check }, ips, count);
 }
 
-void markers_gather(struct markers *all, struct gathering *g)
+void markers_read(struct markers *all, struct gathering *g)
 {
-    if (!g->source || g->s->endpoints.len == 0)
+    if (!g->source)
         return;
     const char *name = registration_reader_name(g->reader, g->source);
     STRMAP_EACH(slot, &all->by_path)
@@ -196,6 +189,27 @@ void markers_gather(struct markers *all, struct gathering *g)
             continue;
         marker_ask(m);
         if (m->is_open)
-            marker_gather(m, quoll_cache_get(all->cache, slot->key), g);
+            marker_read(m, quoll_cache_get(all->cache, slot->key), g);
     }
+}
+
+void markers_list(struct gathering *g)
+{
+    struct listed_endpoints *listed = &g->s->endpoints;
+    struct strmap znodes = { 0 };
+
+    if (listed->len == 0 || g->input.marked.len == 0)
+        return;
+    for (size_t i = 0; i < listed->len; i++)
+        if (listed->items[i].of->znode)
+            strmap_set_s(&znodes, listed->items[i].of->znode, g);
+    for (size_t i = 0; i < g->input.marked.len; i++) {
+        struct listed_endpoint e = g->input.marked.items[i];
+
+        if (strmap_get_s(&znodes, e.of->znode))
+            continue;
+        roster_add_marked(&g->memory->roster, &g->input, &e);
+        VEC_PUSH(listed, e);
+    }
+    strmap_done(&znodes, NULL);
 }

@@ -17,7 +17,8 @@ struct markers *markers_open(quoll_client *c, const struct registration_reader *
 void markers_close(struct markers *all);  /* may be NULL */
 bool markers_are_reading(const struct markers *all);
 struct failed_check markers_find(const void *all, const char *znode); /* for roster_input */
+void markers_read(struct markers *all, struct gathering *g);          /* before gather_list */
 /* After gather_list: appends the instances that only a marker shows, if the Service has endpoints. */
-void markers_gather(struct markers *all, struct gathering *g);
+void markers_list(struct gathering *g);
 
 #endif

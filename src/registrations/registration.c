@@ -421,6 +421,14 @@ uint16_t registration_port_number(const struct registration *r, const char *name
     return 0;
 }
 
+const struct registration_port *registration_usual_port(const struct registration *r)
+{
+    for (size_t i = 0; i < r->port_count; i++)
+        if (strcmp(r->ports[i].name, MAIN_PORT) == 0)
+            return &r->ports[i];
+    return r->ports;
+}
+
 void registration_free(struct registration *r)
 {
     if (!r || r->shares-- > 0)

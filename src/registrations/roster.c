@@ -101,9 +101,7 @@ static struct roster_hold roster_hold_of(const struct roster *r, const struct ro
         return (struct roster_hold){ ROSTER_UNKNOWN };
     if (e->seen_ms < in->lost_ms)
         hold.until_ms = in->lost_ms + in->settle_ms;
-    int64_t last_ms = r->empty_ms                       ? r->empty_ms + in->last_ms
-                      : e->missing_ms <= r->returned_ms ? r->returned_ms + in->settle_ms
-                                                        : 0;
+    int64_t last_ms = r->empty_ms ? r->empty_ms + in->last_ms : 0;
     last_ms = MIN(last_ms, e->missing_ms + ROSTER_BELIEVE_MS + in->settle_ms);
     if (in->for_kubernetes && last_ms > hold.until_ms)
         hold = (struct roster_hold){ ROSTER_LAST, last_ms };
@@ -252,6 +250,7 @@ static void roster_weigh(struct listed_endpoints *all, const struct roster_input
 
 void roster_add_marked(struct roster *r, const struct roster_input *in, struct listed_endpoint *e)
 {
+    e->has_left = true;
     e->of->shares++;
     VEC_PUSH(&r->entries, ((struct roster_entry){ *e, ROSTER_MARKED, in->now_ms, in->now_ms }));
     roster_apply_rules(in, e);
@@ -266,8 +265,18 @@ static void roster_take_text(char **to, const char *from)
     *to = x_strdup(from);
 }
 
+/* The pod gets the program's host name and labels, so that their rules apply to it. */
+static void roster_describe_pod(struct registration *pod, const struct registration *program)
+{
+    roster_take_text(&pod->znode, program->znode);
+    roster_take_text(&pod->host, program->host);
+    roster_take_text(&pod->version, program->version);
+    roster_take_text(&pod->zone, program->zone);
+    roster_take_text(&pod->labels, program->labels);
+}
+
 /* A program that has moved into a pod may still register itself. It is listed once, so that the Service's rule applies.
- * It keeps its host name and labels, so that their rules apply too, and it can still take itself out of service. */
+ * It can still take itself out of service. */
 static void roster_prefer_joined(struct listed_endpoints *all)
 {
     struct strmap joined = { 0 }, outside = { 0 };
@@ -289,11 +298,10 @@ static void roster_prefer_joined(struct listed_endpoints *all)
             continue;
         }
         pod->registers_itself = true;
-        pod->state = own->state == ENDPOINT_NOT_READY && pod->readers ? ENDPOINT_NOT_READY : pod->state;
-        roster_take_text(&pod->host, own->host);
-        roster_take_text(&pod->version, own->version);
-        roster_take_text(&pod->zone, own->zone);
-        roster_take_text(&pod->labels, own->labels);
+        pod->framework = own->framework;
+        if (own->state == ENDPOINT_NOT_READY)
+            pod->state = ENDPOINT_NOT_READY;
+        roster_describe_pod(pod, own);
     }
     all->len = kept;
     for (size_t i = 0; i < kept; i++)
@@ -302,14 +310,48 @@ static void roster_prefer_joined(struct listed_endpoints *all)
     strmap_done(&outside, NULL);
 }
 
+static void roster_recall_pod(struct strmap *pods, const struct roster_input *in, const struct listed_endpoint *program)
+{
+    struct registration *pod = program->of->znode ? roster_find_usable(pods, program, false) : NULL;
+
+    if (!pod || pod->registers_itself)
+        return;
+    roster_describe_pod(pod, program->of);
+    struct failed_check check = in->find_check ? in->find_check(in->checks, pod->znode) : (struct failed_check){ 0 };
+    pod->registers_itself = check.since_ms || check.drained;
+    if (check.since_ms)
+        pod->state = ENDPOINT_NOT_READY;
+}
+
+/* A pod's program unregisters when it is drained or fails its check, and Kubernetes may still have the pod as ready. The pod
+ * then keeps the program's labels, or it would escape the very rule that has drained it. */
+static void roster_recall_pods(const struct roster *before, const struct roster_input *in, struct listed_endpoints *all)
+{
+    struct strmap pods = { 0 };
+
+    for (size_t i = 0; i < all->len; i++)
+        if (all->items[i].of->service && !listed_is_front(&all->items[i]))
+            (void)roster_find_usable(&pods, &all->items[i], true);
+    if (pods.len == 0)
+        return;
+    for (size_t i = 0; i < in->marked.len; i++)
+        roster_recall_pod(&pods, in, &in->marked.items[i]);
+    for (size_t i = 0; i < before->entries.len; i++)
+        roster_recall_pod(&pods, in, &before->entries.items[i].endpoint);
+    for (size_t i = 0; i < all->len; i++)
+        all->items[i].state = all->items[i].of->state;
+    strmap_done(&pods, NULL);
+}
+
 void roster_update(struct roster *r, const struct roster_input *in, struct listed_service *s, struct strs *holds)
 {
     struct roster before = *r;
     struct strmap usable = { 0 };
     bool registered = in->registered || in->doubts.len > 0 || rules_join_any(in->rules);
 
-    *r = (struct roster){ .returned_ms = registered && before.empty_ms ? in->now_ms : before.returned_ms };
+    *r = (struct roster){ 0 };
     roster_prefer_joined(&s->endpoints);
+    roster_recall_pods(&before, in, &s->endpoints);
     if (!registered)
         r->empty_ms = before.empty_ms ? before.empty_ms : in->now_ms;
     for (size_t i = 0; i < s->endpoints.len; i++) {
@@ -332,6 +374,7 @@ void roster_update(struct roster *r, const struct roster_input *in, struct liste
         const char *why = roster_reason(in, e.state, doubt);
         if (why)
             roster_report(s, &e.endpoint, why, holds);
+        e.endpoint.has_left = !roster_has_znode(e.state);
         e.endpoint.of->shares++;
         VEC_PUSH(&r->entries, e);
         VEC_PUSH(&s->endpoints, e.endpoint);

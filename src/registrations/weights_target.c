@@ -1,155 +1,195 @@
-/* weights_target.c - which instances the target of a rule means, and whom the rule does not reach. */
-#include "base/clock.h"
-#include "base/str.h"
-#include "direct_callers.h"
+/* weights_target.c - which instances, or which Service, the target of a weight rule means. */
 #include "weights_internal.h"
 
-enum { DUBBO_WAIT_MS = 2000, LOOKUP_WAIT_MS = 2000 };
+#include "base/str.h"
+#include "host_target.h"
+#include "registry/address.h"
+#include "sync/sync.h"
 
-static bool weights_has_instance(const struct weights *w, const struct host_set *t)
+enum { LOOKUP_WAIT_MS = 2000 };
+
+static const struct listed_endpoint *target_find(const struct listed_endpoints *all, const struct host_set *hosts)
 {
-    for (size_t i = 0; i < w->instances.len; i++)
-        if (host_set_matches(t, &w->instances.items[i]))
-            return true;
-    return false;
+    for (size_t i = 0; i < all->len; i++)
+        if (host_set_matches(hosts, &all->items[i]))
+            return &all->items[i];
+    return NULL;
 }
 
-/* Its registered name covers all its addresses. */
-static char *weights_instance_target(const struct listed_endpoint *e)
+/* The first cluster that has a rule with this target; NULL: none. */
+static struct cluster *target_find_stored(const struct change *c, const char *target)
 {
-    return e->of->host[0] ? rule_host_port(e->of->host, e->of->ports[0].port) : weights_address(e);
+    CLUSTERS_EACH(k, c)
+    {
+        if (k->names.len > 0 && rules_find(&k->names.items[0]->rules, target))
+            return k;
+    }
+    return NULL;
 }
 
-/* A record cannot hold an ID, because 0.8.0 would refuse all its rules. */
-int weights_translate_target(struct weights *w)
+/* The text of a host that is taken as it is: it has an instance or a rule, or it may be a Service. */
+static bool target_is_literal(const struct change *c, const struct listed_endpoints *all, const char *target)
 {
-    struct host_set host = { 0 }, id = { .id = x_strdup(w->q->target) };
-    bool is_host = w->target && host_set_parse(w->target, &host);
-    char *better = NULL;
-    char *service = w->target ? rule_service_path(w->target) : NULL; /* a join comes first */
+    struct host_set host = { 0 };
+    char *service = rule_service_path(target);
+    bool is_literal =
+        service || !host_set_parse(target, &host) || target_find(all, &host) || target_find_stored(c, target);
 
-    if (w->target && (!is_host || service || rules_find(&w->rules, w->target) || weights_has_instance(w, &host)))
-        better = x_strdup(w->target);
-    for (size_t i = 0; i < w->instances.len && !better; i++)
-        if (host_set_matches(&id, &w->instances.items[i]))
-            better = weights_instance_target(&w->instances.items[i]);
-    better = !better && is_host ? host_without_localhost(w->target) : better;
-    free(service);
     host_set_done(&host);
-    host_set_done(&id);
-    free(w->target);
-    w->target = better ? rule_target(better) : NULL;
+    free(service);
+    return is_literal;
+}
+
+/* Replaces an ID or "localhost". An instance's registered name covers all its addresses. Owned; NULL: it is invalid. */
+static char *target_translate(const struct change *c, const struct listed_endpoints *all, const char *given)
+{
+    char *target = rule_target(given), *better = NULL;
+
+    if (target && target_is_literal(c, all, target))
+        return target;
+    const struct listed_endpoint *e = target_find(all, &(struct host_set){ .id = (char *)given });
+    if (e)
+        better = e->of->host[0] ? rule_host_port(e->of->host, e->of->ports[0].port) : listed_address(e);
+    else if (target)
+        better = host_without_localhost(target);
+    free(target);
+    target = better ? rule_target(better) : NULL;
     free(better);
-    return w->target ? 0 : weights_refuse_target(w->q, w->err);
+    return target;
+}
+
+/* A Service of the same name in another cluster may be another program, so a join applies in one cluster. */
+static void target_join_in(struct change *c, const struct cluster *only)
+{
+    c->rule.kind = RULE_JOIN;
+    CLUSTERS_EACH(k, c)
+    {
+        if (k != only)
+            k->names.len = 0;
+    }
+}
+
+static int target_join_if_service(struct change *c, struct cluster *k)
+{
+    struct svc *svc;
+    int err = stored_service_read(c->ch, k->base, c->rule.target, &svc, c->err);
+
+    if (!svc)
+        return err;
+    if (format_has_service(svc) && !address_annotation(svc, SYNC_REGISTERED_MARK))
+        target_join_in(c, k);
+    else
+        err = failure_set(
+            c->err, WEIGHTS_INVALID,
+            "cannot join %s: expected a Kubernetes Service with a TCP port, not a registered name or an ExternalName",
+            c->rule.target);
+    svc_free(svc);
+    return err;
+}
+
+/* "web.shop" may be a host or a Service. It joins only if no instance has that host, and the Service exists. */
+static int target_classify(struct change *c, const struct listed_endpoints *all)
+{
+    const struct cluster *stored = target_find_stored(c, c->rule.target);
+    char *service = rule_service_path(c->rule.target);
+    bool may_join = service && !c->removes && !target_find(all, &c->rule.hosts);
+
+    free(service);
+    if (stored && rules_find(&stored->names.items[0]->rules, c->rule.target)->kind == RULE_JOIN) {
+        target_join_in(c, stored);
+        return 0;
+    }
+    CLUSTERS_EACH(k, c)
+    {
+        int err = may_join && k->names.len > 0 ? target_join_if_service(c, k) : 0;
+
+        if (err != 0 || c->rule.kind == RULE_JOIN)
+            return err;
+    }
+    return 0;
 }
 
 /* One registered name may stand for a pool of servers, which scripts weigh by their addresses. So unlike a drain, a rule
- * for an address covers no other one. A sync of 0.8.0 matches only the text. */
-void weights_expand_target(struct weights *w, struct rule *rule)
+ * for an address covers no other one. */
+static void target_expand(struct change *c, const struct listed_endpoints *all)
 {
-    if (w->also.hosts.len == 0 && !strchr(w->target, '=') && host_set_parse(w->target, &w->also) &&
-        !w->also.hosts.items->ip.family && drain_cluster_read_syncs(&w->cluster) == 0 && w->cluster.old_syncs == 0) {
-        if (!weights_has_instance(w, &w->also)) /* then a failure leaves the warning that nothing matches */
-            (void)host_set_look_up(&w->also, w->ch, LOOKUP_WAIT_MS);
-        (void)host_set_complete(&w->also, &w->instances);
+    struct host_set *hosts = &c->rule.hosts;
+    const struct cluster *stored = target_find_stored(c, c->rule.target);
+
+    if (hosts->hosts.len == 0 || hosts->hosts.items->ip.family)
+        return;
+    if (c->removes && stored) {
+        host_set_add_all(hosts, &rules_find(&stored->names.items[0]->rules, c->rule.target)->hosts);
+        return;
     }
-    if (w->also.hosts.len > 1) /* the first one is the target itself */
-        rule->hosts = w->also;
+    if (!target_find(all, hosts))
+        (void)host_set_look_up(hosts, c->ch, LOOKUP_WAIT_MS); /* after a failure, nothing matches */
+    (void)host_set_complete(hosts, all);                      /* there is no ID */
 }
 
-/* ---- whom it does not reach ---- */
-
-static void weights_note_registrant(const char *znode, enum registrant r, void *kinds)
+static bool target_is_known(const struct change *c, const struct listed_endpoints *all)
 {
-    *(unsigned *)kinds |= 1U << r;
+    for (size_t i = 0; i < all->len; i++)
+        if (rule_matches(&c->rule, &all->items[i]))
+            return true;
+    return c->rule.kind == RULE_JOIN || target_find_stored(c, c->rule.target);
 }
 
-/* Only sync knows whether it has written the rule that Dubbo's consumers follow. warnings may be NULL. */
-static int weights_explain_dubbo(struct weights *w, const struct listed_endpoint *provider, json_t *warnings)
+static int target_check_match(struct weight_run *w, const struct listed_endpoints *all)
 {
-    const char *name = arena_printf(&w->memory, "%s.%s", strrchr(w->record, '/') + 1, w->ns);
-    int64_t end_ms = clock_mono_ms() + DUBBO_WAIT_MS;
-    char address[IP_TEXT_MAX];
-    struct host_set t = { 0 };
-    const json_t *state;
-    int err = drain_cluster_read_syncs(&w->cluster);
+    struct change *c = &w->change;
 
-    ip_format(&provider->ip, address);
-    host_set_add(&t, address, provider->of->ports[0].port);
-    do {
-        err = err == 0 ? drain_cluster_ask(&w->cluster, &t) : err;
-        state = json_object_get(json_object_get(w->cluster.answer, "dubbo"), name);
-    } while (err == 0 && json_is_null(state) && clock_mono_ms() < end_ms);
-    host_set_done(&t);
-    w->dubbo_follows = json_is_string(state) && json_string_length(state) == 0;
-    if (!w->dubbo_follows && warnings)
-        json_array_append_new(warnings,
-                              json_sprintf("rule ignored by Dubbo's consumers: %s",
-                                           json_is_string(state)
-                                               ? json_string_value(state)
-                                               : "no sync of 0.9.0 or later has confirmed their weight rule"));
-    return err == QUOLL_NO_AUTH ? 0 : err;
-}
-
-static void weights_explain_addresses(const struct weights *w, const struct rule *rule, json_t *warnings)
-{
-    const struct listed_endpoint *end = w->instances.items + w->instances.len;
-
-    for (const struct listed_endpoint *e = w->instances.items; e < end; e++) {
-        if (!e->of->host[0] || !e->of->znode || !rule_matches(rule, e))
-            continue;
-        for (const struct listed_endpoint *other = w->instances.items; other < end; other++)
-            if (other->of->znode && strcmp(other->of->znode, e->of->znode) == 0 && !rule_matches(rule, other)) {
-                json_array_append_new(
-                    warnings,
-                    json_sprintf(
-                        "rule only for one address: the instance has others, which keep their weight; to cover all, give the target %s",
-                        e->of->host));
-                return;
-            }
+    if (weights_have_ports(w->q) && c->rule.kind != RULE_JOIN)
+        return failure_set(c->err, WEIGHTS_NOT_FOUND,
+                           "cannot join %s: --port needs a Kubernetes Service that 'quoll services' lists",
+                           c->rule.target);
+    if (target_is_known(c, all) || (c->force && !c->removes)) {
+        if (c->removes && !target_find_stored(c, c->rule.target))
+            change_warn(c, "nothing to reset: no rule has the target %s", c->rule.target);
+        return 0;
     }
+    if (c->removes)
+        return failure_set(c->err, WEIGHTS_NOT_FOUND,
+                           "nothing matches %s: %s has neither a rule nor an instance with this target; see 'quoll "
+                           "weight %s'",
+                           c->rule.target, w->q->name, w->q->name);
+    c->refusal = json_pack("{s:s,s:s,s:s}", "cause", "rule_unmatched", "target", c->rule.target, "name", w->q->name);
+    return failure_set(c->err, WEIGHTS_UNMATCHED,
+                       "nothing matches %s: no instance of %s has this host, ID or label, and it is not a Service, so "
+                       "nothing was changed; correct the target",
+                       c->rule.target, w->q->name);
 }
 
-int weights_explain_rule(struct weights *w, const struct rule *rule, json_t *warnings)
+static int target_resolve_with(struct weight_run *w, const struct listed_endpoints *all)
 {
-    const struct listed_endpoint *provider = NULL;
-    unsigned kinds = 0;
-    struct strs znodes = { 0 };
-    bool is_overruled = false;
+    struct change *c = &w->change;
+    char *target = target_translate(c, all, w->q->target);
 
-    for (const struct listed_endpoint *e = w->instances.items; e < w->instances.items + w->instances.len; e++) {
-        struct listed_endpoint applied = *e;
-        if (!rule_matches(rule, e) || listed_is_front(e))
-            continue;
-        rules_apply(&w->rules, &applied);
-        if (!is_overruled && applied.weight < rule->weight) {
-            char *address = weights_address(e);
-            bool is_drain = strcmp(applied.rule, RULE_OF_DRAIN) == 0;
-            json_array_append_new(
-                warnings, json_sprintf("rule overruled: the lowest weight applies, and %s gives %s a lower one; %s",
-                                       is_drain ? "a drain" : applied.rule, address,
-                                       is_drain ? "see 'quoll drain'" : "reset that rule"));
-            is_overruled = true;
-            free(address);
-        }
-        if (e->of->znode && e->of->state != ENDPOINT_NOT_READY) {
-            strs_add(&znodes, e->of->znode);
-            provider = e;
-        }
-    }
-    weights_explain_addresses(w, rule, warnings);
-    int err = registrants_read(w->ch, &znodes, weights_note_registrant, &kinds, w->err);
-    for (enum registrant r = REGISTRANT_CURATOR; r <= REGISTRANT_OTHER; r++)
-        if ((kinds & 1U << r) && r != REGISTRANT_DUBBO)
-            json_array_append_new(
-                warnings,
-                json_sprintf("rule ignored by %s: they read the registration directly; to drain the instance, %s",
-                             registrant_callers(r), registrant_remedy(r)));
-    err = err == QUOLL_NO_AUTH ? 0 : err;
-    strs_done(&znodes);
-    if (err == 0 && provider && (kinds & 1U << REGISTRANT_DUBBO))
-        return weights_explain_dubbo(w, provider, warnings);
-    return err == 0 && w->view.dubbo_copies > 0 && w->instances.len > 0
-               ? weights_explain_dubbo(w, w->instances.items, NULL)
-               : err;
+    if (!target)
+        return failure_set(
+            c->err, WEIGHTS_INVALID,
+            "invalid target '%s': expected HOST, HOST:PORT, KEY=VALUE, SERVICE.NAMESPACE or an instance's ID",
+            w->q->target);
+    c->rule.kind = RULE_WEIGHT;
+    c->rule.target = arena_strdup(&c->memory, buf_str(target));
+    free(target);
+    host_set_done(&c->rule.hosts);
+    if (!strchr(c->rule.target, '='))
+        (void)host_set_parse(c->rule.target, &c->rule.hosts); /* it is canonical */
+    int err = target_classify(c, all);
+    if (err != 0)
+        return err;
+    if (c->rule.kind == RULE_JOIN)
+        host_set_done(&c->rule.hosts);
+    target_expand(c, all);
+    return target_check_match(w, all);
+}
+
+int weights_resolve_target(struct weight_run *w)
+{
+    struct listed_endpoints all = change_instances(&w->change);
+    int err = target_resolve_with(w, &all);
+
+    VEC_DONE(&all);
+    return err;
 }

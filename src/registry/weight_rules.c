@@ -102,6 +102,8 @@ static json_t *weight_rule_encode(const struct rule *r)
 
     if (r->hosts.hosts.len > 1) /* the first one is the target itself */
         json_object_set_new(o, "hosts", host_set_json(&r->hosts));
+    if (r->withdraws)
+        json_object_set_new(o, "withdraws", json_true());
     if (r->is_unscaled)
         return o;
     json_object_set_new(o, "weight", json_integer(r->weight / unit));
@@ -167,6 +169,7 @@ static bool weight_rule_decode(json_t *o, struct weight_rules *rules)
     rule.is_unscaled = unit == 0;
     rule.weight = rule.is_unscaled ? weight : weight * unit;
     rule.kind = joins ? RULE_JOIN : RULE_WEIGHT;
+    rule.withdraws = weight == 0 && json_is_true(json_object_get(o, "withdraws"));
     if (!joins)
         rule.target = parsed;
     if (!joins && !strchr(parsed, '='))

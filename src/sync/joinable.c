@@ -17,22 +17,6 @@ bool sync_is_leading(const struct sync *s)
     return writer_active(s->writer);
 }
 
-static void ignore_result(quoll_client *c, const struct quoll_result *res, void *data)
-{
-}
-
-void sync_set_ephemeral(struct sync *s, const char *znode, const char *data)
-{
-    struct quoll_op op = { 0 };
-
-    writer_give_acls(s->writer, &op);
-    if (data)
-        (void)quoll_create(s->client, znode, data, strlen(data), op.acls, op.acl_count, QUOLL_EPHEMERAL, 0,
-                           ignore_result, NULL);
-    else if (writer_epoch(s->writer) > 0)
-        (void)quoll_delete(s->client, znode, -1, ignore_result, NULL);
-}
-
 static bool joinable_is_known(const struct sync *s, const char *path)
 {
     const struct desired *d = &s->desired;

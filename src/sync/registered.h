@@ -25,10 +25,11 @@ struct registered {
     char *ns; /* NULL: there is no such source */
     struct kube_handler handler;
     struct kube_source *source;
-    struct desired desired;                        /* only holds data: its changes are queued in the sync's own */
-    struct strmap kube_names;                      /* "ns/name" of each Kubernetes Service in the namespace */
-    struct strmap stored;                          /* the same, for each Service in the registry: whose it is */
-    struct strmap conflicts;                       /* the same, for the conflicts that this leader has logged */
+    struct desired desired;   /* only holds data: its changes are queued in the sync's own */
+    struct strmap kube_names; /* "ns/name" of each Kubernetes Service in the namespace */
+    struct strmap stored;     /* the same, for each Service in the registry: whose it is */
+    struct strmap conflicts;  /* the same, for the conflicts that this leader has logged */
+    json_t *copies;           /* name -> path of a copy from quoll publish, in any namespace -> its source, or null */
     void (*on_path)(void *data, const char *path); /* see sync_follow_paths */
     void *on_path_data;
     bool synced, confirming, lost, waiting;
@@ -42,6 +43,9 @@ void registered_note_kube(struct sync *s, const char *ns, const char *name, cons
 /* Every change of a Service's znode in the namespace. node NULL: it is removed. */
 void registered_note_stored(struct sync *s, const char *path, const struct quoll_cache_node *node,
                             struct stored_marks marks);
+/* The Service or one of its slices has changed in Kubernetes, or is compared again. */
+void registered_note_service(struct sync *s, const char *path);
+bool registrations_are_known(const struct sync *s);
 void registered_on_writer(struct sync *s, bool active);
 
 bool registered_covers(const struct sync *s, const char *path); /* it is the namespace, or in it */

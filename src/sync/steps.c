@@ -92,8 +92,7 @@ static void claim_names(struct sync *s)
 
             (service->claim_is_urgent ? desired_mark : desired_defer)(d, copies_claim(d, &rules, service->path));
         }
-        if (s->registered.on_path)
-            s->registered.on_path(s->registered.on_path_data, service->path);
+        registered_note_service(s, service->path);
         dubbo_sync_changed(s->dubbo, service->path, service->claim_is_urgent);
         service->claim_is_urgent = false;
         list_remove(it);

@@ -257,12 +257,14 @@ static void sweep_closed(struct sweep_item *it, int32_t children)
         it->sweep->s->exclusive && it->depth == 3 && it->parent_ours && children == 0; /* see plan_world.exclusive */
     bool is_rule = !it->differs && it->depth > 0 && sweep_in_registry(it) &&
                    path_is_within(it->path + strlen(it->sweep->s->base) + 1, SYNC_WEIGHTS);
+    bool is_status = it->depth > 0 && sweep_in_registry(it) && /* sync corrects it */
+                     path_is_within(it->path + strlen(it->sweep->s->base) + 1, REGISTRY_STATUS);
     /* sync creates the parent of drains, and nobody may create children of a drain */
     bool is_drain = it->role == SWEEP_DRAINS || (it->role == SWEEP_DRAIN && !it->was_open && children == 0);
 
     if (is_rule && it->depth == 1 && children > 0)
         log_info("sync", "weight rules found: 'quoll ls %s' lists their names", it->path);
-    if (!it->ours && !planned_away && !is_rule && !is_drain && sweep_may_report(it->sweep))
+    if (!it->ours && !planned_away && !is_rule && !is_status && !is_drain && sweep_may_report(it->sweep))
         sync_problem(it->sweep->s,
                      "foreign znode in the registry: %s was not written by sync, and stays; if it is unwanted, remove "
                      "it with 'quoll rm -r' and sync's identity",
@@ -385,12 +387,11 @@ static void sweep_on_data(quoll_client *c, const struct quoll_result *res, void 
     bool is_probe = it->ephemeral && it->depth == 1 && str_has_prefix(name, GATE_PROBE); /* of another instance */
     bool is_notice =
         res->err == 0 && res->stat->ephemeral_owner == quoll_session_id(c) && strcmp(name, REGISTRY_SOURCE_LOST) == 0;
-    bool is_query = it->role == SWEEP_DRAIN && name[0] == '.' && (it->ephemeral || res->err != 0); /* or a response */
 
     sweep_note_data(it, res);
     if (it->role == SWEEP_DRAIN && res->err != 0 && res->err != QUOLL_NO_AUTH)
         sweep_retry(it, res->err);
-    else if (is_probe || is_notice || is_query)
+    else if (is_probe || is_notice)
         sweep_item_end(it);
     else if (it->ephemeral && it->sweep->s->exclusive) /* its owner can delete it, whatever the ACL says */
         sweep_remove(it);

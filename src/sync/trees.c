@@ -230,7 +230,8 @@ static void on_cache_change(quoll_cache *cache, enum quoll_cache_change change, 
 
     note_dubbo_instance(t, node);
     if (path && s->registered.on_path &&
-        (str_has_prefix(path, SYNC_WEIGHTS "/") || str_has_prefix(path, REGISTRY_DRAINS "/")))
+        (str_has_prefix(path, SYNC_WEIGHTS "/") || path_is_within(path, REGISTRY_DRAINS) ||
+         path_is_within(path, REGISTRY_STATUS)))
         s->registered.on_path(s->registered.on_path_data, path);
     if (path && s->rules.on_record && str_has_prefix(path, SYNC_WEIGHTS "/"))
         s->rules.on_record(s->rules.data, path + strlen(SYNC_WEIGHTS "/"), change == QUOLL_CACHE_REMOVED ? NULL : node);

@@ -18,6 +18,14 @@ static int strs_order(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+bool strs_has(const struct strs *l, const char *s)
+{
+    for (size_t i = 0; i < l->len; i++)
+        if (strcmp(l->items[i], s) == 0)
+            return true;
+    return false;
+}
+
 void strs_sort(struct strs *l)
 {
     if (l->len > 0)

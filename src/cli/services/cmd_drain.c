@@ -6,21 +6,18 @@
 #include "registrations/drains.h"
 #include "registry_flags.h"
 
-enum { EXIT_IGNORED = 6, MATCHES_SHOWN = 3 };
+enum { MATCHES_SHOWN = 3 };
 
 static bool undo, force;
-static char *reason, *output;
-static int64_t wait_ms = DRAINS_WAIT_DEFAULT_MS;
+static char *reason;
 
 static const struct flag flags[] = {
     { "reason", 0, FLAG_TEXT, "TEXT", "note for other operators, up to 320 bytes", &reason, 0, 0 },
     { "undo", 0, FLAG_BOOL, NULL, "end the drain of TARGET", &undo, 0, 0 },
     { "force", 0, FLAG_BOOL, NULL,
-      "allow a drain that leaves a name without a ready instance, or replaces another drain's reason", &force, 0, 0 },
-    { "wait", 'w', FLAG_TIME, "TIME", "longest wait for sync to apply the change (default: 30s)", &wait_ms, 0,
-      INT32_MAX },
-    { "output", 'o', FLAG_TEXT, "FORMAT", "output format: table or json (default: table)", &output, 0, 0,
-      .check = operator_check_output },
+      "allow a drain that leaves a name without a ready instance, or replaces another drain's reason; with --undo, do not wait for programs that are stopped or failing",
+      &force, 0, 0 },
+    CHANGE_FLAGS,
     { 0 },
 };
 static const struct flag *const groups[] = { registry_flags, zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -89,36 +86,12 @@ static void drain_print_table(const json_t *result)
 
 static int drain_report(json_t *result)
 {
-    const char *effect = json_string_value(json_object_get(result, "effect"));
-    bool is_incomplete = effect && strcmp(effect, "incomplete") == 0;
-    json_t *line;
-    size_t i;
-
-    if (output && strcmp(output, "json") == 0)
+    if (operator_wants_json())
         print_json(json_incref(result));
     else
         drain_print_table(result);
-    json_array_foreach(json_object_get(result, "warnings"), i, line)
-    {
-        print_warning("%s", json_string_value(line));
-    }
-    json_array_foreach(json_object_get(result, "remaining"), i, line)
-    {
-        complain(0, "%s", json_string_value(line));
-    }
-    if (is_incomplete)
-        return complain(EXIT_FAILED, "not in effect: %s",
-                        undo ? "remove the cause, and repeat the command"
-                             : "the drain is stored; repeat the command to check again, or add --undo");
-    if (effect && !undo)
-        complain(0,
-                 "caches can still send calls: DNS for its TTL (5 s by default), Dubbo for 5 s, Spring Cloud for 35 s");
-    return effect && strcmp(effect, "ignored") == 0 ? EXIT_IGNORED : EXIT_OK;
-}
-
-static void drain_on_long_wait(const char *cause)
-{
-    complain(0, "waiting: %s", cause);
+    return operator_report(result, undo ? "the drain has ended, but not every instance gets calls"
+                                        : "the drain is stored; repeat the command to check again, or add --undo");
 }
 
 static int drain_run(int argc, char **argv)
@@ -139,8 +112,7 @@ static int drain_run(int argc, char **argv)
                                       .by = by,
                                       .undo = undo,
                                       .force = force,
-                                      .wait_ms = wait_ms,
-                                      .on_long_wait = drain_on_long_wait };
+                                      .waits = operator_waits() };
     int rc = drains_run(&z.channel, &q, &result, &why);
     code = rc == 0 ? drain_report(result) : operator_complain(&z, rc, &why);
     json_decref(result);
@@ -163,10 +135,14 @@ const struct command cmd_drain = {
             "  quoll drain\n"
             "  quoll drain app7 --undo\n"
             "\n"
-            "The exit status is 0 only if every sync has applied the change, and no known kind of caller ignores\n"
-            "it. It is 1 if the change is refused or not in effect, 4 if nothing matches, and 6 if the drain is\n"
-            "in effect except for callers that read the registration directly, such as Curator and Spring Cloud.",
+            "--undo waits until the programs that were ready before the drain are ready again.\n"
+            "\n"
+            "The exit status is 0 only if every sync has applied the change, no known kind of caller ignores it,\n"
+            "and the caches of Quoll's readers have expired. It is 1 if the change is refused or not in effect,\n"
+            "4 if nothing matches, and 6 if only callers that read the registration directly ignore it, such as\n"
+            "Curator and Spring Cloud.",
     .flags = flags,
+    .options = change_options,
     .groups = groups,
     .max_args = 1,
     .run = drain_run,

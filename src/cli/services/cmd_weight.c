@@ -5,21 +5,20 @@
 #include "base/textgrid.h"
 #include "operator.h"
 #include "registrations/weights.h"
-#include "registry/model.h"
+#include "registry/weight_rules.h"
 #include "registry_flags.h"
 
 static bool reset, force;
 static struct strs name_ports;
-static char *output;
 
 static const struct flag flags[] = {
     { "reset", 0, FLAG_BOOL, NULL, "remove the rule for TARGET", &reset, 0, 0 },
-    { "force", 0, FLAG_BOOL, NULL, "allow a change that leaves no ready instance", &force, 0, 0 },
+    { "force", 0, FLAG_BOOL, NULL,
+      "allow a change that leaves no ready instance, or a rule that matches no instance yet", &force, 0, 0 },
     { "port", 0, FLAG_LIST, "[NAME=]NUMBER",
       "when joining a Service, create the name with this port if it has no instance and no rule, as after a restore (repeatable; default NAME: main)",
       &name_ports, 0, 0 },
-    { "output", 'o', FLAG_TEXT, "FORMAT", "output format: table or json (default: table)", &output, 0, 0,
-      .check = operator_check_output },
+    CHANGE_FLAGS,
     { 0 },
 };
 static const struct flag *const groups[] = { registry_flags, zk_flags, tls_flags, wait_flags, log_flags, NULL };
@@ -63,17 +62,11 @@ static void weight_write_rules(struct arena *memory, const json_t *rules, struct
 
 static void weight_print(json_t *listing, bool with_rules)
 {
-    const json_t *warnings = json_object_get(listing, "warnings"), *rules = json_object_get(listing, "rules");
+    const json_t *rules = json_object_get(listing, "rules");
     struct arena memory = { 0 };
     struct wr out = wr_init(0);
 
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        const char *text = json_string_value(json_array_get(warnings, i));
-        print_warning("%s", text);
-        if (str_has_prefix(text, "nothing matches"))
-            complain(0, "hint: to remove the rule, repeat the command with --reset in place of the weight");
-    }
-    if (output && strcmp(output, "json") == 0) {
+    if (operator_wants_json()) {
         print_json(json_incref(listing));
         return;
     }
@@ -81,6 +74,7 @@ static void weight_print(json_t *listing, bool with_rules)
     if (with_rules && json_array_size(rules) > 0)
         weight_write_rules(&memory, rules, &out);
     fwrite(out.p, 1, out.n, stdout);
+    fflush(stdout);
     wr_done(&out);
     arena_done(&memory);
 }
@@ -95,10 +89,13 @@ static int weight_send(const struct weights_request *q)
     if (code != EXIT_OK)
         return code;
     int rc = weights_run(&z.channel, q, &listing, &why);
-    if (rc == 0)
+    if (rc == 0) {
         weight_print(listing, !q->target);
-    else
+        code =
+            operator_report(listing, "the change is stored; remove the cause, and repeat the command to check again");
+    } else {
         code = operator_complain(&z, rc, &why);
+    }
     json_decref(listing);
     zk_close(&z);
     return code;
@@ -112,12 +109,20 @@ static int weight_run(int argc, char **argv)
         return complain(EXIT_USAGE, "invalid arguments: expected NAME, NAME TARGET WEIGHT, or NAME TARGET --reset");
     if (name_ports.len > 0 && argc != 3)
         return complain(EXIT_USAGE, "invalid arguments: --port needs NAME SERVICE.NAMESPACE WEIGHT");
-    if (argc == 3 && str_to_i64(argv[2], 0, WEIGHT_MAX, &weight) < 0)
-        return complain(EXIT_USAGE, "invalid WEIGHT '%s': expected an integer from 0 to %d", argv[2], WEIGHT_MAX);
+    if (argc == 3 && (str_to_i64(argv[2], 0, RULE_WEIGHT_MAX, &weight) < 0 || !rule_weight_is_valid(weight)))
+        return complain(EXIT_USAGE,
+                        "invalid WEIGHT '%s': expected an integer from 0 to %d, or a multiple of 100 up to %d", argv[2],
+                        WEIGHT_MAX, RULE_WEIGHT_MAX);
     char *by = operator_name();
-    int code =
-        weight_send(&(struct weights_request){ registry_root_flag, registry_cluster_flag, argv[0],
-                                               argc > 1 ? argv[1] : NULL, (int32_t)weight, force, by, &name_ports });
+    int code = weight_send(&(struct weights_request){ .root = registry_root_flag,
+                                                      .clusters = registry_cluster_flag,
+                                                      .name = argv[0],
+                                                      .target = argc > 1 ? argv[1] : NULL,
+                                                      .weight = (int32_t)weight,
+                                                      .force = force,
+                                                      .by = by,
+                                                      .ports = &name_ports,
+                                                      .waits = operator_waits() });
     free(by);
     return code;
 }
@@ -129,8 +134,8 @@ const struct command cmd_weight = {
     .text = "Lists the instances of a registered name with their weights and rules, or stores a rule. A rule\n"
             "replaces the registered weight (0 to 10000, by default 100) until it is reset. If several rules\n"
             "match, the lowest applies. TARGET is a HOST, a HOST:PORT, an instance's ID, a label, or a Kubernetes\n"
-            "Service, whose pods then join the name. A rule is set in each cluster of --cluster, and a join in\n"
-            "the first one. Before you restart a host, use 'quoll drain', whose exit status shows the effect.\n"
+            "Service, whose pods then join the name. A rule is set in every cluster that lists the name, or in\n"
+            "those of --cluster. A join applies in the first one that has the Service.\n"
             "\n"
             "  quoll weight web.zookeeper\n"
             "  quoll weight web.zookeeper 10.0.0.7 0\n"
@@ -138,10 +143,10 @@ const struct command cmd_weight = {
             "  quoll weight web.zookeeper web.shop 5\n"
             "  quoll weight web.zookeeper 10.0.0.7 --reset\n"
             "\n"
-            "The load balancers of Curator and Spring Cloud ignore rules for registered instances. They call\n"
-            "joined pods whose weight is above 0, and the command warns if their share differs. Dubbo's\n"
-            "consumers follow rules if sync runs with --format dubbo.",
+            "A change waits for its effect, and has the exit statuses of 'quoll drain'. Status 6 means that\n"
+            "only callers that cannot weigh ignore it, such as Curator, Spring Cloud and Kubernetes.",
     .flags = flags,
+    .options = change_options,
     .groups = groups,
     .min_args = 1,
     .max_args = 3,

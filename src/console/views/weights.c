@@ -5,13 +5,36 @@
 
 #include "base/clock.h"
 #include "registrations/drains.h"
-#include "registry/model.h"
+#include "registry/status.h"
+#include "registry/weight_rules.h"
 #include "view_job.h"
 
 struct weights_job {
     struct view_job job;
     struct weights_request request;
+    int64_t arrival_ms;
 };
+
+/* A sync that does not answer adds a few seconds to each. Many load balancers give up after 30 s. */
+enum { CHANGE_QUEUE_MS = 8 * 1000, CHANGE_WAIT_MS = 8 * 1000 };
+static const struct change_waits console_waits = { .wait_ms = CHANGE_WAIT_MS, .cache_ms = READERS_SETTLED_MS };
+
+static bool change_has_queued_too_long(const struct view_job *job, int64_t arrival_ms)
+{
+    return job->waits && job->start_ms - arrival_ms > CHANGE_QUEUE_MS;
+}
+
+/* A change that is stored but not in effect is an error with the result in the member `kind`. Takes the result. */
+static json_t *change_respond(struct view_job *job, const char *kind, json_t *result)
+{
+    const char *effect = json_string_value(json_object_get(result, "effect"));
+
+    if (!effect || strcmp(effect, effect_name(EFFECT_COMPLETE)) == 0)
+        return result;
+    job->response_status = 424;
+    return json_pack("{s:O,s:s++,s:o}", "error", json_array_get(json_object_get(result, "remaining"), 0), "code", kind,
+                     "_", effect, kind, result);
+}
 
 /* Takes params, which may be NULL. */
 static json_t *weights_fail(struct view_job *job, int rc, const struct failure *why, json_t *params)
@@ -24,6 +47,7 @@ static json_t *weights_fail(struct view_job *job, int rc, const struct failure *
         [WEIGHTS_DENIED] = { 403, "weight_denied" }, [WEIGHTS_LAST_INSTANCE] = { 409, "last_instance" },
         [WEIGHTS_UNREADABLE] = { 422, "failed" },    [WEIGHTS_NO_SYNC] = { 503, "no_sync" },
         [WEIGHTS_OUTDATED] = { 409, "outdated" },    [WEIGHTS_DRAIN_EXISTS] = { 409, "drain_exists" },
+        [WEIGHTS_UNMATCHED] = { 404, "unmatched" },
     };
 
     job->params = params;
@@ -42,13 +66,15 @@ static const char *weights_author(struct api_request *r)
 
 static json_t *weights_work(struct view_job *job)
 {
-    const struct weights_request *q = &CONTAINER_OF(job, struct weights_job, job)->request;
+    const struct weights_job *w = CONTAINER_OF(job, struct weights_job, job);
     struct failure why = { "" };
     json_t *listing = NULL;
-    int rc = weights_run(job->tree.channel, q, &listing, &why);
 
-    job->wrote = q->target != NULL;
-    return rc == 0 ? listing : weights_fail(job, rc, &why, listing);
+    if (change_has_queued_too_long(job, w->arrival_ms))
+        return view_job_fail(job, 503, "throttled", "too many changes are waiting: nothing was changed; try again");
+    job->wrote = w->request.target != NULL;
+    int rc = weights_run(job->tree.channel, &w->request, &listing, &why);
+    return rc == 0 ? change_respond(job, "weight", listing) : weights_fail(job, rc, &why, listing);
 }
 
 static void weights_start(struct api_request *r, struct weights_request q)
@@ -59,7 +85,10 @@ static void weights_start(struct api_request *r, struct weights_request q)
     q.clusters = api_context_of(r)->cluster;
     q.name = api_rest(r) + 1;
     w->request = q;
+    w->request.waits = console_waits;
+    w->arrival_ms = clock_mono_ms();
     w->job.work = weights_work;
+    w->job.waits = q.target != NULL;
     view_job_start(r, &w->job, "/");
 }
 
@@ -70,7 +99,7 @@ void route_weights(struct api_request *r)
 
 static bool weights_is_weight_or_null(const json_t *value)
 {
-    return json_is_null(value) || (json_is_integer(value) && (uint64_t)json_integer_value(value) <= WEIGHT_MAX);
+    return json_is_null(value) || (json_is_integer(value) && rule_weight_is_valid(json_integer_value(value)));
 }
 
 /* Null stands for no rule. */
@@ -110,9 +139,6 @@ void route_set_weight(struct api_request *r)
 
 /* ---- drains ---- */
 
-/* A sync that does not answer adds a few seconds to each. Many load balancers give up after 30 s. */
-enum { DRAIN_QUEUE_MS = 12 * 1000, DRAIN_WAIT_MS = 8 * 1000 };
-
 struct drains_job {
     struct view_job job;
     struct drains_request request;
@@ -122,22 +148,14 @@ struct drains_job {
 static json_t *drains_work(struct view_job *job)
 {
     struct drains_job *d = CONTAINER_OF(job, struct drains_job, job);
-    int64_t queued_ms = job->start_ms - d->arrival_ms;
     struct failure why = { "" };
     json_t *result = NULL;
 
-    if (job->waits && queued_ms > DRAIN_QUEUE_MS)
+    if (change_has_queued_too_long(job, d->arrival_ms))
         return view_job_fail(job, 503, "throttled", "too many drains are waiting: nothing was changed; try again");
     job->wrote = d->request.target != NULL;
     int rc = drains_run(job->tree.channel, &d->request, &result, &why);
-    if (rc != 0)
-        return weights_fail(job, rc, &why, result);
-    const char *effect = json_string_value(json_object_get(result, "effect"));
-    if (!effect || strcmp(effect, "complete") == 0)
-        return result;
-    job->response_status = 424;
-    return json_pack("{s:O,s:s+,s:o}", "error", json_array_get(json_object_get(result, "remaining"), 0), "code",
-                     "drain_", effect, "drain", result);
+    return rc == 0 ? change_respond(job, "drain", result) : weights_fail(job, rc, &why, result);
 }
 
 static void drains_start(struct api_request *r, struct drains_request q)
@@ -175,7 +193,7 @@ static const struct strs *drains_read_ports(struct api_request *r, const json_t 
 void route_drain(struct api_request *r)
 {
     json_t *body = api_body_object(r), *may_empty = NULL;
-    struct drains_request q = { .wait_ms = DRAIN_WAIT_MS };
+    struct drains_request q = { .waits = console_waits };
     json_int_t shown_ms = 0;
     int undo = 0, force = 0;
 

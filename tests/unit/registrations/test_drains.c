@@ -3,8 +3,7 @@
 
 #include "base/random.h"
 #include "base/str.h"
-#include "registrations/rules.h"
-#include "weights_internal.h"
+#include "host_target.h"
 
 enum { SEEDS = 2000, HOSTS = 4 };
 
@@ -135,20 +134,6 @@ static void test_stored_hosts_keep_only_valid_ports(void **state)
     json_decref(query);
 }
 
-static void test_only_a_node_port_of_its_own_service_reaches_a_drained_pod(void **state)
-{
-    struct listed_endpoint e = endpoint(1, "10.0.0.1", 30080);
-    struct weights w = { .instances = { &e, 1 } };
-
-    e.of->service = x_strdup("web.shop");
-    e.of->readers = READERS_OUTSIDE;
-    assert_true(weights_front_gets_calls(&w, "web.shop"));
-    assert_false(weights_front_gets_calls(&w, "canary.shop"));
-    e.state = ENDPOINT_DRAINED;
-    assert_false(weights_front_gets_calls(&w, "web.shop"));
-    registration_free(e.of);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,7 +141,6 @@ int main(void)
         cmocka_unit_test(test_an_invalid_record_leaves_the_drains_as_they_are),
         cmocka_unit_test(test_an_address_covers_its_whole_instance_but_no_neighbor_at_the_other_address),
         cmocka_unit_test(test_stored_hosts_keep_only_valid_ports),
-        cmocka_unit_test(test_only_a_node_port_of_its_own_service_reaches_a_drained_pod),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

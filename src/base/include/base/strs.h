@@ -10,6 +10,7 @@ struct strs {
 };
 
 void strs_add(struct strs *l, const char *s);
+bool strs_has(const struct strs *l, const char *s);
 void strs_sort(struct strs *l); /* by strcmp */
 void strs_done(struct strs *l); /* leaves it empty */
 

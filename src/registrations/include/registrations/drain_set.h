@@ -7,6 +7,11 @@
 #include "quoll/quoll.h"
 #include "registrations/roster.h"
 
+/* The cache shows a whole multi this many rounds after its first change. The multi that replaces a record first sets
+ * .drains. That read begins in the next round at the latest, and its reply follows all events of the multi. One more round
+ * reads the new record. */
+enum { MULTI_READ_ROUNDS = 3 };
+
 /* Zero is empty. */
 struct drain_set {
     struct strmap hosts;   /* -> struct rules, for weight_rules.drains */

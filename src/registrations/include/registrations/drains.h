@@ -1,19 +1,14 @@
 /* drains.h - drains hosts in all clusters of a registry, and lists what is drained, for quoll drain and the console. It
  * blocks, as znodes/channel.h describes.
  *
- * Invariants  1. A change is stored in all clusters or in none.
- *             2. Without `force`, no order of concurrent changes leaves a port without a ready instance, unless
- *                `may_empty` has that port.
- *             3. "complete" means that each sync that could lead applies drains, that every cluster stores the effect, and
- *                that no registration is left which a known framework would call.
- *             4. Repeating a request is harmless, and checks its effect again.
- *             5. Without `force` or `shown_ms`, no drain loses its reason to another one. */
+ * Invariants  1. Those of change.h. Without `force`, no drain leaves a port without a ready instance, unless `may_empty` has
+ *                that port.
+ *             2. An undo is complete only when the programs that were ready before the drain are ready again.
+ *             3. Without `force` or `shown_ms`, no drain loses its reason to another one. */
 #ifndef REGISTRATIONS_DRAINS_H
 #define REGISTRATIONS_DRAINS_H
 
 #include "registrations/weights.h"
-
-enum { DRAINS_WAIT_DEFAULT_MS = 30 * 1000 };
 
 struct drains_request {
     const char *root;   /* NULL: the default */
@@ -21,9 +16,8 @@ struct drains_request {
     const char *reason; /* may be NULL */
     const char *by;     /* UTF-8, up to RULE_TEXT_MAX bytes */
     bool undo, force;
-    int64_t wait_ms;                         /* for the effect, at most */
-    void (*on_long_wait)(const char *cause); /* called at most once; may be NULL */
-    const char *name;                        /* list only what matches this name, which takes few reads; NULL: all */
+    struct change_waits waits;
+    const char *name; /* list only what matches this name, which takes few reads; NULL: all */
 
     /* What the operator has confirmed: */
     const struct strs *may_empty; /* the ports that may lose their last ready instance, as NAME:PORT; may be NULL */
@@ -37,8 +31,7 @@ struct drains_request {
  *   A change   { target, time, effect, instances, remaining, warnings }. `remaining` has a line for each reason why the effect is
  *              not "complete". It is "ignored" if only callers of other frameworks remain, and otherwise "incomplete".
  *              An undone drain has no `time`.
- *   instances  [{ name, address, state }]. In a listing, `ignored` says which callers still call a drained instance. Only
- *              sync knows that of Dubbo's consumers, so they are left out. */
+ *   instances  [{ name, address, state }]. In a listing, `ignored` says which callers still call a drained instance of that name. */
 int drains_run(struct channel *ch, const struct drains_request *q, json_t **ret, struct failure *err);
 
 #endif

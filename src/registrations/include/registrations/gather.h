@@ -96,7 +96,7 @@ struct gathering {
     const char
         *source;       /* the znode whose registrations apply, with its namesakes in other trees; NULL: none is known */
     struct strs notes; /* what is held or cannot be listed, and why; without any data of a znode */
-    struct registrations registrations;
+    struct registrations registrations, marked;
     bool has_converted_rules; /* memory->rules differ from their record; see rules_convert */
     bool is_partial;          /* an ACL hides one of them, or its host name has no address */
     struct strmap complaints;
@@ -107,6 +107,8 @@ struct gathering {
 void gather_service(struct gathering *g, const char *former);
 /* Takes r, which stands for an endpoint of a joined Service. */
 void gather_joined(struct gathering *g, struct registration *r, const struct ip *ips, size_t count);
+/* Takes e.of, which only a marker shows. Adds e to input.marked with each address. */
+void gather_marked(struct gathering *g, struct listed_endpoint e, const struct ip *ips, size_t count);
 void gather_list(struct gathering *g);
 /* The port for a mapping that names none: `served`, the choice of listed_registry_ports, unless that would move the mapping
  * between Dubbo and another format. They unregister at different times. stored: the annotation. All may be NULL. */

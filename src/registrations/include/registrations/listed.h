@@ -17,6 +17,7 @@ struct listed_endpoint {
     uint16_t stored_weight;  /* the same, unless one of the Service's weights exceeds WEIGHT_MAX */
     const char *rule;        /* the target of the rule that has set the weight, borrowed; NULL: none */
     struct failed_check check;
+    bool has_left; /* its registration is gone, and a hold or a marker keeps it listed */
 };
 struct listed_endpoints VEC(struct listed_endpoint);
 
@@ -30,6 +31,8 @@ static inline bool listed_is_front(const struct listed_endpoint *e)
 {
     return !readers_include(e->of->readers, READERS_CLUSTER);
 }
+
+char *listed_address(const struct listed_endpoint *e); /* with its usual port; owned */
 
 /* An endpoint of an EndpointSlice, as a new object. */
 json_t *listed_endpoint_json(const struct ip *ip, enum endpoint_state state);

@@ -68,7 +68,8 @@ struct registration *registration_new(const char *host, const char *port_name, u
 struct registration *registration_with_port(struct registration *r, const char *host, const char *name, uint16_t port);
 /* Adds the znode whose ACL says who may replace it, unless the list has that. */
 void registration_add_parent(const struct registration *r, struct strs *parents);
-uint16_t registration_port_number(const struct registration *r, const char *name); /* 0: it has none */
+uint16_t registration_port_number(const struct registration *r, const char *name);     /* 0: it has none */
+const struct registration_port *registration_usual_port(const struct registration *r); /* main, or else the first */
 void registration_free(struct registration *r);
 
 struct registrations {

@@ -27,8 +27,7 @@ enum roster_state {
     /* ZooKeeper may have lost all sessions since it was last seen, or been restored to an earlier state. Ends after
      * settle_ms. It does not begin if roster_intact_zxid rules out both. */
     ROSTER_RETURNING,
-    /* Only for Kubernetes: the Service has lost all registrations. Ends after last_ms, or settle_ms after the first one
-     * has returned. */
+    /* Only for Kubernetes: the Service has lost all registrations. Ends after last_ms, or when one returns. */
     ROSTER_LAST,
     /* Its health check fails, or it has withdrawn for a drain. Ends with its marker (registry/failed_check.h). Anybody may
      * have written that, so it cuts no hold of a ready endpoint short. */
@@ -51,9 +50,8 @@ struct roster_entry {
 /* What one Service lists. Zero is an empty one. */
 struct roster {
     struct VEC(struct roster_entry) entries;
-    int64_t empty_ms;    /* since when nothing is registered; 0: something is */
-    int64_t returned_ms; /* when that last ended */
-    int64_t wake_ms;     /* when the next hold ends by itself; 0: none does */
+    int64_t empty_ms; /* since when nothing is registered; 0: something is */
+    int64_t wake_ms;  /* when the next hold ends by itself; 0: none does */
 };
 
 struct roster_input {
@@ -68,6 +66,7 @@ struct roster_input {
     struct failed_check (*find_check)(const void *checks, const char *znode); /* may be NULL */
     const void *checks;
     const struct weight_rules *rules; /* may be NULL */
+    struct listed_endpoints marked; /* the programs that only a marker shows (markers.h); they matter to joined pods */
 };
 
 /* After the reader has lost its session: a missing registration with a lower czxid than this has ended by itself.

@@ -7,17 +7,29 @@
 
 #include "base/failure.h"
 #include "base/strs.h"
+#include "client/reader_delay.h"
 #include "znodes/channel.h"
 
+enum { CHANGE_WAIT_DEFAULT_MS = 30 * 1000 };
+
+/* How long a change of a rule or a drain waits. */
+struct change_waits {
+    int64_t wait_ms;                         /* for sync and the registered programs, at most */
+    int64_t cache_ms;                        /* then for the readers and their caches; usually READERS_SETTLED_MS */
+    void (*on_long_wait)(const char *cause); /* called at most once; may be NULL */
+};
+
 struct weights_request {
-    const char *root, *clusters; /* NULL: the defaults. The listing and a join are of the first cluster */
-    const char *name;            /* "web.zookeeper" */
-    const char *target;          /* NULL: only list */
-    int32_t weight;              /* 0 to WEIGHT_MAX; -1 removes the rule */
+    const char *root;     /* NULL: the default */
+    const char *clusters; /* "east,west"; NULL: all. The listing and a join are of the first one that has the name */
+    const char *name;     /* "web.zookeeper" */
+    const char *target;   /* NULL: only list */
+    int32_t weight;       /* as rule_weight_is_valid allows; -1 removes the rule */
     bool force;
     const char *by;
     const struct strs *ports; /* [NAME=]NUMBER: with any, a join also creates the name. May be NULL */
     const int32_t *shown;     /* the weight of the target's rule as the operator saw it, or -1 for none. May be NULL */
+    struct change_waits waits;
 };
 
 enum weights_refusal {
@@ -26,13 +38,14 @@ enum weights_refusal {
     WEIGHTS_DENIED,
     WEIGHTS_LAST_INSTANCE,
     WEIGHTS_UNREADABLE,
-    WEIGHTS_OUTDATED,     /* what the operator saw has changed since */
-    WEIGHTS_NO_SYNC,      /* only of drains_run */
+    WEIGHTS_OUTDATED, /* what the operator saw has changed since */
+    WEIGHTS_NO_SYNC,
+    WEIGHTS_UNMATCHED,    /* the target of a new rule matches no instance */
     WEIGHTS_DRAIN_EXISTS, /* only of drains_run: it has another reason */
 };
 
 /* Returns 0 and a new object, the schema Weights of the HTTP API; or a refusal with its reason in err; or a negative ZooKeeper
- * code with the path in err. After a change, it waits a few seconds at most for sync to apply it.
+ * code with the path in err. After a change, the object also has "effect" and "remaining", as with drains_run.
  * A refusal that the operator can overrule also sets *ret, to a new object with a "cause" and the values in its message. */
 int weights_run(struct channel *ch, const struct weights_request *q, json_t **ret, struct failure *err);
 

@@ -19,6 +19,10 @@
 #define REGISTRY_DRAINS ".drains"
 #define RULE_OF_DRAIN   "(drain)" /* the rule of a drained endpoint; no weight rule can have this target */
 
+/* A format for the path of .drains, and the host. */
+#define DRAIN_UNREADABLE \
+    "drain unreadable: %s/%s is denied by an ACL, malformed or of a later release; correct or delete it"
+
 enum { DRAINS_PER_HOST_MAX = 200 };
 
 /* A drain in a record has exactly one host, that of the record. */

@@ -15,6 +15,7 @@ enum framework {
     FRAMEWORK_DUBBO,
     FRAMEWORK_SERVERSET,
     FRAMEWORK_NERVE,
+    FRAMEWORK_COUNT,
 };
 
 /* Of an instance in Curator's format, which Spring Cloud, Dubbo 3 and Quoll use too. */

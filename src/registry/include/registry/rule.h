@@ -26,7 +26,10 @@ struct rule {
     char *by, *reason; /* NULL counts as "" */
     int64_t time_ms;   /* since the epoch */
     json_t *expected;  /* a drain: name -> how many of its instances were ready at the target; may be NULL */
-    bool is_unscaled;  /* release 0.8.0 has stored it, on a scale that depends on the instances; see rules_convert */
+    /* A weight rule of 0 that was set in every cluster which lists the name. Only then do Quoll's own programs withdraw for
+     * it, because that removes them from all clusters. */
+    bool withdraws;
+    bool is_unscaled; /* release 0.8.0 has stored it, on a scale that depends on the instances; see rules_convert */
 };
 struct rules VEC(struct rule); /* zero is empty */
 

@@ -1,0 +1,134 @@
+/* name_report.c - see name_report.h. */
+#include "name_report.h"
+
+#include "base/str.h"
+#include "dubbo_providers.h"
+#include "sync/dubbo_url.h"
+#include "sync/joinable.h"
+
+/* ---- the instances that sync has written for pods ---- */
+
+static void report_count_copy(const struct quoll_cache_node *node, void *data)
+{
+    struct pod_copies *copies = data;
+    const char *name = strrchr(node->path, '/') + 1;
+
+    if (!format_is_copy(FORMAT_CURATOR, name, NULL, 0) &&
+        !format_is_copy(FORMAT_SERVERSET, name, node->data, node->data_len))
+        return;
+    if (framework_of_data(buf_of(node->data, node->data_len)) == FRAMEWORK_DUBBO)
+        copies->for_dubbo = true;
+    else if (copies->parent && path_is_within(node->path, copies->parent))
+        copies->count++;
+}
+
+static void report_find_url_copy(const struct quoll_cache_node *node, void *found)
+{
+    *(bool *)found |= strstr(node->path, DUBBO_JOINED_KEY) != NULL;
+}
+
+/* Consumers find the URLs of pods beside those of the name's own providers. */
+static bool report_has_url_copies(const struct registration_tree *t, const char *application)
+{
+    struct strmap seen = { 0 };
+    bool found = false;
+
+    STRMAP_EACH(slot, dubbo_providers_urls(t->dubbo, application))
+    {
+        char *parent = x_strndup(slot->key, (size_t)(strrchr(slot->key, '/') - slot->key));
+
+        if (!found && !strmap_set_s(&seen, parent, &seen))
+            quoll_cache_children(dubbo_providers_cache(t->dubbo), parent, report_find_url_copy, &found);
+        free(parent);
+    }
+    strmap_done(&seen, NULL);
+    return found;
+}
+
+static struct pod_copies report_copies(const struct gathering *g, const char *parent)
+{
+    const char *registered = g->source ? registration_reader_name(g->reader, g->source) : NULL;
+    struct pod_copies copies = { .parent = parent };
+
+    for (size_t i = 0; i < g->reader->trees.len; i++) {
+        const struct registration_tree *t = &g->reader->trees.items[i];
+
+        if (parent && !t->dubbo && path_is_within(parent, t->tree))
+            quoll_cache_children(t->cache, parent, report_count_copy, &copies);
+        if (!t->dubbo || !registered)
+            continue;
+        struct pod_copies instances = { 0 };
+        char *application = x_asprintf("%s/%s", t->tree, registered);
+        quoll_cache_children(t->cache, application, report_count_copy, &instances);
+        copies.for_dubbo |= instances.for_dubbo || report_has_url_copies(t, registered);
+        free(application);
+    }
+    return copies;
+}
+
+/* ---- providers that are no endpoints ---- */
+
+static void report_unlisted_provider(const struct gathering *g, const char *url, struct strmap *seen,
+                                     struct findings *ret)
+{
+    struct listed_endpoint e = { 0 };
+    char *application;
+
+    if (registration_decode_url(url, &e.of, &application, NULL) < 0)
+        return;
+    (void)ip_parse(e.of->host, &e.ip); /* it may be a name */
+    const struct rule *drain = rules_find_drain(g->memory->rules.drains, &e);
+    if (drain && !strmap_set_s(seen, drain->target, seen))
+        findings_add(ret, FINDING_DUBBO, drain, "%s", "");
+    registration_free(e.of);
+    free(application);
+}
+
+static void report_unlisted(const struct gathering *g, struct findings *ret)
+{
+    struct strmap seen = { 0 };
+
+    if (!g->memory->has_unlisted || !g->source || g->memory->rules.drains->len == 0)
+        return;
+    for (size_t i = 0; i < g->reader->trees.len; i++) {
+        const struct dubbo_providers *providers = g->reader->trees.items[i].dubbo;
+
+        STRMAP_EACH(slot, dubbo_providers_urls(providers, registration_reader_name(g->reader, g->source)))
+        {
+            report_unlisted_provider(g, strrchr(slot->key, '/') + 1, &seen, ret);
+        }
+    }
+    strmap_done(&seen, NULL);
+}
+
+/* ---- the whole ---- */
+
+static bool report_has_rules(const struct gathering *g)
+{
+    for (size_t i = 0; i < g->s->endpoints.len; i++)
+        if (g->s->endpoints.items[i].rule)
+            return true;
+    return g->memory->rules.list.len > 0;
+}
+
+void name_report(const struct gathering *g, const struct sync *sync, const char *ns, const char *copies_parent,
+                 struct findings *ret)
+{
+    struct strmap published = { 0 };
+
+    report_unlisted(g, ret);
+    if (!report_has_rules(g))
+        return;
+    char *name = x_asprintf("%s.%s", g->s->name, ns);
+    struct findings_input in = { .name = name,
+                                 .endpoints = &g->s->endpoints,
+                                 .rules = &g->memory->rules,
+                                 .ports = json_object_get(json_object_get(g->present.object, "spec"), "ports") };
+    if (rules_join_any(in.rules))
+        in.copies = report_copies(g, copies_parent);
+    if (sync_read_published(sync, g->s->name, g->source, &published))
+        in.published = &published;
+    findings_of_name(&in, ret);
+    strmap_done(&published, NULL);
+    free(name);
+}
