@@ -13,6 +13,8 @@ from harness.zkserver import WAIT_S, Measured, eventually, free_port, running
 
 # Keeps `quoll up` off its default ports. These are variables, because earlier releases would refuse the flags.
 UP_ENV = {"QUOLL_CONSOLE_LISTEN": "off", "QUOLL_XDS_LISTEN": "127.0.0.1:0"}
+# For `quoll drain` and `quoll weight` in a test that has no caller with a cache.
+NO_CACHE_WAIT = {"QUOLL_CACHE_WAIT": "0"}
 
 
 def dig(port, name, rtype="A", *options):

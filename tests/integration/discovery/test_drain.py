@@ -15,7 +15,7 @@ from harness.either import server_of_each_kind
 from harness.gate import Gate
 from harness.kube_api import PublishedCluster, write_kubeconfig
 from harness.nameserver import SILENT, NamedHost
-from harness.quollproc import QuollProcess, quoll
+from harness.quollproc import NO_CACHE_WAIT, QuollProcess, quoll
 from harness.skipping import need
 from harness.zkserver import eventually
 
@@ -63,7 +63,7 @@ class Site(contextlib.ExitStack):
         return process
 
     def run(self, command, *args):
-        return quoll(self.build_dir, command, "--zk", self.address, *args, check=False)
+        return quoll(self.build_dir, command, "--zk", self.address, *args, check=False, env=NO_CACHE_WAIT)
 
     def drain(self, *args, status=0):
         done = self.run("drain", *args)
