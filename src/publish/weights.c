@@ -277,7 +277,7 @@ static void tree_on_read(void *data, int err)
         tree_read(p);
 }
 
-static void tree_on_change(void *data)
+static void pointer_on_change(void *data)
 {
     struct publish *p = data;
 
@@ -301,7 +301,7 @@ int publish_weights_open(struct publish *p, const char *trusted_base, struct fai
     strs_add(&roots, tree->tree);
     strs_add(&roots, tree->from);
     p->weights.tree = name_trust_new(&(struct name_trust_options){
-        .parents = &roots, .creates_open = true, .on_read = tree_on_read, .on_change = tree_on_change, .data = p });
+        .parents = &roots, .creates_open = true, .on_read = tree_on_read, .on_change = pointer_on_change, .data = p });
     strs_done(&roots);
     tree_read(p);
     return 0;

@@ -118,7 +118,7 @@ void change_done(struct change *c)
     arena_done(&c->memory);
 }
 
-int change_unless_hidden(const struct change *c, struct cluster *k, int err)
+int change_unless_hidden(const struct change *c, struct stored_cluster *k, int err)
 {
     if (err != QUOLL_NO_AUTH)
         return err;
@@ -277,7 +277,7 @@ static int change_resolve_current(struct change *c)
 
 /* ---- storing ---- */
 
-void change_add_op(struct change_multi *multi, struct cluster *k, struct quoll_op op)
+void change_add_op(struct change_multi *multi, struct stored_cluster *k, struct quoll_op op)
 {
     if (multi->owners.len == 0 || multi->owners.items[multi->owners.len - 1] != k) {
         VEC_PUSH(&multi->ops,
@@ -316,7 +316,7 @@ static int change_send(struct change *c, const struct change_multi *multi, bool 
     struct channel_reply *r = channel_reply_new(c->ch);
     int err = channel_wait(r, quoll_multi(c->ch->client, multi->ops.items, multi->ops.len, channel_on_reply, r));
     size_t failed = r->failed_step < multi->ops.len ? r->failed_step : 0;
-    struct cluster *owner = multi->owners.items[failed];
+    struct stored_cluster *owner = multi->owners.items[failed];
     bool is_new_denial = err == QUOLL_NO_AUTH && !owner->denied;
 
     channel_reply_free(r);

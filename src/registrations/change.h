@@ -18,7 +18,7 @@ struct change;
 /* One attempt to store a change. */
 struct change_multi {
     struct VEC(struct quoll_op) ops;
-    struct VEC(struct cluster *) owners; /* of each op */
+    struct VEC(struct stored_cluster *) owners; /* of each op */
     struct arena memory;
 };
 
@@ -36,7 +36,7 @@ struct change {
     struct change_waits waits;
     bool removes, force;
 
-    struct VEC(struct cluster *) clusters;
+    struct VEC(struct stored_cluster *) clusters;
     struct rule rule; /* its texts are in `memory`. When a rule is removed, it says what that covered */
     bool silences;    /* it takes all calls from instances, so it needs a current list of the others */
     struct arena memory;
@@ -46,8 +46,8 @@ struct change {
     bool has_reported_wait;
 };
 
-#define CLUSTERS_EACH(k, c)                                   \
-    for (struct cluster **k##_at = (c)->clusters.items, *(k); \
+#define CLUSTERS_EACH(k, c)                                          \
+    for (struct stored_cluster **k##_at = (c)->clusters.items, *(k); \
          k##_at && k##_at < (c)->clusters.items + (c)->clusters.len && ((k) = *k##_at); k##_at++)
 #define NAMES_EACH(n, list)                                 \
     for (struct stored_name **n##_at = (list)->items, *(n); \
@@ -62,11 +62,12 @@ int change_store(struct change *c);
 int change_await_effect(struct change *c, json_t *result);
 
 /* An ACL in one cluster must not block the others. Notes it for QUOLL_NO_AUTH, and returns any other error. */
-int change_unless_hidden(const struct change *c, struct cluster *k, int err);
+int change_unless_hidden(const struct change *c, struct stored_cluster *k, int err);
 int change_refuse_if_hidden(const struct change *c); /* 0: no cluster is */
 bool change_concerns_any(const struct change *c);
 struct listed_endpoints change_instances(const struct change *c); /* of the concerned names; owns only the array */
-void change_add_op(struct change_multi *multi, struct cluster *k, struct quoll_op op); /* copies its path and value */
+void change_add_op(struct change_multi *multi, struct stored_cluster *k,
+                   struct quoll_op op); /* copies its path and value */
 void change_warn(struct change *c, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
 /* ---- for change_effect.c ---- */

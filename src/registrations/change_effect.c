@@ -143,7 +143,7 @@ static void verdict_of_findings(struct verdict *v, const struct stored_name *n)
     }
 }
 
-static bool cluster_lags(const struct change *c, const struct cluster *k)
+static bool cluster_lags(const struct change *c, const struct stored_cluster *k)
 {
     NAMES_EACH(n, &k->names)
     {
@@ -153,7 +153,7 @@ static bool cluster_lags(const struct change *c, const struct cluster *k)
     return false;
 }
 
-static bool cluster_awaits_returns(const struct change *c, const struct cluster *k)
+static bool cluster_awaits_returns(const struct change *c, const struct stored_cluster *k)
 {
     NAMES_EACH(n, &k->names)
     {
@@ -165,7 +165,7 @@ static bool cluster_awaits_returns(const struct change *c, const struct cluster 
 }
 
 /* Returns false if the cluster's names show nothing about the change. */
-static bool verdict_of_sync(struct verdict *v, const struct cluster *k)
+static bool verdict_of_sync(struct verdict *v, const struct stored_cluster *k)
 {
     const struct change *c = v->change;
 
@@ -198,7 +198,7 @@ static bool verdict_of_sync(struct verdict *v, const struct cluster *k)
     return true;
 }
 
-static void verdict_of_cluster(struct verdict *v, const struct cluster *k)
+static void verdict_of_cluster(struct verdict *v, const struct stored_cluster *k)
 {
     if (!verdict_of_sync(v, k))
         return;
@@ -215,7 +215,7 @@ static void verdict_of_cluster(struct verdict *v, const struct cluster *k)
 /* ---- the whole ---- */
 
 /* The status comes first, so the names are at least as new. While sync is silent, they do not change. */
-static int change_read_cluster(const struct change *c, struct cluster *k, bool is_first)
+static int change_read_cluster(const struct change *c, struct stored_cluster *k, bool is_first)
 {
     int err = cluster_follow_sync(k);
 

@@ -8,23 +8,23 @@
 #include "sync/sync.h"
 #include "znodes/walk.h"
 
-static int cluster_result(const struct cluster *k, int err, const char *path)
+static int cluster_result(const struct stored_cluster *k, int err, const char *path)
 {
     return err == 0 ? 0 : failure_set(k->err, err, "%s", path);
 }
 
-struct cluster *cluster_new(struct channel *ch, const char *base, struct failure *err)
+struct stored_cluster *cluster_new(struct channel *ch, const char *base, struct failure *err)
 {
-    struct cluster *k = x_malloc(sizeof(*k));
+    struct stored_cluster *k = x_malloc(sizeof(*k));
 
-    *k = (struct cluster){
+    *k = (struct stored_cluster){
         .ch = ch, .err = err, .base = x_strdup(base), .dir = x_asprintf("%s/" REGISTRY_DRAINS, base), .version = -1
     };
     k->name = strrchr(k->base, '/') + 1;
     return k;
 }
 
-static void cluster_drop_names(struct cluster *k)
+static void cluster_drop_names(struct stored_cluster *k)
 {
     for (size_t i = 0; i < k->all.len; i++)
         stored_name_free(k->all.items[i]);
@@ -32,7 +32,7 @@ static void cluster_drop_names(struct cluster *k)
     VEC_DONE(&k->names);
 }
 
-void cluster_free(struct cluster *k)
+void cluster_free(struct stored_cluster *k)
 {
     cluster_drop_names(k);
     strmap_done(&k->drains, rules_free);
@@ -50,7 +50,7 @@ void cluster_free(struct cluster *k)
 
 static void cluster_add_record(const char *path, const struct channel_reply *znode, void *data)
 {
-    struct cluster *k = data;
+    struct stored_cluster *k = data;
     const char *host = strrchr(path, '/') + 1;
     struct rules read = { 0 };
 
@@ -60,7 +60,7 @@ static void cluster_add_record(const char *path, const struct channel_reply *zno
         strs_add(&k->unreadable, host);
 }
 
-static int cluster_read_records(struct cluster *k, const struct strs *records)
+static int cluster_read_records(struct stored_cluster *k, const struct strs *records)
 {
     for (size_t next = 0, failed = 0; next < records->len; next += failed + 1) {
         const struct strs rest = { .items = records->items + next, .len = records->len - next };
@@ -74,7 +74,7 @@ static int cluster_read_records(struct cluster *k, const struct strs *records)
 }
 
 /* The version comes first, so a change during the reading makes it outdated. */
-int cluster_read_drains(struct cluster *k)
+int cluster_read_drains(struct stored_cluster *k)
 {
     struct strs children = { 0 }, records = { 0 };
     struct quoll_stat stat;
@@ -108,7 +108,7 @@ static bool cluster_is_alias(struct buf service)
     return is_alias;
 }
 
-static struct stored_name *cluster_add_name(struct cluster *k, const char *full)
+static struct stored_name *cluster_add_name(struct stored_cluster *k, const char *full)
 {
     struct stored_name *n = stored_name_new(k->base, full, &k->drains);
 
@@ -117,7 +117,7 @@ static struct stored_name *cluster_add_name(struct cluster *k, const char *full)
 }
 
 /* The walk gives each Service before its slices. */
-static int cluster_scan_namespace(struct cluster *k, const char *path)
+static int cluster_scan_namespace(struct stored_cluster *k, const char *path)
 {
     struct walk *walk = walk_new(k->ch, path, &(struct walk_options){ .data = true, .levels = 3 });
     const char *ns = strrchr(path, '/') + 1;
@@ -143,7 +143,7 @@ static int cluster_scan_namespace(struct cluster *k, const char *path)
     return cluster_result(k, err == QUOLL_NO_NODE ? 0 : err, path);
 }
 
-static int cluster_read_status(struct cluster *k)
+static int cluster_read_status(struct stored_cluster *k)
 {
     char *path = x_asprintf("%s/" REGISTRY_STATUS, k->base);
     struct channel_reply *r = channel_read(k->ch, CHANNEL_DATA, path);
@@ -160,7 +160,7 @@ static int cluster_read_status(struct cluster *k)
 }
 
 /* Only a current status proves which namespace has the registered names. */
-int cluster_scan(struct cluster *k)
+int cluster_scan(struct stored_cluster *k)
 {
     struct strs namespaces = { 0 };
     int err = cluster_read_status(k);
@@ -189,7 +189,7 @@ static struct stored_name *cluster_find_name(const struct stored_names *list, co
     return NULL;
 }
 
-struct stored_name *cluster_concern(struct cluster *k, const char *full)
+struct stored_name *cluster_concern(struct stored_cluster *k, const char *full)
 {
     struct stored_name *n = cluster_find_name(&k->names, full);
 
@@ -202,7 +202,7 @@ struct stored_name *cluster_concern(struct cluster *k, const char *full)
     return n;
 }
 
-int cluster_read_names(struct cluster *k)
+int cluster_read_names(struct stored_cluster *k)
 {
     int err = cluster_read_drains(k);
 
@@ -213,7 +213,7 @@ int cluster_read_names(struct cluster *k)
 
 /* ---- writing ---- */
 
-int cluster_create(const struct cluster *k, const char *path, const struct acl_list *acl)
+int cluster_create(const struct stored_cluster *k, const char *path, const struct acl_list *acl)
 {
     struct channel_reply *r = channel_reply_new(k->ch);
     int err = channel_wait(
@@ -225,7 +225,8 @@ int cluster_create(const struct cluster *k, const char *path, const struct acl_l
 
 /* A writer of drains does not see the password hashes in the ACL. A record is never changed, so a writer only reads it,
  * and loses all access with its permissions on the parent. */
-static int cluster_inherit_acl(const struct cluster *k, const char *parent, bool must_be_whole, struct acl_list *ret)
+static int cluster_inherit_acl(const struct stored_cluster *k, const char *parent, bool must_be_whole,
+                               struct acl_list *ret)
 {
     struct channel_reply *r = channel_reply_new(k->ch);
     int err = channel_wait(r, quoll_get_acl(k->ch->client, parent, channel_on_reply, r));
@@ -243,12 +244,12 @@ static int cluster_inherit_acl(const struct cluster *k, const char *parent, bool
     return err;
 }
 
-int cluster_read_child_acl(const struct cluster *k, const char *parent, struct acl_list *ret)
+int cluster_read_child_acl(const struct stored_cluster *k, const char *parent, struct acl_list *ret)
 {
     return cluster_inherit_acl(k, parent, true, ret);
 }
 
-int cluster_prepare(struct cluster *k)
+int cluster_prepare(struct stored_cluster *k)
 {
     if (k->acl.len > 0 && k->version >= 0)
         return 0;
@@ -266,7 +267,7 @@ int cluster_prepare(struct cluster *k)
 
 static void cluster_count_sync(const char *path, const struct channel_reply *znode, void *data)
 {
-    struct cluster *k = data;
+    struct stored_cluster *k = data;
     json_t *o = json_loadb(znode->data.p ? (const char *)znode->data.p : "", znode->data.n, 0, NULL);
 
     if (znode->stat.ephemeral_owner != 0) {
@@ -276,7 +277,7 @@ static void cluster_count_sync(const char *path, const struct channel_reply *zno
     json_decref(o);
 }
 
-int cluster_read_syncs(struct cluster *k)
+int cluster_read_syncs(struct stored_cluster *k)
 {
     char *election = x_asprintf("%s/" REGISTRY_LEADER, k->base);
     struct strs candidates = { 0 };
@@ -292,12 +293,12 @@ int cluster_read_syncs(struct cluster *k)
     return err;
 }
 
-bool cluster_may_list(const struct cluster *k)
+bool cluster_may_list(const struct stored_cluster *k)
 {
     return k->syncs == 0 || k->able_syncs > 0;
 }
 
-int cluster_note_edit(struct cluster *k)
+int cluster_note_edit(struct stored_cluster *k)
 {
     struct quoll_stat stat;
     int err = channel_stat(k->ch, k->dir, &stat);
@@ -308,7 +309,7 @@ int cluster_note_edit(struct cluster *k)
 }
 
 /* After a lost connection, the caller's next poll tries again. */
-static int cluster_touch(struct cluster *k)
+static int cluster_touch(struct stored_cluster *k)
 {
     int err = cluster_prepare(k);
 
@@ -323,7 +324,7 @@ static int cluster_touch(struct cluster *k)
     return cluster_result(k, k->denied || channel_may_retry(err) ? 0 : err, k->dir);
 }
 
-int cluster_follow_sync(struct cluster *k)
+int cluster_follow_sync(struct stored_cluster *k)
 {
     int err = cluster_read_syncs(k);
 
@@ -333,7 +334,7 @@ int cluster_follow_sync(struct cluster *k)
 }
 
 struct report_search {
-    struct cluster *cluster;
+    struct stored_cluster *cluster;
     const struct rule *drain;
 };
 
@@ -354,7 +355,7 @@ static void cluster_on_report(const char *path, const struct channel_reply *znod
     free(full);
 }
 
-int cluster_find_reported(struct cluster *k, const struct rule *drain)
+int cluster_find_reported(struct stored_cluster *k, const struct rule *drain)
 {
     char *parent = x_asprintf("%s/" REGISTRY_STATUS, k->base);
     struct strs reports = { 0 };
@@ -369,7 +370,7 @@ int cluster_find_reported(struct cluster *k, const struct rule *drain)
     return err;
 }
 
-bool cluster_is_pending(const struct cluster *k)
+bool cluster_is_pending(const struct stored_cluster *k)
 {
     bool is_pending = false;
 

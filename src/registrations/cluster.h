@@ -9,7 +9,7 @@
 
 struct stored_names VEC(struct stored_name *);
 
-struct cluster {
+struct stored_cluster {
     struct channel *ch;
     struct failure *err;
     char *base, *dir; /* <root>/<cluster>, and its .drains */
@@ -33,28 +33,28 @@ struct cluster {
     bool is_current; /* the status covers that write */
 };
 
-struct cluster *cluster_new(struct channel *ch, const char *base, struct failure *err);
-void cluster_free(struct cluster *k);
+struct stored_cluster *cluster_new(struct channel *ch, const char *base, struct failure *err);
+void cluster_free(struct stored_cluster *k);
 
-int cluster_read_drains(struct cluster *k);
-int cluster_read_syncs(struct cluster *k);
-bool cluster_may_list(const struct cluster *k); /* a sync that runs without registrations stores none */
+int cluster_read_drains(struct stored_cluster *k);
+int cluster_read_syncs(struct stored_cluster *k);
+bool cluster_may_list(const struct stored_cluster *k); /* a sync that runs without registrations stores none */
 /* Reads all registered names anew, without aliases, and only their instances. None is concerned then. */
-int cluster_scan(struct cluster *k);
+int cluster_scan(struct stored_cluster *k);
 /* Adds a name to `names`, and to `all` unless it is there. full: "web.zookeeper". */
-struct stored_name *cluster_concern(struct cluster *k, const char *full);
-int cluster_read_names(struct cluster *k); /* the drains, and then stored_name_read for each concerned name */
+struct stored_name *cluster_concern(struct stored_cluster *k, const char *full);
+int cluster_read_names(struct stored_cluster *k); /* the drains, and then stored_name_read for each concerned name */
 
-int cluster_prepare(struct cluster *k); /* creates dir, and sets acl; or sets denied */
+int cluster_prepare(struct stored_cluster *k); /* creates dir, and sets acl; or sets denied */
 /* The ACL for a new child of this znode, of which this client must see every entry. */
-int cluster_read_child_acl(const struct cluster *k, const char *parent, struct acl_list *ret);
-int cluster_create(const struct cluster *k, const char *path, const struct acl_list *acl); /* unless it exists */
-int cluster_note_edit(struct cluster *k);                                                  /* after a write of dir */
+int cluster_read_child_acl(const struct stored_cluster *k, const char *parent, struct acl_list *ret);
+int cluster_create(const struct stored_cluster *k, const char *path, const struct acl_list *acl); /* unless it exists */
+int cluster_note_edit(struct stored_cluster *k); /* after a write of dir */
 /* Reads the candidates and the status. If a sync runs and edit_zxid is 0, it first writes dir, so that sync responds. */
-int cluster_follow_sync(struct cluster *k);
+int cluster_follow_sync(struct stored_cluster *k);
 /* Makes the names concerned for which sync reports something about this drain, even if they have no Service. */
-int cluster_find_reported(struct cluster *k, const struct rule *drain);
+int cluster_find_reported(struct stored_cluster *k, const struct rule *drain);
 /* Sync has yet to write a concerned name. After cluster_scan, a name that was not found counts too. */
-bool cluster_is_pending(const struct cluster *k);
+bool cluster_is_pending(const struct stored_cluster *k);
 
 #endif

@@ -18,7 +18,7 @@ static struct drain_run *drain_run_of(struct change *c)
 
 /* ---- finding ---- */
 
-static int drains_read_cluster(struct cluster *k)
+static int drains_read_cluster(struct stored_cluster *k)
 {
     int err = cluster_may_list(k) ? cluster_scan(k) : 0;
 
@@ -62,7 +62,7 @@ static struct host_set drains_recall(const struct change *c)
     return found;
 }
 
-static void drains_expect_names(struct cluster *k, json_t *expected)
+static void drains_expect_names(struct stored_cluster *k, json_t *expected)
 {
     const char *name;
     json_t *count;
@@ -181,7 +181,7 @@ static int drains_resolve(struct change *c)
 /* ---- changing ---- */
 
 /* What an undo will wait for in this cluster: the programs that are ready now, and those of the stored drain. A new object. */
-static json_t *drains_count_expected(const struct change *c, const struct cluster *k)
+static json_t *drains_count_expected(const struct change *c, const struct stored_cluster *k)
 {
     json_t *expected = json_object();
 
@@ -220,7 +220,7 @@ static bool drains_edit_host(const struct drain_run *d, struct host_entry *h, js
     return changed;
 }
 
-static int drains_edit_record(struct drain_run *d, struct cluster *k, struct host_entry *h, json_t *expected,
+static int drains_edit_record(struct drain_run *d, struct stored_cluster *k, struct host_entry *h, json_t *expected,
                               struct change_multi *multi)
 {
     const char *path = arena_printf(&multi->memory, "%s/%s", k->dir, h->name);
@@ -267,7 +267,8 @@ static void drains_note_emptied(const struct stored_name *n, json_t *served_befo
     json_decref(served);
 }
 
-static int drains_edit_cluster(struct drain_run *d, struct cluster *k, struct change_multi *multi, json_t *emptied)
+static int drains_edit_cluster(struct drain_run *d, struct stored_cluster *k, struct change_multi *multi,
+                               json_t *emptied)
 {
     const struct host_set *hosts = &d->change.rule.hosts;
     json_t *served = json_array(), *expected = drains_count_expected(&d->change, k);

@@ -35,7 +35,7 @@ int drains_check_emptied(struct drain_run *d, json_t *emptied)
                        d->change.rule.target, ports);
 }
 
-void drains_note_stored(struct drain_run *d, const struct cluster *k)
+void drains_note_stored(struct drain_run *d, const struct stored_cluster *k)
 {
     struct arena *memory = &d->change.memory;
 

@@ -17,7 +17,7 @@ json_t *drains_instances_json(const struct drain_run *d, const struct rule *rule
 
 /* Keeps in d->stored the oldest record of the drain, which is the one that a listing shows. Its target is NULL while
  * there is none. */
-void drains_note_stored(struct drain_run *d, const struct cluster *k);
+void drains_note_stored(struct drain_run *d, const struct stored_cluster *k);
 bool drains_replaces(const struct drain_run *d, const struct rule *stored); /* the request has another reason */
 /* Both return 0 or a refusal. The keys of `emptied` are the ports that would have no ready instance. */
 int drains_check_stored(struct drain_run *d);

@@ -90,7 +90,7 @@ static void list_note_rules(const char *path, const struct channel_reply *znode,
     rules_done(&rules);
 }
 
-static int list_find_ruled_names(struct cluster *k)
+static int list_find_ruled_names(struct stored_cluster *k)
 {
     char *parent = x_asprintf("%s/" REGISTRY_WEIGHTS, k->base);
     struct strs records = { 0 };
@@ -107,7 +107,7 @@ static int list_find_ruled_names(struct cluster *k)
 }
 
 /* The names with a weight rule of 0, or with an instance at one of these hosts. */
-static int list_find_names(struct cluster *k, const struct rule *drained)
+static int list_find_names(struct stored_cluster *k, const struct rule *drained)
 {
     int err = drained->hosts.hosts.len > 0 ? cluster_scan(k) : 0;
 
@@ -119,7 +119,7 @@ static int list_find_names(struct cluster *k, const struct rule *drained)
     return err != 0 ? err : list_find_ruled_names(k);
 }
 
-static int list_find_one_name(struct cluster *k, const char *name)
+static int list_find_one_name(struct stored_cluster *k, const char *name)
 {
     char *full;
     int err = stored_name_parse(name, &full, k->err);
@@ -135,7 +135,7 @@ static int list_find_one_name(struct cluster *k, const char *name)
     return MIN(err, 0);
 }
 
-static int list_read_cluster(struct drain_run *d, struct cluster *k)
+static int list_read_cluster(struct drain_run *d, struct stored_cluster *k)
 {
     int err = d->q->name ? list_find_one_name(k, d->q->name) : list_find_names(k, &d->change.rule);
 
@@ -152,7 +152,7 @@ static int list_read_cluster(struct drain_run *d, struct cluster *k)
 /* ---- the rows ---- */
 
 /* Merges the records of each drain into one rule with all its hosts, and with the oldest author. */
-static void list_collect(const struct cluster *k, struct weight_rules *merged, struct host_set *all_hosts)
+static void list_collect(const struct stored_cluster *k, struct weight_rules *merged, struct host_set *all_hosts)
 {
     STRMAP_EACH(slot, &k->drains)
     {
@@ -191,7 +191,8 @@ static void list_add_drain(struct drain_run *d, const struct rule *drain, json_t
         json_object_set_new(rows, arena_printf(&d->change.memory, "0 %s", drain->target), list_row(drain, instances));
 }
 
-static void list_add_rules(struct drain_run *d, const struct cluster *k, const struct stored_name *n, json_t *rows)
+static void list_add_rules(struct drain_run *d, const struct stored_cluster *k, const struct stored_name *n,
+                           json_t *rows)
 {
     RULES_EACH(rule, &n->rules.list)
     {

@@ -50,7 +50,7 @@ static void guard_report_synced(struct dubbo_providers *d)
     d->h.on_synced(d->cache, d->h.data);
 }
 
-static void guard_decide(struct dubbo_providers *d, const char *name, bool is_open)
+static void providers_guard_decide(struct dubbo_providers *d, const char *name, bool is_open)
 {
     struct dubbo_application *a = strmap_get_s(&d->applications, name);
 
@@ -82,8 +82,8 @@ static void guard_on_acl(quoll_client *c, const struct quoll_result *res, void *
     if (d)
         strmap_del_s(&d->checks, check->application);
     if (d && !client_is_outage(err)) { /* otherwise all applications are checked after the reconnection */
-        guard_decide(d, check->application,
-                     err == 0 && (acl_list_public_perms(res->acls, res->acl_count) & needed) == needed);
+        providers_guard_decide(d, check->application,
+                               err == 0 && (acl_list_public_perms(res->acls, res->acl_count) & needed) == needed);
         guard_report_synced(d);
     }
     free(check->application);

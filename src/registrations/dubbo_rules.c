@@ -637,7 +637,7 @@ static void plan_init(struct rule_plan *plan, const struct dubbo_rules *d, const
     free(parent);
 }
 
-static void plan_done(struct rule_plan *plan)
+static void rule_plan_done(struct rule_plan *plan)
 {
     json_decref(plan->items);
     json_decref(plan->own);
@@ -757,7 +757,7 @@ static bool interface_write(struct dubbo_rules *d, struct interface_rule *r)
         log_warn(d->reader->log_name, "%s", problem);
     free(r->problem);
     r->problem = problem;
-    plan_done(&plan);
+    rule_plan_done(&plan);
     return waits || r->write;
 }
 

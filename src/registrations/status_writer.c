@@ -154,7 +154,7 @@ struct status_batch {
 };
 
 /* text NULL: the znode should not exist. Returns whether the cache shows that. */
-static bool status_compare(const struct status_writer *w, struct status_batch *b, const char *path, const char *text)
+static bool status_plan_znode(const struct status_writer *w, struct status_batch *b, const char *path, const char *text)
 {
     const struct quoll_cache_node *node = quoll_cache_get(w->registry, path);
     struct quoll_op op = { .type = QUOLL_OP_DELETE, .version = -1 };
@@ -181,7 +181,7 @@ static bool status_plan_name(struct status_writer *w, struct status_batch *b, co
     char *path = x_asprintf("%s/%s", w->dir, name);
     bool is_pending;
     char *text = status_name_text(w, name, n, &is_pending);
-    bool is_written = status_compare(w, b, path, text) && !is_pending && status_outputs_are_written(w, name, n);
+    bool is_written = status_plan_znode(w, b, path, text) && !is_pending && status_outputs_are_written(w, name, n);
 
     if (!is_written && n->opened_at < w->edits)
         VEC_PUSH(&b->pending, x_strdup(n->original ? n->original : name));
@@ -223,7 +223,7 @@ static void status_plan_summary(const struct status_writer *w, struct status_bat
     if (!exists) /* its children have to wait */
         b->ops.len = b->bytes = 0;
     char *text = sync_status_encode(&status);
-    (void)status_compare(w, b, w->dir, text);
+    (void)status_plan_znode(w, b, w->dir, text);
     free(text);
 }
 

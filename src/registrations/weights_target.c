@@ -8,7 +8,8 @@
 
 enum { LOOKUP_WAIT_MS = 2000 };
 
-static const struct listed_endpoint *target_find(const struct listed_endpoints *all, const struct host_set *hosts)
+static const struct listed_endpoint *target_find_instance(const struct listed_endpoints *all,
+                                                          const struct host_set *hosts)
 {
     for (size_t i = 0; i < all->len; i++)
         if (host_set_matches(hosts, &all->items[i]))
@@ -17,7 +18,7 @@ static const struct listed_endpoint *target_find(const struct listed_endpoints *
 }
 
 /* The first cluster that has a rule with this target; NULL: none. */
-static struct cluster *target_find_stored(const struct change *c, const char *target)
+static struct stored_cluster *target_find_stored(const struct change *c, const char *target)
 {
     CLUSTERS_EACH(k, c)
     {
@@ -33,7 +34,7 @@ static bool target_is_literal(const struct change *c, const struct listed_endpoi
     struct host_set host = { 0 };
     char *service = rule_service_path(target);
     bool is_literal =
-        service || !host_set_parse(target, &host) || target_find(all, &host) || target_find_stored(c, target);
+        service || !host_set_parse(target, &host) || target_find_instance(all, &host) || target_find_stored(c, target);
 
     host_set_done(&host);
     free(service);
@@ -47,7 +48,7 @@ static char *target_translate(const struct change *c, const struct listed_endpoi
 
     if (target && target_is_literal(c, all, target))
         return target;
-    const struct listed_endpoint *e = target_find(all, &(struct host_set){ .id = (char *)given });
+    const struct listed_endpoint *e = target_find_instance(all, &(struct host_set){ .id = (char *)given });
     if (e)
         better = e->of->host[0] ? rule_host_port(e->of->host, e->of->ports[0].port) : listed_address(e);
     else if (target)
@@ -59,7 +60,7 @@ static char *target_translate(const struct change *c, const struct listed_endpoi
 }
 
 /* A Service of the same name in another cluster may be another program, so a join applies in one cluster. */
-static void target_join_in(struct change *c, const struct cluster *only)
+static void target_join_in(struct change *c, const struct stored_cluster *only)
 {
     c->rule.kind = RULE_JOIN;
     CLUSTERS_EACH(k, c)
@@ -69,7 +70,7 @@ static void target_join_in(struct change *c, const struct cluster *only)
     }
 }
 
-static int target_join_if_service(struct change *c, struct cluster *k)
+static int target_join_if_service(struct change *c, struct stored_cluster *k)
 {
     struct svc *svc;
     int err = stored_service_read(c->ch, k->base, c->rule.target, &svc, c->err);
@@ -90,9 +91,9 @@ static int target_join_if_service(struct change *c, struct cluster *k)
 /* "web.shop" may be a host or a Service. It joins only if no instance has that host, and the Service exists. */
 static int target_classify(struct change *c, const struct listed_endpoints *all)
 {
-    const struct cluster *stored = target_find_stored(c, c->rule.target);
+    const struct stored_cluster *stored = target_find_stored(c, c->rule.target);
     char *service = rule_service_path(c->rule.target);
-    bool may_join = service && !c->removes && !target_find(all, &c->rule.hosts);
+    bool may_join = service && !c->removes && !target_find_instance(all, &c->rule.hosts);
 
     free(service);
     if (stored && rules_find(&stored->names.items[0]->rules, c->rule.target)->kind == RULE_JOIN) {
@@ -114,7 +115,7 @@ static int target_classify(struct change *c, const struct listed_endpoints *all)
 static void target_expand(struct change *c, const struct listed_endpoints *all)
 {
     struct host_set *hosts = &c->rule.hosts;
-    const struct cluster *stored = target_find_stored(c, c->rule.target);
+    const struct stored_cluster *stored = target_find_stored(c, c->rule.target);
 
     if (hosts->hosts.len == 0 || hosts->hosts.items->ip.family)
         return;
@@ -122,7 +123,7 @@ static void target_expand(struct change *c, const struct listed_endpoints *all)
         host_set_add_all(hosts, &rules_find(&stored->names.items[0]->rules, c->rule.target)->hosts);
         return;
     }
-    if (!target_find(all, hosts))
+    if (!target_find_instance(all, hosts))
         (void)host_set_look_up(hosts, c->ch, LOOKUP_WAIT_MS); /* after a failure, nothing matches */
     (void)host_set_complete(hosts, all);                      /* there is no ID */
 }
