@@ -37,9 +37,8 @@ def test_a_rule_of_0_and_a_drain_reach_pods(build_dir, cluster, release):
                      **options)
 
     def steer(*args):
-        """The registrations do not withdraw, so only publish can stop the pod's calls. That may cause status 6."""
-        done = run(*args, "--cluster=east", check=False)
-        assert done.returncode in (0, 6), done.stderr
+        """The registrations do not withdraw, so only publish can stop the pod's calls."""
+        run(*args, "--cluster=east")
 
     def expect_calls_to(*wanted):
         def called():

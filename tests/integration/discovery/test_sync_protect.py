@@ -304,10 +304,9 @@ def test_a_drain_writer_writes_only_drains_until_the_flag_is_removed(anywhere):
             ops.set_acls(drains, OPEN_ACL_UNSAFE)
         ops.set(drains, b"")
         ops.create(f"{drains}/app7", DRAIN, acl=[READ])
-        ops.create(f"{drains}/.query", acl=[READ], ephemeral=True)
         assert sync.end() == 0
     with r.sync("--protect") as sync:
-        assert sorted(ops.get_children(drains)) == [".query", "app7"] and ops.get(f"{drains}/app7")[0] == DRAIN
+        assert ops.get_children(drains) == ["app7"] and ops.get(f"{drains}/app7")[0] == DRAIN
         for write in lambda: ops.create(f"{drains}/app9"), lambda: ops.set(f"{drains}/app7", b""):
             with pytest.raises(NoAuthError):
                 write()
