@@ -254,12 +254,13 @@ static int64_t change_cache_ms(const struct change *c)
     return c->removes && c->rule.kind == RULE_DRAIN ? 0 : c->waits.cache_ms;
 }
 
-static int change_await_verdict(struct change *c, struct verdict *v)
+/* Waits only while the effect is worse than `enough`. */
+static int change_await_verdict(struct change *c, enum effect enough, struct verdict *v)
 {
     int64_t since_ms = clock_mono_ms();
     int err = change_judge(c, true, v);
 
-    while (err == 0 && change_may_wait_on(c, v, since_ms)) {
+    while (err == 0 && v->effect > enough && change_may_wait_on(c, v, since_ms)) {
         change_note_wait(c, json_object_iter_key(json_object_iter(v->remaining)));
         change_poll_pause(c, since_ms);
         err = change_judge(c, false, v);
@@ -282,11 +283,11 @@ static json_t *verdict_lines(json_t *keys, json_t *array)
 int change_await_effect(struct change *c, json_t *result)
 {
     struct verdict v = { 0 };
-    int err = change_await_verdict(c, &v);
+    int err = change_await_verdict(c, EFFECT_COMPLETE, &v);
 
     if (err == 0 && v.effect != EFFECT_INCOMPLETE && change_cache_ms(c) > 0) {
         change_pause(c, change_cache_ms(c));
-        err = change_await_verdict(c, &v);
+        err = change_await_verdict(c, v.effect, &v);
     }
     if (err == 0)
         json_object_update_new(result, json_pack("{s:s,s:o,s:O}", "effect", effect_name(v.effect), "remaining",
