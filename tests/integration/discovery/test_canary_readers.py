@@ -127,7 +127,7 @@ def taken_out_fixture(request, build_dir, up):
         try:
             eventually(lambda: up.api.get(f"/v1/services/{name}?output=detail").json.get("ready") == 1)
             target = [host] if request.param == "drain" else [name, host, "0"]
-            quoll(build_dir, request.param, "--zk", up.zk, *target, "--force")
+            quoll(build_dir, request.param, "--zk", up.zk, *target, "--force", "--cache-wait=0")
             yield name
             if request.param == "drain":
                 quoll(build_dir, "drain", "--zk", up.zk, host, "--undo")

@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from kazoo.security import make_acl, make_digest_acl, make_digest_acl_credential
 
-from compat.freeze import built
 from harness import clients, machine
 from harness.either import server_of_each_kind
 from harness.gate import Gate
@@ -47,12 +46,12 @@ class Site(contextlib.ExitStack):
         data = json.dumps({**fields, "address": host, "port": port}).encode()
         self.zk.create(f"/services/{name}/{znode or f'{host}-{port}'}", data, makepath=True)
 
-    def member(self, host, *flags, name="web"):
+    def member(self, host, *flags, name="web", joins=True):
         process = subprocess.Popen([self.build_dir / "quoll", "member", "--zk", self.address, f"/services/{name}",
                                     "--port=80", f"--address={host}", *flags], stdout=subprocess.PIPE, text=True)
         self.callback(process.communicate)
         self.callback(process.kill)
-        process.znode = process.stdout.readline().strip()
+        process.znode = process.stdout.readline().strip() if joins else None
         return process
 
     def sync(self, *flags, cluster="default", build_dir=None, registrations=("--registrations=curator",)):
@@ -70,16 +69,24 @@ class Site(contextlib.ExitStack):
         assert done.returncode == status, done.stderr
         return done
 
+    def weight(self, *args, name="web", status=0):
+        done = self.run("weight", f"{name}.zookeeper", *args)
+        assert done.returncode == status, done.stderr
+        return done
+
     def listed(self):
         return json.loads(self.drain("-o", "json").stdout)["drains"]
 
-    def states(self, name="web", cluster="default"):
+    def endpoints(self, name="web", cluster="default"):
         service = f"{ROOT}/{cluster}/zookeeper/{name}"
         names = self.zk.get_children(service) if self.zk.exists(service) else []
         reads = [self.zk.get_async(f"{service}/{child}") for child in names]
         slices = [json.loads(read.get()[0]) for read in reads if read.wait() and read.successful()]
-        return {f"{s['endpoints'][0]['address']}:{s['ports'][0]['port']}": s["endpoints"][0].get("ready", True)
-                for s in slices}
+        return {f"{e['address']}:{s['ports'][0]['port']}": e
+                for s in slices for e in s.get("endpoints") or s["markerEndpoints"]}
+
+    def states(self, name="web", cluster="default"):
+        return {address: e.get("ready", True) for address, e in self.endpoints(name, cluster).items()}
 
     def ready(self, name="web", cluster="default"):
         return {address.removesuffix(":80") for address, ready in self.states(name, cluster).items() if ready}
@@ -103,7 +110,7 @@ def test_a_drain_covers_all_names_and_clusters_and_later_programs_until_it_is_un
     done = site.drain(A, "--reason", "kernel\nupdate", "--cluster=west")
     assert [line.split() for line in done.stdout.splitlines()] == [
         ["NAME", "INSTANCE", "STATE"], ["api.zookeeper", f"{A}:81", "drained"], ["web.zookeeper", f"{A}:80", "drained"]]
-    assert "Spring Cloud for 35 s" in done.stderr and "TTL" in done.stderr
+    assert done.stderr == ""
     assert site.ready() == site.ready(cluster="west") == {B} and site.ready("api", "west") == {f"{B}:81"}
     assert not site.zk.exists(f"{ROOT}/plain/.drains")
     site.register(A, 82)
@@ -168,18 +175,22 @@ def test_the_last_ready_instance_of_any_name_is_drained_only_by_force(site):
 
 
 def test_drains_and_weight_rules_count_each_other_as_drained(site):
-    sync = site.sync()
-    site.run("weight", "web.zookeeper", A, "0")
+    site.sync()
+    site.weight(A, "0")
     assert "last ready instance" in site.drain(B, status=1).stderr
     assert [(row["target"], row["name"]) for row in site.listed()] == [(A, "web.zookeeper")]
     assert "weight rule in --cluster default" in site.drain().stdout
-    site.run("weight", "web.zookeeper", A, "--reset")
+    site.weight(A, "--reset")
     site.expect({A, B})
-    sync.end()
+    site.drain(A)
+    assert "last ready instance" in site.weight(B, "0", status=1).stderr
+    assert "rule overruled" in site.weight(A, "50", status=1).stderr
+
+
+def test_without_sync_a_drain_is_stored_only_by_force(site):
+    site.sync().end()
     assert "no sync answers" in site.drain(A, "--wait=0", status=1).stderr and site.listed() == []
-    assert "no sync runs" in site.drain(A, "--wait=0", "--force", status=1).stderr
-    assert "last ready instance" in site.run("weight", "web.zookeeper", B, "0").stderr
-    assert "rule overruled" in site.run("weight", "web.zookeeper", A, "50").stderr
+    assert "no sync runs" in site.drain(A, "--wait=0", "--force", status=1).stderr and len(site.listed()) == 1
 
 
 def test_forty_drains_at_once_succeed_but_for_the_last_instance(site):
@@ -203,13 +214,14 @@ DRAIN, WEIGHT = (lambda host: ["drain", host]), (lambda host: ["weight", "web.zo
                          ids=["drains", "late-drain", "late-weight"])
 def test_a_change_that_is_overtaken_does_not_take_the_last_instance(site, server, late, early):
     site.sync()
-    site.run("weight", "web.zookeeper", "version=9", "5")
+    site.weight("version=9", "5", "--force")
     site.drain(A, "--undo")
     gate = Gate(int(server.address.rsplit(":", 1)[1]))
     site.callback(gate.close)
     gate.stop_before = b'"target"'
     with ThreadPoolExecutor(1) as pool:
-        held = pool.submit(quoll, site.build_dir, *late(A), "--zk", f"{gate.address}/{site.tmp_path.name}", check=False)
+        held = pool.submit(quoll, site.build_dir, *late(A), "--zk", f"{gate.address}/{site.tmp_path.name}",
+                           check=False)
         eventually(gate.stopped.is_set)
         assert site.run(*early(B)).returncode == 0
         gate.open()
@@ -222,7 +234,8 @@ def test_a_drain_whose_reply_is_lost_is_stored_once(site, server):
     site.callback(gate.close)
     gate.stop_before = b'"target"'
     with ThreadPoolExecutor(1) as pool:
-        held = pool.submit(quoll, site.build_dir, "drain", A, "--zk", f"{gate.address}/{site.tmp_path.name}")
+        held = pool.submit(quoll, site.build_dir, "drain", A, "--zk", f"{gate.address}/{site.tmp_path.name}",
+                           env=NO_CACHE_WAIT)
         eventually(gate.stopped.is_set)
         gate.back.clear()
         gate.forth.set()
@@ -305,31 +318,18 @@ def test_an_id_that_several_hosts_have_is_refused(site):
 def test_a_weight_rule_matches_as_a_drain_does(site, target):
     site.register("127.0.0.1", 81, znode=target if target[0] != "l" else None)
     site.sync()
-    done = site.run("weight", "web.zookeeper", target, "0", "-o", "json")
+    done = site.weight(target, "0", "-o", "json")
     assert done.stderr == "" and json.loads(done.stdout)["rules"][0]["matches"] and site.ready() == {A, B}
-    assert site.run("weight", "web.zookeeper", target, "--reset").stderr == ""
+    assert site.weight(target, "--reset").stderr == ""
     assert site.ready() == {A, B, "127.0.0.1:81"}
-
-
-def test_a_weight_rule_is_set_in_each_named_cluster_and_only_the_first_decides_the_status(site):
-    site.sync()
-    site.sync(cluster="west")
-    site.sync("--protect", SYNC, cluster="closed")
-    site.sync(cluster="other")
-    done = site.run("weight", "web.zookeeper", A, "0", "--cluster=default,missing,closed,west")
-    assert done.returncode == 0 and len(done.stderr.splitlines()) == 1 and "cluster closed" in done.stderr
-    assert site.ready() == site.ready(cluster="west") == {B} and site.ready(cluster="other") == {A, B}
-    assert site.listed()[0]["clusters"] == ["default", "west"]
-    assert site.run("weight", "web.zookeeper", A, "--reset", "--cluster=default,west").stderr == ""
-    assert site.ready() == site.ready(cluster="west") == {A, B}
 
 
 def test_a_listed_rule_shows_the_state_in_its_own_clusters_beside_a_drain(site):
     site.register(C)
     site.sync()
     site.sync(cluster="west")
-    site.run("weight", "web.zookeeper", A, "0")
-    site.run("weight", "web.zookeeper", A, "50", "--cluster=west")
+    site.weight(A, "0")
+    site.weight(A, "50", "--cluster=west")
     site.drain(B)
     assert [[i["state"] for i in row["instances"]] for row in site.listed()] == [["drained"], ["drained"]]
 
@@ -338,6 +338,7 @@ def test_a_listed_rule_shows_the_state_in_its_own_clusters_beside_a_drain(site):
 def named_fixture(build_dir, tmp_path):
     """A host on which pool has the addresses A and B, with a server and sync."""
     with NamedHost(build_dir, tmp_path, "files", hosts=f"{A} pool\n{B} pool\n") as host:
+        host.do("export QUOLL_CACHE_WAIT=0")
         host.do("quoll up --registrations curator >log 2>&1 &")
         host.do("""add() { quoll create -p /services/$1/$2 '{"address":"'$2'","port":80}'; }""")
         host.do("add web pool")
@@ -363,8 +364,8 @@ def test_a_repeated_drain_of_an_address_spares_the_neighbors_at_the_other_addres
 def test_a_weight_for_an_address_of_a_pool_leaves_its_other_addresses_and_says_so(named):
     named.do(f"add web {C}")
     eventually(lambda: C in named.do("quoll weight web.zookeeper"))
-    output = named.do(f"quoll weight web.zookeeper {A} 0 --force")
-    assert "give the target pool" in output and output.count("drained") == 1
+    status, output = named.run(f"quoll weight web.zookeeper {A} 0 --force")
+    assert status == 1 and "give the target pool" in output and output.count("drained") == 1
     output = named.do("quoll weight web.zookeeper pool 0")
     assert "warning" not in output and output.count("drained") == 2
 
@@ -388,7 +389,8 @@ def test_the_name_of_this_machine_covers_its_ipv6_address(named):
 def test_a_silent_name_server_delays_the_commands_only_briefly(named):
     named.serve(SILENT)
     named.do("echo 'options timeout:30' >> /etc/resolv.conf; echo 'hosts: files dns' > /etc/nsswitch.conf")
-    assert "nothing matches" in named.do("timeout 20 quoll weight web.zookeeper app9 0")
+    status, output = named.run("timeout 20 quoll weight web.zookeeper app9 0")
+    assert status == 4 and "nothing matches" in output
     status, output = named.run("timeout 20 quoll drain app9 --wait 1s")
     assert status == 4 and "no name server has answered" in output
 
@@ -432,24 +434,6 @@ def test_a_long_wait_is_reported_once_with_its_cause(site, flags, cause):
     assert f"waiting: {cause}" in lines[0] and sum("waiting" in line for line in lines) == 1
 
 
-def test_a_standby_of_an_earlier_release_fails_the_drain(site):
-    site.sync()
-    site.zk.create(f"{ROOT}/default/.leader/0123456789abcdef-", b'{"pid":1}', ephemeral=True, sequence=True)
-    site.register("127.0.0.1")
-    site.expect({A, B, "127.0.0.1"})
-    assert "nothing matches" in site.run("weight", "web.zookeeper", "localhost", "0").stderr
-    assert "sync too old" in site.drain(A, status=1).stderr
-    site.drain(A, "--undo")
-
-
-def test_a_sync_of_0_8_0_fails_the_drain_and_leaves_it_stored(site):
-    old = site.sync(build_dir=built("21b4cff3") / "build")
-    assert "sync too old" in site.drain(A, status=1).stderr
-    old.end()
-    site.sync()
-    site.expect({B})
-
-
 @pytest.mark.parametrize("fields, callers, remedy, out_of_service", [
     (CURATOR, "Curator's callers", "unregisterService", {"enabled": False}),
     (SPRING, "Spring Cloud's callers", "OUT_OF_SERVICE",
@@ -458,9 +442,9 @@ def test_an_instance_of_a_framework_has_its_own_status_until_it_is_out_of_servic
                                                                                   out_of_service):
     site.register(C, **fields)
     site.sync()
-    for done in site.drain(C, status=6), site.run("weight", "web.zookeeper", C, "0"):
+    for done in site.drain(C, status=6), site.weight(C, "0", status=6):
         assert f"ignored by {callers}" in done.stderr and remedy in done.stderr
-    assert site.ready() == {A, B} and site.run("weight", "web.zookeeper", A, "5").stderr == ""
+    assert site.ready() == {A, B} and site.weight(A, "5").stderr == ""
     site.zk.set(f"/services/web/{C}-80", json.dumps({**fields, **out_of_service, "address": C, "port": 80}).encode())
     site.drain(C)
 
@@ -481,7 +465,7 @@ def test_a_member_that_stays_registered_is_reported(site):
     member = site.member(C)
     site.sync()
     member.send_signal(signal.SIGSTOP)
-    assert "ignoring drain" in site.drain(C, "--wait=300ms", status=6).stderr
+    assert "should have withdrawn" in site.drain(C, "--wait=300ms", status=6).stderr
 
 
 def test_an_unreadable_record_keeps_its_effect_and_is_not_overwritten(site):

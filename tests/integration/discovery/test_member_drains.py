@@ -410,7 +410,7 @@ def test_a_marker_discloses_no_hidden_registration(site, hidden):
 
 def test_quoll_drain_follows_a_program_through_its_restart(site):
     def run(*args):
-        return quoll(site.build_dir, *args, "--zk", site.address).stdout
+        return quoll(site.build_dir, *args, "--zk", site.address, "--cache-wait=0").stdout
 
     site.sync()
     site.member("--id=other", host=OTHER)

@@ -25,20 +25,20 @@ def canary(address, port):
     return json.dumps({"address": address, "port": port, "metadata": {"weight": "5"}}).encode()
 
 
-def put_copy(site, name="web", source=None, cluster_ip=CLUSTER_IP, ports=(MAIN,)):
-    meta = {"name": name, "namespace": "zookeeper", "labels": {"app.kubernetes.io/managed-by": "quoll-publish"},
+def put_copy(site, name="web", source=None, cluster_ip=CLUSTER_IP, ports=(MAIN,), namespace="zookeeper"):
+    meta = {"name": name, "namespace": namespace, "labels": {"app.kubernetes.io/managed-by": "quoll-publish"},
             "annotations": {"quoll.dev/source": source or f"/services/{name}"}}
     site.api.put("services", {"metadata": meta, "spec": {"clusterIP": cluster_ip, "ports": list(ports)}})
 
 
-def put_slice(site, name, manager, ports, endpoints):
+def put_slice(site, name, manager, ports, endpoints, namespace="zookeeper"):
     labels = {"kubernetes.io/service-name": "web", "endpointslice.kubernetes.io/managed-by": manager}
-    site.api.put("endpointslices", {"metadata": {"name": name, "namespace": "zookeeper", "labels": labels},
+    site.api.put("endpointslices", {"metadata": {"name": name, "namespace": namespace, "labels": labels},
                                     "addressType": "IPv4", "ports": ports, "endpoints": endpoints})
 
 
-def put_published(site, *numbers):
-    put_slice(site, "web-1", "quoll-publish", [MAIN], [{"addresses": [f"10.1.0.{n}"]} for n in numbers])
+def put_published(site, *numbers, namespace="zookeeper"):
+    put_slice(site, "web-1", "quoll-publish", [MAIN], [{"addresses": [f"10.1.0.{n}"]} for n in numbers], namespace)
 
 
 def await_ready(site, expected, *flags, port="main"):
@@ -67,6 +67,22 @@ def test_a_copy_follows_the_registrations_until_the_last_one_has_gone(site):
     site.zk.delete("/services/web", recursive=True)
     eventually(lambda: site.zk.get_children(f"{REGISTRY}/zookeeper/web") == ["web-1"])
     await_ready(site, [A])
+
+
+@pytest.mark.parametrize("namespace", ["zookeeper", "legacy"])
+@pytest.mark.parametrize("command", [["drain", A], ["weight", "web.zookeeper", A, 0]], ids=["drain", "weight"])
+def test_a_change_fails_while_kubernetes_has_the_instance_as_ready(site, namespace, command):
+    def run(*flags):
+        return quoll(site.build_dir, *command, "--zk", site.address, "--cache-wait=0", *flags, check=False)
+
+    put_copy(site, namespace=namespace)
+    put_published(site, 1, 2, namespace=namespace)
+    site.sync()
+    done = run("--wait=0")
+    assert done.returncode == 1 and "check that quoll publish runs" in done.stderr
+    put_published(site, 2, namespace=namespace)
+    done = run()
+    assert done.returncode == 0, done.stderr
 
 
 def test_a_copy_of_another_tree_keeps_its_endpoints_until_the_name_has_a_rule(site):
@@ -111,7 +127,7 @@ def test_a_registered_pod_that_a_selector_matches_is_listed_once_with_its_weight
     assert done.returncode == 0, done.stderr
     await_ready(site, [A, B, other])
     eventually(lambda: answer() == ["10.0.0.2", "10.1.0.1", "10.1.0.2"], what=answer)
-    site.weight(POD, "--reset")
+    site.change(POD, "--reset")
     site.zk.delete("/services/web/pod")
     site.expect({A: 100, B: 100, POD: None, other: None})
 
