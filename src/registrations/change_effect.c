@@ -92,17 +92,19 @@ static void verdict_of_returning(struct verdict *v, const struct stored_name *n)
 }
 
 /* A program that is restarting, or that has crashed, is not listed at all. */
+static bool name_misses_programs(const struct change *c, const struct stored_name *n)
+{
+    return !c->force && stored_name_count_programs(n, &c->rule, true) < n->expected;
+}
+
 static void verdict_of_expected(struct verdict *v, const struct stored_name *n)
 {
-    if (n->expected == 0 || v->change->force)
-        return;
-    size_t present = stored_name_count_programs(n, &v->change->rule, true);
-    if (present < n->expected)
+    if (name_misses_programs(v->change, n))
         verdict_add(
             v, EFFECT_INCOMPLETE, PATIENCE_FULL,
             "not back yet: %s had %zu ready at %s before the drain, and has %zu now; start the missing ones. If "
             "they are gone for good, nothing is left to do",
-            n->full, n->expected, v->change->rule.target, present);
+            n->full, n->expected, v->change->rule.target, stored_name_count_programs(n, &v->change->rule, true));
 }
 
 /* ---- one cluster ---- */
@@ -122,7 +124,9 @@ static bool name_lags(const struct change *c, const struct stored_name *n)
             continue;
         if (!change_gives_calls(c) && endpoint_may_get_calls(e->state))
             return true;
-        if (c->removes && (c->rule.kind == RULE_JOIN || str_ieq(e->rule, c->rule.target)))
+        if (!c->removes || c->rule.kind == RULE_DRAIN) /* a weight rule may have the target of a drain */
+            continue;
+        if (c->rule.kind == RULE_JOIN || str_ieq(e->rule, c->rule.target))
             return true;
     }
     return false;
@@ -157,6 +161,8 @@ static bool cluster_awaits_returns(const struct change *c, const struct stored_c
 {
     NAMES_EACH(n, &k->names)
     {
+        if (name_misses_programs(c, n))
+            return true;
         for (size_t i = 0; i < n->instances.len; i++)
             if (change_covers(c, &n->instances.items[i]) && instance_awaits_return(n, &n->instances.items[i]))
                 return true;

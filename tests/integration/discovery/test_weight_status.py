@@ -213,6 +213,15 @@ def test_an_undo_accepts_a_program_that_returns_with_weight_0(site):
     assert site.states()[f"{C}:80"] is False
 
 
+@pytest.mark.parametrize("weight, ready", [("50", {A, B}), ("0", {B})], ids=["50", "0"])
+def test_an_undo_succeeds_beside_a_weight_rule_with_the_same_target(site, weight, ready):
+    site.sync()
+    site.weight(A, weight)
+    site.drain(A)
+    assert ("still drained" in site.drain(A, "--undo", "--wait=5s").stderr) == (weight == "0")
+    assert site.ready() == ready
+
+
 def test_a_repeated_drain_still_expects_the_programs_of_the_first(site):
     drain_and_stop_member(site)
     site.drain(C, "--reason=other")
