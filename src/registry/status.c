@@ -147,7 +147,9 @@ bool finding_concerns(const struct finding *f, const struct rule *rule)
 {
     if (f->code == FINDING_DUBBO_LEFTOVER || f->of_drain != (rule->kind == RULE_DRAIN))
         return false;
-    return !f->rule || str_ieq(f->rule, rule->target);
+    if (f->of_drain) /* its host is spelled as the operator typed it */
+        return str_ieq(f->rule, rule->target);
+    return !f->rule || strcmp(f->rule, rule->target) == 0;
 }
 
 void findings_done(struct findings *all)

@@ -2,9 +2,39 @@
  * published. The first byte chooses the format: 'c' Curator, 'n' Nerve, 'd' Dubbo, anything else a ServerSet. */
 #include "registrations/rules.h"
 #include "registry/failed_check.h"
+#include "registry/status.h"
 #include "registry/tree_pointer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* Whatever is read of sync's reports can be written and read again. */
+static void fuzz_reports(struct buf record)
+{
+    struct sync_status status, status_again;
+    struct findings found = { 0 }, found_again = { 0 };
+
+    if (sync_status_decode(record, &status) == 0) {
+        char *text = sync_status_encode(&status);
+        ASSERT(sync_status_decode(buf_str(text), &status_again) == 0);
+        ASSERT(status_again.applied_zxid == status.applied_zxid && status_again.pending.len == status.pending.len);
+        sync_status_done(&status_again);
+        free(text);
+    }
+    sync_status_done(&status);
+
+    (void)findings_decode(record, &found); /* a malformed record may still have some */
+    FINDINGS_EACH(f, &found)
+    {
+        ASSERT(f->code < FINDING_CODE_COUNT && strlen(f->text) <= FINDING_TEXT_MAX);
+    }
+    char *text = findings_encode(&found);
+    ASSERT((text != NULL) == (found.len > 0));
+    if (text && findings_decode(buf_str(text), &found_again) == 0)
+        ASSERT(found_again.len == found.len);
+    free(text);
+    findings_done(&found_again);
+    findings_done(&found);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -43,6 +73,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         free(record);
     }
     rules_clear(&drains);
+
+    fuzz_reports(buf_of(data, size));
 
     struct tree_pointer pointer = { 0 };
     if (tree_pointer_decode(buf_of(data, size), &pointer) == 0) {

@@ -226,13 +226,14 @@ static void test_the_last_endpoints_and_then_the_service_wait(void **state)
     end();
 }
 
-static void test_the_first_instance_that_returns_gives_the_others_time(void **state)
+static void test_the_first_instance_that_returns_ends_the_hold_of_the_others(void **state)
 {
     begin();
     fake_zk_remove("/services/a");
     fake_time_pass(SETTLE_MS / 2);
     fake_zk_put("/services/a/1", INSTANCE("10.0.0.1"));
-    expect_withdrawal_after(SETTLE_MS, 1);
+    fake_time_pass(MARGIN_MS);
+    assert_int_equal(endpoints_in("a-1"), 1);
     fake_time_pass(BELIEVE_MS);
     assert_int_equal(service_count(), 3);
     end();
@@ -532,7 +533,7 @@ int main(void)
         cmocka_unit_test(test_instances_get_time_to_register_after_a_loss_of_sessions),
         cmocka_unit_test(test_a_long_outage_during_a_hold_leaves_the_full_time_to_register),
         cmocka_unit_test(test_the_last_endpoints_and_then_the_service_wait),
-        cmocka_unit_test(test_the_first_instance_that_returns_gives_the_others_time),
+        cmocka_unit_test(test_the_first_instance_that_returns_ends_the_hold_of_the_others),
         cmocka_unit_test(test_the_loss_of_two_services_in_three_is_doubted),
         cmocka_unit_test(test_no_waiting_removal_happens_while_zookeeper_is_unreachable),
         cmocka_unit_test(test_only_a_leader_that_knows_both_sides_withdraws),

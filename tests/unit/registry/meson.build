@@ -1,1 +1,1 @@
-names = ['address', 'model']
+names = ['address', 'framework', 'model', 'status']
