@@ -141,9 +141,11 @@ class Move(contextlib.ExitStack):
 
     def join(self, weight):
         for name in NAMES:
-            done = quoll(self.build_dir, "weight", "--zk", self.zk, f"{name}.zookeeper", f"{name}.shop", weight)
+            done = quoll(self.build_dir, "weight", "--zk", self.zk, f"{name}.zookeeper", f"{name}.shop", weight,
+                         check=False)
             with open(self.dir / "weight.log", "a") as log:
                 print(done.stdout + done.stderr, file=log)
+            assert done.returncode in ((0, 6) if weight else (0,)), done.stderr  # Kubernetes and Curator do not weigh
 
     def responses(self, way):
         text = (self.dir / way).read_text()
